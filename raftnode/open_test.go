@@ -1,7 +1,9 @@
 package raftnode_test
 
 import (
+	"bytes"
 	"errors"
+	"os"
 	"strings"
 	"testing"
 
@@ -50,12 +52,7 @@ func TestContradictions(t *testing.T) {
 			return errors.Join(err, f.Close())
 		}, "hard state is at term 1, and the log has entries of term 2"},
 		{"log of another history than the state", func(n *node) error {
-			id, err := wal.LoadIdentity(n.fs)
-			if err != nil {
-				return err
-			}
-			base := wal.Snapshot{Index: n.stat.Applied, Term: 1}
-			return wal.Rebuild(n.fs, datadir.WAL, wal.Config{SegmentBytes: 8 << 10, Seed: id.Incarnation}, base, nil, base.Index)
+			return replaceLog(n, wal.Snapshot{Index: n.stat.Applied, Term: 1})
 		}, "state has applied index 3 of term 2, and the log has term 1 there"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -71,12 +68,56 @@ func TestContradictions(t *testing.T) {
 				t.Fatal(err)
 			}
 			cluster.take()
+			before := stateContent(t, n)
 			n.open()
 			if out := cluster.take(); n.raft != nil || !strings.Contains(out, c.says) {
 				t.Errorf("opened: %v\n%s", n.raft != nil, out)
 			}
+			if !bytes.Equal(stateContent(t, n), before) {
+				t.Error("the refused start has changed the state file")
+			}
 		})
 	}
+}
+
+// TestLoneMemberWithShortLog: the refusal says that nothing was changed, which has to be true of the state file.
+func TestLoneMemberWithShortLog(t *testing.T) {
+	c := newCluster(t, 1, raftnode.Config{SegmentBytes: 8 << 10})
+	n := c.nodes[0]
+	c.tick(10, n)
+	n.fill(1, 10)
+	n.raft.Stop(func(error) {})
+	c.settle()
+	n.crash(false)
+	if err := replaceLog(n, wal.Snapshot{Index: 1, Term: 1}); err != nil {
+		t.Fatal(err)
+	}
+	before := stateContent(t, n)
+	n.open()
+	if out := c.take(); n.raft != nil || !strings.Contains(out, "nothing was changed") {
+		t.Fatalf("opened: %v\n%s", n.raft != nil, out)
+	}
+	if !bytes.Equal(stateContent(t, n), before) {
+		t.Error("the refused start has changed the state file")
+	}
+}
+
+// replaceLog gives a node an empty log that begins behind base.
+func replaceLog(n *node, base wal.Snapshot) error {
+	id, err := wal.LoadIdentity(n.fs)
+	if err != nil {
+		return err
+	}
+	return wal.Rebuild(n.fs, datadir.WAL, wal.Config{SegmentBytes: 8 << 10, Seed: id.Incarnation}, base, nil, base.Index)
+}
+
+func stateContent(t *testing.T, n *node) []byte {
+	t.Helper()
+	content, err := os.ReadFile(n.fs.MapPath("state/0000000000000001/db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return content
 }
 
 // TestUnused: a cluster has begun once its first leader has written an entry, and stays so when nodes start again.

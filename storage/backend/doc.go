@@ -38,7 +38,7 @@
 //
 // All pages of a file are read before bbolt opens it for writing, because a rotten one would make bbolt end the process, in a
 // goroutine of its own where no recover can help. That also shows which pages are free, and bbolt gets a list of them: see
-// survey.go. Whoever needs the rows reads them on this occasion, in [Load], or between [Filling.Stage] and [Staged.Finish].
+// survey.go. Whoever needs the rows reads them on this occasion, in [Survey], or between [Filling.Stage] and [Staged.Finish].
 //
 // What else opening a file may die of, nobody knows. So a marker is made, durably, before bbolt opens it for writing and removed
 // once it is open. One marker left over may be the trace of a power cut, so a second attempt is made under another name. If that

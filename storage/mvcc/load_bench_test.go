@@ -99,11 +99,13 @@ func (r *rig) start(together func(...func())) {
 	}
 	o := options()
 	o.Together = together
-	var err error
-	r.db, err = backend.Load(r.fs, stateDir, o, func(db *backend.DB) (err error) {
+	s, err := backend.Survey(r.fs, stateDir, o, func(db *backend.DB) (err error) {
 		r.store, err = Open(db, r.recent)
 		return err
 	})
+	if err == nil {
+		r.db, err = s.DB(), s.Open(true)
+	}
 	if err != nil {
 		r.t.Fatal(err)
 	}
