@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"github.com/quorumkv/quorumkv/server/bdp"
 	"github.com/quorumkv/quorumkv/server/port"
 )
 
@@ -47,10 +48,10 @@ func newClientPort(a *api, g *grpc.Server, h *http.Server) *clientPort {
 }
 
 // Serve serves l, which it closes in the end, until Shutdown. So do the others.
-func (p *clientPort) Serve(l net.Listener) error { return p.Doors.Serve(l, p.grpc.Serve, p.http.Serve) }
+func (p *clientPort) Serve(l net.Listener) error { return p.Doors.Serve(l, p.serveCalls, p.http.Serve) }
 
 // ServeGRPC serves only gRPC on l.
-func (p *clientPort) ServeGRPC(l net.Listener) error { return p.Doors.Serve(l, p.grpc.Serve, nil) }
+func (p *clientPort) ServeGRPC(l net.Listener) error { return p.Doors.Serve(l, p.serveCalls, nil) }
 
 // ServeHTTP serves only HTTP on l.
 func (p *clientPort) ServeHTTP(l net.Listener) error { return p.Doors.Serve(l, nil, p.http.Serve) }
@@ -59,6 +60,8 @@ func (p *clientPort) ServeHTTP(l net.Listener) error { return p.Doors.Serve(l, n
 func (p *clientPort) ServeMetrics(l net.Listener) error {
 	return p.Doors.Serve(l, nil, p.metrics.Serve)
 }
+
+func (p *clientPort) serveCalls(l net.Listener) error { return p.grpc.Serve(bdp.Listener(l)) }
 
 // ServeSelf serves the member's connection to itself. Until it runs, calls on that connection wait.
 func (p *clientPort) ServeSelf() error {

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/server"
+	"github.com/quorumkv/quorumkv/server/bdp"
 )
 
 func main() {
@@ -49,7 +50,7 @@ func run(args []string) error {
 	defer restore()
 	context.AfterFunc(ctx, s.Stop)
 	fmt.Println("ready to serve client requests") // what the harness waits for
-	return s.Serve(listener)
+	return s.Serve(bdp.Listener(listener))
 }
 
 type kv struct{ pb.UnimplementedKVServer }
