@@ -2,6 +2,7 @@ package apply
 
 import (
 	"fmt"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
@@ -160,6 +161,13 @@ func (m *Machine) applyBatch(data []byte, term uint64, self RequestID, results [
 	if m.commands, err = appendBatch(m.commands[:0], data); err != nil {
 		return nil, err
 	}
+	own := 0
+	for i := range m.commands {
+		if m.commands[i].ID.Member == self.Member {
+			own++
+		}
+	}
+	results = slices.Grow(results, own)
 	for i := range m.commands {
 		if results, err = m.applyCommand(&m.commands[i], term, self, results); err != nil {
 			return nil, err

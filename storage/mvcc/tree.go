@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// maxEntries keeps nodes small: nearly every put copies the leaf that it changes.
+	// maxEntries keeps nodes small: nearly every new key has its leaf copied.
 	maxEntries = 32
 	// minEntries is below half of that, so that keys which come and go do not split and join the same nodes for ever.
 	minEntries = maxEntries / 4
@@ -38,10 +38,13 @@ type node struct {
 	count      int // keys in it and below
 	// names are the keys of a leaf. Else they part the children: a name is above all keys of the child before it, and not above any of those
 	// of the child behind it.
-	names    names
-	borrowed bool // the memory of the names belongs to an older node
-	items    []item
-	children []*node
+	names      names
+	borrowed   bool  // the memory of the names belongs to an older node
+	shared     bool  // so does that of the items
+	next       uint8 // the position behind the key that was added last
+	items      []item
+	amendments []amendment // of shared items, the newest last
+	children   []*node
 }
 
 func (n *node) leaf() bool { return n.children == nil }
@@ -55,7 +58,7 @@ func (n *node) child(key string) int {
 	return i
 }
 
-func (n *node) entry(i int) entry { return entry{n.names.at(i), &n.items[i]} }
+func (n *node) entry(i int) entry { return entry{n.names.at(i), n.item(i)} }
 
 func (n *node) recount() {
 	n.count = len(n.items)
@@ -138,7 +141,7 @@ func (t *tree) putIn(n *node, key string, next func(was *item) item) (*node, par
 		if !found {
 			return n, t.insert(n, i, key, next(nil))
 		}
-		n.items[i] = next(&n.items[i])
+		n.amend(i, next(n.item(i)))
 		return n, parted{}
 	}
 	i := n.child(key)
@@ -155,14 +158,15 @@ func (t *tree) putIn(n *node, key string, next func(was *item) item) (*node, par
 
 // insert adds a key to a leaf that may be changed.
 func (t *tree) insert(n *node, i int, key string, it item) (p parted) {
+	n.unshare(roomFor(len(n.items)))
 	to := n
 	if n.names.len() == maxEntries {
 		at := maxEntries / 2
-		if i == maxEntries {
-			at = maxEntries // keys that come in order leave full leaves behind
+		if i == maxEntries || i > at && i == int(n.next) {
+			at = i // keys that come in order leave full leaves behind, also where those of another prefix follow
 		}
 		p = t.split(n, at)
-		if i >= at {
+		if i > at || at == maxEntries {
 			to, i = p.right, i-at
 		}
 	}
@@ -172,6 +176,7 @@ func (t *tree) insert(n *node, i int, key string, it item) (p parted) {
 	}
 	to.items = slices.Insert(to.items, i, it)
 	to.count++
+	to.next = uint8(i + 1)
 	if p.right != nil {
 		p.name = above(n.names.at(n.names.len()-1), p.right.names.at(0))
 	}
@@ -269,6 +274,7 @@ func (t *tree) removeIn(n *node, key string) {
 	if n.leaf() {
 		i, _ := n.names.search(key)
 		removeName(n, i)
+		n.unshare(0)
 		n.items = slices.Delete(n.items, i, i+1)
 		return
 	}
@@ -282,7 +288,9 @@ func (t *tree) removeIn(n *node, key string) {
 
 // refill joins child i, or the one before it, which has become small, with the other, or shares their entries evenly.
 func (t *tree) refill(n *node, i int) {
-	left, right := t.own(n.children[i-1]), n.children[i]
+	left, right := t.own(n.children[i-1]), t.own(n.children[i])
+	left.unshare(0)
+	right.unshare(0)
 	n.children[i-1] = left
 	size := len(left.names.text) + len(n.names.at(i-1)) + len(right.names.text)
 	all := left.names.part(0, left.names.len(), size, left.names.len()+1+right.names.len())
@@ -315,11 +323,9 @@ func (t *tree) own(n *node) *node {
 	if n.generation == t.generation {
 		return n
 	}
-	c := &node{generation: t.generation, count: n.count, names: n.names, borrowed: true, children: slices.Clone(n.children)}
-	if n.leaf() {
-		c.items = slices.Clone(n.items)
-	}
-	return c
+	c := *n
+	c.generation, c.borrowed, c.shared, c.children = t.generation, true, n.leaf(), slices.Clone(n.children)
+	return &c
 }
 
 // fit gives back what a node does not need.

@@ -57,6 +57,9 @@ func testTree(t *testing.T, rng *rand.Rand) {
 			}
 			key := key(n)
 			now++
+			if rng.IntN(10) == 0 { // as often as views are taken, so that leaves are amended
+				tr.copy()
+			}
 			was, there := model[key]
 			if removing {
 				if got := tr.remove(key); got != there {
@@ -255,8 +258,15 @@ func TestKeysInMemory(t *testing.T) {
 				x.copy()
 			}
 		}
+		for n, i := range at[:keys/4] { // overwritten keys leave amendments
+			x.put(key(i), func(*item) item { return item{} })
+			if n%60 == 0 {
+				x.copy()
+			}
+		}
 		runtime.GC()
 		runtime.ReadMemStats(&after)
+		runtime.KeepAlive(at)
 		bytes := float64(after.HeapAlloc-before.HeapAlloc)/keys - float64(len(key(0)))
 		objects := float64(after.HeapObjects-before.HeapObjects) / keys
 		t.Logf("keys %s take %.0f bytes beside their own, and %.2f objects", order, bytes, objects)

@@ -167,6 +167,25 @@ var stateBugs = []Bug{
 		Test: &mutant.Test{Package: "storage/mvcc", Run: "TestTree"},
 	},
 	{
+		Name: "amendments-dropped",
+		What: "A leaf that copies the histories it has shared forgets what it has amended since: reads get overwritten values.",
+		Edits: []mutant.Edit{{
+			File: "storage/mvcc/amend.go",
+			Old:  "range n.amendments {",
+			New:  "range n.amendments[:0] {",
+		}},
+	},
+	{
+		Name: "put-in-older-views",
+		What: "A put writes to the histories that its leaf shares with views: they find a row that is not theirs.",
+		Edits: []mutant.Edit{{
+			File: "storage/mvcc/amend.go",
+			Old:  "if !n.shared || len(n.amendments) == maxAmendments {\n		n.unshare(0)\n",
+			New:  "if len(n.amendments) == 0 {\n",
+		}},
+		Test: &mutant.Test{Package: "storage/mvcc", Run: "TestTree"},
+	},
+	{
 		Name: "overlay-overlaps-file",
 		What: "Old history is read from the file beyond the revision at which the one in memory begins (etcd #17247): " +
 			"watchers get the events of the overlap twice.",
