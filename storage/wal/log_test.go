@@ -515,3 +515,15 @@ func TestCreateInMissingParent(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// TestFirstSegmentIsShort: a whole one would cost a new member 64 MiB of zeros, which its first start reads and removes.
+func TestFirstSegmentIsShort(t *testing.T) {
+	f := memfs.New(1, "")
+	must(t, Create(f, testDir, Config{Seed: testConfig.Seed}, origin))
+	file, size, err := openBlank(f, segmentName(testDir, 1))
+	must(t, err)
+	must(t, file.Close())
+	if size > bootSegmentBytes {
+		t.Errorf("the first segment has %d bytes", size)
+	}
+}
