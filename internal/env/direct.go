@@ -7,14 +7,18 @@ const (
 	directBlock = 4096
 	// directChunk is the most that one direct write takes along: large enough that a segment costs few calls.
 	directChunk = 1 << 20
-	// directIdle is the most memory that a file keeps for its next writes when the last one was small.
+	// directIdle is the most memory that a file keeps after directCalm small writes in a row. Under load small and large ones take turns.
 	directIdle = 64 << 10
+	directCalm = 16
 	// directLeast is the size from which on files are written directly.
 	directLeast = 1 << 20
 )
 
-// zeros is what Create fills files with; never written to.
-var zeros = alignedBuffer(directChunk)
+// zeros is what Create fills files with; never written to. It is not on the heap, which would be allowed as much garbage beside it.
+var (
+	zeroMemory [directChunk + directBlock]byte
+	zeros      = aligned(zeroMemory[:])
+)
 
 // alignedTo tells whether address and length are multiples of a power of two.
 func alignedTo(p []byte, of int) bool {
@@ -22,8 +26,11 @@ func alignedTo(p []byte, of int) bool {
 }
 
 // alignedBuffer is one whose address is as direct writes want it.
-func alignedBuffer(size int) []byte {
-	b := make([]byte, size+directBlock)
+func alignedBuffer(size int) []byte { return aligned(make([]byte, size+directBlock)) }
+
+// aligned returns the part of b that has such an address, and is one block shorter.
+func aligned(b []byte) []byte {
+	size := len(b) - directBlock
 	skip := -int(uintptr(unsafe.Pointer(unsafe.SliceData(b)))) & (directBlock - 1)
 	return b[skip : skip+size : skip+size]
 }

@@ -80,9 +80,16 @@ func TestDirectFile(t *testing.T) {
 	}
 	check()
 	write(2*directIdle, end)
-	write(1, end+2*directIdle)
-	if end += 2*directIdle + 1; len(d.buf) > directIdle {
-		t.Fatalf("%d bytes are kept behind a small write", len(d.buf))
+	end += 2 * directIdle
+	for i := range directCalm {
+		if len(d.buf) <= directIdle {
+			t.Fatalf("the memory for large writes is gone after %d small ones", i)
+		}
+		write(1, end)
+		end++
+	}
+	if len(d.buf) > directIdle {
+		t.Fatalf("%d bytes are kept behind small writes", len(d.buf))
 	}
 	write(int(size-end), end) // to the very end
 	check()
