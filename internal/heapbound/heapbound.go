@@ -1,9 +1,9 @@
-// Package heapbound keeps a heap from taking twice the memory of what is live in it.
+// Package heapbound keeps a quiet heap from taking twice the memory of what is live in it.
 //
-// Go collects garbage when the heap has doubled. A member that holds the index of millions of keys would let as much garbage
-// gather as they take, and one that had a busy minute would keep its garbage for the quiet hours that follow. To collect
-// costs what is live, which does not matter every few seconds. So with a bound the heap may grow by what it grows in that time,
-// within limits: at least by a third; at most by 64 MiB, or a third if that is more; and never more than Go lets it.
+// Go collects garbage when the heap has doubled. That suits a busy member. But one that had a busy minute would keep its garbage for the
+// quiet hours that follow. To collect costs what is live, which does not matter every few seconds. So with a bound the heap may grow by what
+// it grows in that time: at least by a third, and at most by about what Go allows. When a burst is over, its memory goes back to
+// the system.
 //
 // While a member starts nothing is collected: what it loads is there to stay, and to look through it each time that it has
 // grown takes a tenth of the time of a start.
@@ -16,13 +16,19 @@ import (
 	"runtime/metrics"
 	"sync"
 	"time"
+
+	"github.com/quorumkv/quorumkv/internal/machine"
 )
 
 const (
-	// leastPercent is for the largest heaps, and for those that grow slowly.
+	// leastPercent is for heaps that grow slowly.
 	leastPercent = 33
-	// mostGrowth is what a heap may grow by however fast it does, unless that is less than a third.
-	mostGrowth     = 64 << 20
+	// bufferBytes of a busy member's heap are buffers. They cost the collector nothing, so they earn no room for garbage, unless the heap
+	// would then grow by less than smallGrowth: each collection also has a fixed cost.
+	bufferBytes = 10 << 20
+	smallGrowth = 20 << 20
+	// A heap that would take more than a quarter of the memory stays as small as it can: the rest is for clients and the state file.
+	memoryShare    = 4
 	defaultPercent = 100
 	// patience is how long a heap need not be collected, unless Go's rule says so.
 	patience = 4 * time.Second
@@ -39,7 +45,7 @@ func Set() (loaded func()) {
 		return func() {}
 	}
 	debug.SetGCPercent(off)
-	t := &tuner{percent: off, at: time.Now(), samples: []metrics.Sample{
+	t := &tuner{percent: off, memory: float64(machine.Memory()), at: time.Now(), samples: []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"},
 		{Name: "/gc/heap/allocs:bytes"},
 	}}
@@ -49,7 +55,10 @@ func Set() (loaded func()) {
 			t.tune()
 		}
 	}()
-	return t.tune
+	return sync.OnceFunc(func() {
+		t.tune()
+		go releaseAtRest()
+	})
 }
 
 // tuner sets the percentage anew after each collection, and from time to time, since a heap that has ceased to grow is not
@@ -57,6 +66,7 @@ func Set() (loaded func()) {
 type tuner struct {
 	mu      sync.Mutex
 	percent int
+	memory  float64 // that the process may use
 	// samples are the parts of what the percentage is of, and all that was ever allocated.
 	samples []metrics.Sample
 	// at and allocated are of the last time.
@@ -82,14 +92,15 @@ func (t *tuner) tune() {
 	rate := float64(allocated-t.allocated) / max(now.Sub(t.at), time.Millisecond).Seconds()
 	t.at, t.allocated = now, allocated
 	// Setting it stops the world for a moment: not for a small difference.
-	if p := percent(live, rate); p > t.percent+t.percent/8 || p < t.percent-t.percent/8 {
+	if p := percent(live, rate, t.memory); p > t.percent+t.percent/8 || p < t.percent-t.percent/8 {
 		t.percent = p
 		debug.SetGCPercent(p)
 	}
 }
 
 // percent returns by how much a heap may grow of which so many bytes are live, and that so many are added to in a second.
-func percent(live uint64, rate float64) int {
-	growth := min(rate*patience.Seconds(), mostGrowth)
+func percent(live uint64, rate, memory float64) int {
+	room := min(float64(live)-bufferBytes, memory/memoryShare-float64(live))
+	growth := min(rate*patience.Seconds(), max(room, smallGrowth))
 	return int(max(leastPercent, min(defaultPercent, growth*100/float64(max(live, 1)))))
 }

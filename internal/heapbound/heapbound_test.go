@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumkv/quorumkv/internal/machine"
 )
 
 func TestPercent(t *testing.T) {
@@ -19,11 +21,21 @@ func TestPercent(t *testing.T) {
 		rate float64
 		want int
 	}{
-		{0, fast, 100}, {1, fast, 100}, {64 << 20, fast, 100}, {128 << 20, fast, 50}, {256 << 20, fast, 33}, {1 << 40, fast, 33},
+		{0, fast, 100}, {1, fast, 100}, {16 << 20, fast, 100}, {25 << 20, fast, 80}, {40 << 20, fast, 75}, {1 << 30, fast, 99},
+		{8 << 30, fast, 50}, {1 << 40, fast, 33},
 		{0, 0, 33}, {1 << 20, slow, 100}, {8 << 20, slow, 50}, {64 << 20, slow, 33}, {1 << 40, slow, 33},
 	} {
-		if got := percent(c.live, c.rate); got != c.want {
+		if got := percent(c.live, c.rate, 64<<30); got != c.want {
 			t.Errorf("a heap with %d live bytes that grows by %v a second may grow by %d %%, want %d", c.live, c.rate, got, c.want)
+		}
+	}
+}
+
+// A heap that doubled in a small container would have its process killed.
+func TestLittleMemory(t *testing.T) {
+	for live, want := range map[uint64]int{100 << 20: 90, 160 << 20: 60, 256 << 20: 33, 600 << 20: 33} {
+		if got := percent(live, 1<<30, 1<<30); got != want {
+			t.Errorf("with 1 GiB a busy heap of %d MiB may grow by %d %%, want %d", live>>20, got, want)
 		}
 	}
 }
@@ -36,7 +48,7 @@ const large, small = 256, 32
 
 func TestMain(m *testing.M) {
 	how := os.Getenv(hold)
-	if how == "" {
+	if how == "" || how == "burst" {
 		os.Exit(m.Run())
 	}
 	if how == "bound" {
@@ -57,7 +69,7 @@ func goalHolding(mib int, busy, bound bool) (goal int) {
 	if busy {
 		rate = 1 << 30
 	}
-	promised := mib + mib*percent(uint64(mib)<<20, rate)/100
+	promised := mib + mib*percent(uint64(mib)<<20, rate, float64(machine.Memory()))/100
 	for i := 0; i < 10 || bound && i < 1000 && (goal < promised-mib/10 || goal > promised+mib/10); i++ {
 		if busy {
 			garbage = make([]byte, 16<<20)
@@ -92,17 +104,16 @@ func goals(t *testing.T, how string, environ ...string) (much, little, resting i
 	return much, little, resting
 }
 
-// A large heap is collected when it has grown by a third, one that is small again when it has doubled, as Go does it, and one
-// that hardly grows any more by a third again.
+// A busy heap is collected when it has doubled, but for its buffers, and one that hardly grows any more when it has grown by a third.
 func TestWhenHeapsAreCollected(t *testing.T) {
 	for _, c := range []struct {
-		name, how     string
-		environ       []string
-		much, resting int
+		name, how             string
+		environ               []string
+		much, little, resting int
 	}{
-		{"with a bound", "bound", nil, large * 4 / 3, small * 4 / 3},
-		{"without", "free", nil, large * 2, small * 2},
-		{"with GOGC, which is heeded", "bound", []string{"GOGC=100"}, large * 2, small * 2},
+		{"with a bound", "bound", nil, large*2 - 10, small*2 - 10, small * 4 / 3},
+		{"without", "free", nil, large * 2, small * 2, small * 2},
+		{"with GOGC, which is heeded", "bound", []string{"GOGC=100"}, large * 2, small * 2, small * 2},
 	} {
 		much, little, resting := goals(t, c.how, c.environ...)
 		for _, g := range []struct {
@@ -110,7 +121,7 @@ func TestWhenHeapsAreCollected(t *testing.T) {
 			got, want int
 		}{
 			{fmt.Sprintf("a heap of %d MiB", large), much, c.much},
-			{fmt.Sprintf("a heap of %d MiB, once larger,", small), little, small * 2},
+			{fmt.Sprintf("a heap of %d MiB, once larger,", small), little, c.little},
 			{fmt.Sprintf("a heap of %d MiB that rests", small), resting, c.resting},
 		} {
 			if g.got < g.want*9/10 || g.got > g.want*11/10 {
@@ -161,6 +172,33 @@ func TestNothingIsCollectedWhileLoading(t *testing.T) {
 				t.Fatalf("%v later the heap is still not collected", time.Since(begin))
 			}
 			runtime.Gosched()
+		}
+	}
+}
+
+// TestMemoryGoesBackAfterBurst turns the collector off, so that nothing else takes the garbage.
+func TestMemoryGoesBackAfterBurst(t *testing.T) {
+	if os.Getenv(hold) != "burst" { // in a process of its own: the tuners of other tests never end
+		c := exec.Command(os.Args[0], "-test.run="+t.Name())
+		c.Env = append(os.Environ(), hold+"=burst", "GOGC=off")
+		if out, err := c.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		return
+	}
+	garbage = make([]byte, large<<20)
+	garbage = nil
+	go releaseAtRest()
+	begin := time.Now()
+	for range time.Tick(restInterval / 10) {
+		var s runtime.MemStats
+		runtime.ReadMemStats(&s)
+		held := s.HeapSys - s.HeapReleased
+		if held < leastRelease {
+			return
+		}
+		if time.Since(begin) > time.Minute {
+			t.Fatalf("the heap still holds %d MiB", held>>20)
 		}
 	}
 }
