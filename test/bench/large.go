@@ -30,7 +30,10 @@ func memoryRow(t *turn) sample {
 // restartRow: a follower with a large store is stopped and started; until it answers a linearizable read.
 func restartRow(t *turn) sample {
 	t.s.fill(t.ctx, t.h, t.size.large)
-	node := t.s.cluster.Nodes[t.s.cluster.Followers()[0]]
+	return t.restart(t.s.cluster.Nodes[t.s.cluster.Followers()[0]])
+}
+
+func (t *turn) restart(node *cluster.Node) sample {
 	node.Stop()
 	begin := time.Now()
 	node.Start()

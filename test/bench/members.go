@@ -23,6 +23,7 @@ const (
 	removeGap = "gap when the leader is removed"
 	joinTime  = "votes after"
 	rateThen  = "puts beside it / before"
+	rateAfter = "puts with four members / before"
 	rateFirst = "puts before"
 )
 
@@ -92,9 +93,11 @@ func (t *turn) joinBeside(pace time.Duration, started func(*cluster.Node)) sampl
 		took = t.join(started)
 		cpu = t.s.cluster.Nodes[len(t.s.cluster.Nodes)-1].CPU()
 	})
+	after := w.during(t, func() { t.wait(t.size.duration) }) // what a fourth member costs without any copying
 	t.leave(len(t.s.cluster.Nodes) - 1)
 	return sample{
 		joinTime: took.Seconds(), nodeCPU: cpu.Seconds(), rateFirst: before.rate, rateThen: beside.rate / before.rate, addGap: beside.gap.Seconds(),
+		rateAfter: after.rate / before.rate,
 	}
 }
 

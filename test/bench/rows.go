@@ -68,7 +68,8 @@ type row struct {
 	tls   bool
 	// distance is how long a message takes from member to member.
 	distance time.Duration
-	times    int // rounds for each of the size's; default 1
+	times    int  // rounds for each of the size's; default 1
+	single   bool // one round only: it takes minutes
 }
 
 // line is a line of the table: one figure of a row, and what is asked of it.
@@ -146,19 +147,20 @@ var rows = []row{
 	}},
 	// The same work with etcd's own tool, which takes more of the processor than all servers together.
 	{name: "tool-put-1000", what: "put with etcd's benchmark tool, 1,000 clients on 100 connections",
-		measure: toolRow(1000, 60_000, "put", "--val-size=256", "--key-space-size=10000"), lines: []line{
+		echo: true, measure: toolRow(1000, 60_000, "put", "--val-size=256", "--key-space-size=10000"), lines: []line{
 			faster("put with etcd's benchmark tool, 1,000 clients on 100 connections", 1.8, 0),
 			lower("the same: p99 latency", p99, seconds, 0),
 			lower("the same: server CPU seconds per 100,000 puts, all nodes", serverCPU, cpuSeconds, 0.5),
 			lower("the same: memory of all nodes afterwards (without mapped files)", heapMemory, inBytes, 1.0),
 		}},
 	{name: "tool-range-1000", what: "linearizable range with etcd's benchmark tool, 1,000 clients on 100 connections",
-		measure: toolRow(1000, 100_000, "range", "00000000"), lines: []line{
+		echo: true, measure: toolRow(1000, 100_000, "range", "00000000"), lines: []line{
 			faster("range with etcd's benchmark tool, one key, linearizable, 1,000 clients on 100 connections", 1.45, 0),
 		}},
-	{name: "tool-put-1", what: "put with etcd's benchmark tool, 1 client", measure: toolRow(1, 3000, "put", "--val-size=256"), lines: []line{
-		lower("put with etcd's benchmark tool, 1 client: mean latency", mean, seconds, 0.7),
-	}},
+	{name: "tool-put-1", what: "put with etcd's benchmark tool, 1 client",
+		echo: true, measure: toolRow(1, 3000, "put", "--val-size=256"), lines: []line{
+			lower("put with etcd's benchmark tool, 1 client: mean latency", mean, seconds, 0.7),
+		}},
 	{name: "client-txn-300", what: "transactions, compare-and-swap, with etcd's Go client, 300 clients on 100 connections",
 		measure: goClientTxnRow(300), lines: []line{
 			faster("txn compare-and-swap with etcd's Go client, 300 clients on 100 connections", 1.8, 0),
@@ -186,6 +188,15 @@ var rows = []row{
 		measure: compactionRow, lines: []line{
 			{work: "writes while compaction of 1,000,000 revisions runs: p99 by p99 idle", figure: slowdown, unit: times,
 				own: 1.5, small: true},
+		}},
+	{name: "many-keys", what: "one member grows to 10,000,000 keys, lists them and starts again", fresh: true, nodes: 1, single: true,
+		measure: manyKeysRow, lines: []line{
+			lower("one member, keys of 39 bytes, 12 clients with 100 puts at a time (one round): the first million", firstPart, seconds, 0),
+			lower("the same: the tenth million", lastPart, seconds, 0),
+			lower("10,000,000 keys: memory (without mapped file)", heapMemory, inBytes, 0),
+			{work: "10,000,000 keys: restart to ready", figure: readyTime, unit: seconds, own: 10, small: true},
+			lower("10,000,000 keys: count all", countTime, seconds, 0),
+			lower("10,000,000 keys: a page of 500 (the Kubernetes list)", pageTime, seconds, 0),
 		}},
 	{name: "snapshot", what: "a snapshot of 1,000,000 keys with 1 KiB each is saved, beside 1,000 puts per second", fresh: true,
 		measure: snapshotRow, lines: []line{
@@ -231,6 +242,9 @@ var quickRows = []string{"put-1000", "put-1", "range-1000", "range-serializable-
 
 // rounds of a row.
 func (z size) roundsOf(r row) int {
+	if r.single {
+		return 1
+	}
 	if z.once {
 		return z.rounds
 	}

@@ -218,12 +218,17 @@ func (s *system) putAll(from, to int) (method string, request encoded) {
 	if to-from == 1 {
 		return putMethod, s.put(s.key(from))
 	}
+	return txnMethod, putsOf(s.key, from, to, s.value)
+}
+
+// putsOf is a transaction that puts to keys from..to-1.
+func putsOf(key func(int) []byte, from, to int, value []byte) encoded {
 	txn := &pb.TxnRequest{}
 	for k := from; k < to; k++ {
-		put := &pb.PutRequest{Key: s.key(k), Value: s.value}
+		put := &pb.PutRequest{Key: key(k), Value: value}
 		txn.Success = append(txn.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}})
 	}
-	return txnMethod, encode(txn)
+	return encode(txn)
 }
 
 // insist sends a write until it is acknowledged, for a while: on a machine with other work, leaders change now and then.

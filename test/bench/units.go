@@ -62,5 +62,6 @@ var unitOf = map[string]unit{
 	saveTime: seconds, savedP99: seconds, slowdown: times, killGap: seconds, stopGap: seconds,
 	calmGap: seconds, addGap: seconds, removeGap: seconds, joinTime: seconds, rateFirst: perSecond, rateThen: times,
 	leaderPut: seconds, followerPut: seconds, leaderRange: seconds, followerRange: seconds,
-	openRate: perSecond, usersRate: times,
+	openRate: perSecond, usersRate: times, rateAfter: times,
+	firstPart: seconds, lastPart: seconds, firstCPU: cpuSeconds, lastCPU: cpuSeconds, countTime: seconds, pageTime: seconds,
 }
