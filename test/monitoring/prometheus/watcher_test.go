@@ -48,6 +48,14 @@ func begin(t *testing.T) (*cluster.Cluster, *Watcher) {
 		}
 		w.Pass(interval)
 	}
+	// These minutes pass in less than a second. What members do by their own clock has to happen in the last one, too.
+	n := c.Nodes[0]
+	for _, name := range []string{"etcd_network_peer_round_trip_time_seconds_count", "etcd_disk_backend_commit_duration_seconds_count"} {
+		before, _ := n.Metric(name)
+		put(t, client, name)
+		n.AwaitMetric(name, func(count float64) bool { return count > before })
+	}
+	w.Pass(interval)
 	return c, w
 }
 
