@@ -29,6 +29,7 @@ type chronicle struct {
 	term       uint64
 	since      time.Time // when this member first knew that leader in that term, or lost the last one
 	last       uint64    // that led
+	lastTerm   uint64    // in which it did
 	vacancy    bool      // there is an event for the lack of a leader
 	status     raftnode.Status
 	view       *apply.View
@@ -120,11 +121,13 @@ func (c *chronicle) compareLeader(now time.Time, s raftnode.Status, note func(st
 	case s.Leader == c.leader && (s.Term == c.term || s.Leader == 0) && c.observed:
 		if s.Leader == 0 && !c.vacancy && now.Sub(c.since) >= vacancyPatience {
 			c.vacancy = true
-			note("There is no leader")
+			note("# has no leader", s.MemberID) // the others may have one
 		}
 		return
 	case s.Leader != 0 && c.last == 0:
 		note("# leads", s.Leader)
+	case s.Leader != 0 && s.Leader == c.last && s.Term == c.lastTerm: // nobody was elected: this member was cut off
+		note("# hears the leader again", s.MemberID)
 	case s.Leader != 0 && s.Leader == c.last:
 		note("# was elected again", s.Leader)
 	case s.Leader != 0:
@@ -132,7 +135,7 @@ func (c *chronicle) compareLeader(now time.Time, s raftnode.Status, note func(st
 	}
 	c.leader, c.term, c.since, c.vacancy = s.Leader, s.Term, now, false
 	if s.Leader != 0 {
-		c.last = s.Leader
+		c.last, c.lastTerm = s.Leader, s.Term
 	}
 }
 

@@ -41,6 +41,8 @@ func TestChronicle(t *testing.T) {
 		observe(func() {})
 	}
 	observe(func() { s.Leader, s.Term = 2, 4 })
+	observe(func() { s.Leader = 0 })
+	observe(func() { s.Leader = 2 })
 
 	var got []string
 	for _, e := range c.events {
@@ -48,7 +50,8 @@ func TestChronicle(t *testing.T) {
 	}
 	want := []string{
 		"n1 leads", "n2 leads in place of n1", "n1 repaired a damaged file", "Alarm NOSPACE of n2",
-		"n2 was removed from the cluster", "Alarm NOSPACE of n2 is over", "There is no leader", "n2 was elected again",
+		"n2 was removed from the cluster", "Alarm NOSPACE of n2 is over", "n1 has no leader", "n2 was elected again",
+		"n1 hears the leader again",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("%q\nwant %q", got, want)

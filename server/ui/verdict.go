@@ -122,15 +122,15 @@ func start(missing []string, majorityLost bool) []task {
 	if len(missing) == 0 {
 		return []task{}
 	}
-	them, their := "it", "its"
+	their := "its"
 	if len(missing) > 1 {
-		them, their = "them", "their"
+		their = "their"
 	}
 	t := task{What: fmt.Sprintf("Start %s, or look at %s network.", list(missing), their)}
 	if majorityLost {
 		t.Do = fmt.Sprintf("If %s data is lost for good, `quorumctl recover DIR --plan` says what can be saved from this member.", their)
 	} else {
-		t.Do = fmt.Sprintf("If %s data is lost for good, let a new member join, and remove %s with `quorumctl member remove --dead`.", their, them)
+		t.Do = fmt.Sprintf("If %s data is lost for good, let a new member join, and remove %s with `quorumctl member remove --dead`.", their, list(missing))
 	}
 	return []task{t}
 }

@@ -15,7 +15,7 @@ export function draw(figure, title, now, {start, step, values}, format) {
     const y = (v) => height - v / most * height;
     const line = values.map((v, i) => `${i ? "L" : "M"}${x(i).toFixed(1)},${y(v).toFixed(1)}`).join("");
     const mark = element("line", {class: "mark", y1: 0, y2: height, visibility: "hidden"});
-    const readout = element("span", null, `at most ${format(most)}`);
+    const readout = element("span", null, `peak: ${format(most)}`);
     const usual = readout.textContent;
     const show = (event) => {
       const box = event.currentTarget.getBoundingClientRect();

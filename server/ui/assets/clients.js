@@ -60,11 +60,18 @@ const few = (n, format) => n === 0 ? "" : n < 1 ? "< 1" : format(n);
 // isBusy leaves out what nearly nothing happens to, if there are others.
 const isBusy = ({reads, writes}, i) => i < 5 || reads + writes >= 1;
 
+// The member looks at each lease. With this pause for each, in ms, that takes less than 1 % of a core.
+const pausePerLease = 100;
+let due = 0;
+
+export const refreshClients = () => Date.now() >= due && showClients();
+
 export function showClients() {
   show("busiest", "busiest", (list) => [table(["Keys below", "Reads", "Writes", "Bytes read", "Bytes written"], list.filter(isBusy).map((b) => [
     nameOf(decode(b.prefix)) || "(keys without a slash)", few(b.reads, number), few(b.writes, number), few(b.bytesRead, wholeBytes),
     few(b.bytesWritten, wholeBytes)]), "There were no requests for keys in the last minutes.", "numbers")]);
   show("locks", "leases", ({leases, queues, more}) => {
+    due = Date.now() + leases.length * pausePerLease;
     byID("leases").replaceChildren(
       table(["Lease", "Ends", "Keys"], leases.map((l) => [
         [l.id, may.writes && element("button", {type: "button", class: "link revoke", "aria-label": `Revoke lease ${l.id}`, onclick: () => revoke(l)}, "Revoke")],

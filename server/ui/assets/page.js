@@ -1,6 +1,6 @@
 // Connects the page with its member, and says so when that does not answer.
 
-import {showClients} from "./clients.js";
+import {refreshClients, showClients} from "./clients.js";
 import {byID, element, fill} from "./dom.js";
 import {showDrill, showDrills} from "./drills.js";
 import {atClock} from "./format.js";
@@ -30,7 +30,7 @@ function showView() {
 }
 
 // What clients hold is asked for anew while somebody looks at it.
-setInterval(() => view === "clients" && !document.hidden && showClients(), 10_000);
+setInterval(() => view === "clients" && !document.hidden && refreshClients(), 10_000);
 
 window.addEventListener("hashchange", () => view && showView());
 
