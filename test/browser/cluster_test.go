@@ -213,7 +213,7 @@ func otherPage(t *testing.T, p *page, n *cluster.Node) {
 
 // TestUserSeesHisPrefix: the page asks for a user, and shows only what that one may read.
 func TestUserSeesHisPrefix(t *testing.T) {
-	c, _, p := startPage(t, 1)
+	c, n, p := startPage(t, 1)
 	client, ctx := c.Client(), t.Context()
 	for _, do := range []func() error{
 		func() error { _, err := client.Put(ctx, "shop/price", "7"); return err },
@@ -258,6 +258,10 @@ func TestUserSeesHisPrefix(t *testing.T) {
 	}
 	evaluate[any](t, p, `location.hash = "clients"`)
 	p.await(t, says("watches", "permission denied"))
+	top(t, n, "", 1, "--user")
+	top(t, n, "--clients", 1, "--user")
+	top(t, n, "--clients --user=ann:secret", 0, "second: this user may not", "member: this user may not")
+	top(t, n, "--clients --user=root:root", 0, "billing/", "member: none")
 }
 
 // screenshots are of one page in all views, if somebody wants to see them.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"strings"
 	"time"
@@ -21,16 +22,35 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 )
 
-// streamPath is where a member tells what its page shows.
-const streamPath = "/ui/stream"
+// pagePath is where a member tells what its page shows.
+const pagePath = "/ui/"
+
+// topView calls show for each screen, until that fails or the member does.
+type topView func(ctx context.Context, post connection.Post, show func(topScreen) error) error
+
+// topScreen is what there is to show at one moment.
+type topScreen struct {
+	data     json.RawMessage
+	write    func(io.Writer)
+	complete bool // the first picture lacks the numbers of requests
+}
+
+func (v topView) follow(ctx context.Context, s *connection.Session, endpoint string, show func(topScreen) error) error {
+	post, err := s.PostTo(ctx, endpoint)
+	if err != nil {
+		return err
+	}
+	return v(ctx, post, show)
+}
 
 func newTop(run *program.Run) *cobra.Command {
-	return &cobra.Command{
+	var ofClients bool
+	cmd := &cobra.Command{
 		Use:   "top",
 		Short: "Show the cluster live: whether it is well, its members, requests and events",
 		Long: "Show the cluster live: whether it is well, and if not, what to do; its members, requests and events. It is what members\n" +
 			"show at http://MEMBER:2379/ui.\n\nOn a terminal it goes on until Ctrl-C, with another endpoint if one fails. Elsewhere, and with\n-w json, it is printed once.",
-		Example:           "  quorumctl top\n  quorumctl top > status.txt",
+		Example:           "  quorumctl top\n  quorumctl top --clients\n  quorumctl top > status.txt",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			printer, set, err := connection.Prepare(run, cmd, output.NewReport)
@@ -45,12 +65,18 @@ func newTop(run *program.Run) *cobra.Command {
 				return f
 			}
 			defer s.Close()
-			if size := screenSize(run); size != nil && cmd.Flag("write-out").Value.String() == "simple" {
-				return topLive(run, s, size)
+			view := followPictures
+			if ofClients {
+				view = followClients
 			}
-			return topOnce(s, printer)
+			if size := screenSize(run); size != nil && cmd.Flag("write-out").Value.String() == "simple" {
+				return topLive(run, s, view, size)
+			}
+			return topOnce(s, view, printer)
 		},
 	}
+	cmd.Flags().BoolVar(&ofClients, "clients", false, "show the busiest keys, locks and elections, watches and leases instead")
+	return cmd
 }
 
 // screenSize returns nil if the output is no terminal that can be drawn on.
@@ -70,17 +96,17 @@ func screenSize(run *program.Run) func() (width, height int) {
 
 var errShown = errors.New("shown")
 
-// topOnce waits for the second picture, which has the numbers of requests.
-func topOnce(s *connection.Session, printer output.Report) error {
+// topOnce prints the first complete screen.
+func topOnce(s *connection.Session, view topView, printer output.Report) error {
 	ctx, cancel := s.Context()
 	defer cancel()
 	var failed error
 	for _, ep := range s.Endpoints() {
-		failed = followPictures(ctx, s, ep, func(p *picture, data json.RawMessage) error {
-			if p.Reads == nil {
+		failed = view.follow(ctx, s, ep, func(screen topScreen) error {
+			if !screen.complete {
 				return nil
 			}
-			if err := printer.Print(data, func(w io.Writer) { p.write(w, time.Now()) }); err != nil {
+			if err := printer.Print(screen.data, screen.write); err != nil {
 				return err
 			}
 			return errShown
@@ -94,7 +120,11 @@ func topOnce(s *connection.Session, printer output.Report) error {
 
 func explainTop(s *connection.Session, err error) error {
 	f := s.Explain(err)
-	if strings.Contains(err.Error(), "404") {
+	refusal, refused := errors.AsType[*connection.HTTPError](err)
+	if refused && refusal.Login {
+		f.Hint("authentication is on: say who you are with --user")
+	}
+	if refused && refusal.Code == http.StatusNotFound {
 		f.Hint("the member runs an earlier build or etcd, or with --enable-ui=false; see `quorumctl endpoint status --cluster -w table`")
 	}
 	if len(f.Hints) == 0 {
@@ -108,8 +138,8 @@ const (
 	firstScreen = "\x1b[?25h\x1b[?1049l"
 )
 
-// topLive redraws the screen with each picture. If a member fails, the next one is asked.
-func topLive(run *program.Run, s *connection.Session, size func() (width, height int)) error {
+// topLive redraws the screen with each change. If a member fails, the next one is asked.
+func topLive(run *program.Run, s *connection.Session, view topView, size func() (width, height int)) error {
 	stop := run.UntilSignal()
 	defer stop.Release()
 	draw := func(write func(w io.Writer)) {
@@ -126,12 +156,12 @@ func topLive(run *program.Run, s *connection.Session, size func() (width, height
 	}()
 	for i := 0; ; i++ {
 		ep := s.Endpoints()[i%len(s.Endpoints())]
-		err := followPictures(stop.Ctx, s, ep, func(p *picture, _ json.RawMessage) error {
+		err := view.follow(stop.Ctx, s, ep, func(screen topScreen) error {
 			if !shown {
 				shown = true
 				io.WriteString(run.Output, otherScreen)
 			}
-			draw(func(w io.Writer) { p.write(w, time.Now()) })
+			draw(screen.write)
 			return nil
 		})
 		switch {
@@ -159,9 +189,12 @@ func fit(text string, width, height int) string {
 	return out.String()
 }
 
-// followPictures calls show for each picture until that fails or the stream ends, which is an error, too.
-func followPictures(ctx context.Context, s *connection.Session, endpoint string, show func(*picture, json.RawMessage) error) error {
-	return s.Follow(ctx, endpoint, streamPath, func(body io.Reader) error {
+// followPictures is the topView of the cluster. The end of the stream is an error.
+func followPictures(ctx context.Context, post connection.Post, show func(topScreen) error) error {
+	return post(ctx, pagePath+"stream", func(body io.Reader) error {
+		var hour topHour
+		var p *picture
+		screen := topScreen{write: func(w io.Writer) { p.write(w, &hour, time.Now()) }}
 		lines := bufio.NewReader(body)
 		event := ""
 		for {
@@ -181,14 +214,24 @@ func followPictures(ctx context.Context, s *connection.Session, endpoint string,
 				_ = json.Unmarshal([]byte(data), &why) // an empty reason is one as well
 				return exit.Errorf(exit.Failure, "%s", why.Message)
 			case event == "picture":
-				p := new(picture)
-				if err := json.Unmarshal([]byte(data), p); err != nil {
-					return fmt.Errorf("what the member sends is not understood: %w", err)
-				}
-				if err := show(p, json.RawMessage(data)); err != nil {
+				p, screen.data = new(picture), json.RawMessage(data)
+				err = json.Unmarshal(screen.data, p)
+			case event == "hour":
+				err = json.Unmarshal([]byte(data), &hour)
+			}
+			if err != nil {
+				return notUnderstood(err)
+			}
+			if ok && p != nil { // any event brings the times up to date
+				screen.complete = p.Reads != nil && hour.Reads != nil
+				if err := show(screen); err != nil {
 					return err
 				}
 			}
 		}
 	})
+}
+
+func notUnderstood(err error) error {
+	return fmt.Errorf("what the member sends is not understood: %w", err)
 }

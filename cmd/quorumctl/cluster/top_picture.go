@@ -1,14 +1,10 @@
 package cluster
 
 import (
-	"cmp"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
-	"unicode"
 )
 
 // picture is what a member's page shows, as far as a terminal has room for it. Times are in milliseconds since 1970.
@@ -42,7 +38,7 @@ type topRate struct{ PerSecond, Slow float64 }
 
 const topEvents = 10
 
-func (p *picture) write(w io.Writer, now time.Time) {
+func (p *picture) write(w io.Writer, hour *topHour, now time.Time) {
 	line := func(format string, args ...any) { fmt.Fprintln(w, printable(fmt.Sprintf(format, args...))) }
 	line("%s. %s", p.Headline, p.Meaning)
 	for _, t := range p.Tasks {
@@ -58,13 +54,12 @@ func (p *picture) write(w io.Writer, now time.Time) {
 		line("%s, %s.", p.Writes.text("writes"), p.Reads.text("reads"))
 	}
 	line("")
-	columns := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(columns, "MEMBER\tROLE\tSTATE\tDISK FREE\tDATA\tCERTIFICATES\tVERSION")
+	var members [][]string
 	for _, m := range p.Members {
-		fmt.Fprintln(columns, strings.Join(m.cells(now), "\t"))
+		members = append(members, m.cells(now))
 	}
-	_ = columns.Flush() // what cannot be written is found at the end of the run
-	line("")
+	writeColumns(w, members, "MEMBER", "ROLE", "STATE", "DISK FREE", "DATA", "CERTIFICATES", "VERSION")
+	hour.write(w)
 	for _, e := range p.Events[:min(len(p.Events), topEvents)] {
 		line("%s  %s", time.UnixMilli(e.Time).Format(time.DateTime), e.Text)
 	}
@@ -86,9 +81,6 @@ func (m *topMember) cells(now time.Time) []string {
 		if first != 0 {
 			cells[5] = "until " + time.UnixMilli(first).Format(time.DateOnly)
 		}
-	}
-	for i := range cells {
-		cells[i] = cmp.Or(printable(cells[i]), "-")
 	}
 	return cells
 }
@@ -122,35 +114,9 @@ func (m *topMember) state(now time.Time) string {
 }
 
 func (r *topRate) text(what string) string {
-	text := strconv.FormatFloat(r.PerSecond, 'f', -1, 64) + " " + what + " a second"
+	text := decimal(r.PerSecond) + " " + what + " a second"
 	if r.Slow > 0 {
-		text += fmt.Sprintf(" (99 %% within %s)", time.Duration(r.Slow*float64(time.Millisecond)).Round(10*time.Microsecond))
+		text += fmt.Sprintf(" (99 %% within %s)", milliseconds(r.Slow))
 	}
 	return text
-}
-
-func since(now time.Time, ms int64) string {
-	return max(0, now.Sub(time.UnixMilli(ms))).Truncate(time.Second).String()
-}
-
-func inBytes(n float64) string {
-	units := []string{"B", "kB", "MB", "GB", "TB", "PB"}
-	i := 0
-	for ; n >= 1000 && i < len(units)-1; i++ {
-		n /= 1000
-	}
-	return strconv.FormatFloat(n, 'g', 3, 64) + " " + units[i]
-}
-
-// printable writes out what would change the terminal: names come from elsewhere.
-func printable(text string) string {
-	var out strings.Builder
-	for _, r := range text {
-		if unicode.IsPrint(r) {
-			out.WriteRune(r)
-		} else {
-			out.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	return out.String()
 }

@@ -2,6 +2,7 @@ package connection
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,13 +17,34 @@ func (s *Session) ReadHTTP(ctx context.Context, endpoint, path string, read func
 	return s.doHTTP(ctx, endpoint, http.MethodGet, path, nil, read)
 }
 
-// Follow has read consume a stream that an endpoint serves over HTTP, on behalf of the user who is logged in.
-func (s *Session) Follow(ctx context.Context, endpoint, path string, read func(body io.Reader) error) error {
+// Post has read consume the answer to a POST without a body, which may be a stream.
+type Post func(ctx context.Context, path string, read func(body io.Reader) error) error
+
+// PostTo logs the user in once, and returns what makes requests to an endpoint on that user's behalf.
+func (s *Session) PostTo(ctx context.Context, endpoint string) (Post, error) {
 	token, err := s.token(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.doHTTP(ctx, endpoint, http.MethodPost, path, http.Header{"Authorization": {token}}, read)
+	return func(ctx context.Context, path string, read func(body io.Reader) error) error {
+		return s.doHTTP(ctx, endpoint, http.MethodPost, path, http.Header{"Authorization": {token}}, read)
+	}, nil
+}
+
+// HTTPError is an answer with another status than 200.
+type HTTPError struct {
+	Code int `json:"-"`
+	// Reason is what a member's page says of a call that it refuses. Login says that a user's name and password may help.
+	Reason string `json:"message"`
+	Login  bool   `json:"login"`
+}
+
+func (e *HTTPError) Error() string {
+	text := fmt.Sprintf("it answers %d %s", e.Code, http.StatusText(e.Code))
+	if e.Reason != "" {
+		text += fmt.Sprintf(": %q", e.Reason)
+	}
+	return text
 }
 
 // token is "" without a user, and while authentication is off.
@@ -76,7 +98,9 @@ func (s *Session) doHTTP(
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("it answers %s", response.Status)
+		refusal := &HTTPError{Code: response.StatusCode}
+		_ = json.NewDecoder(io.LimitReader(response.Body, 4<<10)).Decode(refusal) // other servers give no reason
+		return refusal
 	}
 	return read(response.Body)
 }

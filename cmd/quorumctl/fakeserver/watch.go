@@ -165,11 +165,17 @@ func serveMetrics(t *testing.T, l net.Listener) net.Listener {
 	grpcConns := &connListener{Listener: l, conns: make(chan net.Conn), closed: closed}
 	httpConns := &connListener{Listener: l, conns: make(chan net.Conn), closed: closed}
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/ui/stream" {
+		switch r.URL.Path {
+		case "/ui/stream":
 			io.WriteString(w, "event: picture\ndata: {\"headline\":\"All is well\",\"reads\":{\"perSecond\":1},\"writes\":{\"perSecond\":2}}\n\n")
-			return
+			io.WriteString(w, "event: hour\ndata: {\"reads\":[1]}\n\n")
+		case "/ui/busiest", "/ui/watches":
+			io.WriteString(w, "[]")
+		case "/ui/leases":
+			io.WriteString(w, "{}")
+		default:
+			io.WriteString(w, "# TYPE process_resident_memory_bytes gauge\nprocess_resident_memory_bytes 2.5165824e+07\n")
 		}
-		io.WriteString(w, "# TYPE process_resident_memory_bytes gauge\nprocess_resident_memory_bytes 2.5165824e+07\n")
 	})}
 	go server.Serve(httpConns)
 	t.Cleanup(func() { server.Close() })

@@ -1,0 +1,38 @@
+package cluster
+
+import (
+	"io"
+	"math"
+	"slices"
+)
+
+// topHour has the requests of the last hour, the oldest first: per second, and within how many milliseconds 99 % were answered.
+type topHour struct{ Reads, Writes, Slow []float64 }
+
+// hourBars leaves room for the other columns on a screen of 80.
+const hourBars = 36
+
+func (h *topHour) write(w io.Writer) {
+	var rows [][]string
+	add := func(what string, values []float64, text func(float64) string) {
+		if len(values) > 0 && slices.Max(values) > 0 {
+			rows = append(rows, []string{what, text(slices.Max(values)), bars(values)})
+		}
+	}
+	add("writes a second", h.Writes, decimal)
+	add("reads a second", h.Reads, decimal)
+	add("99 % within", h.Slow, milliseconds)
+	if rows != nil {
+		writeColumns(w, rows, "LAST HOUR", "PEAK", "UNTIL NOW")
+	}
+}
+
+// bars draws values of which one at least is above 0. Each bar is the highest of its time, so that no peak is lost.
+func bars(values []float64) string {
+	heights, peak := []rune(".▁▂▃▄▅▆▇█"), slices.Max(values)
+	var drawn []rune
+	for part := range slices.Chunk(values, (len(values)+hourBars-1)/hourBars) {
+		drawn = append(drawn, heights[int(math.Ceil(max(0, slices.Max(part))/peak*float64(len(heights)-1)))])
+	}
+	return string(drawn)
+}

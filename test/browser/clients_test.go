@@ -1,0 +1,53 @@
+package browser
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/test/cluster"
+)
+
+// top runs quorumctl top, which has to end with that code and to print what matches each pattern.
+func top(t *testing.T, n *cluster.Node, flags string, code int, patterns ...string) {
+	t.Helper()
+	args := append([]string{"top", "--command-timeout=30s", "--endpoints=" + n.ClientURL()}, strings.Fields(flags)...)
+	r := cluster.Run(t, cluster.Quorumctl(t), args, time.Minute)
+	out := r.Stdout + r.Stderr
+	if r.Code != code || strings.ContainsAny(out, "\x1b\a") {
+		t.Errorf("top %s: exit code %d, %q", flags, r.Code, out)
+	}
+	for _, pattern := range patterns {
+		if !regexp.MustCompile(pattern).MatchString(out) {
+			t.Errorf("top %s: no %s in\n%s", flags, pattern, out)
+		}
+	}
+}
+
+// TestClients: the page and the terminal both show who has an election and who waits, leases, watches and the busiest keys.
+func TestClients(t *testing.T) {
+	c, n, p := startPage(t, 1)
+	client, ctx := c.Client(), t.Context()
+	for _, candidate := range []string{"first", "second\x1b[31m"} {
+		lease, err := client.Grant(ctx, 600)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := client.Put(ctx, fmt.Sprintf("chair/%x", lease.ID), candidate, clientv3.WithLease(lease.ID)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	<-client.Watch(ctx, "shop/", clientv3.WithPrefix(), clientv3.WithCreatedNotify())
+
+	evaluate[any](t, p, `location.hash = "clients"`)
+	for element, text := range map[string]string{"locks": `second\x1b[31m`, "leases": "chair/", "watches": "shop/…", "busiest": "chair/"} {
+		p.await(t, says(element, text))
+	}
+	p.screenshots(t, "clients")
+	top(t, n, "", 0, "All is well", n.Name+" +leads")
+	top(t, n, "--clients", 0, `chair +first +second\\x1b\[31m`, `of 600s +chair/`, `127.0.0.1:\d+ +- +shop/\.\.\.`, `WRITTEN\nchair/ `)
+}
