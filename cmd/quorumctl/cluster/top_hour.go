@@ -23,6 +23,7 @@ func (h *topHour) write(w io.Writer) {
 	add("reads a second", h.Reads, decimal)
 	add("99 % within", h.Slow, milliseconds)
 	if rows != nil {
+		io.WriteString(w, "\n")
 		writeColumns(w, rows, "LAST HOUR", "PEAK", "UNTIL NOW")
 	}
 }

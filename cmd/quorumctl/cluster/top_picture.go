@@ -59,10 +59,10 @@ func (p *picture) write(w io.Writer, hour *topHour, now time.Time) {
 		members = append(members, m.cells(now))
 	}
 	writeColumns(w, members, "MEMBER", "ROLE", "STATE", "DISK FREE", "DATA", "CERTIFICATES", "VERSION")
-	hour.write(w)
 	for _, e := range p.Events[:min(len(p.Events), topEvents)] {
 		line("%s  %s", time.UnixMilli(e.Time).Format(time.DateTime), e.Text)
 	}
+	hour.write(w) // last, so that scripts find all other lines in the same place with and without it
 }
 
 func (m *topMember) cells(now time.Time) []string {

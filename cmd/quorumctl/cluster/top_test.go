@@ -32,6 +32,11 @@ func TestTopPicture(t *testing.T) {
 	if strings.ContainsAny(out.String(), "\x1b\a") {
 		t.Errorf("control characters are in %q", out.String())
 	}
+	var without strings.Builder
+	p.write(&without, &topHour{}, time.UnixMilli(1090000))
+	if !strings.HasPrefix(out.String(), without.String()) {
+		t.Errorf("the last hour moves other lines:\n%s", out.String())
+	}
 	if got := inBytes(999_700); got != "1 MB" {
 		t.Errorf("999,700 bytes are %s", got)
 	}
