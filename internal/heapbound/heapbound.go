@@ -23,9 +23,9 @@ import (
 const (
 	// leastPercent is for heaps that grow slowly.
 	leastPercent = 33
-	// bufferBytes of a busy member's heap are buffers. They cost the collector nothing, so they earn no room for garbage, unless the heap
-	// would then grow by less than smallGrowth: each collection also has a fixed cost.
+	// bufferBytes is about what a busy member holds in buffers. The collector does not scan them, so they do not count as live here.
 	bufferBytes = 10 << 20
+	// smallGrowth keeps a small heap from being collected too often: each collection has a fixed cost.
 	smallGrowth = 20 << 20
 	// A heap that would take more than a quarter of the memory stays as small as it can: the rest is for clients and the state file.
 	memoryShare    = 4
@@ -45,7 +45,7 @@ func Set() (loaded func()) {
 		return func() {}
 	}
 	debug.SetGCPercent(off)
-	t := &tuner{percent: off, memory: float64(machine.Memory()), at: time.Now(), samples: []metrics.Sample{
+	t := &tuner{percent: off, at: time.Now(), samples: []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"},
 		{Name: "/gc/heap/allocs:bytes"},
 	}}
@@ -66,7 +66,6 @@ func Set() (loaded func()) {
 type tuner struct {
 	mu      sync.Mutex
 	percent int
-	memory  float64 // that the process may use
 	// samples are the parts of what the percentage is of, and all that was ever allocated.
 	samples []metrics.Sample
 	// at and allocated are of the last time.
@@ -92,13 +91,14 @@ func (t *tuner) tune() {
 	rate := float64(allocated-t.allocated) / max(now.Sub(t.at), time.Millisecond).Seconds()
 	t.at, t.allocated = now, allocated
 	// Setting it stops the world for a moment: not for a small difference.
-	if p := percent(live, rate, t.memory); p > t.percent+t.percent/8 || p < t.percent-t.percent/8 {
+	if p := percent(live, rate, float64(machine.Memory())); p > t.percent+t.percent/8 || p < t.percent-t.percent/8 {
 		t.percent = p
 		debug.SetGCPercent(p)
 	}
 }
 
-// percent returns by how much a heap may grow of which so many bytes are live, and that so many are added to in a second.
+// percent returns by how much a heap may grow of which so many bytes are live, and that so many are added to in a second. memory is
+// what the process may use.
 func percent(live uint64, rate, memory float64) int {
 	room := min(float64(live)-bufferBytes, memory/memoryShare-float64(live))
 	growth := min(rate*patience.Seconds(), max(room, smallGrowth))

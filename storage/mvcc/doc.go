@@ -41,7 +41,7 @@
 // although the answer counts the whole range.
 //
 // Millions of keys must cost the garbage collector next to nothing. So the keys and rows of a leaf lie in memory without
-// pointers. A key takes some 65 bytes beside its own.
+// pointers. A key takes 65 to 80 bytes beside its own.
 //
 // Older rows are in one list for all keys, in the order in which they were superseded. Each is linked to the one before it of
 // its key, and to one a good way further back: any past state of a key is found in few steps.
