@@ -230,6 +230,22 @@ func TestTreeInOrder(t *testing.T) {
 	}
 }
 
+// TestTreeInOrderByPrefix has keys come in order below each of several prefixes: leaves must be well over half full.
+func TestTreeInOrderByPrefix(t *testing.T) {
+	const keys = 20_000
+	var tr tree
+	for i := range keys {
+		tr.put(fmt.Sprintf("%02d/%06d", i%20, i), func(*item) item { return item{} })
+	}
+	leaves := map[*node]bool{}
+	for c := tr.seek(""); c.more(); c.next() {
+		leaves[c.path[len(c.path)-1].n] = true
+	}
+	if each := keys / len(leaves); each < maxEntries*3/4 {
+		t.Errorf("a leaf has %d keys of %d", each, maxEntries)
+	}
+}
+
 // A row of the index costs its place there and nothing else: what every put allocates besides, millions would hold.
 func TestRowsAllocateNothing(t *testing.T) {
 	var w row
