@@ -7,14 +7,19 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
 
-// shownLeases is how many leases are described. For each, the member is asked.
-const shownLeases = 500
+const (
+	// shownLeases is how many leases are described. For each, the leader is asked.
+	shownLeases = 500
+	// askedAtOnce keeps that short if the leader is far away.
+	askedAtOnce = 50
+)
 
 // leases are those that a user may see, and the locks and elections that clients hold with them.
 type leases struct {
@@ -63,8 +68,10 @@ func (u *UI) describeLeases(ctx context.Context) (l leases, err error) {
 	l.Leases, l.Queues = []lease{}, []queue{}
 	l.More = max(0, len(all.GetLeases())-shownLeases)
 	queues := make(map[string]*queue)
-	for _, one := range all.GetLeases()[:min(len(all.GetLeases()), shownLeases)] {
-		t, err := client.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: one.GetID(), Keys: true})
+	shown := all.GetLeases()[:min(len(all.GetLeases()), shownLeases)]
+	times, errs := timesToLive(ctx, client, shown)
+	for i, one := range shown {
+		t, err := times[i], errs[i]
 		if status.Code(err) == codes.PermissionDenied || err == nil && t.GetTTL() < 0 { // somebody else's, or over
 			continue
 		}
@@ -97,4 +104,22 @@ func (u *UI) describeLeases(ctx context.Context) (l leases, err error) {
 	slices.SortFunc(l.Queues, func(a, b queue) int { return slices.Compare(a.Name, b.Name) })
 	slices.SortFunc(l.Leases, func(a, b lease) int { return cmp.Or(cmp.Compare(a.Left, b.Left), cmp.Compare(a.ID, b.ID)) })
 	return l, nil
+}
+
+// timesToLive has an answer or an error for each lease, up to the first error that is no refusal.
+func timesToLive(ctx context.Context, client pb.LeaseClient, of []*pb.LeaseStatus) ([]*pb.LeaseTimeToLiveResponse, []error) {
+	times, errs := make([]*pb.LeaseTimeToLiveResponse, len(of)), make([]error, len(of))
+	var asking sync.WaitGroup
+	for first := range min(len(of), askedAtOnce) {
+		asking.Go(func() {
+			for i := first; i < len(of); i += askedAtOnce {
+				times[i], errs[i] = client.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: of[i].GetID(), Keys: true})
+				if errs[i] != nil && status.Code(errs[i]) != codes.PermissionDenied {
+					return
+				}
+			}
+		})
+	}
+	asking.Wait()
+	return times, errs
 }

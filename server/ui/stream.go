@@ -1,8 +1,10 @@
 package ui
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
@@ -28,6 +30,16 @@ func (u *UI) serveStream(w http.ResponseWriter, r *http.Request, inside bool) {
 	if _, err := u.Permit(ctx); err != nil {
 		refuse(w, err)
 		return
+	}
+	var wants struct{ Clients bool }
+	_ = json.NewDecoder(http.MaxBytesReader(w, r.Body, bodyLimit)).Decode(&wants) // any other body, or none, asks for the overview
+	clients := make(chan []byte)
+	if inside && wants.Clients {
+		ctx, cancel := context.WithCancel(ctx)
+		var gathering sync.WaitGroup
+		gathering.Go(func() { u.followClients(ctx, clients) })
+		defer gathering.Wait()
+		defer cancel()
 	}
 	defer u.survey.open()()
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -65,6 +77,10 @@ func (u *UI) serveStream(w http.ResponseWriter, r *http.Request, inside bool) {
 		case <-now.changed:
 		case <-drillChanged:
 		case <-users:
+		case event := <-clients:
+			if !send("clients", event) {
+				return
+			}
 		case <-signs.C:
 			if !send("sign", []byte("{}")) {
 				return
@@ -79,12 +95,14 @@ func (u *UI) serveStream(w http.ResponseWriter, r *http.Request, inside bool) {
 type abilities struct {
 	Inside bool `json:"inside"` // shows what clients have stored
 	Writes bool `json:"writes"`
+	// Clients says that a stream has the event of that name, if its request has the body {"clients":true}.
+	Clients bool `json:"clients"`
 	// Scenarios of drills; nil if there can be none.
 	Scenarios []Scenario `json:"scenarios"`
 }
 
 func (u *UI) abilities(inside bool) abilities {
-	a := abilities{Inside: inside, Writes: inside && u.Writes}
+	a := abilities{Inside: inside, Writes: inside && u.Writes, Clients: inside}
 	if inside && u.Drills != nil {
 		a.Scenarios = u.Drills.Scenarios()
 	}

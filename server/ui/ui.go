@@ -2,7 +2,7 @@
 //
 // The page gets everything through one stream of server-sent events. While a page is open, one goroutine asks all members how they are,
 // once a second, over the connections that members have anyway; each page gets the same result. While none is open, only the chronicle
-// works, which keeps the last hour.
+// works, which keeps the last hour. A page that shows the clients has them in the same stream, see clients.go.
 //
 // # Who may see it
 //

@@ -51,3 +51,31 @@ func TestClients(t *testing.T) {
 	top(t, n, "", 0, "All is well", n.Name+" +leads")
 	top(t, n, "--clients", 0, `chair +first +second\\x1b\[31m`, `of 600s +chair/`, `127.0.0.1:\d+ +- +shop/\.\.\.`, `WRITTEN\nchair/ `)
 }
+
+// TestOneStream: the clients are shown and kept up to date by the stream alone, and the page never has two.
+func TestOneStream(t *testing.T) {
+	c, _, p := startPage(t, 1)
+	evaluate[any](t, p, `(() => {
+		const send = window.fetch;
+		let last;
+		window.asked = [];
+		window.fetch = (path, options) => {
+			asked.push(path + options.body + (last && !last.aborted ? " beside another stream" : ""));
+			last = options.signal;
+			document.body.dataset.asked = asked.length;
+			return send(path, options);
+		};
+		location.hash = "clients";
+	})()`)
+	p.await(t, says("leases", "There are no leases."))
+	lease, err := c.Client().Grant(t.Context(), 600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.await(t, says("leases", fmt.Sprintf("%x", lease.ID)))
+	evaluate[any](t, p, `location.hash = "overview"`)
+	p.await(t, `asked.length > 1`)
+	if got, want := evaluate[string](t, p, `asked.join(" ")`), `stream{"clients":true} stream{"clients":false}`; got != want {
+		t.Errorf("the page asked for %s, want %s", got, want)
+	}
+}

@@ -2,19 +2,11 @@
 
 import {decode, nameOf} from "./bytes.js";
 import {propose} from "./dialog.js";
-import {byID, element} from "./dom.js";
+import {byID, element, patch} from "./dom.js";
 import {bytes as size, number, span} from "./format.js";
-import {ask, may} from "./server.js";
+import {ask, may, renew} from "./server.js";
 
 const left = (seconds) => `${span(seconds * 1000)} left`;
-
-async function show(id, path, make) {
-  try {
-    byID(id).replaceChildren(...make(await ask(path, {})).flat());
-  } catch (error) {
-    byID(id).replaceChildren(element("p", null, error.message));
-  }
-}
 
 // table returns one whose rows are cards on a phone, unless it has a style of its own. There each cell needs its column's name, and screen readers
 // have to be told that it is a table.
@@ -50,7 +42,7 @@ const revoke = ({id, keys}) => propose({
     element("p", null, "It has no keys."),
   run: async () => {
     await ask("revoke", {lease: id});
-    showClients();
+    renew();
   },
 });
 
@@ -60,30 +52,38 @@ const few = (n, format) => n === 0 ? "" : n < 1 ? "< 1" : format(n);
 // isBusy leaves out what nearly nothing happens to, if there are others.
 const isBusy = ({reads, writes}, i) => i < 5 || reads + writes >= 1;
 
-// The member looks at each lease. With this pause for each, in ms, that takes less than 1 % of a core.
-const pausePerLease = 100;
-let due = 0;
+const busiest = (list) => [table(["Keys below", "Reads", "Writes", "Bytes read", "Bytes written"], list.filter(isBusy).map((b) => [
+  nameOf(decode(b.prefix)) || "(keys without a slash)", few(b.reads, number), few(b.writes, number), few(b.bytesRead, wholeBytes),
+  few(b.bytesWritten, wholeBytes)]), "There were no requests for keys in the last minutes.", "numbers")];
 
-export const refreshClients = () => Date.now() >= due && showClients();
+const locks = ({queues}) => [table(["Lock or election", "Has it", "Waits"], queues.map((q) => [nameOf(decode(q.name)), place(q.waiting[0]),
+  q.waiting.slice(1).map((p) => element("div", null, place(p)))]), "Nobody holds a lock.")];
 
-export function showClients() {
-  show("busiest", "busiest", (list) => [table(["Keys below", "Reads", "Writes", "Bytes read", "Bytes written"], list.filter(isBusy).map((b) => [
-    nameOf(decode(b.prefix)) || "(keys without a slash)", few(b.reads, number), few(b.writes, number), few(b.bytesRead, wholeBytes),
-    few(b.bytesWritten, wholeBytes)]), "There were no requests for keys in the last minutes.", "numbers")]);
-  show("locks", "leases", ({leases, queues, more}) => {
-    due = Date.now() + leases.length * pausePerLease;
-    byID("leases").replaceChildren(
-      table(["Lease", "Ends", "Keys"], leases.map((l) => [
-        [l.id, may.writes && element("button", {type: "button", class: "link revoke", "aria-label": `Revoke lease ${l.id}`, onclick: () => revoke(l)}, "Revoke")],
-        `${left(l.left)} of ${span(l.granted * 1000)}`,
-        (l.keys ?? []).slice(0, 20).map((k) => element("div", null, nameOf(decode(k)))).concat((l.keys ?? []).length > 20 ? `and ${number(l.keys.length - 20)} more` : [])]),
-      "There are no leases."),
-      more ? element("p", null, `There are ${number(more)} more.`) : "");
-    return [table(["Lock or election", "Has it", "Waits"], queues.map((q) => [nameOf(decode(q.name)), place(q.waiting[0]),
-      q.waiting.slice(1).map((p) => element("div", null, place(p)))]), "Nobody holds a lock.")];
-  });
-  show("watches", "watches", (watches) => [table(["Client", "Keys"], watches.map((w) => [
-    [w.client, w.user ? element("span", {class: "small quiet"}, w.user) : ""],
-    w.ranges.slice(0, 50).map((r) => element("div", null, range(r))).concat(w.ranges.length > 50 ? `and ${number(w.ranges.length - 50)} more` : [])]),
-  "Nobody watches keys through this member.")]);
+// lines shows the first ones of a list.
+const lines = (list, most, format) =>
+  list.slice(0, most).map((one) => element("div", null, format(one))).concat(list.length > most ? `and ${number(list.length - most)} more` : []);
+
+let known = []; // the leases; a button outlives an update, and its dialog names the keys of the newest
+
+const revoker = (id) => element("button", {
+  type: "button", class: "link revoke", "aria-label": `Revoke lease ${id}`, onclick: () => revoke(known.find((l) => l.id === id)),
+}, "Revoke");
+
+const leases = ({leases, more}) => [
+  table(["Lease", "Ends", "Keys"], leases.map((l) => [
+    [l.id, may.writes && revoker(l.id)], `${left(l.left)} of ${span(l.granted * 1000)}`, lines(l.keys ?? [], 20, (k) => nameOf(decode(k)))]),
+  "There are no leases."),
+  ...more ? [element("p", null, `There are ${number(more)} more.`)] : []];
+
+const watches = (list) => [table(["Client", "Keys"], list.map((w) => [
+  [w.client, w.user ? element("span", {class: "small quiet"}, w.user) : ""], lines(w.ranges, 50, range)]), "Nobody watches keys through this member.")];
+
+export function showClients(all) {
+  known = all.leases?.leases ?? [];
+  const show = (id, part, make) => patch(byID(id), all[part] ? make(all[part]) :
+    [element("p", null, part in all ? `This is not known at the moment (${all.problems[part]}).` : "This user may not see that (permission denied).")]);
+  show("busiest", "busiest", busiest);
+  show("locks", "leases", locks);
+  show("leases", "leases", leases);
+  show("watches", "watches", watches);
 }

@@ -1,17 +1,17 @@
 // Connects the page with its member, and says so when that does not answer.
 
-import {refreshClients, showClients} from "./clients.js";
+import {showClients} from "./clients.js";
 import {byID, element, fill} from "./dom.js";
 import {showDrill, showDrills} from "./drills.js";
 import {atClock} from "./format.js";
 import {showKeys} from "./keys.js";
 import {showHour, showPicture, showVerdict} from "./overview.js";
-import {ask, follow, may, Refused, token} from "./server.js";
+import {ask, follow, may, Refused, renew, token} from "./server.js";
 
 let last; // the newest picture
 let heard = 0; // when it came
 
-const views = {overview: () => {}, keys: showKeys, clients: showClients, drills: showDrills};
+const views = {overview: () => {}, keys: showKeys, clients: () => {}, drills: showDrills};
 let view = ""; // that is shown; "": none
 
 // showView shows what the address names.
@@ -27,10 +27,20 @@ function showView() {
     document.querySelector(`#views a[href="#${name}"]`).ariaCurrent = name === view ? "page" : null;
   }
   views[view]();
+  adjustStream();
 }
 
-// What clients hold is asked for anew while somebody looks at it.
-setInterval(() => view === "clients" && !document.hidden && refreshClients(), 10_000);
+// The member gathers what clients hold only while somebody looks at it.
+const looksAtClients = () => location.hash === "#clients" && !document.hidden;
+let withClients = false; // of the stream that is open
+
+function adjustStream() {
+  if (withClients !== looksAtClients()) {
+    renew();
+  }
+}
+
+document.addEventListener("visibilitychange", adjustStream);
 
 window.addEventListener("hashchange", () => view && showView());
 
@@ -53,6 +63,8 @@ function show(event, data) {
     showHour(data);
   } else if (event === "drill") {
     showDrill(data);
+  } else if (event === "clients") {
+    showClients(data);
   }
 }
 
@@ -104,7 +116,8 @@ const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 
 for (;;) {
   try {
-    await follow(show);
+    withClients = looksAtClients();
+    await follow({clients: withClients}, show);
   } catch (error) {
     if (error instanceof Refused && error.login) {
       token.set("");

@@ -42,12 +42,18 @@ export const ask = async (path, body) => (await post(path, body)).json();
 // A member gives a sign every 2 s.
 const patience = 5000;
 
-// follow calls on(event, data) for each event of the stream until it ends. It always throws in the end.
-export async function follow(on) {
-  const end = new AbortController();
+const renewal = Symbol("renewal");
+let stream; // ends the one that is open
+
+// renew ends the stream so that another one takes its place. A new one tells everything at once.
+export const renew = () => stream?.abort(renewal);
+
+// follow calls on(event, data) for each event of a stream. It returns after renew, and throws at any other end.
+export async function follow(wants, on) {
+  const end = stream = new AbortController();
   let silence = setTimeout(() => end.abort(), patience);
   try {
-    const reader = (await post("stream", {}, end.signal)).body.pipeThrough(new TextDecoderStream()).getReader();
+    const reader = (await post("stream", wants, end.signal)).body.pipeThrough(new TextDecoderStream()).getReader();
     for (let text = ""; ;) {
       const {done, value} = await reader.read();
       if (done) {
@@ -64,6 +70,10 @@ export async function follow(on) {
         }
         on(name, JSON.parse(data));
       }
+    }
+  } catch (error) {
+    if (end.signal.reason !== renewal) {
+      throw error;
     }
   } finally {
     clearTimeout(silence);
