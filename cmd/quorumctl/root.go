@@ -16,6 +16,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/mirror"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/recovery"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/snapshots"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/top"
 	"github.com/quorumkv/quorumkv/internal/usage"
 )
 
@@ -29,8 +30,8 @@ type section struct {
 func (a *app) sections() []section {
 	return []section{
 		{"kv", "Keys and values:", kv.Commands(a.Run)},
-		{"cluster", "Cluster:", append(cluster.Commands(a.Run), snapshots.New(a.Run), backups.New(a.Run), drills.New(a.Run, a.drills),
-			recovery.New(a.Run), cert.New(a.Run))},
+		{"cluster", "Cluster:", append(cluster.Commands(a.Run), top.New(a.Run), snapshots.New(a.Run), backups.New(a.Run),
+			drills.New(a.Run, a.drills), recovery.New(a.Run), cert.New(a.Run))},
 		{"auth", "Users and permissions:", auth.Commands(a.Run)},
 		{"concurrency", "Locks and elections:", locks.Commands(a.Run)},
 		{"utility", "Utilities:", []*cobra.Command{

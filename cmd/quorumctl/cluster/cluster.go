@@ -10,5 +10,5 @@ import (
 // Commands returns the commands of this package.
 func Commands(run *program.Run) []*cobra.Command {
 	return []*cobra.Command{newEndpoint(run), newMember(run), newMoveLeader(run), newAlarm(run),
-		newDefrag(run), newDowngrade(run), newTop(run)}
+		newDefrag(run), newDowngrade(run)}
 }

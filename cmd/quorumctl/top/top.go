@@ -1,4 +1,5 @@
-package cluster
+// Package top has the command top, which shows in a terminal what the page of a member shows.
+package top
 
 import (
 	"bufio"
@@ -43,7 +44,8 @@ func (v topView) follow(ctx context.Context, s *connection.Session, endpoint str
 	return v(ctx, post, show)
 }
 
-func newTop(run *program.Run) *cobra.Command {
+// New returns the command top.
+func New(run *program.Run) *cobra.Command {
 	var ofClients bool
 	cmd := &cobra.Command{
 		Use:   "top",

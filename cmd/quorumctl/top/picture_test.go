@@ -1,4 +1,4 @@
-package cluster
+package top
 
 import (
 	"encoding/json"
