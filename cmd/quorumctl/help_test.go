@@ -190,7 +190,7 @@ func TestFlags(t *testing.T) {
 			"max-mod-rev=0 min-create-rev=0 min-mod-rev=0 order= prefix=false print-value-only=false rev=0 sort-by= " +
 			"stream=false",
 		"quorumctl del":              "from-key=false prefix=false prev-kv=false range=false",
-		"quorumctl top":              "clients=false",
+		"quorumctl top":              "clients=false drills-token= drills=false keys=false",
 		"quorumctl txn":              "interactive=false(i)",
 		"quorumctl compaction":       "physical=false",
 		"quorumctl watch":            "interactive=false(i) prefix=false prev-kv=false progress-notify=false rev=0",

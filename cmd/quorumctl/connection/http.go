@@ -1,6 +1,7 @@
 package connection
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,11 +15,11 @@ import (
 
 // ReadHTTP has read consume what an endpoint serves over HTTP at a path, such as /metrics. It uses TLS where gRPC does.
 func (s *Session) ReadHTTP(ctx context.Context, endpoint, path string, read func(body io.Reader) error) error {
-	return s.doHTTP(ctx, endpoint, http.MethodGet, path, nil, read)
+	return s.doHTTP(ctx, endpoint, http.MethodGet, path, nil, nil, read)
 }
 
-// Post has read consume the answer to a POST without a body, which may be a stream.
-type Post func(ctx context.Context, path string, read func(body io.Reader) error) error
+// Post has read consume the answer to a POST, which may be a stream.
+type Post func(ctx context.Context, path string, request []byte, read func(body io.Reader) error) error
 
 // PostTo logs the user in once, and returns what makes requests to an endpoint on that user's behalf.
 func (s *Session) PostTo(ctx context.Context, endpoint string) (Post, error) {
@@ -26,8 +27,8 @@ func (s *Session) PostTo(ctx context.Context, endpoint string) (Post, error) {
 	if err != nil {
 		return nil, err
 	}
-	return func(ctx context.Context, path string, read func(body io.Reader) error) error {
-		return s.doHTTP(ctx, endpoint, http.MethodPost, path, http.Header{"Authorization": {token}}, read)
+	return func(ctx context.Context, path string, request []byte, read func(body io.Reader) error) error {
+		return s.doHTTP(ctx, endpoint, http.MethodPost, path, http.Header{"Authorization": {token}}, request, read)
 	}, nil
 }
 
@@ -67,7 +68,7 @@ func (s *Session) token(ctx context.Context) (string, error) {
 }
 
 func (s *Session) doHTTP(
-	ctx context.Context, endpoint, method, path string, header http.Header, read func(body io.Reader) error,
+	ctx context.Context, endpoint, method, path string, header http.Header, body []byte, read func(body io.Reader) error,
 ) error {
 	network, address := networkAddress(endpoint)
 	transport := &http.Transport{
@@ -85,7 +86,7 @@ func (s *Session) doHTTP(
 		transport.TLSClientConfig = config
 		scheme = "https://"
 	}
-	request, err := http.NewRequestWithContext(ctx, method, scheme+host+path, nil)
+	request, err := http.NewRequestWithContext(ctx, method, scheme+host+path, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}

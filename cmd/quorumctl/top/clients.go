@@ -4,24 +4,17 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 )
 
 const (
 	// clientsEvery is as seldom as on the page. The member looks at each lease, so many of them make the pause longer.
 	clientsEvery  = 10 * time.Second
 	pausePerLease = 100 * time.Millisecond
-	// clientsLimit is how long a member may take to answer, before the next one is asked.
-	clientsLimit = 10 * time.Second
 	// namesInCell is how many keys or waiting clients a row names.
 	namesInCell = 3
 )
@@ -32,14 +25,15 @@ type clients struct {
 		Prefix                                 []byte
 		Reads, Writes, BytesRead, BytesWritten float64
 	}
-	Leases  *topLeases
+	Leases  *leases
 	Watches []struct {
 		Client, User string
-		Ranges       []topRange
+		Ranges       []keyRange
 	}
+	Problems map[string]string // why a part cannot be had now, by its name
 }
 
-type topLeases struct {
+type leases struct {
 	Leases []struct {
 		ID            string
 		Granted, Left int64
@@ -48,31 +42,28 @@ type topLeases struct {
 	More   int
 	Queues []struct {
 		Name    []byte
-		Waiting []topPlace // the first one has its turn
+		Waiting []place // the first one has its turn
 	}
 }
 
-type topRange struct{ First, End []byte }
+type keyRange struct {
+	First []byte `json:"first"`
+	End   []byte `json:"end"`
+}
 
-type topPlace struct {
+type place struct {
 	Lease string
 	Value []byte
 }
 
-// followClients is the topView of what clients do.
-func followClients(ctx context.Context, post connection.Post, show func(topScreen) error) error {
+// pollClients calls show with what clients do, again and again, until that fails or the member does.
+func (m *member) pollClients(ctx context.Context, show func(*clients)) error {
 	for {
-		data, err := askClients(ctx, post)
+		_, c, err := m.clients(ctx)
 		if err != nil {
 			return err
 		}
-		var c clients
-		if err := json.Unmarshal(data, &c); err != nil {
-			return notUnderstood(err)
-		}
-		if err := show(topScreen{data: data, write: c.write, complete: true}); err != nil {
-			return err
-		}
+		show(c)
 		pause := clientsEvery
 		if c.Leases != nil {
 			pause = max(pause, time.Duration(len(c.Leases.Leases))*pausePerLease)
@@ -85,62 +76,70 @@ func followClients(ctx context.Context, post connection.Post, show func(topScree
 	}
 }
 
-// askClients returns one JSON object with the parts that the user may see.
-func askClients(ctx context.Context, post connection.Post) (json.RawMessage, error) {
-	ctx, cancel := context.WithTimeout(ctx, clientsLimit)
-	defer cancel()
+// clients returns the parts that the user may see, also as one JSON object.
+func (m *member) clients(ctx context.Context) (json.RawMessage, *clients, error) {
 	parts := map[string]json.RawMessage{}
 	for _, name := range []string{"busiest", "leases", "watches"} {
 		var part json.RawMessage
-		err := post(ctx, pagePath+name, func(body io.Reader) error { return json.NewDecoder(body).Decode(&part) })
-		if refusal, ok := errors.AsType[*connection.HTTPError](err); ok && refusal.Code == http.StatusForbidden && refusal.Reason != "" {
+		err := m.ask(ctx, name, nil, &part)
+		if forbidden(err) {
 			continue
 		}
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		parts[name] = part
 	}
-	return json.Marshal(parts)
+	data, err := json.Marshal(parts)
+	if err != nil {
+		return nil, nil, err
+	}
+	c := new(clients)
+	return data, c, decode(data, c)
 }
 
 // write begins with what is short: a screen may have no room for all leases.
-func (c *clients) write(w io.Writer) {
-	var busiest, locks, watches, leases [][]string
+func (c *clients) write(s *sheet) {
+	var busiest, locks, watches, granted [][]string
 	for _, b := range c.Busiest {
 		busiest = append(busiest, []string{
 			cmp.Or(string(b.Prefix), "(no slash)"), decimal(b.Reads), decimal(b.Writes), inBytes(b.BytesRead), inBytes(b.BytesWritten),
 		})
 	}
 	for _, x := range c.Watches {
-		watches = append(watches, []string{x.Client, x.User, firstFew(x.Ranges, topRange.text)})
+		watches = append(watches, []string{x.Client, x.User, firstFew(x.Ranges, keyRange.text)})
 	}
-	held := cmp.Or(c.Leases, &topLeases{})
+	held := cmp.Or(c.Leases, &leases{})
 	for _, q := range held.Queues {
 		turn := min(1, len(q.Waiting))
-		locks = append(locks, []string{string(q.Name), firstFew(q.Waiting[:turn], topPlace.text), firstFew(q.Waiting[turn:], topPlace.text)})
+		locks = append(locks, []string{string(q.Name), firstFew(q.Waiting[:turn], place.text), firstFew(q.Waiting[turn:], place.text)})
 	}
 	for _, l := range held.Leases {
 		keys := firstFew(l.Keys, func(key []byte) string { return string(key) })
-		leases = append(leases, []string{l.ID, fmt.Sprintf("%ds of %ds", l.Left, l.Granted), keys})
+		granted = append(granted, []string{l.ID, fmt.Sprintf("%ds of %ds", l.Left, l.Granted), keys})
 	}
-	section := func(title string, allowed bool, rows [][]string, columns ...string) {
+	section := func(title, part string, allowed bool, rows [][]string, columns ...string) {
 		switch {
+		case c.Problems[part] != "":
+			s.sayIn(warning, "%s: not known now: %s", title, c.Problems[part])
+			s.gap()
 		case !allowed:
-			fmt.Fprintf(w, "%s: this user may not see them.\n\n", title)
+			s.say("%s: this user may not see them.", title)
+			s.gap()
 		case len(rows) == 0:
-			fmt.Fprintf(w, "%s: none.\n\n", title)
+			s.say("%s: none.", title)
+			s.gap()
 		default:
-			fmt.Fprintf(w, "%s:\n", title)
-			writeColumns(w, rows, columns...)
+			s.sayIn(strong, "%s:", title)
+			s.table(rows, columns...)
 		}
 	}
-	section("Busiest keys, per second", c.Busiest != nil, busiest, "PREFIX", "READS", "WRITES", "READ", "WRITTEN")
-	section("Locks and elections", c.Leases != nil, locks, "NAME", "HELD BY", "WAITING")
-	section("Watches through this member", c.Watches != nil, watches, "CLIENT", "USER", "KEYS")
-	section("Leases", c.Leases != nil, leases, "LEASE", "LEFT", "KEYS")
+	section("Busiest keys, per second", "busiest", c.Busiest != nil, busiest, "PREFIX", "READS", "WRITES", "READ", "WRITTEN")
+	section("Locks and elections", "leases", c.Leases != nil, locks, "NAME", "HELD BY", "WAITING")
+	section("Watches through this member", "watches", c.Watches != nil, watches, "CLIENT", "USER", "KEYS")
+	section("Leases", "leases", c.Leases != nil, granted, "LEASE", "LEFT", "KEYS")
 	if held.More > 0 {
-		fmt.Fprintf(w, "There are %d more leases: quorumctl lease list\n", held.More)
+		s.say("There are %d more leases: quorumctl lease list", held.More)
 	}
 }
 
@@ -156,9 +155,9 @@ func firstFew[T any](list []T, text func(T) string) string {
 }
 
 // text is the name of a candidate. A client that waits for a lock has only a lease.
-func (p topPlace) text() string { return cmp.Or(string(p.Value), "lease "+p.Lease) }
+func (p place) text() string { return cmp.Or(string(p.Value), "lease "+p.Lease) }
 
-func (r topRange) text() string {
+func (r keyRange) text() string {
 	switch first, end := string(r.First), string(r.End); {
 	case end == "":
 		return first

@@ -1,18 +1,17 @@
 package top
 
 import (
-	"io"
 	"math"
 	"slices"
 )
 
-// topHour has the requests of the last hour, the oldest first: per second, and within how many milliseconds 99 % were answered.
-type topHour struct{ Reads, Writes, Slow []float64 }
+// hour has the requests of the last hour, the oldest first: per second, and within how many milliseconds 99 % were answered.
+type hour struct{ Reads, Writes, Slow []float64 }
 
 // hourBars leaves room for the other columns on a screen of 80.
 const hourBars = 36
 
-func (h *topHour) write(w io.Writer) {
+func (h *hour) write(s *sheet) {
 	var rows [][]string
 	add := func(what string, values []float64, text func(float64) string) {
 		if len(values) > 0 && slices.Max(values) > 0 {
@@ -23,8 +22,8 @@ func (h *topHour) write(w io.Writer) {
 	add("reads a second", h.Reads, decimal)
 	add("99 % within", h.Slow, milliseconds)
 	if rows != nil {
-		io.WriteString(w, "\n")
-		writeColumns(w, rows, "LAST HOUR", "PEAK", "UNTIL NOW")
+		s.gap()
+		s.table(rows, "LAST HOUR", "PEAK", "UNTIL NOW")
 	}
 }
 

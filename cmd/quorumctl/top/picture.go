@@ -1,31 +1,31 @@
 package top
 
 import (
+	"cmp"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 )
 
 // picture is what a member's page shows, as far as a terminal has room for it. Times are in milliseconds since 1970.
 type picture struct {
-	Headline, Meaning, Self string
-	Tasks                   []struct{ Who, What, Do string }
-	Leader                  *struct {
+	State, Headline, Meaning, Self string
+	Tasks                          []struct{ Who, What, Do string }
+	Leader                         *struct {
 		Name  string
 		Since int64
 		Term  uint64
 	}
-	Members []topMember
-	Reads   *topRate // nil: not known yet
-	Writes  *topRate
+	Members []memberState
+	Reads   *rate // nil: not known yet
+	Writes  *rate
 	Events  []struct {
 		Time int64
 		Text string
 	}
 }
 
-type topMember struct {
+type memberState struct {
 	Name, Version                         string
 	Leads, Votes, Answers, Earlier, Ready bool
 	Silent, File                          int64
@@ -34,38 +34,44 @@ type topMember struct {
 	Ends                                  []struct{ End int64 }
 }
 
-type topRate struct{ PerSecond, Slow float64 }
+type rate struct{ PerSecond, Slow float64 }
 
-const topEvents = 10
+const shownEvents = 10
 
-func (p *picture) write(w io.Writer, hour *topHour, now time.Time) {
-	line := func(format string, args ...any) { fmt.Fprintln(w, printable(fmt.Sprintf(format, args...))) }
-	line("%s. %s", p.Headline, p.Meaning)
+func (p *picture) write(s *sheet, last *hour, now time.Time) {
+	s.sayIn(p.style(), "%s. %s", p.Headline, p.Meaning)
 	for _, t := range p.Tasks {
-		line("- %s", strings.Join(strings.Fields(t.Who+" "+t.What+" "+t.Do), " "))
+		s.say("- %s", strings.Join(strings.Fields(t.Who+" "+t.What+" "+t.Do), " "))
 	}
-	line("")
-	if p.Leader != nil {
-		line("%s has been leading for %s (term %d). Seen from %s.", p.Leader.Name, since(now, p.Leader.Since), p.Leader.Term, p.Self)
-	} else {
-		line("Nobody leads. Seen from %s.", p.Self)
+	s.gap()
+	switch {
+	case p.Leader == nil:
+		s.say("Nobody leads. Seen from %s.", p.Self)
+	case p.Leader.Since == 0: // the member does not know it yet
+		s.say("%s leads (term %d). Seen from %s.", p.Leader.Name, p.Leader.Term, p.Self)
+	default:
+		s.say("%s has been leading for %s (term %d). Seen from %s.", p.Leader.Name, since(now, p.Leader.Since), p.Leader.Term, p.Self)
 	}
 	if p.Reads != nil && p.Writes != nil {
-		line("%s, %s.", p.Writes.text("writes"), p.Reads.text("reads"))
+		s.say("%s, %s.", p.Writes.text("writes"), p.Reads.text("reads"))
 	}
-	line("")
+	s.gap()
 	var members [][]string
 	for _, m := range p.Members {
 		members = append(members, m.cells(now))
 	}
-	writeColumns(w, members, "MEMBER", "ROLE", "STATE", "DISK FREE", "DATA", "CERTIFICATES", "VERSION")
-	for _, e := range p.Events[:min(len(p.Events), topEvents)] {
-		line("%s  %s", time.UnixMilli(e.Time).Format(time.DateTime), e.Text)
+	s.table(members, "MEMBER", "ROLE", "STATE", "DISK FREE", "DATA", "CERTIFICATES", "VERSION")
+	for _, e := range p.Events[:min(len(p.Events), shownEvents)] {
+		s.say("%s  %s", time.UnixMilli(e.Time).Format(time.DateTime), e.Text)
 	}
-	hour.write(w) // last, so that scripts find all other lines in the same place with and without it
+	last.write(s) // last, so that scripts find all other lines in the same place with and without it
 }
 
-func (m *topMember) cells(now time.Time) []string {
+func (p *picture) style() style {
+	return cmp.Or(map[string]style{"well": good, "down": bad}[p.State], warning)
+}
+
+func (m *memberState) cells(now time.Time) []string {
 	cells := []string{m.Name, m.role(), m.state(now), "", "", "", ""}
 	if m.Answers && !m.Earlier {
 		if m.Disk > 0 {
@@ -85,7 +91,7 @@ func (m *topMember) cells(now time.Time) []string {
 	return cells
 }
 
-func (m *topMember) role() string {
+func (m *memberState) role() string {
 	switch {
 	case m.Leads:
 		return "leads"
@@ -97,7 +103,7 @@ func (m *topMember) role() string {
 	return ""
 }
 
-func (m *topMember) state(now time.Time) string {
+func (m *memberState) state(now time.Time) string {
 	switch {
 	case !m.Answers:
 		return "does not answer for " + since(now, m.Silent)
@@ -113,7 +119,7 @@ func (m *topMember) state(now time.Time) string {
 	return "up to date"
 }
 
-func (r *topRate) text(what string) string {
+func (r *rate) text(what string) string {
 	text := decimal(r.PerSecond) + " " + what + " a second"
 	if r.Slow > 0 {
 		text += fmt.Sprintf(" (99 %% within %s)", milliseconds(r.Slow))

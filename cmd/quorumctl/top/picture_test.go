@@ -18,8 +18,8 @@ func TestTopPicture(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var out strings.Builder
-	p.write(&out, &topHour{Writes: []float64{0, 1, 50, 100}}, time.UnixMilli(1090000))
+	var out sheet
+	p.write(&out, &hour{Writes: []float64{0, 1, 50, 100}}, time.UnixMilli(1090000))
 	for _, want := range []string{
 		"n2 does not answer. Clients are served.\n- Start n2. Or not.\n", "n1 has been leading for 1m30s (term 4). Seen from n1.",
 		"146 writes a second (99 % within 4.2ms), 0 reads a second.", "54.1 GB", "20.5 MB", "until 2027-01-15", `n2\x1b[31m`, "does not answer for 1m0s",
@@ -32,15 +32,18 @@ func TestTopPicture(t *testing.T) {
 	if strings.ContainsAny(out.String(), "\x1b\a") {
 		t.Errorf("control characters are in %q", out.String())
 	}
-	var without strings.Builder
-	p.write(&without, &topHour{}, time.UnixMilli(1090000))
+	var without sheet
+	p.write(&without, &hour{}, time.UnixMilli(1090000))
 	if !strings.HasPrefix(out.String(), without.String()) {
 		t.Errorf("the last hour moves other lines:\n%s", out.String())
 	}
+	var fresh sheet
+	p.Leader.Since = 0
+	p.write(&fresh, &hour{}, time.UnixMilli(1090000))
+	if !strings.Contains(fresh.String(), "n1 leads (term 4).") {
+		t.Errorf("a leader since an unknown time:\n%s", fresh)
+	}
 	if got := inBytes(999_700); got != "1 MB" {
 		t.Errorf("999,700 bytes are %s", got)
-	}
-	if got := fit("first line\nsecond\nthird\n", 5, 3); got != "first\x1b[K\r\nsecon\x1b[K\r\n" {
-		t.Errorf("%q", got)
 	}
 }

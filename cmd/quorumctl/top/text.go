@@ -1,30 +1,13 @@
 package top
 
 import (
-	"cmp"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 	"unicode"
+	"unicode/utf8"
 )
-
-// writeColumns writes a table of untrusted text, and an empty line.
-func writeColumns(w io.Writer, rows [][]string, names ...string) {
-	columns := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(columns, strings.Join(names, "\t"))
-	for _, row := range rows {
-		var cells []string
-		for _, cell := range row {
-			cells = append(cells, cmp.Or(printable(cell), "-"))
-		}
-		fmt.Fprintln(columns, strings.Join(cells, "\t"))
-	}
-	_ = columns.Flush() // what cannot be written is found at the end of the run
-	fmt.Fprintln(w)
-}
 
 func decimal(n float64) string { return strconv.FormatFloat(n, 'f', -1, 64) }
 
@@ -56,4 +39,36 @@ func printable(text string) string {
 		}
 	}
 	return out.String()
+}
+
+// spelled writes out bytes that are no UTF-8, so that keys which differ in them look different.
+func spelled(text string) string {
+	if utf8.ValidString(text) {
+		return text
+	}
+	var out strings.Builder
+	for text != "" {
+		r, size := utf8.DecodeRuneInString(text)
+		if r == utf8.RuneError && size == 1 {
+			fmt.Fprintf(&out, `\x%02x`, text[0])
+		} else {
+			out.WriteRune(r)
+		}
+		text = text[size:]
+	}
+	return out.String()
+}
+
+func counted(n int64, what string) string {
+	if n != 1 {
+		what += "s"
+	}
+	return fmt.Sprintf("%d %s", n, what)
+}
+
+func sentence(text string) string {
+	if text != "" && text[0] >= 'a' && text[0] <= 'z' {
+		return strings.ToUpper(text[:1]) + text[1:]
+	}
+	return text
 }

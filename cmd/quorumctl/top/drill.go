@@ -1,0 +1,114 @@
+package top
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// scenario is one kind of drill. It takes about First and, for each round, Each milliseconds.
+type scenario struct {
+	Name   string `json:"name"`
+	Title  string `json:"title"`
+	Short  string `json:"short"`
+	Does   string `json:"does"`
+	Rounds int    `json:"rounds"` // by default
+	First  int64  `json:"first"`
+	Each   int64  `json:"each"`
+}
+
+// drill is one as it stands. Times are in milliseconds.
+type drill struct {
+	Scenario, Title, Phase, Fault string
+	Elapsed, Expected, Gap        int64
+	Writes, PerSecond, Lost       int
+	Healed, Broken, Over          bool
+	Failure, Verdict, Summary     string
+	Notes                         []string
+	News                          []struct {
+		At   int64
+		Text string
+	}
+	Marks []struct {
+		Name, Value, Bound string
+		Kept               bool
+	}
+}
+
+func writeNoDrills(s *sheet) {
+	s.say("This member allows no drills. To rehearse failures here, start all members with --enable-drills and the same --drills-token.")
+	s.gap()
+	s.say("`quorumctl drill failover --local 3` rehearses on a cluster of its own.")
+}
+
+func writeScenarios(s *sheet, all []scenario) {
+	var rows [][]string
+	for _, one := range all {
+		rows = append(rows, []string{one.Name, one.Short})
+	}
+	s.table(rows, "DRILL", "WHAT IT DOES")
+}
+
+func inSeconds(ms int64) time.Duration {
+	return (time.Duration(ms) * time.Millisecond).Round(time.Second)
+}
+
+func (d *drill) headline() (style, string) {
+	switch {
+	case d.Failure != "":
+		return bad, d.Title + " could not run"
+	case !d.Over:
+		return warning, d.Title + " is under way"
+	case d.Verdict == "passed":
+		return good, d.Title + " passed"
+	case d.Verdict == "missed":
+		return warning, d.Title + " missed a mark"
+	case d.Verdict == "violated":
+		return bad, d.Title + " failed"
+	case d.Verdict == "interrupted":
+		return strong, d.Title + " ended early"
+	}
+	return strong, d.Title + " is over"
+}
+
+const progressCells = 40
+
+func (d *drill) write(s *sheet) {
+	st, headline := d.headline()
+	s.sayIn(st, "%s", headline)
+	s.say("%s", cmp.Or(d.Failure, d.Summary, d.Fault, sentence(d.Phase)))
+	s.gap()
+	rate, lost := "", fmt.Sprint(d.Lost)
+	if !d.Over {
+		done := int(min(max(0, d.Elapsed*progressCells/max(1, d.Expected)), progressCells))
+		s.say("%s%s %s of about %s", strings.Repeat("█", done), strings.Repeat("░", progressCells-done), inSeconds(d.Elapsed), inSeconds(d.Expected))
+		if rate, lost = fmt.Sprintf(" (%d a second)", d.PerSecond), "none so far"; d.Broken {
+			lost = "a promise is broken"
+		}
+	}
+	if d.Failure == "" {
+		s.say("Writes acknowledged:      %d%s", d.Writes, rate)
+		s.say("Writes lost:              %s", lost)
+		s.say("Longest gap between them: %s", milliseconds(float64(d.Gap)))
+		s.gap()
+	}
+	bounds := strings.NewReplacer("<=", "at most", ">=", "at least")
+	for _, m := range d.Marks {
+		st, word := plain, "kept  "
+		if !m.Kept {
+			st, word = warning, "MISSED"
+		}
+		s.sayIn(st, "%s %s: %s (%s)", word, m.Name, m.Value, bounds.Replace(m.Bound))
+	}
+	for _, note := range d.Notes {
+		s.say("- %s", note)
+	}
+	if len(d.Marks)+len(d.Notes) > 0 {
+		s.gap()
+	}
+	for _, n := range slices.Backward(d.News) {
+		s.say("%5.1fs  %s", float64(n.At)/1000, n.Text)
+	}
+}

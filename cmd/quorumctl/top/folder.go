@@ -1,0 +1,102 @@
+package top
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const (
+	noKeys = "There are no keys here."
+	asking = "Asking the member…"
+)
+
+// entry is a key, or a folder.
+type entry struct {
+	Key    []byte    `json:"key"`
+	Folder bool      `json:"folder"`
+	Count  int64     `json:"count"`            // of keys in the folder
+	Within *keyRange `json:"within,omitempty"` // what a user may read who may not read everything
+}
+
+type listing struct {
+	Entries []entry
+	Next    []byte // nil: that is all
+}
+
+type listRequest struct {
+	Folder []byte   `json:"folder"`
+	Within keyRange `json:"within"`
+	From   []byte   `json:"from"`
+}
+
+func (m *member) list(ctx context.Context, q listRequest) (l listing, err error) {
+	err = m.ask(ctx, "keys", q, &l)
+	return l, err
+}
+
+// folder has the entries below a prefix, as far as they were fetched.
+type folder struct {
+	prefix   string
+	within   keyRange
+	entries  []entry
+	next     []byte
+	complete bool
+}
+
+func (f *folder) request() listRequest { return listRequest{[]byte(f.prefix), f.within, f.next} }
+
+func (f *folder) add(l listing) {
+	f.entries, f.next, f.complete = append(f.entries, l.Entries...), l.Next, l.Next == nil
+}
+
+// child is the folder that an entry stands for.
+func (f *folder) child(e entry) folder {
+	if e.isRange() {
+		return folder{within: *e.Within}
+	}
+	return folder{prefix: string(e.Key), within: *cmp.Or(e.Within, &f.within)}
+}
+
+func (f *folder) title() string {
+	if f.prefix == "" && len(f.within.First) > 0 {
+		return rangeName(f.within)
+	}
+	return cmp.Or(spelled(f.prefix), "All keys")
+}
+
+// isRange is true of a right to keys that need not begin with the first of them.
+func (e entry) isRange() bool {
+	return e.Within != nil && string(e.Within.End) != clientv3.GetPrefixRangeEnd(string(e.Key))
+}
+
+// name leaves out the folders that a prefix names.
+func (e entry) name(prefix string) string {
+	if e.isRange() {
+		return rangeName(*e.Within)
+	}
+	above := prefix[:strings.LastIndexByte(prefix, '/')+1]
+	return spelled(cmp.Or(strings.TrimPrefix(string(e.Key), above), string(e.Key)))
+}
+
+// rangeName is for the ranges of folders, where an empty end is that of the store.
+func rangeName(r keyRange) string {
+	if len(r.End) == 0 {
+		r.End = []byte{0}
+	}
+	return spelled(r.text())
+}
+
+// foldersAbove returns the prefixes that lead to a key, as members make them: a slash at the beginning of a name belongs to it.
+func foldersAbove(key string) []string {
+	above := []string{""}
+	for at := 1; at < len(key)-1; at++ {
+		if key[at] == '/' {
+			above = append(above, key[:at+1])
+			at++
+		}
+	}
+	return above
+}

@@ -1,0 +1,142 @@
+package top
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/aymanbagabas/go-udiff"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// version is a key as it was from one revision on.
+type version struct {
+	Revision int64  `json:"revision"`
+	Created  int64  `json:"created"`
+	Version  int64  `json:"version"`
+	Lease    string `json:"lease"`
+	Value    []byte `json:"value"`
+	Hidden   bool   `json:"hidden,omitempty"` // the value is left out
+}
+
+type history struct {
+	Key      []byte    `json:"key"`
+	Versions []version `json:"versions"` // the newest first
+	More     int64     `json:"more"`     // the revision to ask for next; 0: there are no older ones
+	Lost     bool      `json:"lost"`     // older ones were compacted
+}
+
+// history returns the versions of a key from a revision back; 0 is the newest.
+func (m *member) history(ctx context.Context, key []byte, revision int64) (*history, error) {
+	h := &history{Key: key}
+	err := m.ask(ctx, "history", map[string]any{"key": key, "revision": revision}, h)
+	if refusalOf(err).Reason == rpctypes.ErrCompacted.Error() {
+		return &history{Key: key, Lost: true}, nil
+	}
+	return h, err
+}
+
+// lookUp returns nil for a name that is to be taken as a prefix.
+func (m *member) lookUp(ctx context.Context, name string) (*history, error) {
+	if name == "" || strings.HasSuffix(name, "/") {
+		return nil, nil
+	}
+	h, err := m.history(ctx, []byte(name), 0)
+	if err != nil || len(h.Versions) == 0 {
+		return nil, err
+	}
+	return h, nil
+}
+
+// concealed is the history without the values of Secrets.
+func (h history) concealed() history {
+	h.Versions = slices.Clone(h.Versions)
+	for i, v := range h.Versions {
+		if isSecret(v.Value) {
+			h.Versions[i].Value, h.Versions[i].Hidden = nil, true
+		}
+	}
+	return h
+}
+
+func (h *history) writeValue(s *sheet, r renderer) {
+	s.add(strong, byCharacters, spelled(string(h.Key)))
+	if len(h.Versions) == 0 {
+		s.say("This key is gone.")
+		return
+	}
+	v, lease := h.Versions[0], ""
+	if v.Lease != "" {
+		lease = fmt.Sprintf(", until lease %s ends", v.Lease)
+	}
+	s.sayIn(quiet, "%s, version %d, written at revision %d, created at %d%s",
+		inBytes(float64(len(v.Value))), v.Version, v.Revision, v.Created, lease)
+	s.gap()
+	for text := range strings.Lines(r.render(v.Value)) {
+		s.quote(plain, text)
+	}
+}
+
+// comparable is of how many versions it is known what they changed. The oldest may have to wait for the next page.
+func (h *history) comparable() int {
+	if h.More != 0 {
+		return len(h.Versions) - 1
+	}
+	return len(h.Versions)
+}
+
+// writeChanges tells what each version changed, the newest first, but for the first ones that are skipped.
+func (h *history) writeChanges(s *sheet, r renderer, skip int) {
+	for i := skip; i < h.comparable(); i++ {
+		v := h.Versions[i]
+		s.sayIn(strong, "Revision %d, version %d", v.Revision, v.Version)
+		switch {
+		case i+1 == len(h.Versions):
+			for text := range strings.Lines(r.render(v.Value)) {
+				s.quote(plain, "  "+text)
+			}
+		case bytes.Equal(h.Versions[i+1].Value, v.Value):
+			s.sayIn(quiet, "The value is the same.")
+		default:
+			writeDiff(s, r.render(h.Versions[i+1].Value), r.render(v.Value))
+		}
+		s.gap()
+	}
+	switch {
+	case h.Lost:
+		s.sayIn(quiet, "Older versions were compacted.")
+	case len(h.Versions) == 0:
+		s.say("This key is gone.")
+	case h.More == 0:
+		s.sayIn(quiet, "The key was created at revision %d.", h.Versions[0].Created)
+	}
+}
+
+func writeDiff(s *sheet, before, after string) {
+	before, after = strings.TrimSuffix(before, "\n")+"\n", strings.TrimSuffix(after, "\n")+"\n"
+	diff, err := udiff.ToUnifiedDiff("", "", before, udiff.Lines(before, after), udiff.DefaultContextLines)
+	if err != nil {
+		s.sayIn(bad, "The values cannot be compared: %v", err)
+		return
+	}
+	if len(diff.Hunks) == 0 {
+		s.sayIn(quiet, "Only what is not shown here is different.")
+	}
+	for i, hunk := range diff.Hunks {
+		if i > 0 {
+			s.sayIn(quiet, "…")
+		}
+		for _, l := range hunk.Lines {
+			switch l.Kind {
+			case udiff.Delete:
+				s.quote(bad, "- "+l.Content)
+			case udiff.Insert:
+				s.quote(good, "+ "+l.Content)
+			default:
+				s.quote(plain, "  "+l.Content)
+			}
+		}
+	}
+}

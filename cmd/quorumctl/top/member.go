@@ -1,0 +1,129 @@
+package top
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
+)
+
+// pagePath is where a member tells what its page shows.
+const pagePath = "/ui/"
+
+// answerLimit is how long a member may take to answer a terminal, unless --command-timeout gives it more.
+const answerLimit = 10 * time.Second
+
+// member is the one that is asked, on behalf of the user. Its methods may be called from anywhere.
+type member struct {
+	endpoint string
+	limit    time.Duration // of a request
+	login    func(ctx context.Context) (connection.Post, error)
+	get      func(ctx context.Context, path string, read func(io.Reader) error) error
+
+	mu       sync.Mutex
+	loggedIn connection.Post // nil: not yet
+}
+
+func newMember(s *connection.Session, endpoint string, limit time.Duration) *member {
+	return &member{
+		endpoint: endpoint,
+		limit:    limit,
+		login:    func(ctx context.Context) (connection.Post, error) { return s.PostTo(ctx, endpoint) },
+		get: func(ctx context.Context, path string, read func(io.Reader) error) error {
+			return s.ReadHTTP(ctx, endpoint, path, read)
+		},
+	}
+}
+
+// post logs the user in at first, and again when the token has ended.
+func (m *member) post(ctx context.Context, path string, request any, read func(io.Reader) error) error {
+	body, err := json.Marshal(request)
+	if err != nil {
+		return err
+	}
+	m.mu.Lock()
+	post := m.loggedIn
+	m.mu.Unlock()
+	if post != nil {
+		if err := post(ctx, pagePath+path, body, read); !refusalOf(err).Login {
+			return err
+		}
+	}
+	limited, cancel := context.WithTimeout(ctx, m.limit)
+	defer cancel()
+	if post, err = m.login(limited); err != nil {
+		return err
+	}
+	m.mu.Lock()
+	m.loggedIn = post
+	m.mu.Unlock()
+	return post(ctx, pagePath+path, body, read)
+}
+
+// ask makes a request that has one answer.
+func (m *member) ask(ctx context.Context, path string, request, answer any) error {
+	ctx, cancel := context.WithTimeout(ctx, m.limit)
+	defer cancel()
+	return m.post(ctx, path, request, func(body io.Reader) error {
+		data, err := io.ReadAll(body)
+		if err != nil {
+			return err
+		}
+		return decode(data, answer)
+	})
+}
+
+func decode(data []byte, to any) error {
+	if err := json.Unmarshal(data, to); err != nil {
+		return fmt.Errorf("what the member sends is not understood: %w", err)
+	}
+	return nil
+}
+
+// refusalOf returns the zero value for other errors.
+func refusalOf(err error) connection.HTTPError {
+	if refusal, ok := errors.AsType[*connection.HTTPError](err); ok {
+		return *refusal
+	}
+	return connection.HTTPError{}
+}
+
+// forbidden says that the user lacks a right. A proxy's refusal has no reason.
+func forbidden(err error) bool {
+	refusal := refusalOf(err)
+	return refusal.Code == http.StatusForbidden && refusal.Reason != ""
+}
+
+// reason is an error as the screen shows it.
+func reason(err error) string {
+	if why := refusalOf(err).Reason; why != "" {
+		return why
+	}
+	return err.Error()
+}
+
+// explain is for an error that ends the command.
+func explain(s *connection.Session, err error) error {
+	f := s.Explain(err)
+	refusal := refusalOf(err)
+	switch {
+	case refusal.Login:
+		f.Hint("authentication is on: say who you are with --user")
+	case forbidden(err):
+		f.Hint("`quorumctl top --keys` without a prefix shows what this user may read")
+	case errors.Is(err, errOnlyOverview), refusal.Code == http.StatusMethodNotAllowed:
+		f.Hint("name an address for clients with --endpoints, not one for metrics")
+	case refusal.Code == http.StatusNotFound:
+		f.Hint("the member runs an earlier build or etcd, or with --enable-ui=false; see `quorumctl endpoint status --cluster -w table`")
+	}
+	if len(f.Hints) == 0 {
+		f.Hint("`quorumctl endpoint health` says what is wrong with each endpoint")
+	}
+	return f
+}

@@ -1,0 +1,126 @@
+package top
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
+)
+
+// errEnough ends a stream that has told all that is needed.
+var errEnough = errors.New("enough")
+
+// printOnce prints one view, from the first endpoint that answers.
+func printOnce(s *connection.Session, printer output.Report, o options) error {
+	ctx, cancel := s.Context()
+	defer cancel()
+	fetch := [...]func(context.Context, *member, *sheet) (data any, err error){
+		ofOverview: overviewOnce, ofKeys: o.keysOnce, ofClients: clientsOnce, ofDrills: drillsOnce,
+	}[o.view]
+	var failed error
+	for _, ep := range s.Endpoints() {
+		var text sheet
+		data, err := fetch(ctx, newMember(s, ep, s.Settings.CommandTimeout), &text)
+		if err == nil || errors.Is(err, errEnough) {
+			return printer.Print(data, func(w io.Writer) { io.WriteString(w, text.String()) })
+		}
+		failed = err
+	}
+	return explain(s, failed)
+}
+
+func overviewOnce(ctx context.Context, m *member, s *sheet) (data any, err error) {
+	err = m.follow(ctx, false, func(n news) error {
+		if n.event == "picture" {
+			data = n.data
+		}
+		if n.picture == nil || n.picture.Reads == nil || n.hour.Reads == nil { // the first picture lacks the numbers of requests
+			return nil
+		}
+		n.picture.write(s, n.hour, time.Now())
+		return errEnough
+	})
+	return data, err
+}
+
+func clientsOnce(ctx context.Context, m *member, s *sheet) (any, error) {
+	data, c, err := m.clients(ctx)
+	if err == nil {
+		c.write(s)
+	}
+	return data, err
+}
+
+func drillsOnce(ctx context.Context, m *member, s *sheet) (any, error) {
+	var data struct {
+		Scenarios []scenario      `json:"scenarios"`
+		Drill     json.RawMessage `json:"drill"`
+	}
+	pictures := 0
+	err := m.follow(ctx, false, func(n news) error {
+		if n.event == "picture" {
+			pictures++
+		}
+		switch data.Scenarios = n.can.Scenarios; {
+		case !n.can.Inside:
+			return errOnlyOverview
+		case data.Scenarios == nil:
+			writeNoDrills(s)
+			return errEnough
+		case n.drill == nil && n.event != "sign" && pictures < 2: // no event says that there was no drill, but one would come before these
+			return nil
+		}
+		writeScenarios(s, data.Scenarios)
+		if n.drill != nil {
+			data.Drill = n.data
+			n.drill.write(s)
+		}
+		return errEnough
+	})
+	return data, err
+}
+
+// keysOnce gives each request its own time, as a long list takes many.
+func (o options) keysOnce(_ context.Context, m *member, s *sheet) (any, error) {
+	ctx := context.Background()
+	h, err := m.lookUp(ctx, o.key)
+	if err != nil {
+		return nil, err
+	}
+	if h != nil {
+		r := renderer{names: m.fieldNames(ctx, h.Versions)}
+		if o.hex {
+			r.format = asHex
+		}
+		h.writeValue(s, r)
+		s.gap()
+		h.writeChanges(s, r, 0)
+		if h.More != 0 {
+			s.say("There are older versions. On a terminal, top shows them all.")
+		}
+		return h.concealed(), nil
+	}
+	f := &folder{prefix: o.key}
+	for !f.complete {
+		l, err := m.list(ctx, f.request())
+		if err != nil {
+			return nil, err
+		}
+		f.add(l)
+	}
+	for _, e := range f.entries {
+		text := e.name("")
+		if e.Folder {
+			text += "   " + counted(e.Count, "key")
+		}
+		s.add(plain, cutOff, text)
+	}
+	if len(f.entries) == 0 {
+		s.say(noKeys)
+	}
+	return map[string][]entry{"entries": append([]entry{}, f.entries...)}, nil
+}

@@ -1,0 +1,114 @@
+package top
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"testing"
+)
+
+func TestKeysComeInPages(t *testing.T) {
+	const all, page = 100_000, 1000
+	pages := 0
+	asUser(t, options{view: ofKeys}, abilities{}, func(_ context.Context, _ string, request []byte) any {
+		var q listRequest
+		if err := json.Unmarshal(request, &q); err != nil {
+			return err
+		}
+		if len(q.Folder) == 0 {
+			return listing{Entries: []entry{{Key: []byte(hostile)}, {Key: []byte("many/"), Folder: true, Count: all}, {Key: []byte("\xff")}}}
+		}
+		pages++
+		var l listing
+		from, _ := strconv.Atoi(string(q.From))
+		for i := range page {
+			l.Entries = append(l.Entries, entry{Key: fmt.Appendf(nil, "many/%06d", from+i)})
+		}
+		if from+page < all {
+			l.Next = fmt.Append(nil, from+page)
+		}
+		return l
+	}, func(u *user) {
+		u.sees("> "+tamed, "100000 keys", `\xff`)
+		u.press(keyDown, keyEnter, keyPageDown).sees("> 000008", "9/1000+")
+		if pages != 1 {
+			t.Errorf("%d pages for the first screens", pages)
+		}
+		for range page / 8 {
+			u.press(keyPageDown)
+		}
+		u.sees("> 001008", "/2000+")
+		u.press("r").sees("> 001008")
+		u.press(keyEnd).sees("> 099999", "100000/100000\n")
+		u.press(keyLeft).sees("> many/")
+	})
+}
+
+func TestKeysOfAUserWithFewRights(t *testing.T) {
+	asUser(t, options{view: ofKeys, key: "shop/eu/"}, abilities{}, func(_ context.Context, _ string, request []byte) any {
+		var q listRequest
+		if err := json.Unmarshal(request, &q); err != nil {
+			return err
+		}
+		switch string(q.Folder) + "|" + string(q.Within.First) {
+		case "|":
+			return listing{Entries: []entry{
+				{Key: []byte("a"), Folder: true, Within: &keyRange{[]byte("a"), []byte("m")}},
+				{Key: []byte("shop/eu/"), Folder: true, Within: &keyRange{[]byte("shop/eu/"), []byte("shop/eu0")}},
+			}}
+		case "|a":
+			return listing{Entries: []entry{{Key: []byte("kiwi")}}}
+		case "shop/eu/|":
+			return listing{Entries: []entry{{Key: []byte("shop/eu/cart")}}}
+		}
+		return denied
+	}, func(u *user) {
+		u.sees("> cart")
+		u.press(keyLeft).sees("All keys", "> shop/eu/", "!denied")
+		u.press(keyUp, keyEnter).sees("a up to m", "> kiwi")
+		u.press("/", "quiet/", keyEnter).sees("cannot be listed: permission denied")
+	})
+}
+
+func TestKeyAndItsHistory(t *testing.T) {
+	asUser(t, options{view: ofKeys, key: "app"}, abilities{}, func(_ context.Context, _ string, request []byte) any {
+		var q struct{ Revision int64 }
+		if err := json.Unmarshal(request, &q); err != nil {
+			return err
+		}
+		if q.Revision == 0 {
+			return history{More: 8, Versions: []version{{Revision: 9, Version: 3, Value: []byte("{\"n\":3,\"s\":\"\u009b\"}")}}}
+		}
+		return history{Lost: true, Versions: []version{
+			{Revision: 8, Version: 2, Value: []byte("{\"n\":2,\"s\":\"\u009b\"}")}, {Revision: 7, Version: 1, Value: []byte(hostile)},
+		}}
+	}, func(u *user) {
+		u.sees("version 3, written at revision 9", "\n  \"n\": 3,\n", `\u009b`)
+		u.press("f").sees(`{"n":3,"s":"\u009b"}`)
+		u.press("ff").sees("00000000  7b 22 6e")
+		u.press("fh").sees("Revision 9", `-   "n": 2,`, `+   "n": 3,`, `    "s": `)
+		u.press("f", keyEnd).sees(tamed, "were compacted")
+	})
+}
+
+func TestSecretIsHiddenUntilAskedFor(t *testing.T) {
+	asUser(t, options{view: ofKeys, key: "s"}, abilities{}, func(_ context.Context, path string, _ []byte) any {
+		switch path {
+		case "kubernetes.json":
+			return servedNames(t)
+		case "keys":
+			return listing{Entries: []entry{{Key: []byte("s")}}}
+		}
+		return history{Versions: []version{{Value: secret("swordfish")}, {Value: secret("hunter2")}}}
+	}, func(u *user) {
+		for range formatNames {
+			u.press("f").sees("password: (hidden)", "!swordfish")
+			u.press("h").sees("Only what is not shown", "!swordfish", "!hunter2")
+			u.press("h")
+		}
+		u.press("s").sees("password: swordfish")
+		u.press("h").sees("-   password: hunter2")
+		u.press(keyLeft, keyLeft, keyEnter).sees("password: (hidden)")
+	})
+}
