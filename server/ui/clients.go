@@ -19,7 +19,7 @@ const (
 
 	// A gathering is paid for with a pause, some hundred times as long as the work. So a page costs less than 1 % of a core.
 	pausePerGathering = time.Second
-	pausePerLease     = 100 * time.Millisecond // that is described
+	pausePerLease     = 200 * time.Millisecond // that is described
 	pausePerListed    = 5 * time.Millisecond   // a lease that is only counted, or a watched range
 	pausePerByte      = 10 * time.Microsecond  // of the event
 	// advance is how many pauses may be owed, so that a change of rights shows at once.

@@ -233,7 +233,7 @@ func TestClientsArePaced(t *testing.T) {
 			}
 			m.mu.Lock()
 			defer m.mu.Unlock()
-			if m.gatherings < 5 || m.gatherings > 6+advance {
+			if m.gatherings < 3 || m.gatherings > 3+advance {
 				t.Errorf("users change: %t; %d gatherings in five minutes", changes, m.gatherings)
 			}
 		})
