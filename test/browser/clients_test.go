@@ -52,9 +52,17 @@ func TestClients(t *testing.T) {
 	top(t, n, "--clients", 0, `chair +first +second\\x1b\[31m`, `of 600s +chair/`, `127.0.0.1:\d+ +- +shop/\.\.\.`, `WRITTEN\nchair/ `)
 }
 
-// TestOneStream: the clients are shown and kept up to date by the stream alone, and the page never has two.
+// TestOneStream: the clients are shown and kept up to date by the stream alone, and the page never has two. An update leaves a reader in place.
 func TestOneStream(t *testing.T) {
-	c, _, p := startPage(t, 1)
+	c, _, p := startPage(t, 1, "--ui-writes")
+	grant := func(seconds int64) string {
+		lease, err := c.Client().Grant(t.Context(), seconds)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return fmt.Sprintf("%x", lease.ID)
+	}
+	first := grant(600)
 	evaluate[any](t, p, `(() => {
 		const send = window.fetch;
 		let last;
@@ -67,12 +75,12 @@ func TestOneStream(t *testing.T) {
 		};
 		location.hash = "clients";
 	})()`)
-	p.await(t, says("leases", "There are no leases."))
-	lease, err := c.Client().Grant(t.Context(), 600)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.await(t, says("leases", fmt.Sprintf("%x", lease.ID)))
+	p.await(t, says("leases", first))
+	p.hears(t, `table "Leases"`, `rowheader "`+first+` Revoke lease `+first+`"`)
+	stays := p.stay(t, "#leases button")
+	p.await(t, says("leases", grant(300))) // in the row above
+	stays()
+	p.await(t, `document.activeElement.ariaLabel.endsWith("`+first+`")`)
 	evaluate[any](t, p, `location.hash = "overview"`)
 	p.await(t, `asked.length > 1`)
 	if got, want := evaluate[string](t, p, `asked.join(" ")`), `stream{"clients":true} stream{"clients":false}`; got != want {

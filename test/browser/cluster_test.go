@@ -214,6 +214,7 @@ func otherPage(t *testing.T, p *page, n *cluster.Node) {
 // TestUserSeesHisPrefix: the page asks for a user, and shows only what that one may read.
 func TestUserSeesHisPrefix(t *testing.T) {
 	c, n, p := startPage(t, 1)
+	p.listen(t)
 	client, ctx := c.Client(), t.Context()
 	for _, do := range []func() error{
 		func() error { _, err := client.Put(ctx, "shop/price", "7"); return err },
@@ -234,6 +235,8 @@ func TestUserSeesHisPrefix(t *testing.T) {
 		}
 	}
 	p.await(t, `!document.getElementById("login").hidden`)
+	p.told(t, "Log in to go on.")
+	p.hears(t, `form "Who are you?"`, `textbox "Name" "This cluster has users. Log in as one of them to see how it is."`)
 	login := func(password string) {
 		evaluate[any](t, p, `(() => {
 			const form = document.getElementById("login");
@@ -247,6 +250,8 @@ func TestUserSeesHisPrefix(t *testing.T) {
 	p.screenshots(t, "login")
 	login("secret")
 	p.await(t, `document.getElementById("login").hidden && `+says("headline", "All is well"))
+	p.told(t, "You are logged in.")
+	p.await(t, focused("h1", "All is well"))
 	evaluate[any](t, p, `location.hash = "keys"`)
 	p.openEntry(t, "shop/")
 	p.openEntry(t, "price")

@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -27,13 +28,21 @@ func TestDrillFromThePage(t *testing.T) {
 	if evaluate[bool](t, p, `!document.getElementById("drill").hidden`) {
 		t.Error("there is a drill without its token")
 	}
+	p.listen(t)
 	p.startDrill(t, "Failover", "1", drillsToken)
+	p.await(t, focused("h1", "Drills"))
 	p.await(t, says("drill", "cut off from all other members"))
 	p.screenshots(t, "drill")
 	// On a busy machine the cluster may take longer than the marks allow.
 	p.await(t, says("drill", "Failover passed")+" || "+says("drill", "Failover missed a mark"))
 	p.await(t, `[...document.querySelectorAll("#drill dl > div")].some((e) => e.textContent === "Writes lost0")`)
 	p.screenshots(t, "verdict")
+	result := evaluate[string](t, p, `document.querySelector("#drill h1").textContent`)
+	if told := p.told(t, result); len(told) < 3 || !strings.HasPrefix(told[0], "Failover is under way") || !strings.Contains(told[1], "cut off") ||
+		!strings.HasPrefix(told[2], result) {
+		t.Errorf("a screen reader should say the start, the fault and the result, and says %q", told)
+	}
+	p.hears(t, map[string]string{"Failover passed": `StaticText "kept:"`, "Failover missed a mark": `StaticText "missed:"`}[result])
 
 	p.startDrill(t, "Majority down", "1", drillsToken)
 	p.await(t, says("drill", "cut off from all other members")+" && "+says("headline", "No majority"))

@@ -1,13 +1,16 @@
 // Starts a drill, and shows how it goes. It runs in the member, so it goes on without the page.
 
+import {announce} from "./announce.js";
 import {propose} from "./dialog.js";
-import {byID, element, fill, patch} from "./dom.js";
+import {byID, element, fill, focusOn, patch, small, unseen} from "./dom.js";
 import {milliseconds, number} from "./format.js";
 import {ask, may} from "./server.js";
 
 let token = ""; // of the drills; gone with this tab
 
 let running = false;
+
+export const drillRuns = () => running;
 
 export function showDrills() {
   fill(byID("scenarios"), [may.scenarios, running], ([scenarios]) => scenarios ? scenarios.map((s) => element("li", null,
@@ -21,13 +24,13 @@ const sentence = (text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 
 const about = (ms) => ms < 90_000 ? `${Math.round(ms / 5000) * 5} s` : `${Math.round(ms / 60_000)} min`;
 
-function start(s) {
+async function start(s) {
   const lasts = element("span");
   const say = (rounds) => {
     lasts.textContent = `It takes about ${about(s.first + rounds * s.each)}.`;
   };
   say(s.rounds);
-  propose({
+  const started = await propose({
     title: `${s.title}: strike this cluster?`, action: "Start the drill", harmful: true,
     content: [
       element("p", null, s.does),
@@ -44,34 +47,57 @@ function start(s) {
       await ask("drill", {scenario: s.name, rounds: Number(fields.rounds.value), token});
     },
   });
+  if (started) {
+    focusOn(document.querySelector("#view-drills h1")); // the drill is shown behind it
+  }
 }
 
 const words = {passed: ["passed", "well"], missed: ["missed a mark", "attention"], violated: ["failed", "down"], interrupted: ["ended early", ""]};
 
 export function showDrill(d) {
   const [word, state] = d.failure ? ["could not run", "down"] : words[d.verdict] ?? ["", ""];
+  const title = d.over ? `${d.title} ${word}` : `${d.title} is under way`;
+  announceDrill(d, title);
   running = !d.over;
   showDrills();
   byID("drill").hidden = false;
   byID("drill").className = `panel verdict ${state}`;
   patch(byID("drill"), [
-    element("div", {role: "status"}, element("h1", null, d.over ? `${d.title} ${word}` : `${d.title} is under way`),
-      element("p", null, d.failure || d.summary || d.fault || sentence(d.phase))),
+    element("h1", null, title), element("p", null, d.failure || d.summary || d.fault || sentence(d.phase)),
     ...d.over ? [] : [element("progress", {max: d.expected, value: Math.min(d.elapsed, d.expected), "aria-label": "Progress"})],
     ...d.failure ? [] : [element("dl", {class: "results"},
       figure("Writes acknowledged", number(d.writes), d.over ? "" : `${number(d.perSecond)} a second`),
       figure("Writes lost", d.over ? number(d.lost) : d.broken ? "a promise is broken" : "none so far"),
       figure("Longest gap between them", milliseconds(d.gap)))],
     ...d.marks?.length ? [element("ul", {class: "marks"}, d.marks.map((m) => element("li", {class: m.kept ? "" : "warn"},
-      `${m.kept ? "✓" : "✕"} ${m.name}: ${m.value} (${m.bound.replace("<=", "at most").replace(">=", "at least")})`)))] : [],
+      element("span", {"aria-hidden": "true"}, m.kept ? "✓ " : "✕ "), unseen(m.kept ? "kept: " : "missed: "),
+      `${m.name}: ${m.value} (${m.bound.replace("<=", "at most").replace(">=", "at least")})`)))] : [],
     ...d.notes?.length ? [element("ul", null, d.notes.map((n) => element("li", null, n)))] : [],
-    element("div", {class: "buttons"}, d.over ? !d.failure && element("button", {type: "button", onclick: save}, "Save the report") :
+    element("div", {class: "buttons"}, d.over ? !d.failure && element("button", {type: "button", "data-key": "save", onclick: save}, "Save the report") :
       element("button", {type: "button", class: "harmful", disabled: d.healed, onclick: () => ask("drill/end", {})}, "End it and heal everything")),
-    element("ol", {class: "news"}, d.news.map((n) => element("li", null, element("span", {class: "quiet"}, milliseconds(n.at)), element("span", null, n.text))).reverse()),
+    element("ol", {class: "news"}, d.news.map((n, i) =>
+      element("li", {"data-key": i}, element("span", {class: "quiet"}, milliseconds(n.at)), element("span", null, n.text))).reverse()),
   ]);
 }
 
-const figure = (name, value, more) => element("div", null, element("dt", null, name), element("dd", null, value, more && element("span", {class: "small quiet"}, more)));
+let before = {}; // the drill as it was
+
+// announceDrill tells the start, a broken promise and the end, and each fault to who looks at the drill. Its phases change too fast for speech.
+function announceDrill(d, title) {
+  const starts = !running && !d.over, ends = d.over && (running || d.failure && d.failure !== before.failure); // it may fail before it runs
+  if (starts || ends) {
+    announce(`${title}. ${d.failure || d.summary}`);
+  }
+  if (!d.over && d.broken && !before.broken) {
+    announce("A promise is broken.");
+  }
+  if (!d.over && d.fault && d.fault !== before.fault && !byID("view-drills").hidden) {
+    announce(d.fault);
+  }
+  before = d;
+}
+
+const figure = (name, value, more) => element("div", null, element("dt", null, name), element("dd", null, value, small(more)));
 
 async function save() {
   const address = URL.createObjectURL(new Blob([await ask("drill/report", {})], {type: "text/html"}));

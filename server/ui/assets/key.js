@@ -1,9 +1,10 @@
 // Shows one key with its history, and changes it where the member lets the page do so.
 
+import {announce} from "./announce.js";
 import {decode, encode, hexOf, nameOf, revealed, textOf} from "./bytes.js";
 import {propose} from "./dialog.js";
 import {diff} from "./diff.js";
-import {byID, element} from "./dom.js";
+import {byID, element, holdFocus} from "./dom.js";
 import {bytes as size, number} from "./format.js";
 import {isProtobuf, isSecret, kubernetes, loadNames} from "./kubernetes.js";
 import {ask, may} from "./server.js";
@@ -23,6 +24,9 @@ export async function openKey(key, whenDeleted) {
   deleted = whenDeleted;
   await reload();
   byID("key").scrollIntoView({block: "nearest"});
+  if (key === opened && versions[0]) {
+    announce(`${nameOf(decode(key))} is shown after the list: ${size(decode(versions[0].value).length)}.`);
+  }
 }
 
 async function reload() {
@@ -47,6 +51,13 @@ async function loadVersions() {
   } catch (error) {
     showKey(error.message);
   }
+}
+
+// showOlder goes on at the first of them, for its button is gone.
+async function showOlder() {
+  const known = versions.length;
+  await loadVersions();
+  byID("key").querySelectorAll("summary")[known]?.focus();
 }
 
 const formats = {auto: "Automatic", text: "Text", json: "JSON", hex: "Hex"};
@@ -90,6 +101,7 @@ const button = (label, onclick, attributes) => element("button", {type: "button"
 
 function showKey(note) {
   const [newest] = versions;
+  const restore = holdFocus();
   byID("key").hidden = false;
   byID("key").replaceChildren(
     element("h2", null, nameOf(decode(opened))),
@@ -100,9 +112,10 @@ function showKey(note) {
       ...draft === null ? [choice(), element("pre", {tabindex: 0}, clip(render(newest.value))), actions(newest)] : [editor(newest)],
       element("h3", null, "History"),
       element("ol", {class: "history"}, versions.map((v, i) => change(v, versions[i + 1]))),
-      more ? button("Show older ones", loadVersions) :
+      more ? button("Show older ones", showOlder) :
         element("p", {class: "quiet"}, lost ? "Older ones were compacted." : `The key was created at revision ${newest.created}.`),
     ] : []);
+  restore();
 }
 
 const choice = () => element("fieldset", {class: "formats"}, element("legend", {class: "unseen"}, "Show the value as"),
@@ -129,6 +142,7 @@ function actions(newest) {
     concealed && button("Show the hidden values", () => {
       secrets = true;
       showKey("");
+      byID("key").querySelector("pre").focus();
     }),
     may.writes && !concealed && text !== null && button("Change", () => {
       draft = text;
@@ -158,7 +172,7 @@ function editor(newest) {
 
 // put writes the draft if the key is as it was at that revision. Otherwise the key is shown as it is, and the draft stays.
 const put = (revision, content) => propose({
-  title: `Change ${nameOf(decode(opened))}?`, action: "Change it", content,
+  title: `Change ${nameOf(decode(opened))}?`, action: "Change it", content, done: "The key is changed.",
   run: () => reloadAfter(async (key) => {
     await ask("put", {key, revision, value: encode(draft)});
     draft = null;
@@ -200,7 +214,7 @@ export async function newKey(folder, created) {
   const key = given && encode(name);
   if (given && await propose({
     title: `Create ${nameOf(decode(key))}?`, action: "Create it", content: text ? element("pre", null, clip(revealed(text))) : element("p", null, "It gets no value."),
-    run: () => ask("put", {key, revision: 0, value: encode(text)}),
+    done: "The key is created.", run: () => ask("put", {key, revision: 0, value: encode(text)}),
   })) {
     created(key);
   }

@@ -1,7 +1,7 @@
 // Looks at what clients have stored, a folder at a time.
 
 import {decode, nameOf, textOf} from "./bytes.js";
-import {byID, element} from "./dom.js";
+import {byID, element, unseen} from "./dom.js";
 import {number} from "./format.js";
 import {newKey, openKey} from "./key.js";
 import {List} from "./list.js";
@@ -16,8 +16,8 @@ const list = new List(byID("keys-list"), {
   render: (entry) => {
     const name = nameOf(decode(entry.key));
     const short = name.slice(nameOf(decode(last().key)).length) || name;
-    return entry.folder ? [element("span", {class: "folder"}, short), element("span", {class: "quiet"}, number(entry.count))] :
-      [element("span", null, short)];
+    return entry.folder ? [element("span", {class: "folder"}, short), element("span", {class: "quiet"},
+      unseen("folder with "), number(entry.count), unseen(entry.count === 1 ? " key" : " keys"))] : [element("span", null, short)];
   },
   open: (entry) => {
     if (entry.folder) {
@@ -40,14 +40,21 @@ byID("new-key").addEventListener("click", () => newKey(textOf(decode(last().key)
   show(key);
 }));
 
+// goUp leads to the list, for the button that was pressed is gone then.
+async function goUp(depth) {
+  await enter(path.slice(0, depth));
+  byID("keys-list").focus();
+}
+
 async function enter(to) {
   path = to;
+  byID("keys-list").ariaLabel = path.length ? `Keys and folders in ${nameOf(decode(last().key))}` : "Keys and folders";
   const crumbs = [{key: "", within: undefined}, ...path];
   byID("keys-path").replaceChildren(...crumbs.map((at, i) => {
     const above = i ? nameOf(decode(crumbs[i - 1].key)) : "";
     const name = i ? nameOf(decode(at.key)).slice(above.length) || "(all)" : "All keys";
     return element("li", null, i === crumbs.length - 1 ? element("span", {"aria-current": "location"}, name) :
-      element("button", {type: "button", class: "link", onclick: () => enter(path.slice(0, i))}, name));
+      element("button", {type: "button", class: "link", onclick: () => goUp(i)}, name));
   }));
   say("");
   try {

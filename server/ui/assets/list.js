@@ -1,4 +1,4 @@
-import {element} from "./dom.js";
+import {element, patch, setAttribute} from "./dom.js";
 
 const height = 32; // of a row, as in page.css
 const spare = 10; // rows beyond the visible ones
@@ -9,7 +9,7 @@ export class List {
   #box; #rows; #load; #render; #open;
   #entries = []; #next; #active = 0; #loading = false; #run = 0;
 
-  // load(next) returns {entries, next}, next being null at the end.
+  // load(next) returns {entries, next}, next being null at the end. render(entry) returns the content of a row.
   constructor(box, {load, render, open}) {
     this.#box = box;
     this.#load = load;
@@ -68,10 +68,11 @@ export class List {
     const first = Math.max(0, Math.floor(this.#box.scrollTop / height) - spare);
     const last = Math.min(this.#entries.length, Math.ceil((this.#box.scrollTop + this.#box.clientHeight) / height) + spare);
     this.#rows.style.height = `${this.#entries.length * height}px`;
-    this.#rows.replaceChildren(...this.#entries.slice(first, last).map((entry, i) => {
+    const id = (at) => `${this.#box.id}-${this.#run}-${at}`; // a screen reader speaks when the active one is another
+    patch(this.#rows, this.#entries.slice(first, last).map((entry, i) => {
       const at = first + i;
       const row = element("div", {
-        class: at === this.#active ? "row active" : "row", role: "option", id: `${this.#box.id}-${at}`, "aria-selected": at === this.#active,
+        class: at === this.#active ? "row active" : "row", role: "option", id: id(at), "data-key": id(at), "aria-selected": String(at === this.#active),
         "aria-posinset": at + 1, "aria-setsize": this.#next === null ? this.#entries.length : -1,
         onclick: () => {
           this.#active = at;
@@ -83,7 +84,7 @@ export class List {
       return row;
     }));
     if (this.#entries.length) {
-      this.#box.setAttribute("aria-activedescendant", `${this.#box.id}-${this.#active}`);
+      setAttribute(this.#box, "aria-activedescendant", id(this.#active));
     } else {
       this.#box.removeAttribute("aria-activedescendant");
     }

@@ -1,14 +1,14 @@
 // How the cluster is, at a glance.
 
 import {draw} from "./chart.js";
-import {byID, element, fill, patch, prose, setText} from "./dom.js";
+import {byID, element, fill, patch, prose, setText, small, unseen} from "./dom.js";
 import {bytes, milliseconds, moment, number, onDate, span} from "./format.js";
 
 const day = 24 * 60 * 60 * 1000;
 
 export function showPicture(p) {
   setText(byID("where"), `seen from ${p.self}`);
-  showVerdict(p.state, p.headline, p.meaning);
+  showVerdict(p);
   fill(byID("tasks"), p.tasks, (tasks) => tasks.map((t) => element("li", null,
     t.who && element("strong", null, t.who, " "), prose(t.what), t.do && element("div", {class: "quiet"}, prose(capital(t.do))))));
   const leads = p.leader;
@@ -16,13 +16,13 @@ export function showPicture(p) {
     leads ? `${leads.name} has been leading for ${span(Date.now() - leads.since)} (term ${leads.term})` : "Nobody leads");
   patch(byID("members").tBodies[0], p.members.map((m) => row(m, p)));
   fill(byID("events"), p.events, (events) => events.length ? events.map((e) =>
-    element("li", null, element("time", {datetime: new Date(e.time).toISOString()}, moment(e.time)), element("span", null, e.text))) :
+    element("li", {"data-key": `${e.time} ${e.text}`}, element("time", {datetime: new Date(e.time).toISOString()}, moment(e.time)), element("span", null, e.text))) :
     element("li", null, "Nothing since the members started."));
   now = p;
   showLoad();
 }
 
-export function showVerdict(state, headline, meaning) {
+export function showVerdict({state, headline, meaning}) {
   byID("verdict").className = `panel verdict ${state}`;
   setText(byID("headline"), headline);
   setText(byID("meaning"), meaning);
@@ -32,7 +32,7 @@ export function showVerdict(state, headline, meaning) {
 const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
 function row(m, {self, leader}) {
-  return element("tr", {role: "row"},
+  return element("tr", {role: "row", "data-key": m.id},
     element("th", {role: "rowheader", scope: "row"},
       m.url && m.name !== self ? element("a", {class: "name", href: m.url}, m.name) : element("span", {class: "name"}, m.name),
       small(m.leads ? "leads" : !m.votes ? "does not vote" : m.answers && leader ? "follows" : "")),
@@ -40,8 +40,6 @@ function row(m, {self, leader}) {
 }
 
 const cell = (label, content) => element("td", {role: "cell", "data-label": label}, content);
-
-const small = (...text) => element("span", {class: "small quiet"}, ...text);
 
 function state(m, leader) {
   if (!m.answers) {
@@ -91,6 +89,9 @@ export function showHour(h) {
   showLoad();
 }
 
+// sign stands for words, which a screen reader says in its place.
+const sign = (seen, said) => [element("span", {"aria-hidden": "true"}, seen), unseen(said)];
+
 function showLoad() {
   if (!now || !hour) {
     return;
@@ -98,8 +99,8 @@ function showLoad() {
   const past = (values, latest) => ({start: hour.start, step: hour.step, values: [...values, latest ?? 0]});
   const perSecond = (n) => `${n > 0 && n < 1 ? "< 1" : number(n)} a second`;
   const {reads, writes} = now;
-  draw(byID("writes"), "Writes", writes ? perSecond(writes.perSecond) : "…", past(hour.writes, writes?.perSecond), perSecond);
-  draw(byID("reads"), "Reads", reads ? perSecond(reads.perSecond) : "…", past(hour.reads, reads?.perSecond), perSecond);
+  draw(byID("writes"), "Writes", writes ? perSecond(writes.perSecond) : sign("…", "not known yet"), past(hour.writes, writes?.perSecond), perSecond);
+  draw(byID("reads"), "Reads", reads ? perSecond(reads.perSecond) : sign("…", "not known yet"), past(hour.reads, reads?.perSecond), perSecond);
   const slow = Math.max(writes?.slow ?? 0, reads?.slow ?? 0);
-  draw(byID("slow"), "99 % are answered within", slow ? milliseconds(slow) : "–", past(hour.slow, slow), (ms) => ms ? milliseconds(ms) : "none");
+  draw(byID("slow"), "99 % are answered within", slow ? milliseconds(slow) : sign("–", "no requests"), past(hour.slow, slow), (ms) => ms ? milliseconds(ms) : "none");
 }

@@ -1,8 +1,9 @@
 // Connects the page with its member, and says so when that does not answer.
 
+import {announce, announceCluster} from "./announce.js";
 import {showClients} from "./clients.js";
-import {byID, element, fill} from "./dom.js";
-import {showDrill, showDrills} from "./drills.js";
+import {byID, element, fill, focusOn} from "./dom.js";
+import {drillRuns, showDrill, showDrills} from "./drills.js";
 import {atClock} from "./format.js";
 import {showKeys} from "./keys.js";
 import {showHour, showPicture, showVerdict} from "./overview.js";
@@ -42,7 +43,17 @@ function adjustStream() {
 
 document.addEventListener("visibilitychange", adjustStream);
 
-window.addEventListener("hashchange", () => view && showView());
+// Who cannot see that another view is shown hears its heading, and goes on from there.
+const enterView = () => focusOn(document.querySelector(`#view-${view} h1`));
+
+window.addEventListener("hashchange", () => {
+  if (view) {
+    showView();
+    enterView();
+  }
+});
+
+let entering = false; // somebody has logged in, and waits for the first picture
 
 function show(event, data) {
   if (event === "page") {
@@ -57,6 +68,14 @@ function show(event, data) {
   if (event === "picture") {
     last = data;
     showPicture(data);
+    if (view !== "drills" || !drillRuns()) { // a drill tells its faults itself
+      announceCluster(data, data.members.find((m) => m.leads && m.answers)?.name ?? "");
+    }
+    if (entering) {
+      entering = false;
+      announce("You are logged in.");
+      enterView();
+    }
   } else if (event === "page") {
     byID("views").hidden = !data.inside; // an address for metrics shows no keys
   } else if (event === "hour") {
@@ -71,17 +90,24 @@ function show(event, data) {
 // showLost keeps what was known, says how old it is, and leads to the other members.
 function showLost(why) {
   showView();
+  const verdict = {
+    state: "down", headline: last ? `${last.self} does not answer this page` : "This member does not answer",
+    meaning: last ? `What you see below is from ${atClock(heard)}. The other members may be well.` : why,
+  };
+  showVerdict(verdict);
+  announceCluster(verdict, "");
   if (!last) {
-    showVerdict("down", "This member does not answer", why);
     return;
   }
   document.body.classList.add("old");
-  showVerdict("down", `${last.self} does not answer this page`, `What you see below is from ${atClock(heard)}. The other members may be well.`);
   fill(byID("tasks"), [last.members.map((m) => m.url), why], () => element("li", null, "Look from another member: ",
     last.members.filter((m) => m.url && m.name !== last.self).flatMap((m, i) => [i ? ", " : "", element("a", {href: m.url}, m.name)])));
 }
 
 async function loggedIn() {
+  if (view) { // a screen reader may miss the move of the focus while all that it was reading goes away
+    announce("The member asks who you are. Log in to go on.");
+  }
   byID("login").hidden = false;
   byID("views").hidden = true;
   byID("logout").hidden = true;
@@ -91,6 +117,7 @@ async function loggedIn() {
   });
   byID("login").elements.name.focus();
   await new Promise((done) => byID("login").addEventListener("loggedin", done, {once: true}));
+  entering = true;
 }
 
 byID("login").addEventListener("submit", async (event) => {
