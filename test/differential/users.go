@@ -134,7 +134,7 @@ func excuseNothing(request any, want, got *answer) bool {
 	nothing := false
 	switch r := request.(type) {
 	case *pb.TxnRequest:
-		nothing = len(r.Compare)+len(r.Success)+len(r.Failure) == 0
+		nothing = keyless(r)
 	case *pb.AuthUserGetRequest:
 		nothing = r.Name == ""
 	}
@@ -143,6 +143,13 @@ func excuseNothing(request any, want, got *answer) bool {
 	}
 	*want = *got
 	return true
+}
+
+// keyless tells whether a transaction holds nothing but transactions of the same kind.
+func keyless(r *pb.TxnRequest) bool {
+	return len(r.Compare) == 0 && !slices.ContainsFunc(slices.Concat(r.Success, r.Failure), func(op *pb.RequestOp) bool {
+		return op.GetRequestTxn() == nil || !keyless(op.GetRequestTxn())
+	})
 }
 
 func skipEmptyRange(s *state, request any) bool {
