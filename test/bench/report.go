@@ -43,6 +43,7 @@ in all rounds), with the lowest and the highest in parentheses. Echo: QuorumKV's
 		fmt.Fprintf(w, "Large stores have only %d keys in this run.\n\n", r.size.large)
 	}
 	r.writeTable(w, targets)
+	r.writeTwins(w)
 	r.writeDetail(w)
 }
 

@@ -161,6 +161,10 @@ var rows = []row{
 		echo: true, measure: toolRow(1, 3000, "put", "--val-size=256"), lines: []line{
 			lower("put with etcd's benchmark tool, 1 client: mean latency", mean, seconds, 0.7),
 		}},
+	{name: "tool-range-1", what: "linearizable range with etcd's benchmark tool, 1 client",
+		echo: true, measure: toolRow(1, 6000, "range", "00000000"), lines: []line{
+			lower("range with etcd's benchmark tool, one key, linearizable, 1 client: mean latency", mean, seconds, 0),
+		}},
 	{name: "client-txn-300", what: "transactions, compare-and-swap, with etcd's Go client, 300 clients on 100 connections",
 		measure: goClientTxnRow(300), lines: []line{
 			faster("txn compare-and-swap with etcd's Go client, 300 clients on 100 connections", 1.8, 0),
