@@ -37,9 +37,7 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 		out.Violations[i].Plain = plain(&out.Violations[i], h.Faults)
 	}
 	out.Figures = m.figures(out)
-	if len(r.rounds) > 0 {
-		out.Marks = r.scenario.marks(m)
-	}
+	out.Marks = m.marks(interrupted)
 	if r.stuck != nil {
 		out.Marks = append(out.Marks, report.Mark{
 			Name: "rounds that came to their end", Value: fmt.Sprint(max(0, len(r.rounds)-1)), Bound: fmt.Sprint(r.options.Rounds),
@@ -48,6 +46,17 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 	}
 	out.Verdict, out.Summary = verdict(out, interrupted)
 	return out
+}
+
+// marks are those of the scenario. A round that somebody has interrupted is dropped: the cluster did not get the time that they allow.
+func (m *measured) marks(interrupted bool) []report.Mark {
+	if interrupted {
+		m.rounds = slices.DeleteFunc(m.rounds, func(s struck) bool { return !s.finished })
+	}
+	if len(m.rounds) == 0 {
+		return nil
+	}
+	return m.scenario.marks(m)
 }
 
 // verdict is the worst of what there is to say.

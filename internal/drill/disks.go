@@ -43,7 +43,7 @@ var diskStall = Scenario{
 					"A leader that cannot write is of no use, though it still sends heartbeats."))
 				continue
 			}
-			before, during := m.rate(others, s.begin-calm, s.begin), m.rate(others, s.struckAt, m.healing(s))
+			before, during := m.rate(others, s.begin-calm, s.begin), m.rate(others, s.struckAt, s.healing)
 			marks = append(marks, share(fmt.Sprintf("throughput of the others (round %d)", s.number), min(1, during/max(before, 1)),
 				int(before+0.5), 0.9, "A quorum is there without the slow member. In writes per second."))
 		}

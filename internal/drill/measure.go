@@ -56,18 +56,11 @@ func (m *measured) count(s struck, members []int, wanted func(*history.Op) bool)
 	names := m.some(members)
 	for i := range m.h.Ops {
 		op := &m.h.Ops[i]
-		if op.Begin >= s.struckAt && op.End <= m.healing(s) && slices.Contains(names, op.Member) && wanted(op) {
+		if op.Begin >= s.struckAt && op.End <= s.healing && slices.Contains(names, op.Member) && wanted(op) {
 			n++
 		}
 	}
 	return n
-}
-
-func (m *measured) healing(s struck) time.Duration {
-	if s.healing > 0 {
-		return s.healing
-	}
-	return m.end(s)
 }
 
 // served is the share of requests that were answered, and how many there were.

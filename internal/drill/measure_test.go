@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -170,5 +171,32 @@ func TestHold(t *testing.T) {
 		if d := (Options{Duration: c.duration, Rounds: c.rounds}).hold(s); d != c.want {
 			t.Errorf("%v for %d rounds: the fault lasts %v, want %v", c.duration, c.rounds, d, c.want)
 		}
+	}
+}
+
+// TestRoundCutShort: writes after the early end of a fault are not taken for writes during it, and an interrupted round misses no mark.
+func TestRoundCutShort(t *testing.T) {
+	first, _ := newRound(3)
+	r := first.run
+	r.options.Rounds, r.scenario = 1, majorityDown
+	r.scenario.strike = func(_ context.Context, r *round) error {
+		r.begin("cut off", 0, 1)
+		return context.Canceled
+	}
+	if err := r.strike(t.Context(), 1); err == nil {
+		t.Fatal("the round came to its end")
+	}
+	m := measuring(seconds("n3", r.rec.Now().Seconds()+1), r.rounds...)
+	m.scenario = majorityDown
+	if mark := m.marks(false)[0]; !mark.Kept {
+		t.Errorf("%s: %s", mark.Name, mark.Value)
+	}
+	cut := m.rounds[0]
+	if marks := m.marks(true); len(marks) > 0 {
+		t.Errorf("an interrupted round has marks: %+v", marks)
+	}
+	m.rounds = []struck{{finished: true, over: time.Second, well: 2 * time.Second}, cut}
+	if marks := m.marks(true); len(marks) == 0 || marks[len(marks)-1].Value != "1.00 s" {
+		t.Errorf("a finished round beside an interrupted one has the marks %+v", marks)
 	}
 }

@@ -41,7 +41,7 @@ var splitBrain = Scenario{
 			}
 			writes += m.count(s, s.whom, func(o *history.Op) bool { return o.Outcome == history.OK && o.Kind.Writes() })
 			reads += m.count(s, s.whom, func(o *history.Op) bool { return o.Outcome == history.OK && o.Kind == history.Get })
-			gap = max(gap, m.gap(m.others(s.whom...), s.begin, m.healing(s)))
+			gap = max(gap, m.gap(m.others(s.whom...), s.begin, s.healing))
 		}
 		return []report.Mark{
 			none("writes that the minority acknowledged", writes, "Each would be lost, or overwrite another, after the heal."),

@@ -14,9 +14,9 @@ import (
 
 // struck is what a round did, for the measurements.
 type struck struct {
-	number int
-	begun  bool
-	what   string
+	number          int
+	begun, finished bool
+	what            string
 	// whom the fault struck; the others have to go on.
 	whom   []int
 	leader int // before, -1 unknown

@@ -157,6 +157,10 @@ func (r *run) strike(ctx context.Context, n int) error {
 	r.show.round(n)
 	round := &round{run: r, number: n, hold: r.options.hold(r.scenario)}
 	err := r.scenario.strike(ctx, round)
+	if round.healing == 0 { // cut short: the run heals next, and what clients get from then on is not of the fault
+		round.healing = r.rec.Now()
+	}
+	round.finished = err == nil
 	if round.begun {
 		r.rounds = append(r.rounds, round.struck)
 	}
