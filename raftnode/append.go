@@ -136,7 +136,11 @@ func (n *Node) write(w appendWork) {
 	var took time.Duration
 	var wantsNext bool
 	var written uint64
+	leads := n.leads()
 	n.onWAL(func() error {
+		if leads {
+			n.env.GiveWay() // to the messages with these entries: they have the longer way, and a write holds on to its processor
+		}
 		start, before := n.env.Clock.Now(), n.disk.log.Written()
 		err := n.disk.write(n.env.FS, w, nil)
 		took, written = n.env.Clock.Now()-start, n.disk.log.Written()-before

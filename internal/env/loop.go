@@ -3,7 +3,11 @@ package env
 // loop turns the crank behind [Env.Post].
 type loop struct{ mail *mailbox[func()] }
 
-func newLoop() *loop { return &loop{mail: newMailbox[func()]()} }
+func newLoop() *loop {
+	l := &loop{mail: newMailbox[func()]()}
+	l.mail.gathers = true // each turn has a cost of its own, and on a follower sends a message
+	return l
+}
 
 // post queues f. After stop it does nothing.
 func (l *loop) post(f func()) { l.mail.put(f) }

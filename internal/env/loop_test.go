@@ -1,6 +1,7 @@
 package env
 
 import (
+	"runtime"
 	"sync"
 	"testing"
 	"time"
@@ -261,4 +262,29 @@ func BenchmarkLaneRoundTrip(b *testing.B) {
 		lane.Do(work, done)
 		<-back
 	}
+}
+
+// Handlers that are ready together reach the loop together, although the first of them wakes it.
+func TestLoopGathersPostsOfReadyGoroutines(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const posters = 200
+	_, e := startOS(t)
+	turns, turning := 0, false // of the loop
+	var answered sync.WaitGroup
+	for range posters {
+		answered.Go(func() {
+			onLoop(e, func() {
+				if !turning {
+					turning = true
+					e.Post(func() { turns, turning = turns+1, false })
+				}
+			})
+		})
+	}
+	answered.Wait()
+	onLoop(e, func() {
+		if turns > posters/8 {
+			t.Errorf("%d posts took %d turns", posters, turns)
+		}
+	})
 }

@@ -1,6 +1,9 @@
 package env
 
-import "sync"
+import (
+	"runtime"
+	"sync"
+)
 
 // batchKept bounds the slices that a mailbox keeps for reuse, so that one burst does not pin its memory for ever.
 const batchKept = 1 << 14
@@ -12,6 +15,9 @@ type mailbox[T any] struct {
 	waiting sync.Cond // on mu; signalled when items stops being empty, and by close
 	items   []T
 	closed  bool
+	// gathers lets other goroutines run before a take that had to wait. Go runs a goroutine that is woken before all that were ready, so
+	// the take would get the first item alone. Where nothing else is ready, no time is lost.
+	gathers bool
 }
 
 func newMailbox[T any]() *mailbox[T] {
@@ -45,6 +51,11 @@ func (m *mailbox[T]) take(used []T) (batch []T, ok bool) {
 	defer m.mu.Unlock()
 	for len(m.items) == 0 && !m.closed {
 		m.waiting.Wait()
+		if m.gathers {
+			m.mu.Unlock()
+			runtime.Gosched()
+			m.mu.Lock()
+		}
 	}
 	if len(m.items) == 0 {
 		return nil, false
