@@ -2,6 +2,7 @@ package ui
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -184,9 +185,27 @@ func (u *UI) places(ctx context.Context) (l listing, err error) {
 			l.Entries = append(l.Entries, e)
 		}
 	}
-	slices.SortFunc(l.Entries, func(a, b entry) int { return bytes.Compare(a.Key, b.Key) })
+	// Of ranges that begin with the same key the longest stays, which has the keys of the others.
+	slices.SortFunc(l.Entries, func(a, b entry) int { return cmp.Or(bytes.Compare(a.Key, b.Key), compareReach(b.Within, a.Within)) })
 	l.Entries = slices.CompactFunc(l.Entries, func(a, b entry) bool { return bytes.Equal(a.Key, b.Key) && a.Folder == b.Folder })
 	return l, nil
+}
+
+// compareReach orders ranges by their ends. nil is a single key, which comes first.
+func compareReach(a, b *Range) int {
+	kind := func(r *Range) int {
+		switch {
+		case r == nil:
+			return 0
+		case len(r.End) > 0:
+			return 1
+		}
+		return 2
+	}
+	if kind(a) != 1 || kind(b) != 1 {
+		return kind(a) - kind(b)
+	}
+	return bytes.Compare(a.End, b.End)
 }
 
 type keyRequest struct {

@@ -85,6 +85,11 @@ func TestMembersFail(t *testing.T) {
 	killed := c.Nodes[led]
 	p.await(t, says("leader", killed.Name+" has been leading"))
 	p.screenshots(t, "well")
+	evaluate[any](t, p, `void import("./overview.js").then(({showPicture}) => {
+		showPicture({state: "well", tasks: [], members: [], events: [], leader: {name: "new", since: 0, term: 9}});
+		window.justElected = document.getElementById("leader").textContent;
+	})`)
+	p.await(t, `window.justElected === "new leads (term 9)"`)
 
 	faults := func(rules fault.Rules) {
 		t.Helper()
@@ -117,6 +122,7 @@ func TestMembersFail(t *testing.T) {
 	c.Nodes[cut].Kill()
 	p.await(t, says("headline", "No majority"))
 	p.screenshots(t, "no-quorum")
+	top(t, own, "--clients", 0, "Leases: not known now", "Watches through this member: none")
 	own.Kill()
 	p.await(t, says("headline", own.Name+" does not answer this page"))
 	p.screenshots(t, "lost")
@@ -267,6 +273,24 @@ func TestUserSeesHisPrefix(t *testing.T) {
 	top(t, n, "--clients", 1, "--user")
 	top(t, n, "--clients --user=ann:secret", 0, "second: this user may not", "member: this user may not")
 	top(t, n, "--clients --user=root:root", 0, "billing/", "member: none")
+
+	// Keys of a range need not begin with its first one, and a shorter range does not hide a longer one.
+	root, err := clientv3.New(clientv3.Config{Endpoints: c.Endpoints(), Username: "root", Password: "root"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer root.Close()
+	for _, end := range []string{"ab", "c"} {
+		if _, err := root.RoleGrantPermission(ctx, "shop", "a", end, clientv3.PermissionType(clientv3.PermRead)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	evaluate[any](t, p, `location.hash = "keys"`)
+	p.openEntry(t, "a up to c")
+	p.openEntry(t, "billing/")
+	p.openEntry(t, "secret")
+	p.await(t, says("key", "hidden")+" && "+says("keys-path", "a up to c"))
+	top(t, n, "--keys --user=ann:secret", 0, "a up to c")
 }
 
 // screenshots are of one page in all views, if somebody wants to see them.

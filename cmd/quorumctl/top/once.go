@@ -47,7 +47,25 @@ func overviewOnce(ctx context.Context, m *member, s *sheet) (data any, err error
 	return data, err
 }
 
-func clientsOnce(ctx context.Context, m *member, s *sheet) (any, error) {
+// errNoClients says that a stream will have none: the member is of an earlier build.
+var errNoClients = errors.New("the stream has no clients")
+
+// clientsOnce prefers the stream, which also without a majority has what the member knows by itself.
+func clientsOnce(ctx context.Context, m *member, s *sheet) (data any, err error) {
+	err = m.follow(ctx, true, func(n news) error {
+		switch {
+		case !n.can.Clients:
+			return errNoClients
+		case n.clients == nil:
+			return nil
+		}
+		data = n.data
+		n.clients.write(s)
+		return errEnough
+	})
+	if !errors.Is(err, errNoClients) {
+		return data, err
+	}
 	data, c, err := m.clients(ctx)
 	if err == nil {
 		c.write(s)

@@ -33,6 +33,25 @@ export function nameOf(bytes) {
   }
 }
 
+// isPrefix tells whether a range has just the keys that begin with its first one.
+export function isPrefix({first, end}) {
+  const next = decode(first), to = decode(end);
+  next[next.length - 1]++;
+  return next.length === to.length && next.every((b, i) => b === to[i]);
+}
+
+// rangeName takes a range as the API has it: without an end it is one key, and the end "\0" is that of the store.
+export function rangeName({first, end}) {
+  const from = nameOf(decode(first)), to = decode(end);
+  if (!to.length) {
+    return from;
+  }
+  if (to.length === 1 && to[0] === 0) {
+    return from === "\\x00" ? "all keys" : `${from} and all after it`;
+  }
+  return isPrefix({first, end}) ? `${from}…` : `${from} up to ${nameOf(to)}`;
+}
+
 // revealed is for values: line ends and tabs stay.
 export const revealed = (text) => text.replace(hidden, (c) => c === "\n" || c === "\t" ? c : c === "\r" ? "␍" : escaped(c));
 

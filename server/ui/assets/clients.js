@@ -1,6 +1,6 @@
 // Shows what clients hold: locks and elections with who waits, leases, and open watches.
 
-import {decode, nameOf} from "./bytes.js";
+import {decode, nameOf, rangeName} from "./bytes.js";
 import {propose} from "./dialog.js";
 import {byID, element, patch, setText, small} from "./dom.js";
 import {atClock, bytes as size, number, span} from "./format.js";
@@ -23,19 +23,6 @@ function place(p) {
   const name = nameOf(decode(p.value));
   return [name || `lease ${p.lease}`, small(name ? `lease ${p.lease}, ${left(p.left)}` : left(p.left))];
 }
-
-const range = ({first, end}) => {
-  const from = nameOf(decode(first)), to = end ? decode(end) : new Uint8Array();
-  if (!to.length) {
-    return from;
-  }
-  if (to.length === 1 && to[0] === 0) {
-    return from === "\\x00" ? "all keys" : `${from} and all after it`;
-  }
-  const next = decode(first);
-  next[next.length - 1]++;
-  return next.length === to.length && next.every((b, i) => b === to[i]) ? `${from}…` : `${from} up to ${nameOf(to)}`;
-};
 
 const revoke = ({id, keys}) => propose({
   title: `Revoke lease ${id}?`, action: "Revoke it", harmful: true, done: `Lease ${id} is revoked.`,
@@ -78,7 +65,7 @@ const leases = ({leases, more}) => [
   ...more ? [element("p", null, `There are ${number(more)} more.`)] : []];
 
 const watches = (list) => [table("Watches", ["Client", "Keys"], list.map((w) => ({
-  key: w.client, cells: [[w.client, small(w.user)], lines(w.ranges, 50, range)],
+  key: w.client, cells: [[w.client, small(w.user)], lines(w.ranges, 50, rangeName)],
 })), "Nobody watches keys through this member.")];
 
 export function showClients(all) {

@@ -1,27 +1,31 @@
 // Looks at what clients have stored, a folder at a time.
 
-import {decode, nameOf, textOf} from "./bytes.js";
+import {decode, encode, isPrefix, nameOf, rangeName, textOf} from "./bytes.js";
 import {byID, element, unseen} from "./dom.js";
 import {number} from "./format.js";
 import {newKey, openKey} from "./key.js";
 import {List} from "./list.js";
 import {ask, may} from "./server.js";
 
-let path = []; // of folders, from the outermost: {key, within}
+let path = []; // of folders, from the outermost: {key, within}, and the name if it is a range
 
 const last = () => path.at(-1) ?? {key: "", within: {first: "", end: ""}};
+
+// rangeOf names a right to keys that need not begin with the first of them. Of other entries it returns nothing.
+const rangeOf = ({within}) => within && !isPrefix(within) ? rangeName({first: within.first, end: within.end || encode("\0")}) : undefined;
 
 const list = new List(byID("keys-list"), {
   load: (next) => ask("keys", {folder: last().key, within: last().within, from: next ?? ""}),
   render: (entry) => {
     const name = nameOf(decode(entry.key));
-    const short = name.slice(nameOf(decode(last().key)).length) || name;
+    const short = rangeOf(entry) ?? (name.slice(nameOf(decode(last().key)).length) || name);
     return entry.folder ? [element("span", {class: "folder"}, short), element("span", {class: "quiet"},
       unseen("folder with "), number(entry.count), unseen(entry.count === 1 ? " key" : " keys"))] : [element("span", null, short)];
   },
   open: (entry) => {
     if (entry.folder) {
-      enter([...path, {key: entry.key, within: entry.within ?? last().within}]);
+      const name = rangeOf(entry);
+      enter([...path, {key: name ? "" : entry.key, within: entry.within ?? last().within, name}]);
     } else {
       show(entry.key);
     }
@@ -48,11 +52,11 @@ async function goUp(depth) {
 
 async function enter(to) {
   path = to;
-  byID("keys-list").ariaLabel = path.length ? `Keys and folders in ${nameOf(decode(last().key))}` : "Keys and folders";
+  byID("keys-list").ariaLabel = path.length ? `Keys and folders in ${last().name ?? nameOf(decode(last().key))}` : "Keys and folders";
   const crumbs = [{key: "", within: undefined}, ...path];
   byID("keys-path").replaceChildren(...crumbs.map((at, i) => {
     const above = i ? nameOf(decode(crumbs[i - 1].key)) : "";
-    const name = i ? nameOf(decode(at.key)).slice(above.length) || "(all)" : "All keys";
+    const name = i ? at.name ?? (nameOf(decode(at.key)).slice(above.length) || "(all)") : "All keys";
     return element("li", null, i === crumbs.length - 1 ? element("span", {"aria-current": "location"}, name) :
       element("button", {type: "button", class: "link", onclick: () => goUp(i)}, name));
   }));

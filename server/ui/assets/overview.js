@@ -11,15 +11,21 @@ export function showPicture(p) {
   showVerdict(p);
   fill(byID("tasks"), p.tasks, (tasks) => tasks.map((t) => element("li", null,
     t.who && element("strong", null, t.who, " "), prose(t.what), t.do && element("div", {class: "quiet"}, prose(capital(t.do))))));
-  const leads = p.leader;
-  fill(byID("leader"), [leads, leads && span(Date.now() - leads.since)], () =>
-    leads ? `${leads.name} has been leading for ${span(Date.now() - leads.since)} (term ${leads.term})` : "Nobody leads");
+  fill(byID("leader"), leading(p.leader), (text) => text);
   patch(byID("members").tBodies[0], p.members.map((m) => row(m, p)));
   fill(byID("events"), p.events, (events) => events.length ? events.map((e) =>
     element("li", {"data-key": `${e.time} ${e.text}`}, element("time", {datetime: new Date(e.time).toISOString()}, moment(e.time)), element("span", null, e.text))) :
     element("li", null, "Nothing since the members started."));
   now = p;
   showLoad();
+}
+
+// Right after an election no member has said since when.
+function leading(leader) {
+  if (!leader) {
+    return "Nobody leads";
+  }
+  return `${leader.name} ${leader.since ? `has been leading for ${span(Date.now() - leader.since)}` : "leads"} (term ${leader.term})`;
 }
 
 export function showVerdict({state, headline, meaning}) {
