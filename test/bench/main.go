@@ -1,7 +1,7 @@
 // Command bench compares QuorumKV with etcd: the same load on three nodes of each, on this machine, in one run. Absolute
 // numbers say as much about the machine as about the servers; what counts is the ratio, measured side by side.
 //
-//	go run ./bench                                   # the table, about 40 minutes
+//	go run ./bench                                   # the table, about an hour
 //	go run ./bench -list                             # its rows
 //	go run ./bench -rows put-1000,range-1000 -rounds 3
 //	go run ./bench -quick                            # the first rows, two minutes
@@ -73,7 +73,7 @@ func parse(args []string) (options, error) {
 	flags.BoolVar(&o.quick, "quick", false, "some rows with small settings, in about two minutes")
 	flags.BoolVar(&o.growth, "growth", false, "measure how cost grows, and draw it, in place of the table")
 	systems := flags.String("systems", strings.Join(allSystems, ","), "systems to measure; ratios need all, profiles only one")
-	rounds := flags.Int("rounds", 0, "measurements of each system (5; -quick and -growth: 3)")
+	rounds := flags.Int("rounds", 0, "measurements of each system (5; -quick and -growth: 3; at most 3 with large stores)")
 	duration := flags.Duration("duration", 0, "length of one measurement (3s; -quick: 1.5s, -growth: 2s)")
 	large := flags.Int("large", 0, "keys of large stores (1000000); a follower misses half as many writes")
 	flags.StringVar(&o.results, "results", "", "directory that keeps the measurements of each row, for -resume")

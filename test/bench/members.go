@@ -55,6 +55,10 @@ func joinRow(t *turn) sample { return t.joinBeside(0, func(*cluster.Node) {}) }
 // pacedJoinRow is joinRow beside writes that leave the machine time for others.
 func pacedJoinRow(t *turn) sample { return t.joinBeside(joinedPace, func(*cluster.Node) {}) }
 
+// idleJoinRow is joinRow with a new member that gives way to all others. It shows the least that a copy slows them on a shared machine, and
+// how long it takes then.
+func idleJoinRow(t *turn) sample { return t.joinBeside(0, (*cluster.Node).RunWhenIdle) }
+
 // joinApartRow is joinRow with one processor for the new member and another one for all others, as if it were on a machine of its own.
 func joinApartRow(t *turn) sample {
 	const others, own = 0, 1

@@ -35,10 +35,10 @@ func (r *report) write(w io.Writer, targets bool) {
 	}
 	fmt.Fprintf(w, "%s. %s.\n\n", dates(first.Finished, last.Finished), first.Machine)
 	fmt.Fprintf(w, `Three nodes of each system and the clients run on this machine, in turns. Figures are medians of %d rounds of %v, or of
-the time that the work takes (failover: %d leaders). Ratio: QuorumKV's figure divided by etcd's in the same round (failover:
-in all rounds), with the lowest and the highest in parentheses. Echo: QuorumKV's figure as a share of the echo server's.
+the time that the work takes (1,000,000 keys: %d rounds; failover: %d leaders). Ratio: QuorumKV's figure divided by etcd's in the same
+round (failover: in all rounds), with the lowest and the highest in parentheses. Echo: QuorumKV's figure as a share of the echo server's.
 
-`, r.size.rounds, r.size.duration, r.size.roundsOf(rowOf("failover")))
+`, r.size.rounds, r.size.duration, r.size.roundsOf(rowOf("memory")), r.size.roundsOf(rowOf("failover")))
 	if r.size.large != fullSize.large {
 		fmt.Fprintf(w, "Large stores have only %d keys in this run.\n\n", r.size.large)
 	}

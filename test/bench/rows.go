@@ -68,8 +68,8 @@ type row struct {
 	tls   bool
 	// distance is how long a message takes from member to member.
 	distance time.Duration
-	times    int  // rounds for each of the size's; default 1
-	single   bool // one round only: it takes minutes
+	times    int // rounds for each of the size's; default 1
+	most     int // rounds, if each takes minutes; 0: the size's
 }
 
 // line is a line of the table: one figure of a row, and what is asked of it.
@@ -93,6 +93,9 @@ func faster(work string, ratio, echo float64) line {
 func lower(work, figure string, u unit, ratio float64) line {
 	return line{work: work, figure: figure, unit: u, ratio: ratio, small: true}
 }
+
+// largeRounds are those of rows that write a large store for each round.
+const largeRounds = 3
 
 // rows are all rows, in the order of the table.
 var rows = []row{
@@ -178,22 +181,22 @@ var rows = []row{
 	{name: "keep-alive", what: "10,000 leases, 1,000 clients", measure: keepAliveRow(1000), lines: []line{
 		faster("lease keep-alive, 10,000 leases", 2.0, 0),
 	}},
-	{name: "memory", what: "1,000,000 keys: memory of a node", fresh: true, measure: memoryRow, lines: []line{
+	{name: "memory", what: "1,000,000 keys: memory of a node", fresh: true, most: largeRounds, measure: memoryRow, lines: []line{
 		lower("memory of a node with 1,000,000 keys of 256 bytes (without mapped file)", heapMemory, inBytes, 0.5),
 	}},
-	{name: "restart", what: "1,000,000 keys: a node starts", fresh: true, with: "memory", measure: restartRow, lines: []line{
+	{name: "restart", what: "1,000,000 keys: a node starts", fresh: true, most: largeRounds, with: "memory", measure: restartRow, lines: []line{
 		lower("restart to ready with 1,000,000 keys", readyTime, seconds, 0.4),
 	}},
-	{name: "catch-up", what: "1,000,000 keys: a node missed 500,000 writes", fresh: true, with: "memory",
+	{name: "catch-up", what: "1,000,000 keys: a node missed 500,000 writes", fresh: true, most: largeRounds, with: "memory",
 		measure: catchUpRow, lines: []line{
 			lower("follower catch-up after 500,000 missed writes", caughtUp, seconds, 0.5),
 		}},
-	{name: "compaction", what: "puts while 1,000,000 revisions are compacted", fresh: true, with: "memory",
+	{name: "compaction", what: "puts while 1,000,000 revisions are compacted", fresh: true, most: largeRounds, with: "memory",
 		measure: compactionRow, lines: []line{
 			{work: "writes while compaction of 1,000,000 revisions runs: p99 by p99 idle", figure: slowdown, unit: times,
 				own: 1.5, small: true},
 		}},
-	{name: "many-keys", what: "one member grows to 10,000,000 keys, lists them and starts again", fresh: true, nodes: 1, single: true,
+	{name: "many-keys", what: "one member grows to 10,000,000 keys, lists them and starts again", fresh: true, nodes: 1, most: 1,
 		measure: manyKeysRow, lines: []line{
 			lower("one member, keys of 39 bytes, 12 clients with 100 puts at a time (one round): the first million", firstPart, seconds, 0),
 			lower("the same: the tenth million", lastPart, seconds, 0),
@@ -202,7 +205,7 @@ var rows = []row{
 			lower("10,000,000 keys: count all", countTime, seconds, 0),
 			lower("10,000,000 keys: a page of 500 (the Kubernetes list)", pageTime, seconds, 0),
 		}},
-	{name: "snapshot", what: "a snapshot of 1,000,000 keys with 1 KiB each is saved, beside 1,000 puts per second", fresh: true,
+	{name: "snapshot", what: "a snapshot of 1,000,000 keys with 1 KiB each is saved, beside 1,000 puts per second", fresh: true, most: largeRounds,
 		measure: snapshotRow, lines: []line{
 			lower("snapshot of 1,000,000 keys with 1 KiB each, saved by each system's own tool", saveTime, seconds, 1.3),
 			lower("the same: p99 of 1,000 puts per second meanwhile", savedP99, seconds, 1.0),
@@ -218,17 +221,22 @@ var rows = []row{
 				own: 0.050, small: true, unpaired: true},
 			{work: "the same, the leader is removed", figure: removeGap, unit: seconds, own: 1.5, small: true, unpaired: true},
 		}},
-	{name: "join", what: "a new member copies 1,000,000 keys beside 500 puts per second", fresh: true, measure: pacedJoinRow, lines: []line{
+	{name: "join", what: "a new member copies 1,000,000 keys beside 500 puts per second", fresh: true, most: largeRounds, measure: pacedJoinRow, lines: []line{
 		lower("a new member with 1,000,000 keys, beside 500 puts per second: from its start until it votes", joinTime, seconds, 0.5),
 		{work: "the same: puts per second of others meanwhile, by those before", figure: rateThen, unit: times, own: 0.9},
 	}},
-	{name: "join-busy", what: "a new member copies 1,000,000 keys beside 8 clients that write without a pause", fresh: true,
-		measure: joinRow, lines: []line{
+	{name: "join-busy", what: "a new member copies 1,000,000 keys beside 8 clients that write without a pause", fresh: true, most: largeRounds,
+		with: "join", measure: joinRow, lines: []line{
 			lower("a new member with 1,000,000 keys, beside 8 clients that write without a pause", joinTime, seconds, 0.5),
 			{work: "the same: puts per second of others meanwhile, by those before", figure: rateThen, unit: times, own: 0.9},
 		}},
-	{name: "join-apart", what: "the same, with a processor of the new member's own, as on a machine of its own", fresh: true,
-		measure: joinApartRow, lines: []line{
+	{name: "join-idle", what: "the same, and the new member gets only the processor time that is left", fresh: true, most: largeRounds, with: "join",
+		measure: idleJoinRow, lines: []line{
+			lower("a new member with 1,000,000 keys and the lowest priority, beside 8 clients that write without a pause", joinTime, seconds, 0.5),
+			{work: "the same: puts per second of others meanwhile, by those before", figure: rateThen, unit: times, own: 0.9},
+		}},
+	{name: "join-apart", what: "the same, with a processor of the new member's own, as on a machine of its own", fresh: true, most: largeRounds,
+		with: "join", measure: joinApartRow, lines: []line{
 			lower("a new member with 1,000,000 keys and a processor of its own, beside 8 clients that write without a pause", joinTime, seconds, 0.5),
 			{work: "the same: puts per second of others meanwhile, by those before", figure: rateThen, unit: times, own: 0.9},
 		}},
@@ -246,8 +254,8 @@ var quickRows = []string{"put-1000", "put-1", "range-1000", "range-serializable-
 
 // rounds of a row.
 func (z size) roundsOf(r row) int {
-	if r.single {
-		return 1
+	if r.most > 0 {
+		return min(z.rounds, r.most)
 	}
 	if z.once {
 		return z.rounds

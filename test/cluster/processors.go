@@ -23,6 +23,22 @@ func RunOn(pid int, processors ...int) error {
 	for _, p := range processors {
 		set.Set(p)
 	}
+	return eachThread(pid, func(thread int) error { return unix.SchedSetaffinity(thread, &set) })
+}
+
+// RunWhenIdle leaves the current process of the node only the processor time that no other process wants.
+func (n *Node) RunWhenIdle() {
+	n.t.Helper()
+	err := eachThread(n.proc.cmd.Process.Pid, func(thread int) error {
+		return unix.SchedSetAttr(thread, &unix.SchedAttr{Policy: unix.SCHED_IDLE}, 0)
+	})
+	if err != nil {
+		n.t.Fatalf("give %s the lowest priority: %v", n.Name, err)
+	}
+}
+
+// eachThread changes how the threads of a process are scheduled. Those that start later inherit it.
+func eachThread(pid int, change func(thread int) error) error {
 	moved := map[string]bool{}
 	for { // until no thread is left that started meanwhile
 		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid))
@@ -36,8 +52,8 @@ func RunOn(pid int, processors ...int) error {
 			}
 			moved[path], again = true, true
 			thread, _ := strconv.Atoi(filepath.Base(path))
-			if err := unix.SchedSetaffinity(thread, &set); err != nil && err != unix.ESRCH {
-				return fmt.Errorf("move thread %d: %w", thread, err)
+			if err := change(thread); err != nil && err != unix.ESRCH {
+				return fmt.Errorf("thread %d: %w", thread, err)
 			}
 		}
 		if !again {
