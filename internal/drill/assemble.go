@@ -48,7 +48,7 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 	return out
 }
 
-// marks are those of the scenario. A round that somebody has interrupted is dropped: the cluster did not get the time that they allow.
+// marks are those of the scenario. An interrupted round is left out: the cluster had no time to recover from its fault.
 func (m *measured) marks(interrupted bool) []report.Mark {
 	if interrupted {
 		m.rounds = slices.DeleteFunc(m.rounds, func(s struck) bool { return !s.finished })

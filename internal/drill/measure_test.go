@@ -188,8 +188,11 @@ func TestRoundCutShort(t *testing.T) {
 	}
 	m := measuring(seconds("n3", r.rec.Now().Seconds()+1), r.rounds...)
 	m.scenario = majorityDown
-	if mark := m.marks(false)[0]; !mark.Kept {
-		t.Errorf("%s: %s", mark.Name, mark.Value)
+	during := m.h.Ops[0]
+	during.Begin, during.End = m.rounds[0].struckAt, m.rounds[0].struckAt
+	m.h.Ops = []history.Op{during, m.h.Ops[0]}
+	if mark := m.marks(false)[0]; mark.Value != "1" {
+		t.Errorf("%s: %s, want the one during the fault", mark.Name, mark.Value)
 	}
 	cut := m.rounds[0]
 	if marks := m.marks(true); len(marks) > 0 {

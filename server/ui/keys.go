@@ -191,7 +191,7 @@ func (u *UI) places(ctx context.Context) (l listing, err error) {
 	return l, nil
 }
 
-// compareReach orders ranges by their ends. nil is a single key, which comes first.
+// compareReach orders ranges by their ends. nil is a single key, and less than any range.
 func compareReach(a, b *Range) int {
 	kind := func(r *Range) int {
 		switch {
