@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -122,6 +123,7 @@ func TestMembersFail(t *testing.T) {
 	c.Nodes[cut].Kill()
 	p.await(t, says("headline", "No majority"))
 	p.screenshots(t, "no-quorum")
+	c.AwaitNoLeader(slices.Index(c.Nodes, own))
 	top(t, own, "--clients", 0, "Leases: not known now", "Watches through this member: none")
 	own.Kill()
 	p.await(t, says("headline", own.Name+" does not answer this page"))

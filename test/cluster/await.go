@@ -128,6 +128,22 @@ func (c *Cluster) MemberIDs() []uint64 {
 	return ids
 }
 
+// AwaitNoLeader waits until a node knows of no leader. A leader without a majority takes an election timeout to step down.
+func (c *Cluster) AwaitNoLeader(node int) {
+	c.t.Helper()
+	deadline := time.Now().Add(stateTimeout)
+	for {
+		status, err := c.Status(node)
+		if err == nil && status.Leader == 0 {
+			return
+		}
+		if time.Now().After(deadline) {
+			c.t.Fatalf("await that %s has no leader: %v, %v after %v", c.Nodes[node].Name, status, err, stateTimeout)
+		}
+		time.Sleep(pollInterval)
+	}
+}
+
 // AwaitHealthy waits until /health of every running node says true.
 func (c *Cluster) AwaitHealthy() {
 	c.t.Helper()
