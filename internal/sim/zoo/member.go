@@ -69,6 +69,20 @@ var memberBugs = []Bug{
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/members_longest_log$"},
 	},
 	{
+		Name: "applied-before-change",
+		What: "raft hears that entries are applied before it hears of the change among them: it counts with the members of before (etcd #15528).",
+		Edits: []mutant.Edit{{File: "raftnode/apply.go",
+			Old: "		n.reconfigure(entries)\n", New: "		n.env.Clock.After(n.cfg.Tick, func() { n.reconfigure(entries) })\n"}},
+	},
+	{
+		// raft replaces a change only while it does not know that the one before is applied. The first edit makes that happen, and does no harm.
+		Name: "replaced-change-awaited",
+		What: "The leader waits for a change that raft has replaced with an empty entry: no other one begins (CockroachDB #106147).",
+		Edits: []mutant.Edit{
+			{File: "raftnode/apply.go", Old: "			n.route(r)\n", New: "			n.env.Clock.After(time.Millisecond, func() { n.route(r) })\n"},
+			{File: "raftnode/changes.go", Old: "case c.index > n.applied:", New: "case c.index > n.mem.confAt:"}},
+	},
+	{
 		Name: "old-change-told-again",
 		What: "raft hears of an old change again after a replay or an accepted snapshot: a voter becomes a learner (etcd " +
 			"#13466).",
@@ -125,6 +139,13 @@ var memberBugs = []Bug{
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/join_(busy|from_follower)$"},
 	},
 	{
+		Name: "unknown-caller-unanswered",
+		What: "A member that lags does not answer those of whom it has not heard yet: its vote is lost.",
+		Edits: []mutant.Edit{{File: "transport/provisional.go",
+			Old: "len(h.urls) == 0 || others == maxProvisional", New: "len(h.urls) == 0 || others >= 0"}},
+		Test: &mutant.Test{Package: "transport", Run: "TestUnknownCallerIsAnswered$"},
+	},
+	{
 		Name: "removed-comes-back",
 		What: "A removed member is listened to when it comes back: it deposes leaders with its higher term (hashicorp/raft " +
 			"#524).",
@@ -167,6 +188,13 @@ var memberBugs = []Bug{
 		Edits: []mutant.Edit{{File: "raftnode/reconfigure.go",
 			Old: "		n.leases.MembersChanged()\n", New: ""}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/lease_members_change$"},
+	},
+	{
+		Name: "alarm-outlives-member",
+		What: "The alarm of a removed member stays.",
+		Edits: []mutant.Edit{{File: "storage/apply/reconfigure.go",
+			Old: "return a.Member == member }", New: "return a.Member == 0 }"}},
+		Test: &mutant.Test{Package: "storage/apply", Run: "TestScripts/changes$"},
 	},
 	{
 		Name: "own-disk-after-removal",
