@@ -2,8 +2,6 @@ package mvcc
 
 import (
 	"bytes"
-	"cmp"
-	"encoding/binary"
 	"hash/maphash"
 	"slices"
 
@@ -32,7 +30,8 @@ type loadedKey struct {
 const (
 	loadedKeys   = 4096    // in a block
 	blocksAtOnce = 64      // are made when so many keys are expected: 16 MiB
-	loadedBytes  = 1 << 20 // of text in a block, unless one key is longer
+	firstBytes   = 1 << 20 // of text in the first block, unless one key is longer; each further one has twice as many
+	mostDoubled  = 4       // times
 	firstTable   = 1 << 10
 )
 
@@ -97,7 +96,7 @@ func (l *loading) findOrAdd(name []byte, hash uint32) (k *loadedKey, found bool)
 	}
 	last := len(l.text) - 1
 	if last < 0 || len(l.text[last])+len(name) > cap(l.text[last]) {
-		l.text = append(l.text, make([]byte, 0, max(loadedBytes, len(name))))
+		l.text = append(l.text, hugepages.Make[byte](max(firstBytes<<min(len(l.text), mostDoubled), len(name)))[:0])
 		last++
 	}
 	k = l.key(l.count)
@@ -157,61 +156,6 @@ func (l *loading) index(together func(...func())) (live, dead tree) {
 	return l.tree(sorted[0], together), l.tree(sorted[1], together)
 }
 
-// sortedKey is the number of a key with what is compared next.
-type sortedKey struct {
-	part uint64
-	key  uint32
-}
-
-// partBytes is how much of a key is compared at once. The last byte of a part says how many there were, so that a key comes before those that
-// go on with zeros.
-const partBytes = 7
-
-// sort orders keys that are equal up to a position. together is nil if others are sorted at the same time.
-func (l *loading) sort(keys []sortedKey, from int, together func(...func())) {
-	if len(keys) < 2 {
-		return
-	}
-	first := l.name(l.key(int(keys[0].key)))[from:]
-	same := len(first)
-	for i := range keys {
-		same = shared(first[:same], l.name(l.key(int(keys[i].key)))[from:])
-	}
-	from += same
-	for i := range keys {
-		var part [8]byte
-		rest := l.name(l.key(int(keys[i].key)))[from:]
-		part[partBytes] = byte(min(len(rest), partBytes+1))
-		copy(part[:partBytes], rest)
-		keys[i].part = binary.BigEndian.Uint64(part[:])
-	}
-	slices.SortFunc(keys, func(a, b sortedKey) int { return cmp.Compare(a.part, b.part) })
-	next := from + partBytes
-	if together == nil {
-		l.sortEqual(keys, next)
-		return
-	}
-	// Each half has whole groups of equal parts. Where one group is more than that, it is halved in its turn.
-	middle := keys[len(keys)/2].part
-	start, _ := slices.BinarySearchFunc(keys, middle, func(k sortedKey, part uint64) int { return cmp.Compare(k.part, part) })
-	end := start
-	for end < len(keys) && keys[end].part == middle {
-		end++
-	}
-	together(func() { l.sortEqual(keys[:start], next) }, func() { l.sortEqual(keys[end:], next) })
-	l.sort(keys[start:end], next, together)
-}
-
-// sortEqual sorts each group of keys of which the last part compared is equal.
-func (l *loading) sortEqual(keys []sortedKey, from int) {
-	for start, i := 0, 1; i <= len(keys); i++ {
-		if i == len(keys) || keys[i].part != keys[start].part {
-			l.sort(keys[start:i], from, nil)
-			start = i
-		}
-	}
-}
-
 // loadedEntries leaves room in each node, so that the next keys do not split them all.
 const loadedEntries = maxEntries - roomStep
 
@@ -255,17 +199,17 @@ func (l *loading) tree(keys []sortedKey, together func(...func())) (t tree) {
 
 func (l *loading) leaf(keys []sortedKey) *node {
 	n := &node{count: len(keys)}
-	size := 0
-	for _, k := range keys {
-		size += int(l.key(int(k.key)).size)
+	var room [namesAtOnce][]byte
+	texts, size := l.names(keys, &room), 0
+	for _, text := range texts {
+		size += len(text)
 	}
 	n.names = names{text: make([]byte, 0, textRoom(size)), ends: make([]uint32, 0, maxEntries)}
 	n.items = make([]item, 0, roomFor(n.count))
-	for _, s := range keys {
-		k := l.key(int(s.key))
-		n.names.text = append(n.names.text, l.name(k)...)
+	for i, s := range keys {
+		n.names.text = append(n.names.text, texts[i]...)
 		n.names.ends = append(n.names.ends, uint32(len(n.names.text)))
-		n.items = append(n.items, k.item)
+		n.items = append(n.items, l.key(int(s.key)).item)
 	}
 	return n
 }

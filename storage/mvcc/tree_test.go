@@ -13,7 +13,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/env"
 )
 
-var treeSeed = flag.Uint64("tree.seed", 0, "the one seed that TestTree runs with; 0: twenty at random")
+var treeSeed = flag.Uint64("tree.seed", 0, "the one seed that tests of the tree run with; 0: some at random")
 
 // TestTree compares a tree with a map after every few changes, and the copies taken on the way once it has gone on. Runs of
 // keys in order, forwards and backwards, and of removals make it split, join and share in every place.
