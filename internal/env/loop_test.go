@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -285,6 +286,37 @@ func TestLoopGathersPostsOfReadyGoroutines(t *testing.T) {
 	onLoop(e, func() {
 		if turns > posters/8 {
 			t.Errorf("%d posts took %d turns", posters, turns)
+		}
+	})
+}
+
+// A thread that yields beside a busy program waits for milliseconds: a few clients must never pay that.
+func TestLoopYieldsItsThreadOnlyForACrowd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, yields := newLoop(), 0
+		l.yield = func() { yields++ }
+		go l.run()
+		defer l.stop()
+		// wakes has the loop wake so often, each time for one function that posts a batch. It returns how often the loop has yielded.
+		wakes := func(times, batch int) int {
+			before := yields
+			for range times {
+				synctest.Wait()
+				l.post(func() {
+					for range batch {
+						l.post(func() {})
+					}
+				})
+			}
+			synctest.Wait()
+			return yields - before
+		}
+		if got := wakes(10, crowdBatch-1); got != 0 {
+			t.Errorf("it yields %d times for a few clients", got)
+		}
+		wakes(1, crowdBatch)
+		if got := wakes(2*crowdWakes, 1); got != crowdWakes {
+			t.Errorf("it yields %d times after a crowd, want %d", got, crowdWakes)
 		}
 	})
 }

@@ -1,9 +1,6 @@
 package env
 
-import (
-	"runtime"
-	"sync"
-)
+import "sync"
 
 // batchKept bounds the slices that a mailbox keeps for reuse, so that one burst does not pin its memory for ever.
 const batchKept = 1 << 14
@@ -15,9 +12,8 @@ type mailbox[T any] struct {
 	waiting sync.Cond // on mu; signalled when items stops being empty, and by close
 	items   []T
 	closed  bool
-	// gathers lets other goroutines run before a take that had to wait. Go runs a goroutine that is woken before all that were ready, so
-	// the take would get the first item alone. Where nothing else is ready, no time is lost.
-	gathers bool
+	// gather, if set, is called by a take that had to wait, before it takes. More may be put meanwhile.
+	gather func()
 }
 
 func newMailbox[T any]() *mailbox[T] {
@@ -51,9 +47,9 @@ func (m *mailbox[T]) take(used []T) (batch []T, ok bool) {
 	defer m.mu.Unlock()
 	for len(m.items) == 0 && !m.closed {
 		m.waiting.Wait()
-		if m.gathers {
+		if m.gather != nil {
 			m.mu.Unlock()
-			runtime.Gosched()
+			m.gather()
 			m.mu.Lock()
 		}
 	}
