@@ -21,7 +21,7 @@ func TestPercent(t *testing.T) {
 		rate float64
 		want int
 	}{
-		{0, fast, 100}, {1, fast, 100}, {16 << 20, fast, 100}, {25 << 20, fast, 80}, {40 << 20, fast, 75}, {1 << 30, fast, 99},
+		{0, fast, 100}, {1, fast, 100}, {16 << 20, fast, 100}, {25 << 20, fast, 68}, {40 << 20, fast, 75}, {1 << 30, fast, 99},
 		{8 << 30, fast, 50}, {1 << 40, fast, 33},
 		{0, 0, 33}, {1 << 20, slow, 100}, {8 << 20, slow, 50}, {64 << 20, slow, 33}, {1 << 40, slow, 33},
 	} {

@@ -25,7 +25,7 @@ const (
 	// littleBytes is well below the two thirds of 64 KiB from which a client widens its window.
 	littleBytes = 16 << 10
 	// longestWait bounds what the client takes for a round trip. It has no deadline for the answer.
-	longestWait = 250 * time.Millisecond
+	longestWait = time.Second
 )
 
 // Listener returns a listener for a gRPC server. l has to do TLS, if there is any: its connections are given plain HTTP/2.
