@@ -2,8 +2,10 @@ package sim
 
 import (
 	"github.com/cespare/xxhash/v2"
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/wal"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -34,6 +36,7 @@ func (c *checker) sent(n *node, m *peerpb.Message) {
 			return
 		}
 		c.promised(n, r)
+		c.vouches(n, r)
 		// What a node says while a write to its log waits is worth a look each time: votes may, acknowledgements may not.
 		stalled := n.stat.DiskStall > 0
 		if stalled && r.GetType() == raftpb.MsgVoteResp {
@@ -43,6 +46,17 @@ func (c *checker) sent(n *node, m *peerpb.Message) {
 			c.w.count.DurabilityChecks++
 			c.backed(n, r)
 		}
+	}
+}
+
+// vouches looks at an acknowledgement of a leader. Its follower takes the entries for committed, so the two must be a majority of today's voters.
+func (c *checker) vouches(n *node, m *raftpb.Message) {
+	if m.GetIndex() == 0 || n.stat.Role != raft.StateLeader || n.stat.Term != m.GetTerm() {
+		return
+	}
+	_, voters, _ := n.raft.Configuration()
+	if !apply.Voters(voters).Elect(func(id uint64) bool { return id == n.id || id == m.GetTo() }) {
+		c.w.violation("node %d leads and acknowledges index %d to node %d: they are no majority of %d", n.id, m.GetIndex(), m.GetTo(), voters)
 	}
 }
 

@@ -36,6 +36,15 @@ var shortcutBugs = []Bug{
 		}},
 	},
 	{
+		Name: "leader-vouches-with-old-voters",
+		What: "The leader acknowledges entries to followers that were a majority with it before the members changed.",
+		Edits: []mutant.Edit{
+			{File: "raftnode/shortcut.go", Old: "type vouching struct {\n", New: "type vouching struct {\n	voters interface{ Elect(func(uint64) bool) bool }\n"},
+			{File: "raftnode/shortcut.go", Old: "vouching{term: s.GetTerm(), ", New: "vouching{voters: n.mem.voters(), term: s.GetTerm(), "},
+			{File: "raftnode/shortcut.go", Old: "&n.vouching, n.mem.voters()", New: "&n.vouching, n.vouching.voters"},
+		},
+	},
+	{
 		Name: "older-entry-vouched",
 		What: "A follower takes its own entries for the leader's although they are of an older term: it applies what nobody else has.",
 		Edits: []mutant.Edit{
