@@ -3,7 +3,7 @@ package env
 import "runtime"
 
 const (
-	// crowdBatch is how many functions at once show that many clients wait. One client, or twenty, never cause so many.
+	// crowdBatch is how many functions at once show that many clients wait. A few seldom cause so many.
 	crowdBatch = 48
 	// crowdWakes is for how many wakes the loop counts as crowded after such a batch.
 	crowdWakes = 256

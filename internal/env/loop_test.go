@@ -290,7 +290,7 @@ func TestLoopGathersPostsOfReadyGoroutines(t *testing.T) {
 	})
 }
 
-// A thread that yields beside a busy program waits for milliseconds: a few clients must never pay that.
+// A thread that yields beside a busy program waits for milliseconds: a few clients must not pay that.
 func TestLoopYieldsItsThreadOnlyForACrowd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, yields := newLoop(), 0
