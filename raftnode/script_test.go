@@ -39,7 +39,7 @@ import (
 //	delete N KEY ...                     deletes keys
 //	alarm N ACTION of=N                  what a client does by hand: ACTIVATE or DEACTIVATE NOSPACE of a node
 //	cancel N KEY                         the client of that put or get goes away
-//	get N KEY ...                        linearizable reads
+//	get N KEY[=CALLERS] ...              linearizable reads, each for so many clients
 //	grant N ID ttl=N, revoke N ID        proposes to make or to end leases
 //	attach N ID KEY ...                  puts keys with a lease
 //	renew N ID ...                       keep-alives
@@ -194,7 +194,11 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) {
 	case "get":
 		n := s.up(t, d)
 		for _, a := range d.CmdArgs[1:] {
-			r := n.read(a.Key)
+			callers := 0
+			if len(a.Vals) > 0 {
+				callers = atoi(t, d, a.Vals[0])
+			}
+			r := n.readFor(callers, a.Key)
 			s.requests[a.Key] = func() { n.raft.CancelRead(r) }
 		}
 	case "grant", "revoke", "attach", "renew", "remaining", "leases":

@@ -87,6 +87,9 @@ func (a *api) view(ctx context.Context, serializable bool) (*apply.View, error) 
 
 // readable reports whether the caller may read what it asks for from a view, by the users of that view.
 func (a *api) readable(ctx context.Context, v *apply.View) error {
+	if !v.Auth.Enabled {
+		return nil
+	}
 	c, needs := callOf(ctx), auth.Needs{}
 	if c != nil {
 		needs = c.needs

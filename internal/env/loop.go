@@ -3,7 +3,7 @@ package env
 import "runtime"
 
 const (
-	// crowdBatch is how many functions at once show that many clients wait. A few seldom cause so many.
+	// crowdBatch is how many waiting clients are a crowd. So many functions at once show one: a few clients seldom cause as many.
 	crowdBatch = 48
 	// crowdWakes is for how many wakes the loop counts as crowded after such a batch.
 	crowdWakes = 256
@@ -29,13 +29,18 @@ func (l *loop) post(f func()) { l.mail.put(f) }
 // run executes posted functions in order until stop; whatever was posted before stop still runs.
 func (l *loop) run() {
 	for batch, ok := l.mail.take(nil); ok; batch, ok = l.mail.take(batch) {
-		if len(batch) >= crowdBatch {
-			l.crowded = crowdWakes
-		}
+		l.crowd(len(batch))
 		for i, f := range batch {
 			batch[i] = nil // what f holds is garbage as soon as it has run, not when the batch ends
 			f()
 		}
+	}
+}
+
+// crowd notes that so many clients wait.
+func (l *loop) crowd(clients int) {
+	if clients >= crowdBatch {
+		l.crowded = crowdWakes
 	}
 }
 

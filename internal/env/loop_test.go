@@ -318,5 +318,9 @@ func TestLoopYieldsItsThreadOnlyForACrowd(t *testing.T) {
 		if got := wakes(2*crowdWakes, 1); got != crowdWakes {
 			t.Errorf("it yields %d times after a crowd, want %d", got, crowdWakes)
 		}
+		l.post(func() { (&OS{loop: l}).Crowd(crowdBatch) })
+		if got := wakes(2*crowdWakes, 1); got != crowdWakes {
+			t.Errorf("it yields %d times after it was told of a crowd, want %d", got, crowdWakes)
+		}
 	})
 }
