@@ -11,7 +11,7 @@
 // The systems take turns in short rounds, in an order that changes, so that whatever else happens on the machine meets all
 // of them. One client talks to the leader; many are spread over up to 100 connections and all nodes. Keys have 8 bytes.
 // Clients are the same for all systems, and do little: see h2. The echo server has etcd's KV service without anything behind
-// it: see echo. The report goes to stdout as markdown, progress to stderr.
+// it, and the bare cluster adds only round trips and syncs: see echo. The report goes to stdout as markdown, progress to stderr.
 //
 // rows.go is the list of what is measured and of what is asked of it.
 package main

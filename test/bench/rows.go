@@ -57,6 +57,7 @@ type row struct {
 	name    string
 	what    string // the work, for the list of rows
 	echo    bool   // also measured on the echo server
+	bare    bool   // also measured on the bare cluster
 	measure func(*turn) sample
 	lines   []line
 
@@ -104,13 +105,13 @@ var rows = []row{
 		lower("the same: p99 latency", p99, seconds, 0.5),
 		lower("the same: server CPU seconds per 100,000 puts, all nodes", serverCPU, cpuSeconds, 0.45),
 	}},
-	{name: "put-1", what: "put, 1 client", echo: true, measure: putRow(1, 256), lines: []line{
+	{name: "put-1", what: "put, 1 client", echo: true, bare: true, measure: putRow(1, 256), lines: []line{
 		lower("put, 1 client: mean latency", mean, seconds, 0.55),
 	}},
 	{name: "put-4k", what: "put, 4 KiB values, 200 clients", echo: true, measure: putRow(200, 4<<10), lines: []line{
 		faster("put, 4 KiB values, 200 clients", 1.8, 0),
 	}},
-	{name: "range-1000", what: "range, one key, linearizable, 1,000 clients", echo: true,
+	{name: "range-1000", what: "range, one key, linearizable, 1,000 clients", echo: true, bare: true,
 		measure: rangeRow(1000, false), lines: []line{
 			faster("range, one key, linearizable, 1,000 clients", 1.5, 0.90),
 		}},

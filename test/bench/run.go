@@ -72,10 +72,14 @@ func (b *bench) open(h *host, name string, r row) *system {
 
 // systemsOf are the systems that a row is measured on.
 func systemsOf(r row) []string {
+	names := []string{quorumKV, etcd}
 	if r.echo {
-		return []string{quorumKV, etcd, echo}
+		names = append(names, echo)
 	}
-	return []string{quorumKV, etcd}
+	if r.bare {
+		names = append(names, bare)
+	}
+	return names
 }
 
 // alternate lets systems take turns, in an order that changes from round to round, so that whatever else happens on the machine

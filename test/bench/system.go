@@ -22,9 +22,10 @@ const (
 	quorumKV = "quorumkv"
 	etcd     = "etcd"
 	echo     = "echo"
+	bare     = "bare" // echo servers as a cluster, which only asks a quorum and syncs
 )
 
-var allSystems = []string{quorumKV, etcd, echo}
+var allSystems = []string{quorumKV, etcd, echo, bare}
 
 // maxConns is how many connections the clients share at most.
 const maxConns = 100
@@ -52,22 +53,22 @@ func program(h *host, name string) cluster.Program {
 	switch name {
 	case etcd:
 		return cluster.Etcd(h)
-	case echo:
-		return buildEcho(h)
+	case echo, bare:
+		return buildEcho(h, name)
 	default:
 		return cluster.QuorumKV(h)
 	}
 }
 
 // buildEcho compiles the echo server, with the libraries that QuorumKV is built with.
-func buildEcho(h *host) cluster.Program {
-	path := filepath.Join(h.TempDir(), echo)
+func buildEcho(h *host, name string) cluster.Program {
+	path := filepath.Join(h.TempDir(), name)
 	cmd := exec.Command("go", "build", "-trimpath", "-o", path, "github.com/quorumkv/quorumkv/test/bench/echo")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		h.Fatalf("build the echo server: %v\n%s", err, out)
 	}
-	return cluster.Program{Name: echo, Path: path}
+	return cluster.Program{Name: name, Path: path}
 }
 
 // start starts a system of so many nodes, that far from each other, over TLS unless secure is nil. The echo server is one process always. It
@@ -87,7 +88,7 @@ func start(ctx context.Context, h *host, p cluster.Program, nodes int, secure *s
 		}
 	}
 	s.cluster = cluster.Start(h, cfg)
-	if p.Name != echo {
+	if s.stores() {
 		for i := range s.cluster.Nodes {
 			s.cluster.Revision(i) // which it knows when it has a leader and a quorum
 		}
@@ -107,6 +108,9 @@ func start(ctx context.Context, h *host, p cluster.Program, nodes int, secure *s
 	opening.Wait()
 	return s
 }
+
+// stores reports whether there is a store behind the service.
+func (s *system) stores() bool { return s.name != echo && s.name != bare }
 
 // dial returns a connection for encoded requests. It is closed when h ends, or earlier.
 func (s *system) dial(h *host, n *cluster.Node) *h2.Conn {
@@ -130,7 +134,7 @@ func (s *system) put(key []byte) encoded { return encode(&pb.PutRequest{Key: key
 
 // leader is the position of the leading node.
 func (s *system) leader() int {
-	if len(s.cluster.Nodes) == 1 {
+	if len(s.cluster.Nodes) == 1 || !s.stores() {
 		return 0
 	}
 	return s.cluster.Leader()
@@ -147,7 +151,7 @@ func (s *system) pool(clients int) []*h2.Conn {
 
 // fill makes sure that so many keys are there.
 func (s *system) fill(ctx context.Context, h *host, keys int) {
-	if s.name == echo || s.keys >= keys {
+	if !s.stores() || s.keys >= keys {
 		return
 	}
 	s.write(ctx, h, s.keys, keys, min(filledAtOnce, max(1, filledBytes/len(s.value))))
