@@ -24,7 +24,7 @@ const (
 	// leastPercent is for heaps that grow slowly.
 	leastPercent = 33
 	// bufferBytes is about what a busy member holds in buffers. The collector does not scan them, so they do not count as live here.
-	bufferBytes = 10 << 20
+	bufferBytes = 13 << 20
 	// smallGrowth keeps a small heap from being collected too often: each collection has a fixed cost.
 	smallGrowth = 17 << 20
 	// A heap that would take more than a quarter of the memory stays as small as it can: the rest is for clients and the state file.

@@ -21,7 +21,7 @@ func TestPercent(t *testing.T) {
 		rate float64
 		want int
 	}{
-		{0, fast, 100}, {1, fast, 100}, {16 << 20, fast, 100}, {25 << 20, fast, 68}, {40 << 20, fast, 75}, {1 << 30, fast, 99},
+		{0, fast, 100}, {1, fast, 100}, {16 << 20, fast, 100}, {25 << 20, fast, 68}, {40 << 20, fast, 67}, {1 << 30, fast, 98},
 		{8 << 30, fast, 50}, {1 << 40, fast, 33},
 		{0, 0, 33}, {1 << 20, slow, 100}, {8 << 20, slow, 50}, {64 << 20, slow, 33}, {1 << 40, slow, 33},
 	} {
@@ -33,7 +33,7 @@ func TestPercent(t *testing.T) {
 
 // A heap that doubled in a small container would have its process killed.
 func TestLittleMemory(t *testing.T) {
-	for live, want := range map[uint64]int{100 << 20: 90, 160 << 20: 60, 256 << 20: 33, 600 << 20: 33} {
+	for live, want := range map[uint64]int{100 << 20: 87, 160 << 20: 60, 256 << 20: 33, 600 << 20: 33} {
 		if got := percent(live, 1<<30, 1<<30); got != want {
 			t.Errorf("with 1 GiB a busy heap of %d MiB may grow by %d %%, want %d", live>>20, got, want)
 		}
