@@ -87,7 +87,7 @@ func (a *api) view(ctx context.Context, serializable bool) (*apply.View, error) 
 
 // readable reports whether the caller may read what it asks for from a view, by the users of that view.
 func (a *api) readable(ctx context.Context, v *apply.View) error {
-	if !v.Auth.Enabled {
+	if !v.Auth.Enabled { // allows says the same, but callOf walks through the whole context first
 		return nil
 	}
 	c, needs := callOf(ctx), auth.Needs{}

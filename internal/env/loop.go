@@ -3,9 +3,9 @@ package env
 import "runtime"
 
 const (
-	// crowdBatch is how many waiting clients are a crowd. So many functions at once show one: a few clients seldom cause as many.
-	crowdBatch = 48
-	// crowdWakes is for how many wakes the loop counts as crowded after such a batch.
+	// crowdClients is how many waiting clients are a crowd. Each function of a batch counts as one client.
+	crowdClients = 48
+	// crowdWakes is for how many wakes the loop counts as crowded after it has seen a crowd.
 	crowdWakes = 256
 )
 
@@ -39,7 +39,7 @@ func (l *loop) run() {
 
 // crowd notes that so many clients wait.
 func (l *loop) crowd(clients int) {
-	if clients >= crowdBatch {
+	if clients >= crowdClients {
 		l.crowded = crowdWakes
 	}
 }

@@ -311,14 +311,14 @@ func TestLoopYieldsItsThreadOnlyForACrowd(t *testing.T) {
 			synctest.Wait()
 			return yields - before
 		}
-		if got := wakes(10, crowdBatch-1); got != 0 {
+		if got := wakes(10, crowdClients-1); got != 0 {
 			t.Errorf("it yields %d times for a few clients", got)
 		}
-		wakes(1, crowdBatch)
+		wakes(1, crowdClients)
 		if got := wakes(2*crowdWakes, 1); got != crowdWakes {
 			t.Errorf("it yields %d times after a crowd, want %d", got, crowdWakes)
 		}
-		l.post(func() { (&OS{loop: l}).Crowd(crowdBatch) })
+		l.post(func() { (&OS{loop: l}).Crowd(crowdClients) })
 		if got := wakes(2*crowdWakes, 1); got != crowdWakes {
 			t.Errorf("it yields %d times after it was told of a crowd, want %d", got, crowdWakes)
 		}

@@ -22,7 +22,7 @@ const (
 	quorumKV = "quorumkv"
 	etcd     = "etcd"
 	echo     = "echo"
-	bare     = "bare" // echo servers as a cluster, which only asks a quorum and syncs
+	bare     = "bare" // three echo servers that ask a quorum and sync
 )
 
 var allSystems = []string{quorumKV, etcd, echo, bare}
