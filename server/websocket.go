@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"strings"
@@ -67,9 +68,16 @@ func (b *socketBridge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	<-received
 }
 
+// errNoRequest ends the body of a request that never came. The gateway would take a plain end for an empty request, and carry it out.
+var errNoRequest = errors.New("the WebSocket closed before its request")
+
 // receiveSocket writes the client's messages to requests until the client closes. If once is set, only the first.
 func receiveSocket(ctx context.Context, conn *websocket.Conn, requests *io.PipeWriter, once bool) {
-	defer requests.Close()
+	if once {
+		defer requests.CloseWithError(errNoRequest) // the first close counts
+	} else {
+		defer requests.Close()
+	}
 	for {
 		_, message, err := conn.Read(ctx)
 		if err != nil {
@@ -132,6 +140,10 @@ func (s *socketWriter) WriteHeader(int)     {}
 func (s *socketWriter) Flush()              {} // a line is sent when it ends
 
 func (s *socketWriter) Write(p []byte) (int, error) {
+	// The connection closes a moment after ctx ends. The client would get the error of the cancelled call now and then.
+	if err := s.ctx.Err(); err != nil {
+		return 0, err
+	}
 	s.line = append(s.line, p...)
 	for {
 		line, rest, ok := bytes.Cut(s.line, []byte{'\n'})

@@ -2,6 +2,8 @@ package server
 
 import (
 	"bufio"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -98,6 +100,31 @@ func TestSocketWhoseClientLeaves(t *testing.T) {
 	conn.CloseNow()
 	if err := <-left; err != nil {
 		t.Errorf("the request ended with %v", err)
+	}
+}
+
+// An empty body is a request, too: it would grant a lease, or switch authentication off.
+func TestSocketThatClosesBeforeItsRequest(t *testing.T) {
+	read := make(chan error, 1)
+	conn, err := dialSocket(t, &socketBridge{limit: 100, next: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		_, err := io.Copy(io.Discard, r.Body)
+		read <- err
+	})}, "/v3/lease/grant", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn.CloseNow()
+	if err := <-read; !errors.Is(err, errNoRequest) {
+		t.Errorf("the body ended with %v, want %v", err, errNoRequest)
+	}
+}
+
+func TestSocketThatIsCutOffSendsNoMore(t *testing.T) {
+	ctx, cancel := context.WithCancel(testContext(t))
+	cancel()
+	w := &socketWriter{ctx: ctx} // no connection: it must not get that far
+	if _, err := io.WriteString(w, "canceled\n"); !errors.Is(err, context.Canceled) {
+		t.Errorf("the write ended with %v", err)
 	}
 }
 
