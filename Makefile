@@ -74,9 +74,9 @@ zoo: ## planted bugs, which must be found: by the simulator within 2,000 seeds o
 	$(GO) run ./internal/sim/cmd/zoo
 	$(GO) run ./internal/drill/cmd/planted
 
-# The longest first, for three packages run at a time: each waits for processes now and then.
+# Three packages run at a time, for each waits for processes now and then. The longest come first, so that none runs alone at the end.
 e2e: build ## real processes, driven by etcd's own client and etcdctl
-	cd test && $(GO) test -count=1 -p 3 -parallel 4 -timeout 20m ./e2e ./drills ./differential ./...
+	cd test && $(GO) test -count=1 -p 3 -parallel 4 -timeout 20m ./e2e ./drills ./differential ./tls ./backup ./browser ./...
 
 compare: build ## the comparison with a real etcd, until every kind of answer was met: a minute
 	cd test && QUORUMKV_DIFFERENTIAL_REQUESTS=52000 $(GO) test -count=1 -run '^TestDifferential$$' ./differential
