@@ -74,7 +74,7 @@ var errNoRequest = errors.New("the WebSocket closed before its request")
 // receiveSocket writes the client's messages to requests until the client closes. If once is set, only the first.
 func receiveSocket(ctx context.Context, conn *websocket.Conn, requests *io.PipeWriter, once bool) {
 	if once {
-		defer requests.CloseWithError(errNoRequest) // the first close counts
+		defer requests.CloseWithError(errNoRequest) // does nothing after the Close below
 	} else {
 		defer requests.Close()
 	}
@@ -140,7 +140,7 @@ func (s *socketWriter) WriteHeader(int)     {}
 func (s *socketWriter) Flush()              {} // a line is sent when it ends
 
 func (s *socketWriter) Write(p []byte) (int, error) {
-	// The connection closes a moment after ctx ends. The client would get the error of the cancelled call now and then.
+	// The connection closes only a moment after ctx ends. Until then it would send the error of the cancelled call.
 	if err := s.ctx.Err(); err != nil {
 		return 0, err
 	}
