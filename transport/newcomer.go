@@ -27,7 +27,7 @@ type Newcomer struct {
 
 // NewNewcomer returns a process that is about to join. config is that of Config.TLS.
 func NewNewcomer(config func(host string) *tls.Config) *Newcomer {
-	n := &Newcomer{token: make([]byte, minToken), dialer: dialer{config, defaultTiming.handshake}}
+	n := &Newcomer{token: make([]byte, minToken), dialer: dialer{tls: config, patience: defaultTiming.handshake}}
 	rand.Read(n.token)
 	return n
 }

@@ -53,6 +53,45 @@ func TestRevoked(t *testing.T) {
 	}
 }
 
+// TestRevokedMember revokes a member and gives the CRL to the other two only. They close the connections in both directions, so the revoked
+// member receives no later write.
+func TestRevokedMember(t *testing.T) {
+	for _, role := range []string{"follower", "leader"} {
+		t.Run(role, func(t *testing.T) {
+			a := newAuthority(t)
+			s := startSecured(t, a)
+			clients := s.watchAll(t, s.client)
+			clients[0].put(t, "before")
+			before := s.AwaitEqual()
+			revoked := s.Leader()
+			if role == "follower" {
+				revoked = s.Followers()[0]
+			}
+			a.cert("revoke", a.file(s.Nodes[revoked].Name+".crt"))
+			others := []int{(revoked + 1) % 3, (revoked + 2) % 3}
+			for _, i := range others {
+				s.members[s.Nodes[i].Name].refuse(a)
+			}
+			for _, i := range others {
+				n := s.Nodes[i]
+				if _, ok := n.AwaitLog("closed the connection: the certificate", patience); !ok {
+					t.Errorf("%s keeps its connections to the revoked member", n.Name)
+				}
+			}
+			for _, i := range others {
+				clients[i].putEventually(t, "after")
+			}
+			if !t.Failed() {
+				s.AwaitNoLeader(revoked)
+			}
+			r, err := clients[revoked].client.Get(t.Context(), "after", clientv3.WithSerializable())
+			if err != nil || r.Count != 0 || r.Header.Revision != before {
+				t.Errorf("the revoked member should stay at revision %d: %v, %v", before, r, err)
+			}
+		})
+	}
+}
+
 // visitor is a client of one member, with a watch of all keys.
 type visitor struct {
 	client *clientv3.Client
@@ -82,6 +121,22 @@ func (v visitor) put(t *testing.T, key string) {
 	defer cancel()
 	if _, err := v.client.Put(ctx, key, ""); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// putEventually retries across an election.
+func (v visitor) putEventually(t *testing.T, key string) {
+	t.Helper()
+	for end := time.Now().Add(patience); ; {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		_, err := v.client.Put(ctx, key, "")
+		cancel()
+		if err == nil {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatal(err)
+		}
 	}
 }
 
