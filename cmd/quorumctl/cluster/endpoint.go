@@ -2,8 +2,17 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
@@ -30,6 +39,9 @@ type survey struct {
 	output.Endpoints
 	connection.Settings
 	targets []string
+	// others are the endpoints of --endpoints that --cluster did not list. The member list comes from one of them, and a member that
+	// runs as a cluster of its own lists only itself, so they are compared with the targets too.
+	others []string
 }
 
 func newSurvey(run *program.Run, cmd *cobra.Command, cluster *bool) (survey, error) {
@@ -37,16 +49,32 @@ func newSurvey(run *program.Run, cmd *cobra.Command, cluster *bool) (survey, err
 	if err != nil {
 		return survey{}, err
 	}
-	targets := set.Spec.Endpoints
-	if len(targets) == 0 {
+	given := set.Spec.Endpoints
+	if len(given) == 0 {
 		return survey{}, connection.NoEndpoints()
 	}
-	if *cluster {
-		if targets, err = memberEndpoints(set); err != nil {
-			return survey{}, err
-		}
+	s := survey{Endpoints: printer, Settings: set, targets: given}
+	if !*cluster {
+		return s, nil
 	}
-	return survey{printer, set, targets}, nil
+	if s.targets, err = s.clusterTargets(run.Stderr); err != nil {
+		return survey{}, err
+	}
+	if len(given) > 1 {
+		s.others = slices.DeleteFunc(slices.Clone(given), func(ep string) bool {
+			return slices.ContainsFunc(s.targets, func(url string) bool { return url == ep || strings.HasSuffix(url, "://"+ep) })
+		})
+	}
+	return s, nil
+}
+
+// briefTimeout limits the requests that a member serves without a quorum, and that a command can do without.
+const briefTimeout = 2 * time.Second
+
+func (s survey) briefly() connection.Settings {
+	set := s.Settings
+	set.CommandTimeout = min(set.CommandTimeout, briefTimeout)
+	return set
 }
 
 // memberEndpoints returns the client URLs of all members. One that has not started yet has none.
@@ -58,11 +86,56 @@ func memberEndpoints(s connection.Settings) ([]string, error) {
 	if failed != nil {
 		return nil, failed
 	}
-	var urls []string
+	return clientURLs(members), nil
+}
+
+// clusterTargets is memberEndpoints that also works without a quorum, when the members' status is needed most.
+func (s survey) clusterTargets(warnings io.Writer) ([]string, error) {
+	urls, err := memberEndpoints(s.Settings)
+	var failed *exit.Error
+	if !errors.As(err, &failed) || failed.Code != exit.Failure {
+		return urls, err
+	}
+	if urls = s.locallyListed(); len(urls) == 0 {
+		return nil, err
+	}
+	fmt.Fprintf(warnings, "Warning: %v. Using the endpoints' local member lists, which may be stale\n", failed.Err)
+	return urls, nil
+}
+
+// locallyListed merges the member lists that the endpoints return without a quorum. An endpoint whose member has never published a client
+// URL stands for itself.
+func (s survey) locallyListed() (urls []string) {
+	lists := make([][]string, len(s.Spec.Endpoints))
+	var queries sync.WaitGroup
+	for i, ep := range s.Spec.Endpoints {
+		queries.Go(func() {
+			_ = ask(s.briefly(), ep, func(ctx context.Context, c *connection.Session) error {
+				// The plain gRPC client does not wait for an endpoint that refuses connections.
+				if r, err := pb.NewClusterClient(c.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{}); err == nil {
+					lists[i] = clientURLs(r.Members)
+					if len(memberOf(r.Members, r.Header.GetMemberId()).GetClientURLs()) == 0 {
+						lists[i] = append(lists[i], ep)
+					}
+				}
+				return nil
+			})
+		})
+	}
+	queries.Wait()
+	for _, url := range slices.Concat(lists...) {
+		if !slices.Contains(urls, url) {
+			urls = append(urls, url)
+		}
+	}
+	return urls
+}
+
+func clientURLs(members []*pb.Member) (urls []string) {
 	for _, m := range members {
 		urls = append(urls, m.GetClientURLs()...)
 	}
-	return urls, nil
+	return urls
 }
 
 // ask sends a request to one endpoint.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -25,7 +26,8 @@ func newEndpointHealth(run *program.Run, cluster *bool) *cobra.Command {
 		Use:   "health",
 		Short: "Check whether each endpoint can serve reads that a majority agrees on",
 		Long: "Check whether each endpoint can serve reads that a majority agrees on, and whether alarms are raised.\n\n" +
-			"All endpoints are asked at the same time. The exit code is 1 when one of them is not healthy.",
+			"All endpoints are asked at the same time. The exit code is 1 when one of them is not healthy, or when they report two " +
+			"cluster IDs or two working leaders.",
 		Example: `  quorumctl endpoint health
   quorumctl endpoint health --cluster -w table`,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -37,15 +39,25 @@ func newEndpointHealth(run *program.Run, cluster *bool) *cobra.Command {
 		}
 		list := make([]output.Health, len(s.targets))
 		failures := make([]*exit.Error, len(s.targets))
+		seen := make([]observation, len(s.targets))
+		compare := len(s.others) > 0 || slices.ContainsFunc(s.targets, func(ep string) bool { return ep != s.targets[0] })
 		var checks sync.WaitGroup
 		for i, ep := range s.targets {
 			checks.Go(func() { list[i], failures[i] = health(s.Settings, ep) })
+			if compare {
+				checks.Go(func() { seen[i] = observeOne(s.Settings, ep, statusOf) })
+			}
 		}
 		checks.Wait()
+		split := s.findSplit(seen)
 
 		unhealthy := exit.Errorf(exit.Failure, "unhealthy cluster")
 		sick := false
 		for i, f := range failures {
+			if problem, ok := split.outlier(s.targets[i]); ok {
+				list[i].Healthy, list[i].Error = false, problem // this also explains a failed read
+				continue
+			}
 			if f == nil {
 				if list[i].Error != "" {
 					sick = true
@@ -62,7 +74,11 @@ func newEndpointHealth(run *program.Run, cluster *bool) *cobra.Command {
 		if err := s.Health(list); err != nil {
 			return err
 		}
-		if sick {
+		switch {
+		case split != nil:
+			run.Stdout.Flush()
+			return split.report(unhealthy.Hints)
+		case sick:
 			run.Stdout.Flush()
 			return unhealthy
 		}
@@ -71,14 +87,22 @@ func newEndpointHealth(run *program.Run, cluster *bool) *cobra.Command {
 	return cmd
 }
 
-// health reads some key through consensus. To be denied permission is good health: the answer went through consensus.
+// linearizableRead reads some key through consensus. To be denied permission is a success: the response went through consensus.
+func linearizableRead(ctx context.Context, c *connection.Session) error {
+	if _, err := c.Get(ctx, "health"); !errors.Is(err, rpctypes.ErrPermissionDenied) {
+		return err
+	}
+	return nil
+}
+
+// health checks that an endpoint serves linearizable reads and has no alarms.
 func health(s connection.Settings, endpoint string) (output.Health, *exit.Error) {
 	h := output.Health{Endpoint: endpoint}
 	f := ask(s, endpoint, func(ctx context.Context, c *connection.Session) error {
 		start := time.Now()
-		_, err := c.Get(ctx, "health")
+		err := linearizableRead(ctx, c)
 		h.Took = time.Since(start).String()
-		if err != nil && !errors.Is(err, rpctypes.ErrPermissionDenied) {
+		if err != nil {
 			return err
 		}
 		h.Error = alarms(c.AlarmList(ctx))

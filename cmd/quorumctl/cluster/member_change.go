@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -39,14 +38,14 @@ func newMemberAdd(run *program.Run) *cobra.Command {
 		case urls == "":
 			return exit.Errorf(exit.BadArgs, "member peer urls not provided").Hint(example)
 		}
-		return changeMember(run, cmd, func(ctx context.Context, s *connection.Session) (output.MemberChange, error) {
+		return changeMember(run, cmd, func(ctx context.Context, s *connection.Session) (output.MemberChange, *exit.Error) {
 			add, as := s.MemberAdd, " "
 			if learner {
 				add = s.MemberAddAsLearner
 			}
 			r, err := add(ctx, strings.Split(urls, ","))
 			if err != nil {
-				return output.MemberChange{}, err
+				return output.MemberChange{}, s.ExplainWrite(err)
 			}
 			if r.Member.GetIsLearner() {
 				as = " as learner "
@@ -79,12 +78,13 @@ func newMemberRemove(run *program.Run) *cobra.Command {
 	var dead bool
 	var token string
 	cmd := memberCommand(run, &cobra.Command{
-		Use:   "remove <member-id> | --dead [--confirm <token>]",
+		Use:   "remove <member-id or name> | --dead [--confirm <token>]",
 		Short: "Remove a member for good",
 		Long: "Remove a member for good, whether it runs or not. Its process ends.\n\nWhat would leave fewer live voters than a majority is " +
 			"refused.\n\nWith --dead it shows which members the leader does not hear, and for how long, and prints a token. With --confirm and that " +
 			"token it removes them, one by one. If others are silent by then, nothing is done.",
 		Example: `  quorumctl member remove 8e9e05c52164694d
+  quorumctl member remove kv3
   quorumctl member remove --dead
   quorumctl member remove --dead --confirm 7a1a44797d`,
 		DisableFlagsInUseLine: true,
@@ -112,7 +112,7 @@ func newMemberRemove(run *program.Run) *cobra.Command {
 
 func newMemberPromote(run *program.Run) *cobra.Command {
 	return memberCommand(run, &cobra.Command{
-		Use:     "promote <member-id>",
+		Use:     "promote <member-id or name>",
 		Short:   "Make a learner vote",
 		Long:    "Make a learner vote. It must have what the others have.",
 		Example: `  quorumctl member promote 8e9e05c52164694d`,
@@ -126,7 +126,7 @@ func newMemberPromote(run *program.Run) *cobra.Command {
 func newMemberUpdate(run *program.Run) *cobra.Command {
 	var urls string
 	cmd := memberCommand(run, &cobra.Command{
-		Use:     "update <member-id>",
+		Use:     "update <member-id or name>",
 		Short:   "Tell the others where a member is",
 		Long:    "Tell the other members where they find a member that has moved.",
 		Example: `  quorumctl member update 8e9e05c52164694d --peer-urls=http://10.0.0.4:2380`,
@@ -151,27 +151,28 @@ func changed(id uint64, how string, h *pb.ResponseHeader) string {
 	return fmt.Sprintf("Member %16x %s cluster %16x", id, how, h.GetClusterId())
 }
 
-// memberCommand makes a command that changes the member whose id is the argument.
+// memberCommand makes a command that changes the member whose ID or name is the argument.
 func memberCommand(run *program.Run, cmd *cobra.Command,
 	change func(ctx context.Context, s *connection.Session, id uint64) (output.MemberChange, error)) *cobra.Command {
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
-			return exit.Errorf(exit.BadArgs, "member ID is not provided").Hint("`quorumctl member list` shows the ids")
+			return exit.Errorf(exit.BadArgs, "member ID is not provided").Hint("`quorumctl member list` shows the IDs and names")
 		}
-		id, err := strconv.ParseUint(args[0], 16, 64)
-		if err != nil {
-			return exit.Errorf(exit.BadArgs, "bad member ID arg (%w), expecting ID in Hex", err).Hint("`quorumctl member list` shows the ids")
-		}
-		return changeMember(run, cmd, func(ctx context.Context, s *connection.Session) (output.MemberChange, error) {
-			return change(ctx, s, id)
+		member := memberArg{text: args[0], badID: "bad member ID arg (%w), expecting ID in Hex"}
+		return changeMember(run, cmd, func(ctx context.Context, s *connection.Session) (c output.MemberChange, failed *exit.Error) {
+			failed = member.change(ctx, s, func(id uint64) (err error) {
+				c, err = change(ctx, s, id)
+				return err
+			})
+			return c, failed
 		})
 	}
 	return cmd
 }
 
 func changeMember(run *program.Run, cmd *cobra.Command,
-	change func(context.Context, *connection.Session) (output.MemberChange, error)) error {
+	change func(context.Context, *connection.Session) (output.MemberChange, *exit.Error)) error {
 	printer, s, err := connection.Open(run, cmd, output.NewMemberChanges)
 	if err != nil {
 		return err
@@ -179,9 +180,9 @@ func changeMember(run *program.Run, cmd *cobra.Command,
 	defer s.Close()
 	ctx, cancel := s.Context()
 	defer cancel()
-	c, err := change(ctx, s)
-	if err != nil {
-		return s.ExplainWrite(err)
+	c, failed := change(ctx, s)
+	if failed != nil {
+		return failed
 	}
 	return printer.Changed(c)
 }

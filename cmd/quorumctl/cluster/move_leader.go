@@ -2,9 +2,10 @@ package cluster
 
 import (
 	"context"
-	"strconv"
 
 	"github.com/spf13/cobra"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
@@ -14,10 +15,10 @@ import (
 
 func newMoveLeader(run *program.Run) *cobra.Command {
 	return &cobra.Command{
-		Use:   "move-leader <transferee-member-id>",
+		Use:   "move-leader <transferee-member-id or name>",
 		Short: "Make another member the leader",
 		Long: "Have the leader, which must be among the endpoints, hand over to another voting member, as before its machine is " +
-			"taken down.\nThe id is that of `quorumctl member list`.",
+			"taken down.\n`quorumctl member list` shows the IDs and names.",
 		Example:               `  quorumctl move-leader 8e9e05c52164694d`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -25,11 +26,6 @@ func newMoveLeader(run *program.Run) *cobra.Command {
 			if len(args) != 1 {
 				return exit.Errorf(exit.BadArgs, "move-leader command needs 1 argument").
 					Hint("for example: quorumctl move-leader 8e9e05c52164694d")
-			}
-			target, err := strconv.ParseUint(args[0], 16, 64)
-			if err != nil {
-				return exit.Errorf(exit.BadArgs, "%w", err).
-					Hint("the member id is %q; allowed: a hexadecimal number, as in `quorumctl member list`", args[0])
 			}
 			printer, set, err := connection.Prepare(run, cmd, output.NewLeaders)
 			if err != nil {
@@ -46,9 +42,15 @@ func newMoveLeader(run *program.Run) *cobra.Command {
 			defer s.Close()
 			ctx, cancel := s.Context()
 			defer cancel()
-			r, err := s.MoveLeader(ctx, target)
-			if err != nil {
-				return s.ExplainWrite(err)
+			var target uint64
+			var r *clientv3.MoveLeaderResponse
+			f = memberArg{text: args[0], badID: "%w"}.change(ctx, s, func(id uint64) (err error) {
+				target = id
+				r, err = s.MoveLeader(ctx, id)
+				return err
+			})
+			if f != nil {
+				return f
 			}
 			return printer.MoveLeader(leader.id, target, r)
 		},
