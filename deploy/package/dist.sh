@@ -9,18 +9,12 @@
 #   SHA256SUMS
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-version=$1 # as git describe says it
 
 go=${GO:-go}
 export CGO_ENABLED=0 SOURCE_DATE_EPOCH
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 
-# Packages need a version that can be compared with the next one's.
-if [[ $version =~ ^v?([0-9]+\.[0-9]+\.[0-9]+.*)$ ]]; then
-  version=${BASH_REMATCH[1]}
-else
-  version=0.0.0-$(TZ=UTC date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).$version
-fi
+version=$(deploy/package/version.sh "$1" "$SOURCE_DATE_EPOCH")
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
