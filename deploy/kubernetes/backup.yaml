@@ -8,6 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorumkv
     app.kubernetes.io/instance: quorumkv
+  annotations:
+    # Helm keeps this volume when the release is uninstalled. `kubectl delete -f` on this file deletes it, with all backups.
+    helm.sh/resource-policy: keep
 spec:
   accessModes: [ReadWriteOnce]
   resources:

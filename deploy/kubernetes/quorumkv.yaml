@@ -53,9 +53,10 @@ metadata:
 spec:
   serviceName: quorumkv-peers
   replicas: 3
-  # The members found the cluster together. Updates still go one by one, and wait until each is ready.
+  # The members bootstrap the cluster together. An update restarts one pod at a time, from the highest number down. Before Kubernetes 1.37 it
+  # does so even if a pod with a lower number is down, which loses quorum: update only while all members are ready and none is a learner.
   podManagementPolicy: Parallel
-  # One that took the place of another votes some seconds after it is ready. An update goes on only then.
+  # A replacement member is promoted some seconds after it is ready. Updates before Kubernetes 1.34 do not wait for this time.
   minReadySeconds: 10
   selector:
     matchLabels:

@@ -20,17 +20,25 @@ const (
 type Rendered map[string]string
 
 // Render is what `helm install quorumkv deploy/chart` does with these values, short of installing the objects.
-func Render(values map[string]any) (Rendered, error) {
+func Render(values map[string]any) (Rendered, error) { return renderFor(nil, values) }
+
+// renderFor renders an upgrade in a cluster that the templates can look objects up in, or an installation if cluster is nil.
+func renderFor(cluster engine.ClientProvider, values map[string]any) (Rendered, error) {
 	c, err := loader.Load(directory)
 	if err != nil {
 		return nil, err
 	}
-	options := common.ReleaseOptions{Name: release, Namespace: "default", Revision: 1, IsInstall: true}
+	options := common.ReleaseOptions{Name: release, Namespace: "default", Revision: 1, IsInstall: cluster == nil, IsUpgrade: cluster != nil}
 	all, err := util.ToRenderValues(c, values, options, common.DefaultCapabilities)
 	if err != nil {
 		return nil, err
 	}
-	texts, err := engine.Render(c, all)
+	var texts map[string]string
+	if cluster == nil {
+		texts, err = engine.Render(c, all)
+	} else {
+		texts, err = engine.RenderWithClientProvider(c, all, cluster)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +49,7 @@ func Render(values map[string]any) (Rendered, error) {
 	return r, nil
 }
 
-// Manifests are the files for `kubectl apply`, by name.
+// Manifests are the files for `kubectl apply`, by name. They leave out the job that only `helm install --wait` needs.
 func (r Rendered) Manifests() map[string]string {
 	const head = "# Made from deploy/chart by `make manifests`.\n"
 	return map[string]string{

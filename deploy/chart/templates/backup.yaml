@@ -7,8 +7,16 @@ metadata:
   name: {{ .Release.Name }}-backups
   labels:
     {{- include "labels" . | nindent 4 }}
+  annotations:
+    # Helm keeps this volume when the release is uninstalled. `kubectl delete -f` on this file deletes it, with all backups.
+    helm.sh/resource-policy: keep
 spec:
   accessModes: [ReadWriteOnce]
+  {{- /* The class of an existing claim cannot be changed. */}}
+  {{- $existing := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (print .Release.Name "-backups") }}
+  {{- with .Values.backup.className | default (dig "spec" "storageClassName" "" $existing) | default .Values.storage.className }}
+  storageClassName: {{ . }}
+  {{- end }}
   resources:
     requests:
       storage: {{ .Values.backup.size }}
@@ -27,21 +35,7 @@ spec:
   jobTemplate:
     spec:
       template:
-        metadata:
-          labels:
-            {{- include "labels" . | nindent 12 }}
-            app.kubernetes.io/component: backup
-        spec:
-          restartPolicy: OnFailure
-          automountServiceAccountToken: false
-          enableServiceLinks: false
-          securityContext:
-            runAsNonRoot: true
-            runAsUser: 65532
-            runAsGroup: 65532
-            fsGroup: 65532
-            seccompProfile:
-              type: RuntimeDefault
+        {{- include "backupPod" . | nindent 8 }}
           containers:
             - name: save
               image: {{ .Values.image }}

@@ -7,9 +7,10 @@ metadata:
 spec:
   serviceName: {{ .Release.Name }}-peers
   replicas: {{ .Values.replicas }}
-  # The members found the cluster together. Updates still go one by one, and wait until each is ready.
+  # The members bootstrap the cluster together. An update restarts one pod at a time, from the highest number down. Before Kubernetes 1.37 it
+  # does so even if a pod with a lower number is down, which loses quorum: update only while all members are ready and none is a learner.
   podManagementPolicy: Parallel
-  # One that took the place of another votes some seconds after it is ready. An update goes on only then.
+  # A replacement member is promoted some seconds after it is ready. Updates before Kubernetes 1.34 do not wait for this time.
   minReadySeconds: 10
   selector:
     matchLabels:
@@ -25,9 +26,11 @@ spec:
       terminationGracePeriodSeconds: 10
       securityContext:
         runAsNonRoot: true
+        {{- if not .Values.omitUserIDs }}
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
+        {{- end }}
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
@@ -52,6 +55,10 @@ spec:
       {{- end }}
       {{- with .Values.tolerations }}
       tolerations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.imagePullSecrets }}
+      imagePullSecrets:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       containers:

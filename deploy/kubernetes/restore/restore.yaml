@@ -1,4 +1,5 @@
 # Makes the data of the first member from a snapshot; the others copy it from there. docs/operations.md, "In Kubernetes", has the steps.
+# Copy storageClassName, nodeSelector, tolerations, imagePullSecrets and the user IDs from the StatefulSet if you changed them there.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
