@@ -61,7 +61,19 @@ type Panel struct {
 	Place      struct {
 		X, Y, W, H int
 	} `json:"gridPos"`
+	FieldConfig struct {
+		Defaults struct {
+			Mappings []struct {
+				Options struct {
+					Match  string
+					Result struct{ Text, Color string }
+				}
+			}
+		}
+	}
 	Targets []struct {
+		Instant    bool       `json:"instant"`
+		Range      bool       `json:"range"`
 		RefID      string     `json:"refId"`
 		Expr       string     `json:"expr"`
 		Datasource Datasource `json:"datasource"`
@@ -79,6 +91,7 @@ type Variable struct {
 	Name       string     `json:"name"`
 	Type       string     `json:"type"`
 	Definition string     `json:"definition"`
+	AllValue   string     `json:"allValue"`
 	Datasource Datasource `json:"datasource"`
 }
 

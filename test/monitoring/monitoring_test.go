@@ -3,6 +3,7 @@ package monitoring
 import (
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -138,5 +139,50 @@ func TestDashboard(t *testing.T) {
 		if len(refs) == 0 || p.Datasource.UID != source {
 			t.Errorf("panel %q has %d queries for %q", p.Title, len(refs), p.Datasource.UID)
 		}
+	}
+}
+
+// TestDashboardShowsThePresent: with a range query, a stat panel keeps the last value of a member that has died since.
+func TestDashboardShowsThePresent(t *testing.T) {
+	d, err := ReadDashboard(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stats := 0
+	for _, p := range d.Panels {
+		if p.Type != "stat" {
+			continue
+		}
+		stats++
+		for _, target := range p.Targets {
+			if !target.Instant || target.Range || strings.Contains(target.Expr, "vector(") {
+				t.Errorf("panel %q can show a value although no member reports one: %+v", p.Title, target)
+			}
+		}
+		red := false
+		for _, m := range p.FieldConfig.Defaults.Mappings {
+			red = red || m.Options.Match == "null" && m.Options.Result.Color == "red" && m.Options.Result.Text != ""
+		}
+		if !red {
+			t.Errorf("panel %q has no red text for a missing value", p.Title)
+		}
+	}
+	if stats == 0 {
+		t.Error("the dashboard has no stat panels")
+	}
+}
+
+// TestDashboardSelectsOwnJobs: "All" must stand for the listed jobs. A wildcard would include every job of the Prometheus server.
+func TestDashboardSelectsOwnJobs(t *testing.T) {
+	d, err := ReadDashboard(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := slices.IndexFunc(d.Templating.List, func(v Variable) bool { return v.Name == "job" })
+	if i < 0 {
+		t.Fatal("the dashboard has no variable job")
+	}
+	if job := d.Templating.List[i]; job.AllValue != "" || !strings.Contains(job.Definition, "quorumkv_") {
+		t.Errorf("job: %+v", job)
 	}
 }
