@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -18,7 +19,7 @@ func explain(err error, cfg server.Config) error {
 	if hint := foreignOwner(err); hint != "" {
 		return fmt.Errorf("%w (%s)", err, hint)
 	}
-	data := fmt.Sprintf("--data-dir %s", cfg.DataDir)
+	data := failedSetting(err, cfg)
 	if errors.Is(err, env.ErrInUse) {
 		return fmt.Errorf("%w (another process runs on it: stop that, or choose another --data-dir)", err)
 	}
@@ -28,19 +29,35 @@ func explain(err error, cfg server.Config) error {
 	}{
 		{syscall.EADDRINUSE, "another process has this address: stop it, or choose other --listen-*-urls"},
 		{syscall.EADDRNOTAVAIL, "this machine does not have this address: correct --listen-*-urls"},
-		{syscall.EROFS, data + " must be on a disk that can be written"},
+		{syscall.EROFS, data + " must be on a writable file system; under systemd, add its directory, or the target of a symbolic link, " +
+			"to ReadWritePaths= with `systemctl edit quorumkv`"},
 		{syscall.EACCES, data + " and its contents must be writable for this user, and ports below 1024 are root's"},
 		{syscall.EPERM, data + " and its contents must be writable for this user"},
-		{syscall.ENOTDIR, data + " must be a directory"},
+		{syscall.ENOTDIR, "the path of " + data + " has a file in place of a directory"},
 		{syscall.ENOSPC, "the disk of " + data + " is full"},
 		{syscall.EDQUOT, "the disk quota for " + data + " is used up"},
 		{syscall.EMFILE, "raise the limit of open files (ulimit -n)"},
+		{syscall.ENOMEM, "the member maps at least 16 GiB of address space for its state file, which takes no memory: " +
+			"remove the limit on address space (ulimit -v, or LimitAS= under systemd)"},
 	} {
 		if errors.Is(err, e.errno) {
 			return fmt.Errorf("%w (%s)", err, e.hint)
 		}
 	}
 	return err
+}
+
+// failedSetting returns the flag, with its value, that names the file of an error: a log file, or else the data directory.
+func failedSetting(err error, cfg server.Config) string {
+	if failed, ok := errors.AsType[*fs.PathError](err); ok {
+		switch {
+		case failed.Path == cfg.AuditLog:
+			return "--audit-log " + failed.Path
+		case slices.Contains(cfg.LogOutputs, failed.Path):
+			return "--log-outputs " + failed.Path
+		}
+	}
+	return "--data-dir " + cfg.DataDir
 }
 
 // foreignOwner explains a file that is not accessible because it, or the directory it would be in, is another user's.
@@ -52,6 +69,11 @@ func foreignOwner(err error) string {
 	path, info := nearest(denied.Path)
 	owner, ok := info.Sys().(*syscall.Stat_t)
 	if self := os.Getuid(); ok && int(owner.Uid) != self {
+		// systemd may map file owners below its state directory. It stops doing so once that directory itself belongs to the user.
+		if state := os.Getenv("STATE_DIRECTORY"); state != "" && strings.HasPrefix(path, state+"/") {
+			return fmt.Sprintf("%s belongs to user %d and this is user %d: stop the service, and run `chown -R %[3]d:%d %s/`",
+				path, owner.Uid, self, os.Getgid(), state)
+		}
 		return fmt.Sprintf("%s belongs to user %d and this is user %d: run `chown -R %[3]d` on it, for a container on the "+
 			"directory of the host, or run as its owner, in Docker with --user %[2]d", path, owner.Uid, self)
 	}

@@ -51,7 +51,7 @@ func runServer(flags *pflag.FlagSet, environ []string) error {
 	claimed := claim.Ask(volume) // before the logs, which may be in there
 	logs, err := openLogs(cfg)
 	if err != nil {
-		return err
+		return explain(err, cfg)
 	}
 	defer logs.Close()
 	logs.takeGRPC()

@@ -114,6 +114,9 @@ func TestServe(t *testing.T) {
 
 func TestExplain(t *testing.T) {
 	cfg := server.DefaultConfig()
+	cfg.AuditLog, cfg.LogOutputs = "/var/log/audit.log", []string{"stderr", "/var/log/kv.log"}
+	const writable = "must be on a writable file system; under systemd, add its directory, or the target of a symbolic link, " +
+		"to ReadWritePaths= with `systemctl edit quorumkv`)"
 	for _, c := range []struct {
 		err  error
 		want string
@@ -121,7 +124,13 @@ func TestExplain(t *testing.T) {
 		{fmt.Errorf("listen on 127.0.0.1:2379: %w", syscall.EADDRINUSE), "listen on 127.0.0.1:2379: address already in use " +
 			"(another process has this address: stop it, or choose other --listen-*-urls)"},
 		{fmt.Errorf("create wal: %w", &fs.PathError{Op: "mkdir", Path: "x", Err: syscall.EROFS}),
-			"create wal: mkdir x: read-only file system (--data-dir default.quorumkv must be on a disk that can be written)"},
+			"create wal: mkdir x: read-only file system (--data-dir default.quorumkv " + writable},
+		{fmt.Errorf("audit-log: %w", &fs.PathError{Op: "open", Path: cfg.AuditLog, Err: syscall.EROFS}),
+			"audit-log: open /var/log/audit.log: read-only file system (--audit-log /var/log/audit.log " + writable},
+		{&fs.PathError{Op: "open", Path: cfg.LogOutputs[1], Err: syscall.ENOSPC},
+			"open /var/log/kv.log: no space left on device (the disk of --log-outputs /var/log/kv.log is full)"},
+		{fmt.Errorf("open state: %w", syscall.ENOMEM), "open state: cannot allocate memory (the member maps at least 16 GiB of address " +
+			"space for its state file, which takes no memory: remove the limit on address space (ulimit -v, or LimitAS= under systemd))"},
 		{errors.Join(errors.New("a"), errors.New("b")), "a; b"},
 	} {
 		if got := oneLine(explain(c.err, cfg)); got != c.want {
@@ -131,7 +140,7 @@ func TestExplain(t *testing.T) {
 }
 
 func TestExplainForeignOwner(t *testing.T) {
-	dir, owner := "/", 0
+	dir, owner := "/usr/bin", 0
 	if os.Getuid() == 0 {
 		dir, owner = t.TempDir(), 65532
 		if err := os.Chown(dir, owner, -1); err != nil {
@@ -142,6 +151,11 @@ func TestExplainForeignOwner(t *testing.T) {
 	want := fmt.Sprintf("%s belongs to user %d and this is user %d: run `chown -R %[3]d` on it", dir, owner, os.Getuid())
 	if got := explain(denied, server.DefaultConfig()).Error(); !strings.Contains(got, want) {
 		t.Errorf("got  %s\nwant %s", got, want)
+	}
+	t.Setenv("STATE_DIRECTORY", filepath.Dir(dir))
+	want = fmt.Sprintf("run `chown -R %d:%d %s/`", os.Getuid(), os.Getgid(), filepath.Dir(dir))
+	if got := explain(denied, server.DefaultConfig()).Error(); !strings.Contains(got, want) {
+		t.Errorf("under systemd: got  %s\nwant %s", got, want)
 	}
 }
 
