@@ -30,6 +30,8 @@ expect() {
 	[ "$1" = "$2" ] || { printf 'machines: want\n%s\ngot\n%s\n' "$1" "$2" >&2; return 1; }
 }
 
+. test/machines/unit.sh
+
 for n in 1 2 3; do boot kv$n 10.0.0.$n; done
 boot other 10.0.0.9
 
@@ -67,7 +69,7 @@ cp "$work"/other/root/var/lib/quorumkv-snapshots/*.db "$work/own/backup.db"
 restore() { # from files of the machine where the page has them restored
 	everywhere 'systemctl stop quorumkv; mv /var/lib/quorumkv/data /var/lib/quorumkv/data.$(date +%N)'
 	(cd "$1" && for n in 1 2 3; do scp -r restored/kv$n root@10.0.0.$n:/var/lib/quorumkv/data; done)
-	everywhere 'chown -R quorumkv: /var/lib/quorumkv/data && systemctl start quorumkv'
+	everywhere 'chown -R quorumkv: /var/lib/quorumkv/ && systemctl start quorumkv'
 }
 (
 	cd "$work/own"
