@@ -16,9 +16,11 @@ var errEnough = errors.New("enough")
 // at least one revision unless from lies in the future. next is the first revision that is not among them. The events
 // are shared and must not be modified.
 //
-// No two revisions are ever further apart than one, so a gap in the file is noticed. Errors: ErrCompacted when from is
-// below the compact revision and no longer in memory, ErrStaleView when a compaction has overtaken the view, and
-// backend.ErrDamaged.
+// Every revision above the compact revision has a row, so a gap in the file is noticed. The compact revision itself may have none: a
+// restore raises the revision without a change and compacts there. A read from it may therefore return no events.
+//
+// Errors: ErrCompacted when from is below the compact revision and no longer in memory, ErrStaleView when a compaction has overtaken
+// the view, and backend.ErrDamaged.
 func (v *View) Events(from int64, atMost int) (events []Event, next int64, err error) {
 	from = max(from, firstRevision+1)
 	switch {
@@ -31,6 +33,9 @@ func (v *View) Events(from int64, atMost int) (events []Event, next int64, err e
 	default:
 		if events, err = v.storedEvents(from, atMost); err != nil {
 			return nil, from, err
+		}
+		if len(events) == 0 {
+			return nil, from + 1, nil
 		}
 	}
 	return events, events[len(events)-1].Rev.Main + 1, nil
@@ -56,7 +61,7 @@ func (v *View) storedEvents(from int64, atMost int) ([]Event, error) {
 	var events []Event
 	size, expected := 0, Revision{Main: from}
 	_, err := v.scan(expected, v.base, func(rowKey, value []byte, r Revision, tombstone bool) error {
-		if size >= atMost && r.Main == expected.Main+1 {
+		if len(events) > 0 && size >= atMost && r.Main == expected.Main+1 {
 			return errEnough
 		}
 		if !v.follows(r, expected) {
@@ -76,7 +81,7 @@ func (v *View) storedEvents(from int64, atMost int) ([]Event, error) {
 		return events, nil
 	case err != nil:
 		return nil, err
-	case len(events) == 0 || expected.Main != v.base:
+	case expected.Main != v.base || !v.mayEnd(expected):
 		return nil, fmt.Errorf("rows end at revision %d instead of %d: %w", expected.Main, v.base, backend.ErrDamaged)
 	}
 	return events, nil
@@ -96,8 +101,11 @@ func (v *View) follows(r, expected Revision) bool {
 	if r.Main == expected.Main {
 		return r.Sub == expected.Sub || r.Main == v.compact
 	}
-	return r == Revision{Main: expected.Main + 1} && expected.Sub > 0
+	return r == Revision{Main: expected.Main + 1} && v.mayEnd(expected)
 }
+
+// mayEnd reports whether a revision may lack the expected row: it has had a row already, or it is the compact revision.
+func (v *View) mayEnd(expected Revision) bool { return expected.Sub > 0 || expected.Main == v.compact }
 
 // Before returns the pair that a key had before a revision: nil when there was none, or when it is compacted and no
 // longer in memory. Errors: ErrStaleView and backend.ErrDamaged.

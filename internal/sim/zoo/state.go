@@ -195,8 +195,8 @@ var stateBugs = []Bug{
 			New:  "	_, err := v.scan(expected, v.revision, func(",
 		}, {
 			File: "storage/mvcc/events.go",
-			Old:  "	case len(events) == 0 || expected.Main != v.base:\n",
-			New:  "	case len(events) > 0 && expected.Main >= v.base:\n		return append(events, v.recentEvents(v.base+1, atMost)...), nil\n	case len(events) == 0:\n",
+			Old:  "	case expected.Main != v.base || !v.mayEnd(expected):\n",
+			New:  "	case len(events) > 0 && expected.Main >= v.base:\n		return append(events, v.recentEvents(v.base+1, atMost)...), nil\n	case !v.mayEnd(expected):\n",
 		}},
 	},
 	{
