@@ -18,6 +18,12 @@ func (n *Node) OnStateWrite(f func() error) {
 	}
 }
 
+// LoseState acts as if a check of the state file had confirmed corruption.
+func (n *Node) LoseState(why error) { n.loseState(why, true) }
+
+// StateFailed acts as if an apply had failed.
+func (n *Node) StateFailed(why error) { n.stateFailed(why) }
+
 // Paces returns how many slices a tick takes of compactions with so many left, one after the other.
 func Paces(left ...int) (paces []int) {
 	var c compaction

@@ -103,12 +103,14 @@ func (n *Node) restoreFromNext(peer uint64) {
 		n.repair.asked = now
 		return
 	}
-	if next := n.nextGiver(peer); next <= peer {
+	next := n.nextGiver(peer)
+	if next <= peer {
 		n.lost.rounds++
-		if n.lost.suspect && n.lost.rounds >= suspectRounds {
-			n.insist(next)
-			return
-		}
+	}
+	// The time limit matters when there are many peers: each that has no state itself costs a timeout.
+	if n.lost.suspect && (n.lost.rounds >= suspectRounds || now-n.lost.since >= suspectPeers*n.cfg.questions(restorePatience)) {
+		n.insist(next)
+		return
 	}
 	n.fetch = &fetch{from: n.nextGiver(peer), asked: now, progress: now}
 }

@@ -56,15 +56,24 @@ func (n *Node) loadSuspectState() error {
 func (n *Node) surveyState(insist bool) (*backend.Surveyed, error) {
 	o := n.cfg.Backend
 	o.Insist = insist
+	quarantine := ""
+	o.Recheck = func(reason string) bool { // the survey is a full check, which outweighs the verdict of an earlier process
+		quarantine = reason
+		return apply.Recheckable(reason)
+	}
 	var m *apply.Machine
 	file, err := backend.Survey(n.env.FS, stateDir, o, func(db *backend.DB) (err error) {
 		m, err = n.openMachine(db)
 		return err
 	})
-	if err == nil {
-		n.state.db, n.state.machine = file.DB(), m
+	if err != nil {
+		return nil, err
 	}
-	return file, err
+	if quarantine != "" {
+		n.logger.Warn("quarantined state file passed a full check and is used again", "quarantined-for", quarantine)
+	}
+	n.state.db, n.state.machine = file.DB(), m
+	return file, nil
 }
 
 func (n *Node) openSurveyed(file *backend.Surveyed, listFree bool) error {
@@ -83,10 +92,10 @@ func (n *Node) unlessDamaged(err error) error {
 	return err
 }
 
-// stateLost notes that the state file cannot be used. What is certainly damaged is never tried again.
+// stateLost notes that the state file cannot be used. It quarantines a file that failed the full check of a start.
 func (n *Node) stateLost(why error) error {
-	n.lost = stateLoss{reason: why.Error(), suspect: errors.Is(why, backend.ErrSuspect)}
-	n.logger.Warn("state file is damaged, it will be rebuilt", "error", why)
+	n.lost = stateLoss{reason: why.Error(), suspect: errors.Is(why, backend.ErrSuspect), since: n.env.Clock.Now()}
+	n.logger.Warn("state file is damaged, it will be rebuilt", withStack(why)...)
 	if n.lost.suspect {
 		return nil
 	}

@@ -84,33 +84,10 @@ func (h scrubHost) LogDamaged(d scrub.LogDamage, tried func(gone bool)) {
 	h.n.startAppend()
 }
 
-func (h scrubHost) State(done func(*backend.DB)) {
-	n := h.n
-	var db *backend.DB
-	n.do(n.applyLane, func() error {
-		db = n.state.db
-		return nil
-	}, func(error) {
-		if n.phase() != running {
-			db = nil
-		}
-		done(db)
-	})
-}
+func (h scrubHost) State(done func(*backend.DB)) { h.n.verifier.currentFile(done) }
 
 func (h scrubHost) StateDamaged(db *backend.DB, why error, done func(same bool)) {
-	n := h.n
-	same := false
-	n.do(n.applyLane, func() error {
-		same = n.state.db == db
-		return nil
-	}, func(error) {
-		if same = same && n.phase() == running; same {
-			n.logger.Warn("scrub found damage in the state", "error", why)
-			n.StateDamaged(why)
-		}
-		done(same)
-	})
+	h.n.verifier.check(db, why, done)
 }
 
 // renewLog writes the log anew if that is due and the wal lane is free: what memory holds is then what the log holds.

@@ -58,7 +58,9 @@ import (
 //	members NODES                        what the nodes know of the members
 //	hearing NODES                        whom the nodes hear, if they lead, and what they say of a change that is not settled
 //	warnings                             what the nodes have logged since the start, or the last time, at the level warn
-//	damaged N                            a read has found the state damaged
+//	damaged N                            a check has confirmed that the state is damaged
+//	misread NODES, misapply NODES        a read, or an apply, reports damage, whatever the file holds
+//	quarantine NODES                     the state file is marked as damaged, whatever it holds
 //	diverge N                            the next entry, a put, is applied with another value than it has
 //	compared NODES                       what came of comparisons of histories
 //	stop N                               an orderly stop
@@ -215,7 +217,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) {
 		n.raft.TransferLeadership(uint64(number(t, d, "to", 0)), func(err error) { n.say("transfer: %v", result(err)) })
 	case "damaged":
 		n := s.up(t, d)
-		n.guard(func() { n.raft.StateDamaged(fmt.Errorf("row of a read: %w", backend.ErrDamaged)) })
+		n.guard(func() { n.raft.LoseState(fmt.Errorf("row of a read: %w", backend.ErrDamaged)) })
+	case "misread", "misapply", "quarantine":
+		s.reportDamage(t, d)
 	case "diverge":
 		s.up(t, d).twist = true
 	case "compared":
@@ -511,6 +515,23 @@ func (s *script) disks(t *testing.T, d *datadriven.TestData) {
 		}
 	default:
 		d.Fatalf(t, "unknown command")
+	}
+}
+
+// reportDamage claims that state files are damaged, without touching them.
+func (s *script) reportDamage(t *testing.T, d *datadriven.TestData) {
+	why := fmt.Errorf("row of a read: %w", backend.ErrDamaged)
+	for _, n := range s.nodes(t, d) {
+		switch d.Cmd {
+		case "misread":
+			n.guard(func() { n.raft.StateDamaged(why) })
+		case "misapply":
+			n.guard(func() { n.raft.StateFailed(why) })
+		default:
+			if err := backend.Condemn(n.fs, "state", why.Error()); err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
 }
 

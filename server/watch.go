@@ -56,7 +56,9 @@ func (w *watchServer) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.
 	defer w.metrics.watchStreams.Dec()
 	s := &watchStream{watchServer: w, feed: feed, stream: stream, sent: make(chan struct{}, 1)}
 	received := make(chan error, 1) // the end of receive, sent once
-	go func() { received <- s.receive(ctx) }()
+	go func() {
+		received <- w.recovering(pb.Watch_Watch_FullMethodName, func() error { return s.receive(ctx) })
+	}()
 	change := w.node.UsersChange()
 	for {
 		select {
@@ -196,7 +198,7 @@ func (s *watchStream) collect(ctx context.Context, work *watch.Work) ([]watch.Re
 	}
 	responses, err := watch.Collect(work, historySlice)
 	if errors.Is(err, backend.ErrDamaged) {
-		s.logger.Error("watch ended by damage", "error", err)
+		s.logger.Error("watch failed: the state file may be corrupt", "error", err)
 	}
 	return responses, s.reportDamage(err)
 }

@@ -138,8 +138,11 @@ func (e *DivergedError) Error() string {
 	for _, id := range e.Check.Agreeing() {
 		by = append(by, fmt.Sprintf("%x", id))
 	}
-	return fmt.Sprintf("history hash %016x at index %d, the majority has %016x (members %s): %v", e.Check.Hash, e.Check.Index,
+	return fmt.Sprintf("history hash %016x at index %d%s%016x (members %s): %v", e.Check.Hash, e.Check.Index, divergedText,
 		e.Check.Verdict, strings.Join(by, ", "), backend.ErrDamaged)
 }
+
+// divergedText identifies a [DivergedError] in a quarantine marker. Every release has written it, so it must not change.
+const divergedText = ", the majority has "
 
 func (e *DivergedError) Unwrap() error { return backend.ErrDamaged }

@@ -2,6 +2,7 @@ package backend
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -200,23 +201,30 @@ func TestUnknownBucketIsDamage(t *testing.T) {
 
 func TestPanicsOfBolt(t *testing.T) {
 	d := mustCreate(t, newFS(t), nil)
-	err := d.update(func(*bbolt.Tx) error { panic("assertion failed: page 7 already freed") })
-	if !errors.Is(err, ErrDamaged) {
-		t.Fatalf("write: %v", err)
+	inBolt := func(tx *bbolt.Tx) error { tx.Bucket([]byte("lost with its page")).Cursor().First(); return nil }
+	for name, err := range map[string]error{"write": d.update(inBolt), "read": d.Read(inBolt)} {
+		if p, ok := errors.AsType[*PanicError](err); !ok || !errors.Is(err, ErrDamaged) || !strings.Contains(p.Stack, "TestPanicsOfBolt") {
+			t.Fatalf("%s: %v", name, err)
+		}
 	}
-	err = d.Read(func(*bbolt.Tx) error { var b []byte; _ = b[len(b)]; return nil })
-	if !errors.Is(err, ErrDamaged) {
-		t.Fatalf("read: %v", err)
-	}
-	for _, own := range []any{"invariant violated: 1 is 2", memfs.Crash{}} {
-		func() {
-			defer func() {
-				if got := recover(); got != own {
-					t.Errorf("recovered %v, want %v", got, own)
-				}
+	var empty []byte
+	for name, bug := range map[string]func(){
+		"index":            func() { _ = empty[len(empty)] },
+		"nil pointer":      func() { var d *DB; d.writing++ },
+		"standard library": func() { binary.BigEndian.Uint64(empty) },
+		"string":           func() { panic("unreachable") },
+		"invariant":        func() { panic("invariant violated: 1 is 2") },
+		"simulated crash":  func() { panic(memfs.Crash{}) },
+	} {
+		for place, read := range map[string]func(*bbolt.Tx) error{
+			"the transaction":     func(*bbolt.Tx) error { bug(); return nil },
+			"a callback of bbolt": func(tx *bbolt.Tx) error { return tx.ForEach(func([]byte, *bbolt.Bucket) error { bug(); return nil }) },
+		} {
+			func() {
+				defer func() { _ = recover() }()
+				t.Errorf("%s panic in %s was recovered as: %v", name, place, d.Read(read))
 			}()
-			d.Read(func(*bbolt.Tx) error { panic(own) })
-		}()
+		}
 	}
 	if err := d.Commit(put(Key, "a", "1")); err != nil {
 		t.Fatalf("the write lock was lost: %v", err)

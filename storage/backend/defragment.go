@@ -83,7 +83,7 @@ func (g generation) copy(o Options, copied func(bytes int)) (made generation, er
 // openToCopy opens the current generation for reading, and removes all others to make room. What two attempts to open it did not
 // survive is not copied, because the copy would have a clean record.
 func (g generation) openToCopy() (*DB, error) {
-	if err := g.refuseCondemned(); err != nil {
+	if err := g.refuseCondemned(nil); err != nil {
 		return nil, err
 	}
 	if suspect, err := g.has(reopeningName); err != nil {

@@ -13,7 +13,7 @@
 //   - Damage is an error value. Page faults on the mapping (SIGBUS) and the panics bbolt answers rotten pages with come
 //     back as [ErrDamaged]. bbolt checks no page but its two meta pages, so values must carry checksums of their own:
 //     see package mvcc. When bbolt has panicked and may have kept locks, the handle is lost: every call returns the damage at
-//     once, and the file is neither read nor closed any more.
+//     once, and the file is neither read nor closed any more. A panic in a caller's callback is not damage, and keeps unwinding.
 //
 // # Files
 //
@@ -21,7 +21,7 @@
 //	state/<gen>/db         the bbolt file of a generation, numbered with 16 hex digits, growing
 //	state/<gen>/opening    there is an attempt to open db under way, or it died
 //	state/<gen>/reopening  the same, and the attempt before it died as well
-//	state/<gen>/condemned  db was found damaged; holds the reason
+//	state/<gen>/condemned  db is quarantined; holds the reason
 //	state/damaged/         the last such generation, kept as evidence once another is current
 //
 // CURRENT:

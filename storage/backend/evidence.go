@@ -23,8 +23,8 @@ const (
 // sound: crashes of another cause look the same, and Options.Insist opens it.
 var ErrSuspect = fmt.Errorf("two attempts to open it died: %w", ErrDamaged)
 
-// Condemn marks the current generation as damaged, durably: Open refuses it from then on, and when another takes its place
-// it is kept aside for whoever wants to know what the disk did. The first reason stays. The state may be open.
+// Condemn quarantines the current generation, durably: Open refuses it from then on (but see Options.Recheck), and when another
+// generation takes its place it is kept as evidence. The first reason stays. The state may be open.
 func Condemn(fsys env.FS, dir, reason string) error {
 	g, err := currentGeneration(fsys, dir)
 	if errors.Is(err, ErrDamaged) {
@@ -74,12 +74,25 @@ func (g generation) condemned() (why string, err error) {
 	return why, nil
 }
 
-func (g generation) refuseCondemned() error {
+// refuseCondemned returns an error for a quarantined generation, unless recheck, which may be nil, wants it read again.
+func (g generation) refuseCondemned(recheck func(reason string) bool) error {
 	why, err := g.condemned()
-	if err == nil && why != "" {
+	if err == nil && why != "" && (recheck == nil || !recheck(why)) {
 		err = fmt.Errorf("it was found damaged before: %s: %w", why, ErrDamaged)
 	}
 	return err
+}
+
+// release ends the quarantine of a generation, if there is one. The caller syncs the directory.
+func (g generation) release() error {
+	quarantined, err := g.has(condemnedName)
+	if quarantined && err == nil {
+		err = g.fs.Remove(g.file(condemnedName))
+	}
+	if err != nil {
+		return fmt.Errorf("remove marker %s: %w", condemnedName, err)
+	}
+	return nil
 }
 
 // worthKeeping reports whether there is reason to keep the generation after its end.

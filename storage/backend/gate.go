@@ -69,6 +69,10 @@ func (g *gate) isLost() bool {
 	return g.lost != nil
 }
 
+// Lost reports whether bbolt has panicked where it may have kept a lock. Every transaction of a lost handle fails, whatever the file
+// holds.
+func (d *DB) Lost() bool { return d.gate.isLost() }
+
 func (d *DB) begin(writable bool) (tx *bbolt.Tx, err error) {
 	err = d.gate.pass(func() (err error) {
 		tx, err = d.bolt.Begin(writable)

@@ -21,11 +21,16 @@ type Inventory struct {
 	// Attempts counts the attempts to open the live generation that died, as far as they matter: 0, 1 or 2. After two the
 	// next Open takes it for damaged.
 	Attempts int
+	// Quarantine is the reason given to [Condemn] for the live generation, "" if it is not quarantined.
+	Quarantine string
 }
 
 // Inspect looks at a state directory and changes nothing. The error matches fs.ErrNotExist if there is no CURRENT, and
 // ErrDamaged if it cannot be read, or the file that it names is missing, too short, or was condemned.
-func Inspect(fsys env.FS, dir string) (Inventory, error) {
+func Inspect(fsys env.FS, dir string) (Inventory, error) { return Options{}.Inspect(fsys, dir) }
+
+// Inspect is the function [Inspect] with o.Recheck applied.
+func (o Options) Inspect(fsys env.FS, dir string) (Inventory, error) {
 	g, err := currentGeneration(fsys, dir)
 	if err != nil {
 		return Inventory{}, fmt.Errorf("inspect state: %w", err)
@@ -48,7 +53,10 @@ func Inspect(fsys env.FS, dir string) (Inventory, error) {
 			v.Attempts = i + 1
 		}
 	}
-	if err := g.refuseCondemned(); err != nil {
+	if v.Quarantine, err = g.condemned(); err == nil {
+		err = g.refuseCondemned(o.Recheck)
+	}
+	if err != nil {
 		return v, fmt.Errorf("inspect state: %w", err)
 	}
 	if err := checkFile(g.osPath()); err != nil {
@@ -64,10 +72,13 @@ func Inspect(fsys env.FS, dir string) (Inventory, error) {
 
 // OpenReadOnly opens the live generation for Read and Pin alone: nothing is written, swept or marked. Its errors are
 // those of Open, but for attempts that died: it does not count them.
-func OpenReadOnly(fsys env.FS, dir string) (*DB, error) {
+func OpenReadOnly(fsys env.FS, dir string) (*DB, error) { return Options{}.OpenReadOnly(fsys, dir) }
+
+// OpenReadOnly is the function [OpenReadOnly] with o.Recheck applied.
+func (o Options) OpenReadOnly(fsys env.FS, dir string) (*DB, error) {
 	g, err := currentGeneration(fsys, dir)
 	if err == nil {
-		err = g.refuseCondemned()
+		err = g.refuseCondemned(o.Recheck)
 	}
 	if err == nil {
 		err = checkFile(g.osPath())

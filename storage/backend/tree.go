@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+
+	"go.etcd.io/bbolt"
 )
 
 // pageTree reads the pages of a bbolt file in the order of their keys, and checks where they lead. bbolt follows a rotten page wherever it
@@ -69,6 +71,21 @@ func checkTree(file io.ReaderAt) error { return walkTree(file, nil) }
 // ReadRows gives the rows of a bbolt file without mapping it: for a file that is read once, the mapping costs far more than the reads.
 // enter returns what gets those of a bucket, or nil to leave it out. The error matches ErrDamaged, or is that of a Row.
 func ReadRows(file io.ReaderAt, enter func(bucket []byte) Row) error { return walkTree(file, enter) }
+
+// CheckTree reads every page of the open file without bbolt, and checks the structure and the order of keys. It also works on a lost
+// handle. The error matches ErrDamaged or ErrClosed.
+func (d *DB) CheckTree() error {
+	everyRow := func([]byte) Row { return anyRow }
+	if d.Lost() {
+		return ReadRows(d.file, everyRow) // no commit can reuse pages any more
+	}
+	return d.Read(func(tx *bbolt.Tx) error {
+		// The walk starts at the transaction's root: commits may reuse the pages of any newer state.
+		t := newPageTree(d.file, int64(d.pageSize), tx.Size()/int64(d.pageSize))
+		t.enter = everyRow
+		return t.walk(int64(tx.Cursor().Bucket().Root()))
+	})
+}
 
 func walkTree(file io.ReaderAt, enter func(bucket []byte) Row) error {
 	m, err := soundMeta(file)

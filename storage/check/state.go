@@ -20,7 +20,8 @@ const (
 
 // state reads the state file: pages first, because rotten ones may take whoever reads on with them.
 func (c *checker) state() {
-	v, err := backend.Inspect(c.fs, datadir.State)
+	asAStart := backend.Options{Recheck: apply.Recheckable}
+	v, err := asAStart.Inspect(c.fs, datadir.State)
 	file := v.File
 	if file == "" {
 		file = datadir.State + "/CURRENT"
@@ -61,7 +62,7 @@ func (c *checker) state() {
 			return
 		}
 	}
-	db, err := backend.OpenReadOnly(c.fs, datadir.State)
+	db, err := asAStart.OpenReadOnly(c.fs, datadir.State)
 	if err != nil {
 		spoiled("%v", err)
 		return
@@ -71,6 +72,10 @@ func (c *checker) state() {
 	}
 	if err := db.Close(); err != nil {
 		spoiled("%v", err)
+	}
+	if v.Quarantine != "" && c.stateBad == nil {
+		c.note(Finding{Part: "state", File: file, What: fmt.Sprintf(
+			"the file is quarantined (%s), but it passes every check; the next start ends the quarantine", v.Quarantine)})
 	}
 }
 

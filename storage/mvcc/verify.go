@@ -26,6 +26,29 @@ type Verifier struct {
 // NewVerifier makes a Verifier that starts with the first row.
 func NewVerifier(db *backend.DB) *Verifier { return &Verifier{db: db} }
 
+// Verify reads all rows of the key space in one transaction, with constant memory, and checks their order, checksums, form and number.
+// Unlike a Verifier it reads the file instead of bbolt's memory map, and it counts rows during a compaction too.
+func Verify(db *backend.DB) error {
+	return db.Read(func(tx *bbolt.Tx) error {
+		var meta Store
+		if err := meta.readMeta(tx); err != nil {
+			return err
+		}
+		r := rowReader{from: db.Rows(tx, backend.Key), revision: meta.revision, hash: func([]byte) uint32 { return 0 }}
+		var batch rowBatch
+		for more := true; more; batch.clear() {
+			var err error
+			if more, err = r.read(&batch); err != nil {
+				return err
+			}
+		}
+		if r.rows != meta.rows {
+			return fmt.Errorf("%d rows instead of %d: %w", r.rows, meta.rows, backend.ErrDamaged)
+		}
+		return nil
+	})
+}
+
 // Slice is what one call of Next has read.
 type Slice struct {
 	Rows  int

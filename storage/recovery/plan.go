@@ -126,7 +126,7 @@ func (s *Source) open(fsys env.FS) (err error) {
 	if err == nil {
 		s.hard, _ = wal.NewestHardState(copies)
 	}
-	if s.db, err = backend.OpenReadOnly(fsys, datadir.State); err != nil {
+	if s.db, err = (backend.Options{Recheck: apply.Recheckable}).OpenReadOnly(fsys, datadir.State); err != nil {
 		return fmt.Errorf("%w: %w", ErrStateUnusable, err)
 	}
 	if s.machine, err = apply.Open(s.db, s.id.ClusterID, mvcc.Recent{Rows: -1}); err != nil {

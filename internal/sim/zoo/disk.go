@@ -412,9 +412,8 @@ var diskBugs = []Bug{
 		What: "The scrubber finds a damaged value and only counts it.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/renew.go",
-			Old: `			n.StateDamaged(why)
-`,
-			New: ``,
+			Old:  "h.n.verifier.check(db, why, done)",
+			New:  "done(true)",
 		}},
 	},
 	{

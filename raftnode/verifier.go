@@ -1,0 +1,116 @@
+package raftnode
+
+import (
+	"errors"
+	"time"
+
+	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/backend"
+)
+
+// A verifier stands between a report of corruption and the quarantine of the state file.
+//
+// A read that fails with backend.ErrDamaged has met a corrupt file or a bug, and cannot tell which. The difference matters because disks
+// fail independently and bugs do not: one client that repeats its request on every member would have them all give up their states, with
+// no peer left to rebuild from. So a report only starts a full check of the file (apply.Verify), and only that check's verdict counts.
+//
+// The node keeps serving and applying meanwhile. That is safe, because every read verifies the checksums of what it returns.
+type verifier struct {
+	n       *Node
+	lane    env.Lane
+	busy    bool  // a reader's report is being checked, or the pause after the check has not ended
+	waiting error // the first report that arrived meanwhile
+}
+
+// After each check the verifier pauses for pauseFactor times as long as the check took, and at least for minPause. That bounds the load
+// from a request that keeps failing on a sound file.
+const (
+	pauseFactor = 9
+	minPause    = time.Second
+)
+
+// report checks the file for a reader, now or after the current pause.
+func (v *verifier) report(why error) {
+	if v.busy {
+		if v.waiting == nil {
+			v.waiting = why
+		}
+		return
+	}
+	v.busy = true
+	clock := v.n.env.Clock
+	start := clock.Now()
+	v.currentFile(func(db *backend.DB) {
+		v.check(db, why, func(bool) { clock.After(max(minPause, pauseFactor*(clock.Now()-start)), v.resume) })
+	})
+}
+
+func (v *verifier) resume() {
+	why := v.waiting
+	v.busy, v.waiting = false, nil
+	if why != nil && !v.n.stopped {
+		v.report(why)
+	}
+}
+
+// currentFile calls done with the state file that the node serves from, or with nil if there is none.
+func (v *verifier) currentFile(done func(*backend.DB)) {
+	n := v.n
+	var db *backend.DB
+	n.do(n.applyLane, func() error {
+		db = n.state.db
+		return nil
+	}, func(error) {
+		if n.phase() != running {
+			db = nil
+		}
+		done(db)
+	})
+}
+
+// check verifies db, which may be nil, and tells done whether the node gave up its state because of the result.
+func (v *verifier) check(db *backend.DB, why error, done func(lost bool)) {
+	n := v.n
+	if db == nil {
+		done(false)
+		return
+	}
+	durable := n.flush.durable
+	n.do(v.lane, func() error { return apply.Verify(db, durable) }, func(found error) {
+		v.currentFile(func(current *backend.DB) {
+			lost := false
+			switch {
+			case current != db: // a snapshot has replaced it, or it was given up for another reason
+			case errors.Is(found, backend.ErrDamaged):
+				n.logger.Warn("full check confirms that the state file is corrupt", "found", found)
+				n.loseState(why, true)
+				lost = true
+			case db.Lost():
+				n.loseState(why, false)
+				lost = true
+			case found != nil:
+				n.logger.Error("state file could not be checked after a failed read", "error", why, "check", found)
+			default:
+				v.falseAlarm(why)
+			}
+			done(lost)
+		})
+	})
+}
+
+// falseAlarm records a report that the check did not confirm.
+func (v *verifier) falseAlarm(why error) {
+	v.n.stats.FalseAlarms++
+	v.n.logger.Error("corruption was reported, but the state file passed a full check and is not quarantined; "+
+		"the cause is a bug or faulty memory: please report it", withStack(why)...)
+	v.n.publish()
+}
+
+// withStack returns the log fields of an error, with the stack trace if it was a panic.
+func withStack(err error) []any {
+	if p, ok := errors.AsType[*backend.PanicError](err); ok {
+		return []any{"error", err, "stack", p.Stack}
+	}
+	return []any{"error", err}
+}
