@@ -33,6 +33,7 @@ func (a *api) ownProblems(s raftnode.Status) (found []string) {
 			found = append(found, notice)
 		}
 	}
+	found = append(found, a.splitGuard.problems()...)
 	for _, kind := range fileKinds {
 		found = append(found, a.fileProblems(kind)...)
 	}

@@ -163,7 +163,7 @@ func (a *api) unhealthy(ctx context.Context, serializable bool, excluded []strin
 		}
 	}
 	if !serializable && !a.leadership.hasLeader() {
-		return "RAFT NO LEADER"
+		return strings.Join(append([]string{"RAFT NO LEADER"}, a.splitGuard.problems()...), "; ")
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.readLimit)
 	defer cancel()

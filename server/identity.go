@@ -84,6 +84,9 @@ func (f founding) settle(cfg Config, files env.FS, logger hclog.Logger) (foundin
 	if err != nil {
 		return f, err
 	}
+	if err := recordedRefusal(files, id, cfg.DataDir); err != nil {
+		return f, err
+	}
 	own, err := ownerOf(id, files)
 	if err != nil {
 		return f, err

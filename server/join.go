@@ -107,11 +107,7 @@ func (s *Server) newcomer() *joining.Newcomer {
 	if len(n.Addresses) > 0 {
 		return n
 	}
-	for _, m := range s.cfg.InitialCluster {
-		if m.Name != s.cfg.Name {
-			n.Members = append(n.Members, sortedURLs(m.PeerURLs)...)
-		}
-	}
+	n.Members = s.cfg.otherPeerURLs()
 	return n
 }
 
@@ -144,6 +140,9 @@ func (s *Server) answerAs(n *transport.Newcomer) (stop func()) {
 
 // begin lets the node take part, as soon as the cluster knows it.
 func (s *Server) begin(ctx context.Context) error {
+	if !s.splitGuard.hold(ctx) {
+		return nil
+	}
 	if s.joins != nil {
 		if err := s.newcomer().Enter(ctx, *s.joins, s.raft.Incarnation()); err != nil {
 			return fmt.Errorf("the cluster does not take this member in: %w. Data directory %s has no data yet: to begin anew, delete it",

@@ -65,6 +65,9 @@ func (a *api) serveProbe(w http.ResponseWriter, r *http.Request, kind string, ch
 	if n := a.drills.notice(); n != "" {
 		fmt.Fprintf(&report, "[!]%s\n", n)
 	}
+	for _, conflict := range a.splitGuard.problems() {
+		fmt.Fprintf(&report, "[!]%s\n", conflict)
+	}
 	if failed {
 		a.logger.Warn("probe failed", "probe", kind, "report", report.String())
 		http.Error(w, report.String(), http.StatusServiceUnavailable)

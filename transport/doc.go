@@ -36,6 +36,13 @@
 //
 //	quorumkv-refusal       removed
 //
+// A caller also describes the member that it is looking for, so that a member which lost its data directory can tell that it is expected
+// ([Conflicts]). These keys are optional:
+//
+//	quorumkv-to-name       that member's name, query-escaped
+//	quorumkv-waited        milliseconds since the caller lost its connection to that member, or learned its URLs
+//	quorumkv-has-leader    "true" if the caller knows a leader
+//
 // Streams of an older run end when a newer one is accepted.
 //
 // # Who is a peer, and where
@@ -47,7 +54,7 @@
 //
 // A listed peer that calls is also looked for where it says that it is, after its listed URLs: it may have moved while it was
 // down. What a caller says is no more than that. It changes nothing for other members, as each stream names whom it is for; it
-// leads nobody out of TLS; and a refusal that comes from there does not end this node.
+// leads nobody out of TLS; and a refusal that comes from there goes to [Conflicts], not to Config.Disowned.
 //
 // # New members
 //

@@ -40,6 +40,8 @@ const (
 // that gRPC and proxies never make up themselves.
 const disowned = codes.DataLoss
 
+func isPermanent(refusal error) bool { return status.Code(refusal) == disowned }
+
 // hello is what the opening metadata of a stream says.
 type hello struct {
 	cluster, from, to uint64
@@ -47,7 +49,8 @@ type hello struct {
 	run               peerpb.Hello
 	urls              []address // where the sender says that it can be reached
 
-	lists uint64 // Transport.lists before the node was asked about the sender
+	lists  uint64  // Transport.lists before the node was asked about the sender
+	caller *Caller // the same handshake, for Config.Conflicts
 }
 
 func (h hello) metadata() metadata.MD {
@@ -171,6 +174,8 @@ func (t *Transport) accept(in grpc.ServerStream) (hello, error) {
 	md, _ := metadata.FromIncomingContext(ctx)
 	h, err := parseHello(md)
 	if err == nil {
+		h.caller = callerOf(h, md)
+		t.reportCaller(h.caller)
 		err = t.check(h)
 	}
 	if err != nil {
@@ -206,7 +211,7 @@ func refusalOf(err error, trailer metadata.MD) error {
 func (t *Transport) check(h hello) error {
 	switch {
 	case h.cluster != t.cfg.ClusterID:
-		return fmt.Errorf("cluster id differs: the sender belongs to %x, this member to %x", h.cluster, t.cfg.ClusterID)
+		return fmt.Errorf(clusterMismatch, h.cluster, t.cfg.ClusterID)
 	case h.to != t.cfg.MemberID:
 		return fmt.Errorf("wrong member: the sender wants %x, this is %x", h.to, t.cfg.MemberID)
 	case h.from == t.cfg.MemberID:

@@ -20,6 +20,7 @@ func (t *Transport) called(h hello) {
 			return
 		}
 	}
+	p.caller.Store(h.caller)
 	p.hear(h.urls)
 	p.wake(h.class)
 }

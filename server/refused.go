@@ -1,0 +1,118 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+
+	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/peerurl"
+	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/storage/datadir"
+	"github.com/quorumkv/quorumkv/storage/wal"
+)
+
+// A member that could serve without its peers records their refusal in the file datadir.Refused. Otherwise it would serve again after each
+// restart until a peer reaches it. The first line of the file is the incarnation of the directory, and the rest is the reason.
+
+// maxRefusalBytes bounds what is read from that file.
+const maxRefusalBytes = 4096
+
+// replaceAdvice is the remedy for a data directory that cannot be used in its cluster.
+const replaceAdvice = "delete this data directory and start once with --join URL-OF-ANOTHER-MEMBER --replace"
+
+// stopWhenRefused ends the node as soon as the guard has a reason to.
+func (s *Server) stopWhenRefused(ctx context.Context, files env.FS) {
+	select {
+	case r := <-s.splitGuard.refused:
+		s.post(func() { s.raft.Disowned(r.by, r.why) })
+		if !r.permanent {
+			return
+		}
+		if err := recordRefusal(files, fmt.Sprintf("member %x: %v", r.by, r.why)); err != nil {
+			s.logger.Error("could not record the refusal: do not start the member on this data directory again", "error", err)
+		}
+	case <-ctx.Done():
+	}
+}
+
+func recordRefusal(files env.FS, reason string) error {
+	id, err := wal.LoadIdentity(files)
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("%x\n%s\n", id.Incarnation, reason)
+	f, err := files.Create(datadir.Refused, int64(len(text)))
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt([]byte(text), 0)
+	return errors.Join(err, f.Sync(), f.Close(), files.SyncDir(""))
+}
+
+// recordedRefusal returns the refusal of an earlier run, or nil. A file of another incarnation is ignored: the member's real data may have
+// been copied over the refused directory.
+func recordedRefusal(files env.FS, id wal.Identity, dir string) error {
+	f, err := files.Open(datadir.Refused)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	text := make([]byte, min(size, maxRefusalBytes))
+	if n, err := f.ReadAt(text, 0); n < len(text) {
+		return fmt.Errorf("read %s: %w", datadir.Refused, err)
+	}
+	reason, ok := strings.CutPrefix(string(text), fmt.Sprintf("%x\n", id.Incarnation))
+	if !ok {
+		return nil
+	}
+	return fmt.Errorf("%w in an earlier run: %s. To keep this directory as a separate cluster instead, stop the members that refuse it and "+
+		"delete the file %s", raftnode.ErrDisowned, strings.TrimSpace(reason), filepath.Join(dir, datadir.Refused))
+}
+
+// explainReplace starts the refusal of a data directory with the reason why --replace had no effect.
+func (c *Config) explainReplace(err error) error {
+	if !c.Replace || !errors.Is(err, raftnode.ErrDisowned) && !errors.Is(err, errOtherFlags) && !errors.Is(err, raftnode.ErrForeignData) {
+		return err
+	}
+	return fmt.Errorf("--replace is ignored because %s is not empty: to replace the member, delete that directory first. %w", c.DataDir, err)
+}
+
+// separateCluster is the refusal of a single-member cluster whose flags make it a member of another cluster.
+func separateCluster(cfg *Config, own, other uint64) error {
+	return fmt.Errorf("data directory %s holds a separate single-member cluster (%x), but the other members that the flags name run as "+
+		"cluster %x. To rejoin them, %s. A snapshot cannot restore one member of a running cluster. To run the separate cluster, start it "+
+		"without --initial-cluster and --join", cfg.DataDir, own, other, replaceAdvice)
+}
+
+// namesMemberAt reports whether the flags name another member with these peer URLs. --join may have client URLs, so only its hosts count.
+func (c *Config) namesMemberAt(urls []string) bool {
+	for _, join := range c.Join {
+		for _, u := range urls {
+			if peerurl.SameHost(join.String(), u) {
+				return true
+			}
+		}
+	}
+	return peerurl.Overlap(c.otherPeerURLs(), urls)
+}
+
+// otherPeerURLs returns the URLs of all other members in --initial-cluster.
+func (c *Config) otherPeerURLs() (urls []string) {
+	for _, m := range c.InitialCluster {
+		if m.Name != c.Name {
+			urls = append(urls, sortedURLs(m.PeerURLs)...)
+		}
+	}
+	return urls
+}
