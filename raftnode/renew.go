@@ -87,6 +87,7 @@ func (h scrubHost) LogDamaged(d scrub.LogDamage, tried func(gone bool)) {
 func (h scrubHost) State(done func(*backend.DB)) { h.n.verifier.currentFile(done) }
 
 func (h scrubHost) StateDamaged(db *backend.DB, why error, done func(same bool)) {
+	h.n.logger.Warn("scrub found damage in the state", "error", why)
 	h.n.verifier.check(db, why, done)
 }
 

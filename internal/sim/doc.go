@@ -5,6 +5,8 @@
 // messages pass through a network that loses, delays, duplicates and cuts, and lanes take seeded time. Everything that
 // happens is an event in one queue ordered by (time, sequence), so a seed replays bit for bit; a trace hash proves it.
 //
+// Most clusters start empty, the others from what a restore, a migration from etcd or a recovery has made (origin.go).
+//
 // A run has two phases, after TigerBeetle's: in the first anything fails and restarts; then everything heals and the
 // cluster must answer a write and converge. Trials follow: one fault at a time, with which the cluster must cope in bounded
 // time. The kinds of faults are listed in fault.go, the checks in check.go.

@@ -125,7 +125,7 @@ func (m *model) contradictsFile(dir string, file []byte, state *apply.Export) (e
 func (m *model) contradictsRows(b *bbolt.Bucket, then moment) error {
 	cursor := b.Cursor()
 	key, value := cursor.First()
-	for revision := int64(1); revision <= then.revision; revision++ {
+	for revision := int64(1); revision <= then.revision; revision = m.after(revision) {
 		for i := range m.changes[revision] {
 			c := &m.changes[revision][i]
 			if !m.isLeft(c, then.compact) {

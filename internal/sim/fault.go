@@ -53,5 +53,7 @@ func newFaults() []fault {
 		&memberChanges{},
 		&changeTroubles{},
 		&userChanges{},
+		&origins{},
+		&falseAlarms{},
 	}
 }

@@ -18,10 +18,13 @@ import (
 // model is the store as it should be: a plain replay of the committed log, for the commands that the workload sends. It
 // keeps every revision for ever.
 type model struct {
-	index    uint64            // of the last entry replayed
-	hashes   map[uint64]uint64 // index -> hash of its entry
-	done     map[apply.RequestID]bool
-	epochs   map[uint64]uint64 // newest boot epoch seen of a member: commands of older ones are refused
+	index  uint64            // of the last entry replayed
+	hashes map[uint64]uint64 // index -> hash of its entry
+	done   map[apply.RequestID]bool
+	epochs map[uint64]uint64 // newest boot epoch seen of a member: commands of older ones are refused
+	// first is the revision at which the cluster started. If a restore jumped there, beforeJump is the last one of the earlier cluster.
+	first, beforeJump int64
+
 	revision int64
 	compact  int64               // revision of the newest compaction, -1 before the first
 	keys     map[string][]change // per key, by revision
@@ -59,7 +62,7 @@ type change struct {
 
 func newModel() *model {
 	return &model{
-		index: 1, revision: 1, compact: -1, // as a new cluster starts
+		index: 1, first: 1, revision: 1, compact: -1, // as a new cluster starts
 		hashes: map[uint64]uint64{}, done: map[apply.RequestID]bool{}, epochs: map[uint64]uint64{},
 		keys: map[string][]change{}, changes: map[int64][]change{}, leases: map[int64]*modelLease{},
 		lived: map[int64]*lifetime{}, moments: map[uint64]moment{1: {1, -1}}, urls: map[string][]string{},
@@ -76,7 +79,7 @@ func (c change) String() string {
 
 // firstIn returns the first change that a watcher wants from one place in the history on, up to a revision.
 func (m *model) firstIn(spec *watch.Spec, from, sub, to int64) (change, bool) {
-	for r := from; r <= to; r++ {
+	for r := from; r <= to; r = m.after(r) {
 		for _, c := range m.changes[r] {
 			if r == from && c.sub < sub {
 				continue

@@ -60,6 +60,7 @@ type Options struct {
 	MemberStepEvery    time.Duration // mean time between two things that the operator does; 0: he waits for the end of the faults
 	ChangeTrouble      float64       // share of the steps of a change at which something fails
 	Users              bool          // there are users and roles, and they count now and then
+	Origin             Origin        // of the first state
 }
 
 // fewWatchers is above what most seeds have; those with a crowd have more.

@@ -47,8 +47,11 @@ func (l *workload) readPast(n *node) {
 	kv := n.view.KV
 	compact := max(1, kv.CompactRevision())
 	at := compact + l.rng.Int64N(3) - 1
-	if l.rng.IntN(2) == 0 {
+	switch l.rng.IntN(4) {
+	case 0, 1:
 		at = compact + l.rng.Int64N(kv.Revision()-compact+3)
+	case 2:
+		at = l.w.check.model.boundary(l.rng)
 	}
 	res, err := kv.Range([]byte("k"), []byte("l"), mvcc.RangeOptions{Revision: max(1, at)})
 	switch m := l.w.check.model; {

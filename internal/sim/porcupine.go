@@ -45,7 +45,8 @@ func (c *checker) crossCheck() {
 		checked++
 		c.w.count.PorcupineChecks++
 		// The time limit only ends searches that would never end; an answer is the same whenever it comes.
-		if porcupine.CheckOperationsTimeout(register, history(ops), 10*time.Second) == porcupine.Illegal {
+		inherited, _ := c.model.at(key, c.model.first)
+		if porcupine.CheckOperationsTimeout(register(inherited.value), history(ops), 10*time.Second) == porcupine.Illegal {
 			c.w.violation("porcupine finds no order for the %d operations on %s", len(ops), key)
 			return
 		}
@@ -79,25 +80,27 @@ func history(ops []*operation) []porcupine.Operation {
 
 // register is one key: its value, or "" when it is not there. Values are unique, so a swap's outcome need not be modelled
 // by revision: one that held wrote its value, one that did not changed nothing.
-var register = porcupine.Model{
-	Init: func() any { return "" },
-	Step: func(state, input, output any) (bool, any) {
-		value, op, out := state.(string), input.(*operation), output.(outcome)
-		switch {
-		case op.kind == opGet:
-			return out.value == value, value
-		case op.kind == opPut, op.kind == opPast:
-			return true, op.value
-		case op.kind == opDelete:
-			return true, ""
-		case !out.known || out.swap:
-			return true, op.value
-		}
-		return true, value
-	},
-	Equal: func(a, b any) bool { return a == b },
-	DescribeOperation: func(input, output any) string {
-		op := input.(*operation)
-		return fmt.Sprintf("%s %s=%s: %+v", op.kind, op.key, op.value, output)
-	},
+func register(initial string) porcupine.Model {
+	return porcupine.Model{
+		Init: func() any { return initial },
+		Step: func(state, input, output any) (bool, any) {
+			value, op, out := state.(string), input.(*operation), output.(outcome)
+			switch {
+			case op.kind == opGet:
+				return out.value == value, value
+			case op.kind == opPut, op.kind == opPast:
+				return true, op.value
+			case op.kind == opDelete:
+				return true, ""
+			case !out.known || out.swap:
+				return true, op.value
+			}
+			return true, value
+		},
+		Equal: func(a, b any) bool { return a == b },
+		DescribeOperation: func(input, output any) string {
+			op := input.(*operation)
+			return fmt.Sprintf("%s %s=%s: %+v", op.kind, op.key, op.value, output)
+		},
+	}
 }

@@ -111,7 +111,7 @@ func (f *follower) connect(n *node) {
 }
 
 // start is the first revision that the client asks for: mostly what it has not seen yet. Now and then it wants only what is
-// still to come, either from now on or from a revision that nobody has reached.
+// still to come, either from now on or from a revision that nobody has reached, or it goes back to where history begins.
 func (f *follower) start() int64 {
 	if f.l.w.faulty && !f.fresh {
 		switch f.l.rng.IntN(12) {
@@ -119,6 +119,8 @@ func (f *follower) start() int64 {
 			f.fresh = true
 		case 1, 2:
 			f.next, f.sub = max(f.next, f.l.w.check.model.revision+1)+f.l.rng.Int64N(12), 0
+		case 3, 4:
+			f.next, f.sub = f.l.w.check.model.boundary(f.l.rng), 0
 		}
 	}
 	if f.fresh {

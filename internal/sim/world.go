@@ -112,6 +112,10 @@ func (w *world) violation(format string, args ...any) {
 // run plays the phases and returns when they are over or a check fails. First anything fails. Then a quorum heals and must make
 // progress, while the other nodes stay away. Then all heal and must agree. Trials follow on the healthy cluster.
 func (w *world) run() {
+	if err := w.inherit(); err != nil {
+		w.violation("%s: %v", w.opt.Origin, err)
+		return
+	}
 	for _, n := range w.nodes {
 		n.start()
 	}

@@ -51,7 +51,6 @@ const FirstIndex = 2
 
 // Make makes the directory below fsys.
 func Make(fsys env.FS, cfg Config) error {
-	members := Members(cfg.Members)
 	entries := make([]*raftpb.Entry, cfg.Flushed+cfg.Tail)
 	for i := range entries {
 		e, err := entry(i, cmp.Or(cfg.Term, Term))
@@ -60,6 +59,12 @@ func Make(fsys env.FS, cfg Config) error {
 		}
 		entries[i] = e
 	}
+	return MakeWith(fsys, cfg, entries)
+}
+
+// MakeWith is Make with the caller's entries, which start at FirstIndex.
+func MakeWith(fsys env.FS, cfg Config, entries []*raftpb.Entry) error {
+	members := Members(cfg.Members)
 	base := wal.Snapshot{Index: 1, Term: 1, ConfState: &raftpb.ConfState{}}
 	for _, m := range members {
 		base.ConfState.Voters = append(base.ConfState.Voters, m.ID)

@@ -2,8 +2,17 @@ package zoo
 
 import "github.com/quorumkv/quorumkv/internal/mutant"
 
-// restoreBugs are about clusters that are made from a snapshot. The simulator has none, so tests find them.
+// restoreBugs are about clusters that are made from a snapshot.
 var restoreBugs = []Bug{
+	{
+		Name: "first-revision-needs-a-row",
+		What: "A watch from the first revision of a restored cluster, which has no change, fails as if the state file were corrupt.",
+		Edits: []mutant.Edit{{
+			File: "storage/mvcc/events.go",
+			Old:  "expected.Sub > 0 || expected.Main == v.compact",
+			New:  "expected.Sub > 0",
+		}},
+	},
 	{
 		Name: "restored-log-begins-empty",
 		What: "The log of a restored member begins where that of a new cluster does: when the member loses its state, it starts as " +
