@@ -48,8 +48,6 @@ func parse(data []byte) (contents, error) {
 		return c, errors.New("is empty")
 	}
 	text := pemfile.Clean(data)
-	// Two files were joined, and the first had no line end.
-	text = bytes.ReplaceAll(text, []byte("----------BEGIN "), []byte("-----\n-----BEGIN "))
 	begun := bytes.Count(text, []byte("-----BEGIN "))
 	if begun == 0 {
 		if _, err := pemfile.Parse(text); errors.Is(err, pemfile.ErrArchive) {

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
+	"encoding/base64"
 	"encoding/pem"
 	"strings"
 	"testing"
@@ -42,26 +43,33 @@ func TestParse(t *testing.T) {
 		data               string
 		certs, keys, lists int
 	}{
-		"plain":              {cert, 1, 0, 0},
-		"byte order mark":    {"\xef\xbb\xbf" + cert, 1, 0, 0},
-		"Windows lines":      {strings.ReplaceAll(cert, "\n", "\r\n"), 1, 0, 0},
-		"UTF-16":             {utf16LE(cert), 1, 0, 0},
-		"text around":        {"Certificate:\n  Data:\n" + cert + "the end\n", 1, 0, 0},
-		"indented":           {"    " + strings.ReplaceAll(cert, "\n", "\n    "), 1, 0, 0},
-		"joined":             {strings.TrimSpace(cert) + ca.certPEM(), 2, 0, 0},
-		"certificate, key":   {cert + key, 1, 1, 0},
-		"SEC 1 with a curve": {"-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n" + ecPEM, 0, 1, 0},
-		"PKCS #1":            {rsaPEM, 0, 1, 0},
-		"lists":              {crlPEM(list) + crlPEM(list), 0, 0, 2},
-		"DER certificate":    {string(n1.cert.Raw), 1, 0, 0},
-		"DER list":           {string(list), 0, 0, 1},
-		"DER key":            {string(sec1), 0, 1, 0},
+		"plain":                {cert, 1, 0, 0},
+		"byte order mark":      {"\xef\xbb\xbf" + cert, 1, 0, 0},
+		"Windows lines":        {strings.ReplaceAll(cert, "\n", "\r\n"), 1, 0, 0},
+		"UTF-16":               {utf16LE(cert), 1, 0, 0},
+		"text around":          {"Certificate:\n  Data:\n" + cert + "the end\n", 1, 0, 0},
+		"indented":             {"    " + strings.ReplaceAll(cert, "\n", "\n    "), 1, 0, 0},
+		"joined":               {strings.TrimSpace(cert) + ca.certPEM(), 2, 0, 0},
+		"certificate, key":     {cert + key, 1, 1, 0},
+		"SEC 1 with a curve":   {"-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n" + ecPEM, 0, 1, 0},
+		"PKCS #1":              {rsaPEM, 0, 1, 0},
+		"lists":                {crlPEM(list) + crlPEM(list), 0, 0, 2},
+		"DER certificate":      {string(n1.cert.Raw), 1, 0, 0},
+		"DER list":             {string(list), 0, 0, 1},
+		"two byte order marks": {"\xef\xbb\xbf" + cert + "\xef\xbb\xbf" + cert, 2, 0, 0},
+		"the same in one line": {"\xef\xbb\xbf" + strings.TrimSpace(cert) + "\xef\xbb\xbf" + cert, 2, 0, 0},
+		"BEGIN in a comment":   {"# starts with -----BEGIN CERTIFICATE-----\n" + cert, 1, 0, 0},
+		"commented out":        {"# " + strings.ReplaceAll(cert, "\n", "\n# ") + "\n" + cert, 1, 0, 0},
+		"cfssl gencrl":         {base64.StdEncoding.EncodeToString(list) + "\n", 0, 0, 1},
+		"DER key":              {string(sec1), 0, 1, 0},
 	} {
 		got, err := parse([]byte(c.data))
 		if err != nil || len(got.Certificates) != c.certs || len(got.Keys) != c.keys || len(got.Lists) != c.lists {
 			t.Errorf("%s: %v, %v; want %d, %d, %d", name, got, err, c.certs, c.keys, c.lists)
 		}
 	}
+	_, err = parse([]byte(cert + "text" + cert)) // a block that cannot be read is not a comment
+	wantError(t, err, "damaged or cut off")
 }
 
 func FuzzParse(f *testing.F) {

@@ -1,14 +1,18 @@
 // Package pemfile reads certificates, keys and what belongs to them from files as people save them: PEM with or without text
-// around it, indented as in YAML, in UTF-16 as PowerShell writes it, in base64 as Kubernetes shows it, or DER.
+// around it, indented as in YAML, in UTF-16 as PowerShell writes it, in base64 as Kubernetes and cfssl show it, or DER.
 package pemfile
 
 import (
 	"bytes"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/pem"
 	"os"
+	"strings"
+	"time"
 	"unicode/utf16"
 )
 
@@ -21,9 +25,9 @@ const (
 )
 
 const (
-	begin       = "-----BEGIN "
-	beginBase64 = "LS0tLS1CRUdJTi" // begin in base64
-	markUTF8    = "\xef\xbb\xbf"
+	begin    = "-----BEGIN "
+	end      = "-----END "
+	markUTF8 = "\xef\xbb\xbf"
 )
 
 // Read returns the content of a file as PEM that packages pem, tls and x509 of Go understand.
@@ -35,28 +39,65 @@ func Read(name string) ([]byte, error) {
 	return Clean(data), nil
 }
 
-// Clean is Read for the content of a file. What is neither PEM nor DER stays as it is.
+// Clean is Read for the content of a file, which may be several files joined, each PEM or DER. Data that is neither stays as it is.
 func Clean(data []byte) []byte {
 	data = decodeUTF16(data)
-	if text := bytes.TrimSpace(bytes.TrimPrefix(data, []byte(markUTF8))); bytes.HasPrefix(text, []byte(beginBase64)) {
-		if inner, err := base64.StdEncoding.DecodeString(string(text)); err == nil {
-			data = inner
+	if inner, err := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(bytes.TrimPrefix(data, []byte(markUTF8))))); err == nil {
+		if clean := toPEM(inner); clean != nil {
+			return clean
 		}
 	}
-	if !bytes.Contains(data, []byte(begin)) {
-		if block := fromDER(data); block != nil {
-			return pem.EncodeToMemory(block)
-		}
-		return data
+	if clean := toPEM(data); clean != nil {
+		return clean
 	}
-	// Package pem finds a block only at the start of a line.
+	return data
+}
+
+// incomplete stands for a block that cannot be read, so that parsers report the file as damaged instead of skipping the block.
+const incomplete = begin + "INCOMPLETE-----\n"
+
+// noise removes from a line what joining files leaves in it: byte order marks, and the zero bytes of appended UTF-16.
+var noise = strings.NewReplacer(markUTF8, "", "\xff\xfe", "", "\xfe\xff", "", "\x00", "")
+
+// toPEM returns data with each marker at the start of a line, where package pem looks for it. It returns nil if data has no block.
+func toPEM(data []byte) []byte {
 	var clean bytes.Buffer
-	for line := range bytes.Lines(bytes.TrimPrefix(data, []byte(markUTF8))) {
-		clean.Write(bytes.TrimSpace(line))
-		clean.WriteByte('\n')
+	found, inBlock, skippedBegin := false, false, false
+	for len(data) > 0 {
+		if block, rest := fromDER(data); block != nil {
+			clean.Write(pem.EncodeToMemory(block))
+			data, found = rest, true
+			continue
+		}
+		if len(data) > 1 && data[0] == 0x30 && data[1] > 0x80 && data[1] <= 0x84 { // a long DER sequence, and never text
+			clean.WriteString(incomplete)
+		}
+		var raw []byte
+		raw, data, _ = bytes.Cut(data, []byte("\n"))
+		// Two files were joined, and the first had no line end.
+		joined := strings.ReplaceAll(noise.Replace(string(raw)), "-----"+begin, "-----\n"+begin)
+		for line := range strings.FieldsFuncSeq(joined, func(r rune) bool { return r == '\n' || r == '\r' }) {
+			line = strings.TrimSpace(line)
+			switch {
+			case strings.HasPrefix(line, begin):
+				found, inBlock, skippedBegin = true, true, false
+			case strings.HasPrefix(line, end):
+				if skippedBegin { // the skipped line was not a comment
+					clean.WriteString(incomplete)
+					found = true
+				}
+				inBlock, skippedBegin = false, false
+			case !inBlock && strings.Contains(line, begin):
+				skippedBegin = true
+				continue
+			}
+			clean.WriteString(line + "\n")
+		}
 	}
-	// Two files were joined, and the first had no line end.
-	return bytes.ReplaceAll(clean.Bytes(), []byte("-----"+begin), []byte("-----\n"+begin))
+	if !found {
+		return nil
+	}
+	return clean.Bytes()
 }
 
 func decodeUTF16(data []byte) []byte {
@@ -76,19 +117,41 @@ func decodeUTF16(data []byte) []byte {
 	return []byte(string(utf16.Decode(units)))
 }
 
-// fromDER returns nil for data that is no DER of a kind that Parse knows.
-func fromDER(data []byte) *pem.Block {
-	if _, err := x509.ParseCertificate(data); err == nil {
-		return &pem.Block{Type: Certificate, Bytes: data}
+// fromDER returns the DER value at the start of data and the bytes after it, or nil if Parse does not know its kind.
+func fromDER(data []byte) (*pem.Block, []byte) {
+	if data[0] != 0x30 {
+		return nil, nil
 	}
-	if _, err := parseKey(data); err == nil {
-		return &pem.Block{Type: PrivateKey, Bytes: data}
+	var value asn1.RawValue
+	rest, err := asn1.Unmarshal(data, &value)
+	if err != nil {
+		return nil, nil
 	}
-	if _, err := x509.ParseRevocationList(data); err == nil {
-		return &pem.Block{Type: RevocationList, Bytes: data}
+	der := value.FullBytes
+	if _, err := x509.ParseCertificate(der); err == nil {
+		return &pem.Block{Type: Certificate, Bytes: der}, rest
 	}
-	if _, err := x509.ParseCertificateRequest(data); err == nil {
-		return &pem.Block{Type: Request, Bytes: data}
+	if _, err := parseKey(der); err == nil {
+		return &pem.Block{Type: PrivateKey, Bytes: der}, rest
 	}
-	return nil
+	if _, err := x509.ParseCertificateRequest(der); err == nil {
+		return &pem.Block{Type: Request, Bytes: der}, rest
+	}
+	if _, err := x509.ParseRevocationList(der); err == nil || isVersion1List(der) {
+		return &pem.Block{Type: RevocationList, Bytes: der}, rest
+	}
+	return nil, nil
+}
+
+// isVersion1List recognizes a CRL that package x509 refuses to parse, so that the error can name it.
+func isVersion1List(der []byte) bool {
+	var list struct {
+		Signed struct {
+			Algorithm  pkix.AlgorithmIdentifier
+			Issuer     pkix.RDNSequence
+			ThisUpdate time.Time
+		}
+	}
+	_, err := asn1.Unmarshal(der, &list)
+	return err == nil
 }
