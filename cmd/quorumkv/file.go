@@ -76,7 +76,7 @@ func (f *configFile) add(key *yaml.Node, name, written string, node *yaml.Node) 
 	}
 	kind, ok := kindOf(name)
 	if !ok {
-		f.wrong(key, "unknown key %q%s", written, suggest(name, settingNames(), "%q"))
+		f.wrong(key, "unknown key %q%s", written, suggestKey(name, written))
 		return
 	}
 	text, err := nodeText(node, kind)
