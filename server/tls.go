@@ -21,7 +21,7 @@ type TLS struct {
 	TrustedCAFile string
 	// CRLFile (--client-crl-file, --peer-crl-file) lists certificates that are not accepted any more.
 	CRLFile string
-	// ClientCertAuth (--client-cert-auth) makes certificates of clients compulsory; needs TrustedCAFile.
+	// ClientCertAuth (--client-cert-auth) makes the common name of a client certificate a login; needs TrustedCAFile.
 	ClientCertAuth bool
 	// AllowedCNs and AllowedHostnames (--peer-cert-allowed-cn, --client-cert-allowed-hostname and so on) are the only common names or
 	// host names that certificates may have; default: all. Only one of them may be set.
@@ -81,6 +81,16 @@ func (s side) hosts() (hosts []string) {
 	return slices.DeleteFunc(slices.Compact(hosts), func(h string) bool { return h == "" })
 }
 
+// advertisedHosts are the hosts that others verify this member's certificate against.
+func (s side) advertisedHosts() (hosts []string) {
+	for _, u := range s.advertised {
+		if u.Scheme == "https" {
+			hosts = append(hosts, u.Hostname())
+		}
+	}
+	return hosts
+}
+
 func (t *TLS) files() certs.Files {
 	return certs.Files{
 		Cert: t.CertFile, Key: t.KeyFile, ClientCert: t.ClientCertFile, ClientKey: t.ClientKeyFile, CA: t.TrustedCAFile, CRL: t.CRLFile,
@@ -91,6 +101,7 @@ func (t *TLS) files() certs.Files {
 func (t *TLS) policy(c *Config, found *problems) certs.Policy {
 	p := certs.Policy{
 		ClientAuth: t.ClientCertAuth, AllowedCNs: t.AllowedCNs, AllowedHostnames: t.AllowedHostnames, AnyName: t.SkipClientSANVerification,
+		SelfSigned: t.Auto && t.CertFile == "",
 	}
 	var err error
 	if p.MinVersion, err = certs.Version(c.TLSMinVersion); err != nil {
@@ -117,9 +128,6 @@ func (c *Config) checkTLS(found *problems) {
 		if len(*found) == 0 {
 			*found = append(*found, wrong...) // they are the same for both sides
 		}
-		if s.tls.Auto && s.tls.CertFile == "" {
-			continue
-		}
 		if err := certs.Check(s.port, s.tls.files(), policy); err != nil {
 			found.add(setting, "%s: %v", u.String(), err)
 		}
@@ -136,18 +144,24 @@ func (s *Server) openTLS(side side) (*certs.Side, error) {
 		return nil, nil
 	}
 	files, policy := side.tls.files(), side.tls.policy(&s.cfg, new(problems))
-	if side.tls.Auto && files.Cert == "" {
+	policy.Hosts = side.advertisedHosts()
+	if policy.SelfSigned {
 		made, err := certs.SelfSigned(side.port, filepath.Join(s.cfg.DataDir, "tls"), side.hosts(), int(s.cfg.SelfSignedCertValidity), logger)
 		if err != nil {
 			return nil, err
 		}
-		files.Cert, files.Key, policy.SelfSigned = made.Cert, made.Key, true
+		files.Cert, files.Key = made.Cert, made.Key
 	}
 	opened, err := certs.Open(side.port, files, policy, logger)
-	if err == nil {
-		s.registry.MustRegister(opened)
+	if err != nil {
+		return nil, err
 	}
-	return opened, err
+	// A member without peers works in spite of the conflict, and reports it as a problem.
+	if err := opened.AutoTLSConflict(); err != nil && (len(s.cfg.InitialCluster) > 1 || len(s.cfg.Join) > 0) {
+		return nil, err
+	}
+	s.registry.MustRegister(opened)
+	return opened, nil
 }
 
 // certificates returns the sides that speak TLS.

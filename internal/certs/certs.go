@@ -1,8 +1,8 @@
 // Package certs decides what a member shows and accepts over TLS.
 //
 // A Side stands for one kind of port, that for clients or that for the other members. Its certificate, key, authorities and
-// revocation lists are one set. Run looks at the files every second. It takes a new set whole or not at all, so that no
-// handshake sees a certificate without its key.
+// revocation lists are one set. Run looks at the files every second. It takes certificate, key and CAs together or not at
+// all, so that no handshake sees a certificate without its key. A changed CRL is loaded whatever state the other files are in.
 //
 // The members accept each other by a rule of their own, see Policy: one authority often signs members and clients alike.
 package certs
@@ -40,7 +40,7 @@ type Files struct {
 // certificate must also be one that a member could serve with: it has a host name or an address, and its extended usages, if
 // it lists any, include that of a server.
 type Policy struct {
-	// ClientAuth makes certificates compulsory. So does Files.CA alone, as in etcd.
+	// ClientAuth makes the common name of a client certificate a login. Files.CA alone already makes certificates compulsory, as in etcd.
 	ClientAuth bool
 	// AllowedCNs or AllowedHostnames, on the port for members, replace the condition that a member could serve with the
 	// certificate. One of them must be its common name, or a host that it is valid for. They also bind members that are dialled.
@@ -49,6 +49,8 @@ type Policy struct {
 	AnyName bool
 	// SelfSigned says that Files are those of SelfSigned. Each member has its own, so whom it dials is not verified.
 	SelfSigned bool
+	// Hosts are the host names and addresses that this member advertises for TLS.
+	Hosts []string
 
 	MinVersion, MaxVersion uint16 // 0: TLS 1.2, and the newest
 	CipherSuites           []uint16
@@ -65,7 +67,7 @@ type Side struct {
 	files   [roles]*file
 	changed chan struct{}
 	refused refusal
-	logged  []string // the problems that the log has
+	logged  []string // the findings that the log has
 }
 
 // Open reads the files. Its errors name the flags to correct. An expired certificate is none: a member that does not start
@@ -86,10 +88,20 @@ func Open(port Port, files Files, policy Policy, logger hclog.Logger) (*Side, er
 	if err != nil {
 		return nil, err
 	}
-	s.current.Store(first)
+	var crl crlFile
+	if first.data[crlRole], crl, err = s.readCRL(&set{}); err != nil {
+		return nil, err
+	}
+	s.current.Store(s.withCRL(*first, crl, crl.lists, &set{}))
+	if port == Clients && first.pool != nil && !policy.ClientAuth {
+		s.logger.Info("clients need a certificate, but its common name is not a login: set --client-cert-auth to make it one")
+	}
 	s.logProblems()
 	return s, nil
 }
+
+// CertificateLogin reports whether the common name of a verified client certificate is the user.
+func (s *Side) CertificateLogin() bool { return s.port == Clients && s.policy.ClientAuth }
 
 // Run takes up changed files until ctx ends.
 func (s *Side) Run(ctx context.Context) {

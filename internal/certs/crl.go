@@ -7,11 +7,34 @@ import (
 	"slices"
 )
 
+// crlFile is the parsed content of the CRL file.
+type crlFile struct {
+	lists []*x509.RevocationList
+	// version1 is set if the file also has a version 1 CRL, which Go cannot parse.
+	version1 bool
+}
+
+func parseCRLFile(f *file) (crlFile, error) {
+	if !f.given() {
+		return crlFile{}, nil
+	}
+	c, err := f.parse()
+	if err != nil {
+		return crlFile{}, err
+	}
+	if len(c.Lists) == 0 {
+		return crlFile{}, f.lacks("a revocation list that a member can use", c)
+	}
+	return crlFile{c.Lists, slices.Contains(c.others, version1)}, nil
+}
+
 // revocations are the lists of one side. A list stays in force after its next update is due: a late update must not let
 // anybody in again.
 type revocations struct {
-	lists  []revocationList
-	bundle []*x509.Certificate // the authorities that are trusted
+	lists []revocationList
+	// issuers are the CAs that can verify a CRL: the trusted CAs, those of this member's own chains, and those that were trusted earlier
+	// in this process, because connections that they authenticated may still be open.
+	issuers []*x509.Certificate
 	// fallen are those of the bundle that a list names, and those that such a one signed.
 	fallen []*x509.Certificate
 }
@@ -19,14 +42,19 @@ type revocations struct {
 type revocationList struct {
 	*x509.RevocationList
 	serials map[string]bool
-	known   bool // an authority of the bundle signed it
+	signer  *x509.Certificate // one of the issuers; nil if none signed the list
 }
 
 // removeFromCRL is the reason in entries that take back earlier ones.
 const removeFromCRL = 8
 
-func newRevocations(lists []*x509.RevocationList, bundle []*x509.Certificate) revocations {
-	r := revocations{bundle: bundle}
+func newRevocations(lists []*x509.RevocationList, bundle, moreIssuers []*x509.Certificate) revocations {
+	r := revocations{issuers: slices.Clone(bundle)}
+	for _, a := range moreIssuers {
+		if a.IsCA && !slices.ContainsFunc(r.issuers, a.Equal) {
+			r.issuers = append(r.issuers, a)
+		}
+	}
 	for _, l := range lists {
 		list := revocationList{RevocationList: l, serials: make(map[string]bool, len(l.RevokedCertificateEntries))}
 		for _, e := range l.RevokedCertificateEntries {
@@ -34,7 +62,9 @@ func newRevocations(lists []*x509.RevocationList, bundle []*x509.Certificate) re
 				list.serials[string(e.SerialNumber.Bytes())] = true
 			}
 		}
-		list.known = slices.ContainsFunc(bundle, list.signedBy)
+		if i := slices.IndexFunc(r.issuers, list.signedBy); i >= 0 {
+			list.signer = r.issuers[i]
+		}
 		r.lists = append(r.lists, list)
 	}
 	for grown := true; grown; { // an authority may stand before the one that signed it
@@ -49,10 +79,27 @@ func newRevocations(lists []*x509.RevocationList, bundle []*x509.Certificate) re
 }
 
 // signedBy does not ask whether the authority may sign lists: many were made without that usage, and openssl and etcd do not
-// ask either.
+// ask either. Nor does it compare names: cfssl and Vault encode the issuer of a CRL differently from the subject of a CA made by openssl.
 func (l revocationList) signedBy(authority *x509.Certificate) bool {
-	return bytes.Equal(authority.RawSubject, l.RawIssuer) &&
-		authority.CheckSignature(l.SignatureAlgorithm, l.RawTBSRevocationList, l.Signature) == nil
+	return authority.CheckSignature(l.SignatureAlgorithm, l.RawTBSRevocationList, l.Signature) == nil
+}
+
+// plus returns newer, followed by the lists in force whose issuers have no list in newer.
+func (r revocations) plus(newer []*x509.RevocationList) []*x509.RevocationList {
+	all := slices.Clone(newer)
+	for _, l := range r.lists {
+		if !slices.ContainsFunc(newer, l.supersededBy) {
+			all = append(all, l.RevocationList)
+		}
+	}
+	return all
+}
+
+func (l revocationList) supersededBy(newer *x509.RevocationList) bool {
+	if l.signer != nil {
+		return revocationList{RevocationList: newer}.signedBy(l.signer)
+	}
+	return bytes.Equal(l.RawIssuer, newer.RawIssuer) && bytes.Equal(l.AuthorityKeyId, newer.AuthorityKeyId)
 }
 
 // check returns an error if a certificate that somebody showed is revoked.
@@ -63,8 +110,8 @@ func (r revocations) check(shown []*x509.Certificate) error {
 				continue
 			}
 			// A renewed authority may have the old one's name and count from 1 again. So one authority must have signed both.
-			if slices.ContainsFunc(slices.Concat(shown, r.bundle), func(a *x509.Certificate) bool {
-				return l.signedBy(a) && signed(a, cert)
+			if slices.ContainsFunc(slices.Concat(shown, r.issuers), func(a *x509.Certificate) bool {
+				return signed(a, cert) && l.signedBy(a)
 			}) {
 				return fmt.Errorf("%s is revoked", describe(cert))
 			}

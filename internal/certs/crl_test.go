@@ -3,6 +3,8 @@ package certs
 import (
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/asn1"
+	"encoding/base64"
 	"math/big"
 	"testing"
 	"testing/synctest"
@@ -82,6 +84,18 @@ func TestListBetween(t *testing.T) {
 	alice := between.client(t, "alice")
 	s := revoking(t, Clients, root.member(t, "n1"), root.certPEM(), crlPEM(between.revoke(t, alice)))
 	wantError(t, meet(s.Server(), dialer(root, "n1", alice, between)).serverErr, `"alice"`, "is revoked")
+	noFindings(t, s)
+	wantText(t, one(t, s.inspect().notes), `the CRL of "between" applies only to certificates that are presented together with`)
+
+	f, n1 := newFolder(t), between.member(t, "n1")
+	s = open(t, Clients, Files{
+		Cert: f.write("all", n1.certPEM(), between.certPEM(), n1.keyPEM(t)), CA: f.write("ca.pem", root.certPEM()),
+		CRL: f.write("crl", crlPEM(between.revoke(t, alice))),
+	}, Policy{})
+	noFindings(t, s)
+	if notes := s.inspect().notes; len(notes) > 0 {
+		t.Errorf("the member's own chain verifies the CRL, but: %q", notes)
+	}
 }
 
 // TestFallenAuthorities: the file names an authority before the revoked one that signed it.
@@ -109,11 +123,59 @@ func TestOldList(t *testing.T) {
 		ca := newAuthority(t, "CA")
 		alice := ca.client(t, "alice")
 		s := revoking(t, Clients, ca.member(t, "n1"), ca.certPEM(), crlPEM(ca.revoke(t, alice)))
+		noFindings(t, s)
+		time.Sleep(9 * 24 * time.Hour)
+		wantError(t, meet(s.Server(), dialer(ca, "n1", alice)).serverErr, "is revoked")
+		wantText(t, one(t, s.Warnings()), `the list of "CA" stays in force, but a new one was due 2 days ago`)
+		noProblems(t, s)
+	})
+}
+
+// TestIssuerEncoding: cfssl writes the issuer of a CRL as a PrintableString, although openssl gave the CA a UTF8String.
+func TestIssuerEncoding(t *testing.T) {
+	subject, err := asn1.Marshal(pkix.RDNSequence{{{
+		Type: asn1.ObjectIdentifier{2, 5, 4, 3}, Value: asn1.RawValue{Tag: asn1.TagUTF8String, Bytes: []byte("ca")},
+	}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ca := pair{}.sign(t, x509.Certificate{RawSubject: subject, IsCA: true, BasicConstraintsValid: true})
+	reencoded := *ca.cert
+	reencoded.RawSubject = nil
+	eve := ca.member(t, "eve")
+	list := pair{&reencoded, ca.key}.revoke(t, eve)
+	for _, port := range []Port{Clients, Peers} {
+		s := revoking(t, port, ca.member(t, "n1"), ca.certPEM(), crlPEM(list))
+		if string(s.current.Load().revoked.lists[0].RawIssuer) == string(subject) {
+			t.Fatal("the test needs two encodings")
+		}
+		wantError(t, meet(s.Server(), dialer(ca, "n1", eve)).serverErr, "is revoked")
+		meet(s.Server(), dialer(ca, "n1", ca.member(t, "n2"))).accepted(t)
 		if p := s.Problems(); len(p) > 0 {
 			t.Errorf("problems: %q", p)
 		}
-		time.Sleep(9 * 24 * time.Hour)
-		wantError(t, meet(s.Server(), dialer(ca, "n1", alice)).serverErr, "is revoked")
-		wantText(t, one(t, s.Problems()), `the list of "CA" stays in force, but a new one was due 2 days ago`)
-	})
+	}
+}
+
+// TestJoinedLists: every CRL of a file is enforced, whatever the encodings of the files that were joined.
+func TestJoinedLists(t *testing.T) {
+	first, second := newAuthority(t, "First"), newAuthority(t, "Second")
+	alice, bob := first.client(t, "alice"), second.client(t, "bob")
+	a, b := first.revoke(t, alice), second.revoke(t, bob)
+	for name, lists := range map[string]string{
+		"DER, DER": string(a) + string(b), "DER, PEM": string(a) + crlPEM(b), "PEM, DER": crlPEM(a) + string(b),
+		"PEM, UTF-16": crlPEM(a) + utf16LE(crlPEM(b)), "base64": base64.StdEncoding.EncodeToString([]byte(string(a) + string(b))),
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := revoking(t, Clients, first.member(t, "n1"), first.certPEM()+second.certPEM(), lists)
+			wantError(t, meet(s.Server(), dialer(first, "n1", alice)).serverErr, "is revoked")
+			wantError(t, meet(s.Server(), dialer(first, "n1", bob)).serverErr, "is revoked")
+		})
+	}
+	_, err := parse([]byte(string(a) + string(b[:len(b)/2])))
+	wantError(t, err, "damaged or cut off")
+	for _, old := range []string{crlPEM(version1List(t)), string(version1List(t))} {
+		s := revoking(t, Clients, first.member(t, "n1"), first.certPEM(), crlPEM(a)+old)
+		wantText(t, one(t, s.Problems()), "also holds a revocation list of version 1, which has no effect")
+	}
 }

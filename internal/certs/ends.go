@@ -3,6 +3,7 @@ package certs
 import "time"
 
 // End is when something that this side needs is not valid any more: its certificate, client-certificate or ca, or when the next crl is due.
+// A certificate ends with the first certificate of its chain that expires.
 type End struct {
 	What string
 	Time time.Time
@@ -11,9 +12,9 @@ type End struct {
 // Ends lists them.
 func (s *Side) Ends() []End {
 	n := s.current.Load()
-	ends := []End{{"certificate", n.own.leaf().NotAfter}}
+	ends := []End{{"certificate", n.notAfter(n.own)}}
 	if n.dial.file != n.own.file {
-		ends = append(ends, End{"client-certificate", n.dial.leaf().NotAfter})
+		ends = append(ends, End{"client-certificate", n.notAfter(n.dial)})
 	}
 	if a := n.main; a != nil {
 		ends = append(ends, End{"ca", a.NotAfter})

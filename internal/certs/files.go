@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,7 +18,7 @@ const (
 	clientCertRole
 	clientKeyRole
 	caRole
-	crlRole
+	crlRole // the last one
 	roles
 )
 
@@ -106,13 +107,26 @@ func (f *file) lacks(wanted string, c contents) error {
 	return fmt.Errorf("%s holds %s, not %s%s", f, c, wanted, advice)
 }
 
-// readFiles returns what the files hold now.
+// readFiles returns what the files hold now, except for the CRL file, which readCRL reads independently.
 func (s *Side) readFiles() (data [roles][]byte, err error) {
-	for r, f := range s.files {
+	for r, f := range s.files[:crlRole] {
 		if err := f.read(); err != nil {
 			return data, err
 		}
 		data[r] = f.data
 	}
 	return data, nil
+}
+
+// readCRL returns the content of the CRL file. If the file is unchanged or unusable, it returns that of old.
+func (s *Side) readCRL(old *set) ([]byte, crlFile, error) {
+	f := s.files[crlRole]
+	if err := f.read(); err != nil || old.crl.lists != nil && bytes.Equal(f.data, old.data[crlRole]) {
+		return old.data[crlRole], old.crl, err
+	}
+	crl, err := parseCRLFile(f)
+	if err != nil {
+		return old.data[crlRole], old.crl, err
+	}
+	return f.data, crl, nil
 }

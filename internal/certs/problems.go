@@ -1,6 +1,8 @@
 package certs
 
 import (
+	"cmp"
+	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"slices"
@@ -9,59 +11,98 @@ import (
 	"github.com/quorumkv/quorumkv/internal/certs/issue"
 )
 
-// notice is how long before its end a certificate is a problem.
+// notice is the longest time before its expiry for which a certificate causes a warning.
 const notice = 14 * 24 * time.Hour
 
-// Problems says what an operator has to correct, and how. There are none as long as all is well.
+// findings are what an operator should know about the files, by severity.
+type findings struct {
+	problems []string // connections fail, or a file has no effect
+	warnings []string // everything works, but needs attention soon
+	notes    []string // may be intended, so only the log has them
+}
+
+// Problems says what an operator has to correct now, and how. Tools such as Cluster API consider a member that reports one unhealthy.
 func (s *Side) Problems() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.problems()
+	return s.inspect().problems
 }
 
-func (s *Side) problems() (found []string) {
+// Warnings says what still works but needs attention, such as a certificate that expires soon.
+func (s *Side) Warnings() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.inspect().warnings
+}
+
+func (s *Side) inspect() (f findings) {
 	n, now := s.current.Load(), time.Now()
 	if s.refused.err != nil && now.Sub(s.refused.since) >= patience {
-		found = append(found, fmt.Sprintf("the files changed, but the earlier ones stay in use: %s", s.refused.err))
+		f.problems = append(f.problems, fmt.Sprintf("the files changed, but the earlier ones stay in use: %s", s.refused.err))
 	}
-	ids := []identity{n.own}
-	if n.dial.file != n.own.file {
-		ids = append(ids, n.dial)
-	}
-	for _, id := range ids {
-		if e := ending(id.leaf(), now); e != "" {
-			found = append(found, fmt.Sprintf("%s (%s) %s: %s", id.file, made(id.leaf()), e, s.renewal(id.leaf())))
-		} else if s.port == Peers && n.pool != nil {
-			if err := s.acceptMember(n, id.chain); err != nil {
-				found = append(found, fmt.Sprintf("other members with the same settings refuse %s: %s", id.file, err))
-			}
+	for _, id := range n.identities() {
+		path, _ := n.path(id.chain)
+		f.expiry(id.leaf(), now, id.name(id.leaf()), ": "+s.renewal(id.leaf()))
+		for _, ca := range path[1:] {
+			f.expiry(ca, now, id.name(ca), ": replace it in the file")
+		}
+		if s.checkValidity(n, id) != nil {
+			continue
+		}
+		if err := cmp.Or(s.checkUsage(n, id), s.checkPeers(n, id)); err != nil {
+			f.problems = append(f.problems, err.Error())
 		}
 	}
 	if a := n.main; a != nil {
-		if e := ending(a, now); e != "" {
-			found = append(found, fmt.Sprintf("%s: the authority %q %s, and all certificates from it are refused then: "+
-				"add a new authority to the file", s.files[caRole], title(a), e))
-		}
+		f.expiry(a, now, fmt.Sprintf("%s: the authority %q", s.files[caRole], title(a)),
+			", and all certificates from it are refused then: add a new authority to the file")
+	}
+	// Clients may use other names than the advertised ones, and the peer URL may have been updated since the bootstrap.
+	if err := s.checkHosts(n, n.own); err != nil {
+		f.notes = append(f.notes, err.Error())
+	}
+	if err := s.checkCipherSuites(n); err != nil && s.policy.MaxVersion == tls.VersionTLS12 {
+		f.problems = append(f.problems, err.Error())
+	} else if err != nil {
+		f.notes = append(f.notes, err.Error())
+	}
+	s.inspectCRL(n, now, &f)
+	return f
+}
+
+// expiry reports a certificate that is not valid, or expires soon. Tools that renew short-lived certificates do so with a third of the
+// lifetime left, so the warning begins later than that.
+func (f *findings) expiry(cert *x509.Certificate, now time.Time, name, advice string) {
+	if v := validity(cert, now); v != "" {
+		f.problems = append(f.problems, name+" "+v+advice)
+	} else if left := cert.NotAfter.Sub(now); left < min(notice, cert.NotAfter.Sub(cert.NotBefore)/5) {
+		f.warnings = append(f.warnings, name+" expires in "+span(left)+advice)
+	}
+}
+
+func (s *Side) inspectCRL(n *set, now time.Time, f *findings) {
+	file := s.files[crlRole]
+	if n.crl.version1 {
+		f.problems = append(f.problems, fmt.Sprintf("%s also holds %s, which has no effect: %s", file, version1.kind, version1.advice))
 	}
 	for _, l := range n.revoked.lists {
-		switch issuer := l.Issuer.CommonName; {
-		case !l.known:
-			found = append(found, fmt.Sprintf("%s: no authority in %s signed the list of %q: add the one that did", s.files[crlRole],
+		issuer := issue.Name(l.Issuer)
+		namesake := func(a *x509.Certificate) bool { return a.Subject.String() == l.Issuer.String() }
+		switch {
+		case l.signer != nil:
+		case slices.ContainsFunc(n.bundle, namesake) || !n.allowsIntermediates():
+			f.problems = append(f.problems, fmt.Sprintf("%s: no authority in %s signed the list of %q: add the one that did", file,
 				s.files[caRole], issuer))
-		case !l.NextUpdate.IsZero() && now.After(l.NextUpdate):
-			found = append(found, fmt.Sprintf("%s: the list of %q stays in force, but a new one was due %s ago", s.files[crlRole],
+			continue
+		default:
+			f.notes = append(f.notes, fmt.Sprintf("%s: the CRL of %q applies only to certificates that are presented together with that "+
+				"intermediate CA, because %s does not have it", file, issuer, s.files[caRole]))
+		}
+		if !l.NextUpdate.IsZero() && now.After(l.NextUpdate) {
+			f.warnings = append(f.warnings, fmt.Sprintf("%s: the list of %q stays in force, but a new one was due %s ago", file,
 				issuer, span(now.Sub(l.NextUpdate))))
 		}
 	}
-	return found
-}
-
-// ending says that a certificate is not valid or soon will not be, and "" otherwise.
-func ending(cert *x509.Certificate, now time.Time) string {
-	if left := cert.NotAfter.Sub(now); left >= 0 && left < notice {
-		return "expires in " + span(left)
-	}
-	return validity(cert, now)
 }
 
 // renewal says how to get a new certificate like this one.
@@ -75,9 +116,10 @@ func (s *Side) renewal(cert *x509.Certificate) string {
 	return "replace it"
 }
 
-// logProblems logs those that are new. As the texts count days, each is logged once a day.
+// logProblems logs the findings that are new. As the texts count days, each is logged once a day.
 func (s *Side) logProblems() {
-	problems := s.problems()
+	f := s.inspect()
+	problems := slices.Concat(f.problems, f.warnings, f.notes)
 	for _, p := range problems {
 		if !slices.Contains(s.logged, p) {
 			s.logger.Warn(p)

@@ -18,19 +18,18 @@ func TestExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca, f, l := newAuthority(t, "CA"), newFolder(t), &log{}
 		n1 := ca.sign(t, x509.Certificate{Subject: pkix.Name{CommonName: "n1"}, DNSNames: []string{"n1", "*.example.org"},
-			NotAfter: time.Now().Add(20 * 24 * time.Hour)})
+			NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().Add(20 * 24 * time.Hour)})
 		files := f.member(n1)
 		s, err := Open(Clients, files, Policy{}, l.logger())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if p := s.Problems(); len(p) > 0 {
-			t.Errorf("problems: %q", p)
-		}
+		noFindings(t, s)
 		time.Sleep(7*24*time.Hour + time.Minute)
 		s.look()
 		s.look()
-		wantText(t, one(t, s.Problems()), "--cert-file", "c.pem (made for n1, 31 December 1999) expires in 12 days: replace it")
+		wantText(t, one(t, s.Warnings()), "--cert-file", "c.pem (made for n1, 1 January 1999) expires in 12 days: replace it")
+		noProblems(t, s)
 		time.Sleep(24 * time.Hour)
 		s.look()
 		if n := strings.Count(l.String(), "expires in"); n != 2 { // once a day
@@ -67,18 +66,18 @@ func TestRenewal(t *testing.T) {
 func TestAuthorityEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		short := pair{}.sign(t, x509.Certificate{Subject: pkix.Name{CommonName: "Short CA"}, IsCA: true, BasicConstraintsValid: true,
-			NotAfter: time.Now().Add(5*24*time.Hour + time.Minute)})
+			NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().Add(5*24*time.Hour + time.Minute)})
 		long := newAuthority(t, "Long CA")
 		f := newFolder(t)
 		files := f.member(short.member(t, "n1"))
 		files.CA = f.write("ca.pem", short.certPEM(), long.certPEM())
-		wantText(t, one(t, open(t, Clients, files, Policy{}).Problems()), `ca.pem: the authority "Short CA" expires in 5 days`)
+		wantText(t, one(t, open(t, Clients, files, Policy{}).Warnings()), `ca.pem: the authority "Short CA" expires in 5 days`)
 		f.member(newAuthority(t, "Public CA").member(t, "n1"))
-		if p := open(t, Clients, files, Policy{}).Problems(); len(p) > 0 {
+		if p := open(t, Clients, files, Policy{}).Warnings(); len(p) > 0 {
 			t.Errorf("clients can still use the other authority, but: %q", p)
 		}
 		f.write("ca.pem", short.certPEM())
-		wantText(t, one(t, open(t, Clients, files, Policy{}).Problems()), `the authority "Short CA" expires in 5 days`)
+		wantText(t, one(t, open(t, Clients, files, Policy{}).Warnings()), `the authority "Short CA" expires in 5 days`)
 	})
 }
 
@@ -110,4 +109,55 @@ func TestMetrics(t *testing.T) {
 	if !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
+}
+
+func noProblems(t testing.TB, s *Side) {
+	t.Helper()
+	if p := s.Problems(); len(p) > 0 {
+		t.Errorf("problems: %q", p)
+	}
+}
+
+func noFindings(t testing.TB, s *Side) {
+	t.Helper()
+	noProblems(t, s)
+	if w := s.Warnings(); len(w) > 0 {
+		t.Errorf("warnings: %q", w)
+	}
+}
+
+// TestShortLivedCertificate: a certificate that is renewed after two thirds of its lifetime never causes a warning.
+func TestShortLivedCertificate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n1 := newAuthority(t, "CA").sign(t, x509.Certificate{DNSNames: []string{"n1"}, NotAfter: time.Now().Add(72 * time.Hour)})
+		s := open(t, Clients, newFolder(t).member(n1), Policy{})
+		time.Sleep(49 * time.Hour)
+		noFindings(t, s)
+		time.Sleep(13 * time.Hour)
+		wantText(t, one(t, s.Warnings()), "expires in 10 hours")
+		noProblems(t, s)
+	})
+}
+
+func TestIntermediateExpiry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		root, f := newAuthority(t, "root"), newFolder(t)
+		ca := func(name string, left time.Duration) pair {
+			return root.sign(t, x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true,
+				NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().Add(left)})
+		}
+		between, unused := ca("between", 49*time.Hour), ca("unused", -time.Hour)
+		n1 := between.member(t, "n1")
+		s := open(t, Peers, Files{
+			Cert: f.write("all", n1.certPEM(), unused.certPEM(), between.certPEM(), n1.keyPEM(t)), CA: f.write("ca.pem", root.certPEM()),
+		}, Policy{})
+		noProblems(t, s)
+		wantText(t, one(t, s.Warnings()), `the intermediate CA "between" expires in 2 days`)
+		if end := s.Ends()[0]; end.What != "certificate" || !end.Time.Equal(between.cert.NotAfter) {
+			t.Errorf("the first end is %v, want that of the intermediate CA", end)
+		}
+		time.Sleep(74 * time.Hour)
+		wantText(t, one(t, s.Problems()), `the intermediate CA "between" expired 1 day ago`)
+		wantError(t, meet(s.Server(), s.Client("n1")).clientErr, `the CA "between" of its chain expired 1 day ago`)
+	})
 }

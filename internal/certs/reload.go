@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"time"
-
-	"github.com/quorumkv/quorumkv/internal/certs/issue"
 )
 
 // patience is how long changed files may be incomplete before anybody hears of it.
@@ -38,23 +36,50 @@ func (s *Side) look() {
 	s.logProblems()
 }
 
+// takeNew loads as much as it can. The error is about the files that it did not load.
 func (s *Side) takeNew() (taken bool, err error) {
 	old := s.current.Load()
+	crlData, crl, crlErr := s.readCRL(old)
 	data, err := s.readFiles()
-	if err != nil || old.has(data) {
+	data[crlRole] = crlData
+	retained := len(old.revoked.lists) > len(old.crl.lists)
+	if err == nil && old.has(data) && !retained {
+		return false, crlErr
+	}
+	if crlErr != nil && err == nil && !bytes.Equal(data[caRole], old.data[caRole]) {
+		return false, crlErr // a new CA must not be trusted without its CRL
+	}
+	var next *set
+	if err == nil {
+		next, err = s.replacement(old, data, crl)
+	}
+	switch {
+	case err == nil:
+		s.current.Store(next)
+		cert := next.own.leaf()
+		s.logger.Info("uses changed certificate files", "certificate", made(cert), "expires", cert.NotAfter.Format(time.RFC3339))
+		return true, crlErr
+	case crlErr != nil:
+		return false, fmt.Errorf("%w; also, %w", crlErr, err)
+	case bytes.Equal(crlData, old.data[crlRole]):
 		return false, err
 	}
+	// The old CAs stay trusted, so their CRLs stay in force even if the new file, meant for new CAs, lacks them.
+	same := *old
+	same.data[crlRole] = crlData
+	s.current.Store(s.withCRL(same, crl, old.revoked.plus(crl.lists), old))
+	s.logger.Info("uses the changed CRL, but not yet the other changed files", "file", s.files[crlRole].path)
+	return true, err
+}
+
+// replacement returns the set that data and crl make, if it may replace old.
+func (s *Side) replacement(old *set, data [roles][]byte, crl crlFile) (*set, error) {
 	next, err := s.newSet(data)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	if err := s.mayReplace(old, next); err != nil {
-		return false, err
-	}
-	s.current.Store(next)
-	cert := next.own.leaf()
-	s.logger.Info("uses changed certificate files", "certificate", made(cert), "expires", cert.NotAfter.Format(time.RFC3339))
-	return true, nil
+	next = s.withCRL(*next, crl, crl.lists, old)
+	return next, s.mayReplace(old, next)
 }
 
 func (n *set) has(data [roles][]byte) bool {
@@ -66,19 +91,18 @@ func (n *set) has(data [roles][]byte) bool {
 	return true
 }
 
-// mayReplace returns an error if the next set would do harm that the old one does not. It catches certificates that expired,
-// and authorities that are exchanged in the wrong order: the members would refuse each other.
+// mayReplace returns an error if a certificate of the next set fails a check that the certificate in use passes. A certificate in use that
+// is not valid now is replaced by any other.
 func (s *Side) mayReplace(old, next *set) error {
-	now := time.Now()
-	for _, pair := range [][2]identity{{old.own, next.own}, {old.dial, next.dial}} {
-		before, after := pair[0], pair[1]
-		if v := validity(after.leaf(), now); v != "" && validity(before.leaf(), now) == "" {
-			return fmt.Errorf("%s (%s) %s", after.file, made(after.leaf()), v)
+	before := old.identities()
+	for i, after := range next.identities() {
+		if s.checkValidity(old, before[i]) != nil {
+			continue
 		}
-		if old.authority(before.chain) != nil && next.authority(after.chain) == nil {
-			return fmt.Errorf("%s is from %s, but %s has only %s: first give all members and clients a file with both authorities, then new "+
-				"certificates, and then a file with the new authority alone",
-				after.file, some([]string{issue.Name(after.leaf().Issuer)}), s.files[caRole], titles(next.bundle))
+		for _, check := range []func(*set, identity) error{s.checkValidity, s.checkIssuer, s.checkUsage, s.checkHosts, s.checkPeers} {
+			if err := check(next, after); err != nil && check(old, before[i]) == nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -18,6 +18,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
+const selfSignedName = "QuorumKV, self-signed"
+
 // SelfSigned returns the files of a certificate that a member signs itself, for --auto-tls and --peer-auto-tls. It is for the
 // given names and addresses, and for the machine itself. The files stay in dir. After two thirds of its life, and if a host is
 // missing, a new one is made.
@@ -83,7 +85,7 @@ func sign(hosts []string, years int) (certPEM, keyPEM []byte, err error) {
 	}
 	now := time.Now()
 	template := &x509.Certificate{
-		Subject:     pkix.Name{CommonName: "QuorumKV, self-signed"},
+		Subject:     pkix.Name{CommonName: selfSignedName},
 		NotBefore:   now.Add(-time.Hour), // the clocks of clients may be behind
 		NotAfter:    now.AddDate(years, 0, 0),
 		KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,

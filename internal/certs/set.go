@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/quorumkv/quorumkv/internal/certs/pemfile"
 )
@@ -22,6 +23,7 @@ type set struct {
 	// main is the authority whose end matters most: it signed this member's certificate. If none did, as with a certificate from a
 	// public authority, all clients are shut out when the last one ends. nil without a CA file.
 	main    *x509.Certificate
+	crl     crlFile
 	revoked revocations
 	server  *tls.Config
 }
@@ -36,7 +38,15 @@ type identity struct {
 
 func (id identity) leaf() *x509.Certificate { return id.chain[0] }
 
-// newSet makes a set of what the files hold.
+// identities returns own, and dial if it has files of its own.
+func (n *set) identities() []identity {
+	if n.dial.file == n.own.file {
+		return []identity{n.own}
+	}
+	return []identity{n.own, n.dial}
+}
+
+// newSet parses the certificates, keys and CAs. withCRL completes the set.
 func (s *Side) newSet(data [roles][]byte) (*set, error) {
 	n, err := &set{data: data}, error(nil)
 	if n.own, err = newIdentity(s.files[certRole], s.files[keyRole]); err != nil {
@@ -61,18 +71,15 @@ func (s *Side) newSet(data [roles][]byte) (*set, error) {
 			n.main = slices.MaxFunc(n.bundle, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 		}
 	}
-	if crl := s.files[crlRole]; crl.given() {
-		c, err := crl.parse()
-		if err != nil {
-			return nil, err
-		}
-		if len(c.Lists) == 0 {
-			return nil, crl.lacks("a revocation list that a member can use", c)
-		}
-		n.revoked = newRevocations(c.Lists, n.bundle)
-	}
-	n.server = s.serverConfig(n)
 	return n, nil
+}
+
+// withCRL returns a copy of n that enforces lists. old is the set that the copy will replace.
+func (s *Side) withCRL(n set, crl crlFile, lists []*x509.RevocationList, old *set) *set {
+	n.crl = crl
+	n.revoked = newRevocations(lists, n.bundle, slices.Concat(n.own.chain, n.dial.chain, old.revoked.issuers))
+	n.server = s.serverConfig(&n)
+	return &n
 }
 
 // newIdentity finds the certificate of a file to which the key belongs.
@@ -120,21 +127,48 @@ func identityOf(f *file, key crypto.Signer, chain []*x509.Certificate) identity 
 // authority returns the authority of the bundle to which a chain leads, and nil if there is none. Of several, which happens
 // when one is renewed with the same key, it is the one that ends last.
 func (n *set) authority(chain []*x509.Certificate) *x509.Certificate {
-	cert := chain[0]
-	for range chain {
-		var found *x509.Certificate
-		for _, a := range n.bundle {
-			if (signed(a, cert) || a.Equal(cert)) && (found == nil || a.NotAfter.After(found.NotAfter)) {
-				found = a
-			}
+	_, ca := n.path(chain)
+	return ca
+}
+
+// path returns the leaf and the intermediate CAs of chain that a verifier needs, and the CA of the bundle that they lead to, if any.
+func (n *set) path(chain []*x509.Certificate) (path []*x509.Certificate, ca *x509.Certificate) {
+	for cert := chain[0]; cert != nil; {
+		path = append(path, cert)
+		if ca = endsLast(n.bundle, func(a *x509.Certificate) bool { return signed(a, cert) || a.Equal(cert) }); ca != nil {
+			break
 		}
-		next := slices.IndexFunc(chain, func(a *x509.Certificate) bool { return signed(a, cert) })
-		if found != nil || next < 0 {
-			return found
-		}
-		cert = chain[next]
+		cert = endsLast(chain, func(a *x509.Certificate) bool { return !slices.Contains(path, a) && signed(a, cert) })
 	}
-	return nil
+	return path, ca
+}
+
+// allowsIntermediates reports whether a trusted CA may sign intermediate CAs.
+func (n *set) allowsIntermediates() bool {
+	return slices.ContainsFunc(n.bundle, func(a *x509.Certificate) bool { return !a.MaxPathLenZero })
+}
+
+func endsLast(certs []*x509.Certificate, matches func(*x509.Certificate) bool) (last *x509.Certificate) {
+	for _, c := range certs {
+		if matches(c) && (last == nil || c.NotAfter.After(last.NotAfter)) {
+			last = c
+		}
+	}
+	return last
+}
+
+// notAfter returns when the first certificate on the path of id expires.
+func (n *set) notAfter(id identity) time.Time {
+	path, _ := n.path(id.chain)
+	return slices.MinFunc(path, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
+}
+
+// name identifies the leaf of id, or one of its intermediate CAs, in messages.
+func (id identity) name(cert *x509.Certificate) string {
+	if cert == id.leaf() {
+		return fmt.Sprintf("%s (%s)", id.file, made(cert))
+	}
+	return fmt.Sprintf("%s: the intermediate CA %q", id.file, title(cert))
 }
 
 func signed(authority, cert *x509.Certificate) bool {

@@ -2,6 +2,7 @@ package certs
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -14,7 +15,7 @@ import (
 func (s *Side) checkSettings() error {
 	f, p, flag := s.files, s.policy, s.port.flag
 	switch {
-	case !f[certRole].given():
+	case !f[certRole].given() && !p.SelfSigned:
 		return fmt.Errorf("needs %s and %s; quorumctl cert makes them, %s is for tests",
 			flag("cert-file"), flag("key-file"), flag("auto-tls"))
 	case f[clientKeyRole].given() && !f[clientCertRole].given():
@@ -27,6 +28,13 @@ func (s *Side) checkSettings() error {
 		return fmt.Errorf("--cipher-suites has no effect with --tls-min-version TLS1.3, which has its own: leave it out")
 	case f[caRole].given():
 		return nil
+	case p.ClientAuth && p.SelfSigned && s.port == Peers:
+		return errors.New("--peer-auto-tls conflicts with --peer-client-cert-auth: a self-signed certificate cannot be verified. " +
+			"To authenticate peers, replace --peer-auto-tls with --peer-cert-file, --peer-key-file and --peer-trusted-ca-file " +
+			"(quorumctl cert makes them). To only encrypt, as etcd does with these flags, remove --peer-client-cert-auth")
+	case p.ClientAuth && p.SelfSigned:
+		return errors.New("--client-cert-auth with --auto-tls has no CA to verify clients with. To authenticate clients, add " +
+			"--trusted-ca-file. To only encrypt, as etcd does with these flags, remove --client-cert-auth")
 	case p.ClientAuth:
 		return fmt.Errorf("%s needs %s; to accept every authority that this machine trusts, as etcd does, "+
 			"name the system's bundle", flag("client-cert-auth"), flag("trusted-ca-file"))

@@ -83,6 +83,10 @@ func (s *Side) acceptMember(n *set, shown []*x509.Certificate) error {
 		return s.acceptAllowed(n, shown)
 	}
 	if err := s.verify(n, shown, "", x509.ExtKeyUsageServerAuth); err != nil {
+		if n.authority(shown) != nil && !forServing(shown[0]) {
+			return fmt.Errorf("%w. If it is a member's --peer-client-cert-file, set --peer-cert-allowed-cn on all members to the common names "+
+				"of all their peer certificates", err)
+		}
 		return err
 	}
 	if leaf := shown[0]; len(issue.Hosts(leaf)) == 0 && !s.policy.AnyName {
@@ -110,7 +114,7 @@ func (s *Side) verify(n *set, shown []*x509.Certificate, host string, usages ...
 	}
 	_, err := shown[0].Verify(x509.VerifyOptions{Roots: n.pool, Intermediates: between, DNSName: host, KeyUsages: usages})
 	if err != nil {
-		return s.explain(n, shown[0], "servers", err)
+		return s.explain(n, shown, "servers", err)
 	}
 	return nil
 }
@@ -121,20 +125,27 @@ func (s *Side) Explain(err error) error {
 	var failed *tls.CertificateVerificationError
 	switch {
 	case errors.As(err, &failed):
-		return s.explain(n, failed.UnverifiedCertificates[0], "clients", failed.Err)
+		return s.explain(n, failed.UnverifiedCertificates, "clients", failed.Err)
 	case strings.Contains(err.Error(), "remote error: tls: ") && strings.Contains(err.Error(), "certificate"):
 		own := describe(n.own.leaf())
 		if n.dial.file != n.own.file {
 			own += " or " + describe(n.dial.leaf())
 		}
 		return fmt.Errorf("the other side does not accept %s: %w", own, err)
+	case strings.Contains(err.Error(), "local error: tls: bad record MAC"):
+		// OpenSSL sends its alert unencrypted when it rejects a certificate in TLS 1.3, and Go cannot decrypt that record.
+		return fmt.Errorf("the other side probably does not trust %s: give it the CA certificate, with --cacert for curl: %w",
+			describe(n.own.leaf()), err)
+	case strings.Contains(err.Error(), "no cipher suite supported") && s.checkCipherSuites(n) != nil:
+		return fmt.Errorf("%w: %w", err, s.checkCipherSuites(n))
 	}
 	return err
 }
 
 // explain translates an error of x509. users are those for whom the certificate should have been made.
-func (s *Side) explain(n *set, cert *x509.Certificate, users string, err error) error {
+func (s *Side) explain(n *set, chain []*x509.Certificate, users string, err error) error {
 	var (
+		cert    = chain[0]
 		unknown x509.UnknownAuthorityError
 		invalid x509.CertificateInvalidError
 		host    x509.HostnameError
@@ -148,13 +159,26 @@ func (s *Side) explain(n *set, cert *x509.Certificate, users string, err error) 
 	}):
 		return fmt.Errorf("%s is not from the authority of that name in %s, which has another key", describe(cert), s.files[caRole])
 	case errors.As(err, &unknown):
-		return fmt.Errorf("%s is from another authority than those of %s: %s", describe(cert), s.files[caRole], titles(n.bundle))
+		return fmt.Errorf("%s is from another authority than those of %s: %s%s", describe(cert), s.files[caRole], titles(n.bundle),
+			n.intermediateHint(chain))
 	case errors.As(err, &host):
 		return fmt.Errorf("%s is not for %s", describe(cert), host.Host)
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && !invalid.Cert.Equal(cert):
+		return fmt.Errorf("%s is not valid, because the CA %s of its chain %s", describe(cert), some([]string{title(invalid.Cert)}),
+			validity(invalid.Cert, time.Now()))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return fmt.Errorf("%s: %s", describe(cert), validity(invalid.Cert, time.Now()))
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
 		return fmt.Errorf("%s is not made for %s", describe(cert), users)
 	}
 	return fmt.Errorf("%s: %w", describe(cert), err)
+}
+
+// intermediateHint continues the message about a chain that leads to no trusted CA.
+func (n *set) intermediateHint(chain []*x509.Certificate) string {
+	last := chain[len(chain)-1]
+	if bytes.Equal(last.RawSubject, last.RawIssuer) || !n.allowsIntermediates() {
+		return ""
+	}
+	return fmt.Sprintf(". If %s is an intermediate CA, append its certificate to the certificate file", some([]string{issue.Name(last.Issuer)}))
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"errors"
 	"net"
 	"slices"
 	"testing"
@@ -107,6 +108,8 @@ func TestMembers(t *testing.T) {
 	client := sign(x509.Certificate{Subject: named("client"), DNSNames: []string{"n4"}, ExtKeyUsage: forClients})
 	nameless := sign(x509.Certificate{Subject: named("nameless"), ExtKeyUsage: forBoth})
 	stranger := newAuthority(t, "Other CA").member(t, "n5")
+	emptyHost := sign(x509.Certificate{Subject: named("cfssl"), DNSNames: []string{""}, ExtKeyUsage: forBoth})
+	wantError(t, meet(open(t, Peers, files, Policy{}).Server(), dialer(ca, "n1", emptyHost)).serverErr, "has no host name and no address")
 
 	for _, c := range []struct {
 		rule    string
@@ -189,7 +192,10 @@ func TestClientCertificate(t *testing.T) {
 		t.Errorf("problems: %q", p)
 	}
 	wantText(t, one(t, open(t, Peers, files, Policy{}).Problems()),
-		"other members with the same settings refuse --peer-client-cert-file", "is not made for servers")
+		"other members with the same settings refuse --peer-client-cert-file", "is not made for servers",
+		"set --peer-cert-allowed-cn on all members", `"n1", "n1-client"`)
+	strict := open(t, Peers, files, Policy{})
+	wantError(t, meet(strict.Server(), strict.Client("n1")).serverErr, "set --peer-cert-allowed-cn on all members")
 }
 
 func one(t testing.TB, texts []string) string {
@@ -198,4 +204,25 @@ func one(t testing.TB, texts []string) string {
 		t.Fatalf("want one text, got %q", texts)
 	}
 	return texts[0]
+}
+
+// TestHandshakeCauses: the log names the cause of failures whose TLS errors point elsewhere.
+func TestHandshakeCauses(t *testing.T) {
+	root, f := newAuthority(t, "root"), newFolder(t)
+	files := f.member(root.member(t, "n1"))
+	files.CA = f.write("ca.pem", root.certPEM())
+	s := open(t, Clients, files, Policy{})
+	alice := root.authority(t, "between").client(t, "alice")
+	wantError(t, s.Explain(meet(s.Server(), dialer(root, "n1", alice)).serverErr), `If "between" is an intermediate CA, append its certificate`)
+	wantError(t, s.Explain(errors.New("local error: tls: bad record MAC")), `probably does not trust the certificate "n1"`)
+
+	const cause = "--cipher-suites has no suite for the ECDSA key of --cert-file"
+	rsaOnly := Policy{CipherSuites: []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}}
+	s = open(t, Clients, files, rsaOnly)
+	noFindings(t, s) // TLS 1.3 works
+	wantText(t, one(t, s.inspect().notes), cause)
+	rsaOnly.MaxVersion = tls.VersionTLS12
+	s = open(t, Clients, files, rsaOnly)
+	wantText(t, one(t, s.Problems()), cause)
+	wantError(t, s.Explain(meet(s.Server(), dialer(root, "n1", alice)).serverErr), cause)
 }

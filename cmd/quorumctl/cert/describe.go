@@ -146,7 +146,7 @@ func (s *survey) keyFile(public crypto.PublicKey) string {
 func (s *survey) listWith(c *x509.Certificate) string {
 	for _, f := range s.files {
 		for _, l := range f.Lists {
-			if string(l.RawIssuer) == string(c.RawIssuer) && issue.Lists(l, c) {
+			if l.Issuer.String() == c.Issuer.String() && issue.Lists(l, c) {
 				return f.name
 			}
 		}

@@ -2,6 +2,7 @@ package connection
 
 import (
 	"context"
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -125,6 +126,8 @@ func TestTLSHints(t *testing.T) {
 	silent := p.server(n1, &p)
 	silent.ClientCAs = nil // it does not say which authorities it accepts
 	silent.ClientAuth = tls.RequireAnyClientCert
+	rsaOnly := p.server(n1, nil)
+	rsaOnly.MaxVersion, rsaOnly.CipherSuites = tls.VersionTLS12, []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}
 	noHTTP2 := p.server(n1, nil)
 	noHTTP2.NextProtos = []string{"http/1.1"}
 	noALPN := p.server(n1, nil)
@@ -157,7 +160,11 @@ func TestTLSHints(t *testing.T) {
 		"the same with TLS 1.2": {wanting12, "https://", of(mallory), []string{"does not accept", "must be of"}},
 		"an expired client": {wanting, "https://", of(past.client("bob")),
 			[]string{"does not accept", "expired", "quorumctl cert client bob"}},
-		"a revoked client": {refusing(wanting), "https://", of(alice), []string{"does not accept", "the server's log says why"}},
+		"a revoked client":       {refusing(wanting), "https://", of(alice), []string{"does not accept", "the server's log says why"}},
+		"no common cipher suite": {rsaOnly, "https://", trusting, []string{"uses TLS, but rejects the handshake", "--cipher-suites"}},
+		"no intermediate CA": {belowIntermediate(t, time.Hour, 1), "https://", trusting,
+			[]string{`If "between" is an intermediate CA, append its certificate to the member's --cert-file`}},
+		"expired intermediate CA": {belowIntermediate(t, -time.Minute, 2), "https://", trusting, []string{`whose CA "between" expired on`}},
 		"http to https": {p.server(n1, nil), "http://", clientv3.SecureConfig{},
 			[]string{"uses TLS", "write https://127.0.0.1:", `authority "` + p.ca + `" with --cacert`}},
 		"no scheme to https": {p.server(n1, nil), "", clientv3.SecureConfig{},
@@ -347,4 +354,26 @@ func TestRefusedWithoutTLS(t *testing.T) {
 	if outcomeOpen(err) {
 		t.Error("the request may have changed something")
 	}
+}
+
+// belowIntermediate is a server whose certificate an intermediate CA with so much time left signed. It sends the first n of both.
+func belowIntermediate(t *testing.T, left time.Duration, n int) *tls.Config {
+	t.Helper()
+	config := selfSigned(t)
+	pair := &config.Certificates[0]
+	caKey, from := selfSigned(t).Certificates[0].PrivateKey.(crypto.Signer), time.Now().Add(-time.Hour)
+	subjects := []crypto.PublicKey{pair.PrivateKey.(crypto.Signer).Public(), caKey.Public()}
+	between := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "between"}, IsCA: true, BasicConstraintsValid: true, NotBefore: from, NotAfter: time.Now().Add(left),
+	}
+	leaf := &x509.Certificate{IPAddresses: []net.IP{{127, 0, 0, 1}}, NotBefore: from, NotAfter: time.Now().Add(time.Hour)}
+	pair.Certificate, pair.Leaf = nil, nil
+	for i, c := range [][2]*x509.Certificate{{leaf, between}, {between, {Subject: pkix.Name{CommonName: "root"}}}}[:n] {
+		der, err := x509.CreateCertificate(rand.Reader, c[0], c[1], subjects[i], caKey)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pair.Certificate = append(pair.Certificate, der)
+	}
+	return config
 }

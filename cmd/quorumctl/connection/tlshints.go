@@ -35,6 +35,9 @@ func (r reach) tlsLine(endpoint string, e *handshakeError) string {
 		return endpoint + " uses TLS, but speaks no gRPC on it. Is it the peer port, or another service?"
 	case e.asked != nil:
 		return endpoint + clientLine(e)
+	case strings.Contains(e.Error(), "remote error: tls: "):
+		return fmt.Sprintf("%s uses TLS, but rejects the handshake (%v). Check that the member's --cipher-suites and TLS versions fit its "+
+			"key and this client; the server log has the reason", endpoint, e.err)
 	}
 	return fmt.Sprintf("%s does not complete the TLS handshake (%v). If it does not use TLS, write %s, and leave out the TLS flags",
 		endpoint, e.err, withScheme(endpoint, "http", "unix"))
@@ -47,13 +50,21 @@ func (r reach) authorityLine(chain []*x509.Certificate) string {
 	case len(chain) == 1 && last.CheckSignature(last.SignatureAlgorithm, last.RawTBSCertificate, last.Signature) == nil:
 		return fmt.Sprintf(" has a certificate that nobody else signed, of %q. If you trust it, name its file with --cacert", name)
 	case len(r.tls.trusted) == 0:
-		return fmt.Sprintf(" has a certificate of %q, which this machine does not trust. Name the file of that authority with --cacert",
-			name)
+		return fmt.Sprintf(" has a certificate of %q, which this machine does not trust. Name the file of that authority with --cacert%s",
+			name, intermediateHint(last, "the member's --cert-file"))
 	case slices.Contains(r.tls.trusted, name):
 		return fmt.Sprintf(" has a certificate of another %q than --cacert. Name the file of the right one with --cacert", name)
 	}
-	return fmt.Sprintf(" has a certificate of %q; --cacert has %s. Name the file of the right authority with --cacert", name,
-		quoted(r.tls.trusted))
+	return fmt.Sprintf(" has a certificate of %q; --cacert has %s. Name the file of the right authority with --cacert%s", name,
+		quoted(r.tls.trusted), intermediateHint(last, "the member's --cert-file"))
+}
+
+// intermediateHint names the other reason why a chain that ends with last leads to no trusted CA.
+func intermediateHint(last *x509.Certificate, file string) string {
+	if string(last.RawSubject) == string(last.RawIssuer) || issue.Command(last) != "" { // quorumctl cert makes no intermediate CAs
+		return ""
+	}
+	return fmt.Sprintf(". If %q is an intermediate CA, append its certificate to %s", issue.Name(last.Issuer), file)
 }
 
 func hostLine(e x509.HostnameError) string {
@@ -72,6 +83,8 @@ func hostLine(e x509.HostnameError) string {
 
 func invalidLine(e x509.CertificateInvalidError) string {
 	switch {
+	case e.Reason == x509.Expired && e.Cert.IsCA:
+		return fmt.Sprintf(" has a certificate whose CA %q %s", issue.Name(e.Cert.Subject), validity(e.Cert))
 	case e.Reason == x509.Expired:
 		return " has a certificate that " + validity(e.Cert)
 	case e.Reason == x509.IncompatibleUsage:
@@ -110,18 +123,23 @@ func clientLine(e *handshakeError) string {
 	if err != nil {
 		return refuses + err.Error()
 	}
-	last, err := x509.ParseCertificate(e.shown.Certificate[len(e.shown.Certificate)-1])
-	if err != nil {
-		return refuses + err.Error()
+	last, now := c, time.Now()
+	for _, der := range e.shown.Certificate[1:] {
+		if last, err = x509.ParseCertificate(der); err != nil {
+			return refuses + err.Error()
+		}
+		if now.Before(last.NotBefore) || now.After(last.NotAfter) {
+			return fmt.Sprintf("%sits CA %q %s", refuses, issue.Name(last.Subject), validity(last))
+		}
 	}
-	now := time.Now()
 	switch {
 	case now.Before(c.NotBefore) || now.After(c.NotAfter):
 		return refuses + "it " + validity(c)
 	case len(accepted) > 0 && !slices.ContainsFunc(e.asked.AcceptableCAs, func(raw []byte) bool {
 		return string(raw) == string(last.RawIssuer) || string(raw) == string(last.RawSubject)
 	}):
-		return fmt.Sprintf("%sit is of %q, and must be of %s", refuses, issue.Name(last.Issuer), quoted(accepted))
+		return fmt.Sprintf("%sit is of %q, and must be of %s%s", refuses, issue.Name(last.Issuer), quoted(accepted),
+			intermediateHint(last, "--cert"))
 	case len(c.ExtKeyUsage) > 0 && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageClientAuth) &&
 		!slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny):
 		return refuses + "it is not for clients"

@@ -19,7 +19,8 @@ func Name(n pkix.Name) string {
 
 // Hosts returns the host names and addresses that a certificate is for.
 func Hosts(cert *x509.Certificate) []string {
-	hosts := slices.Clone(cert.DNSNames)
+	// cfssl writes an empty name for "hosts": [""].
+	hosts := slices.DeleteFunc(slices.Clone(cert.DNSNames), func(name string) bool { return strings.TrimSpace(name) == "" })
 	for _, ip := range cert.IPAddresses {
 		hosts = append(hosts, ip.String())
 	}
