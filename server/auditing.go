@@ -21,7 +21,7 @@ func (a *api) record(ctx context.Context, method string, req, resp any, err erro
 	if c := callOf(ctx); c != nil {
 		e.Caller = c.proof.User
 	} else { // authentication is off: a name in a certificate says something all the same
-		e.Caller = credentialsOf(ctx).name
+		e.Caller = commonNameOf(ctx)
 	}
 	if r, ok := resp.(interface{ GetHeader() *pb.ResponseHeader }); ok && err == nil {
 		e.Revision = r.GetHeader().GetRevision()

@@ -14,16 +14,17 @@ import (
 // credentials are what a client shows with a call. Whether they are worth anything, the users of a view say.
 type credentials struct {
 	token string // that it got for its name and password
-	name  string // that its certificate has
+	name  string // the common name of its certificate, with --client-cert-auth only
 }
 
 func (c credentials) any() bool { return c.token != "" || c.name != "" }
 
 // The member's calls to itself carry the credentials of whoever caused them, below these keys.
 const (
-	causeToken   = "quorumkv-cause-token"
-	causeName    = "quorumkv-cause-name"
-	causeAddress = "quorumkv-cause-address"
+	causeToken      = "quorumkv-cause-token"
+	causeName       = "quorumkv-cause-name"
+	causeAddress    = "quorumkv-cause-address"
+	causeCommonName = "quorumkv-cause-common-name"
 )
 
 // credentialsOf returns what the caller of ctx has shown, be it a client or, in a call of the member to itself, whoever caused it.
@@ -33,10 +34,20 @@ func credentialsOf(ctx context.Context) credentials {
 		return credentials{token: lastOf(ctx, causeToken), name: lastOf(ctx, causeName)}
 	}
 	c := credentials{token: tokenOf(ctx)}
-	if tls := v.TLS(); tls != nil && len(tls.VerifiedChains) > 0 {
-		c.name = tls.PeerCertificates[0].Subject.CommonName
+	if name, login := v.CommonName(); login {
+		c.name = name
 	}
 	return c
+}
+
+// commonNameOf returns the common name of the caller's certificate, even if it is not a login. It is for the audit log only.
+func commonNameOf(ctx context.Context) string {
+	v := port.VisitorOf(ctx)
+	if v == nil {
+		return lastOf(ctx, causeCommonName)
+	}
+	name, _ := v.CommonName()
+	return name
 }
 
 // tokenOf returns the token of a call through gRPC, or of a request through HTTP, which the gateway is about to make a call of.
@@ -70,7 +81,8 @@ func lastOf(ctx context.Context, key string) string {
 // have sent below these keys never counts.
 func withCause(ctx context.Context) context.Context {
 	c := credentialsOf(ctx)
-	return metadata.AppendToOutgoingContext(ctx, causeToken, c.token, causeName, c.name, causeAddress, causeOf(ctx))
+	return metadata.AppendToOutgoingContext(ctx,
+		causeToken, c.token, causeName, c.name, causeAddress, causeOf(ctx), causeCommonName, commonNameOf(ctx))
 }
 
 func causeUnary(

@@ -34,6 +34,10 @@ func securitySettings() []setting {
 
 // sideSettings are the settings that both sides have, of the side that whom names.
 func sideSettings(prefix, whom string, side func(*server.Config) *server.TLS) []setting {
+	certAuth := "accept " + whom + " only with a certificate"
+	if prefix == "" {
+		certAuth = "require client certificates, and use their common names as users"
+	}
 	return []setting{
 		{prefix + "cert-file", "file", "certificate to show to " + whom,
 			func(c *server.Config) value { return textValue{&side(c).CertFile} }},
@@ -45,7 +49,7 @@ func sideSettings(prefix, whom string, side func(*server.Config) *server.TLS) []
 			func(c *server.Config) value { return textValue{&side(c).ClientKeyFile} }},
 		{prefix + "trusted-ca-file", "file", "authorities that " + whom + " need a certificate of",
 			func(c *server.Config) value { return textValue{&side(c).TrustedCAFile} }},
-		{prefix + "client-cert-auth", kindSwitch, "accept " + whom + " only with a certificate; needs --" + prefix + "trusted-ca-file",
+		{prefix + "client-cert-auth", kindSwitch, certAuth + "; needs --" + prefix + "trusted-ca-file",
 			func(c *server.Config) value { return switchValue{&side(c).ClientCertAuth} }},
 		{prefix + "auto-tls", kindSwitch, "make a certificate that nobody can verify: for tests",
 			func(c *server.Config) value { return switchValue{&side(c).Auto} }},

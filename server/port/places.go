@@ -108,6 +108,8 @@ type Visitor struct {
 	open   context.Context // ends with the connection
 	end    context.CancelFunc
 	tls    atomic.Pointer[tls.ConnectionState] // nil if it is not secure
+	// certificateLogin is set if the common name of the client certificate is the user.
+	certificateLogin atomic.Bool
 	// written is how many bytes the other end has taken, or its system for it.
 	written atomic.Uint64
 

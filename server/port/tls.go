@@ -23,6 +23,11 @@ type Certificates interface {
 	Changed() <-chan struct{}
 }
 
+// certificateLogins is optionally implemented by Certificates. Without it, no common name is a user.
+type certificateLogins interface {
+	CertificateLogin() bool
+}
+
 const (
 	tlsHandshake     = 0x16 // the first byte of TLS, and of nothing else that is spoken here
 	handshakeTimeout = 10 * time.Second
@@ -77,6 +82,8 @@ func (m *connMux) handshake(v *Visitor, hello []byte) (net.Conn, error) {
 		return nil, err
 	}
 	state := conn.ConnectionState()
+	logins, ok := m.tls.(certificateLogins)
+	v.certificateLogin.Store(ok && logins.CertificateLogin())
 	v.tls.Store(&state)
 	return conn, m.tls.Accepts(state) // which may have changed before Watch could see this connection
 }

@@ -18,6 +18,15 @@ func (v *Visitor) Context() context.Context { return v.open }
 // TLS is what the handshake agreed on, or nil where plain text is spoken.
 func (v *Visitor) TLS() *tls.ConnectionState { return v.tls.Load() }
 
+// CommonName returns the common name of the verified client certificate, or "". login reports whether it authenticates the client as a user.
+func (v *Visitor) CommonName() (name string, login bool) {
+	state := v.TLS()
+	if state == nil || len(state.VerifiedChains) == 0 {
+		return "", false
+	}
+	return state.PeerCertificates[0].Subject.CommonName, v.certificateLogin.Load()
+}
+
 // Written is how many bytes the other end has taken, or its system for it.
 func (v *Visitor) Written() uint64 { return v.written.Load() }
 
