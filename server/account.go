@@ -112,7 +112,7 @@ func (o *observed) Account() *peerpb.Account {
 	return account
 }
 
-// Load reads what the metrics have counted.
+// Load counts the requests that succeeded. Counting failures would show load on a cluster that serves nothing.
 func (o *observed) Load() *peerpb.Load {
 	m := o.metrics
 	return &peerpb.Load{
@@ -124,18 +124,16 @@ func (o *observed) Load() *peerpb.Load {
 func countsOf(kinds ...*requestMetrics) ui.Counts {
 	sum := make(ui.Counts, len(ui.LatencyBounds)+1)
 	for _, kind := range kinds {
-		for _, of := range []prometheus.Observer{kind.ok, kind.failed} {
-			var m dto.Metric
-			if h, ok := of.(prometheus.Metric); !ok || h.Write(&m) != nil {
-				continue // it is a histogram, and has no way to fail
-			}
-			below := uint64(0)
-			for i, b := range m.GetHistogram().GetBucket() {
-				sum[i] += b.GetCumulativeCount() - below
-				below = b.GetCumulativeCount()
-			}
-			sum[len(sum)-1] += m.GetHistogram().GetSampleCount() - below
+		var m dto.Metric
+		if h, ok := kind.ok.(prometheus.Metric); !ok || h.Write(&m) != nil {
+			continue // it is a histogram, and has no way to fail
 		}
+		below := uint64(0)
+		for i, b := range m.GetHistogram().GetBucket() {
+			sum[i] += b.GetCumulativeCount() - below
+			below = b.GetCumulativeCount()
+		}
+		sum[len(sum)-1] += m.GetHistogram().GetSampleCount() - below
 	}
 	return sum
 }

@@ -68,6 +68,11 @@ func (a *api) withPage(inside bool, next http.Handler) http.Handler {
 			page.ServeHTTP(w, r)
 			return
 		}
+		// Only browsers are redirected: other clients get etcd's 404.
+		if r.Method == http.MethodGet && r.URL.Path == "/" && strings.Contains(r.Header.Get("Accept"), "text/html") {
+			http.Redirect(w, r, ui.Path, http.StatusTemporaryRedirect)
+			return
+		}
 		next.ServeHTTP(w, r)
 	})
 }

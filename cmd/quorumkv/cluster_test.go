@@ -170,6 +170,11 @@ func TestClusterLife(t *testing.T) {
 	p := startProcess(t, nil, "cluster", "--data-dir", dir, "--port", strconv.Itoa(port))
 	p.await("Ctrl-C stops all nodes")
 	rows := p.rows()
+	for name, row := range rows {
+		if !strings.Contains(strings.Join(p.seen, "\n"), row[2]+"/ui/") {
+			t.Errorf("the address of the web UI of %s is not printed", name)
+		}
+	}
 	if len(rows) != 0 {
 		t.Fatalf("a path with a blank cannot match the pattern, yet %v", rows)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/local"
 	"github.com/quorumkv/quorumkv/internal/shellword"
+	"github.com/quorumkv/quorumkv/server/ui"
 )
 
 // introduce prints where the nodes are and what to try.
@@ -19,7 +20,7 @@ func (s *supervisor) introduce(ctx context.Context) {
 	fmt.Fprintln(s.out)
 	table := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NODE\tPID\tROLE\tCLIENTS\tPEERS\tDATA\tLOG")
-	var endpoints []string
+	var endpoints, pages []string
 	for _, n := range s.Nodes() {
 		role := "follower"
 		switch {
@@ -32,8 +33,10 @@ func (s *supervisor) introduce(ctx context.Context) {
 		}
 		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\t%s\t%s\n", n.Name, n.PID(), role, n.ClientURL(), n.PeerURL(), n.Data, n.Log)
 		endpoints = append(endpoints, n.ClientAddress())
+		pages = append(pages, n.ClientURL()+ui.Path)
 	}
 	table.Flush()
+	fmt.Fprintf(s.out, "\nWeb UI: %s\n", strings.Join(pages, "  "))
 
 	all := shellword.Quote(beside(s.command, "quorumctl"))
 	fmt.Fprintf(s.out, "\nTry in another terminal:\n")

@@ -50,10 +50,25 @@ func alarmsOf(all []apply.Alarm, names map[uint64]string) (found []alarm) {
 	return found
 }
 
+// Prefixes of the problems that change the verdict. Members of all builds send them, so they must not change.
+const (
+	drillProblem = "drill: "
+	quotaProblem = "quota: "
+	stallProblem = "disk stalled "
+)
+
+func (r row) reports(prefix string) bool {
+	return slices.ContainsFunc(r.Problems, func(p string) bool { return strings.HasPrefix(p, prefix) })
+}
+
+func anyReports(members []row, prefix string) bool {
+	return slices.ContainsFunc(members, func(m row) bool { return m.reports(prefix) })
+}
+
 // judge decides by what members say, and who says nothing. self is who asks them.
 func judge(self string, members []row, alarms []alarm) verdict {
 	var silent, missing, ill []string
-	voters, alive, drilled := 0, 0, false
+	voters, alive, stalled := 0, 0, 0
 	v := verdict{State: well, Tasks: []task{}}
 	for _, m := range members {
 		if m.Votes {
@@ -61,6 +76,9 @@ func judge(self string, members []row, alarms []alarm) verdict {
 		}
 		if m.Answers && m.Votes {
 			alive++
+			if m.reports(stallProblem) {
+				stalled++
+			}
 		}
 		if !m.Answers {
 			silent = append(silent, m.Name)
@@ -71,7 +89,6 @@ func judge(self string, members []row, alarms []alarm) verdict {
 			missing = append(missing, m.Name)
 		}
 		for _, p := range m.Problems {
-			drilled = drilled || strings.HasPrefix(p, "drill: ") // as a member with a drill's faults says
 			v.Tasks = append(v.Tasks, task{Who: m.Name, What: p})
 		}
 		if m.Answers && len(m.Problems) > 0 {
@@ -98,20 +115,26 @@ func judge(self string, members []row, alarms []alarm) verdict {
 	case full:
 		v.State, v.Headline = down, "There is no space: writes that need some are refused"
 		v.Meaning = "Reads, deletes and compactions work."
+	case anyReports(members, quotaProblem):
+		v.State, v.Headline = down, "Quota reached: writes that do not fit are refused"
+		v.Meaning = "Reads, deletes and compactions work."
+	case spare >= 0 && stalled > spare:
+		v.State, v.Headline = down, "Disk stalled: writes wait"
+		v.Meaning = "Too few voters can write to their WAL to form a quorum."
 	case len(silent) > 0:
 		v.State, v.Headline = attention, fmt.Sprintf("%s %s not answer", list(silent), plural(len(silent), "does", "do"))
-		v.Meaning = "Clients are served. " + margin(spare)
+		v.Meaning = "Clients are served. " + margin(voters, spare)
 	case len(alarms) > 0:
-		v.State, v.Headline, v.Meaning = attention, "An alarm is raised", "Clients are served. "+margin(spare)
+		v.State, v.Headline, v.Meaning = attention, "An alarm is raised", "Clients are served. "+margin(voters, spare)
 	case len(ill) > 0:
 		v.State, v.Headline = attention, fmt.Sprintf("%s %s attention", list(ill), plural(len(ill), "needs", "need"))
-		v.Meaning = "Clients are served. " + margin(spare)
+		v.Meaning = "Clients are served. " + margin(voters, spare)
 	case len(members) == 1:
 		v.Headline, v.Meaning = "All is well", "There is one member. While it is down, nobody is served."
 	default:
-		v.Headline, v.Meaning = "All is well", fmt.Sprintf("All %d members answer. %s", len(members), margin(spare))
+		v.Headline, v.Meaning = "All is well", fmt.Sprintf("All %d members answer. %s", len(members), margin(voters, spare))
 	}
-	if drilled {
+	if anyReports(members, drillProblem) {
 		v.Meaning += " A drill is under way: its faults are meant, and end by themselves."
 	}
 	return v
@@ -135,8 +158,10 @@ func start(missing []string, majorityLost bool) []task {
 	return []task{t}
 }
 
-func margin(spare int) string {
+func margin(voters, spare int) string {
 	switch {
+	case voters == 1:
+		return "There is one voter, and writes stop if it fails."
 	case spare <= 0:
 		return "No further member may fail, or writes stop."
 	case spare == 1:

@@ -23,6 +23,9 @@ func TestVerdict(t *testing.T) {
 		r.Problems = []string{"drill: messages from and to all peers cut, until 2026-03-04T05:06:07Z"}
 	}
 	leads := func(r *row) { r.Leads = true }
+	leadsWith := func(problem string) func(*row) {
+		return func(r *row) { r.Leads, r.Problems = true, []string{problem} }
+	}
 	for _, c := range []struct {
 		name     string
 		members  []row
@@ -45,6 +48,12 @@ func TestVerdict(t *testing.T) {
 			down, "No majority: n2 and n3 do not answer", "quorumctl recover"},
 		{"election", []row{member("n1", nil), member("n2", silent), member("n3", nil)}, nil, down, "There is no leader at the moment", "Start n2"},
 		{"ill", []row{member("n1", leads), member("n2", ill), member("n3", nil)}, nil, attention, "n2 needs attention", "disk stalled"},
+		{"quota", []row{member("n1", leadsWith("quota: 999 of 1000 bytes hold data")), member("n2", silent), member("n3", nil)}, nil,
+			down, "Quota reached", "deletes"},
+		{"the only disk stalls", []row{member("n1", leadsWith("disk stalled for 3.0 s"))}, nil, down, "Disk stalled", "quorum"},
+		{"a disk that the quorum needs stalls", []row{member("n1", leads), member("n2", ill), member("n3", silent)}, nil,
+			down, "Disk stalled", "Start n3"},
+		{"alone with a problem", []row{member("n1", leadsWith("a certificate expires"))}, nil, attention, "n1 needs attention", "one voter"},
 		{"in a drill", []row{member("n1", drilled), member("n2", silent), member("n3", silent)}, nil, down, "No majority", "end by themselves"},
 		{"alarm", []row{member("n1", leads)}, alarmsOf([]apply.Alarm{{Member: 1, Type: pb.AlarmType_NOSPACE}}, nil), down, "There is no space", "free some"},
 		{"another alarm", []row{member("n1", leads)}, alarmsOf([]apply.Alarm{{Member: 1, Type: pb.AlarmType_CORRUPT}}, nil),

@@ -58,7 +58,7 @@ func (p *picture) write(s *sheet, last *hour, now time.Time) {
 	s.gap()
 	var members [][]string
 	for _, m := range p.Members {
-		members = append(members, m.cells(now))
+		members = append(members, m.cells(p.Leader != nil, now))
 	}
 	s.table(members, "MEMBER", "ROLE", "STATE", "DISK FREE", "DATA", "CERTIFICATES", "VERSION")
 	for _, e := range p.Events[:min(len(p.Events), shownEvents)] {
@@ -71,8 +71,8 @@ func (p *picture) style() style {
 	return cmp.Or(map[string]style{"well": good, "down": bad}[p.State], warning)
 }
 
-func (m *memberState) cells(now time.Time) []string {
-	cells := []string{m.Name, m.role(), m.state(now), "", "", "", ""}
+func (m *memberState) cells(hasLeader bool, now time.Time) []string {
+	cells := []string{m.Name, m.role(hasLeader), m.state(hasLeader, now), "", "", "", ""}
 	if m.Answers && !m.Earlier {
 		if m.Disk > 0 {
 			cells[3] = inBytes(float64(m.Free))
@@ -91,19 +91,19 @@ func (m *memberState) cells(now time.Time) []string {
 	return cells
 }
 
-func (m *memberState) role() string {
+func (m *memberState) role(hasLeader bool) string {
 	switch {
 	case m.Leads:
 		return "leads"
 	case !m.Votes:
 		return "does not vote"
-	case m.Answers:
+	case m.Answers && hasLeader:
 		return "follows"
 	}
 	return ""
 }
 
-func (m *memberState) state(now time.Time) string {
+func (m *memberState) state(hasLeader bool, now time.Time) string {
 	switch {
 	case !m.Answers:
 		return "does not answer for " + since(now, m.Silent)
@@ -111,6 +111,8 @@ func (m *memberState) state(now time.Time) string {
 		return "answers"
 	case !m.Ready:
 		return "serves nothing yet"
+	case !hasLeader:
+		return "waits for a leader"
 	case m.Behind > 0:
 		return fmt.Sprintf("%d entries behind", m.Behind)
 	case len(m.Problems) > 0:

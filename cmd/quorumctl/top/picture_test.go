@@ -47,3 +47,12 @@ func TestTopPicture(t *testing.T) {
 		t.Errorf("999,700 bytes are %s", got)
 	}
 }
+
+func TestNobodyFollowsWithoutLeader(t *testing.T) {
+	p := picture{Self: "n1", Members: []memberState{{Name: "n1", Votes: true, Answers: true, Ready: true}}}
+	var out sheet
+	p.write(&out, &hour{}, time.Now())
+	if text := out.String(); !strings.Contains(text, "waits for a leader") || strings.Contains(text, "follows") {
+		t.Errorf("without a leader:\n%s", text)
+	}
+}

@@ -32,6 +32,16 @@ const list = new List(byID("keys-list"), {
   },
 });
 
+let leaderKnown = true;
+
+// Keys are read from this member alone, and not again by themselves. So the warning stays until they are read while there is a leader.
+export function setLeaderKnown(known) {
+  leaderKnown = known;
+  if (!known) {
+    byID("keys-stale").hidden = false;
+  }
+}
+
 export function showKeys() {
   byID("new-key").hidden = !may.writes;
   return enter(path);
@@ -61,6 +71,7 @@ async function enter(to) {
       element("button", {type: "button", class: "link", onclick: () => goUp(i)}, name));
   }));
   say("");
+  byID("keys-stale").hidden = leaderKnown;
   try {
     await list.reset();
     say(list.length ? "" : "There are no keys here.");

@@ -32,6 +32,9 @@ export function showVerdict({state, headline, meaning}) {
   byID("verdict").className = `panel verdict ${state}`;
   setText(byID("headline"), headline);
   setText(byID("meaning"), meaning);
+  byID("banner").className = `panel verdict ${state}`;
+  setText(byID("banner-headline"), `${headline}.`);
+  setText(byID("banner-meaning"), meaning);
   document.title = `${{well: "✓", attention: "!", down: "✕"}[state] ?? "…"} ${headline} – QuorumKV`;
 }
 

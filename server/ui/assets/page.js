@@ -5,7 +5,7 @@ import {showClients} from "./clients.js";
 import {byID, element, fill, focusOn} from "./dom.js";
 import {drillRuns, showDrill, showDrills} from "./drills.js";
 import {atClock} from "./format.js";
-import {showKeys} from "./keys.js";
+import {setLeaderKnown, showKeys} from "./keys.js";
 import {showHour, showPicture, showVerdict} from "./overview.js";
 import {ask, follow, may, Refused, renew, token} from "./server.js";
 
@@ -27,6 +27,7 @@ function showView() {
     byID(`view-${name}`).hidden = name !== view;
     document.querySelector(`#views a[href="#${name}"]`).ariaCurrent = name === view ? "page" : null;
   }
+  byID("banner").hidden = view === "overview"; // which has the whole verdict
   views[view]();
   adjustStream();
 }
@@ -68,6 +69,7 @@ function show(event, data) {
   if (event === "picture") {
     last = data;
     showPicture(data);
+    setLeaderKnown(Boolean(data.leader));
     if (view !== "drills" || !drillRuns()) { // a drill tells its faults itself
       announceCluster(data, data.members.find((m) => m.leads && m.answers)?.name ?? "");
     }
@@ -95,6 +97,7 @@ function showLost(why) {
     meaning: last ? `What you see below is from ${atClock(heard)}. The other members may be well.` : why,
   };
   showVerdict(verdict);
+  setLeaderKnown(false);
   announceCluster(verdict, "");
   if (!last) {
     return;
@@ -111,6 +114,7 @@ async function loggedIn() {
   byID("login").hidden = false;
   byID("views").hidden = true;
   byID("logout").hidden = true;
+  byID("banner").hidden = true;
   view = "";
   document.querySelectorAll(".view").forEach((v) => {
     v.hidden = true;

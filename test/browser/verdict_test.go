@@ -1,0 +1,63 @@
+package browser
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// displayed is true in the page if an element with this text is visible.
+func displayed(element, text string) string {
+	return fmt.Sprintf("(document.getElementById(%s)?.checkVisibility() && %s)", quoted(element), says(element, text))
+}
+
+// TestLostQuorumInEveryView: no view looks as usual while the cluster has no quorum.
+func TestLostQuorumInEveryView(t *testing.T) {
+	c, own, p := startPage(t, 3)
+	open := func(view string) {
+		t.Helper()
+		evaluate[any](t, p, `location.hash = `+quoted(view))
+		p.await(t, displayed("view-"+view, ""))
+	}
+	open("keys")
+	p.await(t, "!"+displayed("banner", "")+" && !"+displayed("keys-stale", ""))
+
+	for _, n := range c.Nodes {
+		if n != own {
+			n.Kill()
+		}
+	}
+	for _, view := range []string{"clients", "drills", "keys"} {
+		open(view)
+		p.await(t, displayed("banner", "No majority"))
+	}
+	p.await(t, displayed("keys-stale", "may be stale"))
+	p.screenshots(t, "keys-no-quorum")
+	c.AwaitNoLeader(slices.Index(c.Nodes, own))
+	top(t, own, "", 0, own.Name+` +- +waits for a leader`)
+
+	c.StartAll()
+	p.await(t, says("headline", "All is well")+" && !"+displayed("banner", ""))
+	p.await(t, displayed("keys-stale", "")) // the list is still the old one
+	open("overview")
+	open("keys")
+	p.await(t, "!"+displayed("keys-stale", ""))
+}
+
+func TestQuotaReached(t *testing.T) {
+	c, n, p := startPage(t, 1, "--quota-backend-bytes=1000000")
+	client := c.Client()
+	var err error
+	for i := 0; i < 100 && err == nil; i++ {
+		_, err = client.Put(t.Context(), fmt.Sprint(i), strings.Repeat("v", 50_000))
+	}
+	if !errors.Is(err, rpctypes.ErrNoSpace) {
+		t.Fatalf("filling the quota: %v", err)
+	}
+	p.await(t, says("headline", "Quota reached")+` && document.querySelector("#verdict.down")`)
+	top(t, n, "", 0, "^Quota reached")
+}
