@@ -19,7 +19,8 @@ var splitBrain = Scenario{
 		"the two sides never disagree, and nothing has to be merged or discarded afterwards.",
 	NotProved: "That clients find the majority: that depends on their list of endpoints. The minority still " +
 		"answers serializable reads, which may be old.",
-	Marks:  []string{"the minority acknowledges 0 writes and 0 linearizable reads", "all members serve 5 s after the heal"},
+	Marks: []string{"the minority acknowledges 0 writes and 0 linearizable reads",
+		"write gap on the majority's side at most 3.5 s, in the rounds that cut off a minority", "all members serve 5 s after the heal"},
 	Rounds: 4, Hold: 8 * time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
@@ -47,7 +48,7 @@ var splitBrain = Scenario{
 			none("writes that the minority acknowledged", writes, "Each would be lost, or overwrite another, after the heal."),
 			none("linearizable reads that the minority answered", reads, "Each could be older than what the majority has acknowledged."),
 			atMost("write gap on the majority's side", gap, 3500*time.Millisecond, "The majority goes on once it has a leader of "+
-				"its own."),
+				"its own. Only rounds that cut off a minority count, until the heal; the longest pause covers all rounds and the recovery."),
 			atMost("until all members serve after the heal", heal, 5*time.Second, "How long the other side stays behind."),
 		}
 	},

@@ -6,6 +6,9 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/quorumkv/quorumkv/internal/drill/history"
+	"github.com/quorumkv/quorumkv/internal/drill/load"
 )
 
 var update = flag.Bool("update", false, "write the scenarios' part of docs/drills.md anew")
@@ -98,5 +101,22 @@ func TestScenarios(t *testing.T) {
 	}
 	if _, ok := Find("nonsense"); ok {
 		t.Error("Find finds nonsense")
+	}
+}
+
+// TestThresholdsAreAnnounced: every time limit that can fail a drill is in the scenario's description, and so in docs/drills.md.
+func TestThresholdsAreAnnounced(t *testing.T) {
+	for _, s := range Scenarios() {
+		announced := strings.Join(s.Marks, "; ")
+		for _, m := range s.marks(&measured{run: &run{rec: load.NewRecorder("", nil, 0, nil)}, h: &history.History{}}) {
+			var limit float64
+			var unit string
+			if _, err := fmt.Sscanf(m.Bound, "<= %g %s", &limit, &unit); err != nil {
+				continue // not a time limit
+			}
+			if !strings.Contains(announced, fmt.Sprintf(" %g %s", limit, unit)) {
+				t.Errorf("%s checks %q against %s, and announces only %q", s.Name, m.Name, m.Bound, s.Marks)
+			}
+		}
 	}
 }

@@ -57,7 +57,7 @@ type Member struct {
 	Name     string `json:"name"`
 	ID       string `json:"id"` // hex
 	Endpoint string `json:"endpoint"`
-	Version  string `json:"version"`
+	Version  string `json:"version"` // of the etcd API, as Status reports it
 }
 
 // Round is one injection of the fault.

@@ -238,7 +238,7 @@ func (d drill) run() *report.Report {
 	for i := range d.members {
 		r.Cluster.Members = append(r.Cluster.Members, report.Member{
 			Name: name(i), ID: fmt.Sprintf("%x", 0x8e9e05c52164694d+uint64(i)),
-			Endpoint: fmt.Sprintf("127.0.0.1:%d", 2379+10*i), Version: "v0.9.0",
+			Endpoint: fmt.Sprintf("127.0.0.1:%d", 2379+10*i), Version: "3.7.4",
 		})
 		r.Timeline.Sides = append(r.Timeline.Sides, report.Side{Member: name(i)})
 	}
