@@ -7,6 +7,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/raftnode/leases"
 )
 
@@ -81,6 +82,10 @@ func (k *keepAliveStream) answer() error {
 	for done := false; !done || len(k.flying) > 0; {
 		select {
 		case a := <-k.answers:
+			if errors.Is(a.err, raftnode.ErrNoLeader) && k.leadership.hadLeaderWithin(streamPatience) {
+				// On "no leader" clientv3 gives up the leases that require a leader. After a timeout it reconnects and keeps them.
+				return raftnode.ErrTimeoutLeaderLost
+			}
 			if a.err != nil {
 				return a.err
 			}

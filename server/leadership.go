@@ -21,6 +21,10 @@ type leadership struct {
 	mu sync.Mutex
 	// streams are those that asked for a leader, with what cancels them.
 	streams map[*leaderStream]struct{}
+	// lastLeader is when Run last observed a leader, or when the member started if there has been none.
+	lastLeader time.Time
+	// elected is closed when Run next observes a leader. It is nil while no request waits for that.
+	elected chan struct{}
 }
 
 // leaderStream is one stream that lives only as long as there is a leader.
@@ -30,12 +34,18 @@ const (
 	// streamPatience is how many election timeouts without a leader a stream survives. Reconnecting costs a client
 	// much more than waiting does.
 	streamPatience = 3
+	// electionGrace is for how many election timeouts after the loss of a leader a request that requires one is still accepted.
+	// etcd's followers keep a dead leader for up to that long, whereas followers here forget it at once: exactly when its clients
+	// reconnect. clientv3 does not retry a watch that is refused with "no leader".
+	electionGrace = 2
 	// observationsPerElection sets the grain of everything measured in election timeouts.
 	observationsPerElection = 10
 )
 
 func newLeadership(n node, election time.Duration) *leadership {
-	return &leadership{node: n, election: election, serving: func(bool) {}, streams: make(map[*leaderStream]struct{})}
+	return &leadership{
+		node: n, election: election, serving: func(bool) {}, streams: make(map[*leaderStream]struct{}), lastLeader: time.Now(),
+	}
 }
 
 // Run observes until ctx ends; from then on the member does not count as healthy.
@@ -46,8 +56,13 @@ func (l *leadership) Run(ctx context.Context) {
 	tenure := tenure{election: l.election}
 	serving := false
 	defer l.serving(false)
+	l.restartGrace() // a member that has just started needs time to find the leader
 	for {
-		now, abandoned := tenure.observe(time.Since(start), l.hasLeader())
+		leader := l.hasLeader()
+		if leader {
+			l.restartGrace()
+		}
+		now, abandoned := tenure.observe(time.Since(start), leader)
 		if now != serving {
 			serving = now
 			l.serving(serving)
@@ -64,6 +79,60 @@ func (l *leadership) Run(ctx context.Context) {
 }
 
 func (l *leadership) hasLeader() bool { return l.node.Status().Leader != 0 }
+
+// restartGrace starts the grace period again, and wakes the requests that wait for a leader.
+func (l *leadership) restartGrace() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lastLeader = time.Now()
+	if l.elected != nil {
+		close(l.elected)
+		l.elected = nil
+	}
+}
+
+// hadLeaderWithin reports whether this member had a leader, or started, within the given number of election timeouts.
+func (l *leadership) hadLeaderWithin(elections time.Duration) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Since(l.lastLeader) < elections*l.election
+}
+
+// await reports whether there is a leader, and waits for one until the grace period ends. It gives up shortly before the deadline of
+// ctx, so that the client receives "no leader" instead of its own timeout.
+func (l *leadership) await(ctx context.Context) bool {
+	if l.hasLeader() {
+		return true
+	}
+	l.mu.Lock()
+	wait := electionGrace*l.election - time.Since(l.lastLeader)
+	l.mu.Unlock()
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/10*9)
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for ctx.Err() == nil {
+		select {
+		case <-l.nextLeader():
+		case <-ctx.Done():
+		}
+		if l.hasLeader() {
+			return true
+		}
+	}
+	return false
+}
+
+// nextLeader returns a channel that is closed when Run next observes a leader.
+func (l *leadership) nextLeader() <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.elected == nil {
+		l.elected = make(chan struct{})
+	}
+	return l.elected
+}
 
 // attach returns a context for a stream that ends, with "no leader" as its cause, when the leader is gone for good.
 // detach must be called when the stream has ended.

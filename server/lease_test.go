@@ -164,7 +164,6 @@ func TestKeepAliveHeader(t *testing.T) {
 // A renewal that nobody confirms ends the stream, so that the client goes elsewhere.
 func TestUnconfirmedKeepAliveEndsTheStream(t *testing.T) {
 	for _, tc := range []struct{ err, want error }{
-		{raftnode.ErrNoLeader, rpctypes.ErrGRPCNoLeader},
 		{raftnode.ErrTimeout, rpctypes.ErrGRPCTimeout},
 		{raftnode.ErrTooManyRequests, rpctypes.ErrGRPCRequestTooManyRequests},
 	} {
