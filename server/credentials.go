@@ -82,7 +82,7 @@ func lastOf(ctx context.Context, key string) string {
 func withCause(ctx context.Context) context.Context {
 	c := credentialsOf(ctx)
 	return metadata.AppendToOutgoingContext(ctx,
-		causeToken, c.token, causeName, c.name, causeAddress, causeOf(ctx), causeCommonName, commonNameOf(ctx))
+		causeToken, c.token, causeName, c.name, causeAddress, causeOf(ctx), causeCommonName, commonNameOf(ctx), causeProof, encodeProof(ctx))
 }
 
 func causeUnary(

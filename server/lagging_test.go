@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"net/http"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -26,8 +28,7 @@ func showing(t *testing.T, token string) context.Context {
 	return metadata.AppendToOutgoingContext(testContext(t), rpctypes.TokenFieldNameGRPC, token)
 }
 
-// TestMemberThatLags: a member refuses nobody for what it does not know yet, and what it finds out so does not cost a quorum for a token that
-// is invalid anyway.
+// TestMemberThatLags: a member refuses nobody for what it does not know yet.
 func TestMemberThatLags(t *testing.T) {
 	n, e := serveUsers(t)
 	fresh := n.View() // nobody has logged in
@@ -65,6 +66,45 @@ func TestMemberThatLags(t *testing.T) {
 		}
 		n.behind.Store(tc.knows)
 		checkStatus(t, put(bob), rpctypes.ErrGRPCPermissionDenied)
+	}
+}
+
+// A request that begins after `auth disable` was acknowledged succeeds on a member that has not applied it, whatever its credentials.
+func TestLaggingMemberAfterAuthDisable(t *testing.T) {
+	n, e := serveUsers(t)
+	conn := e.dial(t)
+	root, bob := tokenFor(t, conn, "root"), tokenFor(t, conn, "bob")
+	enabled := n.View()
+	if _, err := pb.NewAuthClient(conn).AuthDisable(root, &pb.AuthDisableRequest{}); err != nil {
+		t.Fatal(err)
+	}
+	kv, key := pb.NewKVClient(conn), []byte("k")
+	for caller, ctx := range map[string]context.Context{"anonymous": testContext(t), "invalid token": showing(t, "x"), "no permission": bob} {
+		for name, request := range map[string]func() error{
+			"put":              func() error { _, err := kv.Put(ctx, &pb.PutRequest{Key: key}); return err },
+			"get":              func() error { _, err := kv.Range(ctx, &pb.RangeRequest{Key: key}); return err },
+			"serializable get": func() error { _, err := kv.Range(ctx, &pb.RangeRequest{Key: key, Serializable: true}); return err },
+			"watch":            func() error { _, err := watchOn(ctx, conn); return err },
+		} {
+			n.behind.Store(enabled)
+			if err := request(); err != nil {
+				t.Errorf("%s, %s: %v", caller, name, err)
+			}
+		}
+	}
+	n.behind.Store(enabled)
+	if code, body, err := post(testContext(t), httpClient(t, false), e, "/v3/kv/range", `{"key":"aw=="}`); code != http.StatusOK {
+		t.Errorf("gateway: %d %s, %v", code, body, err)
+	}
+}
+
+// Without a leader, a caller without valid credentials gets the reason instead of waiting for a read that cannot succeed.
+func TestRefusalWithoutLeader(t *testing.T) {
+	n, e := serveUsers(t)
+	n.change(func(s *raftnode.Status) { s.Leader = 0 })
+	put := func(ctx context.Context) error {
+		_, err := pb.NewKVClient(e.dial(t)).Put(ctx, &pb.PutRequest{Key: []byte("/ann/x")})
+		return err
 	}
 	before := n.reads.Load()
 	checkStatus(t, put(showing(t, "x")), rpctypes.ErrGRPCInvalidAuthToken)

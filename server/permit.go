@@ -20,7 +20,7 @@ import (
 )
 
 // Who may do what is decided by the users of a view: a read by those of the view that it reads, a write by those at its place in the log.
-// This file asks before that, with the view that this member has, so that a call which may not be made costs the cluster nothing.
+// This file asks before that, with the view that this member has, so that a call which may not be made never reaches the Raft log.
 //
 // While authentication is off, a call costs one look at the view, and nobody needs a name.
 
@@ -47,7 +47,7 @@ func (a *api) permit(ctx context.Context, rule methodRule, req any) (context.Con
 	if v == nil {
 		return ctx, toStatus(raftnode.ErrNotReady)
 	}
-	c := &call{shown: credentialsOf(ctx)}
+	c := &call{shown: credentialsOf(ctx), proof: inheritedProof(ctx)}
 	switch rule.access {
 	case byRoot:
 		c.needs.Root = true
@@ -92,22 +92,36 @@ func ownOf(req any) func(*auth.State, string) bool {
 	return nil
 }
 
-// decide asks whether the caller of ctx may do something, and returns who that is, as far as it is known. A refusal counts at once if the
-// caller has shown nothing, or a token that is invalid. Otherwise this member may lack what the caller was granted, or the key of the member
-// that issued the token, so a linearizable read decides.
+// decide asks whether the caller of ctx may do something, and returns who that is, as far as it is known.
+//
+// A refusal is confirmed by a linearizable read: this member may not have applied a new user, a permission, the key that signed the
+// token, or that authentication was disabled. Without a leader no read can succeed, so a caller with no credentials or an invalid token
+// is then refused from the local view.
 func (a *api) decide(ctx context.Context, n auth.Needs) (token.Statement, error) {
 	c, v := callOf(ctx), a.node.View()
 	if v == nil {
 		return token.Statement{}, toStatus(raftnode.ErrNotReady)
 	}
 	who, err := a.allows(v, c, n)
-	if err == nil || c == nil || !c.shown.any() || errors.Is(err, token.ErrInvalid) {
+	if err == nil || c == nil {
+		a.renewToken(c)
+		return who, toStatus(err)
+	}
+	if unidentified := !c.shown.any() || errors.Is(err, token.ErrInvalid); unidentified && !a.leadership.await(ctx) {
 		return who, toStatus(err)
 	}
 	if v, err = a.node.Read(ctx); err == nil {
 		who, err = a.allows(v, c, n)
 	}
 	return who, toStatus(err)
+}
+
+// renewToken counts a request on an open stream, such as a keep-alive, as a use of the stream's token. The result does not matter: the
+// stream was authenticated when it was opened.
+func (a *api) renewToken(c *call) {
+	if c != nil && c.proof.User != "" && c.shown.token != "" {
+		_, _ = a.tokens.Check(c.shown.token)
+	}
 }
 
 // answer has a service answer a call that may be made. If the service is told only then that authentication is on, which this member did not

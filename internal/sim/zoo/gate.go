@@ -119,8 +119,8 @@ var gateBugs = []Bug{
 		What: "A member that has not applied the key of another one refuses its tokens (etcd #9629, #13134).",
 		Edits: []mutant.Edit{{
 			File: "server/permit.go",
-			Old:  "errors.Is(err, token.ErrInvalid) {",
-			New:  "errors.Is(err, token.ErrInvalid) || errors.Is(err, token.ErrUnknownKey) {",
+			Old:  "	if err == nil || c == nil {",
+			New:  "	if err == nil || c == nil || errors.Is(err, token.ErrUnknownKey) {",
 		}},
 		Test: &mutant.Test{Package: "server", Run: "^TestMemberThatLags$"},
 	},
@@ -129,10 +129,20 @@ var gateBugs = []Bug{
 		What: "A member that lags refuses what another one has already permitted.",
 		Edits: []mutant.Edit{{
 			File: "server/permit.go",
-			Old:  "errors.Is(err, token.ErrInvalid) {",
-			New:  "errors.Is(err, token.ErrInvalid) || err == rpctypes.ErrGRPCPermissionDenied {",
+			Old:  "	if err == nil || c == nil {",
+			New:  "	if err == nil || c == nil || err == rpctypes.ErrGRPCPermissionDenied {",
 		}},
 		Test: &mutant.Test{Package: "server", Run: "^TestMemberThatLags$"},
+	},
+	{
+		Name: "disabled-unknown",
+		What: "A member that has not applied `auth disable` yet refuses an anonymous request that began after it was acknowledged.",
+		Edits: []mutant.Edit{{
+			File: "server/permit.go",
+			Old:  "unidentified && !a.leadership.await(ctx) {",
+			New:  "unidentified {",
+		}},
+		Test: &mutant.Test{Package: "server", Run: "^TestLaggingMemberAfterAuthDisable$"},
 	},
 	{
 		Name: "switched-on-unknown",
