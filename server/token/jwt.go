@@ -1,6 +1,7 @@
 package token
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/sha256"
@@ -30,6 +31,8 @@ type webTokens struct {
 	logger   hclog.Logger
 	parser   *jwt.Parser
 	current  atomic.Pointer[keys]
+
+	nextWarning atomic.Int64 // Clock.Now from which a wrong signature is logged again
 
 	mu      sync.Mutex
 	last    [sha256.Size]byte // sum of the files at the last look
@@ -94,7 +97,7 @@ func (t *webTokens) Check(text string) (Statement, error) {
 		return Statement{}, errTime
 	}
 	if !seen {
-		k.seen.add(text, "", f)
+		k.seen.add(text, f)
 	}
 	return f.Statement, nil
 }
@@ -109,6 +112,7 @@ func (t *webTokens) verify(text string, k *keys) (f finding, err error) {
 	case errors.Is(err, jwt.ErrTokenMalformed):
 		return f, errMalformed
 	case err != nil:
+		t.warnOfSignature()
 		return f, errSignature
 	}
 	user, _ := claims[claimUser].(string)
@@ -121,6 +125,20 @@ func (t *webTokens) verify(text string, k *keys) (f finding, err error) {
 	}
 	f.Statement = Statement{user, uint64(min(revision, mostRevision))}
 	return f, nil
+}
+
+// signatureWarningInterval limits the warnings about wrong signatures, which any client can cause.
+const signatureWarningInterval = time.Minute
+
+// warnOfSignature logs that a token failed verification. It is not among the Problems, because a client must not be able to make a
+// member look unhealthy.
+func (t *webTokens) warnOfSignature() {
+	now, next := t.clock.Now(), t.nextWarning.Load()
+	if int64(now) < next || !t.nextWarning.CompareAndSwap(next, int64(now+signatureWarningInterval)) {
+		return
+	}
+	t.logger.Warn("rejected a JWT with an invalid signature: check that --auth-token has the same keys and sign-method on all members",
+		optMethod, t.settings.method, "key-file", cmp.Or(t.settings.publicKey, t.settings.privateKey))
 }
 
 // Run looks at the files every second.

@@ -20,19 +20,18 @@ type memory[T any] struct {
 
 	mu     sync.Mutex
 	tokens map[string]*list.Element // of *remembered[T], by text
-	byUser map[string]*list.Element // the last one that was issued to each user
 	order  list.List                // the one used last is in front
 	bytes  int
 }
 
 type remembered[T any] struct {
-	text, user string
-	fact       T
-	used       time.Duration
+	text string
+	fact T
+	used time.Duration
 }
 
 func newMemory[T any](clock Clock, idle time.Duration) *memory[T] {
-	return &memory[T]{clock: clock, idle: idle, tokens: map[string]*list.Element{}, byUser: map[string]*list.Element{}}
+	return &memory[T]{clock: clock, idle: idle, tokens: map[string]*list.Element{}}
 }
 
 // of returns what is known of a token, which counts as its use.
@@ -43,16 +42,6 @@ func (m *memory[T]) of(text string) (fact T, ok bool) {
 		return r.fact, true
 	}
 	return fact, false
-}
-
-// issuedTo returns the last token that was issued to a user, which counts as its use.
-func (m *memory[T]) issuedTo(user string) (text string, fact T, ok bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if r := m.use(m.byUser[user]); r != nil {
-		return r.text, r.fact, true
-	}
-	return "", fact, false
 }
 
 func (m *memory[T]) use(e *list.Element) *remembered[T] {
@@ -69,8 +58,8 @@ func (m *memory[T]) use(e *list.Element) *remembered[T] {
 	return r
 }
 
-// add takes a token in. The user is "" unless it was issued here.
-func (m *memory[T]) add(text, user string, fact T) {
+// add takes a token in.
+func (m *memory[T]) add(text string, fact T) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if e := m.tokens[text]; e != nil { // two calls found out the same
@@ -78,11 +67,8 @@ func (m *memory[T]) add(text, user string, fact T) {
 		return
 	}
 	now := m.clock.Now()
-	e := m.order.PushFront(&remembered[T]{text, user, fact, now})
+	e := m.order.PushFront(&remembered[T]{text, fact, now})
 	m.tokens[text] = e
-	if user != "" {
-		m.byUser[user] = e
-	}
 	m.bytes += len(text)
 	for m.order.Len() > mostTokens || m.bytes > mostBytes || m.anyIdle(now) {
 		m.forget(m.order.Back())
@@ -98,8 +84,5 @@ func (m *memory[T]) anyIdle(now time.Duration) bool {
 func (m *memory[T]) forget(e *list.Element) {
 	r := m.order.Remove(e).(*remembered[T])
 	delete(m.tokens, r.text)
-	if m.byUser[r.user] == e {
-		delete(m.byUser, r.user)
-	}
 	m.bytes -= len(r.text)
 }

@@ -49,6 +49,9 @@ func Parse(value string) (Settings, error) {
 	s := Settings{kind: kind(name), ttl: defaultTTL}
 	switch s.kind {
 	case kindSimple, kindNone:
+		if more && s.kind == kindSimple && strings.Contains(rest, optTTL+"=") {
+			return s, fmt.Errorf("%q takes no options: leave out %q, which etcd ignores, and set --auth-token-ttl in seconds", name, rest)
+		}
 		if more {
 			return s, fmt.Errorf("%q takes no options: leave out %q", name, rest)
 		}

@@ -29,7 +29,7 @@ func TestParse(t *testing.T) {
 func TestParseErrors(t *testing.T) {
 	for value, want := range map[string]string{
 		"jwtt":              `"jwtt" is no kind of token: use simple, or jwt with its options`,
-		"simple,ttl=5m":     `"simple" takes no options: leave out "ttl=5m"`,
+		"simple,ttl=5m":     `"simple" takes no options: leave out "ttl=5m", which etcd ignores, and set --auth-token-ttl`,
 		",":                 `"" takes no options`,
 		"jwt":               "sign-method is missing: use one of RS256, RS384",
 		"jwt,":              "sign-method is missing",

@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"encoding/base64"
 	"encoding/binary"
-	"sync"
 	"time"
 
 	"github.com/quorumkv/quorumkv/storage/auth"
@@ -34,8 +33,7 @@ type simple struct {
 	public ed25519.PublicKey
 	sign   func(message []byte) []byte // keeps the key out of whatever prints this
 
-	issuing sync.Mutex
-	seen    *memory[claim]
+	seen *memory[claim]
 }
 
 // claim is what a token says.
@@ -71,17 +69,13 @@ func newSimple(m Member) (*simple, error) {
 
 func (t *simple) PublicKey() ed25519.PublicKey { return t.public }
 
-// Issue returns the user's last token if that is young enough to count on the other members for half of ttl.
-func (t *simple) Issue(s Statement, state *auth.State) (string, error) {
-	t.issuing.Lock() // so that logins at the same time lead to the same token
-	defer t.issuing.Unlock()
-	if text, last, ok := t.seen.issuedTo(s.User); ok && t.issuedWithin(t.ttl/2, last) && state.StillIs(last.User, last.Revision) {
-		return text, nil
-	}
-	c := claim{Statement: s, key: [4]byte(t.public), member: t.member, issued: t.clock.Wall().Unix()}
+// Issue returns a token that the other members accept for the full ttl, which they count from the time of issue. That time is
+// therefore rounded up. Signatures are deterministic, so a user's logins within one second share a token and its cache entry.
+func (t *simple) Issue(s Statement, _ *auth.State) (string, error) {
+	c := claim{Statement: s, key: [4]byte(t.public), member: t.member, issued: t.clock.Wall().Add(time.Second - 1).Unix()}
 	message := c.encode()
 	text := encoding.EncodeToString(append(message, t.sign(message)...))
-	t.seen.add(text, s.User, c)
+	t.seen.add(text, c)
 	return text, nil
 }
 
@@ -102,7 +96,7 @@ func (t *simple) Check(text string) (Statement, error) {
 			continue
 		}
 		if ed25519.Verify(key, message, signature) {
-			t.seen.add(text, "", c)
+			t.seen.add(text, c)
 			return c.Statement, nil
 		}
 		err = errSignature

@@ -99,7 +99,19 @@ func TestClockIsSet(t *testing.T) {
 	}
 }
 
-// TestLoginAgain: whoever logs in again soon gets the same token, if that one counts.
+// Every login returns a token that the other members accept for the full ttl, however recently the user logged in before.
+func TestLoginGivesFullLifetime(t *testing.T) {
+	c, users, clock := cluster{}, newStore(t, "ann"), newClock()
+	a := c.run(t, 1, clock)
+	for _, pause := range []time.Duration{0, 300 * time.Millisecond, time.Second, ttl / 3} {
+		clock.pass(pause)
+		text := issue(t, a, users.statement("ann"), users.State)
+		later := &testClock{wall: clock.Wall().Add(ttl)}
+		wantValid(t, c.run(t, 2, later), text, users.statement("ann"))
+	}
+}
+
+// A second login leaves the first token valid, and a recreated user never gets the token of its predecessor.
 func TestLoginAgain(t *testing.T) {
 	c, users, clock := cluster{}, newStore(t, "ann"), newClock()
 	a := c.run(t, 1, clock)
@@ -107,14 +119,7 @@ func TestLoginAgain(t *testing.T) {
 	first := login()
 	users.add("ben") // raises the auth revision
 	clock.pass(ttl / 2)
-	if login() != first {
-		t.Error("another token after half of ttl")
-	}
-	clock.pass(time.Second)
 	second := login()
-	if second == first {
-		t.Error("the same token after more than half of ttl")
-	}
 	wantValid(t, a, first, Statement{"ann", 2})
 	wantValid(t, a, second, Statement{"ann", 3})
 
@@ -159,25 +164,22 @@ func TestManyTokens(t *testing.T) {
 			body := strings.Repeat("x", c.text)
 			text := func(i int) string { return fmt.Sprintf("%08d", i) + body[8:] }
 			for i := range c.fit {
-				m.add(text(i), fmt.Sprint(i), i)
+				m.add(text(i), i)
 			}
 			if got, ok := m.of(text(0)); got != 0 || !ok {
 				t.Fatalf("%d, %t", got, ok)
 			}
-			m.add(text(c.fit), "", c.fit)
+			m.add(text(c.fit), c.fit)
 			if _, ok := m.of(text(1)); ok {
 				t.Error("remembers the one that was used least recently")
-			}
-			if _, _, ok := m.issuedTo("1"); ok {
-				t.Error("remembers whose it was")
 			}
 			for _, i := range []int{0, 2, c.fit} {
 				if got, ok := m.of(text(i)); got != i || !ok {
 					t.Errorf("%d: %d, %t", i, got, ok)
 				}
 			}
-			if len(m.tokens) != c.fit || m.order.Len() != c.fit || len(m.byUser) != c.fit-1 || m.bytes != c.fit*c.text {
-				t.Errorf("%d tokens, %d in order, %d users, %d bytes", len(m.tokens), m.order.Len(), len(m.byUser), m.bytes)
+			if len(m.tokens) != c.fit || m.order.Len() != c.fit || m.bytes != c.fit*c.text {
+				t.Errorf("%d tokens, %d in order, %d bytes", len(m.tokens), m.order.Len(), m.bytes)
 			}
 		})
 	}
@@ -188,14 +190,14 @@ func TestUnusedTokensAreDropped(t *testing.T) {
 	clock := newClock()
 	m := newMemory[int](clock, ttl)
 	for i := range 100 {
-		m.add(fmt.Sprint(i), fmt.Sprint(i), i)
+		m.add(fmt.Sprint(i), i)
 	}
 	clock.pass(ttl + 1)
-	m.add("new", "new", 0)
-	if len(m.tokens) != 1 || len(m.byUser) != 1 || m.order.Len() != 1 || m.bytes != 3 {
-		t.Errorf("%d tokens, %d users, %d bytes", len(m.tokens), len(m.byUser), m.bytes)
+	m.add("new", 0)
+	if len(m.tokens) != 1 || m.order.Len() != 1 || m.bytes != 3 {
+		t.Errorf("%d tokens, %d bytes", len(m.tokens), m.bytes)
 	}
-	m.add(strings.Repeat("x", mostBytes+1), "", 0)
+	m.add(strings.Repeat("x", mostBytes+1), 0)
 	if len(m.tokens) != 0 || m.bytes != 0 {
 		t.Errorf("%d tokens, %d bytes after one that is too long for all", len(m.tokens), m.bytes)
 	}
@@ -269,7 +271,6 @@ func TestLoginsAtTheSameTime(t *testing.T) {
 				t.Error(err)
 			}
 			texts.Store(text, true)
-			clock.pass(time.Second)
 			for range 50 {
 				wantValid(t, a, text, s)
 				wantValid(t, b, text, s)

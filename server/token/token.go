@@ -28,7 +28,7 @@ type Statement struct {
 
 // Tokens are those of one --auth-token. All methods may be called from any goroutine.
 type Tokens interface {
-	// Issue returns a token with a statement. It may be one that the user has already and that counts in the state, which is the newest.
+	// Issue returns a token with a statement. It is valid for its full lifetime on every member.
 	Issue(s Statement, state *auth.State) (string, error)
 	// Check returns what a token states, or an error that is [ErrInvalid] or [ErrUnknownKey].
 	Check(token string) (Statement, error)

@@ -69,7 +69,7 @@ var advice = []struct {
 	{rpctypes.ErrPermissionNotGranted, "name the keys as they were granted, with --prefix or --from-key: `quorumctl role get NAME` shows them"},
 	{rpctypes.ErrInvalidAuthMgmt, "while authentication is on, the user root and its role have to stay; `quorumctl auth disable` switches it off"},
 	{rpctypes.ErrAuthOldRevision, "users or roles were changed meanwhile; try again"},
-	{rpctypes.ErrInvalidAuthToken, "the token is wrong or has expired; log in again"},
+	{rpctypes.ErrInvalidAuthToken, "the token is wrong or has expired; log in again. With JWT, all members need the same keys (--auth-token)"},
 }
 
 const leaderHint = texts.Majority + "; see `quorumctl endpoint status --cluster -w table`"
