@@ -7,7 +7,7 @@ type Needs struct {
 	Root bool
 }
 
-// rolesAtHand is how many roles a user may have before a decision allocates.
+// rolesAtHand is how many roles a user may have before their ranges are merged in advance. Up to that, a decision looks at each role.
 const rolesAtHand = 8
 
 // Allows decides whether a user may do something. While auth is off, everybody may do everything.
@@ -24,7 +24,11 @@ func (s *State) Allows(user string, n Needs) bool {
 	}
 	var room [2][rolesAtHand][]span
 	read, write := room[0][:0], room[1][:0]
-	if u != nil {
+	switch {
+	case u == nil:
+	case u.merged != nil:
+		read, write = append(read, u.merged.read), append(write, u.merged.write)
+	default:
 		for _, name := range u.Roles {
 			if r := s.Role(name); r != nil {
 				read, write = append(read, r.read), append(write, r.write)

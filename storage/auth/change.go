@@ -62,7 +62,7 @@ func (s *State) begin() Change {
 }
 
 func (c *Change) setUser(u *User) {
-	c.State.users.Set(u.Name, u)
+	c.State.users.Set(u.Name, c.State.withMergedRoles(u))
 	c.Rows = append(c.Rows, Row{backend.AuthUsers, []byte(u.Name), u.encode()})
 }
 

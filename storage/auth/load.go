@@ -48,6 +48,7 @@ func Load(tx *bbolt.Tx, want Summary) (*State, error) {
 	if got := s.Summary(); got != want {
 		return nil, fmt.Errorf("load users and roles: %+v instead of %+v: %w", got, want, backend.ErrDamaged)
 	}
+	s.mergeRolesOf(func(*User) bool { return true })
 	return s, nil
 }
 

@@ -84,6 +84,7 @@ func (s *State) RoleRevokePermission(r *pb.AuthRoleRevokePermissionRequest) (Cha
 func (s *State) setPermissions(role string, permissions []permission) Change {
 	c := s.begin()
 	c.setRole(newRole(role, permissions))
+	c.State.mergeRolesOf(func(u *User) bool { return u.HasRole(role) })
 	return c
 }
 

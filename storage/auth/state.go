@@ -58,6 +58,9 @@ type User struct {
 	Roles []string
 	// Credentials is the auth revision at which the user was made or last got a new password.
 	Credentials uint64
+
+	// merged has the ranges of all Roles if there are more than rolesAtHand, and is nil otherwise. It is derived, and not stored.
+	merged *Role
 }
 
 // HasRole reports whether a role was granted to the user.
