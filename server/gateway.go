@@ -11,6 +11,7 @@ import (
 	gw "go.etcd.io/etcd/api/v3/etcdserverpb/gw"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 )
 
 // bodyFactor is how much longer than the message in it a JSON text may be: its bytes are base64, and whatever a client
@@ -22,13 +23,15 @@ const bodyFactor = 8
 // decides on codes and headers.
 func newGateway(a *api) http.Handler {
 	limit := bodyFactor * int64(a.limits.RequestBytes+messageOverheadBytes)
-	mux := runtime.NewServeMux(runtime.WithMarshalerOption(runtime.MIMEWildcard, boundedMarshaler{
+	mux := runtime.NewServeMux(runtime.WithMarshalerOption(runtime.MIMEWildcard, lineMarshaler{boundedMarshaler{
 		Marshaler: &runtime.HTTPBodyMarshaler{Marshaler: &stableJSON{runtime.JSONPb{
 			MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
 			UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
 		}}},
 		limit: limit,
-	}),
+	}}),
+		// etcd's unary responses have no HTTP trailers, and some clients (Net::Etcd) cannot parse them.
+		runtime.WithOutgoingTrailerMatcher(func(string) (string, bool) { return "", false }),
 		// Programs set etcd's metadata, such as hasleader, with headers named Grpc-Metadata-*. No key of it is trusted.
 		runtime.WithLegacyHeaderMatching())
 	for _, register := range []func(context.Context, *runtime.ServeMux, *grpc.ClientConn) error{
@@ -52,6 +55,21 @@ func withoutBeta(next http.Handler) http.Handler {
 		next.ServeHTTP(w, r)
 	})
 }
+
+// lineMarshaler makes the newline after a streamed message part of the message, so that both are sent in one HTTP chunk. Clients such
+// as etcd3gw parse each chunk as JSON, and fail on a chunk that has only the newline.
+type lineMarshaler struct{ runtime.Marshaler }
+
+func (m lineMarshaler) Marshal(v any) ([]byte, error) {
+	text, err := m.Marshaler.Marshal(v)
+	if _, unary := v.(proto.Message); err != nil || unary { // a streamed message is wrapped in a map, under "result" or "error"
+		return text, err
+	}
+	return append(text, '\n'), nil
+}
+
+// Delimiter is empty because Marshal has added it.
+func (lineMarshaler) Delimiter() []byte { return nil }
 
 // boundedMarshaler bounds each message that is read: all of its text is kept until its end is found.
 type boundedMarshaler struct {
