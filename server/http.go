@@ -19,7 +19,16 @@ import (
 )
 
 // newHTTPServer returns a server for what answers beside gRPC.
-func newHTTPServer(a *api) *http.Server { return a.httpServer(newHTTPHandler(a)) }
+func newHTTPServer(a *api) *http.Server {
+	s := a.httpServer(port.RelayGRPC(newHTTPHandler(a)))
+	// A proxy's connection also carries gRPC streams, so it gets larger limits than net/http's defaults.
+	s.HTTP2 = &http.HTTP2Config{
+		MaxConcurrentStreams:          int(min(a.limits.ConcurrentStreams, 1000)),
+		MaxReceiveBufferPerStream:     streamWindowBytes,
+		MaxReceiveBufferPerConnection: connectionWindowBytes - 1, // the largest valid value
+	}
+	return s
+}
 
 // newMetricsServer returns a server for metrics and health alone, for networks that shall see nothing else.
 func newMetricsServer(a *api) *http.Server {

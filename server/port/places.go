@@ -112,6 +112,8 @@ type Visitor struct {
 	certificateLogin atomic.Bool
 	// written is how many bytes the other end has taken, or its system for it.
 	written atomic.Uint64
+	// relay is set before the HTTP server gets an HTTP/2 connection of a port that also serves gRPC.
+	relay *relay
 
 	// Guarded by places.mu.
 	standing standing
