@@ -29,7 +29,7 @@ func TestRequireLeaderSurvivesLeaderCrash(t *testing.T) {
 	client, lease := c.Client(follower), grant(t, c, follower)
 	start := clientv3.WithRev(c.Revision(follower) + 1)
 
-	// These clients are spread over all members. Those of the leader reconnect during the election.
+	// These clients are spread over all members. The leader's clients reconnect during the election.
 	var watches []clientv3.WatchChan
 	for range 12 {
 		own, err := cluster.NewClient(c.Endpoints()...)
