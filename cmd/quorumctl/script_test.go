@@ -197,6 +197,9 @@ func runScript(t *testing.T, f *fakeserver.Server, drills fakedrills.Drills, pla
 	a.Sleep = func(d time.Duration) { fmt.Fprintln(&stderr, "(sleeps "+d.String()+")") }
 	code := a.run(args)
 	got := transcript{f.Take(), stdout.String(), stderr.String(), code}.normal(places)
+	if slices.Contains(args, "backup") && slices.Contains(args, "run") { // it polls until it is stopped
+		got.requests = slices.Compact(got.requests)
+	}
 	if program := os.Getenv("REFERENCE_ETCDCTL"); program != "" {
 		after := f.Remember()
 		before()
@@ -238,7 +241,10 @@ type transcript struct {
 }
 
 // moments are the forms of a time in what is printed, and in names of files.
-var moments = regexp.MustCompile(`[0-9]{8}T[0-9]{6}Z|20[0-9]{2}-[0-9]{2}-[0-9]{2}[ T][0-9:]{8}(\.[0-9]+Z)?`)
+var moments = regexp.MustCompile(`[0-9]{8}T[0-9]{6}Z|20[0-9]{2}-[0-9]{2}-[0-9]{2}[ T][0-9:]{8}(\.[0-9]+Z|\.[0-9]{3} UTC)?`)
+
+// chainBytes is the size of a chain, whose last digits depend on how often `backup run` has polled.
+var chainBytes = regexp.MustCompile(`("last_revision":[0-9]+,"bytes":[0-9]+)[0-9]{3}`)
 
 var portInTable = regexp.MustCompile(`127\.0\.0\.1:[0-9]{5}`)
 
@@ -252,7 +258,7 @@ func (x transcript) normal(places map[string]string) transcript {
 		if took.MatchString(s) {
 			s = layout.ReplaceAllString(took.ReplaceAllString(s, "TOOK"), "$1")
 		}
-		s = moments.ReplaceAllString(s, "MOMENT")
+		s = chainBytes.ReplaceAllString(moments.ReplaceAllString(s, "MOMENT"), "${1}xxx")
 		for name, place := range places {
 			if strings.HasPrefix(place, "/") && strings.Contains(s, place) {
 				if strings.Contains(s, "│") { // a table, as wide as the name of the folder

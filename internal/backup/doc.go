@@ -1,5 +1,5 @@
 // Package backup keeps a continuous backup of a cluster: a snapshot, and every revision since, in the format of package chain. It
-// talks to any server of the etcd v3 API, and needs nothing of it but a watch.
+// talks to any server of the etcd v3 API, and needs nothing of it but snapshots, a watch and the auth status.
 //
 // A [Run] follows one member at a time. When it loses the member, or the folder takes nothing, it drops everything and begins
 // again at what is on the disk, as after a crash: there is one way to go on. It compares the newest revision of the chain with the
@@ -12,6 +12,7 @@
 //	keeper     follow: reads the watch, and asks for the leases that are new
 //	           write:  appends, and so stops reading when the disk is slow
 //	           tend:   syncs every second, and says up to where the chain is complete
-//	           ask:    reads the newest revision every ten seconds
 //	           fetch:  saves the snapshot of a new chain
+//	poller     reads the source's revision and auth status, and records them in the journal
+//	authSaver  copies users and roles to the journal when they have changed
 package backup

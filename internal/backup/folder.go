@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -122,16 +123,37 @@ func (f folder) create(cluster uint64, now time.Time) (chain.Chain, error) {
 	}
 }
 
+// recordLineage writes the lineage of a new chain: a new one if the source has diverged, otherwise that of the newest complete chain.
+func (f folder) recordLineage(c chain.Chain, diverged bool) error {
+	lineage := c.Name
+	if !diverged {
+		before, ok, err := f.newest(c.ClusterID)
+		if lineage = ""; ok {
+			lineage, _, err = before.Lineage(f.fs())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return writeFile(filepath.Join(f.of(c), chain.LineageName), []byte(lineage))
+}
+
 // retire deletes the oldest chain of a cluster, if it ended longer than keep ago and newest is another one. It deletes one only:
-// should the clock be wrong, the others are still there when somebody sees it. It returns what it deleted, or "".
+// should the clock be wrong, the others are still there when somebody sees it. It returns what it deleted, or "". The last chain of an earlier
+// lineage stays: it may be the only backup of the real data.
 func (f folder) retire(newest chain.Chain, keep time.Duration, now time.Time) (string, error) {
 	all, err := chain.List(f.fs())
 	if err != nil {
 		return "", err
 	}
+	lineages, err := chain.Lineages(f.fs())
+	if err != nil {
+		return "", err
+	}
 	var retired string
 	for _, c := range all {
-		if c.ClusterID != newest.ClusterID || !c.Began.Before(newest.Began) {
+		endsLineage := slices.ContainsFunc(lineages, func(l []chain.Chain) bool { return l[len(l)-1].Name == c.Name })
+		if c.ClusterID != newest.ClusterID || !c.Began.Before(newest.Began) || endsLineage {
 			continue
 		}
 		switch mark, complete, err := c.Complete(f.fs()); {

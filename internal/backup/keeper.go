@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,17 +25,25 @@ import (
 
 const (
 	syncInterval = time.Second
-	askInterval  = 10 * time.Second
+	// finishLimit bounds the last check of a keeper that ends. It is shorter than goodbye.
+	finishLimit = 3 * time.Second
 	// readAhead is how many revisions wait for the answers about their leases.
 	readAhead = 32
-	// lostLeaseTTL is the time to live, in seconds, of a lease that had ended before anybody could ask for it.
-	lostLeaseTTL = 60
+	// GuessedLeaseTTL is the time to live, in seconds, of a lease that had ended before anybody could ask for it.
+	GuessedLeaseTTL = 60
 	// knownLeases bounds the memory. A lease may be noted twice.
 	knownLeases = 1 << 20
 )
 
 // errUnfit means that a chain cannot go on: its source has another history, or not enough of it.
 var errUnfit = errors.New("the chain cannot go on")
+
+// errDiverged means that the source lacks history that the chain has.
+var errDiverged = errors.New("it was restored, or it lost its data")
+
+func diverged(format string, args ...any) error {
+	return fmt.Errorf("%w: %s: %w", errUnfit, fmt.Sprintf(format, args...), errDiverged)
+}
 
 // keeper writes one chain.
 type keeper struct {
@@ -55,6 +64,10 @@ func (k *keeper) tell(what happening, err error) { k.events <- event{k, what, er
 // resume goes on with a chain.
 func (k *keeper) resume(ctx context.Context, c chain.Chain) error {
 	k.chain = c
+	journal, err := k.compare(ctx)
+	if err != nil {
+		return err
+	}
 	before, known := k.left[c.Name]
 	if !known { // by another run, and who knows what has become of it since
 		state, err := k.folder.examine(ctx, c, nil)
@@ -86,7 +99,7 @@ func (k *keeper) resume(ctx context.Context, c chain.Chain) error {
 		return err
 	}
 	if at.Revision < last.Number {
-		return fmt.Errorf("%w: the source is at revision %d, and was at %d already: it was restored", errUnfit, at.Revision, last.Number)
+		return diverged(wentBack, at.Revision, last.Number)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -99,7 +112,37 @@ func (k *keeper) resume(ctx context.Context, c chain.Chain) error {
 		return err
 	}
 	k.base.Store(last.Number)
-	return k.keep(ctx, cancel, w, next)
+	return k.keep(ctx, cancel, w, journal, next)
+}
+
+const wentBack = "the source is at revision %d, and was at %d already"
+
+// compare reads the chain's journal, and verifies that the source is not behind what the chain has seen of it. That works even if the
+// snapshot or the revisions of the chain are corrupt.
+func (k *keeper) compare(ctx context.Context) (*chain.Journal, error) {
+	mark, _, _ := k.chain.Complete(k.folder.fs()) // resume reports a mark that is corrupt
+	journal, err := k.chain.Journal(k.folder.fs())
+	if errors.Is(err, chain.ErrNewer) {
+		return nil, fmt.Errorf("%w: %w", errUnfit, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	at, err := k.src.Newest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	auth, err := k.src.AuthVersion(ctx)
+	last := journal.Last()
+	switch seen := max(mark.Revision, last.Revision); {
+	case err != nil:
+		return nil, err
+	case at.Revision < seen:
+		return nil, diverged(wentBack, at.Revision, seen)
+	case auth.Revision != 0 && auth.Compare(last.Auth) < 0:
+		return nil, diverged("the source has older users than the backup")
+	}
+	return journal, nil
 }
 
 // recognise begins to watch at the newest revision of the chain, which must be the same in the source.
@@ -123,7 +166,7 @@ func (k *keeper) recognise(ctx context.Context, cancel func(), last source.Revis
 	case err != nil:
 		return nil, err
 	case there.Number != last.Number, !slices.EqualFunc(there.Events, last.Events, sameEvent):
-		return nil, fmt.Errorf("%w: revision %d is another one in the source now: it was restored", errUnfit, last.Number)
+		return nil, diverged("revision %d is another one in the source now", last.Number)
 	}
 	return next, nil
 }
@@ -131,7 +174,7 @@ func (k *keeper) recognise(ctx context.Context, cancel func(), last source.Revis
 func sameEvent(a, b *mvccpb.Event) bool { return proto.Equal(a, b) }
 
 // begin begins a chain. The watch comes before the snapshot: what lies between them could be compacted.
-func (k *keeper) begin(ctx context.Context) error {
+func (k *keeper) begin(ctx context.Context, diverged bool) error {
 	if r := k.room.Load(); r != nil && time.Since(r.at) < beginAgain {
 		if err := k.folder.probe(r.bytes); err != nil { // before the server reads all that it has
 			return err
@@ -159,10 +202,13 @@ func (k *keeper) begin(ctx context.Context) error {
 		return err
 	}
 	k.own.Store(k.chain.Name, true)
-	w, err := newWriter(k.folder.of(k.chain), 1, at.Revision)
+	var w *writer
+	if err = k.folder.recordLineage(k.chain, diverged); err == nil {
+		w, err = newWriter(k.folder.of(k.chain), 1, at.Revision)
+	}
 	if err == nil {
 		k.first = at.Revision
-		err = k.keep(ctx, cancel, w, next, func() error { return k.fetch(ctx, begun, at.ClusterID) })
+		err = k.keep(ctx, cancel, w, nil, next, func() error { return k.fetch(ctx, begun, at.ClusterID) })
 	}
 	if !k.folder.hasBase(k.chain) { // nothing can be restored from it
 		err = errors.Join(err, k.folder.remove(k.chain))
@@ -197,24 +243,63 @@ func (k *keeper) fetch(ctx context.Context, stream snapfile.Stream, cluster uint
 	return err
 }
 
-// keep writes what the watch gives, until something fails or ctx ends. That also ends the watch, whose context it must be.
-func (k *keeper) keep(ctx context.Context, cancel func(), w *writer, next source.Next, more ...func() error) error {
+// keep writes what the watch gives, until something fails or ctx ends. That also ends the watch, whose context it must be. earlier is
+// the journal of a chain that is resumed. fetch saves the snapshot of a new chain.
+func (k *keeper) keep(ctx context.Context, cancel func(), w *writer, earlier *chain.Journal, next source.Next, fetch ...func() error) error {
 	k.out.Store(w)
 	k.writes.Store(true)
+	j, err := newJournal(k.folder.of(k.chain), w.number, earlier)
+	if err != nil {
+		return errors.Join(err, w.close())
+	}
+	users := newAuthSaver(k, j)
+	poll := newPoller(k, j, earlier, users.wake)
 	g, failed := errgroup.WithContext(ctx)
 	defer context.AfterFunc(failed, cancel)()  // not before the group has noted why: the others fail by it
 	prepared := make(chan prepared, readAhead) // from follow to write, never closed
-	marks := make(chan chain.Mark)             // from ask to tend, never closed
-	for _, f := range append(more,
-		func() error { return k.follow(ctx, next, prepared) },
-		func() error { return write(ctx, w, prepared) },
-		func() error { return k.ask(ctx, marks) },
-		func() error { return k.tend(ctx, w, marks) },
-	) {
-		g.Go(f)
+	marks := make(chan chain.Check, 1)         // from the poller to tend, never closed
+	g.Go(func() error { return k.follow(ctx, next, prepared, poll.wake) })
+	g.Go(func() error { return write(ctx, w, prepared) })
+	g.Go(func() error { return poll.run(ctx, marks) })
+	g.Go(func() error { return k.tend(ctx, w, j, marks) })
+	g.Go(func() error {
+		for _, f := range fetch {
+			if err := f(); err != nil {
+				return err
+			}
+		}
+		return users.run(ctx)
+	})
+	err = g.Wait()
+	closed := w.close()
+	if closed == nil && k.base.Load() != 0 && !errors.Is(err, ErrTakenOver) {
+		k.finish(ctx, w, j, poll, users)
 	}
-	err := g.Wait()
-	return errors.Join(err, w.close())
+	return errors.Join(err, closed, j.close())
+}
+
+// finish checks the source once more, so that a change of users just before a stop is saved, or at least recorded as missing. A change
+// that locks the backup out ends the keeper, too. Errors are ignored: the connection is often the reason for the end.
+func (k *keeper) finish(ctx context.Context, w *writer, j *journal, poll *poller, users *authSaver) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishLimit)
+	defer cancel()
+	c, err := poll.check(ctx, true)
+	if err == nil {
+		err = users.save(ctx)
+	}
+	if err == nil && k.has(w, j, c) && j.sync() == nil {
+		_ = k.mark(w, c)
+	}
+	if j.lacksAuth() {
+		k.Warn("users or roles have changed, and %s lacks that change until the backup runs again", k.chain.Name)
+	}
+}
+
+// has reports whether the chain has everything on the disk that the source had at a check.
+func (k *keeper) has(w *writer, j *journal, c chain.Check) bool {
+	_, synced := w.revisions()
+	base := k.base.Load()
+	return base != 0 && max(base, synced) >= c.Revision && j.hasAuth(c.Auth)
 }
 
 // prepared is a revision with the leases that it needs. Their answers may still be on the way.
@@ -225,12 +310,13 @@ type prepared struct {
 
 // lookup is the answer about a lease.
 type lookup struct {
-	lease *pb.LeaseGrantRequest
-	err   error
+	lease   *pb.LeaseGrantRequest
+	guessed bool
+	err     error
 }
 
-// follow reads the watch.
-func (k *keeper) follow(ctx context.Context, next source.Next, out chan<- prepared) error {
+// follow reads the watch, and calls arrived for each revision.
+func (k *keeper) follow(ctx context.Context, next source.Next, out chan<- prepared, arrived func()) error {
 	known := map[int64]bool{}
 	for {
 		r, err := next()
@@ -240,6 +326,7 @@ func (k *keeper) follow(ctx context.Context, next source.Next, out chan<- prepar
 		if err != nil {
 			return err
 		}
+		arrived()
 		p := prepared{Record: chain.Record{Time: k.now(), Revision: &pb.WatchResponse{Events: r.Events}}}
 		for _, e := range r.Events {
 			if id := e.GetKv().GetLease(); id != 0 && !known[id] {
@@ -263,10 +350,7 @@ func (k *keeper) lookUp(ctx context.Context, id int64) <-chan lookup {
 	answer := make(chan lookup, 1)
 	go func() { // ends with ctx
 		ttl, err := k.src.LeaseTTL(ctx, id)
-		if ttl == 0 {
-			ttl = lostLeaseTTL
-		}
-		answer <- lookup{&pb.LeaseGrantRequest{ID: id, TTL: ttl}, err}
+		answer <- lookup{&pb.LeaseGrantRequest{ID: id, TTL: cmp.Or(ttl, GuessedLeaseTTL)}, ttl == 0, err}
 	}()
 	return answer
 }
@@ -284,7 +368,7 @@ func write(ctx context.Context, w *writer, in <-chan prepared) error {
 				if l.err != nil {
 					return l.err
 				}
-				records = append(records, chain.Record{Time: p.Time, Lease: l.lease})
+				records = append(records, chain.Record{Time: p.Time, Lease: l.lease, GuessedTTL: l.guessed})
 			}
 			if err := w.append(append(records, p.Record)...); err != nil {
 				return err
@@ -293,34 +377,13 @@ func write(ctx context.Context, w *writer, in <-chan prepared) error {
 	}
 }
 
-// ask reads the newest revision again and again.
-func (k *keeper) ask(ctx context.Context, marks chan<- chain.Mark) error {
-	for {
-		asked, at := time.Now(), k.now() // whatever was written before is part of the answer
-		newest, err := k.src.Newest(ctx)
-		if err != nil {
-			return err
-		}
-		select {
-		case marks <- chain.Mark{Revision: newest.Revision, Time: at}:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		select {
-		case <-time.After(askInterval - time.Since(asked)):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-}
-
 // tend syncs, and marks the chain as complete.
-func (k *keeper) tend(ctx context.Context, w *writer, marks <-chan chain.Mark) error {
+func (k *keeper) tend(ctx context.Context, w *writer, j *journal, marks <-chan chain.Check) error {
 	ticks := time.NewTicker(syncInterval)
 	defer ticks.Stop()
 	begun := time.Now()
 	var isDue, isComplete bool
-	for m := (chain.Mark{}); ; {
+	for m := (chain.Check{}); ; {
 		waiting := marks // nil while there is a mark to be made
 		if m.Revision != 0 {
 			waiting = nil
@@ -331,15 +394,15 @@ func (k *keeper) tend(ctx context.Context, w *writer, marks <-chan chain.Mark) e
 		case m = <-waiting:
 		case <-ticks.C:
 		}
-		if err := w.sync(); err != nil {
+		if err := errors.Join(w.sync(), j.sync()); err != nil {
 			return err
 		}
-		last, synced := w.revisions()
-		if base := k.base.Load(); base != 0 && m.Revision != 0 && max(base, synced) >= m.Revision {
+		last, _ := w.revisions()
+		if m.Revision != 0 && k.has(w, j, m) {
 			if err := k.mark(w, m); err != nil {
 				return err
 			}
-			if m = (chain.Mark{}); !isComplete {
+			if m = (chain.Check{}); !isComplete {
 				isComplete = true
 				k.tell(complete, nil)
 			}
@@ -351,7 +414,7 @@ func (k *keeper) tend(ctx context.Context, w *writer, marks <-chan chain.Mark) e
 	}
 }
 
-func (k *keeper) mark(w *writer, m chain.Mark) error {
+func (k *keeper) mark(w *writer, c chain.Check) error {
 	if w.superseded() {
 		return ErrTakenOver
 	}
@@ -362,5 +425,5 @@ func (k *keeper) mark(w *writer, m chain.Mark) error {
 	if _, own := k.own.Load(newest.Name); ok && !own && newest.Began.After(k.chain.Began) {
 		return fmt.Errorf("%w: there is a newer chain, %s", ErrTakenOver, newest.Name)
 	}
-	return k.folder.mark(k.chain, m)
+	return k.folder.mark(k.chain, chain.Mark{Revision: c.Revision, Time: c.Asked})
 }

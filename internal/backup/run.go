@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
+	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
 const (
@@ -30,6 +31,7 @@ const (
 // Source is one member of the cluster that is backed up, see package source.
 type Source interface {
 	Newest(context.Context) (source.Position, error)
+	AuthVersion(context.Context) (chain.AuthVersion, error)
 	Follow(ctx context.Context, from int64, previous bool) (source.Next, error)
 	Snapshot(context.Context) (snapfile.Stream, error)
 	LeaseTTL(ctx context.Context, id int64) (int64, error)
@@ -53,6 +55,8 @@ type Config struct {
 	Begins  func(cluster uint64, chain string)
 	Report  func(format string, args ...any)
 	Trouble func(error)
+	// Warn is told what the backup lacks while it continues. It defaults to Report.
+	Warn func(format string, args ...any)
 
 	now      func() time.Time // the clock on the wall; tests set it, as people do
 	chainAge time.Duration    // after which a new chain begins
@@ -78,14 +82,15 @@ func isHopeless(err error) bool {
 // run is the state of Run.
 type run struct {
 	Config
-	folder   folder
-	left     map[string]left      // by the name of a chain
-	failures int                  // since a chain was last complete
-	trouble  string               // the newest that was reported
-	own      sync.Map             // names of the chains that this run has begun
-	writes   atomic.Bool          // whether it has begun to write
-	room     atomic.Pointer[room] // that the newest snapshot needs; nil until one has begun
-	damaged  map[string]time.Time // members, and when their snapshot could not be restored
+	folder       folder
+	left         map[string]left      // by the name of a chain
+	failures     int                  // since a chain was last complete
+	trouble      string               // the newest that was reported
+	own          sync.Map             // names of the chains that this run has begun
+	writes       atomic.Bool          // whether it has begun to write
+	noAuthStatus sync.Once            // warns of a source that does not report changes of users
+	room         atomic.Pointer[room] // that the newest snapshot needs; nil until one has begun
+	damaged      map[string]time.Time // members, and when their snapshot could not be restored
 }
 
 // room is what a snapshot takes on the disk.
@@ -115,6 +120,9 @@ var errLost = errors.New("the folder does not answer: the newest revisions may b
 func Run(ctx context.Context, c Config) error {
 	if c.now == nil {
 		c.now = time.Now
+	}
+	if c.Warn == nil {
+		c.Warn = c.Report
 	}
 	if c.chainAge == 0 {
 		c.chainAge = chainAge
@@ -251,6 +259,12 @@ func (p patient) Newest(ctx context.Context) (source.Position, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	return p.Source.Newest(ctx)
+}
+
+func (p patient) AuthVersion(ctx context.Context) (chain.AuthVersion, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return p.Source.AuthVersion(ctx)
 }
 
 func (p patient) LeaseTTL(ctx context.Context, id int64) (int64, error) {

@@ -21,6 +21,7 @@ type session struct {
 	events        chan event // from keepers, of which each sends three at most
 	current, next *keeper
 	again         <-chan time.Time // when to begin a chain again
+	diverged      bool             // the source lacks history that the newest complete chain has
 }
 
 // event is what a keeper tells its session.
@@ -101,7 +102,8 @@ func (s *session) begin(ctx context.Context) {
 		s.again = time.After(wait)
 		return
 	}
-	s.next = s.start(ctx, func(ctx context.Context, k *keeper) error { return k.begin(ctx) })
+	diverged := s.diverged
+	s.next = s.start(ctx, func(ctx context.Context, k *keeper) error { return k.begin(ctx, diverged) })
 }
 
 // handle returns the error that ends the session. Keepers that were replaced have no say.
@@ -112,6 +114,10 @@ func (s *session) handle(ctx context.Context, e event) error {
 		s.begin(ctx)
 	case e.what == ended && e.from == s.current && errors.Is(e.err, errUnfit):
 		s.Report("%v. A new chain begins", e.err)
+		if s.diverged = errors.Is(e.err, errDiverged); s.diverged {
+			s.Warn("%s lacks history that %s has. Both histories are kept; `quorumctl backup status` says how to choose one", s.member,
+				e.from.chain.Name)
+		}
 		if s.current = nil; s.next == nil {
 			s.begin(ctx)
 		}
@@ -136,7 +142,7 @@ func (s *session) handle(ctx context.Context, e event) error {
 // replace ends the old chain, as the new one has all that was written, and deletes what is too old.
 func (s *session) replace() error {
 	s.leave(s.current)
-	s.current, s.next = s.next, nil
+	s.current, s.next, s.diverged = s.next, nil, false
 	retired, err := s.folder.retire(s.current.chain, s.Keep, s.now())
 	if retired != "" {
 		s.Report("%s is deleted: it ended too long ago to be kept", retired)

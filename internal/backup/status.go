@@ -17,13 +17,14 @@ import (
 // State is what a chain can be restored to.
 type State struct {
 	chain.Chain
-	Bytes    int64       // of all its files
-	Snapshot int64       // revision of the snapshot; 0 if there is none that can be read
-	Last     int64       // the newest revision that can be restored
-	LastTime time.Time   // when it came; zero if it is the snapshot's
-	Mark     *chain.Mark // up to where the chain was complete, if that is known
-	Damage   error       // why there is no snapshot, or why what Mark promises is not there
-	Unread   bool        // only Bytes and Mark are known
+	Bytes    int64          // of all its files
+	Snapshot int64          // revision of the snapshot; 0 if there is none that can be read
+	Last     int64          // the newest revision that can be restored
+	LastTime time.Time      // when it came; zero if it is the snapshot's
+	Mark     *chain.Mark    // up to where the chain was complete, if that is known
+	Damage   error          // why there is no snapshot, or why what Mark promises is not there
+	Journal  *chain.Journal // never nil
+	Unread   bool           // only Bytes, Mark and Journal are known
 }
 
 // Current is the time up to which all that was written can be restored, if that is known.
@@ -92,7 +93,10 @@ func (f folder) glance(c chain.Chain) (State, error) {
 	if err != nil {
 		s.Damage = err
 	}
-	return s, nil
+	if s.Journal, err = c.Journal(f.fs()); errors.Is(err, chain.ErrNewer) {
+		s.Journal, s.Damage, err = new(chain.Journal), err, nil
+	}
+	return s, err
 }
 
 func (f folder) examine(ctx context.Context, c chain.Chain, moves func()) (State, error) {

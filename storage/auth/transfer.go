@@ -56,18 +56,42 @@ func (s *State) ownBytes(bucket, key []byte) int {
 // Import reads the users and roles of a file that etcd or [Export] has written. The change has all rows of a new state file. Whoever got a
 // token or a password from the old cluster has it from before the present auth revision.
 func Import(tx *bbolt.Tx) (Change, error) {
-	c := Change{State: New()}
-	s := c.State
+	revision, enabled := StoredStatus(tx)
+	return ImportRecords(revision, enabled, StoredRecords(tx, backend.AuthUsers), StoredRecords(tx, backend.AuthRoles))
+}
+
+// StoredStatus returns the auth revision of a snapshot file, and whether authentication is enabled in it.
+func StoredStatus(tx *bbolt.Tx) (revision uint64, enabled bool) {
+	revision = New().Revision
 	if b := tx.Bucket(backend.Auth); b != nil {
-		s.Enabled = string(b.Get(keyEnabled)) == "\x01"
-		if revision := b.Get(keyRevision); len(revision) == 8 {
-			s.Revision = max(s.Revision, binary.BigEndian.Uint64(revision))
+		enabled = string(b.Get(keyEnabled)) == "\x01"
+		if stored := b.Get(keyRevision); len(stored) == 8 {
+			revision = max(revision, binary.BigEndian.Uint64(stored))
 		}
 	}
-	if err := c.importRoles(tx.Bucket(backend.AuthRoles)); err != nil {
+	return revision, enabled
+}
+
+// Records calls visit with each user, or each role, in etcd's encoding.
+type Records func(visit func(name, record []byte) error) error
+
+// StoredRecords returns the records in a bucket of a snapshot file. The bucket may be missing.
+func StoredRecords(tx *bbolt.Tx, bucket []byte) Records {
+	if b := tx.Bucket(bucket); b != nil {
+		return b.ForEach
+	}
+	return func(func(_, _ []byte) error) error { return nil }
+}
+
+// ImportRecords is [Import] for records that were copied out of a snapshot file.
+func ImportRecords(revision uint64, enabled bool, users, roles Records) (Change, error) {
+	c := Change{State: New()}
+	s := c.State
+	s.Revision, s.Enabled = revision, enabled
+	if err := c.importRoles(roles); err != nil {
 		return Change{}, fmt.Errorf("import roles: %w", err)
 	}
-	if err := c.importUsers(tx.Bucket(backend.AuthUsers)); err != nil {
+	if err := c.importUsers(users); err != nil {
 		return Change{}, fmt.Errorf("import users: %w", err)
 	}
 	if s.IsNew() {
@@ -82,8 +106,8 @@ func Import(tx *bbolt.Tx) (Change, error) {
 	return c, nil
 }
 
-func (c *Change) importRoles(b *bbolt.Bucket) error {
-	return importAll(b, func(name string, r *authpb.Role) {
+func (c *Change) importRoles(records Records) error {
+	return importAll(records, func(name string, r *authpb.Role) {
 		var list []permission
 		for _, p := range r.GetKeyPermission() {
 			list = append(list, permission{p.GetKey(), p.GetRangeEnd(), p.GetPermType()})
@@ -103,8 +127,8 @@ func (c *Change) importRoles(b *bbolt.Bucket) error {
 	})
 }
 
-func (c *Change) importUsers(b *bbolt.Bucket) error {
-	return importAll(b, func(name string, r *authpb.User) {
+func (c *Change) importUsers(records Records) error {
+	return importAll(records, func(name string, r *authpb.User) {
 		roles := slices.Compact(slices.Sorted(slices.Values(r.GetRoles())))
 		roles = slices.DeleteFunc(roles, func(role string) bool { return role != root && c.State.Role(role) == nil })
 		c.setUser(&User{
@@ -113,16 +137,13 @@ func (c *Change) importUsers(b *bbolt.Bucket) error {
 	})
 }
 
-// importAll calls take with each record of a bucket, which may be missing.
+// importAll calls take with each record.
 func importAll[M any, P interface {
 	*M
 	proto.Message
 	GetName() []byte
-}](b *bbolt.Bucket, take func(name string, record P)) error {
-	if b == nil {
-		return nil
-	}
-	return b.ForEach(func(key, value []byte) error {
+}](records Records, take func(name string, record P)) error {
+	return records(func(key, value []byte) error {
 		record := P(new(M))
 		if err := proto.Unmarshal(value, record); err != nil || !bytes.Equal(record.GetName(), key) {
 			return fmt.Errorf("record %q, %d bytes: %w", key, len(value), backend.ErrDamaged)

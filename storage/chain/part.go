@@ -11,6 +11,8 @@ import (
 type Limits struct {
 	Revision int64     // the last one that is wanted
 	Time     time.Time // nothing that was written later is wanted
+	// Written is a revision that was written before Time, even if the backup received it later. See [Journal.WrittenBy].
+	Written int64
 }
 
 // Part is a history up to a limit.
@@ -42,7 +44,7 @@ func (p *Part) Read() (Record, error) {
 		return r, &GapError{Last: p.Last(), Before: p.Damage()}
 	case err != nil:
 		return r, err
-	case r.Revision != nil && !p.limits.Time.IsZero() && r.Time.After(p.limits.Time):
+	case r.Revision != nil && !p.limits.Time.IsZero() && r.Time.After(p.limits.Time) && r.Number() > p.limits.Written:
 		p.Left = r
 		return Record{}, io.EOF
 	case r.Revision != nil:

@@ -37,6 +37,8 @@ type Record struct {
 	Time     time.Time // at which it came, to the millisecond
 	Revision *pb.WatchResponse
 	Lease    *pb.LeaseGrantRequest
+	// GuessedTTL is set for a lease that had ended before the backup could read its TTL.
+	GuessedTTL bool
 }
 
 // Number is the revision of a record that has one, or 0.
@@ -47,45 +49,68 @@ func (r Record) Number() int64 {
 	return 0
 }
 
+// guessedField is a protobuf field that etcd does not define: number 1000, the varint 1. It follows a lease whose TTL is a guess.
+const guessedField = "\xc0\x3e\x01"
+
 // Append appends the record as a file has it.
 func (r Record) Append(b []byte) ([]byte, error) {
 	kind, content := byte(kindRevision), proto.Message(r.Revision)
 	if r.Revision == nil {
 		kind, content = kindLease, r.Lease
 	}
+	return appendFrame(b, kind, r.Time, func(b []byte) ([]byte, error) {
+		b, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(b, content)
+		if r.GuessedTTL {
+			b = append(b, guessedField...)
+		}
+		return b, err
+	})
+}
+
+// frame is a record of any file of a chain, with its content still encoded.
+type frame struct {
+	kind    byte
+	time    time.Time
+	content []byte
+}
+
+func appendFrame(b []byte, kind byte, at time.Time, appendContent func([]byte) ([]byte, error)) ([]byte, error) {
 	start := len(b)
 	b = append(b, make([]byte, headBytes)...)
-	b = binary.LittleEndian.AppendUint64(append(b, kind), uint64(r.Time.UnixMilli()))
-	b, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(b, content)
+	b = binary.LittleEndian.AppendUint64(append(b, kind), uint64(at.UnixMilli()))
+	whole, err := appendContent(b)
 	if err != nil {
 		return b[:start], fmt.Errorf("encode record: %w", err)
 	}
-	rest := b[start+headBytes:]
-	binary.LittleEndian.PutUint32(b[start:], uint32(len(rest)))
-	binary.LittleEndian.PutUint32(b[start+4:], crc32.Checksum(rest, castagnoli))
-	return b, nil
+	rest := whole[start+headBytes:]
+	binary.LittleEndian.PutUint32(whole[start:], uint32(len(rest)))
+	binary.LittleEndian.PutUint32(whole[start+4:], crc32.Checksum(rest, castagnoli))
+	return whole, nil
 }
 
 // Reader reads the records of one file.
 type Reader struct {
 	in     *bufio.Reader
-	offset int64
+	offset int64 // of the record that was read last
+	next   int64 // offset of the record after it
 }
 
 // NewReader reads the beginning of a file. The error matches io.EOF for one that is empty, as a crash may leave it.
-func NewReader(r io.Reader) (*Reader, error) {
+func NewReader(r io.Reader) (*Reader, error) { return newReader(r, Magic) }
+
+func newReader(r io.Reader, want string) (*Reader, error) {
 	in := bufio.NewReaderSize(r, 64<<10)
 	var magic [len(Magic)]byte
 	if n, err := io.ReadFull(in, magic[:]); err != nil {
-		if errors.Is(err, io.ErrUnexpectedEOF) && string(magic[:n]) == Magic[:n] {
+		if errors.Is(err, io.ErrUnexpectedEOF) && string(magic[:n]) == want[:n] {
 			err = io.EOF
 		}
 		return nil, err
 	}
 	switch {
-	case string(magic[:]) == Magic:
-		return &Reader{in, int64(len(Magic))}, nil
-	case string(magic[:7]) == Magic[:7] && magic[7] > Magic[7]:
+	case string(magic[:]) == want:
+		return &Reader{in: in, next: int64(len(want))}, nil
+	case string(magic[:7]) == want[:7] && magic[7] > want[7]:
 		return nil, ErrNewer
 	}
 	return nil, fmt.Errorf("no file of revisions: %w", ErrDamaged)
@@ -93,24 +118,13 @@ func NewReader(r io.Reader) (*Reader, error) {
 
 // Next returns the next record. The error is io.EOF behind the last one, and matches ErrDamaged when something else follows.
 func (r *Reader) Next() (Record, error) {
-	var head [headBytes]byte
-	if _, err := io.ReadFull(r.in, head[:]); err != nil {
-		return Record{}, r.ended(err)
-	}
-	length := binary.LittleEndian.Uint32(head[:])
-	if length < metaBytes {
-		return Record{}, r.damaged("a record of %d bytes", length)
-	}
-	rest, err := readAll(r.in, int64(length))
+	f, err := r.frame()
 	if err != nil {
-		return Record{}, r.ended(err)
+		return Record{}, err
 	}
-	if sum := binary.LittleEndian.Uint32(head[4:]); sum != crc32.Checksum(rest, castagnoli) {
-		return Record{}, r.damaged("checksum")
-	}
-	record := Record{Time: time.UnixMilli(int64(binary.LittleEndian.Uint64(rest[1:]))).UTC()}
+	record := Record{Time: f.time}
 	var content proto.Message
-	switch rest[0] {
+	switch f.kind {
 	case kindRevision:
 		record.Revision = &pb.WatchResponse{}
 		content = record.Revision
@@ -118,16 +132,41 @@ func (r *Reader) Next() (Record, error) {
 		record.Lease = &pb.LeaseGrantRequest{}
 		content = record.Lease
 	default:
-		return Record{}, fmt.Errorf("offset %d: a record of kind %d: %w", r.offset, rest[0], ErrNewer)
+		return Record{}, fmt.Errorf("offset %d: a record of kind %d: %w", r.offset, f.kind, ErrNewer)
 	}
-	if err := proto.Unmarshal(rest[metaBytes:], content); err != nil {
+	if err := proto.Unmarshal(f.content, content); err != nil {
 		return Record{}, r.damaged("%v", err)
 	}
 	if record.Lease == nil && record.Number() == 0 {
 		return Record{}, r.damaged("a revision without changes")
 	}
-	r.offset += headBytes + int64(length)
+	if record.Lease != nil && string(record.Lease.ProtoReflect().GetUnknown()) == guessedField {
+		record.GuessedTTL = true
+		record.Lease.ProtoReflect().SetUnknown(nil)
+	}
 	return record, nil
+}
+
+// frame reads the next record and verifies its checksum.
+func (r *Reader) frame() (frame, error) {
+	r.offset = r.next
+	var head [headBytes]byte
+	if _, err := io.ReadFull(r.in, head[:]); err != nil {
+		return frame{}, r.ended(err)
+	}
+	length := binary.LittleEndian.Uint32(head[:])
+	if length < metaBytes {
+		return frame{}, r.damaged("a record of %d bytes", length)
+	}
+	rest, err := readAll(r.in, int64(length))
+	if err != nil {
+		return frame{}, r.ended(err)
+	}
+	if sum := binary.LittleEndian.Uint32(head[4:]); sum != crc32.Checksum(rest, castagnoli) {
+		return frame{}, r.damaged("checksum")
+	}
+	r.next += headBytes + int64(length)
+	return frame{rest[0], time.UnixMilli(int64(binary.LittleEndian.Uint64(rest[1:]))).UTC(), rest[metaBytes:]}, nil
 }
 
 // ended is the error for a file that ends where a record should go on. io.EOF is for one that ends between records.

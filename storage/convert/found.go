@@ -11,8 +11,8 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/apply"
-	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/storage/backend"
+	"github.com/quorumkv/quorumkv/storage/chain"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/founding"
 	"github.com/quorumkv/quorumkv/storage/lease"
@@ -34,6 +34,8 @@ type Options struct {
 	Revisions Revisions
 	// Later returns what has changed since the snapshot, which has that revision; nil if only the snapshot is wanted.
 	Later func(snapshot int64) (Changes, error)
+	// Auth returns the users for a restore that ends at that revision. If it is nil or returns nil, they are those of the snapshot.
+	Auth func(revision int64) *chain.Auth
 	// WithoutAuth leaves out users and roles, also if authentication is on.
 	WithoutAuth bool
 	// Rand draws what is to be different in each directory.
@@ -53,6 +55,10 @@ type Founded struct {
 	Leases          int   `json:"leases"`
 	Users           int   `json:"users,omitempty"`
 	Roles           int   `json:"roles,omitempty"`
+	// AuthEnabled says whether the new cluster requires authentication.
+	AuthEnabled bool `json:"authEnabled,omitempty"`
+	// GuessedLeases have keys, and a TTL that a continuous backup had to guess.
+	GuessedLeases int `json:"guessedLeases,omitempty"`
 	// LiveBytes is what counts towards the quota.
 	LiveBytes int64    `json:"liveBytes"`
 	Snapshot  Snapshot `json:"snapshot"`
@@ -117,7 +123,7 @@ func (s *Source) makeStates(to []env.FS, cluster founding.Cluster, o Options, f 
 	o.Together(
 		func() { hashed = s.hash(old, &f.Snapshot) },
 		func() {
-			if base, made = makeState(m, cluster, o, f); made == nil {
+			if base, made = s.makeState(m, cluster, o, f); made == nil {
 				made = others.finish()
 			}
 		},
@@ -187,10 +193,7 @@ func (s *Source) adopt(db *backend.DB, others *copies, o Options, f *Founded) (*
 	}
 	kv := m.View().KV
 	r.Revision, r.CompactRevision, r.LostLeases = kv.Revision(), kv.CompactRevision(), lost
-	if !o.WithoutAuth {
-		err = s.copyUsers(m)
-	}
-	return m, err
+	return m, nil
 }
 
 // hash is for whoever compares what was restored with a server.
@@ -203,11 +206,14 @@ func (s *Source) hash(kv *mvcc.View, r *Snapshot) error {
 }
 
 // makeState turns an adopted state into that of the new cluster, and returns where its logs begin.
-func makeState(m *apply.Machine, cluster founding.Cluster, o Options, f *Founded) (base founding.Base, err error) {
+func (s *Source) makeState(m *apply.Machine, cluster founding.Cluster, o Options, f *Founded) (base founding.Base, err error) {
 	if o.Later != nil {
-		if err := repeat(m, o); err != nil {
+		if f.GuessedLeases, err = repeat(m, o); err != nil {
 			return base, err
 		}
+	}
+	if err := s.copyUsers(m, o, f); err != nil {
+		return base, err
 	}
 	begin, err := o.Revisions.after(m.Revision())
 	if err != nil {
@@ -224,18 +230,8 @@ func makeState(m *apply.Machine, cluster founding.Cluster, o Options, f *Founded
 	f.Revision, f.CompactRevision, f.LiveBytes = kv.Revision(), kv.CompactRevision(), kv.LiveBytes()
 	f.Keys, f.Leases = kv.Keys(), len(m.Leases())
 	f.Users, f.Roles = len(m.View().Auth.Users()), len(m.View().Auth.Roles())
+	f.AuthEnabled = m.View().Auth.Enabled
 	return base, err
-}
-
-// copyUsers takes over users and roles.
-func (s *Source) copyUsers(m *apply.Machine) error {
-	return s.file.Read(func(tx *bbolt.Tx) error {
-		users, err := auth.Import(tx)
-		if err == nil {
-			m.AdoptUsers(users)
-		}
-		return err
-	})
 }
 
 // copyTo writes the key space to db, and returns the leases.

@@ -25,31 +25,43 @@ type BrokenError struct {
 func (e *BrokenError) Error() string { return fmt.Sprintf("behind revision %d: %v", e.Last, e.Err) }
 func (e *BrokenError) Unwrap() error { return e.Err }
 
-// repeat makes the changes after the snapshot again. No time passes meanwhile, so no lease ends.
-func repeat(m *apply.Machine, o Options) error {
+// repeat makes the changes after the snapshot again. No time passes meanwhile, so no lease ends. It returns the number of leases
+// that have keys in the end and whose TTL is a guess.
+func repeat(m *apply.Machine, o Options) (guessedLeases int, err error) {
 	changes, err := o.Later(m.Revision())
 	if err != nil {
-		return err
+		return 0, err
 	}
+	var guessed []int64
 	for {
 		last := m.Revision()
 		r, err := changes.Read()
 		switch {
 		case errors.Is(err, io.EOF):
-			return nil
+			for _, id := range guessed {
+				if keys, _ := m.LeaseKeys(id); len(keys) > 0 {
+					guessedLeases++
+				}
+			}
+			return guessedLeases, nil
 		case err != nil:
 		case r.Lease != nil:
+			if r.GuessedTTL {
+				if _, known := m.LeaseKeys(r.Lease.GetID()); !known {
+					guessed = append(guessed, r.Lease.GetID())
+				}
+			}
 			err = m.RepeatGrant(lease.Lease{ID: r.Lease.GetID(), TTL: r.Lease.GetTTL()})
 		default:
 			err = m.Repeat(r.Revision.GetEvents())
 		}
 		if err != nil {
-			return &BrokenError{last, err}
+			return 0, &BrokenError{last, err}
 		}
 		if b := m.Backlog(); b.Bytes >= batchBytes || b.Ops >= batchDeletes {
 			o.Copied(b.Bytes)
 			if err := m.Flush(); err != nil {
-				return err
+				return 0, err
 			}
 		}
 	}

@@ -31,6 +31,9 @@ The command runs until it is stopped. When it loses its server, or the folder ta
 goes on where it was. Once a day, and whenever it cannot go on, it begins a new chain with a new snapshot. It then deletes the
 oldest chain, if that ended longer ago than --keep says.
 
+Changes to users, roles and the authentication setting are saved too. After each, the command downloads a temporary snapshot,
+so the folder needs room for one more. With authentication enabled, the command needs a user with the role root.
+
 The files have every value that was ever written, in clear. Only their owner may read them. Started a second time on the same
 folder, the command takes over, and the first one ends with exit code 5.`
 
@@ -93,7 +96,7 @@ func newRun(run *program.Run) *cobra.Command {
 		var member atomic.Value // that was asked last
 		member.Store("")
 		err = backup.Run(stop.Ctx, backup.Config{
-			Folder: to, Keep: time.Duration(keep), Report: say,
+			Folder: to, Keep: time.Duration(keep), Report: say, Warn: run.Warnf,
 			Begins: func(cluster uint64, chain string) {
 				fmt.Fprintf(run.Stderr, "Saving a snapshot of cluster %x in %s\n", cluster, filepath.Join(to, chain))
 			},
@@ -154,6 +157,9 @@ func inWords(member string, err error) string {
 func explain(err error, folder string) error {
 	var f *exit.Error
 	if errors.As(err, &f) {
+		if source.IsDenied(err) {
+			f.Hint("%s", backup.NeedsRoot)
+		}
 		return f
 	}
 	f = exit.Errorf(exit.Failure, "%w", err)
@@ -170,7 +176,7 @@ func explain(err error, folder string) error {
 	case source.Code(err) == codes.Unimplemented:
 		f.Hint("this server sends no snapshots: it is too old, or --endpoints names something else")
 	case source.Code(err) == codes.PermissionDenied, source.Code(err) == codes.Unauthenticated, source.Code(err) == codes.InvalidArgument:
-		f.Hint("log in as a user with the role root: --user name:password")
+		f.Hint("log in as a user with the role root: --user name:password").Hint("%s", backup.NeedsRoot)
 	}
 	return f
 }

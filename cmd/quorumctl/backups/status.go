@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"text/tabwriter"
@@ -18,6 +19,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
 // lateAfter is how old the newest mark of a backup that works can be: it is made every ten seconds.
@@ -31,8 +33,10 @@ const statusHelp = `Read the files of a continuous backup, and list what can be 
 All of it is tried, as a restore does, but nothing is written. This takes as long as the disk needs for all of the files. --quick only reads up to where the
 backup was complete, which shows whether it goes on. No server is asked.
 
-The exit code is 0 when the backup has all that was written until a minute ago, 1 when it has not, for any cluster in the folder,
-and 2 when the folder cannot be read.`
+GAP lines are periods that a restore by time cannot resolve. INCOMPLETE lines are missing changes to users and roles.
+
+The exit code is 0 when the backup has all that was written until a minute ago. It is 1 when it has not, for any cluster in the
+folder, or when the source of the backup has lost history (CONFLICT). It is 2 when the folder cannot be read.`
 
 func newStatus(run *program.Run) *cobra.Command {
 	var quick bool
@@ -53,7 +57,7 @@ func newStatus(run *program.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		all, err := examine(cmd.Context(), args[0], quick)
+		all, lineages, err := examine(cmd.Context(), args[0], quick)
 		if err != nil {
 			f := exit.Errorf(datadir.ExitNotDone, "%w", err)
 			switch explained := new(exit.Error); {
@@ -66,7 +70,7 @@ func newStatus(run *program.Run) *cobra.Command {
 			}
 			return f
 		}
-		r := newReport(args[0], all, time.Now())
+		r := newReport(args[0], all, lineages, time.Now())
 		if err := printer.Print(r, r.write); err != nil {
 			return err
 		}
@@ -82,10 +86,11 @@ func newStatus(run *program.Run) *cobra.Command {
 const patience = time.Minute
 
 // examine ends when a share hangs: whoever calls the command again and again wants to know just that.
-func examine(ctx context.Context, folder string, quick bool) ([]backup.State, error) {
+func examine(ctx context.Context, folder string, quick bool) ([]backup.State, [][]chain.Chain, error) {
 	type result struct {
-		all []backup.State
-		err error
+		all      []backup.State
+		lineages [][]chain.Chain
+		err      error
 	}
 	done, late := make(chan result, 1), time.NewTimer(patience)
 	defer late.Stop()
@@ -96,21 +101,26 @@ func examine(ctx context.Context, folder string, quick bool) ([]backup.State, er
 		} else {
 			r.all, r.err = backup.Examine(ctx, folder, func() { late.Reset(patience) })
 		}
+		if r.err == nil {
+			r.lineages, r.err = chain.Lineages(os.DirFS(folder))
+		}
 		done <- r
 	}()
 	select {
 	case r := <-done:
-		return r.all, r.err
+		return r.all, r.lineages, r.err
 	case <-late.C:
-		return nil, exit.Errorf(datadir.ExitNotDone, "%s does not answer", folder).Hint("is its disk or its network share all right?")
+		return nil, nil, exit.Errorf(datadir.ExitNotDone, "%s does not answer", folder).Hint("is its disk or its network share all right?")
 	}
 }
 
 // report is what `backup status` prints.
 type report struct {
-	Current  bool            `json:"current"`
-	Clusters []clusterReport `json:"clusters"`
-	Chains   []chainReport   `json:"chains"`
+	Current   bool             `json:"current"`
+	Clusters  []clusterReport  `json:"clusters"`
+	Chains    []chainReport    `json:"chains"`
+	Gaps      []gapReport      `json:"gaps,omitempty"`
+	Conflicts []conflictReport `json:"conflicts,omitempty"`
 
 	folder string
 }
@@ -124,6 +134,7 @@ type clusterReport struct {
 
 	age    time.Duration
 	unread bool
+	lacks  bool // changes to users
 }
 
 // chainReport leaves out what is not known.
@@ -134,14 +145,16 @@ type chainReport struct {
 	LastTime *time.Time `json:"last_time,omitempty"`
 	Bytes    int64      `json:"bytes"`
 	Damage   string     `json:"damage,omitempty"`
+	Lacks    string     `json:"lacks,omitempty"` // changes to users that a restore of the whole chain would not have
 
 	unread bool
 }
 
-func newReport(folder string, all []backup.State, now time.Time) report {
+func newReport(folder string, all []backup.State, lineages [][]chain.Chain, now time.Time) report {
 	r := report{folder: folder, Clusters: []clusterReport{}, Chains: []chainReport{}}
+	r.Gaps, r.Conflicts = findGaps(all), findConflicts(lineages)
 	for _, s := range all {
-		c := chainReport{Name: s.Name, Snapshot: s.Snapshot, Last: s.Last, Bytes: s.Bytes, unread: s.Unread}
+		c := chainReport{Name: s.Name, Snapshot: s.Snapshot, Last: s.Last, Bytes: s.Bytes, Lacks: authLacks(s), unread: s.Unread}
 		if s.Unread && s.Mark != nil {
 			c.Last = s.Mark.Revision
 		}
@@ -154,9 +167,9 @@ func newReport(folder string, all []backup.State, now time.Time) report {
 		r.Chains = append(r.Chains, c)
 	}
 	newest := backup.Newest(all)
-	r.Current = len(newest) > 0
+	r.Current = len(newest) > 0 && len(r.Conflicts) == 0
 	for _, s := range newest {
-		c := clusterReport{ID: fmt.Sprintf("%x", s.ClusterID), Chain: s.Name, unread: s.Unread}
+		c := clusterReport{ID: fmt.Sprintf("%x", s.ClusterID), Chain: s.Name, unread: s.Unread, lacks: authLacks(s) != ""}
 		if until, ok := s.Current(); ok {
 			c.Complete, c.age = &until, now.Sub(until)
 			c.Current = c.age <= lateAfter
@@ -165,6 +178,13 @@ func newReport(folder string, all []backup.State, now time.Time) report {
 		r.Clusters = append(r.Clusters, c)
 	}
 	return r
+}
+
+func authLacks(s backup.State) string {
+	if s.Mark == nil {
+		return ""
+	}
+	return backup.AuthLacks(s.Chain, s.Journal, *s.Mark, s.Journal.ChooseAuth(max(s.Last, s.Mark.Revision), chain.Limits{}))
 }
 
 const timeLayout = "2006-01-02 15:04:05"
@@ -193,20 +213,36 @@ func (r report) write(out io.Writer) {
 		if c.Damage != "" {
 			fmt.Fprintf(out, "DAMAGED: %s: %s\n", c.Name, c.Damage)
 		}
+		if c.Lacks != "" {
+			fmt.Fprintf(out, "INCOMPLETE: %s: %s\n", c.Name, c.Lacks)
+		}
+	}
+	for _, gap := range r.Gaps {
+		gap.write(out)
+	}
+	for _, conflict := range r.Conflicts {
+		conflict.write(out, r.folder)
 	}
 	for _, c := range r.Clusters {
+		except := ""
+		if c.lacks {
+			except = ", except for the changes to users named above"
+		}
 		switch {
 		case c.Complete == nil:
 			fmt.Fprintf(out, "LATE: cluster %s: the newest chain, %s, is damaged. Start `quorumctl backup run` again: it begins a new one\n",
 				c.ID, c.Chain)
 		case c.Current && c.unread:
-			fmt.Fprintf(out, "Cluster %s: everything written until %s is there, if the files are whole: --quick does not read them\n", c.ID,
-				c.Complete.UTC().Format(timeLayout))
+			fmt.Fprintf(out, "Cluster %s: everything written until %s is there%s, if the files are whole: --quick does not read them\n", c.ID,
+				c.Complete.UTC().Format(timeLayout), except)
 		case c.Current:
-			fmt.Fprintf(out, "Cluster %s: everything written until %s is there\n", c.ID, c.Complete.UTC().Format(timeLayout))
+			fmt.Fprintf(out, "Cluster %s: everything written until %s is there%s\n", c.ID, c.Complete.UTC().Format(timeLayout), except)
 		default:
-			fmt.Fprintf(out, "LATE: cluster %s: nothing is there that was written in the last %v. Is `quorumctl backup run` running?\n",
-				c.ID, c.age.Round(time.Second))
+			missing := "nothing is there that was written"
+			if c.lacks { // keys may still arrive
+				missing = "the backup has not been complete"
+			}
+			fmt.Fprintf(out, "LATE: cluster %s: %s in the last %v. Is `quorumctl backup run` running?\n", c.ID, missing, c.age.Round(time.Second))
 			if slices.ContainsFunc(r.Clusters, func(other clusterReport) bool { return other.Current }) {
 				old := filepath.Join(r.folder, "old")
 				fmt.Fprintf(out, "      If a restore has put another cluster in its place, move its chains away: mkdir -p %s && mv %s %s\n", old,

@@ -2,11 +2,9 @@ package snapshots
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
@@ -17,10 +15,12 @@ import (
 // chainSource is a chain of a continuous backup that is to be restored.
 type chainSource struct {
 	chain.Chain
-	folder string // in which it is
-	mark   chain.Mark
-	limits chain.Limits
-	part   *chain.Part // set by later
+	folder  string // in which it is
+	mark    chain.Mark
+	limits  chain.Limits
+	journal *chain.Journal
+	part    *chain.Part      // set by later
+	users   chain.AuthChoice // set by auth
 }
 
 func (c *chainSource) base() string { return filepath.Join(c.folder, c.Name, chain.BaseName) }
@@ -36,6 +36,12 @@ func (c *chainSource) later(snapshot int64) (convert.Changes, error) {
 	}
 	c.part = h.Part(c.mark, c.limits)
 	return c.part, nil
+}
+
+// auth returns the users that belong to the last restored revision.
+func (c *chainSource) auth(revision int64) *chain.Auth {
+	c.users = c.journal.ChooseAuth(revision, c.limits)
+	return c.users.Auth
 }
 
 // findChain returns the chain to restore, or nil if name is no folder of a continuous backup.
@@ -63,33 +69,11 @@ func (f *restoreFlags) findChain(name string) (*chainSource, error) {
 		return nil, exit.Errorf(exit.BadArgs, "--revision needs the name of a chain, because others may have the same revision").
 			Hint("`quorumctl backup status %s` lists them; for example: %s", name, filepath.Join(name, all[len(all)-1].Name))
 	}
-	newest, until := map[uint64]chain.Chain{}, map[uint64]time.Time{} // by cluster
-	for _, c := range all {
-		mark, complete, err := c.Complete(os.DirFS(full))
-		if err == nil && complete && (limits.Time.IsZero() || !c.Began.After(limits.Time)) {
-			newest[c.ClusterID], until[c.ClusterID] = c, mark.Time
-		}
+	c, err := chooseChain(name, limits.Time)
+	if err != nil {
+		return nil, err
 	}
-	switch len(newest) {
-	case 0:
-		what := "%s has no complete backup"
-		if !limits.Time.IsZero() {
-			what = "%s has no complete backup that began before then"
-		}
-		return nil, exit.Errorf(exit.Failure, what, name).Hint("see `quorumctl backup status %s`", name)
-	case 1:
-		for _, c := range newest {
-			return newChainSource(full, c, limits)
-		}
-	}
-	var names []string
-	for _, c := range all {
-		if newest[c.ClusterID] == c {
-			names = append(names, fmt.Sprintf("%s (up to %s UTC)", filepath.Join(name, c.Name), until[c.ClusterID].UTC().Format(time.DateTime)))
-		}
-	}
-	return nil, exit.Errorf(exit.Failure, "%s has backups of %d clusters", name, len(newest)).
-		Hint("name the chain to restore; the newest of each are %s", strings.Join(names, ", "))
+	return newChainSource(full, c, limits)
 }
 
 func newChainSource(folder string, c chain.Chain, limits chain.Limits) (*chainSource, error) {
@@ -97,7 +81,14 @@ func newChainSource(folder string, c chain.Chain, limits chain.Limits) (*chainSo
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && limits == (chain.Limits{}) {
 		return nil, exit.Errorf(exit.Failure, "%w", err).Hint("see `quorumctl backup status %s`", folder)
 	}
-	return &chainSource{Chain: c, folder: folder, mark: mark, limits: limits}, nil
+	journal, err := c.Journal(os.DirFS(folder))
+	if err != nil {
+		return nil, explain(folder, err)
+	}
+	if !limits.Time.IsZero() {
+		limits.Written = journal.WrittenBy(limits.Time)
+	}
+	return &chainSource{Chain: c, folder: folder, mark: mark, journal: journal, limits: limits}, nil
 }
 
 // timeLayouts are how --time may be written. Without a zone it is UTC, as `backup status` prints it.
@@ -115,39 +106,6 @@ func (f *restoreFlags) limits() (l chain.Limits, err error) {
 	}
 	return l, exit.Errorf(exit.BadArgs, "--time %q is no time", f.time).
 		Hint("write it as 2026-12-18 16:30:00 (UTC) or 2026-12-18T16:30:00+01:00")
-}
-
-// restoredChain says up to where a chain was restored.
-type restoredChain struct {
-	Folder       string     `json:"folder"`
-	LastRevision int64      `json:"lastRevision"`
-	LastTime     *time.Time `json:"lastTime,omitempty"`     // missing if the revision is the snapshot's
-	NextRevision int64      `json:"nextRevision,omitempty"` // the first that --time has left out
-	NextTime     *time.Time `json:"nextTime,omitempty"`
-}
-
-func (c *chainSource) restored() *restoredChain {
-	r := &restoredChain{Folder: filepath.Join(c.folder, c.Name), LastRevision: c.part.Last()}
-	if c.part.End.Revision != nil {
-		r.LastTime = &c.part.End.Time
-	}
-	if c.part.Left.Revision != nil {
-		r.LastRevision = c.part.Left.Number() - 1
-		r.NextRevision, r.NextTime = c.part.Left.Number(), &c.part.Left.Time
-	}
-	return r
-}
-
-func (r *restoredChain) note() string {
-	const layout = "2006-01-02 15:04:05.000"
-	text := fmt.Sprintf("everything up to revision %d is there", r.LastRevision)
-	if r.LastTime != nil {
-		text += fmt.Sprintf(", which came at %s UTC", r.LastTime.Format(layout))
-	}
-	if r.NextTime != nil {
-		text += fmt.Sprintf(". The next one, which came at %s UTC, and all that follow are left out", r.NextTime.Format(layout))
-	}
-	return text
 }
 
 // explainBroken says how far a chain can be restored.

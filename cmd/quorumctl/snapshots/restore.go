@@ -30,7 +30,8 @@ compacted: clients that watch notice it and read everything anew. --exact-revisi
 safe if nobody has written to the old cluster since the snapshot, or watched it.
 
 The folder of a continuous backup can take the place of the file. Its newest chain is restored, with all revisions. --time
-stops before the first revision that came later, --revision behind that one, which needs the folder of a chain.
+stops before the first revision that came later, --revision behind that one, which needs the folder of a chain. Users, roles
+and the authentication setting are restored as they were at that point. A warning names whatever the backup lacks.
 
 Flags that are written for etcdutl work, unless an error says what to do instead.`
 
@@ -103,10 +104,13 @@ type restored struct {
 	Members   []restoredMember `json:"members"`
 	convert.Founded
 	Chain *restoredChain `json:"chain,omitempty"` // of a continuous backup
+	// Warnings say what the new cluster may lack. They are also printed on standard error.
+	Warnings []string `json:"warnings,omitempty"`
 
-	dir        string
-	unverified error
-	exact      bool
+	withoutAuth bool
+	dir         string
+	unverified  error
+	exact       bool
 }
 
 type restoredMember struct {
@@ -126,9 +130,12 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 	if err != nil {
 		return err
 	}
-	opened, later := file, (func(int64) (convert.Changes, error))(nil)
+	opened := file
+	options := convert.Options{
+		Revisions: convert.Revisions{Now: time.Now(), Bump: int64(f.bump), Exact: f.exact}, WithoutAuth: f.withoutAuth,
+	}
 	if chain != nil {
-		opened, later = chain.base(), chain.later
+		opened, options.Later, options.Auth = chain.base(), chain.later, chain.auth
 	}
 	source, err := openFile(run, late, opened, f.skipHashCheck)
 	if err != nil {
@@ -143,10 +150,9 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 	random := first.Rand
 	cluster := founding.Draw(random, members)
 	bar := run.Progress("bytes restored", 0)
-	founded, err := source.Found(made.files(), cluster, convert.Options{
-		Revisions: convert.Revisions{Now: time.Now(), Bump: int64(f.bump), Exact: f.exact}, Later: later, WithoutAuth: f.withoutAuth,
-		Rand: random, Copied: func(bytes int) { bar.Add(bytes); late.Moves() }, Together: first.Together,
-	})
+	options.Rand, options.Together = random, first.Together
+	options.Copied = func(bytes int) { bar.Add(bytes); late.Moves() }
+	founded, err := source.Found(made.files(), cluster, options)
 	bar.Finish()
 	if err != nil {
 		if chain != nil {
@@ -159,15 +165,25 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 	}
 	result := restored{
 		ClusterID: hexID(cluster.ID), Founded: founded, dir: f.dataDir, unverified: source.Unverified, exact: f.exact,
+		withoutAuth: f.withoutAuth,
 	}
 	if chain != nil {
 		result.Chain = chain.restored()
 		file = result.Chain.Folder
+		result.Warnings = append(result.Warnings, chain.keyWarnings(founded)...)
+		if !f.withoutAuth {
+			result.Warnings = append(result.Warnings, chain.authWarnings(founded)...)
+		}
 	}
 	for i, m := range cluster.Members {
 		result.Members = append(result.Members, restoredMember{hexID(m.ID), m.Name, m.PeerURLs, made.each[i].name})
 	}
-	return printer.Print(result, func(w io.Writer) { result.write(w, file) })
+	err = printer.Print(result, func(w io.Writer) { result.write(w, file) })
+	run.Stdout.Flush() // the warnings come last, where they are seen
+	for _, warning := range result.Warnings {
+		run.Warnf("%s", warning)
+	}
+	return err
 }
 
 // explain says why nothing was restored.

@@ -17,9 +17,13 @@ func (r restored) write(w io.Writer, file string) {
 	fmt.Fprintf(w, "%s has what was in %s: %s, %s. It is a new cluster of %s.\n\n", r.dir, file,
 		datadir.Counted(r.Keys, "key"), datadir.Counted(r.Leases, "lease"), datadir.Counted(len(r.Members), "member"))
 	columns := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(columns, "\tsnapshot\tnew cluster\n")
-	fmt.Fprintf(columns, "revision\t%d\t%d\n", r.Snapshot.Revision, r.Revision)
-	fmt.Fprintf(columns, "compacted at\t%s\t%s\n", compacted(r.Snapshot.CompactRevision), compacted(r.CompactRevision))
+	heading, revision, blank := "", "", "" // of the column for the revisions after a chain's snapshot
+	if r.Chain != nil && r.Chain.LastRevision != r.Snapshot.Revision {
+		heading, revision, blank = "restored up to\t", fmt.Sprintf("%d\t", r.Chain.LastRevision), "\t"
+	}
+	fmt.Fprintf(columns, "\tsnapshot\t%snew cluster\n", heading)
+	fmt.Fprintf(columns, "revision\t%d\t%s%d\n", r.Snapshot.Revision, revision, r.Revision)
+	fmt.Fprintf(columns, "compacted at\t%s\t%s%s\n", compacted(r.Snapshot.CompactRevision), blank, compacted(r.CompactRevision))
 	fmt.Fprintf(columns, "HashKV\t%d\t\n", r.Snapshot.HashKV)
 	columns.Flush()
 	for _, note := range r.notes() {
@@ -43,6 +47,9 @@ func (r restored) notes() (notes []string) {
 	s := r.Snapshot
 	if r.Chain != nil {
 		notes = append(notes, r.Chain.note())
+	}
+	if r.Chain != nil && !r.withoutAuth {
+		notes = append(notes, r.Chain.usersNote(r.Founded))
 	}
 	if r.unverified != nil {
 		notes = append(notes, fmt.Sprintf("the file was not verified: %v. It may lack the newest writes", r.unverified))

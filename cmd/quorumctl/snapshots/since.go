@@ -20,6 +20,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
+	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
 // exitChanged is the exit code of `snapshot since` when there are changes. Every error has datadir.ExitNotDone.
@@ -28,7 +29,8 @@ const exitChanged = 1
 const sinceHelp = `List what a running server has changed since a snapshot was taken: QuorumKV or etcd.
 
 This proves that a snapshot has every write, for example before the servers that it came from are stopped for good. Keys that
-went with their lease are counted only: that happens without clients.
+went with their lease are counted only: that happens without clients. Changes to users, roles and the authentication setting
+count as one change; etcd 3.4 does not report them.
 
 The exit code is 0 when nothing else has changed, 1 when something has, and 2 when that cannot be told: the server does not
 answer, has compacted its history since, or has another one than the file.`
@@ -80,7 +82,12 @@ type changes struct {
 	Changes  int64    `json:"changes"`
 	Expired  int64    `json:"expired"` // keys that went with their lease, which are not among Changes
 	Listed   []change `json:"listed"`
+	// AuthChanged says that users, roles or the authentication setting differ from the snapshot's. That counts once among Changes.
+	AuthChanged bool `json:"auth_changed,omitempty"`
+	// AuthUnknown says that the server does not report such changes.
+	AuthUnknown bool `json:"auth_unknown,omitempty"`
 
+	auth  chain.AuthVersion // of the snapshot
 	limit int
 }
 
@@ -105,7 +112,10 @@ func (c *changes) find(ctx context.Context, run *program.Run, set connection.Set
 	}
 	defer session.Close()
 	s := server{Source: source.New(session.ActiveConnection()), patience: set.CommandTimeout, gone: map[int64]bool{}}
-	if err := c.compare(ctx, s, newest); err != nil {
+	if err = c.compare(ctx, s, newest); err == nil {
+		err = c.compareAuth(ctx, s)
+	}
+	if err != nil {
 		var explained *exit.Error
 		switch {
 		case errors.As(err, &explained):
@@ -131,6 +141,11 @@ func (c *changes) readFile(run *program.Run) (newest []*mvccpb.Event, err error)
 		return nil, err
 	}
 	c.Revision, newest, err = file.Newest()
+	if err == nil {
+		var users chain.Auth
+		users, err = file.Auth()
+		c.auth = users.AuthVersion
+	}
 	if err = errors.Join(err, file.Close()); err != nil {
 		return nil, explain(c.File, err)
 	}
@@ -183,6 +198,25 @@ func (c *changes) compare(ctx context.Context, s server, newest []*mvccpb.Event)
 	return nil
 }
 
+// compareAuth compares the version of users and roles, which have no revisions that a watch would report.
+func (c *changes) compareAuth(ctx context.Context, s server) error {
+	ctx, cancel := context.WithTimeout(ctx, s.patience)
+	defer cancel()
+	version, err := s.AuthVersion(ctx)
+	switch {
+	case err != nil:
+		return err
+	case version.Revision == 0:
+		c.AuthUnknown = true
+	case version.Compare(c.auth) < 0:
+		return otherHistory("the server has older users and roles than %s", c.File)
+	case version != c.auth:
+		c.AuthChanged = true
+		c.Changes++
+	}
+	return nil
+}
+
 func otherHistory(format string, args ...any) *exit.Error {
 	return exit.Errorf(datadir.ExitNotDone, format, args...).
 		Hint("it is another cluster, or it was restored from an older state: check --endpoints")
@@ -217,7 +251,12 @@ func (c *changes) write(w io.Writer) {
 	for _, l := range c.Listed {
 		fmt.Fprintf(w, "revision %d: %s %q\n", l.Revision, l.Type, l.Key)
 	}
-	if more := c.Changes - int64(len(c.Listed)); more > 0 {
+	more := c.Changes - int64(len(c.Listed))
+	if c.AuthChanged {
+		more--
+		fmt.Fprintln(w, "users, roles or the authentication setting have changed")
+	}
+	if more > 0 {
 		fmt.Fprintf(w, "... and %d more; --limit 0 lists all\n", more)
 	}
 	if c.Changes == 0 {
@@ -227,6 +266,9 @@ func (c *changes) write(w io.Writer) {
 	}
 	if c.Expired > 0 {
 		fmt.Fprintf(w, "%s went with a lease that has ended.\n", datadir.Counted(c.Expired, "key"))
+	}
+	if c.AuthUnknown {
+		fmt.Fprintln(w, "Users and roles were not compared: this server does not report changes to them (etcd 3.4).")
 	}
 }
 

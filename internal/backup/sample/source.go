@@ -11,6 +11,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
@@ -34,11 +35,12 @@ type Cluster struct {
 	down      bool
 	cutAfter  int  // messages of the next snapshot; -1: none is cut
 	rotten    bool // the next snapshot is that of a damaged member
+	auth      auth
 }
 
 // NewCluster returns an empty cluster.
 func NewCluster(t *testing.T, id uint64) *Cluster {
-	return &Cluster{T: t, ID: id, leases: map[int64]int64{}, changed: make(chan struct{}), cutAfter: -1}
+	return &Cluster{T: t, ID: id, leases: map[int64]int64{}, changed: make(chan struct{}), cutAfter: -1, auth: newAuth()}
 }
 
 // change runs f under the lock, and wakes all that wait.
@@ -67,6 +69,9 @@ func (c *Cluster) put(key, value string, lease int64) {
 		c.leases[lease] = 60 + lease
 	}
 }
+
+// EndLease forgets a lease. Its keys stay.
+func (c *Cluster) EndLease(id int64) { c.change(func() { delete(c.leases, id) }) }
 
 // Outrun writes revisions and compacts them before any watch has sent them.
 func (c *Cluster) Outrun() {
@@ -148,6 +153,9 @@ func (c *Connection) locked(ctx context.Context, f func() error) error {
 
 func (c *Connection) Newest(ctx context.Context) (at source.Position, err error) {
 	err = c.locked(ctx, func() error {
+		if c.auth.denied {
+			return rpctypes.ErrPermissionDenied
+		}
 		at = source.Position{ClusterID: c.ID, Revision: c.revision()}
 		return nil
 	})
@@ -200,11 +208,16 @@ func (c *Connection) Snapshot(ctx context.Context) (snapfile.Stream, error) {
 	var content fakesnapshot.Content
 	s := &stream{ctx: ctx, from: c, left: -1}
 	err := c.locked(ctx, func() error {
+		if c.auth.denied || c.auth.noSnapshots {
+			return rpctypes.ErrPermissionDenied
+		}
+		c.auth.snapshots++
 		var events []*mvccpb.Event
 		for _, r := range c.history {
 			events = append(events, r.Events...)
 		}
 		content = fakesnapshot.New(events...)
+		c.auth.addTo(content)
 		if c.rotten {
 			content.Rot()
 		}

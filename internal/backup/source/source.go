@@ -22,6 +22,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
+	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
 // Source is one server.
@@ -30,11 +31,12 @@ type Source struct {
 	watch       pb.WatchClient
 	lease       pb.LeaseClient
 	maintenance pb.MaintenanceClient
+	auth        pb.AuthClient
 }
 
 // New asks on a connection that leads to one server only: its answers must fit together.
 func New(conn grpc.ClientConnInterface) *Source {
-	return &Source{pb.NewKVClient(conn), pb.NewWatchClient(conn), pb.NewLeaseClient(conn), pb.NewMaintenanceClient(conn)}
+	return &Source{pb.NewKVClient(conn), pb.NewWatchClient(conn), pb.NewLeaseClient(conn), pb.NewMaintenanceClient(conn), pb.NewAuthClient(conn)}
 }
 
 // Code is the code of an error of this package, or codes.Unknown.
@@ -73,6 +75,11 @@ func IsDamage(err error) bool {
 	return errors.Is(err, snapfile.ErrDamaged) || Code(err) == codes.DataLoss
 }
 
+// IsDenied reports whether the server rejected the client's user, or the lack of one.
+func IsDenied(err error) bool {
+	return errors.Is(err, rpctypes.ErrPermissionDenied) || errors.Is(err, rpctypes.ErrUserEmpty) || errors.Is(err, rpctypes.ErrAuthFailed)
+}
+
 // anySize accepts what the server was told to accept: a value may be as large as it likes.
 var anySize = grpc.MaxCallRecvMsgSize(math.MaxInt32)
 
@@ -86,6 +93,15 @@ type Position struct {
 func (s *Source) Newest(ctx context.Context) (Position, error) {
 	r, err := s.kv.Range(ctx, &pb.RangeRequest{Key: []byte{0}, KeysOnly: true}, anySize)
 	return Position{r.GetHeader().GetClusterId(), r.GetHeader().GetRevision()}, inWords(err)
+}
+
+// AuthVersion reads the version of users and roles, linearizably. It returns the zero version for etcd 3.4, which has no such call.
+func (s *Source) AuthVersion(ctx context.Context) (chain.AuthVersion, error) {
+	r, err := s.auth.AuthStatus(ctx, &pb.AuthStatusRequest{})
+	if status.Code(err) == codes.Unimplemented {
+		return chain.AuthVersion{}, nil
+	}
+	return chain.AuthVersion{Revision: r.GetAuthRevision(), Enabled: r.GetEnabled()}, inWords(err)
 }
 
 // Snapshot begins to send a snapshot.

@@ -35,6 +35,16 @@ var backupBugs = []Bug{
 		Test: &mutant.Test{Package: "internal/backup", Run: "TestNewChain"},
 	},
 	{
+		Name: "backup-without-users",
+		What: "A continuous backup never sees the auth version change: a restore has the users of the snapshot, and does not say so.",
+		Edits: []mutant.Edit{{
+			File: "internal/backup/poller.go",
+			Old:  "	c.Answered = p.k.now()\n",
+			New:  "	c.Answered, c.Auth = p.k.now(), cmp.Or(p.last.Auth, c.Auth)\n",
+		}},
+		Test: &mutant.Test{Package: "internal/backup", Run: "TestUsersAtEachPoint"},
+	},
+	{
 		Name: "backup-repeats-unchecked",
 		What: "A restore does not compare what it makes with what the backup says: versions and revisions may be others.",
 		Edits: []mutant.Edit{{

@@ -1,0 +1,64 @@
+package backups
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/storage/chain"
+)
+
+// gapReport is a period that `snapshot restore --time` cannot restore exactly.
+type gapReport struct {
+	Chain string    `json:"chain"` // that has the gap, or begins after it
+	From  time.Time `json:"from"`
+	To    time.Time `json:"to"`
+	// First and Last are the revisions that were written in the gap. They are missing if only users changed, or if that is unknown.
+	First int64 `json:"first_revision,omitempty"`
+	Last  int64 `json:"last_revision,omitempty"`
+	// BetweenChains means that no state within the gap can be restored. Otherwise --revision restores each of them.
+	BetweenChains bool `json:"between_chains,omitempty"`
+}
+
+// findGaps lists the gaps within the complete chains of a folder, and between them.
+func findGaps(all []backup.State) (gaps []gapReport) {
+	previous := map[uint64]backup.State{} // by cluster
+	for _, s := range all {
+		if s.Mark == nil {
+			continue
+		}
+		if before, ok := previous[s.ClusterID]; ok && before.Mark.Time.Before(s.Began) {
+			gap := gapReport{Chain: s.Name, From: before.Mark.Time, To: s.Began, BetweenChains: true}
+			if before.Last != 0 && before.Last < s.Snapshot {
+				gap.First, gap.Last = before.Last+1, s.Snapshot
+			}
+			gaps = append(gaps, gap)
+		}
+		previous[s.ClusterID] = s
+		for _, g := range s.Journal.Gaps() {
+			gaps = append(gaps, newGapReport(s.Name, g))
+		}
+	}
+	return gaps
+}
+
+func newGapReport(name string, g chain.Gap) gapReport {
+	r := gapReport{Chain: name, From: g.From, To: g.To}
+	if g.First <= g.Last {
+		r.First, r.Last = g.First, g.Last
+	}
+	return r
+}
+
+func (g gapReport) write(out io.Writer) {
+	fmt.Fprintf(out, "GAP: %s to %s: ", backup.Moment(g.From), backup.Moment(g.To))
+	switch {
+	case g.BetweenChains:
+		fmt.Fprintf(out, "no chain covers this time; %s has the state after it\n", g.Chain)
+	case g.First != 0:
+		fmt.Fprintf(out, "%s has revisions %d to %d, but not their times; restore them with --revision\n", g.Chain, g.First, g.Last)
+	default:
+		fmt.Fprintf(out, "%s has a change to users or roles, but not its time\n", g.Chain)
+	}
+}

@@ -1,0 +1,101 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
+	"github.com/quorumkv/quorumkv/storage/convert"
+)
+
+const (
+	// authSnapshotName is the temporary snapshot in the folder of a chain.
+	authSnapshotName = "auth.tmp"
+	// restFactor is the pause after a download, as a multiple of the download's duration. It bounds the load that a burst of changes
+	// causes on a large store.
+	restFactor = 4
+	// maxAuthRetry is the longest pause between failed attempts.
+	maxAuthRetry = time.Minute
+)
+
+// authSaver copies users and roles to the journal. Only a snapshot has the password hashes, so it downloads one after a change, keeps
+// the users and deletes the file. Changes that happen meanwhile are saved together by the next download.
+type authSaver struct {
+	signal  // the journal has a new check
+	k       *keeper
+	journal *journal
+}
+
+func newAuthSaver(k *keeper, j *journal) *authSaver { return &authSaver{newSignal(), k, j} }
+
+// run saves users until ctx ends. The chain must have its snapshot. A failure does not stop the backup of keys; it keeps the chain
+// from being marked as complete.
+func (s *authSaver) run(ctx context.Context) error {
+	s.clean() // after a crash
+	var retry time.Duration
+	for {
+		began := time.Now()
+		wanted := s.journal.lacksAuth()
+		err := s.save(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err != nil:
+			if retry == 0 {
+				s.k.Warn("cannot save users and roles: %v. Keys are still backed up, and the backup keeps trying", err)
+			}
+			retry = min(max(2*retry, pollInterval), maxAuthRetry)
+		case retry != 0:
+			retry = 0
+			s.k.Report("Users and roles are saved again")
+		}
+		if wanted || err != nil {
+			if err := sleep(ctx, max(retry, pollInterval, restFactor*time.Since(began))); err != nil {
+				return err
+			}
+			continue
+		}
+		select {
+		case <-s.signal:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// save brings the users in the journal up to the newest check.
+func (s *authSaver) save(ctx context.Context) error {
+	if !s.journal.hasSnapshotAuth() {
+		users, revision, err := convert.ReadAuth(s.k.folder.base(s.k.chain))
+		if err != nil {
+			return err
+		}
+		if err := s.journal.addAuth(s.k.chain.Began, users, revision); err != nil {
+			return err
+		}
+	}
+	if !s.journal.lacksAuth() {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx) // ends the stream
+	defer cancel()
+	defer s.clean()
+	_, err := snapfile.Save(ctx, func() (snapfile.Stream, error) { return s.k.src.Snapshot(ctx) }, s.path(), snapfile.Options{})
+	if err != nil {
+		return fmt.Errorf("download a snapshot: %w", err)
+	}
+	users, _, err := convert.ReadAuth(s.path())
+	if err != nil {
+		return err
+	}
+	return s.journal.addAuth(s.k.now(), users, 0)
+}
+
+func (s *authSaver) path() string { return filepath.Join(s.k.folder.of(s.k.chain), authSnapshotName) }
+
+// clean removes the temporary snapshot. The next download overwrites what cannot be removed.
+func (s *authSaver) clean() { _ = errors.Join(os.Remove(s.path()), os.Remove(s.path()+".part")) }

@@ -1,0 +1,33 @@
+package backup
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/quorumkv/quorumkv/storage/chain"
+)
+
+// NeedsRoot is the advice for a backup that the server denies.
+const NeedsRoot = "backups need the role root. For a client certificate named NAME, run as root: " +
+	"quorumctl user add NAME --no-password && quorumctl user grant-role NAME root"
+
+// Moment formats a time for messages about a backup, in a form that `snapshot restore --time` accepts without the zone.
+func Moment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000") + " UTC" }
+
+// AuthLacks says which changes of users, roles and the authentication setting a restore of a chain lacks, or returns "". mark is the
+// chain's mark, if it has one, and choice is what the journal chose for that restore.
+func AuthLacks(c chain.Chain, j *chain.Journal, mark chain.Mark, choice chain.AuthChoice) string {
+	const changes = "changes to users, roles and the authentication setting"
+	switch {
+	case choice.AsOf.IsZero():
+		return fmt.Sprintf("%s after the snapshot of %s are missing: the backup did not record them (an earlier quorumctl wrote it, or "+
+			"the source is etcd 3.4)", changes, Moment(c.Began))
+	case choice.Unsaved != nil:
+		return fmt.Sprintf("%s between %s and %s are missing: the backup saw them and did not save them", changes,
+			Moment(choice.Unsaved.From), Moment(choice.Unsaved.To))
+	case mark.Revision != 0 && !choice.Later && !j.Confirms(mark):
+		return fmt.Sprintf("%s after %s are missing: the journal is corrupt, or an earlier quorumctl continued the backup", changes,
+			Moment(choice.AsOf))
+	}
+	return ""
+}
