@@ -62,7 +62,7 @@ func (n *Node) owesReport(c *apply.Check) bool {
 func (n *Node) checkDue(c *apply.Check, now time.Duration) bool {
 	members := len(n.mem.voters()) + len(n.mem.conf.GetLearners())
 	due := now-n.histories.at >= n.cfg.CheckInterval || n.applied-c.Index >= n.cfg.CheckEntries
-	return members > 1 && (c.Stirred && due || c.Index <= n.histories.wanted && n.histories.wanted > 0)
+	return members > 1 && (c.Stirred && due || c.Stranded(n.mem.voters()) || c.Index <= n.histories.wanted && n.histories.wanted > 0)
 }
 
 func (n *Node) proposeCompare(request []byte) {
@@ -85,7 +85,7 @@ func (n *Node) followCheck(c *apply.Check, now time.Duration) {
 	last := h.seen
 	h.seen = c
 	if c.Index != last.Index {
-		if last.Index > 0 && !last.Decided && !h.hopeless {
+		if last.Index > 0 && !last.Decided && !h.hopeless && !last.Stranded(n.mem.voters()) {
 			n.undecided(last, "too few members have reported before the next check")
 		}
 		h.at, h.hopeless = now, false

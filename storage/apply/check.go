@@ -88,6 +88,12 @@ func (c *Check) Hopeless(voters Voters) bool {
 	return !c.Decided && most+missing < voters.Quorum()
 }
 
+// Stranded reports whether the check is undecided although a majority of the voters has reported one hash. That happens when the voters
+// change after the reports: only a report decides a check, and no further one may come.
+func (c *Check) Stranded(voters Voters) bool {
+	return !c.Decided && slices.ContainsFunc(c.Reports, func(r Report) bool { return c.count(voters, r.Hash) >= voters.Quorum() })
+}
+
 // String names the check and what was reported.
 func (c *Check) String() string {
 	var b strings.Builder
