@@ -247,7 +247,14 @@ func (n *Node) dropChanges() {
 // whoever asked waits already.
 func (n *Node) admits(asked askedChange, waited time.Duration) error {
 	c := asked.change
-	if err := n.view.Admits(c); err != nil {
+	switch err := n.view.Admits(c); {
+	case err == nil:
+	case !errors.Is(err, apply.ErrLastVoter) || c.Kind != apply.RemoveMember:
+		return err
+	case n.replacementFor(c) != 0: // it is promoted first, see firstOf
+	case waited < readyPatience && slices.ContainsFunc(n.newVoters(), n.alive):
+		return errNotYet
+	default:
 		return err
 	}
 	old := n.mem.voters() // a quorum of these commits the change, and one of the new voters settles it

@@ -63,6 +63,7 @@ import (
 //	quarantine NODES                     the state file is marked as damaged, whatever it holds
 //	diverge N                            the next entry, a put, is applied with another value than it has
 //	compared NODES                       what came of comparisons of histories
+//	prepare-stop N                       what a server does before it stops the node
 //	stop N                               an orderly stop
 //	hold FILTER, network                 messages that match stay in flight; what is in flight
 //	step FILTER [n=N], lose FILTER [n=N] delivers (one), or loses (all), messages in flight that match
@@ -215,6 +216,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) {
 	case "transfer":
 		n := s.up(t, d)
 		n.raft.TransferLeadership(uint64(number(t, d, "to", 0)), func(err error) { n.say("transfer: %v", result(err)) })
+	case "prepare-stop":
+		n := s.up(t, d)
+		n.raft.PrepareStop(func(err error) { n.say("prepare-stop: %v", result(err)) })
 	case "damaged":
 		n := s.up(t, d)
 		n.guard(func() { n.raft.LoseState(fmt.Errorf("row of a read: %w", backend.ErrDamaged)) })

@@ -55,5 +55,6 @@ func newFaults() []fault {
 		&userChanges{},
 		&origins{},
 		&falseAlarms{},
+		&newVoters{},
 	}
 }

@@ -36,7 +36,8 @@ var advice = []struct {
 		"delete keys and compact, free space on the disks of the members, or raise --quota-backend-bytes of the servers"},
 	{rpctypes.ErrTooManyRequests, "the servers are overloaded; try again in a moment"},
 	{rpctypes.ErrNotLeader, "another member has come to lead meanwhile; try again"},
-	{rpctypes.ErrBadLeaderTransferee, "no voting member has that id; `quorumctl member list` shows those there are"},
+	{rpctypes.ErrBadLeaderTransferee, "the target is unknown, is a learner, or was just added and has not caught up; see IS LEARNER in " +
+		"`quorumctl endpoint status --cluster -w table`"},
 	{rpctypes.ErrMemberNotFound, "`quorumctl member list` shows the ids of the members"},
 	{rpctypes.ErrMemberBadURLs, "write URLs such as http://10.0.0.4:2380, and several with commas"},
 	{rpctypes.ErrPeerURLExist, "another member has this URL; `quorumctl member list` shows them"},

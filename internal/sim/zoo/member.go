@@ -36,6 +36,36 @@ var memberBugs = []Bug{
 			Old: "n.replacementFor(c) == 0 {", New: "waited < 0 {"}},
 	},
 	{
+		Name: "check-stranded",
+		What: "A history check that lacked the report of a removed voter is not repeated: no learner can be promoted until the next " +
+			"periodic check.",
+		Edits: []mutant.Edit{{File: "raftnode/histories.go", Old: " || c.Stranded(n.mem.voters())", New: ""}},
+		Test:  &mutant.Test{Package: "raftnode", Run: "TestScripts/members_check_stranded$"},
+	},
+	{
+		Name:  "new-voter-cannot-lead",
+		What:  "A leadership transfer to a member that was added as a voter and has caught up is rejected.",
+		Edits: []mutant.Edit{{File: "raftnode/transfer.go", Old: "n.transferToNewVoter(target, done)", New: "done(ErrBadTransferee)"}},
+	},
+	{
+		Name: "new-voter-cannot-replace",
+		What: "The only voter cannot be removed, although a member that was added as a voter has caught up.",
+		Edits: []mutant.Edit{{File: "raftnode/changes.go",
+			Old: "ErrLastVoter) || c.Kind != apply.RemoveMember:", New: "ErrLastVoter) || c.Kind != apply.AddMember:"}},
+	},
+	{
+		Name: "stop-before-new-voter",
+		What: "A voter stops while a member that was added as a voter is still a learner: two of three members run, without a quorum.",
+		Edits: []mutant.Edit{{File: "raftnode/newvoters.go",
+			Old: "tolerated(voters+len(ids)) == tolerated(voters)", New: "tolerated(voters+len(ids)) >= tolerated(voters)"}},
+	},
+	{
+		Name:  "takeover-lost",
+		What:  "A member that has not applied its promotion yet drops the leader's request to take over, and the transfer times out.",
+		Edits: []mutant.Edit{{File: "raftnode/apply.go", Old: "		n.retryTakeover()\n", New: ""}},
+		Test:  &mutant.Test{Package: "raftnode", Run: "TestScripts/members_new_voter_leads$"},
+	},
+	{
 		Name: "change-beside-others",
 		What: "Other changes are proposed between the check of a change and its application: it meets a state that it does not " +
 			"fit.",
