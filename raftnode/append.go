@@ -61,6 +61,7 @@ type appendWork struct {
 	commit     uint64
 	snapshot   *raftpb.Snapshot
 	responses  []*raftpb.Message
+	written    func() // see wal.Record
 }
 
 // take merges the queued messages up to the next snapshot, which is always handled alone.
@@ -133,7 +134,7 @@ func (n *Node) hardChanged(w appendWork) bool {
 func (n *Node) write(w appendWork) {
 	n.appends.busy = true
 	w.commit = max(w.commit, n.mem.hard.GetCommit()) // what was passed over without a write since the last one
-	var took time.Duration
+	var took, tookToWrite time.Duration
 	var wantsNext bool
 	var written uint64
 	leads := n.leads()
@@ -142,6 +143,7 @@ func (n *Node) write(w appendWork) {
 			n.env.GiveWay() // to the messages with these entries: they have the longer way, and a write holds on to its processor
 		}
 		start, before := n.env.Clock.Now(), n.disk.log.Written()
+		w.written = func() { tookToWrite = n.env.Clock.Now() - start }
 		err := n.disk.write(n.env.FS, w, nil)
 		took, written = n.env.Clock.Now()-start, n.disk.log.Written()-before
 		wantsNext = n.disk.log.WantsNext()
@@ -163,6 +165,9 @@ func (n *Node) write(w appendWork) {
 			n.appends.sealed = false
 			n.stats.LogBytes += written
 			observe(n.cfg.Observe.WALSync, took)
+			if tookToWrite > 0 {
+				observe(n.cfg.Observe.WALWrite, tookToWrite)
+			}
 		}
 		if wantsNext {
 			n.prepareSegment()
@@ -193,7 +198,7 @@ func (d *disk) write(f env.FS, w appendWork, reset *wal.Snapshot) error {
 		if len(w.entries) == 0 && reset == nil {
 			return nil
 		}
-		return d.log.Append(wal.Record{Reset: reset, Entries: w.entries, Commit: w.commit}, true)
+		return d.log.Append(wal.Record{Reset: reset, Entries: w.entries, Commit: w.commit, Written: w.written}, true)
 	})
 }
 

@@ -39,7 +39,12 @@ func readView[T any](
 	defer func() { m.observe(start, err) }()
 	v, err := a.view(ctx, serializable)
 	for err == nil {
-		if resp, err = read(v); err == nil {
+		began := time.Now()
+		resp, err = read(v)
+		if m.read != nil {
+			m.read.observe(began, err)
+		}
+		if err == nil {
 			return resp, nil
 		}
 		v, err = a.betterView(ctx, a.reportDamage(err), &serializable)

@@ -34,6 +34,7 @@ func (l *leaseServer) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (
 	if err != nil {
 		return nil, toStatus(err)
 	}
+	l.metrics.leaseTTL.Observe(float64(grant.TTL))
 	resp.LeaseGrant.Header = l.header.fill(resp.LeaseGrant.Header)
 	return resp.LeaseGrant, nil
 }

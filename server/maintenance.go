@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -84,7 +85,9 @@ func (m *maintenanceServer) HashKV(ctx context.Context, r *pb.HashKVRequest) (*p
 // own hash is of the whole state file without what changes by itself. The files of members are not alike here, and the hash of
 // the history of commands moves while nobody writes. So it is HashKV of the newest revision, which the header names.
 func (m *maintenanceServer) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.HashResponse, error) {
+	start := time.Now()
 	h, err := m.HashKV(ctx, &pb.HashKVRequest{})
+	m.metrics.hash.Observe(time.Since(start).Seconds())
 	if err != nil {
 		return nil, err
 	}

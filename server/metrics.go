@@ -30,12 +30,13 @@ type metrics struct {
 	put, deleteRange, txn, readOnlyTxn, rangeRequest, compaction, hashKV requestMetrics
 	leaseGrant, leaseRevoke                                              requestMetrics
 
-	ranges                    *atomic.Uint64 // those that need no log entry
-	readsFailed               prometheus.Counter
-	leaseRenewed              prometheus.Counter
-	healthSuccess, healthFail prometheus.Counter
-	probe                     *prometheus.GaugeVec
-	probes                    *prometheus.CounterVec
+	ranges                                       *atomic.Uint64 // those that need no log entry
+	readsFailed                                  prometheus.Counter
+	leaseRenewed                                 prometheus.Counter
+	leaseTTL, hash, watchSend, watchSendPerEvent prometheus.Observer
+	healthSuccess, healthFail                    prometheus.Counter
+	probe                                        *prometheus.GaugeVec
+	probes                                       *prometheus.CounterVec
 }
 
 func newMetrics(r *prometheus.Registry, s scrape, latencyHistograms bool) *metrics {
@@ -48,8 +49,14 @@ func newMetrics(r *prometheus.Registry, s scrape, latencyHistograms bool) *metri
 		watchStreams: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "etcd_debugging_mvcc_watch_stream_total", Help: "Streams of watchers that are open on this member.",
 		}),
-		readsFailed:   counter(r, "etcd_server_read_indexes_failed_total", "Linearizable reads that failed."),
-		leaseRenewed:  counter(r, "etcd_debugging_lease_renewed_total", "Leases renewed through this member."),
+		readsFailed:  counter(r, "etcd_server_read_indexes_failed_total", "Linearizable reads that failed."),
+		leaseRenewed: counter(r, "etcd_debugging_lease_renewed_total", "Leases renewed through this member."),
+		leaseTTL:     histogram(r, "etcd_debugging_lease_ttl_total", "TTLs of the leases granted through this member, in seconds.", 1, 24),
+		hash:         histogram(r, "etcd_mvcc_hash_duration_seconds", "Time to serve a Hash request.", 0.01, 15),
+		watchSend: histogram(r, "etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds",
+			"Time to send one batch of events on a watch stream.", 0.001, 14),
+		watchSendPerEvent: histogram(r, "etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds",
+			"Time to send one batch of events on a watch stream, divided by its events.", 0.001, 14),
 		healthSuccess: counter(r, "etcd_server_health_success", "Health checks that succeeded."),
 		healthFail:    counter(r, "etcd_server_health_failures", "Health checks that failed."),
 		probe: prometheus.NewGaugeVec(prometheus.GaugeOpts{
@@ -78,6 +85,12 @@ func newMetrics(r *prometheus.Registry, s scrape, latencyHistograms bool) *metri
 		rm.ok, rm.failed = durations.WithLabelValues(kind, "true"), durations.WithLabelValues(kind, "false")
 	}
 
+	rangeReads := prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name: "etcd_server_range_duration_seconds", Help: "Time to read a range from the store, without the wait for a read index.",
+		Buckets: prometheus.ExponentialBuckets(0.0001, 2, 20),
+	}, []string{"success"})
+	m.rangeRequest.read = &requestMetrics{ok: rangeReads.WithLabelValues("true"), failed: rangeReads.WithLabelValues("false")}
+
 	hashKV := prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name: "etcd_mvcc_hash_rev_duration_seconds", Help: "Time to hash the history up to a revision.",
 		Buckets: prometheus.ExponentialBuckets(0.01, 2, 15),
@@ -85,7 +98,7 @@ func newMetrics(r *prometheus.Registry, s scrape, latencyHistograms bool) *metri
 	m.hashKV = requestMetrics{ok: hashKV, failed: hashKV}
 
 	m.calls = newCallMetrics(r, latencyHistograms)
-	r.MustRegister(clients, durations, hashKV)
+	r.MustRegister(clients, durations, rangeReads, hashKV)
 
 	// The process is the same for everyone who registers in this registry.
 	for _, c := range []prometheus.Collector{
@@ -104,9 +117,19 @@ func counter(r prometheus.Registerer, name, help string) prometheus.Counter {
 	return c
 }
 
+// histogram has count buckets, each twice as wide as the one before.
+func histogram(r prometheus.Registerer, name, help string, start float64, count int) prometheus.Observer {
+	h := prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: prometheus.ExponentialBuckets(start, 2, count)})
+	r.MustRegister(h)
+	return h
+}
+
 // requestMetrics are the durations of one kind of request. They are looked up once: a lookup by label costs more than
 // the observation.
-type requestMetrics struct{ ok, failed prometheus.Observer }
+type requestMetrics struct {
+	ok, failed prometheus.Observer
+	read       *requestMetrics // of the read from the store alone; nil if that is not measured
+}
 
 func (m *requestMetrics) observe(start time.Time, err error) {
 	if err != nil {

@@ -60,6 +60,9 @@ var (
 	descLastCompaction = desc("etcd_debugging_mvcc_db_compaction_last", "When a compaction last removed any, in Unix time; 0: not yet.")
 
 	descWatchers      = desc("etcd_debugging_mvcc_watcher_total", "Watchers that are open on this member.")
+	descSlowWatchers  = desc("etcd_debugging_mvcc_slow_watcher_total", "Watchers that are so far behind that their events are read from disk.")
+	descAuthRevision  = desc("etcd_debugging_auth_revision", "Revision of the users and roles.")
+	descPutBytes      = desc("etcd_debugging_mvcc_total_put_size_in_bytes", "Bytes of the keys and values of the puts that this member applied.")
 	descLeasesGranted = desc("etcd_debugging_lease_granted_total", "Leases that were granted, as this member saw it.")
 	descLeasesRevoked = desc("etcd_debugging_lease_revoked_total", "Leases that were revoked or expired, as this member saw it.")
 	descRanges        = desc("etcd_mvcc_range_total", "Ranges that this member read, for clients and for the log.")
@@ -105,7 +108,7 @@ func (s scrape) Describe(ch chan<- *prometheus.Desc) {
 		descFailed, descSlowReads, descQuota, descVersion, descGoVersion, descCluster, descID,
 		descSize, descInUse, descKeys, descRevision, descCompact, descWatchers, descFDUsed, descFDLimit,
 		descRanges, descPuts, descDeletes, descTxns, descOpenReads, descLogBytes, descInstalling,
-		descCompacted, descLastCompaction,
+		descCompacted, descLastCompaction, descSlowWatchers, descAuthRevision, descPutBytes,
 		descLeasesGranted, descLeasesRevoked, descLeasesExpired, descDiskStalls, descDiskStall, descAlarms,
 		descDamaged, descRepairs, descInstalled, descChecks, descUndecided, descDiverged, descDisputed,
 		descScrubPasses, descScrubLast, descScrubBytes, descScrubPass, descScrubDamage,
@@ -135,6 +138,7 @@ func (s scrape) Collect(ch chan<- prometheus.Metric) {
 	count(descSlowReads, status.SlowReadIndexes)
 	count(descRanges, status.Operations.Ranges+s.ranges.Load())
 	count(descPuts, status.Operations.Puts)
+	gauge(descPutBytes, float64(status.Operations.PutBytes))
 	count(descDeletes, status.Operations.Deletes)
 	count(descTxns, status.Operations.Txns)
 	count(descCompacted, status.RowsCompacted)
@@ -175,6 +179,7 @@ func (s scrape) Collect(ch chan<- prometheus.Metric) {
 	gauge(descID, 1, strconv.FormatUint(s.member, 16))
 
 	gauge(descWatchers, float64(status.Watchers))
+	gauge(descSlowWatchers, float64(status.SlowWatchers))
 	total, inUse := s.sizes()
 	gauge(descSize, float64(total))
 	gauge(descInUse, float64(inUse))
@@ -186,6 +191,7 @@ func (s scrape) Collect(ch chan<- prometheus.Metric) {
 			gauge(descAlarms, 1, strconv.FormatUint(a.Member, 16), a.Type.String())
 		}
 		gauge(descOpenReads, float64(v.KV.OpenReads()))
+		gauge(descAuthRevision, float64(v.Auth.Revision))
 		gauge(descLive, float64(v.KV.LiveBytes()))
 		gauge(descKeys, float64(v.KV.Keys()))
 		gauge(descRevision, float64(v.KV.Revision()))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -232,10 +233,17 @@ var compactedReason = rpctypes.ErrorDesc(rpctypes.ErrGRPCCompacted)
 func (s *watchStream) send(responses []watch.Response) error {
 	header := s.header.identify(&pb.ResponseHeader{Revision: responses[0].Revision})
 	encoder := newResponseEncoder(header, len(responses))
+	start, events := time.Now(), 0
 	for i := range responses {
+		events += len(responses[i].Events)
 		if err := s.sendOne(&responses[i], header, encoder); err != nil {
 			return err
 		}
+	}
+	if events > 0 {
+		took := time.Since(start).Seconds()
+		s.metrics.watchSend.Observe(took)
+		s.metrics.watchSendPerEvent.Observe(took / float64(events))
 	}
 	return nil
 }

@@ -53,7 +53,10 @@ type Work struct {
 }
 
 // Operations are counted one by one, those of transactions included. Txns are the transactions that had several.
-type Operations struct{ Ranges, Puts, Deletes, Txns uint64 }
+type Operations struct {
+	Ranges, Puts, Deletes, Txns uint64
+	PutBytes                    uint64 // keys and values, as the requests had them
+}
 
 // Add adds what o counted.
 func (s *Operations) Add(o Operations) {
@@ -61,6 +64,12 @@ func (s *Operations) Add(o Operations) {
 	s.Puts += o.Puts
 	s.Deletes += o.Deletes
 	s.Txns += o.Txns
+	s.PutBytes += o.PutBytes
+}
+
+func (s *Operations) put(r *pb.PutRequest) {
+	s.Puts++
+	s.PutBytes += uint64(len(r.GetKey()) + len(r.GetValue()))
 }
 
 // Commands is how many commands there were.
@@ -94,7 +103,7 @@ func (w *Work) operations(b *branch) {
 		case *pb.RequestOp_RequestRange:
 			w.Ranges++
 		case *pb.RequestOp_RequestPut:
-			w.Puts++
+			w.put(op.GetRequestPut())
 		case *pb.RequestOp_RequestDeleteRange:
 			w.Deletes++
 		}

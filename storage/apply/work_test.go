@@ -32,7 +32,7 @@ func TestOutcomeCountsWork(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := Work{Operations: Operations{Ranges: 1, Puts: 3, Deletes: 2, Txns: 1}}
+	want := Work{Operations: Operations{Ranges: 1, Puts: 3, Deletes: 2, Txns: 1, PutBytes: 3}}
 	want.Succeeded[KindPut], want.Failed[KindPut] = 1, 1
 	want.Succeeded[KindTxn], want.Succeeded[KindDeleteRange], want.Succeeded[KindCompaction] = 2, 1, 1
 	want.Succeeded[KindLeaseGrant], want.Succeeded[KindLeaseRevoke], want.Failed[KindLeaseRevoke] = 1, 1, 1

@@ -17,6 +17,9 @@ type Record struct {
 	Commit uint64
 	// Reset empties the log and starts it anew after the snapshot, before Entries.
 	Reset *Snapshot
+	// Written, if set, is called between the write and the sync, so that the caller can time them separately. It is not called for a record
+	// that starts a new segment.
+	Written func()
 }
 
 // maxIdleBuffer is the largest buffer kept between appends, and maxSealedBuffer that of a log that rests.
@@ -58,7 +61,7 @@ func (l *Log) Append(r Record, sync bool) error {
 	}
 	h.prevCRC = l.chain
 	l.buf = encodeFrame(l.buf[:0], l.crc.at(l.off), &h, reset, r.Entries)
-	if err := l.write(h, sync); err != nil {
+	if err := l.write(h, sync, r.Written); err != nil {
 		return err
 	}
 	l.off += h.size()
@@ -123,13 +126,16 @@ func (l *Log) settle() error {
 }
 
 // write puts the encoded frame on disk.
-func (l *Log) write(h frameHeader, sync bool) error {
+func (l *Log) write(h frameHeader, sync bool, written func()) error {
 	if _, err := l.file.WriteAt(l.buf, l.off); err != nil {
 		err = fmt.Errorf("write log segment %d at offset %d (%s): %w", l.number, l.off, h, err)
 		if errors.Is(err, env.ErrNoSpace) {
 			return err // file systems that copy on write need space for what is preallocated, too; nothing was written
 		}
 		return l.fail(err) // part of the frame may be there: a doubt that only recovery can resolve
+	}
+	if written != nil {
+		written()
 	}
 	if !sync {
 		l.unsynced = l.unsynced || h.content()

@@ -34,7 +34,7 @@ func (l *Log) appendHint(h frameHeader, sync bool) error {
 	}
 	h.prevCRC = l.chain
 	l.buf = encodeFrame(l.buf[:0], l.crc.at(l.off), &h, nil, nil)
-	if err := l.write(h, false); err != nil {
+	if err := l.write(h, false, nil); err != nil {
 		return err
 	}
 	l.off += h.size()

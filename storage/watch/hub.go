@@ -21,6 +21,7 @@ type Hub struct {
 	interval               func() time.Duration
 	after                  func(d time.Duration, f func()) (stop func())
 	watchers               int
+	slow                   int // see SlowWatchers
 	// suspended says that the view is not to be trusted: nobody gets work until there is another.
 	suspended bool
 }
@@ -33,6 +34,9 @@ func NewHub(interval func() time.Duration, after func(d time.Duration, f func())
 
 // Watchers is the number of watchers.
 func (h *Hub) Watchers() int { return h.watchers }
+
+// SlowWatchers is the number of watchers that, at the last Tick, needed revisions that are no longer in memory.
+func (h *Hub) SlowWatchers() int { return h.slow }
 
 // Open starts a stream. give is called on the loop whenever there is work for it and the last one was reported done; it
 // must not call the hub. The hub must have a view.
@@ -96,10 +100,21 @@ func (h *Hub) history(old int64, v *mvcc.View) {
 
 // Tick sends progress notices whose time has come, to watchers that have seen no event since the last round.
 func (h *Hub) Tick(now time.Duration) {
+	h.slow = 0
 	for _, s := range h.streams {
 		s.notice(now)
+		h.slow += h.countSlow(s.due) + h.countSlow(s.out)
 	}
 	h.giveWoken()
+}
+
+func (h *Hub) countSlow(watchers []*watcher) (slow int) {
+	for _, w := range watchers {
+		if w.state != gone && !h.view.Recent(w.next) {
+			slow++
+		}
+	}
+	return slow
 }
 
 func (h *Hub) giveWoken() {

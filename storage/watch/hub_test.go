@@ -606,6 +606,27 @@ func (w *world) putAnother() {
 	w.advance()
 }
 
+func TestSlowWatchers(t *testing.T) {
+	w := newWorld(t, rand.New(rand.NewPCG(1, 1)))
+	for range 100 { // more than stays in memory
+		w.putAnother()
+		w.flush()
+	}
+	w.advance()
+	s := w.open()
+	s.Create(0, Spec{Key: "another", Start: 2})
+	s.Create(0, Spec{Key: "another"})
+	w.hub.Tick(0)
+	if got := w.hub.SlowWatchers(); got != 1 {
+		t.Errorf("%d slow watchers while one of two needs the file", got)
+	}
+	s.take(t)
+	w.hub.Tick(0)
+	if got := w.hub.SlowWatchers(); got != 0 {
+		t.Errorf("%d slow watchers after all have caught up", got)
+	}
+}
+
 // TestProgressOfTheFuture: an answer that has to wait for a revision comes with it, whatever key it changes.
 func TestProgressOfTheFuture(t *testing.T) {
 	w := newWorld(t, rand.New(rand.NewPCG(1, 1)))
