@@ -15,8 +15,9 @@ import (
 	"github.com/quorumkv/quorumkv/storage/wal"
 )
 
-// A member that could serve without its peers records their refusal in the file datadir.Refused. Otherwise it would serve again after each
-// restart until a peer reaches it. The first line of the file is the incarnation of the directory, and the rest is the reason.
+// A member that could serve without the peers that refuse it, alone or with other wiped members, records the refusal in the file
+// datadir.Refused. Otherwise it would serve again after each restart until such a peer reaches it.
+// The first line of the file is the incarnation of the directory, and the rest is the reason.
 
 // maxRefusalBytes bounds what is read from that file.
 const maxRefusalBytes = 4096

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// bootstrapHold is how long a new single-member cluster listens for members of an existing cluster before it serves clients. Those dial a
-	// missing peer several times in this period.
+	// bootstrapHold is how long a single-member cluster that is new, or whose flags name other members, listens for members of an existing
+	// cluster before it serves clients. Those dial a missing peer several times in this period.
 	bootstrapHold = 500 * time.Millisecond
 	// noticeLifetime is how long a conflict is reported after its last evidence. Peers try again every 2 s at the latest.
 	noticeLifetime = 6 * time.Second
@@ -89,7 +89,7 @@ func (s *Server) newSplitGuard(who founding) *splitGuard {
 // hold waits until the member may start, and releases it. It reports false if the member was refused or ctx ended first.
 func (g *splitGuard) hold(ctx context.Context) bool {
 	knownPort := slices.ContainsFunc(sortedURLs(g.cfg.ListenPeerURLs), func(u string) bool { return !strings.HasSuffix(u, ":0") })
-	if g.bootstrapped && g.onlyVoter() && knownPort {
+	if knownPort && g.onlyVoter() && (g.bootstrapped || len(g.members()) == 1 && g.cfg.namesOthers()) {
 		select {
 		case <-time.After(bootstrapHold):
 		case <-ctx.Done():
@@ -124,7 +124,7 @@ func (g *splitGuard) UnknownCaller(c transport.Caller) {
 	case g.predates(c) && alone && (sameCluster || sameName),
 		// With the same IDs, the caller may have joined while this founding member had not started yet.
 		g.predates(c) && sameName && c.HasLeader && (!sameCluster || c.Wanted != g.self):
-		g.stop(stopReason{by: c.Member, permanent: alone, why: fmt.Errorf("the data directory was empty, but cluster %x already has a member at "+
+		g.stop(stopReason{by: c.Member, permanent: true, why: fmt.Errorf("the data directory was empty, but cluster %x already has a member at "+
 			"this peer URL: it was wiped or replaced. Start the member with its old data directory. If that is lost, %s. To bootstrap a new "+
 			"cluster here, first stop the old members, such as the one at %s", c.Cluster, replaceAdvice, strings.Join(c.URLs, ","))})
 	case sameCluster:
@@ -152,7 +152,7 @@ func (g *splitGuard) RefusedByCaller(c transport.Caller, why error) {
 
 // refusedByPeer is the transport's Disowned callback: a listed peer refuses this member.
 func (g *splitGuard) refusedByPeer(by uint64, why error) {
-	g.stop(stopReason{by: by, why: why, permanent: g.onlyVoter() && !errors.As(why, new(peerpb.Removed))})
+	g.stop(stopReason{by: by, why: why, permanent: (g.onlyVoter() || g.bootstrapped) && !errors.As(why, new(peerpb.Removed))})
 }
 
 // ForeignPeer implements transport.Conflicts.

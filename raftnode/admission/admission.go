@@ -200,13 +200,19 @@ const NotThisMember = "it must not come back as the same member, for it might vo
 	"others go on while they are a quorum. Then a new member can take its place: start it with an empty data directory, and " +
 	"--join URL-OF-ANOTHER-MEMBER --replace"
 
+const (
+	replaceMember  = "delete this data directory and start once with --join URL-OF-ANOTHER-MEMBER --replace"
+	recoverCluster = "If a majority is refused, as after reverting all machines to snapshots, run `quorumctl recover DATA-DIR --plan`"
+)
+
 // What a run is refused for, with what is to be done. All are for good.
 var (
-	errWiped = errors.New("it was wiped or replaced; if the old one still exists start the member with it, else " + NotThisMember)
-	errCopy  = errors.New("there are two copies of the directory; keep the one that ran last, see that no process runs on " +
-		"another, and start the member on it again")
-	errForgetful = errors.New("its disk lost what it had synced, or the directory is a copy from before; if the newer one " +
-		"exists start the member with it, else " + NotThisMember)
+	errWiped = errors.New("it was wiped or replaced. Start the member with its old data directory. If that is lost, " + replaceMember +
+		". Until then, keep it down")
+	errCopy = errors.New("there are two copies of the directory. Stop both, keep the one that ran last, and start the member on it. If that " +
+		"one is lost or refused too, " + replaceMember + ". " + recoverCluster)
+	errForgetful = errors.New("its disk lost synced data, or the directory is an old copy. To replace the member, " + replaceMember +
+		". A newer copy works only if no peer has accepted this one. " + recoverCluster)
 	errFull = errors.New("no more members can be remembered")
 	errOld  = errors.New("upgrade it")
 
@@ -249,23 +255,23 @@ func (d *Door) judge(member uint64, h peerpb.Hello) error {
 	case d.Speaks(member, h.Boot): // it says the same as when it was admitted, and has promised more since
 		return nil
 	case p.Incarnation != h.Incarnation:
-		return fmt.Errorf("member %x comes with data directory %x, but its data directory is %x: %w", member, h.Incarnation,
-			p.Incarnation, errWiped)
+		return fmt.Errorf("%w (member %x comes with data directory %x, but its data directory is %x)", errWiped, member, h.Incarnation,
+			p.Incarnation)
 	case p.Refused != 0 && slices.Contains(h.Runs, p.Refused):
-		return fmt.Errorf("member %x comes with a data directory that had forgotten what it promised when it was here before: %w",
-			member, errForgetful)
+		return fmt.Errorf("%w (member %x comes with a data directory that had forgotten what it promised when it was here before)",
+			errForgetful, member)
 	case h.Epoch < p.Epoch:
-		return fmt.Errorf("member %x comes with start %d of its data directory, but its start %d was here already: %w", member,
-			h.Epoch, p.Epoch, errCopy)
+		return fmt.Errorf("%w (member %x comes with start %d of its data directory, but its start %d was here already)", errCopy, member,
+			h.Epoch, p.Epoch)
 	case !descends(h, p):
-		return fmt.Errorf("member %x comes with start %d of its data directory, which knows nothing of a start %d that was here: %w",
-			member, h.Epoch, p.Epoch, errCopy)
+		return fmt.Errorf("%w (member %x comes with start %d of its data directory, which knows nothing of a start %d that was here)",
+			errCopy, member, h.Epoch, p.Epoch)
 	case h.Term < t.term:
-		return fmt.Errorf("member %x has forgotten term %d, in which it voted or acknowledged, it comes with term %d: %w", member,
-			t.term, h.Term, errForgetful)
+		return fmt.Errorf("%w (member %x has forgotten term %d, in which it voted or acknowledged, it comes with term %d)", errForgetful,
+			member, t.term, h.Term)
 	case h.Term == t.ackTerm && h.Last < t.ack && !h.Repairing:
-		return fmt.Errorf("member %x has forgotten entries, it acknowledged all up to %d in term %d and comes with a log that ends "+
-			"at %d: %w", member, t.ack, t.ackTerm, h.Last, errForgetful)
+		return fmt.Errorf("%w (member %x has forgotten entries, it acknowledged all up to %d in term %d and comes with a log that ends "+
+			"at %d)", errForgetful, member, t.ack, t.ackTerm, h.Last)
 	}
 	return nil
 }

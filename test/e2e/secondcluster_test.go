@@ -112,6 +112,26 @@ func TestLoneMemberStopsWhenPeersReturn(t *testing.T) {
 	first.Restart()
 }
 
+// Two wiped members of three are a quorum. Once the third has refused them, they do not form a cluster while it is down.
+func TestWipedMajorityStaysRefused(t *testing.T) {
+	t.Parallel()
+	onlyQuorumKV(t)
+	c := cluster.Start(t, cluster.Config{})
+	c.AwaitEqual()
+	wiped, survivor := c.Nodes[:2], c.Nodes[2]
+	for _, n := range wiped {
+		n.Kill()
+		n.Wipe()
+	}
+	for _, n := range wiped {
+		mustBeRefused(t, n, "it was wiped or replaced")
+	}
+	survivor.Kill()
+	for _, n := range wiped {
+		mustNeverServe(t, n, "in an earlier run")
+	}
+}
+
 // After a recovery or a restore, forgotten members of the old cluster call the new one under the same name and address. They do not stop it,
 // and both sides say what is wrong.
 func TestOldMembersDoNotStopANewCluster(t *testing.T) {
