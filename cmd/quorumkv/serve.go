@@ -82,6 +82,11 @@ func runServer(flags *pflag.FlagSet, environ []string) error {
 		}
 		return err
 	}
+	if ctx.Err() == nil { // the only reason to end without a signal and without an error
+		logs.Warn("stopped: it was removed from the cluster. To add it again, delete its data directory and start it with --join",
+			"data-dir", cfg.DataDir)
+		return nil
+	}
 	logs.Info("stopped")
 	return nil
 }

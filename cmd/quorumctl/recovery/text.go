@@ -64,14 +64,19 @@ func (t planText) writeLoss(w io.Writer) {
 	}
 }
 
-// nameOf returns a member's name. That of one that was removed may be forgotten.
-func nameOf(m recovery.Member) string { return cmp.Or(m.Name, "NAME") }
+// nameOf returns a member's name. The directory of a removed member may not have it any more.
+func nameOf(m recovery.Member) string { return cmp.Or(m.Name, "name unknown") }
 
 func (r recoverRun) writeDone(w io.Writer, p recovery.Plan, founded recovery.Founded) {
 	fmt.Fprintf(w, "%s holds member %s of the new cluster %s, at revision %d.\n", r.to, founded.MemberID, founded.ClusterID,
 		p.Revision)
-	fmt.Fprintf(w, "Start it with the flags of %s, but without --initial-cluster:\n", nameOf(p.Member))
-	fmt.Fprintf(w, "  quorumkv --name %s --data-dir %s ...\n", nameOf(p.Member), r.to)
+	if name := p.Member.Name; name != "" {
+		fmt.Fprintf(w, "Start it with the flags of %s, but without --initial-cluster:\n", name)
+		fmt.Fprintf(w, "  quorumkv --name %s --data-dir %s ...\n", name, r.to)
+	} else {
+		fmt.Fprintf(w, "Start it with the member's former flags, including its --name, but without --initial-cluster:\n")
+		fmt.Fprintf(w, "  quorumkv --data-dir %s ...\n", r.to)
+	}
 	fmt.Fprintf(w, "%s is as it was. Start neither it nor any other member of the old cluster where clients find\n"+
 		"them: they would serve old data. Clients that cache, or watch from a revision above %d, must read everything\n"+
 		"anew.\n", r.dir, p.Revision)
