@@ -75,7 +75,7 @@ func TestFlagsThatAddTLS(t *testing.T) {
 		if err := wal.CreateIdentity(files, id); err != nil {
 			t.Fatal(err)
 		}
-		got, err := newFounding(tc.now).settle(tc.now, files, hclog.NewNullLogger())
+		got, err := newFounding(tc.now).settle(t.Context(), tc.now, files, fakeOthers{}, hclog.NewNullLogger())
 		if same := got.memberID == was.memberID && got.clusterID == was.clusterID; (err != nil) != tc.refused || err == nil && !same {
 			t.Errorf("founded with %v, started with %v: %v", tc.founded.InitialCluster, tc.now.InitialCluster, err)
 		}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/peerurl"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/audit"
 	"github.com/quorumkv/quorumkv/server/compactor"
@@ -74,7 +76,6 @@ func (c *Config) ValidateBootstrap() error {
 		}
 	}
 	var names []string
-	owner := map[string]string{}
 	var self *InitialMember
 	for i := range c.InitialCluster {
 		m := &c.InitialCluster[i]
@@ -83,10 +84,11 @@ func (c *Config) ValidateBootstrap() error {
 		}
 		names = append(names, m.Name)
 		for _, u := range m.PeerURLs {
-			if other, ok := owner[u.String()]; ok {
-				return wrong("initial-cluster", "gives %s to both %q and %q", u.String(), other, m.Name)
+			for _, other := range c.InitialCluster[:i] {
+				if peerurl.Overlap(sortedURLs(other.PeerURLs), []string{u.String()}) {
+					return wrong("initial-cluster", "gives %s to both %q and %q", u.String(), other.Name, m.Name)
+				}
 			}
-			owner[u.String()] = m.Name
 		}
 		if m.Name == c.Name {
 			self = m
@@ -360,8 +362,12 @@ func checkURL(u url.URL, listen bool) error {
 	return nil
 }
 
+// sameURLs reports whether both lists stand for the same addresses. It may resolve host names.
 func sameURLs(a, b []url.URL) bool {
-	return slices.Equal(sortedURLs(a), sortedURLs(b))
+	covers := func(all, some []url.URL) bool {
+		return !slices.ContainsFunc(some, func(u url.URL) bool { return !peerurl.Contains(context.Background(), sortedURLs(all), u.String()) })
+	}
+	return covers(a, b) && covers(b, a)
 }
 
 func sortedURLs(urls []url.URL) []string {

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -12,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/peerurl"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/wal"
 )
@@ -50,7 +53,7 @@ func newFounding(cfg Config) founding {
 // the log is read when it does not.
 func (c *Config) nameAt(urls []string) string {
 	for _, m := range c.InitialCluster {
-		if slices.Equal(sortedURLs(m.PeerURLs), urls) {
+		if peerurl.Overlap(sortedURLs(m.PeerURLs), urls) {
 			return m.Name
 		}
 	}
@@ -73,10 +76,10 @@ func shortHash(parts ...string) uint64 {
 
 // settle decides who starts here: the member that the data directory belongs to, unless the flags are for another one, or a founding
 // member when the directory is empty.
-func (f founding) settle(cfg Config, files env.FS, logger hclog.Logger) (founding, error) {
+func (f founding) settle(ctx context.Context, cfg Config, files env.FS, others surveyor, logger hclog.Logger) (founding, error) {
 	id, err := wal.LoadIdentity(files)
 	if errors.Is(err, fs.ErrNotExist) {
-		return f, cfg.ValidateBootstrap()
+		return f, errors.Join(cfg.ValidateBootstrap(), nestedData(&cfg, files))
 	}
 	if errors.Is(err, wal.ErrIdentityLost) {
 		return f, nil // the node refuses it, and says what is left to do
@@ -91,14 +94,9 @@ func (f founding) settle(cfg Config, files env.FS, logger hclog.Logger) (foundin
 	if err != nil {
 		return f, err
 	}
-	// A restart without --initial-cluster names this member alone: nothing to contradict.
-	if len(cfg.InitialCluster) > 1 && !cfg.joins() {
-		if err := own.contradiction(cfg); err != nil {
-			return f, err
-		}
-		own.warnStrangers(cfg, logger)
+	if err := (flagCheck{own, &cfg, others, logger}).run(ctx); err != nil {
+		return f, cmp.Or(ctx.Err(), err) // an interrupted survey proves nothing
 	}
-	own.warnMoved(cfg, logger)
 	f.clusterID, f.memberID = id.ClusterID, id.MemberID
 	return f, nil
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/certs"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/machine"
+	"github.com/quorumkv/quorumkv/internal/peerurl"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/joining"
 	"github.com/quorumkv/quorumkv/server/port"
@@ -38,7 +40,7 @@ func (c *Config) decides() bool {
 // whoStarts decides who starts here: the member that the data directory belongs to or, if that is empty, a new one.
 func (s *Server) whoStarts(ctx context.Context, files env.FS) (founding, error) {
 	if _, err := wal.LoadIdentity(files); !errors.Is(err, fs.ErrNotExist) || !s.cfg.joins() {
-		return newFounding(s.cfg).settle(s.cfg, files, s.logger)
+		return newFounding(s.cfg).settle(ctx, s.cfg, files, s, s.logger)
 	}
 	// Before anybody hears of this process: it may be the wrong directory, or one that has lost its identity.
 	if err := errors.Join(s.cfg.ValidateBootstrap(), raftnode.Vacant(files, s.cfg.DataDir)); err != nil {
@@ -49,7 +51,11 @@ func (s *Server) whoStarts(ctx context.Context, files env.FS) (founding, error) 
 	}
 	n := s.newcomer()
 	if f := s.cfg.founding(); f != nil {
-		n.Founding, n.Peer.Founds = f, f.Cluster
+		if err := nestedData(&s.cfg, files); err == nil {
+			n.Founding, n.Peer.Founds = f, f.Cluster
+		} else if _, running := s.survey(ctx, nil, func(joining.Cluster) bool { return true }); !running { // joining loses nothing
+			return founding{}, cmp.Or(ctx.Err(), err)
+		}
 	}
 	if len(n.Members)+len(n.Addresses) == 0 && n.Founding == nil {
 		return founding{}, wrong("initial-cluster-state", "existing: --initial-cluster has to name other members, which are asked; or name one "+
@@ -85,14 +91,17 @@ func (c *Config) founding() *joining.Founding {
 
 // ownURL returns the first of these URLs that is one of this member, "" if none is.
 func (s *Server) ownURL(urls []url.URL) string {
-	own := slices.Concat(announced(s.cfg.ListenClientURLs, s.clients), announced(s.cfg.AdvertiseClientURLs, s.clients),
-		announced(s.cfg.ListenPeerURLs, s.peers), announced(s.cfg.AdvertisePeerURLs, s.peers))
 	for _, u := range urls {
-		if slices.Contains(own, u.String()) {
+		if peerurl.Overlap(s.ownURLs(), []string{u.String()}) {
 			return u.String()
 		}
 	}
 	return ""
+}
+
+func (s *Server) ownURLs() []string {
+	return slices.Concat(announced(s.cfg.ListenClientURLs, s.clients), announced(s.cfg.AdvertiseClientURLs, s.clients),
+		announced(s.cfg.ListenPeerURLs, s.peers), announced(s.cfg.AdvertisePeerURLs, s.peers))
 }
 
 func (s *Server) newcomer() *joining.Newcomer {
@@ -144,9 +153,14 @@ func (s *Server) begin(ctx context.Context) error {
 		return nil
 	}
 	if s.joins != nil {
-		if err := s.newcomer().Enter(ctx, *s.joins, s.raft.Incarnation()); err != nil {
-			return fmt.Errorf("the cluster does not take this member in: %w. Data directory %s has no data yet: to begin anew, delete it",
-				err, s.cfg.DataDir)
+		err := s.newcomer().Enter(ctx, *s.joins, s.raft.Incarnation())
+		if _, refused := errors.AsType[*joining.Refused](err); refused {
+			return fmt.Errorf("the cluster does not take this member in: %w. Data directory %s has no data yet: to start over, %s", err,
+				s.cfg.DataDir, replaceAdvice)
+		}
+		if err != nil {
+			return fmt.Errorf("could not join the cluster: %w. Keep data directory %s, which the cluster may already know, and start the "+
+				"member again once the cause is fixed", err, s.cfg.DataDir)
 		}
 	}
 	s.post(s.raft.Start)

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/peerurl"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -84,7 +85,7 @@ func (n *Newcomer) find(ctx context.Context) (Cluster, error) {
 	if err != nil {
 		return Cluster{}, err
 	}
-	own := n.place(known)
+	own := n.place(ctx, known)
 	if own != nil && own.GetClaimed() && n.Replace {
 		var others []place
 		for _, m := range known.GetMembers() {
@@ -95,7 +96,7 @@ func (n *Newcomer) find(ctx context.Context) (Cluster, error) {
 		if known, err = n.introduce(ctx, others, true); err != nil {
 			return Cluster{}, err
 		}
-		own = n.place(known)
+		own = n.place(ctx, known)
 	}
 	switch {
 	case known.GetLevel() > apply.Level:
@@ -121,8 +122,8 @@ func (n *Newcomer) find(ctx context.Context) (Cluster, error) {
 }
 
 // place returns the member that has this newcomer's URLs, nil if there is none.
-func (n *Newcomer) place(known *peerpb.IntroduceResponse) *peerpb.Listed {
-	i := slices.IndexFunc(known.GetMembers(), func(m *peerpb.Listed) bool { return overlap(m.GetPeerUrls(), n.URLs) })
+func (n *Newcomer) place(ctx context.Context, known *peerpb.IntroduceResponse) *peerpb.Listed {
+	i := peerurl.Index(ctx, known.GetMembers(), (*peerpb.Listed).GetPeerUrls, n.URLs)
 	if i < 0 {
 		return nil
 	}
@@ -146,7 +147,19 @@ func (n *Newcomer) Enter(ctx context.Context, c Cluster, directory [16]byte) err
 		}
 	}
 	return n.insist(ctx, func(ctx context.Context) error {
-		return n.ask(ctx, others, func(ctx context.Context, url string) error { return n.Peer.Join(ctx, url, q) })
+		join := func(ctx context.Context, url string) error { return n.Peer.Join(ctx, url, q) }
+		err := n.ask(ctx, others, join)
+		if err == nil || errors.As(err, new(*Refused)) {
+			return err
+		}
+		// The URLs in the data directory may be out of date. A refusal from a URL in the flags may be that of another cluster, and is ignored.
+		for _, p := range n.members(ctx) {
+			if !slices.ContainsFunc(others, func(o place) bool { return o.url == p.url }) && n.ask(ctx, []place{p}, join) == nil {
+				return nil
+			}
+		}
+		return fmt.Errorf("%w. If that member is running, check its peer URL in `quorumctl member list`, and correct it with "+
+			"`quorumctl member update`", err)
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/peerurl"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -52,7 +53,7 @@ func (r *Reception) Introduce(ctx context.Context, q *peerpb.IntroduceRequest) (
 		}
 	}
 	members := r.Reached(v.Members)
-	if v.Auth.Enabled && !slices.ContainsFunc(members, func(m apply.Member) bool { return overlap(m.PeerURLs, q.GetPeerUrls()) }) {
+	if v.Auth.Enabled && indexAt(ctx, members, q.GetPeerUrls()) < 0 {
 		// Before it has a data directory, which would not be the one of the member that root adds.
 		return nil, status.Errorf(codes.Unavailable, "authentication is on, so that only the user root adds members: %s (an observer also "+
 			"takes --learner)", addCommand("NAME", q.GetPeerUrls()))
@@ -80,7 +81,7 @@ func (r *Reception) claimed(ctx context.Context, v *apply.View, m apply.Member) 
 // replace removes the member whose place a newcomer takes. That one answers at its URL: the transport has called it. So the old one is not
 // there, and if the leader has no connection with it either, it is nowhere else.
 func (r *Reception) replace(ctx context.Context, v *apply.View, urls []string) (*apply.View, error) {
-	i := slices.IndexFunc(r.Reached(v.Members), func(m apply.Member) bool { return overlap(m.PeerURLs, urls) })
+	i := indexAt(ctx, r.Reached(v.Members), urls)
 	if i < 0 {
 		return v, nil
 	}
@@ -194,8 +195,9 @@ func refusal(err error) error {
 	return status.Error(codes.Unavailable, err.Error())
 }
 
-func overlap(a, b []string) bool {
-	return slices.ContainsFunc(a, func(url string) bool { return slices.Contains(b, url) })
+// indexAt returns the index of the member at one of the URLs, or -1.
+func indexAt(ctx context.Context, members []apply.Member, urls []string) int {
+	return peerurl.Index(ctx, members, func(m apply.Member) []string { return m.PeerURLs }, urls)
 }
 
 func nameOf(m apply.Member) string { return cmp.Or(m.Name, hexID(m.ID)) }
