@@ -5,12 +5,34 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/server/port"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/wal"
 )
 
 // A cluster that was founded without TLS can change to it, one member after the other. Its state goes on naming http:// URLs of the
-// members, and their ids are made of them. So each member goes by its own flags when it calls the others.
+// members, and their ids are made of them. So each member goes by its own flags when it calls the others. A member that joins
+// after the change has https:// in the state, so its flags show no change. It goes by the member list that it received when it joined.
+
+// rememberFirstPeers notes the peer URLs with which the data directory was created, or is about to be.
+func (c *Config) rememberFirstPeers(who founding, files env.FS) {
+	first := who.members
+	if id, err := wal.LoadIdentity(files); err == nil {
+		first, _ = apply.DecodeMembers(id.Bootstrap) // the node reports an identity that cannot be decoded
+	}
+	for _, m := range first {
+		c.firstPeerURLs = append(c.firstPeerURLs, m.PeerURLs...)
+	}
+}
+
+// effective returns the URL with TLS if the cluster has changed to it, and otherwise the URL that the state has.
+func (c *Config) effective(recorded string, changed bool) string {
+	if secure, _ := twin(recorded); changed || slices.Contains(c.firstPeerURLs, secure) {
+		return secure
+	}
+	return recorded
+}
 
 // twin returns the URL of the same address with TLS, and whether u is one without.
 func twin(u string) (string, bool) {
@@ -39,28 +61,24 @@ func (c *Config) callAt(recorded, own []string) []string {
 	changed := c.addsTLS(own)
 	var urls []string
 	for _, u := range recorded {
-		secure, plain := twin(u)
-		if plain && (both || changed) {
+		u = c.effective(u, changed)
+		if secure, plain := twin(u); plain && both {
 			urls = append(urls, secure)
 		}
-		if !plain || !changed {
-			urls = append(urls, u)
-		}
+		urls = append(urls, u)
 	}
 	return urls
 }
 
-// reached returns the members as lists of them show them: with TLS once this one is announced with it.
+// reached returns the members as lists of them show them: with TLS once the cluster has changed to it.
 func (c *Config) reached(members []apply.Member, self uint64) []apply.Member {
-	if !c.addsTLS(peerURLsOf(members, self)) {
-		return members
-	}
+	changed := c.addsTLS(peerURLsOf(members, self))
 	members = slices.Clone(members)
 	for i := range members {
 		m := &members[i]
 		m.PeerURLs = slices.Clone(m.PeerURLs)
 		for j, u := range m.PeerURLs {
-			m.PeerURLs[j], _ = twin(u)
+			m.PeerURLs[j] = c.effective(u, changed)
 		}
 	}
 	return members
