@@ -20,8 +20,17 @@ type Result struct {
 // Run executes a command that is expected to end by itself.
 func Run(t T, path string, args []string, timeout time.Duration) Result {
 	t.Helper()
+	return RunWithInput(t, path, args, "", timeout)
+}
+
+// RunWithInput is Run for a command that reads its standard input.
+func RunWithInput(t T, path string, args []string, input string, timeout time.Duration) Result {
+	t.Helper()
 	var stdout, stderr bytes.Buffer
 	cmd := exec.Command(path, args...)
+	if input != "" {
+		cmd.Stdin = strings.NewReader(input)
+	}
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.Env = environment()
 	if err := launch(cmd); err != nil {
@@ -78,6 +87,16 @@ func (c *Command) Signal(s unix.Signal) {
 	if err := c.p.signal(s); err != nil {
 		c.t.Fatalf("send %v to %s: %v", s, c.name, err)
 	}
+}
+
+// Running reports whether the command has not exited yet.
+func (c *Command) Running() bool { return c.p.running() }
+
+// End sends a signal, unless the command has already exited, and then does what AwaitExit does.
+func (c *Command) End(s unix.Signal) (code int, output string) {
+	c.t.Helper()
+	c.p.signal(s) // an error means that it has exited
+	return c.AwaitExit(stopTimeout)
 }
 
 // AwaitExit waits until the command has ended and returns its exit code, -1 when a signal ended it, and all that it printed.
