@@ -1,0 +1,93 @@
+package lifecycle
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/quorumkv/quorumkv/test/cluster"
+)
+
+const (
+	seedEnv  = "QUORUMKV_TEST_SEED"
+	countEnv = "QUORUMKV_LIFECYCLE_SEEDS"
+	soakEnv  = "QUORUMKV_SOAK"
+)
+
+// ciSeeds run in "make test". TestCISeedsCoverEverything says what they must cover, and proposes others when they no longer do.
+var ciSeeds = []uint64{25, 80, 296}
+
+// TestLifecycle runs the seeds of CI, or the seed in QUORUMKV_TEST_SEED.
+func TestLifecycle(t *testing.T) {
+	seeds := ciSeeds
+	if seed, ok := numberFromEnv(t, seedEnv); ok {
+		seeds = []uint64{seed}
+	}
+	for _, seed := range seeds {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
+			runSeed(t, seed)
+		})
+	}
+}
+
+// TestNewSeeds runs consecutive seeds until one fails: as many as QUORUMKV_LIFECYCLE_SEEDS says, or for the duration in QUORUMKV_SOAK.
+// The first seed is random, or the one in QUORUMKV_TEST_SEED. The flag -parallel sets how many run at a time.
+func TestNewSeeds(t *testing.T) {
+	count, counted := numberFromEnv(t, countEnv)
+	more := func(started uint64) bool { return started < count }
+	if text := os.Getenv(soakEnv); text != "" {
+		duration, err := time.ParseDuration(text)
+		if err != nil {
+			t.Fatalf("%s: %v", soakEnv, err)
+		}
+		end := time.Now().Add(duration)
+		more = func(uint64) bool { return time.Now().Before(end) }
+	} else if !counted {
+		t.Skipf("set %s or %s", countEnv, soakEnv)
+	}
+	first, ok := numberFromEnv(t, seedEnv)
+	if !ok {
+		first = rand.Uint64N(1e9)
+	}
+	var started atomic.Uint64
+	var workers sync.WaitGroup
+	for range flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int) {
+		workers.Go(func() {
+			for n := started.Add(1) - 1; more(n) && !t.Failed(); n = started.Add(1) - 1 {
+				t.Run(fmt.Sprint("seed=", first+n), func(t *testing.T) { runSeed(t, first+n) })
+			}
+		})
+	}
+	workers.Wait()
+}
+
+func runSeed(t *testing.T, seed uint64) {
+	repeat := fmt.Sprintf("repeat with: make build && cd test && %s=%d go test -count=1 -v -run '^TestLifecycle$' ./lifecycle", seedEnv, seed)
+	t.Log(repeat)
+	if failure := Run(t, NewPlan(seed), programsUnderTest(t)); failure != nil {
+		t.Errorf("%s\n%v\n%s", failure.Logs, failure, repeat)
+	}
+}
+
+func programsUnderTest(t *testing.T) Programs {
+	return Programs{Server: cluster.QuorumKV(t).Path, Quorumctl: cluster.Quorumctl(t)}
+}
+
+func numberFromEnv(t *testing.T, name string) (number uint64, set bool) {
+	text := os.Getenv(name)
+	if text == "" {
+		return 0, false
+	}
+	number, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+	return number, true
+}

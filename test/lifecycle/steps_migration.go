@@ -1,0 +1,47 @@
+package lifecycle
+
+// The step of "From etcd, and back" in docs/operations.md.
+
+// migrate moves the keys and users of etcd to a new cluster. The interruption is a writer that the operator forgot to stop.
+var migrate = kind{
+	name:     "migrate",
+	mistakes: restoreMistakes,
+	weight:   func(m *model) int { return weightIf(m.onEtcd, 8) },
+	plan: func(m *model, c *choices) func(*run) {
+		const lateKey, lateValue = dataPrefix + "late", "written after the first snapshot"
+		if c.mistake == interrupted {
+			m.keys[lateKey] = lateValue
+		}
+		c.describe("from etcd ")
+		how := planRestore(m, c, m.contents)
+		if how.exactRevisions = c.oneIn(3); how.exactRevisions {
+			c.scenarios = nil
+			c.describe(" with --exact-revisions")
+		}
+		return func(r *run) {
+			etcd, file := r.machine(etcdMachine), r.freshPath("etcd.db")
+			r.stopWorkload()
+			since := r.online("snapshot", "since", file)
+			r.ctl("snapshot", "save", file)
+			if c.mistake == interrupted {
+				r.ctl("put", lateKey, lateValue)
+				if result := r.try(since); result.Code != 1 {
+					r.failf(Procedure, "%s exited with code %d after a write, want 1:\n%s%s", since, result.Code, result.Stdout, result.Stderr)
+				}
+				r.ctl("snapshot", "save", file)
+			}
+			r.succeed(since)
+			r.restore(file, r.read(etcd, "", r.snapshotRevision(file)), how)
+			r.succeed(since)
+			r.stop(etcd)
+
+			if c.mistake == wrongDirectory {
+				spare := r.machine(r.model.spare()[0])
+				own := spare.dataDir
+				spare.server, spare.dataDir = r.current.Server, etcd.dataDir
+				r.checkRefusesToStart(spare, "is started on etcd's directory")
+				spare.dataDir = own
+			}
+		}
+	},
+}
