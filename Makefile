@@ -66,17 +66,19 @@ sim: ## the simulator: seeds that ever failed, then SEEDS (1..3000), and that th
 sim-beside:
 	nice -n 19 $(MAKE) sim SEEDS=1..350
 
-soak: build ## the simulator on new seeds, then the comparison with etcd, each for SOAK (30m), with totals and coverage
+soak: build ## the simulator on new seeds, the comparison with etcd, then the lifecycle test, each for SOAK (30m), with totals and coverage
 	$(GO) run ./internal/sim/cmd/sim -for $(SOAK) -seeds $$(date +%s)000.. -quiet -coverage
 	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -v -run TestDifferential ./differential
+	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -parallel 3 -v -run TestNewSeeds ./lifecycle
 
-zoo: ## planted bugs, which must be found: by the simulator within 2,000 seeds or 5 minutes each, by the test named, by drills: 40 minutes
+zoo: build ## planted bugs, which must be found: by the simulator within 2,000 seeds or 5 minutes each, by the test named, by drills, by the lifecycle test: 40 minutes
 	$(GO) run ./internal/sim/cmd/zoo
 	$(GO) run ./internal/drill/cmd/planted
+	cd test && QUORUMKV_PLANTED=1 $(GO) test -count=1 -timeout 20m -v -run TestPlantedBugsAreFound ./lifecycle
 
 # Three packages run at a time, for each waits for processes now and then. The longest come first, so that none runs alone at the end.
 e2e: build ## real processes, driven by etcd's own client and etcdctl
-	cd test && $(GO) test -count=1 -p 3 -parallel 4 -timeout 20m ./e2e ./drills ./differential ./tls ./backup ./browser ./...
+	cd test && $(GO) test -count=1 -p 3 -parallel 4 -timeout 20m ./e2e ./drills ./differential ./tls ./backup ./lifecycle ./browser ./...
 
 compare: build ## the comparison with a real etcd, until every kind of answer was met: a minute
 	cd test && QUORUMKV_DIFFERENTIAL_REQUESTS=52000 $(GO) test -count=1 -run '^TestDifferential$$' ./differential
