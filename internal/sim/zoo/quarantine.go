@@ -30,7 +30,7 @@ var quarantineBugs = []Bug{
 			Old:  "!strings.Contains(reason, divergedText)",
 			New:  "true || strings.Contains(reason, divergedText)",
 		}},
-		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/diverged_restart"},
+		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/quarantine_diverged"},
 	},
 	{
 		Name: "check-skips-rows",
