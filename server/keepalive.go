@@ -46,7 +46,7 @@ func (l *leaseServer) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error
 		flying:   make(chan struct{}, maxStreamKeepAlives),
 		received: make(chan error, 1),
 	}
-	go func() { k.received <- k.receive() }()
+	go func() { k.received <- l.recovering(pb.Lease_LeaseKeepAlive_FullMethodName, k.receive) }()
 	return toStatus(k.answer())
 }
 
