@@ -170,11 +170,6 @@ func TestClusterLife(t *testing.T) {
 	p := startProcess(t, nil, "cluster", "--data-dir", dir, "--port", strconv.Itoa(port))
 	p.await("Ctrl-C stops all nodes")
 	rows := p.rows()
-	for name, row := range rows {
-		if !strings.Contains(strings.Join(p.seen, "\n"), row[2]+"/ui/") {
-			t.Errorf("the address of the web UI of %s is not printed", name)
-		}
-	}
 	if len(rows) != 0 {
 		t.Fatalf("a path with a blank cannot match the pattern, yet %v", rows)
 	}
@@ -197,6 +192,9 @@ func TestClusterLife(t *testing.T) {
 		}
 		if row := rows[name]; len(row) == 0 || !cmp.Equal(row[1:], want) {
 			t.Errorf("%s: row %v, want %v", name, row, want)
+		}
+		if page := want[1] + "/ui/"; !strings.Contains(strings.Join(p.seen, "\n"), page) {
+			t.Errorf("%s: the web UI address %s is not printed", name, page)
 		}
 	}
 	hint := strings.Join(p.seen, "\n")
