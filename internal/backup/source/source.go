@@ -7,8 +7,6 @@ package source
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"math"
 	"strings"
 
@@ -17,9 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/storage/chain"
@@ -32,11 +28,15 @@ type Source struct {
 	lease       pb.LeaseClient
 	maintenance pb.MaintenanceClient
 	auth        pb.AuthClient
+	wholeBytes  int // wholeResponseBytes, except in tests
 }
 
 // New asks on a connection that leads to one server only: its answers must fit together.
 func New(conn grpc.ClientConnInterface) *Source {
-	return &Source{pb.NewKVClient(conn), pb.NewWatchClient(conn), pb.NewLeaseClient(conn), pb.NewMaintenanceClient(conn), pb.NewAuthClient(conn)}
+	return &Source{
+		pb.NewKVClient(conn), pb.NewWatchClient(conn), pb.NewLeaseClient(conn), pb.NewMaintenanceClient(conn), pb.NewAuthClient(conn),
+		wholeResponseBytes,
+	}
 }
 
 // Code is the code of an error of this package, or codes.Unknown.
@@ -124,91 +124,4 @@ func (s *Source) LeaseTTL(ctx context.Context, id int64) (int64, error) {
 		return 0, inWords(err)
 	}
 	return r.GrantedTTL, nil
-}
-
-// ErrCompacted means that the server does not have all changes any more that were asked for.
-var ErrCompacted = errors.New("the server has compacted its history beyond that revision")
-
-// Next waits for the next revision that a watch tells of.
-type Next func() (Revision, error)
-
-// Follow watches all keys from a revision on. When it returns, the server has begun to. With previous, events have what they
-// replaced. The watch ends with ctx, and when the server loses its leader.
-func (s *Source) Follow(ctx context.Context, from int64, previous bool) (Next, error) {
-	stream, err := s.watch.Watch(clientv3.WithRequireLeader(ctx), anySize)
-	if err != nil {
-		return nil, inWords(err)
-	}
-	err = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{
-		Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: from, PrevKv: previous, Fragment: true,
-	}}})
-	c := &changes{stream: stream}
-	if err == nil || errors.Is(err, io.EOF) { // then the answer says why
-		_, err = c.receive()
-	}
-	if err != nil {
-		return nil, err
-	}
-	return c.next, nil
-}
-
-// changes are the revisions that a watch gives.
-type changes struct {
-	stream pb.Watch_WatchClient
-	whole  []Revision
-	part   Revision // of which more may follow
-}
-
-// Revision is what one request has changed, in the order of the changes.
-type Revision struct {
-	Number int64
-	Events []*mvccpb.Event
-}
-
-func (c *changes) next() (Revision, error) {
-	for len(c.whole) == 0 {
-		r, err := c.receive()
-		if err != nil {
-			return Revision{}, err
-		}
-		c.take(r)
-	}
-	next := c.whole[0]
-	c.whole = c.whole[1:]
-	return next, nil
-}
-
-func (c *changes) receive() (*pb.WatchResponse, error) {
-	r, err := c.stream.Recv()
-	switch {
-	case err != nil:
-		return nil, inWords(err)
-	case r.GetCompactRevision() > 0:
-		return nil, ErrCompacted
-	case r.GetCanceled():
-		return nil, fmt.Errorf("the server ended the watch: %s", r.GetCancelReason())
-	}
-	return r, nil
-}
-
-// take splits a response into revisions. A revision is whole when another follows or the response is not one of several parts.
-func (c *changes) take(r *pb.WatchResponse) {
-	c.whole = nil
-	for _, e := range r.GetEvents() {
-		if revision := e.GetKv().GetModRevision(); revision != c.part.Number {
-			c.finish()
-			c.part.Number = revision
-		}
-		c.part.Events = append(c.part.Events, e)
-	}
-	if !r.GetFragment() {
-		c.finish()
-	}
-}
-
-func (c *changes) finish() {
-	if len(c.part.Events) > 0 {
-		c.whole = append(c.whole, c.part)
-	}
-	c.part = Revision{}
 }
