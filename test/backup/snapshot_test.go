@@ -175,3 +175,28 @@ func mount(t *testing.T, dir, size string) {
 		}
 	})
 }
+
+// TestSaveFromMemberThatIsBehind keeps a good snapshot when the only member that answers is stale, or has never had data.
+func TestSaveFromMemberThatIsBehind(t *testing.T) {
+	c := cluster.Start(t, cluster.Config{Program: cluster.QuorumKV(t)})
+	put(t, c, "k", "1")
+	c.AwaitEqual()
+	behind := c.Nodes[c.Followers()[0]]
+	behind.Stop()
+	put(t, c, "k", "2")
+	file := filepath.Join(t.TempDir(), "backup.db")
+	ctl(t, c, 0, "snapshot", "save", file)
+	good := ctl(t, c, 0, "snapshot", "status", file).Stdout
+	c.KillAll()
+
+	for _, why := range []string{"is at revision 2", "has no data"} {
+		behind.Start()
+		r := ask(t, behind.ClientURL(), 5, "snapshot", "save", file, "--dial-timeout", "20s", "--command-timeout", "25s")
+		expectText(t, r.Stderr, why, "is as it was before")
+		if now := ctl(t, c, 0, "snapshot", "status", file).Stdout; now != good {
+			t.Errorf("the file is now %q, and was %q", now, good)
+		}
+		behind.Kill()
+		behind.Wipe()
+	}
+}

@@ -17,14 +17,17 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/backup"
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
+	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
 const saveHelp = `Save all keys with their history, and the leases, in a file.
 
 The servers go on working. Of several endpoints, one is asked that knows a leader, if possible a follower. The file gets its
-name when it is whole, verified and on the disk: until then it is FILE.part, and an older FILE stays as it is.
+name when it is whole, verified and on the disk: until then it is FILE.part, and an older FILE stays as it is. A snapshot from a member
+without a leader is rejected if it is empty, or older than FILE.
 
 The file has every value in clear, so only its owner may read it.
 
@@ -67,11 +70,12 @@ func newSave(run *program.Run) *cobra.Command {
 
 // save is one run of the command.
 type save struct {
-	run     *program.Run
-	set     connection.Settings
-	path    string
-	limited bool                // by --command-timeout
-	from    *connection.Session // nil until a server is chosen
+	run         *program.Run
+	set         connection.Settings
+	path        string
+	limited     bool                // by --command-timeout
+	from        *connection.Session // nil until a server is chosen
+	unconfirmed string              // why the member may lack acknowledged writes; empty if it has all
 }
 
 func (s *save) do(ctx context.Context) (snapfile.Saved, error) {
@@ -102,6 +106,7 @@ func (s *save) fetch(ctx context.Context) (snapfile.Saved, error) {
 	saved, err := snapfile.Save(ctx, func() (snapfile.Stream, error) { return s.begin(ctx) }, s.path, snapfile.Options{
 		Began:    func(total int64) { bar = s.run.Progress("bytes", total) },
 		Received: func(bytes int) { bar.Add(bytes) },
+		Accept:   s.accept,
 	})
 	if bar != nil {
 		bar.Finish()
@@ -134,6 +139,7 @@ const catchUpLimit = 5 * time.Second
 
 // catchUp makes sure that the member has all that was acknowledged before. Snapshots of etcd have what the member has.
 func (s *save) catchUp(ctx context.Context, from *source.Source, m connection.Member) {
+	s.unconfirmed = ""
 	why := "has no leader that a majority follows"
 	switch {
 	case m.Learns:
@@ -142,11 +148,40 @@ func (s *save) catchUp(ctx context.Context, from *source.Source, m connection.Me
 		// A read without a quorum uses up all the time it gets, and the snapshot needs some.
 		limited, cancel := context.WithTimeout(ctx, min(s.set.CommandTimeout/2, catchUpLimit))
 		defer cancel()
-		if _, err := from.Newest(limited); err == nil || ctx.Err() != nil {
-			return
+		if _, err := from.Newest(limited); err == nil || ctx.Err() != nil || source.IsDenied(err) {
+			return // a user who is denied this read is denied the snapshot, too
 		}
 	}
+	s.unconfirmed = why
 	s.run.Warnf("%s %s: the newest writes may be missing", m.Endpoint, why)
+}
+
+// emptyRevision is the revision of a store that nobody has written to.
+const emptyRevision = 1
+
+// accept rejects a snapshot of a member that may be behind, if the snapshot is empty or older than the file that it would replace.
+func (s *save) accept(got snapfile.Summary) error {
+	if s.unconfirmed == "" && got.Revision > emptyRevision {
+		return nil
+	}
+	endpoint := s.from.Endpoints()[0]
+	existing, _, _ := convert.Newest(s.path) // 0 if there is no snapshot
+	var f *exit.Error
+	switch {
+	case s.unconfirmed == "":
+		if existing > got.Revision {
+			s.run.Warnf("%s has an empty store, and its snapshot replaces one of revision %d", endpoint, existing)
+		}
+		return nil
+	case got.Revision <= emptyRevision:
+		f = exit.Errorf(exit.Interrupted, "%s %s and has no data: its snapshot is empty, and was not saved", endpoint, s.unconfirmed)
+	case got.Revision < existing:
+		f = exit.Errorf(exit.Interrupted, "%s %s and is at revision %d, but %s has revision %d: the snapshot was not saved", endpoint,
+			s.unconfirmed, got.Revision, s.path, existing).Hint("to keep this member's state as well, name another file")
+	default:
+		return nil
+	}
+	return f.Hint("name a member that follows a leader with --endpoints, or wait until the cluster has a quorum")
 }
 
 // explain says what failed, what to do, and that nothing is lost.
@@ -186,6 +221,9 @@ func (s *save) explain(err error) *exit.Error {
 		if source.Code(err) == codes.Unavailable {
 			f = f.Because("%s: %w", s.from.Endpoints()[0], err)
 		}
+	}
+	if source.IsDenied(err) {
+		f.Hint("%s", backup.NeedsRoot)
 	}
 	if info, err := os.Stat(s.path); err == nil && info.Mode().IsRegular() {
 		f.Hint("%s is as it was before", s.path)

@@ -37,9 +37,10 @@ type Stream interface {
 
 // Options of Save. All may be left out.
 type Options struct {
-	Began    func(total int64) // called with the first message, before there is known to be room: so many bytes will come
-	Received func(bytes int)   // called with every part of them
-	Patience time.Duration     // 0: Patience
+	Began    func(total int64)   // called with the first message, before there is known to be room: so many bytes will come
+	Received func(bytes int)     // called with every part of them
+	Accept   func(Summary) error // called before the file gets its name; an error discards the snapshot
+	Patience time.Duration       // 0: Patience
 }
 
 func (o Options) withDefaults() Options {
@@ -88,6 +89,9 @@ func Save(ctx context.Context, begin func() (Stream, error), path string, o Opti
 		return saved, err
 	}
 	saved.Summary, err = await(ctx, o.Patience+t.syncTime(), ErrStuck, t.sync)
+	if err == nil && o.Accept != nil {
+		err = o.Accept(saved.Summary)
+	}
 	if err != nil {
 		return saved, err
 	}
