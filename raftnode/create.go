@@ -130,7 +130,12 @@ func interrupted(f env.FS, dir string) (marked bool, err error) {
 	if slices.Contains(names, datadir.Etcd) && !isFile(f, datadir.Etcd) {
 		return false, fmt.Errorf("%w: %s is there, in which etcd keeps its files; they are not read, and nothing was changed. To take the "+
 			"data over, start etcd on this directory again, then: etcdctl snapshot save FILE; quorumctl snapshot restore FILE --data-dir NEW; "+
-			"and start with the new directory", ErrEtcdData, path.Join(dir, datadir.Etcd))
+			"and start with the new directory. If `etcdutl snapshot restore` has just made this directory, etcd is not needed: restore the same "+
+			"snapshot file with `quorumctl snapshot restore` instead", ErrEtcdData, path.Join(dir, datadir.Etcd))
+	}
+	if slices.Contains(names, datadir.Restoring) {
+		return false, fmt.Errorf("%w: a `quorumctl snapshot restore` into %s was interrupted, or is still running. Once it has ended, empty the "+
+			"directory and restore again", ErrIdentityMissing, dir)
 	}
 	var found string
 	for _, name := range names {

@@ -123,7 +123,7 @@ func (f folder) create(cluster uint64, now time.Time) (chain.Chain, error) {
 	}
 }
 
-// recordLineage writes the lineage of a new chain: a new one if the source has diverged, otherwise that of the newest complete chain.
+// recordLineage writes the lineage of a new chain: a new one if the source has diverged, otherwise the newest complete chain's.
 func (f folder) recordLineage(c chain.Chain, diverged bool) error {
 	lineage := c.Name
 	if !diverged {

@@ -32,7 +32,7 @@
 // .revs file. Kind 1 is a [Check]: the times of the records in a .revs file are arrival times, and checks bound the times of the writes.
 // Kind 2 is the users and roles of one auth revision in JSON, as a delta against the previous such record of the file.
 //
-// Chains from c4c9b72 and earlier have neither a journal nor a lineage. Their users are those of the snapshot.
+// Chains from c4c9b72 and earlier have neither a journal nor a lineage. They restore with the snapshot's users.
 //
 // # Complete
 //

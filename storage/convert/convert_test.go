@@ -273,7 +273,7 @@ func compareDefault(t *testing.T, was *mvcc.Store, source *convert.Source, seed 
 	now := time.UnixMicro(1_800_000_000_000_000)
 	f, m := found(t, source, options(seed, convert.Revisions{Now: now}))
 	v, old := m.View().KV, was.View()
-	if f.Revision != now.UnixMicro() || v.Revision() != f.Revision || v.CompactRevision() != f.Revision || f.CompactRevision != f.Revision {
+	if f.Revision != 6_431_040_000_000 || v.Revision() != f.Revision || v.CompactRevision() != f.Revision || f.CompactRevision != f.Revision {
 		t.Errorf("revision %d, compacted at %d, told %+v", v.Revision(), v.CompactRevision(), f)
 	}
 	if _, err := v.Range([]byte("key01"), nil, mvcc.RangeOptions{Revision: old.Revision()}); !errors.Is(err, mvcc.ErrCompacted) {

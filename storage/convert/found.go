@@ -34,7 +34,7 @@ type Options struct {
 	Revisions Revisions
 	// Later returns what has changed since the snapshot, which has that revision; nil if only the snapshot is wanted.
 	Later func(snapshot int64) (Changes, error)
-	// Auth returns the users for a restore that ends at that revision. If it is nil or returns nil, they are those of the snapshot.
+	// Auth returns the users for a restore that ends at that revision. If it is nil or returns nil, the snapshot's users are restored.
 	Auth func(revision int64) *chain.Auth
 	// WithoutAuth leaves out users and roles, also if authentication is on.
 	WithoutAuth bool
@@ -44,6 +44,15 @@ type Options struct {
 	Copied func(bytes int)
 	// Together runs functions at the same time, or one after the other.
 	Together func(...func())
+	// Interrupted, if it is not nil, is called between batches. An error ends the restore.
+	Interrupted func() error
+}
+
+func (o Options) interrupted() error {
+	if o.Interrupted == nil {
+		return nil
+	}
+	return o.Interrupted()
 }
 
 // Founded says what became of a snapshot.
@@ -55,6 +64,8 @@ type Founded struct {
 	Leases          int   `json:"leases"`
 	Users           int   `json:"users,omitempty"`
 	Roles           int   `json:"roles,omitempty"`
+	// RevisionGuessed says that the clock could not give the default revision.
+	RevisionGuessed bool `json:"revisionGuessed,omitempty"`
 	// AuthEnabled says whether the new cluster requires authentication.
 	AuthEnabled bool `json:"authEnabled,omitempty"`
 	// GuessedLeases have keys, and a TTL that a continuous backup had to guess.
@@ -219,10 +230,11 @@ func (s *Source) makeState(m *apply.Machine, cluster founding.Cluster, o Options
 	if err != nil {
 		return base, err
 	}
+	f.RevisionGuessed = o.Revisions.guesses(m.Revision())
 	if !o.Revisions.Exact {
 		m.BeginAt(begin)
 	}
-	if err := compact(m); err != nil {
+	if err := compact(m, o); err != nil {
 		return base, err
 	}
 	base, err = cluster.Claim(m)
@@ -256,7 +268,7 @@ func (s *Source) copyTo(db *backend.DB, o Options, r *Snapshot) (leases *lease.S
 				o.Copied(last.Bytes())
 				last.Reset()
 			})
-			if err := cmp.Or(read, written); err != nil {
+			if err := cmp.Or(read, written, o.interrupted()); err != nil {
 				return err
 			}
 			ended = k == nil
@@ -274,12 +286,12 @@ func (s *Source) copyTo(db *backend.DB, o Options, r *Snapshot) (leases *lease.S
 
 // compact ends the compaction that the state is at. A file in which it had only begun would leave it to whoever restores a snapshot
 // of the new cluster.
-func compact(m *apply.Machine) error {
+func compact(m *apply.Machine, o Options) error {
 	for !m.CompactStep() {
 		if m.Backlog().Ops < batchDeletes {
 			continue
 		}
-		if err := m.Flush(); err != nil {
+		if err := cmp.Or(m.Flush(), o.interrupted()); err != nil {
 			return err
 		}
 	}

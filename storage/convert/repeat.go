@@ -1,6 +1,7 @@
 package convert
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -60,7 +61,7 @@ func repeat(m *apply.Machine, o Options) (guessedLeases int, err error) {
 		}
 		if b := m.Backlog(); b.Bytes >= batchBytes || b.Ops >= batchDeletes {
 			o.Copied(b.Bytes)
-			if err := m.Flush(); err != nil {
+			if err := cmp.Or(m.Flush(), o.interrupted()); err != nil {
 				return 0, err
 			}
 		}

@@ -21,6 +21,8 @@ const (
 	// Creating marks a directory whose first files are being made. With it, remains without an identity are an
 	// interrupted creation; without it they are a node that lost its identity.
 	Creating = "creating"
+	// Restoring marks a directory that `quorumctl snapshot restore` is filling. Without an identity, that restore was interrupted.
+	Restoring = "restoring"
 	// AuthOff asks the member to switch authentication off at its next start. `quorumctl auth disable --data-dir` makes it.
 	AuthOff = "auth-off"
 	// Refused records that peers refused this directory, so that the member does not serve from it after a restart. Package server owns it.

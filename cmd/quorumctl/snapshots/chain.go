@@ -44,6 +44,19 @@ func (c *chainSource) auth(revision int64) *chain.Auth {
 	return c.users.Auth
 }
 
+// issued returns the highest revision in the folder. Chains of other cluster IDs count, because the backup follows a cluster through
+// its restores.
+func (c *chainSource) issued() int64 {
+	fsys, highest := os.DirFS(c.folder), c.journal.Last().Revision
+	all, _ := chain.List(fsys) // a chain that cannot be read tells nothing
+	for _, other := range all {
+		if mark, ok, _ := other.Complete(fsys); ok {
+			highest = max(highest, mark.Revision)
+		}
+	}
+	return highest
+}
+
 // findChain returns the chain to restore, or nil if name is no folder of a continuous backup.
 func (f *restoreFlags) findChain(name string) (*chainSource, error) {
 	limits, err := f.limits()

@@ -1,6 +1,7 @@
 package snapshots
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -24,7 +25,7 @@ func argument(cmd *cobra.Command, args []string) (string, error) {
 }
 
 // openFile reads and verifies a snapshot file. With anyway it may lack its SHA-256, or have another one. late is told of each part.
-func openFile(run *program.Run, late program.Late, name string, anyway bool) (*convert.Source, error) {
+func openFile(ctx context.Context, run *program.Run, late program.Late, name string, anyway bool) (*convert.Source, error) {
 	file, err := os.Open(name)
 	if err != nil {
 		return nil, exit.Errorf(exit.Failure, "%w", err)
@@ -39,11 +40,24 @@ func openFile(run *program.Run, late program.Late, name string, anyway bool) (*c
 	}
 	bar := run.Progress("bytes verified", info.Size())
 	defer bar.Finish()
-	source, err := convert.Open(file, info.Size(), anyway, func(bytes int) { bar.Add(bytes); late.Moves() })
+	source, err := convert.Open(interruptible{file, ctx}, info.Size(), anyway, func(bytes int) { bar.Add(bytes); late.Moves() })
 	if err != nil {
 		return nil, explain(name, err)
 	}
 	return source, nil
+}
+
+// interruptible is a file whose reads fail once a context has ended.
+type interruptible struct {
+	*os.File
+	ctx context.Context
+}
+
+func (f interruptible) ReadAt(p []byte, offset int64) (int, error) {
+	if err := f.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return f.File.ReadAt(p, offset)
 }
 
 // explainFolder says what to do with a folder in place of a snapshot file.

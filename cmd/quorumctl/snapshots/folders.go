@@ -5,18 +5,21 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/datadir"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	names "github.com/quorumkv/quorumkv/storage/datadir"
 )
 
 // folders are the data directories of a restore: DIR alone for one member, DIR/NAME for each of several. They are made as NAME.part and
 // get their names when all are complete.
 //
 // A DIR that is there already, as the place where a volume is mounted, cannot get another name. It is filled where it is. Nothing starts
-// on half of it either: the identity comes last.
+// on half of it either: the identity comes last. The file [names.Restoring] is there meanwhile, and explains the remains of a crash.
 type folders struct {
 	dir   string
 	found bool // dir was there
@@ -53,6 +56,11 @@ func makeFolders(dir string, members []apply.Member) (*folders, error) {
 		}
 		f.each = append(f.each, one)
 	}
+	if f.inPlace() {
+		if err := os.WriteFile(filepath.Join(dir, names.Restoring), nil, 0o600); err != nil {
+			return nil, unusable(dir, err)
+		}
+	}
 	for i := range f.each {
 		if f.each[i].os, err = env.NewOS(f.each[i].work); err != nil {
 			return nil, errors.Join(unusable(dir, err), f.discard())
@@ -60,6 +68,8 @@ func makeFolders(dir string, members []apply.Member) (*folders, error) {
 	}
 	return f, nil
 }
+
+func (f *folders) inPlace() bool { return f.found && len(f.each) == 1 }
 
 // vacant tells whether a folder is there. One in which there is something is refused.
 func vacant(dir string) (found bool, err error) {
@@ -76,12 +86,19 @@ func vacant(dir string) (found bool, err error) {
 	if !info.IsDir() {
 		return false, exit.Errorf(exit.Failure, "--data-dir %s is a file", dir).Hint("name a new folder; nothing was changed")
 	}
-	names, err := content(dir)
+	inside, err := content(dir)
 	if err != nil {
 		return false, unusable(dir, err)
 	}
-	if len(names) > 0 {
-		return false, exit.Errorf(exit.Failure, "--data-dir %s is not empty: it has %s", dir, names[0]).
+	isPartial := func(name string) bool {
+		return strings.HasSuffix(name, partial) && exists(filepath.Join(dir, name, names.State))
+	}
+	if slices.Contains(inside, names.Restoring) && !slices.Contains(inside, names.Identity) || slices.ContainsFunc(inside, isPartial) {
+		return false, exit.Errorf(exit.Failure, "--data-dir %s is not empty: an earlier restore was interrupted, or is still running", dir).
+			Hint("once it has ended, delete what it left there (%s) and restore again", strings.Join(inside, ", "))
+	}
+	if len(inside) > 0 {
+		return false, exit.Errorf(exit.Failure, "--data-dir %s is not empty: it has %s", dir, inside[0]).
 			Hint("name a new folder, or move this one away; nothing was changed")
 	}
 	return true, nil
@@ -120,10 +137,10 @@ func (f *folders) publish() error {
 	if err := f.release(); err != nil {
 		return err
 	}
+	if f.inPlace() {
+		return os.Remove(filepath.Join(f.dir, names.Restoring))
+	}
 	for _, one := range f.each {
-		if one.work == one.name {
-			continue
-		}
 		if err := datadir.Publish(one.work, one.name); err != nil {
 			return err
 		}

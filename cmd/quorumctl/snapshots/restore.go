@@ -2,7 +2,9 @@ package snapshots
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"fmt"
 	"io"
 	"path/filepath"
 	"time"
@@ -23,11 +25,16 @@ const restoreHelp = `Make the data directories of a new cluster from a snapshot 
 
 Without --initial-cluster it is a cluster of one member, in the folder of --data-dir. With several members there each gets a
 folder in that one, called like the member, all in one run. Copy them to the members' machines. Each has all of the data.
+A member's --data-dir is the copy of its own folder, not the folder that contains all of them.
 
 The new cluster has nothing to do with the old one, which may still run, and does not take part in it. Keys, leases and
 versions are those of the snapshot. Revisions go on far above all that were ever given out, and the history before is
 compacted: clients that watch notice it and read everything anew. --exact-revisions keeps revisions and history. That is only
 safe if nobody has written to the old cluster since the snapshot, or watched it.
+
+The default revision comes from this machine's clock, and has at most 14 digits. A cluster that an earlier quorumctl restored has
+16 digits and keeps them. A snapshot from before such a restore does not show that: add --bump-revision "$(date +%s)000000",
+or restart every client.
 
 The folder of a continuous backup can take the place of the file. Its newest chain is restored, with all revisions. --time
 stops before the first revision that came later, --revision behind that one, which needs the folder of a chain. Users, roles
@@ -136,10 +143,23 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 	}
 	if chain != nil {
 		opened, options.Later, options.Auth = chain.base(), chain.later, chain.auth
+		options.Revisions.Issued = chain.issued()
 	}
-	source, err := openFile(run, late, opened, f.skipHashCheck)
+	stop := run.UntilSignal()
+	defer stop.Release()
+	options.Interrupted = stop.Ctx.Err
+	defer announceInterrupt(run, stop)()
+	orInterrupted := func(err error) error {
+		if stop.Ctx.Err() == nil {
+			return err
+		}
+		run.EndedBy = stop.Got
+		return exit.Errorf(stop.ExitCode(), "the restore was interrupted, and %s has no data", f.dataDir).
+			Hint("run the command again before you start a member there")
+	}
+	source, err := openFile(stop.Ctx, run, late, opened, f.skipHashCheck)
 	if err != nil {
-		return err
+		return orInterrupted(err)
 	}
 	defer source.Close()
 	made, err := makeFolders(f.dataDir, members)
@@ -154,18 +174,18 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 	options.Copied = func(bytes int) { bar.Add(bytes); late.Moves() }
 	founded, err := source.Found(made.files(), cluster, options)
 	bar.Finish()
-	if err != nil {
+	if err = cmp.Or(err, stop.Ctx.Err()); err != nil {
 		if chain != nil {
 			err = chain.explainBroken(err)
 		}
-		return errors.Join(f.explain(opened, err), made.discard())
+		return errors.Join(orInterrupted(f.explain(opened, err)), made.discard())
 	}
 	if err := made.publish(); err != nil {
 		return errors.Join(err, made.discard())
 	}
 	result := restored{
 		ClusterID: hexID(cluster.ID), Founded: founded, dir: f.dataDir, unverified: source.Unverified, exact: f.exact,
-		withoutAuth: f.withoutAuth,
+		withoutAuth: f.withoutAuth, Warnings: revisionWarnings(founded, options.Revisions),
 	}
 	if chain != nil {
 		result.Chain = chain.restored()
@@ -184,6 +204,20 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 		run.Warnf("%s", warning)
 	}
 	return err
+}
+
+// announceInterrupt responds to a signal at once, because the restore may need a while to stop. The returned function ends the wait.
+func announceInterrupt(run *program.Run, stop *program.StopSignal) (end func()) {
+	announced := make(chan struct{})
+	cancel := context.AfterFunc(stop.Ctx, func() {
+		defer close(announced)
+		fmt.Fprintln(run.Stderr, "Interrupted: removing the partial restore")
+	})
+	return func() {
+		if !cancel() {
+			<-announced
+		}
+	}
 }
 
 // explain says why nothing was restored.

@@ -7,6 +7,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/datadir"
+	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
 // defaultQuota is that of a server whose --quota-backend-bytes is not set.
@@ -75,6 +77,20 @@ func (r restored) notes() (notes []string) {
 	return notes
 }
 
+// revisionWarnings are about the default revision of the new cluster.
+func revisionWarnings(f convert.Founded, r convert.Revisions) (warnings []string) {
+	if f.RevisionGuessed {
+		warnings = append(warnings, fmt.Sprintf("this machine's clock (%s) gives no revision above the backup's: the clock is wrong, or an "+
+			"earlier restore began ahead of it. The new cluster begins at least 1,000,000,000 above the backup. If the old cluster got past "+
+			"revision %d, restore again with --bump-revision", backup.Moment(r.Now), f.Revision))
+	}
+	if !r.Exact && r.Bump == 0 && f.Revision > convert.MaxExactRevision {
+		warnings = append(warnings, "revisions keep more than 14 digits, because the backup has such revisions. Clients in Lua, such as APISIX, "+
+			"round them and miss events. For small revisions, copy the keys to an empty cluster with `quorumctl make-mirror`")
+	}
+	return warnings
+}
+
 // next is what to do, in order.
 func (r restored) next() []string {
 	steps := []string{"If this replaces a cluster that still runs, stop that one: clients could go on writing there. With Kubernetes, stop " +
@@ -89,6 +105,8 @@ func (r restored) next() []string {
 	for _, m := range r.Members {
 		fmt.Fprintf(&copies, "\n%s  to the machine of %s, %s", m.Folder, m.Name, strings.Join(m.PeerURLs, ","))
 	}
+	fmt.Fprintf(&copies, "\nThe copy itself must be the member's --data-dir, with the file identity directly in it; %s is not a data directory."+
+		"\nThe target of `scp -r` or `cp -r` must not exist yet. Do not repeat the restore on each machine: each run makes another cluster.", r.dir)
 	return append(steps, "Copy each folder to where its member keeps its data, and use it there only:"+copies.String(),
 		fmt.Sprintf(give, "each", "FOLDER"),
 		"Start all members with their usual flags, and --initial-cluster as it was given here.",

@@ -98,7 +98,7 @@ type change struct {
 }
 
 func (c *changes) find(ctx context.Context, run *program.Run, set connection.Settings) error {
-	newest, err := c.readFile(run)
+	newest, err := c.readFile(ctx, run)
 	if err != nil {
 		return err
 	}
@@ -130,10 +130,10 @@ func (c *changes) find(ctx context.Context, run *program.Run, set connection.Set
 }
 
 // readFile returns the newest changes in the snapshot.
-func (c *changes) readFile(run *program.Run) (newest []*mvccpb.Event, err error) {
+func (c *changes) readFile(ctx context.Context, run *program.Run) (newest []*mvccpb.Event, err error) {
 	late := run.WarnWhenLate("still waiting for the disk of %s", c.File)
 	defer late.Stop()
-	file, err := openFile(run, late, c.File, false)
+	file, err := openFile(ctx, run, late, c.File, false)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, exit.Errorf(datadir.ExitNotDone, "%w", err).Hint("make one with `quorumctl snapshot save %s`", c.File)
 	}

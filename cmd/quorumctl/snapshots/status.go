@@ -1,6 +1,7 @@
 package snapshots
 
 import (
+	"context"
 	"errors"
 
 	"github.com/spf13/cobra"
@@ -39,7 +40,7 @@ func newStatus(run *program.Run) *cobra.Command {
 func showStatus(run *program.Run, printer output.Snapshots, name string) error {
 	late := run.WarnWhenLate("still waiting for the disk of %s", name)
 	defer late.Stop()
-	source, err := openFile(run, late, name, true)
+	source, err := openFile(context.Background(), run, late, name, true)
 	if err != nil {
 		return err
 	}
