@@ -145,6 +145,9 @@ func (s *Server) openTLS(side side) (*certs.Side, error) {
 	}
 	files, policy := side.tls.files(), side.tls.policy(&s.cfg, new(problems))
 	policy.Hosts = side.advertisedHosts()
+	if _, _, ok := s.cfg.peerSide().secure(); ok {
+		policy.SharedWithPeers = files.Cert == s.cfg.PeerTLS.CertFile && files.CA == s.cfg.PeerTLS.TrustedCAFile
+	}
 	if policy.SelfSigned {
 		made, err := certs.SelfSigned(side.port, filepath.Join(s.cfg.DataDir, "tls"), side.hosts(), int(s.cfg.SelfSignedCertValidity), logger)
 		if err != nil {

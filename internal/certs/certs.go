@@ -51,6 +51,8 @@ type Policy struct {
 	SelfSigned bool
 	// Hosts are the host names and addresses that this member advertises for TLS.
 	Hosts []string
+	// SharedWithPeers says that the peer port uses the same certificate file and CA file, so that one CA rotation changes both ports.
+	SharedWithPeers bool
 
 	MinVersion, MaxVersion uint16 // 0: TLS 1.2, and the newest
 	CipherSuites           []uint16

@@ -26,11 +26,11 @@ func (s *Side) checkValidity(n *set, id identity) error {
 	return nil
 }
 
-// checkIssuer catches a CA rotation in the wrong order. It applies to peers only: on the client port the CA file verifies clients, and
-// says nothing about the CAs that those clients trust.
+// checkIssuer catches a CA rotation in the wrong order. It applies only to files that peers use: otherwise the CA file verifies clients,
+// and says nothing about the CAs that those clients trust.
 func (s *Side) checkIssuer(n *set, id identity) error {
 	path, ca := n.path(id.chain)
-	if s.port != Peers || n.pool == nil || ca != nil {
+	if s.port != Peers && !s.policy.SharedWithPeers || n.pool == nil || ca != nil {
 		return nil
 	}
 	return fmt.Errorf("%s is from %s, but %s has only %s: first give all members and clients a file with both authorities, then new "+
