@@ -80,22 +80,34 @@ func (f *newVoters) trial(w *world) {
 	if o == nil || w.opt.DelayMean > quickDelay || w.failure != "" {
 		return
 	}
+	if len(w.nodes) == 1 {
+		f.replaceTrial(w)
+	}
+	if added := f.add(w); added != nil {
+		f.expect(w, "a transfer", func(done func(error)) { f.transfer(w.leaderNode(), added.id, done) })
+		f.stopTrial(w)
+	}
+	f.awaitOrder(w)
+	o.tidy()
+}
+
+// replaceTrial replaces the only voter.
+func (f *newVoters) replaceTrial(w *world) {
+	old := w.nodes[0]
 	added := f.add(w)
 	if added == nil {
 		return
 	}
-	switch leader := w.leaderNode(); {
-	case len(w.nodes) == 2 && f.rng.IntN(2) == 0:
-		w.count.Faults[earlyRemovals]++
-		f.expect(w, "the removal of the only voter", func(done func(error)) {
-			o.ask(added, &apply.Change{Kind: apply.RemoveMember, Member: leader.id}, done)
-		})
-	default:
-		f.expect(w, "a transfer", func(done func(error)) { f.transfer(leader, added.id, done) })
-		f.stopTrial(w)
-	}
-	w.within(changeLimit+fullLimit, func() bool { return o.ordered() && w.settled() }, "a new voter, and the nodes do not agree")
-	o.tidy()
+	w.count.Faults[earlyRemovals]++
+	f.expect(w, "the removal of the only voter", func(done func(error)) {
+		w.operator.ask(added, &apply.Change{Kind: apply.RemoveMember, Member: old.id}, done)
+	})
+	f.awaitOrder(w)
+	w.operator.tidy()
+}
+
+func (*newVoters) awaitOrder(w *world) {
+	w.within(changeLimit+fullLimit, func() bool { return w.operator.ordered() && w.settled() }, "a new voter, and the nodes do not agree")
 }
 
 // stopTrial adds a voter to an even number of them, so that the cluster tolerates one more failure with it.
@@ -120,6 +132,9 @@ func (f *newVoters) stopTrial(w *world) {
 
 // add adds a voter, and returns its node once that has caught up. It returns nil after a violation.
 func (*newVoters) add(w *world) *node {
+	if w.failure != "" {
+		return nil
+	}
 	o := w.operator
 	n := w.arrive(o.newID(), o.newPlace(), o.newest().Members)
 	n.start()

@@ -84,7 +84,7 @@ func newMemberRemove(run *program.Run) *cobra.Command {
 			"refused.\n\nWith --dead it shows which members the leader does not hear, and for how long, and prints a token. With --confirm and that " +
 			"token it removes them, one by one. If others are silent by then, nothing is done.",
 		Example: `  quorumctl member remove 8e9e05c52164694d
-  quorumctl member remove kv3
+  quorumctl member remove n2
   quorumctl member remove --dead
   quorumctl member remove --dead --confirm 7a1a44797d`,
 		DisableFlagsInUseLine: true,

@@ -10,8 +10,8 @@ var raftBugs = []Bug{
 			"is missing, or raft panics over a follower that forgot entries it had confirmed.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/append.go",
-			Old:  "Entries: w.entries, Commit: w.commit}, true)",
-			New:  "Entries: w.entries, Commit: w.commit}, false)",
+			Old:  "Entries: w.entries, Commit: w.commit, Written: w.written}, true)",
+			New:  "Entries: w.entries, Commit: w.commit, Written: w.written}, false)",
 		}},
 	},
 	{
@@ -38,8 +38,8 @@ var raftBugs = []Bug{
 			"#14370): it answers, loses power, and an acknowledged write is missing.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/append.go",
-			Old:  "	var took time.Duration\n	var wantsNext bool\n",
-			New:  "	if n.alone() {\n		n.appended(w)\n	}\n	var took time.Duration\n	var wantsNext bool\n",
+			Old:  "	var took, tookToWrite time.Duration\n	var wantsNext bool\n",
+			New:  "	if n.alone() {\n		n.appended(w)\n	}\n	var took, tookToWrite time.Duration\n	var wantsNext bool\n",
 		}, {
 			File: "raftnode/append.go",
 			Old:  "		n.appended(w)\n		n.startAppend()\n",
