@@ -26,6 +26,7 @@ type founding struct {
 	clusterID, memberID uint64
 	members             []apply.Member
 	joins               bool // the cluster runs already, and members are those that it has
+	restored            bool // this is the first start of a single-member cluster that quorumctl made
 }
 
 func newFounding(cfg Config) founding {
@@ -97,7 +98,7 @@ func (f founding) settle(ctx context.Context, cfg Config, files env.FS, others s
 	if err := (flagCheck{own, &cfg, others, logger}).run(ctx); err != nil {
 		return f, cmp.Or(ctx.Err(), err) // an interrupted survey proves nothing
 	}
-	f.clusterID, f.memberID = id.ClusterID, id.MemberID
+	f.clusterID, f.memberID, f.restored = id.ClusterID, id.MemberID, own.neverRan && len(own.members) == 1
 	return f, nil
 }
 

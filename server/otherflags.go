@@ -116,7 +116,7 @@ func (c flagCheck) run(ctx context.Context) error {
 // checkAlone refuses a single-member cluster if the other members in the flags run without it. They may also be gone, or be about to join it,
 // as after a restore in Kubernetes.
 func (c flagCheck) checkAlone(ctx context.Context) error {
-	if c.restoredAlone() && !c.cfg.joins() { // the flags are those of the cluster before: the others may still run
+	if c.restoredAlone() && !c.cfg.joins() { // the flags describe the cluster before the restore, which may still run
 		return fmt.Errorf("%w: data-dir %s holds a cluster of one member, which quorumctl has made, and --initial-cluster has %d. Start it "+
 			"without --initial-cluster; `quorumctl snapshot restore --initial-cluster` makes directories for several members", errOtherFlags,
 			c.cfg.DataDir, len(c.cfg.InitialCluster))
@@ -213,7 +213,7 @@ func (c flagCheck) copyOfRunning() error {
 
 // misplaced is the refusal of flags that put the member at urls. taken is set if another member has them.
 func (c flagCheck) misplaced(urls []string, taken, responded bool) error {
-	facts := fmt.Sprintf("data-dir %s is that of the member at %s, and the flags have %s at %s", c.cfg.DataDir, strings.Join(c.urls(), ","),
+	facts := fmt.Sprintf("data-dir %s belongs to the member at %s, and the flags have %s at %s", c.cfg.DataDir, strings.Join(c.urls(), ","),
 		c.cfg.Name, strings.Join(urls, ","))
 	switch {
 	case taken:
@@ -243,7 +243,7 @@ func (c flagCheck) warnStrangers(ctx context.Context) {
 			continue // checkAddress has accepted it
 		}
 		if _, ok := at(ctx, slices.Concat(c.members, c.first), urls); !ok {
-			c.logger.Warn("--initial-cluster names somebody who is no member: it counts only when a cluster is founded. To add a member, start it "+
+			c.logger.Warn("--initial-cluster names a member that the cluster does not have: the flag applies only at bootstrap. To add a member, start it "+
 				"with --join", "name", m.Name, "peer-urls", strings.Join(urls, ","))
 		}
 	}

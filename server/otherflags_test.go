@@ -76,7 +76,7 @@ func TestTheDirectoryDecides(t *testing.T) {
 		{"one member less", "a", token, "a=a:1,b=b:1", nil, nil},
 		{"token", "a", "mine", "a=a:1,b=b:1,c=c:1", nil, nil},
 		{"name", "b", token, "a=a:1,b=b:1,c=c:1", raftnode.ErrForeignData,
-			[]string{"d is that of the member at http://a:1", "b at http://b:1, where another member is", "never with an empty one"}},
+			[]string{"d belongs to the member at http://a:1", "b at http://b:1, where another member is", "never with an empty one"}},
 		{"own address", "a", token, "a=a:2,b=b:1,c=c:1", errOtherFlags,
 			[]string{"a at http://a:2, and no quorum", "start it without --initial-cluster", "--peer-urls=http://a:2`", "quorumctl recover d"}},
 	} {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -23,6 +24,9 @@ const (
 	// bootstrapHold is how long a single-member cluster that is new, or whose flags name other members, listens for members of an existing
 	// cluster before it serves clients. Those dial a missing peer several times in this period.
 	bootstrapHold = 500 * time.Millisecond
+	// electionHold is added for a restored member whose callers have no leader. If they still have a quorum, they elect one and call again in
+	// this period.
+	electionHold = 4 * time.Second
 	// noticeLifetime is how long a conflict is reported after its last evidence. Peers try again every 2 s at the latest.
 	noticeLifetime = 6 * time.Second
 	// maxNotices bounds the conflicts that are reported at a time.
@@ -37,7 +41,8 @@ const (
 //
 //   - It has been looking for this member since before this cluster was bootstrapped.
 //   - It has the same cluster ID, refuses this data directory, and this member is the only voter.
-//   - It belongs to a working cluster that this member's flags name, and this member has no peers.
+//   - It belongs to a working cluster, and this member has no peers. Either the flags name that cluster, or this member was just restored and
+//     has not served yet.
 //
 // Other conflicts are logged, and reported in Status.
 type splitGuard struct {
@@ -45,10 +50,13 @@ type splitGuard struct {
 	cluster, self uint64
 	// bootstrapped is set if this run starts a new, empty cluster from the flags.
 	bootstrapped bool
-	started      time.Time
-	members      func() []apply.Member
-	hasLeader    func() bool
-	logger       hclog.Logger
+	// restored is set if this is the first run of a restored or recovered single-member cluster.
+	restored  bool
+	expected  atomic.Bool // a member of another cluster has called for this one by name
+	started   time.Time
+	members   func() []apply.Member
+	hasLeader func() bool
+	logger    hclog.Logger
 
 	released chan struct{}   // closed when the member may serve
 	refused  chan stopReason // gets the first reason to stop
@@ -80,6 +88,7 @@ func (s *Server) newSplitGuard(who founding) *splitGuard {
 	return &splitGuard{
 		cfg: &s.cfg, cluster: who.clusterID, self: who.memberID, started: time.Now(), logger: s.logger.Named("server"),
 		bootstrapped: s.raft.Unused() && who.clusterID == newFounding(s.cfg).clusterID,
+		restored:     who.restored,
 		members:      func() []apply.Member { return *s.listed.Load() },
 		hasLeader:    func() bool { return s.member.Status().Leader != 0 },
 		released:     make(chan struct{}), refused: make(chan stopReason, 1), notices: map[string]notice{},
@@ -89,10 +98,16 @@ func (s *Server) newSplitGuard(who founding) *splitGuard {
 // hold waits until the member may start, and releases it. It reports false if the member was refused or ctx ended first.
 func (g *splitGuard) hold(ctx context.Context) bool {
 	knownPort := slices.ContainsFunc(sortedURLs(g.cfg.ListenPeerURLs), func(u string) bool { return !strings.HasSuffix(u, ":0") })
-	if knownPort && g.onlyVoter() && (g.bootstrapped || len(g.members()) == 1 && g.cfg.namesOthers()) {
-		select {
-		case <-time.After(bootstrapHold):
-		case <-ctx.Done():
+	if knownPort && g.onlyVoter() && (g.bootstrapped || g.restored || len(g.members()) == 1 && g.cfg.namesOthers()) {
+		wait := func(d time.Duration) bool {
+			select {
+			case <-time.After(d):
+				return true
+			case <-ctx.Done():
+				return false
+			}
+		}
+		if !wait(bootstrapHold) || g.restored && g.expected.Load() && !wait(electionHold) {
 			return false
 		}
 	}
@@ -130,7 +145,12 @@ func (g *splitGuard) UnknownCaller(c transport.Caller) {
 	case sameCluster:
 	case sameName && c.HasLeader && len(g.members()) == 1 && g.cfg.namesMemberAt(c.URLs):
 		g.stop(stopReason{by: c.Member, why: separateCluster(g.cfg, g.cluster, c.Cluster)})
+	case sameName && c.HasLeader && g.restored && g.holding():
+		g.stop(stopReason{by: c.Member, permanent: true, why: fmt.Errorf("data directory %s holds a separate single-member cluster, but cluster "+
+			"%x is running and has a member at this peer URL. A snapshot cannot restore one member of a running cluster. To rejoin it, %s",
+			g.cfg.DataDir, c.Cluster, replaceAdvice)})
 	case sameName && len(g.members()) == 1:
+		g.expected.Store(true)
 		g.note(false, fmt.Sprintf("cluster id differs: member %x of cluster %x at %s expects %s to be in its cluster, but this member is the "+
 			"only one of cluster %x. If that cluster is obsolete, stop its members. Otherwise stop this member and start it with its old data "+
 			"directory, or %s", c.Member, c.Cluster, strings.Join(c.URLs, ","), g.cfg.Name, g.cluster, replaceAdvice))
@@ -174,11 +194,15 @@ func (g *splitGuard) dialedHere(c transport.Caller) bool {
 
 // predates reports whether the caller was looking for a member here before this cluster existed.
 func (g *splitGuard) predates(c transport.Caller) bool {
+	return g.bootstrapped && (g.holding() || c.Waited > time.Since(g.started))
+}
+
+func (g *splitGuard) holding() bool {
 	select {
 	case <-g.released:
-		return g.bootstrapped && c.Waited > time.Since(g.started)
+		return false
 	default:
-		return g.bootstrapped
+		return true
 	}
 }
 

@@ -29,6 +29,7 @@ func TestSplitGuardVerdicts(t *testing.T) {
 		waitedLonger = func(s *scene) { s.c.Waited = 2 * time.Hour }
 		leaderless   = func(s *scene) { s.c.HasLeader = false }
 		hadData      = func(s *scene) { s.g.bootstrapped = false }
+		restored     = func(s *scene) { s.g.bootstrapped, s.g.restored = false, true }
 		hasVoter     = func(s *scene) { s.members = append(s.members, apply.Member{ID: 5}) }
 		hasLearner   = func(s *scene) { s.members = append(s.members, apply.Member{ID: 5, Learner: true}) }
 		inFlags      = func(s *scene) { s.g.cfg.InitialCluster = flagsOf("a", "t", "a=a:1,b=b:1").InitialCluster }
@@ -46,11 +47,14 @@ func TestSplitGuardVerdicts(t *testing.T) {
 		"refusal of founders that were all wiped":     {changes{refuses, hasVoter, waitedLonger}, true},
 		"wiped member of a restored cluster":          {changes{foreign, hasVoter, waitedLonger}, true},
 		"working cluster that the flags name":         {changes{foreign, hadData, inFlags}, true},
+		"restored beside a working cluster":           {changes{holding, foreign, restored}, true},
 
 		"stranger with another name during the hold": {changes{holding, foreign, otherName}, false},
 		"stranger with the same IDs at another URL":  {changes{holding, refuses, otherAddress}, false},
 		"stranger that started to call later":        {changes{foreign}, false},
 		"old member after a recovery":                {changes{holding, foreign, hadData, waitedLonger}, false},
+		"recovered beside old members":               {changes{holding, foreign, restored, leaderless}, false},
+		"old quorum returns after a recovery":        {changes{foreign, restored, waitedLonger}, false},
 		"old member beside new founders":             {changes{foreign, hasVoter, waitedLonger, leaderless}, false},
 		"old member that the flags name":             {changes{foreign, hadData, inFlags, leaderless}, false},
 		"old cluster after the new one has grown":    {changes{foreign, hadData, inFlags, hasLearner}, false},

@@ -152,7 +152,7 @@ func (n *Newcomer) Enter(ctx context.Context, c Cluster, directory [16]byte) err
 		if err == nil || errors.As(err, new(*Refused)) {
 			return err
 		}
-		// The URLs in the data directory may be out of date. A refusal from a URL in the flags may be that of another cluster, and is ignored.
+		// The URLs in the data directory may be out of date. A refusal from a URL in the flags may come from another cluster, and is ignored.
 		for _, p := range n.members(ctx) {
 			if !slices.ContainsFunc(others, func(o place) bool { return o.url == p.url }) && n.ask(ctx, []place{p}, join) == nil {
 				return nil

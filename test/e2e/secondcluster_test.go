@@ -112,6 +112,23 @@ func TestLoneMemberStopsWhenPeersReturn(t *testing.T) {
 	first.Restart()
 }
 
+// The first member of a grown cluster is restored from a snapshot. Its flags name no other member, but the others call it.
+func TestRestoredFirstMemberNeverServes(t *testing.T) {
+	t.Parallel()
+	onlyQuorumKV(t)
+	c := cluster.Start(t, cluster.Config{Nodes: 1})
+	growToThree(t, c)
+	first := c.Nodes[0]
+	first.Kill()
+	first.Wipe()
+	offlineTool(t, 0, "snapshot", "restore", leaveBackup(t, 0), "--data-dir", first.Dir)
+	othersServe(t, c, "before")
+	mustNeverServe(t, first, "separate single-member cluster", "--replace")
+	othersServe(t, c, "after")
+	c.KillAll()
+	mustNeverServe(t, first, "in an earlier run")
+}
+
 // Two wiped members of three are a quorum. Once the third has refused them, they do not form a cluster while it is down.
 func TestWipedMajorityStaysRefused(t *testing.T) {
 	t.Parallel()
