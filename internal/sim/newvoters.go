@@ -2,6 +2,7 @@ package sim
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -100,7 +101,9 @@ func (f *newVoters) replaceTrial(w *world) {
 	}
 	w.count.Faults[earlyRemovals]++
 	f.expect(w, "the removal of the only voter", func(done func(error)) {
-		w.operator.ask(added, &apply.Change{Kind: apply.RemoveMember, Member: old.id}, done)
+		// Not through operator.ask, which sends no removal of the last voter: it does not count on the promotion.
+		o, change := w.operator, &apply.Change{Kind: apply.RemoveMember, Member: old.id}
+		o.send(added, &memberRequest{what: fmt.Sprintf("remove %d", old.id), change: change, request: o.signed(change.Request())}, done)
 	})
 	f.awaitOrder(w)
 	w.operator.tidy()
