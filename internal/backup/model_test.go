@@ -134,6 +134,8 @@ func (m *model) step(t *testing.T) {
 		n := m.random.IntN(3)
 		m.note("the next snapshot is cut off after %d messages", n)
 		m.cluster.CutSnapshot(n)
+	case 11, 12:
+		m.changeUsers()
 	default:
 		n := 1 + m.random.IntN(30)
 		m.note("%d writes", n)
@@ -143,6 +145,21 @@ func (m *model) step(t *testing.T) {
 		}
 	}
 	m.check(t, m.random.IntN(3) == 0)
+}
+
+// changeUsers adds users, changes passwords, deletes users and toggles authentication.
+func (m *model) changeUsers() {
+	for range 1 + m.random.IntN(5) {
+		name, password := "u"+strconv.Itoa(m.random.IntN(3)), strings.Repeat("p", m.random.IntN(3))
+		if m.random.IntN(4) == 0 {
+			m.note("authentication is toggled")
+			m.cluster.EnableAuth(!m.cluster.Auth().Enabled)
+		} else {
+			m.note("%s gets the password %q", name, password)
+			m.cluster.SetUser(name, password)
+		}
+		time.Sleep(time.Duration(m.random.IntN(1500)) * time.Millisecond)
+	}
 }
 
 // end ends all runs. Those that were taken over have ended by themselves.
@@ -218,6 +235,10 @@ func (m *model) check(t *testing.T, all bool) {
 			return
 		}
 		s := expectAll(t, m.folder, m.cluster)
+		if got, want := s.Journal.ChooseAuth(s.Last, chain.Limits{}), m.cluster.Auth(); got.Auth == nil || got.Unsaved != nil ||
+			fmt.Sprint(*got.Auth) != fmt.Sprint(want) {
+			t.Errorf("%s has the users %+v, want %+v", s.Name, got.Auth, want)
+		}
 		m.note("%s has all up to revision %d", s.Name, s.Last)
 	}
 	synctest.Wait()

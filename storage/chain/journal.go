@@ -143,6 +143,14 @@ func (j *Journal) add(f frame) error {
 // IsEmpty reports whether the chain has no journal.
 func (j *Journal) IsEmpty() bool { return len(j.checks) == 0 }
 
+// Started returns the time of the check that followed the start of the chain, or the zero time if the journal began later.
+func (j *Journal) Started() time.Time {
+	if j.IsEmpty() || j.checks[0].Resumed {
+		return time.Time{}
+	}
+	return j.checks[0].Asked
+}
+
 // HasSnapshotAuth reports whether the users of the chain's snapshot are recorded.
 func (j *Journal) HasSnapshotAuth() bool { return j.base.Revision != 0 }
 

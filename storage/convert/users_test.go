@@ -12,6 +12,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/fakesnapshot"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/storage/auth"
+	"github.com/quorumkv/quorumkv/storage/chain"
 	"github.com/quorumkv/quorumkv/storage/convert"
 	"github.com/quorumkv/quorumkv/storage/wal"
 )
@@ -78,5 +79,25 @@ func TestIdentityHasLevel(t *testing.T) {
 	}
 	if id, err := wal.LoadIdentity(to); err != nil || id.Level != 2 {
 		t.Errorf("level %d, %v", id.Level, err)
+	}
+}
+
+// TestLaterUsers replaces the snapshot's users. Authentication stays disabled if nobody could log in as root.
+func TestLaterUsers(t *testing.T) {
+	saved, err := open(t, withUsers(t, 1)).Auth()
+	if err != nil || len(saved.Rows) != 3 {
+		t.Fatalf("%+v, %v", saved, err)
+	}
+	for deleted, left := range map[string]string{"ann": "root", "root": "ann"} {
+		later := chain.Auth{AuthVersion: chain.AuthVersion{Revision: 12, Enabled: true}}
+		later.Rows = slices.DeleteFunc(slices.Clone(saved.Rows), func(r chain.AuthRow) bool { return string(r.Name) == deleted })
+		o := options(1, convert.Revisions{})
+		o.Auth = func(int64) *chain.Auth { return &later }
+		f, m := found(t, open(t, withUsers(t, 0)), o)
+		users := m.View().Auth
+		if !slices.Equal(users.Users(), []string{left}) || users.Revision != 12 || users.Enabled != (left == "root") ||
+			f.AuthEnabled != users.Enabled || f.Roles != 1 {
+			t.Errorf("without %s: users %v, %+v", deleted, users.Users(), f)
+		}
 	}
 }

@@ -61,9 +61,6 @@ func TestGapsAreReported(t *testing.T) {
 	if _, err := c.Client().Compact(t.Context(), c.Revision(0)); err != nil {
 		t.Fatal(err)
 	}
-	for mark := time.Now().Truncate(time.Second); time.Now().Truncate(time.Second).Equal(mark); { // chains are named by the second
-		time.Sleep(10 * time.Millisecond)
-	}
 	stop(t, catchUp(), unix.SIGTERM)
 
 	if r := restore(folder, "--time", followed); r.Stderr != "" {

@@ -2,13 +2,15 @@ package e2e
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
 // TestReleasedBackups restores continuous backups of earlier builds, one of each version of the format. All have the same story: before is
-// put, then the backup begins, after is put twice, and before is deleted.
+// put, then the backup begins, after is put twice, and before is deleted. The role reader is added meanwhile; c997e27 did not
+// record such changes, which the restore must say.
 func TestReleasedBackups(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
@@ -23,8 +25,15 @@ func TestReleasedBackups(t *testing.T) {
 			unpack(t, archive, folder)
 			c := cluster.New(t, cluster.Config{Nodes: 1})
 			c.Nodes[0].Wipe()
-			offlineTool(t, 0, "snapshot", "restore", folder, "--data-dir", c.Nodes[0].Dir, initialCluster(t, c), "--exact-revisions")
+			r := offlineTool(t, 0, "snapshot", "restore", folder, "--data-dir", c.Nodes[0].Dir, initialCluster(t, c), "--exact-revisions")
 			c.StartAll()
+			if filepath.Base(archive) == "c997e27.tar.gz" {
+				if !strings.Contains(r.Stderr, "changes to users, roles and the authentication setting after the snapshot") {
+					t.Errorf("no warning:\n%s", r.Stderr)
+				}
+			} else if _, err := c.Client().RoleGet(t.Context(), "reader"); err != nil || r.Stderr != "" {
+				t.Errorf("reader: %v\n%s", err, r.Stderr)
+			}
 			got, err := c.Client().Get(t.Context(), "after")
 			if err != nil || len(got.Kvs) != 1 || string(got.Kvs[0].Value) != "3" || got.Kvs[0].Version != 2 || got.Header.Revision != 5 {
 				t.Errorf("after: %v, %v", got, err)

@@ -28,12 +28,8 @@ func findGaps(all []backup.State) (gaps []gapReport) {
 		if s.Mark == nil {
 			continue
 		}
-		if before, ok := previous[s.ClusterID]; ok && before.Mark.Time.Before(s.Began) {
-			gap := gapReport{Chain: s.Name, From: before.Mark.Time, To: s.Began, BetweenChains: true}
-			if before.Last != 0 && before.Last < s.Snapshot {
-				gap.First, gap.Last = before.Last+1, s.Snapshot
-			}
-			gaps = append(gaps, gap)
+		if before, ok := previous[s.ClusterID]; ok {
+			gaps = append(gaps, gapBetween(before, s)...)
 		}
 		previous[s.ClusterID] = s
 		for _, g := range s.Journal.Gaps() {
@@ -41,6 +37,23 @@ func findGaps(all []backup.State) (gaps []gapReport) {
 		}
 	}
 	return gaps
+}
+
+// gapBetween returns the gap between two consecutive chains of a cluster, if there is one.
+func gapBetween(before, after backup.State) []gapReport {
+	gap := gapReport{Chain: after.Name, From: before.Mark.Time, To: after.Began, BetweenChains: true}
+	switch {
+	case before.Last != 0 && before.Last < after.Snapshot:
+		gap.First, gap.Last = before.Last+1, after.Snapshot
+		if gap.To.Before(gap.From) { // the name of a chain has whole seconds
+			gap.To = gap.From
+		}
+	case !gap.From.Before(gap.To):
+		return nil
+	case before.Last != 0 && before.Journal.IsEmpty(): // earlier builds did not mark a chain when they left it
+		return nil
+	}
+	return []gapReport{gap}
 }
 
 func newGapReport(name string, g chain.Gap) gapReport {

@@ -172,7 +172,7 @@ func newReport(folder string, all []backup.State, lineages [][]chain.Chain, now 
 		c := clusterReport{ID: fmt.Sprintf("%x", s.ClusterID), Chain: s.Name, unread: s.Unread, lacks: authLacks(s) != ""}
 		if until, ok := s.Current(); ok {
 			c.Complete, c.age = &until, now.Sub(until)
-			c.Current = c.age <= lateAfter
+			c.Current = c.age <= lateAfter && (s.Journal.IsEmpty() || s.Journal.Confirms(*s.Mark))
 		}
 		r.Current = r.Current && c.Current
 		r.Clusters = append(r.Clusters, c)
@@ -231,6 +231,9 @@ func (r report) write(out io.Writer) {
 		switch {
 		case c.Complete == nil:
 			fmt.Fprintf(out, "LATE: cluster %s: the newest chain, %s, is damaged. Start `quorumctl backup run` again: it begins a new one\n",
+				c.ID, c.Chain)
+		case !c.Current && c.age <= lateAfter:
+			fmt.Fprintf(out, "LATE: cluster %s: the journal of %s ends too early. Restart `quorumctl backup run`: it saves the users again\n",
 				c.ID, c.Chain)
 		case c.Current && c.unread:
 			fmt.Fprintf(out, "Cluster %s: everything written until %s is there%s, if the files are whole: --quick does not read them\n", c.ID,

@@ -2,6 +2,7 @@ package snapshots
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -27,7 +28,7 @@ func chooseChain(folder string, at time.Time) (chain.Chain, error) {
 		found := false
 		for _, c := range lineage {
 			// Chains overlap. The snapshot of the later one may already have writes from after that time.
-			if !at.IsZero() && (c.Began.After(at) || found && !mark.Time.Before(at)) {
+			if !at.IsZero() && (c.Began.After(at) || found && (!mark.Time.Before(at) || startedAfter(fsys, c, at))) {
 				break
 			}
 			if m, ok, _ := c.Complete(fsys); ok {
@@ -57,4 +58,13 @@ func chooseChain(folder string, at time.Time) (chain.Chain, error) {
 			len(names), chosen.ClusterID)
 	}
 	return chosen, f.Hint("name the chain to restore; the newest of each are %s", strings.Join(names, ", "))
+}
+
+// startedAfter reports whether a chain began after a time that is within the second in the chain's name.
+func startedAfter(fsys fs.FS, c chain.Chain, at time.Time) bool {
+	if at.Sub(c.Began) >= time.Second {
+		return false
+	}
+	journal, err := c.Journal(fsys)
+	return err == nil && journal.Started().After(at)
 }

@@ -3,6 +3,8 @@ package sample
 import (
 	"context"
 	"encoding/binary"
+	"maps"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -81,11 +83,25 @@ func (a *auth) addTo(content fakesnapshot.Content) {
 	if a.version.Enabled {
 		content["auth"]["authEnabled"] = []byte{1}
 	}
-	for name, password := range a.passwords {
-		record, err := proto.Marshal(&authpb.User{Name: []byte(name), Password: []byte(password), Roles: []string{"root"}})
+	for _, row := range a.rows() {
+		content["authUsers"][string(row.Name)] = row.Value
+	}
+}
+
+// Auth returns the users as a backup should have them.
+func (c *Cluster) Auth() chain.Auth {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return chain.Auth{AuthVersion: c.auth.version, Rows: c.auth.rows()}
+}
+
+func (a *auth) rows() (rows []chain.AuthRow) {
+	for _, name := range slices.Sorted(maps.Keys(a.passwords)) {
+		record, err := proto.Marshal(&authpb.User{Name: []byte(name), Password: []byte(a.passwords[name]), Roles: []string{"root"}})
 		if err != nil {
 			panic(err) // a test made it
 		}
-		content["authUsers"][name] = record
+		rows = append(rows, chain.AuthRow{Name: []byte(name), Value: record})
 	}
+	return rows
 }
