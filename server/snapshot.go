@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/authonly"
 	"github.com/quorumkv/quorumkv/internal/buffers"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -70,6 +71,9 @@ func (m *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 	state, err := m.node.Export(ctx, end)
 	if err != nil {
 		return snapshotStatus(err)
+	}
+	if authonly.Requested(ctx) {
+		state.OmitKeys()
 	}
 	if state.unconfirmed != nil {
 		m.logger.Warn("without a leader, a client's snapshot may lack the newest writes", "revision", state.Revision,

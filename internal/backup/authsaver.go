@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/authonly"
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
@@ -23,7 +24,8 @@ const (
 )
 
 // authSaver copies users and roles to the journal. Only a snapshot has the password hashes, so it downloads one after a change, keeps
-// the users and deletes the file. Changes that happen meanwhile are saved together by the next download.
+// the users and deletes the file. QuorumKV leaves the keys out of that snapshot; etcd sends everything. Changes that happen meanwhile are
+// saved together by the next download.
 type authSaver struct {
 	signal  // the journal has a new check
 	k       *keeper
@@ -81,7 +83,7 @@ func (s *authSaver) save(ctx context.Context) error {
 	if !s.journal.lacksAuth() {
 		return nil
 	}
-	ctx, cancel := context.WithCancel(ctx) // ends the stream
+	ctx, cancel := context.WithCancel(authonly.Request(ctx)) // ends the stream
 	defer cancel()
 	defer s.clean()
 	_, err := snapfile.Save(ctx, func() (snapfile.Stream, error) { return s.k.src.Snapshot(ctx) }, s.path(), snapfile.Options{})

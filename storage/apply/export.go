@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -66,6 +67,15 @@ func (f *Flush) content() []backend.Content {
 		}})
 	}
 	return content
+}
+
+// OmitKeys leaves the keys and leases out of the file. It must be called before Count.
+func (x *Export) OmitKeys() {
+	for i, c := range x.content {
+		if bytes.Equal(c.Bucket, backend.Key) || bytes.Equal(c.Bucket, backend.Lease) {
+			x.content[i].Rows = nil
+		}
+	}
 }
 
 // Count goes over the state once and returns the size of the file. goOn is called every now and then, and its error ends the work.

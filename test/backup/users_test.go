@@ -128,6 +128,22 @@ func testBackupIsLockedOut(t *testing.T, server cluster.Program) {
 	expectUsers(t, restored, true, "root")
 }
 
+// TestUsersWithoutKeys: saving a change of users does not download the store from QuorumKV.
+func TestUsersWithoutKeys(t *testing.T) {
+	c, folder := single(t, cluster.QuorumKV(t)), filepath.Join(t.TempDir(), "backups")
+	put(t, c, "large", strings.Repeat("v", 1<<20))
+	run := follow(t, c, folder)
+	run.AwaitLine("is up to date", patience)
+	asRoot(t, c, 0, "role add reader")
+	line, _ := c.Nodes[0].AwaitLogs("snapshot sent to a client", 2, patience)
+	var logged struct{ Bytes int }
+	if err := json.Unmarshal([]byte(line), &logged); err != nil || logged.Bytes == 0 || logged.Bytes > 100_000 {
+		t.Errorf("the second snapshot: %s, %v", line, err)
+	}
+	stop(t, run, unix.SIGTERM)
+	expectText(t, ctl(t, c, 0, "snapshot", "restore", folder, "--data-dir", t.TempDir()).Stdout, "1 key,", "1 role")
+}
+
 func TestSinceSeesUsers(t *testing.T) { sources(t, testSinceSeesUsers) }
 
 func testSinceSeesUsers(t *testing.T, server cluster.Program) {

@@ -31,8 +31,8 @@ The command runs until it is stopped. When it loses its server, or the folder ta
 goes on where it was. Once a day, and whenever it cannot go on, it begins a new chain with a new snapshot. It then deletes the
 oldest chain, if that ended longer ago than --keep says.
 
-Changes to users, roles and the authentication setting are saved too. After each, the command downloads a temporary snapshot,
-so the folder needs room for one more. With authentication enabled, the command needs a user with the role root.
+Changes to users, roles and the authentication setting are saved too. From etcd, that takes a temporary snapshot after each
+change, so the folder needs room for one more. With authentication enabled, the command needs a user with the role root.
 
 The files have every value that was ever written, in clear. Only their owner may read them. Started a second time on the same
 folder, the command takes over, and the first one ends with exit code 5.`
