@@ -14,17 +14,17 @@ const (
 	// Available: every member runs, serves and reports no error. No member panics or quarantines its state.
 	Available Check = "every member is healthy"
 	// Membership: every member lists the members of the model as voters.
-	Membership Check = "the members are those of the model"
+	Membership Check = "the members match the model"
 	// OneCluster: a write through any member is visible on all members, and no other process acknowledges a write.
 	OneCluster Check = "only one cluster accepts writes"
 	// Data: every member has the keys of the model, and a restored cluster has every key of its backup.
-	Data Check = "the data is that of the model"
+	Data Check = "the data matches the model"
 	// Revisions: a restored cluster starts above every earlier revision, and below 10^14.
 	Revisions Check = "revisions are never reused"
 	// Watchable: on every member, a watch from the oldest available revision replays the store.
 	Watchable Check = "a watch from the first revision works"
 	// Users: every member has the users, roles and authentication setting of the model.
-	Users Check = "the users are those of the model"
+	Users Check = "the users match the model"
 	// Access: every password and client certificate ever issued grants exactly what the model says.
 	Access Check = "only valid credentials grant access"
 	// Revocation: a revoked certificate receives no further data, also on connections that were already open.

@@ -56,7 +56,7 @@ func (r *run) checkData(m *machine) {
 	}
 }
 
-// checkRestored compares a new cluster with the keys of its source, including those of the workload. Keys with a lease may have expired
+// checkRestored compares a new cluster with the keys of its source, including the workload's keys. Keys with a lease may have expired
 // since, but must not appear or change.
 func (r *run) checkRestored(source keyspace) {
 	for _, m := range r.members() {

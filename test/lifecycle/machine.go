@@ -233,7 +233,7 @@ func (r *run) end(m *machine, signal unix.Signal) (code int) {
 	return code
 }
 
-// rollingRestart restarts one member after the other, the leader last, and changes each while it is stopped.
+// rollingRestart restarts one member at a time, the leader last, and changes each while it is stopped.
 func (r *run) rollingRestart(machines []*machine, change func(*machine)) {
 	if leader := r.leader(); slices.Contains(machines, leader) {
 		machines = append(without(machines, leader), leader)
