@@ -29,6 +29,9 @@ type model struct {
 	logins []login
 
 	tls bool
+	// staleSchemes is set if a member joined over TLS while members ran the previous release. Such a member, and the members that join
+	// through it, may list the peer URLs of before the change to TLS.
+	staleSchemes bool
 	// certificates counts the client certificates issued for each name. Only the newest one of a name may connect.
 	certificates map[string]int
 
@@ -137,7 +140,8 @@ func (m *model) remove(name string) {
 func (m *model) derive(members []string, c contents) {
 	m.outdated = without(m.outdated, without(m.outdated, members...)...)
 	m.members, m.contents = slices.Clone(members), c.clone()
-	m.onEtcd, m.derived, m.usersChangedInBackup, m.first = false, true, false, ""
+	m.derived, m.first = true, ""
+	m.onEtcd, m.usersChangedInBackup, m.staleSchemes = false, false, false
 	if len(members) == 1 {
 		m.first = members[0]
 	}

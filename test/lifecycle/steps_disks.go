@@ -22,7 +22,7 @@ var wipeDisk = kind{
 		return weightIf(len(m.members) >= 3 && m.upToDate(), 2+weightIf(m.first != "", 4))
 	},
 	plan: func(m *model, c *choices) func(*run) {
-		name, how := pickVictim(m, c), planJoin(c)
+		name, how := pickVictim(m, c), planJoin(m, c)
 		c.describe("%s", name)
 		refusal := (*run).checkStaysOutside
 		if name == m.first {

@@ -19,7 +19,7 @@ var grow = kind{
 		return weightIf(!m.onEtcd, map[int]int{1: 12, 3: 1}[len(m.members)])
 	},
 	plan: func(m *model, c *choices) func(*run) {
-		names, how := pickSome(c, 2, m.spare()), planJoin(c)
+		names, how := pickSome(c, 2, m.spare()), planJoin(m, c)
 		c.describe("%v %s", names, how)
 		for _, name := range names {
 			m.add(name)
@@ -41,7 +41,8 @@ type joining struct {
 	crashAfter int
 }
 
-func planJoin(c *choices) joining {
+func planJoin(m *model, c *choices) joining {
+	m.staleSchemes = m.staleSchemes || m.tls && len(m.outdated) > 0
 	return joining{etcdStyle: c.oneIn(2), mistake: c.mistake, crashAfter: 1 + c.IntN(6)}
 }
 
@@ -179,7 +180,7 @@ var replaceMember = kind{
 	mistakes: []mistake{twice, interrupted},
 	weight:   func(m *model) int { return weightIf(len(m.members) >= 3, 3) },
 	plan: func(m *model, c *choices) func(*run) {
-		name, how := pick(c, m.members...), planJoin(c)
+		name, how := pick(c, m.members...), planJoin(m, c)
 		if len(m.spare()) == 0 || c.oneIn(2) {
 			c.describe("%s with --replace", name)
 			return func(r *run) {
