@@ -164,23 +164,27 @@ func TestExportsAreRecalled(t *testing.T) {
 	t.Run("the state is damaged", func(t *testing.T) {
 		c := led(t)
 		n := c.node(3)
+		n.propose("put", putRequest("a", "precious"))
+		c.settle()
 		b := n.export("backup")
 		other := n.export("other")
 		c.settle()
 		c.take()
-		n.paused = true
+		n.rotValue("precious")
+		c.node(1).paused, c.node(2).paused = true, true // so that no peer supplies another state yet
 		b.end(errors.Join(backend.ErrDamaged, errors.New("row 5")))
+		c.settle() // the check of the file
 		if said := c.take(); !strings.Contains(said, "other recalled: the state of this member is being replaced") {
 			t.Errorf("%s", said)
 		}
 		n.export("late")
 		c.expect("late: the state of this member is being replaced: " + backend.ErrDamaged.Error())
 		other.end(backend.ErrDamaged) // this is about a state that is given up
-		n.paused = false
+		c.node(1).paused, c.node(2).paused = false, false
 		c.tick(50, c.nodes...)
 		b = n.export("rebuilt")
 		c.settle()
-		c.expect("rebuilt: revision 1")
+		c.expect("rebuilt: revision 2")
 		b.read()
 	})
 	t.Run("the disk is full", func(t *testing.T) {

@@ -30,12 +30,12 @@ var restoreBugs = []Bug{
 			"revision, which is given out again.",
 		Edits: []mutant.Edit{{
 			File: "storage/convert/found.go",
-			Old:  "	if err := compact(m); err != nil {\n		return base, err\n	}\n",
+			Old:  "	if err := compact(m, o); err != nil {\n		return base, err\n	}\n",
 			New:  "",
 		}, {
 			File: "storage/convert/found.go",
-			Old:  "func compact(m *apply.Machine) error {",
-			New:  "var _ = compact\n\nfunc compact(m *apply.Machine) error {",
+			Old:  "func compact(m *apply.Machine, o Options) error {",
+			New:  "var _ = compact\n\nfunc compact(m *apply.Machine, o Options) error {",
 		}},
 		Test: &mutant.Test{Package: "storage/convert", Run: "TestHistories"},
 	},
