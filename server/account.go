@@ -33,7 +33,7 @@ type surroundings struct {
 func newUI(a *api, cfg apiConfig) *ui.UI {
 	c := ui.Config{
 		Member: &observed{a, cfg.Surroundings}, Calls: a.self.conn, Caller: callerOf, Permit: a.permitUser, PermitAll: a.permitRoot,
-		Watches: a.listWatches, Writes: cfg.PageWrites, TLS: cfg.DialTLS,
+		Watches: a.listWatches, Writes: cfg.PageWrites, TLS: cfg.DialTLS, Revocations: cfg.DialRevocations,
 		Hosts: slices.DeleteFunc(slices.Clone(cfg.Hosts), func(h string) bool { return h == "*" }),
 	}
 	if a.drills != nil {

@@ -110,6 +110,8 @@ func (s *Server) newcomer() *joining.Newcomer {
 		Invited: len(s.cfg.Join) == 0 && !s.cfg.decides(), Patient: s.cfg.decides(),
 		Peer: transport.NewNewcomer(dialing(s.peerTLS)), ClientTLS: dialing(s.clientTLS), Logger: s.logger.Named("join"),
 	}
+	n.Peer.UseRevocations(shown(s.peerTLS))
+	n.ClientRevocations = shown(s.clientTLS)
 	for _, u := range s.cfg.Join {
 		n.Addresses = append(n.Addresses, u.String())
 	}
@@ -128,6 +130,7 @@ func (s *Server) answerAs(n *transport.Newcomer) (stop func()) {
 	doors := &port.Doors{
 		Places: port.NewPlaces(share, "peer", prometheus.NewRegistry()), Certificates: shown(s.peerTLS), Logger: s.logger.Named("join"),
 	}
+	stopWatching := s.watchTLS(doors)
 	var serving errgroup.Group
 	var takeBack []func()
 	for _, l := range port.Distinct(s.peers) {
@@ -136,6 +139,7 @@ func (s *Server) answerAs(n *transport.Newcomer) (stop func()) {
 		serving.Go(func() error { return doors.Serve(lent, answers.Serve, nil) })
 	}
 	return func() {
+		stopWatching()
 		doors.Shut()
 		answers.Stop()
 		if err := serving.Wait(); err != nil {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/internal/silence"
+	"github.com/quorumkv/quorumkv/internal/warnings"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
@@ -48,6 +49,7 @@ func (m *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 		resp.StorageVersion = dataVersion
 	}
 	resp.Errors = m.problems(s)
+	warnings.Send(ctx, certificateWarnings(m.certs))
 	return resp, nil
 }
 

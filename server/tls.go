@@ -1,9 +1,11 @@
 package server
 
 import (
+	"context"
 	"net/url"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"github.com/quorumkv/quorumkv/internal/certs"
 	"github.com/quorumkv/quorumkv/server/port"
@@ -170,6 +172,27 @@ func (s *Server) openTLS(side side) (*certs.Side, error) {
 // certificates returns the sides that speak TLS.
 func (s *Server) certificates() []*certs.Side {
 	return slices.DeleteFunc([]*certs.Side{s.clientTLS, s.peerTLS}, func(side *certs.Side) bool { return side == nil })
+}
+
+func certificateWarnings(sides []*certs.Side) (found []string) {
+	for _, side := range sides {
+		found = append(found, side.Warnings()...)
+	}
+	return found
+}
+
+// watchTLS reloads the TLS files and closes revoked connections of doors until stop. It covers the wait of a joining member, before Run.
+func (s *Server) watchTLS(doors *port.Doors) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	for _, side := range s.certificates() {
+		running.Go(func() { side.Run(ctx) })
+	}
+	running.Go(func() { doors.Watch(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // shown makes the lack of a side the lack that package port knows.

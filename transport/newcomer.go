@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/certs/revocable"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -31,6 +32,9 @@ func NewNewcomer(config func(host string) *tls.Config) *Newcomer {
 	rand.Read(n.token)
 	return n
 }
+
+// UseRevocations has the effect of Config.Revocations. It is called before the first request.
+func (n *Newcomer) UseRevocations(c revocable.Checker) { n.dialer.revocations = c }
 
 // Register adds what members look for when they call a newcomer back.
 func (n *Newcomer) Register(s *grpc.Server) {

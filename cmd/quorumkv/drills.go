@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
+	"github.com/quorumkv/quorumkv/internal/certs/revocable"
 	"github.com/quorumkv/quorumkv/internal/drill"
 	"github.com/quorumkv/quorumkv/internal/drill/remote"
 	"github.com/quorumkv/quorumkv/internal/drill/report"
@@ -141,6 +142,7 @@ func memberClient(endpoint string, o ui.Order) (*clientv3.Client, error) {
 		cfg.TLS = new(tls.Config)
 		if o.TLS != nil {
 			cfg.TLS = o.TLS(u.Hostname())
+			cfg.DialOptions = append(cfg.DialOptions, grpc.WithTransportCredentials(revocable.Credentials(cfg.TLS, o.Revocations)))
 		}
 	}
 	if o.Login != "" {

@@ -17,10 +17,10 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/certs/revocable"
 	"github.com/quorumkv/quorumkv/internal/peerurl"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport"
@@ -45,7 +45,9 @@ type Newcomer struct {
 	Peer *transport.Newcomer
 	// ClientTLS is for connections to client URLs, by host; nil if there is none.
 	ClientTLS func(host string) *tls.Config
-	Logger    hclog.Logger
+	// ClientRevocations closes such a connection when the server is revoked; may be nil.
+	ClientRevocations revocable.Checker
+	Logger            hclog.Logger
 }
 
 // Cluster is what a newcomer has found.
@@ -256,7 +258,7 @@ func (n *Newcomer) list(ctx context.Context, address string) (urls []string, err
 		if n.ClientTLS == nil {
 			return nil, errors.New("it speaks TLS, and this member has no certificate for clients: see --cert-file")
 		}
-		security = credentials.NewTLS(n.ClientTLS(u.Hostname()))
+		security = revocable.Credentials(n.ClientTLS(u.Hostname()), n.ClientRevocations)
 	}
 	conn, err := grpc.NewClient(target, grpc.WithTransportCredentials(security), grpc.WithDisableServiceConfig())
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/certs/revocable"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -44,6 +45,8 @@ type Order struct {
 	Members  []apply.Member
 	Self     uint64
 	TLS      func(host string) *tls.Config // for dialling members; nil if this one speaks no TLS
+
+	Revocations revocable.Checker // closes connections to revoked members; may be nil
 }
 
 // Drill is one as it stands. Times are in ms.
@@ -206,7 +209,7 @@ func (u *UI) serveDrill(w http.ResponseWriter, r *http.Request) {
 	default:
 		err = u.rehearsal.start(u.Drills, Order{
 			Scenario: q.Scenario, Rounds: min(max(q.Rounds, 1), mostRounds), Token: q.Token, Login: login,
-			Members: u.Member.Members(), Self: u.Member.Status().MemberID, TLS: u.TLS,
+			Members: u.Member.Members(), Self: u.Member.Status().MemberID, TLS: u.TLS, Revocations: u.Revocations,
 		})
 	}
 	if err != nil {

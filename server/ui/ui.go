@@ -20,6 +20,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/quorumkv/quorumkv/internal/certs/revocable"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -67,6 +68,8 @@ type Config struct {
 	AdmitDrill func(r *http.Request, token string) bool
 	// TLS is how this member dials others, nil if it speaks none.
 	TLS func(host string) *tls.Config
+	// Revocations closes those connections when the other member is revoked; may be nil.
+	Revocations revocable.Checker
 	// Hosts are the names by which this member is called, beside those of the cluster's state.
 	Hosts []string
 }

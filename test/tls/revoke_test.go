@@ -2,12 +2,16 @@ package tls
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 
 	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 // TestRevoked revokes the certificate of a client that has an open watch at each member. It is cut off, and another client is not.
@@ -89,6 +93,31 @@ func TestRevokedMember(t *testing.T) {
 				t.Errorf("the revoked member should stay at revision %d: %v, %v", before, r, err)
 			}
 		})
+	}
+}
+
+// TestRevokedWhileJoining: a member that still waits for its cluster loads a new CRL, and closes the connections that it names.
+func TestRevokedWhileJoining(t *testing.T) {
+	a := newAuthority(t)
+	m, caller := a.member("n1"), a.member("caller")
+	c := cluster.New(t, cluster.Config{Program: cluster.QuorumKV(t), Secure: true, Flags: m.flags()})
+	n := c.Nodes[0]
+	n.Set("--initial-cluster-state=existing")
+	n.Start()
+	conn, err := grpc.NewClient(strings.TrimPrefix(n.PeerURL(), "https://"), grpc.WithTransportCredentials(credentials.NewTLS(caller.config())))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if _, err := peerpb.NewPeerClient(conn).Ping(ctx, &peerpb.PingRequest{}, grpc.WaitForReady(true)); err != nil {
+		t.Fatal(err)
+	}
+	a.cert("revoke", a.file("caller.crt"))
+	m.refuse(a)
+	if _, ok := n.AwaitLog("a connection is closed: its certificate is not accepted any more", patience); !ok {
+		t.Error("the connection stays open")
 	}
 }
 

@@ -69,3 +69,18 @@ func TestRenewalForAnotherHost(t *testing.T) {
 		t.Errorf("endpoint status: exit code %d\n%s%s", r.Code, r.Stdout, r.Stderr)
 	}
 }
+
+// TestExpiryIsNoError: Status has no error for a certificate that expires soon, and endpoint status warns of it.
+func TestExpiryIsNoError(t *testing.T) {
+	a := newAuthority(t)
+	m, app := a.member("n1"), a.client("app")
+	a.issueFor(m, "127.0.0.1", time.Now().AddDate(-1, 0, 0), time.Now().Add(60*time.Hour))
+	c := cluster.Start(t, cluster.Config{Nodes: 1, Program: cluster.QuorumKV(t), Secure: true, TLS: app.config(), Flags: m.flags()})
+	if status, err := c.Status(0); err != nil || len(status.Errors) > 0 {
+		t.Errorf("Status: %v, %v", status, err)
+	}
+	r := ctl(t, c.Nodes[0].ClientURL(), append(app.clientFlags(), "--command-timeout=20s", "endpoint", "status")...)
+	if r.Code != 0 || !strings.Contains(r.Stdout, "warning: --cert-file") || !strings.Contains(r.Stdout, "expires in 2 days") {
+		t.Errorf("endpoint status: exit code %d\n%s%s", r.Code, r.Stdout, r.Stderr)
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/warnings"
 )
 
 func newEndpointStatus(run *program.Run, cluster *bool) *cobra.Command {
@@ -42,7 +43,7 @@ The exit code is 1 if an endpoint does not respond, or if the endpoints report t
 		for i, ep := range s.targets {
 			queries.Go(func() {
 				failures[i] = ask(s.Settings, ep, func(ctx context.Context, c *connection.Session) (err error) {
-					statuses[i], err = c.Status(ctx, ep)
+					statuses[i], err = warnings.Status(ctx, c.ActiveConnection())
 					return err
 				})
 			})
