@@ -32,7 +32,7 @@ func parseCRLFile(f *file) (crlFile, error) {
 // anybody in again.
 type revocations struct {
 	lists []revocationList
-	// issuers are the CAs that can verify a CRL: the trusted CAs, those of this member's own chains, and those that were trusted earlier
+	// issuers are the CAs that can verify a CRL: the trusted CAs, the CAs in the chains of this member, and CAs that were trusted earlier
 	// in this process, because connections that they authenticated may still be open.
 	issuers []*x509.Certificate
 	// fallen are those of the bundle that a list names, and those that such a one signed.

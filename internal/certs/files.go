@@ -118,7 +118,7 @@ func (s *Side) readFiles() (data [roles][]byte, err error) {
 	return data, nil
 }
 
-// readCRL returns the content of the CRL file. If the file is unchanged or unusable, it returns that of old.
+// readCRL returns the content of the CRL file. If the file is unchanged or unusable, it returns the CRL of old.
 func (s *Side) readCRL(old *set) ([]byte, crlFile, error) {
 	f := s.files[crlRole]
 	if err := f.read(); err != nil || old.crl.lists != nil && bytes.Equal(f.data, old.data[crlRole]) {
