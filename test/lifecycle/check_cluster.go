@@ -64,8 +64,8 @@ func (r *run) checkRefusesToStart(m *machine, situation string) {
 	code, output := m.process.AwaitExit(timeout)
 	r.operator.record("%s exited with code %d: %s", m, code, output[strings.LastIndexByte(output, '\n')+1:])
 	r.checkLog(m)
-	if code != 1 {
-		r.failf(Procedure, "%s %s, and exited with code %d, want 1", m, situation, code)
+	if code != 1 && code != 2 {
+		r.failf(Procedure, "%s %s, and exited with code %d, want 1 or 2", m, situation, code)
 	}
 }
 

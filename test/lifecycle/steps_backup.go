@@ -138,7 +138,7 @@ func (r *run) awaitBackup(revision int64, completeUntil time.Time) (source strin
 		r.decode(result.Stdout, &status)
 		for _, c := range status.Clusters {
 			for _, chain := range status.Chains {
-				if c.ID == fmt.Sprintf("%016x", r.clusterID) && chain.Name == c.Chain && chain.LastRevision >= revision &&
+				if c.ID == fmt.Sprintf("%x", r.clusterID) && chain.Name == c.Chain && chain.LastRevision >= revision &&
 					c.CompleteUntil.After(completeUntil) {
 					if source = r.path(backupFolder); len(status.Clusters) > 1 {
 						source = filepath.Join(source, chain.Name)
