@@ -37,12 +37,12 @@ const (
 // Bugs are the planted bugs.
 var Bugs = []Bug{
 	{
-		// A member ignores callers that it does not know, although they expect another data directory at its address.
+		// A member that starts on an empty directory ignores callers that it does not know, although they expect its old data.
 		Name: "wiped-first-member", Command: ServerCommand, Check: OneCluster, scenario: wipedFirstMember,
 		Edits: []mutant.Edit{{
 			File: "server/splitguard.go",
 			Old:  "func (g *splitGuard) dialedHere(c transport.Caller) bool {\n",
-			New:  "func (g *splitGuard) dialedHere(c transport.Caller) bool {\n\tif c.Member != 0 {\n\t\treturn false\n\t}\n",
+			New:  "func (g *splitGuard) dialedHere(c transport.Caller) bool {\n\tif g.bootstrapped {\n\t\treturn false\n\t}\n",
 		}},
 	},
 	{

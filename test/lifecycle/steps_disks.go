@@ -28,9 +28,7 @@ var wipeDisk = kind{
 		if name == m.first {
 			refusal = (*run).checkRefusesToStart
 			c.describe(", the first member")
-			if !m.derived {
-				c.scenarios = append(c.scenarios, wipedFirstMember)
-			}
+			c.scenarios = append(c.scenarios, wipedFirstMember)
 		}
 		return func(r *run) {
 			victim := r.machine(name)
@@ -61,6 +59,9 @@ var startOnWrongDirectory = kind{
 		name, directory := pickVictim(m, c), pick(c, emptyDirectory, clonedDirectory, restoredDirectory)
 		other := pick(c, without(m.members, name)...)
 		c.describe("%s on %s", name, directory)
+		if name == m.first && directory == emptyDirectory {
+			c.scenarios = append(c.scenarios, wipedFirstMember)
+		}
 		return func(r *run) {
 			victim, wrong := r.machine(name), r.freshPath("wrong")
 			switch directory {
