@@ -190,15 +190,24 @@ func (d deceit) differs() (lo, hi int64) {
 }
 
 // rememberLog takes note of where the log that was synced ends, before it is damaged: a start that takes the damage for a
-// write that was cut off, or for nothing, would end it earlier.
+// write that was cut off, or for nothing, would end it earlier. After a kill the page cache may hold an unsynced write that replaces
+// uncommitted entries with fewer, so the shorter of the two logs counts.
 func (n *node) rememberLog() {
 	id, err := wal.LoadIdentity(n.fs)
 	if err != nil {
 		return
 	}
-	in, err := wal.Inspect(n.fs.Durable(), "wal", wal.Config{SegmentBytes: n.w.segment(), Seed: id.Incarnation}, 0, nil)
-	if err == nil && in.Corrupt == nil {
-		n.logEnd = in.Base.Index + uint64(len(in.Entries))
+	end := func(disk *memfs.FS) (index uint64, intact bool) {
+		in, err := wal.Inspect(disk, "wal", wal.Config{SegmentBytes: n.w.segment(), Seed: id.Incarnation}, 0, nil)
+		return in.Base.Index + uint64(len(in.Entries)), err == nil && in.Corrupt == nil
+	}
+	synced, intact := end(n.fs.Durable())
+	if !intact {
+		return
+	}
+	n.logEnd = synced
+	if cached, intact := end(n.fs); intact {
+		n.logEnd = min(synced, cached)
 	}
 }
 

@@ -78,7 +78,8 @@ func (*newVoters) prepareStop(n *node, done func(error)) {
 // trial adds voters to a healthy cluster, and relies on each as soon as it has caught up.
 func (f *newVoters) trial(w *world) {
 	o := w.operator
-	if o == nil || w.opt.DelayMean > quickDelay || w.failure != "" {
+	// A node that may hold one write has no room for the history check, or its report, while the operator's request waits for it.
+	if o == nil || w.opt.DelayMean > quickDelay || w.opt.MaxPending == 1 || w.failure != "" {
 		return
 	}
 	if len(w.nodes) == 1 {
