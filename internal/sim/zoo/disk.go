@@ -408,6 +408,16 @@ var diskBugs = []Bug{
 		}},
 	},
 	{
+		Name: "withheld-offer-forgotten",
+		What: "A stalled leader drops a snapshot offer without a timeout for it: raft never sends that follower anything again.",
+		Edits: []mutant.Edit{{
+			File: "raftnode/messages.go",
+			Old:  "	if m.GetType() == raftpb.MsgSnap {\n		n.snapshotOffered(m)",
+			New:  "	if m.GetType() == raftpb.MsgSnap && !n.withheld(m) {\n		n.snapshotOffered(m)",
+		}},
+		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/stall_snapshot"},
+	},
+	{
 		Name: "scrub-keeps-damaged-state",
 		What: "The scrubber finds a damaged value and only counts it.",
 		Edits: []mutant.Edit{{
