@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -82,15 +83,18 @@ func (w *workload) close() {
 	}
 }
 
-// checkWorkload waits until the workload makes progress on every member: each acknowledges requests and delivers new events to a
-// watcher. Without progress, the checkers would pass on an empty history.
+// checkWorkload waits until the workload makes progress on every member: each acknowledges requests, reports its status and
+// delivers new events to a watcher. Without progress, the checkers would pass on an empty history.
 func (r *run) checkWorkload(members []*machine) {
 	w := r.workload
 	before, revision := w.recorder.Totals(), r.status(members[0]).Header.Revision
 	for _, m := range members {
 		r.eventually(Available, "the workload makes progress on "+m.name, func(context.Context) error {
 			if w.recorder.Totals().Members[m.name].OK == before.Members[m.name].OK {
-				return fmt.Errorf("no request succeeds")
+				return errors.New("no request succeeds")
+			}
+			if poll := w.recorder.Look()[m.name]; poll.ID == 0 {
+				return fmt.Errorf("no status request succeeds: %s", poll.Error)
 			}
 			return w.witness.hasDelivered(m, revision+1)
 		})
