@@ -15,6 +15,7 @@ import (
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/joining"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/wal"
 	"github.com/quorumkv/quorumkv/transport"
@@ -34,6 +35,7 @@ type owner struct {
 	members     []apply.Member // as of the last change that it has written down
 	changed     bool           // there was such a change
 	neverRan    bool           // quorumctl made the directory, and no member has started on it
+	files       env.FS         // the directory
 }
 
 func ownerOf(id wal.Identity, files env.FS) (owner, error) {
@@ -41,7 +43,7 @@ func ownerOf(id wal.Identity, files env.FS) (owner, error) {
 	if err != nil {
 		return owner{}, fmt.Errorf("first membership in the identity file: %w", err)
 	}
-	o := owner{cluster: id.ClusterID, id: id.MemberID, first: first, members: first}
+	o := owner{cluster: id.ClusterID, id: id.MemberID, first: first, members: first, files: files}
 	if list, err := wal.LoadMemberList(files); err == nil { // if not, the node says what is wrong
 		if members, err := apply.DecodeMembers(list); err == nil {
 			o.members, o.changed = members, true
@@ -70,6 +72,20 @@ func at(ctx context.Context, members []apply.Member, urls []string) (apply.Membe
 }
 
 func (o owner) urls() []string { return peerURLsOf(o.members, o.id) }
+
+// storedMembers returns the members in the state file, or none if it cannot be read. Unlike the member list, it has their current names.
+func (o owner) storedMembers() []apply.Member {
+	if o.files == nil {
+		return nil
+	}
+	db, err := backend.OpenReadOnly(o.files, datadir.State)
+	if err != nil {
+		return nil
+	}
+	defer db.Close()
+	state, _ := apply.Inspect(db) // the node reports a corrupt file
+	return state.Members
+}
 
 // isAt reports whether the list has this member at one of the URLs.
 func (o owner) isAt(ctx context.Context, members []apply.Member, urls []string) bool {
@@ -171,14 +187,18 @@ func (c flagCheck) checkAddress(ctx context.Context) error {
 			peers = append(peers, m.PeerURLs...)
 		}
 	}
+	// There is no response if the quorum needs this member, or if authentication is on and the cluster does not list the new URLs.
 	running, responded := c.others.survey(ctx, peers, func(r joining.Cluster) bool { return r.ID == c.cluster })
+	named := running.Members
 	if responded {
 		if c.isAt(ctx, running.Members, urls) {
 			return nil // `member update` ran while this member was stopped
 		}
 		_, taken = at(ctx, running.Members, urls)
+	} else {
+		named = c.storedMembers()
 	}
-	sameName := slices.ContainsFunc(running.Members, func(m apply.Member) bool { return m.ID == c.id && m.Name == c.cfg.Name })
+	sameName := slices.ContainsFunc(named, func(m apply.Member) bool { return m.ID == c.id && m.Name == c.cfg.Name })
 	if !taken && (!confirm || c.cfg.joins() && sameName) {
 		c.warnMoved(ctx)
 		return nil
@@ -224,7 +244,7 @@ func (c flagCheck) misplaced(urls []string, taken, responded bool) error {
 			"member on a cloned disk, delete the directory and start with --join. Otherwise find its own directory", errOtherFlags, facts,
 			c.update(urls))
 	}
-	return fmt.Errorf("%w: %s, and no quorum of the other members could be reached to confirm a move. If only this member has moved, start it "+
+	return fmt.Errorf("%w: %s, and no quorum of the other members confirmed a move. If only this member has moved, start it "+
 		"without --initial-cluster and --join, then run %s. If all members have moved, return them to their old addresses, or run `quorumctl "+
 		"recover %s --plan` on one and let the others join it. Otherwise find its own directory", errOtherFlags, facts, c.update(urls),
 		c.cfg.DataDir)

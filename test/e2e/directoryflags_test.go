@@ -179,6 +179,25 @@ func TestMemberIsMovedWhileStopped(t *testing.T) {
 	c.AwaitEqual()
 }
 
+// A member that joined may return at another address even if the others cannot confirm its name: here, the quorum needs its vote.
+func TestJoinedMemberMovesWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	onlyQuorumKV(t)
+	c := cluster.Start(t, cluster.Config{Nodes: 1})
+	growToThree(t, c)
+	c.AwaitEqual()
+	n := c.Nodes[2]
+	c.Nodes[1].Stop()
+	n.Stop()
+	moveTo(n, freePeerURL(t))
+	n.Set("--name=clone")
+	mustNotStart(t, n, "no quorum of the other members confirmed a move")
+	n.Set("--name=" + n.Name)
+	n.Restart()
+	c.Nodes[1].Restart()
+	c.AwaitEqual()
+}
+
 // When all addresses change, `member update` has no quorum. The refusal names a command that works.
 func TestAllMembersMoved(t *testing.T) {
 	t.Parallel()
