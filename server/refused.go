@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
-	"strings"
 
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/peerurl"
+	"github.com/quorumkv/quorumkv/internal/refusedfile"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/wal"
@@ -17,10 +16,6 @@ import (
 
 // A member that could serve without the peers that refuse it, alone or with other wiped members, records the refusal in the file
 // datadir.Refused. Otherwise it would serve again after each restart until such a peer reaches it.
-// The first line of the file is the incarnation of the directory, and the rest is the reason.
-
-// maxRefusalBytes bounds what is read from that file.
-const maxRefusalBytes = 4096
 
 // replaceAdvice is the remedy for a data directory that cannot be used in its cluster.
 const replaceAdvice = "delete this data directory and start once with --join URL-OF-ANOTHER-MEMBER --replace"
@@ -33,52 +28,21 @@ func (s *Server) stopWhenRefused(ctx context.Context, files env.FS) {
 		if !r.permanent {
 			return
 		}
-		if err := recordRefusal(files, fmt.Sprintf("member %x: %v", r.by, r.why)); err != nil {
+		if err := refusedfile.Record(files, fmt.Sprintf("member %x: %v", r.by, r.why)); err != nil {
 			s.logger.Error("could not record the refusal: do not start the member on this data directory again", "error", err)
 		}
 	case <-ctx.Done():
 	}
 }
 
-func recordRefusal(files env.FS, reason string) error {
-	id, err := wal.LoadIdentity(files)
-	if err != nil {
-		return err
-	}
-	text := fmt.Sprintf("%x\n%s\n", id.Incarnation, reason)
-	f, err := files.Create(datadir.Refused, int64(len(text)))
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt([]byte(text), 0)
-	return errors.Join(err, f.Sync(), f.Close(), files.SyncDir(""))
-}
-
-// recordedRefusal returns the refusal of an earlier run, or nil. A file of another incarnation is ignored: the member's real data may have
-// been copied over the refused directory.
+// recordedRefusal returns the refusal of an earlier run, or nil.
 func recordedRefusal(files env.FS, id wal.Identity, dir string) error {
-	f, err := files.Open(datadir.Refused)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
+	reason, err := refusedfile.Load(files, id)
+	if reason == "" {
 		return err
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return err
-	}
-	text := make([]byte, min(size, maxRefusalBytes))
-	if n, err := f.ReadAt(text, 0); n < len(text) {
-		return fmt.Errorf("read %s: %w", datadir.Refused, err)
-	}
-	reason, ok := strings.CutPrefix(string(text), fmt.Sprintf("%x\n", id.Incarnation))
-	if !ok {
-		return nil
 	}
 	return fmt.Errorf("%w in an earlier run: %s. To keep this directory as a separate cluster instead, stop the members that refuse it and "+
-		"delete the file %s", raftnode.ErrDisowned, strings.TrimSpace(reason), filepath.Join(dir, datadir.Refused))
+		"delete the file %s", raftnode.ErrDisowned, reason, filepath.Join(dir, datadir.Refused))
 }
 
 // explainReplace starts the refusal of a data directory with the reason why --replace had no effect.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/fakesnapshot"
+	"github.com/quorumkv/quorumkv/internal/refusedfile"
 	"github.com/quorumkv/quorumkv/internal/sim/sample"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
@@ -45,6 +46,18 @@ func leaveMember(t *testing.T, dir string, cfg sample.Config, changes ...*apply.
 		err = sample.ChangeMembers(o.Env().FS, true, changes...)
 	}
 	if err := errors.Join(err, o.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// refuse records in a data directory that a peer refused it.
+func refuse(t *testing.T, dir string) {
+	t.Helper()
+	o, err := env.NewOS(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(refusedfile.Record(o.Env().FS, "member 2: it was wiped or replaced"), o.Close()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -91,6 +104,9 @@ func makeMember(t *testing.T, d *datadriven.TestData, root string) {
 	}
 	if d.Cmd == "member" {
 		leaveMember(t, name, cfg, changes...)
+		if d.HasArg("refused") {
+			refuse(t, name)
+		}
 		return
 	}
 	o, err := env.NewOS(name)

@@ -43,8 +43,8 @@ import (
 //	leader id=ID [after-removal]   that member leads, 0: nobody; or it does once another one was removed
 //	silent [of=(ID,...)]     the server says that it has not heard these members for an hour and more; without any it says nothing of it
 //	drills [verdict=V]       drills end with this verdict from now on; with text, they cannot be run, and this is why
-//	member name=N [members=N] [removed]   makes the data directory $DIR/N of a member that was killed, in a cluster of three,
-//	                         or was removed from it
+//	member name=N [members=N] [removed] [refused]   makes the data directory $DIR/N of a member that was killed, in a cluster of three,
+//	                         or was removed from it, or refused by a peer
 //	hold name=N              a server runs on it, until the end of the script
 //	snapshot name=N [auth] [rotten]   makes the snapshot file $DIR/N of an etcd with three keys and a lease; with authentication on, or
 //	                         with a change that does not follow the one before

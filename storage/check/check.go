@@ -21,6 +21,7 @@ import (
 	"slices"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/refusedfile"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/wal"
@@ -67,6 +68,7 @@ func Run(fsys env.FS, o Options) (Report, error) {
 	}
 	c.memberList()
 	c.identity()
+	c.refused()
 	c.hardState()
 	c.state()
 	c.log()
@@ -122,7 +124,8 @@ func (c *checker) damage(f Finding, v verdict) {
 
 // parts are what a check reads. Whatever else is in a data directory is not the member's: the root of a volume has a
 // lost+found that only root may read, and file servers and desktops leave .snapshot and .Trash.
-var parts = []string{datadir.Identity, datadir.HardState, datadir.Peers, datadir.Members, datadir.WAL, datadir.State, datadir.Snap}
+var parts = []string{datadir.Identity, datadir.HardState, datadir.Peers, datadir.Members, datadir.WAL, datadir.State, datadir.Snap,
+	datadir.Refused}
 
 // size is the bytes of all files below a directory that a check reads. Its error is that of a name which this user must not
 // read. Whatever else is wrong with a file the part of the check that reads it finds out.
@@ -189,6 +192,23 @@ func (c *checker) identity() {
 	c.report.Identity = &Identity{
 		ClusterID: hexID(id.ClusterID), MemberID: hexID(id.MemberID), Incarnation: fmt.Sprintf("%x", id.Incarnation),
 	}
+}
+
+// refused reports a directory that the member's peers refused in an earlier run.
+func (c *checker) refused() {
+	if c.id == nil {
+		return
+	}
+	f := Finding{Part: PartRefused, File: datadir.Refused}
+	switch reason, err := refusedfile.Load(c.fs, *c.id); {
+	case err != nil:
+		f.What = err.Error()
+	case reason != "":
+		f.What = "other members refused this directory: " + reason
+	default:
+		return
+	}
+	c.damage(f, c.refusedByPeers())
 }
 
 func (c *checker) hardState() {

@@ -89,9 +89,12 @@ const (
 	Unsafe Start = "unsafe"
 )
 
+// PartRefused is the Part of the finding that other members refused the directory. Its files may be intact.
+const PartRefused = "refused"
+
 // Finding is one thing that was found.
 type Finding struct {
-	// Part is members, identity, hardstate, wal, state, snap or ballast.
+	// Part is members, identity, hardstate, wal, state, snap, ballast or refused.
 	Part string `json:"part"`
 	// File is relative to the data directory.
 	File string `json:"file"`

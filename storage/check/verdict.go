@@ -2,7 +2,10 @@ package check
 
 import (
 	"fmt"
+	"path"
 	"slices"
+
+	"github.com/quorumkv/quorumkv/storage/datadir"
 )
 
 // verdict is what a server does about damage when it starts, and what is left to do for the operator. This file is the
@@ -40,6 +43,13 @@ func (c *checker) recoverIt() []string {
 
 func (c *checker) identityLost() verdict {
 	return verdict{Refuses, "it does not start: it cannot know who it is", c.leaveIt()}
+}
+
+func (c *checker) refusedByPeers() verdict {
+	return verdict{Refuses, "it does not start: it would serve as a second cluster", []string{
+		"to rejoin the other members: stop the service, delete this directory, and start once with --join URL-OF-ANOTHER-MEMBER --replace",
+		"to keep it as a separate cluster: stop the members that refuse it, and delete the file " + path.Join(c.o.Dir, datadir.Refused),
+	}}
 }
 
 func (c *checker) votesLost() verdict {

@@ -25,7 +25,7 @@ const (
 	Restoring = "restoring"
 	// AuthOff asks the member to switch authentication off at its next start. `quorumctl auth disable --data-dir` makes it.
 	AuthOff = "auth-off"
-	// Refused records that peers refused this directory, so that the member does not serve from it after a restart. Package server owns it.
+	// Refused records that peers refused this directory, so that the member does not serve from it after a restart. Package refusedfile owns it.
 	Refused = "refused"
 	// Etcd is the directory in which etcd keeps everything. A member puts a file of that name into its own data directory, so that an
 	// etcd which is started there by mistake ends: it would begin an empty store beside the member's files.

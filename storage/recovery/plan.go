@@ -26,6 +26,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/refusedfile"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/datadir"
@@ -39,6 +40,8 @@ type Plan struct {
 	Member    Member `json:"member"`
 	// Removed is set if the member was removed from the old cluster. Nobody may know its name any more.
 	Removed bool `json:"removed,omitempty"`
+	// Refused is the reason why other members refused this directory, if they did. It then does not hold their data.
+	Refused string `json:"refused,omitempty"`
 	// Dropped are the other members.
 	Dropped []Member `json:"droppedMembers"`
 
@@ -116,6 +119,9 @@ func Open(fsys env.FS) (*Source, error) {
 
 func (s *Source) open(fsys env.FS) (err error) {
 	if s.id, err = wal.LoadIdentity(fsys); err != nil {
+		return err
+	}
+	if s.plan.Refused, err = refusedfile.Load(fsys, s.id); err != nil {
 		return err
 	}
 	// A hard state that is lost does not matter: votes of the old cluster are none of the new one's.

@@ -32,8 +32,8 @@ started on the directory, and the command to run next.
     refuses   the server does not start, or takes no part
     unsafe    the server would start: do not let it
 
-` + "`quorumctl check DIR` is the same, if DIR is a folder. The exit code is 0 when nothing is damaged, 1 when something is,\n" +
-	"2 when the directory could not be checked, for example because a server runs on it."
+` + "`quorumctl check DIR` is the same, if DIR is a folder. The exit code is 0 when nothing is damaged, 1 when something is\n" +
+	"or other members refused the directory, 2 when the directory could not be checked, for example because a server\nruns on it."
 
 func newFiles(run *program.Run) *cobra.Command {
 	cmd := &cobra.Command{

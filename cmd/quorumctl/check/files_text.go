@@ -28,13 +28,14 @@ func (t reportText) write(w io.Writer) {
 			fmt.Fprintf(w, "  next: %s\n", next)
 		}
 	}
-	damages := 0
+	damages, verdict := 0, "is sound"
 	for _, f := range t.Findings {
-		if f.Start != datacheck.Note {
+		if f.Part == datacheck.PartRefused {
+			verdict = "was refused by other members: the server does not start on it"
+		} else if f.Start != datacheck.Note {
 			damages++
 		}
 	}
-	verdict := "is sound"
 	if damages > 0 {
 		verdict = "is damaged in " + datadir.Counted(damages, "place")
 	}

@@ -22,6 +22,10 @@ func (t planText) write(w io.Writer) {
 	if t.Removed {
 		fmt.Fprintf(w, "This member was removed from that cluster, which may have gone on without it.\n")
 	}
+	if t.Refused != "" {
+		fmt.Fprintf(w, "\nWarning: this is not the cluster's data. Other members refused this directory: %s\n"+
+			"To recover their data, use the directory of one of those members.\n", t.Refused)
+	}
 	fmt.Fprintf(w, "\nKept\n")
 	fmt.Fprintf(w, "  everything up to index %d of term %d\n", t.Index, t.Term)
 	fmt.Fprintf(w, "  revision %d, %s: %s with their history; %s, counting anew\n",
