@@ -7,6 +7,11 @@ cd "$(dirname "$0")/../.."
 document=docs/operations.md
 . test/machines/boot.sh
 
+# ssh runs a command on a member as the docs do, at root@ADDRESS.
+ssh() {
+	on "kv${1#root@10.0.0.}" "${*:2}"
+}
+
 # scp copies between machines as the page does, to root@ADDRESS:PATH.
 scp() {
 	[ "$1" != -r ] || shift
@@ -68,7 +73,9 @@ on kv1 "$variables; quorumctl put fruit pear"
 cp "$work"/other/root/var/lib/quorumkv-snapshots/*.db "$work/own/backup.db"
 restore() { # from files of the machine where the page has them restored
 	everywhere 'systemctl stop quorumkv; mv /var/lib/quorumkv/data /var/lib/quorumkv/data.$(date +%N)'
-	(cd "$1" && for n in 1 2 3; do scp -r restored/kv$n root@10.0.0.$n:/var/lib/quorumkv/data; done)
+	local copy
+	copy=$(grep -o 'for n in .* scp -r restored/.*; done' "$document")
+	(cd "$1" && eval "$copy")
 	everywhere 'chown -R quorumkv: /var/lib/quorumkv/ && systemctl start quorumkv'
 }
 (
@@ -78,6 +85,23 @@ restore() { # from files of the machine where the page has them restored
 )
 restore "$work/own"
 expect $'fruit\napple' "$(on kv1 "$variables; quorumctl get fruit")"
+
+echo "machines: a member with an empty disk is refused, replaced and removed"
+term="$variables; quorumctl --endpoints https://10.0.0.1:2379 endpoint status -w fields | grep -m 1 RaftTerm"
+on kv3 'systemctl stop quorumkv; rm -r /var/lib/quorumkv/data'
+on kv1 "$variables; quorumctl put fruit apple"
+before=$(on kv1 "$term")
+# The short delay gives many restarts within a test's time.
+on kv3 "mkdir -p $overrides; printf '[Service]\nRestartSec=100ms\n' >$overrides/fast.conf
+	systemctl daemon-reload; systemctl start --no-block quorumkv
+	timeout 120 sh -c 'until [ \$(systemctl show --value --property NRestarts quorumkv) -gt 6 ]; do sleep 0.2; done'
+	journalctl --unit quorumkv | grep -q 'refused by a peer'"
+expect "$before" "$(on kv1 "$term")" # the restarts caused no election
+on kv3 "systemctl stop quorumkv; rm -r /var/lib/quorumkv/data $overrides/fast.conf; systemctl daemon-reload
+	$(page "More or other members" QUORUMKV_REPLACE)"
+expect $'fruit\napple' "$(on kv3 "$variables; quorumctl --endpoints https://10.0.0.3:2379 get fruit")"
+on kv1 "$variables; quorumctl member remove kv3"
+on kv3 "timeout 60 sh -c 'until [ \$(systemctl is-active quorumkv) = inactive ]; do sleep 0.2; done'"
 
 etcd=${XDG_CACHE_HOME:-$HOME/.cache}/quorumkv-test # where the other tests build it
 if [ ! -x "$etcd/etcd" ] || [ ! -x "$etcd/etcdutl" ]; then
