@@ -137,7 +137,7 @@ func (g *splitGuard) UnknownCaller(c transport.Caller) {
 	sameCluster, sameName, alone := c.Cluster == g.cluster, c.WantedName == g.cfg.Name, g.onlyVoter()
 	switch {
 	case g.predates(c) && alone && (sameCluster || sameName),
-		// With the same IDs, the caller may have joined while this founding member had not started yet.
+		// With the same IDs, the caller may have joined while this initial member had not started yet.
 		g.predates(c) && sameName && c.HasLeader && (!sameCluster || c.Wanted != g.self):
 		g.stop(stopReason{by: c.Member, permanent: true, why: fmt.Errorf("the data directory was empty, but cluster %x already has a member at "+
 			"this peer URL: it was wiped or replaced. Start the member with its old data directory. If that is lost, %s. To bootstrap a new "+

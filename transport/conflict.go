@@ -52,7 +52,7 @@ type Conflicts interface {
 	HasLeader() bool
 }
 
-// callMetadata describes the peer to whoever answers at its address.
+// callMetadata describes the peer to the process that answers at its address.
 func (p *peer) callMetadata() metadata.MD {
 	waited := time.Since(p.t.born) - time.Duration(p.missingSince.Load())
 	md := metadata.Pairs(keyWaited, strconv.FormatInt(waited.Milliseconds(), 10))

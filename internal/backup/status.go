@@ -18,7 +18,7 @@ import (
 type State struct {
 	chain.Chain
 	Bytes    int64          // of all its files
-	Snapshot int64          // revision of the snapshot; 0 if there is none that can be read
+	Snapshot int64          // revision of the snapshot; 0 if no snapshot can be read
 	Last     int64          // the newest revision that can be restored
 	LastTime time.Time      // when it came; zero if it is the snapshot's
 	Mark     *chain.Mark    // up to where the chain was complete, if that is known

@@ -32,7 +32,7 @@ import (
 //   - every watcher sees every change once and in order, see watchers
 //   - leases live as long as was promised and no longer, see leaseChecker
 //   - waiting writes stay within their bound
-//   - no node finds damage where no disk did any, but for a state that two attempts to open did not survive; none quarantines a sound
+//   - no node finds damage where no disk did any, except in a state that two attempts to open did not survive; none quarantines a sound
 //     state file, whatever its readers report
 //   - no node ends because its disk is full; writes go on soon beside a log that hangs, and once there is space again: see
 //     trials

@@ -197,7 +197,7 @@ func (m *model) reissueCredentials() {
 	}
 }
 
-// succeed makes the model that of a new cluster with the same keys, leases and users, whose log begins after index.
+// succeed turns the model into a new cluster with the same keys, leases and users, whose log begins after index.
 func (m *model) succeed(index uint64, founders []apply.Member) {
 	m.index, m.first = index, m.revision
 	m.moments = map[uint64]moment{index: {m.revision, m.compact}}

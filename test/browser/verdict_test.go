@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// displayed is true in the page if an element with this text is visible.
+// displayed is true in the web UI if an element with this text is visible.
 func displayed(element, text string) string {
 	return fmt.Sprintf("(document.getElementById(%s)?.checkVisibility() && %s)", quoted(element), says(element, text))
 }

@@ -66,7 +66,7 @@ func newSplit(what, cause string, sides []side) *split {
 	return &split{what: what, cause: cause, sides: sides}
 }
 
-// findSplit compares the statuses of the targets with each other and with those of the survey's other endpoints. It returns nil if they
+// findSplit compares the statuses of the targets with each other and with the survey's other endpoints. It returns nil if they
 // are one cluster.
 func (s survey) findSplit(seen []observation) *split {
 	seen = append(slices.Clone(seen), observe(s.briefly(), s.others, statusOf)...)

@@ -49,6 +49,6 @@ func TestFailureInPlainWords(t *testing.T) {
 // Status reports the same version for every build, so the report must not present it as the member's own.
 func TestMemberVersionIsLabelled(t *testing.T) {
 	if page := html(t, example.Violated()); !strings.Contains(page, "etcd API 3.7.4") {
-		t.Error("the members' version is not labelled as that of the etcd API")
+		t.Error("the members' version is not labelled as the etcd API version")
 	}
 }
