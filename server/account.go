@@ -91,15 +91,17 @@ func (o *observed) Account() *peerpb.Account {
 	total, _ := o.sizes()
 	account := &peerpb.Account{
 		Member: o.header.memberID, Version: o.around.Version, Leader: s.Leader, Term: s.Term, Commit: s.Commit, Applied: s.Applied,
-		Learner: s.Learner, Ready: s.Ready, Problems: o.ownProblems(s), FileBytes: total, Load: o.Load(),
+		Learner: s.Learner, Ready: s.Ready, FileBytes: total, Load: o.Load(),
+		Problems: append(o.ownProblems(s), certificateWarnings(o.certs)...),
 	}
 	if o.around.Disk != nil {
 		account.DiskFree, account.DiskSize = o.around.Disk()
 	}
 	for _, side := range o.certs {
 		for _, end := range side.Ends() {
-			account.Certificates = append(account.Certificates,
-				&peerpb.CertificateEnd{Side: string(side.Port()), What: end.What, End: end.Time.UnixMilli()})
+			account.Certificates = append(account.Certificates, &peerpb.CertificateEnd{
+				Side: string(side.Port()), What: end.What, End: end.Time.UnixMilli(), WarnFrom: end.WarnFrom.UnixMilli(),
+			})
 		}
 	}
 	if s.Hearing != nil {
@@ -112,20 +114,24 @@ func (o *observed) Account() *peerpb.Account {
 	return account
 }
 
-// Load counts the requests that succeeded. Counting failures would show load on a cluster that serves nothing.
+// Load counts failed requests separately: as reads and writes, they would show load on a cluster that serves nothing.
 func (o *observed) Load() *peerpb.Load {
 	m := o.metrics
-	return &peerpb.Load{
-		Reads:  countsOf(&m.rangeRequest, &m.readOnlyTxn),
-		Writes: countsOf(&m.put, &m.deleteRange, &m.txn),
+	load := &peerpb.Load{
+		Reads:  countsOf(m.rangeRequest.ok, m.readOnlyTxn.ok),
+		Writes: countsOf(m.put.ok, m.deleteRange.ok, m.txn.ok),
 	}
+	for _, n := range countsOf(m.rangeRequest.failed, m.readOnlyTxn.failed, m.put.failed, m.deleteRange.failed, m.txn.failed) {
+		load.Failed += n
+	}
+	return load
 }
 
-func countsOf(kinds ...*requestMetrics) ui.Counts {
+func countsOf(kinds ...prometheus.Observer) ui.Counts {
 	sum := make(ui.Counts, len(ui.LatencyBounds)+1)
 	for _, kind := range kinds {
 		var m dto.Metric
-		if h, ok := kind.ok.(prometheus.Metric); !ok || h.Write(&m) != nil {
+		if h, ok := kind.(prometheus.Metric); !ok || h.Write(&m) != nil {
 			continue // it is a histogram, and has no way to fail
 		}
 		below := uint64(0)

@@ -70,7 +70,11 @@ func (fileMetrics) Describe(ch chan<- *prometheus.Desc) { ch <- descFileProblems
 // Collect implements prometheus.Collector.
 func (m fileMetrics) Collect(ch chan<- prometheus.Metric) {
 	for _, kind := range fileKinds {
-		ch <- prometheus.MustNewConstMetric(descFileProblems, prometheus.GaugeValue, float64(len(m.a.fileProblems(kind))), kind)
+		n := len(m.a.fileProblems(kind))
+		if kind == "certificates" { // alerts on this metric must fire before a certificate expires
+			n += len(certificateWarnings(m.a.certs))
+		}
+		ch <- prometheus.MustNewConstMetric(descFileProblems, prometheus.GaugeValue, float64(n), kind)
 	}
 }
 

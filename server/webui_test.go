@@ -39,13 +39,13 @@ func TestLoadExcludesFailedRequests(t *testing.T) {
 		t.Fatal("a read of a future revision succeeded")
 	}
 	member := &observed{api: e.api}
-	if load := member.Load(); slices.Max(load.Writes) != 0 || slices.Max(load.Reads) != 0 {
+	if load := member.Load(); slices.Max(load.Writes) != 0 || slices.Max(load.Reads) != 0 || load.Failed != 2 {
 		t.Errorf("after failed requests: %v", load)
 	}
 	if _, err := client.Put(ctx, "k", "v"); err != nil {
 		t.Fatal(err)
 	}
-	if load := member.Load(); slices.Max(load.Writes) != 1 {
+	if load := member.Load(); slices.Max(load.Writes) != 1 || load.Failed != 2 {
 		t.Errorf("after a put: %v", load)
 	}
 }

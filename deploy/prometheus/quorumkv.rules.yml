@@ -324,25 +324,31 @@ groups:
             refused.
           runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#compaction
 
+      # The member says how early to warn: 14 days, or a fifth of a short lifetime. For older builds it is always 14 days.
       - alert: QuorumKVCertificateEnds
-        expr: quorumkv_tls_not_after_seconds - time() < 14 * 86400
+        expr: |
+          quorumkv_tls_not_after_seconds - time()
+            < (quorumkv_tls_expiry_notice_seconds or 0 * quorumkv_tls_not_after_seconds + 14 * 86400)
         for: 1h
         labels:
           severity: warning
         annotations:
-          summary: A certificate ends within 14 days.
+          summary: A certificate expires soon, or a CRL is overdue.
           description: >-
             {{ $labels.instance }} of {{ or $labels.cluster $labels.job }}: {{ $labels.what }} ({{ $labels.side }}) ends in
             {{ $value | humanizeDuration }}.
           runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#certificates
 
+      # The last seventh of that time: 2 of 14 days. An overdue CRL stays in force and fails no connection.
       - alert: QuorumKVCertificateEnds
-        expr: quorumkv_tls_not_after_seconds - time() < 2 * 86400
+        expr: |
+          quorumkv_tls_not_after_seconds{what!="crl"} - time()
+            < (quorumkv_tls_expiry_notice_seconds or 0 * quorumkv_tls_not_after_seconds + 14 * 86400) / 7
         for: 10m
         labels:
           severity: critical
         annotations:
-          summary: A certificate ends within 2 days.
+          summary: A certificate is about to expire.
           description: >-
             {{ $labels.instance }} of {{ or $labels.cluster $labels.job }}: {{ $labels.what }} ({{ $labels.side }}) ends in
             {{ $value | humanizeDuration }}. Then connections fail.
@@ -352,7 +358,8 @@ groups:
       - alert: QuorumKVFileProblem
         expr: |
           quorumkv_file_problems > 0
-            unless on (job, namespace, cluster, instance) quorumkv_tls_not_after_seconds - time() < 14 * 86400
+            unless on (job, namespace, cluster, instance) quorumkv_tls_not_after_seconds - time()
+              < (quorumkv_tls_expiry_notice_seconds or 0 * quorumkv_tls_not_after_seconds + 14 * 86400)
         for: 15m
         labels:
           severity: warning

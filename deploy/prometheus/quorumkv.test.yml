@@ -484,6 +484,37 @@ tests:
           - {labels: '{alertname="QuorumKVCertificateEnds", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorumKVCertificateEnds", cluster="worse"}', value: 2}
 
+  - name: QuorumKVCertificateEnds with a lifetime of one day, and with CRLs
+    interval: 5m
+    input_series:
+      - series: quorumkv_tls_not_after_seconds{job="quorumkv", cluster="good", instance="a", what="certificate", side="peer"}
+        values: 36000x30
+      - series: quorumkv_tls_expiry_notice_seconds{job="quorumkv", cluster="good", instance="a", what="certificate", side="peer"}
+        values: 17280x30
+      - series: quorumkv_tls_not_after_seconds{job="quorumkv", cluster="good", instance="a", what="crl", side="peer"}
+        values: 36000x30
+      - series: quorumkv_tls_expiry_notice_seconds{job="quorumkv", cluster="good", instance="a", what="crl", side="peer"}
+        values: 0x30
+      - series: quorumkv_tls_not_after_seconds{job="quorumkv", cluster="bad", instance="a", what="certificate", side="peer"}
+        values: 18000x30
+      - series: quorumkv_tls_expiry_notice_seconds{job="quorumkv", cluster="bad", instance="a", what="certificate", side="peer"}
+        values: 17280x30
+      - series: quorumkv_tls_not_after_seconds{job="quorumkv", cluster="worse", instance="a", what="certificate", side="peer"}
+        values: 8000x30
+      - series: quorumkv_tls_expiry_notice_seconds{job="quorumkv", cluster="worse", instance="a", what="certificate", side="peer"}
+        values: 17280x30
+      - series: quorumkv_tls_not_after_seconds{job="quorumkv", cluster="overdue", instance="a", what="crl", side="peer"}
+        values: 0x30
+      - series: quorumkv_tls_expiry_notice_seconds{job="quorumkv", cluster="overdue", instance="a", what="crl", side="peer"}
+        values: 0x30
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="QuorumKVCertificateEnds", cluster="bad"}', value: 1}
+          - {labels: '{alertname="QuorumKVCertificateEnds", cluster="worse"}', value: 2}
+          - {labels: '{alertname="QuorumKVCertificateEnds", cluster="overdue"}', value: 1}
+
   - name: QuorumKVFileProblem
     interval: 1m
     input_series:
@@ -493,6 +524,17 @@ tests:
         values: 0x20
       - series: quorumkv_file_problems{job="quorumkv", cluster="bad", instance="b", kind="audit-log"}
         values: 0x20
+      # A short-lived certificate hides no problem, and a certificate that expires soon is left to its own alert.
+      - series: quorumkv_tls_not_after_seconds{job="quorumkv", cluster="bad", instance="a", what="certificate", side="peer"}
+        values: 36000x30
+      - series: quorumkv_tls_expiry_notice_seconds{job="quorumkv", cluster="bad", instance="a", what="certificate", side="peer"}
+        values: 17280x30
+      - series: quorumkv_file_problems{job="quorumkv", cluster="expiring", instance="a", kind="certificates"}
+        values: 1x20
+      - series: quorumkv_tls_not_after_seconds{job="quorumkv", cluster="expiring", instance="a", what="certificate", side="peer"}
+        values: 9000x30
+      - series: quorumkv_tls_expiry_notice_seconds{job="quorumkv", cluster="expiring", instance="a", what="certificate", side="peer"}
+        values: 17280x30
     promql_expr_test:
       - expr: *firing
         eval_time: 14m

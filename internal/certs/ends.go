@@ -1,23 +1,44 @@
 package certs
 
-import "time"
+import (
+	"crypto/x509"
+	"time"
+)
 
 // End is when something that this side needs is not valid any more: its certificate, client-certificate or ca, or when the next crl is due.
 // A certificate ends with the first certificate of its chain that expires.
 type End struct {
 	What string
 	Time time.Time
+	// WarnFrom is when Warnings starts to report it.
+	WarnFrom time.Time
+}
+
+// endOf returns the earliest expiry and the earliest warning among the certificates of a path.
+func endOf(what string, path ...*x509.Certificate) End {
+	e := End{what, path[0].NotAfter, warnFrom(path[0])}
+	for _, cert := range path[1:] {
+		if cert.NotAfter.Before(e.Time) {
+			e.Time = cert.NotAfter
+		}
+		if from := warnFrom(cert); from.Before(e.WarnFrom) {
+			e.WarnFrom = from
+		}
+	}
+	return e
 }
 
 // Ends lists them.
 func (s *Side) Ends() []End {
 	n := s.current.Load()
-	ends := []End{{"certificate", n.notAfter(n.own)}}
+	path, _ := n.path(n.own.chain)
+	ends := []End{endOf("certificate", path...)}
 	if n.dial.file != n.own.file {
-		ends = append(ends, End{"client-certificate", n.notAfter(n.dial)})
+		path, _ = n.path(n.dial.chain)
+		ends = append(ends, endOf("client-certificate", path...))
 	}
 	if a := n.main; a != nil {
-		ends = append(ends, End{"ca", a.NotAfter})
+		ends = append(ends, endOf("ca", a))
 	}
 	var due time.Time
 	for _, l := range n.revoked.lists {
@@ -26,7 +47,7 @@ func (s *Side) Ends() []End {
 		}
 	}
 	if !due.IsZero() {
-		ends = append(ends, End{"crl", due})
+		ends = append(ends, End{"crl", due, due})
 	}
 	return ends
 }

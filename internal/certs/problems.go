@@ -70,13 +70,18 @@ func (s *Side) inspect() (f findings) {
 	return f
 }
 
-// expiry reports a certificate that is not valid, or expires soon. Tools that renew short-lived certificates do so with a third of the
+// warnFrom returns when the warning about the expiry of cert begins. Tools that renew short-lived certificates do so with a third of the
 // lifetime left, so the warning begins later than that.
+func warnFrom(cert *x509.Certificate) time.Time {
+	return cert.NotAfter.Add(-min(notice, cert.NotAfter.Sub(cert.NotBefore)/5))
+}
+
+// expiry reports a certificate that is not valid, or expires soon.
 func (f *findings) expiry(cert *x509.Certificate, now time.Time, name, advice string) {
 	if v := validity(cert, now); v != "" {
 		f.problems = append(f.problems, name+" "+v+advice)
-	} else if left := cert.NotAfter.Sub(now); left < min(notice, cert.NotAfter.Sub(cert.NotBefore)/5) {
-		f.warnings = append(f.warnings, name+" expires in "+span(left)+advice)
+	} else if now.After(warnFrom(cert)) {
+		f.warnings = append(f.warnings, name+" expires in "+span(cert.NotAfter.Sub(now))+advice)
 	}
 }
 

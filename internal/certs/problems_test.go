@@ -94,11 +94,12 @@ func TestMetrics(t *testing.T) {
 	due := s.current.Load().revoked.lists[0].NextUpdate
 
 	families, err := r.Gather()
-	if err != nil || len(families) != 1 || families[0].GetName() != "quorumkv_tls_not_after_seconds" {
+	if err != nil || len(families) != 2 || families[0].GetName() != "quorumkv_tls_expiry_notice_seconds" ||
+		families[1].GetName() != "quorumkv_tls_not_after_seconds" {
 		t.Fatal(families, err)
 	}
 	got := make(map[string]int64)
-	for _, m := range families[0].GetMetric() {
+	for _, m := range families[1].GetMetric() {
 		got[m.GetLabel()[0].GetValue()+" "+m.GetLabel()[1].GetValue()] = int64(m.GetGauge().GetValue())
 	}
 	want := map[string]int64{
@@ -153,8 +154,8 @@ func TestIntermediateExpiry(t *testing.T) {
 		}, Policy{})
 		noProblems(t, s)
 		wantText(t, one(t, s.Warnings()), `the intermediate CA "between" expires in 2 days`)
-		if end := s.Ends()[0]; end.What != "certificate" || !end.Time.Equal(between.cert.NotAfter) {
-			t.Errorf("the first end is %v, want that of the intermediate CA", end)
+		if end := s.Ends()[0]; end.What != "certificate" || !end.Time.Equal(between.cert.NotAfter) || end.Time.Sub(end.WarnFrom) != notice {
+			t.Errorf("the first end is %v, want the intermediate CA's expiry", end)
 		}
 		time.Sleep(74 * time.Hour)
 		wantText(t, one(t, s.Problems()), `the intermediate CA "between" expired 1 day ago`)

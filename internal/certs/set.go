@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/quorumkv/quorumkv/internal/certs/pemfile"
 )
@@ -155,12 +154,6 @@ func endsLast(certs []*x509.Certificate, matches func(*x509.Certificate) bool) (
 		}
 	}
 	return last
-}
-
-// notAfter returns when the first certificate on the path of id expires.
-func (n *set) notAfter(id identity) time.Time {
-	path, _ := n.path(id.chain)
-	return slices.MinFunc(path, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 }
 
 // name identifies the leaf of id, or one of its intermediate CAs, in messages.

@@ -78,5 +78,8 @@ const (
 func slotOf(t time.Time) int64 { return t.Unix() / int64(slotLength/time.Second) }
 
 func difference(now, before *peerpb.Load) *peerpb.Load {
-	return &peerpb.Load{Reads: since(now.GetReads(), before.GetReads()), Writes: since(now.GetWrites(), before.GetWrites())}
+	return &peerpb.Load{
+		Reads: since(now.GetReads(), before.GetReads()), Writes: since(now.GetWrites(), before.GetWrites()),
+		Failed: total(since(Counts{now.GetFailed()}, Counts{before.GetFailed()})),
+	}
 }

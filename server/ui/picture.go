@@ -21,6 +21,7 @@ type picture struct {
 	Members []row   `json:"members"`
 	Reads   *rate   `json:"reads"` // nil: not known yet
 	Writes  *rate   `json:"writes"`
+	Failed  float64 `json:"failed"` // reads and writes per second that return an error
 	Events  []event `json:"events"` // the newest first
 }
 
@@ -58,7 +59,11 @@ type certificate struct {
 	Side string `json:"side"`
 	What string `json:"what"`
 	End  int64  `json:"end"`
+	Warn bool   `json:"warn"` // the member warns about it
 }
+
+// olderBuildsNotice is how long before the expiry a member warns if it does not send that time.
+const olderBuildsNotice = 14 * 24 * time.Hour
 
 // rate is what happens now, through all members.
 type rate struct {
@@ -93,7 +98,7 @@ func (s *survey) picture(members []apply.Member, self uint64, now time.Time) pic
 	if status.Leader != 0 {
 		p.Leader = &leader{Name: names[status.Leader], Since: s.leaderSince(status.Leader, status.Term), Term: status.Term}
 	}
-	p.Reads, p.Writes = s.rates()
+	p.Reads, p.Writes, p.Failed = s.rates()
 	p.Events = s.events()
 	var alarms []apply.Alarm
 	if v := s.member.View(); v != nil {
@@ -131,7 +136,8 @@ func (s *survey) row(m apply.Member, leads uint64, led *answer, now time.Time) r
 	r.Behind = s.commit - min(s.commit, t.GetApplied())
 	r.Problems = t.GetProblems()
 	for _, c := range t.GetCertificates() {
-		r.Ends = append(r.Ends, certificate{c.GetSide(), c.GetWhat(), c.GetEnd()})
+		warnFrom := cmp.Or(c.GetWarnFrom(), c.GetEnd()-olderBuildsNotice.Milliseconds())
+		r.Ends = append(r.Ends, certificate{c.GetSide(), c.GetWhat(), c.GetEnd(), now.UnixMilli() > warnFrom})
 	}
 	return r
 }
@@ -160,7 +166,7 @@ func pageOf(m apply.Member) string {
 	return ""
 }
 
-func (s *survey) rates() (reads, writes *rate) {
+func (s *survey) rates() (reads, writes *rate, failedPerSecond float64) {
 	var r, w Counts
 	var readsPerSecond, writesPerSecond float64
 	known := false
@@ -174,11 +180,12 @@ func (s *survey) rates() (reads, writes *rate) {
 		r, w = add(r, d.Reads), add(w, d.Writes)
 		readsPerSecond += float64(total(d.Reads)) / seconds
 		writesPerSecond += float64(total(d.Writes)) / seconds
+		failedPerSecond += float64(d.Failed) / seconds
 	}
 	if !known {
-		return nil, nil
+		return nil, nil, 0
 	}
-	return newRate(r, readsPerSecond), newRate(w, writesPerSecond)
+	return newRate(r, readsPerSecond), newRate(w, writesPerSecond), brief(failedPerSecond)
 }
 
 func newRate(c Counts, perSecond float64) *rate {

@@ -56,6 +56,7 @@ var sometimes = map[string]string{
 	"etcd_network_peer_round_trip_time_seconds_bucket": "beside other members",
 	"quorumkv_spares":                                  "with --exchange-dead-after",
 	"quorumkv_tls_not_after_seconds":                   "with TLS",
+	"quorumkv_tls_expiry_notice_seconds":               "with TLS",
 	"quorumkv_drill_faults_active":                     "with --enable-drills",
 }
 

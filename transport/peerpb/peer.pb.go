@@ -1108,6 +1108,7 @@ type CertificateEnd struct {
 	Side          string                 `protobuf:"bytes,1,opt,name=side,proto3" json:"side,omitempty"` // client or peer
 	What          string                 `protobuf:"bytes,2,opt,name=what,proto3" json:"what,omitempty"`
 	End           int64                  `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`
+	WarnFrom      int64                  `protobuf:"varint,4,opt,name=warn_from,json=warnFrom,proto3" json:"warn_from,omitempty"` // when the member starts to warn; 0: an older build, which warns 14 days before the end
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1163,6 +1164,13 @@ func (x *CertificateEnd) GetEnd() int64 {
 	return 0
 }
 
+func (x *CertificateEnd) GetWarnFrom() int64 {
+	if x != nil {
+		return x.WarnFrom
+	}
+	return 0
+}
+
 // Load counts requests by how long they took: each number is of those below the next bound, in the order of bounds. The last
 // has no bound.
 type Load struct {
@@ -1170,6 +1178,7 @@ type Load struct {
 	Slot          int64                  `protobuf:"varint,1,opt,name=slot,proto3" json:"slot,omitempty"` // number of the slot of time, since 1970; 0: not of a slot
 	Reads         []uint64               `protobuf:"varint,2,rep,packed,name=reads,proto3" json:"reads,omitempty"`
 	Writes        []uint64               `protobuf:"varint,3,rep,packed,name=writes,proto3" json:"writes,omitempty"`
+	Failed        uint64                 `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"` // reads and writes that returned an error; older builds count them in reads and writes instead
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1223,6 +1232,13 @@ func (x *Load) GetWrites() []uint64 {
 		return x.Writes
 	}
 	return nil
+}
+
+func (x *Load) GetFailed() uint64 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
 }
 
 // Event is something that an operator wants to know.
@@ -2691,15 +2707,17 @@ const file_peer_proto_rawDesc = "" +
 	"\aSilence\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x16\n" +
-	"\x06longer\x18\x03 \x01(\bR\x06longer\"J\n" +
+	"\x06longer\x18\x03 \x01(\bR\x06longer\"g\n" +
 	"\x0eCertificateEnd\x12\x12\n" +
 	"\x04side\x18\x01 \x01(\tR\x04side\x12\x12\n" +
 	"\x04what\x18\x02 \x01(\tR\x04what\x12\x10\n" +
-	"\x03end\x18\x03 \x01(\x03R\x03end\"H\n" +
+	"\x03end\x18\x03 \x01(\x03R\x03end\x12\x1b\n" +
+	"\twarn_from\x18\x04 \x01(\x03R\bwarnFrom\"`\n" +
 	"\x04Load\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\x03R\x04slot\x12\x14\n" +
 	"\x05reads\x18\x02 \x03(\x04R\x05reads\x12\x16\n" +
-	"\x06writes\x18\x03 \x03(\x04R\x06writes\"I\n" +
+	"\x06writes\x18\x03 \x03(\x04R\x06writes\x12\x16\n" +
+	"\x06failed\x18\x04 \x01(\x04R\x06failed\"I\n" +
 	"\x05Event\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +

@@ -19,6 +19,7 @@ type picture struct {
 	Members []memberState
 	Reads   *rate // nil: not known yet
 	Writes  *rate
+	Failed  float64 // requests per second
 	Events  []struct {
 		Time int64
 		Text string
@@ -53,7 +54,11 @@ func (p *picture) write(s *sheet, last *hour, now time.Time) {
 		s.say("%s has been leading for %s (term %d). Seen from %s.", p.Leader.Name, since(now, p.Leader.Since), p.Leader.Term, p.Self)
 	}
 	if p.Reads != nil && p.Writes != nil {
-		s.say("%s, %s.", p.Writes.text("writes"), p.Reads.text("reads"))
+		failed := ""
+		if p.Failed > 0 {
+			failed = " " + decimal(p.Failed) + " failed requests a second."
+		}
+		s.say("%s, %s.%s", p.Writes.text("writes"), p.Reads.text("reads"), failed)
 	}
 	s.gap()
 	var members [][]string

@@ -56,3 +56,17 @@ func TestNobodyFollowsWithoutLeader(t *testing.T) {
 		t.Errorf("without a leader:\n%s", text)
 	}
 }
+
+func TestFailedRequests(t *testing.T) {
+	for failed, want := range map[string]string{"0": "0 reads a second.\n", "12": "0 reads a second. 12 failed requests a second.\n"} {
+		var p picture
+		if err := json.Unmarshal([]byte(`{"reads":{},"writes":{},"failed":`+failed+`}`), &p); err != nil {
+			t.Fatal(err)
+		}
+		var out sheet
+		p.write(&out, &hour{}, time.Now())
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is not in\n%s", want, out.String())
+		}
+	}
+}

@@ -4,8 +4,6 @@ import {draw} from "./chart.js";
 import {byID, element, fill, patch, prose, setText, small, unseen} from "./dom.js";
 import {bytes, milliseconds, moment, number, onDate, span} from "./format.js";
 
-const day = 24 * 60 * 60 * 1000;
-
 export function showPicture(p) {
   setText(byID("where"), `seen from ${p.self}`);
   showVerdict(p);
@@ -86,7 +84,7 @@ function certificates(m) {
     return element("span", {class: "quiet"}, "no TLS");
   }
   const first = m.ends.reduce((a, b) => b.end < a.end ? b : a);
-  return [element("span", {class: first.end - Date.now() < 14 * day ? "warn" : null}, `until ${onDate(first.end)}`), small(`${first.side}, ${first.what}`)];
+  return [element("span", {class: m.ends.some((e) => e.warn) ? "warn" : null}, `until ${onDate(first.end)}`), small(`${first.side}, ${first.what}`)];
 }
 
 const version = (m) => m.version ? element("span", {class: "quiet"}, m.version) : [];
@@ -107,7 +105,9 @@ function showLoad() {
   }
   const past = (values, latest) => ({start: hour.start, step: hour.step, values: [...values, latest ?? 0]});
   const perSecond = (n) => `${n > 0 && n < 1 ? "< 1" : number(n)} a second`;
-  const {reads, writes} = now;
+  const {reads, writes, failed} = now;
+  byID("failed").hidden = !failed;
+  setText(byID("failed"), failed ? `Failed requests: ${perSecond(failed)}` : "");
   draw(byID("writes"), "Writes", writes ? perSecond(writes.perSecond) : sign("…", "not known yet"), past(hour.writes, writes?.perSecond), perSecond);
   draw(byID("reads"), "Reads", reads ? perSecond(reads.perSecond) : sign("…", "not known yet"), past(hour.reads, reads?.perSecond), perSecond);
   const slow = Math.max(writes?.slow ?? 0, reads?.slow ?? 0);

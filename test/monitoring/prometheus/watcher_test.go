@@ -68,10 +68,11 @@ func put(t *testing.T, client *clientv3.Client, v string) {
 
 // quiet are metrics that members have only in some situations, and these situations.
 var quiet = map[string]string{
-	"etcd_debugging_server_alarms":   "an alarm is raised",
-	"quorumkv_spares":                "dead voters are exchanged",
-	"quorumkv_tls_not_after_seconds": "TLS",
-	"quorumkv_drill_faults_active":   "drills are enabled",
+	"etcd_debugging_server_alarms":       "an alarm is raised",
+	"quorumkv_spares":                    "dead voters are exchanged",
+	"quorumkv_tls_not_after_seconds":     "TLS",
+	"quorumkv_tls_expiry_notice_seconds": "TLS",
+	"quorumkv_drill_faults_active":       "drills are enabled",
 }
 
 // slow are alerts that a busy machine may give reason to.

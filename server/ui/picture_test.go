@@ -1,0 +1,41 @@
+package ui
+
+import (
+	"testing"
+	"time"
+
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+func TestFailureRate(t *testing.T) {
+	now := time.Now()
+	failed := func(before, after uint64) *answer {
+		return &answer{loads: []reading{{now, &peerpb.Load{Failed: before}}, {now.Add(2 * time.Second), &peerpb.Load{Failed: after}}}}
+	}
+	// Member 2 was restarted between the readings.
+	s := &survey{answers: map[uint64]*answer{1: failed(100, 110), 2: failed(50, 4)}}
+	if _, writes, got := s.rates(); got != 7 || writes.PerSecond != 0 {
+		t.Errorf("%v failures and %v writes a second, want 7 and 0", got, writes.PerSecond)
+	}
+}
+
+func TestCertificateWarning(t *testing.T) {
+	now := time.Now()
+	in := func(days int) int64 { return now.AddDate(0, 0, days).UnixMilli() }
+	for name, c := range map[string]struct {
+		end, warnFrom int64
+		want          bool
+	}{
+		"short-lived":          {in(3), in(2), false},
+		"expires soon":         {in(3), in(-1), true},
+		"older build, 13 days": {in(13), 0, true},
+		"older build, 15 days": {in(15), 0, false},
+	} {
+		account := &peerpb.Account{Certificates: []*peerpb.CertificateEnd{{End: c.end, WarnFrom: c.warnFrom}}}
+		s := &survey{answers: map[uint64]*answer{1: {account: account}}}
+		if got := s.row(apply.Member{ID: 1}, 0, nil, now).Ends[0].Warn; got != c.want {
+			t.Errorf("%s: warning %t, want %t", name, got, c.want)
+		}
+	}
+}
