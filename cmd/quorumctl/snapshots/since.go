@@ -30,7 +30,7 @@ const sinceHelp = `List what a running server has changed since a snapshot was t
 
 This proves that a snapshot has every write, for example before the servers that it came from are stopped for good. Keys that
 went with their lease are counted only: that happens without clients. Changes to users, roles and the authentication setting
-count as one change; etcd 3.4 does not report them.
+count as one change; etcd 3.4 does not report them, and some servers report them only to the role root.
 
 The exit code is 0 when nothing else has changed, 1 when something has, and 2 when that cannot be told: the server does not
 answer, has compacted its history since, or has another one than the file.`
@@ -66,6 +66,9 @@ func newSince(run *program.Run) *cobra.Command {
 		if err := printer.Print(found, found.write); err != nil {
 			return err
 		}
+		if found.authDenied {
+			run.Warnf("users and roles were not compared: the server reports changes to them only to a user with the role root")
+		}
 		if found.Changes > 0 {
 			return &exit.Error{Code: exitChanged}
 		}
@@ -84,11 +87,12 @@ type changes struct {
 	Listed   []change `json:"listed"`
 	// AuthChanged says that users, roles or the authentication setting differ from the snapshot's. That counts once among Changes.
 	AuthChanged bool `json:"auth_changed,omitempty"`
-	// AuthUnknown says that the server does not report such changes.
+	// AuthUnknown says that the server does not report such changes, or not to this user.
 	AuthUnknown bool `json:"auth_unknown,omitempty"`
 
-	auth  chain.AuthVersion // of the snapshot
-	limit int
+	auth       chain.AuthVersion // of the snapshot
+	authDenied bool
+	limit      int
 }
 
 type change struct {
@@ -204,6 +208,8 @@ func (c *changes) compareAuth(ctx context.Context, s server) error {
 	defer cancel()
 	version, err := s.AuthVersion(ctx)
 	switch {
+	case source.IsDenied(err):
+		c.AuthUnknown, c.authDenied = true, true
 	case err != nil:
 		return err
 	case version.Revision == 0:
@@ -267,7 +273,7 @@ func (c *changes) write(w io.Writer) {
 	if c.Expired > 0 {
 		fmt.Fprintf(w, "%s went with a lease that has ended.\n", datadir.Counted(c.Expired, "key"))
 	}
-	if c.AuthUnknown {
+	if c.AuthUnknown && !c.authDenied {
 		fmt.Fprintln(w, "Users and roles were not compared: this server does not report changes to them (etcd 3.4).")
 	}
 }
