@@ -37,7 +37,7 @@ func TestGaps(t *testing.T) {
 		j := f.chain().Journal
 		gaps := j.Gaps()
 		if len(gaps) != 2 || gaps[0].First != 8 || gaps[0].Last != 9 || !gaps[0].From.Equal(stopped) || gaps[1].First != 10 ||
-			gaps[1].Last != 10 || gaps[1].To.Sub(gaps[1].From) < time.Minute {
+			gaps[1].Last != 10 || gaps[1].To.Sub(gaps[1].From) < time.Minute || gaps[0].Unrecorded {
 			t.Fatalf("%+v", gaps)
 		}
 		if before, after := j.WrittenBy(gaps[1].To.Add(-time.Second)), j.WrittenBy(gaps[1].To); before != 9 || after != 10 {

@@ -59,6 +59,12 @@ func (j *journal) addCheck(c chain.Check) error {
 	return j.write(c.Append(nil))
 }
 
+func (j *journal) addLockout(at time.Time) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.write(chain.AppendLockout(nil, at))
+}
+
 // addAuth saves users durably. snapshot is the revision of the chain's snapshot if the users are from that snapshot, and 0 otherwise.
 func (j *journal) addAuth(at time.Time, a chain.Auth, snapshot int64) error {
 	j.mu.Lock()

@@ -273,14 +273,17 @@ func (k *keeper) keep(ctx context.Context, cancel func(), w *writer, earlier *ch
 	err = g.Wait()
 	closed := w.close()
 	if closed == nil && k.base.Load() != 0 && !errors.Is(err, ErrTakenOver) {
-		k.finish(ctx, w, j, poll, users)
+		if last := k.finish(ctx, w, j, poll, users); source.IsDenied(errors.Join(err, last)) {
+			closed = j.addLockout(k.now())
+		}
 	}
 	return errors.Join(err, closed, j.close())
 }
 
 // finish checks the source once more, so that a change of users just before a stop is saved, or at least recorded as missing. A change
-// that locks the backup out ends the keeper, too. Errors are ignored: the connection is often the reason for the end.
-func (k *keeper) finish(ctx context.Context, w *writer, j *journal, poll *poller, users *authSaver) {
+// that locks the backup out ends the keeper, too. The error is not a failure of the keeper: the connection is often the reason for
+// the end.
+func (k *keeper) finish(ctx context.Context, w *writer, j *journal, poll *poller, users *authSaver) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishLimit)
 	defer cancel()
 	c, err := poll.check(ctx, true)
@@ -293,6 +296,7 @@ func (k *keeper) finish(ctx context.Context, w *writer, j *journal, poll *poller
 	if j.lacksAuth() {
 		k.Warn("users or roles have changed, and %s lacks that change until the backup runs again", k.chain.Name)
 	}
+	return err
 }
 
 // has reports whether the chain has everything on the disk that the source had at a check.

@@ -11,8 +11,29 @@ import (
 const NeedsRoot = "backups need the role root. For a client certificate named NAME, run as root: " +
 	"quorumctl user add NAME --no-password && quorumctl user grant-role NAME root"
 
+// OldFolder is the subfolder to which `backup status` advises moving chains.
+const OldFolder = "old"
+
 // Moment formats a time for messages about a backup, in a form that `snapshot restore --time` accepts without the zone.
 func Moment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000") + " UTC" }
+
+// LockoutLacks says what a chain lacks whose backup lost its permission, or returns "". last is the chain's last revision.
+func LockoutLacks(j *chain.Journal, mark chain.Mark, last int64) string {
+	at, ok := j.Lockout()
+	if !ok {
+		return ""
+	}
+	return fmt.Sprintf("writes and changes to users after %s may be missing: the backup lost its permission at %s, because authentication "+
+		"was enabled or its user or role was changed", Moment(CompleteUntil(j, mark, last)), Moment(at))
+}
+
+// CompleteUntil returns the last time at which the source is known to have had no revision above last, the chain's last revision.
+func CompleteUntil(j *chain.Journal, mark chain.Mark, last int64) time.Time {
+	if until := j.NewestUntil(last); until.After(mark.Time) {
+		return until
+	}
+	return mark.Time
+}
 
 // AuthLacks says which changes of users, roles and the authentication setting a restore of a chain lacks, or returns "". mark is the
 // chain's mark, if it has one, and choice is what the journal chose for that restore.

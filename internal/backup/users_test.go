@@ -168,6 +168,9 @@ func TestLockedOut(t *testing.T) {
 				if mark := f.chain().Mark; mark.Time.After(changed) {
 					t.Errorf("complete until %v, after the change at %v", mark.Time, changed)
 				}
+				if at, ok := f.chain().Journal.Lockout(); !ok || at.Before(changed) {
+					t.Errorf("the lockout is recorded: %t, at %v", ok, at)
+				}
 			})
 		})
 	}
@@ -232,7 +235,7 @@ func TestWithoutJournal(t *testing.T) {
 		f.expectUsers(3, chain.Limits{}, "snapshot", "did not record")
 		f.start()
 		f.expectUsers(3, chain.Limits{}, "enabled=false root:1", "")
-		if gaps := f.chain().Journal.Gaps(); len(gaps) != 1 || gaps[0].First != 3 || gaps[0].Last != 3 {
+		if gaps := f.chain().Journal.Gaps(); len(gaps) != 1 || gaps[0].First != 3 || gaps[0].Last != 3 || !gaps[0].Unrecorded {
 			t.Errorf("%+v", gaps)
 		}
 	})

@@ -31,6 +31,7 @@
 // A .journal file begins with "QKVJRNL1" and has records with the same framing. Each run begins its own, with the number of its first
 // .revs file. Kind 1 is a [Check]: the times of the records in a .revs file are arrival times, and checks bound the times of the writes.
 // Kind 2 is the users and roles of one auth revision in JSON, as a delta against the previous such record of the file.
+// Kind 3 has no content: the run ended because the source rejected its user.
 //
 // Chains from c4c9b72 and earlier have neither a journal nor a lineage. They restore with the snapshot's users.
 //

@@ -18,8 +18,9 @@ const JournalMagic = "QKVJRNL1"
 const (
 	journalSuffix = ".journal"
 
-	kindCheck = 1
-	kindAuth  = 2
+	kindCheck   = 1
+	kindAuth    = 2
+	kindLockout = 3
 )
 
 // JournalName is the name of the journal that begins together with the file of revisions with that number.
@@ -69,11 +70,17 @@ func AppendAuth(b []byte, at time.Time, previous, a Auth, snapshot int64) ([]byt
 	})
 }
 
+// AppendLockout appends a record that the backup ended because the source rejected its user.
+func AppendLockout(b []byte, at time.Time) ([]byte, error) {
+	return appendFrame(b, kindLockout, at, func(b []byte) ([]byte, error) { return b, nil })
+}
+
 // Journal is the content of the journal files of a chain. It is empty for chains from builds that wrote no journal.
 type Journal struct {
-	checks []Check        // in the order of the files
-	auths  [][]storedAuth // by file
-	base   Check          // the position of the chain's snapshot; zero if it was not recorded
+	checks  []Check        // in the order of the files
+	auths   [][]storedAuth // by file
+	base    Check          // the position of the chain's snapshot; zero if it was not recorded
+	lockout time.Time      // zero if there is none, or a check followed it
 }
 
 // Journal reads the journal of a chain. A file ends at its first corrupt record; [Journal.Confirms] detects the loss.
@@ -120,6 +127,7 @@ func (j *Journal) add(f frame) error {
 		if _, err := binary.Decode(f.content, binary.LittleEndian, &s); err != nil {
 			return ErrDamaged
 		}
+		j.lockout = time.Time{}
 		j.checks = append(j.checks, Check{
 			Asked: time.UnixMilli(s.Asked).UTC(), Answered: f.time, Revision: s.Revision, Auth: AuthVersion{s.AuthRevision, s.Enabled},
 			Resumed: s.Resumed, Denied: s.Denied,
@@ -134,6 +142,8 @@ func (j *Journal) add(f frame) error {
 		if s.Snapshot != 0 {
 			j.base = Check{Asked: f.time, Answered: f.time, Revision: s.Snapshot, Auth: AuthVersion{s.Revision, s.Enabled}}
 		}
+	case kindLockout:
+		j.lockout = f.time
 	default:
 		return fmt.Errorf("a record of kind %d: %w", f.kind, ErrNewer)
 	}
@@ -142,6 +152,10 @@ func (j *Journal) add(f frame) error {
 
 // IsEmpty reports whether the chain has no journal.
 func (j *Journal) IsEmpty() bool { return len(j.checks) == 0 }
+
+// Lockout returns when the backup ended because the source rejected its user. ok is false if that did not happen, or if the chain was
+// continued afterwards.
+func (j *Journal) Lockout() (at time.Time, ok bool) { return j.lockout, !j.lockout.IsZero() }
 
 // Started returns the time of the check that followed the start of the chain, or the zero time if the journal began later.
 func (j *Journal) Started() time.Time {

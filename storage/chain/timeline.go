@@ -50,6 +50,8 @@ func (j *Journal) Last() Check {
 type Gap struct {
 	From, To    time.Time
 	First, Last int64 // the revisions; First is above Last if only users changed
+	// Unrecorded is set for the period before the journal began. A build without a journal may have followed the source then.
+	Unrecorded bool
 }
 
 // Gaps returns the gaps in the chain, oldest first.
@@ -59,7 +61,8 @@ func (j *Journal) Gaps() (gaps []Gap) {
 		before, c := checks[i-1], checks[i]
 		changed := c.Revision != before.Revision || authChanged(before, c)
 		if changed && (c.Resumed || c.Answered.Sub(before.Asked) > MaxPause) {
-			gaps = append(gaps, Gap{before.Asked, c.Answered, before.Revision + 1, c.Revision})
+			unrecorded := before == j.base && j.Started().IsZero()
+			gaps = append(gaps, Gap{before.Asked, c.Answered, before.Revision + 1, c.Revision, unrecorded})
 		}
 	}
 	return gaps

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -77,6 +78,37 @@ func TestGapsAreReported(t *testing.T) {
 		t.Errorf("the lease has no keys any more:\n%s", r.Stderr)
 	}
 	expectText(t, ctl(t, c, 0, "backup", "status", folder).Stdout, "GAP: .* revisions 3 to 4", "GAP: .* no chain covers")
+}
+
+// TestChainWithLateJournal continues a chain of a build that wrote no journal, and restores a time before and a time after that.
+func TestChainWithLateJournal(t *testing.T) {
+	c, folder := single(t, cluster.QuorumKV(t)), filepath.Join(t.TempDir(), "backups")
+	restore := func(at time.Time) cluster.Result {
+		t.Helper()
+		return ctl(t, c, 0, "snapshot", "restore", folder, "--data-dir", t.TempDir(), "--time", at.Format(time.RFC3339Nano))
+	}
+	put(t, c, "k", "1")
+	run := follow(t, c, folder)
+	run.AwaitLine("is up to date", patience)
+	asRoot(t, c, 0, "role add before")
+	put(t, c, "k", "2")
+	early := awaitComplete(t, folder)
+	stop(t, run, unix.SIGTERM)
+	journals, _ := filepath.Glob(filepath.Join(folder, "*", "*.journal"))
+	if err := os.Remove(journals[0]); err != nil {
+		t.Fatal(err)
+	}
+	put(t, c, "k", "3")
+	run = follow(t, c, folder)
+	run.AwaitLine("is up to date", patience)
+	late := time.Now()
+	stop(t, run, unix.SIGTERM)
+
+	expectText(t, ctl(t, c, 0, "backup", "status", folder).Stdout, "GAP: .* did not record gaps.* revisions 3 to 4")
+	r := restore(early)
+	expectText(t, r.Stdout, "revision 3 is there, which the backup received at", "1 role")
+	expectText(t, r.Stderr, "does not record gaps", "included, because restored keys may have been written after it")
+	expectText(t, restore(late).Stdout, "users and roles are as of "+late.UTC().Format("2006-01-02 15:04:05.000"))
 }
 
 // TestWipedSource follows a member that lost its directory and starts again with the same cluster ID.

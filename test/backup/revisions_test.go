@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"os"
 	"path/filepath"
 	"strconv"
 	"testing"
@@ -46,5 +47,24 @@ func TestRestoredRevisions(t *testing.T) {
 		}
 		put(t, c, "k", "again")
 		issued = c.Revision(0)
+	}
+
+	// Chains that are moved to the subfolder old, as `backup status` advises, still count in both directions.
+	chains, _ := filepath.Glob(filepath.Join(folder, "2*"))
+	old := filepath.Join(folder, "old")
+	if err := os.Mkdir(old, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for i, from := range []string{old, folder} {
+		moved := filepath.Join(old, filepath.Base(chains[i]))
+		if err := os.Rename(chains[i], moved); err != nil {
+			t.Fatal(err)
+		}
+		if c, _ := restoreAndStart(t, from); c.Revision(0) <= issued {
+			t.Errorf("%s: revision %d after %d", from, c.Revision(0), issued)
+		}
+		if err := os.Rename(moved, chains[i]); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

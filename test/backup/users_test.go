@@ -124,8 +124,17 @@ func testBackupIsLockedOut(t *testing.T, server cluster.Program) {
 	if code, output := run.AwaitExit(patience); code != 1 || !strings.Contains(output, "user grant-role NAME root") {
 		t.Errorf("exit code %d\n%s", code, output)
 	}
-	restored, _ := restoreAndStart(t, folder)
+	asRoot(t, c, 0, "put later v")
+	expectText(t, ctl(t, c, 1, "backup", "status", folder).Stdout, "INCOMPLETE: .* lost its permission", "LATE: .* role root")
+	restored, r := restoreAndStart(t, folder)
 	expectUsers(t, restored, true, "root")
+	expectText(t, r.Stderr, "Warning: writes .* may be missing: .* authentication was enabled")
+
+	run = cluster.Background(t, cluster.Quorumctl(t), []string{"--endpoints", c.Endpoints()[0], "--user", "root:pw", "backup", "run", "--to", folder})
+	run.AwaitLine("is up to date", patience)
+	if r := ctl(t, c, 0, "backup", "status", folder); strings.Contains(r.Stdout, "INCOMPLETE") {
+		t.Errorf("after the backup was continued:\n%s", r.Stdout)
+	}
 }
 
 // TestUsersWithoutKeys: saving a change of users does not download the store from QuorumKV.

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/quorumkv/quorumkv/internal/backup"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
@@ -34,7 +35,7 @@ func findConflicts(lineages [][]chain.Chain) (conflicts []conflictReport) {
 
 func (c conflictReport) write(out io.Writer, folder string) {
 	move := func(names []string) string {
-		old := filepath.Join(folder, "old")
+		old := filepath.Join(folder, backup.OldFolder)
 		var paths []string
 		for _, name := range names {
 			paths = append(paths, filepath.Join(folder, name))

@@ -19,6 +19,8 @@ type gapReport struct {
 	Last  int64 `json:"last_revision,omitempty"`
 	// BetweenChains means that no state within the gap can be restored. Otherwise --revision restores each of them.
 	BetweenChains bool `json:"between_chains,omitempty"`
+	// Unrecorded means that the chain has no journal for the period, so it is unknown whether the backup was running.
+	Unrecorded bool `json:"unrecorded,omitempty"`
 }
 
 // findGaps lists the gaps within the complete chains of a folder, and between them.
@@ -57,7 +59,7 @@ func gapBetween(before, after backup.State) []gapReport {
 }
 
 func newGapReport(name string, g chain.Gap) gapReport {
-	r := gapReport{Chain: name, From: g.From, To: g.To}
+	r := gapReport{Chain: name, From: g.From, To: g.To, Unrecorded: g.Unrecorded}
 	if g.First <= g.Last {
 		r.First, r.Last = g.First, g.Last
 	}
@@ -69,8 +71,11 @@ func (g gapReport) write(out io.Writer) {
 	switch {
 	case g.BetweenChains:
 		fmt.Fprintf(out, "no chain covers this time; %s has the state after it\n", g.Chain)
+	case g.First != 0 && g.Unrecorded:
+		fmt.Fprintf(out, "an earlier quorumctl wrote %s and did not record gaps; --time selects revisions %d to %d by when the backup "+
+			"received them\n", g.Chain, g.First, g.Last)
 	case g.First != 0:
-		fmt.Fprintf(out, "%s has revisions %d to %d, but not their times; restore them with --revision\n", g.Chain, g.First, g.Last)
+		fmt.Fprintf(out, "%s has revisions %d to %d, but not when they were written; restore them with --revision\n", g.Chain, g.First, g.Last)
 	default:
 		fmt.Fprintf(out, "%s has a change to users or roles, but not its time\n", g.Chain)
 	}

@@ -101,7 +101,9 @@ func newRun(run *program.Run) *cobra.Command {
 				fmt.Fprintf(run.Stderr, "Saving a snapshot of cluster %x in %s\n", cluster, filepath.Join(to, chain))
 			},
 			Connect: func(ctx context.Context, damaged func(string) bool) (backup.Member, error) {
-				return connect(ctx, set, damaged)
+				m, err := connect(ctx, set, damaged)
+				member.Store(m.Name)
+				return m, err
 			},
 			Trouble: func(err error) {
 				if source.IsDamage(err) {
@@ -142,7 +144,7 @@ func inWords(member string, err error) string {
 	var known rpctypes.EtcdError
 	switch {
 	case errors.As(err, &f) && errors.Is(err, context.DeadlineExceeded) && len(f.Hints) > 0:
-		return strings.Join(f.Hints, "; ") // which say why
+		return "no member responded in time. Checked afterwards: " + strings.Join(f.Hints, "; ")
 	case errors.As(err, &f) && len(f.Hints) > 0:
 		return err.Error() + ": " + strings.Join(f.Hints, "; ")
 	case errors.As(err, &known):

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -36,7 +37,8 @@ backup was complete, which shows whether it goes on. No server is asked.
 GAP lines are periods that a restore by time cannot resolve. INCOMPLETE lines are missing changes to users and roles.
 
 The exit code is 0 when the backup has all that was written until a minute ago. It is 1 when it has not, for any cluster in the
-folder, or when the source of the backup has lost history (CONFLICT). It is 2 when the folder cannot be read.`
+folder, when the backup has lost its permission, or when its source has lost history (CONFLICT). It is 2 when the folder
+cannot be read.`
 
 func newStatus(run *program.Run) *cobra.Command {
 	var quick bool
@@ -132,9 +134,10 @@ type clusterReport struct {
 	Complete *time.Time `json:"complete_until,omitempty"` // missing if the chain is damaged
 	Current  bool       `json:"current"`
 
-	age    time.Duration
-	unread bool
-	lacks  bool // changes to users
+	age       time.Duration
+	unread    bool
+	lacks     bool // changes to users
+	lockedOut bool
 }
 
 // chainReport leaves out what is not known.
@@ -145,7 +148,7 @@ type chainReport struct {
 	LastTime *time.Time `json:"last_time,omitempty"`
 	Bytes    int64      `json:"bytes"`
 	Damage   string     `json:"damage,omitempty"`
-	Lacks    string     `json:"lacks,omitempty"` // changes to users that a restore of the whole chain would not have
+	Lacks    string     `json:"lacks,omitempty"` // changes that a restore of the whole chain would not have
 
 	unread bool
 }
@@ -154,7 +157,7 @@ func newReport(folder string, all []backup.State, lineages [][]chain.Chain, now 
 	r := report{folder: folder, Clusters: []clusterReport{}, Chains: []chainReport{}}
 	r.Gaps, r.Conflicts = findGaps(all), findConflicts(lineages)
 	for _, s := range all {
-		c := chainReport{Name: s.Name, Snapshot: s.Snapshot, Last: s.Last, Bytes: s.Bytes, Lacks: authLacks(s), unread: s.Unread}
+		c := chainReport{Name: s.Name, Snapshot: s.Snapshot, Last: s.Last, Bytes: s.Bytes, Lacks: lacks(s), unread: s.Unread}
 		if s.Unread && s.Mark != nil {
 			c.Last = s.Mark.Revision
 		}
@@ -169,10 +172,11 @@ func newReport(folder string, all []backup.State, lineages [][]chain.Chain, now 
 	newest := backup.Newest(all)
 	r.Current = len(newest) > 0 && len(r.Conflicts) == 0
 	for _, s := range newest {
-		c := clusterReport{ID: fmt.Sprintf("%x", s.ClusterID), Chain: s.Name, unread: s.Unread, lacks: authLacks(s) != ""}
+		c := clusterReport{ID: fmt.Sprintf("%x", s.ClusterID), Chain: s.Name, unread: s.Unread, lacks: lacks(s) != ""}
+		_, c.lockedOut = s.Journal.Lockout()
 		if until, ok := s.Current(); ok {
 			c.Complete, c.age = &until, now.Sub(until)
-			c.Current = c.age <= lateAfter && (s.Journal.IsEmpty() || s.Journal.Confirms(*s.Mark))
+			c.Current = c.age <= lateAfter && !c.lockedOut && (s.Journal.IsEmpty() || s.Journal.Confirms(*s.Mark))
 		}
 		r.Current = r.Current && c.Current
 		r.Clusters = append(r.Clusters, c)
@@ -180,11 +184,15 @@ func newReport(folder string, all []backup.State, lineages [][]chain.Chain, now 
 	return r
 }
 
-func authLacks(s backup.State) string {
+func lacks(s backup.State) string {
 	if s.Mark == nil {
 		return ""
 	}
-	return backup.AuthLacks(s.Chain, s.Journal, *s.Mark, s.Journal.ChooseAuth(max(s.Last, s.Mark.Revision), chain.Limits{}))
+	last := max(s.Last, s.Mark.Revision)
+	texts := []string{
+		backup.AuthLacks(s.Chain, s.Journal, *s.Mark, s.Journal.ChooseAuth(last, chain.Limits{})), backup.LockoutLacks(s.Journal, *s.Mark, last),
+	}
+	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), "; ")
 }
 
 const timeLayout = "2006-01-02 15:04:05"
@@ -232,6 +240,9 @@ func (r report) write(out io.Writer) {
 		case c.Complete == nil:
 			fmt.Fprintf(out, "LATE: cluster %s: the newest chain, %s, is damaged. Start `quorumctl backup run` again: it begins a new one\n",
 				c.ID, c.Chain)
+		case c.lockedOut:
+			fmt.Fprintf(out, "LATE: cluster %s: the backup lost its permission. Start `quorumctl backup run` again; %s\n", c.ID, backup.NeedsRoot)
+			r.adviseMove(out, c)
 		case !c.Current && c.age <= lateAfter:
 			fmt.Fprintf(out, "LATE: cluster %s: the journal of %s ends too early. Restart `quorumctl backup run`: it saves the users again\n",
 				c.ID, c.Chain)
@@ -246,14 +257,19 @@ func (r report) write(out io.Writer) {
 				missing = "the backup has not been complete"
 			}
 			fmt.Fprintf(out, "LATE: cluster %s: %s in the last %v. Is `quorumctl backup run` running?\n", c.ID, missing, c.age.Round(time.Second))
-			if slices.ContainsFunc(r.Clusters, func(other clusterReport) bool { return other.Current }) {
-				old := filepath.Join(r.folder, "old")
-				fmt.Fprintf(out, "      If a restore has put another cluster in its place, move its chains away: mkdir -p %s && mv %s %s\n", old,
-					filepath.Join(r.folder, "*-"+c.ID), old)
-			}
+			r.adviseMove(out, c)
 		}
 	}
 	if len(r.Clusters) == 0 {
 		fmt.Fprintf(out, "LATE: %s has no complete backup. Is `quorumctl backup run` running?\n", r.folder)
+	}
+}
+
+// adviseMove is for a late cluster in a folder that also has a current one.
+func (r report) adviseMove(out io.Writer, late clusterReport) {
+	if slices.ContainsFunc(r.Clusters, func(other clusterReport) bool { return other.Current }) {
+		old := filepath.Join(r.folder, backup.OldFolder)
+		fmt.Fprintf(out, "      If a restore has put another cluster in its place, move its chains away: mkdir -p %s && mv %s %s\n", old,
+			filepath.Join(r.folder, "*-"+late.ID), old)
 	}
 }

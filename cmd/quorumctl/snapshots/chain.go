@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/internal/backup"
 	"github.com/quorumkv/quorumkv/storage/chain"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
@@ -45,13 +46,16 @@ func (c *chainSource) auth(revision int64) *chain.Auth {
 }
 
 // issued returns the highest revision in the folder. Chains of other cluster IDs count, because the backup follows a cluster through
-// its restores.
+// its restores. So do the chains that moving some to a subfolder has separated from this one.
 func (c *chainSource) issued() int64 {
-	fsys, highest := os.DirFS(c.folder), c.journal.Last().Revision
-	all, _ := chain.List(fsys) // a chain that cannot be read tells nothing
-	for _, other := range all {
-		if mark, ok, _ := other.Complete(fsys); ok {
-			highest = max(highest, mark.Revision)
+	highest := c.journal.Last().Revision
+	for _, folder := range []string{c.folder, filepath.Dir(c.folder), filepath.Join(c.folder, backup.OldFolder)} {
+		fsys := os.DirFS(folder)
+		all, _ := chain.List(fsys) // a chain that cannot be read tells nothing
+		for _, other := range all {
+			if mark, ok, _ := other.Complete(fsys); ok {
+				highest = max(highest, mark.Revision)
+			}
 		}
 	}
 	return highest

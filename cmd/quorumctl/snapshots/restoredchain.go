@@ -20,7 +20,8 @@ type restoredChain struct {
 	LastTime     *time.Time `json:"lastTime,omitempty"`     // missing if the revision is the snapshot's
 	NextRevision int64      `json:"nextRevision,omitempty"` // the first that --time has left out
 	NextTime     *time.Time `json:"nextTime,omitempty"`
-	// UsersTime is the last time at which the source is known to have had the restored users, roles and authentication setting.
+	// UsersTime is the last time at which the source is known to have had the restored users, roles and authentication setting, but
+	// not after --time unless they include a change that may be later.
 	UsersTime time.Time `json:"usersTime"`
 
 	laterUsers bool // users changed after the restore point
@@ -29,6 +30,9 @@ type restoredChain struct {
 func (c *chainSource) restored() *restoredChain {
 	r := &restoredChain{
 		Folder: filepath.Join(c.folder, c.Name), LastRevision: c.last(), UsersTime: cmp.Or(c.users.AsOf, c.Began), laterUsers: c.users.Later,
+	}
+	if at := c.limits.Time; at.Before(r.UsersTime) && !at.Before(c.Began) && !c.users.UnorderedIncluded {
+		r.UsersTime = at.UTC()
 	}
 	if c.part.End.Revision != nil {
 		r.LastTime = &c.part.End.Time
@@ -50,10 +54,10 @@ func (c *chainSource) last() int64 {
 func (r *restoredChain) note() string {
 	text := fmt.Sprintf("everything up to revision %d is there", r.LastRevision)
 	if r.LastTime != nil {
-		text += ", which came at " + backup.Moment(*r.LastTime)
+		text += ", which the backup received at " + backup.Moment(*r.LastTime)
 	}
 	if r.NextTime != nil {
-		text += fmt.Sprintf(". The next one, which came at %s, and all that follow are left out", backup.Moment(*r.NextTime))
+		text += fmt.Sprintf(". The next one, received at %s, and all that follow are left out", backup.Moment(*r.NextTime))
 	}
 	return text
 }
@@ -81,9 +85,9 @@ func (c *chainSource) authWarnings(f convert.Founded) (warnings []string) {
 			"the new one. Before clients connect, run `quorumctl user add root` and `quorumctl auth enable`")
 	}
 	if u := c.users.Unordered; u != nil {
-		outcome := "left out"
+		outcome := "left out, because all restored revisions are older"
 		if c.users.UnorderedIncluded {
-			outcome = "included"
+			outcome = "included, because restored keys may have been written after it"
 		}
 		warnings = append(warnings, fmt.Sprintf("users, roles or the authentication setting changed between %s and %s, and the backup cannot "+
 			"tell whether that was before the restore point. The change is %s", backup.Moment(u.From), backup.Moment(u.To), outcome))
@@ -95,6 +99,9 @@ func (c *chainSource) authWarnings(f convert.Founded) (warnings []string) {
 func (c *chainSource) keyWarnings(f convert.Founded) (warnings []string) {
 	if gap := c.gapWarning(); gap != "" {
 		warnings = append(warnings, gap)
+	}
+	if lacks := backup.LockoutLacks(c.journal, c.mark, c.last()); lacks != "" && c.limits == (chain.Limits{}) {
+		warnings = append(warnings, lacks)
 	}
 	if end := c.endWarning(); end != "" {
 		warnings = append(warnings, end)
@@ -114,15 +121,19 @@ func (c *chainSource) gapWarning() string {
 	}
 	at, next := c.limits.Time, c.last()+1
 	remedy := fmt.Sprintf("To include such revisions: quorumctl snapshot restore %s --revision N --data-dir DIR", filepath.Join(c.folder, c.Name))
+	unrecorded := c.journal.Last().Answered.Before(at) && !c.journal.Confirms(c.mark)
 	for _, gap := range c.journal.Gaps() {
 		if at.After(gap.From) && at.Before(gap.To) && next <= gap.Last {
+			if unrecorded = gap.Unrecorded; unrecorded {
+				break
+			}
 			return fmt.Sprintf("--time is in a gap: the backup was interrupted between %s and %s, and cannot tell when revisions %d to %d were "+
 				"written. They are left out, although some may be from before that time. %s", backup.Moment(gap.From), backup.Moment(gap.To),
 				next, gap.Last, remedy)
 		}
 	}
-	if c.journal.Last().Answered.Before(at) && !c.journal.Confirms(c.mark) {
-		return fmt.Sprintf("this chain does not record gaps. If the backup was interrupted between %s and %s, revision %d and later ones may "+
+	if unrecorded {
+		return fmt.Sprintf("this chain does not record gaps at that time. If the backup was interrupted between %s and %s, revision %d and later ones may "+
 			"be from before --time. They are left out. %s", backup.Moment(cmp.Or(c.part.End.Time, c.Began)), backup.Moment(c.part.Left.Time),
 			next, remedy)
 	}
@@ -135,10 +146,7 @@ func (c *chainSource) endWarning() string {
 	if c.part.Left.Revision != nil || c.limits.Revision != 0 {
 		return ""
 	}
-	until := c.journal.NewestUntil(last)
-	if until.Before(c.mark.Time) {
-		until = c.mark.Time
-	}
+	until := backup.CompleteUntil(c.journal, c.mark, last)
 	if c.limits.Time.IsZero() {
 		if seen := c.journal.Last(); seen.Revision > last {
 			return fmt.Sprintf("revisions %d to %d are missing: the source had them at %s, and the backup ended before it received them",
