@@ -203,7 +203,7 @@ func (c flagCheck) checkAddress(ctx context.Context) error {
 		c.warnMoved(ctx)
 		return nil
 	}
-	return c.misplaced(urls, taken, responded)
+	return c.misplaced(urls, taken, responded || running.Withheld)
 }
 
 // claimedURLs returns where the flags put this member, and whether the cluster must confirm a new address. Flags that name no other member

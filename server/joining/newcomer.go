@@ -57,6 +57,9 @@ type Cluster struct {
 	Self    uint64
 	// New says that there is no cluster yet, and nothing speaks against founding it. The rest is not set.
 	New bool
+	// Withheld says that a cluster has a quorum and no member at the newcomer's URLs, and tells no more because authentication is on. Only
+	// Survey sets it. The rest is not set.
+	Withheld bool
 }
 
 const (
@@ -203,6 +206,8 @@ func (n *Newcomer) ask(ctx context.Context, places []place, question func(ctx co
 		case code == codes.FailedPrecondition:
 			return &Refused{text(err)}
 		case code == codes.Aborted && why != nil:
+		case needsRoot(err):
+			why = fmt.Errorf("%s: %s", p.url, strings.Replace(text(err), addCommand(unknownName, n.URLs), addCommand(n.Name, n.URLs), 1))
 		case p.noClients != nil && (code == codes.Unimplemented || text(p.noClients) == text(err)):
 			why = fmt.Errorf("%s: %s", p.url, text(p.noClients))
 		case p.noClients != nil:
@@ -316,6 +321,9 @@ func (r *Refused) Error() string { return r.why }
 type WrongURL struct{ why string }
 
 func (w *WrongURL) Error() string { return w.why }
+
+// needsRoot reports whether a cluster with a quorum refused a newcomer because authentication is on and no member has its URLs.
+func needsRoot(err error) bool { return strings.HasPrefix(text(err), onlyRootAdds) }
 
 // text is what an error says, without what gRPC puts around it.
 func text(err error) string {

@@ -41,6 +41,12 @@ type Node interface {
 	Met(ctx context.Context, member uint64) (bool, error)
 }
 
+// Newcomers recognize these texts in a refusal, also in one from another release. Do not change them.
+const (
+	onlyRootAdds = "authentication is on, so that only the user root adds members"
+	unknownName  = "NAME" // the request does not carry the newcomer's name
+)
+
 // Introduce tells who the members are.
 func (r *Reception) Introduce(ctx context.Context, q *peerpb.IntroduceRequest) (*peerpb.IntroduceResponse, error) {
 	v, err := r.Node.Read(ctx)
@@ -55,8 +61,8 @@ func (r *Reception) Introduce(ctx context.Context, q *peerpb.IntroduceRequest) (
 	members := r.Reached(v.Members)
 	if v.Auth.Enabled && indexAt(ctx, members, q.GetPeerUrls()) < 0 {
 		// Before it has a data directory, which would not be the one of the member that root adds.
-		return nil, status.Errorf(codes.Unavailable, "authentication is on, so that only the user root adds members: %s (an observer also "+
-			"takes --learner)", addCommand("NAME", q.GetPeerUrls()))
+		return nil, status.Errorf(codes.Unavailable, "%s: %s (an observer also takes --learner)", onlyRootAdds,
+			addCommand(unknownName, q.GetPeerUrls()))
 	}
 	answer := &peerpb.IntroduceResponse{Cluster: r.ClusterID, Level: uint32(v.Roster.Level)}
 	for _, m := range members {
@@ -153,7 +159,7 @@ func (r *Reception) Join(ctx context.Context, q *peerpb.JoinRequest) error {
 	case !listed && q.GetAim() == peerpb.JoinRequest_LISTED:
 		return status.Error(codes.FailedPrecondition, "the cluster has no such member")
 	case !listed && v.Auth.Enabled: // it was switched on after the newcomer had been introduced
-		return status.Error(codes.FailedPrecondition, "authentication is on, so that only the user root adds members")
+		return status.Error(codes.FailedPrecondition, onlyRootAdds)
 	case !listed:
 		r.Logger.Info("a new member joins", "member-id", hexID(id), "peer-urls", q.GetPeerUrls())
 		change := apply.Change{

@@ -3,6 +3,7 @@ package joining
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -12,17 +13,21 @@ import (
 const surveyTimeout = 5 * time.Second
 
 // Survey asks all of Members and Addresses at once for their membership, and changes nothing. Only a cluster with a quorum responds. It
-// returns the first cluster that wanted accepts, without Self.
+// returns the first cluster that wanted accepts, without Self. If there is none, only Withheld may be set.
 func (n *Newcomer) Survey(ctx context.Context, wanted func(Cluster) bool) (found Cluster, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
 	var first sync.Once
+	var withheld atomic.Bool
 	ask := func(url string) {
 		asking.Go(func() {
 			known, err := n.Peer.Introduce(ctx, url, n.URLs, false)
 			if err != nil {
 				n.Logger.Debug("no membership from this URL", "url", url, "reason", text(err))
+				if needsRoot(err) {
+					withheld.Store(true)
+				}
 				return
 			}
 			c := Cluster{ID: known.GetCluster()}
@@ -48,5 +53,6 @@ func (n *Newcomer) Survey(ctx context.Context, wanted func(Cluster) bool) (found
 		})
 	}
 	asking.Wait()
+	found.Withheld = !ok && withheld.Load()
 	return found, ok
 }

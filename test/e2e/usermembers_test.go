@@ -34,11 +34,11 @@ func TestMembersWithUsers(t *testing.T) {
 			t.Fatalf("%s does not say %q:\n%s", n.Name, text, lastLines(n.Log(60)))
 		}
 		commands := regexp.MustCompile("`quorumctl ([^`]+)`").FindAllStringSubmatch(line, -1)
-		if len(commands) == 0 {
-			t.Errorf("no command is in %q", line)
+		if len(commands) == 0 || !strings.Contains(line, "member add "+n.Name+" ") {
+			t.Errorf("no command that adds %s is in %q", n.Name, line)
 		}
 		for _, command := range commands {
-			quorumctl(append(strings.Fields(strings.ReplaceAll(command[1], "NAME", n.Name)), more...)...)
+			quorumctl(append(strings.Fields(command[1]), more...)...)
 		}
 	}
 
