@@ -35,6 +35,18 @@ type side struct {
 	reports   string // their cluster ID, or their leader and term
 	endpoints []string
 	members   []uint64 // fewer than endpoints if a member has several client URLs
+	hasLeader bool
+}
+
+// compareSides orders sides by how likely they are the real cluster: first those with a leader, then by size.
+func compareSides(a, b side) int {
+	switch {
+	case a.hasLeader == b.hasLeader:
+		return len(b.members) - len(a.members)
+	case a.hasLeader:
+		return -1
+	}
+	return 1
 }
 
 func groupBy(all []observation, reports func(observation) string) (sides []side) {
@@ -44,6 +56,7 @@ func groupBy(all []observation, reports func(observation) string) (sides []side)
 			i, sides = len(sides), append(sides, side{reports: reports(o)})
 		}
 		s := &sides[i]
+		s.hasLeader = s.hasLeader || o.status.GetLeader() != 0
 		if !slices.Contains(s.endpoints, o.endpoint) {
 			s.endpoints = append(s.endpoints, o.endpoint)
 		}
@@ -58,11 +71,11 @@ func groupBy(all []observation, reports func(observation) string) (sides []side)
 type split struct {
 	what  string // "cluster IDs" or "leaders"
 	cause string
-	sides []side // at least two, the largest first
+	sides []side // at least two, in the order of compareSides
 }
 
 func newSplit(what, cause string, sides []side) *split {
-	slices.SortStableFunc(sides, func(a, b side) int { return len(b.members) - len(a.members) })
+	slices.SortStableFunc(sides, compareSides)
 	return &split{what: what, cause: cause, sides: sides}
 }
 
@@ -72,8 +85,8 @@ func (s survey) findSplit(seen []observation) *split {
 	seen = append(slices.Clone(seen), observe(s.briefly(), s.others, statusOf)...)
 	seen = slices.DeleteFunc(seen, func(o observation) bool { return o.clusterID() == 0 })
 	if sides := groupBy(seen, observation.cluster); len(sides) > 1 {
-		return newSplit("cluster IDs", "--endpoints may name different clusters. Otherwise a member was restored or recovered on its own, "+
-			"or was first started without --initial-cluster-state existing", sides)
+		return newSplit("cluster IDs", "--endpoints may name different clusters. Otherwise an old member still runs after a restore "+
+			"or recovery, a member was restored or recovered on its own, or one was first started without --initial-cluster-state existing", sides)
 	}
 	seen = slices.DeleteFunc(seen, func(o observation) bool { return o.status.GetLeader() == 0 })
 	if len(groupBy(seen, observation.leader)) < 2 {
@@ -138,14 +151,14 @@ func statusOf(ctx context.Context, c *connection.Session) *pb.StatusResponse {
 	return status
 }
 
-// outlier says what is wrong with an endpoint that is not on the largest side. If no side is the largest, all endpoints are outliers.
+// outlier says what is wrong with an endpoint that is not on the first side. If two sides tie for that place, all endpoints are outliers.
 // The text has no comma, which separates the columns of `endpoint status`.
 func (s *split) outlier(endpoint string) (problem string, ok bool) {
 	if s == nil {
 		return "", false
 	}
 	i := slices.IndexFunc(s.sides, func(s side) bool { return slices.Contains(s.endpoints, endpoint) })
-	if i < 0 || i == 0 && len(s.sides[0].members) > len(s.sides[1].members) {
+	if i < 0 || i == 0 && compareSides(s.sides[0], s.sides[1]) < 0 {
 		return "", false
 	}
 	other := s.sides[0]
