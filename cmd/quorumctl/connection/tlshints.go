@@ -33,6 +33,9 @@ func (r reach) tlsLine(endpoint string, e *handshakeError) string {
 		return fmt.Sprintf("%s does not use TLS: write %s, and leave out the TLS flags", endpoint, withScheme(endpoint, "http", "unix"))
 	case errors.Is(e, errNoHTTP2), strings.Contains(e.Error(), "no application protocol"):
 		return endpoint + " uses TLS, but speaks no gRPC on it. Is it the peer port, or another service?"
+	case isTimeout(e):
+		return endpoint + " accepts connections, but the TLS handshake timed out. The member may be starting, waiting to join its cluster, " +
+			"or hung: see its log"
 	case e.asked != nil:
 		return endpoint + clientLine(e)
 	case strings.Contains(e.Error(), "remote error: tls: "):
@@ -144,7 +147,7 @@ func clientLine(e *handshakeError) string {
 		!slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny):
 		return refuses + "it is not for clients"
 	}
-	return refuses + "the server's log says why"
+	return refuses + "it may be revoked; the server's log says why"
 }
 
 // plainLine says why a connection without TLS failed.

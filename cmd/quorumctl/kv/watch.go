@@ -122,7 +122,11 @@ func newWatcher(run *program.Run, cmd *cobra.Command) (*watcher, error) {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(context.Background()))
-	return &watcher{program: run, session: s, printer: printer, ctx: ctx, cancel: cancel}, nil
+	w := &watcher{program: run, session: s, printer: printer, ctx: ctx, cancel: cancel}
+	go s.ReportOutages(ctx, func(reasons []string) {
+		w.complain("Warning: the watch has no connection and keeps retrying\nHint: %s", strings.Join(reasons, "\nHint: "))
+	})
+	return w, nil
 }
 
 // close ends the watches. Nothing is printed after it, even if a watch still delivers a change.
