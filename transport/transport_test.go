@@ -401,6 +401,7 @@ func TestReturningPeerIsCalledBackAtOnce(t *testing.T) {
 	b = startNode(t, 2, b.addr)
 	b.SetPeers([]Peer{a.peer()})
 	a.connectedTo(2)
+	b.connectedTo(1) // or a handshake of this process may arrive after the next one's, and bring the old address back
 	b.stop()
 	a.logs.wait(t, "peer lost", "2")
 	b = startNode(t, 2, "127.0.0.1:0")
