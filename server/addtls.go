@@ -15,19 +15,26 @@ import (
 // members, and their ids are made of them. So each member goes by its own flags when it calls the others. A member that joins
 // after the change has https:// in the state, so its flags show no change. It goes by the member list that it received when it joined.
 
-// rememberFirstPeers notes the peer URLs with which the data directory was created, or is about to be.
-func (c *Config) rememberFirstPeers(who founding, files env.FS) {
-	first := who.members
+// peerSchemes decides which peer URLs have changed to TLS.
+type peerSchemes struct {
+	*Config
+	// firstPeerURLs are the peer URLs with which the data directory was created, or is about to be.
+	firstPeerURLs []string
+}
+
+func newPeerSchemes(cfg *Config, who founding, files env.FS) *peerSchemes {
+	c, first := &peerSchemes{Config: cfg}, who.members
 	if id, err := wal.LoadIdentity(files); err == nil {
 		first, _ = apply.DecodeMembers(id.Bootstrap) // the node reports an identity that cannot be decoded
 	}
 	for _, m := range first {
 		c.firstPeerURLs = append(c.firstPeerURLs, m.PeerURLs...)
 	}
+	return c
 }
 
 // effective returns the URL with TLS if the cluster has changed to it, and otherwise the URL that the state has.
-func (c *Config) effective(recorded string, changed bool) string {
+func (c *peerSchemes) effective(recorded string, changed bool) string {
 	if secure, _ := twin(recorded); changed || slices.Contains(c.firstPeerURLs, secure) {
 		return secure
 	}
@@ -52,7 +59,7 @@ func (c *Config) addsTLS(own []string) bool {
 
 // callAt returns the URLs at which this member calls one that the state has at recorded. own is its own place there. If it speaks both
 // on one port, the change is under way: then others may already want TLS, or may not have it yet.
-func (c *Config) callAt(recorded, own []string) []string {
+func (c *peerSchemes) callAt(recorded, own []string) []string {
 	both := slices.ContainsFunc(c.ListenPeerURLs, func(u url.URL) bool {
 		return port.Secure(u) && slices.ContainsFunc(c.ListenPeerURLs, func(other url.URL) bool {
 			return !port.Secure(other) && port.Place(other) == port.Place(u)
@@ -71,7 +78,7 @@ func (c *Config) callAt(recorded, own []string) []string {
 }
 
 // reached returns the members as lists of them show them: with TLS once the cluster has changed to it.
-func (c *Config) reached(members []apply.Member, self uint64) []apply.Member {
+func (c *peerSchemes) reached(members []apply.Member, self uint64) []apply.Member {
 	changed := c.addsTLS(peerURLsOf(members, self))
 	members = slices.Clone(members)
 	for i := range members {

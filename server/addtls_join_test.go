@@ -20,8 +20,7 @@ func TestJoinAfterChangeToTLS(t *testing.T) {
 	state, received := members("http://older:1"), members("https://older:1")
 	files := memfs.New(1, t.TempDir())
 	check := func(when string, who founding) {
-		cfg := Config{ListenPeerURLs: parseAll(t, "https://new:1"), AdvertisePeerURLs: parseAll(t, "https://new:1")}
-		cfg.rememberFirstPeers(who, files)
+		cfg := newPeerSchemes(&Config{ListenPeerURLs: parseAll(t, "https://new:1"), AdvertisePeerURLs: parseAll(t, "https://new:1")}, who, files)
 		for i, m := range cfg.reached(state, 3) {
 			want := received[i].PeerURLs
 			if dialed := cfg.callAt(state[i].PeerURLs, state[2].PeerURLs); !slices.Equal(dialed, want) || !slices.Equal(m.PeerURLs, want) {

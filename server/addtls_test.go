@@ -27,7 +27,7 @@ func TestWhereOthersAreCalled(t *testing.T) {
 		{"founded with TLS, others without", "https://b:1", "https://b:1", "https://b:1", "http://a:1 https://c:1"},
 	} {
 		cfg := Config{ListenPeerURLs: parseAll(t, tc.listen), AdvertisePeerURLs: parseAll(t, tc.advertise)}
-		if got := cfg.callAt([]string{"http://a:1", "https://c:1"}, []string{tc.own}); strings.Join(got, " ") != tc.want {
+		if got := (&peerSchemes{Config: &cfg}).callAt([]string{"http://a:1", "https://c:1"}, []string{tc.own}); strings.Join(got, " ") != tc.want {
 			t.Errorf("%s: %q, want %s", tc.state, got, tc.want)
 		}
 	}

@@ -240,9 +240,6 @@ type Config struct {
 	// LogOutputs (--log-outputs) are "stderr", "stdout" or files that are appended to; default stderr, also called
 	// "default". Files are not rotated.
 	LogOutputs []string
-
-	// firstPeerURLs is no setting. Open fills it in its own copy: see rememberFirstPeers.
-	firstPeerURLs []string
 }
 
 // InitialMember is an entry of Config.InitialCluster.

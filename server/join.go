@@ -177,7 +177,7 @@ func (s *Server) reception(clusterID uint64) transport.Reception {
 		ClusterID: clusterID, Node: s.member, Logger: s.logger.Named("join"),
 		Leads:     func() bool { return s.member.Status().Leader == s.self },
 		Connected: func(member uint64) bool { _, up := s.transport.Active(member); return up },
-		Reached:   func(members []apply.Member) []apply.Member { return s.cfg.reached(members, s.self) },
+		Reached:   func(members []apply.Member) []apply.Member { return s.schemes.reached(members, s.self) },
 	}
 }
 
