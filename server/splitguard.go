@@ -16,6 +16,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/peerurl"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/transport"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -40,14 +41,16 @@ const (
 // one of these must hold:
 //
 //   - It has been looking for this member since before this cluster was bootstrapped.
-//   - It has the same cluster ID, refuses this data directory, and this member is the only voter.
-//   - It belongs to a working cluster, and this member has no peers. Either the flags name that cluster, or this member was just restored and
-//     has not served yet.
+//   - It has the same cluster ID, and this member is the only voter. It refuses this data directory, or it knows this member's successor.
+//   - It belongs to a working cluster, and this member has no peers. Either the flags name that cluster, or this run began with an empty data
+//     directory, or this member was just restored and has not served yet.
 //
 // Other conflicts are logged, and reported in Status.
 type splitGuard struct {
 	cfg           *Config
 	cluster, self uint64
+	// firstMember is set if the flags produce this member's ID, so that no member can have had its peer URL before it.
+	firstMember bool
 	// bootstrapped is set if this run starts a new, empty cluster from the flags.
 	bootstrapped bool
 	// restored is set if this is the first run of a restored or recovered single-member cluster.
@@ -88,6 +91,7 @@ func (s *Server) newSplitGuard(who founding) *splitGuard {
 	return &splitGuard{
 		cfg: &s.cfg, cluster: who.clusterID, self: who.memberID, started: time.Now(), logger: s.logger.Named("server"),
 		bootstrapped: s.raft.Unused() && who.clusterID == newFounding(s.cfg).clusterID,
+		firstMember:  who.memberID == newFounding(s.cfg).memberID,
 		restored:     who.restored,
 		members:      func() []apply.Member { return *s.listed.Load() },
 		hasLeader:    func() bool { return s.member.Status().Leader != 0 },
@@ -137,6 +141,8 @@ func (g *splitGuard) UnknownCaller(c transport.Caller) {
 	sameCluster, sameName, alone := c.Cluster == g.cluster, c.WantedName == g.cfg.Name, g.onlyVoter()
 	switch {
 	case g.predates(c) && alone && (sameCluster || sameName),
+		sameCluster && alone && g.firstMember && c.Wanted != g.self,
+		!sameCluster && g.bootstrapped && len(g.members()) == 1 && sameName && c.HasLeader,
 		// With the same IDs, the caller may have joined while this initial member had not started yet.
 		g.predates(c) && sameName && c.HasLeader && (!sameCluster || c.Wanted != g.self):
 		g.stop(stopReason{by: c.Member, permanent: true, why: fmt.Errorf("the data directory was empty, but cluster %x already has a member at "+
@@ -214,6 +220,10 @@ func (g *splitGuard) stop(r stopReason) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !g.stopped {
+		if r.permanent && !g.holding() {
+			r.why = fmt.Errorf("%w. This member has been serving: writes that it acknowledged alone exist only in %s. To keep it as a separate "+
+				"cluster, stop the members that refuse it and delete the file %s there", r.why, g.cfg.DataDir, datadir.Refused)
+		}
 		g.stopped = true
 		g.refused <- r
 	}

@@ -29,6 +29,7 @@ func TestSplitGuardVerdicts(t *testing.T) {
 		waitedLonger = func(s *scene) { s.c.Waited = 2 * time.Hour }
 		leaderless   = func(s *scene) { s.c.HasLeader = false }
 		hadData      = func(s *scene) { s.g.bootstrapped = false }
+		firstMember  = func(s *scene) { s.g.firstMember = true }
 		restored     = func(s *scene) { s.g.bootstrapped, s.g.restored = false, true }
 		hasVoter     = func(s *scene) { s.members = append(s.members, apply.Member{ID: 5}) }
 		hasLearner   = func(s *scene) { s.members = append(s.members, apply.Member{ID: 5, Learner: true}) }
@@ -48,10 +49,14 @@ func TestSplitGuardVerdicts(t *testing.T) {
 		"wiped member of a restored cluster":             {changes{foreign, hasVoter, waitedLonger}, true},
 		"working cluster that the flags name":            {changes{foreign, hadData, inFlags}, true},
 		"restored beside a working cluster":              {changes{holding, foreign, restored}, true},
+		"working cluster that started to call later":     {changes{foreign}, true},
+		"first member that was replaced":                 {changes{firstMember, hadData, otherMember, otherName, leaderless}, true},
 
 		"stranger with another name during the hold":      {changes{holding, foreign, otherName}, false},
 		"stranger with the same IDs at another URL":       {changes{holding, refuses, otherAddress}, false},
-		"stranger that started to call later":             {changes{foreign}, false},
+		"stranger that started to call later":             {changes{foreign, leaderless}, false},
+		"old cluster beside an established member":        {changes{foreign, firstMember, hadData}, false},
+		"joining member that is not listed yet":           {changes{firstMember}, false},
 		"old member after a recovery":                     {changes{holding, foreign, hadData, waitedLonger}, false},
 		"recovered beside old members":                    {changes{holding, foreign, restored, leaderless}, false},
 		"old quorum returns after a recovery":             {changes{foreign, restored, waitedLonger}, false},

@@ -76,6 +76,14 @@ func (n *Node) Set(flags ...string) {
 	}
 }
 
+// Unset removes flags, given by name, for the next start.
+func (n *Node) Unset(names ...string) {
+	n.args = slices.DeleteFunc(slices.Clone(n.args), func(arg string) bool {
+		name, _, _ := strings.Cut(arg, "=")
+		return slices.Contains(names, name)
+	})
+}
+
 // Use makes the next start of the node one of another program.
 func (n *Node) Use(p Program) { n.program = p }
 

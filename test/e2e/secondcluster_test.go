@@ -112,6 +112,42 @@ func TestLoneMemberStopsWhenPeersReturn(t *testing.T) {
 	first.Restart()
 }
 
+// After a power cut the first member starts first, on an empty disk. The peers know it under other IDs than its flags produce, because it
+// was replaced earlier or the cluster was restored.
+func TestLoneMemberWithOtherIDsStopsWhenPeersReturn(t *testing.T) {
+	t.Parallel()
+	onlyQuorumKV(t)
+	for _, history := range []string{"replaced", "restored"} {
+		t.Run(history, func(t *testing.T) {
+			t.Parallel()
+			c := cluster.New(t, cluster.Config{Nodes: 1})
+			first := c.Nodes[0]
+			if history == "restored" {
+				offlineTool(t, 0, "snapshot", "restore", leaveBackup(t, 0), "--data-dir", first.Dir, "--name", first.Name,
+					"--initial-cluster="+first.Name+"="+first.PeerURL())
+			}
+			c.StartAll()
+			growToThree(t, c)
+			if history == "replaced" {
+				first.Kill()
+				first.Wipe()
+				first.Set("--join="+c.Nodes[1].PeerURL(), "--replace=true")
+				first.Restart()
+				c.AwaitEqual()
+				first.Unset("--join", "--replace")
+			}
+			c.KillAll()
+			first.Wipe()
+			first.Restart()
+			begin := time.Now()
+			c.Nodes[1].Start()
+			c.Nodes[2].Start()
+			refusedIs(t, first, begin, "This member has been serving")
+			mustNeverServe(t, first, "in an earlier run")
+		})
+	}
+}
+
 // The first member of a grown cluster is restored from a snapshot. Its flags name no other member, but the others call it.
 func TestRestoredFirstMemberNeverServes(t *testing.T) {
 	t.Parallel()
