@@ -13,7 +13,7 @@ import (
 const surveyTimeout = 5 * time.Second
 
 // Survey asks all of Members and Addresses at once for their membership, and changes nothing. Only a cluster with a quorum responds. It
-// returns the first cluster that wanted accepts, without Self. If there is none, only Withheld may be set.
+// returns the first cluster that wanted accepts, without Self. Without such a cluster, only Withheld may be set.
 func (n *Newcomer) Survey(ctx context.Context, wanted func(Cluster) bool) (found Cluster, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
