@@ -27,6 +27,10 @@ const dataVersion = "3.7.0"
 // Status answers at all times, without a leader and on a learner too: it is what an operator asks when nothing works.
 func (m *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
 	s := m.node.Status()
+	if s.Hearing == nil && s.Leader != 0 && s.Leader == s.MemberID {
+		// A new leader has no list before its first tick. Clients take a leader without one for an earlier build.
+		s.Hearing = &raftnode.Hearing{}
+	}
 	if s.Hearing != nil {
 		// It fails without a gRPC call around it, and then nobody asks for it.
 		_ = grpc.SetTrailer(ctx, silence.Metadata(silent(s.Hearing)))

@@ -105,8 +105,13 @@ func TestStatusOfSilence(t *testing.T) {
 		}
 		return silent, said
 	}
+	n.change(func(s *raftnode.Status) { s.MemberID, s.Leader = 1, 2 })
 	if silent, said := ask(); said {
 		t.Errorf("a follower says %v", silent)
+	}
+	n.change(func(s *raftnode.Status) { s.Leader = s.MemberID })
+	if silent, said := ask(); !said || len(silent) > 0 {
+		t.Errorf("a leader before its first tick reports %v (reported: %t), want an empty list", silent, said)
 	}
 	n.change(func(s *raftnode.Status) { s.Hearing = &raftnode.Hearing{} })
 	if silent, said := ask(); !said || len(silent) > 0 {
