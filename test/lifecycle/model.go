@@ -37,6 +37,8 @@ type model struct {
 
 	// snapshot is what the snapshot file holds, nil if there is no file.
 	snapshot *contents
+	// wideSnapshot is the value that wideRevisions had when the snapshot was saved.
+	wideSnapshot bool
 	// backup is set while a continuous backup runs.
 	backup bool
 	// usersChangedInBackup is set if users changed after the continuous backup took its first snapshot of this cluster.

@@ -39,7 +39,7 @@ var saveSnapshot = kind{
 	weight:   func(m *model) int { return 1 + weightIf(m.snapshot == nil && !m.onEtcd, 3) },
 	plan: func(m *model, c *choices) func(*run) {
 		saved, replaces, delay := m.contents.clone(), m.snapshot != nil, c.delay()
-		m.snapshot = &saved
+		m.snapshot, m.wideSnapshot = &saved, m.wideRevisions
 		c.describe("with %d keys and %d users of the model", len(m.keys), len(m.users))
 		return func(r *run) {
 			file := r.path(snapshotFile)

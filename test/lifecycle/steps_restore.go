@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,6 +19,10 @@ var restoreSnapshot = kind{
 	},
 	plan: func(m *model, c *choices) func(*run) {
 		how := planRestore(m, c, *m.snapshot)
+		// The file does not show that the cluster went on to 16 digits. The documentation prescribes a flag for this case.
+		if how.bumpToClock = m.upToDate() && m.wideRevisions && !m.wideSnapshot; how.bumpToClock {
+			c.describe(" with --bump-revision")
+		}
 		return func(r *run) {
 			r.stopWorkload()
 			r.restore(r.path(snapshotFile), r.backups.snapshot, how)
@@ -53,6 +58,7 @@ type restoring struct {
 	mistake        mistake
 	delay          time.Duration
 	exactRevisions bool
+	bumpToClock    bool
 }
 
 func planRestore(m *model, c *choices, restored contents) restoring {
@@ -101,6 +107,9 @@ func (r *run) restore(source string, keys keyspace, how restoring) {
 	restore := restoreCommand(source, target, members)
 	if how.exactRevisions {
 		restore.args = append(restore.args, "--exact-revisions")
+	}
+	if how.bumpToClock {
+		restore.args = append(restore.args, fmt.Sprint("--bump-revision=", time.Now().UnixMicro()))
 	}
 	made := []string{target}
 	if len(members) > 1 {
