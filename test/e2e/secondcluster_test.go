@@ -195,6 +195,7 @@ func TestOldMembersDoNotStopANewCluster(t *testing.T) {
 	n, old := c.Nodes[0], c.Nodes[1]
 	n.Kill()
 	c.Nodes[2].Kill()
+	c.AwaitNoLeader(1) // until it steps down, an old leader speaks for a working cluster
 	n.Wipe()
 	offlineTool(t, 0, "snapshot", "restore", leaveBackup(t, 0), "--data-dir", n.Dir, "--name", n.Name)
 	n.Set("--initial-cluster=" + n.Name + "=" + n.PeerURL())
