@@ -287,6 +287,7 @@ func TestPeersHaveNamesBeforeTheySayThem(t *testing.T) {
 	f := newFounding(cfg)
 	s := &Server{cfg: cfg, self: f.memberID}
 	members := append(f.members, apply.Member{ID: 7, Name: "c", PeerURLs: []string{"http://c:1"}})
+	s.schemes = &peerSchemes{Config: &s.cfg}
 	for _, p := range s.peersOf(members) {
 		if p.Name == "" || !strings.HasSuffix(p.URLs[0], "//"+p.Name+":1") {
 			t.Errorf("%q is at %s", p.Name, p.URLs)
