@@ -252,7 +252,7 @@ func (n *Node) admits(asked askedChange, waited time.Duration) error {
 	case !errors.Is(err, apply.ErrLastVoter) || c.Kind != apply.RemoveMember:
 		return err
 	case n.replacementFor(c) != 0: // it is promoted first, see firstOf
-	case waited < readyPatience && len(n.newVoters()) > 0: // it may serve clients before the leader has heard from it
+	case waited < readyPatience && len(newVoters{n}.list()) > 0: // it may serve clients before the leader has heard from it
 		return errNotYet
 	default:
 		return err

@@ -352,7 +352,7 @@ func (n *Node) snapshotFailed(from uint64, m *peerpb.SnapshotFailed) {
 		return
 	}
 	if m.GetDamaged() {
-		n.examineState(m.GetIndex())
+		n.verifier.examine(m.GetIndex())
 	}
 	if o, ok := n.snaps.offered[from]; ok && o.index == m.GetIndex() {
 		n.endOffer(from, raft.SnapshotFailure)

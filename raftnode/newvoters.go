@@ -7,12 +7,16 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
+// newVoters promotes members early.
+//
 // A new voter is a member that was added as a voter and is still a learner, because the leader promotes it only after promoteAfter. Clients
 // see a healthy voter during that time, as they would in etcd, and act on it. So whatever depends on its vote promotes it at once: a
 // leadership transfer to it, the removal of the only voter (see admits), and the shutdown of a voter.
+type newVoters struct{ n *Node }
 
-// newVoters lists the new voters that have started at least once.
-func (n *Node) newVoters() (ids []uint64) {
+// list returns the new voters that have started at least once.
+func (v newVoters) list() (ids []uint64) {
+	n := v.n
 	if n.phase() != running || n.view == nil {
 		return nil
 	}
@@ -24,8 +28,9 @@ func (n *Node) newVoters() (ids []uint64) {
 	return ids
 }
 
-// promoteNewVoter asks the leader for a promotion, which the leader checks like any other. done gets nil if the member is a voter.
-func (n *Node) promoteNewVoter(id uint64, done func(error)) {
+// promote asks the leader for a promotion, which the leader checks like any other. done gets nil if the member is a voter.
+func (v newVoters) promote(id uint64, done func(error)) {
+	n := v.n
 	change := apply.Change{Kind: apply.PromoteMember, Member: id, Aim: apply.AimVoter}
 	n.Propose(&Proposal{Request: n.view.ByMember(change.Request()), Done: func(_ apply.Response, err error) {
 		if errors.Is(err, apply.ErrNotLearner) {
@@ -35,9 +40,10 @@ func (n *Node) promoteNewVoter(id uint64, done func(error)) {
 	}})
 }
 
-// transferToNewVoter promotes a new voter, and then transfers leadership to it.
-func (n *Node) transferToNewVoter(id uint64, done func(error)) {
-	n.promoteNewVoter(id, func(err error) {
+// transferTo promotes a new voter, and then transfers leadership to it.
+func (v newVoters) transferTo(id uint64, done func(error)) {
+	n := v.n
+	v.promote(id, func(err error) {
 		switch {
 		case err == nil && n.mem.voters().Has(id):
 			n.TransferLeadership(id, done)
@@ -51,8 +57,11 @@ func (n *Node) transferToNewVoter(id uint64, done func(error)) {
 
 // PrepareStop promotes new voters before this voter stops, if the cluster tolerates more failures with them. Of two voters and a new one,
 // for example, the remaining two would have no quorum. done runs on the loop; the node may be stopped without waiting for it.
-func (n *Node) PrepareStop(done func(error)) {
-	ids := n.newVoters()
+func (n *Node) PrepareStop(done func(error)) { newVoters{n}.beforeStop(done) }
+
+func (v newVoters) beforeStop(done func(error)) {
+	n := v.n
+	ids := v.list()
 	if len(ids) == 0 || n.leader == 0 || !n.mem.voters().Has(n.self.Member) {
 		done(nil)
 		return
@@ -62,11 +71,11 @@ func (n *Node) PrepareStop(done func(error)) {
 		done(nil)
 		return
 	}
-	n.promoteNewVoter(ids[0], func(err error) {
-		if err != nil || slices.Contains(n.newVoters(), ids[0]) {
+	v.promote(ids[0], func(err error) {
+		if err != nil || slices.Contains(v.list(), ids[0]) {
 			done(err)
 			return
 		}
-		n.PrepareStop(done)
+		v.beforeStop(done)
 	})
 }

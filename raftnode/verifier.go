@@ -54,7 +54,7 @@ func (v *verifier) resume() {
 	}
 }
 
-// currentFile calls done with the state file that the node serves from, or with nil if there is none.
+// currentFile calls done with the state file that the node serves from, or with nil while the node has no usable state.
 func (v *verifier) currentFile(done func(*backend.DB)) {
 	n := v.n
 	var db *backend.DB
@@ -95,6 +95,60 @@ func (v *verifier) check(db *backend.DB, why error, done func(lost bool)) {
 				v.falseAlarm(why)
 			}
 			done(lost)
+		})
+	})
+}
+
+// quarantine stops applying to the state that view shows, and quarantines its file if the corruption is confirmed. A snapshot whose
+// installation was under way may have taken the state's place by then.
+func (v *verifier) quarantine(view *apply.View, why error, confirmed bool) {
+	n := v.n
+	durable, sound := n.flush.durable, false
+	n.applyLane.Do(func() error {
+		if !view.Of(n.state.machine) {
+			return nil
+		}
+		n.state.machine.Condemn(why)
+		if sound = !confirmed && !errors.Is(apply.Verify(n.state.db, durable), backend.ErrDamaged); sound {
+			return nil
+		}
+		return backend.Condemn(n.env.FS, stateDir, why.Error())
+	}, func(err error) {
+		switch {
+		case err != nil:
+			n.logger.Warn("damaged state not marked", "error", err)
+		case sound && n.phase() == rebuilding:
+			n.lost.suspect = true
+			v.falseAlarm(why)
+		}
+	})
+}
+
+// examine reads the whole state file as a start does, because a peer found the snapshot at index corrupt. If the file is sound, the copy
+// was corrupt, and the next request makes a new one.
+func (v *verifier) examine(index uint64) {
+	n := v.n
+	f, g := n.snaps.file, n.snaps.giving
+	copied, given := f != nil && f.meta.Index == index, g != nil && g.meta.Index == index
+	if n.snaps.examining || n.view == nil || !copied && !given {
+		return
+	}
+	n.snaps.examining = true
+	if copied {
+		n.forgetSnapshot(f)
+	}
+	if given {
+		n.recallGiving()
+	}
+	n.afterFlush(func() { // nobody writes meanwhile
+		n.do(n.applyLane, func() error {
+			_, err := n.openMachine(n.state.db)
+			return err
+		}, func(err error) {
+			n.snaps.examining = false
+			if errors.Is(err, backend.ErrDamaged) {
+				n.loseState(err, true)
+			}
 		})
 	})
 }

@@ -45,7 +45,7 @@ var memberBugs = []Bug{
 	{
 		Name:  "new-voter-cannot-lead",
 		What:  "A leadership transfer to a member that was added as a voter and has caught up is rejected.",
-		Edits: []mutant.Edit{{File: "raftnode/transfer.go", Old: "n.transferToNewVoter(target, done)", New: "done(ErrBadTransferee)"}},
+		Edits: []mutant.Edit{{File: "raftnode/transfer.go", Old: "newVoters{n}.transferTo(target, done)", New: "done(ErrBadTransferee)"}},
 	},
 	{
 		Name: "new-voter-cannot-replace",
@@ -62,7 +62,7 @@ var memberBugs = []Bug{
 	{
 		Name:  "takeover-lost",
 		What:  "A member that has not applied its promotion yet drops the leader's request to take over, and the transfer times out.",
-		Edits: []mutant.Edit{{File: "raftnode/apply.go", Old: "		n.retryTakeover()\n", New: ""}},
+		Edits: []mutant.Edit{{File: "raftnode/apply.go", Old: "		n.takeover.retry(n)\n", New: ""}},
 		Test:  &mutant.Test{Package: "raftnode", Run: "TestScripts/members_new_voter_leads$"},
 	},
 	{
