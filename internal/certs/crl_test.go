@@ -49,7 +49,7 @@ func TestForgedList(t *testing.T) {
 	alice := ca.client(t, "alice")
 	s := revoking(t, Clients, ca.member(t, "n1"), ca.certPEM(), crlPEM(forger.revoke(t, alice)))
 	meet(s.Server(), dialer(ca, "n1", alice)).accepted(t)
-	wantText(t, one(t, s.Problems()), "--client-crl-file", "no authority in --trusted-ca-file", `signed the list of "CA"`)
+	wantText(t, one(t, s.Problems()), "--client-crl-file", "no CA in --trusted-ca-file", `signed the list of "CA"`)
 }
 
 // TestRenewedAuthority: the new one has the old one's name, and counts from 1 again.

@@ -33,8 +33,8 @@ func (s *Side) checkIssuer(n *set, id identity) error {
 	if s.port != Peers && !s.policy.SharedWithPeers || n.pool == nil || ca != nil {
 		return nil
 	}
-	return fmt.Errorf("%s is from %s, but %s has only %s: first give all members and clients a file with both authorities, then new "+
-		"certificates, and then a file with the new authority alone%s",
+	return fmt.Errorf("%s is from %s, but %s has only %s: first give all members and clients a CA file with both CAs, then new "+
+		"certificates, and then a CA file with only the new CA%s",
 		id.file, some([]string{issue.Name(id.leaf().Issuer)}), s.files[caRole], titles(n.bundle), n.intermediateHint(path))
 }
 

@@ -54,8 +54,8 @@ func (s *Side) inspect() (f findings) {
 		}
 	}
 	if a := n.main; a != nil {
-		f.expiry(a, now, fmt.Sprintf("%s: the authority %q", s.files[caRole], title(a)),
-			", and all certificates from it are refused then: add a new authority to the file")
+		f.expiry(a, now, fmt.Sprintf("%s: the CA certificate %q", s.files[caRole], title(a)),
+			", after which every certificate that it issued is rejected: add a new CA certificate to the file")
 	}
 	// Clients may use other names than the advertised ones, and the peer URL may have been updated since the bootstrap.
 	if err := s.checkHosts(n, n.own); err != nil {
@@ -96,7 +96,7 @@ func (s *Side) inspectCRL(n *set, now time.Time, f *findings) {
 		switch {
 		case l.signer != nil:
 		case slices.ContainsFunc(n.bundle, namesake) || !n.allowsIntermediates():
-			f.problems = append(f.problems, fmt.Sprintf("%s: no authority in %s signed the list of %q: add the one that did", file,
+			f.problems = append(f.problems, fmt.Sprintf("%s: no CA in %s signed the list of %q: add the CA that signed it", file,
 				s.files[caRole], issuer))
 			continue
 		default:

@@ -71,13 +71,13 @@ func TestAuthorityEnds(t *testing.T) {
 		f := newFolder(t)
 		files := f.member(short.member(t, "n1"))
 		files.CA = f.write("ca.pem", short.certPEM(), long.certPEM())
-		wantText(t, one(t, open(t, Clients, files, Policy{}).Warnings()), `ca.pem: the authority "Short CA" expires in 5 days`)
+		wantText(t, one(t, open(t, Clients, files, Policy{}).Warnings()), `ca.pem: the CA certificate "Short CA" expires in 5 days`)
 		f.member(newAuthority(t, "Public CA").member(t, "n1"))
 		if p := open(t, Clients, files, Policy{}).Warnings(); len(p) > 0 {
 			t.Errorf("clients can still use the other authority, but: %q", p)
 		}
 		f.write("ca.pem", short.certPEM())
-		wantText(t, one(t, open(t, Clients, files, Policy{}).Warnings()), `the authority "Short CA" expires in 5 days`)
+		wantText(t, one(t, open(t, Clients, files, Policy{}).Warnings()), `the CA certificate "Short CA" expires in 5 days`)
 	})
 }
 

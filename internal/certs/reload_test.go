@@ -196,7 +196,7 @@ func TestWrongOrder(t *testing.T) {
 				change(t, f, after)
 				looks(12)
 				meet(s.Server(), dialer(before, "n1", before.member(t, "n2"))).accepted(t)
-				wantText(t, one(t, s.Problems()), "c.pem is from", "ca.pem has only", "first give all members and clients a file with both authorities")
+				wantText(t, one(t, s.Problems()), "c.pem is from", "ca.pem has only", "first give all members and clients a CA file with both CAs")
 			})
 		})
 	}

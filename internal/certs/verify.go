@@ -159,7 +159,7 @@ func (s *Side) explain(n *set, chain []*x509.Certificate, users string, err erro
 	}):
 		return fmt.Errorf("%s is not from the authority of that name in %s, which has another key", describe(cert), s.files[caRole])
 	case errors.As(err, &unknown):
-		return fmt.Errorf("%s is from another authority than those of %s: %s%s", describe(cert), s.files[caRole], titles(n.bundle),
+		return fmt.Errorf("%s was not issued by a CA in %s: %s%s", describe(cert), s.files[caRole], titles(n.bundle),
 			n.intermediateHint(chain))
 	case errors.As(err, &host):
 		return fmt.Errorf("%s is not for %s", describe(cert), host.Host)

@@ -41,7 +41,7 @@ func TestClients(t *testing.T) {
 	wantError(t, m.clientErr, "certificate required")
 	wantError(t, m.serverErr, "didn't provide a certificate")
 	wantError(t, s.Explain(meet(s.Server(), dialer(ca, "n1", other.client(t, "eve"))).serverErr),
-		`the certificate "eve" (from "Other CA", used by clients) is from another authority than those of --trusted-ca-file`, `"CA"`)
+		`the certificate "eve" (from "Other CA", used by clients) was not issued by a CA in --trusted-ca-file`, `"CA"`)
 	wantError(t, s.Explain(meet(s.Server(), dialer(ca, "n1", newAuthority(t, "CA").client(t, "eve"))).serverErr),
 		"is not from the authority of that name in --trusted-ca-file")
 	server := ca.sign(t, x509.Certificate{Subject: pkix.Name{CommonName: "web"}, ExtKeyUsage: forServers})
@@ -119,15 +119,15 @@ func TestMembers(t *testing.T) {
 		{"default", Policy{}, map[*pair]string{
 			&client:   `"client" (from "etcd-ca", for "n4", used by clients) is not made for servers`,
 			&nameless: "has no host name and no address",
-			&stranger: "is from another authority than those of --peer-trusted-ca-file",
+			&stranger: "was not issued by a CA in --peer-trusted-ca-file",
 		}},
-		{"any name", Policy{AnyName: true}, map[*pair]string{&client: "is not made for servers", &stranger: "another authority"}},
+		{"any name", Policy{AnyName: true}, map[*pair]string{&client: "is not made for servers", &stranger: "not issued by a CA in"}},
 		{"common names", Policy{AllowedCNs: []string{"client", "nameless"}}, map[*pair]string{
-			&member: "is not one that --peer-cert-allowed-cn allows", &server: "allows", &old: "allows", &stranger: "another authority",
+			&member: "is not one that --peer-cert-allowed-cn allows", &server: "allows", &old: "allows", &stranger: "not issued by a CA in",
 		}},
 		{"host names", Policy{AllowedHostnames: []string{"n4", "10.0.0.1"}}, map[*pair]string{
 			&server: "is not one that --peer-cert-allowed-hostname allows", &old: "allows", &nameless: "allows",
-			&stranger: "another authority",
+			&stranger: "not issued by a CA in",
 		}},
 	} {
 		s := open(t, Peers, files, c.policy)
@@ -160,7 +160,7 @@ func TestDial(t *testing.T) {
 	wantError(t, meet(n1.Server(), n2.Client("n3")).clientErr, `"n1" (from "CA", for "n1"`, "is not for n3")
 	wantError(t, meet(n1.Server(), n2.Client("")).clientErr, "the name of the server is not known")
 	wantError(t, meet(member(newAuthority(t, "Other CA").member(t, "n1"), Policy{}).Server(), n2.Client("n1")).clientErr,
-		"is from another authority than those of --peer-trusted-ca-file")
+		"was not issued by a CA in --peer-trusted-ca-file")
 	onlyN2 := member(ca.member(t, "n3"), Policy{AllowedCNs: []string{"n2"}})
 	wantError(t, meet(n1.Server(), onlyN2.Client("n1")).clientErr, "is not one that --peer-cert-allowed-cn allows")
 	meet(n2.Server(), onlyN2.Client("n2")).accepted(t)

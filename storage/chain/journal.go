@@ -80,7 +80,7 @@ type Journal struct {
 	checks  []Check        // in the order of the files
 	auths   [][]storedAuth // by file
 	base    Check          // the position of the chain's snapshot; zero if it was not recorded
-	lockout time.Time      // zero if there is none, or a check followed it
+	lockout time.Time      // when the backup lost its permission; zero if it did not, or if a later check succeeded
 }
 
 // Journal reads the journal of a chain. A file ends at its first corrupt record; [Journal.Confirms] detects the loss.

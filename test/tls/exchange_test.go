@@ -108,7 +108,7 @@ func TestWrongOrder(t *testing.T) {
 		next.cert("member", name, "127.0.0.1")
 		m.show(next, name)
 	}
-	const refused, advice = "the earlier ones stay in use", "first give all members and clients a file with both authorities"
+	const refused, advice = "the earlier ones stay in use", "first give all members and clients a CA file with both CAs"
 	for _, n := range s.Nodes {
 		line, ok := n.AwaitLogs(refused, 2, patience) // for clients and for peers
 		if !ok || !strings.Contains(line, advice) {

@@ -67,7 +67,7 @@ func TestClientRefused(t *testing.T) {
 			"not for 127.0.0.2. Write one of these in --endpoints, or add the name: quorumctl cert member n1 127.0.0.2", ""},
 		{"no certificate", n.ClientURL(), trusting, "Give one with --cert and --key", "didn't provide a certificate"},
 		{"a stranger's certificate", n.ClientURL(), foreign,
-			"does not accept the certificate of --cert: it is of", "is from another authority than those of --trusted-ca-file"},
+			"does not accept the certificate of --cert: it is of", "was not issued by a CA in --trusted-ca-file"},
 		{"a revoked certificate", n.ClientURL(), eve.clientFlags(), "the server's log says why", "is revoked"},
 	} {
 		r := ctl(t, m.endpoint, append(m.flags, "get", "k")...)
@@ -142,7 +142,7 @@ func TestPeerRefused(t *testing.T) {
 	c.Nodes[0].AwaitReady()
 	c.Nodes[1].AwaitReady()
 	const stranger = `the certificate \"n3\" (from \"QuorumKV CA `
-	if line, _ := c.Nodes[0].AwaitLog(stranger, patience); !strings.Contains(line, "another authority than those of --peer-trusted-ca-file") {
+	if line, _ := c.Nodes[0].AwaitLog(stranger, patience); !strings.Contains(line, "was not issued by a CA in --peer-trusted-ca-file") {
 		t.Errorf("log of n1: %q", line)
 	}
 	if _, ok := c.Nodes[2].AwaitLog("the other side does not accept "+stranger, patience); !ok {

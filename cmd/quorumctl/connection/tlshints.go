@@ -53,12 +53,12 @@ func (r reach) authorityLine(chain []*x509.Certificate) string {
 	case len(chain) == 1 && last.CheckSignature(last.SignatureAlgorithm, last.RawTBSCertificate, last.Signature) == nil:
 		return fmt.Sprintf(" has a certificate that nobody else signed, of %q. If you trust it, name its file with --cacert", name)
 	case len(r.tls.trusted) == 0:
-		return fmt.Sprintf(" has a certificate of %q, which this machine does not trust. Name the file of that authority with --cacert%s",
+		return fmt.Sprintf(" has a certificate of %q, which this machine does not trust. Pass the certificate of that CA with --cacert%s",
 			name, intermediateHint(last, "the member's --cert-file"))
 	case slices.Contains(r.tls.trusted, name):
 		return fmt.Sprintf(" has a certificate of another %q than --cacert. Name the file of the right one with --cacert", name)
 	}
-	return fmt.Sprintf(" has a certificate of %q; --cacert has %s. Name the file of the right authority with --cacert%s", name,
+	return fmt.Sprintf(" has a certificate of %q; --cacert has %s. Pass the certificate of the issuing CA with --cacert%s", name,
 		quoted(r.tls.trusted), intermediateHint(last, "the member's --cert-file"))
 }
 

@@ -90,7 +90,7 @@ func (c *chainSource) authWarnings(f convert.Founded) (warnings []string) {
 			outcome = "included, because restored keys may have been written after it"
 		}
 		warnings = append(warnings, fmt.Sprintf("users, roles or the authentication setting changed between %s and %s, and the backup cannot "+
-			"tell whether that was before the restore point. The change is %s", backup.Moment(u.From), backup.Moment(u.To), outcome))
+			"order that change relative to the restore point. The change is %s", backup.Moment(u.From), backup.Moment(u.To), outcome))
 	}
 	return warnings
 }
