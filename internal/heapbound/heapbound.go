@@ -40,7 +40,13 @@ const (
 
 // Set puts the bound in place for the rest of the process's life, from when loaded is called, or a second later. Somebody who
 // has set GOGC gets what they set.
+//
+// The runtime does not know the limit of a cgroup, and would let garbage grow past it. So Set also sets the soft memory limit, unless
+// GOMEMLIMIT does.
 func Set() (loaded func()) {
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(machine.HeapLimit())
+	}
 	if os.Getenv("GOGC") != "" {
 		return func() {}
 	}
