@@ -113,7 +113,12 @@ func freePort(t *testing.T, nodes int) int {
 	t.Helper()
 	for range 100 {
 		l := founded(shape{Nodes: nodes, Port: 10_240 + rand.IntN(12_000)})
-		if local.CheckPorts(l.nodes(nil)) == nil {
+		var ports []int
+		for _, n := range l.nodes(nil) {
+			ports = append(ports, n.ClientPort, n.PeerPort)
+		}
+		if release, ok := local.Reserve(ports...); ok {
+			t.Cleanup(release)
 			return l.Port
 		}
 	}

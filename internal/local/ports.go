@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"strconv"
+	"sync"
 	"syscall"
 )
 
@@ -19,21 +20,55 @@ const (
 // ErrPortTaken means that somebody listens on a port that a node needs.
 var ErrPortTaken = errors.New("is taken")
 
-// FreeNodes returns the configuration of that many nodes n1, n2 ... on ports that nobody listens on, with the same settings
-// each.
+// Reserve claims ports that nothing listens on, all of them or none, until release is called or the process ends. Other drills and tests
+// on this machine then avoid these ports, even while the node that uses them is stopped.
+//
+// The reservation is a UDP socket with the same port number. It does not conflict with the node's TCP listener, and leaves no file behind.
+func Reserve(ports ...int) (release func(), ok bool) {
+	var sockets []net.PacketConn
+	release = func() {
+		for _, s := range sockets {
+			s.Close()
+		}
+	}
+	for _, port := range ports {
+		s, err := net.ListenPacket("udp", address(port))
+		if err == nil {
+			sockets = append(sockets, s)
+			err = tryListen(port)
+		}
+		if err != nil {
+			release()
+			return nil, false
+		}
+	}
+	return release, true
+}
+
+func tryListen(port int) error {
+	l, err := net.Listen("tcp", address(port))
+	if err != nil {
+		return err
+	}
+	return l.Close()
+}
+
+// reservations keeps the sockets of FreeNodes reachable, because the garbage collector would close them.
+var reservations sync.Map
+
+// FreeNodes returns the configuration of that many nodes n1, n2 ... with the same settings each, on free ports that stay reserved
+// until the process ends.
 func FreeNodes(count int, settings map[string]string) ([]NodeConfig, error) {
 	ports := make([]int, 0, 2*count)
 	for tries := 0; len(ports) < cap(ports); tries++ {
 		if tries == 1000 {
 			return nil, fmt.Errorf("find ports for %d nodes: too few are free between %d and %d", count, firstFreePort, lastFreePort)
 		}
-		// Held until all are found, so that none is found twice.
-		l, err := net.Listen("tcp", address(firstFreePort+rand.IntN(lastFreePort-firstFreePort+1)))
-		if err != nil {
-			continue
+		port := firstFreePort + rand.IntN(lastFreePort-firstFreePort+1)
+		if release, ok := Reserve(port); ok {
+			reservations.Store(port, release)
+			ports = append(ports, port)
 		}
-		defer l.Close()
-		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
 	}
 	nodes := make([]NodeConfig, count)
 	for i := range nodes {
@@ -52,15 +87,12 @@ func CheckPorts(nodes []NodeConfig) error {
 			port int
 			use  string
 		}{{n.ClientPort, "clients"}, {n.PeerPort, "peers"}} {
-			l, err := net.Listen("tcp", address(p.port))
+			err := tryListen(p.port)
 			if errors.Is(err, syscall.EADDRINUSE) {
 				return fmt.Errorf("port %d (%s of %s) %w", p.port, p.use, n.Name, ErrPortTaken)
 			}
 			if err != nil {
 				return fmt.Errorf("listen on port %d (%s of %s): %w", p.port, p.use, n.Name, err)
-			}
-			if err := l.Close(); err != nil {
-				return fmt.Errorf("close the trial listener on port %d: %w", p.port, err)
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package local_test
 import (
 	"errors"
 	"net"
+	"runtime"
 	"strconv"
 	"testing"
 
@@ -36,5 +37,20 @@ func TestFreeNodes(t *testing.T) {
 	want := "port " + strconv.Itoa(nodes[3].PeerPort) + " (peers of n4) is taken"
 	if err := local.CheckPorts(nodes); !errors.Is(err, local.ErrPortTaken) || err.Error() != want {
 		t.Errorf("%v, want %s", err, want)
+	}
+}
+
+// Nothing listens on the ports of a stopped node, but no other drill or test may take them.
+func TestPortsOfStoppedNodesStayReserved(t *testing.T) {
+	nodes, err := local.FreeNodes(1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	runtime.GC()
+	for _, port := range []int{nodes[0].ClientPort, nodes[0].PeerPort} {
+		if release, ok := local.Reserve(port); ok {
+			release()
+			t.Errorf("port %d was reserved twice", port)
+		}
 	}
 }

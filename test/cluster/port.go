@@ -1,14 +1,9 @@
 package cluster
 
 import (
-	"fmt"
 	"math/rand/v2"
-	"net"
-	"os"
-	"path/filepath"
-	"strconv"
 
-	"golang.org/x/sys/unix"
+	"github.com/quorumkv/quorumkv/internal/local"
 )
 
 // Ports come from below Linux's ephemeral range (32768 and up), so that no outgoing connection takes the port of a node
@@ -30,34 +25,12 @@ func ReservePort(t T) int {
 	return 0
 }
 
-// ReservePorts is ReservePort for ports that the caller chooses: it reserves all of them or none. Lock files keep other tests on this machine
-// away from them.
+// ReservePorts is ReservePort for ports that the caller chooses: it reserves all of them or none. Other tests and drills on this
+// machine respect the reservation.
 func ReservePorts(t T, ports ...int) bool {
-	t.Helper()
-	dir := filepath.Join(os.TempDir(), "quorumkv-test-ports")
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		t.Fatalf("reserve port: %v", err)
+	release, ok := local.Reserve(ports...)
+	if ok {
+		t.Cleanup(release)
 	}
-	var locks []*os.File
-	release := func() {
-		for _, lock := range locks {
-			lock.Close()
-		}
-	}
-	for _, port := range ports {
-		lock, err := lockFile(filepath.Join(dir, strconv.Itoa(port)), unix.LOCK_EX|unix.LOCK_NB)
-		if err != nil {
-			release()
-			return false
-		}
-		locks = append(locks, lock)
-		listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err != nil {
-			release()
-			return false
-		}
-		listener.Close()
-	}
-	t.Cleanup(release)
-	return true
+	return ok
 }
