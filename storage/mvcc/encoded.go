@@ -41,22 +41,25 @@ type encodedPlace struct {
 }
 
 // add gives the pair of a row its place.
-func (e *encoding) add(key string, w row) {
+func (e *encoding) add(key string, w row) error {
 	switch {
-	case e.err != nil:
 	case w.main > e.r.base:
 		kv := e.r.recent(w)
 		if room := e.room(KeyValueSize(kv)); room != nil {
 			AppendKeyValue(room[:0], kv)
+			e.err = e.r.pacer.did(0, w.bytes())
 		}
 	default:
-		if len(e.rows) == encodedRows || len(e.rows) > 0 && e.size+w.bytes() > sliceBytes {
-			e.fill()
+		if len(e.rows) == encodedRows || len(e.rows) > 0 && e.size+w.bytes() > paceBytes {
+			if e.fill(); e.err != nil {
+				return e.err
+			}
 		}
 		e.size += w.bytes()
 		e.rows = append(e.rows, coldRow{row: w, key: key, to: len(e.places)})
 		e.places = append(e.places, encodedPlace{value: e.room(w.encodedBytes())})
 	}
+	return e.err
 }
 
 func (e *encoding) room(size int) []byte {
@@ -72,7 +75,10 @@ func (w row) encodedBytes() int { return w.bytes() - revisionBytes - checksumByt
 
 // RangeSizes calls add with the size of each pair that RangeEncoded would give, in the same order. It reads only the index.
 func (v *View) RangeSizes(key, end []byte, o RangeOptions, add func(size int)) error {
-	_, err := v.walk(key, end, o, func(_ string, w row) { add(w.encodedBytes()) })
+	_, err := v.walk(key, end, o, func(_ string, w row) error {
+		add(w.encodedBytes())
+		return nil
+	})
 	return err
 }
 
@@ -97,6 +103,9 @@ func (e *encoding) fill() {
 			kv.Reset()
 			e.err = w.decode(p.value, &kv)
 		}
+	}
+	if e.err == nil {
+		e.err = e.r.pacer.did(0, e.size)
 	}
 	e.rows, e.places, e.size = e.rows[:0], e.places[:0], 0
 }

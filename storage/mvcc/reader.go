@@ -31,6 +31,7 @@ type reader struct {
 	revision, compact int64
 	// shape is the newest revision that created or deleted a key: from it on, the keys with a pair are those in live.
 	shape int64
+	pacer *pacer
 }
 
 func (r *reader) Revision() int64        { return r.revision }
@@ -38,7 +39,7 @@ func (r *reader) CompactRevision() int64 { return r.compact }
 
 func (r *reader) Range(key, end []byte, o RangeOptions) (RangeResult, error) {
 	var p pick
-	count, err := r.walk(key, end, o, func(key string, w row) { p.add(r, key, w) })
+	count, err := r.walk(key, end, o, func(key string, w row) error { return p.add(r, key, w) })
 	if err == nil {
 		err = r.fetch(&p)
 	}
@@ -49,25 +50,30 @@ func (r *reader) Range(key, end []byte, o RangeOptions) (RangeResult, error) {
 }
 
 // walk calls add for the rows of a range that are wanted, in order of their keys, and counts all.
-func (r *reader) walk(key, end []byte, o RangeOptions, add func(key string, w row)) (count int, err error) {
-	rev := o.Revision
+func (r *reader) walk(key, end []byte, o RangeOptions, add func(key string, w row) error) (count int, err error) {
+	rev, err := r.resolve(o.Revision)
+	switch {
+	case err != nil:
+		return 0, err
+	case len(end) == 0:
+		return r.pickKey(key, rev, o, add)
+	case rev >= r.shape:
+		return r.pickLive(newSpan(key, end), rev, o, add)
+	}
+	return r.pickPast(newSpan(key, end), rev, o, add)
+}
+
+// resolve returns the revision that a range reads.
+func (r *reader) resolve(rev int64) (int64, error) {
 	switch {
 	case rev > r.revision:
 		return 0, ErrFutureRevision
 	case rev <= 0:
-		rev = r.revision
+		return r.revision, nil
 	case rev < r.compact:
 		return 0, ErrCompacted
 	}
-	switch {
-	case len(end) == 0:
-		count = r.pickKey(key, rev, o, add)
-	case rev >= r.shape:
-		count = r.pickLive(newSpan(key, end), rev, o, add)
-	default:
-		count = r.pickPast(newSpan(key, end), rev, o, add)
-	}
-	return count, nil
+	return rev, nil
 }
 
 // rangeError puts an error of a range in the terms of who asked for it.
@@ -92,13 +98,14 @@ type coldRow struct {
 }
 
 // add appends the pair of a row of a key.
-func (p *pick) add(r *reader, key string, w row) {
+func (p *pick) add(r *reader, key string, w row) error {
 	if w.main <= r.base {
 		p.cold = append(p.cold, coldRow{row: w, key: key, to: len(p.kvs)})
 		p.kvs = append(p.kvs, nil)
-		return
+		return nil
 	}
 	p.kvs = append(p.kvs, r.recent(w))
+	return r.pacer.did(0, w.bytes())
 }
 
 // recent returns the pair of a row in the overlay.
@@ -109,72 +116,76 @@ func (r *reader) overlayIndex(rev Revision) int {
 	return sort.Search(len(r.overlay), func(i int) bool { return r.overlay[i].Rev.Compare(rev) >= 0 })
 }
 
-func (r *reader) pickKey(key []byte, rev int64, o RangeOptions, add func(key string, w row)) int {
+func (r *reader) pickKey(key []byte, rev int64, o RangeOptions, add func(key string, w row) error) (count int, err error) {
 	e := r.index.get(alias(key))
 	if e.it == nil {
-		return 0
+		return 0, nil
 	}
 	w, ok := r.index.at(e.it, rev)
 	if !ok {
-		return 0
+		return 0, nil
 	}
 	if !o.CountOnly {
-		add(e.key, w)
+		err = add(e.key, w)
 	}
-	return 1
+	return 1, err
 }
 
 // pickLive answers for a revision at which exactly the live keys have a pair: it stops at the limit and counts the rest
 // by position.
-func (r *reader) pickLive(s span, rev int64, o RangeOptions, add func(key string, w row)) int {
+func (r *reader) pickLive(s span, rev int64, o RangeOptions, add func(key string, w row) error) (count int, err error) {
 	stop := o.Limit
 	if o.CountOnly {
 		stop = countAhead
 	}
-	count := 0
 	r.index.ascendLive(s, func(e entry) bool {
 		count++
 		if stop > 0 && count > stop {
 			return false
 		}
-		if !o.CountOnly {
+		if err = r.pacer.did(1, 0); err == nil && !o.CountOnly {
 			w, _ := r.index.at(e.it, rev)
-			add(e.key, w)
+			err = add(e.key, w)
 		}
-		return true
+		return err == nil
 	})
 	if stop > 0 && count > stop {
 		count = r.index.countLive(s)
 	}
-	return count
+	return count, err
 }
 
 // pickPast answers for any revision. The count makes it visit the whole range.
-func (r *reader) pickPast(s span, rev int64, o RangeOptions, add func(key string, w row)) int {
-	count := 0
+func (r *reader) pickPast(s span, rev int64, o RangeOptions, add func(key string, w row) error) (count int, err error) {
 	r.index.ascend(s, func(e entry) bool {
+		if err = r.pacer.did(1, 0); err != nil {
+			return false
+		}
 		w, ok := r.index.at(e.it, rev)
 		if !ok {
 			return true
 		}
 		count++
 		if !o.CountOnly && (o.Limit <= 0 || count <= o.Limit) {
-			add(e.key, w)
+			err = add(e.key, w)
 		}
-		return true
+		return err == nil
 	})
-	return count
+	return count, err
 }
 
 // fetch reads the cold rows, in slices.
 func (r *reader) fetch(p *pick) error {
 	for rest := p.cold; len(rest) > 0; {
 		n, size := 0, 0
-		for n < len(rest) && n < sliceRows && (n == 0 || size+rest[n].bytes() <= sliceBytes) {
+		for n < len(rest) && n < sliceRows && (n == 0 || size+rest[n].bytes() <= paceBytes) {
 			size += rest[n].bytes()
 			n++
 		}
 		if err := r.fetchSlice(p.kvs, rest[:n], size); err != nil {
+			return err
+		}
+		if err := r.pacer.did(0, size); err != nil {
 			return err
 		}
 		rest = rest[n:]
