@@ -35,6 +35,7 @@ type Node struct {
 	peerURL    string
 	program    Program
 	args       []string
+	cgroup     *Cgroup  // nil: the test's own
 	proc       *process // nil before the first start
 	earlier    []string // what earlier processes printed last
 	paused     bool
@@ -101,7 +102,11 @@ func (n *Node) Start() {
 		n.earlier = append(n.earlier, "--- process ended: "+n.proc.state.String())
 		n.earlier = n.earlier[max(0, len(n.earlier)-200):]
 	}
-	proc, err := spawn(n.program.Path, n.args, n.work)
+	path, args := n.program.Path, n.args
+	if n.cgroup != nil {
+		path, args = n.cgroup.wrap(path, args)
+	}
+	proc, err := spawn(path, args, n.work)
 	if err != nil {
 		n.t.Fatalf("start %s: %v", n.Name, err)
 	}

@@ -1,0 +1,101 @@
+package memorylimit
+
+import (
+	"context"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/quorumkv/quorumkv/test/cluster"
+)
+
+const (
+	memoryLimit = 512 << 20
+	// hangTimeout ends a fill or a load that hangs. It is no statement about speed.
+	hangTimeout = 5 * time.Minute
+)
+
+// testCase is one heavy load.
+type testCase struct {
+	name  string
+	data  dataSet
+	flags []string
+	load  func(*session)
+	want  expectation
+	// keepsData says that the load leaves the keys of the data set unchanged, so that the next case can use the same files.
+	keepsData bool
+}
+
+func TestMemoryLimit(t *testing.T) {
+	if os.Getenv("QUORUMKV_MEMORY_LIMIT") == "" {
+		t.Skip("takes minutes: run make memory-limit")
+	}
+	cgroups, err := cluster.OwnCgroups(t)
+	if err != nil {
+		t.Skipf("cannot create memory cgroups: %v", err)
+	}
+	cache := &dataCache{dir: t.TempDir()}
+	for _, tc := range cases {
+		t.Run(tc.name, func(t *testing.T) { tc.run(t, cgroups, cache) })
+	}
+}
+
+func (tc testCase) run(t *testing.T, cgroups *cluster.Cgroups, cache *dataCache) {
+	c := cluster.New(t, cluster.Config{
+		Nodes: tc.data.members, Program: cluster.QuorumKV(t), Movable: true,
+		Flags: append([]string{"--disk-ballast-bytes=-1"}, tc.flags...),
+	})
+	memory := limitMemory(t, cgroups, c)
+	var outcome outcomes
+	defer func() { t.Logf("%v; %v", &outcome, memory) }()
+
+	memory.begin("fill")
+	cached := cache.take(t, tc.data, c)
+	c.StartAll()
+	if !cached {
+		tc.data.fill(newSession(t, c, &outcomes{}))
+	}
+
+	memory.begin("load")
+	tc.load(newSession(t, c, &outcome))
+	awaitApplied(t, c)
+	if err := outcome.check(tc.want); err != nil {
+		t.Error(err)
+	}
+
+	// After SIGKILL a member applies the end of its Raft log again, with the heavy entries.
+	memory.begin("restart")
+	c.KillAll()
+	c.StartAll()
+	awaitApplied(t, c)
+
+	if tc.keepsData && !t.Failed() {
+		c.StopAll()
+		cache.put(t, tc.data, c)
+	}
+}
+
+// awaitApplied waits until every member has applied all committed entries, and fails the test if a member has died.
+func awaitApplied(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	deadline := time.Now().Add(hangTimeout)
+	for i, n := range c.Nodes {
+		for {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			_, err := c.Client(i).Get(ctx, "any")
+			if err != nil {
+				<-ctx.Done() // one attempt a second
+			}
+			cancel()
+			if !n.Running() {
+				t.Fatalf("%s died", n.Name)
+			}
+			if err == nil {
+				break
+			}
+			if time.Now().After(deadline) {
+				t.Fatalf("%s serves no linearizable read: %v", n.Name, err)
+			}
+		}
+	}
+}
