@@ -126,12 +126,10 @@ const scanClients = 20
 // sampleInterval is how often memory is looked at; it is taken at an instant and has no event to wait for.
 const sampleInterval = 10 * time.Millisecond
 
-// scanRow: ranges over all of many keys, some at once, and the most memory that the nodes had meanwhile.
-func scanRow(t *turn) sample {
-	t.s.fill(t.ctx, t.h, t.size.keys)
-	request := encode(&pb.RangeRequest{Key: t.s.key(0), RangeEnd: t.s.key(t.size.keys)})
+// peakMemory returns the most memory that all nodes together had while f ran: their own, and of mapped files.
+func (t *turn) peakMemory(f func()) (peak, peakFile int64, err error) {
 	ctx, cancel := context.WithCancel(t.ctx)
-	var peak, peakFile int64
+	defer cancel()
 	var failed once
 	var watching sync.WaitGroup
 	watching.Go(func() {
@@ -147,7 +145,17 @@ func scanRow(t *turn) sample {
 			}
 		}
 	})
-	s := t.drive(t.size.clients(scanClients), 0, func(c client) call {
+	f()
+	cancel()
+	watching.Wait()
+	return peak, peakFile, failed.get()
+}
+
+// scanRow: ranges over all of many keys, some at once, and the most memory that the nodes had meanwhile.
+func scanRow(t *turn) sample {
+	t.s.fill(t.ctx, t.h, t.size.keys)
+	request := encode(&pb.RangeRequest{Key: t.s.key(0), RangeEnd: t.s.key(t.size.keys)})
+	scans := func(c client) call {
 		var r ranged
 		return func(then func(error)) {
 			c.conn.Call(rangeMethod, request, &r, func(err error) {
@@ -157,10 +165,10 @@ func scanRow(t *turn) sample {
 				then(err)
 			})
 		}
-	})
-	cancel()
-	watching.Wait()
-	if err := failed.get(); err != nil {
+	}
+	var s sample
+	peak, peakFile, err := t.peakMemory(func() { s = t.drive(t.size.clients(scanClients), 0, scans) })
+	if err != nil {
 		t.h.Fatalf("memory of %s: %v", t.s.name, err)
 	}
 	bytes := float64(proto.Size(&pb.PutRequest{Key: t.s.key(0), Value: t.s.value})) * float64(t.size.keys)

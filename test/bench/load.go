@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -205,6 +206,8 @@ func (s sample) addLatencies(all []time.Duration) {
 	s[p50], s[p99] = all[len(all)/2].Seconds(), all[len(all)*99/100].Seconds()
 }
 
+var errBacklog = errors.New("not sent: 20 s of earlier requests are still waiting")
+
 // paced makes calls at a fixed rate, whether earlier ones were answered or not, from so many goroutines, until ctx ends.
 // A latency counts from when the call was due: a server that stands still is charged for what it kept waiting.
 func (t *turn) paced(ctx context.Context, perSecond, workers int, do func(ctx context.Context, worker, n int) error) *tally {
@@ -250,8 +253,10 @@ send:
 		}
 		select {
 		case queue <- due{n, at}:
-		case <-ctx.Done():
-			break send
+		default:
+			mu.Lock()
+			all.count(0, errBacklog)
+			mu.Unlock()
 		}
 	}
 	close(queue)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -38,7 +39,10 @@ func (b *bench) describe() machine {
 		m.Kernel = unix.ByteSliceToString(name.Sysname[:]) + " " + unix.ByteSliceToString(name.Release[:])
 	}
 	m.QuorumKV = b.version(quorumKV, "quorumkv Version: ", "--version")
-	m.Etcd = b.version(etcd, "etcd Version: ", "--version")
+	m.Etcd = "not measured"
+	if slices.Contains(b.systems, etcd) {
+		m.Etcd = b.version(etcd, "etcd Version: ", "--version")
+	}
 	return m
 }
 

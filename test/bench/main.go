@@ -43,6 +43,7 @@ type options struct {
 }
 
 func main() {
+	runJobIfChild()
 	o, err := parse(os.Args[1:])
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "bench: %v\n", err)

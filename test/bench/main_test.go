@@ -6,6 +6,11 @@ import (
 	"time"
 )
 
+func TestMain(m *testing.M) {
+	runJobIfChild()
+	m.Run()
+}
+
 func TestParse(t *testing.T) {
 	o, err := parse([]string{"-rows=put-1,restart", "-rounds=7", "-duration=9s"})
 	if err != nil || !slices.Equal(o.rows, []string{"put-1", "restart"}) || o.size.rounds != 7 || o.size.duration != 9*time.Second {

@@ -34,7 +34,7 @@ func manyKeysRow(t *turn) sample {
 	found := sample{}
 	for part := range podParts {
 		begin, cpu := time.Now(), t.s.cpu()
-		t.writePods(part*t.size.large, (part+1)*t.size.large)
+		t.writeKeys(podKey, part*t.size.large, (part+1)*t.size.large, make([]byte, podValueBytes), 0)
 		found[lastPart], found[lastCPU] = time.Since(begin).Seconds(), (t.s.cpu() - cpu).Seconds()
 		if part == 0 {
 			found[firstPart], found[firstCPU] = found[lastPart], found[lastCPU]
@@ -57,17 +57,16 @@ func manyKeysRow(t *turn) sample {
 // podKey has 39 bytes. Neighbours lie in different namespaces.
 func podKey(i int) []byte { return fmt.Appendf(nil, podsPrefix+"ns-%03d/pod-%013d", i%100, i) }
 
-// writePods creates the keys from..to-1.
-func (t *turn) writePods(from, to int) {
+// writeKeys creates the keys from..to-1 in large transactions, with a lease unless it is 0.
+func (t *turn) writeKeys(key func(int) []byte, from, to int, value []byte, lease int64) {
 	var taken atomic.Int64
 	next := func() int { return from + int(taken.Add(podsAtOnce)) - podsAtOnce }
-	value := make([]byte, podValueBytes)
 	var clients sync.WaitGroup
 	var failed once
 	for _, conn := range t.s.pool(podClients) {
 		clients.Go(func() {
 			for first := next(); first < to && failed.get() == nil; first = next() {
-				failed.set(insist(t.ctx, conn, txnMethod, putsOf(podKey, first, min(first+podsAtOnce, to), value)))
+				failed.set(insist(t.ctx, conn, txnMethod, putsOf(key, first, min(first+podsAtOnce, to), value, lease)))
 			}
 		})
 	}

@@ -36,6 +36,8 @@ type size struct {
 	// errors is the share of calls that may fail before a measurement does.
 	errors float64
 	once   bool // rows that have more rounds than others have as many
+
+	isolation isolationSize
 }
 
 func (z size) clients(n int) int { return min(n, z.most) }
@@ -44,6 +46,9 @@ func (z size) clients(n int) int { return min(n, z.most) }
 var fullSize = size{
 	duration: 3 * time.Second, rounds: 5, value: 256, keys: 10_000, most: 5000, large: 1_000_000, missed: 500_000,
 	watchers: 1000, watchedPuts: 5000, compactedPuts: 1000, leases: 10_000, idle: 10_000, settle: 2 * time.Second, errors: 0.01,
+	isolation: isolationSize{
+		values: 50_000, smallWrites: 650, largeWrites: 300, reads: 200, listers: 20, listed: 10_000,
+	},
 }
 
 func quickSize() size {
@@ -247,6 +252,19 @@ var rows = []row{
 	{name: "watch-idle", what: "memory of 10,000 idle watchers on one node", fresh: true, nodes: 1,
 		measure: idleWatchersRow, lines: []line{
 			lower("memory of an idle watcher, 10,000 on one node", bytesEach, inBytes, 0),
+		}},
+	{name: "noisy-lists", what: "the base load beside 20 clients that list 60 MB at a time", fresh: true, most: largeRounds,
+		measure: isolated(listsRow), lines: []line{
+			lower("base load alone: p99 of small writes", aloneWriteP99, seconds, 0),
+			lower("the same: p99 of reads", aloneReadP99, seconds, 0),
+			lower("20 clients list 60 MB at a time: p99 of small writes", smallWriteP99, seconds, 0),
+			lower("the same: p99 of reads", readP99, seconds, 0),
+			{work: "the same: p99 of small writes, divided by p99 alone", figure: writeSlowdown, unit: times, own: 3, small: true},
+			{work: "the same: p99 of reads, divided by p99 alone", figure: readSlowdown, unit: times, own: 3, small: true},
+			{work: "the same: MB/s listed", figure: megabytes, unit: plain},
+			lower("the same: peak memory, all members", memoryPeak, inBytes, 0),
+			lower("the same: failed lists", heavyErrors, plain, 0),
+			lower("the same: failed requests of the base load", errorCount, plain, 0),
 		}},
 }
 

@@ -27,6 +27,9 @@ func tinySize() size {
 		watchers: 20, watchedPuts: 100, compactedPuts: 200, leases: 50, idle: 50,
 		settle: 100 * time.Millisecond, once: true,
 		errors: 0.5, // leaders may change on a busy machine, and there are few calls
+		isolation: isolationSize{
+			values: 200, smallWrites: 65, largeWrites: 30, reads: 20, listers: 3, listed: 40,
+		},
 	}
 }
 
@@ -71,7 +74,7 @@ func checkSample(t *testing.T, where string, r row, s sample) {
 	t.Helper()
 	for _, l := range r.lines {
 		// Memory may shrink while idle watchers come: they are few here. So may what the clock of processors sees.
-		if v, ok := s[l.figure]; !ok || v <= 0 && l.figure != bytesEach && l.figure != serverCPU {
+		if v, ok := s[l.figure]; !ok || v <= 0 && l.figure != bytesEach && l.figure != serverCPU && l.figure != errorCount && l.figure != heavyErrors {
 			t.Errorf("%s: %s is %v, there: %v", where, l.figure, v, ok)
 		}
 	}

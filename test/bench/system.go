@@ -46,6 +46,8 @@ type system struct {
 	keys   int       // how many keys have been filled in, 0..keys-1
 	beyond int       // puts to keys that were there, by overwrite
 	leases []encoded // requests to renew them
+
+	baseFilled bool // the values of the base load are stored
 }
 
 // program finds or builds what a system runs.
@@ -222,14 +224,14 @@ func (s *system) putAll(from, to int) (method string, request encoded) {
 	if to-from == 1 {
 		return putMethod, s.put(s.key(from))
 	}
-	return txnMethod, putsOf(s.key, from, to, s.value)
+	return txnMethod, putsOf(s.key, from, to, s.value, 0)
 }
 
-// putsOf is a transaction that puts to keys from..to-1.
-func putsOf(key func(int) []byte, from, to int, value []byte) encoded {
+// putsOf is a transaction that puts to keys from..to-1, with a lease unless it is 0.
+func putsOf(key func(int) []byte, from, to int, value []byte, lease int64) encoded {
 	txn := &pb.TxnRequest{}
 	for k := from; k < to; k++ {
-		put := &pb.PutRequest{Key: key(k), Value: value}
+		put := &pb.PutRequest{Key: key(k), Value: value, Lease: lease}
 		txn.Success = append(txn.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}})
 	}
 	return encode(txn)

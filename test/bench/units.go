@@ -64,4 +64,7 @@ var unitOf = map[string]unit{
 	leaderPut: seconds, followerPut: seconds, leaderRange: seconds, followerRange: seconds,
 	openRate: perSecond, usersRate: times, rateAfter: times,
 	firstPart: seconds, lastPart: seconds, firstCPU: cpuSeconds, lastCPU: cpuSeconds, countTime: seconds, pageTime: seconds,
+	smallWriteP99: seconds, largeWriteP99: seconds, readP99: seconds, aloneWriteP99: seconds, aloneReadP99: seconds,
+	writeSlowdown: times, readSlowdown: times, totalCPU: cpuSeconds, heavyTime: seconds,
+	elections: plain, membersDown: plain, failedRuns: plain, heavyErrors: plain,
 }
