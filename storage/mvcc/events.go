@@ -27,7 +27,7 @@ func (v *View) Events(from int64, atMost int) (events []Event, next int64, err e
 	case from > v.revision:
 		return nil, from, nil
 	case v.Recent(from):
-		events = v.recentEvents(from, atMost)
+		events = unpack(v.recentEvents(from, atMost))
 	case from < v.compact:
 		return nil, from, ErrCompacted
 	default:

@@ -20,8 +20,8 @@ type Sealed struct {
 	revision, compact, finished int64
 	fileRows                    int64
 	// What the store takes back if the flush comes to nothing.
-	rowBytes, deleteBytes int
-	metaDirty             bool
+	rowCount, rowBytes, deleteBytes int
+	metaDirty                       bool
 	// block is memory for the rows as they are stored, the store's from flush to flush while it is busy.
 	block []byte
 }
@@ -34,7 +34,7 @@ func (s *Store) FreshBytes() int { return s.freshBytes + s.freshDeleteBytes }
 
 // FreshOps is the number of changes that the next Seal takes.
 func (s *Store) FreshOps() int {
-	n := len(s.overlay) - s.sealed + len(s.deletes) - s.sealedDeletes
+	n := s.freshRows + len(s.deletes) - s.sealedDeletes
 	if n == 0 && s.metaDirty {
 		return 1
 	}
@@ -52,12 +52,14 @@ func (s *Store) Seal() *Sealed {
 		revision:    s.revision,
 		compact:     s.compact,
 		finished:    s.finished,
+		rowCount:    s.freshRows,
 		rowBytes:    s.freshBytes,
 		deleteBytes: s.freshDeleteBytes,
 		metaDirty:   s.metaDirty,
 		block:       s.block,
 	}
-	f.fileRows = s.rows + int64(len(f.rows)-len(f.deletes))
+	f.fileRows = s.rows + int64(f.rowCount-len(f.deletes))
+	s.freshRows = 0
 	s.sealed, s.freshBytes = len(s.overlay), 0
 	s.sealedDeletes, s.freshDeleteBytes = len(s.deletes), 0
 	s.metaDirty = false
@@ -67,11 +69,21 @@ func (s *Store) Seal() *Sealed {
 
 // AddTo adds the changes to a batch. What it adds is valid until Flushed or NotFlushed.
 func (f *Sealed) AddTo(b *backend.Batch) {
-	block := slices.Grow(f.block[:0], f.rowBytes+f.deleteBytes)
+	size := f.rowBytes + f.deleteBytes
+	for i := range f.rows {
+		if p := f.rows[i].packed; p != nil {
+			size -= p.rowBytes
+		}
+	}
+	block := slices.Grow(f.block[:0], size)
 	f.block = block
 	cut := func(from int) []byte { return block[from:len(block):len(block)] }
 	for i := range f.rows {
 		e := &f.rows[i]
+		if e.packed != nil {
+			b.PutAll(backend.Key, e.packedRows, e.rows(), e.rowBytes())
+			continue
+		}
 		from := len(block)
 		block = appendRevisionKey(block, e.Rev, e.Delete)
 		key := cut(from)
@@ -109,7 +121,7 @@ func (s *Store) Flushed() {
 	f := s.endFlush()
 	s.rows = f.fileRows
 	s.flushed = s.sealed
-	s.deletes, s.sealedDeletes = append(s.deletes[:0], s.deletes[s.sealedDeletes:]...), 0
+	s.deletes, s.sealedDeletes = append([]deletedRow(nil), s.deletes[s.sealedDeletes:]...), 0
 	s.trim()
 }
 
@@ -117,6 +129,7 @@ func (s *Store) Flushed() {
 func (s *Store) NotFlushed() {
 	f := s.endFlush()
 	s.sealed, s.freshBytes = s.flushed, s.freshBytes+f.rowBytes
+	s.freshRows += f.rowCount
 	s.sealedDeletes, s.freshDeleteBytes = 0, s.freshDeleteBytes+f.deleteBytes
 	s.metaDirty = s.metaDirty || f.metaDirty
 }
@@ -133,15 +146,16 @@ func (s *Store) endFlush() *Sealed {
 
 // trim drops the oldest flushed rows from an overlay that has grown too large. Views may hold the old one.
 func (s *Store) trim() {
-	if len(s.overlay) <= 2*s.recent.Rows && s.overlayBytes <= 2*s.recent.Bytes {
+	if s.overlayRows <= 2*s.recent.Rows && s.overlayBytes <= 2*s.recent.Bytes {
 		return
 	}
 	cut, size := 0, s.overlayBytes
-	for cut < s.flushed && (len(s.overlay)-cut > s.recent.Rows || size > s.recent.Bytes) {
+	for cut < s.flushed && (s.overlayRows > s.recent.Rows || size > s.recent.Bytes) {
 		// A whole revision goes or stays.
 		rev := s.overlay[cut].Rev.Main
 		for ; cut < s.flushed && s.overlay[cut].Rev.Main == rev; cut++ {
 			size -= s.overlay[cut].rowBytes()
+			s.overlayRows -= s.overlay[cut].rows()
 		}
 		s.base = rev
 	}

@@ -43,8 +43,7 @@ func (v *View) HashKV(rev int64) (HashKV, error) {
 		}
 		return HashKV{}, err
 	}
-	for i := range v.overlay {
-		e := &v.overlay[i]
+	for e := range each(v.overlay) {
 		if e.Rev.Main > rev {
 			break
 		}

@@ -95,16 +95,16 @@ func (x *index) supersede(was *item, by Revision) (older int64) {
 	return x.past.push(by.Main, was.newest, was.older)
 }
 
-// bury lets a key that has a pair now end with a tombstone.
-func (x *index) bury(key string, was item, w row) {
-	it := item{newest: w, older: x.supersede(&was, w.revision())}
-	x.live.remove(key)
-	x.putDead(key, it)
-}
-
-// putDead adds a key that is only history.
-func (x *index) putDead(key string, it item) {
-	x.dead.put(key, func(*item) item { return it })
+// bury moves a run of live keys to the dead ones. tombstone returns the row that ends the history of each.
+func (x *index) bury(r leafRun, tombstone func(e entry) row) {
+	items := make([]item, 0, maxEntries)
+	for i := r.from; i < r.to; i++ {
+		e := r.leaf.entry(i)
+		w := tombstone(e)
+		items = append(items, item{newest: w, older: x.supersede(e.it, w.revision())})
+	}
+	x.dead.addRun(r, items)
+	x.live.removeRun(r)
 }
 
 // span is a range of keys.

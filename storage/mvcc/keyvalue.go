@@ -90,8 +90,13 @@ func decodeAnyKeyValue(b []byte, kv *mvccpb.KeyValue) error {
 	return nil
 }
 
-// rowBytes is the size of an event's row: key and stored value.
-func (e *Event) rowBytes() int { return revisionKeyBytes(e.Delete) + rowValueSize(e) }
+// rowBytes is the size of an event's row, key and stored value, or of all rows of a packed element of the overlay.
+func (e *Event) rowBytes() int {
+	if e.packed != nil {
+		return e.packed.rowBytes
+	}
+	return revisionKeyBytes(e.Delete) + rowValueSize(e)
+}
 
 // rowValueSize is the length of what appendRowValue appends.
 func rowValueSize(e *Event) int {
@@ -109,6 +114,11 @@ func appendRowValue(b []byte, rowKey []byte, e *Event) []byte {
 	} else {
 		b = AppendKeyValue(b, e.KV)
 	}
+	return appendChecksum(b, rowKey, start)
+}
+
+// appendChecksum ends the value of a row, which begins at a position of b.
+func appendChecksum(b, rowKey []byte, start int) []byte {
 	sum := rowChecksum(rowKey, b[start:])
 	b = append(b, tagChecksum)
 	return binary.LittleEndian.AppendUint32(b, sum)

@@ -46,15 +46,3 @@ type RangeResult struct {
 	// Count is the number of keys in the range, whatever the limit.
 	Count int
 }
-
-// Event is one change: one row of the store.
-type Event struct {
-	Rev Revision
-	// KV is the pair put; of a deleted one it holds the key and the revision of the deletion. It is shared and must not be
-	// modified.
-	KV     *mvccpb.KeyValue
-	Delete bool
-	// PrevLease is the lease of the pair that this change replaced or deleted, 0 for none. It is known only to who makes
-	// the change: no row holds it.
-	PrevLease int64
-}

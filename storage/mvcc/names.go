@@ -56,12 +56,12 @@ func (s *names) insert(i int, name string) {
 	}
 }
 
-// remove takes a name out. The memory must be nobody else's.
-func (s *names) remove(i int) {
-	size := uint32(len(s.at(i)))
-	end := s.ends[i]
+// remove takes count names out, from a position on. The memory must be nobody else's.
+func (s *names) remove(i, count int) {
+	end := s.ends[i+count-1]
+	size := end - s.ends[i] + uint32(len(s.at(i)))
 	s.text = append(s.text[:end-size], s.text[end:]...)
-	s.ends = slices.Delete(s.ends, i, i+1)
+	s.ends = slices.Delete(s.ends, i, i+count)
 	for ; i < len(s.ends); i++ {
 		s.ends[i] -= size
 	}

@@ -82,15 +82,8 @@ func (t *tree) len() int {
 
 // get returns a key's entry, whose history is nil if there is none.
 func (t *tree) get(key string) entry {
-	n := t.root
-	if n == nil {
-		return entry{}
-	}
-	for !n.leaf() {
-		n = n.children[n.child(key)]
-	}
-	if i, found := n.names.search(key); found {
-		return n.entry(i)
+	if r := t.runOf(key); r.len() > 0 {
+		return r.leaf.entry(r.from)
 	}
 	return entry{}
 }
@@ -117,7 +110,11 @@ func (t *tree) put(key string, next func(was *item) item) {
 	if t.root == nil {
 		t.root = &node{generation: t.generation}
 	}
-	n, p := t.putIn(t.root, key, next)
+	t.setRoot(t.putIn(t.root, key, next))
+}
+
+// setRoot makes n the root, or a new node above n and the part that was split off it.
+func (t *tree) setRoot(n *node, p parted) {
 	t.root = n
 	if p.right != nil {
 		t.root = &node{generation: t.generation, children: []*node{n, p.right}}
@@ -233,11 +230,12 @@ func insertName(n *node, i int, name string) {
 	n.names.insert(i, name)
 }
 
-func removeName(n *node, i int) {
+// removeNames removes count names, from a position on, from a node that may be changed.
+func removeNames(n *node, i, count int) {
 	if n.borrowed {
 		n.names, n.borrowed = someNames(&n.names, 0, n.names.len()), false
 	}
-	n.names.remove(i)
+	n.names.remove(i, count)
 }
 
 // someNames copies names from one position up to another.
@@ -254,34 +252,35 @@ func someNames(s *names, from, to int) names {
 
 // remove removes a key. It reports whether it was there.
 func (t *tree) remove(key string) bool {
-	if t.get(key).it == nil {
-		return false
+	r := t.runOf(key)
+	if r.len() > 0 {
+		t.removeRun(r)
 	}
-	t.root = t.own(t.root)
-	t.removeIn(t.root, key)
-	if n := t.root; n.names.len() == 0 {
-		t.root = nil
-		if !n.leaf() {
-			t.root = n.children[0]
-		}
-	}
-	return true
+	return r.len() > 0
 }
 
-// removeIn removes a key that is in n or below it; n may be changed.
-func (t *tree) removeIn(n *node, key string) {
-	n.count--
+// removeIn removes a key that is in n or below it, and the count-1 keys that follow it in its leaf; n may be changed.
+func (t *tree) removeIn(n *node, key string, count int) {
+	n.count -= count
 	if n.leaf() {
+		if n.count == 0 {
+			*n = node{generation: n.generation}
+			return
+		}
 		i, _ := n.names.search(key)
-		removeName(n, i)
+		removeNames(n, i, count)
 		n.unshare(0)
-		n.items = slices.Delete(n.items, i, i+1)
+		n.items = slices.Delete(n.items, i, i+count)
 		return
 	}
 	i := n.child(key)
 	n.children[i] = t.own(n.children[i])
-	t.removeIn(n.children[i], key)
-	if n.children[i].names.len() < minEntries {
+	t.removeIn(n.children[i], key, count)
+	switch {
+	case n.children[i].count == 0:
+		removeNames(n, max(i-1, 0), 1)
+		n.children = slices.Delete(n.children, i, i+1)
+	case n.children[i].names.len() < minEntries:
 		t.refill(n, max(i, 1))
 	}
 }
@@ -303,7 +302,7 @@ func (t *tree) refill(n *node, i int) {
 	left.names, left.borrowed = all, false
 	left.items = append(left.items, right.items...)
 	left.children = append(left.children, right.children...)
-	removeName(n, i-1)
+	removeNames(n, i-1, 1)
 	if all.len() <= maxEntries {
 		left.recount()
 		fit(left)

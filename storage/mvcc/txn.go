@@ -1,6 +1,8 @@
 package mvcc
 
 import (
+	"slices"
+
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/quorumkv/quorumkv/internal/invariant"
@@ -11,9 +13,10 @@ import (
 type WriteTxn struct {
 	s     *Store
 	first int // of its changes, in the overlay
-	// tombstones are what it deleted. They become garbage one revision later than what they supersede, so they are queued
-	// at the end.
-	tombstones []deletedKey
+	// changes and deletions count rows. An element of the overlay may stand for many.
+	changes, deletions int
+	// packing takes the next deletion. It is the last element of the overlay, or nil.
+	packing *packedDeletions
 }
 
 type deletedKey struct {
@@ -29,13 +32,13 @@ func (s *Store) Begin() *WriteTxn {
 }
 
 // Changed reports whether the command changed anything yet.
-func (t *WriteTxn) Changed() bool { return len(t.s.overlay) > t.first }
+func (t *WriteTxn) Changed() bool { return t.changes > 0 }
 
-// Changes returns the changes so far, in order. They must not be modified.
-func (t *WriteTxn) Changes() []Event {
-	n := len(t.s.overlay)
-	return t.s.overlay[t.first:n:n]
-}
+// Changes returns the changes so far, in order. They must not be modified. Unlike EachChange, it may allocate for every deletion.
+func (t *WriteTxn) Changes() []Event { return unpack(slices.Clip(t.s.overlay[t.first:])) }
+
+// EachChange yields the changes so far, in order. An event must not be modified, and is valid only until the next one.
+func (t *WriteTxn) EachChange(yield func(*Event) bool) { each(t.s.overlay[t.first:])(yield) }
 
 // Revision is the revision that the command sees: one more than the store's once it changed something.
 func (t *WriteTxn) Revision() int64 {
@@ -57,7 +60,7 @@ func (t *WriteTxn) Range(key, end []byte, o RangeOptions) (RangeResult, error) {
 
 // next is the revision of the next change.
 func (t *WriteTxn) next() Revision {
-	return Revision{Main: t.s.revision + 1, Sub: int64(len(t.s.overlay) - t.first)}
+	return Revision{Main: t.s.revision + 1, Sub: int64(t.changes)}
 }
 
 // Put sets a key. The slices are kept, not copied: they must never change again.
@@ -85,51 +88,63 @@ func (t *WriteTxn) Put(key, value []byte, lease int64) {
 	})
 }
 
-// doomedKey is a key that is about to be deleted, and its history: the index changes with each.
-type doomedKey struct {
-	key []byte
-	was item
-}
-
 // DeleteRange deletes all keys of a range (see Reader) and returns how many there were.
 func (t *WriteTxn) DeleteRange(key, end []byte) int {
-	s := t.s
-	var doomed []doomedKey
-	doom := func(e entry) bool {
-		doomed = append(doomed, doomedKey{[]byte(e.key), *e.it})
-		return true
-	}
+	x, before := &t.s.index, t.deletions
 	if len(end) == 0 {
-		if e := s.index.live.get(alias(key)); e.it != nil {
-			doom(e)
+		if r := x.live.runOf(alias(key)); r.len() > 0 {
+			x.bury(r, t.recordDeletion)
 		}
-	} else {
-		s.index.ascendLive(newSpan(key, end), doom)
+		return t.deletions - before
 	}
-	for _, d := range doomed {
-		rev := t.next()
-		s.shape = rev.Main
-		w := t.record(Event{
-			Rev:       rev,
-			KV:        &mvccpb.KeyValue{Key: d.key, ModRevision: rev.Main},
-			Delete:    true,
-			PrevLease: d.was.lease,
-		})
-		t.tombstones = append(t.tombstones, deletedKey{key: alias(d.key), row: w})
-		s.index.bury(alias(d.key), d.was, w)
+	s := newSpan(key, end)
+	for r := x.live.firstRun(s); r.len() > 0; r = x.live.firstRun(s) {
+		x.bury(r, t.recordDeletion)
 	}
-	return len(doomed)
+	return t.deletions - before
+}
+
+// recordDeletion appends the deletion of a live key to the overlay.
+func (t *WriteTxn) recordDeletion(live entry) row {
+	s, rev := t.s, t.next()
+	s.shape = rev.Main
+	t.deletions++
+	if t.changes < min(unpackedChanges, s.recent.Rows) {
+		kv := &mvccpb.KeyValue{Key: []byte(live.key), ModRevision: rev.Main}
+		return t.record(Event{Rev: rev, KV: kv, Delete: true, PrevLease: live.it.lease})
+	}
+	if t.packing == nil || !t.packing.fits(live.key) {
+		t.endPacking()
+		t.packing = &packedDeletions{block: make([]byte, 0, packBytes)}
+		s.overlay = append(s.overlay, Event{Rev: rev, Delete: true, packed: t.packing})
+	}
+	return t.count(rev, t.packing.add(rev, live.key, live.it.lease), true)
+}
+
+func (t *WriteTxn) endPacking() {
+	if t.packing != nil {
+		t.packing.shrink()
+		t.packing = nil
+	}
 }
 
 // record appends a change to the overlay.
 func (t *WriteTxn) record(e Event) row {
+	t.endPacking()
+	t.s.overlay = append(t.s.overlay, e)
+	return t.count(e.Rev, e.rowBytes(), e.Delete)
+}
+
+// count accounts for a new row of the overlay.
+func (t *WriteTxn) count(rev Revision, size int, tombstone bool) row {
 	s := t.s
-	w := newRow(e.Rev, e.rowBytes(), e.Delete)
-	s.overlay = append(s.overlay, e)
-	s.overlayBytes += w.bytes()
-	s.freshBytes += w.bytes()
-	s.bytes += int64(w.bytes())
-	return w
+	t.changes++
+	s.overlayRows++
+	s.freshRows++
+	s.overlayBytes += size
+	s.freshBytes += size
+	s.bytes += int64(size)
+	return newRow(rev, size, tombstone)
 }
 
 // End closes the command. What it changed becomes part of the next View.
@@ -141,8 +156,21 @@ func (t *WriteTxn) End() {
 		return
 	}
 	s.revision++
-	for _, d := range t.tombstones {
-		s.index.past.pushDeleted(s.revision+1, d)
-	}
 	s.view = nil
+	if t.deletions > 0 {
+		t.queueTombstones()
+	}
+}
+
+// queueTombstones lists the deletions for compaction. They become garbage one revision later than what they supersede, so they come last.
+func (t *WriteTxn) queueTombstones() {
+	s := t.s
+	t.endPacking()
+	s.index.past.deleted = slices.Grow(s.index.past.deleted, t.deletions)
+	for e := range t.EachChange {
+		if e.Delete {
+			d := deletedKey{key: alias(e.KV.Key), row: newRow(e.Rev, e.rowBytes(), true)}
+			s.index.past.pushDeleted(s.revision+1, d)
+		}
+	}
 }

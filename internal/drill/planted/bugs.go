@@ -191,8 +191,9 @@ var bugs = []Bug{
 			},
 			{
 				File: "storage/mvcc/txn.go",
-				Old:  "		s.index.bury(alias(d.key), d.was, w)\n",
-				New:  "		if !s.Hurried {\n			s.index.bury(alias(d.key), d.was, w)\n		}\n",
+				Old:  "	x, before := &t.s.index, t.deletions\n",
+				New: "	x, before := &t.s.index, t.deletions\n	if t.s.Hurried {\n		live, dead := x.live.copy(), x.dead.copy()\n" +
+					"		defer func() { live.generation, dead.generation = x.live.generation, x.dead.generation; x.live, x.dead = live, dead }()\n	}\n",
 			},
 			{
 				File: "storage/apply/machine.go",
