@@ -107,7 +107,7 @@ func (m *Machine) judge(r *pb.InternalRaftRequest) error {
 		return nil
 	}
 	for _, id := range d.leases {
-		if !m.leases.writable(id, users, user) {
+		if allowed, _ := m.LeaseAccess(id, user, true); !allowed {
 			return ErrPermissionDenied
 		}
 	}

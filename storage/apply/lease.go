@@ -61,7 +61,6 @@ func (m *Machine) leaseRevoke(req *pb.LeaseRevokeRequest, want bool) (Response, 
 	}
 	m.finish(w)
 	m.leases.Revoke(id)
-	delete(m.leases.notes, id)
 	m.history.revoke(id)
 	m.leaseChanges = append(m.leaseChanges, LeaseChange{Index: m.index + 1, Lease: lease.Lease{ID: id}, Revoked: true})
 	resp := Response{Revision: m.kv.Revision()}
@@ -90,7 +89,7 @@ func leaseMissing(leases *lease.Set, req *pb.PutRequest) bool {
 
 // attach updates which keys the leases hold: a pair that is replaced or deleted leaves its lease, and a new pair joins the lease
 // that it names.
-func (p *leasePart) attach(changes []mvcc.Event, users *auth.State) {
+func (p *leasePart) attach(changes []mvcc.Event, _ *auth.State) {
 	for i := range changes {
 		e := &changes[i]
 		joins := int64(0)
@@ -105,7 +104,6 @@ func (p *leasePart) attach(changes []mvcc.Event, users *auth.State) {
 		}
 		if joins != 0 {
 			p.Attach(joins, string(e.KV.Key))
-			p.joined(joins, e.KV.Key, users)
 		}
 	}
 }
@@ -123,9 +121,9 @@ func (p *leasePart) attachAll(kv *mvcc.Store) (err error) {
 // leasePart has the leases. Their keys are not stored: attachAll finds them.
 type leasePart struct {
 	*lease.Set
-	hidden
-	notes map[int64][]leaseNote
 }
+
+func (p *leasePart) show(v *View) { v.Leases = p.View() }
 
 func (p *leasePart) reset([]Member) {}
 

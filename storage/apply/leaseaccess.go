@@ -1,79 +1,44 @@
 package apply
 
 import (
-	"slices"
-
 	"github.com/quorumkv/quorumkv/storage/auth"
+	"github.com/quorumkv/quorumkv/storage/lease"
 )
 
-// LeaseAccess tells whether a user may read or, if write is set, write all keys of a lease. found is false when there is no such lease.
+// LeaseAccess reports whether a user may read or, if write is set, write all keys of a lease. found is false when there is no such lease.
 func (m *Machine) LeaseAccess(id int64, user string, write bool) (allowed, found bool) {
-	users := m.auth.get().State
-	if found = m.leases.Has(id); !found || !users.Enabled {
-		return true, found
-	}
-	if write {
-		return m.leases.writable(id, users, user), true
-	}
-	return users.Allows(user, auth.Needs{Read: m.leases.ranges(id)}), true
+	keys, found := m.leases.Held(id)
+	return allowsKeys(m.auth.get().State, user, write, keys), found
 }
 
-// leaseNote says that a user may write all keys of a lease at an auth revision. Keys that come later are checked one by one, so that a lease
-// with many keys is not gone over at each put or renewal. Notes never have an effect on what is decided, and are nowhere else than in memory.
-type leaseNote struct {
-	user     string
-	revision uint64
+// LeaseAccess is [Machine.LeaseAccess] for the state of the view.
+func (v *View) LeaseAccess(id int64, user string, write bool) (allowed, found bool) {
+	keys, found := v.Leases.Held(id)
+	return allowsKeys(v.Auth, user, write, keys), found
 }
 
-// mostNotes is how many users of a lease are remembered.
-const mostNotes = 4
+func allowsKeys(users *auth.State, user string, write bool, keys lease.Keys) bool {
+	return users.Allows(user, forRoot) || coversKeys(keys, 0, keys.Len(), func(r auth.Range) bool {
+		if write {
+			return users.Allows(user, auth.Needs{Write: []auth.Range{r}})
+		}
+		return users.Allows(user, auth.Needs{Read: []auth.Range{r}})
+	})
+}
 
-// writable tells whether a user may write all keys of a lease.
-func (p *leasePart) writable(id int64, users *auth.State, user string) bool {
-	note := leaseNote{user, users.Revision}
-	if users.Allows(user, forRoot) || slices.Contains(p.notes[id], note) {
+// coversKeys reports whether the keys at the positions [from, to) are all permitted. It checks the range from the first key to the last,
+// and bisects only a range that is not permitted as a whole. The number of checks therefore grows with the number of permissions that
+// the keys fall under, and only logarithmically with the number of keys.
+func coversKeys(keys lease.Keys, from, to int, permitted func(auth.Range) bool) bool {
+	switch to - from {
+	case 0:
+		return true
+	case 1:
+		return permitted(auth.Range{Key: []byte(keys.At(from))})
+	}
+	if permitted(auth.Range{Key: []byte(keys.At(from)), End: append([]byte(keys.At(to-1)), 0)}) {
 		return true
 	}
-	if !users.Allows(user, auth.Needs{Write: p.ranges(id)}) {
-		return false
-	}
-	if p.Has(id) {
-		p.keepNotes(id, func(n leaseNote) bool { return n.revision == note.revision })
-		if len(p.notes[id]) == mostNotes {
-			p.notes[id] = p.notes[id][1:]
-		}
-		if p.notes == nil {
-			p.notes = map[int64][]leaseNote{}
-		}
-		p.notes[id] = append(p.notes[id], note)
-	}
-	return true
-}
-
-// ranges returns the keys of a lease. One that does not exist has none.
-func (p *leasePart) ranges(id int64) []auth.Range {
-	keys, _ := p.Keys(id)
-	ranges := make([]auth.Range, len(keys))
-	for i, key := range keys {
-		ranges[i].Key = []byte(key)
-	}
-	return ranges
-}
-
-// joined holds a key that a lease has got against those who could write all others.
-func (p *leasePart) joined(id int64, key []byte, users *auth.State) {
-	needs := auth.Needs{Write: []auth.Range{{Key: key}}}
-	p.keepNotes(id, func(n leaseNote) bool { return n.revision == users.Revision && users.Allows(n.user, needs) })
-}
-
-func (p *leasePart) keepNotes(id int64, keep func(leaseNote) bool) {
-	notes := p.notes[id]
-	if len(notes) == 0 {
-		return
-	}
-	if notes = slices.DeleteFunc(notes, func(n leaseNote) bool { return !keep(n) }); len(notes) == 0 {
-		delete(p.notes, id)
-		return
-	}
-	p.notes[id] = notes
+	middle := (from + to) / 2
+	return coversKeys(keys, from, middle, permitted) && coversKeys(keys, middle, to, permitted)
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"go.etcd.io/bbolt"
@@ -173,8 +172,8 @@ func TestUsersNeedTheirLevel(t *testing.T) {
 	}
 }
 
-// TestLeaseNotes: a user who may write all keys of a lease is not held against them again, but against each that comes.
-func TestLeaseNotes(t *testing.T) {
+// TestLeaseAccess: attaching a key to a lease, or revoking the lease, takes the permission to write all of its keys.
+func TestLeaseAccess(t *testing.T) {
 	r := withUsers(t)
 	attach := func(user, key string) error {
 		return r.commit(byUser(user, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Lease: 7}}))[0].Err
@@ -183,24 +182,18 @@ func TestLeaseNotes(t *testing.T) {
 	for _, step := range []struct {
 		user, key string
 		want      error
-		noted     string // who needs no further look at the keys
 	}{
-		{"ann", "k3", nil, "ann"},
-		{"ann", "k4", nil, "ann"},
-		{"root", "k31", nil, "ann"}, // root never needs a look
-		{"ben", "k2", nil, "ann ben"},
-		{"ann", "k9", nil, "ann"},                 // which ben may not write
-		{"ben", "k2", ErrPermissionDenied, "ann"}, // so he may not touch the lease
-		{"root", "z", nil, ""},
-		{"ann", "k3", ErrPermissionDenied, ""},
+		{"ann", "k3", nil},
+		{"ann", "k4", nil},
+		{"root", "k31", nil},
+		{"ben", "k2", nil},
+		{"ann", "k9", nil},                 // which ben may not write
+		{"ben", "k2", ErrPermissionDenied}, // so he may not touch the lease
+		{"root", "z", nil},
+		{"ann", "k3", ErrPermissionDenied},
 	} {
-		err := attach(step.user, step.key)
-		var noted []string
-		for _, n := range r.m.leases.notes[7] {
-			noted = append(noted, n.user)
-		}
-		if got := strings.Join(noted, " "); err != step.want || got != step.noted {
-			t.Errorf("%s attaches %s: %v, noted %q; want %v, %q", step.user, step.key, err, got, step.want, step.noted)
+		if err := attach(step.user, step.key); err != step.want {
+			t.Errorf("%s attaches %s: %v; want %v", step.user, step.key, err, step.want)
 		}
 	}
 	for _, ask := range []struct {
@@ -223,8 +216,8 @@ func TestLeaseNotes(t *testing.T) {
 	if err := attach("ann", "k4"); err != ErrPermissionDenied {
 		t.Errorf("ann has lost her permission, and attaches a key: %v", err)
 	}
-	if err := r.commit(byUser("root", revokeOf(7)))[0].Err; err != nil || len(r.m.leases.notes) != 0 {
-		t.Errorf("root ends the lease: %v, notes %v", err, r.m.leases.notes)
+	if err := r.commit(byUser("root", revokeOf(7)))[0].Err; err != nil {
+		t.Errorf("root ends the lease: %v", err)
 	}
 }
 

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"github.com/quorumkv/quorumkv/storage/auth"
+	"github.com/quorumkv/quorumkv/storage/lease"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
 
@@ -20,6 +21,8 @@ type View struct {
 	Roster *Roster
 	// Auth has the users and roles. It is never nil: a cluster without users has [auth.New].
 	Auth *auth.State
+	// Leases has the leases and their keys.
+	Leases *lease.View
 
 	tokenKeys []tokenKey
 

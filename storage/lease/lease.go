@@ -2,6 +2,7 @@
 // hold. When a lease ends is not known here; that is the business of raftnode, which owns the clock.
 //
 // A [Set] belongs to one goroutine, the apply lane. It is deterministic: keys come in byte order, leases in order of ids.
+// Other goroutines read a [View].
 //
 // What is stored are the leases alone. Which keys they hold follows from the pairs of the key space, so it is gathered
 // again at each start ([Set.Attach]) and cannot contradict them.
@@ -23,7 +24,6 @@
 package lease
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/tidwall/btree"
@@ -52,12 +52,18 @@ type Set struct {
 	// sealed many, and then the fresh ones.
 	changes []change
 	sealed  int
+
+	// view is the last snapshot, or nil if the set has changed since. generation grows with each snapshot.
+	view       *View
+	generation uint64
 }
 
-// held is a lease with the keys attached to it; keys is nil as long as there are none.
+// held is a lease with the keys attached to it.
 type held struct {
 	Lease
-	keys map[string]struct{}
+	keys Keys
+	// generation is the set's when this value was created. A value of an older generation may be part of a snapshot, and is immutable.
+	generation uint64
 }
 
 type change struct {
@@ -86,49 +92,87 @@ func (s *Set) All() []Lease {
 
 // Grant adds a lease, which must not exist yet.
 func (s *Set) Grant(l Lease) {
-	_, exists := s.leases.Set(l.ID, &held{Lease: l})
+	_, exists := s.leases.Set(l.ID, &held{Lease: l, generation: s.generation})
 	invariant.Check(!exists, "lease %x is granted twice", l.ID)
+	s.view = nil
 	s.changes = append(s.changes, change{Lease: l})
 }
 
 // Revoke removes a lease, which must exist and hold no key any more.
 func (s *Set) Revoke(id int64) {
+	keys := s.Drop(id)
+	invariant.Check(keys.Len() == 0, "lease %x is revoked and holds %d keys", id, keys.Len())
+}
+
+// Drop removes a lease, which must exist, and returns the keys that were attached to it.
+func (s *Set) Drop(id int64) Keys {
 	h, exists := s.leases.Delete(id)
 	invariant.Check(exists, "lease %x is revoked and does not exist", id)
-	invariant.Check(len(h.keys) == 0, "lease %x is revoked and holds %d keys", id, len(h.keys))
+	s.view = nil
 	s.changes = append(s.changes, change{Lease: h.Lease, revoked: true})
+	return h.keys
+}
+
+// mutable returns a lease that is about to be modified, or nil if it does not exist. It copies a lease that a snapshot shares.
+func (s *Set) mutable(id int64) *held {
+	h, ok := s.leases.Get(id)
+	if !ok {
+		return nil
+	}
+	if h.generation != s.generation {
+		h = &held{Lease: h.Lease, keys: h.keys.clone(), generation: s.generation}
+		s.leases.Set(id, h)
+	}
+	s.view = nil
+	return h
 }
 
 // Attach makes a lease, if there is one of that id, hold a key. It reports whether there is.
 func (s *Set) Attach(id int64, key string) bool {
-	h, ok := s.leases.Get(id)
-	if !ok {
+	h := s.mutable(id)
+	if h == nil {
 		return false
 	}
-	if h.keys == nil {
-		h.keys = map[string]struct{}{}
+	if h.keys.tree == nil {
+		h.keys.tree = &btree.Set[string]{}
 	}
-	h.keys[key] = struct{}{}
+	before := h.keys.Len()
+	if h.keys.tree.Insert(key); h.keys.Len() > before {
+		h.keys.bytes += int64(len(key))
+	}
 	return true
 }
 
 // Detach makes a lease let go of a key.
 func (s *Set) Detach(id int64, key string) {
-	h, ok := s.leases.Get(id)
-	invariant.Check(ok, "key %q is detached from lease %x, which does not exist", key, id)
-	delete(h.keys, key)
-	if len(h.keys) == 0 {
-		h.keys = nil
+	h := s.mutable(id)
+	invariant.Check(h != nil, "key %q is detached from lease %x, which does not exist", key, id)
+	before := h.keys.Len()
+	if before == 0 {
+		return
 	}
+	if h.keys.tree.Delete(key); h.keys.Len() < before {
+		h.keys.bytes -= int64(len(key))
+	}
+	if h.keys.Len() == 0 {
+		h.keys = Keys{}
+	}
+}
+
+// Held returns the keys of a lease without copying them. They are valid until the next Attach or Detach for that lease. ok is false
+// when there is no such lease.
+func (s *Set) Held(id int64) (keys Keys, ok bool) {
+	h, ok := s.leases.Get(id)
+	if !ok {
+		return Keys{}, false
+	}
+	return h.keys, true
 }
 
 // Keys lists the keys of a lease in order. ok is false when there is no such lease.
 func (s *Set) Keys(id int64) (keys []string, ok bool) {
-	h, ok := s.leases.Get(id)
-	if !ok {
-		return nil, false
-	}
-	return slices.Sorted(maps.Keys(h.keys)), true
+	held, ok := s.Held(id)
+	return slices.AppendSeq(slices.Grow(keys, held.Len()), held.All()), ok
 }
 
 // Fresh is the number of changes that the next Seal makes.
