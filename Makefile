@@ -112,6 +112,9 @@ drills: build ## every drill at full length, three nodes, five and over TLS, rep
 	mkdir -p drills
 	cd test && QUORUMKV_DRILLS=$(CURDIR)/drills/$$(date +%Y%m%d-%H%M%S) $(GO) test -count=1 -timeout 60m -v -run 'TestScenarios|TestFiveMembers|TestOverTLS' ./drills
 
+memory-limit: build ## heavy clients against members in cgroups of 512 MiB: four minutes; CASE=large-delete; skipped without cgroups
+	cd test && QUORUMKV_MEMORY_LIMIT=1 $(GO) test -count=1 -timeout 40m -v -run '^TestMemoryLimit$$/$(CASE)' ./memorylimit
+
 drills-docker: build ## split brain in containers, cut by Docker: 45 s; skipped where no engine runs
 	test/drills/docker.sh
 
@@ -177,4 +180,4 @@ bench-paths: ## Go's benchmarks of the hot paths
 clean: ## remove what make made, with the data of make run
 	rm -rf bin cluster.quorumkv
 
-.PHONY: help build run image image-kubeadm dist test check unit unit-once slow-tests sim sim-beside soak zoo e2e compare etcd-tests chart manifests pods kubernetes bench-kubernetes alerts drills drills-docker machines packages race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth bench-paths clean
+.PHONY: help build run image image-kubeadm dist test check unit unit-once slow-tests sim sim-beside soak zoo e2e compare etcd-tests chart manifests pods kubernetes bench-kubernetes alerts drills memory-limit drills-docker machines packages race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth bench-paths clean
