@@ -41,3 +41,15 @@ func (c *callers) of(ctx context.Context) context.Context {
 	of, _ := caller.(context.Context)
 	return of
 }
+
+// connection returns the client connection that a call came from, directly or through the member's own connection. It is nil for the
+// member's own calls and for streams through the gateway.
+func (c *callers) connection(ctx context.Context) *port.Visitor {
+	if v := port.VisitorOf(ctx); v != nil {
+		return v
+	}
+	if caller := c.of(ctx); caller != nil {
+		return port.VisitorOf(caller)
+	}
+	return nil
+}

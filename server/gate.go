@@ -31,16 +31,17 @@ func (a *api) propose(ctx context.Context, r *pb.InternalRaftRequest, m *request
 	return resp, err
 }
 
-// readView answers a read from a linearizable view, or from the local one.
+// readView answers a read from a linearizable view, or from the local one. An expensive read waits for its turn first.
 func readView[T any](
-	ctx context.Context, a *api, serializable bool, m *requestMetrics, read func(*apply.View) (T, error),
+	ctx context.Context, a *api, serializable bool, m *requestMetrics, request any,
+	read func(context.Context, *apply.View) (T, error),
 ) (resp T, err error) {
 	start := time.Now()
 	defer func() { m.observe(start, err) }()
 	v, err := a.view(ctx, serializable)
 	for err == nil {
 		began := time.Now()
-		resp, err = read(v)
+		resp, err = scheduled(ctx, a, v, costOf(v.KV, request), read)
 		if m.read != nil {
 			m.read.observe(began, err)
 		}

@@ -189,9 +189,9 @@ func (a *api) unhealthy(ctx context.Context, serializable bool, excluded []strin
 
 // tryRead reads a key that need not exist.
 func (a *api) tryRead(ctx context.Context, serializable bool) error {
-	_, err := readView(asMember(ctx), a, serializable, &a.metrics.rangeRequest, func(v *apply.View) (*pb.RangeResponse, error) {
-		return apply.Range(v.KV, &pb.RangeRequest{Key: []byte("health"), KeysOnly: true, Limit: 1})
-	})
+	r := &pb.RangeRequest{Key: []byte("health"), KeysOnly: true, Limit: 1}
+	_, err := readView(asMember(ctx), a, serializable, &a.metrics.rangeRequest, r,
+		func(_ context.Context, v *apply.View) (*pb.RangeResponse, error) { return apply.Range(v.KV, r) })
 	return err
 }
 

@@ -58,8 +58,8 @@ func (k *kvServer) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 		resp, err := k.propose(ctx, &pb.InternalRaftRequest{Txn: r}, &k.metrics.txn)
 		return resp.Txn, err
 	}
-	resp, err := readView(ctx, k.api, apply.TxnIsSerializable(r), &k.metrics.readOnlyTxn,
-		func(v *apply.View) (*pb.TxnResponse, error) { return apply.Txn(v.KV, r) })
+	resp, err := readView(ctx, k.api, apply.TxnIsSerializable(r), &k.metrics.readOnlyTxn, r,
+		func(_ context.Context, v *apply.View) (*pb.TxnResponse, error) { return apply.Txn(v.KV, r) })
 	k.metrics.ranges.Add(uint64(len(resp.GetResponses())))
 	return resp, err
 }
@@ -69,8 +69,8 @@ func (k *kvServer) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResp
 		return nil, err
 	}
 	k.metrics.ranges.Add(1)
-	resp, err := readView(ctx, k.api, r.Serializable, &k.metrics.rangeRequest,
-		func(v *apply.View) (*pb.RangeResponse, error) { return apply.Range(v.KV, r) })
+	resp, err := readView(ctx, k.api, r.Serializable, &k.metrics.rangeRequest, r,
+		func(_ context.Context, v *apply.View) (*pb.RangeResponse, error) { return apply.Range(v.KV, r) })
 	if err != nil {
 		return nil, toStatus(err)
 	}

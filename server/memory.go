@@ -1,9 +1,9 @@
 package server
 
 import (
-	"container/list"
 	"context"
 	"fmt"
+	"math"
 	"runtime"
 	"sync"
 	"time"
@@ -15,26 +15,36 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/buffers"
+	"github.com/quorumkv/quorumkv/internal/machine"
+	"github.com/quorumkv/quorumkv/server/internal/admission"
 	"github.com/quorumkv/quorumkv/server/port"
 )
 
-// memory shares out what large answers may take together, so that clients that read slowly, or all ask for the whole store at
-// once, do not end the process. An answer asks once, for all of its size, before it is built: nobody waits for more while
-// holding some. It gives back what the client has taken, piece by piece. Large requests have a memory of their own.
+// memory is the budget that large responses share, so that clients that read slowly, or all ask for the whole store at once, cannot
+// exhaust the process's memory. A response reserves its whole size before it is built, so nothing waits for more while holding some. The
+// reservation shrinks as the client reads. Large requests have a budget of their own.
 //
-// Who finds no room waits for a moment, in turn, and is then refused. Somebody who reads nothing while others wait loses the
-// connection. An answer of more than half the room need not wait for the others: one such at a time passes beside them, so
-// that the whole store can be read however little memory there is.
+// A response that does not fit waits in a fair queue and is refused after a timeout, so the heaviest clients are refused first. A client
+// that reads nothing while others wait loses its connection. Two kinds of response may exceed the budget:
+//
+//   - One response of more than half the budget at a time, if the process has that much memory available. So a store can be read in one
+//     request for as long as it fits.
+//   - A modest response to a client that holds no other reservation, so that heavy clients cannot lock out the rest.
 type memory struct {
 	what     string // answers or requests
 	room     int64
 	patience time.Duration
+	// available is machine.AvailableFor.
+	available func(need int64) int64
 
 	mu       sync.Mutex
-	taken    int64    // by the answers that share the room
-	single   *holding // the one beside them
+	taken    int64    // by the responses that share the budget
+	single   *holding // the oversized response
+	ceiling  int64    // what single and all others may take together
 	holdings map[*holding]struct{}
-	queue    list.List // of *holding, that wait
+	holders  map[*port.Visitor]int // reservations by owner
+	queue    admission.Queue[*holding]
+	queued   int64 // bytes that the queue waits for
 
 	refusals prometheus.Counter
 	callers  callers
@@ -57,10 +67,16 @@ const (
 	standstill = 30 * time.Second
 	// insideCopies is how much more an answer takes that goes to the member itself: most become JSON.
 	insideCopies = 4
+	// A response is modest up to this divisor of the budget, and modest responses may exceed the budget by the second divisor.
+	modestShare    = 32
+	overdraftShare = 8
 )
 
 func newMemory(what string, room int64, r prometheus.Registerer) *memory {
-	m := &memory{what: what, room: room, patience: roomPatience, holdings: map[*holding]struct{}{}}
+	m := &memory{
+		what: what, room: room, patience: roomPatience, available: machine.AvailableFor,
+		holdings: map[*holding]struct{}{}, holders: map[*port.Visitor]int{},
+	}
 	m.refusals = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "quorumkv_" + what + "_refused_total", Help: "Large " + what + " for which there was no memory.",
 	})
@@ -96,18 +112,20 @@ type portion struct {
 type holding struct {
 	memory *memory
 	client *port.Visitor // who has to read it; nil for the member itself, and for a request
+	owner  *port.Visitor // the connection that it is charged to; nil for the member itself
 
 	// Guarded by memory.mu.
-	bytes    int64
-	buffers  int // that are not back
-	entered  chan struct{}
-	written  uint64    // what the client had been sent when it was last looked at
-	standing time.Time // since when that has not changed
+	bytes     int64
+	oversized bool // it was admitted beside the budget
+	buffers   int  // that are not back
+	entered   chan struct{}
+	written   uint64    // what the client had been sent when it was last looked at
+	standing  time.Time // since when that has not changed
 }
 
 var _ mem.BufferPool = (*portion)(nil)
 
-// ask returns room for a large answer to the caller of ctx, or says why there is none.
+// ask reserves memory for a large response to the caller of ctx. The error is a *tooLargeError if waiting would not help.
 func (m *memory) ask(ctx context.Context, bytes int64) (*portion, error) {
 	p := &holding{memory: m, client: port.VisitorOf(ctx), bytes: bytes}
 	caller := m.callers.of(ctx)
@@ -124,25 +142,83 @@ func (m *memory) ask(ctx context.Context, bytes int64) (*portion, error) {
 	return p.lend(), nil
 }
 
-// queueUp returns once there is room for p.
-func (m *memory) queueUp(ctx context.Context, p *holding) error {
-	p.entered = make(chan struct{})
+// tryAsk is ask for a response that can do with less memory. It returns nil at once unless the budget is at most half used.
+func (m *memory) tryAsk(ctx context.Context, bytes int64) *portion {
+	p := &holding{memory: m, client: port.VisitorOf(ctx), owner: port.VisitorOf(ctx), bytes: bytes}
 	m.mu.Lock()
-	place := m.queue.PushBack(p)
+	granted := m.queue.Len() == 0 && m.fits(p, m.room/2)
+	if granted {
+		m.grant(p)
+	}
+	m.mu.Unlock()
+	if !granted {
+		return nil
+	}
+	return p.lend()
+}
+
+// queueUp returns once p has its reservation.
+func (m *memory) queueUp(ctx context.Context, p *holding) error {
+	if p.bytes > machine.HeapLimit() {
+		return m.tooLarge(p.bytes, machine.Available())
+	}
+	p.owner, p.entered = m.callers.connection(ctx), make(chan struct{})
+	m.mu.Lock()
+	place := m.queue.Add(p.owner, p.bytes, p)
+	m.queued += p.bytes
+	if m.mayOverdraw(p) {
+		m.enter(place)
+	}
 	m.admit()
 	m.mu.Unlock()
 	err := m.await(ctx, p)
+	if err == nil && p.oversized {
+		err = m.setCeiling(p)
+	}
 	if err != nil {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if _, in := m.holdings[p]; in {
 			m.remove(p)
 		} else {
-			m.queue.Remove(place)
+			m.dequeue(place)
 		}
 		m.admit() // it may have stood before others that fit
 	}
 	return err
+}
+
+// setCeiling checks that the process has the memory for the oversized response p, and keeps others from taking it.
+func (m *memory) setCeiling(p *holding) error {
+	need := m.held()
+	available := m.available(need)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case p.bytes > available+m.taken: // the others may be part of the live heap already
+		return m.tooLarge(p.bytes, available)
+	case p.bytes+m.taken > available:
+		return m.refuse(p.bytes)
+	}
+	m.ceiling = available
+	return nil
+}
+
+func (m *memory) tooLarge(need, available int64) error {
+	m.refusals.Inc()
+	return &tooLargeError{need: need, available: available}
+}
+
+// tooLargeError refuses a request that needs more memory than the member has.
+type tooLargeError struct{ need, available int64 }
+
+func (e *tooLargeError) Error() string {
+	return fmt.Sprintf("etcdserver: request needs %d MiB of memory, and this member has %d MiB available: "+
+		"ask for fewer keys at a time, or give the member more memory", e.need>>20, e.available>>20)
+}
+
+func (e *tooLargeError) GRPCStatus() *status.Status {
+	return status.New(codes.ResourceExhausted, e.Error())
 }
 
 // lend returns the portion for p. Everything is given back when the client's connection ends, too: gRPC then forgets what it had
@@ -162,6 +238,7 @@ func (m *memory) await(ctx context.Context, p *holding) error {
 		return nil
 	default:
 	}
+	admission.SuspendRead(ctx)
 	patience := m.patience
 	if deadline, ok := ctx.Deadline(); ok {
 		patience = min(patience, time.Until(deadline)/2)
@@ -182,20 +259,17 @@ func (m *memory) await(ctx context.Context, p *holding) error {
 }
 
 // waiting returns how much room is waited for.
-func (m *memory) waiting() (bytes int64) {
+func (m *memory) waiting() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for at := m.queue.Front(); at != nil; at = at.Next() {
-		bytes += at.Value.(*holding).bytes
-	}
-	return bytes
+	return m.queued
 }
 
 // refuse returns what a client hears for which there is no room.
 func (m *memory) refuse(bytes int64) error {
 	m.refusals.Inc()
-	return status.Error(codes.ResourceExhausted, fmt.Sprintf("%s: other clients' large %s hold the memory that there is for them, "+
-		"and one that takes %d MiB finds no room beside them; send or ask for less at a time, try again later, or another member",
+	return status.Error(codes.ResourceExhausted, fmt.Sprintf("%s: other clients' large %s hold the memory budget, "+
+		"and this one needs %d MiB; send or ask for less at a time, retry later, or use another member",
 		rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests), m.what, max(bytes>>20, 1)))
 }
 
@@ -217,37 +291,66 @@ func (m *memory) idlers() (idle []*port.Visitor) {
 	return idle
 }
 
-// admit lets in who waits, in turn. The caller holds m.mu, as for all that follow.
+// admit grants reservations in the order of the queue. The caller holds m.mu, as for all that follow.
 func (m *memory) admit() {
-	for at := m.queue.Front(); at != nil; {
-		p, next := at.Value.(*holding), at.Next()
-		if m.taken+p.bytes > m.room {
-			switch {
-			case p.bytes <= m.room/2:
-				return
-			case m.single != nil:
-				at = next // it waits for that one, and not for room
-				continue
-			}
-			m.single = p
+	for i := 0; i < m.queue.Len(); {
+		place := m.queue.At(i)
+		switch p := place.Value; {
+		case m.fits(p, m.room) || m.mayOverdraw(p):
+		case p.bytes <= m.room/2:
+			return
+		case m.single != nil:
+			i++ // it waits for the other oversized response, and not for the budget
+			continue
+		default:
+			m.single, m.ceiling, p.oversized = p, math.MaxInt64, true
 		}
-		m.queue.Remove(at)
-		m.enter(p)
-		close(p.entered)
-		at = next
+		m.enter(place)
 	}
 }
 
-func (m *memory) enter(p *holding) {
+// fits reports whether p fits into a budget, and into what the oversized response has left of the process's memory.
+func (m *memory) fits(p *holding, budget int64) bool {
+	if m.single != nil {
+		budget = min(budget, m.ceiling-m.single.bytes)
+	}
+	return m.taken+p.bytes <= budget
+}
+
+func (m *memory) mayOverdraw(p *holding) bool {
+	return p.bytes <= m.room/modestShare && m.holders[p.owner] == 0 && m.fits(p, m.room+m.room/overdraftShare)
+}
+
+func (m *memory) dequeue(place *admission.Entry[*holding]) {
+	m.queued -= place.Value.bytes
+	m.queue.Remove(place)
+}
+
+func (m *memory) enter(place *admission.Entry[*holding]) {
+	p := place.Value
+	m.queue.Served(p.bytes)
+	m.dequeue(place)
+	m.grant(p)
+	close(p.entered)
+}
+
+func (m *memory) grant(p *holding) {
 	m.holdings[p] = struct{}{}
+	m.holders[p.owner]++
 	if m.single != p {
 		m.taken += p.bytes
 	}
 }
 
 func (m *memory) remove(p *holding) {
+	if _, in := m.holdings[p]; !in {
+		return
+	}
 	m.shrink(p, p.bytes)
 	delete(m.holdings, p)
+	if m.holders[p.owner]--; m.holders[p.owner] == 0 {
+		delete(m.holders, p.owner)
+	}
 	if m.single == p {
 		m.single = nil
 	}

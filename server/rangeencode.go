@@ -143,8 +143,8 @@ func (k *kvServer) encodedRange(ctx context.Context, r *pb.RangeRequest) (any, e
 		return nil, err
 	}
 	k.metrics.ranges.Add(1)
-	resp, err := readView(ctx, k.api, r.Serializable, &k.metrics.rangeRequest,
-		func(v *apply.View) (encodedMessage, error) {
+	resp, err := readView(ctx, k.api, r.Serializable, &k.metrics.rangeRequest, r,
+		func(ctx context.Context, v *apply.View) (encodedMessage, error) {
 			c := rangeEncoder{memory: k.answers, ctx: ctx, view: v, request: r}
 			c.header(k.header.fill(&pb.ResponseHeader{Revision: v.KV.Revision()}))
 			more, count, err := apply.RangeEncoded(v.KV, r, c.pair)

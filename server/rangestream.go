@@ -81,7 +81,9 @@ func (s *rangeStream) run(r *pb.RangeRequest) error {
 // read reads the next piece. The first one fixes the revision of all others.
 func (s *rangeStream) read(view *apply.View) (*pb.RangeResponse, error) {
 	for {
-		chunk, err := apply.Range(view.KV, s.rest)
+		chunk, err := scheduled(s.ctx, s.api, view, costOf(view.KV, s.rest), func(_ context.Context, v *apply.View) (*pb.RangeResponse, error) {
+			return apply.Range(v.KV, s.rest)
+		})
 		if err == nil {
 			if s.revision == 0 {
 				s.revision = chunk.Header.Revision

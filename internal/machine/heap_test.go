@@ -4,12 +4,10 @@ import (
 	"runtime"
 	"sync"
 	"testing"
-	"time"
 )
 
 func TestAvailableCountsLiveMemoryAndNotGarbage(t *testing.T) {
 	const size, slack = 64 << 20, 8 << 20
-	forced.at = time.Time{}
 	runtime.GC()
 	before := Available()
 

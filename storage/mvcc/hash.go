@@ -159,6 +159,7 @@ func (v *View) scan(from Revision, to int64, f func(rowKey, value []byte, r Revi
 ) {
 	start := appendRevisionKey(nil, from, false)
 	for more := true; more; {
+		rows, size := 0, 0
 		err := v.db.Read(func(tx *bbolt.Tx) error {
 			scheduled, err := readCompactRevision(tx, scheduledKey)
 			if err != nil {
@@ -170,7 +171,7 @@ func (v *View) scan(from Revision, to int64, f func(rowKey, value []byte, r Revi
 			}
 			cursor := v.db.Scan(tx, backend.Key)
 			k, stored := cursor.Seek(start)
-			for rows, size := 0, 0; k != nil && rows < sliceRows && size < sliceBytes; k, stored = cursor.Next() {
+			for ; k != nil && rows < sliceRows && size < sliceBytes; k, stored = cursor.Next() {
 				r, tombstone, err := parseRevisionKey(k)
 				if err != nil {
 					return err
@@ -195,6 +196,9 @@ func (v *View) scan(from Revision, to int64, f func(rowKey, value []byte, r Revi
 		})
 		if err != nil {
 			return overtaken, readError(err)
+		}
+		if err := v.pacer.did(rows, size); err != nil {
+			return 0, err
 		}
 	}
 	return 0, nil

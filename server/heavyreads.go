@@ -1,0 +1,115 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/server/internal/admission"
+	"github.com/quorumkv/quorumkv/server/port"
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/mvcc"
+)
+
+const (
+	// keyWork is the cost of visiting one index entry, in bytes of values that take as long to read.
+	keyWork = 128
+	// smallWork is the most that a read may cost without being scheduled: 1,024 keys, or 128 KiB of values.
+	smallWork = 128 << 10
+	// maxHeavyReads bounds the expensive reads that run or wait. A member with little memory allows fewer.
+	maxHeavyReads = 10_000
+)
+
+// errOverloaded has the code Unavailable, after which etcd's clients back off and retry a read, on another member if they know one.
+var errOverloaded = status.Error(codes.Unavailable, rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests)+
+	": the queue of expensive reads is full, and this client has the most work in it; send fewer large reads at a time")
+
+// heavyReads is the scheduler of expensive reads, with its metrics.
+type heavyReads struct {
+	*admission.Scheduler
+	waited  prometheus.Histogram
+	refused prometheus.Counter
+}
+
+func newHeavyReads(n node, most int, r prometheus.Registerer) *heavyReads {
+	h := &heavyReads{
+		Scheduler: admission.NewScheduler(admission.Config{
+			Processors: runtime.GOMAXPROCS(0), MaxReads: most, Applied: func() uint64 { return n.Status().Applied },
+		}),
+		waited: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: "quorumkv_expensive_reads_wait_seconds", Help: "Time that expensive reads waited before they began.",
+			Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
+		}),
+		refused: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "quorumkv_expensive_reads_refused_total", Help: "Expensive reads that were refused because their queue was full.",
+		}),
+	}
+	r.MustRegister(h.waited, h.refused, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "quorumkv_expensive_reads_waiting", Help: "Expensive reads that wait for their turn.",
+	}, func() float64 {
+		_, waiting := h.Reads()
+		return float64(waiting)
+	}))
+	return h
+}
+
+// start waits for a read's turn.
+func (h *heavyReads) start(ctx context.Context, client *port.Visitor, work int64) (*admission.Read, error) {
+	began := time.Now()
+	turn, err := h.Start(ctx, client, work)
+	if errors.Is(err, admission.ErrOverloaded) {
+		h.refused.Inc()
+		return nil, errOverloaded
+	}
+	h.waited.Observe(time.Since(began).Seconds())
+	return turn, err
+}
+
+// costOf estimates what a request reads. A read of one key is always small.
+func costOf(v *mvcc.View, request any) mvcc.Cost {
+	switch r := request.(type) {
+	case *pb.RangeRequest:
+		if len(r.RangeEnd) > 0 {
+			return apply.RangeCost(v, r)
+		}
+	case *pb.TxnRequest:
+		return apply.TxnCost(v, r)
+	case *pb.HashKVRequest:
+		return mvcc.Cost{Bytes: v.LiveBytes()}
+	}
+	return mvcc.Cost{}
+}
+
+func workOf(c mvcc.Cost) int64 { return int64(c.Keys)*keyWork + c.Bytes }
+
+// scheduled runs a small read at once on v. An expensive read waits for its turn, and then runs in slices on the newest view, which holds
+// everything that v does. Keeping v would pin old revisions in memory for as long as the read waits.
+func scheduled[T any](
+	ctx context.Context, a *api, v *apply.View, cost mvcc.Cost, read func(context.Context, *apply.View) (T, error),
+) (resp T, err error) {
+	work := workOf(cost)
+	if work <= smallWork {
+		a.heavyReads.NoteSmallRequest()
+		return read(ctx, v)
+	}
+	turn, err := a.heavyReads.start(ctx, a.answers.callers.connection(ctx), work)
+	if err != nil {
+		return resp, err
+	}
+	defer turn.End()
+	if v, err = a.view(ctx, true); err != nil {
+		return resp, err
+	}
+	paced := *v
+	paced.KV = v.KV.Paced(func(keys, bytes int) error {
+		return turn.Pause(workOf(mvcc.Cost{Keys: keys, Bytes: int64(bytes)}))
+	})
+	return read(admission.WithRead(ctx, turn), &paced)
+}
