@@ -194,16 +194,7 @@ func TestEveryLargeAnswerIsCounted(t *testing.T) {
 			})
 			return err
 		},
-		"stream": func(ctx context.Context, conn *grpc.ClientConn) error {
-			stream, err := pb.NewKVClient(conn).RangeStream(ctx, everything)
-			for err == nil {
-				_, err = stream.Recv()
-			}
-			if err.Error() == "EOF" {
-				return nil
-			}
-			return err
-		},
+		"stream": drainRangeStream,
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := scarceMemory(t, 4)
@@ -251,9 +242,7 @@ func TestLargeAnswersThroughTheGateway(t *testing.T) {
 // Who reads nothing while others wait loses the connection.
 func TestStandstillEnds(t *testing.T) {
 	m := newMemory("answers", 100, prometheus.NewRegistry())
-	near, far := net.Pipe()
-	defer far.Close()
-	v := port.NewPlaces(port.Share{Clients: 1, Operators: 1, Waiting: 1}, "client", prometheus.NewRegistry()).Enter(near)
+	v := newVisitor(t)
 	if _, err := m.ask(port.WithVisitor(t.Context(), v), 80); err != nil {
 		t.Fatal(err)
 	}
@@ -274,4 +263,66 @@ func TestStandstillEnds(t *testing.T) {
 	if held := m.held(); held != 0 {
 		t.Errorf("%d bytes stay taken", held)
 	}
+}
+
+func TestResponseThatCannotFitIsRefused(t *testing.T) {
+	e := scarceMemory(t, 0.1)
+	e.api.answers.available = func(int64) int64 { return largeBytes / 2 }
+	ctx, conn := testContext(t), e.dial(t)
+	kv := pb.NewKVClient(conn)
+	before := e.api.node.Status().Applied
+	for name, err := range map[string]error{
+		"range":       rangeAll(ctx, conn),
+		"delete":      errorOf(kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: everything.Key, RangeEnd: everything.RangeEnd, PrevKv: true})),
+		"transaction": errorOf(kv.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{putOp(&pb.PutRequest{Key: []byte("k")}), rangeOp(everything)}})),
+	} {
+		if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "this member has 1 MiB available") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	if applied := e.api.node.Status().Applied; applied != before || e.api.answers.held() != 0 {
+		t.Errorf("refused requests left %d entries in the Raft log and hold %d bytes", applied-before, e.api.answers.held())
+	}
+	if _, err := kv.Range(ctx, &pb.RangeRequest{Key: everything.Key, RangeEnd: everything.RangeEnd, Limit: largePairs / 4}); err != nil {
+		t.Errorf("a range that fits: %v", err)
+	}
+}
+
+func TestBudgetBesideOtherReservations(t *testing.T) {
+	const budget = 32 << 20
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel() // ask succeeds only if it need not wait
+	for name, tc := range map[string]struct {
+		held      int64
+		sameOwner bool
+		ask       int64
+		granted   bool
+	}{
+		"modest response beside a full budget": {held: budget, ask: budget / modestShare, granted: true},
+		"modest response to the same client":   {held: budget, sameOwner: true, ask: budget / modestShare},
+		"larger response beside a full budget": {held: budget, ask: budget/modestShare + 1},
+		"within what an oversized one leaves":  {held: 3*budget - budget/4, ask: budget / 4, granted: true},
+		"beyond what an oversized one leaves":  {held: 3*budget - budget/4, ask: budget/4 + 1},
+		"oversized beside the others":          {held: budget, ask: 2 * budget, granted: true},
+		"oversized that fits only alone":       {held: budget, ask: 2*budget + 1},
+	} {
+		m := newMemory("answers", budget, prometheus.NewRegistry())
+		m.available = func(int64) int64 { return 3 * budget }
+		owner := newVisitor(t)
+		if err := m.queueUp(port.WithVisitor(t.Context(), owner), &holding{memory: m, bytes: tc.held}); err != nil {
+			t.Fatal(err)
+		}
+		if !tc.sameOwner {
+			owner = newVisitor(t)
+		}
+		if err := m.queueUp(port.WithVisitor(cancelled, owner), &holding{memory: m, bytes: tc.ask}); (err == nil) != tc.granted {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func newVisitor(t *testing.T) *port.Visitor {
+	near, far := net.Pipe()
+	t.Cleanup(func() { far.Close() })
+	return port.NewPlaces(port.Share{Clients: 1, Operators: 1, Waiting: 1}, "client", prometheus.NewRegistry()).Enter(near)
 }

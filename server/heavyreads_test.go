@@ -1,0 +1,161 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	dto "github.com/prometheus/client_model/go"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/server/internal/admission"
+)
+
+// occupySlot gives the member one slot for expensive reads, with a queue of that length, and holds the slot until release is called.
+func (e *edge) occupySlot(t *testing.T, queue int) (release func()) {
+	t.Helper()
+	e.api.heavyReads.Scheduler = admission.NewScheduler(admission.Config{
+		Processors: 1, MaxReads: 1 + queue, Applied: func() uint64 { return 0 },
+	})
+	turn, err := e.api.heavyReads.Start(t.Context(), "test", 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return turn.End
+}
+
+func (e *edge) awaitQueuedReads(t *testing.T, reads int) {
+	t.Helper()
+	eventually(t, "expensive reads wait", func() bool {
+		_, waiting := e.api.heavyReads.Reads()
+		return waiting == reads
+	})
+}
+
+func TestSmallRequestsDoNotWaitBehindExpensiveReads(t *testing.T) {
+	e := scarceMemory(t, 100)
+	release := e.occupySlot(t, 100)
+	ctx, conn := testContext(t), e.dial(t)
+	kv := pb.NewKVClient(conn)
+	byValue := &pb.Compare{Key: everything.Key, RangeEnd: everything.RangeEnd, Target: pb.Compare_VALUE, Result: pb.Compare_NOT_EQUAL}
+	expensive := []func() error{
+		func() error { return rangeAll(ctx, conn) },
+		func() error {
+			return errorOf(kv.Range(ctx, &pb.RangeRequest{Key: everything.Key, RangeEnd: everything.RangeEnd, SortTarget: pb.RangeRequest_VALUE}))
+		},
+		func() error {
+			return errorOf(kv.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{rangeOp(everything)}}))
+		},
+		func() error { return errorOf(kv.Txn(ctx, &pb.TxnRequest{Compare: []*pb.Compare{byValue}})) },
+		func() error { return errorOf(pb.NewMaintenanceClient(conn).HashKV(ctx, &pb.HashKVRequest{})) },
+		func() error { return drainRangeStream(ctx, conn) },
+	}
+	results := make(chan error, len(expensive))
+	for _, read := range expensive {
+		go func() { results <- read() }()
+	}
+	e.awaitQueuedReads(t, len(expensive))
+
+	c := e.client(t)
+	lease, err := c.Grant(ctx, 60)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, err := range map[string]error{
+		"put":        errorOf(c.Put(ctx, "k", "v")),
+		"one key":    errorOf(c.Get(ctx, "large/01")),
+		"small page": errorOf(c.Get(ctx, "large/", clientv3.WithPrefix(), clientv3.WithLimit(2))),
+		"count":      errorOf(c.Get(ctx, "large/", clientv3.WithPrefix(), clientv3.WithCountOnly())),
+		"keep-alive": errorOf(c.KeepAliveOnce(ctx, lease.ID)),
+	} {
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	if code, body := fetch(t, httpClient(t, false), "http://"+e.addr+"/health"); code != http.StatusOK {
+		t.Errorf("health: %s", body)
+	}
+
+	release()
+	for range expensive {
+		if err := <-results; err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func drainRangeStream(ctx context.Context, conn *grpc.ClientConn) error {
+	stream, err := pb.NewKVClient(conn).RangeStream(ctx, everything)
+	for err == nil {
+		_, err = stream.Recv()
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
+func TestOverloadRejectsTheHeaviestClient(t *testing.T) {
+	e := scarceMemory(t, 100)
+	release := e.occupySlot(t, 2)
+	ctx, heavy := testContext(t), e.dial(t)
+	heavyResults, lightResult := make(chan error, 2), make(chan error, 1)
+	for range 2 {
+		go func() { heavyResults <- rangeAll(ctx, heavy) }()
+	}
+	e.awaitQueuedReads(t, 2)
+	go func() { lightResult <- rangeAll(ctx, e.dial(t)) }()
+	if err := <-heavyResults; status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "etcdserver: too many requests") {
+		t.Errorf("the heavy client got %v", err)
+	}
+	release()
+	if err := errors.Join(<-lightResult, <-heavyResults); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestEtcdClientRetriesAfterOverload(t *testing.T) {
+	e := scarceMemory(t, 100)
+	release := e.occupySlot(t, 0)
+	ctx, c := testContext(t), e.client(t)
+	result := make(chan error, 1)
+	go func() { result <- errorOf(c.Get(ctx, "large/", clientv3.WithPrefix())) }()
+	eventually(t, "the client is rejected twice", func() bool {
+		var refused dto.Metric
+		return e.api.heavyReads.refused.Write(&refused) == nil && refused.GetCounter().GetValue() >= 2
+	})
+	release()
+	if err := <-result; err != nil {
+		t.Error(err)
+	}
+}
+
+// A read that waits for memory which a slow client holds must not keep the slot from reads that need less.
+func TestReadThatWaitsForMemoryFreesItsSlot(t *testing.T) {
+	e := scarceMemory(t, 2.5)
+	e.api.answers.patience = time.Minute
+	e.occupySlot(t, 100)()
+	slow := []*slowReader{e.slowReader(t, rangeAll), e.slowReader(t, rangeAll)}
+	ctx, blocked := testContext(t), make(chan error, 1)
+	go func() { blocked <- rangeAll(ctx, e.dial(t)) }()
+	eventually(t, "a third read waits for memory", func() bool { return e.api.answers.waiting() > 0 })
+
+	page := &pb.RangeRequest{Key: everything.Key, RangeEnd: everything.RangeEnd, Limit: 8}
+	if _, err := pb.NewKVClient(e.dial(t)).Range(ctx, page); err != nil || len(blocked) > 0 {
+		t.Errorf("a page did not pass the read that waits for memory: %v", err)
+	}
+	for _, r := range slow {
+		r.resume()
+	}
+	if err := <-blocked; err != nil {
+		t.Error(err)
+	}
+}
