@@ -26,19 +26,28 @@ func allHold(r mvcc.Reader, compares []*pb.Compare) (bool, error) {
 // holds reports whether a compare is true for every key of its range. Where there is no key it sees zeros, except in a
 // compare of values, which is false whatever it asks: a missing value is not an empty one.
 func holds(r mvcc.Reader, c *pb.Compare) (bool, error) {
-	res, err := r.Range(c.GetKey(), c.GetRangeEnd(), mvcc.RangeOptions{})
-	if err != nil {
+	o := compareOptions(c)
+	res, err := r.Range(c.GetKey(), c.GetRangeEnd(), o)
+	switch {
+	case err != nil:
 		return false, err
-	}
-	if len(res.KVs) == 0 {
+	case res.Count == 0:
 		return c.GetTarget() != pb.Compare_VALUE && satisfies(&missing, c), nil
+	case o.Filter != nil:
+		return len(res.KVs) == 0, nil
 	}
-	for _, kv := range res.KVs {
-		if !satisfies(kv, c) {
-			return false, nil
-		}
+	return satisfies(res.KVs[0], c), nil
+}
+
+// compareOptions returns the range that decides a compare. It reads a single key, or searches a range for a counterexample. Only
+// a compare of values reads rows; the index has all other targets.
+func compareOptions(c *pb.Compare) mvcc.RangeOptions {
+	values := c.GetTarget() == pb.Compare_VALUE
+	if len(c.GetRangeEnd()) == 0 {
+		return mvcc.RangeOptions{KeysOnly: !values}
 	}
-	return true, nil
+	violates := func(kv *mvccpb.KeyValue) bool { return !satisfies(kv, c) }
+	return mvcc.RangeOptions{KeysOnly: true, Limit: 1, Filter: &mvcc.Filter{Keep: violates, Values: values}}
 }
 
 // satisfies compares one pair. A target without its operand is compared with zero. Enumeration values that etcd does not

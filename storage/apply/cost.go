@@ -8,9 +8,7 @@ import (
 
 // RangeCost estimates the work of a range in microseconds; see [mvcc.View.Estimate].
 func RangeCost(v *mvcc.View, req *pb.RangeRequest) mvcc.Cost {
-	return v.Estimate(req.GetKey(), req.GetRangeEnd(), mvcc.RangeOptions{
-		Revision: req.GetRevision(), Limit: fetchLimit(req), CountOnly: req.GetCountOnly(),
-	})
+	return v.Estimate(req.GetKey(), req.GetRangeEnd(), rangeOptions(req))
 }
 
 // TxnCost estimates the work of the compares and ranges of a transaction. It assumes that the more expensive branch is taken.
@@ -18,7 +16,7 @@ func TxnCost(v *mvcc.View, req *pb.TxnRequest) mvcc.Cost {
 	success, failure := opsCost(v, req.GetSuccess()), opsCost(v, req.GetFailure())
 	cost := mvcc.Cost{Keys: max(success.Keys, failure.Keys), Bytes: max(success.Bytes, failure.Bytes)}
 	for _, c := range req.GetCompare() {
-		cost = addCosts(cost, v.Estimate(c.GetKey(), c.GetRangeEnd(), mvcc.RangeOptions{}))
+		cost = addCosts(cost, v.Estimate(c.GetKey(), c.GetRangeEnd(), compareOptions(c)))
 	}
 	return cost
 }

@@ -1,10 +1,7 @@
 package apply
 
 import (
-	"bytes"
-	"cmp"
 	"math"
-	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -15,77 +12,59 @@ import (
 // Range answers a range request from r. Header.Revision is r's current revision, whatever revision was read. The
 // request's form (a key, known sort options) has been checked; options that are not known sort nothing.
 func Range(r mvcc.Reader, req *pb.RangeRequest) (*pb.RangeResponse, error) {
-	res, err := r.Range(req.GetKey(), req.GetRangeEnd(), mvcc.RangeOptions{
-		Revision:  req.GetRevision(),
-		Limit:     fetchLimit(req),
-		CountOnly: req.GetCountOnly(),
-	})
+	res, err := r.Range(req.GetKey(), req.GetRangeEnd(), rangeOptions(req))
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.RangeResponse{
+	return &pb.RangeResponse{
 		Header: &pb.ResponseHeader{Revision: r.Revision()},
-		// All keys in the range: neither limit nor filters count.
-		Count: int64(res.Count),
-	}
-	if req.GetCountOnly() {
-		return resp, nil
-	}
-	kvs := sorted(filtered(res.KVs, req), req)
-	if limit := req.GetLimit(); limit > 0 && int64(len(kvs)) > limit {
-		kvs, resp.More = kvs[:limit], true
-	}
-	if req.GetKeysOnly() {
-		kvs = withoutValues(kvs)
-	}
-	resp.Kvs = kvs
-	return resp, nil
+		Kvs:    res.KVs,
+		More:   res.More,
+		Count:  int64(res.Count), // all keys in the range, regardless of the limit and the filters
+	}, nil
 }
 
-// IsPlain tells whether the answer to a range has its pairs as they are stored, in key order, and all up to the limit.
-func IsPlain(req *pb.RangeRequest) bool {
-	return !req.GetCountOnly() && !req.GetKeysOnly() && !filters(req) &&
-		req.GetSortTarget() == pb.RangeRequest_KEY && req.GetSortOrder() != pb.RangeRequest_DESCEND
-}
-
-// RangeEncoded answers a plain range with pairs that are encoded already; see mvcc.View.RangeEncoded for place. The rest is
-// what Range says.
-func RangeEncoded(v *mvcc.View, req *pb.RangeRequest, place func(size int) []byte) (more bool, count int64, err error) {
-	limit := max(0, req.GetLimit())
-	n, err := v.RangeEncoded(req.GetKey(), req.GetRangeEnd(), mvcc.RangeOptions{
-		Revision: req.GetRevision(),
-		Limit:    int(min(limit, math.MaxInt)),
-	}, place)
-	count = int64(n)
-	return limit > 0 && count > limit, count, err
-}
-
-// RangeSizes calls add with the size of each pair that is read to answer a range, encoded. It reads only the index. The answer
-// to a plain range has just these pairs.
-func RangeSizes(v *mvcc.View, req *pb.RangeRequest, add func(size int)) error {
-	limit := fetchLimit(req)
-	if IsPlain(req) {
-		limit = int(min(max(0, req.GetLimit()), math.MaxInt))
+// rangeOptions translates a request for the store.
+func rangeOptions(req *pb.RangeRequest) mvcc.RangeOptions {
+	o := mvcc.RangeOptions{
+		Revision:  req.GetRevision(),
+		Limit:     int(min(max(0, req.GetLimit()), math.MaxInt-1)),
+		CountOnly: req.GetCountOnly(),
+		KeysOnly:  req.GetKeysOnly(),
 	}
-	return v.RangeSizes(req.GetKey(), req.GetRangeEnd(), mvcc.RangeOptions{
-		Revision: req.GetRevision(), Limit: limit, CountOnly: req.GetCountOnly(),
-	}, add)
+	if filters(req) {
+		o.Filter = &mvcc.Filter{Keep: func(kv *mvccpb.KeyValue) bool {
+			return within(kv.ModRevision, req.GetMinModRevision(), req.GetMaxModRevision()) &&
+				within(kv.CreateRevision, req.GetMinCreateRevision(), req.GetMaxCreateRevision())
+		}}
+	}
+	o.SortBy, o.Descend = sortOrder(req)
+	if req.GetSortOrder() == pb.RangeRequest_NONE && o.Limit > 0 && o.Filter == nil {
+		// With a sort target but no order, etcd takes one pair more than the limit in key order and sorts only those.
+		o.ScanLimit = o.Limit + 1
+	}
+	return o
 }
 
-// fetchLimit returns how many pairs the store has to find. The one beyond the client's limit tells whether there are
-// more. An explicit order or a filter needs them all. Order NONE with a target does not: the cut comes first, in key
-// order, and what it leaves, the extra pair included, is sorted then. Clients can see that, so it stays as in etcd.
-func fetchLimit(req *pb.RangeRequest) int {
-	limit := req.GetLimit()
-	keyOrder := req.GetSortOrder() == pb.RangeRequest_NONE ||
-		req.GetSortOrder() == pb.RangeRequest_ASCEND && req.GetSortTarget() == pb.RangeRequest_KEY
-	switch {
-	case limit <= 0 || !keyOrder || filters(req):
-		return 0
-	case limit >= math.MaxInt-1:
-		return math.MaxInt
+func sortOrder(req *pb.RangeRequest) (by mvcc.SortField, descend bool) {
+	order := req.GetSortOrder()
+	if len(req.GetRangeEnd()) == 0 || order < pb.RangeRequest_NONE || order > pb.RangeRequest_DESCEND {
+		return mvcc.ByKey, false
 	}
-	return int(limit) + 1
+	descend = order == pb.RangeRequest_DESCEND
+	switch req.GetSortTarget() {
+	case pb.RangeRequest_KEY:
+		return mvcc.ByKey, descend
+	case pb.RangeRequest_VERSION:
+		return mvcc.ByVersion, descend
+	case pb.RangeRequest_CREATE:
+		return mvcc.ByCreateRevision, descend
+	case pb.RangeRequest_MOD:
+		return mvcc.ByModRevision, descend
+	case pb.RangeRequest_VALUE:
+		return mvcc.ByValue, descend
+	}
+	return mvcc.ByKey, false
 }
 
 func filters(req *pb.RangeRequest) bool {
@@ -93,65 +72,31 @@ func filters(req *pb.RangeRequest) bool {
 		req.GetMinCreateRevision() != 0 || req.GetMaxCreateRevision() != 0
 }
 
-func filtered(kvs []*mvccpb.KeyValue, req *pb.RangeRequest) []*mvccpb.KeyValue {
-	if !filters(req) {
-		return kvs
-	}
-	within := func(rev, low, high int64) bool {
-		return (low == 0 || rev >= low) && (high == 0 || rev <= high)
-	}
-	var kept []*mvccpb.KeyValue
-	for _, kv := range kvs {
-		if within(kv.ModRevision, req.GetMinModRevision(), req.GetMaxModRevision()) &&
-			within(kv.CreateRevision, req.GetMinCreateRevision(), req.GetMaxCreateRevision()) {
-			kept = append(kept, kv)
-		}
-	}
-	return kept
+// within reports whether a revision is within inclusive bounds. A bound of 0 is no bound.
+func within(rev, low, high int64) bool {
+	return (low == 0 || rev >= low) && (high == 0 || rev <= high)
 }
 
-// sorted returns kvs, which are in key order, in the order asked for. Pairs that compare equal stay in key order.
-func sorted(kvs []*mvccpb.KeyValue, req *pb.RangeRequest) []*mvccpb.KeyValue {
-	var order func(a, b *mvccpb.KeyValue) int
-	switch req.GetSortTarget() {
-	case pb.RangeRequest_KEY:
-		if req.GetSortOrder() != pb.RangeRequest_DESCEND {
-			return kvs
-		}
-		order = func(a, b *mvccpb.KeyValue) int { return bytes.Compare(a.Key, b.Key) }
-	case pb.RangeRequest_VERSION:
-		order = func(a, b *mvccpb.KeyValue) int { return cmp.Compare(a.Version, b.Version) }
-	case pb.RangeRequest_CREATE:
-		order = func(a, b *mvccpb.KeyValue) int { return cmp.Compare(a.CreateRevision, b.CreateRevision) }
-	case pb.RangeRequest_MOD:
-		order = func(a, b *mvccpb.KeyValue) int { return cmp.Compare(a.ModRevision, b.ModRevision) }
-	case pb.RangeRequest_VALUE:
-		order = func(a, b *mvccpb.KeyValue) int { return bytes.Compare(a.Value, b.Value) }
-	default:
-		return kvs
-	}
-	switch req.GetSortOrder() {
-	case pb.RangeRequest_NONE, pb.RangeRequest_ASCEND:
-	case pb.RangeRequest_DESCEND:
-		ascending := order
-		order = func(a, b *mvccpb.KeyValue) int { return ascending(b, a) }
-	default:
-		return kvs
-	}
-	kvs = slices.Clone(kvs) // the slice belongs to the store
-	slices.SortStableFunc(kvs, order)
-	return kvs
+// IsPlain tells whether the answer to a range has its pairs as they are stored, in key order, and all up to the limit.
+func IsPlain(req *pb.RangeRequest) bool {
+	return IsEncodable(req) && !req.GetKeysOnly() && req.GetSortOrder() != pb.RangeRequest_DESCEND
 }
 
-// withoutValues copies kvs, which are shared with other readers, without their values. The lease stays.
-func withoutValues(kvs []*mvccpb.KeyValue) []*mvccpb.KeyValue {
-	bare := make([]mvccpb.KeyValue, len(kvs))
-	out := make([]*mvccpb.KeyValue, len(kvs))
-	for i, kv := range kvs {
-		b := &bare[i]
-		b.Key = kv.Key
-		b.CreateRevision, b.ModRevision, b.Version, b.Lease = kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease
-		out[i] = b
-	}
-	return out
+// IsEncodable reports whether RangeEncoded can serve a range: it returns pairs in ascending or descending key order, unfiltered.
+func IsEncodable(req *pb.RangeRequest) bool {
+	return !req.GetCountOnly() && !filters(req) && req.GetSortTarget() == pb.RangeRequest_KEY
+}
+
+// RangeEncoded answers an encodable range with pairs that are encoded already; see mvcc.View.RangeEncoded for place. The rest is
+// what Range says.
+func RangeEncoded(v *mvcc.View, req *pb.RangeRequest, place func(size int) []byte) (more bool, count int64, err error) {
+	o := rangeOptions(req)
+	n, err := v.RangeEncoded(req.GetKey(), req.GetRangeEnd(), o, place)
+	return o.Limit > 0 && n > o.Limit, int64(n), err
+}
+
+// RangeSizes calls add with the encoded size of each pair that may be in the response to a range. It reads only the index. The
+// response to an encodable range has exactly these pairs.
+func RangeSizes(v *mvcc.View, req *pb.RangeRequest, add func(size int)) error {
+	return v.RangeSizes(req.GetKey(), req.GetRangeEnd(), rangeOptions(req), add)
 }

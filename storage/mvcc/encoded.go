@@ -15,13 +15,43 @@ const encodedRows = 512
 // RangeEncoded is Range for an answer that only goes to a client. Each pair is given as proto.Marshal encodes it, which is how
 // bbolt holds it. place returns the room for the next one, of that size, in the order of the keys; all of it is filled when
 // RangeEncoded returns. After an error there is no saying what is in it. When place returns nil the range ends with ErrNoPlace.
+// The options Filter and SortBy are not supported.
 func (v *View) RangeEncoded(key, end []byte, o RangeOptions, place func(size int) []byte) (count int, err error) {
-	e := encoding{r: &v.reader, place: place}
-	if count, err = v.walk(key, end, o, e.add); err == nil {
-		e.fill()
-		err = e.err
+	w, err := v.newWalk(key, end, o)
+	switch {
+	case err != nil:
+	case o.CountOnly:
+		count, err = v.visitAndCount(w, func(ref) error { return nil })
+	case o.selects():
+		err = errors.ErrUnsupported
+	case o.KeysOnly:
+		count, err = v.encodeKeys(w, place)
+	default:
+		e := encoding{r: &v.reader, place: place}
+		if count, err = v.visitAndCount(w, e.add); err == nil {
+			e.fill()
+			err = e.err
+		}
 	}
 	return count, v.rangeError(o, err)
+}
+
+// encodeKeys encodes the pairs of a walk without their values.
+func (r *reader) encodeKeys(w walk, place func(size int) []byte) (count int, err error) {
+	var kv mvccpb.KeyValue
+	scan := scanner{r: r, yield: func(p pair) error {
+		p.fill(&kv)
+		b := place(KeyValueSize(&kv))
+		if b == nil {
+			return ErrNoPlace
+		}
+		AppendKeyValue(b[:0], &kv)
+		return nil
+	}}
+	if count, err = r.visitAndCount(w, scan.add); err == nil {
+		err = scan.flush()
+	}
+	return count, err
 }
 
 // encoding is a range on its way to the places of its pairs.
@@ -41,10 +71,10 @@ type encodedPlace struct {
 }
 
 // add gives the pair of a row its place.
-func (e *encoding) add(key string, w row) error {
+func (e *encoding) add(w ref) error {
 	switch {
 	case w.main > e.r.base:
-		kv := e.r.recent(w)
+		kv := e.r.recent(w.row)
 		if room := e.room(KeyValueSize(kv)); room != nil {
 			AppendKeyValue(room[:0], kv)
 			e.err = e.r.pacer.did(0, w.bytes())
@@ -56,7 +86,7 @@ func (e *encoding) add(key string, w row) error {
 			}
 		}
 		e.size += w.bytes()
-		e.rows = append(e.rows, coldRow{row: w, key: key, to: len(e.places)})
+		e.rows = append(e.rows, coldRow{row: w.row, key: w.key, to: len(e.places)})
 		e.places = append(e.places, encodedPlace{value: e.room(w.encodedBytes())})
 	}
 	return e.err
@@ -73,10 +103,15 @@ func (e *encoding) room(size int) []byte {
 // encodedBytes is the size of a row's pair as RangeEncoded gives it.
 func (w row) encodedBytes() int { return w.bytes() - revisionBytes - checksumBytes }
 
-// RangeSizes calls add with the size of each pair that RangeEncoded would give, in the same order. It reads only the index.
+// RangeSizes calls add with the size of each pair that RangeEncoded would give, in the same order. It reads only the index. With
+// KeysOnly at a past revision, a size may be a few bytes too large.
 func (v *View) RangeSizes(key, end []byte, o RangeOptions, add func(size int)) error {
-	_, err := v.walk(key, end, o, func(_ string, w row) error {
-		add(w.encodedBytes())
+	w, err := v.newWalk(key, end, o)
+	if err != nil || o.CountOnly {
+		return err
+	}
+	_, err = v.visit(w, func(f ref) error {
+		add(f.resultBytes(o.KeysOnly))
 		return nil
 	})
 	return err

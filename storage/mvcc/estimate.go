@@ -15,92 +15,77 @@ type Cost struct {
 	Bytes int64
 }
 
-// Estimate predicts the cost of a range from the index, in microseconds. It is exact for up to 1,024 keys and extrapolated from a
-// sample for more. A range that would fail costs nothing.
+// Estimate predicts the cost of a range from the index, in microseconds. It looks at every key of a range of up to 1,024 keys, and
+// extrapolates from a sample for more. It assumes that a filter has to visit the whole range, and that a filter or a sort fills
+// the limit with pairs of average size. A range that would fail costs nothing.
 func (v *View) Estimate(key, end []byte, o RangeOptions) Cost {
-	rev, err := v.resolve(o.Revision)
+	w, err := v.newWalk(key, end, o)
 	if err != nil {
 		return Cost{}
 	}
-	read := func(e entry) int {
-		if w, ok := v.index.at(e.it, rev); ok && !o.CountOnly {
-			return w.bytes()
+	var (
+		visited  = 1
+		sampled  int
+		scanned  int64 // bytes read to filter or sort
+		returned int64 // bytes read for the result, before the limit
+	)
+	sample := func(e entry) {
+		sampled++
+		f, ok := v.index.refAt(e, w.revision)
+		if !ok || o.CountOnly {
+			return
 		}
-		return 0
-	}
-	if len(end) == 0 {
-		c := Cost{Keys: 1}
-		if e := v.index.get(alias(key)); e.it != nil {
-			c.Bytes = int64(read(e))
+		if o.selects() && f.reads(o.selectsByValue()) {
+			scanned += int64(f.bytes())
 		}
-		return c
+		if f.reads(!o.KeysOnly) {
+			returned += int64(f.bytes())
+		}
 	}
-	s := newSpan(key, end)
-	live, dead := v.index.live.interval(s), interval{}
-	if rev < v.shape {
-		dead = v.index.dead.interval(s)
+	if len(end) > 0 {
+		visited = v.sample(w, sample)
+	} else if e := v.index.get(alias(key)); e.it != nil {
+		sample(e)
 	}
-	all := live.len() + dead.len()
-	if o.Limit > 0 {
-		live.to, dead.to = live.from+min(o.Limit, live.len()), dead.from+min(o.Limit, dead.len())
+	c := Cost{Keys: visited}
+	if sampled > 0 {
+		results := visited
+		if o.Limit > 0 && o.selects() {
+			results = min(visited, o.Limit)
+		}
+		c.Bytes = (scanned*int64(visited) + returned*int64(results)) / int64(sampled)
 	}
-	c := Cost{Keys: live.len()}
-	if o.CountOnly {
-		c.Keys = min(c.Keys, countAhead)
-	} else {
-		c.Bytes = live.sum(read) + dead.sum(read)
-	}
-	if rev < v.shape {
-		c.Keys = all
+	if len(end) > 0 && w.limit > 0 && w.revision < v.shape {
+		live, dead := v.index.live.interval(newSpan(key, end)), v.index.dead.interval(newSpan(key, end))
+		c.Keys += live.len() + dead.len()
 	}
 	return c
 }
 
-// interval is the keys of a tree at the positions from to to-1.
-type interval struct {
-	tree     *tree
-	from, to int
-}
-
-// interval locates a span in logarithmic time.
-func (t *tree) interval(s span) interval {
-	from, to := t.rank(s.from), t.len()
-	if !s.unbounded {
-		to = max(from, t.rank(s.to))
+// sample calls f for the index entries that a walk visits, or for evenly spaced ones if there are many. It returns their total number.
+func (r *reader) sample(w walk, f func(entry)) int {
+	s := newSpan(w.key, w.end)
+	live, dead := r.index.live.interval(s), interval{}
+	if w.revision < r.shape {
+		dead = r.index.dead.interval(s)
 	}
-	return interval{t, from, to}
-}
-
-func (s interval) len() int { return s.to - s.from }
-
-// sum adds up f over the keys, or extrapolates the sum if there are many.
-func (s interval) sum(f func(entry) int) (sum int64) {
-	n := s.len()
-	switch {
-	case n == 0:
-		return 0
-	case n <= exactKeys:
-		for c := s.tree.seek(s.tree.nth(s.from).key); n > 0; n-- {
-			sum += int64(f(c.entry()))
-			c.next()
+	if all := live.len() + dead.len(); w.limit > 0 && w.limit < all {
+		// Each tree contributes to a page in proportion to its size.
+		fromLive := w.limit * live.len() / all
+		live.truncate(fromLive, w.descend)
+		dead.truncate(w.limit-fromLive, w.descend)
+	}
+	total := live.len() + dead.len()
+	samples := total
+	if total > exactKeys {
+		samples = sampleKeys
+	}
+	for i := range samples {
+		if at := (2*i + 1) * total / (2 * samples); at < live.len() {
+			f(live.at(live.from + at))
+		} else {
+			f(dead.at(dead.from + at - live.len()))
 		}
-		return sum
 	}
-	for i := range sampleKeys {
-		sum += int64(f(s.tree.nth(s.from + (2*i+1)*n/(2*sampleKeys))))
-	}
-	return sum * int64(n) / sampleKeys
-}
-
-// nth returns the key of rank i.
-func (t *tree) nth(i int) entry {
-	n := t.root
-	for !n.leaf() {
-		at := 0
-		for ; i >= n.children[at].count; at++ {
-			i -= n.children[at].count
-		}
-		n = n.children[at]
-	}
-	return n.entry(i)
+	return total
 }

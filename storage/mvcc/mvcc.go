@@ -37,12 +37,43 @@ type RangeOptions struct {
 	Limit int
 	// CountOnly leaves the pairs out.
 	CountOnly bool
+	// KeysOnly leaves the values out. The newest pair of a key then comes from the index alone.
+	KeysOnly bool
+	// Filter, if set, chooses the pairs to return. It applies before Limit, and does not change the count.
+	Filter *Filter
+	// SortBy and Descend order the pairs before Limit applies. Pairs that tie are in ascending key order.
+	SortBy  SortField
+	Descend bool
+	// ScanLimit, if positive, restricts Filter and SortBy to that many pairs from the start of the range.
+	ScanLimit int
 }
+
+// Filter chooses pairs of a range.
+type Filter struct {
+	// Keep reports whether a pair is wanted. It must not modify or retain kv.
+	Keep func(kv *mvccpb.KeyValue) bool
+	// Values must be set if Keep looks at kv.Value. Every row of the range is then read.
+	Values bool
+}
+
+// SortField is the field by which the pairs of a range are sorted.
+type SortField uint8
+
+// The sort fields. ByValue reads every row of the range, and holds as many values as the result has pairs.
+const (
+	ByKey SortField = iota
+	ByVersion
+	ByCreateRevision
+	ByModRevision
+	ByValue
+)
 
 // RangeResult is the answer to a range.
 type RangeResult struct {
-	// KVs are in key order. They are shared with other readers and must not be modified.
+	// KVs are in the order of the options. They are shared with other readers and must not be modified.
 	KVs []*mvccpb.KeyValue
 	// Count is the number of keys in the range, whatever the limit.
 	Count int
+	// More reports whether the limit cut pairs off.
+	More bool
 }

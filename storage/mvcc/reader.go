@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 
 	"go.etcd.io/bbolt"
@@ -16,8 +17,6 @@ const (
 	// sliceRows and sliceBytes bound one bbolt transaction of a reader, so that none holds up the writer for long.
 	sliceRows  = 4096
 	sliceBytes = 4 << 20
-	// countAhead is how many keys are counted one by one before counting by position, which has a fixed price.
-	countAhead = 128
 )
 
 // reader is a state of the store: the index as it was, and where the rows are. Rows above base are in the overlay, all
@@ -37,43 +36,70 @@ type reader struct {
 func (r *reader) Revision() int64        { return r.revision }
 func (r *reader) CompactRevision() int64 { return r.compact }
 
-func (r *reader) Range(key, end []byte, o RangeOptions) (RangeResult, error) {
-	var p pick
-	count, err := r.walk(key, end, o, func(key string, w row) error { return p.add(r, key, w) })
-	if err == nil {
-		err = r.fetch(&p)
+func (r *reader) Range(key, end []byte, o RangeOptions) (res RangeResult, err error) {
+	w, err := r.newWalk(key, end, o)
+	switch {
+	case err != nil:
+	case o.CountOnly:
+		res.Count, err = r.visitAndCount(w, func(ref) error { return nil })
+	case o.selects():
+		res, err = r.clone().selectedRange(w, o)
+	case o.KeysOnly:
+		res, err = r.keysRange(w, o)
+	default:
+		res, err = r.plainRange(w)
 	}
 	if err != nil {
 		return RangeResult{}, r.rangeError(o, err)
 	}
-	return RangeResult{KVs: p.kvs, Count: count}, nil
+	return res, nil
 }
 
-// walk calls add for the rows of a range that are wanted, in order of their keys, and counts all.
-func (r *reader) walk(key, end []byte, o RangeOptions, add func(key string, w row) error) (count int, err error) {
-	rev, err := r.resolve(o.Revision)
-	switch {
-	case err != nil:
-		return 0, err
-	case len(end) == 0:
-		return r.pickKey(key, rev, o, add)
-	case rev >= r.shape:
-		return r.pickLive(newSpan(key, end), rev, o, add)
-	}
-	return r.pickPast(newSpan(key, end), rev, o, add)
+// clone returns a copy for code that stores a pointer to the reader, so that a plain range can leave the original on the stack.
+func (r *reader) clone() *reader {
+	c := *r
+	return &c
 }
 
-// resolve returns the revision that a range reads.
-func (r *reader) resolve(rev int64) (int64, error) {
-	switch {
-	case rev > r.revision:
-		return 0, ErrFutureRevision
-	case rev <= 0:
-		return r.revision, nil
-	case rev < r.compact:
-		return 0, ErrCompacted
+// plainRange reads the pairs of a walk with their values.
+func (r *reader) plainRange(w walk) (RangeResult, error) {
+	var p pick
+	count, err := r.visitAndCount(w, func(f ref) error { return p.add(r, f) })
+	if err == nil {
+		err = r.fetch(&p)
 	}
-	return rev, nil
+	return RangeResult{KVs: p.kvs, Count: count, More: count > len(p.kvs)}, err
+}
+
+// keysRange reads the pairs of a walk without their values.
+func (r *reader) keysRange(w walk, o RangeOptions) (RangeResult, error) {
+	if len(w.end) == 0 { // the compare in every write of Kubernetes
+		if e := r.index.live.get(alias(w.key)); e.it != nil && e.it.newest.main <= w.revision {
+			p := ref{row: e.it.newest, key: e.key, newest: e.it}.indexed()
+			return RangeResult{KVs: p.appendTo(nil), Count: 1}, r.pacer.did(1, 0)
+		}
+	}
+	return r.clone().selectedRange(w, o)
+}
+
+// selectedRange serves any range that returns pairs.
+func (r *reader) selectedRange(w walk, o RangeOptions) (res RangeResult, err error) {
+	if o.KeysOnly {
+		scan := scanner{r: r, yield: func(p pair) error {
+			res.KVs = p.appendTo(res.KVs)
+			return nil
+		}}
+		if res.Count, res.More, err = r.choose(w, o, scan.add); err == nil {
+			err = scan.flush()
+		}
+		return res, err
+	}
+	var p pick
+	if res.Count, res.More, err = r.choose(w, o, func(f ref) error { return p.add(r, f) }); err == nil {
+		err = r.fetch(&p)
+	}
+	res.KVs = p.kvs
+	return res, err
 }
 
 // rangeError puts an error of a range in the terms of who asked for it.
@@ -98,13 +124,13 @@ type coldRow struct {
 }
 
 // add appends the pair of a row of a key.
-func (p *pick) add(r *reader, key string, w row) error {
+func (p *pick) add(r *reader, w ref) error {
 	if w.main <= r.base {
-		p.cold = append(p.cold, coldRow{row: w, key: key, to: len(p.kvs)})
+		p.cold = append(p.cold, coldRow{row: w.row, key: w.key, to: len(p.kvs)})
 		p.kvs = append(p.kvs, nil)
 		return nil
 	}
-	p.kvs = append(p.kvs, r.recent(w))
+	p.kvs = append(p.kvs, r.recent(w.row))
 	return r.pacer.did(0, w.bytes())
 }
 
@@ -114,64 +140,6 @@ func (r *reader) recent(w row) *mvccpb.KeyValue { return r.overlay[r.overlayInde
 // overlayIndex finds a revision in the overlay; one that it does not hold would have its place there.
 func (r *reader) overlayIndex(rev Revision) int {
 	return sort.Search(len(r.overlay), func(i int) bool { return r.overlay[i].Rev.Compare(rev) >= 0 })
-}
-
-func (r *reader) pickKey(key []byte, rev int64, o RangeOptions, add func(key string, w row) error) (count int, err error) {
-	e := r.index.get(alias(key))
-	if e.it == nil {
-		return 0, nil
-	}
-	w, ok := r.index.at(e.it, rev)
-	if !ok {
-		return 0, nil
-	}
-	if !o.CountOnly {
-		err = add(e.key, w)
-	}
-	return 1, err
-}
-
-// pickLive answers for a revision at which exactly the live keys have a pair: it stops at the limit and counts the rest
-// by position.
-func (r *reader) pickLive(s span, rev int64, o RangeOptions, add func(key string, w row) error) (count int, err error) {
-	stop := o.Limit
-	if o.CountOnly {
-		stop = countAhead
-	}
-	r.index.ascendLive(s, func(e entry) bool {
-		count++
-		if stop > 0 && count > stop {
-			return false
-		}
-		if err = r.pacer.did(1, 0); err == nil && !o.CountOnly {
-			w, _ := r.index.at(e.it, rev)
-			err = add(e.key, w)
-		}
-		return err == nil
-	})
-	if stop > 0 && count > stop {
-		count = r.index.countLive(s)
-	}
-	return count, err
-}
-
-// pickPast answers for any revision. The count makes it visit the whole range.
-func (r *reader) pickPast(s span, rev int64, o RangeOptions, add func(key string, w row) error) (count int, err error) {
-	r.index.ascend(s, func(e entry) bool {
-		if err = r.pacer.did(1, 0); err != nil {
-			return false
-		}
-		w, ok := r.index.at(e.it, rev)
-		if !ok {
-			return true
-		}
-		count++
-		if !o.CountOnly && (o.Limit <= 0 || count <= o.Limit) {
-			err = add(e.key, w)
-		}
-		return err == nil
-	})
-	return count, err
 }
 
 // fetch reads the cold rows, in slices.
@@ -193,32 +161,39 @@ func (r *reader) fetch(p *pick) error {
 	return nil
 }
 
-// fetchSlice reads rows of the given total size. Their bytes are copied out of bbolt, into one block, and looked at
-// only after its transaction has ended.
+// fetchSlice reads rows of the given total size into their places in kvs.
 func (r *reader) fetchSlice(kvs []*mvccpb.KeyValue, rows []coldRow, size int) error {
-	block := make([]byte, 0, size)
-	err := r.stored(rows, func(_ *coldRow, k, v []byte) {
-		block = append(block, k...)
-		block = append(block, v...)
-	})
+	block, err := r.copyRows(nil, rows, size)
 	if err != nil {
 		return err
 	}
 	pairs := make([]mvccpb.KeyValue, len(rows))
 	for i := range rows {
-		w, kv := &rows[i], &pairs[i]
-		stored := block[:w.bytes():w.bytes()]
-		block = block[w.bytes():]
-		value, err := openRowValue(stored[:revisionBytes], stored[revisionBytes:])
-		if err != nil {
+		if block, err = rows[i].open(block, &pairs[i]); err != nil {
 			return err
 		}
-		if err := w.decode(value, kv); err != nil {
-			return err
-		}
-		kvs[w.to] = kv
+		kvs[rows[i].to] = &pairs[i]
 	}
 	return nil
+}
+
+// copyRows appends rows of the given total size to block. They are verified and decoded later, outside the bbolt transaction.
+func (r *reader) copyRows(block []byte, rows []coldRow, size int) ([]byte, error) {
+	block = slices.Grow(block, size)
+	err := r.stored(rows, func(_ *coldRow, k, v []byte) {
+		block = append(block, k...)
+		block = append(block, v...)
+	})
+	return block, err
+}
+
+// open verifies and decodes the row at the start of a block from copyRows, and returns the rest of the block. kv must be zero.
+func (w *coldRow) open(block []byte, kv *mvccpb.KeyValue) (rest []byte, err error) {
+	value, err := openRowValue(block[:revisionBytes], block[revisionBytes:w.bytes()])
+	if err == nil {
+		err = w.decode(value, kv)
+	}
+	return block[w.bytes():], err
 }
 
 // stored calls f with the key and the value of rows as they are in bbolt, of the size that the index says. Both are valid
