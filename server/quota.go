@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
 
 // A put costs what it stores and an allowance for its index entry, a lease an allowance, as etcd estimates them.
@@ -33,9 +34,9 @@ func (q *quota) check(v *apply.View, r *pb.InternalRaftRequest) error {
 	}
 	cost := int64(0)
 	if p := r.GetPut(); p != nil {
-		cost = putCost(p)
+		cost = putCost(v.KV, p)
 	} else if t := r.GetTxn(); t != nil {
-		cost = max(opsCost(t.GetSuccess()), opsCost(t.GetFailure()))
+		cost = txnCost(v.KV, t)
 	} else if r.GetLeaseGrant() != nil {
 		cost = leaseCostBytes
 	}
@@ -68,17 +69,26 @@ func (l Limits) quotaNotice(v *apply.View) string {
 		v.KV.LiveBytes(), l.QuotaBytes)
 }
 
-func putCost(p *pb.PutRequest) int64 {
-	return int64(len(p.GetKey()) + len(p.GetValue()) + putOverheadBytes)
+func putCost(v *mvcc.View, p *pb.PutRequest) int64 {
+	stored := int64(len(p.GetKey()) + len(p.GetValue()))
+	if p.GetIgnoreValue() { // the put stores the current value again
+		stored = max(stored, v.Estimate(p.GetKey(), nil, mvcc.RangeOptions{}).Bytes)
+	}
+	return stored + putOverheadBytes
 }
 
-func opsCost(ops []*pb.RequestOp) int64 {
+// txnCost is the cost of the more expensive branch.
+func txnCost(v *mvcc.View, t *pb.TxnRequest) int64 {
+	return max(opsCost(v, t.GetSuccess()), opsCost(v, t.GetFailure()))
+}
+
+func opsCost(v *mvcc.View, ops []*pb.RequestOp) int64 {
 	cost := int64(0)
 	for _, op := range ops {
 		if p := op.GetRequestPut(); p != nil {
-			cost += putCost(p)
+			cost += putCost(v, p)
 		} else if t := op.GetRequestTxn(); t != nil {
-			cost += max(opsCost(t.GetSuccess()), opsCost(t.GetFailure()))
+			cost += txnCost(v, t)
 		}
 	}
 	return cost

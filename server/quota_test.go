@@ -2,12 +2,16 @@ package server
 
 import (
 	"bytes"
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/raftnode"
 )
 
 // A full store says so in its log, once, and to whoever asks for its status, until there is room again.
@@ -61,5 +65,25 @@ func TestFullStoreIsTold(t *testing.T) {
 	}
 	if !strings.Contains(log.String(), "below its quota again") {
 		t.Error("the log does not say that there is room again")
+	}
+}
+
+// A put with ignore_value stores the current value again, and the quota charges it for that value.
+func TestQuotaCountsIgnoredValue(t *testing.T) {
+	const valueBytes = 100 << 10
+	n := newSoloNode(t)
+	put := &pb.PutRequest{Key: []byte("k"), Value: make([]byte, valueBytes)}
+	if _, err := n.Propose(testContext(t), &pb.InternalRaftRequest{Put: put}); err != nil {
+		t.Fatal(err)
+	}
+	put = &pb.PutRequest{Key: put.Key, IgnoreValue: true}
+	txn := &pb.TxnRequest{Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}}
+	for _, r := range []*pb.InternalRaftRequest{{Put: put}, {Txn: txn}} {
+		for free, want := range map[int64]error{valueBytes - 1024: raftnode.ErrNoSpace, valueBytes + 1024: nil} {
+			q := quota{Limits: Limits{QuotaBytes: n.View().KV.LiveBytes() + free}, logger: hclog.NewNullLogger()}
+			if err := q.check(n.View(), r); !errors.Is(err, want) {
+				t.Errorf("%v with %d bytes free: got %v, want %v", r, free, err, want)
+			}
+		}
 	}
 }
