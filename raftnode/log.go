@@ -1,6 +1,8 @@
 package raftnode
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -21,7 +23,9 @@ type memoryLog struct {
 	// base is the entry before entries[0]: compacted away or covered by a snapshot.
 	baseIndex, baseTerm uint64
 	entries             []*raftpb.Entry
-	bytes               uint64
+	// offsets has, for each entry, the total size of all entries before it. end is the same for the next entry.
+	offsets []uint64
+	end     uint64
 
 	// snapshot answers raft's request for one; it is the node's (snapshot.go).
 	snapshot func() (*raftpb.Snapshot, error)
@@ -86,6 +90,21 @@ func (l *memoryLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	return l.entries[from:end:end], nil // full slice expression: an append by the caller copies
 }
 
+// bytes is the memory that all entries take.
+func (l *memoryLog) bytes() uint64 { return l.size(l.baseIndex, l.last()) }
+
+// size is the memory that the entries in (after, upTo] take, as far as the log has them.
+func (l *memoryLog) size(after, upTo uint64) uint64 {
+	return l.offsetAfter(max(after, upTo)) - l.offsetAfter(after)
+}
+
+func (l *memoryLog) offsetAfter(index uint64) uint64 {
+	if index = max(index, l.baseIndex); index < l.last() {
+		return l.offsets[index-l.baseIndex]
+	}
+	return l.end
+}
+
 // append publishes entries that are durable, replacing everything from the first one's index on.
 func (l *memoryLog) append(entries []*raftpb.Entry) {
 	if len(entries) == 0 {
@@ -94,11 +113,10 @@ func (l *memoryLog) append(entries []*raftpb.Entry) {
 	at := entries[0].GetIndex()
 	invariant.Check(at > l.baseIndex && at <= l.last()+1, "append at index %d to a log of (%d, %d]", at, l.baseIndex, l.last())
 	keep := at - l.first()
-	for _, e := range l.entries[keep:] {
-		l.bytes -= entrySize(e)
-	}
+	l.end, l.offsets = l.offsetAfter(at-1), l.offsets[:keep]
 	for _, e := range entries {
-		l.bytes += entrySize(e)
+		l.offsets = append(l.offsets, l.end)
+		l.end += entrySize(e)
 	}
 	if keep < uint64(len(l.entries)) {
 		// Slices handed out by Entries share the array: never write into it.
@@ -115,16 +133,14 @@ func (l *memoryLog) compact(index uint64) {
 	}
 	term := l.termOf(index)
 	n := index - l.baseIndex
-	for _, e := range l.entries[:n] {
-		l.bytes -= entrySize(e)
-	}
+	l.offsets = slices.Clone(l.offsets[n:])
 	l.entries = append([]*raftpb.Entry(nil), l.entries[n:]...) // copied, so that the dropped ones can be collected
 	l.baseIndex, l.baseTerm = index, term
 }
 
 // reset restarts the log after a snapshot.
 func (l *memoryLog) reset(index, term uint64, conf *raftpb.ConfState) {
-	l.baseIndex, l.baseTerm, l.entries, l.bytes = index, term, nil, 0
+	l.baseIndex, l.baseTerm, l.entries, l.offsets = index, term, nil, nil
 	if index >= l.confAt {
 		l.reconfigure(index, conf)
 	}

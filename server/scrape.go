@@ -57,6 +57,8 @@ var (
 	descCompact  = desc("etcd_debugging_mvcc_compact_revision", "Revision of the last compaction.")
 
 	descCompacted      = desc("etcd_debugging_mvcc_db_compaction_keys_total", "Revisions of keys that compactions removed.")
+	descBacklogRows    = desc("quorumkv_compaction_backlog_revisions", "Revisions of keys that are compacted and wait for removal.")
+	descBacklogBytes   = desc("quorumkv_compaction_backlog_bytes", "Size of the revisions that are compacted and wait for removal.")
 	descLastCompaction = desc("etcd_debugging_mvcc_db_compaction_last", "When a compaction last removed any, in Unix time; 0: not yet.")
 
 	descWatchers      = desc("etcd_debugging_mvcc_watcher_total", "Watchers that are open on this member.")
@@ -108,7 +110,7 @@ func (s scrape) Describe(ch chan<- *prometheus.Desc) {
 		descFailed, descSlowReads, descQuota, descVersion, descGoVersion, descCluster, descID,
 		descSize, descInUse, descKeys, descRevision, descCompact, descWatchers, descFDUsed, descFDLimit,
 		descRanges, descPuts, descDeletes, descTxns, descOpenReads, descLogBytes, descInstalling,
-		descCompacted, descLastCompaction, descSlowWatchers, descAuthRevision, descPutBytes,
+		descCompacted, descLastCompaction, descBacklogRows, descBacklogBytes, descSlowWatchers, descAuthRevision, descPutBytes,
 		descLeasesGranted, descLeasesRevoked, descLeasesExpired, descDiskStalls, descDiskStall, descAlarms,
 		descDamaged, descRepairs, descInstalled, descChecks, descUndecided, descDiverged, descDisputed,
 		descScrubPasses, descScrubLast, descScrubBytes, descScrubPass, descScrubDamage,
@@ -143,6 +145,8 @@ func (s scrape) Collect(ch chan<- prometheus.Metric) {
 	count(descTxns, status.Operations.Txns)
 	count(descCompacted, status.RowsCompacted)
 	gauge(descLastCompaction, float64(status.LastCompaction))
+	gauge(descBacklogRows, float64(status.CompactionRows))
+	gauge(descBacklogBytes, float64(status.CompactionBytes))
 	count(descLeasesGranted, status.Leases.Granted)
 	count(descLeasesRevoked, status.Leases.Revoked)
 	count(descLeasesExpired, status.Leases.Expired)

@@ -3,6 +3,7 @@ package transport
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quorumkv/quorumkv/internal/machine"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -29,15 +30,15 @@ func parseClass(s string) (class, bool) {
 
 // limits bounds one queue. The control queue holds seconds of heartbeats. The bulk queue holds what raft lets be in
 // flight to one peer and as much again for forwarded commands. Snapshot chunks are asked for a few
-// at a time, so their queue is short.
+// at a time, so their queue is short. With little memory, both take a share of it.
 func (c class) limits() (count, bytes int) {
 	switch c {
 	case control:
 		return 4096, 4 << 20
 	case bulk:
-		return 4096, 2 * peerpb.MaxInflight
+		return 4096, int(min(2*peerpb.MaxInflight, machine.Memory()/8))
 	default:
-		return 64, 16 << 20
+		return 64, int(min(16<<20, machine.Memory()/16))
 	}
 }
 

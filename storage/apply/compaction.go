@@ -4,6 +4,17 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
+const (
+	// compactKeys bounds one slice of physical compaction, and with it how long an entry waits behind it: some tenths of a
+	// millisecond, since most keys are in no cache of the processor.
+	compactKeys = 100
+	// compactBytes ends a slice of large rows early. The flush that deletes a row rewrites its neighbors in the file.
+	compactBytes = 1 << 20
+	// compactRatio is how much [Machine.CompactAfter] removes for each row and byte written. A put leaves at most two rows to remove: its
+	// own, and the tombstone of its key.
+	compactRatio = 2
+)
+
 // compaction forgets history before a revision. Readers see it at once; the revisions themselves go in slices, by
 // [Machine.CompactStep], at each replica's own pace. Physical compaction is for the server to wait for.
 func (m *Machine) compaction(req *pb.CompactionRequest, want bool) (Response, error) {
@@ -16,6 +27,46 @@ func (m *Machine) compaction(req *pb.CompactionRequest, want bool) (Response, er
 		resp.Compaction = &pb.CompactionResponse{Header: &pb.ResponseHeader{Revision: resp.Revision}}
 	}
 	return resp, nil
+}
+
+// CompactStep does a slice of physical compaction, to be made durable by the next flush, and reports whether that was
+// the last.
+func (m *Machine) CompactStep() (done bool) {
+	return m.removeWhile(func(rows, bytes uint64) bool { return rows < compactKeys && bytes < compactBytes })
+}
+
+// CompactAfter removes compacted rows in proportion to the writes that were just applied, by number and by size. The store therefore does not
+// grow while compacted rows wait, whatever the write rate: the writes pay for the removal.
+func (m *Machine) CompactAfter(applied Operations) {
+	m.removeWhile(func(rows, bytes uint64) bool {
+		return rows < compactRatio*(applied.Puts+applied.Deletes) || bytes < compactRatio*applied.PutBytes
+	})
+}
+
+// removeWhile removes compacted rows as long as more, which is given the amount removed so far, returns true. It reports whether no row is left.
+func (m *Machine) removeWhile(more func(rows, bytes uint64) bool) (done bool) {
+	if m.err != nil {
+		return true
+	}
+	before := m.kv.CompactableBytes()
+	var rows, bytes uint64
+	for !done && more(rows, bytes) {
+		done = m.kv.CompactStep(1)
+		rows, bytes = rows+1, uint64(before-m.kv.CompactableBytes())
+	}
+	m.removedBytes += int(bytes)
+	return done
+}
+
+// Compactable is how many rows physical compaction has left to remove.
+func (m *Machine) Compactable() int { return m.kv.Compactable() }
+
+// CompactableBytes is the size of the rows that physical compaction has left to remove.
+func (m *Machine) CompactableBytes() int64 { return m.kv.CompactableBytes() }
+
+// CompactionLeft is about how many slices of physical compaction are left, the last of which may be a small one.
+func (m *Machine) CompactionLeft() int {
+	return max((m.Compactable()+compactKeys-1)/compactKeys, int(m.CompactableBytes()/compactBytes))
 }
 
 func (h *history) compaction(revision int64) {

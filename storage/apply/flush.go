@@ -32,6 +32,8 @@ type Flush struct {
 type Backlog struct {
 	Ops, Bytes int
 	Entries    uint64
+	// RemovedBytes is the size of the compacted rows that the flush deletes. Bytes counts only their keys.
+	RemovedBytes int
 }
 
 // Pending reports whether the next Seal has anything to take.
@@ -41,7 +43,7 @@ func (m *Machine) freshOps() int { return m.kv.FreshOps() + m.leases.Fresh() }
 
 // Backlog returns how much has come since the last Seal.
 func (m *Machine) Backlog() Backlog {
-	return Backlog{Ops: m.freshOps(), Bytes: m.kv.FreshBytes(), Entries: m.index - m.sealed}
+	return Backlog{Ops: m.freshOps(), Bytes: m.kv.FreshBytes(), Entries: m.index - m.sealed, RemovedBytes: m.removedBytes}
 }
 
 // Seal begins a flush of everything applied so far.
@@ -65,7 +67,7 @@ func (m *Machine) seal() *Flush {
 	m.hash = m.history.sum
 	m.save(&m.batch)
 	f.rows, f.batch = m.kv.Seal(), &m.batch
-	m.sealed = m.index
+	m.sealed, m.removedBytes = m.index, 0
 	return f
 }
 

@@ -12,10 +12,6 @@ import (
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
 
-// compactKeys bounds one slice of physical compaction, and with it how long an entry waits behind it: some tenths of a
-// millisecond, since most keys are in no cache of the processor.
-const compactKeys = 100
-
 // Machine is the replicated state and the code that changes it. It belongs to one goroutine, except for the [Flush] under way.
 type Machine struct {
 	state
@@ -25,6 +21,8 @@ type Machine struct {
 	view    *View
 	// durable is the applied index of the last flush. sealed is that of the flush under way, or durable if no flush is under way.
 	durable, sealed uint64
+	// removedBytes is the size of the compacted rows that were removed since the last Seal.
+	removedBytes int
 	// err is the first failure. From then on memory and peers may disagree, so nothing is applied or flushed any more.
 	err error
 
@@ -290,18 +288,3 @@ func (m *Machine) Condemn(why error) {
 		m.err = why
 	}
 }
-
-// CompactStep does a slice of physical compaction, to be made durable by the next flush, and reports whether that was
-// the last.
-func (m *Machine) CompactStep() (done bool) {
-	if m.err != nil {
-		return true
-	}
-	return m.kv.CompactStep(compactKeys)
-}
-
-// Compactable is how many rows physical compaction has left to remove.
-func (m *Machine) Compactable() int { return m.kv.Compactable() }
-
-// CompactionLeft is how many slices of physical compaction are left, the last of which may be a small one.
-func (m *Machine) CompactionLeft() int { return (m.kv.Compactable() + compactKeys - 1) / compactKeys }

@@ -23,11 +23,14 @@ func (s *Store) Compact(rev int64) error {
 // left.
 func (s *Store) CompactStep(max int) (done bool) {
 	invariant.Check(!s.txn, "compact step inside a write transaction")
-	more := s.condemn(max)
-	for _, w := range s.condemned.take(max, !more) {
-		s.remove(w)
+	for ; max > 0 && s.hasCompactable(); max-- {
+		if s.condemned.rows() == 0 {
+			s.condemned.gather(&s.index.past, s.compact)
+			s.view = nil
+		}
+		s.remove(s.condemned.take())
 	}
-	if more || s.condemned.rows() > 0 {
+	if s.hasCompactable() {
 		return false
 	}
 	s.condemned = condemned{}
@@ -41,16 +44,13 @@ func (s *Store) CompactStep(max int) (done bool) {
 // Compactable is how many rows CompactStep has left to remove.
 func (s *Store) Compactable() int { return s.index.past.waitingAt(s.compact) + s.condemned.rows() }
 
-// condemn gathers up to max compacted rows, and reports whether there are more.
-func (s *Store) condemn(max int) (more bool) {
-	for range max {
-		if s.condemned.full() || !s.index.past.hasUpTo(s.compact) {
-			break
-		}
-		s.condemned.add(s.index.past.take())
-		s.view = nil
-	}
-	return s.index.past.hasUpTo(s.compact)
+// CompactableBytes is the size of the rows that CompactStep has left to remove.
+func (s *Store) CompactableBytes() int64 {
+	return s.garbageBytes - s.index.past.takenBytes + s.condemned.bytes
+}
+
+func (s *Store) hasCompactable() bool {
+	return s.condemned.rows() > 0 || s.index.past.hasUpTo(s.compact)
 }
 
 // remove notes a row for the next Seal. With a deletion its key goes, unless it was put again.

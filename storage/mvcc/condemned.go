@@ -2,16 +2,16 @@ package mvcc
 
 import "slices"
 
-// condemnedRows is how many rows are put in order together: 2 MiB of them.
+// condemnedRows is how many rows are sorted together: 2 MiB of them.
 const condemnedRows = 64 << 10
 
-// condemned is what compactions have taken from the list of past rows. There it is in the order in which it was superseded, and then the
-// next row is anywhere in the file, where each page that loses a row is written anew. Here a large number of rows is gathered and
-// then taken in the order of the file: the next one is mostly in the same page.
+// condemned is the batch of compacted rows that is being removed. The list of past rows is in the order in which rows were superseded, so
+// its next row may be anywhere in the file, and every page that loses a row is rewritten. A batch is sorted in the order of the file: its next
+// row is mostly in the same page.
 type condemned struct {
 	gathered []condemnedRow
-	ordered  []condemnedRow // those gathered before
-	taken    int            // of those in order
+	taken    int   // number of gathered rows that were removed
+	bytes    int64 // size of the remaining rows
 }
 
 // condemnedRow has the key of a deletion.
@@ -20,22 +20,25 @@ type condemnedRow struct {
 	key string
 }
 
-func (c *condemned) add(w row, key string) { c.gathered = append(c.gathered, condemnedRow{w, key}) }
-
-// full: what is gathered waits for its turn.
-func (c *condemned) full() bool { return len(c.gathered) >= condemnedRows }
-
 // rows is how many were not taken yet.
-func (c *condemned) rows() int { return len(c.gathered) + len(c.ordered) - c.taken }
+func (c *condemned) rows() int { return len(c.gathered) - c.taken }
 
-// take takes up to max rows, and none while there are others to be gathered with them; all says that there are not.
-func (c *condemned) take(max int, all bool) []condemnedRow {
-	if c.taken == len(c.ordered) && (all || c.full()) {
-		slices.SortFunc(c.gathered, func(a, b condemnedRow) int { return a.revision().Compare(b.revision()) })
-		c.gathered, c.ordered, c.taken = c.ordered[:0], c.gathered, 0
+// gather starts the next batch with the oldest rows of p that a compaction at rev removes.
+func (c *condemned) gather(p *past, rev int64) {
+	n := min(p.waitingAt(rev), condemnedRows)
+	c.gathered, c.taken = slices.Grow(c.gathered[:0], n), 0
+	for range n {
+		w, key := p.take()
+		c.gathered = append(c.gathered, condemnedRow{w, key})
+		c.bytes += int64(w.bytes())
 	}
-	rows := c.ordered[c.taken:]
-	rows = rows[:min(max, len(rows))]
-	c.taken += len(rows)
-	return rows
+	slices.SortFunc(c.gathered, func(a, b condemnedRow) int { return a.revision().Compare(b.revision()) })
+}
+
+// take returns the next row of the batch.
+func (c *condemned) take() condemnedRow {
+	w := c.gathered[c.taken]
+	c.taken++
+	c.bytes -= int64(w.bytes())
+	return w
 }

@@ -44,17 +44,15 @@ var stateBugs = []Bug{
 		What: "Physical compaction commits what is pending without the applied index, as etcd's defragmentation did (etcd " +
 			"#14685): after a crash entries are applied to a store that has them already, and histories differ.",
 		Edits: []mutant.Edit{{
-			File: "storage/apply/machine.go",
-			Old:  "	return m.kv.CompactStep(compactKeys)\n",
-			New: `	done = m.kv.CompactStep(compactKeys)
-	if m.kv.FreshOps() > 0 && m.sealed == m.durable {
-		var early backend.Batch
+			File: "storage/apply/compaction.go",
+			Old:  "	m.removedBytes += int(bytes)\n",
+			New: `	if m.kv.FreshOps() > 0 && m.sealed == m.durable {
+		early := m.batch // empty
 		m.kv.Seal().AddTo(&early)
 		if m.err = m.db.Commit(&early); m.err == nil {
 			m.kv.Flushed()
 		}
 	}
-	return done
 `,
 		}},
 	},
