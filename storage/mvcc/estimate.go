@@ -55,9 +55,8 @@ func (v *View) Estimate(key, end []byte, o RangeOptions) Cost {
 		}
 		c.Bytes = (scanned*int64(visited) + returned*int64(results)) / int64(sampled)
 	}
-	if len(end) > 0 && w.limit > 0 && w.revision < v.shape {
-		live, dead := v.index.live.interval(newSpan(key, end)), v.index.dead.interval(newSpan(key, end))
-		c.Keys += live.len() + dead.len()
+	if len(end) > 0 && w.limit > 0 {
+		c.Keys += v.countCost(newSpan(key, end), w.revision)
 	}
 	return c
 }

@@ -18,7 +18,7 @@ func (t *tree) interval(s span) interval {
 	return interval{root: t.root, from: from, to: to}
 }
 
-func (v *interval) len() int { return v.to - v.from }
+func (v interval) len() int { return v.to - v.from }
 
 // at returns the key of a rank: in constant time if it is in the same leaf as the previous key, else in logarithmic time.
 func (v *interval) at(rank int) entry {

@@ -60,7 +60,8 @@ func (t *tree) addRun(r leafRun, items []item) {
 		}
 		return
 	}
-	leaf := &node{generation: t.generation, count: r.len(), names: someNames(&r.leaf.names, r.from, r.to), items: withRoom(items)}
+	leaf := &node{generation: t.generation, names: someNames(&r.leaf.names, r.from, r.to), items: withRoom(items)}
+	leaf.recount()
 	t.setRoot(t.addLeaf(t.root, leaf))
 }
 
@@ -91,6 +92,7 @@ func (t *tree) addLeaf(n, leaf *node) (*node, parted) {
 	child, below := t.addLeaf(n.children[i], leaf)
 	n.children[i] = child
 	n.count += leaf.count
+	n.shape = max(n.shape, leaf.shape)
 	if below.right == nil {
 		return n, parted{}
 	}

@@ -211,6 +211,7 @@ func (l *loading) leaf(keys []sortedKey) *node {
 		n.names.ends = append(n.names.ends, uint32(len(n.names.text)))
 		n.items = append(n.items, l.key(int(s.key)).item)
 	}
+	n.recount()
 	return n
 }
 

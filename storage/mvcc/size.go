@@ -21,8 +21,13 @@ type Size struct {
 	Pairs int
 	// Encoded is the sum of their sizes in protobuf encoding.
 	Encoded int64
-	// Memory is what Range needs to build the result, including the result, but not the buffer for one slice of rows.
+	// Memory is what Range needs to build the result, including the result.
 	Memory int64
+}
+
+// Add returns the size of two results together.
+func (s Size) Add(t Size) Size {
+	return Size{Pairs: s.Pairs + t.Pairs, Encoded: s.Encoded + t.Encoded, Memory: s.Memory + t.Memory}
 }
 
 // Measure bounds the size of a range's result. It reads only the index, and allocates nothing in proportion to the range.
@@ -34,13 +39,19 @@ func (v *View) Measure(key, end []byte, o RangeOptions) (Size, error) {
 	if o.selects() {
 		return v.measureSelection(w, o)
 	}
-	var s Size
+	var (
+		s      Size
+		buffer scanBuffer
+	)
 	_, err = v.visit(w, func(f ref) error {
+		if o.KeysOnly && f.reads(false) {
+			buffer.add(f)
+		}
 		s.Pairs++
 		s.Encoded += int64(f.resultBytes(o.KeysOnly))
 		return nil
 	})
-	s.Memory = s.Encoded + int64(s.Pairs)*resultOverhead
+	s.Memory = s.Encoded + int64(s.Pairs)*resultOverhead + buffer.bytes
 	return s, err
 }
 
@@ -49,9 +60,13 @@ func (r *reader) measureSelection(w walk, o RangeOptions) (Size, error) {
 	var (
 		results, rows sizeHistogram
 		kv            mvccpb.KeyValue
+		buffer        scanBuffer
 		certain       int
 	)
 	_, err := r.visit(w, func(f ref) error {
+		if f.reads(o.selectsByValue()) {
+			buffer.add(f)
+		}
 		if o.Filter != nil && !f.reads(o.Filter.Values) {
 			p := f.indexed()
 			if p.fill(&kv); !o.Filter.Keep(&kv) {
@@ -68,7 +83,7 @@ func (r *reader) measureSelection(w walk, o RangeOptions) (Size, error) {
 	})
 	var s Size
 	s.Pairs, s.Encoded = results.largest(o.Limit)
-	s.Memory = s.Encoded + int64(s.Pairs)*resultOverhead
+	s.Memory = s.Encoded + int64(s.Pairs)*resultOverhead + buffer.bytes
 	if o.SortBy != ByKey {
 		s.Memory += int64(s.Pairs) * sortOverhead
 	}
@@ -93,6 +108,14 @@ func (f ref) resultBytes(keysOnly bool) int {
 		Key:            unsafe.Slice(unsafe.StringData(f.key), len(f.key)),
 		CreateRevision: f.newest.created, ModRevision: f.main, Version: f.newest.version, Lease: f.newest.lease,
 	})
+}
+
+// scanBuffer bounds the block of a scanner, which holds one slice of rows, or one row that is larger than a slice.
+type scanBuffer struct{ bytes int64 }
+
+func (b *scanBuffer) add(f ref) {
+	row := int64(f.bytes())
+	b.bytes = max(b.bytes, row, min(b.bytes+row, paceBytes))
 }
 
 // sizeHistogram has a bucket for each power of two.

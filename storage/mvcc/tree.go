@@ -36,6 +36,8 @@ type entry struct {
 type node struct {
 	generation uint64
 	count      int // keys in it and below
+	// shape is at least the newest revision at which a key in or below the node was created or deleted.
+	shape int64
 	// names are the keys of a leaf. Else they part the children: a name is above all keys of the child before it, and not above any of those
 	// of the child behind it.
 	names      names
@@ -61,9 +63,13 @@ func (n *node) child(key string) int {
 func (n *node) entry(i int) entry { return entry{n.names.at(i), n.item(i)} }
 
 func (n *node) recount() {
-	n.count = len(n.items)
+	n.count, n.shape = len(n.items), 0
+	for i := range n.items {
+		n.shape = max(n.shape, n.item(i).shape())
+	}
 	for _, c := range n.children {
 		n.count += c.count
+		n.shape = max(n.shape, c.shape)
 	}
 }
 
@@ -138,7 +144,9 @@ func (t *tree) putIn(n *node, key string, next func(was *item) item) (*node, par
 		if !found {
 			return n, t.insert(n, i, key, next(nil))
 		}
-		n.amend(i, next(n.item(i)))
+		it := next(n.item(i))
+		n.amend(i, it)
+		n.shape = max(n.shape, it.shape())
 		return n, parted{}
 	}
 	i := n.child(key)
@@ -146,10 +154,12 @@ func (t *tree) putIn(n *node, key string, next func(was *item) item) (*node, par
 	child, below := t.putIn(n.children[i], key, next)
 	n.children[i] = child
 	n.count += child.count - was
+	n.shape = max(n.shape, child.shape)
 	if below.right == nil {
 		return n, parted{}
 	}
 	n.count += below.right.count
+	n.shape = max(n.shape, below.right.shape)
 	return n, t.insertChild(n, i, below)
 }
 
@@ -173,6 +183,7 @@ func (t *tree) insert(n *node, i int, key string, it item) (p parted) {
 	}
 	to.items = slices.Insert(to.items, i, it)
 	to.count++
+	to.shape = max(to.shape, it.shape())
 	to.next = uint8(i + 1)
 	if p.right != nil {
 		p.name = above(n.names.at(n.names.len()-1), p.right.names.at(0))

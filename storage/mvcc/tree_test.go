@@ -194,11 +194,19 @@ func wellFormed(t *testing.T, n *node, from, to string) int {
 			last = n.names.at(i)
 		}
 		count += c.count
+		if c.shape > n.shape {
+			t.Fatalf("shape revision %d below a node with %d", c.shape, n.shape)
+		}
 		h := wellFormed(t, c, first, last)
 		if i > 0 && h != height {
 			t.Fatalf("children %d and %d high", height, h)
 		}
 		height = h
+	}
+	for i := range n.items {
+		if shape := n.item(i).shape(); shape > n.shape {
+			t.Fatalf("shape revision %d in a leaf with %d", shape, n.shape)
+		}
 	}
 	if n.count != count {
 		t.Fatalf("count %d, want %d", n.count, count)

@@ -103,21 +103,6 @@ func (r *reader) visitAndCount(w walk, f func(ref) error) (int, error) {
 	return r.count(newSpan(w.key, w.end), w.revision)
 }
 
-// count returns the number of keys in a span that have a pair at a revision.
-func (r *reader) count(s span, rev int64) (count int, err error) {
-	if rev >= r.shape {
-		return r.index.countLive(s), nil
-	}
-	r.index.ascend(s, func(e entry) bool {
-		if _, ok := r.index.at(e.it, rev); ok {
-			count++
-		}
-		err = r.pacer.did(1, 0)
-		return err == nil
-	})
-	return count, err
-}
-
 // descend calls f for the keys of a span in descending order, until f returns false. Deleted keys are included if dead is set.
 func (x *index) descend(s span, dead bool, f func(entry) bool) {
 	a, b := x.live.interval(s), interval{}
