@@ -51,16 +51,19 @@ func (m *Machine) leaseGrant(req *pb.LeaseGrantRequest, want bool) (Response, er
 // leaseRevoke ends a lease and deletes its keys, in order and in one revision. A lease without keys makes no revision.
 func (m *Machine) leaseRevoke(req *pb.LeaseRevokeRequest, want bool) (Response, error) {
 	id := req.GetID()
-	keys, ok := m.leases.Keys(id)
-	if !ok {
+	if !m.leases.Has(id) {
 		return Response{}, ErrLeaseNotFound
 	}
 	w := m.kv.Begin()
-	for _, key := range keys {
-		w.DeleteRange([]byte(key), nil)
+	var buf []byte
+	for key := range m.leases.Drop(id).All() {
+		buf = append(buf[:0], key...)
+		w.DeleteRange(buf, nil)
 	}
-	m.finish(w)
-	m.leases.Revoke(id)
+	for e := range w.EachChange { // as in finish, but there is no lease left to detach the keys from
+		m.history.change(e)
+	}
+	w.End()
 	m.history.revoke(id)
 	m.leaseChanges = append(m.leaseChanges, LeaseChange{Index: m.index + 1, Lease: lease.Lease{ID: id}, Revoked: true})
 	resp := Response{Revision: m.kv.Revision()}

@@ -207,3 +207,39 @@ func TestMemoryPerDeletedKey(t *testing.T) {
 		})
 	}
 }
+
+func TestCountKeys(t *testing.T) {
+	const keys = 3000
+	key := func(n int) []byte { return fmt.Appendf(nil, "%05d%s", n, strings.Repeat("/", n%7)) }
+	r := newRig(t)
+	for n := range keys {
+		r.put(string(key(n)), "")
+	}
+	r.delete(string(key(1000)), string(key(1100)))
+	v := r.store.View()
+	for _, bounds := range [][]int{
+		{}, {5, 5}, {9, 3}, {3, 9}, {0, keys}, {33, 2999}, {1000, 1100}, {2000, -1}, {900, 1500, 10, 950, 20, 30, 1500, 1501, 2900, -1, 2950, 2960},
+	} {
+		var ranges []KeyRange
+		covered := map[int]bool{}
+		for b := range slices.Chunk(bounds, 2) {
+			end := key(max(b[1], 0))
+			if b[1] < 0 {
+				b[1], end = keys, []byte{0}
+			}
+			ranges = append(ranges, KeyRange{key(b[0]), end})
+			for n := b[0]; n < b[1]; n++ {
+				if n/100 != 10 {
+					covered[n] = true
+				}
+			}
+		}
+		wantBytes := int64(0)
+		for n := range covered {
+			wantBytes += int64(len(key(n)))
+		}
+		if got, gotBytes := v.CountKeys(ranges); got != len(covered) || gotBytes != wantBytes {
+			t.Errorf("%v: %d keys of %d bytes, want %d of %d", bounds, got, gotBytes, len(covered), wantBytes)
+		}
+	}
+}

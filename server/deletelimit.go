@@ -1,0 +1,150 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"sort"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"golang.org/x/sync/semaphore"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/internal/machine"
+	"github.com/quorumkv/quorumkv/storage/apply"
+)
+
+const (
+	// deleteShare is the divisor of the process's memory that concurrent deletes share.
+	deleteShare = 16
+	// freeDeleteBytes is the memory up to which a delete does not wait for other deletes: about 25 small keys.
+	freeDeleteBytes = 8 << 10
+)
+
+// deleteLimit keeps deletes that a member has no memory for out of the Raft log. A committed entry cannot be rejected, so it would end
+// every member, and end it again at each start.
+//
+// Deletes that fit into a budget share it, and are never refused, so that a member that is short of memory can still be emptied. A
+// larger delete takes the whole budget and must fit into the memory that is available then.
+type deleteLimit struct {
+	budget   int64
+	inFlight *semaphore.Weighted
+	// available is machine.AvailableFor, and collect is runtime.GC.
+	available func(need int64) int64
+	collect   func()
+}
+
+func newDeleteLimit(memory int64) *deleteLimit {
+	budget := memory / deleteShare
+	return &deleteLimit{budget: budget, inFlight: semaphore.NewWeighted(budget), available: machine.AvailableFor, collect: runtime.GC}
+}
+
+// admit waits until a request may be proposed, or refuses it. The caller passes held to release once the request is applied.
+func (l *deleteLimit) admit(ctx context.Context, view func() *apply.View, r *pb.InternalRaftRequest) (held int64, err error) {
+	v := view()
+	if v == nil {
+		return 0, nil
+	}
+	if err := l.checkAttach(v, r, r.Put); err != nil {
+		return 0, err
+	}
+	if err := l.checkAttaches(v, r, r.Txn); err != nil {
+		return 0, err
+	}
+	// Keys may be added during the wait, so they are counted again after it.
+	for d := v.Deletions(r); ; d = v.Deletions(r) {
+		want := min(d.Memory(), l.budget)
+		if want <= max(held, freeDeleteBytes) {
+			if err := l.checkDelete(v, r, d); err != nil {
+				l.release(held)
+				return 0, err
+			}
+			return held, nil
+		}
+		if held > 0 {
+			want = l.budget // a range that keeps growing does not wait a third time
+		}
+		l.release(held)
+		if err := l.inFlight.Acquire(ctx, want); err != nil {
+			return 0, err
+		}
+		held, v = want, view()
+	}
+}
+
+func (l *deleteLimit) release(held int64) {
+	if held > 0 {
+		l.inFlight.Release(held)
+	}
+}
+
+// checkDelete refuses deletions that exceed both the budget and the available memory.
+func (l *deleteLimit) checkDelete(v *apply.View, r *pb.InternalRaftRequest, d apply.Deletions) error {
+	if d.Memory() <= l.budget {
+		return nil
+	}
+	available := l.available(d.Memory())
+	if d.Memory() <= available {
+		l.collect() // the heap may have grown since the last collection
+		available = l.available(d.Memory())
+	}
+	switch {
+	case d.Memory() <= available:
+		return nil
+	case r.LeaseRevoke != nil:
+		return l.refuseLease(v, r, r.LeaseRevoke.ID, d, available, "keep the lease alive and delete its keys in smaller ranges first")
+	}
+	return l.refusal("request deletes", d, available, "delete the keys in smaller ranges")
+}
+
+// checkAttach refuses a put that adds a key to a lease whose keys could not be deleted then: the expiry of a lease cannot be refused.
+func (l *deleteLimit) checkAttach(v *apply.View, r *pb.InternalRaftRequest, put *pb.PutRequest) error {
+	if put.GetLease() == 0 {
+		return nil
+	}
+	keys, _ := v.Leases.Held(put.Lease)
+	d := apply.Deletions{Keys: keys.Len() + 1, KeyBytes: keys.Bytes() + int64(len(put.Key))}
+	if d.Memory() <= l.budget {
+		return nil
+	}
+	if i := sort.Search(keys.Len(), func(i int) bool { return keys.At(i) >= string(put.Key) }); i < keys.Len() && keys.At(i) == string(put.Key) {
+		return nil
+	}
+	if available := l.available(d.Memory()); d.Memory() > available {
+		return l.refuseLease(v, r, put.Lease, d, available, "attach further keys to another lease")
+	}
+	return nil
+}
+
+// checkAttaches is checkAttach for all puts of a transaction, which may be nil.
+func (l *deleteLimit) checkAttaches(v *apply.View, r *pb.InternalRaftRequest, txn *pb.TxnRequest) error {
+	if txn == nil {
+		return nil
+	}
+	for _, ops := range [...][]*pb.RequestOp{txn.Success, txn.Failure} {
+		for _, op := range ops {
+			if err := l.checkAttach(v, r, op.GetRequestPut()); err != nil {
+				return err
+			}
+			if err := l.checkAttaches(v, r, op.GetRequestTxn()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// refuseLease reveals the size of a lease only to a user who may revoke it.
+func (l *deleteLimit) refuseLease(v *apply.View, r *pb.InternalRaftRequest, id int64, d apply.Deletions, available int64, remedy string) error {
+	if allowed, _ := v.LeaseAccess(id, r.GetHeader().GetUsername(), true); !allowed {
+		return apply.ErrPermissionDenied
+	}
+	return l.refusal(fmt.Sprintf("the end of lease %016x would delete", id), d, available, remedy)
+}
+
+func (l *deleteLimit) refusal(what string, d apply.Deletions, available int64, remedy string) error {
+	limit := max(available, l.budget) / (d.Memory()/int64(d.Keys) + 1)
+	return status.Errorf(codes.ResourceExhausted, "etcdserver: %s %d keys, which needs %d MiB of memory, and this member has %d MiB available "+
+		"(the limit is %d such keys at a time): %s, or give the members more memory", what, d.Keys, d.Memory()>>20, available>>20, limit, remedy)
+}

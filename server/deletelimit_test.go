@@ -1,0 +1,192 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hashicorp/go-hclog"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/storage/apply"
+)
+
+// deleteRig has 1,000 keys, of which the first 600 are attached to lease 1. Its budget covers 100 keys, and its memory 500.
+type deleteRig struct {
+	*deleteLimit
+	t    *testing.T
+	node *soloNode
+}
+
+func numberedKey(n int) []byte { return fmt.Appendf(nil, "k%04d", n) }
+
+func memoryToDelete(keys int) int64 {
+	return apply.Deletions{Keys: keys, KeyBytes: int64(keys * len(numberedKey(0)))}.Memory()
+}
+
+func newDeleteRig(t *testing.T) *deleteRig {
+	r := &deleteRig{deleteLimit: newDeleteLimit(deleteShare * memoryToDelete(100)), t: t, node: newSoloNode(t)}
+	r.available, r.collect = func(int64) int64 { return memoryToDelete(500) }, func() {}
+	r.commit(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 1, TTL: 60}})
+	r.commit(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 2, TTL: 60}})
+	r.fill(0, 600, 1)
+	r.fill(600, 1000, 0)
+	return r
+}
+
+func (r *deleteRig) commit(request *pb.InternalRaftRequest) {
+	r.t.Helper()
+	if _, err := r.node.Propose(context.Background(), request); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *deleteRig) fill(from, to int, lease int64) {
+	r.t.Helper()
+	for n := from; n < to; n++ {
+		r.commit(attaching(n, lease))
+	}
+}
+
+func attaching(n int, lease int64) *pb.InternalRaftRequest {
+	return &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: numberedKey(n), Lease: lease}}
+}
+
+func deleting(from, to int) *pb.InternalRaftRequest {
+	return &pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: numberedKey(from), RangeEnd: numberedKey(to)}}
+}
+
+func revoking(id int64) *pb.InternalRaftRequest {
+	return &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: id}}
+}
+
+func branchOf(requests ...*pb.InternalRaftRequest) (ops []*pb.RequestOp) {
+	for _, r := range requests {
+		op := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: r.Txn}}
+		if r.Put != nil {
+			op.Request = &pb.RequestOp_RequestPut{RequestPut: r.Put}
+		} else if r.DeleteRange != nil {
+			op.Request = &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: r.DeleteRange}
+		}
+		ops = append(ops, op)
+	}
+	return ops
+}
+
+func branching(success, failure []*pb.RequestOp) *pb.InternalRaftRequest {
+	return &pb.InternalRaftRequest{Txn: &pb.TxnRequest{Success: success, Failure: failure}}
+}
+
+func TestDeleteLimit(t *testing.T) {
+	r := newDeleteRig(t)
+	for _, tc := range []struct {
+		name    string
+		request *pb.InternalRaftRequest
+		refusal string
+	}{
+		{"at the limit", deleting(0, 500), ""},
+		{"above the limit", deleting(0, 501), "deletes 501 keys"},
+		{"the limit is named", deleting(0, 1000), "the limit is 498 such keys"},
+		{"ranges add up", branching(branchOf(deleting(0, 300), deleting(700, 1000)), nil), "deletes 600 keys"},
+		{"overlapping ranges count once", branching(branchOf(deleting(100, 500), deleting(0, 400), deleting(7, 9)), nil), ""},
+		{"branches do not add up", branching(branchOf(deleting(0, 500)), branchOf(deleting(500, 1000))), ""},
+		{"failure branch", branching(nil, branchOf(deleting(0, 700))), "deletes 700 keys"},
+		{"nested", branching(branchOf(deleting(0, 300), branching(nil, branchOf(deleting(300, 800)))), nil), "deletes 800 keys"},
+		{"large lease", revoking(1), "lease 0000000000000001 would delete 600 keys"},
+		{"small lease", revoking(2), ""},
+		{"unknown lease", revoking(3), ""},
+		{"new key for a large lease", attaching(700, 1), "would delete 601 keys"},
+		{"the same, nested", branching(nil, branchOf(branching(branchOf(attaching(700, 1)), nil))), "another lease"},
+		{"key that the lease has", attaching(5, 1), ""},
+		{"new key for a small lease", attaching(700, 2), ""},
+	} {
+		held, err := r.admit(t.Context(), r.node.View, tc.request)
+		r.release(held)
+		refused := status.Code(err) == codes.ResourceExhausted && strings.Contains(err.Error(), tc.refusal)
+		if tc.refusal == "" && err != nil || tc.refusal != "" && !refused {
+			t.Errorf("%s: %v, want %q", tc.name, err, tc.refusal)
+		}
+	}
+	if !r.inFlight.TryAcquire(r.budget) {
+		t.Error("a part of the budget was not released")
+	}
+}
+
+func TestDeletesWithinTheBudgetAreNeverRefused(t *testing.T) {
+	r := newDeleteRig(t)
+	r.available = func(int64) int64 { return 0 }
+	if _, err := r.admit(t.Context(), r.node.View, deleting(0, 100)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestLargeDeleteIsCheckedAgainstTheCurrentHeap(t *testing.T) {
+	r := newDeleteRig(t)
+	r.collect = func() { r.available = func(int64) int64 { return memoryToDelete(200) } }
+	if _, err := r.admit(t.Context(), r.node.View, deleting(0, 300)); status.Code(err) != codes.ResourceExhausted {
+		t.Errorf("got %v, want a refusal", err)
+	}
+}
+
+// A large delete waits for the one before it, and is counted after the wait. Small writes do not wait.
+func TestLargeDeletesTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDeleteRig(t)
+		held, err := r.admit(t.Context(), r.node.View, deleting(0, 400))
+		if err != nil {
+			t.Fatal(err)
+		}
+		second := make(chan error, 1)
+		go func() {
+			_, err := r.admit(t.Context(), r.node.View, deleting(950, 2000))
+			second <- err
+		}()
+		synctest.Wait()
+		if len(second) > 0 {
+			t.Fatalf("the second delete did not wait: %v", <-second)
+		}
+		for _, small := range []*pb.InternalRaftRequest{attaching(1, 2), deleting(0, 10), revoking(2)} {
+			if _, err := r.admit(t.Context(), r.node.View, small); err != nil {
+				t.Errorf("%v: %v", small, err)
+			}
+		}
+		r.fill(1000, 1500, 0)
+		r.release(held)
+		if err := <-second; status.Code(err) != codes.ResourceExhausted {
+			t.Errorf("a delete whose range grew beyond the limit: %v", err)
+		}
+	})
+}
+
+func TestRefusalHidesTheLeaseFromOtherUsers(t *testing.T) {
+	r := newDeleteRig(t)
+	v := *r.node.View()
+	users := *v.Auth
+	users.Enabled, v.Auth = true, &users
+	request := revoking(1)
+	request.Header = &pb.RequestHeader{Username: "ann"}
+	if _, err := r.admit(t.Context(), func() *apply.View { return &v }, request); !errors.Is(err, apply.ErrPermissionDenied) {
+		t.Errorf("got %v, want %v", err, apply.ErrPermissionDenied)
+	}
+}
+
+func TestRefusedDeleteIsNotProposed(t *testing.T) {
+	r := newDeleteRig(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	m := newMember(func(func()) { cancel() }, Limits{}.withDefaults(), hclog.NewNullLogger())
+	m.deletes = r.deleteLimit
+	m.publish(raftnode.Status{}, r.node.View())
+	if _, err := m.Propose(ctx, deleting(0, 1000)); status.Code(toStatus(err)) != codes.ResourceExhausted || ctx.Err() != nil {
+		t.Errorf("got %v; reached the Raft loop: %t", err, ctx.Err() != nil)
+	}
+	if _, err := m.Propose(ctx, deleting(0, 500)); !errors.Is(err, context.Canceled) || !r.inFlight.TryAcquire(r.budget) {
+		t.Errorf("a delete that fits must be proposed, and release the budget: %v", err)
+	}
+}

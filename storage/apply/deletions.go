@@ -1,0 +1,57 @@
+package apply
+
+import (
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/quorumkv/quorumkv/storage/lease"
+	"github.com/quorumkv/quorumkv/storage/mvcc"
+)
+
+// Deleting a key takes this much memory, from the start of the apply to the end of the flush: its place in the index of deleted keys, two
+// past rows, its packed row, and bbolt's entry and page for that row.
+const (
+	deletionBytes     = 280
+	deletionKeyCopies = 3
+)
+
+// Deletions are the keys that a request deletes.
+type Deletions struct {
+	Keys     int
+	KeyBytes int64
+}
+
+// Memory is how many bytes a member needs to apply and flush the deletions.
+func (d Deletions) Memory() int64 { return int64(d.Keys)*deletionBytes + d.KeyBytes*deletionKeyCopies }
+
+// Deletions returns what a request would delete by range or by lease. It leaves out deletions of single keys, which the size of the request
+// bounds. Of a transaction it takes the branch that deletes more, with both branches of every transaction nested there.
+func (v *View) Deletions(r *pb.InternalRaftRequest) Deletions { return deletionsOf(v.KV, v.Leases, r) }
+
+func deletionsOf(kv *mvcc.View, leases *lease.View, r *pb.InternalRaftRequest) (d Deletions) {
+	switch {
+	case len(r.GetDeleteRange().GetRangeEnd()) > 0:
+		d.Keys, d.KeyBytes = kv.CountKeys([]mvcc.KeyRange{{Key: r.DeleteRange.Key, End: r.DeleteRange.RangeEnd}})
+	case r.LeaseRevoke != nil:
+		keys, _ := leases.Held(r.LeaseRevoke.ID)
+		d = Deletions{keys.Len(), keys.Bytes()}
+	case r.Txn != nil:
+		var failure Deletions
+		d.Keys, d.KeyBytes = kv.CountKeys(appendDeletedRanges(nil, r.Txn.Success))
+		failure.Keys, failure.KeyBytes = kv.CountKeys(appendDeletedRanges(nil, r.Txn.Failure))
+		if failure.Memory() > d.Memory() {
+			d = failure
+		}
+	}
+	return d
+}
+
+func appendDeletedRanges(ranges []mvcc.KeyRange, ops []*pb.RequestOp) []mvcc.KeyRange {
+	for _, op := range ops {
+		if r := op.GetRequestDeleteRange(); len(r.GetRangeEnd()) > 0 {
+			ranges = append(ranges, mvcc.KeyRange{Key: r.Key, End: r.RangeEnd})
+		} else if t := op.GetRequestTxn(); t != nil {
+			ranges = appendDeletedRanges(appendDeletedRanges(ranges, t.Success), t.Failure)
+		}
+	}
+	return ranges
+}
