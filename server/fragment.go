@@ -1,33 +1,20 @@
 package server
 
-import (
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
-)
+import "google.golang.org/protobuf/encoding/protowire"
 
-// sendFragments sends a response whole if it is smaller than limit bytes or has but one event, and otherwise in pieces
-// below the limit, of which all but the last say that there are more. A single event may be larger.
-func sendFragments(m *pb.WatchResponse, limit int, send func(*pb.WatchResponse) error) error {
-	events := m.Events
-	if len(events) < 2 || proto.Size(m) < limit {
-		return send(m)
+// fragmentBytes returns the length of the first fragment of encoded events: all of them if they are smaller than limit, otherwise
+// as many as stay below it together with the fragment flag. A fragment has at least one event, which may be larger.
+func fragmentBytes(events []byte, limit int) int {
+	if len(events) < limit {
+		return len(events)
 	}
-	for len(events) > 0 {
-		piece := &pb.WatchResponse{Header: m.Header, WatchId: m.WatchId, Fragment: true}
-		size, n := proto.Size(piece), 0
-		for n < len(events) {
-			size += protowire.SizeTag(fieldEvents) + protowire.SizeBytes(proto.Size(events[n]))
-			if n > 0 && size >= limit {
-				break
-			}
-			n++
+	size := 0
+	for size < len(events) {
+		_, _, n := protowire.ConsumeField(events[size:])
+		if size > 0 && size+n+fragmentFlagBytes >= limit {
+			break
 		}
-		piece.Events, events = events[:n:n], events[n:]
-		piece.Fragment = len(events) > 0
-		if err := send(piece); err != nil {
-			return err
-		}
+		size += n
 	}
-	return nil
+	return size
 }

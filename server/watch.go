@@ -8,22 +8,17 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/mem"
 
+	"github.com/quorumkv/quorumkv/internal/machine"
 	"github.com/quorumkv/quorumkv/raftnode"
-	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/watch"
 )
 
 const (
-	// historySlice is how much history is read for a stream at a time, in bytes: also about what is held in memory for a
-	// client that does not read.
-	historySlice = 512 << 10
-	// historyReaders is how many streams may read old history from the file at once.
-	historyReaders = 2
+	// watcherShare is the divisor of the process's memory that all watchers together may take.
+	watcherShare = 4
 	// repliesAtMost is how many requests of a stream are taken before the replies to earlier ones have been sent.
 	repliesAtMost = 512
 )
@@ -33,13 +28,13 @@ const (
 type watchServer struct {
 	*api
 	pb.UnsafeWatchServer
-	// readers is a token for each stream that may read the file at the same time.
-	readers chan struct{}
-	open    openWatches
+	// watcherMemory limits the memory of all watchers.
+	watcherMemory int64
+	open          openWatches
 }
 
 func newWatchServer(a *api) *watchServer {
-	return &watchServer{api: a, readers: make(chan struct{}, historyReaders)}
+	return &watchServer{api: a, watcherMemory: machine.Memory() / watcherShare}
 }
 
 // Watch serves one stream with two goroutines: this one sends, the other receives. The other one ends with the stream,
@@ -55,7 +50,9 @@ func (w *watchServer) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.
 	defer w.open.add(ctx, feed)()
 	w.metrics.watchStreams.Inc()
 	defer w.metrics.watchStreams.Dec()
-	s := &watchStream{watchServer: w, feed: feed, stream: stream, sent: make(chan struct{}, 1)}
+	feed.post(func() { feed.stream.LimitMemory(w.watcherMemory) })
+	s := &watchStream{watchServer: w, feed: feed, stream: stream, sent: make(chan struct{}, 1), batches: newBatchReader(w.api)}
+	defer s.batches.reserved.release()
 	received := make(chan error, 1) // the end of receive, sent once
 	go func() {
 		received <- w.recovering(pb.Watch_Watch_FullMethodName, func() error { return s.receive(ctx) })
@@ -91,7 +88,8 @@ type watchStream struct {
 	feed   *watchFeed
 	stream grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
 	// sent tells receive, which waits if too many replies do, that some have gone. carryOut never waits for it.
-	sent chan struct{}
+	sent    chan struct{}
+	batches *batchReader
 }
 
 // receive passes the client's requests on until it breaks off.
@@ -160,7 +158,8 @@ func watchSpec(c *pb.WatchCreateRequest) watch.Spec {
 
 // carryOut sends what the loop wants to be sent, in its order, and asks for more.
 func (s *watchStream) carryOut(ctx context.Context, work *watch.Work) error {
-	responses, err := s.collect(ctx, work) // first: to send may take for ever
+	batch, err := s.batches.read(ctx, work) // first: to send may take for ever
+	defer batch.free()
 	if err == nil {
 		err = s.stillPermitted(ctx, work.Specs) // one that was created while its permission was taken is found here
 	}
@@ -178,30 +177,15 @@ func (s *watchStream) carryOut(ctx context.Context, work *watch.Work) error {
 		default:
 		}
 	}
-	if len(responses) > 0 {
-		if err := s.send(responses); err != nil {
-			return err
-		}
+	if err := s.send(batch); err != nil {
+		return err
+	}
+	batch.free()
+	if err := s.batches.awaitMemory(ctx, s.feed.stopped); err != nil {
+		return err
 	}
 	s.feed.report(work)
 	return nil
-}
-
-// collect reads the history. Who needs the file waits for a turn: catching up must not keep the member from its work.
-func (s *watchStream) collect(ctx context.Context, work *watch.Work) ([]watch.Response, error) {
-	if work.NeedsFile() {
-		select {
-		case s.readers <- struct{}{}:
-			defer func() { <-s.readers }()
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
-	responses, err := watch.Collect(work, historySlice)
-	if errors.Is(err, backend.ErrDamaged) {
-		s.logger.Error("watch failed: the state file may be corrupt", "error", err)
-	}
-	return responses, s.reportDamage(err)
 }
 
 // reply answers the creation or the end of a watcher.
@@ -221,6 +205,9 @@ func refusal(err error) string {
 		return "mvcc: duplicate watch ID provided on the WatchStream"
 	case errors.Is(err, watch.ErrNegativeRevision):
 		return compactedReason
+	case errors.Is(err, watch.ErrTooManyWatchers):
+		return "etcdserver: memory limit for watches reached on this member: " +
+			"cancel watches, watch a prefix instead of many keys, or give the member more memory"
 	case isAboutCaller(err): // etcd's client compares the whole text, and logs in again
 		return err.Error()
 	}
@@ -229,14 +216,18 @@ func refusal(err error) string {
 
 var compactedReason = rpctypes.ErrorDesc(rpctypes.ErrGRPCCompacted)
 
-// send sends what was collected, at one revision.
-func (s *watchStream) send(responses []watch.Response) error {
-	header := s.header.identify(&pb.ResponseHeader{Revision: responses[0].Revision})
-	encoder := newResponseEncoder(header, len(responses))
+// send sends the responses of a batch.
+func (s *watchStream) send(b *encodedBatch) error {
+	if len(b.responses) == 0 {
+		return nil
+	}
+	header := s.header.identify(&pb.ResponseHeader{Revision: b.revision})
+	framer := newResponseFramer(header, len(b.responses))
 	start, events := time.Now(), 0
-	for i := range responses {
-		events += len(responses[i].Events)
-		if err := s.sendOne(&responses[i], header, encoder); err != nil {
+	for i := range b.responses {
+		r := &b.responses[i]
+		events += r.events.count
+		if err := s.sendOne(b, r, header, framer); err != nil {
 			return err
 		}
 	}
@@ -249,30 +240,23 @@ func (s *watchStream) send(responses []watch.Response) error {
 }
 
 // sendOne sends the events of one watcher, or its end, or a notice of progress.
-func (s *watchStream) sendOne(r *watch.Response, header *pb.ResponseHeader, encoder *responseEncoder) error {
-	if r.Compacted > 0 {
+func (s *watchStream) sendOne(b *encodedBatch, r *encodedResponse, header *pb.ResponseHeader, framer *responseFramer) error {
+	if r.events.count == 0 {
 		return s.stream.Send(&pb.WatchResponse{
-			Header: header, WatchId: r.ID, Canceled: true, CompactRevision: r.Compacted, CancelReason: compactedReason,
+			Header: header, WatchId: r.id, Canceled: r.cancelReason != "", CompactRevision: r.compacted, CancelReason: r.cancelReason,
 		})
 	}
-	if len(r.Events) == 0 {
-		return s.stream.Send(&pb.WatchResponse{Header: header, WatchId: r.ID})
-	}
-	s.metrics.watchEvents.Add(float64(len(r.Events)))
-	m := encoder.response(r.ID, r.Events)
-	if limit := s.limits.RequestBytes + messageOverheadBytes; r.Fragment && mem.BufferSlice(m).Len() >= limit {
-		return sendFragments(watchResponse(header, r), limit, s.stream.Send)
-	}
-	return s.stream.SendMsg(m)
-}
-
-func watchResponse(header *pb.ResponseHeader, r *watch.Response) *pb.WatchResponse {
-	m := &pb.WatchResponse{Header: header, WatchId: r.ID, Events: make([]*mvccpb.Event, len(r.Events))}
-	for i, e := range r.Events {
-		m.Events[i] = &mvccpb.Event{Kv: e.KV, PrevKv: e.Prev}
-		if e.Delete {
-			m.Events[i].Type = mvccpb.DELETE
+	s.metrics.watchEvents.Add(float64(r.events.count))
+	for from, to := r.events.from, r.events.to; from < to; {
+		end := to
+		if r.fragment {
+			limit := s.limits.RequestBytes + messageOverheadBytes - framer.overhead(r.id)
+			end = from + fragmentBytes(b.events.ReadOnlyData()[from:to], limit)
 		}
+		if err := s.stream.SendMsg(framer.response(r.id, b.events.Slice(from, end), end < to)); err != nil {
+			return err
+		}
+		from = end
 	}
-	return m
+	return nil
 }

@@ -200,31 +200,38 @@ func TestWatchUnread(t *testing.T) {
 }
 
 func TestFragments(t *testing.T) {
-	m := &pb.WatchResponse{Header: &pb.ResponseHeader{Revision: 5}, WatchId: 3}
-	for i := range 20 {
-		m.Events = append(m.Events, &mvccpb.Event{Kv: &mvccpb.KeyValue{Key: fmt.Append(nil, i), Value: make([]byte, 90+i%3)}})
+	h := &pb.ResponseHeader{Revision: 5}
+	var encoded []byte
+	const events = 20
+	for i := range events {
+		kv := &mvccpb.KeyValue{Key: fmt.Append(nil, i), Value: make([]byte, 90+i%3)}
+		encoded = appendEvent(encoded, &watch.Event{Event: mvcc.Event{KV: kv}})
 	}
-	for _, limit := range []int{1, 150, 500, proto.Size(m), proto.Size(m) + 1} {
-		var events []*mvccpb.Event
-		last := false
-		err := sendFragments(m, limit, func(p *pb.WatchResponse) error {
-			if last || p.WatchId != 3 || p.Header.Revision != 5 {
-				t.Errorf("limit %d: piece %v", limit, p)
+	framer := newResponseFramer(h, 1)
+	whole := framer.overhead(3) + len(encoded)
+	for limit := 1; limit <= whole+1; limit++ {
+		got, pieces := 0, 0
+		for rest := encoded; len(rest) > 0; pieces++ {
+			n := fragmentBytes(rest, limit-framer.overhead(3))
+			var p pb.WatchResponse
+			if err := proto.Unmarshal(mem.BufferSlice(framer.response(3, mem.SliceBuffer(rest[:n]), n < len(rest))).Materialize(), &p); err != nil {
+				t.Fatal(err)
 			}
-			if len(p.Events) > 1 && proto.Size(p) >= limit {
-				t.Errorf("limit %d: a piece of %d bytes with %d events", limit, proto.Size(p), len(p.Events))
+			if rest = rest[n:]; p.Fragment != (len(rest) > 0) || p.WatchId != 3 || p.Header.Revision != 5 {
+				t.Errorf("limit %d: piece %v", limit, &p)
 			}
-			last = !p.Fragment
-			events = append(events, p.Events...)
-			return nil
-		})
-		if err != nil || !last || len(events) != len(m.Events) {
-			t.Errorf("limit %d: %d events, complete %t, %v", limit, len(events), last, err)
+			if len(p.Events) > 1 && proto.Size(&p) >= limit {
+				t.Errorf("limit %d: a piece of %d bytes with %d events", limit, proto.Size(&p), len(p.Events))
+			}
+			for _, e := range p.Events {
+				if string(e.Kv.Key) != fmt.Sprint(got) {
+					t.Errorf("limit %d: event %d is another", limit, got)
+				}
+				got++
+			}
 		}
-		for i := range events {
-			if events[i] != m.Events[i] {
-				t.Errorf("limit %d: event %d is another", limit, i)
-			}
+		if got != events || (pieces == 1) != (limit > whole) {
+			t.Errorf("limit %d: %d events in %d pieces", limit, got, pieces)
 		}
 	}
 }
@@ -236,20 +243,25 @@ func TestEncodedResponse(t *testing.T) {
 	}
 	for _, id := range []int64{0, 1, -1, 1 << 40} {
 		for _, h := range []*pb.ResponseHeader{{}, {ClusterId: math.MaxUint64, MemberId: math.MaxUint64, Revision: math.MaxInt64, RaftTerm: math.MaxUint64}} {
-			r, encoder := &watch.Response{ID: id}, newResponseEncoder(h, 1) // more than it was told of
+			m, framer := &pb.WatchResponse{Header: h, WatchId: id}, newResponseFramer(h, 1) // more than it was told of
+			var encoded []byte
 			for i := range 4 {
 				e := watch.Event{Event: mvcc.Event{KV: kv(i), Delete: i == 2}}
 				if i%2 == 1 {
 					e.Prev = kv(10 * i)
 				}
-				r.Events = append(r.Events, e)
-				for range 2 { // the second time from memory
-					want, err := proto.Marshal(watchResponse(h, r))
+				encoded = appendEvent(encoded, &e)
+				m.Events = append(m.Events, &mvccpb.Event{Kv: e.KV, PrevKv: e.Prev})
+				if e.Delete {
+					m.Events[i].Type = mvccpb.DELETE
+				}
+				for _, m.Fragment = range []bool{false, true} {
+					want, err := proto.Marshal(m)
 					if err != nil {
 						t.Fatal(err)
 					}
-					if got := mem.BufferSlice(encoder.response(id, r.Events)).Materialize(); !bytes.Equal(got, want) {
-						t.Errorf("watch %d, header %v, %d events:\ngot  %x\nwant %x", id, h, len(r.Events), got, want)
+					if got := mem.BufferSlice(framer.response(id, mem.SliceBuffer(encoded), m.Fragment)).Materialize(); !bytes.Equal(got, want) {
+						t.Errorf("watch %d, header %v, %d events:\ngot  %x\nwant %x", id, h, len(m.Events), got, want)
 					}
 				}
 			}

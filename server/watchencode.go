@@ -23,6 +23,7 @@ const (
 	fieldCreated      = protowire.Number(3)
 	fieldCanceled     = protowire.Number(4)
 	fieldCancelReason = protowire.Number(6)
+	fieldFragment     = protowire.Number(7)
 	fieldEvents       = protowire.Number(11)
 
 	fieldClusterID = protowire.Number(1)
@@ -38,34 +39,35 @@ const (
 // encodedMessage is a message in its wire form, for countingCodec.
 type encodedMessage mem.BufferSlice
 
-// responseEncoder makes the responses of one piece of work. They share the header, and often the events.
-type responseEncoder struct {
-	header  mem.Buffer
-	events  []watch.Event // those encoded last
-	encoded mem.Buffer
-	// Room for what differs, taken in one piece.
-	ids     []byte
+// responseFramer puts encoded events into the responses of one batch, which share the header.
+type responseFramer struct {
+	header mem.Buffer
+	// Memory for what differs, allocated in one piece.
+	fields  []byte
 	buffers []mem.Buffer
 }
 
-func newResponseEncoder(h *pb.ResponseHeader, responses int) *responseEncoder {
-	return &responseEncoder{
+func newResponseFramer(h *pb.ResponseHeader, responses int) *responseFramer {
+	return &responseFramer{
 		header:  mem.SliceBuffer(encodeHeader(h)),
-		ids:     make([]byte, 0, responses*maxWatchIDBytes),
+		fields:  make([]byte, 0, responses*maxWatchIDBytes),
 		buffers: make([]mem.Buffer, 0, responses*3),
 	}
 }
 
-// response returns a WatchResponse with events.
-func (c *responseEncoder) response(id int64, events []watch.Event) encodedMessage {
-	if c.encoded == nil || !slices.Equal(c.events, events) {
-		c.events, c.encoded = events, mem.SliceBuffer(encodeEvents(events))
-	}
-	from := len(c.ids)
-	c.ids = appendVarint(c.ids, fieldWatchID, uint64(id))
+// response returns a WatchResponse with encoded events. fragment says that more of the same response follows.
+func (c *responseFramer) response(id int64, events mem.Buffer, fragment bool) encodedMessage {
+	from := len(c.fields)
+	c.fields = appendVarint(c.fields, fieldWatchID, uint64(id))
+	c.fields = appendVarint(c.fields, fieldFragment, protowire.EncodeBool(fragment))
 	first := len(c.buffers)
-	c.buffers = append(c.buffers, c.header, mem.SliceBuffer(c.ids[from:len(c.ids):len(c.ids)]), c.encoded)
-	return c.buffers[first:len(c.buffers):len(c.buffers)]
+	c.buffers = append(c.buffers, c.header, mem.SliceBuffer(slices.Clip(c.fields[from:])), events)
+	return slices.Clip(c.buffers[first:])
+}
+
+// overhead is the size of a response without its events and the fragment flag.
+func (c *responseFramer) overhead(id int64) int {
+	return c.header.Len() + len(appendVarint(nil, fieldWatchID, uint64(id)))
 }
 
 // encodeReply returns the WatchResponse that answers a request.
@@ -81,8 +83,11 @@ func encodeReply(h *pb.ResponseHeader, r watch.Reply, cancelReason string) encod
 	return encodedMessage{mem.SliceBuffer(b)}
 }
 
-// maxWatchIDBytes is the most that a watch id takes in a response.
-const maxWatchIDBytes = 1 + binary.MaxVarintLen64
+// The most that a watch id and the fragment flag take in a response.
+const (
+	maxWatchIDBytes   = 1 + binary.MaxVarintLen64
+	fragmentFlagBytes = 2
+)
 
 // encodeHeader returns the header of a response.
 func encodeHeader(h *pb.ResponseHeader) []byte {
@@ -98,24 +103,24 @@ func encodeHeader(h *pb.ResponseHeader) []byte {
 	return b
 }
 
-// encodeEvents returns the events of a WatchResponse.
-func encodeEvents(events []watch.Event) []byte {
-	size := 0
+// eventsSize is the size of events as appendEvent encodes them.
+func eventsSize(events []watch.Event) (size int) {
 	for i := range events {
 		size += protowire.SizeTag(fieldEvents) + protowire.SizeBytes(eventSize(&events[i]))
 	}
-	b := make([]byte, 0, size)
-	for i := range events {
-		e := &events[i]
-		b = protowire.AppendTag(b, fieldEvents, protowire.BytesType)
-		b = protowire.AppendVarint(b, uint64(eventSize(e)))
-		if e.Delete {
-			b = appendVarint(b, fieldType, uint64(mvccpb.DELETE))
-		}
-		b = appendKV(b, fieldKV, e.KV)
-		if e.Prev != nil {
-			b = appendKV(b, fieldPrevKV, e.Prev)
-		}
+	return size
+}
+
+// appendEvent appends an event as a field of a WatchResponse.
+func appendEvent(b []byte, e *watch.Event) []byte {
+	b = protowire.AppendTag(b, fieldEvents, protowire.BytesType)
+	b = protowire.AppendVarint(b, uint64(eventSize(e)))
+	if e.Delete {
+		b = appendVarint(b, fieldType, uint64(mvccpb.DELETE))
+	}
+	b = appendKV(b, fieldKV, e.KV)
+	if e.Prev != nil {
+		b = appendKV(b, fieldPrevKV, e.Prev)
 	}
 	return b
 }

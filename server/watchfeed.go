@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"slices"
 
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/watch"
@@ -57,17 +58,31 @@ func (f *watchFeed) do(ctx context.Context, op func(*watch.Stream)) (waiting int
 	}
 }
 
-// specs says what the watchers want. It returns nil if the loop runs no more.
+// specs says what the watchers want. It fetches them from the loop a page at a time, and returns nil if the loop runs no more.
 func (f *watchFeed) specs(ctx context.Context) []watch.Spec {
-	answer := make(chan []watch.Spec, 1)
-	f.post(func() { answer <- f.stream.Specs() })
-	select {
-	case specs := <-answer:
-		return specs
-	case <-ctx.Done():
-	case <-f.stopped:
+	var pages [][]watch.Spec
+	var next func() []watch.Spec // used on the loop only
+	fetched := make(chan []watch.Spec, 1)
+	for {
+		f.post(func() {
+			if next == nil {
+				next = f.stream.SpecPages()
+			}
+			fetched <- next()
+		})
+		select {
+		case page := <-fetched:
+			if len(page) == 0 {
+				slices.Reverse(pages) // the oldest watchers are on the last page
+				return slices.Concat(pages...)
+			}
+			pages = append(pages, page)
+		case <-ctx.Done():
+			return nil
+		case <-f.stopped:
+			return nil
+		}
 	}
-	return nil
 }
 
 // report gives work back and so asks for more.

@@ -3,6 +3,7 @@ package mvcc
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
@@ -14,77 +15,161 @@ var errEnough = errors.New("enough")
 
 // Events returns the changes from a revision on, in order and whole revisions only: as many as are in about atMost bytes, but
 // at least one revision unless from lies in the future. next is the first revision that is not among them. The events
-// are shared and must not be modified.
+// are shared and must not be modified. Errors are those of [View.Scan].
+func (v *View) Events(from int64, atMost int) (events []Event, next int64, err error) {
+	from = max(from, firstRevision+1)
+	size, next := 0, max(from, v.revision+1)
+	err = v.Scan(Revision{Main: from}, func(e *Event) bool {
+		if n := len(events); n > 0 && e.Rev.Main > events[n-1].Rev.Main && size >= atMost {
+			next = e.Rev.Main
+			return false
+		}
+		size += e.rowBytes()
+		events = append(events, v.Keep(e))
+		return true
+	})
+	if err != nil {
+		return nil, from, err
+	}
+	return events, next, nil
+}
+
+// Scan calls f with the changes from a position on, in order, until f returns false. An event is valid only during the call;
+// see [View.Keep]. No bbolt transaction is open during the call, so f may block or read the view.
 //
 // Every revision above the compact revision has a row, so a gap in the file is noticed. The compact revision itself may have none: a
-// restore raises the revision without a change and compacts there. A read from it may therefore return no events.
+// restore raises the revision without a change and compacts there.
 //
 // Errors: ErrCompacted when from is below the compact revision and no longer in memory, ErrStaleView when a compaction has overtaken
 // the view, and backend.ErrDamaged.
-func (v *View) Events(from int64, atMost int) (events []Event, next int64, err error) {
-	from = max(from, firstRevision+1)
-	switch {
-	case from > v.revision:
-		return nil, from, nil
-	case v.Recent(from):
-		events = unpack(v.recentEvents(from, atMost))
-	case from < v.compact:
-		return nil, from, ErrCompacted
-	default:
-		if events, err = v.storedEvents(from, atMost); err != nil {
-			return nil, from, err
-		}
-		if len(events) == 0 {
-			return nil, from + 1, nil
-		}
+func (v *View) Scan(from Revision, f func(*Event) bool) error {
+	if from.Main <= firstRevision {
+		from = Revision{Main: firstRevision + 1}
 	}
-	return events, events[len(events)-1].Rev.Main + 1, nil
+	switch {
+	case from.Main > v.revision:
+		return nil
+	case from.Main < v.compact && !v.Recent(from.Main):
+		return ErrCompacted
+	case !v.Recent(from.Main):
+		if more, err := v.scanFile(from, lastChange(v.base), f); !more {
+			return err
+		}
+		from = Revision{Main: v.base + 1}
+	}
+	v.scanOverlay(from, lastChange(v.revision), f)
+	return nil
+}
+
+// lastChange is a position at or after the last change of a revision.
+func lastChange(main int64) Revision { return Revision{Main: main, Sub: maxSub} }
+
+// Keep returns a copy of an event from Scan or ScanRanges that stays valid. It must not be modified.
+func (v *View) Keep(e *Event) Event {
+	if v.Recent(e.Rev.Main) {
+		return e.clone()
+	}
+	kv := e.KV
+	data := slices.Concat(kv.Key, kv.Value)
+	kept := &mvccpb.KeyValue{
+		Key: data[:len(kv.Key):len(kv.Key)], CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision, Version: kv.Version, Lease: kv.Lease,
+	}
+	if len(kv.Value) > 0 {
+		kept.Value = data[len(kv.Key):]
+	}
+	return Event{Rev: e.Rev, KV: kept, Delete: e.Delete}
 }
 
 // Recent reports whether the view has the changes from a revision on in memory.
 func (v *View) Recent(from int64) bool { return from > v.base }
 
-// recentEvents cuts a slice out of the overlay.
-func (v *View) recentEvents(from int64, atMost int) []Event {
-	events := v.overlay[v.overlayIndex(Revision{Main: from}):]
-	for i, size := 0, 0; i < len(events); i++ {
-		if size >= atMost && events[i].Rev.Sub == 0 {
-			return events[:i:i]
-		}
-		size += events[i].rowBytes()
+// scanOverlay calls f with the changes from first to last, which are in memory. It reports whether f wants more.
+func (v *View) scanOverlay(first, last Revision, f func(*Event) bool) (more bool) {
+	at := v.overlayIndex(first)
+	if at > 0 && v.overlay[at-1].packed != nil && v.overlay[at-1].Rev.Main == first.Main {
+		at-- // first may be inside it
 	}
-	return events
+	for e := range each(v.overlay[at:]) {
+		if e.Rev.Compare(last) > 0 {
+			break
+		}
+		if e.Rev.Compare(first) >= 0 && !f(e) {
+			return false
+		}
+	}
+	return true
 }
 
-// storedEvents reads from the file, no further than where the overlay begins.
-func (v *View) storedEvents(from int64, atMost int) ([]Event, error) {
-	var events []Event
-	size, expected := 0, Revision{Main: from}
-	_, err := v.scan(expected, v.base, func(rowKey, value []byte, r Revision, tombstone bool) error {
-		if len(events) > 0 && size >= atMost && r.Main == expected.Main+1 {
-			return errEnough
+// scanFile is scanOverlay for changes that are in the file.
+func (v *View) scanFile(first, last Revision, f func(*Event) bool) (more bool, err error) {
+	var c rowChunk
+	for done := false; !done; {
+		if first, done, err = v.fill(&c, first, last); err != nil {
+			return false, err
 		}
+		if more, err = c.drain(f); !more {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// fill copies rows from first on into a chunk. Unless it has reached last, next is the first row that did not fit.
+func (v *View) fill(c *rowChunk, first, last Revision) (next Revision, done bool, err error) {
+	expected := first
+	_, err = v.scan(first, last.Main, func(_, value []byte, r Revision, tombstone bool) error {
 		if !v.follows(r, expected) {
 			return fmt.Errorf("row %v where %v was expected: %w", r, expected, backend.ErrDamaged)
 		}
-		expected = Revision{Main: r.Main, Sub: r.Sub + 1}
-		e, err := storedEvent(value, r, tombstone)
-		if err != nil {
-			return err
+		if next, done = r, r.Compare(last) > 0; done || len(c.values) >= chunkBytes {
+			return errEnough
 		}
-		size += len(rowKey) + len(value)
-		events = append(events, e)
+		expected = Revision{Main: r.Main, Sub: r.Sub + 1}
+		c.add(r, tombstone, value)
 		return nil
 	})
 	switch {
 	case errors.Is(err, errEnough):
-		return events, nil
-	case err != nil:
-		return nil, err
-	case expected.Main != v.base || !v.mayEnd(expected):
-		return nil, fmt.Errorf("rows end at revision %d instead of %d: %w", expected.Main, v.base, backend.ErrDamaged)
+		return next, done, nil
+	case err == nil && (expected.Main != last.Main || !v.mayEnd(expected) || last.Sub != maxSub && expected.Sub <= last.Sub):
+		err = fmt.Errorf("rows end before %v, expected rows up to revision %d: %w", expected, last.Main, backend.ErrDamaged)
 	}
-	return events, nil
+	return next, true, err
+}
+
+// chunkBytes is how much of the file a scan copies in one bbolt transaction.
+const chunkBytes = 64 << 10
+
+// rowChunk holds verified rows outside of the bbolt transaction that read them. Its memory is reused.
+type rowChunk struct {
+	rows   []row // with the size of the value alone
+	values []byte
+	kv     mvccpb.KeyValue
+	event  Event
+}
+
+func (c *rowChunk) add(r Revision, tombstone bool, value []byte) {
+	c.rows = append(c.rows, newRow(r, len(value), tombstone))
+	c.values = append(c.values, value...)
+}
+
+// drain empties the chunk into f, and reports whether f wants more.
+func (c *rowChunk) drain(f func(*Event) bool) (more bool, err error) {
+	rows, values := c.rows, c.values
+	c.rows, c.values = c.rows[:0], c.values[:0]
+	for _, w := range rows {
+		c.kv.Reset()
+		if err := decodeKeyValue(values[:w.bytes()], &c.kv); err != nil {
+			return false, err
+		}
+		values = values[w.bytes():]
+		c.kv.ModRevision = w.main // not stored in a tombstone
+		c.event = Event{Rev: w.revision(), KV: &c.kv, Delete: w.tombstone()}
+		if !f(&c.event) {
+			return false, nil
+		}
+	}
+	return true, nil
 }
 
 // storedEvent is the change that a row holds. It does not alias value.
@@ -124,6 +209,16 @@ func (v *View) Before(key []byte, rev int64) (*mvccpb.KeyValue, error) {
 		return nil, err
 	}
 	return res.KVs[0], nil
+}
+
+// SizeBefore is an upper bound of the encoded size of what Before returns. It reads only the index.
+func (v *View) SizeBefore(key []byte, rev int64) int {
+	if it := v.index.get(alias(key)).it; it != nil {
+		if w, ok := v.index.at(it, rev-1); ok {
+			return w.encodedBytes()
+		}
+	}
+	return 0
 }
 
 // recentBefore is Before for what the overlay may hold.

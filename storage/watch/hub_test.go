@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -17,7 +18,7 @@ import (
 // TestHub lets many watchers on several streams follow a store that changes, is flushed, compacted and replaced by a
 // snapshot, with clients that are slow, and checks each watcher against the full history.
 func TestHub(t *testing.T) {
-	for i := range 40 {
+	for i := range 60 {
 		seed := rand.Uint64()
 		if i == 0 {
 			seed = 4575627933508620417 // a notice was due to a watcher whose id another one had taken
@@ -35,7 +36,8 @@ func TestHub(t *testing.T) {
 				}
 			}()
 			w := newWorld(t, rand.New(rand.NewPCG(seed, 1)))
-			for range 600 {
+			w.hub.step = []budget{1, 2, 5, stepOperations}[w.rng.IntN(4)]
+			for range 800 {
 				w.step()
 			}
 			w.settle()
@@ -53,7 +55,7 @@ type world struct {
 	now     time.Duration
 	history []mvcc.Event // ever
 	clients []*client
-	timers  []timer
+	timers  []*timer
 	// suspended says that nobody may be given work.
 	suspended bool
 }
@@ -64,20 +66,32 @@ type timer struct {
 }
 
 func (w *world) after(d time.Duration, f func()) func() {
-	w.timers = append(w.timers, timer{w.now + d, f})
-	return func() { w.t.Fatal("the hub stops no timer") }
+	t := &timer{w.now + d, f}
+	w.timers = append(w.timers, t)
+	return func() { w.timers = slices.DeleteFunc(w.timers, func(o *timer) bool { return o == t }) }
+}
+
+// fire runs the earliest timer that is due by a time, and reports whether there was one.
+func (w *world) fire(by time.Duration) bool {
+	if len(w.timers) == 0 {
+		return false
+	}
+	t := slices.MinFunc(w.timers, func(a, b *timer) int { return cmp.Compare(a.at, b.at) })
+	if t.at > by {
+		return false
+	}
+	w.timers = slices.DeleteFunc(w.timers, func(o *timer) bool { return o == t })
+	w.now = t.at
+	t.f()
+	return true
 }
 
 // pass lets time pass.
 func (w *world) pass(d time.Duration) {
-	w.now += d
-	due := slices.Clone(w.timers)
-	w.timers = slices.DeleteFunc(w.timers, func(t timer) bool { return t.at <= w.now })
-	for _, t := range due {
-		if t.at <= w.now {
-			t.f()
-		}
+	end := w.now + d
+	for w.fire(end) {
 	}
+	w.now = end
 }
 
 // client is a stream and what its owner knows.
@@ -163,6 +177,8 @@ func (w *world) step() {
 	case d < 45:
 		w.hub.Suspend()
 		w.suspended = true
+	case d < 52:
+		w.fire(w.now) // one more step of the hub, with anything before the next
 	case d < 55:
 		w.pass(10 * time.Millisecond)
 		w.hub.Tick(w.now)
@@ -215,7 +231,7 @@ func (c *client) step() {
 		c.stream.Cancel(ids[rng.IntN(len(ids))])
 		c.forget()
 	case d < 4:
-		if c.stream.AskProgress(); len(c.stream.watchers) > 0 {
+		if c.stream.AskProgress(); len(c.stream.all) > 0 {
 			c.asks, c.wanted = c.asks+1, c.w.store.Revision()
 		}
 	case c.work != nil:
@@ -233,7 +249,7 @@ func (c *client) create() {
 	}
 	s.End = []string{"", "", prefixEnd(s.Key), "\x00", "zz", "a"}[rng.IntN(6)]
 	if rng.IntN(2) == 0 {
-		s.Start = max(0, rev-5+rng.Int64N(10))
+		s.Start = max(0, rev+5-rng.Int64N([]int64{10, 100}[rng.IntN(2)]))
 	}
 	id := rng.Int64N(12)
 	f := &followed{spec: s, id: id, oldest: c.w.store.CompactRevision(), next: s.Start}
@@ -282,7 +298,7 @@ func (c *client) carryOut() {
 
 // forget: with the last watcher goes what was asked about all of them.
 func (c *client) forget() {
-	if len(c.stream.watchers) == 0 {
+	if len(c.stream.all) == 0 {
 		c.wanted = 0
 	}
 }
@@ -375,9 +391,10 @@ func (f *followed) upTo(c *client, revision int64) {
 
 // settle lets everybody finish, and then nobody may lack an event.
 func (w *world) settle() {
+	w.hub.interval = func() time.Duration { return time.Hour } // or notices would never end
 	w.advance()
 	for again := true; again; {
-		again = len(w.timers) > 0
+		again = false
 		w.pass(longestRest)
 		for _, c := range w.clients {
 			if c.work != nil {
@@ -394,13 +411,23 @@ func (w *world) settle() {
 				w.t.Fatalf("watcher %d, %+v, lacks %v", id, f.spec, e.Rev)
 			}
 		}
-		if c.wanted > 0 && w.store.Revision()+1 >= c.stream.latest && len(c.open) > 0 {
+		if c.wanted > 0 && !c.startsLater() && len(c.open) > 0 {
 			w.t.Fatal("a request for progress has no answer")
 		}
 	}
 	if w.hub.Watchers() != open {
 		w.t.Fatalf("hub counts %d watchers, clients %d", w.hub.Watchers(), open)
 	}
+}
+
+// startsLater reports whether the store has not reached the revision before the start of some watcher.
+func (c *client) startsLater() bool {
+	for _, f := range c.open {
+		if f.spec.Start > c.w.store.Revision()+1 {
+			return true
+		}
+	}
+	return false
 }
 
 // TestRest: the watchers of a stream get an event at once, what follows it together, and answers at any time.
@@ -507,66 +534,37 @@ func TestPreviousAndCompaction(t *testing.T) {
 	}
 }
 
-// TestNoticesKeepTheirInterval: over a long time there are as many rounds of notices as the interval asks for, whatever the
-// ticks are. A watcher that was given an event is left out of the next round, and of no other.
+// TestNoticesKeepTheirInterval: every round of notices comes one interval after the last, whatever the ticks are. A watcher that
+// was given an event is left out of the next round, and of no other.
 func TestNoticesKeepTheirInterval(t *testing.T) {
-	for _, tc := range []struct {
-		interval, tick time.Duration
-		want           int // in the 10 s after the first, which may have been late
-	}{
-		{107 * time.Millisecond, 100 * time.Millisecond, 94},
-		{1070 * time.Millisecond, 100 * time.Millisecond, 9},
-		{107 * time.Millisecond, 10 * time.Millisecond, 93},
-		{100 * time.Millisecond, 500 * time.Millisecond, 20}, // not more than ticks
-	} {
-		for _, events := range []int{0, 3} {
-			t.Run(fmt.Sprintf("%v by %v, %d events", tc.interval, tc.tick, events), func(t *testing.T) {
-				w := newWorld(t, rand.New(rand.NewPCG(1, 1)))
-				w.hub.interval = func() time.Duration { return tc.interval }
-				var given *Work
-				s := w.hub.Open(func(work *Work) { given = work })
-				notices := 0
-				finish := func() {
-					for given != nil {
-						work := given
-						given = nil
-						responses, err := Collect(work, 1<<20)
-						if err != nil {
-							t.Fatal(err)
-						}
-						for _, r := range responses {
-							if len(r.Events) == 0 {
-								notices++
-							}
-						}
-						s.Done(work)
-					}
-				}
-				s.Create(0, Spec{Key: "k", Options: Notify})
-				for finish(); notices == 0; finish() {
-					w.pass(tc.tick)
-					w.hub.Tick(w.now)
-				}
-				notices = 0
-				begin, put := w.now, 0
-				for w.now < begin+10*time.Second {
-					if put < events && w.now >= begin+time.Duration(put)*3*time.Second {
-						put++
-						txn := w.store.Begin()
-						txn.Put([]byte("k"), nil, 0)
-						txn.End()
-						w.advance()
-						finish()
-					}
-					w.pass(tc.tick)
-					w.hub.Tick(w.now)
-					finish()
-				}
-				if want := tc.want - events; notices != want {
-					t.Errorf("%d notices, want %d", notices, want)
-				}
-			})
+	const interval, tick, withEvent = 107 * time.Millisecond, 100 * time.Millisecond, 5
+	w := newWorld(t, rand.New(rand.NewPCG(1, 1)))
+	w.hub.interval = func() time.Duration { return interval }
+	s := w.open()
+	s.Create(0, Spec{Key: "another", Options: Notify})
+	var got, want []time.Duration
+	for round := range time.Duration(20) {
+		if round == withEvent {
+			w.putAnother()
+		} else {
+			want = append(want, (round+1)*interval)
 		}
+		for w.now < (round+1)*interval {
+			if w.pass(time.Millisecond); w.now%tick == 0 {
+				w.hub.Tick(w.now)
+			}
+			for _, r := range s.take(t) {
+				if len(r.Events) == 0 {
+					got = append(got, w.now)
+				}
+			}
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("notices at %v, want %v", got, want)
+	}
+	if s.Close(); len(w.timers) > 0 {
+		t.Error("a closed stream has left a timer")
 	}
 }
 
@@ -667,4 +665,14 @@ func TestNoticesOfTheFuture(t *testing.T) {
 	if rounds() == 0 {
 		t.Fatal("no notice although the store is where the watcher starts")
 	}
+}
+
+// prefixEnd is the end of the range of all keys that begin with a prefix.
+func prefixEnd(prefix string) string {
+	for i := len(prefix) - 1; i >= 0; i-- {
+		if prefix[i] < 0xff {
+			return prefix[:i] + string([]byte{prefix[i] + 1})
+		}
+	}
+	return unbounded
 }

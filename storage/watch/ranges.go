@@ -1,127 +1,86 @@
 package watch
 
-import "slices"
-
-// ranges finds the groups that a key concerns. Single keys and prefixes, which is what clients watch, are found by
-// looking up the key and its beginnings; other ranges are compared one by one.
-type ranges struct {
-	keys     map[string]*group
-	prefixes map[string]*group
-	lengths  []prefixLength // of prefixes, shortest first
-	others   []*group
-}
-
-type prefixLength struct{ length, groups int }
-
 // group is all watchers of one range.
 type group struct {
-	key, end string
-	watchers int
-	// last is the newest revision with an event in the range since the group exists.
-	last int64
-	// idle are those watchers that have been given everything, each with its place here in slot.
-	idle []*watcher
+	keyRange
+	// node is the group's place in the interval tree; nil for a range of one key.
+	node *interval[*group]
+	// idle are the watchers that have been given everything.
+	idle queue
+	// last is the revision of the newest view in which the range was found changed.
+	last     int64
+	watchers int32
+	slot     int32 // in ranges.all
+	// taken says that the group is out of the interval tree, between take and putBack.
+	taken bool
+}
+
+// ranges finds the groups that a key concerns.
+type ranges struct {
+	keys  map[string]*group
+	spans map[keyRange]*group
+	tree  intervals[*group] // of spans
+	all   []*group
 }
 
 func newRanges() ranges {
-	return ranges{keys: map[string]*group{}, prefixes: map[string]*group{}}
+	return ranges{keys: map[string]*group{}, spans: map[keyRange]*group{}}
 }
 
-// at returns the group of a range, made if need be.
-func (r *ranges) at(k, e string) *group {
-	switch g := r.find(k, e); {
-	case g != nil:
-		return g
-	case e == "":
-		g = &group{key: k}
-		r.keys[k] = g
-		return g
-	case e == prefixEnd(k):
-		g = &group{key: k, end: e}
-		r.prefixes[k] = g
-		i, ok := r.length(len(k))
-		if !ok {
-			r.lengths = slices.Insert(r.lengths, i, prefixLength{length: len(k)})
-		}
-		r.lengths[i].groups++
-		return g
-	default:
-		g = &group{key: k, end: e}
-		r.others = append(r.others, g)
+// at returns the group of a range, which it creates if there is none.
+func (r *ranges) at(k keyRange) *group {
+	g := r.keys[k.key]
+	if k.end != "" {
+		g = r.spans[k]
+	}
+	if g != nil {
 		return g
 	}
-}
-
-func (r *ranges) find(k, e string) *group {
-	switch e {
-	case "":
-		return r.keys[k]
-	case prefixEnd(k):
-		return r.prefixes[k]
+	g = &group{keyRange: k, slot: int32(len(r.all))}
+	r.all = append(r.all, g)
+	if k.end == "" {
+		r.keys[k.key] = g
+	} else {
+		r.spans[k] = g
+		g.node = &interval[*group]{keyRange: k, value: g}
+		r.tree.insert(g.node)
 	}
-	for _, g := range r.others {
-		if g.key == k && g.end == e {
-			return g
-		}
-	}
-	return nil
-}
-
-func (r *ranges) length(n int) (int, bool) {
-	return slices.BinarySearchFunc(r.lengths, n, func(l prefixLength, n int) int { return l.length - n })
+	return g
 }
 
 // remove forgets a group without watchers.
 func (r *ranges) remove(g *group) {
-	switch g.end {
-	case "":
+	r.all[len(r.all)-1].slot = g.slot
+	r.all = swapRemove(r.all, int(g.slot))
+	if g.node == nil {
 		delete(r.keys, g.key)
-	case prefixEnd(g.key):
-		delete(r.prefixes, g.key)
-		i, _ := r.length(len(g.key))
-		if r.lengths[i].groups--; r.lengths[i].groups == 0 {
-			r.lengths = slices.Delete(r.lengths, i, i+1)
-		}
-	default:
-		r.others = slices.DeleteFunc(r.others, func(o *group) bool { return o == g })
+		return
 	}
+	delete(r.spans, g.keyRange)
+	if !g.taken {
+		r.tree.remove(g.node)
+	}
+	g.taken = false
 }
 
-// visit calls f for every group whose range has the key.
-func (r *ranges) visit(key []byte, f func(g *group)) {
-	if g := r.keys[string(key)]; g != nil {
-		f(g)
+// take removes from the interval tree one group that contains the key, and returns it; nil if there is none. The following
+// keys then do not find the group again, so overlapping ranges cost one lookup each, however many keys change in them.
+func (r *ranges) take(key []byte) (found *group) {
+	r.tree.visit(key, func(g *group) bool {
+		found = g
+		return false
+	})
+	if found != nil {
+		r.tree.remove(found.node)
+		found.taken = true
 	}
-	for _, l := range r.lengths {
-		if l.length > len(key) {
-			break
-		}
-		if g := r.prefixes[string(key[:l.length])]; g != nil {
-			f(g)
-		}
-	}
-	for _, g := range r.others {
-		if contains(g.key, g.end, key) {
-			f(g)
-		}
-	}
+	return found
 }
 
-// contains reports whether a range, given as in a request, has the key.
-func contains[K ~string | ~[]byte](from, end string, key K) bool {
-	if end == "" {
-		return from == string(key)
+// putBack undoes take. It does nothing for any other group.
+func (r *ranges) putBack(g *group) {
+	if g.taken {
+		g.taken = false
+		r.tree.insert(g.node)
 	}
-	return from <= string(key) && (end == "\x00" || string(key) < end)
-}
-
-// prefixEnd is the end of the range of all keys that begin with a prefix: "\x00", no end, when all its bytes are 0xff.
-// The empty prefix is not watched as such: clients name it as the range from "\x00" on.
-func prefixEnd(prefix string) string {
-	for i := len(prefix) - 1; i >= 0; i-- {
-		if prefix[i] < 0xff {
-			return prefix[:i] + string([]byte{prefix[i] + 1})
-		}
-	}
-	return "\x00"
 }

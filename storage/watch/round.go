@@ -16,15 +16,16 @@ const (
 	longestRest = 10 * time.Millisecond
 )
 
-// round is the streams that get history in one call of the hub's.
+// round is the streams that get history in one step of the hub.
 type round struct {
 	hub       *Hub
 	streams   []*Stream
 	responses int // about: an event may be filtered out
 }
 
-func (r *round) give(s *Stream) {
-	if due := s.giveWork(); due > 0 {
+// give lets a stream work. The stream takes part in the rest only if none of its watchers is left waiting.
+func (r *round) give(s *Stream, b *budget) {
+	if due := s.giveWork(b); due > 0 && s.due.empty() {
 		r.streams = append(r.streams, s)
 		r.responses += due
 	}
@@ -43,6 +44,6 @@ func (r *round) rest() {
 			s.resting--
 			s.wake()
 		}
-		r.hub.giveWoken()
+		r.hub.run()
 	})
 }

@@ -10,6 +10,8 @@ var (
 	ErrDuplicateID = errors.New("watch id is in use on this stream")
 	// ErrNegativeRevision says that the first revision wanted is below zero.
 	ErrNegativeRevision = errors.New("first revision is negative")
+	// ErrTooManyWatchers says that the watcher would exceed the limit given to [Stream.LimitMemory].
+	ErrTooManyWatchers = errors.New("memory limit for watchers reached")
 )
 
 // Spec is what a client wants to watch. It never changes.
@@ -46,7 +48,7 @@ func (s *Spec) check() error {
 	switch {
 	case s.Start < 0:
 		return ErrNegativeRevision
-	case s.End != "" && s.End != "\x00" && s.Key >= s.End:
+	case s.End != "" && s.End != unbounded && s.Key >= s.End:
 		return ErrEmptyRange
 	}
 	return nil

@@ -1,9 +1,6 @@
 package watch
 
 import (
-	"slices"
-	"time"
-
 	"github.com/quorumkv/quorumkv/internal/invariant"
 )
 
@@ -13,78 +10,94 @@ type Stream struct {
 	give func(*Work)
 	slot int
 
-	watchers []*watcher // by id
-	nextID   int64      // the next id that the stream picks itself
-	replies  []Reply    // not given yet, oldest first
-	due      []*watcher
-	out      []*watcher // those in the work under way, in its order
-	busy     bool       // work is under way
-	woken    bool       // in the hub's list
-	stale    bool       // in the hub's list
-	closed   bool
-	resting  int // rounds it rests from: no work that is only history
+	byID    map[int64]*watcher
+	all     []*watcher
+	nextID  int64   // the next id that the stream picks itself
+	replies []Reply // not given yet, oldest first
+	due     queue
+	out     []*watcher // those in the work under way, in its order
+	future  int        // watchers in the hub's heap: no progress is reported below their start
+	notices notices
+	// bytes is the memory that the watchers take; see LimitMemory for limit.
+	bytes, limit int64
 
-	progress  bool    // somebody asked how far the stream is
-	awaited   bool    // in the hub's list: the answer has to wait for a later revision
-	notices   []int64 // ids of watchers to be told
-	notifying int     // watchers that want notices
-	noticeAt  time.Duration
-	// latest is the highest start of a watcher: no progress is told below it.
-	latest int64
+	busy     bool // work is under way
+	woken    bool // in the hub's list
+	parked   bool // in the hub's list
+	stale    bool // parked because the matched view cannot be read
+	closed   bool
+	oldFirst bool // see Work
+	resting  int  // rounds it rests from: no work that is only history
+
+	// progress says that the client has asked how far the stream is, and progressAt at which revision it last did.
+	progress   bool
+	progressAt int64
 }
 
 // Create adds a watcher. With id 0 the stream picks one that is not in use. The reply is part of the stream's work, also
 // when the watcher is refused.
 func (s *Stream) Create(id int64, spec Spec) {
-	revision := s.hub.view.Revision()
-	at, taken := s.find(id)
+	h, keys := s.hub, keyRange{spec.Key, spec.End}
 	err := spec.check()
 	switch {
+	case s.closed:
+		return
 	case err != nil:
+	case id != 0 && s.byID[id] != nil:
+		err = ErrDuplicateID
+	case !s.fits(keys):
+		err = ErrTooManyWatchers
 	case id == 0:
-		for at, taken = s.find(s.nextID); taken; at, taken = s.find(s.nextID) {
+		for s.byID[s.nextID] != nil {
 			s.nextID++
 		}
 		id = s.nextID
 		s.nextID++
-	case taken:
-		err = ErrDuplicateID
 	}
 	if err != nil {
 		s.Refuse(err)
 		return
 	}
+	revision := h.newest.Revision()
 	w := &watcher{
-		id: id, stream: s, group: s.hub.ranges.at(spec.Key, spec.End), start: spec.Start, options: spec.Options,
-		compacted: s.hub.view.CompactRevision(),
+		id: id, stream: s, group: h.ranges.at(keys), start: spec.Start, options: spec.Options,
+		compacted: h.newest.CompactRevision(),
 	}
 	if w.start == 0 {
 		w.start = revision + 1
 	}
-	w.group.watchers++
-	s.hub.watchers++
-	s.watchers = slices.Insert(s.watchers, at, w)
-	s.latest = max(s.latest, w.start)
-	if spec.Has(Notify) {
-		s.notifying++
-	}
-	if w.start <= revision {
-		w.makeDue(w.start)
+	s.add(w)
+	// A match under way may be past events of a new group, so the watcher must not become idle before that match ends.
+	if matched := h.matched.Revision(); w.start <= matched || w.start == matched+1 && !h.match.active() {
+		w.begin(matched)
 	} else {
-		w.makeIdle()
+		w.makeFuture()
 	}
 	s.reply(Reply{ID: id, Created: true, Revision: revision})
 }
 
 // Refuse answers the wish for a watcher that there will not be.
 func (s *Stream) Refuse(why error) {
-	s.reply(Reply{ID: NoWatcher, Created: true, Canceled: true, Err: why, Revision: s.hub.view.Revision()})
+	s.reply(Reply{ID: NoWatcher, Created: true, Canceled: true, Err: why, Revision: s.hub.newest.Revision()})
 }
 
-// Specs says what all watchers of the stream want.
-func (s *Stream) Specs() []Spec {
-	specs := make([]Spec, len(s.watchers))
-	for i, w := range s.watchers {
+// Specs says what all watchers of the stream want. Its cost grows with their number; see SpecPages.
+func (s *Stream) Specs() []Spec { return specsOf(s.all) }
+
+// SpecPages returns a function that returns the next page of Specs at each call, and nothing after the last. The loop may do
+// other work between the calls: every watcher that exists throughout is on a page, some perhaps on two.
+func (s *Stream) SpecPages() (next func() []Spec) {
+	left := len(s.all)
+	return func() []Spec {
+		end := min(left, len(s.all))
+		left = max(0, end-s.hub.workWatchers())
+		return specsOf(s.all[left:end])
+	}
+}
+
+func specsOf(watchers []*watcher) []Spec {
+	specs := make([]Spec, len(watchers))
+	for i, w := range watchers {
 		specs[i] = w.spec()
 	}
 	return specs
@@ -92,12 +105,12 @@ func (s *Stream) Specs() []Spec {
 
 // Cancel ends a watcher. It reports whether there is one; only then there is a reply.
 func (s *Stream) Cancel(id int64) bool {
-	at, ok := s.find(id)
-	if !ok {
+	w := s.byID[id]
+	if w == nil {
 		return false
 	}
-	s.remove(at)
-	s.reply(Reply{ID: id, Canceled: true, Revision: s.hub.view.Revision()})
+	s.remove(w)
+	s.reply(Reply{ID: id, Canceled: true, Revision: s.hub.newest.Revision()})
 	return true
 }
 
@@ -107,10 +120,10 @@ func (s *Stream) Waiting() int { return len(s.replies) }
 // AskProgress wants one notice for the whole stream, once all that is owed to its watchers has been given. Without a
 // watcher there will be none, also when the last one goes before that.
 func (s *Stream) AskProgress() {
-	if len(s.watchers) > 0 {
-		s.progress = true
+	if len(s.all) > 0 {
+		s.progress, s.progressAt = true, s.hub.newest.Revision()
 		s.wake()
-		s.hub.giveWoken()
+		s.hub.run()
 	}
 }
 
@@ -120,19 +133,19 @@ func (s *Stream) Done(w *Work) {
 		return
 	}
 	s.busy = false
-	for i, d := range w.Due {
-		s.took(s.out[i], &d, w.revision)
+	for i := range w.Due {
+		s.took(s.out[i], &w.Due[i], w.revision)
 	}
 	clear(s.out)
 	s.out = s.out[:0]
-	s.progress = s.progress || w.Progress && !w.complete && len(s.watchers) > 0
-	if w.stale && w.advances == s.hub.advances {
+	s.progress = s.progress || w.Progress && !w.complete && len(s.all) > 0
+	s.oldFirst = s.oldFirst != w.advanced
+	if w.stale && w.viewNumber == s.hub.matched.number {
 		s.stale = true
-		s.hub.stale = append(s.hub.stale, s)
-		return
+		s.park()
 	}
 	s.wake()
-	s.hub.giveWoken()
+	s.hub.run()
 }
 
 // took moves a watcher on after work on a view of some revision.
@@ -140,12 +153,13 @@ func (s *Stream) took(w *watcher, d *Due, revision int64) {
 	if w.state == gone {
 		return
 	}
-	invariant.Check(d.Next >= w.next, "watcher %d goes back from revision %d to %d", w.id, w.next, d.Next)
+	if d.Next < w.next {
+		invariant.Check(false, "watcher %d goes back from revision %d to %d", w.id, w.next, d.Next)
+	}
 	w.spoke = w.spoke || d.spoke
 	switch {
-	case d.Compacted > 0:
-		at, _ := s.find(w.id)
-		s.remove(at)
+	case d.Compacted > 0 || d.canceled:
+		s.remove(w)
 	case d.Next <= revision || w.group.last >= d.Next:
 		w.makeDue(d.Next)
 	default:
@@ -153,134 +167,129 @@ func (s *Stream) took(w *watcher, d *Due, revision int64) {
 	}
 }
 
-// Close ends the stream and its watchers. Work under way need not be reported any more.
+// Close ends the stream, and its watchers over the hub's next steps. Work under way need not be reported any more.
 func (s *Stream) Close() {
 	if s.closed {
 		return
 	}
-	s.closed = true
-	for len(s.watchers) > 0 {
-		s.remove(len(s.watchers) - 1)
-	}
 	h := s.hub
-	last := len(h.streams) - 1
-	h.streams[s.slot] = h.streams[last]
-	h.streams[s.slot].slot = s.slot
-	h.streams[last] = nil
-	h.streams = h.streams[:last]
-	s.replies, s.due, s.out = nil, nil, nil
+	s.closed, s.replies, s.out = true, nil, nil
+	h.streams[len(h.streams)-1].slot = s.slot
+	h.streams = swapRemove(h.streams, s.slot)
+	h.closing.push(s)
+	h.run()
 }
 
-func (s *Stream) find(id int64) (at int, ok bool) {
-	return slices.BinarySearchFunc(s.watchers, id, func(w *watcher, id int64) int {
-		switch {
-		case w.id < id:
-			return -1
-		case w.id > id:
-			return 1
-		}
-		return 0
-	})
+func (s *Stream) add(w *watcher) {
+	w.slot = int32(len(s.all))
+	s.all = append(s.all, w)
+	s.byID[w.id] = w
+	s.count(w, 1)
+	if w.options.Has(Notify) {
+		s.notices.add(s)
+	}
 }
 
-func (s *Stream) remove(at int) {
-	w := s.watchers[at]
+func (s *Stream) remove(w *watcher) {
 	w.leave()
-	s.watchers = slices.Delete(s.watchers, at, at+1)
-	s.hub.watchers--
-	if w.group.watchers--; w.group.watchers == 0 {
+	s.all[len(s.all)-1].slot = w.slot
+	s.all = swapRemove(s.all, int(w.slot))
+	delete(s.byID, w.id)
+	if s.count(w, -1); w.group.watchers == 0 {
 		s.hub.ranges.remove(w.group)
 	}
 	if w.options.Has(Notify) {
-		s.notifying--
+		s.notices.remove()
 	}
-	if w.start == s.latest && w.start > s.hub.view.Revision() {
-		s.latest = 0
-		for _, o := range s.watchers {
-			s.latest = max(s.latest, o.start)
-		}
-	}
-	s.progress = s.progress && len(s.watchers) > 0
+	s.progress = s.progress && len(s.all) > 0
+}
+
+// count adds a watcher to the totals (n is 1) or subtracts it (n is -1).
+func (s *Stream) count(w *watcher, n int) {
+	bytes := int64(n) * w.group.watcherBytes()
+	s.bytes += bytes
+	s.hub.bytes += bytes
+	s.hub.watchers += n
+	w.group.watchers += int32(n)
 }
 
 func (s *Stream) reply(r Reply) {
 	s.replies = append(s.replies, r)
 	s.wake()
-	s.hub.giveWoken()
+	s.hub.run()
 }
 
-// wake lets the stream get work at the end of the call under way.
+// wake queues the stream for work.
 func (s *Stream) wake() {
 	if !s.woken {
 		s.woken = true
-		s.hub.woken = append(s.hub.woken, s)
+		s.hub.woken.push(s)
 	}
 }
 
-// giveWork hands out everything there is for the stream, unless it is busy, or rests and nobody waits for an answer. It
-// returns for how many watchers there is history in it.
-func (s *Stream) giveWork() (watchers int) {
+// park wakes the stream when the hub has matched another view.
+func (s *Stream) park() {
+	if !s.parked {
+		s.parked = true
+		s.hub.parked.push(s)
+	}
+}
+
+// workWatchers is the most watchers that one Work serves.
+func (h *Hub) workWatchers() int { return max(1, int(h.step)/2) }
+
+// progressFactor is how many times more watchers a Work serves when the client waits for progress, which can be reported only
+// by a Work that serves all due watchers.
+const progressFactor = 16
+
+// giveWork hands out what there is for the stream, unless it is busy, or rests and has only history to send. It returns for
+// how many watchers there is history in the work.
+func (s *Stream) giveWork(b *budget) (watchers int) {
 	if s.busy || s.stale || s.closed {
 		return 0
 	}
-	s.notices = slices.DeleteFunc(s.notices, func(id int64) bool {
-		at, ok := s.find(id)
-		// It has been told something since, or will be; or it begins at a revision that is still to come.
-		return !ok || s.watchers[at].state != idle || s.watchers[at].start > s.hub.view.Revision()+1
-	})
-	progress := s.progress && s.hub.view.Revision()+1 >= s.latest
-	if s.progress && !progress && !s.awaited {
-		s.awaited = true
-		s.hub.awaiting = append(s.hub.awaiting, s)
+	v := s.hub.matched
+	progress := s.progress && s.future == 0 && s.progressAt <= v.Revision()
+	if s.progress && s.progressAt > v.Revision() {
+		s.park()
 	}
-	if answers := len(s.replies) > 0 || progress; !answers && (s.resting > 0 || len(s.due)+len(s.notices) == 0) {
+	notices := s.notices.take(s, b)
+	if urgent := len(s.replies)+len(notices) > 0 || progress; !urgent && (s.resting > 0 || s.due.empty()) {
+		if s.notices.round > 0 {
+			s.wake()
+		}
 		return 0
 	}
+	most := s.hub.workWatchers()
+	if progress {
+		most *= progressFactor
+	}
 	w := &Work{
-		View: s.hub.view, Replies: s.replies, Notices: s.notices, Progress: progress,
-		revision: s.hub.view.Revision(), advances: s.hub.advances, watchers: len(s.watchers),
+		View: v.View, Replies: s.replies, Due: s.takeDue(most), Notices: notices,
+		revision: v.Revision(), viewNumber: v.number, watchers: len(s.all), oldFirst: s.oldFirst,
 	}
-	if len(s.due) > 0 {
-		w.Due = make([]Due, len(s.due))
-		for i, d := range s.due {
-			d.state = out
-			w.Due[i] = Due{ID: d.id, Spec: d.spec(), Next: d.next, oldest: d.compacted}
-			if d.lost() {
-				w.Due[i].Compacted = w.View.CompactRevision()
-			}
-		}
-	}
-	s.due, s.out = s.out, s.due
-	s.replies, s.notices = nil, nil
-	s.progress = s.progress && !progress
-	s.busy = true
+	w.Progress = progress && s.due.empty()
+	*b -= budget(len(w.Due))
+	s.replies, s.progress, s.busy = nil, s.progress && !w.Progress, true
 	s.give(w)
 	return len(w.Due)
 }
 
-// notice collects the watchers to be told how far they are, when it is time.
-func (s *Stream) notice(now time.Duration) {
-	switch {
-	case s.notifying == 0:
-		s.noticeAt = 0
-		return
-	case s.noticeAt == 0:
-		s.noticeAt = now + s.hub.interval()
-		return
-	case now < s.noticeAt:
-		return
+// takeDue moves the watchers that have been due longest to s.out.
+func (s *Stream) takeDue(most int) []Due {
+	for len(s.out) < most && !s.due.empty() {
+		s.out = append(s.out, s.due.pop())
 	}
-	// From when it was due, not from now: a round waits for the next tick, and these waits must not add up. What a pause made
-	// overdue comes once.
-	s.noticeAt = max(s.noticeAt+s.hub.interval(), now)
-	s.notices = s.notices[:0]
-	for _, w := range s.watchers {
-		if w.options.Has(Notify) && !w.spoke && w.state == idle {
-			s.notices = append(s.notices, w.id)
+	if len(s.out) == 0 {
+		return nil
+	}
+	list := make([]Due, len(s.out))
+	for i, w := range s.out {
+		w.state = out
+		list[i] = Due{ID: w.id, Spec: w.spec(), Next: w.next, oldest: w.compacted}
+		if w.lost() {
+			list[i].Compacted = s.hub.newest.CompactRevision()
 		}
-		w.spoke = false
 	}
-	if len(s.notices) > 0 {
-		s.wake()
-	}
+	return list
 }

@@ -1,28 +1,33 @@
 package watch
 
+import "container/heap"
+
 // state is where a watcher is.
 type state uint8
 
 const (
-	idle state = iota // in its group's list: nothing that concerns it is left
-	due               // in its stream's list: there may be events from next on
-	out               // in the work that its stream carries out
+	idle   state = iota // in its group's queue: nothing that concerns it is left
+	due                 // in its stream's queue: there may be events from next on
+	out                 // in the work that its stream carries out
+	future              // in the hub's heap: the hub has not reached the revision before its start
 	gone
 )
 
 // watcher is one watch of a stream. There may be very many, so its range is its group's.
 type watcher struct {
-	id     int64
-	stream *Stream
-	group  *group
+	id            int64
+	stream        *Stream
+	group         *group
+	before, after *watcher // in its queue
 	// start is the first revision that it wants.
 	start int64
-	// next is the first revision that it has not been given, unless it is idle: then that is the first one to come.
+	// next is the first revision that it has not been given, while it is due or out.
 	next int64
 	// compacted is the compact revision when it was created. What was given up before that is not shown to it, also where
 	// this member still has it in memory.
 	compacted int64
-	slot      int32 // its place in the list where it is
+	slot      int32 // in Stream.all
+	heapSlot  int32 // in Hub.future
 	options   Options
 	state     state
 	spoke     bool // it was given events since the last round of notices
@@ -35,52 +40,48 @@ func (w *watcher) spec() Spec {
 	return Spec{Key: w.group.key, End: w.group.end, Start: w.start, Options: w.options}
 }
 
-// rouse hears of an event of the group's range. For those who are idle it is the first since their position.
-func (g *group) rouse(revision int64) {
-	g.last = revision
-	kept := g.idle[:0]
-	for _, w := range g.idle {
-		if w.start > revision {
-			w.slot = int32(len(kept))
-			kept = append(kept, w)
-			continue
-		}
-		w.makeDue(revision)
+// begin queues a watcher that has been given nothing, once the hub has reached the revision before its start.
+func (w *watcher) begin(revision int64) {
+	if w.start <= revision {
+		w.makeDue(w.start)
+	} else {
+		w.makeIdle()
 	}
-	clear(g.idle[len(kept):])
-	g.idle = kept
 }
 
-// makeDue puts a watcher that is in no list into its stream's.
+// makeDue puts a watcher that is in no list into its stream's queue.
 func (w *watcher) makeDue(next int64) {
-	s := w.stream
-	w.state, w.next, w.slot = due, next, int32(len(s.due))
-	s.due = append(s.due, w)
-	s.wake()
+	w.state, w.next = due, next
+	w.stream.due.push(w)
+	w.stream.wake()
 }
 
-// makeIdle puts a watcher that is in no list into its group's.
+// makeIdle puts a watcher that is in no list into its group's queue.
 func (w *watcher) makeIdle() {
-	w.state, w.slot = idle, int32(len(w.group.idle))
-	w.group.idle = append(w.group.idle, w)
+	w.state = idle
+	w.group.idle.push(w)
 }
 
-// leave takes a watcher out of the list where it is, for good.
+// makeFuture puts a watcher that is in no list into the hub's heap.
+func (w *watcher) makeFuture() {
+	w.state = future
+	w.stream.future++
+	heap.Push(&w.stream.hub.future, w)
+}
+
+// leave takes a watcher out of the list where it is.
 func (w *watcher) leave() {
+	s := w.stream
 	switch w.state {
 	case idle:
-		w.group.idle = without(w.group.idle, w.slot)
+		w.group.idle.remove(w)
 	case due:
-		w.stream.due = without(w.stream.due, w.slot)
+		s.due.remove(w)
+	case future:
+		heap.Remove(&s.hub.future, int(w.heapSlot))
+		if s.future--; s.future == 0 && s.progress {
+			s.wake()
+		}
 	}
 	w.state = gone
-}
-
-// without removes one watcher from a list; the last one takes its place.
-func without(list []*watcher, at int32) []*watcher {
-	last := len(list) - 1
-	list[at] = list[last]
-	list[at].slot = at
-	list[last] = nil
-	return list[:last]
 }

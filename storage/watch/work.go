@@ -1,8 +1,6 @@
 package watch
 
 import (
-	"errors"
-
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/quorumkv/quorumkv/storage/mvcc"
@@ -32,11 +30,14 @@ type Work struct {
 	// Progress asks for the same, once, for the whole stream.
 	Progress bool
 
-	revision int64
-	advances uint64 // the hub's, when the work was given
-	watchers int    // of the stream, then
-	complete bool   // all who are due have been given everything, and somebody is left
-	stale    bool   // the view cannot be read any more
+	revision   int64
+	viewNumber uint64
+	// oldFirst says that the watchers that read the file are served before those that read memory. The order alternates with
+	// each work that has advanced a watcher, so that neither kind starves the other.
+	oldFirst, advanced bool
+	watchers           int  // of the stream, then
+	complete           bool // all who are due have been given everything, and somebody is left
+	stale              bool // the view cannot be read any more
 }
 
 // NeedsFile reports whether Collect will read from the file to find the events: not all are in memory.
@@ -68,8 +69,9 @@ type Due struct {
 	// created in time may get compacted revisions as long as they are in memory.
 	Compacted int64
 	// oldest is the lowest revision whose state the watcher may see.
-	oldest int64
-	spoke  bool
+	oldest   int64
+	spoke    bool
+	canceled bool // by Large.Cancel
 }
 
 // Event is a change, with what the key had before if the watcher wants to know.
@@ -89,148 +91,9 @@ type Response struct {
 	Revision int64
 }
 
-// Collect reads the history for a work, about a slice of so many bytes, or two: one of the newest, in memory, and one of
-// older history from the file. It changes only the work, so any goroutine may call it, once. An error means damage.
-func Collect(w *Work, slice int) ([]Response, error) {
-	c := collection{work: w, view: w.View}
-	w.View = nil
-	c.endCompacted()
-	if err := c.advance(slice, true); err != nil {
-		return nil, err
-	}
-	if err := c.advance(slice, false); err != nil {
-		return nil, err
-	}
-	w.complete = !w.stale && c.ended < w.watchers // progress of nobody is none
-	for i := range w.Due {
-		if d := &w.Due[i]; d.Compacted == 0 && d.Next <= w.revision {
-			w.complete = false
-		}
-	}
-	for _, id := range w.Notices {
-		// These had nothing due when the work was made.
-		c.responses = append(c.responses, Response{ID: id, Revision: w.revision})
-	}
-	if w.Progress && w.complete {
-		c.responses = append(c.responses, Response{ID: NoWatcher, Revision: w.revision})
-	}
-	return c.responses, nil
-}
-
-// enoughEvents bounds what one Collect finds, counted for each watcher that wants an event: a stream may have very many
-// watchers on the same keys.
-const enoughEvents = 16 << 10
-
-// collection is a Collect under way.
-type collection struct {
-	view      *mvcc.View
-	work      *Work
-	responses []Response
-	events    int
-	ended     int // watchers, by compaction
-}
-
-// endCompacted ends the watchers that have fallen behind the compact revision.
-func (c *collection) endCompacted() {
-	v := c.view
-	for i := range c.work.Due {
-		d := &c.work.Due[i]
-		if d.Next < v.CompactRevision() && !v.Recent(d.Next) {
-			d.Compacted = v.CompactRevision()
-		}
-		if d.Compacted > 0 {
-			c.ended++
-			c.responses = append(c.responses, Response{
-				ID: d.ID, Compacted: d.Compacted, Revision: v.Revision(),
-			})
-		}
-	}
-}
-
-// advance takes the watchers whose next revision is in memory, or those whose is not, one slice further: the slice
-// begins with the one that is furthest behind.
-func (c *collection) advance(slice int, recent bool) error {
-	v := c.view
-	concerned := func(d *Due) bool {
-		return d.Compacted == 0 && d.Next <= v.Revision() && v.Recent(d.Next) == recent
-	}
-	from := v.Revision() + 1
-	for i := range c.work.Due {
-		if d := &c.work.Due[i]; concerned(d) {
-			from = min(from, d.Next)
-		}
-	}
-	if from > v.Revision() {
-		return nil
-	}
-	events, next, err := v.Events(from, slice)
-	if errors.Is(err, mvcc.ErrStaleView) {
-		c.work.stale = true
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	found := Response{Revision: v.Revision()}
-	prev := previous{view: v}
-	for i := range c.work.Due {
-		d := &c.work.Due[i]
-		if !concerned(d) || d.Next >= next || c.events >= enoughEvents {
-			continue
-		}
-		found.ID, found.Fragment, found.Events = d.ID, d.Spec.Has(Fragment), nil
-		for j := range events {
-			if e := &events[j]; e.Rev.Main >= d.Next && d.Spec.wants(e) {
-				found.Events = append(found.Events, Event{Event: *e}) // a copy: it must not hold the overlay
-			}
-		}
-		if d.Spec.Has(PrevKV) {
-			if err := prev.fill(found.Events, d.oldest); errors.Is(err, mvcc.ErrStaleView) {
-				c.work.stale = true
-				return nil
-			} else if err != nil {
-				return err
-			}
-		}
-		if len(found.Events) > 0 {
-			c.responses = append(c.responses, found)
-			c.events += len(found.Events)
-			d.spoke = true
-		}
-		d.Next = next
-	}
-	return nil
-}
-
 func (s *Spec) wants(e *mvcc.Event) bool {
 	if e.Delete && s.Has(NoDelete) || !e.Delete && s.Has(NoPut) {
 		return false
 	}
 	return contains(s.Key, s.End, e.KV.Key)
-}
-
-// previous finds what keys had before events; watchers of the same key share what was found.
-type previous struct {
-	view *mvcc.View
-	last mvcc.Revision
-	kv   *mvccpb.KeyValue
-}
-
-// fill leaves out what only the states before the revision oldest show.
-func (p *previous) fill(events []Event, oldest int64) error {
-	for i := range events {
-		e := &events[i]
-		if !e.Delete && e.KV.Version == 1 || e.Rev.Main-1 < oldest {
-			continue // created, so nothing was there; or out of reach
-		}
-		if e.Rev != p.last {
-			kv, err := p.view.Before(e.KV.Key, e.Rev.Main)
-			if err != nil {
-				return err
-			}
-			p.last, p.kv = e.Rev, kv
-		}
-		events[i].Prev = p.kv
-	}
-	return nil
 }

@@ -189,12 +189,12 @@ var stateBugs = []Bug{
 			"watchers get the events of the overlap twice.",
 		Edits: []mutant.Edit{{
 			File: "storage/mvcc/events.go",
-			Old:  "	_, err := v.scan(expected, v.base, func(",
-			New:  "	_, err := v.scan(expected, v.revision, func(",
+			Old:  "v.scanFile(from, lastChange(v.base), f)",
+			New:  "v.scanFile(from, lastChange(v.revision), f)",
 		}, {
 			File: "storage/mvcc/events.go",
-			Old:  "	case expected.Main != v.base || !v.mayEnd(expected):\n",
-			New:  "	case len(events) > 0 && expected.Main >= v.base:\n		return append(events, v.recentEvents(v.base+1, atMost)...), nil\n	case !v.mayEnd(expected):\n",
+			Old:  "(expected.Main != last.Main || ",
+			New:  "(expected.Main < min(last.Main, v.base) || ",
 		}},
 	},
 	{

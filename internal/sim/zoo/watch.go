@@ -29,9 +29,9 @@ var watchBugs = []Bug{
 		What: "A snapshot that replaces the state does not make idle watchers look at the revisions that came with it " +
 			"(etcd #15271): events are missing.",
 		Edits: []mutant.Edit{{
-			File: "storage/watch/hub.go",
-			Old:  "if w.state == idle && w.start <= v.Revision() {",
-			New:  "if false {",
+			File: "storage/watch/match.go",
+			Old:  "				m.note(h.ranges.all[at], m.next.Main)\n",
+			New:  "				_ = at\n",
 		}},
 	},
 	{
@@ -39,7 +39,7 @@ var watchBugs = []Bug{
 		What: "A request for progress is answered past the event stream (etcd #15220): the client takes a revision for seen " +
 			"whose events are still to come.",
 		Edits: []mutant.Edit{{
-			File: "storage/watch/work.go",
+			File: "storage/watch/collect.go",
 			Old:  "if w.Progress && w.complete {",
 			New:  "if w.Progress {",
 		}},
@@ -49,7 +49,7 @@ var watchBugs = []Bug{
 		What: "A watcher whose next revision is compacted goes on at the compact revision instead of being canceled (etcd " +
 			"#17529): events are missing.",
 		Edits: []mutant.Edit{{
-			File: "storage/watch/work.go",
+			File: "storage/watch/collect.go",
 			Old:  "\t\t\td.Compacted = v.CompactRevision()\n",
 			New:  "\t\t\td.Next = v.CompactRevision()\n",
 		}},
@@ -58,9 +58,9 @@ var watchBugs = []Bug{
 		Name: "watch-before-its-start",
 		What: "A watch from a revision that is still to come is given what happens before it (etcd #20221).",
 		Edits: []mutant.Edit{{
-			File: "storage/watch/watcher.go",
-			Old:  "		if w.start > revision {\n",
-			New:  "		if false {\n",
+			File: "storage/watch/stream.go",
+			Old:  "		w.makeFuture()\n",
+			New:  "		w.makeIdle()\n",
 		}},
 	},
 	{
@@ -68,9 +68,10 @@ var watchBugs = []Bug{
 		What: "A snapshot that replaces the state moves watchers to the revision at which the old one ended, also those that " +
 			"start later (etcd #20221).",
 		Edits: []mutant.Edit{{
-			File: "storage/watch/hub.go",
-			Old:  "w.makeDue(max(old+1, w.start))",
-			New:  "w.makeDue(old + 1)",
+			File: "storage/watch/match.go",
+			Old:  "		w.begin(m.target.Revision())\n",
+			New: "		if old := h.matched.Revision(); !m.target.Recent(old + 1) {\n			w.start = old + 1\n		}\n" +
+				"		w.begin(m.target.Revision())\n",
 		}},
 	},
 	{
@@ -78,9 +79,9 @@ var watchBugs = []Bug{
 		What: "A watch from a revision that is still to come is told of progress below it (etcd #20221): a client that resumes " +
 			"there gets what it did not want.",
 		Edits: []mutant.Edit{{
-			File: "storage/watch/stream.go",
-			Old:  " || s.watchers[at].start > s.hub.view.Revision()+1\n",
-			New:  "\n",
+			File: "storage/watch/notices.go",
+			Old:  "!w.spoke && w.state == idle {",
+			New:  "!w.spoke && (w.state == idle || w.state == future) {",
 		}},
 		Test: &mutant.Test{Package: "storage/watch", Run: "TestNoticesOfTheFuture"},
 	},

@@ -1,0 +1,269 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/mem"
+
+	"github.com/quorumkv/quorumkv/internal/buffers"
+	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/admission"
+	"github.com/quorumkv/quorumkv/server/port"
+	"github.com/quorumkv/quorumkv/storage/backend"
+	"github.com/quorumkv/quorumkv/storage/watch"
+)
+
+const (
+	// catchUpBytes is the size of a batch for a stream that is behind, while the memory budget for responses has plenty left.
+	// Other batches have at most freeBytes, so a client that stops reading normally holds none of the budget.
+	catchUpBytes = 512 << 10
+	// watchRetryDelay is how long a stream waits after it was refused memory or a turn to read.
+	watchRetryDelay = 100 * time.Millisecond
+)
+
+// batchReader reads and encodes the batches of one stream, within the memory budget for responses.
+type batchReader struct {
+	*api
+	turn     readerTurn
+	reserved reservation
+	behind   bool // the last batch left history unread
+	// wanted is the memory that the last batch needed for a large revision and did not get.
+	wanted int
+}
+
+func newBatchReader(a *api) *batchReader {
+	return &batchReader{api: a, turn: readerTurn{reads: a.heavyReads}}
+}
+
+// read returns the responses for a work. They refer to no view of the store, because sending them may block indefinitely.
+// The caller frees the batch, also after an error.
+func (r *batchReader) read(ctx context.Context, work *watch.Work) (*encodedBatch, error) {
+	defer r.reserved.release()
+	defer r.turn.release()
+	b := &encodedBatch{}
+	err := r.fill(ctx, b, work)
+	if errors.Is(err, backend.ErrDamaged) {
+		r.logger.Error("watch failed: the state file may be corrupt", "error", err)
+	}
+	return b, r.reportDamage(err)
+}
+
+func (r *batchReader) fill(ctx context.Context, b *encodedBatch, work *watch.Work) error {
+	needsFile := work.NeedsFile()
+	if needsFile {
+		if err := r.turn.yield(ctx, 0); err != nil {
+			return err
+		}
+	}
+	if r.reserved.portion == nil && (needsFile || r.behind) {
+		if p := r.answers.tryAsk(ctx, catchUpBytes); p != nil {
+			r.reserved = reservation{p, catchUpBytes}
+		}
+	}
+	limit := min(max(r.reserved.bytes, freeBytes), catchUpBytes)
+	found, err := watch.Read(work, limit, func(bytes int) error { return r.turn.yield(ctx, bytes) })
+	if err != nil {
+		return err
+	}
+	r.behind, b.revision = found.Behind, found.Revision
+	b.add(found.Responses, &r.reserved)
+	if found.Large == nil {
+		return nil
+	}
+	return r.addLarge(ctx, b, found.Large)
+}
+
+// addLarge adds a revision that needs a reservation of its own. If the memory does not become available soon, the revision is left
+// for a later batch, so that the stream does not hold an old view while it waits.
+func (r *batchReader) addLarge(ctx context.Context, b *encodedBatch, large *watch.Large) error {
+	if need := buffers.Size(large.Bytes); r.reserved.bytes < need {
+		r.turn.release()
+		var tooLarge *tooLargeError
+		switch err := r.reserve(ctx, need); {
+		case errors.As(err, &tooLarge):
+			r.cancel(b, large, tooLarge)
+			return nil
+		case err != nil:
+			r.wanted = need
+			return ctx.Err()
+		}
+	}
+	return b.addLarge(large, &r.reserved)
+}
+
+func (r *batchReader) reserve(ctx context.Context, bytes int) error {
+	r.reserved.release()
+	p, err := r.answers.ask(ctx, int64(bytes))
+	if err == nil {
+		r.reserved = reservation{p, bytes}
+	}
+	return err
+}
+
+// cancel ends the watchers of a revision that can never fit.
+func (r *batchReader) cancel(b *encodedBatch, large *watch.Large, why *tooLargeError) {
+	reason := fmt.Sprintf("etcdserver: watch canceled: the events of revision %d need %d MiB of memory, and this member has %d MiB "+
+		"available: watch a smaller range or without prev_kv, resume after that revision, or give the member more memory",
+		large.Revision, why.need>>20, why.available>>20)
+	ids := large.Cancel()
+	r.logger.Warn("watch canceled: the events of one revision do not fit into memory",
+		"revision", large.Revision, "bytes", why.need, "available", why.available, "watches", len(ids))
+	for _, id := range ids {
+		b.responses = append(b.responses, encodedResponse{id: id, cancelReason: reason})
+	}
+}
+
+// awaitMemory waits, without a time limit, for the memory that the last batch did not get, and keeps it for the next batch.
+func (r *batchReader) awaitMemory(ctx context.Context, stopped <-chan struct{}) error {
+	for r.wanted > 0 {
+		select {
+		case <-time.After(watchRetryDelay):
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-stopped:
+			return raftnode.ErrStopped
+		}
+		var tooLarge *tooLargeError
+		if err := r.reserve(ctx, r.wanted); err == nil || errors.As(err, &tooLarge) {
+			r.wanted = 0
+		}
+	}
+	return nil
+}
+
+// readerTurn is a stream's place among the expensive reads. A batch that is short and in memory takes none.
+type readerTurn struct {
+	reads *heavyReads
+	read  *admission.Read // nil while the stream has no turn
+}
+
+// yield reports work done, in bytes of history, and waits for the stream's next turn. A full queue delays a watch and never ends it.
+func (t *readerTurn) yield(ctx context.Context, bytes int) (err error) {
+	if t.read != nil {
+		return t.read.Pause(int64(bytes))
+	}
+	for {
+		if t.read, err = t.reads.start(ctx, port.VisitorOf(ctx), catchUpBytes); !errors.Is(err, errOverloaded) {
+			return err
+		}
+		select {
+		case <-time.After(watchRetryDelay):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (t *readerTurn) release() {
+	if t.read != nil {
+		t.read.End()
+		t.read = nil
+	}
+}
+
+// reservation is memory from the budget for responses that holds no data yet.
+type reservation struct {
+	portion *portion // nil if there is none
+	bytes   int
+}
+
+func (r *reservation) release() {
+	if r.portion != nil {
+		r.portion.close()
+	}
+	*r = reservation{}
+}
+
+// encode returns what f appends to an empty slice of the given capacity. A buffer above freeBytes takes over the reservation,
+// which ends when the buffer has been sent.
+func (r *reservation) encode(capacity int, f func([]byte) []byte) mem.Buffer {
+	if capacity <= freeBytes {
+		return mem.SliceBuffer(f(make([]byte, 0, capacity)))
+	}
+	p := r.portion
+	*r = reservation{}
+	b := p.Get(capacity)
+	p.keep(int64(cap(*b)))
+	*b = f((*b)[:0])
+	return p.buffer(b)
+}
+
+// encodedBatch is the responses to one work, with their events encoded in one buffer.
+type encodedBatch struct {
+	revision  int64
+	responses []encodedResponse
+	events    mem.Buffer // nil if no response has any
+}
+
+// encodedResponse has events, or a reason why the watcher ends, or is a progress notification.
+type encodedResponse struct {
+	id           int64
+	fragment     bool // allowed
+	events       encodedEvents
+	compacted    int64
+	cancelReason string
+}
+
+// encodedEvents is a part of encodedBatch.events.
+type encodedEvents struct{ count, from, to int }
+
+// add encodes responses. Adjacent responses with the same slice of events share its encoding.
+func (b *encodedBatch) add(responses []watch.Response, reserved *reservation) {
+	var distinct [][]watch.Event
+	var last encodedEvents
+	b.responses = make([]encodedResponse, len(responses))
+	for i, r := range responses {
+		e := &b.responses[i]
+		e.id, e.fragment, e.compacted = r.ID, r.Fragment, r.Compacted
+		if r.Compacted > 0 {
+			e.cancelReason = compactedReason
+		}
+		if len(r.Events) == 0 {
+			continue
+		}
+		if n := len(distinct); n == 0 || &distinct[n-1][0] != &r.Events[0] {
+			distinct = append(distinct, r.Events)
+			last = encodedEvents{count: len(r.Events), from: last.to, to: last.to + eventsSize(r.Events)}
+		}
+		e.events = last
+	}
+	if len(distinct) == 0 {
+		return
+	}
+	b.events = reserved.encode(last.to, func(encoded []byte) []byte {
+		for _, events := range distinct {
+			for i := range events {
+				encoded = appendEvent(encoded, &events[i])
+			}
+		}
+		return encoded
+	})
+}
+
+// addLarge encodes a large revision straight from the store. The batch must have no other events.
+func (b *encodedBatch) addLarge(large *watch.Large, reserved *reservation) (err error) {
+	var responses []watch.Response
+	count := 0
+	b.events = reserved.encode(large.Bytes, func(encoded []byte) []byte {
+		responses, err = large.Read(func(e *watch.Event) {
+			encoded = appendEvent(encoded, e)
+			count++
+		})
+		return encoded
+	})
+	for _, r := range responses {
+		b.responses = append(b.responses, encodedResponse{id: r.ID, fragment: r.Fragment, events: encodedEvents{count: count, to: b.events.Len()}})
+	}
+	return err
+}
+
+// free drops the batch's reference to its events. gRPC holds its own until it has sent them.
+func (b *encodedBatch) free() {
+	if b.events != nil {
+		b.events.Free()
+		b.events = nil
+	}
+}
