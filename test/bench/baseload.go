@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // The base load resembles a Kubernetes cluster of 5,000 nodes. Small writes stand for node leases and events, large writes for pods.
@@ -23,6 +25,7 @@ const (
 	smallWriteP99 = "small writes p99"
 	largeWriteP99 = "6 KB writes p99"
 	readP99       = "reads p99"
+	leasesLost    = "leases lost"
 )
 
 // keysUnder numbers the keys under a prefix.
@@ -104,4 +107,40 @@ func (y *tally) p99WithErrors() time.Duration {
 		return y.latencies[rank]
 	}
 	return slices.Max(append(y.latencies, requestTimeout))
+}
+
+// shortTTL is the shortest TTL that etcd grants with its default election timeout, in seconds.
+const shortTTL = 2
+
+// grantLease grants a lease through one member.
+func (t *turn) grantLease(node int, ttl int64) (id clientv3.LeaseID) {
+	err := retry(t.ctx, func(ctx context.Context) error {
+		response, err := t.s.cluster.Client(node).Grant(ctx, ttl)
+		if err == nil {
+			id = response.ID
+		}
+		return err
+	})
+	if err != nil {
+		t.h.Fatalf("grant a lease on %s: %v", t.s.name, err)
+	}
+	return id
+}
+
+// holdLeases keeps one short lease alive through each member until the row ends. A lease is lost when etcd's client gives it up: the
+// server has reported its expiry, or has confirmed no renewal for a whole TTL.
+func (t *turn) holdLeases() (lost func() int64) {
+	var count atomic.Int64
+	for i := range t.s.cluster.Nodes {
+		renewals, err := t.s.cluster.Client(i).KeepAlive(t.ctx, t.grantLease(i, shortTTL))
+		if err != nil {
+			t.h.Fatalf("renew a lease on %s: %v", t.s.name, err)
+		}
+		go func() {
+			for range renewals {
+			}
+			count.Add(1)
+		}()
+	}
+	return count.Load
 }

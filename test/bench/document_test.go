@@ -44,7 +44,7 @@ func TestDocumentHasSections(t *testing.T) {
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, section := range []string{"table", "growth"} {
+	for _, section := range []string{"table", "isolation", "growth"} {
 		if err := replaceSection(path, section, "new"); err != nil {
 			t.Error(err)
 		}

@@ -29,23 +29,6 @@ const (
 	heavyTime   = "heavy clients' time"
 )
 
-// job describes the work of the heavy clients.
-type job struct {
-	Kind      string
-	Endpoints []string
-	Clients   int // each has its own connection to one member
-	Keys      int
-	Stored    int // values of the base load
-	Duration  time.Duration
-}
-
-// Kinds of jobs.
-const listJob = "list"
-
-var jobs = map[string]func(*heavyClients, context.Context) (sample, error){
-	listJob: (*heavyClients).list,
-}
-
 // runHeavy runs a job in a child process and returns its figures.
 func (t *turn) runHeavy(j job) (found sample) {
 	j.Endpoints = t.s.cluster.Endpoints()
@@ -134,23 +117,3 @@ func (h *heavyClients) succeeded(ctx context.Context, err error) bool {
 }
 
 func (h *heavyClients) timeLeft() bool { return time.Since(h.begin) < h.Duration }
-
-// list reads Keys values at a time. Lists that are in flight at the end of Duration are completed and counted.
-func (h *heavyClients) list(ctx context.Context) (sample, error) {
-	var lists atomic.Int64
-	err := h.each(func(i int, c *clientv3.Client) error {
-		first := i % (h.Stored / h.Keys) * h.Keys
-		for h.timeLeft() {
-			response, err := c.Get(ctx, string(largeKey(first)), clientv3.WithRange(string(largeKey(first+h.Keys))))
-			if !h.succeeded(ctx, err) {
-				continue
-			}
-			if len(response.Kvs) != h.Keys {
-				return fmt.Errorf("a list has %d keys, want %d", len(response.Kvs), h.Keys)
-			}
-			lists.Add(1)
-		}
-		return nil
-	})
-	return sample{megabytes: float64(lists.Load()) * float64(h.Keys) * largeBytes / 1e6 / time.Since(h.begin).Seconds()}, err
-}

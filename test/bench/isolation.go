@@ -2,16 +2,24 @@ package main
 
 import (
 	"context"
+	"maps"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// The isolation rows measure what heavy clients (heavy.go) do to a steady base load (baseload.go).
+// The isolation rows measure what heavy clients (heavy.go, jobs.go) do to a steady base load (baseload.go).
 
 // isolationSize is the size of the isolation rows.
 type isolationSize struct {
 	values                          int // of largeBytes each, stored for the base load
 	smallWrites, largeWrites, reads int // per second
 	listers, listed                 int // clients, and values in one list
+	watches                         int
+	resumers, behind                int // watch streams, and the changes that they have missed
+	deleted                         int // keys
+	sustained                       int // length of sustainedRow, in units of size.duration
+	compactEvery                    time.Duration
 }
 
 // Names of the figures of the isolation rows.
@@ -23,28 +31,37 @@ const (
 	elections     = "elections"
 	membersDown   = "members that died"
 	totalCPU      = "server CPU"
+	extraCPU      = "server CPU above the base load"
+	fileGrowth    = "file at the end / at half time"
+	fileBound     = "4 x bytes between compactions + live data"
+	fileByBound   = "file at the end / bound"
 	failedRuns    = "failed"
 )
 
 // listPhase is the length of each phase of listsRow, in units of size.duration.
 const listPhase = 5
 
+func (z size) sustained() time.Duration { return time.Duration(z.isolation.sustained) * z.duration }
+
 // isolated prepares a system for an isolation row. If the system dies or times out, the sample records the failure, and the
 // measurements of the other system and of the other rows are kept.
 func isolated(measure func(*turn) sample) func(*turn) sample {
 	return func(outer *turn) sample {
 		t, found := *outer, sample{failedRuns: 1}
+		ctx, cancel := context.WithTimeout(t.ctx, largeTimeout+t.size.sustained())
+		defer cancel()
 		newHost(outer.h.out).run(func(h *host) {
-			t.h = h
+			t.ctx, t.h = ctx, h
 			for _, n := range t.s.cluster.Nodes {
 				if !n.Running() { // it died in an earlier row
 					n.Start()
 				}
 			}
+			t.term() // waits until they serve reads
 			t.fillBase()
 			found = measure(&t)
 		})
-		if t.ctx.Err() != nil {
+		if outer.ctx.Err() != nil {
 			outer.h.stop()
 		}
 		found[membersDown] = 0
@@ -57,52 +74,126 @@ func isolated(measure func(*turn) sample) func(*turn) sample {
 	}
 }
 
-// beside runs the base load alone for the given time, and then beside the heavy clients of a job.
-func (t *turn) beside(aloneFor time.Duration, j job) sample {
+// broken reports whether a round failed or a member died.
+func broken(rounds []sample) bool { return total(rounds, failedRuns)+total(rounds, membersDown) > 0 }
+
+// beside runs the base load alone, then beside the heavy clients of a job, and then for a while longer: servers may still work after the
+// clients have gone. The last two are measured together.
+func (t *turn) beside(aloneFor time.Duration, j job, longer time.Duration) sample {
 	t.term() // waits until every member has applied the setup
 	t.wait(t.size.settle)
+	begin, cpu := time.Now(), t.s.cpu()
 	alone := t.underBaseLoad(func() { t.wait(aloneFor) })
+	baseCores := (t.s.cpu() - cpu).Seconds() / time.Since(begin).Seconds()
 
-	term, cpu := t.term(), t.s.cpu()
+	term, lostLeases := t.term(), t.holdLeases()
+	begin, cpu = time.Now(), t.s.cpu()
 	var heavy, found sample
 	// A member that has died has no memory to read; isolated reports it.
 	memory, _, _ := t.peakMemory(func() {
-		found = t.underBaseLoad(func() { heavy = t.runHeavy(j) })
+		found = t.underBaseLoad(func() {
+			heavy = t.runHeavy(j)
+			t.wait(longer)
+		})
 	})
+	maps.Copy(found, heavy)
 	found[elections] = float64(t.term() - term)
 	found[totalCPU] = (t.s.cpu() - cpu).Seconds()
+	found[extraCPU] = max(0, found[totalCPU]-baseCores*time.Since(begin).Seconds())
+	found[leasesLost] = float64(lostLeases())
 	found[memoryPeak] = float64(memory)
 	found[errorCount] += alone[errorCount]
 	found[aloneWriteP99], found[writeSlowdown] = alone[smallWriteP99], found[smallWriteP99]/alone[smallWriteP99]
 	found[aloneReadP99], found[readSlowdown] = alone[readP99], found[readP99]/alone[readP99]
-	for name, v := range heavy {
-		found[name] = v
-	}
 	return found
 }
 
 // term returns the highest Raft term, once every running member has applied all committed entries.
 func (t *turn) term() (term uint64) {
-	ctx, cancel := context.WithTimeout(t.ctx, heavyTimeout)
-	defer cancel()
 	for i, n := range t.s.cluster.Nodes {
-		for n.Running() {
+		if !n.Running() {
+			continue
+		}
+		err := retry(t.ctx, func(ctx context.Context) error {
 			response, err := t.s.cluster.Client(i).Get(ctx, "any")
 			if err == nil {
 				term = max(term, response.Header.RaftTerm)
-				break
 			}
-			if ctx.Err() != nil {
-				t.h.Fatalf("read from %s of %s: %v", n.Name, t.s.name, err)
-			}
-			pause(ctx, errorPause)
+			return err
+		})
+		if err != nil {
+			t.h.Fatalf("read from %s of %s: %v", n.Name, t.s.name, err)
 		}
 	}
 	return term
 }
 
+// retry calls f until it succeeds, for at most heavyTimeout, and returns the last error.
+func retry(ctx context.Context, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, heavyTimeout)
+	defer cancel()
+	for {
+		if err := f(ctx); err == nil || ctx.Err() != nil {
+			return err
+		}
+		pause(ctx, errorPause)
+	}
+}
+
 // listsRow measures the base load beside clients that list large ranges without a pause.
 func listsRow(t *turn) sample {
 	z, phase := t.size.isolation, listPhase*t.size.duration
-	return t.beside(phase, job{Kind: listJob, Clients: z.listers, Keys: z.listed, Stored: z.values, Duration: phase})
+	return t.beside(phase, job{Kind: listJob, Clients: z.listers, Keys: z.listed, Stored: z.values, Duration: phase}, 0)
+}
+
+// burst is beside for a job that ends by itself.
+func (t *turn) burst(j job) sample { return t.beside(t.size.duration, j, t.size.settle) }
+
+// watchStormRow: one client for each member opens its share of the watches, receives an event on each, and disconnects.
+func watchStormRow(t *turn) sample {
+	t.writeKeys(watchedKey, 0, t.size.isolation.watches, tinyValue, 0)
+	return t.burst(job{Kind: watchJob, Clients: len(t.s.cluster.Nodes), Keys: t.size.isolation.watches})
+}
+
+// resumeRow: clients watch a key from its last change, which many changes of other keys have followed.
+func resumeRow(t *turn) sample {
+	var put *clientv3.PutResponse
+	err := retry(t.ctx, func(ctx context.Context) (err error) {
+		put, err = t.s.cluster.Client().Put(ctx, quietKey, "old")
+		return err
+	})
+	if err != nil {
+		t.h.Fatalf("put to %s: %v", t.s.name, err)
+	}
+	t.writeKeys(keysUnder("missed/"), 0, t.size.isolation.behind, tinyValue, 0)
+	return t.burst(job{Kind: resumeJob, Clients: t.size.isolation.resumers, Revision: put.Header.Revision})
+}
+
+// deleteRow: one request deletes many keys.
+func deleteRow(t *turn) sample {
+	const prefix = "deleted/"
+	t.writeKeys(keysUnder(prefix), 0, t.size.isolation.deleted, tinyValue, 0)
+	return t.burst(job{Kind: deleteJob, Clients: 1, Prefix: prefix})
+}
+
+// revokeRow: a lease with many keys is revoked.
+func revokeRow(t *turn) sample {
+	const prefix = "leased/"
+	lease := int64(t.grantLease(0, 3600))
+	t.writeKeys(keysUnder(prefix), 0, t.size.isolation.deleted, tinyValue, lease)
+	return t.burst(job{Kind: deleteJob, Clients: 1, Prefix: prefix, Lease: lease})
+}
+
+// sustainedRow: clients overwrite keys at full speed, with regular compactions. Bytes are those of keys and values: of the acknowledged
+// puts of the heavy clients, and of the base load at its fixed rate.
+func sustainedRow(t *turn) sample {
+	z := t.size.isolation
+	j := job{Kind: overwriteJob, Clients: 2 + overwriters, Duration: t.size.sustained(), Interval: z.compactEvery}
+	found := t.beside(t.size.duration, j, 0)
+	small, large := len(smallKey(0))+smallBytes, len(largeKey(0))+largeBytes
+	perSecond := found[rate]*float64(overwriteBytes) + float64(z.smallWrites*small+z.largeWrites*large)
+	live := overwriters*overwrittenAtOnce*overwriteBytes + smallKeys*small + z.values*large
+	found[fileBound] = 4*perSecond*z.compactEvery.Seconds() + float64(live)
+	found[fileByBound], found[fileGrowth] = found[fileAtEnd]/found[fileBound], found[fileAtEnd]/found[fileAtHalf]
+	return found
 }

@@ -1,11 +1,12 @@
 // Command bench compares QuorumKV with etcd: the same load on three nodes of each, on this machine, in one run. Absolute
 // numbers say as much about the machine as about the servers; what counts is the ratio, measured side by side.
 //
-//	go run ./bench                                   # the table, about an hour
+//	go run ./bench                                   # the tables, about 100 minutes
 //	go run ./bench -list                             # its rows
 //	go run ./bench -rows put-1000,range-1000 -rounds 3
 //	go run ./bench -quick                            # the first rows, two minutes
 //	go run ./bench -rows put-1000 -rounds 1 -duration 10s -systems quorumkv -profiles ../profiles
+//	go run ./bench -isolation -rounds 1              # a base load beside heavy clients
 //	go run ./bench -growth                           # cost by keys, nodes, size of values and clients, as pictures
 //
 // The systems take turns in short rounds, in an order that changes, so that whatever else happens on the machine meets all
@@ -73,6 +74,7 @@ func parse(args []string) (options, error) {
 	names := flags.String("rows", "", "rows to measure, with commas between; default all, for example put-1000,restart")
 	flags.BoolVar(&o.quick, "quick", false, "some rows with small settings, in about two minutes")
 	flags.BoolVar(&o.growth, "growth", false, "measure how cost grows, and draw it, in place of the table")
+	isolation := flags.Bool("isolation", false, "only the rows with heavy clients; -document replaces only their section")
 	systems := flags.String("systems", strings.Join(allSystems, ","), "systems to measure; ratios need all, profiles only one")
 	rounds := flags.Int("rounds", 0, "measurements of each system (5; -quick and -growth: 3; at most 3 with large stores)")
 	duration := flags.Duration("duration", 0, "length of one measurement (3s; -quick: 1.5s, -growth: 2s)")
@@ -93,8 +95,10 @@ func parse(args []string) (options, error) {
 		o.size, o.rows = growthSize(), growthNames()
 	case o.quick:
 		o.size, o.rows = quickSize(), quickRows
+	case *isolation:
+		o.rows = namesOf(isolationRows)
 	}
-	all := len(o.rows)
+	all := o.rows
 	if *names != "" {
 		o.rows = strings.Split(*names, ",")
 	}
@@ -117,7 +121,7 @@ func parse(args []string) (options, error) {
 			}
 		}
 	}
-	if o.document != "" && (len(o.rows) < all || o.quick) {
+	if o.document != "" && (o.quick || slices.ContainsFunc(all, func(name string) bool { return !slices.Contains(o.rows, name) })) {
 		o.document = "" // a part of a table in place of all of it would be taken for all of it
 	}
 	if *rounds < 0 || *duration < 0 || *large < 0 {
@@ -166,6 +170,9 @@ func compare(ctx context.Context, h *host, o options) {
 				report.missing = append(report.missing, r.name)
 				continue
 			}
+			if broken(found[r.name][quorumKV]) {
+				h.Errorf("bench: QuorumKV failed in row %s", r.name)
+			}
 			keep.put(h, r, found[r.name], report)
 		}
 	}
@@ -173,9 +180,14 @@ func compare(ctx context.Context, h *host, o options) {
 	if o.document == "" {
 		return
 	}
-	text := &strings.Builder{}
-	report.write(text, false)
-	if err := replaceSection(o.document, "table", text.String()); err != nil {
-		h.Fatalf("%v", err)
+	for _, s := range sections {
+		if slices.ContainsFunc(s.rows, func(r row) bool { return !slices.Contains(o.rows, r.name) }) {
+			continue
+		}
+		text := &strings.Builder{}
+		report.writeSection(text, s, false)
+		if err := replaceSection(o.document, s.name, text.String()); err != nil {
+			h.Fatalf("%v", err)
+		}
 	}
 }

@@ -24,6 +24,9 @@ func TestParse(t *testing.T) {
 			t.Errorf("%q: the report goes to %q, %v, want %q", args, o.document, err, document)
 		}
 	}
+	if o, err = parse([]string{"-isolation", "-document=x"}); err != nil || !slices.Equal(o.rows, namesOf(isolationRows)) || o.document != "x" {
+		t.Errorf("isolation: %+v, %v", o, err)
+	}
 	if o, err = parse([]string{"-growth", "-rows=keys"}); err != nil || !slices.Equal(o.rows, []string{"keys"}) {
 		t.Errorf("growth: %+v, %v", o, err)
 	}

@@ -19,8 +19,30 @@ func rowOf(name string) row {
 	return rows[slices.IndexFunc(rows, func(r row) bool { return r.name == name })]
 }
 
-// write prints the table and, below it, all figures. The targets are for the terminal: a published page has only measurements.
+// section is a part of the document with its own rows, which can be measured without those of the other sections.
+type section struct {
+	name    string
+	rows    []row
+	explain func(io.Writer, size)
+}
+
+var sections = []section{{"table", speedRows, explainSpeed}, {"isolation", isolationRows, explainIsolation}}
+
+// write prints all sections. The targets are for the terminal: a published page has only measurements.
 func (r *report) write(w io.Writer, targets bool) {
+	for _, s := range sections {
+		r.writeSection(w, s, targets)
+	}
+}
+
+// writeSection prints the table of a section and, below it, all figures.
+func (r *report) writeSection(w io.Writer, part section, targets bool) {
+	names := namesOf(part.rows)
+	r = &report{
+		size:    r.size,
+		rows:    slices.DeleteFunc(slices.Clone(r.rows), func(s saved) bool { return !slices.Contains(names, s.Row) }),
+		missing: slices.DeleteFunc(slices.Clone(r.missing), func(name string) bool { return !slices.Contains(names, name) }),
+	}
 	if len(r.rows) == 0 {
 		return
 	}
@@ -34,17 +56,29 @@ func (r *report) write(w io.Writer, targets bool) {
 		}
 	}
 	fmt.Fprintf(w, "%s. %s.\n\n", dates(first.Finished, last.Finished), first.Machine)
+	part.explain(w, r.size)
+	r.writeTable(w, targets)
+	r.writeTwins(w)
+	r.writeDetail(w)
+	fmt.Fprintln(w)
+}
+
+func explainSpeed(w io.Writer, z size) {
 	fmt.Fprintf(w, `Three nodes of each system and the clients run on this machine, in turns. Figures are medians of %d rounds of %v, or of
 the time that the work takes (1,000,000 keys: %d rounds; failover: %d leaders). Ratio: QuorumKV's figure divided by etcd's in the same
 round (failover: in all rounds), with the lowest and the highest in parentheses. Echo: QuorumKV's figure as a share of the echo server's.
 
-`, r.size.rounds, r.size.duration, r.size.roundsOf(rowOf("memory")), r.size.roundsOf(rowOf("failover")))
-	if r.size.large != fullSize.large {
-		fmt.Fprintf(w, "Large stores have only %d keys in this run.\n\n", r.size.large)
+`, z.rounds, z.duration, z.roundsOf(rowOf("memory")), z.roundsOf(rowOf("failover")))
+	if z.large != fullSize.large {
+		fmt.Fprintf(w, "Large stores have only %d keys in this run.\n\n", z.large)
 	}
-	r.writeTable(w, targets)
-	r.writeTwins(w)
-	r.writeDetail(w)
+}
+
+func explainIsolation(w io.Writer, z size) {
+	fmt.Fprintf(w, `Rounds: %d. Elections, lost leases and failed requests are totals of all rounds; other figures are medians. The lists run for %v,
+and the puts at full speed for %v. Ratio: QuorumKV's figure divided by etcd's in the same round, with the lowest and the highest in parentheses.
+
+`, z.roundsOf(isolationRows[0]), listPhase*z.duration, z.sustained())
 }
 
 // writeTable prints the lines that have something to compare: a run may have left systems out.
@@ -85,8 +119,11 @@ func dates(first, last time.Time) string {
 }
 
 func (l line) text(found results, targets bool) string {
-	own, base := spreadOf(figures(found[quorumKV], l.figure)), spreadOf(figures(found[etcd], l.figure))
-	ratio := l.compare(found)
+	ratio := ""
+	if !l.total && len(ratios(found[quorumKV], found[etcd], l.figure)) > 0 {
+		s := l.compare(found)
+		ratio = fmt.Sprintf("%.2f (%.2f–%.2f)", s.median, s.least, s.most)
+	}
 	share := ""
 	if len(found[echo]) > 0 {
 		share = fmt.Sprintf("%.0f %%", 100*l.share(found))
@@ -98,8 +135,23 @@ func (l line) text(found results, targets bool) string {
 			met = "yes"
 		}
 	}
-	return fmt.Sprintf("| %s | %s | %s | %.2f (%.2f–%.2f) | %s |%s", l.work, l.unit(own.median), l.unit(base.median),
-		ratio.median, ratio.least, ratio.most, share, only(targets, fmt.Sprintf(" %s | %s |", l.asked(), met)))
+	return fmt.Sprintf("| %s | %s | %s | %s | %s |%s", l.work, l.cell(found[quorumKV]), l.cell(found[etcd]), ratio, share,
+		only(targets, fmt.Sprintf(" %s | %s |", l.asked(), met)))
+}
+
+// cell is the figure of one system, with a note if rounds failed or members died.
+func (l line) cell(rounds []sample) string {
+	values := figures(rounds, l.figure)
+	text := l.unit(spreadOf(values).median)
+	if l.total {
+		text = l.unit(total(rounds, l.figure))
+	}
+	if failed := int(total(rounds, failedRuns)); failed == len(rounds) {
+		text = "failed"
+	} else if failed > 0 {
+		text += fmt.Sprintf(" (%d of %d rounds failed)", failed, len(rounds))
+	}
+	return text + only(total(rounds, membersDown) > 0, " (a member died)")
 }
 
 // compare divides QuorumKV's figure by etcd's.
@@ -113,6 +165,9 @@ func (l line) compare(found results) spread {
 
 // asked is the target in words; "" when there is none.
 func (l line) asked() string {
+	if l.none {
+		return "none"
+	}
 	sign := "≥"
 	if l.small {
 		sign = "≤"
@@ -130,13 +185,17 @@ func (l line) asked() string {
 	return strings.Join(parts, ", ")
 }
 
-// met compares the medians with the target.
+// met compares the medians with the target. A failure of QuorumKV misses every target, and so does a ratio that could not be computed.
 func (l line) met(found results) bool {
+	own := found[quorumKV]
+	if broken(own) || l.none && total(own, l.figure) > 0 || l.ratio != 0 && len(ratios(own, found[etcd], l.figure)) == 0 {
+		return false
+	}
 	within := func(v, bound float64) bool {
 		return bound == 0 || l.small && v <= bound || !l.small && v >= bound
 	}
 	return within(l.compare(found).median, l.ratio) &&
-		within(spreadOf(figures(found[quorumKV], l.figure)).median, l.own) &&
+		within(spreadOf(figures(own, l.figure)).median, l.own) &&
 		within(l.share(found), l.echo)
 }
 
@@ -166,11 +225,7 @@ func (r *report) writeDetail(w io.Writer) {
 				case len(values) == 0:
 					fmt.Fprint(w, " |")
 				case name == errorCount: // a median would hide them
-					total := 0.0
-					for _, v := range values {
-						total += v
-					}
-					fmt.Fprintf(w, " %.0f |", total)
+					fmt.Fprintf(w, " %.0f |", total(rounds, name))
 				default:
 					fmt.Fprintf(w, " %s |", unitOf[name](spreadOf(values).median))
 				}
@@ -182,13 +237,12 @@ func (r *report) writeDetail(w io.Writer) {
 
 // others are the figures that have no column, with their spread.
 func others(rounds []sample) string {
-	if len(rounds) == 0 {
-		return ""
-	}
 	var names []string
-	for name := range rounds[0] {
-		if !slices.Contains(columns, name) {
-			names = append(names, name)
+	for _, s := range rounds { // a failed round has other figures
+		for name := range s {
+			if !slices.Contains(columns, name) && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
 		}
 	}
 	slices.Sort(names)

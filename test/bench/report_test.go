@@ -62,6 +62,33 @@ func TestReportOfAPage(t *testing.T) {
 	}
 }
 
+// TestIsolationReport shows incidents of a single round and failed rounds, and keeps the sections apart.
+func TestIsolationReport(t *testing.T) {
+	r := testReport()
+	calm := sample{elections: 0, totalCPU: 2}
+	r.rows = append(r.rows,
+		saved{Row: "noisy-watches", Results: results{
+			quorumKV: {calm, {elections: 1, totalCPU: 2}, calm}, etcd: {{totalCPU: 4, elections: 0}, {failedRuns: 1}, {totalCPU: 4, elections: 0}}}},
+		saved{Row: "noisy-delete", Results: results{quorumKV: {calm}, etcd: {{failedRuns: 1, membersDown: 1}}}},
+		saved{Row: "noisy-revoke", Results: results{quorumKV: {{failedRuns: 1}}, etcd: {calm}}})
+	var speed, isolation strings.Builder
+	r.writeSection(&speed, sections[0], true)
+	r.writeSection(&isolation, sections[1], true)
+	for _, want := range []string{
+		"closed: elections | 1 | 0 (1 of 3 rounds failed) |  |  | none | no |\n",
+		"all members | 2.00 s | 4.00 s (1 of 3 rounds failed) | 0.50 (0.50–0.50) |  | ≤ 1.00x | yes |\n",
+		"keys: elections | 0 | failed (a member died) |  |  | none | yes |\n",
+		"revoked: elections | failed | 0 |  |  | none | no |\n",
+	} {
+		if !strings.Contains(isolation.String(), want) {
+			t.Errorf("the report lacks %q:\n%s", want, &isolation)
+		}
+	}
+	if strings.Contains(speed.String(), "noisy") || strings.Contains(isolation.String(), "range-1000") {
+		t.Errorf("a section has rows of the other:\n%s%s", &speed, &isolation)
+	}
+}
+
 // TestTargets meets a target exactly, and misses it by a little.
 func TestTargets(t *testing.T) {
 	found := func(own, base, ceiling float64) results {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -48,6 +49,7 @@ var fullSize = size{
 	watchers: 1000, watchedPuts: 5000, compactedPuts: 1000, leases: 10_000, idle: 10_000, settle: 2 * time.Second, errors: 0.01,
 	isolation: isolationSize{
 		values: 50_000, smallWrites: 650, largeWrites: 300, reads: 200, listers: 20, listed: 10_000,
+		watches: 100_000, resumers: 100, behind: 200_000, deleted: 1_000_000, sustained: 100, compactEvery: 5 * time.Second,
 	},
 }
 
@@ -90,6 +92,8 @@ type line struct {
 	small bool
 	// unpaired figures are drawn by lot in each round: their medians are compared, not round with round.
 	unpaired bool
+	// total figures count incidents: the rounds are added up, because a median would hide them. With none, the target is 0.
+	total, none bool
 }
 
 func faster(work string, ratio, echo float64) line {
@@ -100,11 +104,22 @@ func lower(work, figure string, u unit, ratio float64) line {
 	return line{work: work, figure: figure, unit: u, ratio: ratio, small: true}
 }
 
+func counted(work, figure string) line {
+	return line{work: work, figure: figure, unit: whole, total: true}
+}
+
+func never(work, figure string) line {
+	return line{work: work, figure: figure, unit: whole, total: true, none: true}
+}
+
 // largeRounds are those of rows that write a large store for each round.
 const largeRounds = 3
 
-// rows are all rows, in the order of the table.
-var rows = []row{
+// rows are all rows, in the order of the tables.
+var rows = slices.Concat(speedRows, isolationRows)
+
+// speedRows are the rows of the main table.
+var speedRows = []row{
 	{name: "put-1000", what: "put, 1,000 clients on 100 connections", echo: true, measure: putRow(1000, 256), lines: []line{
 		faster("put, 1,000 clients on 100 connections", 2.0, 0),
 		lower("the same: p99 latency", p99, seconds, 0.5),
@@ -253,6 +268,30 @@ var rows = []row{
 		measure: idleWatchersRow, lines: []line{
 			lower("memory of an idle watcher, 10,000 on one node", bytesEach, inBytes, 0),
 		}},
+}
+
+var baseErrors = counted("the same: failed requests of the base load", errorCount)
+
+func watchLines(work string) []line {
+	return []line{
+		never(work+": elections", elections),
+		lower("the same: server CPU, all members", totalCPU, cpuSeconds, 1),
+		lower("the same, minus the CPU of the base load alone", extraCPU, cpuSeconds, 0),
+		baseErrors,
+	}
+}
+
+func deleteLines(work string) []line {
+	return []line{
+		never(work+": elections", elections),
+		never("the same: other leases lost", leasesLost),
+		lower("the same: time until the keys are gone", heavyTime, seconds, 0),
+		baseErrors,
+	}
+}
+
+// isolationRows have a table of their own.
+var isolationRows = []row{
 	{name: "noisy-lists", what: "the base load beside 20 clients that list 60 MB at a time", fresh: true, most: largeRounds,
 		measure: isolated(listsRow), lines: []line{
 			lower("base load alone: p99 of small writes", aloneWriteP99, seconds, 0),
@@ -263,8 +302,27 @@ var rows = []row{
 			{work: "the same: p99 of reads, divided by p99 alone", figure: readSlowdown, unit: times, own: 3, small: true},
 			{work: "the same: MB/s listed", figure: megabytes, unit: plain},
 			lower("the same: peak memory, all members", memoryPeak, inBytes, 0),
-			lower("the same: failed lists", heavyErrors, plain, 0),
-			lower("the same: failed requests of the base load", errorCount, plain, 0),
+			counted("the same: failed lists", heavyErrors),
+			baseErrors,
+		}},
+	{name: "noisy-watches", what: "the base load beside 100,000 watches that are opened, fired and closed", fresh: true, most: largeRounds,
+		with: "noisy-lists", measure: isolated(watchStormRow), lines: watchLines("100,000 watches are opened, fired and closed")},
+	{name: "noisy-resume", what: "the base load beside 100 watch streams that resume 200,000 changes behind", fresh: true, most: largeRounds,
+		with: "noisy-lists", measure: isolated(resumeRow), lines: watchLines("100 watch streams resume 200,000 changes behind")},
+	{name: "noisy-delete", what: "the base load beside a delete of 1,000,000 keys", fresh: true, most: largeRounds,
+		with: "noisy-lists", measure: isolated(deleteRow), lines: deleteLines("a delete of 1,000,000 keys")},
+	{name: "noisy-revoke", what: "the base load beside the revocation of a lease with 1,000,000 keys", fresh: true, most: largeRounds,
+		with: "noisy-lists", measure: isolated(revokeRow), lines: deleteLines("a lease with 1,000,000 keys is revoked")},
+	{name: "noisy-writes", what: "the base load beside writes at full speed for five minutes, compacted every 5 s", fresh: true, most: 1,
+		measure: isolated(sustainedRow), lines: []line{
+			faster("puts at full speed, compacted every 5 s (one round)", 0, 0),
+			lower("the same: database file at half time", fileAtHalf, inBytes, 0),
+			lower("the same: database file at the end", fileAtEnd, inBytes, 0),
+			{work: "the same: file at the end, divided by the file at half time", figure: fileGrowth, unit: times, own: 1, small: true},
+			{work: "the same: file at the end, divided by (4 × bytes written between compactions + live data)", figure: fileByBound,
+				unit: times, own: 1, small: true},
+			counted("the same: failed requests of the heavy clients", heavyErrors),
+			baseErrors,
 		}},
 }
 
@@ -282,7 +340,9 @@ func (z size) roundsOf(r row) int {
 	return z.rounds * max(r.times, 1)
 }
 
-func rowNames() (names []string) {
+func rowNames() []string { return namesOf(rows) }
+
+func namesOf(rows []row) (names []string) {
 	for _, r := range rows {
 		names = append(names, r.name)
 	}

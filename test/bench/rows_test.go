@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,12 +30,14 @@ func tinySize() size {
 		errors: 0.5, // leaders may change on a busy machine, and there are few calls
 		isolation: isolationSize{
 			values: 200, smallWrites: 65, largeWrites: 30, reads: 20, listers: 3, listed: 40,
+			watches: 100, resumers: 4, behind: 200, deleted: 500, sustained: 4, compactEvery: 200 * time.Millisecond,
 		},
 	}
 }
 
 // TestRows runs every row at a tiny size, so that none rots. It asserts no times: that a figure is there and is a number is
 // all that a busy machine allows to say.
+// QUORUMKV_BENCH_PREFIX selects rows by the beginning of their names.
 func TestRows(t *testing.T) {
 	if os.Getenv("QUORUMKV_BENCH_ROWS") == "" {
 		t.Skip("takes two minutes: QUORUMKV_BENCH_ROWS=1, or make bench-rows")
@@ -44,6 +47,9 @@ func TestRows(t *testing.T) {
 		b.shared = true
 		b.profiles = t.TempDir() // of the first row
 		for _, r := range rows {
+			if !strings.HasPrefix(r.name, os.Getenv("QUORUMKV_BENCH_PREFIX")) {
+				continue
+			}
 			begin := time.Now()
 			found, ok := b.run([]row{r}, "")
 			if !ok {
@@ -58,7 +64,7 @@ func TestRows(t *testing.T) {
 					checkSample(t, fmt.Sprintf("%s on %s", r.name, name), r, s)
 				}
 			}
-			if b.profiles != "" {
+			if b.profiles != "" && !r.fresh {
 				checkProfiles(t, b.profiles, r.name)
 				b.profiles = ""
 			}
@@ -74,7 +80,7 @@ func checkSample(t *testing.T, where string, r row, s sample) {
 	t.Helper()
 	for _, l := range r.lines {
 		// Memory may shrink while idle watchers come: they are few here. So may what the clock of processors sees.
-		if v, ok := s[l.figure]; !ok || v <= 0 && l.figure != bytesEach && l.figure != serverCPU && l.figure != errorCount && l.figure != heavyErrors {
+		if v, ok := s[l.figure]; !ok || v <= 0 && !l.total && !slices.Contains([]string{bytesEach, serverCPU, totalCPU, extraCPU}, l.figure) {
 			t.Errorf("%s: %s is %v, there: %v", where, l.figure, v, ok)
 		}
 	}

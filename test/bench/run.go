@@ -162,6 +162,9 @@ func (b *bench) measure(h *host, r row, s *system, round int) sample {
 
 // summary is what the progress says of a sample: the figures that the table will have.
 func (r row) summary(s sample) string {
+	if s[failedRuns] > 0 {
+		return failedRuns
+	}
 	var texts []string
 	for _, l := range r.lines {
 		texts = append(texts, fmt.Sprintf("%s %s", l.figure, l.unit(s[l.figure])))

@@ -24,10 +24,18 @@ func figures(rounds []sample, name string) (values []float64) {
 	return values
 }
 
+// total adds up one figure of all rounds.
+func total(rounds []sample, name string) (sum float64) {
+	for _, s := range rounds {
+		sum += s[name]
+	}
+	return sum
+}
+
 // ratios divide a figure of each round by the same figure of the same round of another system.
 func ratios(a, b []sample, name string) (values []float64) {
 	for i := range min(len(a), len(b)) {
-		if b[i][name] != 0 {
+		if _, ok := a[i][name]; ok && b[i][name] != 0 {
 			values = append(values, a[i][name]/b[i][name])
 		}
 	}

@@ -22,6 +22,8 @@ func plain(v float64) string {
 	}
 }
 
+func whole(v float64) string { return fmt.Sprintf("%.0f", v) }
+
 func perSecond(v float64) string { return plain(v) + "/s" }
 
 func cpuSeconds(v float64) string { return plain(v) + " s" }
@@ -66,5 +68,6 @@ var unitOf = map[string]unit{
 	firstPart: seconds, lastPart: seconds, firstCPU: cpuSeconds, lastCPU: cpuSeconds, countTime: seconds, pageTime: seconds,
 	smallWriteP99: seconds, largeWriteP99: seconds, readP99: seconds, aloneWriteP99: seconds, aloneReadP99: seconds,
 	writeSlowdown: times, readSlowdown: times, totalCPU: cpuSeconds, heavyTime: seconds,
-	elections: plain, membersDown: plain, failedRuns: plain, heavyErrors: plain,
+	elections: whole, membersDown: whole, failedRuns: whole, heavyErrors: whole, leasesLost: whole, compactions: whole,
+	extraCPU: cpuSeconds, fileAtHalf: inBytes, fileAtEnd: inBytes, fileBound: inBytes, fileGrowth: times, fileByBound: times,
 }
