@@ -184,7 +184,7 @@ func revokeRow(t *turn) sample {
 	return t.burst(job{Kind: deleteJob, Clients: 1, Prefix: prefix, Lease: lease})
 }
 
-// sustainedRow: clients overwrite keys at full speed, with regular compactions. Bytes are those of keys and values: of the acknowledged
+// sustainedRow: clients overwrite keys at full speed, with regular compactions. It counts the key and value bytes of the acknowledged
 // puts of the heavy clients, and of the base load at its fixed rate.
 func sustainedRow(t *turn) sample {
 	z := t.size.isolation

@@ -19,7 +19,7 @@ func rowOf(name string) row {
 	return rows[slices.IndexFunc(rows, func(r row) bool { return r.name == name })]
 }
 
-// section is a part of the document with its own rows, which can be measured without those of the other sections.
+// section is a part of the document with its own rows, which can be measured independently of the other sections.
 type section struct {
 	name    string
 	rows    []row
