@@ -22,7 +22,7 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 		Started: r.started, Duration: time.Since(r.started), Command: r.options.Command, Seed: r.options.Seed,
 		Version: r.options.Version,
 		Cluster: r.described(), Checks: result.Checks, Violations: result.Violations, Timeline: timeline(h, r.rec.Now()),
-		Counts: counts(h), Notes: r.notes,
+		Counts: counts(h), Neighbors: m.neighbors(), Notes: r.notes,
 	}
 	for _, s := range r.rounds {
 		out.Rounds = append(out.Rounds, report.Round{
@@ -39,8 +39,9 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 	out.Figures = m.figures(out)
 	out.Marks = m.marks(interrupted)
 	if r.stuck != nil {
+		finished := slices.DeleteFunc(slices.Clone(r.rounds), func(s struck) bool { return !s.finished })
 		out.Marks = append(out.Marks, report.Mark{
-			Name: "rounds that came to their end", Value: fmt.Sprint(max(0, len(r.rounds)-1)), Bound: fmt.Sprint(r.options.Rounds),
+			Name: "rounds that came to their end", Value: fmt.Sprint(len(finished)), Bound: fmt.Sprint(r.options.Rounds),
 			Why: fmt.Sprintf("The next one did not: %v.", r.stuck),
 		})
 	}
@@ -53,7 +54,7 @@ func (m *measured) marks(interrupted bool) []report.Mark {
 	if interrupted {
 		m.rounds = slices.DeleteFunc(m.rounds, func(s struck) bool { return !s.finished })
 	}
-	if len(m.rounds) == 0 {
+	if len(m.rounds) == 0 && len(m.crashed) == 0 {
 		return nil
 	}
 	return m.scenario.marks(m)

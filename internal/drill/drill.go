@@ -30,6 +30,12 @@ type Cluster interface {
 	Processes() Processes
 }
 
+// Connector opens more connections to the members of a cluster.
+type Connector interface {
+	// Connect returns a new client of one member, with a connection of its own. The caller closes it.
+	Connect(i int) (*clientv3.Client, error)
+}
+
 // Member is one member of the cluster.
 type Member struct {
 	Name     string

@@ -48,6 +48,11 @@ func (r *run) preflight(ctx context.Context) (revision int64, err error) {
 	if err := r.leftovers(ctx); err != nil {
 		return 0, err
 	}
+	if r.scenario.HeavyClients {
+		if err := r.admitHeavyClients(ctx); err != nil {
+			return 0, err
+		}
+	}
 	return r.ask(ctx, 0)
 }
 

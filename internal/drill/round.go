@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/drill/history"
+	"github.com/quorumkv/quorumkv/internal/drill/report"
 	"github.com/quorumkv/quorumkv/internal/fault"
 )
 
@@ -25,6 +26,10 @@ type struck struct {
 	// members served again. votes is when a new member did, if there was one.
 	begin, struckAt, healing, over, well, votes time.Duration
 	kind                                        string // what is measured apart, within a scenario: "leader", "follower"
+
+	// setupAt is when the round began to prepare its heavy client, and neighbor is what that client did.
+	setupAt  time.Duration
+	neighbor report.Neighbor
 }
 
 // round is one injection of a fault: what scenarios are written with. Whatever it does is undone by heal, and by the run in
@@ -99,6 +104,11 @@ func (r *round) begin(what string, whom ...int) {
 	})
 	r.show.fault(what, f.Members)
 	r.show.say("%s: %s", strings.Join(f.Members, ", "), what)
+}
+
+// phase shows the observer which step of the round is running.
+func (r *round) phase(step string) {
+	r.show.phase(fmt.Sprintf("round %d of %d: %s", r.number, r.options.Rounds, step))
 }
 
 // full notes that the fault is in full effect.
@@ -210,7 +220,7 @@ func (r *round) awaitWrite(ctx context.Context, after time.Duration) error {
 // heal undoes everything and waits until all members serve.
 func (r *round) heal(ctx context.Context) error {
 	r.healing = r.rec.Now()
-	r.show.phase(fmt.Sprintf("round %d of %d: healing", r.number, r.options.Rounds))
+	r.phase("healing")
 	if err := r.undo(ctx); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/internal/drill/check"
+	"github.com/quorumkv/quorumkv/internal/drill/heavy"
 	"github.com/quorumkv/quorumkv/internal/drill/history"
 	"github.com/quorumkv/quorumkv/internal/drill/load"
 	"github.com/quorumkv/quorumkv/internal/drill/report"
@@ -55,6 +56,7 @@ type run struct {
 	show     *show
 	versions []string // of the members' programs
 	learners []int    // members that do not vote: no majority counts them
+	crashed  []int    // members whose connection broke beside a heavy client
 	done     conditions
 	rounds   []struck
 	stuck    error // why not all rounds came to their end
@@ -115,6 +117,9 @@ func (o Options) withDefaults(s Scenario, members int) Options {
 	if o.Clients == 0 {
 		o.Clients = defaultClients
 	}
+	if o.Keys == 0 {
+		o.Keys = heavy.DefaultKeys
+	}
 	for o.Seed == 0 {
 		o.Seed = rand.Uint64()
 	}
@@ -126,13 +131,13 @@ func (o Options) hold(s Scenario) time.Duration {
 	if o.Duration == 0 {
 		return s.Hold
 	}
-	return max(shortestHold, min(s.Hold, (o.Duration-calm)/time.Duration(o.Rounds)-recovery))
+	return max(shortestHold, min(s.Hold, (o.Duration-calm)/time.Duration(o.Rounds)-s.setup-recovery))
 }
 
 func (r *run) expected() time.Duration { return r.options.expected(r.scenario) }
 
 func (o Options) expected(s Scenario) time.Duration {
-	return max(calm+time.Duration(o.Rounds)*(o.hold(s)+recovery), o.Duration) + wrapUp
+	return max(calm+time.Duration(o.Rounds)*(s.setup+o.hold(s)+recovery), o.Duration) + wrapUp
 }
 
 // Expected is about how long so many rounds take, with the calm before them and the checks behind.
@@ -167,7 +172,7 @@ func (r *run) strike(ctx context.Context, n int) error {
 	if err != nil {
 		return err
 	}
-	r.show.phase(fmt.Sprintf("round %d of %d: over", n, r.options.Rounds))
+	round.phase("over")
 	return pass(ctx, calm)
 }
 

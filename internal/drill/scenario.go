@@ -17,9 +17,13 @@ type Scenario struct {
 	Marks                   []string // pass marks in words, besides that no promise is broken
 	// NeedsProcesses says that members must be killed or stopped: only a cluster of our own can be.
 	NeedsProcesses bool
-	Rounds         int           // by default; 0: one for each member
-	Hold           time.Duration // how long the fault lasts in a round, by default and at most
+	// HeavyClients says that the rounds run heavy clients. They need Options.Connector, and must not run inside a member.
+	HeavyClients bool
+	Rounds       int           // by default; 0: one for each member
+	Hold         time.Duration // how long the fault lasts in a round, by default and at most
 
+	// setup is about how long a round prepares its fault.
+	setup time.Duration
 	// strike does what the scenario does, once, and heals it again.
 	strike func(context.Context, *round) error
 	// marks holds what was measured against the pass marks.
@@ -36,13 +40,16 @@ type Options struct {
 	Seed     uint64 // of the load; 0: drawn
 	// Command repeats the drill, Version is that of the tool: for the report.
 	Command, Version string
+	// Keys is the size of heavy clients, see package heavy. Connector opens their connections.
+	Keys      int
+	Connector Connector
 }
 
 // Scenarios are all there are, in the order in which they are listed.
 func Scenarios() []Scenario {
 	return []Scenario{
 		failover, handover, splitBrain, rollingRestart, diskStall, diskFull, pause, minorityDown, majorityDown, replaceMember,
-		slowNetwork, flappingLink,
+		slowNetwork, flappingLink, noisyNeighbor,
 	}
 }
 

@@ -27,6 +27,7 @@ var quick = map[string][]string{
 	"replace-member":  {"--duration", "12s"},
 	"slow-network":    {"--duration", "7s"},
 	"flapping-link":   {"--duration", "7s"},
+	"noisy-neighbor":  {"--keys", "2000", "--duration", "10s"},
 }
 
 // fullEnv names a folder that gets the reports; scenarios then run at full length.
@@ -89,6 +90,7 @@ func passes(t *testing.T, scenario, members string, short []string, always ...st
 			if r.Verdict != report.Passed || len(r.Violations) > 0 || r.Counts.OK == 0 {
 				t.Errorf("exit code 0, and the report says %s", r.Verdict)
 			}
+			checkNeighbors(t, r.Neighbors)
 			for _, m := range r.Marks {
 				t.Logf("%s: %s (%s)", m.Name, m.Value, m.Bound)
 			}

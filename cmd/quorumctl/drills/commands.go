@@ -43,7 +43,7 @@ func (c *commands) newRun() *cobra.Command {
 			return names, cobra.ShellCompDirectiveNoFileComp
 		},
 	}
-	f.register(cmd)
+	f.register(cmd, c.engine.Scenarios()...)
 	cmd.RunE = drillError(func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return fmt.Errorf("drill run takes the name of a drill: %s", strings.Join(c.names(), ", "))
@@ -77,7 +77,7 @@ func (c *commands) newNamed(s drill.Scenario) *cobra.Command {
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 	}
-	f.register(cmd)
+	f.register(cmd, s)
 	cmd.RunE = drillError(func(cmd *cobra.Command, args []string) error {
 		if !slices.Contains(c.Words, s.Name) { // a slip must do no harm: `drill fail` finds no drill, where cobra finds one
 			return fmt.Errorf("a drill has to be named in full: quorumctl drill %s", s.Name)

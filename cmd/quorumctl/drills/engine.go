@@ -33,8 +33,9 @@ type LocalMembers struct {
 // Cluster is a cluster with what becomes of it after the drill.
 type Cluster struct {
 	drill.Cluster
-	Close func() error // ends what was started, and closes all clients
-	Data  string       // folder that Close leaves, or ""
+	Connector drill.Connector
+	Close     func() error // ends what was started, and closes all clients
+	Data      string       // folder that Close leaves, or ""
 }
 
 // NewEngine returns the engine that injects real faults.

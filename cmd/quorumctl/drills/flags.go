@@ -3,6 +3,7 @@ package drills
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/drill"
+	"github.com/quorumkv/quorumkv/internal/drill/heavy"
 	"github.com/quorumkv/quorumkv/internal/shellword"
 )
 
@@ -27,13 +29,15 @@ type flags struct {
 	token    string
 	rounds   int
 	clients  int
+	keys     int
 	duration time.Duration
 	seed     uint64
 	report   string
 	json     bool
 }
 
-func (f *flags) register(cmd *cobra.Command) {
+// register adds the flags to a command that can run these scenarios.
+func (f *flags) register(cmd *cobra.Command, scenarios ...drill.Scenario) {
 	fs := cmd.Flags()
 	fs.SortFlags = false
 	fs.IntVar(&f.local, "local", 0, "drill a throw-away cluster of 3 or 5 members on this machine")
@@ -44,6 +48,11 @@ func (f *flags) register(cmd *cobra.Command) {
 		"without --local: the servers' token for drills (or QUORUMCTL_DRILLS_TOKEN)")
 	fs.IntVar(&f.rounds, "rounds", 0, "inject the fault so many times (default: as many as the drill's marks are for)")
 	fs.IntVar(&f.clients, "clients", 0, "load the cluster with so many clients (default: the drill's)")
+	if slices.ContainsFunc(scenarios, func(s drill.Scenario) bool { return s.HeavyClients }) {
+		fs.IntVar(&f.keys, "keys", 0, fmt.Sprintf("noisy-neighbor: keys in the large delete; all heavy clients scale with it (default: %d)",
+			heavy.DefaultKeys))
+		program.CompleteFlag(cmd, "keys")
+	}
 	fs.DurationVar(&f.duration, "duration", 0, "load the cluster for about so long in all (default: the drill's)")
 	fs.Uint64Var(&f.seed, "seed", 0, "of all random choices, to repeat those of a report (default: drawn)")
 	fs.StringVar(&f.report, "report", "", "new or empty folder for the report and all that was recorded "+
@@ -86,6 +95,10 @@ func (f *flags) check(flags *pflag.FlagSet, s drill.Scenario) error {
 		return fmt.Errorf("--keep goes with --local only: it keeps the data of the cluster's members")
 	case !given("local") && s.NeedsProcesses:
 		return fmt.Errorf("%s stops or kills members, which works on a cluster of its own only: add --local 3", s.Name)
+	case given("keys") && !s.HeavyClients:
+		return fmt.Errorf("--keys sets the size of heavy clients, and %s has none: leave it out", s.Name)
+	case given("keys") && (f.keys < heavy.MinKeys || f.keys > heavy.MaxKeys):
+		return fmt.Errorf("--keys is %d; allowed: %d to %d", f.keys, heavy.MinKeys, heavy.MaxKeys)
 	case given("report") && f.report == "":
 		return fmt.Errorf("--report is empty; name a folder that is new or empty, or leave it out")
 	}
@@ -97,7 +110,7 @@ func (f *flags) options(cmd *cobra.Command, s drill.Scenario, version string) dr
 	for f.seed == 0 {
 		f.seed = rand.Uint64()
 	}
-	return drill.Options{Rounds: f.rounds, Clients: f.clients, Duration: f.duration, Seed: f.seed,
+	return drill.Options{Rounds: f.rounds, Clients: f.clients, Keys: f.keys, Duration: f.duration, Seed: f.seed,
 		Command: commandLine(cmd.Flags(), s.Name, f.seed), Version: version}
 }
 
@@ -111,7 +124,7 @@ func commandLine(flags *pflag.FlagSet, name string, seed uint64) string {
 		switch f.Name {
 		case "report", "json", "keep", "seed", "drills-token", "password", "auth-jwt-token", "write-out", "debug", "help":
 			return
-		case "local", "tls", "server", "rounds", "clients", "duration":
+		case "local", "tls", "server", "rounds", "clients", "keys", "duration":
 		case "user":
 			value, _, _ = strings.Cut(value, ":")
 			fallthrough

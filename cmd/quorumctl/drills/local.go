@@ -28,7 +28,7 @@ func startLocalMembers(ctx context.Context, m LocalMembers) (*Cluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start a cluster of %s: %w", server, err)
 	}
-	out := &Cluster{Cluster: c, Close: c.Close}
+	out := &Cluster{Cluster: c, Connector: c, Close: c.Close}
 	if m.Keep {
 		c.Keep()
 		out.Data = c.Dir()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
@@ -23,7 +24,8 @@ import (
 // remoteCluster is a running cluster whose drill token may not have been given.
 type remoteCluster struct {
 	*remote.Cluster
-	noToken bool
+	settings connection.Settings
+	noToken  bool
 }
 
 // reachMembers finds all members of the cluster that the endpoints belong to. A member that one of them leads to is spoken
@@ -41,33 +43,46 @@ func reachMembers(ctx context.Context, s connection.Settings, token string) (*Cl
 		return nil, err
 	}
 	slices.SortStableFunc(list, func(a, b *pb.Member) int { return strings.Compare(a.Name, b.Name) })
-	c := &remoteCluster{remote.New(token), token == ""}
+	c := &remoteCluster{remote.New(token), s, token == ""}
 	for _, m := range list {
-		if err := c.add(s, m, given[m.ID]); err != nil {
+		if err := c.add(m, given[m.ID]); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
 	}
-	return &Cluster{Cluster: c, Close: c.Close}, nil
+	return &Cluster{Cluster: c, Connector: c, Close: c.Close}, nil
 }
 
 // add makes a client of a member, at an endpoint that is known to be its, or else "".
-func (c *remoteCluster) add(s connection.Settings, m *pb.Member, endpoint string) error {
+func (c *remoteCluster) add(m *pb.Member, endpoint string) error {
 	if endpoint == "" {
 		if len(m.ClientURLs) == 0 {
 			return fmt.Errorf("member %x has not been started yet, or is still copying the data; a drill needs all members", m.ID)
 		}
 		endpoint = m.ClientURLs[0]
 	}
-	client, failed := s.Open([]string{endpoint}, remote.Reconnect)
-	if failed != nil {
-		return failed
+	client, err := c.open(endpoint)
+	if err != nil {
+		return err
 	}
 	name := m.Name
 	if name == "" {
 		name = strconv.FormatUint(m.ID, 16)
 	}
-	c.Add(drill.Member{Name: name, ID: m.ID, Endpoint: endpoint}, client.Client)
+	c.Add(drill.Member{Name: name, ID: m.ID, Endpoint: endpoint}, client)
 	return nil
+}
+
+// Connect implements drill.Connector.
+func (c *remoteCluster) Connect(i int) (*clientv3.Client, error) {
+	return c.open(c.Members()[i].Endpoint)
+}
+
+func (c *remoteCluster) open(endpoint string) (*clientv3.Client, error) {
+	session, failed := c.settings.Open([]string{endpoint}, remote.Reconnect)
+	if failed != nil {
+		return nil, failed
+	}
+	return session.Client, nil
 }
 
 // identify asks every endpoint which of the members it leads to.

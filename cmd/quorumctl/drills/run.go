@@ -93,6 +93,7 @@ func (r *rehearsal) execute(folder *reportFolder) (out outcome, err error) {
 			r.commands.Warnf("%v", closeErr)
 		}
 	}()
+	r.options.Connector = cluster.Connector
 	rules := newDeadlines(cluster)
 	done := make(chan outcome, 1) // room for the outcome, in case the user has left the drill
 	go func() {                   // left alone, it ends with the process

@@ -114,6 +114,11 @@ func (c *Cluster) Members() []drill.Member { return c.members }
 // Client implements drill.Cluster.
 func (c *Cluster) Client(i int) *clientv3.Client { return c.clients[i] }
 
+// Connect implements drill.Connector.
+func (c *Cluster) Connect(i int) (*clientv3.Client, error) {
+	return newClient(c.members[i].Endpoint, c.local.ClientTLS())
+}
+
 // SetFaults implements drill.Cluster.
 func (c *Cluster) SetFaults(ctx context.Context, i int, rules fault.Rules, ttl time.Duration) error {
 	return c.setFaults(ctx, c.clients[i].ActiveConnection(), c.token, rules, ttl)

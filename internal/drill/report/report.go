@@ -44,6 +44,8 @@ type Report struct {
 	Violations []history.Violation `json:"violations"`
 	Timeline   Timeline            `json:"timeline"`
 	Notes      []string            `json:"notes"` // what a reader should know: compaction during the drill, a watcher that lagged ...
+	// Neighbors are the rounds of a drill with heavy clients.
+	Neighbors []Neighbor `json:"neighbors,omitempty"`
 }
 
 // Cluster describes who was drilled.

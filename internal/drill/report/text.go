@@ -34,6 +34,7 @@ func (r *Report) Text(w io.Writer, colour bool) error {
 		t.line("%s", Visible(r.Summary))
 	}
 	t.figures(r.Figures)
+	t.neighbors(r.Neighbors)
 	t.marks(r.Marks)
 	t.counts(r.Counts)
 	for i, v := range r.Violations[:min(len(r.Violations), mostViolationsInText)] {

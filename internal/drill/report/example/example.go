@@ -23,6 +23,7 @@ func All() map[string]*report.Report {
 		"empty":       {Verdict: report.Interrupted, Scenario: "failover"},
 		"one point":   OnePoint(),
 		"all errors":  AllErrors(),
+		"neighbors":   Neighbors(),
 		"short":       short(),
 	}
 }
@@ -39,6 +40,29 @@ func Missed() *report.Report {
 	r.Summary = "No promise was broken, but half of the write gaps lasted 4.21 s or longer, and 2 s is the mark."
 	r.Marks[0].Kept, r.Marks[0].Value = false, "4.21 s"
 	r.Marks[1].Kept, r.Marks[1].Value = false, "4.87 s"
+	return r
+}
+
+// Neighbors is a drill with heavy clients, one of which causes an election.
+func Neighbors() *report.Report {
+	r := drill{members: 3, rounds: 2, round: 12 * time.Second, step: 100 * time.Millisecond, gap: 1300 * time.Millisecond}.run()
+	r.Scenario, r.Title, r.Verdict = "noisy-neighbor", "Noisy neighbor", report.Missed
+	r.Summary = "Nothing was lost, but a mark was missed. elections: 1 (mark: 0)."
+	r.Marks = []report.Mark{{Name: "elections", Value: "1", Bound: "0", Why: "No client can write during an election."}}
+	const ms = time.Millisecond
+	before := report.SmallRequests{Reads: 600, Writes: 700, ReadP99: 11 * ms, WriteP99: 12 * ms, Slowest: 20 * ms}
+	r.Neighbors = []report.Neighbor{
+		{
+			Round: 1, Name: "large lists", What: "20 clients list 10,000 values of 6 kB, repeatedly", Member: "n1", Duration: 5200 * ms,
+			Requests: report.HeavyRequests{OK: 41, Refused: 7, FirstError: "etcdserver: too many requests"}, Before: before,
+			During: report.SmallRequests{Reads: 2000, Writes: 2300, ReadP99: 23 * ms, WriteP99: 24 * ms, Slowest: 45 * ms},
+		},
+		{
+			Round: 2, Name: "large delete", What: "a client deletes 200,000 keys with one request", Member: "n1", Duration: 3100 * ms,
+			Requests: report.HeavyRequests{OK: 1}, Before: before, Elections: 1, LeasesLost: 2,
+			During: report.SmallRequests{Reads: 400, Writes: 450, Errors: 38, ReadP99: 2900 * ms, WriteP99: 2950 * ms, Slowest: 3000 * ms},
+		},
+	}
 	return r
 }
 
