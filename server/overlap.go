@@ -1,10 +1,7 @@
 package server
 
 import (
-	"bytes"
-	"cmp"
-	"slices"
-
+	"github.com/tidwall/btree"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -19,11 +16,11 @@ import (
 // footprint is what a list of operations may change, nested ones included.
 type footprint struct {
 	puts    map[string]struct{}
-	deletes []span // sorted, disjoint
+	deletes spanSet
 }
 
 // span is the half-open interval [from, to).
-type span struct{ from, to []byte }
+type span struct{ from, to string }
 
 // overlapping reports whether ops may change a key twice.
 func overlapping(ops []*pb.RequestOp) bool {
@@ -38,10 +35,9 @@ func overlapping(ops []*pb.RequestOp) bool {
 func footprintOf(ops []*pb.RequestOp) (f footprint, ok bool) {
 	for _, op := range ops {
 		if d := op.GetRequestDeleteRange(); d != nil {
-			f.deletes = append(f.deletes, deleted(d))
+			f.deletes.add(deleted(d))
 		}
 	}
-	f.deletes = normalize(f.deletes)
 
 	f.puts = make(map[string]struct{}, len(ops))
 	for _, op := range ops {
@@ -83,8 +79,10 @@ func (f *footprint) absorb(t *pb.TxnRequest) bool {
 		for key := range branch.puts {
 			f.puts[key] = struct{}{}
 		}
+		for from, to := range branch.deletes.ends.Scan {
+			f.deletes.add(span{from, to})
+		}
 	}
-	f.deletes = union(f.deletes, union(success.deletes, failure.deletes))
 	return true
 }
 
@@ -93,61 +91,39 @@ func (f *footprint) touches(key string) bool {
 	if _, put := f.puts[key]; put {
 		return true
 	}
-	// The only span that can hold key is the last one that starts at or before it.
-	i, found := slices.BinarySearchFunc(f.deletes, key, func(s span, key string) int {
-		return cmp.Compare(string(s.from), key)
-	})
-	if found {
-		return true
-	}
-	return i > 0 && key < string(f.deletes[i-1].to)
+	s, ok := f.deletes.last(key)
+	return ok && key < s.to
 }
 
 func deleted(d *pb.DeleteRangeRequest) span {
 	if len(d.RangeEnd) == 0 {
-		return span{d.Key, append(bytes.Clone(d.Key), 0)}
+		return span{string(d.Key), string(d.Key) + "\x00"}
 	}
-	return span{d.Key, d.RangeEnd}
+	return span{string(d.Key), string(d.RangeEnd)}
 }
 
-// normalize sorts spans and merges those that meet. Empty ones, "from this key on" among them, disappear.
-func normalize(spans []span) []span {
-	spans = slices.DeleteFunc(spans, func(s span) bool { return bytes.Compare(s.from, s.to) >= 0 })
-	slices.SortFunc(spans, func(a, b span) int { return bytes.Compare(a.from, b.from) })
-	out := spans[:0]
-	for _, s := range spans {
-		out = extend(out, s)
-	}
-	return out
+// spanSet is a union of spans, stored as disjoint spans in a B-tree. Adding a span takes amortized O(log n) steps.
+type spanSet struct {
+	ends btree.Map[string, string] // by start
 }
 
-// union merges two normalized lists. It takes one pass: a nested transaction may have very many small parts.
-func union(a, b []span) []span {
-	if len(a) == 0 || len(b) == 0 {
-		return append(a, b...)
-	}
-	out := make([]span, 0, len(a)+len(b))
-	for len(a) > 0 && len(b) > 0 {
-		if bytes.Compare(a[0].from, b[0].from) <= 0 {
-			out, a = extend(out, a[0]), a[1:]
-		} else {
-			out, b = extend(out, b[0]), b[1:]
-		}
-	}
-	for _, s := range slices.Concat(a, b) {
-		out = extend(out, s)
-	}
-	return out
+// last returns the last span that starts at or before key. No other span can contain key.
+func (set *spanSet) last(key string) (s span, ok bool) {
+	set.ends.Descend(key, func(from, to string) bool {
+		s, ok = span{from, to}, true
+		return false
+	})
+	return s, ok
 }
 
-// extend appends s, which does not start before any other, to a normalized list.
-func extend(spans []span, s span) []span {
-	last := len(spans) - 1
-	if last < 0 || bytes.Compare(s.from, spans[last].to) > 0 {
-		return append(spans, s)
+// add merges s with the spans that it meets. It ignores empty spans, "from this key on" among them.
+func (set *spanSet) add(s span) {
+	if s.from >= s.to {
+		return
 	}
-	if bytes.Compare(s.to, spans[last].to) > 0 {
-		spans[last].to = s.to
+	for other, ok := set.last(s.to); ok && other.to >= s.from; other, ok = set.last(s.to) {
+		set.ends.Delete(other.from)
+		s = span{min(s.from, other.from), max(s.to, other.to)}
 	}
-	return spans
+	set.ends.Set(s.from, s.to)
 }

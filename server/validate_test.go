@@ -193,7 +193,7 @@ func randomOps(r *rand.Rand, depth int) []*pb.RequestOp {
 func overlapModel(ops []*pb.RequestOp) (puts []string, deletes []span, ok bool) {
 	within := func(key string, deletes []span) bool {
 		for _, d := range deletes {
-			if key >= string(d.from) && key < string(d.to) {
+			if key >= d.from && key < d.to {
 				return true
 			}
 		}
