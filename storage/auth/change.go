@@ -56,13 +56,14 @@ func (s *State) Disable() Change {
 // begin returns a state that may be changed until it is handed out, at the next auth revision.
 func (s *State) begin() Change {
 	next := *s // copying a tree marks the original, which others may be reading; this one is ours
-	next.users, next.roles = *next.users.Copy(), *next.roles.Copy()
+	next.users, next.roles, next.grants = *next.users.Copy(), *next.roles.Copy(), *next.grants.Copy()
 	next.Revision++
 	return Change{&next, []Row{{backend.Auth, keyRevision, binary.BigEndian.AppendUint64(nil, next.Revision)}}}
 }
 
 func (c *Change) setUser(u *User) {
-	c.State.users.Set(u.Name, c.State.withMergedRoles(u))
+	before, _ := c.State.users.Set(u.Name, c.State.withMergedRoles(u))
+	c.State.indexGrants(before, u)
 	c.Rows = append(c.Rows, Row{backend.AuthUsers, []byte(u.Name), u.encode()})
 }
 

@@ -48,7 +48,7 @@ func Load(tx *bbolt.Tx, want Summary) (*State, error) {
 	if got := s.Summary(); got != want {
 		return nil, fmt.Errorf("load users and roles: %+v instead of %+v: %w", got, want, backend.ErrDamaged)
 	}
-	s.mergeRolesOf(func(*User) bool { return true })
+	s.mergeRolesOf(s.users.Values())
 	return s, nil
 }
 
@@ -79,6 +79,7 @@ func (s *State) loadUser(key, value []byte) error {
 	u, err := decodeUser(key, value)
 	if err == nil {
 		s.users.Set(u.Name, u)
+		s.indexGrants(nil, u)
 	}
 	return err
 }

@@ -27,10 +27,10 @@ func (s *State) withMergedRoles(u *User) *User {
 	return &next
 }
 
-// mergeRolesOf updates the merged ranges of the affected users. s must not have been published yet.
-func (s *State) mergeRolesOf(affected func(*User) bool) {
-	for _, u := range s.users.Values() {
-		if len(u.Roles) > rolesAtHand && affected(u) {
+// mergeRolesOf updates the merged ranges of the users. s must not have been published yet.
+func (s *State) mergeRolesOf(users []*User) {
+	for _, u := range users {
+		if len(u.Roles) > rolesAtHand {
 			s.users.Set(u.Name, s.withMergedRoles(u))
 		}
 	}

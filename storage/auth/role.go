@@ -35,12 +35,9 @@ func (s *State) RoleDelete(r *pb.AuthRoleDeleteRequest) (Change, error) {
 	c := s.begin()
 	c.State.roles.Delete(name)
 	c.Rows = append(c.Rows, Row{Bucket: backend.AuthRoles, Key: []byte(name)})
-	s.users.Scan(func(_ string, u *User) bool {
-		if u.HasRole(name) {
-			c.setUser(u.with(without(u.Roles, name)))
-		}
-		return true
-	})
+	for _, u := range s.usersWith(name) {
+		c.setUser(u.with(without(u.Roles, name)))
+	}
 	return c, nil
 }
 
@@ -84,7 +81,7 @@ func (s *State) RoleRevokePermission(r *pb.AuthRoleRevokePermissionRequest) (Cha
 func (s *State) setPermissions(role string, permissions []permission) Change {
 	c := s.begin()
 	c.setRole(newRole(role, permissions))
-	c.State.mergeRolesOf(func(u *User) bool { return u.HasRole(role) })
+	c.State.mergeRolesOf(c.State.usersWith(role))
 	return c
 }
 

@@ -21,6 +21,8 @@ type State struct {
 
 	users btree.Map[string, *User]
 	roles btree.Map[string, *Role]
+	// grants indexes the users by role; see grants.go.
+	grants btree.Set[string]
 }
 
 // New returns the state of a new cluster: nobody, and auth off.
