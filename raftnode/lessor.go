@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"math"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -16,7 +17,7 @@ type lessorHost struct{ n *Node }
 func (n *Node) newLessor() *leases.Lessor {
 	return leases.New(lessorHost{n}, leases.Config{
 		Clock: n.env.Clock, Self: n.self, Tick: n.cfg.Tick, Patience: n.cfg.electionTimeout(),
-		MaxCalls: n.cfg.MaxLeaseCalls, Overloaded: ErrTooManyRequests, Logger: n.logger,
+		MaxCalls: n.cfg.MaxLeaseCalls, Overloaded: ErrTooManyRequests, Logger: n.logger, State: lessorState{committedLog{n}},
 	})
 }
 
@@ -44,6 +45,14 @@ func (h lessorHost) Timeout(started time.Duration) error {
 	return h.n.timeoutError(started)
 }
 
+// lessorState is the node's log and applied state as its leases see them.
+type lessorState struct{ committedLog }
+
+func (s lessorState) Keys(id int64) int {
+	keys, _ := s.n.view.Leases.Held(id)
+	return keys.Len()
+}
+
 // LeaseStatus is what is known of a lease.
 type LeaseStatus struct {
 	ID        int64
@@ -54,8 +63,9 @@ type LeaseStatus struct {
 
 // LeaseQuery asks for one lease. Done runs exactly once, on the loop; found is false when there is no such lease.
 type LeaseQuery struct {
-	ID   int64
-	Keys bool // list them
+	ID int64
+	// Keys asks for a copy of the keys, which delays applies while it is made. [apply.View] has the keys without a copy.
+	Keys bool
 	Done func(s LeaseStatus, found bool, err error)
 }
 
@@ -120,29 +130,40 @@ func (n *Node) AskLeaseAccess(q *LeaseAccess) {
 	switch {
 	case n.stopped:
 		q.Done(false, false, ErrStopped)
-		return
 	case !n.published.Ready:
 		q.Done(false, false, ErrNotReady)
-		return
-	}
-	var allowed, found bool
-	n.applyLane.Do(func() error {
-		allowed, found = n.state.machine.LeaseAccess(q.ID, q.User, q.Write)
-		return nil
-	}, func(error) {
-		if n.stopped {
-			q.Done(false, false, ErrStopped)
-			return
-		}
+	default:
+		allowed, found := n.view.LeaseAccess(q.ID, q.User, q.Write)
 		q.Done(allowed, found, nil)
-	})
+	}
 }
 
-// Leases lists what this node knows now, in order of ids. Its deadlines are the leader's, or close to them.
+// Leases lists what this node knows now, in order of ids. Its deadlines are the leader's, or close to them. The call occupies the loop
+// until all leases are copied; a [LeasePage] does not.
 func (n *Node) Leases() []LeaseStatus {
 	var list []LeaseStatus
 	n.leases.Each(func(id, ttl int64, remaining time.Duration) {
 		list = append(list, LeaseStatus{ID: id, Granted: ttl, Remaining: remaining})
 	})
 	return list
+}
+
+// LeasePage is a part of the list that [Node.Leases] returns. The zero value comes before the first page.
+type LeasePage struct {
+	Leases []LeaseStatus
+	Last   bool
+	next   int64
+}
+
+// Next returns the page after p. It runs on the loop. A lease that exists from the first page to the last is on exactly one of them.
+func (p LeasePage) Next(n *Node) (page LeasePage) {
+	from := p.next
+	if len(p.Leases) == 0 {
+		from = math.MinInt64
+	}
+	next, more := n.leases.Page(from, func(id, ttl int64, remaining time.Duration) {
+		page.Leases = append(page.Leases, LeaseStatus{ID: id, Granted: ttl, Remaining: remaining})
+	})
+	page.next, page.Last = next, !more
+	return page
 }

@@ -28,11 +28,11 @@ var errLoginsWait = status.Error(codes.Unavailable, "etcdserver: "+login.ErrBusy
 
 // Authenticate gives a token to whoever knows a user's password.
 func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
-	v, err := s.node.Read(ctx)
+	users, err := s.node.ReadAuth(ctx) // clientv3 logs in before it opens any stream, including that of keep-alives
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	if !v.Auth.Enabled {
+	if !users.Enabled {
 		return nil, rpctypes.ErrGRPCAuthNotEnabled
 	}
 	proof, err := s.logins.Check(ctx, s.users, r.GetName(), r.GetPassword())
@@ -82,6 +82,22 @@ func (a *api) tellKey(ctx context.Context) error {
 		return nil
 	}
 	return a.node.ProposeOwn(ctx, apply.TokenKeyRequest(key))
+}
+
+// publishTokenKey calls tellKey as soon as authentication is enabled, so that the first login on this member need not wait for a write.
+// If that fails, the first login tries again.
+func (a *api) publishTokenKey(ctx context.Context) {
+	for {
+		changed := a.node.UsersChange()
+		if a.users().Enabled && a.tellKey(ctx) == nil {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 func (s *authServer) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {

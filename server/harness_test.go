@@ -24,6 +24,7 @@ import (
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/raftnode/leases"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 	"github.com/quorumkv/quorumkv/storage/watch"
@@ -242,33 +243,29 @@ func (n *soloNode) RenewLease(id int64, done func(ttl int64, err error)) {
 		done(0, n.renewError)
 		return
 	}
-	s, found, _ := n.QueryLease(context.Background(), id, false)
+	s, found, _ := n.QueryLease(context.Background(), id)
 	if !found {
 		s.Granted = leases.NoLease
 	}
 	done(s.Granted, nil)
 }
 
-func (n *soloNode) QueryLease(_ context.Context, id int64, keys bool) (raftnode.LeaseStatus, bool, error) {
+func (n *soloNode) QueryLease(_ context.Context, id int64) (raftnode.LeaseStatus, bool, error) {
 	list, err := n.Leases(context.Background())
 	for _, s := range list {
 		if s.ID == id {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			if keys {
-				s.Keys, _ = n.machine.LeaseKeys(id)
-			}
 			return s, true, n.readError
 		}
 	}
 	return raftnode.LeaseStatus{}, false, errors.Join(err, n.readError)
 }
 
-func (n *soloNode) LeaseAccess(_ context.Context, id int64, user string, write bool) (allowed, found bool, err error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	allowed, found = n.machine.LeaseAccess(id, user, write)
-	return allowed, found, n.readError
+func (n *soloNode) ReadAuth(ctx context.Context) (*auth.State, error) {
+	v, err := n.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return v.Auth, nil
 }
 
 func (n *soloNode) Export(_ context.Context, recalled func(why error)) (*lentState, error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -18,7 +19,8 @@ const maxStreamKeepAlives = 256
 // keepAliveStream is one call of LeaseKeepAlive. Any number of its keep-alives are on their way at a time, so that a client
 // with a thousand leases on one stream does not wait a thousand times; each is answered as soon as it is confirmed.
 //
-// A second goroutine, receive, reads the stream; it ends with the stream.
+// A second goroutine, receive, reads the stream. A third, authorize, is started for the first keep-alive whose permission check needs a
+// linearizable read. Both end with the stream.
 type keepAliveStream struct {
 	*api
 	pb.Lease_LeaseKeepAliveServer
@@ -30,11 +32,16 @@ type keepAliveStream struct {
 	flying chan struct{}
 	// received is told once, with what receive ended with.
 	received chan error
+	// doubtful has the keep-alives that wait for authorize. It is nil until there is one, and never full.
+	doubtful         chan int64
+	startAuthorizing sync.Once
 }
 
 type keepAlive struct {
-	resp *pb.LeaseKeepAliveResponse
+	resp *pb.LeaseKeepAliveResponse // has the id even with an error
 	err  error
+	// applied is this member's applied index when the attempt began.
+	applied uint64
 }
 
 // LeaseKeepAlive renews leases for as long as the stream lasts. A lease that does not exist is answered with a time to live
@@ -62,18 +69,63 @@ func (k *keepAliveStream) receive() error {
 		case <-k.Context().Done():
 			return k.Context().Err()
 		}
-		if err := k.permitLease(k.Context(), r.ID, true); err != nil {
-			return err
-		}
-		// The header comes first: a lease must not be seen alive at a revision at which it was revoked already.
-		resp := &pb.LeaseKeepAliveResponse{Header: k.header.fill(nil), ID: r.ID}
-		k.node.RenewLease(r.ID, func(ttl int64, err error) {
-			if resp.TTL = ttl; ttl == leases.NoLease {
-				resp.TTL = 0
-			}
-			k.answers <- keepAlive{resp, err}
-		})
+		k.begin(r.ID)
 	}
+}
+
+// begin starts a keep-alive that holds a token of flying. It does not block: a linearizable read lasts as long as a slow apply, and must
+// not delay the keep-alives of other leases.
+func (k *keepAliveStream) begin(id int64) {
+	if k.mayRenew(k.Context(), id) {
+		k.renew(id)
+		return
+	}
+	k.startAuthorizing.Do(func() {
+		k.doubtful = make(chan int64, maxStreamKeepAlives)
+		go k.authorize()
+	})
+	k.doubtful <- id
+}
+
+// authorize decides on the keep-alives that this member's own view does not permit.
+func (k *keepAliveStream) authorize() {
+	for {
+		select {
+		case id := <-k.doubtful:
+			applied := k.node.Status().Applied
+			err := k.recovering(pb.Lease_LeaseKeepAlive_FullMethodName, func() error { return k.permitRenewal(k.Context(), id) })
+			if err == nil {
+				k.renew(id)
+			} else {
+				k.answers <- keepAlive{&pb.LeaseKeepAliveResponse{ID: id}, err, applied}
+			}
+		case <-k.Context().Done():
+			return
+		}
+	}
+}
+
+func (k *keepAliveStream) renew(id int64) {
+	// The header comes first: a lease must not be seen alive at a revision at which it was revoked already.
+	resp := &pb.LeaseKeepAliveResponse{Header: k.header.fill(nil), ID: id}
+	applied := k.node.Status().Applied
+	k.node.RenewLease(id, func(ttl int64, err error) {
+		if resp.TTL = ttl; ttl == leases.NoLease {
+			resp.TTL = 0
+		}
+		k.answers <- keepAlive{resp, err, applied}
+	})
+}
+
+// waitsForApply reports whether a keep-alive timed out although this member hears its leader, while one apply lasted the whole time.
+// Its lease is then probably being granted or revoked. It is repeated, because ending the stream would interrupt the keep-alives of other
+// leases, unless such keep-alives are about to fill the stream.
+func (k *keepAliveStream) waitsForApply(a keepAlive) bool {
+	if !errors.Is(a.err, raftnode.ErrTimeout) {
+		return false
+	}
+	s := k.node.Status()
+	return s.Ready && s.Applied == a.applied && s.Applied < s.Commit && s.DiskStall == 0 && len(k.flying) < maxStreamKeepAlives
 }
 
 // answer sends the answers until the stream ends.
@@ -85,6 +137,10 @@ func (k *keepAliveStream) answer() error {
 			if errors.Is(a.err, raftnode.ErrNoLeader) && k.leadership.hadLeaderWithin(streamPatience) {
 				// On "no leader" clientv3 gives up the leases that require a leader. After a timeout it reconnects and keeps them.
 				return raftnode.ErrTimeoutLeaderLost
+			}
+			if k.waitsForApply(a) {
+				k.begin(a.resp.ID)
+				continue
 			}
 			if a.err != nil {
 				return a.err

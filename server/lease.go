@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/leasepreview"
 )
 
 // leaseServer is etcdserverpb.Lease. Grants and revocations go through the log, renewals and what remains of a lease come
@@ -52,21 +53,44 @@ func (l *leaseServer) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest)
 func (l *leaseServer) LeaseTimeToLive(
 	ctx context.Context, r *pb.LeaseTimeToLiveRequest,
 ) (*pb.LeaseTimeToLiveResponse, error) {
-	s, found, err := l.node.QueryLease(ctx, r.ID, r.Keys)
-	if err == nil {
-		err = l.permitKeys(ctx, s.Keys)
+	s, found, err := l.node.QueryLease(ctx, r.ID)
+	var keys [][]byte
+	if found && err == nil && r.Keys {
+		keys, found, err = l.keys(ctx, r.ID)
 	}
 	if err != nil {
 		return nil, toStatus(err)
 	}
 	resp := &pb.LeaseTimeToLiveResponse{Header: l.header.fill(nil), ID: r.ID, TTL: -1}
 	if found {
-		resp.TTL, resp.GrantedTTL = int64(s.Remaining/time.Second), s.Granted
-		for _, key := range s.Keys {
-			resp.Keys = append(resp.Keys, []byte(key))
-		}
+		resp.TTL, resp.GrantedTTL, resp.Keys = int64(s.Remaining/time.Second), s.Granted, keys
 	}
 	return resp, nil
+}
+
+// keys copies the keys of a lease from the newest view. found is false when the lease does not exist there.
+func (l *leaseServer) keys(ctx context.Context, id int64) (keys [][]byte, found bool, err error) {
+	v := l.node.View()
+	if v == nil {
+		return nil, false, raftnode.ErrNotReady
+	}
+	held, found := v.Leases.Held(id)
+	if held.Len() == 0 {
+		return nil, found, nil
+	}
+	if err := l.permitKeys(ctx, v, id); err != nil {
+		return nil, false, err
+	}
+	if leasepreview.Requested(ctx) {
+		return leasepreview.Select(ctx, id, held.All()), true, nil
+	}
+	keys = make([][]byte, 0, held.Len())
+	buffer := make([]byte, 0, held.Bytes())
+	for key := range held.All() {
+		buffer = append(buffer, key...)
+		keys = append(keys, buffer[len(buffer)-len(key):])
+	}
+	return keys, true, nil
 }
 
 // LeaseLeases lists what this member knows, those that end first in front.
@@ -81,7 +105,9 @@ func (l *leaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest)
 	if err := l.permitLeases(ctx, list); err != nil {
 		return nil, toStatus(err)
 	}
-	slices.SortStableFunc(list, func(a, b raftnode.LeaseStatus) int { return cmp.Compare(a.Remaining, b.Remaining) })
+	slices.SortFunc(list, func(a, b raftnode.LeaseStatus) int {
+		return cmp.Or(cmp.Compare(a.Remaining, b.Remaining), cmp.Compare(a.ID, b.ID))
+	})
 	resp := &pb.LeaseLeasesResponse{Header: l.header.fill(nil), Leases: make([]*pb.LeaseStatus, len(list))}
 	for i := range list {
 		resp.Leases[i] = &pb.LeaseStatus{ID: list[i].ID}

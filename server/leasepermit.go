@@ -2,60 +2,84 @@ package server
 
 import (
 	"context"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/auth"
 )
 
-// A lease says something about its keys, and its end deletes them. So whoever asks about it, renews it or ends it needs a permission for all of
-// them. Nobody needs one for a lease without keys.
+// A lease reveals its keys, and its end deletes them. So listing, renewing or revoking a lease takes a permission for all of its keys.
+// A lease without keys takes none. The checks read a view, and never wait for the loop or the apply lane.
 
-// permitKeys decides whether the caller may be told the keys of a lease.
-func (a *api) permitKeys(ctx context.Context, keys []string) error {
-	if len(keys) == 0 || !a.users().Enabled {
-		return nil
-	}
-	needs := auth.Needs{Read: make([]auth.Range, len(keys))}
-	for i, key := range keys {
-		needs.Read[i].Key = []byte(key)
-	}
-	_, err := a.decide(ctx, needs)
-	return err
-}
-
-// permitLease decides whether the caller has a permission for the keys that a lease has. It is asked at each renewal, so this member's state
-// answers. A refusal counts after a linearizable read, as does that there is no such lease.
-func (a *api) permitLease(ctx context.Context, id int64, write bool) error {
-	if !a.users().Enabled {
-		return nil
-	}
-	who, err := a.decide(ctx, auth.Needs{})
-	if err != nil || who.User == "" { // the member itself
+// permitKeys decides whether the caller may read the keys that a lease has in a view.
+func (a *api) permitKeys(ctx context.Context, v *apply.View, id int64) error {
+	who, err := a.allows(v, callOf(ctx), auth.Needs{})
+	if err != nil || who.User == "" { // authentication is off, or the caller is the member itself
 		return err
 	}
-	allowed, found, err := a.node.LeaseAccess(ctx, id, who.User, write)
-	if err == nil && !(allowed && found) {
-		if _, err = a.node.Read(ctx); err == nil {
-			allowed, _, err = a.node.LeaseAccess(ctx, id, who.User, write)
-		}
+	if allowed, _ := v.LeaseAccess(id, who.User, false); !allowed {
+		return rpctypes.ErrGRPCPermissionDenied
 	}
-	if err == nil && !allowed {
-		err = rpctypes.ErrGRPCPermissionDenied
-	}
-	return err
+	return nil
 }
 
-// permitLeases decides whether the caller may see all of these leases. As in etcd, a list has all or none.
+// mayRenew reports whether this member's own view permits a keep-alive. If it does not, permitRenewal decides.
+func (a *api) mayRenew(ctx context.Context, id int64) bool {
+	v, c := a.node.View(), callOf(ctx)
+	if v == nil || !v.Auth.Enabled {
+		return true
+	}
+	who, err := a.allows(v, c, auth.Needs{})
+	if err != nil {
+		return false
+	}
+	a.renewToken(c)
+	allowed, found := v.LeaseAccess(id, who.User, true)
+	return allowed && found
+}
+
+// permitRenewal decides after a linearizable read whether the caller may renew a lease: this member may not have applied the grant or a
+// new permission yet.
+func (a *api) permitRenewal(ctx context.Context, id int64) error {
+	who, err := a.decide(ctx, auth.Needs{})
+	if err != nil || who.User == "" {
+		return err
+	}
+	v, err := a.node.Read(ctx)
+	if err != nil {
+		return err
+	}
+	if allowed, _ := v.LeaseAccess(id, who.User, true); !allowed {
+		return rpctypes.ErrGRPCPermissionDenied
+	}
+	return nil
+}
+
+// permitLeases decides whether the caller may see all of these leases. As in etcd, a list has all or none. A refusal is confirmed by a
+// linearizable read.
 func (a *api) permitLeases(ctx context.Context, list []raftnode.LeaseStatus) error {
 	if !a.users().Enabled {
 		return nil
 	}
-	for i := range list {
-		if err := a.permitLease(ctx, list[i].ID, false); err != nil {
-			return err
-		}
+	who, err := a.decide(ctx, auth.Needs{})
+	if err != nil || who.User == "" {
+		return err
 	}
-	return nil
+	refuses := func(v *apply.View) bool {
+		return v == nil || slices.ContainsFunc(list, func(s raftnode.LeaseStatus) bool {
+			allowed, _ := v.LeaseAccess(s.ID, who.User, false)
+			return !allowed
+		})
+	}
+	if !refuses(a.node.View()) {
+		return nil
+	}
+	v, err := a.node.Read(ctx)
+	if err == nil && refuses(v) {
+		err = rpctypes.ErrGRPCPermissionDenied
+	}
+	return err
 }

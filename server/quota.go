@@ -12,10 +12,10 @@ import (
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
 
-// A put costs what it stores and an allowance for its index entry, a lease an allowance, as etcd estimates them.
+// A put costs what it stores and an allowance for its index entry, as etcd estimates it. A lease costs about the memory that it takes.
 const (
 	putOverheadBytes = 256
-	leaseCostBytes   = 64
+	leaseCostBytes   = 256
 )
 
 // quota keeps the store from growing beyond a limit. Its size is that of the live data, which is the same on every member,
@@ -26,6 +26,9 @@ type quota struct {
 	// refusing is set from the first write that is refused until there is some room again.
 	refusing atomic.Bool
 }
+
+// quotaUsed is what counts against the quota: the live data and the leases.
+func quotaUsed(v *apply.View) int64 { return v.KV.LiveBytes() + leaseCostBytes*int64(v.Leases.Len()) }
 
 // check refuses, before it is proposed, what would make a full store grow. Everything that frees space is let through.
 func (q *quota) check(v *apply.View, r *pb.InternalRaftRequest) error {
@@ -40,7 +43,7 @@ func (q *quota) check(v *apply.View, r *pb.InternalRaftRequest) error {
 	} else if r.GetLeaseGrant() != nil {
 		cost = leaseCostBytes
 	}
-	live := v.KV.LiveBytes()
+	live := quotaUsed(v)
 	if cost > 0 && live+cost > q.QuotaBytes {
 		if !q.refusing.Swap(true) {
 			q.logger.Warn("the store has reached its quota: writes that make it grow are refused until keys are deleted and compacted",
@@ -62,11 +65,11 @@ func (l Limits) nearlyFull(live int64) bool {
 
 // quotaNotice is what an operator is told about a store that has no room for some writes, or none.
 func (l Limits) quotaNotice(v *apply.View) string {
-	if v == nil || !l.nearlyFull(v.KV.LiveBytes()) {
+	if v == nil || !l.nearlyFull(quotaUsed(v)) {
 		return ""
 	}
 	return fmt.Sprintf("quota: %d of %d bytes hold data, and larger writes are refused: delete keys and compact, or raise --quota-backend-bytes",
-		v.KV.LiveBytes(), l.QuotaBytes)
+		quotaUsed(v), l.QuotaBytes)
 }
 
 func putCost(v *mvcc.View, p *pb.PutRequest) int64 {

@@ -56,5 +56,6 @@ func newFaults() []fault {
 		&origins{},
 		&falseAlarms{},
 		&newVoters{},
+		&slowApplies{},
 	}
 }

@@ -125,10 +125,17 @@ func (l *holders) call() (over func() bool) {
 	return over
 }
 
+// maxLeaseTTL is the longest time to live of the workload's leases, in seconds.
+const maxLeaseTTL = 8
+
 func (h *holder) grant(n *node) {
+	h.grantFor(n, time.Duration(1+h.l.rng.Int64N(maxLeaseTTL))*time.Second)
+}
+
+func (h *holder) grantFor(n *node, ttl time.Duration) {
 	l := h.l
 	l.next++
-	r := &pb.LeaseGrantRequest{ID: l.next, TTL: 1 + l.rng.Int64N(8)}
+	r := &pb.LeaseGrantRequest{ID: l.next, TTL: int64(ttl / time.Second)}
 	held := l.check.asked(r.ID, r.TTL)
 	h.lease = held
 	begin := l.w.queue.now

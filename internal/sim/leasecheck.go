@@ -15,6 +15,7 @@ import (
 //   - a lease is said not to exist only when the log has ended it, and never said to live at a revision at which its keys
 //     were gone
 //   - what remains of it is never more than its time to live, nor less than what was promised
+//   - on a healthy cluster, a lease that is renewed in time outlives a slow apply, and its renewals are confirmed (slowapply.go)
 //   - in the end every lease is gone, within its time to live and what elections take
 //
 // That its keys go with it, in one revision, is for the model; that writes under a lock come from its owner, too. How long

@@ -4,6 +4,7 @@
 // deadlines, in memory only, and these rules make the tables as good as a log:
 //
 //   - A renewal is confirmed to a client only after a quorum has it in its tables, under the leader's term (round.go).
+//   - The leader does not wait for a slow apply, unless an unapplied entry grants or revokes that lease (unapplied.go).
 //   - A member takes part in that only in its own durable term. So a deposed leader confirms nothing any more.
 //   - A new leader asks a quorum what remains of each lease before it lets one expire (survey.go): one of those asked
 //     took part in every confirmed renewal.

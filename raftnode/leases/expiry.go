@@ -2,9 +2,9 @@ package leases
 
 import (
 	"cmp"
-	"container/heap"
 	"time"
 
+	"github.com/tidwall/btree"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
@@ -16,54 +16,59 @@ const (
 	minExpiring, maxExpiring = 64, 2048
 	// expiryPace is the longest that it should take to apply them.
 	expiryPace = 100 * time.Millisecond
+	// expiryKeys is the number of attached keys at which a batch of revocations is full.
+	expiryKeys = 100_000
 )
 
 // due is a lease in the queue of deadlines. A renewal does not move it: when its time comes and the lease has a later
 // deadline by then, it goes back into the queue.
 type due struct {
-	at    time.Duration
-	lease *leased
+	at time.Duration
+	id int64
 }
 
-// expiryQueue has the earliest deadline first; of equal ones, the lower id.
-type expiryQueue []due
-
-func (q expiryQueue) Len() int { return len(q) }
-func (q expiryQueue) Less(i, j int) bool {
-	return cmp.Or(cmp.Compare(q[i].at, q[j].at), cmp.Compare(q[i].lease.id, q[j].lease.id)) < 0
-}
-func (q expiryQueue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
-func (q *expiryQueue) Push(x any)   { *q = append(*q, x.(due)) }
-func (q *expiryQueue) Pop() any {
-	last := len(*q) - 1
-	d := (*q)[last]
-	(*q)[last] = due{}
-	*q = (*q)[:last]
-	return d
+// newExpiryQueue returns a queue that has the earliest deadline first; of equal deadlines, the lower id.
+func newExpiryQueue() *btree.BTreeG[due] {
+	return btree.NewBTreeGOptions(func(a, b due) bool {
+		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.id, b.id)) < 0
+	}, btree.Options{NoLocks: true})
 }
 
-func (q *expiryQueue) add(e *leased) {
-	if !e.queued {
-		e.queued = true
-		heap.Push(q, due{at: e.deadline, lease: e})
+// enqueue moves a lease to the position of its deadline in the queue, if this member leads.
+func (l *Lessor) enqueue(e *leased) {
+	if l.dequeue(e); l.lead != nil && !e.expiring {
+		e.queuedAt = e.deadline
+		l.lead.expiry.Set(due{e.queuedAt, e.id})
 	}
 }
 
-// expired takes the next lease that has outlived its deadline, nil if there is none.
-func (l *Lessor) expired(now time.Duration) *leased {
-	q := &l.lead.expiry
-	for len(*q) > 0 && (*q)[0].at <= now {
-		e := heap.Pop(q).(due).lease
-		e.queued = false
-		if current, ok := l.table.Get(e.id); !ok || current != e {
-			continue // revoked
-		}
-		if e.deadline <= now {
-			return e
-		}
-		q.add(e)
+func (l *Lessor) dequeue(e *leased) {
+	if l.lead != nil {
+		l.lead.expiry.Delete(due{e.queuedAt, e.id})
 	}
-	return nil
+}
+
+// expired takes the next batch of leases that have outlived their deadlines out of the queue.
+func (l *Lessor) expired() (batch []*leased) {
+	d, now, keys := l.lead, l.Now(), 0
+	for range maxAsked {
+		first, ok := d.expiry.Min()
+		if !ok || first.at > now || len(batch) == d.window || keys >= expiryKeys {
+			return batch
+		}
+		e, _ := l.get(first.id)
+		if e.deadline > now {
+			l.enqueue(e)
+			continue
+		}
+		l.dequeue(e)
+		batch = append(batch, e)
+		if l.cfg.State != nil {
+			keys += l.cfg.State.Keys(e.id)
+		}
+	}
+	l.host.Schedule() // more may be due
+	return batch
 }
 
 // ProposeExpiries puts the revocations of expired leases into the log: many in one entry, but one entry at a time and no
@@ -74,22 +79,17 @@ func (l *Lessor) ProposeExpiries() {
 	if d == nil || !d.settled || len(d.proposed) > 0 {
 		return
 	}
-	var batch []apply.Command
-	var dying []*leased
-	for now := l.Now(); len(batch) < d.window; {
-		e := l.expired(now)
-		if e == nil {
-			break
-		}
-		batch = append(batch, apply.Command{ID: l.host.NextID(), Term: d.term, Request: revokeRequest(e.id)})
-		dying = append(dying, e)
-	}
-	if len(batch) == 0 {
+	dying := l.expired()
+	if len(dying) == 0 {
 		return
+	}
+	batch := make([]apply.Command, len(dying))
+	for i, e := range dying {
+		batch[i] = apply.Command{ID: l.host.NextID(), Term: d.term, Request: revokeRequest(e.id)}
 	}
 	if err := l.host.Propose(batch); err != nil {
 		for _, e := range dying { // a transfer is on, or too much is uncommitted: they wait
-			d.expiry.add(e)
+			l.enqueue(e)
 		}
 		return
 	}
@@ -124,11 +124,11 @@ func (l *Lessor) ExpiriesApplied(results []apply.Result, took time.Duration) {
 		if r.Err == nil {
 			l.stats.Expired++
 		}
-		if current, found := l.table.Get(e.id); found && current == e { // nothing happened
+		if current, found := l.get(e.id); found && current == e { // nothing happened
 			e.expiring = false
 			d.waiting = append(d.waiting, e.held...)
 			e.held = nil
-			d.expiry.add(e)
+			l.enqueue(e)
 		}
 	}
 	switch {

@@ -56,6 +56,8 @@ type Config struct {
 	MaxCalls   int
 	Overloaded error
 	Logger     hclog.Logger
+	// State lets a leader confirm renewals during a slow apply. If it is nil, they wait for the apply.
+	State State
 }
 
 const (
@@ -64,7 +66,7 @@ const (
 	roundTicks = 3 // until a round, or a survey, is sent again
 	pageTicks  = 6 // for voters without which too few are certain
 
-	maxAsked        = 4096 // leases in one message or round
+	maxAsked        = 4096 // leases in one message, round or page: the bound on the work of one turn
 	maxItemsPerCall = 2
 )
 
@@ -82,7 +84,9 @@ type Lessor struct {
 	stats Stats
 
 	steady steadyClock
-	table  btree.Map[int64, *leased]
+	// table is read through get and page, which apply restart.
+	table   btree.Map[int64, *leased]
+	restart restart
 	// assumed are the ids of those whose deadline may be too late; see leased.
 	assumed btree.Set[int64]
 	// late is an index: entries up to it were committed before this member had them, or were in its log at boot. What they
@@ -109,27 +113,32 @@ type leased struct {
 	// renewals, counts from a later moment to be on the safe side, and lets the leader correct it: by the answer to a
 	// survey of this number or a later one.
 	assumed uint64
+	epoch   uint64 // of the last restart that was applied to it
 
 	// On the leader:
-	expiring bool   // its revocation is in the log
-	queued   bool   // in the queue of deadlines
-	held     []item // renewals that wait for the outcome of the revocation
+	expiring bool          // its revocation is in the log
+	queuedAt time.Duration // its position in the expiry queue
+	held     []item        // renewals that wait for the outcome of the revocation
 }
 
 // leading is what a member needs while it leads.
 type leading struct {
 	term    uint64
 	page    *survey // of the tables of the others; nil when none is on its way
-	after   int64   // the last lease surveyed, if begun
-	begun   bool
-	settled bool // all leases are surveyed: deadlines may be acted on
+	next    int64   // the id at which the next page starts
+	more    bool    // there is a next page
+	settled bool    // all leases are surveyed: deadlines may be acted on
 
 	waiting []item // for the next round
-	round   *round
-	number  uint64 // of the last round
-	items   int    // questions in any place, for the bound
+	// deferred items cannot join a round yet. They are examined again when the leader has got further than deferredAt.
+	deferred   []item
+	deferredAt progress
+	unapplied  unapplied
+	round      *round
+	number     uint64 // of the last round
+	items      int    // questions in any place, for the bound
 
-	expiry   expiryQueue
+	expiry   *btree.BTreeG[due]
 	proposed map[uint64]*leased // counter of the revoking command -> its lease
 	window   int                // how many may be proposed at once
 }
@@ -166,17 +175,6 @@ func (l *Lessor) Receive(from uint64, m *peerpb.Message) {
 	}
 }
 
-// Adopt takes over the leases of a state that was opened. Renewals of before are forgotten. So are those of leases
-// that were in the table under the same ids: they may have been others.
-func (l *Lessor) Adopt(list []lease.Lease) {
-	l.table.Clear()
-	l.assumed.Clear()
-	now := l.Now()
-	for _, g := range list {
-		l.add(g, now, true)
-	}
-}
-
 // MembersChanged lets what a majority confirms be known to a majority of the new members, too. A round under way starts anew. Other members
 // count from a later moment, as after a restart, until the leader has told them what remains.
 func (l *Lessor) MembersChanged() {
@@ -187,13 +185,7 @@ func (l *Lessor) MembersChanged() {
 		}
 		return
 	}
-	now := l.Now()
-	l.table.Scan(func(id int64, e *leased) bool {
-		e.deadline = later(now, e.ttl)
-		e.assumed = l.surveys + 1
-		l.assumed.Insert(id)
-		return true
-	})
+	l.restartAll()
 }
 
 // Settled tells whether this member leads and knows what remains of all leases.
@@ -211,6 +203,7 @@ func (l *Lessor) Applied(changes []apply.LeaseChange) {
 		l.stats.Revoked++
 		l.assumed.Delete(c.ID)
 		if e, ok := l.table.Delete(c.ID); ok {
+			l.dequeue(e)
 			l.answerHeld(e)
 		}
 	}
@@ -234,7 +227,10 @@ func (l *Lessor) LeaderChanged() {
 		l.lead = nil
 	}
 	if s.Leads && l.lead == nil {
-		l.lead = &leading{term: s.Term, after: math.MinInt64, proposed: map[uint64]*leased{}, window: 4 * minExpiring}
+		l.lead = &leading{
+			term: s.Term, next: math.MinInt64, more: true,
+			expiry: newExpiryQueue(), proposed: map[uint64]*leased{}, window: 4 * minExpiring,
+		}
 	}
 	l.asking = nil
 	l.askAssumed(l.cfg.Clock.Now()) // before this leader is lost as well
@@ -246,10 +242,14 @@ func (l *Lessor) Turn() {
 	s := l.host.Standing()
 	l.askLeader(s)
 	l.answerEarlySurvey(s)
-	if l.lead != nil && s.Settled {
-		l.surveyNext(s)
-		l.startRound(s)
+	l.sweep()
+	if l.lead == nil {
+		return
 	}
+	if s.Settled {
+		l.surveyNext(s)
+	}
+	l.startRound(s)
 }
 
 // Tick looks at whatever is bound in time.
@@ -268,18 +268,16 @@ func (l *Lessor) Tick(now time.Duration) {
 // Stop ends all calls with that error.
 func (l *Lessor) Stop(err error) { l.calls.failAll(err) }
 
-// add puts a lease into the table that is granted, or found, now.
+// add puts a lease into the table that is granted now.
 func (l *Lessor) add(g lease.Lease, now time.Duration, assumed bool) {
-	e := &leased{id: g.ID, ttl: time.Duration(g.TTL) * time.Second}
-	e.deadline = later(now, e.ttl)
+	e := newLeased(g)
+	e.deadline, e.epoch = later(now, e.ttl), l.restart.epoch
 	if assumed {
 		e.assumed = l.surveys + 1
 		l.assumed.Insert(e.id)
 	}
 	l.table.Set(g.ID, e)
-	if l.lead != nil && l.lead.settled {
-		l.lead.expiry.add(e)
-	}
+	l.enqueue(e)
 }
 
 // renew begins to count the time of a lease anew.
@@ -297,9 +295,6 @@ func (l *Lessor) certain(e *leased) {
 
 // end lets go of the leases. Members that asked will ask the next leader.
 func (d *leading) end() {
-	for _, due := range d.expiry {
-		due.lease.queued = false
-	}
 	for _, counter := range slices.Sorted(maps.Keys(d.proposed)) {
 		e := d.proposed[counter]
 		e.expiring, e.held = false, nil
@@ -323,13 +318,4 @@ func (l *Lessor) TTL(id int64) (seconds int64, found bool) {
 		return 0, false
 	}
 	return int64(e.ttl / time.Second), true
-}
-
-// Each calls f for every lease, in order of ids.
-func (l *Lessor) Each(f func(id, ttl int64, remaining time.Duration)) {
-	now := l.Now()
-	l.table.Scan(func(id int64, e *leased) bool {
-		f(id, int64(e.ttl/time.Second), max(0, e.deadline-now))
-		return true
-	})
 }

@@ -13,8 +13,8 @@ type question struct {
 	id   *peerpb.RequestID
 	look bool
 	came time.Duration
-	// after is the index that this member must have applied before it answers: all that was acknowledged to anybody when the
-	// question came, be it a grant or the end of a lease.
+	// after is the index up to which this member must have applied or scanned its log before it responds. It covers every grant and
+	// revocation that was acknowledged to any client when the question came.
 	after uint64
 }
 
@@ -76,34 +76,58 @@ func (l *Lessor) answer(to uint64, m *peerpb.LeaseRenewed) {
 	l.host.Send(to, &peerpb.Message{Body: &peerpb.Message_LeaseRenewed{LeaseRenewed: m}})
 }
 
-// startRound starts the next round, if there is something to confirm and none is on its way.
-func (l *Lessor) startRound(s Standing) {
+// progress is everything that a deferred item can be waiting for.
+type progress struct {
+	applied, horizon, base uint64
+	surveyed               bool
+}
+
+// nextRound takes up to maxAsked waiting items, and returns a round of those that can be confirmed now.
+func (l *Lessor) nextRound(s Standing) *round {
 	d := l.lead
-	if d.round != nil || len(d.waiting) == 0 {
-		return
+	u := &d.unapplied
+	if p := (progress{s.Applied, u.Horizon(s.Applied), u.base, d.settled}); p != d.deferredAt {
+		d.waiting, d.deferred, d.deferredAt = append(d.waiting, d.deferred...), nil, p
 	}
 	r := &round{started: l.cfg.Clock.Now()}
 	now := l.Now()
-	rest := d.waiting[:0]
-	for _, it := range d.waiting {
-		e, found := l.table.Get(it.lease)
+	taken := d.waiting[:min(len(d.waiting), maxAsked)]
+	for _, it := range taken {
+		e, found := l.get(it.lease)
+		renews := found && !it.look
+		if renews && !e.expiring {
+			l.renew(e, now) // even if the item is deferred: a lease must not expire while its renewal waits here
+		}
 		switch {
-		case !s.Settled, s.Applied < it.after, len(r.items) == maxAsked,
+		case !u.covers(s, it.after), u.changes(s, it.lease, found),
 			it.look && !d.settled: // this table alone may know too little
-			rest = append(rest, it)
+			d.deferred = append(d.deferred, it)
 			continue
-		case found && !it.look && e.expiring:
+		case renews && e.expiring:
 			e.held = append(e.held, it)
 			continue
-		case found && !it.look:
-			l.renew(e, now)
+		case renews:
 			r.leases = append(r.leases, it.lease)
 		}
 		r.items = append(r.items, it)
 	}
-	clear(d.waiting[len(rest):])
-	d.waiting = rest
+	clear(taken)
+	d.waiting = d.waiting[len(taken):]
+	return r
+}
+
+// startRound starts the next round, if there is something to confirm and none is on its way.
+func (l *Lessor) startRound(s Standing) {
+	d := l.lead
+	if d.round != nil || len(d.waiting)+len(d.deferred) == 0 {
+		return
+	}
+	l.lookAhead(s)
+	r := l.nextRound(s)
 	if len(r.items) == 0 {
+		if len(d.waiting) > 0 {
+			l.host.Schedule()
+		}
 		return
 	}
 	d.number++
@@ -128,7 +152,7 @@ func (l *Lessor) joinRound(from uint64, m *peerpb.LeaseRound) {
 	l.joined.term, l.joined.number = m.GetTerm(), m.GetNumber()
 	now := l.Now()
 	for _, id := range m.GetLeases() {
-		if e, ok := l.table.Get(id); ok {
+		if e, ok := l.get(id); ok {
 			l.renew(e, now)
 		}
 	}
@@ -186,7 +210,7 @@ func (l *Lessor) reply(q *question, m *peerpb.LeaseRenewed) {
 // value is the answer to one confirmed item, unless it has to wait: for the revocation of a lease that expired while
 // the round took its time.
 func (l *Lessor) value(it item) (value int64, ok bool) {
-	e, found := l.table.Get(it.lease)
+	e, found := l.get(it.lease)
 	switch {
 	case !found:
 		return NoLease, true
@@ -228,7 +252,8 @@ func (l *Lessor) retryRound(now time.Duration) {
 		d.waiting = append(r.items, d.waiting...)
 		d.round = nil
 	}
-	before := len(d.waiting)
-	d.waiting = slices.DeleteFunc(d.waiting, func(it item) bool { return now-it.came > l.cfg.Patience })
-	d.items -= before - len(d.waiting)
+	abandoned := func(it item) bool { return now-it.came > l.cfg.Patience }
+	before := len(d.waiting) + len(d.deferred)
+	d.waiting, d.deferred = slices.DeleteFunc(d.waiting, abandoned), slices.DeleteFunc(d.deferred, abandoned)
+	d.items -= before - len(d.waiting) - len(d.deferred)
 }

@@ -10,8 +10,12 @@ import (
 	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/server/internal/leasepreview"
 )
 
 const (
@@ -29,10 +33,11 @@ type leases struct {
 }
 
 type lease struct {
-	ID      string   `json:"id"`
-	Granted int64    `json:"granted"` // seconds
-	Left    int64    `json:"left"`
-	Keys    [][]byte `json:"keys"`
+	ID       string   `json:"id"`
+	Granted  int64    `json:"granted"` // seconds
+	Left     int64    `json:"left"`
+	Keys     [][]byte `json:"keys"`
+	MoreKeys int      `json:"moreKeys,omitempty"` // that are not in Keys
 }
 
 // queue is a lock or an election. etcd's clients queue with one key each below its name; the one that was created first has its turn.
@@ -78,7 +83,7 @@ func (u *UI) describeLeases(ctx context.Context) (l leases, err error) {
 		if err != nil {
 			return l, err
 		}
-		described := lease{ID: hexLease(one.GetID()), Granted: t.GetGrantedTTL(), Left: t.GetTTL(), Keys: t.GetKeys()}
+		described := lease{ID: hexLease(one.GetID()), Granted: t.GetGrantedTTL(), Left: t.GetTTL(), Keys: t.GetKeys(), MoreKeys: t.omitted}
 		l.Leases = append(l.Leases, described)
 		for _, key := range t.GetKeys() {
 			name, isPlace := strings.CutSuffix(string(key), "/"+described.ID)
@@ -106,14 +111,23 @@ func (u *UI) describeLeases(ctx context.Context) (l leases, err error) {
 	return l, nil
 }
 
+// timeToLive is a response that has only a preview of the keys.
+type timeToLive struct {
+	*pb.LeaseTimeToLiveResponse
+	omitted int
+}
+
 // timesToLive has an answer or an error for each lease, up to the first error that is no refusal.
-func timesToLive(ctx context.Context, client pb.LeaseClient, of []*pb.LeaseStatus) ([]*pb.LeaseTimeToLiveResponse, []error) {
-	times, errs := make([]*pb.LeaseTimeToLiveResponse, len(of)), make([]error, len(of))
+func timesToLive(ctx context.Context, client pb.LeaseClient, of []*pb.LeaseStatus) ([]timeToLive, []error) {
+	ctx = leasepreview.Request(ctx)
+	times, errs := make([]timeToLive, len(of)), make([]error, len(of))
 	var asking sync.WaitGroup
 	for first := range min(len(of), askedAtOnce) {
 		asking.Go(func() {
 			for i := first; i < len(of); i += askedAtOnce {
-				times[i], errs[i] = client.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: of[i].GetID(), Keys: true})
+				var header metadata.MD
+				r, err := client.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: of[i].GetID(), Keys: true}, grpc.Header(&header))
+				times[i], errs[i] = timeToLive{r, leasepreview.Omitted(header)}, err
 				if errs[i] != nil && status.Code(errs[i]) != codes.PermissionDenied {
 					return
 				}

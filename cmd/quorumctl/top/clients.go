@@ -38,6 +38,7 @@ type leases struct {
 		ID            string
 		Granted, Left int64
 		Keys          [][]byte
+		MoreKeys      int // that are not in Keys
 	}
 	More   int
 	Queues []struct {
@@ -107,15 +108,15 @@ func (c *clients) write(s *sheet) {
 		})
 	}
 	for _, x := range c.Watches {
-		watches = append(watches, []string{x.Client, x.User, firstFew(x.Ranges, keyRange.text)})
+		watches = append(watches, []string{x.Client, x.User, firstFew(x.Ranges, 0, keyRange.text)})
 	}
 	held := cmp.Or(c.Leases, &leases{})
 	for _, q := range held.Queues {
 		turn := min(1, len(q.Waiting))
-		locks = append(locks, []string{string(q.Name), firstFew(q.Waiting[:turn], place.text), firstFew(q.Waiting[turn:], place.text)})
+		locks = append(locks, []string{string(q.Name), firstFew(q.Waiting[:turn], 0, place.text), firstFew(q.Waiting[turn:], 0, place.text)})
 	}
 	for _, l := range held.Leases {
-		keys := firstFew(l.Keys, func(key []byte) string { return string(key) })
+		keys := firstFew(l.Keys, l.MoreKeys, func(key []byte) string { return string(key) })
 		granted = append(granted, []string{l.ID, fmt.Sprintf("%ds of %ds", l.Left, l.Granted), keys})
 	}
 	section := func(title, part string, allowed bool, rows [][]string, columns ...string) {
@@ -143,12 +144,12 @@ func (c *clients) write(s *sheet) {
 	}
 }
 
-func firstFew[T any](list []T, text func(T) string) string {
+func firstFew[T any](list []T, omitted int, text func(T) string) string {
 	var names []string
 	for _, one := range list[:min(len(list), namesInCell)] {
 		names = append(names, text(one))
 	}
-	if more := len(list) - len(names); more > 0 {
+	if more := len(list) + omitted - len(names); more > 0 {
 		names = append(names, fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(names, ", ")

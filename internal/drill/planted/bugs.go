@@ -77,9 +77,9 @@ var bugs = []Bug{
 		Drill:    []string{"split-brain", "--rounds", "1", "--duration", "8s"},
 		Promises: []string{check.Watches},
 		Edits: []mutant.Edit{{
-			File: "storage/watch/hub.go",
-			Old:  "events, _, err := v.Events(old+1, math.MaxInt)",
-			New:  "events, _, err := v.Events(max(old+1, v.Revision()-49), math.MaxInt)",
+			File: "storage/watch/match.go",
+			Old:  "mvcc.Revision{Main: h.matched.Revision() + 1}",
+			New:  "mvcc.Revision{Main: max(h.matched.Revision()+1, h.newest.Revision()-49)}",
 		}},
 	},
 	{
@@ -139,7 +139,7 @@ var bugs = []Bug{
 `,
 				New: `		_ = i
 		e.deadline += time.Second
-		d.expiry.add(e)
+		l.enqueue(e)
 `,
 			},
 		},

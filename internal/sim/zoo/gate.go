@@ -34,8 +34,8 @@ var gateBugs = []Bug{
 		What: "Every user is told the keys of a lease (CVE-2023-32082).",
 		Edits: []mutant.Edit{{
 			File: "server/lease.go",
-			Old:  "		err = l.permitKeys(ctx, s.Keys)\n",
-			New:  "",
+			Old:  "err := l.permitKeys(ctx, v, id); err != nil {",
+			New:  "false {",
 		}},
 		Test: &mutant.Test{Package: "server", Run: "^TestPermissions$"},
 	},

@@ -57,8 +57,8 @@ var leaseBugs = []Bug{
 			"was granted, or confirmed under a revision at which its keys were gone.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/leases/round.go",
-			Old:  "case !s.Settled, s.Applied < it.after, len(r.items) == maxAsked,",
-			New:  "case len(r.items) == maxAsked,",
+			Old:  "case !u.covers(s, it.after), u.changes(s, it.lease, found),",
+			New:  "case false,",
 		}},
 	},
 	{
@@ -106,7 +106,7 @@ var leaseBugs = []Bug{
 `,
 				New: `		_ = i
 		e.deadline += time.Second
-		d.expiry.add(e)
+		l.enqueue(e)
 `,
 			},
 		},
@@ -148,8 +148,57 @@ var leaseBugs = []Bug{
 		What: "A leader renews a lease whose end was acknowledged, because it has not applied that end yet. This one was real.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/leases/round.go",
-			Old:  "s.Applied < it.after, len",
-			New:  "s.Applied == 0, len",
+			Old:  "!u.covers(s, it.after), u.changes(s, it.lease, found),",
+			New:  "!u.covers(s, it.after), !found && u.changes(s, it.lease, found),",
+		}},
+	},
+	{
+		Name: "lease-waits-for-apply",
+		What: "A renewal waits until the leader has applied all that is committed: one slow write ends the leases of other clients, " +
+			"although they are renewed in time. This one was real.",
+		Edits: []mutant.Edit{{
+			File: "raftnode/leases/round.go",
+			Old:  "	l.lookAhead(s)\n",
+			New:  "	if !s.Settled || s.Applied < l.host.Answered() {\n		return\n	}\n",
+		}},
+	},
+	{
+		Name: "lease-new-leader-waits-for-apply",
+		What: "A new leader confirms no renewal until it has applied an entry of its term: after a leader change during a slow apply, " +
+			"keep-alives get no response and clients give their leases up.",
+		Edits: []mutant.Edit{{
+			File: "raftnode/leases/unapplied.go",
+			Old:  "(s.Settled || u.base != 0) &&",
+			New:  "s.Settled &&",
+		}},
+	},
+	{
+		Name: "lease-grant-overlooked",
+		What: "The leader denies a lease whose grant is committed and acknowledged, because it has not applied the grant yet.",
+		Edits: []mutant.Edit{{
+			File: "raftnode/leases/round.go",
+			Old:  "u.changes(s, it.lease, found),",
+			New:  "found && u.changes(s, it.lease, found),",
+		}},
+	},
+	{
+		Name: "lease-inherited-revocation",
+		What: "A new leader confirms renewals before an entry of its term is committed, and then commits a revocation that its " +
+			"predecessor left in the log.",
+		Edits: []mutant.Edit{{
+			File: "raftnode/leases/unapplied.go",
+			Old:  "if term != l.lead.term {",
+			New:  "if term == 0 {",
+		}},
+		Test: &mutant.Test{Package: "raftnode/leases", Run: "^TestInheritedRevocation$"},
+	},
+	{
+		Name: "login-misses-auth-change",
+		What: "A read of users and roles is served ahead of an unapplied entry that changes them: a password that was replaced still works.",
+		Edits: []mutant.Edit{{
+			File: "raftnode/unapplied.go",
+			Old:  "if a.scanner.Pending(lookahead.Change{Kind: lookahead.Auth}, n.applied) {",
+			New:  "if false {",
 		}},
 	},
 	{

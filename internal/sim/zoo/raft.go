@@ -83,11 +83,11 @@ var raftBugs = []Bug{
 	},
 	{
 		Name: "new-leader-read",
-		What: "A leader that is alone in its cluster serves reads before it has applied an entry of its own term: after a " +
+		What: "A leader that is alone in its cluster serves reads before it has committed an entry of its own term: after a " +
 			"restart a read misses a write that was acknowledged before it began. This one was real.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/readindex.go",
-			Old:  "n.leader == 0 || n.newLeader() {",
+			Old:  "n.leader == 0 || (committedLog{n}).awaitsFirstCommit() {",
 			New:  "n.leader == 0 {",
 		}},
 	},

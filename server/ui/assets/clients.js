@@ -50,8 +50,8 @@ const locks = ({queues}) => [table("Locks and elections", ["Lock or election", "
 })), "Nobody holds a lock.")];
 
 // lines shows the first ones of a list.
-const lines = (list, most, format) =>
-  list.slice(0, most).map((one) => element("div", null, format(one))).concat(list.length > most ? `and ${number(list.length - most)} more` : []);
+const lines = (list, most, format, total = list.length) =>
+  list.slice(0, most).map((one) => element("div", null, format(one))).concat(total > most ? `and ${number(total - most)} more` : []);
 
 const revoker = (l) => element("button", {type: "button", class: "link revoke", "aria-label": `Revoke lease ${l.id}`, onclick: () => revoke(l)}, "Revoke");
 
@@ -60,7 +60,8 @@ const steadily = (a, b) => a.granted - b.granted || a.id.localeCompare(b.id);
 
 const leases = ({leases, more}) => [
   table("Leases", ["Lease", "Ends", "Keys"], leases.toSorted(steadily).map((l) => ({
-    key: l.id, cells: [[l.id, may.writes && revoker(l)], `${left(l.left)} of ${span(l.granted * 1000)}`, lines(l.keys ?? [], 20, (k) => nameOf(decode(k)))],
+    key: l.id, cells: [[l.id, may.writes && revoker(l)], `${left(l.left)} of ${span(l.granted * 1000)}`,
+      lines(l.keys ?? [], 20, (k) => nameOf(decode(k)), (l.keys?.length ?? 0) + (l.moreKeys ?? 0))],
   })), "There are no leases."),
   ...more ? [element("p", null, `There are ${number(more)} more.`)] : []];
 

@@ -1,0 +1,75 @@
+package raftnode
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/quorumkv/quorumkv/raftnode/internal/lookahead"
+)
+
+// committedLog is the node's [lookahead.Log]. It has the entries that are both committed and durable on this node.
+type committedLog struct{ n *Node }
+
+func (l committedLog) Committed() (index, term uint64) {
+	index = min(l.n.raw.BasicStatus().GetCommit(), l.n.mem.last())
+	term, _ = l.n.mem.Term(index) // 0 if the entry is compacted
+	return index, term
+}
+
+func (l committedLog) Entry(index uint64) *raftpb.Entry {
+	entries, err := l.n.mem.Entries(index, index+1, 0)
+	if err != nil {
+		return nil
+	}
+	return entries[0]
+}
+
+// awaitsFirstCommit reports whether the node leads and has not committed an entry of its own term yet.
+func (l committedLog) awaitsFirstCommit() bool {
+	if !l.n.newLeader() {
+		return false
+	}
+	_, term := l.Committed()
+	return term < l.n.term
+}
+
+// authReads serves confirmed reads with [Read.AuthOnly] ahead of the apply lane. They also stay in the read queue, which serves them
+// if the apply lane gets there first and ends them at their deadline.
+type authReads struct {
+	waiting []confirmedReads
+	scanner lookahead.Scanner
+}
+
+// add takes the reads among these that can be served early.
+func (a *authReads) add(c confirmedReads) {
+	var reads []*Read
+	for _, r := range c.reads {
+		if r.AuthOnly {
+			reads = append(reads, r)
+		}
+	}
+	if len(reads) > 0 {
+		a.waiting = append(a.waiting, confirmedReads{index: c.index, reads: reads})
+	}
+}
+
+// serve finishes the reads for which no entry up to their read index changes users or roles.
+func (a *authReads) serve(n *Node) {
+	for len(a.waiting) > 0 && !slices.ContainsFunc(a.waiting[0].reads, func(r *Read) bool { return !r.finished }) {
+		a.waiting = a.waiting[1:]
+	}
+	if len(a.waiting) == 0 || n.phase() != running {
+		return
+	}
+	if a.scanner.Advance(committedLog{n}, n.applied) {
+		n.schedule()
+	}
+	if a.scanner.Pending(lookahead.Change{Kind: lookahead.Auth}, n.applied) {
+		return
+	}
+	for len(a.waiting) > 0 && a.waiting[0].index <= a.scanner.Horizon(n.applied) {
+		n.serve(a.waiting[0].reads)
+		a.waiting = a.waiting[1:]
+	}
+}
