@@ -108,12 +108,12 @@ alerts: build ## alerts and dashboard, with Prometheus: a minute; the first run 
 	$(GO) tool promtool test rules ../../../deploy/prometheus/quorumkv.test.yml && \
 	$(GO) test -count=1 ./...
 
-drills: build ## every drill at full length, three nodes, five and over TLS, reports in drills/: about 18 minutes
+drills: build ## every drill at full length, three nodes, five and over TLS, reports in drills/: about 19 minutes
 	mkdir -p drills
 	cd test && QUORUMKV_DRILLS=$(CURDIR)/drills/$$(date +%Y%m%d-%H%M%S) $(GO) test -count=1 -timeout 60m -v -run 'TestScenarios|TestFiveMembers|TestOverTLS' ./drills
 
 memory-limit: build ## heavy clients against members in cgroups of 512 MiB: four minutes; CASE=large-delete; skipped without cgroups
-	cd test && QUORUMKV_MEMORY_LIMIT=1 $(GO) test -count=1 -timeout 40m -v -run '^TestMemoryLimit$$/$(CASE)' ./memorylimit
+	cd test && QUORUMKV_MEMORY_LIMIT=1 $(GO) test -count=1 -timeout 40m -v -run '^TestMemoryLimit$$/($(CASE))' ./memorylimit
 
 drills-docker: build ## split brain in containers, cut by Docker: 45 s; skipped where no engine runs
 	test/drills/docker.sh

@@ -26,7 +26,7 @@ const (
 )
 
 var noisyNeighbor = Scenario{
-	Name: "noisy-neighbor", Title: "Noisy neighbor", Short: "run heavy clients beside the load, one after the other",
+	Name: "noisy-neighbor", Title: "Noisy neighbor", Short: "run heavy clients beside the load, one at a time",
 	Does: "Each round sends one kind of heavy client to the leader: large lists, a storm of watches that is opened, fired and " +
 		"closed, watchers that resume far behind, a large delete, and the revocation of a large lease. The report compares the " +
 		"latency of the other clients before and during each round.",

@@ -77,7 +77,7 @@ func (s *session) write(from, to int, template *pb.PutRequest) {
 // dataCache keeps the data directories of one data set from one case to the next.
 type dataCache struct {
 	dir  string
-	data dataSet // zero if there are none
+	data dataSet // zero if the cache is empty
 }
 
 // put takes the data directories from a stopped cluster.

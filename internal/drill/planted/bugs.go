@@ -267,4 +267,16 @@ var bugs = []Bug{
 			},
 		},
 	},
+	{
+		Name: "changes-skipped-beside-large-delete",
+		What: "While a member matches the events of a large delete with its watchers, in several steps, it skips the changes that " +
+			"other clients make.",
+		Drill:    []string{"noisy-neighbor", "--keys", "40000", "--duration", "10s"},
+		Promises: []string{check.Watches},
+		Edits: []mutant.Edit{{
+			File: "storage/watch/hub.go",
+			Old:  "h.matched, h.match.target = h.match.target, numberedView{}",
+			New:  "h.matched, h.match.target = h.newest, numberedView{}",
+		}},
+	},
 }
