@@ -2,6 +2,7 @@ package apply
 
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/storage/lease"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
@@ -54,4 +55,28 @@ func appendDeletedRanges(ranges []mvcc.KeyRange, ops []*pb.RequestOp) []mvcc.Key
 		}
 	}
 	return ranges
+}
+
+// reached reports whether the rows that are not in the state file, or their bytes, have reached a limit.
+func (m *Machine) reached(limit *Backlog) bool {
+	rows, bytes := m.kv.Unflushed()
+	return rows >= limit.Ops || bytes >= limit.Bytes
+}
+
+// deletesSeveral reports whether the next entry has a command that may delete more than one key by range or by lease.
+func (m *Machine) deletesSeveral(e *raftpb.Entry) bool {
+	if e.GetType() != raftpb.EntryNormal {
+		return false
+	}
+	commands, _ := DecodeBatch(e.GetData()) // an error means that the entry has none
+	for i := range commands {
+		c := &commands[i]
+		if c.IsCheck() || isOwn(c.Request) {
+			continue
+		}
+		if r := m.decode(c.Request); r != nil && r.Put == nil && deletionsOf(m.kv.View(), m.leases.View(), r).Keys > 1 {
+			return true
+		}
+	}
+	return false
 }

@@ -59,12 +59,6 @@ func (h *history) outcome(code uint8, revision int64) {
 	h.write()
 }
 
-func (h *history) changes(events []mvcc.Event) {
-	for i := range events {
-		h.change(&events[i])
-	}
-}
-
 func (h *history) change(e *mvcc.Event) {
 	kv := e.KV
 	if e.Delete {

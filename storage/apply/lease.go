@@ -7,7 +7,6 @@ import (
 	"go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/lease"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
@@ -92,22 +91,19 @@ func leaseMissing(leases *lease.Set, req *pb.PutRequest) bool {
 
 // attach updates which keys the leases hold: a pair that is replaced or deleted leaves its lease, and a new pair joins the lease
 // that it names.
-func (p *leasePart) attach(changes []mvcc.Event, _ *auth.State) {
-	for i := range changes {
-		e := &changes[i]
-		joins := int64(0)
-		if !e.Delete {
-			joins = e.KV.Lease
-		}
-		if e.PrevLease == joins {
-			continue
-		}
-		if e.PrevLease != 0 {
-			p.Detach(e.PrevLease, string(e.KV.Key))
-		}
-		if joins != 0 {
-			p.Attach(joins, string(e.KV.Key))
-		}
+func (p *leasePart) attach(e *mvcc.Event) {
+	joins := int64(0)
+	if !e.Delete {
+		joins = e.KV.Lease
+	}
+	if e.PrevLease == joins {
+		return
+	}
+	if e.PrevLease != 0 {
+		p.Detach(e.PrevLease, string(e.KV.Key))
+	}
+	if joins != 0 {
+		p.Attach(joins, string(e.KV.Key))
 	}
 }
 

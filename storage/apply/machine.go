@@ -113,11 +113,20 @@ func (m *Machine) View() *View { return m.view }
 // Apply applies committed entries, which must follow those applied before without a gap. Only commands of self's member
 // and epoch get results. After an error the machine is of no further use.
 func (m *Machine) Apply(entries []*raftpb.Entry, self RequestID) (Outcome, error) {
+	return m.ApplyWithin(entries, self, nil)
+}
+
+// ApplyWithin is Apply, but it stops before an entry that deletes several keys by range or by lease if the rows or the bytes that
+// are not flushed have reached limit. The outcome's view tells how far it came. A nil limit never stops it.
+func (m *Machine) ApplyWithin(entries []*raftpb.Entry, self RequestID, limit *Backlog) (Outcome, error) {
 	if m.err != nil {
 		return Outcome{}, m.err
 	}
 	var results []Result
 	for _, e := range entries {
+		if limit != nil && m.reached(limit) && m.deletesSeveral(e) {
+			break
+		}
 		var err error
 		if results, err = m.applyEntry(e, self, results); err != nil {
 			m.err = fmt.Errorf("apply entry %d of term %d: %w", e.GetIndex(), e.GetTerm(), err)
@@ -274,9 +283,9 @@ func (m *Machine) executeOwn(c *Command) (Response, error) {
 
 // finish ends a command's write transaction. It adds the changes to the history hash and updates the keys of leases.
 func (m *Machine) finish(w *mvcc.WriteTxn) {
-	if w.Changed() {
-		m.history.changes(w.Changes())
-		m.leases.attach(w.Changes(), m.auth.get().State)
+	for e := range w.EachChange {
+		m.history.change(e)
+		m.leases.attach(e)
 	}
 	w.End()
 }

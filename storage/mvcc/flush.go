@@ -41,6 +41,14 @@ func (s *Store) FreshOps() int {
 	return n
 }
 
+// Unflushed returns the number and the size of the new rows that are not in bbolt yet: the fresh ones and the sealed ones.
+func (s *Store) Unflushed() (rows, bytes int) {
+	if f := s.flush; f != nil {
+		rows, bytes = f.rowCount, f.rowBytes
+	}
+	return rows + s.freshRows, bytes + s.freshBytes
+}
+
 // Seal begins a flush: it takes everything fresh. The store may change at once, but the next flush begins only after
 // Flushed or NotFlushed.
 func (s *Store) Seal() *Sealed {
