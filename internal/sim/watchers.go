@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/quorumkv/quorumkv/storage/mvcc"
 	"github.com/quorumkv/quorumkv/storage/watch"
 )
 
@@ -12,9 +13,10 @@ import (
 // read slowly, and all resume behind what they have seen. What they see is held against the model's history: every
 // change of their range once and in order, no progress ahead of it, and in the end nothing missing.
 type watchers struct {
-	w   *world
-	rng *rand.Rand
-	all []*follower
+	w      *world
+	rng    *rand.Rand
+	all    []*follower
+	storms int
 }
 
 // follower is one client.
@@ -30,6 +32,7 @@ type follower struct {
 	life   int           // of the node when it connected
 	visit  int           // grows with each connection: what an earlier one left behind does nothing
 	stream *watch.Stream
+	id     int64 // of its watcher; those with lower ids are a storm
 	// excused says that the node it reads from has diverged: values may be wrong, nothing else.
 	excused bool
 }
@@ -83,7 +86,7 @@ func (f *follower) live() {
 		switch {
 		case f.node == nil:
 			f.connect(l.w.nodes[l.rng.IntN(len(l.w.nodes))])
-		case l.w.faulty && l.rng.IntN(8) == 0:
+		case l.w.faulty && (f.id > 0 || l.rng.IntN(8) == 0):
 			f.leave()
 		case l.rng.IntN(3) == 0 && !f.node.paused && f.spec.Has(watch.PrevKV):
 			f.node.guard(f.stream.AskProgress)
@@ -105,10 +108,27 @@ func (f *follower) connect(n *node) {
 		}
 		f.node, f.life, f.stream = n, n.life, s
 		spec := f.spec
+		f.id = f.stormSize()
+		for range f.id {
+			s.Create(0, spec)
+		}
 		spec.Start = f.start()
 		s.Create(0, spec)
 	})
 }
+
+// stormSize is how many other watchers the client creates before its own, on the same stream. A storm is more than the hub
+// handles in one step, so the checked watcher is woken, served and closed by steps that have yielded the loop.
+func (f *follower) stormSize() int64 {
+	if !f.l.w.faulty || f.pace >= time.Second || f.l.storms == maxStorms || f.l.rng.IntN(32) > 0 {
+		return 0
+	}
+	f.l.storms++
+	return 2100 + f.l.rng.Int64N(400)
+}
+
+// maxStorms bounds the cost of a run.
+const maxStorms = 2
 
 // start is the first revision that the client asks for: mostly what it has not seen yet. Now and then it wants only what is
 // still to come, either from now on or from a revision that nobody has reached, or it goes back to where history begins.
@@ -148,7 +168,7 @@ func (f *follower) given(n *node, visit int, w *watch.Work) {
 			f.fresh, f.next, f.sub = false, w.Replies[0].Revision+1, 0
 		}
 		f.excused = diverged || n.twist.index > 0
-		responses, err := watch.Collect(w, watchSlice)
+		responses, err := f.read(n, w)
 		if n.foundDamage(err) {
 			f.leave()
 			return
@@ -158,8 +178,8 @@ func (f *follower) given(n *node, visit int, w *watch.Work) {
 			return
 		}
 		for i := range responses {
-			if f.visit == visit {
-				f.see(n, &responses[i])
+			if r := &responses[i]; f.visit == visit && (r.ID == f.id || r.ID == watch.NoWatcher) {
+				f.see(n, r)
 			}
 		}
 		if f.visit == visit {
@@ -170,6 +190,44 @@ func (f *follower) given(n *node, visit int, w *watch.Work) {
 
 // watchSlice is small, so that catching up takes many.
 const watchSlice = 2 << 10
+
+// read reads a batch as the server does. Now and then the limit is so low that single revisions exceed it, and half of those
+// are refused the memory. No batch may be larger than what was counted for it.
+func (f *follower) read(n *node, w *watch.Work) ([]watch.Response, error) {
+	limit := watchSlice
+	if f.l.rng.IntN(8) == 0 {
+		limit = 1 + f.l.rng.IntN(200)
+	}
+	view := w.View
+	batch, err := watch.Read(w, limit, nil)
+	responses := batch.Responses
+	if large := batch.Large; large != nil && f.l.rng.IntN(2) == 0 {
+		var events []watch.Event
+		var more []watch.Response
+		more, err = large.Read(func(e *watch.Event) { events = append(events, watch.Event{Event: view.Keep(&e.Event), Prev: e.Prev}) })
+		for _, r := range more {
+			r.Events = events
+			responses = append(responses, r)
+		}
+		limit = large.Bytes
+	}
+	for _, r := range responses {
+		if r.ID == f.id && eventBytes(r.Events) > limit {
+			f.l.w.violation("%s is given by node %d events of %d bytes, and %d were counted", f.name, n.id, eventBytes(r.Events), limit)
+		}
+	}
+	return responses, err
+}
+
+// eventBytes is a lower bound of the encoded size of events.
+func eventBytes(events []watch.Event) (bytes int) {
+	for _, e := range events {
+		if bytes += mvcc.KeyValueSize(e.KV); e.Prev != nil {
+			bytes += mvcc.KeyValueSize(e.Prev)
+		}
+	}
+	return bytes
+}
 
 // see holds what the client is sent against the history.
 func (f *follower) see(n *node, r *watch.Response) {

@@ -26,7 +26,7 @@ type Hub struct {
 	// woken are the streams that may have something to do, parked those that wait for another view, and closing the closed ones
 	// that still have watchers.
 	woken, parked, closing fifo[*Stream]
-	watchers               int
+	watchers, pending      int   // all, and those that may have events to get
 	bytes                  int64 // of memory that the watchers take
 	slow                   census
 
@@ -138,13 +138,17 @@ type census struct {
 }
 
 func (c *census) step(h *Hub, b budget) {
+	if h.pending == 0 {
+		*c = census{}
+		return
+	}
 	if c.stream == nil {
 		c.streams, c.count = countdown(len(h.streams)), 0
 	}
 	for b.spend() {
 		if s := c.stream; s != nil {
 			if at, ok := c.watchers.next(len(s.all)); ok {
-				if w := s.all[at]; (w.state == due || w.state == out) && !h.newest.Recent(w.next) {
+				if w := s.all[at]; w.pending() && !h.newest.Recent(w.next) {
 					c.count++
 				}
 				continue

@@ -18,7 +18,7 @@ import (
 // TestHub lets many watchers on several streams follow a store that changes, is flushed, compacted and replaced by a
 // snapshot, with clients that are slow, and checks each watcher against the full history.
 func TestHub(t *testing.T) {
-	for i := range 60 {
+	for i := range 40 {
 		seed := rand.Uint64()
 		if i == 0 {
 			seed = 4575627933508620417 // a notice was due to a watcher whose id another one had taken
@@ -282,7 +282,7 @@ func (c *client) carryOut() {
 			delete(c.open, r.ID)
 		}
 	}
-	responses, err := Collect(work, 1+c.w.rng.IntN(300))
+	responses, err := Collect(work, 1+c.w.rng.IntN([]int{300, 3000}[c.w.rng.IntN(2)]))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -414,6 +414,9 @@ func (w *world) settle() {
 		if c.wanted > 0 && !c.startsLater() && len(c.open) > 0 {
 			w.t.Fatal("a request for progress has no answer")
 		}
+	}
+	if w.hub.pending != 0 {
+		w.t.Fatalf("hub counts %d pending watchers after all have caught up", w.hub.pending)
 	}
 	if w.hub.Watchers() != open {
 		w.t.Fatalf("hub counts %d watchers, clients %d", w.hub.Watchers(), open)

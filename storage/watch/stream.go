@@ -285,7 +285,7 @@ func (s *Stream) takeDue(most int) []Due {
 	}
 	list := make([]Due, len(s.out))
 	for i, w := range s.out {
-		w.state = out
+		w.become(out)
 		list[i] = Due{ID: w.id, Spec: w.spec(), Next: w.next, oldest: w.compacted}
 		if w.lost() {
 			list[i].Compacted = s.hub.newest.CompactRevision()

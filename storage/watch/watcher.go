@@ -40,6 +40,19 @@ func (w *watcher) spec() Spec {
 	return Spec{Key: w.group.key, End: w.group.end, Start: w.start, Options: w.options}
 }
 
+// pending reports whether the watcher may have events to get.
+func (w *watcher) pending() bool { return w.state == due || w.state == out }
+
+func (w *watcher) become(next state) {
+	h := w.stream.hub
+	if w.pending() {
+		h.pending--
+	}
+	if w.state = next; w.pending() {
+		h.pending++
+	}
+}
+
 // begin queues a watcher that has been given nothing, once the hub has reached the revision before its start.
 func (w *watcher) begin(revision int64) {
 	if w.start <= revision {
@@ -51,20 +64,21 @@ func (w *watcher) begin(revision int64) {
 
 // makeDue puts a watcher that is in no list into its stream's queue.
 func (w *watcher) makeDue(next int64) {
-	w.state, w.next = due, next
+	w.become(due)
+	w.next = next
 	w.stream.due.push(w)
 	w.stream.wake()
 }
 
 // makeIdle puts a watcher that is in no list into its group's queue.
 func (w *watcher) makeIdle() {
-	w.state = idle
+	w.become(idle)
 	w.group.idle.push(w)
 }
 
 // makeFuture puts a watcher that is in no list into the hub's heap.
 func (w *watcher) makeFuture() {
-	w.state = future
+	w.become(future)
 	w.stream.future++
 	heap.Push(&w.stream.hub.future, w)
 }
@@ -83,5 +97,5 @@ func (w *watcher) leave() {
 			s.wake()
 		}
 	}
-	w.state = gone
+	w.become(gone)
 }

@@ -95,4 +95,79 @@ var watchBugs = []Bug{
 			New:  "		w.start = revision\n",
 		}},
 	},
+	{
+		Name: "watch-previous-not-counted",
+		What: "Previous values do not count towards the size of a batch, so a watch takes memory that was not reserved.",
+		Edits: []mutant.Edit{{
+			File: "storage/watch/class.go",
+			Old:  "size += v.SizeBefore(e.KV.Key, e.Rev.Main)",
+			New:  "size += 0",
+		}},
+	},
+	{
+		Name: "watch-splits-revision",
+		What: "A batch that fills up in the middle of a revision keeps the first events of that revision.",
+		Edits: []mutant.Edit{{
+			File: "storage/watch/collect.go",
+			Old:  ".Rev.Main >= p.next {",
+			New:  ".Rev.Main > p.next {",
+		}},
+	},
+	{
+		Name: "watch-skips-large-revision",
+		What: "A watcher that is refused the memory for a large revision continues after that revision.",
+		Edits: []mutant.Edit{{
+			File: "storage/watch/collect.go",
+			Old:  "\tc.Large = large\n",
+			New:  "\tc.Large = large\n\tfor _, d := range p.large.members {\n\t\td.Next = p.next + 1\n\t}\n",
+		}},
+	},
+	{
+		Name: "watch-index-misses-deletion",
+		What: "History that is found through the index lacks the deletion of a key that was created again.",
+		Edits: []mutant.Edit{{
+			File: "storage/mvcc/changes.go",
+			Old:  "if p.at < newer.main || newer.sub > 0",
+			New:  "if newer.sub > 0",
+		}},
+	},
+	{
+		Name: "watch-wakes-one-step-only",
+		What: "When an event wakes more watchers than fit into a step of the hub, the others stay idle and miss it.",
+		Edits: []mutant.Edit{{
+			File: "storage/watch/match.go",
+			Old:  "\tfor m.changed.len() > 0 {\n\t\tif !b.spend() {\n",
+			New:  "\tfor m.changed.len() > 0 {\n\t\tif !b.spend() {\n\t\t\th.ranges.putBack(m.changed.pop().group)\n",
+		}},
+	},
+	{
+		Name: "watch-hub-does-not-yield",
+		What: "Waking or closing many watchers runs in one event of the Raft loop, which delays heartbeats.",
+		Edits: []mutant.Edit{{
+			File: "storage/watch/match.go",
+			Old:  "return *b >= 0",
+			New:  "return true",
+		}},
+		Test: &mutant.Test{Package: "storage/watch", Run: "^TestStepsAreBounded$"},
+	},
+	{
+		Name: "watch-reads-all-history",
+		What: "A watcher that resumes on a quiet range reads all the history that it has missed.",
+		Edits: []mutant.Edit{{
+			File: "storage/mvcc/changes.go",
+			Old:  "\tif !ok {\n\t\treturn v.Scan(",
+			New:  "\tif !ok || !v.Recent(from) {\n\t\treturn v.Scan(",
+		}},
+		Test: &mutant.Test{Package: "storage/watch", Run: "^TestResumeReadsOnlyItsRange$"},
+	},
+	{
+		Name: "watchers-without-limit",
+		What: "One stream can create watchers until the member runs out of memory.",
+		Edits: []mutant.Edit{{
+			File: "storage/watch/quota.go",
+			Old:  "return s.limit == 0 ||",
+			New:  "return s.limit >= 0 ||",
+		}},
+		Test: &mutant.Test{Package: "storage/watch", Run: "^TestMemoryLimit$"},
+	},
 }
