@@ -51,7 +51,13 @@ func (w *watchServer) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.
 	w.metrics.watchStreams.Inc()
 	defer w.metrics.watchStreams.Dec()
 	feed.post(func() { feed.stream.LimitMemory(w.watcherMemory) })
-	s := &watchStream{watchServer: w, feed: feed, stream: stream, sent: make(chan struct{}, 1), batches: newBatchReader(w.api)}
+	relay := w.answers.callers.relayOf(ctx)
+	s := &watchStream{
+		watchServer: w, feed: feed, stream: stream, sendMsg: stream.SendMsg, sent: make(chan struct{}, 1), batches: newBatchReader(w.api, relay),
+	}
+	if relay != nil {
+		s.sendMsg = lockstep(stream, relay)
+	}
 	defer s.batches.reserved.release()
 	received := make(chan error, 1) // the end of receive, sent once
 	go func() {
@@ -85,8 +91,9 @@ func (w *watchServer) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.
 // watchStream is one call of Watch.
 type watchStream struct {
 	*watchServer
-	feed   *watchFeed
-	stream grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
+	feed    *watchFeed
+	stream  grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
+	sendMsg func(any) error
 	// sent tells receive, which waits if too many replies do, that some have gone. carryOut never waits for it.
 	sent    chan struct{}
 	batches *batchReader
@@ -167,7 +174,7 @@ func (s *watchStream) carryOut(ctx context.Context, work *watch.Work) error {
 		return err
 	}
 	for _, r := range work.Replies {
-		if err := s.stream.SendMsg(s.reply(r)); err != nil {
+		if err := s.sendMsg(s.reply(r)); err != nil {
 			return err
 		}
 	}
@@ -242,7 +249,7 @@ func (s *watchStream) send(b *encodedBatch) error {
 // sendOne sends the events of one watcher, or its end, or a notice of progress.
 func (s *watchStream) sendOne(b *encodedBatch, r *encodedResponse, header *pb.ResponseHeader, framer *responseFramer) error {
 	if r.events.count == 0 {
-		return s.stream.Send(&pb.WatchResponse{
+		return s.sendMsg(&pb.WatchResponse{
 			Header: header, WatchId: r.id, Canceled: r.cancelReason != "", CompactRevision: r.compacted, CancelReason: r.cancelReason,
 		})
 	}
@@ -253,7 +260,7 @@ func (s *watchStream) sendOne(b *encodedBatch, r *encodedResponse, header *pb.Re
 			limit := s.limits.RequestBytes + messageOverheadBytes - framer.overhead(r.id)
 			end = from + fragmentBytes(b.events.ReadOnlyData()[from:to], limit)
 		}
-		if err := s.stream.SendMsg(framer.response(r.id, b.events.Slice(from, end), end < to)); err != nil {
+		if err := s.sendMsg(framer.response(r.id, b.events.Slice(from, end), end < to)); err != nil {
 			return err
 		}
 		from = end

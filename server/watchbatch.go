@@ -11,7 +11,6 @@ import (
 	"github.com/quorumkv/quorumkv/internal/buffers"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/admission"
-	"github.com/quorumkv/quorumkv/server/port"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/watch"
 )
@@ -27,6 +26,7 @@ const (
 // batchReader reads and encodes the batches of one stream, within the memory budget for responses.
 type batchReader struct {
 	*api
+	relay    context.Context // nil unless the stream is relayed
 	turn     readerTurn
 	reserved reservation
 	behind   bool // the last batch left history unread
@@ -34,8 +34,8 @@ type batchReader struct {
 	wanted int
 }
 
-func newBatchReader(a *api) *batchReader {
-	return &batchReader{api: a, turn: readerTurn{reads: a.heavyReads}}
+func newBatchReader(a *api, relay context.Context) *batchReader {
+	return &batchReader{api: a, relay: relay, turn: readerTurn{api: a}}
 }
 
 // read returns the responses for a work. They refer to no view of the store, because sending them may block indefinitely.
@@ -58,9 +58,9 @@ func (r *batchReader) fill(ctx context.Context, b *encodedBatch, work *watch.Wor
 			return err
 		}
 	}
-	if r.reserved.portion == nil && (needsFile || r.behind) {
+	if r.reserved.portion == nil && r.relay == nil && (needsFile || r.behind) {
 		if p := r.answers.tryAsk(ctx, catchUpBytes); p != nil {
-			r.reserved = reservation{p, catchUpBytes}
+			r.reserved = reservation{portion: p, bytes: catchUpBytes}
 		}
 	}
 	limit := min(max(r.reserved.bytes, freeBytes), catchUpBytes)
@@ -96,9 +96,13 @@ func (r *batchReader) addLarge(ctx context.Context, b *encodedBatch, large *watc
 
 func (r *batchReader) reserve(ctx context.Context, bytes int) error {
 	r.reserved.release()
-	p, err := r.answers.ask(ctx, int64(bytes))
+	total := int64(bytes)
+	if r.relay != nil {
+		ctx, total = r.relay, insideCopies*total
+	}
+	p, err := r.answers.ask(ctx, total)
 	if err == nil {
-		r.reserved = reservation{p, bytes}
+		r.reserved = reservation{portion: p, bytes: bytes, relayed: r.relay != nil}
 	}
 	return err
 }
@@ -136,8 +140,8 @@ func (r *batchReader) awaitMemory(ctx context.Context, stopped <-chan struct{}) 
 
 // readerTurn is a stream's place among the expensive reads. A batch that is short and in memory takes none.
 type readerTurn struct {
-	reads *heavyReads
-	read  *admission.Read // nil while the stream has no turn
+	api  *api
+	read *admission.Read // nil while the stream has no turn
 }
 
 // yield reports work done, in bytes of history, and waits for the stream's next turn. A full queue delays a watch and never ends it.
@@ -146,7 +150,7 @@ func (t *readerTurn) yield(ctx context.Context, bytes int) (err error) {
 		return t.read.Pause(int64(bytes))
 	}
 	for {
-		if t.read, err = t.reads.start(ctx, port.VisitorOf(ctx), catchUpBytes); !errors.Is(err, errOverloaded) {
+		if t.read, err = t.api.heavyReads.start(ctx, t.api.answers.callers.connection(ctx), catchUpBytes); !errors.Is(err, errOverloaded) {
 			return err
 		}
 		select {
@@ -168,6 +172,7 @@ func (t *readerTurn) release() {
 type reservation struct {
 	portion *portion // nil if there is none
 	bytes   int
+	relayed bool // it also covers the copies of a relay
 }
 
 func (r *reservation) release() {
@@ -177,25 +182,12 @@ func (r *reservation) release() {
 	*r = reservation{}
 }
 
-// encode returns what f appends to an empty slice of the given capacity. A buffer above freeBytes takes over the reservation,
-// which ends when the buffer has been sent.
-func (r *reservation) encode(capacity int, f func([]byte) []byte) mem.Buffer {
-	if capacity <= freeBytes {
-		return mem.SliceBuffer(f(make([]byte, 0, capacity)))
-	}
-	p := r.portion
-	*r = reservation{}
-	b := p.Get(capacity)
-	p.keep(int64(cap(*b)))
-	*b = f((*b)[:0])
-	return p.buffer(b)
-}
-
 // encodedBatch is the responses to one work, with their events encoded in one buffer.
 type encodedBatch struct {
 	revision  int64
 	responses []encodedResponse
 	events    mem.Buffer // nil if no response has any
+	relayed   reservation
 }
 
 // encodedResponse has events, or a reason why the watcher ends, or is a progress notification.
@@ -233,7 +225,7 @@ func (b *encodedBatch) add(responses []watch.Response, reserved *reservation) {
 	if len(distinct) == 0 {
 		return
 	}
-	b.events = reserved.encode(last.to, func(encoded []byte) []byte {
+	b.encode(reserved, last.to, func(encoded []byte) []byte {
 		for _, events := range distinct {
 			for i := range events {
 				encoded = appendEvent(encoded, &events[i])
@@ -247,7 +239,7 @@ func (b *encodedBatch) add(responses []watch.Response, reserved *reservation) {
 func (b *encodedBatch) addLarge(large *watch.Large, reserved *reservation) (err error) {
 	var responses []watch.Response
 	count := 0
-	b.events = reserved.encode(large.Bytes, func(encoded []byte) []byte {
+	b.encode(reserved, large.Bytes, func(encoded []byte) []byte {
 		responses, err = large.Read(func(e *watch.Event) {
 			encoded = appendEvent(encoded, e)
 			count++
@@ -260,8 +252,26 @@ func (b *encodedBatch) addLarge(large *watch.Large, reserved *reservation) (err 
 	return err
 }
 
+// encode sets the batch's events to what f appends to an empty slice of the given capacity. A buffer above freeBytes takes over
+// the reservation, which then ends when gRPC has sent the buffer. A relayed reservation ends when the batch is freed.
+func (b *encodedBatch) encode(reserved *reservation, capacity int, f func([]byte) []byte) {
+	var r reservation
+	if capacity > freeBytes {
+		r, *reserved = *reserved, reservation{}
+	}
+	if capacity <= freeBytes || r.relayed {
+		b.events, b.relayed = mem.SliceBuffer(f(make([]byte, 0, capacity))), r
+		return
+	}
+	data := r.portion.Get(capacity)
+	r.portion.keep(int64(cap(*data)))
+	*data = f((*data)[:0])
+	b.events = r.portion.buffer(data)
+}
+
 // free drops the batch's reference to its events. gRPC holds its own until it has sent them.
 func (b *encodedBatch) free() {
+	b.relayed.release()
 	if b.events != nil {
 		b.events.Free()
 		b.events = nil

@@ -1,0 +1,148 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const (
+	deletedKeys       = 30
+	deletedValueBytes = 100_000
+	deletedBytes      = deletedKeys * deletedValueBytes
+)
+
+// watchDeletion asks for revision deletedKeys+2, which serveLargeDeletion makes.
+func watchDeletion(prevKV bool) *pb.WatchRequest {
+	return create(&pb.WatchCreateRequest{Key: []byte("k"), RangeEnd: []byte("l"), PrevKv: prevKV, StartRevision: deletedKeys + 2})
+}
+
+// serveLargeDeletion serves a store whose last revision deletes deletedBytes of values.
+func serveLargeDeletion(t *testing.T, budget int64) *edge {
+	n, cfg := newSoloNode(t), testConfig()
+	cfg.AnswerMemory = budget
+	e := serve(t, n, cfg)
+	c, ctx := e.client(t), testContext(t)
+	for i := range deletedKeys {
+		if _, err := c.Put(ctx, fmt.Sprint("k", i), string(make([]byte, deletedValueBytes))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.flush(t)
+	if _, err := c.Delete(ctx, "k", clientv3.WithPrefix()); err != nil {
+		t.Fatal(err)
+	}
+	return e
+}
+
+func nextResponse(t *testing.T, stream pb.Watch_WatchClient) *pb.WatchResponse {
+	t.Helper()
+	m, err := stream.Recv()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func expectDeletion(t *testing.T, stream pb.Watch_WatchClient, previousBytes int) {
+	t.Helper()
+	m, got := nextResponse(t, stream), 0
+	for _, e := range m.Events {
+		got += len(e.PrevKv.GetValue())
+	}
+	if len(m.Events) != deletedKeys || got != previousBytes || m.Canceled || m.Fragment {
+		t.Fatalf("%d events with previous values of %d bytes, canceled %t, fragment %t", len(m.Events), got, m.Canceled, m.Fragment)
+	}
+}
+
+// reserveAll takes the whole budget for responses. It waits until all of it is free.
+func reserveAll(t *testing.T, e *edge) []*portion {
+	t.Helper()
+	var all []*portion
+	ctx := testContext(t)
+	for m := e.api.answers; len(all) < 2; {
+		if p, err := m.ask(ctx, m.room/2); err == nil {
+			all = append(all, p)
+		} else if ctx.Err() != nil {
+			t.Fatal(err)
+		}
+	}
+	return all
+}
+
+// TestWatchWaitsForMemory: a large revision waits for the budget beyond the timeout of other responses, delays no other stream,
+// arrives in one response, and returns its memory.
+func TestWatchWaitsForMemory(t *testing.T) {
+	e := serveLargeDeletion(t, 8<<20)
+	e.api.answers.patience = time.Millisecond
+	taken := reserveAll(t, e)
+	large, small := watcherOf(t, e), watcherOf(t, e)
+	request(t, large, watchDeletion(true))
+	nextResponse(t, large) // created, which is sent once the revision has been refused memory
+	request(t, small, watchDeletion(false))
+	nextResponse(t, small)
+	expectDeletion(t, small, 0)
+	if _, body := fetch(t, httpClient(t, false), "http://"+e.addr+"/metrics"); strings.Contains(body, "quorumkv_answers_refused_total 0\n") {
+		t.Fatal("the large revision did not ask for memory")
+	}
+	for _, p := range taken {
+		p.close()
+	}
+	expectDeletion(t, large, deletedBytes)
+	reserveAll(t, e)
+}
+
+// TestWatchCanceledIfTooLarge: only the watcher whose revision can never fit ends, and it is told why.
+func TestWatchCanceledIfTooLarge(t *testing.T) {
+	e := serveLargeDeletion(t, 1<<20)
+	e.api.answers.available = func(int64) int64 { return 2 << 20 }
+	stream := watcherOf(t, e)
+	request(t, stream, watchDeletion(true))
+	nextResponse(t, stream)
+	if m := nextResponse(t, stream); !m.Canceled || m.CompactRevision != 0 || !strings.Contains(m.CancelReason, "revision 32 need 2 MiB") {
+		t.Fatal(told(m))
+	}
+	request(t, stream, watchDeletion(false))
+	nextResponse(t, stream)
+	expectDeletion(t, stream, 0)
+}
+
+// TestRelayedWatchHoldsMemory: the copies that the gateway makes of a response are reserved until it asks for the next one.
+func TestRelayedWatchHoldsMemory(t *testing.T) {
+	e := serveLargeDeletion(t, 32<<20)
+	ctx, cancel := context.WithCancel(testContext(t))
+	defer cancel()
+	stream, err := pb.NewWatchClient(e.api.self.conn).Watch(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request(t, stream, watchDeletion(true))
+	nextResponse(t, stream)
+	expectDeletion(t, stream, deletedBytes)
+	if held := e.api.answers.held(); held < insideCopies*deletedBytes {
+		t.Errorf("%d bytes are reserved while the relay holds a response of %d", held, deletedBytes)
+	}
+	request(t, stream, askProgress)
+	nextResponse(t, stream)
+	if held := e.api.answers.held(); held != 0 {
+		t.Errorf("%d bytes are reserved after the relay has consumed the response", held)
+	}
+}
+
+func TestWatcherMemoryLimit(t *testing.T) {
+	e := serve(t, newSoloNode(t), testConfig())
+	e.api.watches.watcherMemory = 500
+	stream := watcherOf(t, e)
+	request(t, stream, watchDeletion(false), watchDeletion(false))
+	if m := nextResponse(t, stream); m.Canceled {
+		t.Fatal(told(m))
+	}
+	if m := nextResponse(t, stream); !m.Created || !m.Canceled || !strings.Contains(m.CancelReason, "memory limit for watches") {
+		t.Fatal(told(m))
+	}
+}

@@ -1,0 +1,74 @@
+package server
+
+import (
+	"context"
+	"strconv"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+)
+
+// The JSON gateway relays a watch through the member's own gRPC connection, and holds several copies of a response until its
+// HTTP client has read it. To keep those copies within the memory budget, a relayed stream runs in lockstep: a send returns only
+// when the relay asks for the next response, and the reservation lasts until then.
+
+type relayKey struct{}
+
+// relayWatches is the stream interceptor of the member's own connection.
+func (c *callers) relayWatches(
+	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	if method != pb.Watch_Watch_FullMethodName {
+		return open(ctx, desc, conn, method, options...)
+	}
+	id, consumed := strconv.FormatUint(c.last.Add(1), 36), make(chan struct{}, 1)
+	c.open.Store(id, context.WithValue(ctx, relayKey{}, consumed))
+	stream, err := open(metadata.AppendToOutgoingContext(ctx, callerKey, id), desc, conn, method, options...)
+	if err != nil {
+		c.open.Delete(id)
+		return nil, err
+	}
+	context.AfterFunc(stream.Context(), func() { c.open.Delete(id) })
+	return &relayClient{ClientStream: stream, consumed: consumed}, nil
+}
+
+// relayClient is the relay's end of a stream.
+type relayClient struct {
+	grpc.ClientStream
+	consumed chan<- struct{}
+	holding  bool // a response
+}
+
+func (r *relayClient) RecvMsg(m any) error {
+	if r.holding {
+		r.consumed <- struct{}{} // does not block: the server took the last signal before it sent this response
+	}
+	err := r.ClientStream.RecvMsg(m)
+	r.holding = err == nil
+	return err
+}
+
+// relayOf returns the context of the relay behind a call, or nil if the client is connected directly.
+func (c *callers) relayOf(ctx context.Context) context.Context {
+	if caller := c.of(ctx); caller != nil && caller.Value(relayKey{}) != nil {
+		return caller
+	}
+	return nil
+}
+
+// lockstep returns a function that sends a response and waits until the relay has consumed it.
+func lockstep(stream grpc.ServerStream, relay context.Context) func(any) error {
+	consumed := relay.Value(relayKey{}).(chan struct{})
+	return func(m any) error {
+		if err := stream.SendMsg(m); err != nil {
+			return err
+		}
+		select {
+		case <-consumed:
+			return nil
+		case <-stream.Context().Done():
+			return stream.Context().Err()
+		}
+	}
+}
