@@ -76,7 +76,7 @@ func (k *keepAliveStream) receive() error {
 // begin starts a keep-alive that holds a token of flying. It does not block: a linearizable read lasts as long as a slow apply, and must
 // not delay the keep-alives of other leases.
 func (k *keepAliveStream) begin(id int64) {
-	if k.mayRenew(k.Context(), id) {
+	if k.mayWriteLease(k.Context(), id) {
 		k.renew(id)
 		return
 	}
@@ -93,7 +93,7 @@ func (k *keepAliveStream) authorize() {
 		select {
 		case id := <-k.doubtful:
 			applied := k.node.Status().Applied
-			err := k.recovering(pb.Lease_LeaseKeepAlive_FullMethodName, func() error { return k.permitRenewal(k.Context(), id) })
+			err := k.recovering(pb.Lease_LeaseKeepAlive_FullMethodName, func() error { return k.permitLeaseWrite(k.Context(), id) })
 			if err == nil {
 				k.renew(id)
 			} else {

@@ -40,7 +40,14 @@ func (l *leaseServer) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (
 	return resp.LeaseGrant, nil
 }
 
+// LeaseRevoke keeps a revocation without permission out of the Raft log, where it would defer the keep-alives of that lease until it is
+// applied and refused.
 func (l *leaseServer) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
+	if !l.mayWriteLease(ctx, r.ID) {
+		if err := l.permitLeaseWrite(ctx, r.ID); err != nil {
+			return nil, toStatus(err)
+		}
+	}
 	resp, err := l.propose(ctx, &pb.InternalRaftRequest{LeaseRevoke: r}, &l.metrics.leaseRevoke)
 	if err != nil {
 		return nil, toStatus(err)

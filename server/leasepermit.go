@@ -26,8 +26,8 @@ func (a *api) permitKeys(ctx context.Context, v *apply.View, id int64) error {
 	return nil
 }
 
-// mayRenew reports whether this member's own view permits a keep-alive. If it does not, permitRenewal decides.
-func (a *api) mayRenew(ctx context.Context, id int64) bool {
+// mayWriteLease reports whether this member's own view permits a keep-alive or a revocation. If it does not, permitLeaseWrite decides.
+func (a *api) mayWriteLease(ctx context.Context, id int64) bool {
 	v, c := a.node.View(), callOf(ctx)
 	if v == nil || !v.Auth.Enabled {
 		return true
@@ -41,9 +41,9 @@ func (a *api) mayRenew(ctx context.Context, id int64) bool {
 	return allowed && found
 }
 
-// permitRenewal decides after a linearizable read whether the caller may renew a lease: this member may not have applied the grant or a
-// new permission yet.
-func (a *api) permitRenewal(ctx context.Context, id int64) error {
+// permitLeaseWrite decides after a linearizable read whether the caller may renew or revoke a lease: this member may not have applied
+// the grant or a new permission yet.
+func (a *api) permitLeaseWrite(ctx context.Context, id int64) error {
 	who, err := a.decide(ctx, auth.Needs{})
 	if err != nil || who.User == "" {
 		return err

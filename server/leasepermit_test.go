@@ -51,3 +51,16 @@ func TestRenewalWithUsers(t *testing.T) {
 		t.Errorf("refused after %d linearizable reads", reads)
 	}
 }
+
+func TestForbiddenRevocationIsNotProposed(t *testing.T) {
+	n, e := serveUsers(t)
+	ctx, ann, bob := testContext(t), e.as(t, "ann"), e.as(t, "bob")
+	lease, err := ann.Grant(ctx, 100)
+	noErrors(t, err)
+	noErrors(t, errorOf(ann.Put(ctx, "/ann/x", "v", clientv3.WithLease(lease.ID))))
+	before := n.View().Index
+	if _, err := bob.Revoke(ctx, lease.ID); err != rpctypes.ErrPermissionDenied || n.View().Index != before {
+		t.Errorf("%v, after %d log entries", err, n.View().Index-before)
+	}
+	noErrors(t, errorOf(ann.Revoke(ctx, lease.ID)))
+}
