@@ -2,10 +2,12 @@ package raftnode_test
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/quorumkv/quorumkv/raftnode"
 )
@@ -50,5 +52,71 @@ func TestMuchIsCompactedFaster(t *testing.T) {
 	got, want := raftnode.Paces(few, many, few, more, many, 0, few), []int{5, 100, 100, 200, 200, 5, 5}
 	if !slices.Equal(got, want) {
 		t.Errorf("slices a tick %v, want %v", got, want)
+	}
+}
+
+// compactedCluster returns a single node with rows of the given size that wait for removal.
+func compactedCluster(t *testing.T, rows, size int) (*cluster, *node) {
+	t.Helper()
+	c := newCluster(t, 1, raftnode.Config{})
+	n := c.nodes[0]
+	for range rows + 1 {
+		n.propose("", putRequest("old", strings.Repeat("v", size)))
+	}
+	c.settle()
+	n.propose("", compactRequest(n.view.KV.Revision()))
+	c.settle()
+	if n.stat.CompactionRows != rows || n.stat.CompactionBytes < int64(rows*size) {
+		t.Fatalf("backlog of %d rows and %d bytes, want %d rows of %d bytes each", n.stat.CompactionRows, n.stat.CompactionBytes, rows, size)
+	}
+	return c, n
+}
+
+// No time passes here, as if writes were infinitely fast: the backlog shrinks by more than is written, in rows and in bytes.
+func TestWritesRemoveCompactedRows(t *testing.T) {
+	for _, sizes := range []struct{ old, new int }{{16, 16}, {16, 2_000}, {2_000, 16}} {
+		const writes = 10
+		_, n := compactedCluster(t, 2_000, sizes.old)
+		before, live := n.stat, n.view.KV.LiveBytes()
+		n.fill(writes, sizes.new)
+		rows, bytes := before.CompactionRows-n.stat.CompactionRows, before.CompactionBytes-n.stat.CompactionBytes
+		if written := n.view.KV.LiveBytes() - live; rows < 2*writes || bytes < written || n.stat.CompactionRows == 0 {
+			t.Errorf("values %+v: %d writes of %d bytes removed %d rows of %d bytes", sizes, writes, written, rows, bytes)
+		}
+	}
+}
+
+// Moderate writes do not speed up a large compaction, and a tick removes fewer rows if they are large.
+func TestCompactionPace(t *testing.T) {
+	for _, tc := range []struct{ rows, size, writes, want int }{
+		{3_000, 16, 0, 500},
+		{3_000, 16, 100, 500},
+		{100, 256 << 10, 0, 20},
+	} {
+		c, n := compactedCluster(t, tc.rows, tc.size)
+		c.tick(1, n) // sets the pace
+		before := n.raft.Status().CompactionRows
+		n.fill(tc.writes, 1)
+		c.tick(1, n)
+		if removed := before - n.raft.Status().CompactionRows; removed != tc.want {
+			t.Errorf("%+v: %d rows removed in a tick", tc, removed)
+		}
+	}
+}
+
+// Without a further write, the end of a compaction frees its pages, and nothing refers to the view that has the removed rows.
+func TestIdleNodeReleasesCompactedState(t *testing.T) {
+	c, n := compactedCluster(t, 2_000, 400)
+	old := weak.Make(n.view.KV)
+	c.tick(2, n)
+	inUse := n.stat.FileBytesInUse
+	c.tick(10, n)
+	if n.stat.CompactionRows > 0 || n.stat.CompactionBytes > 0 || n.stat.FileBytesInUse > inUse/4 {
+		t.Errorf("%d rows of %d bytes wait, and %d of %d bytes of the file are still in use",
+			n.stat.CompactionRows, n.stat.CompactionBytes, n.stat.FileBytesInUse, inUse)
+	}
+	runtime.GC()
+	if old.Value() != nil {
+		t.Error("the view from before the compaction is still in memory")
 	}
 }

@@ -49,6 +49,7 @@ type Options struct {
 	LieEvery           time.Duration // mean time between writes that are lost, or performed elsewhere; 0: none
 	Overload           bool          // more writes come at once than nodes may hold, at the end
 	MaxPendingBytes    int           // bound of the bytes of waiting writes on a node; 0: the default
+	Memory             int64         // that a node may use; 0: unlimited
 	BlackoutEvery      time.Duration // mean time between power cuts of all nodes together; 0: none
 	Garble             float64       // share of messages that come damaged or forged
 	Pieces             int           // in which a snapshot travels
