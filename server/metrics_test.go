@@ -124,6 +124,7 @@ func TestMetrics(t *testing.T) {
 	}
 	n.change(func(s *raftnode.Status) {
 		s.Leader, s.Role, s.Pending, s.LeaderChanges, s.ProposalsFailed = 0, raft.StateFollower, 3, 4, 5
+		s.CompactionRows, s.CompactionBytes = 6, 700
 	})
 	got := scrapeMetrics(t, e)
 	for name, want := range map[string]string{
@@ -138,6 +139,8 @@ func TestMetrics(t *testing.T) {
 		`etcd_server_leader_changes_seen_total`:                                 "4",
 		`etcd_server_proposals_failed_total`:                                    "5",
 		`etcd_debugging_mvcc_keys_total`:                                        "2",
+		`quorumkv_compaction_backlog_revisions`:                                 "6",
+		`quorumkv_compaction_backlog_bytes`:                                     "700",
 		`quorumkv_live_bytes`:                                                   strconv.FormatInt(n.View().KV.LiveBytes(), 10),
 		`etcd_debugging_mvcc_current_revision`:                                  "3",
 		`etcd_server_request_duration_seconds_count{success="true",type="Put"}`: "2",
