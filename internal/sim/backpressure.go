@@ -107,7 +107,7 @@ func (f *backpressure) sustainedTrial(w *world) {
 // slowFollowerTrial stalls the apply lane of a follower. The follower must stop accepting entries, the others must go on, and the follower
 // must catch up afterwards.
 func (f *backpressure) slowFollowerTrial(w *world) {
-	const writes, valueBytes = 12, scarceMemory / 32 // half of them exceed the limit several times
+	const writes, valueBytes = 12, scarceMemory / 32 // two of them exceed the limit
 	leader := w.leaderNode()
 	slow := w.another(leader)
 	w.count.Faults[slowFollowersTrials]++
@@ -119,8 +119,8 @@ func (f *backpressure) slowFollowerTrial(w *world) {
 		w.load.send(leader, op, func() {})
 		f.await(w, op)
 	}
-	// All but the last two writes have had time to arrive. The follower may have been sent several in one message, but never all.
-	if w.failure == "" && slow.stat.Commit+2 >= leader.stat.Commit && slow.stat.Commit >= slow.stat.Applied+writes-2 {
+	// Without a limit, all but the last two writes would be in its log by now.
+	if w.failure == "" && slow.stat.Last+2 >= leader.stat.Applied {
 		w.violation("node %d applies nothing after index %d, and still accepted entries up to %d", slow.id, slow.stat.Applied, slow.stat.Last)
 	}
 	delete(slow.stalled, "apply")
