@@ -57,5 +57,6 @@ func newFaults() []fault {
 		&falseAlarms{},
 		&newVoters{},
 		&slowApplies{},
+		&backpressure{},
 	}
 }
