@@ -258,9 +258,9 @@ func (s *watchStream) sendOne(b *encodedBatch, r *encodedResponse, header *pb.Re
 		end := to
 		if r.fragment {
 			limit := s.limits.RequestBytes + messageOverheadBytes - framer.overhead(r.id)
-			end = from + fragmentBytes(b.events.ReadOnlyData()[from:to], limit)
+			end = fragmentEnd(&b.events, from, to, limit)
 		}
-		if err := s.sendMsg(framer.response(r.id, b.events.Slice(from, end), end < to)); err != nil {
+		if err := s.sendMsg(framer.response(r.id, &b.events, from, end, end < to)); err != nil {
 			return err
 		}
 		from = end

@@ -201,23 +201,27 @@ func TestWatchUnread(t *testing.T) {
 
 func TestFragments(t *testing.T) {
 	h := &pb.ResponseHeader{Revision: 5}
-	var encoded []byte
+	var encoded eventBuffer
 	const events = 20
-	for i := range events {
-		kv := &mvccpb.KeyValue{Key: fmt.Append(nil, i), Value: make([]byte, 90+i%3)}
-		encoded = appendEvent(encoded, &watch.Event{Event: mvcc.Event{KV: kv}})
+	for i := range events { // several chunks
+		encoded.writeEvent(&watch.Event{Event: mvcc.Event{KV: &mvccpb.KeyValue{Key: fmt.Append(nil, i), Value: make([]byte, 9000+i%3)}}})
 	}
+	encoded.finish()
 	framer := newResponseFramer(h, 1)
-	whole := framer.overhead(3) + len(encoded)
-	for limit := 1; limit <= whole+1; limit++ {
+	whole := framer.overhead(3) + encoded.len
+	limits := []int{1, 50_000, whole, whole + 1}
+	for i := range 100 { // around the size of two events
+		limits = append(limits, 18_000+i)
+	}
+	for _, limit := range limits {
 		got, pieces := 0, 0
-		for rest := encoded; len(rest) > 0; pieces++ {
-			n := fragmentBytes(rest, limit-framer.overhead(3))
+		for from := 0; from < encoded.len; pieces++ {
+			end := fragmentEnd(&encoded, from, encoded.len, limit-framer.overhead(3))
 			var p pb.WatchResponse
-			if err := proto.Unmarshal(mem.BufferSlice(framer.response(3, mem.SliceBuffer(rest[:n]), n < len(rest))).Materialize(), &p); err != nil {
+			if err := proto.Unmarshal(mem.BufferSlice(framer.response(3, &encoded, from, end, end < encoded.len)).Materialize(), &p); err != nil {
 				t.Fatal(err)
 			}
-			if rest = rest[n:]; p.Fragment != (len(rest) > 0) || p.WatchId != 3 || p.Header.Revision != 5 {
+			if from = end; p.Fragment != (end < encoded.len) || p.WatchId != 3 || p.Header.Revision != 5 {
 				t.Errorf("limit %d: piece %v", limit, &p)
 			}
 			if len(p.Events) > 1 && proto.Size(&p) >= limit {
@@ -255,12 +259,13 @@ func TestEncodedResponse(t *testing.T) {
 				if e.Delete {
 					m.Events[i].Type = mvccpb.DELETE
 				}
+				events := &eventBuffer{chunks: mem.BufferSlice{mem.SliceBuffer(encoded)}}
 				for _, m.Fragment = range []bool{false, true} {
 					want, err := proto.Marshal(m)
 					if err != nil {
 						t.Fatal(err)
 					}
-					if got := mem.BufferSlice(framer.response(id, mem.SliceBuffer(encoded), m.Fragment)).Materialize(); !bytes.Equal(got, want) {
+					if got := mem.BufferSlice(framer.response(id, events, 0, len(encoded), m.Fragment)).Materialize(); !bytes.Equal(got, want) {
 						t.Errorf("watch %d, header %v, %d events:\ngot  %x\nwant %x", id, h, len(m.Events), got, want)
 					}
 				}

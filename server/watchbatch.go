@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/grpc/mem"
-
-	"github.com/quorumkv/quorumkv/internal/buffers"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/admission"
 	"github.com/quorumkv/quorumkv/storage/backend"
@@ -79,7 +76,7 @@ func (r *batchReader) fill(ctx context.Context, b *encodedBatch, work *watch.Wor
 // addLarge adds a revision that needs a reservation of its own. If the memory does not become available soon, the revision is left
 // for a later batch, so that the stream does not hold an old view while it waits.
 func (r *batchReader) addLarge(ctx context.Context, b *encodedBatch, large *watch.Large) error {
-	if need := buffers.Size(large.Bytes); r.reserved.bytes < need {
+	if need := chunked(large.Bytes); r.reserved.bytes < need {
 		r.turn.release()
 		var tooLarge *tooLargeError
 		switch err := r.reserve(ctx, need); {
@@ -182,11 +179,11 @@ func (r *reservation) release() {
 	*r = reservation{}
 }
 
-// encodedBatch is the responses to one work, with their events encoded in one buffer.
+// encodedBatch is the responses to one work.
 type encodedBatch struct {
 	revision  int64
 	responses []encodedResponse
-	events    mem.Buffer // nil if no response has any
+	events    eventBuffer
 	relayed   reservation
 }
 
@@ -225,55 +222,47 @@ func (b *encodedBatch) add(responses []watch.Response, reserved *reservation) {
 	if len(distinct) == 0 {
 		return
 	}
-	b.encode(reserved, last.to, func(encoded []byte) []byte {
-		for _, events := range distinct {
-			for i := range events {
-				encoded = appendEvent(encoded, &events[i])
-			}
+	b.allocate(reserved, last.to)
+	defer b.events.finish()
+	for _, events := range distinct {
+		for i := range events {
+			b.events.writeEvent(&events[i])
 		}
-		return encoded
-	})
+	}
 }
 
 // addLarge encodes a large revision straight from the store. The batch must have no other events.
-func (b *encodedBatch) addLarge(large *watch.Large, reserved *reservation) (err error) {
-	var responses []watch.Response
+func (b *encodedBatch) addLarge(large *watch.Large, reserved *reservation) error {
+	b.allocate(reserved, large.Bytes)
+	defer b.events.finish()
 	count := 0
-	b.encode(reserved, large.Bytes, func(encoded []byte) []byte {
-		responses, err = large.Read(func(e *watch.Event) {
-			encoded = appendEvent(encoded, e)
-			count++
-		})
-		return encoded
+	responses, err := large.Read(func(e *watch.Event) {
+		b.events.writeEvent(e)
+		count++
 	})
 	for _, r := range responses {
-		b.responses = append(b.responses, encodedResponse{id: r.ID, fragment: r.Fragment, events: encodedEvents{count: count, to: b.events.Len()}})
+		b.responses = append(b.responses, encodedResponse{id: r.ID, fragment: r.Fragment, events: encodedEvents{count: count, to: b.events.len}})
 	}
 	return err
 }
 
-// encode sets the batch's events to what f appends to an empty slice of the given capacity. A buffer above freeBytes takes over
-// the reservation, which then ends when gRPC has sent the buffer. A relayed reservation ends when the batch is freed.
-func (b *encodedBatch) encode(reserved *reservation, capacity int, f func([]byte) []byte) {
-	var r reservation
-	if capacity > freeBytes {
-		r, *reserved = *reserved, reservation{}
-	}
-	if capacity <= freeBytes || r.relayed {
-		b.events, b.relayed = mem.SliceBuffer(f(make([]byte, 0, capacity))), r
+// allocate prepares for events of at most so many bytes. More than freeBytes take over the reservation, which then ends as gRPC
+// sends them. A relayed reservation ends when the batch is freed.
+func (b *encodedBatch) allocate(reserved *reservation, bytes int) {
+	switch {
+	case bytes <= freeBytes:
+		b.events.open = new(make([]byte, 0, bytes))
 		return
+	case reserved.relayed:
+		b.relayed = *reserved
+	default:
+		b.events.portion = reserved.portion
 	}
-	data := r.portion.Get(capacity)
-	r.portion.keep(int64(cap(*data)))
-	*data = f((*data)[:0])
-	b.events = r.portion.buffer(data)
+	*reserved = reservation{}
 }
 
-// free drops the batch's reference to its events. gRPC holds its own until it has sent them.
+// free drops the batch's references to its events. gRPC holds its own until it has sent them.
 func (b *encodedBatch) free() {
 	b.relayed.release()
-	if b.events != nil {
-		b.events.Free()
-		b.events = nil
-	}
+	b.events.free()
 }

@@ -112,6 +112,27 @@ func TestWatchCanceledIfTooLarge(t *testing.T) {
 	expectDeletion(t, stream, 0)
 }
 
+// TestLargeRevisionInFragments: watchers that share a large revision each get all of it, in fragments only if they allow them.
+func TestLargeRevisionInFragments(t *testing.T) {
+	e := serveLargeDeletion(t, 8<<20)
+	stream, fragmented := watcherOf(t, e), watchDeletion(true)
+	fragmented.GetCreateRequest().Fragment = true
+	request(t, stream, fragmented, watchDeletion(true))
+	var events, responses [2]int
+	for events != [2]int{deletedKeys, deletedKeys} {
+		if m := nextResponse(t, stream); !m.Created {
+			responses[m.WatchId]++
+			if events[m.WatchId] += len(m.Events); m.Fragment != (events[m.WatchId] < deletedKeys) {
+				t.Fatalf("watch %d: fragment %t after %d events", m.WatchId, m.Fragment, events[m.WatchId])
+			}
+		}
+	}
+	if responses != [2]int{2, 1} {
+		t.Errorf("responses with and without fragments: %v", responses)
+	}
+	reserveAll(t, e)
+}
+
 // TestRelayedWatchHoldsMemory: the copies that the gateway makes of a response are reserved until it asks for the next one.
 func TestRelayedWatchHoldsMemory(t *testing.T) {
 	e := serveLargeDeletion(t, 32<<20)

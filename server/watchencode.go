@@ -55,13 +55,13 @@ func newResponseFramer(h *pb.ResponseHeader, responses int) *responseFramer {
 	}
 }
 
-// response returns a WatchResponse with encoded events. fragment says that more of the same response follows.
-func (c *responseFramer) response(id int64, events mem.Buffer, fragment bool) encodedMessage {
-	from := len(c.fields)
+// response returns a WatchResponse with the events in [from, to). fragment says that more of the same response follows.
+func (c *responseFramer) response(id int64, events *eventBuffer, from, to int, fragment bool) encodedMessage {
+	start := len(c.fields)
 	c.fields = appendVarint(c.fields, fieldWatchID, uint64(id))
 	c.fields = appendVarint(c.fields, fieldFragment, protowire.EncodeBool(fragment))
 	first := len(c.buffers)
-	c.buffers = append(c.buffers, c.header, mem.SliceBuffer(slices.Clip(c.fields[from:])), events)
+	c.buffers = events.appendRange(append(c.buffers, c.header, mem.SliceBuffer(slices.Clip(c.fields[start:]))), from, to)
 	return slices.Clip(c.buffers[first:])
 }
 
@@ -106,9 +106,13 @@ func encodeHeader(h *pb.ResponseHeader) []byte {
 // eventsSize is the size of events as appendEvent encodes them.
 func eventsSize(events []watch.Event) (size int) {
 	for i := range events {
-		size += protowire.SizeTag(fieldEvents) + protowire.SizeBytes(eventSize(&events[i]))
+		size += eventFieldSize(&events[i])
 	}
 	return size
+}
+
+func eventFieldSize(e *watch.Event) int {
+	return protowire.SizeTag(fieldEvents) + protowire.SizeBytes(eventSize(e))
 }
 
 // appendEvent appends an event as a field of a WatchResponse.
