@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // cgroupVersion has the names that differ between cgroup v1 and v2.
@@ -23,6 +25,9 @@ var (
 	cgroupV1 = &cgroupVersion{"/sys/fs/cgroup/memory", "memory.limit_in_bytes", "memory.swappiness", "memory.oom_control", "rss"}
 	cgroupV2 = &cgroupVersion{"/sys/fs/cgroup", "memory.max", "memory.swap.max", "memory.events", "anon"}
 )
+
+// memberPattern begins the name of a node's cgroup, with the ID of the test process.
+const memberPattern = "quorumkv-member-%d-"
 
 // Cgroups creates memory cgroups as children of the test's own cgroup.
 type Cgroups struct {
@@ -57,6 +62,7 @@ func OwnCgroups(t T) (*Cgroups, error) {
 			return nil, fmt.Errorf("enable the memory controller below %s, which must be delegated to the test process alone: %w", c.parent, err)
 		}
 	}
+	c.removeAbandoned()
 	probe, err := c.create(1 << 30)
 	if err != nil {
 		return nil, err
@@ -109,9 +115,20 @@ func (c *Cgroups) enableController(t T) error {
 	return nil
 }
 
+// removeAbandoned removes the cgroups of tests that were killed.
+func (c *Cgroups) removeAbandoned() {
+	entries, _ := os.ReadDir(c.parent) // create reports an unusable parent
+	for _, e := range entries {
+		var pid int
+		if _, err := fmt.Sscanf(e.Name(), memberPattern, &pid); err == nil && unix.Kill(pid, 0) == unix.ESRCH {
+			os.Remove(filepath.Join(c.parent, e.Name()))
+		}
+	}
+}
+
 // create makes a cgroup with a memory limit and without swap.
 func (c *Cgroups) create(limit int64) (*Cgroup, error) {
-	dir, err := os.MkdirTemp(c.parent, "quorumkv-member-")
+	dir, err := os.MkdirTemp(c.parent, fmt.Sprintf(memberPattern, os.Getpid()))
 	if err != nil {
 		return nil, err
 	}

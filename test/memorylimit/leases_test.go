@@ -38,8 +38,10 @@ func renew(ctx context.Context, c client, id int64) {
 }
 
 func revokeDataLease(s *session) {
-	_, err := s.LeaseRevoke(s.ctx, &pb.LeaseRevokeRequest{ID: dataLease})
-	s.outcome.record(err)
+	s.writes(func(record func(error)) {
+		_, err := s.LeaseRevoke(s.ctx, &pb.LeaseRevokeRequest{ID: dataLease})
+		record(err)
+	})
 }
 
 func listLeaseKeys(clients int) func(*session) {

@@ -49,7 +49,7 @@ func (tc testCase) run(t *testing.T, cgroups *cluster.Cgroups, cache *dataCache)
 	var outcome outcomes
 	defer func() { t.Logf("%v; %v", &outcome, memory) }()
 
-	memory.begin("fill")
+	memory.begin("setup")
 	cached := cache.take(t, tc.data, c)
 	c.StartAll()
 	if !cached {

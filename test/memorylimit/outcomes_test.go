@@ -3,6 +3,7 @@ package memorylimit
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 
@@ -30,6 +31,11 @@ type outcomes struct {
 // isRefusal reports whether the server rejected a request at a limit. A timeout or a lost connection is no refusal.
 func isRefusal(err error) bool {
 	return status.Code(err) == codes.ResourceExhausted || errors.Is(err, rpctypes.ErrGRPCRequestTooLarge)
+}
+
+// isServerTimeout reports whether the server's request timeout has passed, for whichever reason.
+func isServerTimeout(err error) bool {
+	return strings.HasPrefix(status.Convert(err).Message(), rpctypes.ErrTimeout.Error())
 }
 
 func (o *outcomes) record(err error) {

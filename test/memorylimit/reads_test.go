@@ -1,6 +1,7 @@
 package memorylimit
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -55,19 +56,17 @@ func valuesOf(keys int) *pb.Compare {
 	}
 }
 
-// transactions sends the same transaction from each client. Its compares must hold.
-func transactions(clients int, txn *pb.TxnRequest) func(*session) {
-	return func(s *session) {
-		s.each(clients, func(c client) error {
-			r, err := c.Txn(s.ctx, txn)
-			if err == nil && !r.Succeeded {
-				return errors.New("a compare that holds for every key failed")
-			}
-			return err
-		})
+// commit sends a transaction whose compares must hold.
+func (c client) commit(ctx context.Context, txn *pb.TxnRequest) error {
+	r, err := c.Txn(ctx, txn)
+	if err == nil && !r.Succeeded {
+		return errors.New("a compare that holds for every key failed")
 	}
+	return err
 }
 
 func compareInRead(clients int, compare *pb.Compare) func(*session) {
-	return transactions(clients, &pb.TxnRequest{Compare: []*pb.Compare{compare}})
+	return func(s *session) {
+		s.each(clients, func(c client) error { return c.commit(s.ctx, &pb.TxnRequest{Compare: []*pb.Compare{compare}}) })
+	}
 }

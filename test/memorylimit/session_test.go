@@ -5,10 +5,12 @@ import (
 	"iter"
 	"math"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
@@ -70,12 +72,46 @@ func (s *session) each(n int, request func(c client) error) {
 	s.start(n, func(_ int, c client) { s.outcome.record(request(c)) })()
 }
 
-// revision returns the current revision of the store.
+// revision returns the revision of the store once all committed writes are applied, however long that takes.
 func (s *session) revision() int64 {
 	s.t.Helper()
-	r, err := s.Range(s.ctx, &pb.RangeRequest{Key: []byte("any")})
-	s.must(err)
-	return r.Header.Revision
+	for {
+		r, err := s.Range(s.ctx, &pb.RangeRequest{Key: []byte("any")})
+		if !isServerTimeout(err) {
+			s.must(err)
+			return r.Header.Revision
+		}
+	}
+}
+
+// writes records the outcomes of writes that each create one revision. On a busy machine a heavy write can outlast the server's
+// request timeout. Such writes count as results if the revision shows that all of them were applied.
+func (s *session) writes(send func(record func(error))) {
+	s.t.Helper()
+	before := s.revision()
+	var succeeded, timedOut atomic.Int64
+	send(func(err error) {
+		if isServerTimeout(err) {
+			timedOut.Add(1)
+			return
+		}
+		if err == nil {
+			succeeded.Add(1)
+		}
+		s.outcome.record(err)
+	})
+	if timedOut.Load() == 0 {
+		return
+	}
+	late := s.revision() - before - succeeded.Load()
+	s.t.Logf("%d writes timed out, and %d of them were applied", timedOut.Load(), late)
+	for i := range timedOut.Load() {
+		if i < late {
+			s.outcome.record(nil)
+		} else {
+			s.outcome.record(rpctypes.ErrGRPCTimeout)
+		}
+	}
 }
 
 // ticks yields at an interval until ctx ends.

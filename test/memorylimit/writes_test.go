@@ -12,12 +12,13 @@ import (
 var smallPut = &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte("other")}}}
 
 func compareInWrite(times int, compare *pb.Compare) func(*session) {
-	return transactions(1, &pb.TxnRequest{Compare: slices.Repeat([]*pb.Compare{compare}, times), Success: []*pb.RequestOp{smallPut}})
+	txn := &pb.TxnRequest{Compare: slices.Repeat([]*pb.Compare{compare}, times), Success: []*pb.RequestOp{smallPut}}
+	return repeat(1, 1, func(int) *pb.TxnRequest { return txn })
 }
 
 func listInWrite(keys int) func(*session) {
 	read := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: key(0), RangeEnd: key(keys)}}}
-	return transactions(1, &pb.TxnRequest{Success: []*pb.RequestOp{smallPut, read}})
+	return repeat(1, 1, func(int) *pb.TxnRequest { return &pb.TxnRequest{Success: []*pb.RequestOp{smallPut, read}} })
 }
 
 // deleteRange deletes the keys from key(from) up to key(to), exclusive, all of which must exist.
@@ -30,22 +31,23 @@ func (s *session) deleteRange(from, to int, prevKV bool) error {
 }
 
 func deleteKeys(keys int) func(*session) {
-	return func(s *session) { s.outcome.record(s.deleteRange(0, keys, false)) }
+	return func(s *session) { s.writes(func(record func(error)) { record(s.deleteRange(0, keys, false)) }) }
 }
 
 func deleteWithPrevKV(keys int) func(*session) {
-	return func(s *session) { s.outcome.record(s.deleteRange(0, keys, true)) }
+	return func(s *session) { s.writes(func(record func(error)) { record(s.deleteRange(0, keys, true)) }) }
 }
 
 // repeat sends the transaction of each client a number of times, and records the outcomes.
 func repeat(clients, times int, txn func(client int) *pb.TxnRequest) func(*session) {
 	return func(s *session) {
-		s.start(clients, func(i int, c client) {
-			for range times {
-				_, err := c.Txn(s.ctx, txn(i))
-				s.outcome.record(err)
-			}
-		})()
+		s.writes(func(record func(error)) {
+			s.start(clients, func(i int, c client) {
+				for range times {
+					record(c.commit(s.ctx, txn(i)))
+				}
+			})()
+		})
 	}
 }
 
@@ -64,38 +66,45 @@ func churn(rounds, keys int) func(*session) {
 	return func(s *session) {
 		for round := range rounds {
 			s.write(round*keys, (round+1)*keys, &pb.PutRequest{Value: []byte("v")})
-			s.outcome.record(s.deleteRange(round*keys, (round+1)*keys, false))
+			s.writes(func(record func(error)) { record(s.deleteRange(round*keys, (round+1)*keys, false)) })
 			_, err := s.Compact(s.ctx, &pb.CompactionRequest{Revision: s.revision(), Physical: true})
 			s.outcome.record(err)
 		}
 	}
 }
 
-// sustainWrites overwrites the same keys at full speed, until the history has been compacted a number of times, once in 5 s.
+// sustainWrites overwrites the same keys at full speed, until the history has been compacted a number of times.
 func sustainWrites(clients, valueSize, compactions int) func(*session) {
 	return func(s *session) {
-		writing, stop := context.WithCancel(s.ctx)
-		wait := s.start(clients, func(i int, c client) {
-			txn := puts(i*maxTxnOps, (i+1)*maxTxnOps, &pb.PutRequest{Value: make([]byte, valueSize)})
-			for writing.Err() == nil {
-				_, err := c.Txn(s.ctx, txn)
-				if s.outcome.record(err); err != nil {
-					backOff(writing)
+		s.writes(func(record func(error)) {
+			writing, stop := context.WithCancel(s.ctx)
+			wait := s.start(clients, func(i int, c client) {
+				txn := puts(i*maxTxnOps, (i+1)*maxTxnOps, &pb.PutRequest{Value: make([]byte, valueSize)})
+				for writing.Err() == nil {
+					err := c.commit(s.ctx, txn)
+					if record(err); err != nil {
+						backOff(writing)
+					}
 				}
-			}
+			})
+			defer wait()
+			defer stop()
+			s.compactEvery(5*time.Second, compactions)
 		})
-		defer wait()
-		defer stop()
-		done, compacted := 0, int64(0)
-		for range ticks(s.ctx, 5*time.Second) {
-			if revision := s.revision(); revision > compacted {
-				_, err := s.Compact(s.ctx, &pb.CompactionRequest{Revision: revision})
+	}
+}
+
+func (s *session) compactEvery(interval time.Duration, times int) {
+	var compacted int64
+	for range ticks(s.ctx, interval) {
+		if revision := s.revision(); revision > compacted {
+			if _, err := s.Compact(s.ctx, &pb.CompactionRequest{Revision: revision}); !isServerTimeout(err) {
 				s.must(err)
-				compacted = revision
 			}
-			if done++; done == compactions {
-				return
-			}
+			compacted = revision
+		}
+		if times--; times == 0 {
+			return
 		}
 	}
 }
