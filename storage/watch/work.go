@@ -17,10 +17,10 @@ type Reply struct {
 	Revision          int64 // of the store at that time
 }
 
-// Work is what a stream is to do next: send Replies, then the events that Collect finds for those who are Due, then
+// Work is what a stream is to do next: send Replies, then the events that Read finds for those who are Due, then
 // progress. Whoever it was given to owns it until Stream.Done.
 type Work struct {
-	// View is what Collect reads, and lets go of: a client that does not read what was collected must not hold on to a
+	// View is what Read reads, and lets go of: a client that does not read what was collected must not hold on to a
 	// state of the store.
 	View    *mvcc.View
 	Replies []Reply
@@ -40,7 +40,7 @@ type Work struct {
 	stale              bool // the view cannot be read any more
 }
 
-// NeedsFile reports whether Collect will read from the file to find the events: not all are in memory.
+// NeedsFile reports whether Read will read from the file to find the events: not all are in memory.
 func (w *Work) NeedsFile() bool {
 	for i := range w.Due {
 		if !w.View.Recent(w.Due[i].Next) {
@@ -63,9 +63,9 @@ func (w *Work) Specs() []Spec {
 type Due struct {
 	ID   int64
 	Spec Spec
-	// Next is the first revision it was not given yet. Collect moves it.
+	// Next is the first revision it was not given yet. Read moves it.
 	Next int64
-	// Compacted is set, at last by Collect, when the watcher's next revision is out of reach: that ends it. One that was
+	// Compacted is set, at last by Read, when the watcher's next revision is out of reach: that ends it. One that was
 	// created in time may get compacted revisions as long as they are in memory.
 	Compacted int64
 	// oldest is the lowest revision whose state the watcher may see.
@@ -87,7 +87,7 @@ type Response struct {
 	Fragment  bool // allowed
 	Events    []Event
 	Compacted int64
-	// Revision is the store's, the same in all that one Collect returns; in a notice everything up to it has been given.
+	// Revision is the store's, the same in all that one Read returns; in a notice everything up to it has been given.
 	Revision int64
 }
 

@@ -21,8 +21,11 @@ const wantedEnv = "QUORUMKV_ETCD_TESTS"
 // patience is for each of etcd's test programs.
 const patience = 20 * time.Minute
 
-// programs are etcd's packages of tests that start processes, and their tests of members and of users.
-var programs = []struct{ pkg, tests string }{
+// selection is a package of etcd's tests that start processes, and a pattern for -test.run.
+type selection struct{ pkg, tests string }
+
+// memberTests are etcd's tests of members and of users.
+var memberTests = []selection{
 	{"common", `^Test(Member(List|Add|Remove)|Auth[A-Z].*|User.*|Role.*)$`},
 	{"e2e", `^(TestCtlV3Auth.*|TestCtlV3.*Member.*|TestRemoveNonExistingMember|TestMemberReplace.*|TestReproduce20340|TestRuntimeReconfig.*|` +
 		`TestCurlV3ClusterOperations)$`},
@@ -49,7 +52,15 @@ var differs = map[string]string{
 }
 
 // TestMembers runs them, and lists each with its outcome.
-func TestMembers(t *testing.T) {
+func TestMembers(t *testing.T) { run(t, memberTests, differs) }
+
+// TestWatchDelay runs etcd's test of progress notifications beside heavy reads. That test measures time, so it needs a quiet machine.
+func TestWatchDelay(t *testing.T) {
+	run(t, []selection{{"e2e", `^TestWatchDelayForPeriodicProgressNotification$`}}, nil)
+}
+
+// run runs some of etcd's tests. All must pass except those in differs, which must fail.
+func run(t *testing.T, programs []selection, differs map[string]string) {
 	if os.Getenv(wantedEnv) == "" {
 		t.Skipf("%s is not set: make etcd-tests sets it", wantedEnv)
 	}
