@@ -7,121 +7,91 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
 
-// An answer that is not encoded as it is read is in memory twice when it is sent: as a message, and as its bytes. Room for both is
-// asked for before anything is read, or written. The index tells how much that is.
+// A response that is not encoded as it is read is in memory twice when it is sent: as a message, and as its bytes.
 const answerCopies = 2
 
-// withRoom makes a call whose answer may be large, and returns the answer as it goes to the client. bytes tells what its pairs take.
-func (a *api) withRoom(ctx context.Context, bytes func(*apply.View) int64, call func() (proto.Message, error)) (any, error) {
-	p, err := a.roomFor(ctx, bytes)
-	if err != nil {
-		return nil, toStatus(err)
+// responseMemory is the reservation for a response that is built as a message. It is taken before anything is read or written, and ends with
+// seal or release. A nil pointer counts nothing.
+type responseMemory struct {
+	memory  *memory
+	portion *portion // nil while the response is small
+	bytes   int64
+}
+
+// cover makes the reservation at least that large. It releases what it holds before it waits for more.
+func (r *responseMemory) cover(ctx context.Context, bytes int64) (err error) {
+	if r == nil || bytes <= max(r.bytes, answerCopies*freeBytes) {
+		return nil
 	}
-	resp, err := call()
+	r.release()
+	if r.portion, err = r.memory.ask(ctx, bytes); err == nil {
+		r.bytes = bytes
+	}
+	return err
+}
+
+// coverRead covers the response to a range or a transaction on a view.
+func (r *responseMemory) coverRead(ctx context.Context, v *mvcc.View, request any) (err error) {
+	var size mvcc.Size
+	switch request := request.(type) {
+	case *pb.RangeRequest:
+		size, err = apply.RangeSize(v, request)
+	case *pb.TxnRequest:
+		size, err = apply.TxnSize(v, request)
+	}
 	if err != nil {
-		p.drop()
+		return err
+	}
+	return r.cover(ctx, responseBytes(size))
+}
+
+// responseBytes is the memory for building a result and then encoding it. Each pair has a tag and a length in front of it.
+func responseBytes(s mvcc.Size) int64 {
+	const framingBytes = 5
+	return s.Memory + s.Encoded + framingBytes*int64(s.Pairs)
+}
+
+func (r *responseMemory) release() {
+	if r.portion != nil {
+		r.portion.close()
+	}
+	r.portion, r.bytes = nil, 0
+}
+
+// seal ends the reservation, and returns what gRPC is to send. A large response is encoded, and holds only the memory of its bytes
+// until the client has read them.
+func (r *responseMemory) seal(resp proto.Message, err error) (any, error) {
+	defer r.release()
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	return p.seal(resp)
-}
-
-// roomFor returns the room for an answer, or nil if it is small.
-func (a *api) roomFor(ctx context.Context, bytes func(*apply.View) int64) (*portion, error) {
-	if v := a.node.View(); v != nil {
-		if size := bytes(v); size > freeBytes {
-			return a.answers.ask(ctx, answerCopies*size)
-		}
-	}
-	return nil, nil
-}
-
-// drop gives back the room of an answer that there will not be. p may be nil, for one that would have been small.
-func (p *portion) drop() {
-	if p != nil {
-		p.close()
-	}
-}
-
-// seal encodes an answer, which then holds no more than its bytes. It returns what gRPC is to send. p may be nil, as for drop.
-func (p *portion) seal(resp proto.Message) (any, error) {
-	if p == nil {
+	case r.portion == nil:
 		return resp, nil
 	}
-	b := make([]byte, 0, proto.Size(resp))
-	if cap(b) <= freeBytes {
-		p.close()
+	size := proto.Size(resp)
+	if size <= freeBytes {
 		return resp, nil
 	}
-	b, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(b, resp)
+	b, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(make([]byte, 0, size), resp)
 	if err != nil {
-		p.close()
 		return nil, err
 	}
-	p.keep(int64(len(b)))
+	p := r.portion
+	r.portion = nil
+	p.keep(int64(size))
 	return encodedMessage{p.buffer(&b)}, nil
 }
 
-// mayBeLarge tells whether an answer may have more than one pair.
-func mayBeLarge(ops []*pb.RequestOp) bool {
-	keys := 0
-	for _, op := range ops {
-		switch o := op.GetRequest().(type) {
-		case *pb.RequestOp_RequestRange:
-			if r := o.RequestRange; len(r.GetRangeEnd()) > 0 && !r.GetCountOnly() {
-				return true
-			}
-			keys++
-		case *pb.RequestOp_RequestPut:
-			if o.RequestPut.GetPrevKv() {
-				keys++
-			}
-		case *pb.RequestOp_RequestDeleteRange:
-			if r := o.RequestDeleteRange; r.GetPrevKv() {
-				if len(r.GetRangeEnd()) > 0 {
-					return true
-				}
-				keys++
-			}
-		case *pb.RequestOp_RequestTxn:
-			if t := o.RequestTxn; mayBeLarge(t.GetSuccess()) || mayBeLarge(t.GetFailure()) {
-				return true
-			}
-			keys++
+// withRoom makes a call whose response may be large, and returns what gRPC is to send. bytes estimates its encoded size.
+func (a *api) withRoom(ctx context.Context, bytes func(*apply.View) int64, call func() (proto.Message, error)) (any, error) {
+	r := responseMemory{memory: a.answers}
+	if v := a.node.View(); v != nil {
+		if err := r.cover(ctx, answerCopies*bytes(v)); err != nil {
+			return nil, toStatus(err)
 		}
 	}
-	return keys > 1
-}
-
-// pairBytes adds up the pairs of a range. What cannot be read is an error that the operation itself will meet.
-func pairBytes(v *apply.View, r *pb.RangeRequest) (bytes int64) {
-	_ = apply.RangeSizes(v.KV, r, func(size int) { bytes += int64(size) })
-	return bytes
-}
-
-// answerBytes adds up the pairs that operations answer with.
-func answerBytes(v *apply.View, ops []*pb.RequestOp) (bytes int64) {
-	for _, op := range ops {
-		switch o := op.GetRequest().(type) {
-		case *pb.RequestOp_RequestRange:
-			bytes += pairBytes(v, o.RequestRange)
-		case *pb.RequestOp_RequestPut:
-			if r := o.RequestPut; r.GetPrevKv() {
-				bytes += pairBytes(v, &pb.RangeRequest{Key: r.GetKey()})
-			}
-		case *pb.RequestOp_RequestDeleteRange:
-			if r := o.RequestDeleteRange; r.GetPrevKv() {
-				bytes += pairBytes(v, &pb.RangeRequest{Key: r.GetKey(), RangeEnd: r.GetRangeEnd()})
-			}
-		case *pb.RequestOp_RequestTxn:
-			bytes += txnBytes(v, o.RequestTxn)
-		}
-	}
-	return bytes
-}
-
-// txnBytes is for the branch that answers with more: which one is taken is not known yet.
-func txnBytes(v *apply.View, r *pb.TxnRequest) int64 {
-	return max(answerBytes(v, r.GetSuccess()), answerBytes(v, r.GetFailure()))
+	return r.seal(call())
 }

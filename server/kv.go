@@ -9,17 +9,34 @@ import (
 )
 
 // kvServer is etcdserverpb.KV: it checks the form of a request, sends writes through the log and reads to a view, and
-// completes the answer's header. It holds no state, and starts nothing that outlives a call.
+// completes the answer's header. It holds no state, and starts nothing that outlives a call. gRPC calls it through
+// kvService, which gives each response a memory reservation.
 type kvServer struct {
 	*api
 	pb.UnsafeKVServer // a method missing here is a compile error
 }
 
 func (k *kvServer) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
+	return k.put(ctx, r, nil)
+}
+
+func (k *kvServer) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
+	return k.deleteRange(ctx, r, nil)
+}
+
+func (k *kvServer) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+	return k.txn(ctx, r, nil)
+}
+
+func (k *kvServer) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+	return k.readRange(ctx, r, nil)
+}
+
+func (k *kvServer) put(ctx context.Context, r *pb.PutRequest, mem *responseMemory) (*pb.PutResponse, error) {
 	if err := checkPut(r); err != nil {
 		return nil, err
 	}
-	resp, err := k.propose(ctx, &pb.InternalRaftRequest{Put: r}, &k.metrics.put)
+	resp, err := k.write(ctx, &pb.InternalRaftRequest{Put: r}, &k.metrics.put, mem)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -27,11 +44,11 @@ func (k *kvServer) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, 
 	return resp.Put, nil
 }
 
-func (k *kvServer) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
+func (k *kvServer) deleteRange(ctx context.Context, r *pb.DeleteRangeRequest, mem *responseMemory) (*pb.DeleteRangeResponse, error) {
 	if err := checkDelete(r); err != nil {
 		return nil, err
 	}
-	resp, err := k.propose(ctx, &pb.InternalRaftRequest{DeleteRange: r}, &k.metrics.deleteRange)
+	resp, err := k.write(ctx, &pb.InternalRaftRequest{DeleteRange: r}, &k.metrics.deleteRange, mem)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -39,13 +56,13 @@ func (k *kvServer) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*
 	return resp.DeleteRange, nil
 }
 
-// Txn sends a transaction that may write through the log, whatever its compares will say. One that only reads is
+// txn sends a transaction that may write through the log, whatever its compares will say. One that only reads is
 // answered from a view, like a Range.
-func (k *kvServer) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+func (k *kvServer) txn(ctx context.Context, r *pb.TxnRequest, mem *responseMemory) (*pb.TxnResponse, error) {
 	if err := checkTxn(r, k.limits.TxnOps); err != nil {
 		return nil, err
 	}
-	resp, err := k.txn(ctx, r)
+	resp, err := k.runTxn(ctx, r, mem)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -53,24 +70,34 @@ func (k *kvServer) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 	return resp, nil
 }
 
-func (k *kvServer) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+func (k *kvServer) runTxn(ctx context.Context, r *pb.TxnRequest, mem *responseMemory) (*pb.TxnResponse, error) {
 	if !apply.TxnIsReadOnly(r) {
-		resp, err := k.propose(ctx, &pb.InternalRaftRequest{Txn: r}, &k.metrics.txn)
+		resp, err := k.write(ctx, &pb.InternalRaftRequest{Txn: r}, &k.metrics.txn, mem)
 		return resp.Txn, err
 	}
 	resp, err := readView(ctx, k.api, apply.TxnIsSerializable(r), &k.metrics.readOnlyTxn, r,
-		func(_ context.Context, v *apply.View) (*pb.TxnResponse, error) { return apply.Txn(v.KV, r) })
+		func(ctx context.Context, v *apply.View) (*pb.TxnResponse, error) {
+			if err := mem.coverRead(ctx, v.KV, r); err != nil {
+				return nil, err
+			}
+			return apply.Txn(v.KV, r)
+		})
 	k.metrics.ranges.Add(uint64(len(resp.GetResponses())))
 	return resp, err
 }
 
-func (k *kvServer) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+func (k *kvServer) readRange(ctx context.Context, r *pb.RangeRequest, mem *responseMemory) (*pb.RangeResponse, error) {
 	if err := checkRange(r); err != nil {
 		return nil, err
 	}
 	k.metrics.ranges.Add(1)
 	resp, err := readView(ctx, k.api, r.Serializable, &k.metrics.rangeRequest, r,
-		func(_ context.Context, v *apply.View) (*pb.RangeResponse, error) { return apply.Range(v.KV, r) })
+		func(ctx context.Context, v *apply.View) (*pb.RangeResponse, error) {
+			if err := mem.coverRead(ctx, v.KV, r); err != nil {
+				return nil, err
+			}
+			return apply.Range(v.KV, r)
+		})
 	if err != nil {
 		return nil, toStatus(err)
 	}

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"unsafe"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -13,7 +15,8 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// Most ranges want pairs as they are stored. They are read into the buffers that gRPC sends, which go back to the pool piece by
+// Most ranges want pairs in key order, as they are stored or without their values.
+// They are read into the buffers that gRPC sends, which go back to the pool piece by
 // piece: a large answer is in memory once, without a message and a pair's struct for each key, and only what of it is not on the
 // wire yet.
 
@@ -29,6 +32,10 @@ const (
 	firstRangeBuffer = 4 << 10
 	rangeBuffer      = 32 << 10
 )
+
+// decodedPairBytes is the struct into which the JSON gateway decodes a pair. The field names of its JSON take about as much, and
+// insideCopies covers them.
+const decodedPairBytes = int64(unsafe.Sizeof(mvccpb.KeyValue{}))
 
 // rangeEncoder makes a RangeResponse. It is closed with finish or free.
 type rangeEncoder struct {
@@ -123,6 +130,10 @@ func (c *rangeEncoder) free() {
 // ask gets room for all of the answer: for as many buffers as its pairs will take.
 func (c *rangeEncoder) ask() (*portion, error) {
 	left, bytes := 0, int64(0) // left in the last buffer
+	perPair := int64(0)
+	if c.memory.callers.of(c.ctx) != nil {
+		perPair = decodedPairBytes
+	}
 	err := apply.RangeSizes(c.view.KV, c.request, func(size int) {
 		size = protowire.SizeTag(fieldKvs) + protowire.SizeBytes(size)
 		if left < size {
@@ -130,6 +141,7 @@ func (c *rangeEncoder) ask() (*portion, error) {
 			bytes += int64(left)
 		}
 		left -= size
+		bytes += perPair
 	})
 	if err != nil {
 		return nil, err

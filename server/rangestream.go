@@ -15,6 +15,9 @@ import (
 // firstChunkKeys is small so that the first keys arrive early; the size of a key is not known yet.
 const firstChunkKeys = 10
 
+// maxPieceBytes bounds a piece of several keys, unless a single request may be larger.
+const maxPieceBytes = 8 << 20
+
 // RangeStream answers a Range in pieces that, merged, are the answer that Range would have given: all of one revision,
 // with header, more and count in the last one.
 //
@@ -25,6 +28,8 @@ func (k *kvServer) RangeStream(r *pb.RangeRequest, out grpc.ServerStreamingServe
 		return err
 	}
 	s := rangeStream{api: k.api, ctx: withNeeds(out.Context(), apply.NeedsOfRange(r)), local: r.Serializable, rest: proto.CloneOf(r), send: out.SendMsg}
+	s.mem.memory = k.answers
+	defer s.mem.release()
 	return toStatus(k.reportDamage(s.run(r)))
 }
 
@@ -33,12 +38,13 @@ type rangeStream struct {
 	*api
 	ctx  context.Context
 	send func(any) error
+	mem  responseMemory // of the current piece
 
 	local    bool             // the view may be older than what other members have
 	rest     *pb.RangeRequest // what is still to be read
 	revision int64            // the store's when the first piece was read; goes into the header
 	sent     int64            // keys so far
-	limit    int64            // keys at most
+	limit    int64            // keys at most; 0 if the response is one piece
 }
 
 func (s *rangeStream) run(r *pb.RangeRequest) error {
@@ -56,18 +62,13 @@ func (s *rangeStream) run(r *pb.RangeRequest) error {
 	}
 	s.rest.Limit = min(firstChunkKeys, s.limit)
 	for {
-		room, err := s.room()
-		if err != nil {
-			return err
-		}
 		chunk, err := s.read(view)
 		if err != nil {
-			room.drop()
 			return err
 		}
 		s.sent += int64(len(chunk.Kvs))
 		last := !chunk.More || s.sent == s.limit
-		size, err := s.sendChunk(chunk, last, room)
+		size, err := s.sendChunk(chunk, last)
 		if err != nil || last {
 			return err
 		}
@@ -81,9 +82,7 @@ func (s *rangeStream) run(r *pb.RangeRequest) error {
 // read reads the next piece. The first one fixes the revision of all others.
 func (s *rangeStream) read(view *apply.View) (*pb.RangeResponse, error) {
 	for {
-		chunk, err := scheduled(s.ctx, s.api, view, costOf(view.KV, s.rest), func(_ context.Context, v *apply.View) (*pb.RangeResponse, error) {
-			return apply.Range(v.KV, s.rest)
-		})
+		chunk, err := scheduled(s.ctx, s.api, view, costOf(view.KV, s.rest), s.readFrom)
 		if err == nil {
 			if s.revision == 0 {
 				s.revision = chunk.Header.Revision
@@ -99,8 +98,25 @@ func (s *rangeStream) read(view *apply.View) (*pb.RangeResponse, error) {
 	}
 }
 
+// readFrom reserves memory for the next piece and reads it. The number of keys was chosen by the size of the previous piece, so it is
+// reduced if the next values are much larger.
+func (s *rangeStream) readFrom(ctx context.Context, v *apply.View) (*pb.RangeResponse, error) {
+	size, err := apply.RangeSize(v.KV, s.rest)
+	for err == nil && s.limit > 0 && size.Pairs > 1 && size.Encoded > int64(max(maxPieceBytes, s.limits.RequestBytes)) {
+		s.rest.Limit = int64(size.Pairs / 2)
+		size, err = apply.RangeSize(v.KV, s.rest)
+	}
+	if err == nil {
+		err = s.mem.cover(ctx, responseBytes(size))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return apply.Range(v.KV, s.rest)
+}
+
 // sendChunk sends a piece and returns its size.
-func (s *rangeStream) sendChunk(chunk *pb.RangeResponse, last bool, room *portion) (size int, err error) {
+func (s *rangeStream) sendChunk(chunk *pb.RangeResponse, last bool) (size int, err error) {
 	piece := &pb.RangeResponse{Kvs: chunk.Kvs}
 	if last {
 		piece.Header = s.header.identify(&pb.ResponseHeader{Revision: s.revision})
@@ -108,16 +124,11 @@ func (s *rangeStream) sendChunk(chunk *pb.RangeResponse, last bool, room *portio
 		// A piece counts all keys from its first one to the end of the range.
 		piece.Count = s.sent - int64(len(chunk.Kvs)) + chunk.Count
 	}
-	return proto.Size(piece), s.sendWith(room, piece)
+	return proto.Size(piece), s.sendPiece(piece)
 }
 
-// room returns the room for what is read next.
-func (s *rangeStream) room() (*portion, error) {
-	return s.roomFor(s.ctx, func(v *apply.View) int64 { return pairBytes(v, s.rest) })
-}
-
-func (s *rangeStream) sendWith(room *portion, piece *pb.RangeResponse) error {
-	message, err := room.seal(&pb.RangeStreamResponse{RangeResponse: piece})
+func (s *rangeStream) sendPiece(piece *pb.RangeResponse) error {
+	message, err := s.mem.seal(&pb.RangeStreamResponse{RangeResponse: piece}, nil)
 	if err != nil {
 		return err
 	}
@@ -139,15 +150,10 @@ func (s *rangeStream) advance(chunk *pb.RangeResponse, size int) {
 
 // whole sends everything in one piece.
 func (s *rangeStream) whole(view *apply.View) error {
-	room, err := s.room()
-	if err != nil {
-		return err
-	}
 	resp, err := s.read(view)
 	if err != nil {
-		room.drop()
 		return err
 	}
 	resp.Header = s.header.identify(resp.Header)
-	return s.sendWith(room, resp)
+	return s.sendPiece(resp)
 }

@@ -31,6 +31,7 @@ type Machine struct {
 	confChanged  []ConfChanged
 	work         Work
 	kind         Kind
+	reads        responseReads
 
 	// batch is what the flush under way writes. It is empty if no flush is under way.
 	batch backend.Batch
@@ -72,6 +73,8 @@ type Response struct {
 	Alarm       *pb.AlarmResponse
 	// Revision is that of the store after the command.
 	Revision int64
+	// Deferred is nil unless the response lacks reads that exceeded the budget of [Machine.DeferReadsBeyond].
+	Deferred *DeferredReads
 }
 
 // Open loads the state as of the last flush.
@@ -122,6 +125,7 @@ func (m *Machine) ApplyWithin(entries []*raftpb.Entry, self RequestID, limit *Ba
 	if m.err != nil {
 		return Outcome{}, m.err
 	}
+	m.reads.spent = 0
 	var results []Result
 	for _, e := range entries {
 		if limit != nil && m.reached(limit) && m.deletesSeveral(e) {
@@ -190,6 +194,7 @@ func (m *Machine) applyCommand(c *Command, term uint64, self RequestID, results 
 	m.history.command(c.ID)
 	m.kind = KindInternal
 	resp, err := m.execute(c, term, want)
+	resp.Deferred = m.reads.take()
 	code, ok := outcomeOf(err)
 	if !ok {
 		return nil, err

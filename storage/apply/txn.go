@@ -35,7 +35,7 @@ func (m *Machine) txn(req *pb.TxnRequest, want bool) (Response, error) {
 	if err := check(w, m.leases.Set, &b); err != nil {
 		return Response{}, err
 	}
-	resp, err := run(w, w, &b, want)
+	resp, err := run(w, &m.reads, &b, want)
 	if err != nil {
 		return Response{}, fmt.Errorf("run checked transaction: %w", err)
 	}
@@ -58,12 +58,22 @@ func Txn(r mvcc.Reader, req *pb.TxnRequest) (*pb.TxnResponse, error) {
 	if err := check(r, nil, &b); err != nil { // there is no put in it that could ask for a lease
 		return nil, err
 	}
-	resp, err := run(r, nil, &b, true)
-	if err != nil {
-		return nil, err
-	}
+	resp := newTxnResponse(&b)
 	resp.Header.Revision = r.Revision()
+	for i, op := range b.ops {
+		result, err := Range(r, op.GetRequestRange())
+		if err != nil {
+			return nil, err
+		}
+		resp.Responses[i] = &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: result}}
+	}
 	return resp, nil
+}
+
+// newTxnResponse returns a response without the results of the operations. The caller fills the revision of the outermost
+// transaction. Inner ones stay zero, as in etcd.
+func newTxnResponse(b *branch) *pb.TxnResponse {
+	return &pb.TxnResponse{Header: &pb.ResponseHeader{}, Succeeded: b.succeeded, Responses: make([]*pb.ResponseOp, len(b.ops))}
 }
 
 // decide evaluates the compares of req and of the transactions nested in the branch they choose. What is nested in the
@@ -125,17 +135,12 @@ func checkRevision(r mvcc.Reader, revision int64) error {
 	return nil
 }
 
-// run carries out a branch that check has let pass. w is nil in a read-only transaction, else it is r. Without want the
-// ranges are skipped and the response is nil. An error means damage: what was written before it may not be kept.
-func run(r mvcc.Reader, w *mvcc.WriteTxn, b *branch, want bool) (*pb.TxnResponse, error) {
+// run carries out a branch that check has let pass. Without want the ranges are skipped and the response is nil. An error
+// means damage: what was written before it may not be kept.
+func run(w *mvcc.WriteTxn, reads *responseReads, b *branch, want bool) (*pb.TxnResponse, error) {
 	var resp *pb.TxnResponse
 	if want {
-		resp = &pb.TxnResponse{
-			// The caller fills the outermost revision. Inner ones stay zero, as in etcd.
-			Header:    &pb.ResponseHeader{},
-			Succeeded: b.succeeded,
-			Responses: make([]*pb.ResponseOp, len(b.ops)),
-		}
+		resp = newTxnResponse(b)
 	}
 	nested := b.nested
 	for i, op := range b.ops {
@@ -147,13 +152,13 @@ func run(r mvcc.Reader, w *mvcc.WriteTxn, b *branch, want bool) (*pb.TxnResponse
 		var err error
 		switch o := op.GetRequest().(type) {
 		case *pb.RequestOp_RequestRange:
-			err = runRangeOp(r, o.RequestRange, answer)
+			err = runRangeOp(w, reads, o.RequestRange, answer)
 		case *pb.RequestOp_RequestPut:
-			err = runPutOp(w, o.RequestPut, answer)
+			err = runPutOp(w, reads, o.RequestPut, answer)
 		case *pb.RequestOp_RequestDeleteRange:
-			err = runDeleteOp(w, o.RequestDeleteRange, answer)
+			err = runDeleteOp(w, reads, o.RequestDeleteRange, answer)
 		case *pb.RequestOp_RequestTxn:
-			err = runTxnOp(r, w, &nested[0], answer)
+			err = runTxnOp(w, reads, &nested[0], answer)
 			nested = nested[1:]
 		}
 		if err != nil {
@@ -165,39 +170,31 @@ func run(r mvcc.Reader, w *mvcc.WriteTxn, b *branch, want bool) (*pb.TxnResponse
 
 // The operations fill answer, which is nil when nobody wants it.
 
-func runRangeOp(r mvcc.Reader, req *pb.RangeRequest, answer *pb.ResponseOp) error {
+func runRangeOp(w *mvcc.WriteTxn, reads *responseReads, req *pb.RangeRequest, answer *pb.ResponseOp) error {
 	if answer == nil {
 		return nil
 	}
-	resp, err := Range(r, req)
-	answer.Response = &pb.ResponseOp_ResponseRange{ResponseRange: resp}
-	return err
+	return reads.read(w, req, func(resp *pb.RangeResponse) { answer.Response = &pb.ResponseOp_ResponseRange{ResponseRange: resp} })
 }
 
-// runPutOp reads the replaced pair again: the check saw the state before the transaction, and what counts here is what
-// earlier operations left.
-func runPutOp(w *mvcc.WriteTxn, req *pb.PutRequest, answer *pb.ResponseOp) error {
-	previous, err := replaced(w, req, answer != nil)
-	if err != nil {
-		return err
-	}
-	resp := runPut(w, req, previous, answer != nil)
+func runPutOp(w *mvcc.WriteTxn, reads *responseReads, req *pb.PutRequest, answer *pb.ResponseOp) error {
+	resp, err := runPut(w, reads, req, answer != nil)
 	if answer != nil {
 		answer.Response = &pb.ResponseOp_ResponsePut{ResponsePut: resp}
 	}
-	return nil
+	return err
 }
 
-func runDeleteOp(w *mvcc.WriteTxn, req *pb.DeleteRangeRequest, answer *pb.ResponseOp) error {
-	resp, err := runDelete(w, req, answer != nil)
+func runDeleteOp(w *mvcc.WriteTxn, reads *responseReads, req *pb.DeleteRangeRequest, answer *pb.ResponseOp) error {
+	resp, err := runDelete(w, reads, req, answer != nil)
 	if answer != nil {
 		answer.Response = &pb.ResponseOp_ResponseDeleteRange{ResponseDeleteRange: resp}
 	}
 	return err
 }
 
-func runTxnOp(r mvcc.Reader, w *mvcc.WriteTxn, b *branch, answer *pb.ResponseOp) error {
-	resp, err := run(r, w, b, answer != nil)
+func runTxnOp(w *mvcc.WriteTxn, reads *responseReads, b *branch, answer *pb.ResponseOp) error {
+	resp, err := run(w, reads, b, answer != nil)
 	if answer != nil {
 		answer.Response = &pb.ResponseOp_ResponseTxn{ResponseTxn: resp}
 	}

@@ -1,0 +1,74 @@
+package server
+
+import (
+	"context"
+	"errors"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/mvcc"
+)
+
+// responseReadBytes is how much one apply reads for the responses of writes. Their callers read the rest.
+const responseReadBytes = 16 << 20
+
+// write proposes a put, a delete or a transaction, and returns its complete response. It reserves the memory for ranges and previous
+// pairs first, so a write whose response cannot fit is refused before it reaches the Raft log.
+func (a *api) write(ctx context.Context, r *pb.InternalRaftRequest, m *requestMetrics, mem *responseMemory) (apply.Response, error) {
+	var reads any
+	switch {
+	case r.Txn != nil:
+		reads = r.Txn
+	case r.Put.GetPrevKv():
+		reads = &pb.RangeRequest{Key: r.Put.Key}
+	case r.DeleteRange.GetPrevKv():
+		reads = &pb.RangeRequest{Key: r.DeleteRange.Key, RangeEnd: r.DeleteRange.RangeEnd}
+	default:
+		return a.propose(ctx, r, m)
+	}
+	if v := a.node.View(); v != nil {
+		measuring := mvcc.Cost{Keys: costOf(v.KV, reads).Keys}
+		_, err := scheduled(ctx, a, v, measuring, func(ctx context.Context, v *apply.View) (struct{}, error) {
+			return struct{}{}, mem.coverRead(ctx, v.KV, reads)
+		})
+		if err != nil {
+			return apply.Response{}, err
+		}
+	}
+	resp, err := a.propose(ctx, r, m)
+	if err != nil {
+		return apply.Response{}, err
+	}
+	if err := a.reportDamage(completeResponse(ctx, resp, mem)); err != nil {
+		// The code must not be one after which a client repeats the write, or assumes that it had no effect.
+		return apply.Response{}, status.Errorf(codes.Unknown, "etcdserver: the write was applied at revision %d, but its response "+
+			"could not be read (%s): do not repeat the write; read the keys with a range request", resp.Revision, status.Convert(err).Message())
+	}
+	return resp, nil
+}
+
+// completeResponse runs the reads that the apply lane has deferred. The write saw a later state than its reservation did. If the
+// response has outgrown the reservation by more than a quarter, it waits for memory for as long as the client does.
+func completeResponse(ctx context.Context, resp apply.Response, mem *responseMemory) error {
+	need := answerCopies * int64(proto.Size(resp.Txn)+proto.Size(resp.DeleteRange)+proto.Size(resp.Put))
+	if resp.Deferred != nil {
+		need += responseBytes(resp.Deferred.Size())
+	}
+	for mem != nil && need > mem.bytes+mem.bytes/4 {
+		err := mem.cover(ctx, need)
+		if err == nil {
+			break
+		}
+		if _, never := errors.AsType[*tooLargeError](err); never || ctx.Err() != nil {
+			return err
+		}
+	}
+	if resp.Deferred == nil {
+		return nil
+	}
+	return resp.Deferred.Complete()
+}
