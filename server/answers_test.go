@@ -1,7 +1,7 @@
 package server
 
 import (
-	"context"
+	"bufio"
 	"fmt"
 	"strings"
 	"testing"
@@ -96,9 +96,12 @@ func TestRequestsReserveWhatTheyHold(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if status, body := e.post(t, "/v3/kv/range", `{"key":"c21hbGwv","range_end":"c21hbGww","limit":4000}`); status != 429 {
-		t.Errorf("small keys through the gateway: status %d, %.100s", status, body)
+	body := `{"key":"c21hbGwv","range_end":"c21hbGww","limit":4000}`
+	conn := e.connect(t, fmt.Sprintf("POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s", len(body), body))
+	if line, err := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(line, " 429 ") {
+		t.Errorf("small keys through the gateway: %q, %v", line, err)
 	}
+	conn.Close()
 	eventually(t, "all memory is released", func() bool { return e.api.answers.held() == 0 && e.api.requests.held() == 0 })
 }
 
@@ -133,7 +136,7 @@ func TestWriteResponseOutgrowsReservation(t *testing.T) {
 		e, _ := tightMemory(t, n, available)
 		k, mem := &kvServer{api: e.api}, responseMemory{memory: e.api.answers}
 		n.oldViewOnce.Store(empty)
-		resp, err := k.txn(context.Background(), &pb.TxnRequest{Success: []*pb.RequestOp{
+		resp, err := k.txn(testContext(t), &pb.TxnRequest{Success: []*pb.RequestOp{
 			putOp(&pb.PutRequest{Key: []byte("k")}), rangeOp(&pb.RangeRequest{Key: []byte("big/"), RangeEnd: []byte("big0")}),
 		}}, &mem)
 		switch {

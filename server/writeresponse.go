@@ -16,6 +16,9 @@ import (
 // responseReadBytes is how much one apply reads for the responses of writes. Their callers read the rest.
 const responseReadBytes = 16 << 20
 
+// storedCopies is how often a new value is in memory until it is flushed: in the overlay, in the flush, and in bbolt's dirty pages.
+const storedCopies = 3
+
 // write proposes a put, a delete or a transaction, and returns its complete response. It reserves the memory for ranges and previous
 // pairs first, so a write whose response cannot fit is refused before it reaches the Raft log.
 func (a *api) write(ctx context.Context, r *pb.InternalRaftRequest, m *requestMetrics, mem *responseMemory) (apply.Response, error) {
@@ -31,6 +34,13 @@ func (a *api) write(ctx context.Context, r *pb.InternalRaftRequest, m *requestMe
 		return a.propose(ctx, r, m)
 	}
 	if v := a.node.View(); v != nil {
+		if bytes := storedCopies * keptValueBytes(v.KV, r.Txn); bytes > freeBytes {
+			kept := &holding{memory: a.requests, bytes: bytes}
+			if err := a.requests.queueUp(ctx, kept); err != nil {
+				return apply.Response{}, err
+			}
+			defer kept.release()
+		}
 		measuring := mvcc.Cost{Keys: costOf(v.KV, reads).Keys}
 		_, err := scheduled(ctx, a, v, measuring, func(ctx context.Context, v *apply.View) (struct{}, error) {
 			return struct{}{}, mem.coverRead(ctx, v.KV, reads)
@@ -49,6 +59,23 @@ func (a *api) write(ctx context.Context, r *pb.InternalRaftRequest, m *requestMe
 			"could not be read (%s): do not repeat the write; read the keys with a range request", resp.Revision, status.Convert(err).Message())
 	}
 	return resp, nil
+}
+
+// keptValueBytes is the size of the values that puts with ignore_value store again, in the branch that has more of them. A transaction
+// of a few kilobytes can make every member copy hundreds of megabytes.
+func keptValueBytes(v *mvcc.View, t *pb.TxnRequest) (most int64) {
+	for _, ops := range [...][]*pb.RequestOp{t.GetSuccess(), t.GetFailure()} {
+		bytes := int64(0)
+		for _, op := range ops {
+			if p := op.GetRequestPut(); p.GetIgnoreValue() {
+				bytes += v.Estimate(p.GetKey(), nil, mvcc.RangeOptions{}).Bytes
+			} else if nested := op.GetRequestTxn(); nested != nil {
+				bytes += keptValueBytes(v, nested)
+			}
+		}
+		most = max(most, bytes)
+	}
+	return most
 }
 
 // completeResponse runs the reads that the apply lane has deferred. The write saw a later state than its reservation did. If the

@@ -66,6 +66,7 @@ func (l *workload) readPast(n *node) {
 		if got, want := pairs(res), m.pairsAt(max(1, at)); !slices.Equal(got, want) {
 			l.w.violation("node %d: read at revision %d finds %q, the history has %q", n.id, at, got, want)
 		}
+		l.readSelection(n, kv, max(1, at))
 	}
 }
 

@@ -152,6 +152,15 @@ func (l *workload) send(n *node, op *operation, then func()) {
 		panic(err)
 	}
 	p := &raftnode.Proposal{Request: b, Done: func(r apply.Response, err error) {
+		if r.Deferred != nil { // as in the server, the client learns nothing if this fails
+			if failed := r.Deferred.Complete(); failed != nil {
+				if !n.foundDamage(failed) && !errors.Is(failed, mvcc.ErrStaleView) && !errors.Is(failed, mvcc.ErrCompacted) {
+					l.w.violation("node %d: deferred read: %v", n.id, failed)
+				}
+				done(func() { l.w.count.UnknownOutcomes++ })
+				return
+			}
+		}
 		done(func() {
 			op.excused = n.twist.index > 0
 			l.writeDone(op, r, err)

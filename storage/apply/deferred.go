@@ -49,7 +49,7 @@ func (r *responseReads) readWithinBudget(w *mvcc.WriteTxn, req *pb.RangeRequest)
 	switch {
 	case r.budget <= 0:
 		return Range(w, req)
-	case r.spent >= r.budget:
+	case r.spent+keyReadBytes > r.budget:
 		return nil, errOverBudget
 	}
 	before, reader := r.spent, mvcc.Reader(w)
