@@ -3,6 +3,7 @@ package mutant
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -35,11 +36,23 @@ func RunTest(t Test, edits []Edit) (failure string, err error) {
 	if err != nil {
 		return "", err
 	}
+	encoded, err := json.Marshal(edits)
+	if err != nil {
+		return "", err
+	}
+	run := func(ctx context.Context, pattern string) ([]byte, error) {
+		cmd := exec.CommandContext(ctx, binary, "-test.run", pattern, "-test.v")
+		cmd.Dir = filepath.Join(root, filepath.FromSlash(t.Package))
+		cmd.Env = append(cmd.Environ(), editsVariable+"="+string(encoded))
+		return cmd.CombinedOutput()
+	}
+	// TestMain may build programs. That fills the build cache here, so that a slow build is not mistaken for a test that hangs.
+	if out, err := run(context.Background(), "^$"); err != nil {
+		return "", fmt.Errorf("set up %s: %w\n%s", t, err, out)
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), testLimit)
 	defer cancel()
-	run := exec.CommandContext(ctx, binary, "-test.run", t.Run, "-test.v")
-	run.Dir = filepath.Join(root, filepath.FromSlash(t.Package))
-	out, err := run.CombinedOutput()
+	out, err := run(ctx, t.Run)
 	var exit *exec.ExitError
 	switch {
 	case err == nil && !bytes.Contains(out, []byte("--- PASS")):
