@@ -19,6 +19,8 @@
 // looks at the compaction record in the same transaction, and says [ErrCompacted], [ErrStaleView] or, if no
 // compaction explains the gap, backend.ErrDamaged.
 //
+// A revision with many deletions has most of them packed into blocks, in the form in which bbolt stores them: see overlay.go.
+//
 // # A flush
 //
 // A commit takes as long as the disk does, and nobody is to wait for it. So a flush has three steps, and only the one in the
