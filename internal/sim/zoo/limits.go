@@ -20,8 +20,8 @@ var limitBugs = []Bug{
 		What: "Nothing bounds the answers that are held for slow readers, or the large requests under way: enough of them end the process.",
 		Edits: []mutant.Edit{{
 			File: "server/memory.go",
-			Old:  "		if m.taken+p.bytes > m.room {\n",
-			New:  "		if false {\n",
+			Old:  "	return m.taken+p.bytes <= budget\n",
+			New:  "	return true\n",
 		}},
 		Test: &mutant.Test{Package: "server", Run: "^TestSlowReadersLeaveTheMemberItsMemory$"},
 	},
