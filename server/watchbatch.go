@@ -16,6 +16,10 @@ const (
 	// catchUpBytes is the size of a batch for a stream that is behind, while the memory budget for responses has plenty left.
 	// Other batches have at most freeBytes, so a client that stops reading normally holds none of the budget.
 	catchUpBytes = 512 << 10
+	// hugeEvents is a number of events that the store never keeps in memory once it has flushed them, and flushBytes the memory
+	// that the flush takes for each.
+	hugeEvents = 16 << 10
+	flushBytes = 256
 	// watchRetryDelay is how long a stream waits after it was refused memory or a turn to read.
 	watchRetryDelay = 100 * time.Millisecond
 )
@@ -26,9 +30,14 @@ type batchReader struct {
 	relay    context.Context // nil unless the stream is relayed
 	turn     readerTurn
 	reserved reservation
-	behind   bool // the last batch left history unread
-	// wanted is the memory that the last batch needed for a large revision and did not get.
-	wanted int
+	behind   bool   // the last batch left history unread
+	wanted   demand // of a large revision that the last batch has left out
+}
+
+// demand is what a large revision needs.
+type demand struct {
+	revision      int64
+	events, bytes int
 }
 
 func newBatchReader(a *api, relay context.Context) *batchReader {
@@ -76,7 +85,7 @@ func (r *batchReader) fill(ctx context.Context, b *encodedBatch, work *watch.Wor
 // addLarge adds a revision that needs a reservation of its own. If the memory does not become available soon, the revision is left
 // for a later batch, so that the stream does not hold an old view while it waits.
 func (r *batchReader) addLarge(ctx context.Context, b *encodedBatch, large *watch.Large) error {
-	if need := chunked(large.Bytes); r.reserved.bytes < need {
+	if need := (demand{large.Revision, large.Events, chunked(large.Bytes)}); r.reserved.bytes < need.bytes {
 		r.turn.release()
 		var tooLarge *tooLargeError
 		switch err := r.reserve(ctx, need); {
@@ -91,15 +100,22 @@ func (r *batchReader) addLarge(ctx context.Context, b *encodedBatch, large *watc
 	return b.addLarge(large, &r.reserved)
 }
 
-func (r *batchReader) reserve(ctx context.Context, bytes int) error {
+// errFlushFirst delays a huge revision on a member that lacks the memory to flush it and to send it at the same time.
+var errFlushFirst = errors.New("the revision has to be flushed first")
+
+func (r *batchReader) reserve(ctx context.Context, d demand) error {
 	r.reserved.release()
-	total := int64(bytes)
+	if v := r.node.View(); d.events >= hugeEvents && v != nil && v.KV.Recent(d.revision) &&
+		r.answers.available(0) < max(r.answers.room, int64(d.bytes))+int64(d.events)*flushBytes {
+		return errFlushFirst
+	}
+	total := int64(d.bytes)
 	if r.relay != nil {
 		ctx, total = r.relay, insideCopies*total
 	}
 	p, err := r.answers.ask(ctx, total)
 	if err == nil {
-		r.reserved = reservation{portion: p, bytes: bytes, relayed: r.relay != nil}
+		r.reserved = reservation{portion: p, bytes: d.bytes, relayed: r.relay != nil}
 	}
 	return err
 }
@@ -119,7 +135,7 @@ func (r *batchReader) cancel(b *encodedBatch, large *watch.Large, why *tooLargeE
 
 // awaitMemory waits, without a time limit, for the memory that the last batch did not get, and keeps it for the next batch.
 func (r *batchReader) awaitMemory(ctx context.Context, stopped <-chan struct{}) error {
-	for r.wanted > 0 {
+	for r.wanted.bytes > 0 {
 		select {
 		case <-time.After(watchRetryDelay):
 		case <-ctx.Done():
@@ -129,7 +145,7 @@ func (r *batchReader) awaitMemory(ctx context.Context, stopped <-chan struct{}) 
 		}
 		var tooLarge *tooLargeError
 		if err := r.reserve(ctx, r.wanted); err == nil || errors.As(err, &tooLarge) {
-			r.wanted = 0
+			r.wanted = demand{}
 		}
 	}
 	return nil

@@ -112,6 +112,39 @@ func TestWatchCanceledIfTooLarge(t *testing.T) {
 	expectDeletion(t, stream, 0)
 }
 
+// TestHugeRevisionWaitsForFlush: with little memory left, a revision of many events is not encoded until it has been flushed.
+func TestHugeRevisionWaitsForFlush(t *testing.T) {
+	n := newSoloNode(t)
+	e := serve(t, n, testConfig())
+	e.api.answers.available = func(int64) int64 { return e.api.answers.room }
+	c, ctx := e.client(t), testContext(t)
+	const perTxn = 128
+	for first := 0; first < hugeEvents; first += perTxn {
+		var puts []clientv3.Op
+		for i := range perTxn {
+			puts = append(puts, clientv3.OpPut(fmt.Sprint("k", first+i), ""))
+		}
+		if _, err := c.Txn(ctx).Then(puts...).Commit(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	deleted, err := c.Delete(ctx, "k", clientv3.WithPrefix())
+	if err != nil {
+		t.Fatal(err)
+	}
+	stream, r := watcherOf(t, e), watchDeletion(false)
+	r.GetCreateRequest().StartRevision = deleted.Header.Revision
+	request(t, stream, r)
+	nextResponse(t, stream) // created, which is sent once the revision has been put off
+	if _, err := c.Put(ctx, "other", ""); err != nil {
+		t.Fatal(err)
+	}
+	n.flush(t)
+	if m := nextResponse(t, stream); len(m.Events) != hugeEvents || m.Header.Revision == deleted.Header.Revision {
+		t.Errorf("%d events, read at revision %d, which was before the flush", len(m.Events), m.Header.Revision)
+	}
+}
+
 // TestLargeRevisionInFragments: watchers that share a large revision each get all of it, in fragments only if they allow them.
 func TestLargeRevisionInFragments(t *testing.T) {
 	e := serveLargeDeletion(t, 8<<20)

@@ -7,6 +7,7 @@ import "github.com/quorumkv/quorumkv/storage/mvcc"
 // the watchers stay where they are and are due again. A Large holds a view, so it should not be kept for long.
 type Large struct {
 	Revision int64
+	Events   int
 	// Bytes is an upper bound of the encoded size of the events, previous values included.
 	Bytes int
 
@@ -17,6 +18,7 @@ type Large struct {
 
 func (l *Large) measure() error {
 	return l.each(func(e *mvcc.Event) error {
+		l.Events++
 		l.Bytes += l.class.encodedBytes(l.view, e)
 		return nil
 	})
