@@ -152,7 +152,7 @@ func (h *holder) grantFor(n *node, ttl time.Duration) {
 func (h *holder) renew(n *node, held *heldLease) {
 	l := h.l
 	begin, granted, over := l.w.queue.now, held.granted, l.call()
-	revision := int64(0)
+	revision, committed := int64(0), l.check.committed()
 	if n.view != nil {
 		revision = n.view.KV.Revision()
 	}
@@ -168,6 +168,7 @@ func (h *holder) renew(n *node, held *heldLease) {
 			default:
 				l.w.count.Renewals++
 				l.check.renewed(held, begin, ttl, revision)
+				l.check.renewedAt(held, committed)
 			}
 		}})
 	})

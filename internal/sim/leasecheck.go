@@ -14,6 +14,7 @@ import (
 //     process ran, all of them paused or down, does not count
 //   - a lease is said not to exist only when the log has ended it, and never said to live at a revision at which its keys
 //     were gone
+//   - no renewal is confirmed that began when any node knew the revocation to be committed, applied or not
 //   - what remains of it is never more than its time to live, nor less than what was promised
 //   - on a healthy cluster, a lease that is renewed in time outlives a slow apply, and its renewals are confirmed (slowapply.go)
 //   - in the end every lease is gone, within its time to live and what elections take
@@ -38,6 +39,8 @@ type heldLease struct {
 	expired     bool          // and nobody wanted it to
 	goneAt      time.Duration
 	revision    int64 // at which its keys were gone; 0 if it had none
+	// endIndex is the index of the entry that ended it. renewedIndex is the highest commit index at which a confirmed renewal began.
+	endIndex, renewedIndex uint64
 }
 
 func newLeaseChecker(w *world) *leaseChecker {
@@ -81,6 +84,27 @@ func (c *leaseChecker) renewed(h *heldLease, begin time.Duration, seconds, revis
 	c.confirmed(h, begin)
 }
 
+// committed is the highest commit index that any node has published.
+func (c *leaseChecker) committed() (index uint64) {
+	for _, n := range c.w.nodes {
+		index = max(index, n.stat.Commit)
+	}
+	return index
+}
+
+// renewedAt takes the commit index at which a confirmed renewal began.
+func (c *leaseChecker) renewedAt(h *heldLease, index uint64) {
+	h.renewedIndex = max(h.renewedIndex, index)
+	c.notRenewedAfterItsEnd(h)
+}
+
+func (c *leaseChecker) notRenewedAfterItsEnd(h *heldLease) {
+	if h.gone && h.renewedIndex >= h.endIndex {
+		c.w.violation("lease %d was revoked at index %d, and a renewal was confirmed that began at commit index %d", h.id, h.endIndex,
+			h.renewedIndex)
+	}
+}
+
 // missing takes an answer that there is no such lease, to a call begun when its grant was, or was not, acknowledged.
 func (c *leaseChecker) missing(h *heldLease, granted bool, who string) {
 	if granted && !h.gone {
@@ -109,6 +133,8 @@ func (c *leaseChecker) ended(id int64, byLeader bool, revision int64) {
 		return
 	}
 	h.gone, h.expired, h.goneAt, h.revision = true, byLeader || !h.revoking, c.w.queue.now, revision
+	h.endIndex = c.w.check.model.index
+	c.notRenewedAfterItsEnd(h)
 	if h.expired {
 		c.w.count.Expiries++
 		c.inTime(h)

@@ -103,13 +103,15 @@ func (f *slowApplies) trial(w *world) {
 	for _, n := range slow {
 		n.stall("apply", 3*ttl)
 	}
-	revoked.revoke(other, revoked.lease)
+	ending := revoked.lease
+	revoked.revoke(other, ending)
+	revoked.lease = ending // its keep-alives go on
 	late := &holder{l: w.hold, name: "late holder"}
 	late.grantFor(other, ttl)
 	if w.rng.IntN(2) == 0 {
 		w.queue.after(ttl/2, lead.living(lead.life, func() { lead.raft.TransferLeadership(0, func(error) {}) }))
 	}
-	keepAlive(kept, late, w.queue.now+4*ttl)
+	keepAlive(w.queue.now+4*ttl, kept, late, revoked)
 	w.hold.check.healed = w.queue.now
 }
 
@@ -125,17 +127,19 @@ func grantedTo(w *world, name string, ttl time.Duration) *holder {
 	return h
 }
 
-// keepAlive logs in and renews the leases of two holders through random nodes, until end. The first holder is checked like etcd's client,
+// keepAlive logs in and renews the leases of holders through random nodes, until end. The steady holder is checked like etcd's client,
 // which gives a lease up when it gets no response for the time to live.
-func keepAlive(steady, other *holder, end time.Duration) {
+func keepAlive(end time.Duration, steady *holder, others ...*holder) {
 	w, held := steady.l.w, steady.lease
 	loggedIn := w.queue.now
 	for w.failure == "" && w.queue.now < end {
 		n, confirmed := w.nodes[w.rng.IntN(len(w.nodes))], held.sure
 		readAuth(n, func() { loggedIn = w.queue.now })
 		steady.renew(n, held)
-		if other.lease != nil {
-			other.renew(n, other.lease)
+		for _, h := range others {
+			if h.lease != nil {
+				h.renew(n, h.lease)
+			}
 		}
 		w.runUntil(w.queue.now+keepAliveEvery, func() bool { return false })
 		switch {
