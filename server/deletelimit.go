@@ -30,15 +30,26 @@ const (
 type deleteLimit struct {
 	budget   int64
 	inFlight *semaphore.Weighted
-	// available is machine.AvailableFor, and collect is runtime.GC.
+	// available returns the memory that a delete may take, and collect is runtime.GC.
 	available func(need int64) int64
 	collect   func()
 }
 
 func newDeleteLimit(memory int64) *deleteLimit {
 	budget := memory / deleteShare
-	return &deleteLimit{budget: budget, inFlight: semaphore.NewWeighted(budget), available: machine.AvailableFor, collect: runtime.GC}
+	dataLimit := machine.DataLimit()
+	return &deleteLimit{
+		budget: budget, inFlight: semaphore.NewWeighted(budget), collect: runtime.GC,
+		available: func(need int64) int64 {
+			available := machine.AvailableFor(need)
+			return min(available, mappableForDelete(dataLimit, machine.HeapLimit()-available))
+		},
+	}
 }
+
+// mappableForDelete returns the memory that a delete may take under ulimit -d. It maps about twice as much as it takes, because bbolt
+// grows one slice for all rows of a transaction, and the slice never fits where its smaller copies were.
+func mappableForDelete(dataLimit, live int64) int64 { return max(0, dataLimit-dataLimit/8-live) / 2 }
 
 // admit waits until a request may be proposed, or refuses it. The caller passes held to release once the request is applied.
 func (l *deleteLimit) admit(ctx context.Context, view func() *apply.View, r *pb.InternalRaftRequest) (held int64, err error) {

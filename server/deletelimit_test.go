@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -188,5 +189,15 @@ func TestRefusedDeleteIsNotProposed(t *testing.T) {
 	}
 	if _, err := m.Propose(ctx, deleting(0, 500)); !errors.Is(err, context.Canceled) || !r.inFlight.TryAcquire(r.budget) {
 		t.Errorf("a delete that fits must be proposed, and release the budget: %v", err)
+	}
+}
+
+// With a live heap of 95 MiB and ulimit -d at 512 MiB, a member survives a delete of 550,000 small keys, and not one of 1,000,000.
+func TestDeleteUnderADataLimit(t *testing.T) {
+	if got := mappableForDelete(512<<20, 95<<20); got < memoryToDelete(550_000) || got >= memoryToDelete(700_000) {
+		t.Errorf("a delete may take %d MiB", got>>20)
+	}
+	if got := mappableForDelete(math.MaxInt64, 95<<20); got < 1<<60 {
+		t.Errorf("without a limit a delete may take only %d bytes", got)
 	}
 }
