@@ -183,7 +183,7 @@ func (t *readerTurn) release() {
 
 // reservation is memory from the budget for responses that holds no data yet.
 type reservation struct {
-	portion *portion // nil if there is none
+	portion *portion // nil without a reservation
 	bytes   int
 	relayed bool // it also covers the copies of a relay
 }

@@ -15,7 +15,7 @@ var errEnough = errors.New("enough")
 
 // Events returns the changes from a revision on, in order and whole revisions only: as many as are in about atMost bytes, but
 // at least one revision unless from lies in the future. next is the first revision that is not among them. The events
-// are shared and must not be modified. Errors are those of [View.Scan].
+// are shared and must not be modified. It fails as [View.Scan] does.
 func (v *View) Events(from int64, atMost int) (events []Event, next int64, err error) {
 	from = max(from, firstRevision+1)
 	size, next := 0, max(from, v.revision+1)

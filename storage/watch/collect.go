@@ -39,7 +39,7 @@ func Read(w *Work, limit int, pause func(bytes int) error) (Batch, error) {
 			c.Behind = true
 		}
 	}
-	w.complete = !w.stale && !c.Behind && c.ended < w.watchers // progress of nobody is none
+	w.complete = !w.stale && !c.Behind && c.ended < w.watchers // a stream without watchers reports no progress
 	for _, id := range w.Notices {
 		// These had nothing due when the work was made.
 		c.Responses = append(c.Responses, Response{ID: id, Revision: w.revision})

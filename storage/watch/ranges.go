@@ -27,7 +27,7 @@ func newRanges() ranges {
 	return ranges{keys: map[string]*group{}, spans: map[keyRange]*group{}}
 }
 
-// at returns the group of a range, which it creates if there is none.
+// at returns the group of a range, which it creates on first use.
 func (r *ranges) at(k keyRange) *group {
 	g := r.keys[k.key]
 	if k.end != "" {
@@ -63,7 +63,7 @@ func (r *ranges) remove(g *group) {
 	g.taken = false
 }
 
-// take removes from the interval tree one group that contains the key, and returns it; nil if there is none. The following
+// take removes from the interval tree one group that contains the key, and returns it or nil. The following
 // keys then do not find the group again, so overlapping ranges cost one lookup each, however many keys change in them.
 func (r *ranges) take(key []byte) (found *group) {
 	r.tree.visit(key, func(g *group) bool {
