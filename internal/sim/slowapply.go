@@ -137,7 +137,7 @@ func keepAlive(end time.Duration, steady *holder, others ...*holder) {
 		readAuth(n, func() { loggedIn = w.queue.now })
 		steady.renew(n, held)
 		for _, h := range others {
-			if h.lease != nil {
+			if h.lease != nil && h.lease.granted {
 				h.renew(n, h.lease)
 			}
 		}
