@@ -15,10 +15,9 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// Most ranges want pairs in key order, as they are stored or without their values.
-// They are read into the buffers that gRPC sends, which go back to the pool piece by
-// piece: a large answer is in memory once, without a message and a pair's struct for each key, and only what of it is not on the
-// wire yet.
+// Most ranges want pairs in key order, as they are stored or without their values. They are read into the buffers that gRPC
+// sends, which go back to the pool piece by piece: a large response is in memory once, without a struct for each key, and only until it
+// is on the wire.
 
 // Fields of RangeResponse.
 const (

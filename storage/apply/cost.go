@@ -51,7 +51,7 @@ func responseRange(op *pb.RequestOp) *pb.RangeRequest {
 }
 
 // RangeSize bounds the response to a range; see [mvcc.View.Measure]. The size is zero if the view does not have the revision, so
-// the only errors are those of a paced view.
+// it fails only if a paced view ends the read.
 func RangeSize(v *mvcc.View, req *pb.RangeRequest) (mvcc.Size, error) {
 	size, err := v.Measure(req.GetKey(), req.GetRangeEnd(), rangeOptions(req))
 	if errors.Is(err, mvcc.ErrCompacted) || errors.Is(err, mvcc.ErrFutureRevision) {

@@ -77,7 +77,7 @@ func within(rev, low, high int64) bool {
 	return (low == 0 || rev >= low) && (high == 0 || rev <= high)
 }
 
-// IsPlain tells whether the answer to a range has its pairs as they are stored, in key order, and all up to the limit.
+// IsPlain reports whether the response to a range has its pairs as they are stored, in key order, and all up to the limit.
 func IsPlain(req *pb.RangeRequest) bool {
 	return IsEncodable(req) && !req.GetKeysOnly() && req.GetSortOrder() != pb.RangeRequest_DESCEND
 }
