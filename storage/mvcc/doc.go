@@ -48,6 +48,12 @@
 // Older rows are in one list for all keys, in the order in which they were superseded. Each is linked to the one before it of
 // its key, and to one a good way further back: any past state of a key is found in few steps.
 //
+// # Ranges
+//
+// A range is a pipeline. A walk yields references to rows from the index (walk.go). If there is a filter or a sort order, a scanner
+// adds the fields that it needs (scan.go) and a selection keeps the pairs within the limit (selection.go). Only then are the values of
+// the result read. [View.Estimate] predicts the work, [View.Measure] bounds the memory, and [View.Paced] divides the work into slices.
+//
 // # Compaction
 //
 // [Store.Compact] takes effect for readers at once. What it makes removable was known before: that list is in the order in
