@@ -128,7 +128,7 @@ func (m *member) invoke(ctx context.Context, request proto.Message) (name string
 	return "", nil, fmt.Errorf("no unary method takes a %T", request)
 }
 
-// call sends unary requests one after the other, and returns the last response.
+// call sends unary requests one at a time, and returns the last response.
 func (m *member) call(requests ...proto.Message) (response proto.Message) {
 	m.t.Helper()
 	for _, request := range requests {
