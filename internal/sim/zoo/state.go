@@ -196,6 +196,7 @@ var stateBugs = []Bug{
 			Old:  "(expected.Main != last.Main || ",
 			New:  "(expected.Main < min(last.Main, v.base) || ",
 		}},
+		Test: &mutant.Test{Package: "storage/mvcc", Run: "^TestScanRanges$"},
 	},
 	{
 		Name: "compaction-takes-deletion",

@@ -103,6 +103,7 @@ var watchBugs = []Bug{
 			Old:  "size += v.SizeBefore(e.KV.Key, e.Rev.Main)",
 			New:  "size += 0",
 		}},
+		Test: &mutant.Test{Package: "storage/watch", Run: "^TestLargeRevision$"},
 	},
 	{
 		Name: "watch-splits-revision",
@@ -112,6 +113,7 @@ var watchBugs = []Bug{
 			Old:  ".Rev.Main >= p.next {",
 			New:  ".Rev.Main > p.next {",
 		}},
+		Test: &mutant.Test{Package: "storage/watch", Run: "^TestHub$"},
 	},
 	{
 		Name: "watch-skips-large-revision",
@@ -130,6 +132,7 @@ var watchBugs = []Bug{
 			Old:  "if p.at < newer.main || newer.sub > 0",
 			New:  "if newer.sub > 0",
 		}},
+		Test: &mutant.Test{Package: "storage/mvcc", Run: "^TestScanRanges$"},
 	},
 	{
 		Name: "watch-wakes-one-step-only",
