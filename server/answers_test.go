@@ -2,6 +2,7 @@ package server
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 )
@@ -148,5 +150,32 @@ func TestWriteResponseOutgrowsReservation(t *testing.T) {
 			t.Errorf("a response of %d bytes has a reservation of %d", proto.Size(resp), mem.bytes)
 		}
 		mem.release()
+	}
+}
+
+// The reservation for a request through the gateway belongs to the HTTP handler. A larger one must replace it, and not wait for it.
+func TestGatewayWriteResponseOutgrowsReservation(t *testing.T) {
+	n := newSoloNode(t)
+	n.machine.DeferReadsBeyond(1)
+	n.fill(t, "big/", 10, 100<<10)
+	smaller := n.View()
+	n.fill(t, "big/", 20, 100<<10)
+	e, _ := tightMemory(t, n, 1<<20) // both reservations are oversized
+	e.api.answers.available = func(int64) int64 { return 64 << 20 }
+	k, mem := &kvServer{api: e.api}, responseMemory{memory: e.api.answers}
+	defer mem.release()
+	txn := func(ctx context.Context, _ string, _, _ any, _ *grpc.ClientConn, _ ...grpc.CallOption) error {
+		md, _ := metadata.FromOutgoingContext(ctx)
+		n.oldViewOnce.Store(smaller)
+		_, err := k.txn(metadata.NewIncomingContext(ctx, md), &pb.TxnRequest{Success: []*pb.RequestOp{
+			putOp(&pb.PutRequest{Key: []byte("k")}), rangeOp(&pb.RangeRequest{Key: []byte("big/"), RangeEnd: []byte("big0")}),
+		}}, &mem)
+		return err
+	}
+	if err := e.api.answers.callers.introduce(testContext(t), pb.KV_Txn_FullMethodName, nil, nil, nil, txn); err != nil {
+		t.Fatal(err)
+	}
+	if held, want := e.api.answers.held(), insideCopies*mem.bytes; held != want {
+		t.Errorf("the response holds %d bytes, want %d", held, want)
 	}
 }

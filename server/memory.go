@@ -106,6 +106,8 @@ func (m *memory) held() (bytes int64) {
 type portion struct {
 	*holding
 	forget func() (stopped bool) // the end of the connection
+	// caller is the reservation for a call that the member makes to itself. It outlasts the buffers, but not close.
+	caller *holding
 }
 
 // holding is what memory knows of a portion.
@@ -135,11 +137,13 @@ func (m *memory) ask(ctx context.Context, bytes int64) (*portion, error) {
 	if err := m.queueUp(ctx, p); err != nil {
 		return nil, err
 	}
-	if caller != nil {
-		context.AfterFunc(caller, p.release)
-		p = &holding{memory: m} // what is sent inside is the smallest part
+	if caller == nil {
+		return p.lend(), nil
 	}
-	return p.lend(), nil
+	context.AfterFunc(caller, p.release)
+	inside := (&holding{memory: m}).lend() // what is sent inside is the smallest part
+	inside.caller = p
+	return inside, nil
 }
 
 // tryAsk is ask for a response that can do with less memory. It returns nil at once unless the budget is at most half used.
@@ -368,6 +372,9 @@ func (m *memory) shrink(p *holding, by int64) {
 func (p *portion) close() {
 	p.forget()
 	p.release()
+	if p.caller != nil {
+		p.caller.release()
+	}
 }
 
 func (p *holding) release() {
