@@ -86,6 +86,12 @@ func (f *slowApplies) trial(w *world) {
 	}
 	ttl := 4*time.Second + (trialHops * w.opt.DelayMean).Round(time.Second)
 	kept, revoked := grantedTo(w, "steady holder", ttl), grantedTo(w, "revoking holder", 3*ttl)
+	// A leader that has not applied a grant defers the keep-alives of that lease, and any node may become the leader.
+	applied := func(n *node) bool {
+		_, found := n.view.Leases.Held(kept.lease.id)
+		return found
+	}
+	w.within(fullLimit, func() bool { return w.everyNode(applied) }, "a lease was granted, and the nodes did not all apply it")
 	w.within(fullLimit, func() bool { return w.leaderNode() != nil }, "no leader that all follow")
 	if w.failure != "" {
 		return
