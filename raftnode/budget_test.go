@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
 const (
@@ -104,5 +105,20 @@ func TestFullQueueAcceptsSmallerWrites(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// A follower that has lost its state applies nothing until it has a peer's snapshot, and its log must reach that snapshot's entry.
+func TestRebuildingFollowerAcceptsEntries(t *testing.T) {
+	c := electedCluster(t, raftnode.Config{Memory: smallMemory})
+	leader, follower := c.node(1), c.node(3)
+	c.cuts = []filter{{from: 3, kind: "SnapshotFetch"}}
+	follower.guard(func() { follower.raft.LoseState(backend.ErrDamaged) })
+	leader.fill(smallMemory/12/largeValue, largeValue)
+	c.tick(2, c.nodes...)
+	c.cuts = nil
+	c.tick(300, c.nodes...)
+	if !follower.stat.Ready || follower.stat.Applied != leader.stat.Applied {
+		t.Errorf("the follower has applied %d of %d entries: %s", follower.stat.Applied, leader.stat.Applied, follower.stat.Damage)
 	}
 }
