@@ -54,12 +54,13 @@ func (a *authReads) add(c confirmedReads) {
 	}
 }
 
-// serve finishes the reads for which no entry up to their read index changes users or roles.
+// serve finishes the reads for which no entry up to their read index changes users or roles. It serves none before the node is
+// ready, because callers go on to use the published view.
 func (a *authReads) serve(n *Node) {
 	for len(a.waiting) > 0 && !slices.ContainsFunc(a.waiting[0].reads, func(r *Read) bool { return !r.finished }) {
 		a.waiting = a.waiting[1:]
 	}
-	if len(a.waiting) == 0 || n.phase() != running {
+	if len(a.waiting) == 0 || !n.published.Ready {
 		return
 	}
 	if a.scanner.Advance(committedLog{n}, n.applied) {
