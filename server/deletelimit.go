@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/machine"
+	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -81,6 +82,10 @@ func (l *deleteLimit) admit(ctx context.Context, view func() *apply.View, r *pb.
 			return 0, err
 		}
 		held, v = want, view()
+		if v == nil {
+			l.release(held)
+			return 0, raftnode.ErrNotReady
+		}
 	}
 }
 

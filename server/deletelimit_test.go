@@ -201,3 +201,18 @@ func TestDeleteUnderADataLimit(t *testing.T) {
 		t.Errorf("without a limit a delete may take only %d bytes", got)
 	}
 }
+
+func TestStateIsLostWhileDeleteWaits(t *testing.T) {
+	r := newDeleteRig(t)
+	next := r.node.View()
+	viewOnce := func() (v *apply.View) {
+		v, next = next, nil
+		return v
+	}
+	if _, err := r.admit(t.Context(), viewOnce, deleting(0, 50)); !errors.Is(err, raftnode.ErrNotReady) {
+		t.Errorf("got %v, want %v", err, raftnode.ErrNotReady)
+	}
+	if !r.inFlight.TryAcquire(r.budget) {
+		t.Error("a part of the budget was not released")
+	}
+}
