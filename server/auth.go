@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -86,14 +87,21 @@ func (a *api) tellKey(ctx context.Context) error {
 
 // publishTokenKey calls tellKey as soon as authentication is enabled, so that the first login on this member need not wait for a write.
 // If that fails, the first login tries again.
-func (a *api) publishTokenKey(ctx context.Context) {
+//
+// The cluster keeps only a member's last two keys. So a member that has keys from earlier runs first waits for ttl, until the tokens
+// that it signed with them have expired.
+func (a *api) publishTokenKey(ctx context.Context, ttl time.Duration) {
+	expiry, expired := time.After(ttl), false
 	for {
 		changed := a.node.UsersChange()
-		if a.users().Enabled && a.tellKey(ctx) == nil {
+		v := a.node.View()
+		if v != nil && v.Auth.Enabled && (expired || len(v.TokenKeys(a.header.memberID)) == 0) && a.tellKey(ctx) == nil {
 			return
 		}
 		select {
 		case <-changed:
+		case <-expiry:
+			expired = true
 		case <-ctx.Done():
 			return
 		}

@@ -1,11 +1,15 @@
 package server
 
 import (
+	"context"
+	"crypto/ed25519"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -72,6 +76,39 @@ func TestKeepAliveDuringSlowApply(t *testing.T) {
 			t.Fatalf("after the apply: %v, %v", got, err)
 		}
 	}
+}
+
+// fixedUsers never reports a change of users. The node's own channel is from outside a synctest bubble, and would stop the bubble's clock.
+type fixedUsers struct{ *soloNode }
+
+func (fixedUsers) UsersChange() <-chan struct{} { return nil }
+
+// Restarts without a login must not displace the key of a token that is still valid.
+func TestRestartsKeepTokenKey(t *testing.T) {
+	const ttl = time.Minute
+	n, _ := serveUsers(t)
+	synctest.Test(t, func(t *testing.T) {
+		// runFor runs the member with a new key, and returns that key.
+		runFor := func(d time.Duration) ed25519.PublicKey {
+			ctx, cancel := context.WithTimeout(t.Context(), d)
+			defer cancel()
+			a := &api{node: fixedUsers{n}, header: header{memberID: testMember}, tokens: simpleTokens(t, n, testMember)}
+			a.publishTokenKey(ctx, ttl)
+			return a.tokens.PublicKey()
+		}
+		published := func(key ed25519.PublicKey) bool {
+			return slices.ContainsFunc(n.View().TokenKeys(testMember), func(k ed25519.PublicKey) bool { return k.Equal(key) })
+		}
+		first := runFor(ttl / 4)
+		runFor(ttl / 4)
+		runFor(ttl / 4)
+		if !published(first) {
+			t.Error("the first key is gone before its tokens have expired")
+		}
+		if !published(runFor(2 * ttl)) {
+			t.Error("the new key is not published after the old tokens have expired")
+		}
+	})
 }
 
 func TestKeepAliveTimeoutDuringSlowApply(t *testing.T) {
