@@ -29,7 +29,7 @@ import (
 //
 //   - One response of more than half the budget at a time, if the process has that much memory available. So a store can be read in one
 //     request for as long as it fits.
-//   - A modest response to a client that holds no other reservation, so that heavy clients cannot lock out the rest.
+//   - A modest overdraft for each client, so that large lists cannot lock out smaller responses, not even those on the same connection.
 type memory struct {
 	what     string // answers or requests
 	room     int64
@@ -37,14 +37,14 @@ type memory struct {
 	// available is machine.AvailableFor.
 	available func(need int64) int64
 
-	mu       sync.Mutex
-	taken    int64    // by the responses that share the budget
-	single   *holding // the oversized response
-	ceiling  int64    // what single and all others may take together
-	holdings map[*holding]struct{}
-	holders  map[*port.Visitor]int // reservations by owner
-	queue    admission.Queue[*holding]
-	queued   int64 // bytes that the queue waits for
+	mu        sync.Mutex
+	taken     int64    // by the responses that share the budget
+	single    *holding // the oversized response
+	ceiling   int64    // what single and all others may take together
+	holdings  map[*holding]struct{}
+	overdrawn map[*port.Visitor]int64 // by owner
+	queue     admission.Queue[*holding]
+	queued    int64 // bytes that the queue waits for
 
 	refusals prometheus.Counter
 	callers  callers
@@ -67,15 +67,15 @@ const (
 	standstill = 30 * time.Second
 	// insideCopies is how much more an answer takes that goes to the member itself: most become JSON.
 	insideCopies = 4
-	// A response is modest up to this divisor of the budget, and modest responses may exceed the budget by the second divisor.
-	modestShare    = 32
-	overdraftShare = 8
+	// One client may exceed the budget by the first of these divisors of it, and all clients together by the second.
+	clientOverdraftShare = 32
+	overdraftShare       = 8
 )
 
 func newMemory(what string, room int64, r prometheus.Registerer) *memory {
 	m := &memory{
 		what: what, room: room, patience: roomPatience, available: machine.AvailableFor,
-		holdings: map[*holding]struct{}{}, holders: map[*port.Visitor]int{},
+		holdings: map[*holding]struct{}{}, overdrawn: map[*port.Visitor]int64{},
 	}
 	m.refusals = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "quorumkv_" + what + "_refused_total", Help: "Large " + what + " for which there was no memory.",
@@ -118,8 +118,9 @@ type holding struct {
 
 	// Guarded by memory.mu.
 	bytes     int64
-	oversized bool // it was admitted beside the budget
-	buffers   int  // that are not back
+	overdraft int64 // what it adds to memory.overdrawn
+	oversized bool  // it was admitted beside the budget
+	buffers   int   // that are not back
 	entered   chan struct{}
 	written   uint64    // what the client had been sent when it was last looked at
 	standing  time.Time // since when that has not changed
@@ -322,7 +323,7 @@ func (m *memory) fits(p *holding, budget int64) bool {
 }
 
 func (m *memory) mayOverdraw(p *holding) bool {
-	return p.bytes <= m.room/modestShare && m.holders[p.owner] == 0 && m.fits(p, m.room+m.room/overdraftShare)
+	return m.overdrawn[p.owner]+p.bytes <= m.room/clientOverdraftShare && m.fits(p, m.room+m.room/overdraftShare)
 }
 
 func (m *memory) dequeue(place *admission.Entry[*holding]) {
@@ -340,9 +341,12 @@ func (m *memory) enter(place *admission.Entry[*holding]) {
 
 func (m *memory) grant(p *holding) {
 	m.holdings[p] = struct{}{}
-	m.holders[p.owner]++
-	if m.single != p {
-		m.taken += p.bytes
+	if m.single == p {
+		return
+	}
+	if m.taken += p.bytes; m.taken > m.room {
+		p.overdraft = p.bytes
+		m.overdrawn[p.owner] += p.overdraft
 	}
 }
 
@@ -352,8 +356,8 @@ func (m *memory) remove(p *holding) {
 	}
 	m.shrink(p, p.bytes)
 	delete(m.holdings, p)
-	if m.holders[p.owner]--; m.holders[p.owner] == 0 {
-		delete(m.holders, p.owner)
+	if m.overdrawn[p.owner] -= p.overdraft; m.overdrawn[p.owner] == 0 {
+		delete(m.overdrawn, p.owner)
 	}
 	if m.single == p {
 		m.single = nil

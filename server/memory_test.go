@@ -289,31 +289,29 @@ func TestResponseThatCannotFitIsRefused(t *testing.T) {
 }
 
 func TestBudgetBesideOtherReservations(t *testing.T) {
-	const budget = 32 << 20
+	const budget, overdraft = 32 << 20, 32 << 20 / clientOverdraftShare
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel() // ask succeeds only if it need not wait
 	for name, tc := range map[string]struct {
-		held      int64
-		sameOwner bool
-		ask       int64
-		granted   bool
+		held    []int64 // by the same client
+		ask     int64
+		granted bool
 	}{
-		"modest response beside a full budget": {held: budget, ask: budget / modestShare, granted: true},
-		"modest response to the same client":   {held: budget, sameOwner: true, ask: budget / modestShare},
-		"larger response beside a full budget": {held: budget, ask: budget/modestShare + 1},
-		"within what an oversized one leaves":  {held: 3*budget - budget/4, ask: budget / 4, granted: true},
-		"beyond what an oversized one leaves":  {held: 3*budget - budget/4, ask: budget/4 + 1},
-		"oversized beside the others":          {held: budget, ask: 2 * budget, granted: true},
-		"oversized that fits only alone":       {held: budget, ask: 2*budget + 1},
+		"overdraft beside a full budget":      {held: []int64{budget}, ask: overdraft, granted: true},
+		"more than the overdraft":             {held: []int64{budget}, ask: overdraft + 1},
+		"overdraft used up":                   {held: []int64{budget, overdraft}, ask: 1},
+		"within what an oversized one leaves": {held: []int64{3*budget - budget/4}, ask: budget / 4, granted: true},
+		"beyond what an oversized one leaves": {held: []int64{3*budget - budget/4}, ask: budget/4 + 1},
+		"oversized beside the others":         {held: []int64{budget}, ask: 2 * budget, granted: true},
+		"oversized that fits only alone":      {held: []int64{budget}, ask: 2*budget + 1},
 	} {
 		m := newMemory("answers", budget, prometheus.NewRegistry())
 		m.available = func(int64) int64 { return 3 * budget }
 		owner := newVisitor(t)
-		if err := m.queueUp(port.WithVisitor(t.Context(), owner), &holding{memory: m, bytes: tc.held}); err != nil {
-			t.Fatal(err)
-		}
-		if !tc.sameOwner {
-			owner = newVisitor(t)
+		for _, bytes := range tc.held {
+			if err := m.queueUp(port.WithVisitor(cancelled, owner), &holding{memory: m, bytes: bytes}); err != nil {
+				t.Fatal(err)
+			}
 		}
 		if err := m.queueUp(port.WithVisitor(cancelled, owner), &holding{memory: m, bytes: tc.ask}); (err == nil) != tc.granted {
 			t.Errorf("%s: %v", name, err)
