@@ -165,7 +165,7 @@ func (m *memory) tryAsk(ctx context.Context, bytes int64) *portion {
 // queueUp returns once p has its reservation.
 func (m *memory) queueUp(ctx context.Context, p *holding) error {
 	if p.bytes > machine.HeapLimit() {
-		return m.tooLarge(p.bytes, machine.Available())
+		return m.tooLarge(p.bytes, m.available(p.bytes))
 	}
 	p.owner, p.entered = m.callers.connection(ctx), make(chan struct{})
 	m.mu.Lock()

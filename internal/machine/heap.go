@@ -34,7 +34,7 @@ var forced struct {
 // AvailableFor is Available for a caller that refuses a request unless the result is at least need. If the last garbage collection
 // left too little, it collects again first, because what was live then may be garbage by now. It may block for that long.
 func AvailableFor(need int64) int64 {
-	if available := Available(); need <= available || need > HeapLimit() {
+	if available := Available(); need <= available {
 		return available
 	}
 	asked := time.Now()

@@ -168,6 +168,8 @@ func (w *watcher) ended(last clientv3.WatchResponse) *exit.Error {
 		f.Hint("no key can match: the range end must sort after the key, byte by byte")
 	case err != nil:
 		f.Hints = w.session.Explain(err).Hints
+	default: // etcd's client drops the reason when the server cancels a running watch
+		f.Hint("the member's log may have the reason, such as a revision that does not fit into its memory")
 	}
 	return f
 }
