@@ -29,7 +29,7 @@ var errLoginsWait = status.Error(codes.Unavailable, "etcdserver: "+login.ErrBusy
 
 // Authenticate gives a token to whoever knows a user's password.
 func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
-	users, err := s.node.ReadAuth(ctx) // clientv3 logs in before it opens any stream, including that of keep-alives
+	users, err := s.node.ReadAuth(ctx) // clientv3 logs in before it opens any stream, including the keep-alive stream
 	if err != nil {
 		return nil, toStatus(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"sort"
 
+	"github.com/prometheus/client_golang/prometheus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/codes"
@@ -34,6 +35,7 @@ type deleteLimit struct {
 	// available returns the memory that a delete may take, and collect is runtime.GC.
 	available func(need int64) int64
 	collect   func()
+	refusals  prometheus.Counter
 }
 
 func newDeleteLimit(memory int64) *deleteLimit {
@@ -41,6 +43,9 @@ func newDeleteLimit(memory int64) *deleteLimit {
 	dataLimit := machine.DataLimit()
 	return &deleteLimit{
 		budget: budget, inFlight: semaphore.NewWeighted(budget), collect: runtime.GC,
+		refusals: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "quorumkv_deletes_refused_total", Help: "Deletes, revocations and puts with a lease that were refused for lack of memory.",
+		}),
 		available: func(need int64) int64 {
 			available := machine.AvailableFor(need)
 			return min(available, mappableForDelete(dataLimit, machine.HeapLimit()-available))
@@ -160,6 +165,7 @@ func (l *deleteLimit) refuseLease(v *apply.View, r *pb.InternalRaftRequest, id i
 }
 
 func (l *deleteLimit) refusal(what string, d apply.Deletions, available int64, remedy string) error {
+	l.refusals.Inc()
 	limit := max(available, l.budget) / (d.Memory()/int64(d.Keys) + 1)
 	return status.Errorf(codes.ResourceExhausted, "etcdserver: %s %d keys, which needs %d MiB of memory, and this member has %d MiB available "+
 		"(the limit is %d such keys at a time): %s, or give the members more memory", what, d.Keys, d.Memory()>>20, available>>20, limit, remedy)

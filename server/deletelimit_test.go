@@ -187,6 +187,9 @@ func TestRefusedDeleteIsNotProposed(t *testing.T) {
 	if _, err := m.Propose(ctx, deleting(0, 1000)); status.Code(toStatus(err)) != codes.ResourceExhausted || ctx.Err() != nil {
 		t.Errorf("got %v; reached the Raft loop: %t", err, ctx.Err() != nil)
 	}
+	if got := counted(t, r.refusals); got != 1 {
+		t.Errorf("the metric counts %v refusals, want 1", got)
+	}
 	if _, err := m.Propose(ctx, deleting(0, 500)); !errors.Is(err, context.Canceled) || !r.inFlight.TryAcquire(r.budget) {
 		t.Errorf("a delete that fits must be proposed, and release the budget: %v", err)
 	}

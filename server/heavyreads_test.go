@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -122,16 +123,22 @@ func TestOverloadRejectsTheHeaviestClient(t *testing.T) {
 	}
 }
 
+func counted(t *testing.T, c prometheus.Counter) float64 {
+	t.Helper()
+	var m dto.Metric
+	if err := c.Write(&m); err != nil {
+		t.Fatal(err)
+	}
+	return m.GetCounter().GetValue()
+}
+
 func TestEtcdClientRetriesAfterOverload(t *testing.T) {
 	e := scarceMemory(t, 100)
 	release := e.occupySlot(t, 0)
 	ctx, c := testContext(t), e.client(t)
 	result := make(chan error, 1)
 	go func() { result <- errorOf(c.Get(ctx, "large/", clientv3.WithPrefix())) }()
-	eventually(t, "the client is rejected twice", func() bool {
-		var refused dto.Metric
-		return e.api.heavyReads.refused.Write(&refused) == nil && refused.GetCounter().GetValue() >= 2
-	})
+	eventually(t, "the client is rejected twice", func() bool { return counted(t, e.api.heavyReads.refused) >= 2 })
 	release()
 	if err := <-result; err != nil {
 		t.Error(err)

@@ -22,10 +22,11 @@ import (
 )
 
 const (
-	// cpuShare is the part of the processors that expensive reads get beside other work. Sending their responses costs about as much again.
-	cpuShare = 0.25
-	// cpuBurst is how long expensive reads may run beyond their share before they sleep.
-	cpuBurst = 5 * time.Millisecond
+	// cpuShare is the part of the processors that expensive reads get beside other work. Sending their responses costs at least as much again.
+	cpuShare = 0.125
+	// cpuBurst is how long expensive reads may run beyond their share before they sleep. No slice is charged for more, because
+	// a slice that takes longer was probably descheduled.
+	cpuBurst = 8 * time.Millisecond
 	// quietAfter is how long after the last other work the limits are lifted.
 	quietAfter = 250 * time.Millisecond
 )

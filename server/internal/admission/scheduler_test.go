@@ -55,18 +55,18 @@ func wantReads(t *testing.T, s *Scheduler, running, waiting int) {
 
 func TestConcurrencyLimitAppliesOnlyBesideOtherWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := idleMember(8)
+		s := idleMember(16)
 		s.NoteSmallRequest()
 		var first *attempt
-		for i := range 10 {
+		for i := range 20 {
 			if a := start(t.Context(), s, "client", 1); i == 0 {
 				first = a
 			}
 		}
-		wantReads(t, s, 2, 8)
+		wantReads(t, s, 2, 18)
 		<-time.After(quietAfter)
 		first.read.End()
-		wantReads(t, s, 8, 1)
+		wantReads(t, s, 16, 3)
 	})
 }
 
@@ -98,10 +98,10 @@ func TestCPUShare(t *testing.T) {
 		perRead   int // slices
 		want      time.Duration
 	}{
-		"idle member":     {idleMember(2), slices, slices * slice},
-		"two processors":  {busyMember(2, 100), slices, 2 * slices * slice},
-		"many short ones": {busyMember(2, 100), 2, 2 * slices * slice},
-		"four processors": {busyMember(4, 100), slices, slices * slice},
+		"idle member":      {idleMember(2), slices, slices * slice},
+		"four processors":  {busyMember(4, 100), slices, 2 * slices * slice},
+		"many short ones":  {busyMember(4, 100), 2, 2 * slices * slice},
+		"eight processors": {busyMember(8, 100), slices, slices * slice},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
