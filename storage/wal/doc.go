@@ -17,7 +17,7 @@
 // W4: every boot starts a new segment and writes the last frame with content once more into it. So nothing is appended
 // after a torn tail, nothing is truncated, and a tail that a failed sync left only in the page cache becomes durable. A
 // segment that holds no more than such a copy is replaced by the next boot's: restarts alone take no space. If the copy is lost
-// later, the next boot syncs the original.
+// later, the next boot writes the original back and syncs it.
 //
 // W5: segments are removed oldest first, each removal durable before the next. So those that exist form one chain.
 //

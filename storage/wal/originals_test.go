@@ -34,6 +34,40 @@ func TestOriginalOfALostCopyIsSynced(t *testing.T) {
 	}
 }
 
+// A failed sync leaves the original in the page cache, where a second sync does not find it dirty.
+func TestOriginalOfALostCopyAfterAFailedSync(t *testing.T) {
+	for seed := range uint64(20) {
+		disk, cfg := memfs.New(seed, ""), Config{SegmentBytes: 32 << 10}
+		must(t, Create(disk, "wal", cfg, Snapshot{Index: 1, Term: 1}))
+		restart := func() *Log {
+			t.Helper()
+			disk = disk.ProcessCrash()
+			disk.SetHook(nil)
+			l, _, err := Open(disk, "wal", cfg, 0)
+			must(t, err)
+			return l
+		}
+		l := restart()
+		disk.SetHook(func(op memfs.Op) error {
+			if op.Kind == memfs.OpSync {
+				return errors.New("I/O error")
+			}
+			return nil
+		})
+		if l.Append(Record{Entries: run(2, 3, 1)}, true) == nil {
+			t.Fatal("the failed sync went unnoticed")
+		}
+		must(t, restart().Append(Record{Entries: run(4, 4, 1)}, true))
+		names, err := disk.List("wal")
+		must(t, err)
+		disk.Rot("wal/"+names[len(names)-1], segmentHeaderUnit, 8, func(p []byte) { clear(p) })
+		restart()
+		if _, rec, err := Open(disk.Durable(), "wal", cfg, 0); err != nil || len(rec.Entries) != 3 {
+			t.Errorf("seed %d, after a power cut: %d entries, %v", seed, len(rec.Entries), err)
+		}
+	}
+}
+
 // The original of the oldest segment's copy may have been compacted away.
 func TestLostCopyWithoutAnOriginal(t *testing.T) {
 	disk, cfg := memfs.New(1, ""), Config{SegmentBytes: 32 << 10}
