@@ -5,7 +5,7 @@ var (
 	emptyOf3    = dataSet{members: 3}
 	small       = dataSet{members: 1, keys: 200_000, valueSize: 16}
 	smallOf3    = dataSet{members: 3, keys: 1_000_000, valueSize: 16}
-	smallLeased = dataSet{members: 1, keys: 1_000_000, valueSize: 16, leased: true}
+	smallLeased = dataSet{members: 1, keys: 800_000, valueSize: 16, leased: true} // 512 MiB allow about 990,000 on one lease
 	objectsOf3  = dataSet{members: 3, keys: 50_000, valueSize: 6000}
 	values30MB  = dataSet{members: 1, keys: 300, valueSize: 100_000}
 	values128MB = dataSet{members: 1, keys: maxTxnOps, valueSize: 1_000_000}
