@@ -54,12 +54,13 @@ type splitGuard struct {
 	// bootstrapped is set if this run starts a new, empty cluster from the flags.
 	bootstrapped bool
 	// restored is set if this is the first run of a restored or recovered single-member cluster.
-	restored  bool
-	expected  atomic.Bool // a member of another cluster has called for this one by name
-	started   time.Time
-	members   func() []apply.Member
-	hasLeader func() bool
-	logger    hclog.Logger
+	restored   bool
+	expected   atomic.Bool // a member of another cluster has called for this one by name
+	started    time.Time
+	members    func() []apply.Member
+	hasLeader  func() bool
+	wasRemoved func(member uint64) bool
+	logger     hclog.Logger
 
 	released chan struct{}   // closed when the member may serve
 	refused  chan stopReason // gets the first reason to stop
@@ -95,7 +96,11 @@ func (s *Server) newSplitGuard(who founding) *splitGuard {
 		restored:     who.restored,
 		members:      func() []apply.Member { return *s.listed.Load() },
 		hasLeader:    func() bool { return s.member.Status().Leader != 0 },
-		released:     make(chan struct{}), refused: make(chan stopReason, 1), notices: map[string]notice{},
+		wasRemoved: func(member uint64) bool {
+			v := s.member.View()
+			return v != nil && v.Roster.WasRemoved(member)
+		},
+		released: make(chan struct{}), refused: make(chan stopReason, 1), notices: map[string]notice{},
 	}
 }
 
@@ -135,7 +140,8 @@ func (g *splitGuard) awaitRelease(ctx context.Context) bool {
 
 // UnknownCaller implements transport.Conflicts.
 func (g *splitGuard) UnknownCaller(c transport.Caller) {
-	if !g.dialedHere(c) {
+	// A removed member keeps calling until it learns of its removal. A wiped directory would have no record of that member.
+	if !g.dialedHere(c) || c.Cluster == g.cluster && g.wasRemoved(c.Member) {
 		return
 	}
 	sameCluster, sameName, alone := c.Cluster == g.cluster, c.WantedName == g.cfg.Name, g.onlyVoter()

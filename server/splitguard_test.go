@@ -14,14 +14,15 @@ import (
 // The guard stops a member only for a caller that cannot be a stranger at a wrong address.
 func TestSplitGuardVerdicts(t *testing.T) {
 	type scene struct {
-		g                *splitGuard
-		c                transport.Caller
-		members          []apply.Member
-		holding, refuses bool
+		g                         *splitGuard
+		c                         transport.Caller
+		members                   []apply.Member
+		holding, refuses, removed bool
 	}
 	var (
 		holding      = func(s *scene) { s.holding = true }
 		refuses      = func(s *scene) { s.refuses = true }
+		removed      = func(s *scene) { s.removed = true }
 		foreign      = func(s *scene) { s.c.Cluster = 99 }
 		otherMember  = func(s *scene) { s.c.Wanted = 99 }
 		otherName    = func(s *scene) { s.c.WantedName = "x" }
@@ -65,6 +66,7 @@ func TestSplitGuardVerdicts(t *testing.T) {
 		"old cluster after the new one has grown":         {changes{foreign, hadData, inFlags, hasLearner}, false},
 		"forgotten member with the same IDs":              {changes{refuses, hasVoter}, false},
 		"member that joined before a late initial member": {changes{hasVoter, waitedLonger}, false},
+		"removed member that started before this one":     {changes{removed, waitedLonger}, false},
 		"lagging member that wants a former member":       {changes{otherMember}, false},
 	} {
 		cfg := flagsOf("a", "t", "a=a:1")
@@ -77,8 +79,9 @@ func TestSplitGuardVerdicts(t *testing.T) {
 		}
 		s.g = &splitGuard{
 			cfg: &cfg, cluster: 1, self: 2, bootstrapped: true, started: time.Now().Add(-time.Hour), logger: hclog.NewNullLogger(),
-			members:  func() []apply.Member { return s.members },
-			released: make(chan struct{}), refused: make(chan stopReason, 1), notices: map[string]notice{},
+			members:    func() []apply.Member { return s.members },
+			wasRemoved: func(uint64) bool { return s.removed },
+			released:   make(chan struct{}), refused: make(chan stopReason, 1), notices: map[string]notice{},
 		}
 		for _, change := range tc.changes {
 			change(s)
