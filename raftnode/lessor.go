@@ -155,7 +155,7 @@ type LeasePage struct {
 	next   int64
 }
 
-// Next returns the page after p. It runs on the loop. A lease that exists from the first page to the last is on exactly one of them.
+// Next returns the next page of leases. It runs on the loop. A lease that exists from the first page to the last is on exactly one of them.
 func (p LeasePage) Next(n *Node) (page LeasePage) {
 	from := p.next
 	if len(p.Leases) == 0 {

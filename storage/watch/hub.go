@@ -45,7 +45,7 @@ func NewHub(interval func() time.Duration, after func(d time.Duration, f func())
 // Watchers is the number of watchers.
 func (h *Hub) Watchers() int { return h.watchers }
 
-// SlowWatchers is the number of watchers that need revisions that are no longer in memory, as last counted by Tick.
+// SlowWatchers is the number of watchers that need revisions from the state file, as last counted by Tick.
 func (h *Hub) SlowWatchers() int { return h.slow.result }
 
 // Open starts a stream. give is called on the loop whenever there is work for it and the last one was reported done; it
