@@ -188,7 +188,7 @@ func TestLeaseAccess(t *testing.T) {
 		{"root", "k31", nil},
 		{"ben", "k2", nil},
 		{"ann", "k9", nil},                 // which ben may not write
-		{"ben", "k2", ErrPermissionDenied}, // so he may not touch the lease
+		{"ben", "k2", ErrPermissionDenied}, // so this user may not touch the lease
 		{"root", "z", nil},
 		{"ann", "k3", ErrPermissionDenied},
 	} {
