@@ -11,7 +11,7 @@ WORKDIR /empty
 
 # The server runs as an ordinary user. With `-v "$PWD/vol:/etcd-data"` the engine makes a missing vol, and it belongs to root.
 # So quorumctl gets the capability to change owners (CAP_CHOWN). It uses it for one thing: to give an empty volume to the server,
-# when the server asks for it at its start (internal/claim). A container without this capability works as well. Its directories
+# when the server asks for it at its start (internal/sys/volume). A container without this capability works as well. Its directories
 # of the host must then belong to the server's user.
 # The classic builder copies a file's capability only with its whole directory.
 # In an image for another processor, PERMIT is a quorumctl that this one can run.

@@ -12,8 +12,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/quorumkv/quorumkv/internal/dev/fakesnapshot"
 	"github.com/quorumkv/quorumkv/internal/env"
-	"github.com/quorumkv/quorumkv/internal/fakesnapshot"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/chain"

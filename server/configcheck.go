@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumkv/quorumkv/internal/peerurl"
+	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/audit"
 	"github.com/quorumkv/quorumkv/server/compactor"

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/quorumkv/quorumkv/internal/machine"
+	"github.com/quorumkv/quorumkv/internal/sys/resources"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
@@ -40,15 +40,15 @@ type deleteLimit struct {
 
 func newDeleteLimit(memory int64) *deleteLimit {
 	budget := memory / deleteShare
-	dataLimit := machine.DataLimit()
+	dataLimit := resources.DataLimit()
 	return &deleteLimit{
 		budget: budget, inFlight: semaphore.NewWeighted(budget), collect: runtime.GC,
 		refusals: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "quorumkv_deletes_refused_total", Help: "Deletes, revocations and puts with a lease that were refused for lack of memory.",
 		}),
 		available: func(need int64) int64 {
-			available := machine.AvailableFor(need)
-			return min(available, mappableForDelete(dataLimit, machine.HeapLimit()-available))
+			available := resources.AvailableFor(need)
+			return min(available, mappableForDelete(dataLimit, resources.HeapLimit()-available))
 		},
 	}
 }

@@ -17,8 +17,8 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/certs"
 	"github.com/quorumkv/quorumkv/internal/env"
-	"github.com/quorumkv/quorumkv/internal/machine"
-	"github.com/quorumkv/quorumkv/internal/peerurl"
+	"github.com/quorumkv/quorumkv/internal/sys/resources"
+	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/joining"
 	"github.com/quorumkv/quorumkv/server/port"
@@ -126,7 +126,7 @@ func (s *Server) newcomer() *joining.Newcomer {
 func (s *Server) answerAs(n *transport.Newcomer) (stop func()) {
 	answers := grpc.NewServer(transport.ServerOptions()...)
 	n.Register(answers)
-	share, _ := port.ShareOut(machine.OpenFiles())
+	share, _ := port.ShareOut(resources.OpenFiles())
 	doors := &port.Doors{
 		Places: port.NewPlaces(share, "peer", prometheus.NewRegistry()), Certificates: shown(s.peerTLS), Logger: s.logger.Named("join"),
 	}

@@ -9,8 +9,8 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 	"google.golang.org/grpc"
 
-	"github.com/quorumkv/quorumkv/internal/silence"
-	"github.com/quorumkv/quorumkv/internal/warnings"
+	"github.com/quorumkv/quorumkv/internal/wire/peerstatus"
+	"github.com/quorumkv/quorumkv/internal/wire/warnings"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
@@ -33,7 +33,7 @@ func (m *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 	}
 	if s.Hearing != nil {
 		// It fails without a gRPC call around it, and then nobody asks for it.
-		_ = grpc.SetTrailer(ctx, silence.Metadata(silent(s.Hearing)))
+		_ = grpc.SetTrailer(ctx, peerstatus.Metadata(silent(s.Hearing)))
 	}
 	total, inUse := m.sizes()
 	resp := &pb.StatusResponse{
@@ -57,9 +57,9 @@ func (m *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 	return resp, nil
 }
 
-func silent(h *raftnode.Hearing) (members []silence.Member) {
+func silent(h *raftnode.Hearing) (members []peerstatus.Member) {
 	for _, s := range h.Silent {
-		members = append(members, silence.Member{ID: s.Member, For: s.For, Longer: s.Longer})
+		members = append(members, peerstatus.Member{ID: s.Member, For: s.For, Longer: s.Longer})
 	}
 	return members
 }

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/quorumkv/quorumkv/internal/silence"
+	"github.com/quorumkv/quorumkv/internal/wire/peerstatus"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
@@ -92,14 +92,14 @@ func TestSparesAreTold(t *testing.T) {
 func TestStatusOfSilence(t *testing.T) {
 	n := newSoloNode(t)
 	m := pb.NewMaintenanceClient(serve(t, n, testConfig()).dial(t))
-	ask := func() (silent []silence.Member, said bool) {
+	ask := func() (silent []peerstatus.Member, said bool) {
 		t.Helper()
 		var md metadata.MD
 		s, err := m.Status(testContext(t), &pb.StatusRequest{}, grpc.Trailer(&md))
 		if err != nil || len(s.Errors) > 0 {
 			t.Fatal(s, err)
 		}
-		silent, said, err = silence.Read(md)
+		silent, said, err = peerstatus.Read(md)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -120,7 +120,7 @@ func TestStatusOfSilence(t *testing.T) {
 	n.change(func(s *raftnode.Status) {
 		s.Hearing = &raftnode.Hearing{Silent: []raftnode.Silence{{Member: 7, For: time.Minute}, {Member: 8, For: time.Hour, Longer: true}}}
 	})
-	want := []silence.Member{{ID: 7, For: time.Minute}, {ID: 8, For: time.Hour, Longer: true}}
+	want := []peerstatus.Member{{ID: 7, For: time.Minute}, {ID: 8, For: time.Hour, Longer: true}}
 	if silent, said := ask(); !said || !slices.Equal(silent, want) {
 		t.Errorf("a leader says %v, want %v", silent, want)
 	}

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 
-	"github.com/quorumkv/quorumkv/internal/buffers"
-	"github.com/quorumkv/quorumkv/internal/machine"
+	"github.com/quorumkv/quorumkv/internal/sys/resources"
+	"github.com/quorumkv/quorumkv/internal/wire/buffers"
 	"github.com/quorumkv/quorumkv/server/internal/admission"
 	"github.com/quorumkv/quorumkv/server/port"
 )
@@ -34,7 +34,7 @@ type memory struct {
 	what     string // answers or requests
 	room     int64
 	patience time.Duration
-	// available is machine.AvailableFor.
+	// available is resources.AvailableFor.
 	available func(need int64) int64
 
 	mu        sync.Mutex
@@ -74,7 +74,7 @@ const (
 
 func newMemory(what string, room int64, r prometheus.Registerer) *memory {
 	m := &memory{
-		what: what, room: room, patience: roomPatience, available: machine.AvailableFor,
+		what: what, room: room, patience: roomPatience, available: resources.AvailableFor,
 		holdings: map[*holding]struct{}{}, overdrawn: map[*port.Visitor]int64{},
 	}
 	m.refusals = prometheus.NewCounter(prometheus.CounterOpts{
@@ -164,7 +164,7 @@ func (m *memory) tryAsk(ctx context.Context, bytes int64) *portion {
 
 // queueUp returns once p has its reservation.
 func (m *memory) queueUp(ctx context.Context, p *holding) error {
-	if p.bytes > machine.HeapLimit() {
+	if p.bytes > resources.HeapLimit() {
 		return m.tooLarge(p.bytes, m.available(p.bytes))
 	}
 	p.owner, p.entered = m.callers.connection(ctx), make(chan struct{})

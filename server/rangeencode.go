@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/quorumkv/quorumkv/internal/buffers"
+	"github.com/quorumkv/quorumkv/internal/wire/buffers"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 
 	"github.com/quorumkv/quorumkv/internal/env"
-	"github.com/quorumkv/quorumkv/internal/peerurl"
-	"github.com/quorumkv/quorumkv/internal/refusedfile"
+	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
+	"github.com/quorumkv/quorumkv/internal/wire/refusedfile"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/wal"

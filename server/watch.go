@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
-	"github.com/quorumkv/quorumkv/internal/machine"
+	"github.com/quorumkv/quorumkv/internal/sys/resources"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/watch"
 )
@@ -34,7 +34,7 @@ type watchServer struct {
 }
 
 func newWatchServer(a *api) *watchServer {
-	return &watchServer{api: a, watcherMemory: machine.Memory() / watcherShare}
+	return &watchServer{api: a, watcherMemory: resources.Memory() / watcherShare}
 }
 
 // Watch serves one stream with two goroutines: this one sends, the other receives. The other one ends with the stream,

@@ -3,7 +3,7 @@ package transport
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/quorumkv/quorumkv/internal/machine"
+	"github.com/quorumkv/quorumkv/internal/sys/resources"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -36,9 +36,9 @@ func (c class) limits() (count, bytes int) {
 	case control:
 		return 4096, 4 << 20
 	case bulk:
-		return 4096, int(min(2*peerpb.MaxInflight, machine.Memory()/8))
+		return 4096, int(min(2*peerpb.MaxInflight, resources.Memory()/8))
 	default:
-		return 64, int(min(16<<20, machine.Memory()/16))
+		return 64, int(min(16<<20, resources.Memory()/16))
 	}
 }
 

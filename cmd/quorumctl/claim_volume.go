@@ -6,24 +6,24 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
-	"github.com/quorumkv/quorumkv/internal/claim"
+	"github.com/quorumkv/quorumkv/internal/sys/volume"
 )
 
 // newClaimVolume is for the container image: the server runs the command, and the build of the image runs it with --permit.
 func newClaimVolume() *cobra.Command {
 	var permit bool
 	cmd := &cobra.Command{
-		Use:     claim.Command + " <directory>",
+		Use:     volume.Command + " <directory>",
 		Short:   "Give an empty volume of a container to the user of this process",
-		Example: "  quorumctl " + claim.Command + " /etcd-data",
+		Example: "  quorumctl " + volume.Command + " /etcd-data",
 		Hidden:  true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return exit.Errorf(exit.BadArgs, "%s takes one argument, a path, not %d", cmd.CommandPath(), len(args))
 			}
-			do := claim.Volume
+			do := volume.Volume
 			if permit {
-				do = claim.Permit
+				do = volume.Permit
 			}
 			if err := do(args[0]); err != nil {
 				return fmt.Errorf("%s: %w", cmd.CommandPath(), err)

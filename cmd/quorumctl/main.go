@@ -45,7 +45,7 @@ import (
 	"google.golang.org/grpc/experimental"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
-	"github.com/quorumkv/quorumkv/internal/buffers"
+	"github.com/quorumkv/quorumkv/internal/wire/buffers"
 )
 
 // gRPC's own pool would clear 1 MiB for each message of a snapshot. It takes another one only before the program begins.

@@ -5,7 +5,7 @@ package main
 import (
 	"os"
 
-	"github.com/quorumkv/quorumkv/internal/manual"
+	"github.com/quorumkv/quorumkv/internal/cli/manual"
 )
 
 func init() { manual.Main(newApp(os.Stdin, os.Stdout, os.Stderr, nil).newRoot()) }

@@ -16,10 +16,10 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/fakesnapshot"
 	"github.com/quorumkv/quorumkv/internal/env"
-	"github.com/quorumkv/quorumkv/internal/fakesnapshot"
-	"github.com/quorumkv/quorumkv/internal/refusedfile"
 	"github.com/quorumkv/quorumkv/internal/sim/sample"
+	"github.com/quorumkv/quorumkv/internal/wire/refusedfile"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 

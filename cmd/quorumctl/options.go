@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/quorumkv/quorumkv/internal/usage"
+	"github.com/quorumkv/quorumkv/internal/cli/usage"
 )
 
 func (a *app) newOptions() *cobra.Command {

@@ -17,7 +17,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/recovery"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/snapshots"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/top"
-	"github.com/quorumkv/quorumkv/internal/usage"
+	"github.com/quorumkv/quorumkv/internal/cli/usage"
 )
 
 // section is a heading of `quorumctl help` with the commands below it.

@@ -7,7 +7,7 @@ import (
 
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 
-	"github.com/quorumkv/quorumkv/internal/buildinfo"
+	"github.com/quorumkv/quorumkv/internal/cli/buildinfo"
 )
 
 // version is set by the build of a release: -ldflags "-X main.version=1.2.3".

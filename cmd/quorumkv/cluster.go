@@ -14,8 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/local"
-	"github.com/quorumkv/quorumkv/internal/shellword"
 )
 
 func newCluster() *cobra.Command {

@@ -19,9 +19,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/local"
 	"github.com/quorumkv/quorumkv/internal/local/fakenode"
-	"github.com/quorumkv/quorumkv/internal/shellword"
 )
 
 // process is `quorumkv cluster` as a process of its own, with fake nodes below it.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumkv/quorumkv/internal/astyped"
+	"github.com/quorumkv/quorumkv/internal/cli/values"
 	"github.com/quorumkv/quorumkv/internal/local"
 )
 
@@ -20,7 +20,7 @@ type environment map[string]string
 func newEnvironment(environ []string) environment {
 	e := environment{}
 	for _, entry := range environ {
-		if key, text, _ := strings.Cut(entry, "="); astyped.Bare(text) != "" {
+		if key, text, _ := strings.Cut(entry, "="); values.Bare(text) != "" {
 			e[key] = text
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/quorumkv/quorumkv/internal/astyped"
+	"github.com/quorumkv/quorumkv/internal/cli/values"
 )
 
 // configFile is what a configuration file says, and what is wrong in it.
@@ -37,13 +37,13 @@ func readFile(path string) (*configFile, error) {
 	lines := map[string]int{}
 	for i := 0; i < len(root.Content); i += 2 {
 		key, node := root.Content[i], root.Content[i+1]
-		name := presentName(astyped.Bare(key.Value))
+		name := presentName(values.Bare(key.Value))
 		if first, ok := lines[name]; ok {
-			f.wrong(key, "%s stands on line %d already", astyped.Bare(key.Value), first)
+			f.wrong(key, "%s stands on line %d already", values.Bare(key.Value), first)
 			continue
 		}
 		lines[name] = key.Line
-		f.add(key, name, astyped.Bare(key.Value), node)
+		f.add(key, name, values.Bare(key.Value), node)
 	}
 	return f, nil
 }
@@ -64,7 +64,7 @@ func (f *configFile) add(key *yaml.Node, name, written string, node *yaml.Node) 
 	if _, ok := sections[name]; ok && node.Kind == yaml.MappingNode {
 		for i := 0; i < len(node.Content); i += 2 {
 			inner := node.Content[i]
-			key := astyped.Bare(inner.Value)
+			key := values.Bare(inner.Value)
 			f.add(inner, nameInSection(name, key), written+"."+key, node.Content[i+1])
 		}
 		return
@@ -123,7 +123,7 @@ func (f *configFile) checkBlock(key *yaml.Node, written, advice string, node *ya
 	empty := true
 	switch node.Kind {
 	case yaml.ScalarNode:
-		on, err := astyped.Switch(node.Value)
+		on, err := values.Switch(node.Value)
 		empty = node.Tag == "!!null" || node.Value == "" || (err == nil && !on)
 	case yaml.MappingNode:
 		for i := 0; i < len(node.Content); i += 2 {

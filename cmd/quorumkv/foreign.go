@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/quorumkv/quorumkv/internal/astyped"
+	"github.com/quorumkv/quorumkv/internal/cli/values"
 )
 
 // foreign is a setting of etcd that QuorumKV does not have. Command lines written for etcd must either mean the same here
@@ -139,7 +139,7 @@ func (l *loader) judge(f foreign) {
 		return
 	}
 	if f.bool {
-		b, err := astyped.Switch(text)
+		b, err := values.Switch(text)
 		if err != nil {
 			l.wrong("%s: %q: %w", g.where, text, err)
 			return

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumkv/quorumkv/internal/astyped"
+	"github.com/quorumkv/quorumkv/internal/cli/values"
 )
 
 // gates are etcd's feature gates. All but one ask for what happens anyway, or for nothing that a client could see.
@@ -17,9 +17,9 @@ const gateLocalAddress = "SetMemberLocalAddr"
 
 // judgeGates takes NAME=true,NAME=false.
 func judgeGates(l *loader, g given) {
-	for _, word := range astyped.List(g.text) {
+	for _, word := range values.List(g.text) {
 		name, value, _ := strings.Cut(word, "=")
-		on, err := astyped.Switch(value)
+		on, err := values.Switch(value)
 		switch {
 		case !slices.Contains(gates, name):
 			l.wrong("%s: there is no feature gate %q%s", g.where, name, suggest(name, gates, "%s"))

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/pflag"
 
-	"github.com/quorumkv/quorumkv/internal/astyped"
+	"github.com/quorumkv/quorumkv/internal/cli/values"
 )
 
 // given is the text of one setting and where it stands, for messages.
@@ -28,7 +28,7 @@ const (
 )
 
 func newGiven(text, where string, by strength) given {
-	return given{astyped.Bare(text), text, where, by}
+	return given{values.Bare(text), text, where, by}
 }
 
 func readFlags(flags *pflag.FlagSet) source {

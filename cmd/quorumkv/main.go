@@ -27,7 +27,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumkv/quorumkv/internal/overseer"
+	"github.com/quorumkv/quorumkv/internal/sys/sysmon"
 )
 
 // Until main lets go of it, its goroutine runs on the first thread of the process. Executed from another one, the program would lose what the
@@ -37,7 +37,7 @@ func init() { runtime.LockOSThread() }
 func main() {
 	args := slices.Clone(os.Args[1:])
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") { // a member, not another command
-		overseer.Relax() // executes the program once more
+		sysmon.Relax() // executes the program once more
 	}
 	runtime.UnlockOSThread()
 	hideSecrets(os.Args)

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/pflag"
 
-	"github.com/quorumkv/quorumkv/internal/buildinfo"
+	"github.com/quorumkv/quorumkv/internal/cli/buildinfo"
 	"github.com/quorumkv/quorumkv/internal/local/fakenode"
 	"github.com/quorumkv/quorumkv/server"
 )

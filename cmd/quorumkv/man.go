@@ -2,6 +2,6 @@
 
 package main
 
-import "github.com/quorumkv/quorumkv/internal/manual"
+import "github.com/quorumkv/quorumkv/internal/cli/manual"
 
 func init() { manual.Main(newRoot()) }

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/local"
-	"github.com/quorumkv/quorumkv/internal/shellword"
 	"github.com/quorumkv/quorumkv/server/ui"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/local"
-	"github.com/quorumkv/quorumkv/internal/shellword"
 )
 
 // A cluster grows and shrinks while it runs. Each step is written down in the folder so that a later start can go on from there: a new node

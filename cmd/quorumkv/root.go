@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/quorumkv/quorumkv/internal/astyped"
-	"github.com/quorumkv/quorumkv/internal/usage"
+	"github.com/quorumkv/quorumkv/internal/cli/usage"
+	"github.com/quorumkv/quorumkv/internal/cli/values"
 	"github.com/quorumkv/quorumkv/server"
 )
 
@@ -69,7 +69,7 @@ Exit status: 0 after SIGINT or SIGTERM, 2 when the configuration is wrong, 1 aft
 			commands = append(commands, c.Name())
 		}
 		hint := suggest(args[0], commands, "%q")
-		if _, err := astyped.Switch(args[0]); err == nil {
+		if _, err := values.Switch(args[0]); err == nil {
 			hint = "; a switch takes its value with =, such as --enable-pprof=false"
 		}
 		_, _, err := load(cmd.Flags(), os.Environ())

@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
-	"github.com/quorumkv/quorumkv/internal/claim"
-	"github.com/quorumkv/quorumkv/internal/heapbound"
+	"github.com/quorumkv/quorumkv/internal/sys/gctuner"
+	"github.com/quorumkv/quorumkv/internal/sys/volume"
 	"github.com/quorumkv/quorumkv/server"
 )
 
@@ -47,8 +47,8 @@ func runServer(flags *pflag.FlagSet, environ []string) error {
 	if err != nil {
 		return usageError{err}
 	}
-	volume, _ := nearest(cfg.DataDir)
-	claimed := claim.Ask(volume) // before the logs, which may be in there
+	mountPoint, _ := nearest(cfg.DataDir)
+	claimed := volume.Ask(mountPoint) // before the logs, which may be in there
 	logs, err := openLogs(cfg)
 	if err != nil {
 		return explain(err, cfg)
@@ -59,9 +59,9 @@ func runServer(flags *pflag.FlagSet, environ []string) error {
 		logs.Warn(w)
 	}
 	if claimed {
-		logs.Info("took over the volume, which was empty and belonged to another user", "volume", volume, "user", os.Getuid())
+		logs.Info("took over the volume, which was empty and belonged to another user", "volume", mountPoint, "user", os.Getuid())
 	}
-	loaded := heapbound.Set()
+	loaded := gctuner.Set()
 	if cfg.EnablePprof {
 		runtime.SetBlockProfileRate(int(blockSampling))
 		runtime.SetMutexProfileFraction(mutexSampling)

@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"github.com/quorumkv/quorumkv/internal/spelling"
+	"github.com/quorumkv/quorumkv/internal/cli/spelling"
 )
 
 // suggest returns "; did you mean X?" for the candidate closest to a misspelt word, or nothing when none is close.

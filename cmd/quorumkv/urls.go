@@ -4,7 +4,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/quorumkv/quorumkv/internal/astyped"
+	"github.com/quorumkv/quorumkv/internal/cli/values"
 	"github.com/quorumkv/quorumkv/server"
 )
 
@@ -14,8 +14,8 @@ type urlsValue struct{ p *[]url.URL }
 
 func (v urlsValue) Set(s string) error {
 	var urls []url.URL
-	for _, word := range astyped.List(s) {
-		u, err := astyped.URL(word)
+	for _, word := range values.List(s) {
+		u, err := values.URL(word)
 		if err != nil {
 			return err
 		}
@@ -37,7 +37,7 @@ func (v urlsValue) String() string {
 type membersValue struct{ p *[]server.InitialMember }
 
 func (v membersValue) Set(s string) error {
-	members, err := astyped.Members(s)
+	members, err := values.Members(s)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumkv/quorumkv/internal/astyped"
+	"github.com/quorumkv/quorumkv/internal/cli/values"
 )
 
 // value reads and writes one field of a configuration as text.
@@ -23,7 +23,7 @@ func (v textValue) String() string     { return *v.p }
 type switchValue struct{ p *bool }
 
 func (v switchValue) Set(s string) error {
-	b, err := astyped.Switch(s)
+	b, err := values.Switch(s)
 	if err == nil {
 		*v.p = b
 	}
@@ -91,5 +91,5 @@ func (v millisValue) String() string { return v.p.String() }
 // listValue takes words separated by commas; repeats are dropped.
 type listValue struct{ p *[]string }
 
-func (v listValue) Set(s string) error { *v.p = astyped.List(s); return nil }
+func (v listValue) Set(s string) error { *v.p = values.List(s); return nil }
 func (v listValue) String() string     { return strings.Join(*v.p, ",") }

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/quorumkv/quorumkv/internal/authonly"
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
+	"github.com/quorumkv/quorumkv/internal/wire/authonly"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/backup/sample"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
-	"github.com/quorumkv/quorumkv/internal/fakesnapshot"
+	"github.com/quorumkv/quorumkv/internal/dev/fakesnapshot"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/tlsutil"
 
-	"github.com/quorumkv/quorumkv/internal/spelling"
+	"github.com/quorumkv/quorumkv/internal/cli/spelling"
 )
 
 // checkSettings finds settings that contradict each other, or that somebody relies on although they have no effect.

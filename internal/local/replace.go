@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumkv/quorumkv/internal/shellword"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 // Wipe deletes the data of a node that does not run.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/quorumkv/quorumkv/internal/spelling"
+	"github.com/quorumkv/quorumkv/internal/cli/spelling"
 	"github.com/quorumkv/quorumkv/storage/auth"
 )
 

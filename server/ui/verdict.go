@@ -7,7 +7,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/quorumkv/quorumkv/internal/advice"
+	"github.com/quorumkv/quorumkv/internal/cli/hints"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -44,7 +44,7 @@ type alarm struct {
 func alarmsOf(all []apply.Alarm, names map[uint64]string) (found []alarm) {
 	for _, a := range all {
 		found = append(found, alarm{
-			task{names[a.Member], "Alarm " + a.Type.String() + ":", advice.Alarm(a.Type)}, a.Type == pb.AlarmType_NOSPACE,
+			task{names[a.Member], "Alarm " + a.Type.String() + ":", hints.Alarm(a.Type)}, a.Type == pb.AlarmType_NOSPACE,
 		})
 	}
 	return found
@@ -108,7 +108,7 @@ func judge(self string, members []row, alarms []alarm) verdict {
 	switch {
 	case v.lost:
 		v.State, v.Headline = down, fmt.Sprintf("No majority: %s %s not answer", list(silent), plural(len(silent), "does", "do"))
-		v.Meaning = self + " takes no writes, and answers only reads that may be old: " + advice.Majority + "."
+		v.Meaning = self + " takes no writes, and answers only reads that may be old: " + hints.Majority + "."
 	case !slices.ContainsFunc(members, func(m row) bool { return m.Leads }):
 		v.State, v.Headline = down, "There is no leader at the moment"
 		v.Meaning = "An election takes a second or two. Writes wait for it."

@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/quorumkv/quorumkv/internal/protofield"
+	"github.com/quorumkv/quorumkv/internal/wire/protofield"
 	"github.com/quorumkv/quorumkv/storage/auth"
 )
 

@@ -1,6 +1,6 @@
 package apply
 
-import "github.com/quorumkv/quorumkv/internal/protofield"
+import "github.com/quorumkv/quorumkv/internal/wire/protofield"
 
 // ownRequest is the first byte of a request that is not one of etcd's: no message of protobuf begins with 0. The second byte is its
 // kind. Never change one.

@@ -3,7 +3,7 @@ package apply
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/quorumkv/quorumkv/internal/protofield"
+	"github.com/quorumkv/quorumkv/internal/wire/protofield"
 )
 
 // Protobuf tags (field number << 3 | wire type, which is 0 for a number and 2 for bytes and messages) of a transaction in an

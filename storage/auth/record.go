@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/quorumkv/quorumkv/internal/protofield"
+	"github.com/quorumkv/quorumkv/internal/wire/protofield"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 

@@ -6,7 +6,7 @@ import (
 	"os" //determinism:ok a new generation is filled where bbolt will map it
 
 	"github.com/quorumkv/quorumkv/internal/env"
-	"github.com/quorumkv/quorumkv/internal/writeback"
+	"github.com/quorumkv/quorumkv/internal/sys/writeback"
 )
 
 // Filling is a generation whose file is being written. The state in use is not touched. Stage or Discard ends it.

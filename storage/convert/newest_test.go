@@ -10,7 +10,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/quorumkv/quorumkv/internal/fakesnapshot"
+	"github.com/quorumkv/quorumkv/internal/dev/fakesnapshot"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
 

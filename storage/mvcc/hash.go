@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/quorumkv/quorumkv/internal/protofield"
+	"github.com/quorumkv/quorumkv/internal/wire/protofield"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 

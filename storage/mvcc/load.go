@@ -5,7 +5,7 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"github.com/quorumkv/quorumkv/internal/hugepages"
+	"github.com/quorumkv/quorumkv/internal/sys/hugepages"
 )
 
 // loading gathers the histories of all keys in a hash table while the rows of a file are read. At the end it sorts the keys, and makes trees

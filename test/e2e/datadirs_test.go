@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/quorumkv/quorumkv/internal/fakesnapshot"
+	"github.com/quorumkv/quorumkv/internal/dev/fakesnapshot"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 

@@ -3,7 +3,7 @@ package lifecycle
 import (
 	"slices"
 
-	"github.com/quorumkv/quorumkv/internal/mutant"
+	"github.com/quorumkv/quorumkv/internal/dev/mutant"
 )
 
 // scenario is a combination of steps in which a planted bug shows.

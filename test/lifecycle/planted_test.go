@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/quorumkv/quorumkv/internal/mutant"
+	"github.com/quorumkv/quorumkv/internal/dev/mutant"
 )
 
 const plantedEnv = "QUORUMKV_PLANTED"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/certs/issue"
-	"github.com/quorumkv/quorumkv/internal/shellword"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 const certHelp = `Make the certificates with which members and clients of a cluster know each other, and look at such files.

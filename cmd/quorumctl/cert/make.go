@@ -14,7 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/certs/issue"
-	"github.com/quorumkv/quorumkv/internal/shellword"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 func newInit(run *program.Run, now func() time.Time) *cobra.Command {

@@ -16,7 +16,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/certs/pemfile"
-	"github.com/quorumkv/quorumkv/internal/shellword"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 // largestFile is more than the files of all authorities that a machine trusts have.

@@ -18,7 +18,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
-	"github.com/quorumkv/quorumkv/internal/advice"
+	"github.com/quorumkv/quorumkv/internal/cli/hints"
 )
 
 func newEndpointHealth(run *program.Run, cluster *bool) *cobra.Command {
@@ -139,8 +139,8 @@ func alarms(r *clientv3.AlarmResponse, err error) string {
 func alarmHint(text string) string {
 	for _, kind := range []pb.AlarmType{pb.AlarmType_CORRUPT, pb.AlarmType_NOSPACE} {
 		if strings.Contains(text, kind.String()) {
-			return advice.Alarm(kind)
+			return hints.Alarm(kind)
 		}
 	}
-	return advice.Alarm(pb.AlarmType_NONE)
+	return hints.Alarm(pb.AlarmType_NONE)
 }

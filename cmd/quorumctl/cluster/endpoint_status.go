@@ -14,7 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
-	"github.com/quorumkv/quorumkv/internal/warnings"
+	"github.com/quorumkv/quorumkv/internal/wire/warnings"
 )
 
 func newEndpointStatus(run *program.Run, cluster *bool) *cobra.Command {

@@ -19,7 +19,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
-	"github.com/quorumkv/quorumkv/internal/silence"
+	"github.com/quorumkv/quorumkv/internal/wire/peerstatus"
 )
 
 // deadReport is what `member remove --dead` found and did. Ids are hexadecimal.
@@ -145,7 +145,7 @@ func removeSilent(s *connection.Session, m *silentMember) error {
 		return err
 	case !now.said:
 		return errOtherLeader
-	case !slices.ContainsFunc(now.silent, func(s silence.Member) bool { return s.ID == m.number }):
+	case !slices.ContainsFunc(now.silent, func(s peerstatus.Member) bool { return s.ID == m.number }):
 		m.back = true
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
-	texts "github.com/quorumkv/quorumkv/internal/advice"
+	texts "github.com/quorumkv/quorumkv/internal/cli/hints"
 )
 
 // advice maps an error of the API to what the user can do about it. The first match counts.

@@ -11,7 +11,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/internal/certs/issue"
 	"github.com/quorumkv/quorumkv/internal/certs/pemfile"
-	"github.com/quorumkv/quorumkv/internal/shellword"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 // security is what the flags for TLS ask for.

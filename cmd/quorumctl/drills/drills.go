@@ -14,8 +14,8 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/cli/spelling"
 	"github.com/quorumkv/quorumkv/internal/drill"
-	"github.com/quorumkv/quorumkv/internal/spelling"
 )
 
 // Exit codes of drills, which etcdctl does not have. A signal that stops one is 128 and its number, as in shells.

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/drill"
 	"github.com/quorumkv/quorumkv/internal/drill/heavy"
-	"github.com/quorumkv/quorumkv/internal/shellword"
 )
 
 // tokenVariable is --drills-token's, after either prefix.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/drill/history"
 	drillreport "github.com/quorumkv/quorumkv/internal/drill/report"
-	"github.com/quorumkv/quorumkv/internal/shellword"
 )
 
 // historyFile is a drill's history; beside it are the files of package report.

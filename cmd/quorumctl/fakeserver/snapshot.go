@@ -5,7 +5,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/quorumkv/quorumkv/internal/fakesnapshot"
+	"github.com/quorumkv/quorumkv/internal/dev/fakesnapshot"
 )
 
 // Snapshot sends the state after the changes that Watch sends.

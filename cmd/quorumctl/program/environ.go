@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
-	"github.com/quorumkv/quorumkv/internal/astyped"
+	"github.com/quorumkv/quorumkv/internal/cli/values"
 )
 
 // environPrefixes are the prefixes of environment variables. The first wins.
@@ -69,13 +69,13 @@ func asMeant(f *pflag.Flag, text string) string {
 	case secret(f.Name):
 		return text
 	case f.Value.Type() == "bool":
-		if on, err := astyped.Switch(astyped.Bare(text)); err == nil {
+		if on, err := values.Switch(values.Bare(text)); err == nil {
 			return strconv.FormatBool(on)
 		}
 	case f.Name == "write-out":
-		return strings.ToLower(astyped.Bare(text))
+		return strings.ToLower(values.Bare(text))
 	}
-	return astyped.Bare(text)
+	return values.Bare(text)
 }
 
 func secret(flag string) bool {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumkv/quorumkv/internal/spelling"
+	"github.com/quorumkv/quorumkv/internal/cli/spelling"
 )
 
 // nearest returns the candidate that a user most likely meant by name, or "" when none is close. The first that name

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
-	"github.com/quorumkv/quorumkv/internal/astyped"
+	"github.com/quorumkv/quorumkv/internal/cli/values"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -17,13 +17,13 @@ const defaultPeerURL = "http://localhost:2380"
 
 // members returns the members that the flags name: those of --initial-cluster, or one.
 func (f *restoreFlags) members(name string) ([]apply.Member, error) {
-	cluster, err := astyped.Members(f.cluster)
+	cluster, err := values.Members(f.cluster)
 	if err != nil {
 		return nil, exit.Errorf(exit.BadArgs, "--initial-cluster: %w", err)
 	}
 	var own []url.URL
-	for _, word := range astyped.List(f.peerURLs) {
-		u, err := astyped.URL(word)
+	for _, word := range values.List(f.peerURLs) {
+		u, err := values.URL(word)
 		if err != nil {
 			return nil, exit.Errorf(exit.BadArgs, "--initial-advertise-peer-urls: %w", err)
 		}
@@ -35,7 +35,7 @@ func (f *restoreFlags) members(name string) ([]apply.Member, error) {
 			Hint("run it once, without these two flags, and copy the folders that it makes to the machines")
 	}
 	if len(cluster) == 0 {
-		cluster = []astyped.Member{{Name: name, PeerURLs: own}}
+		cluster = []values.Member{{Name: name, PeerURLs: own}}
 		if own == nil {
 			cluster[0].PeerURLs = []url.URL{{Scheme: "http", Host: strings.TrimPrefix(defaultPeerURL, "http://")}}
 		}
@@ -53,7 +53,7 @@ func (f *restoreFlags) members(name string) ([]apply.Member, error) {
 }
 
 // asMembers checks what would only show when a member starts.
-func asMembers(cluster []astyped.Member) (members []apply.Member, err error) {
+func asMembers(cluster []values.Member) (members []apply.Member, err error) {
 	owner := map[string]string{}
 	for _, m := range cluster {
 		if len(cluster) > 1 && (!filepath.IsLocal(m.Name) || filepath.Base(m.Name) != m.Name || m.Name == ".") {

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/quorumkv/quorumkv/internal/fakesnapshot"
+	"github.com/quorumkv/quorumkv/internal/dev/fakesnapshot"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 

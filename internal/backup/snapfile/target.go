@@ -14,7 +14,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
-	"github.com/quorumkv/quorumkv/internal/writeback"
+	"github.com/quorumkv/quorumkv/internal/sys/writeback"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumkv/quorumkv/internal/shellword"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 // Name is the common name or, without one, all that a certificate says of its owner or its authority.

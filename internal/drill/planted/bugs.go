@@ -1,8 +1,8 @@
 package planted
 
 import (
+	"github.com/quorumkv/quorumkv/internal/dev/mutant"
 	"github.com/quorumkv/quorumkv/internal/drill/check"
-	"github.com/quorumkv/quorumkv/internal/mutant"
 )
 
 // bugs are in the order in which they are tried.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/mutant"
 	"github.com/quorumkv/quorumkv/internal/drill"
-	"github.com/quorumkv/quorumkv/internal/mutant"
 )
 
 // TestEditsMatchTheSources fails when code that a bug breaks has changed. Whether drills find the bugs is shown by

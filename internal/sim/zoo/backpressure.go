@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // backpressureBugs let a backlog grow without bound, or keep memory that is not needed.
 var backpressureBugs = []Bug{

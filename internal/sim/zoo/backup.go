@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // backupBugs are about backups that clients take. The simulator has none, so tests find them.
 var backupBugs = []Bug{

@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // diskBugs are about what the disk loses, changes or has no room for.
 var diskBugs = []Bug{

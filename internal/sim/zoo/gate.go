@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // gateBugs are about what a member asks before it serves a client. The simulator has no clients that log in, so each names its test.
 var gateBugs = []Bug{

@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // leaseBugs are about leases, and locks, which stand on them.
 var leaseBugs = []Bug{

@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // limitBugs are about what clients may take of a member, and about sizes that have to fit each other.
 var limitBugs = []Bug{

@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // loginBugs are about who a client is. The simulator has neither passwords nor tokens, so each names its test.
 var loginBugs = []Bug{

@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // memberBugs are about changes of members.
 var memberBugs = []Bug{

@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // quarantineBugs make a member give up a sound state file, or keep a corrupt one.
 var quarantineBugs = []Bug{

@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // raftBugs are about what is acknowledged, voted and read.
 var raftBugs = []Bug{

@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // readBugs are in ranges that are served from the index, and in reads that an apply defers.
 var readBugs = []Bug{

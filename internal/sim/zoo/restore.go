@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // restoreBugs are about clusters that are made from a snapshot.
 var restoreBugs = []Bug{

@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // scalingBugs change the cost of a request and not its result. The scaling test must find them.
 var scalingBugs = []Bug{
@@ -12,7 +12,7 @@ var scalingBugs = []Bug{
 			Old:  "	delete(s.byID, w.id)\n",
 			New:  "	delete(s.byID, w.id)\n	var latest int64\n	for _, o := range s.all {\n		latest = max(latest, o.start)\n	}\n",
 		}},
-		Test: &mutant.Test{Package: "internal/scaling", Run: "^TestScaling/^watchers$/^close$"},
+		Test: &mutant.Test{Package: "internal/dev/scaling", Run: "^TestScaling/^watchers$/^close$"},
 	},
 	{
 		Name: "watch-events-quadratic",
@@ -21,7 +21,7 @@ var scalingBugs = []Bug{
 			{File: "storage/watch/class.go", Old: "if len(c.all) > fewClasses {", New: "if false {"},
 			{File: "storage/watch/stream.go", Old: "max(1, int(h.step)/2)", New: "1 << 30"},
 		},
-		Test: &mutant.Test{Package: "internal/scaling", Run: "^TestScaling/^watched_keys$/^key_watchers$"},
+		Test: &mutant.Test{Package: "internal/dev/scaling", Run: "^TestScaling/^watched_keys$/^key_watchers$"},
 	},
 	{
 		Name: "keys-only-reads-values",
@@ -31,6 +31,6 @@ var scalingBugs = []Bug{
 			Old:  "return values || f.newest == nil",
 			New:  "return true",
 		}},
-		Test: &mutant.Test{Package: "internal/scaling", Run: "^TestScaling/^value_size$/^keys_only$"},
+		Test: &mutant.Test{Package: "internal/dev/scaling", Run: "^TestScaling/^value_size$/^keys_only$"},
 	},
 }

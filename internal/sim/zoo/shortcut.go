@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // shortcutBugs are about commits that followers find out by themselves.
 var shortcutBugs = []Bug{

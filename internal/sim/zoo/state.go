@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // stateBugs are about what entries do to the store.
 var stateBugs = []Bug{

@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // tlsBugs are about who may connect. The simulator has no connections, so each names its test.
 var tlsBugs = []Bug{

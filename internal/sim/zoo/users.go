@@ -1,6 +1,6 @@
 package zoo
 
-import "github.com/quorumkv/quorumkv/internal/mutant"
+import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 // userBugs are about who may do what, as far as the replicated state decides it.
 var userBugs = []Bug{

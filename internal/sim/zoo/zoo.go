@@ -12,7 +12,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/quorumkv/quorumkv/internal/mutant"
+	"github.com/quorumkv/quorumkv/internal/dev/mutant"
 )
 
 const simulator = "internal/sim/cmd/sim"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumkv/quorumkv/internal/mutant"
+	"github.com/quorumkv/quorumkv/internal/dev/mutant"
 )
 
 // TestEditsMatchTheSources fails when code that a bug breaks has changed. Whether the result builds and is found is

@@ -20,12 +20,12 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
 
-	"github.com/quorumkv/quorumkv/internal/overseer"
+	"github.com/quorumkv/quorumkv/internal/sys/sysmon"
 	"github.com/quorumkv/quorumkv/server"
 	"github.com/quorumkv/quorumkv/server/bdp"
 )
 
-// The main goroutine keeps the first thread until overseer.Relax has run.
+// The main goroutine keeps the first thread until sysmon.Relax has run.
 func init() { runtime.LockOSThread() }
 
 func main() {
@@ -65,7 +65,7 @@ var ballast []byte
 
 // tuneLikeMember gives the process what a member does for its speed.
 func tuneLikeMember() {
-	overseer.Relax()
+	sysmon.Relax()
 	ballast = make([]byte, 10<<20)
 }
 

@@ -16,7 +16,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/quorumkv/quorumkv/internal/mutant"
+	"github.com/quorumkv/quorumkv/internal/dev/mutant"
 	"github.com/quorumkv/quorumkv/internal/sim/zoo"
 )
 

@@ -1,9 +1,0 @@
-//go:build !linux
-
-package claim
-
-import "errors"
-
-func Ask(string) bool     { return false }
-func Permit(string) error { return errors.ErrUnsupported }
-func Volume(string) error { return errors.ErrUnsupported }
