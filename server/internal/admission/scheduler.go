@@ -2,8 +2,8 @@
 //
 // Small requests never enter this package's queues. An expensive read states its estimated cost, waits for one of a few slots, and
 // pauses after each slice of work. At a pause it hands its slot to a read that is ahead of it in the fair [Queue], and it sleeps if
-// expensive reads have used more than their share of the CPU. That share is limited only while the member has other work, so a member
-// that serves nothing but lists serves them at full speed.
+// expensive reads have used more than their share of the CPU. That share shrinks while the machine is short of CPU. It is limited only
+// while the member has other work, so a member that serves nothing but lists serves them at full speed.
 //
 // A read that holds a slot must not wait for anything that a client controls, or one slow client would stop all expensive reads.
 // It calls [SuspendRead] first.
@@ -17,19 +17,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/time/rate"
 )
 
-const (
-	// cpuShare is the part of the processors that expensive reads get beside other work. Sending their responses costs at least as much again.
-	cpuShare = 0.125
-	// cpuBurst is how long expensive reads may run beyond their share before they sleep. No slice is charged for more, because
-	// a slice that takes longer was probably descheduled.
-	cpuBurst = 8 * time.Millisecond
-	// quietAfter is how long after the last other work the limits are lifted.
-	quietAfter = 250 * time.Millisecond
-)
+// quietAfter is how long after the last other work the limits are lifted.
+const quietAfter = 250 * time.Millisecond
 
 // ErrOverloaded means that the queue is full, and that the read belongs to the client with the most work in it.
 var ErrOverloaded = errors.New("too many expensive reads are waiting")
@@ -47,10 +38,11 @@ type Config struct {
 // Scheduler decides when expensive reads run. It has no goroutine of its own.
 type Scheduler struct {
 	cfg      Config
-	cpu      *rate.Limiter // in nanoseconds of running reads
+	sleep    func(time.Duration) // time.Sleep, except in tests
 	sawSmall atomic.Bool
 
 	mu          sync.Mutex
+	cpu         *cpuShare
 	queue       Queue[*Read] // all reads that have not ended
 	running     int
 	lastApplied uint64
@@ -59,8 +51,7 @@ type Scheduler struct {
 
 // NewScheduler returns a scheduler without reads.
 func NewScheduler(cfg Config) *Scheduler {
-	perSecond := cpuShare * float64(cfg.Processors) * float64(time.Second)
-	return &Scheduler{cfg: cfg, cpu: rate.NewLimiter(rate.Limit(perSecond), int(cpuBurst))}
+	return &Scheduler{cfg: cfg, sleep: time.Sleep, cpu: newCPUShare(cfg.Processors)}
 }
 
 // NoteSmallRequest records that the member has other work than expensive reads. It is cheap enough for every request.
@@ -93,6 +84,16 @@ func (s *Scheduler) Start(ctx context.Context, client any, cost int64) (*Read, e
 	return r, nil
 }
 
+// throttle sleeps, and reports the delay of the wakeup to the CPU share.
+func (s *Scheduler) throttle(delay time.Duration) {
+	due := time.Now().Add(delay)
+	s.sleep(delay)
+	late := time.Since(due)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cpu.adapt(late)
+}
+
 // busy reports whether the member had other work recently. The caller holds s.mu, as for dispatch and shed.
 func (s *Scheduler) busy() bool {
 	now := time.Now()
@@ -106,7 +107,7 @@ func (s *Scheduler) busy() bool {
 func (s *Scheduler) dispatch() {
 	slots := s.cfg.Processors
 	if s.busy() {
-		slots = int(math.Ceil(cpuShare * float64(slots)))
+		slots = int(math.Ceil(maxShare * float64(slots)))
 	}
 	for i := 0; i < s.queue.Len() && s.running < slots; i++ {
 		if r := s.queue.At(i).Value; r.state == queued || r.state == paused {
@@ -152,7 +153,7 @@ type Read struct {
 // read's context ends.
 func (r *Read) Pause(work int64) error {
 	if delay := r.charge(work); delay > 0 {
-		time.Sleep(delay) // with the slot, or another read would use the time
+		r.scheduler.throttle(delay) // with the slot, or another read would use the time
 	} else {
 		runtime.Gosched() // Go would preempt the read only after 10 ms
 	}
@@ -178,8 +179,7 @@ func (r *Read) charge(work int64) time.Duration {
 	if r.state != running || !s.busy() {
 		return 0
 	}
-	now := time.Now()
-	return s.cpu.ReserveN(now, int(min(now.Sub(r.since), cpuBurst))).DelayFrom(now)
+	return s.cpu.charge(time.Since(r.since))
 }
 
 func (r *Read) become(next state) {

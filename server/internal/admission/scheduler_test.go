@@ -3,6 +3,7 @@ package admission
 import (
 	"context"
 	"errors"
+	"math"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -123,6 +124,42 @@ func TestCPUShare(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCPUShareFollowsContention(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := busyMember(1, 100)
+		r, err := s.Start(t.Context(), "client", 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.End()
+		const slices, slice = 500, time.Millisecond
+		run := func() (share float64) {
+			began := time.Now()
+			for range slices {
+				<-time.After(slice) // the work, on the bubble's clock
+				if err := r.Pause(1); err != nil {
+					t.Fatal(err)
+				}
+			}
+			return float64(slices*slice) / float64(time.Since(began))
+		}
+		for _, phase := range []struct {
+			name string
+			late time.Duration
+			want float64
+		}{
+			{"saturated machine", 5 * time.Millisecond, minShare},
+			{"recovered machine with imprecise timers", time.Millisecond, maxShare},
+		} {
+			s.sleep = func(d time.Duration) { <-time.After(d + phase.late) }
+			run() // the share settles
+			if got := run(); math.Abs(got-phase.want) > phase.want/20 {
+				t.Errorf("%s: reads got %.4f of the CPU, want %.4f", phase.name, got, phase.want)
+			}
+		}
+	})
 }
 
 func TestHeaviestClientIsRejectedFirst(t *testing.T) {
