@@ -34,6 +34,11 @@ func (w row) revision() Revision { return Revision{Main: w.main, Sub: int64(w.su
 func (w row) tombstone() bool    { return w.size&tombstoneBit != 0 }
 func (w row) bytes() int         { return int(w.size &^ tombstoneBit) }
 
+// follows reports whether w is probably the next row after prev in bbolt.
+func (w row) follows(prev row) bool {
+	return w.main == prev.main && w.sub == prev.sub+1 || w.main == prev.main+1 && w.sub == 0
+}
+
 // item is the history of one key, in 48 bytes without pointers: millions are held.
 type item struct {
 	newest row

@@ -205,7 +205,13 @@ func (r *reader) stored(rows []coldRow, f func(w *coldRow, k, v []byte)) error {
 		for i := range rows {
 			w := &rows[i]
 			key = appendRevisionKey(key[:0], w.revision(), false)
-			k, v := cursor.Seek(key)
+			var k, v []byte
+			if i > 0 && w.follows(rows[i-1].row) { // keys that were written in order, as by a bulk load
+				k, v = cursor.Next()
+			}
+			if !bytes.Equal(k, key) {
+				k, v = cursor.Seek(key)
+			}
 			if !bytes.Equal(k, key) {
 				return missingRow(tx, w.revision(), r.compact)
 			}

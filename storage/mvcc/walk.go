@@ -19,12 +19,11 @@ type ref struct {
 
 // refAt returns the pair that an entry has at a revision, if it has one.
 func (x *index) refAt(e entry, rev int64) (ref, bool) {
-	w, ok := x.at(e.it, rev)
-	f := ref{row: w, key: e.key}
-	if w == e.it.newest {
-		f.newest = e.it
+	if w := e.it.newest; w.main <= rev {
+		return ref{row: w, key: e.key, newest: e.it}, !w.tombstone()
 	}
-	return f, ok
+	w, ok := x.at(e.it, rev)
+	return ref{row: w, key: e.key}, ok
 }
 
 // walk is a traversal of the index. It reads no rows.

@@ -8,7 +8,7 @@ var readBugs = []Bug{
 		Name: "past-fields-from-index",
 		What: "A keys-only range, a filter or a sort at a past revision takes the create revision from the index, which has only " +
 			"the newest one.",
-		Edits: []mutant.Edit{{File: "storage/mvcc/walk.go", Old: "	if w == e.it.newest {\n", New: "	if ok {\n"}},
+		Edits: []mutant.Edit{{File: "storage/mvcc/walk.go", Old: "ref{row: w, key: e.key}, ok", New: "ref{row: w, key: e.key, newest: e.it}, ok"}},
 	},
 	{
 		Name: "past-count-without-deleted",
