@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
@@ -41,7 +42,10 @@ func (a *api) write(ctx context.Context, r *pb.InternalRaftRequest, m *requestMe
 			}
 			defer kept.release()
 		}
-		measuring := mvcc.Cost{Keys: costOf(v.KV, reads).Keys}
+		var measuring mvcc.Cost
+		if r.Txn == nil || hasKeyRange(r.Txn) {
+			measuring.Keys = costOf(v.KV, reads).Keys
+		}
 		_, err := scheduled(ctx, a, v, measuring, func(ctx context.Context, v *apply.View) (struct{}, error) {
 			return struct{}{}, mem.coverRead(ctx, v.KV, reads)
 		})
@@ -59,6 +63,15 @@ func (a *api) write(ctx context.Context, r *pb.InternalRaftRequest, m *requestMe
 			"could not be read (%s): do not repeat the write; read the keys with a range request", resp.Revision, status.Convert(err).Message())
 	}
 	return resp, nil
+}
+
+// hasKeyRange reports whether a transaction may compare, read or delete more than single keys. Most do not, and need no estimate.
+func hasKeyRange(t *pb.TxnRequest) bool {
+	compares := func(c *pb.Compare) bool { return len(c.GetRangeEnd()) > 0 }
+	reads := func(op *pb.RequestOp) bool {
+		return len(op.GetRequestRange().GetRangeEnd()) > 0 || len(op.GetRequestDeleteRange().GetRangeEnd()) > 0 || op.GetRequestTxn() != nil
+	}
+	return slices.ContainsFunc(t.Compare, compares) || slices.ContainsFunc(t.Success, reads) || slices.ContainsFunc(t.Failure, reads)
 }
 
 // keptValueBytes is the size of the values that puts with ignore_value store again, in the branch that has more of them. A transaction
