@@ -34,6 +34,9 @@ var errOverloaded = status.Error(codes.Unavailable, rpctypes.ErrorDesc(rpctypes.
 // heavyReads is the scheduler of expensive reads, with its metrics.
 type heavyReads struct {
 	*admission.Scheduler
+	// catchUp schedules the watches that read history from the state file. It limits only their concurrency. Throttled to a share of
+	// the CPU, or queued behind lists, a watch could read history more slowly than clients write it, and would never catch up.
+	catchUp *admission.Scheduler
 	waited  prometheus.Histogram
 	refused prometheus.Counter
 }
@@ -43,6 +46,7 @@ func newHeavyReads(n node, most int, r prometheus.Registerer) *heavyReads {
 		Scheduler: admission.NewScheduler(admission.Config{
 			Processors: runtime.GOMAXPROCS(0), MaxReads: most, Applied: func() uint64 { return n.Status().Applied },
 		}),
+		catchUp: admission.NewScheduler(admission.Config{Processors: (runtime.GOMAXPROCS(0) + 1) / 2, MaxReads: most}),
 		waited: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "quorumkv_expensive_reads_wait_seconds", Help: "Time that expensive reads waited before they began.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
@@ -54,16 +58,17 @@ func newHeavyReads(n node, most int, r prometheus.Registerer) *heavyReads {
 	r.MustRegister(h.waited, h.refused, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "quorumkv_expensive_reads_waiting", Help: "Expensive reads that wait for their turn.",
 	}, func() float64 {
-		_, waiting := h.Reads()
-		return float64(waiting)
+		_, reads := h.Reads()
+		_, watches := h.catchUp.Reads()
+		return float64(reads + watches)
 	}))
 	return h
 }
 
-// start waits for a read's turn.
-func (h *heavyReads) start(ctx context.Context, client *port.Visitor, work int64) (*admission.Read, error) {
+// start waits for a read's turn in s, which is one of the two schedulers.
+func (h *heavyReads) start(ctx context.Context, s *admission.Scheduler, client *port.Visitor, work int64) (*admission.Read, error) {
 	began := time.Now()
-	turn, err := h.Start(ctx, client, work)
+	turn, err := s.Start(ctx, client, work)
 	if errors.Is(err, admission.ErrOverloaded) {
 		h.refused.Inc()
 		return nil, errOverloaded
@@ -99,7 +104,7 @@ func scheduled[T any](
 		a.heavyReads.NoteSmallRequest()
 		return read(ctx, v)
 	}
-	turn, err := a.heavyReads.start(ctx, a.answers.callers.connection(ctx), work)
+	turn, err := a.heavyReads.start(ctx, a.heavyReads.Scheduler, a.answers.callers.connection(ctx), work)
 	if err != nil {
 		return resp, err
 	}

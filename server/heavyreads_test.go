@@ -93,6 +93,19 @@ func TestSmallRequestsDoNotWaitBehindExpensiveReads(t *testing.T) {
 	}
 }
 
+// A watch that shared the queue and the CPU share of lists could fall behind for as long as clients write.
+func TestWatchCatchesUpBesideExpensiveReads(t *testing.T) {
+	e := serveLargeDeletion(t, 1<<30)
+	defer e.occupySlot(t, 100)()
+	events := 0
+	for response := range e.client(t).Watch(testContext(t), "k", clientv3.WithPrefix(), clientv3.WithRev(1), clientv3.WithPrevKV()) {
+		if events += len(response.Events); events == 2*deletedKeys {
+			return
+		}
+	}
+	t.Errorf("the watch received %d events while an expensive read ran, want %d", events, 2*deletedKeys)
+}
+
 func drainRangeStream(ctx context.Context, conn *grpc.ClientConn) error {
 	stream, err := pb.NewKVClient(conn).RangeStream(ctx, everything)
 	for err == nil {

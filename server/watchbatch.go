@@ -151,7 +151,7 @@ func (r *batchReader) awaitMemory(ctx context.Context, stopped <-chan struct{}) 
 	return nil
 }
 
-// readerTurn is a stream's place among the expensive reads. A batch that is short and in memory takes none.
+// readerTurn is a stream's place among the watches that catch up. A batch that is short and in memory takes none.
 type readerTurn struct {
 	api  *api
 	read *admission.Read // nil while the stream has no turn
@@ -162,8 +162,9 @@ func (t *readerTurn) yield(ctx context.Context, bytes int) (err error) {
 	if t.read != nil {
 		return t.read.Pause(int64(bytes))
 	}
+	reads, client := t.api.heavyReads, t.api.answers.callers.connection(ctx)
 	for {
-		if t.read, err = t.api.heavyReads.start(ctx, t.api.answers.callers.connection(ctx), catchUpBytes); !errors.Is(err, errOverloaded) {
+		if t.read, err = reads.start(ctx, reads.catchUp, client, catchUpBytes); !errors.Is(err, errOverloaded) {
 			return err
 		}
 		select {

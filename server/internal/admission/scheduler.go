@@ -31,7 +31,8 @@ type Config struct {
 	Processors int
 	// MaxReads bounds the reads that run or wait.
 	MaxReads int
-	// Applied returns the member's applied index. Writes count as other work, whichever member their client uses.
+	// Applied returns the member's applied index. Writes count as other work, whichever member their client uses. If it is nil,
+	// the scheduler ignores other work, and always runs one read for each processor.
 	Applied func() uint64
 }
 
@@ -96,6 +97,9 @@ func (s *Scheduler) throttle(delay time.Duration) {
 
 // busy reports whether the member had other work recently. The caller holds s.mu, as for dispatch and shed.
 func (s *Scheduler) busy() bool {
+	if s.cfg.Applied == nil {
+		return false
+	}
 	now := time.Now()
 	if applied := s.cfg.Applied(); s.sawSmall.Swap(false) || applied != s.lastApplied {
 		s.lastApplied, s.busyUntil = applied, now.Add(quietAfter)
