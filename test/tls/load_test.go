@@ -100,8 +100,8 @@ func goOn(t *testing.T, load *load, what string) {
 	t.Helper()
 	before := load.Failed()
 	awaitAcks(t, load, 100)
-	if failed := load.Failed() - before; failed > 0 {
-		t.Errorf("%s: %d requests failed", what, failed)
+	for _, failure := range load.Failures()[before:] {
+		t.Errorf("%s: %v", what, failure)
 	}
 }
 

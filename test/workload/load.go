@@ -47,7 +47,7 @@ type Load struct {
 	floor   Floor
 	nodes   []nodeFloor // serializable reads, by target
 	reads   atomic.Int64
-	failed  atomic.Int64
+	failed  failures
 	ctx     context.Context
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
@@ -106,23 +106,26 @@ func (l *Load) AwaitAcks(more int64, timeout time.Duration) error {
 }
 
 // Failed returns the number of requests that were answered with an error, or not in time.
-func (l *Load) Failed() int64 { return l.failed.Load() }
+func (l *Load) Failed() int64 { return int64(len(l.Failures())) }
+
+// Failures describes the failed requests, in the order in which they ended.
+func (l *Load) Failures() []Failure { return l.failed.list() }
 
 // String sums the load up.
 func (l *Load) String() string {
 	return fmt.Sprintf("%d writes acknowledged of %d, %d reads, %d requests failed, revision %d",
-		l.Ledger.Acked(), l.Ledger.Attempts(), l.reads.Load(), l.failed.Load(), l.floor.Get())
+		l.Ledger.Acked(), l.Ledger.Attempts(), l.reads.Load(), l.Failed(), l.floor.Get())
 }
 
 func (l *Load) write(writer int, client KV) {
 	for l.ctx.Err() == nil {
 		n, key := l.Ledger.Attempt(writer)
-		floor := l.floor.Get()
+		floor, began := l.floor.Get(), time.Now()
 		ctx, cancel := context.WithTimeout(context.Background(), l.cfg.Timeout)
 		response, err := client.Put(ctx, key, Value(key))
 		cancel()
 		if err != nil { // it may be applied or not, now or later
-			l.failed.Add(1)
+			l.failed.add(fmt.Sprintf("put of writer %d", writer), began, err)
 			l.standBack()
 			continue
 		}
@@ -140,7 +143,7 @@ func (l *Load) write(writer int, client KV) {
 
 func (l *Load) read(rng *rand.Rand) {
 	for l.ctx.Err() == nil {
-		node := rng.IntN(len(l.cfg.Targets))
+		node, began := rng.IntN(len(l.cfg.Targets)), time.Now()
 		var err error
 		if rng.IntN(4) == 0 {
 			err = l.readLocal(node)
@@ -152,7 +155,7 @@ func (l *Load) read(rng *rand.Rand) {
 			wait(l.ctx, l.cfg.Pace)
 		}
 		if err != nil {
-			l.failed.Add(1)
+			l.failed.add(fmt.Sprintf("read from node %d", node), began, err)
 			l.standBack()
 		}
 	}
