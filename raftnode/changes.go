@@ -211,7 +211,7 @@ func (n *Node) takeChange(q queued) {
 		n.refuseChange(q, ErrTooManyRequests)
 	default:
 		n.changes.waiting = append(n.changes.waiting, askedChange{queued: q, change: change, came: n.env.Clock.Now()})
-		clear(n.answered)
+		n.live.beginProbe()
 		n.callAll()
 		n.schedule()
 	}
@@ -269,7 +269,7 @@ func (n *Node) admits(asked askedChange, waited time.Duration) error {
 		if err := n.ready(c.Member, waited); err != nil {
 			return err
 		}
-		if _, spares := n.due(n.leases.Now()); c.Aim == apply.AimSpare && !n.usesSpare(spares) {
+		if _, spares := n.due(n.live.now()); c.Aim == apply.AimSpare && !n.usesSpare(spares) {
 			return errNeedless
 		}
 		voters = append(voters, c.Member)
@@ -280,16 +280,16 @@ func (n *Node) admits(asked askedChange, waited time.Duration) error {
 		voters = slices.DeleteFunc(voters, func(id uint64) bool { return id == c.Member })
 	}
 	switch {
-	case !old.Elect(n.alive):
+	case !old.Elect(n.live.alive):
 		return n.unhealthy()
 	case voters.Elect(n.keepsUp):
-	case voters.Elect(n.alive) && waited < readyPatience:
+	case voters.Elect(n.live.alive) && waited < readyPatience:
 		return errNotYet
 	default:
 		return n.unhealthy()
 	}
 	// Who has just died is taken for alive for an election timeout. Without the others a change that has begun would never end.
-	answered := func(id uint64) bool { return id == n.self.Member || n.answered[id] }
+	answered := n.live.answeredProbe
 	if !old.Elect(answered) || !voters.Elect(answered) {
 		return errNotYet
 	}

@@ -51,8 +51,7 @@ func (n *Node) committedElsewhere(from uint64, m *peerpb.Committed) {
 	}
 	s := n.raw.BasicStatus()
 	term, err := n.mem.Term(m.GetIndex())
-	if s.RaftState == raft.StateLeader || m.GetIndex() <= s.GetCommit() || err != nil || term != m.GetTerm() ||
-		n.leases.Now()-n.ledAt < n.cfg.electionTimeout() {
+	if s.RaftState == raft.StateLeader || m.GetIndex() <= s.GetCommit() || err != nil || term != m.GetTerm() || n.live.leaderActive() {
 		return
 	}
 	_ = n.raw.Step(&raftpb.Message{
@@ -61,14 +60,4 @@ func (n *Node) committedElsewhere(from uint64, m *peerpb.Committed) {
 	})
 	_ = n.raw.ForgetLeader() // the error says that proposals are dropped, and this is none
 	n.schedule()
-}
-
-// heardLeader notes when a leader of this node's term was last heard.
-func (n *Node) heardLeader(m *raftpb.Message) {
-	switch m.GetType() {
-	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
-		if m.GetTerm() >= n.term {
-			n.ledAt = n.leases.Now()
-		}
-	}
 }

@@ -39,7 +39,7 @@ func (n *Node) changeUnderWay() uint64 {
 }
 
 func (n *Node) tickDelay() {
-	d, change, now := &n.delay, n.changeUnderWay(), n.leases.Now()
+	d, change, now := &n.delay, n.changeUnderWay(), n.live.now()
 	if !n.leads() {
 		n.release()
 	}

@@ -32,11 +32,11 @@ type exchange struct {
 }
 
 func (n *Node) exchangeDead() {
-	x, now := &n.exchange, n.leases.Now()
+	x, now := &n.exchange, n.live.now()
 	if n.cfg.ExchangeDeadAfter == 0 {
 		return
 	}
-	dead := n.onlySilentVoter()
+	dead := n.live.onlySilentVoter()
 	if dead != x.dead || x.term != n.term {
 		x.term, x.dead, x.since, x.logged = n.term, dead, now, ""
 		if x.removal != nil && x.removal == n.adjusting {
@@ -57,21 +57,6 @@ func (n *Node) exchangeDead() {
 	x.since = now // if it is refused, all has to be proven again
 	n.adjust(&apply.Change{Kind: apply.RemoveMember, Member: dead}, "dead member was removed")
 	x.removal = n.adjusting
-}
-
-// onlySilentVoter is the voter that this node does not hear, while it leads and hears all others. There are three or more then: of two, neither
-// leads without the other.
-func (n *Node) onlySilentVoter() (dead uint64) {
-	for _, q := range n.hearing.quiet {
-		switch {
-		case !n.mem.voters().Has(q.member):
-		case dead != 0:
-			return 0
-		default:
-			dead = q.member
-		}
-	}
-	return dead
 }
 
 // againstExchange says what speaks against an exchange of a voter that has been dead for long enough; "" if nothing.

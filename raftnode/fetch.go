@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"maps"
 	"slices"
 	"time"
 
@@ -408,10 +407,7 @@ func (n *Node) nextGiver(id uint64) uint64 {
 	givers := n.givers()
 	if n.lost.rounds%2 == 0 || n.lost.suspect {
 		now := n.env.Clock.Now()
-		heard := slices.DeleteFunc(slices.Clone(givers), func(id uint64) bool {
-			at, ok := n.heard[id]
-			return !ok || now-at >= restorePatience
-		})
+		heard := slices.DeleteFunc(slices.Clone(givers), func(id uint64) bool { return !n.live.heardWithin(id, restorePatience, now) })
 		if len(heard) > 0 {
 			givers = heard
 		}
@@ -427,7 +423,7 @@ func (n *Node) givers() []uint64 {
 		others = append(others, m.ID)
 	}
 	if n.view == nil {
-		others = append(others, slices.Sorted(maps.Keys(n.heard))...)
+		others = append(others, n.live.everHeard()...)
 	}
 	others = slices.DeleteFunc(others, func(id uint64) bool {
 		return id == n.self.Member || n.lost.sources != nil && !slices.Contains(n.lost.sources, id)

@@ -16,9 +16,7 @@ const goneElectionTicks = 1
 //
 // A wrong alarm costs an election at the most: the next heartbeat of a leader that is there makes up for it.
 func (n *Node) PeerGone(id uint64) {
-	delete(n.seen, id) // whoever changes the members must not count on it
-	delete(n.answered, id)
-	delete(n.starting, id)
+	n.live.peerExited(id)
 	if n.stopped || n.raw == nil || id != n.raw.BasicStatus().Lead || id == n.self.Member {
 		return
 	}
@@ -75,15 +73,10 @@ func (n *Node) timeoutError(started time.Duration) error {
 	switch {
 	case n.leader != 0 && started > lost && started < elected:
 		return ErrTimeoutLeaderLost
-	case n.leader == n.self.Member && !n.mem.voters().Elect(func(id uint64) bool { return id == n.self.Member || n.hears(id, now) }):
+	case n.leader == n.self.Member && !n.mem.voters().Elect(func(id uint64) bool { return id == n.self.Member || n.live.reachable(id, now) }):
 		return ErrTimeoutConnectionLost
-	case n.leader != 0 && n.leader != n.self.Member && !n.hears(n.leader, now):
+	case n.leader != 0 && n.leader != n.self.Member && !n.live.reachable(n.leader, now):
 		return ErrTimeoutConnectionLost
 	}
 	return ErrTimeout
-}
-
-func (n *Node) hears(peer uint64, now time.Duration) bool {
-	at, ok := n.heard[peer]
-	return ok && now-at < n.cfg.electionTimeout()
 }

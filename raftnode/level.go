@@ -8,14 +8,6 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// level is that of the state, as far as this node has applied it.
-func (n *Node) level() int {
-	if n.view == nil {
-		return 0
-	}
-	return n.view.Roster.Level
-}
-
 // refuseTooNew answers what this node's clients asked for and the leader would not understand.
 func (n *Node) refuseTooNew() {
 	known := max(n.door.Level(n.leader), n.level())
@@ -48,7 +40,7 @@ func (n *Node) understood(request []byte) error {
 	var old []string
 	var met []apply.Seat
 	for _, m := range n.view.Members {
-		if m.ID != n.self.Member && n.alive(m.ID) && n.door.Level(m.ID) < level {
+		if m.ID != n.self.Member && n.live.alive(m.ID) && n.door.Level(m.ID) < level {
 			old = append(old, n.nameOf(m.ID))
 		}
 		if directory, ok := n.directoryOf(m.ID); ok {
@@ -58,10 +50,10 @@ func (n *Node) understood(request []byte) error {
 	if len(old) > 0 {
 		return fmt.Errorf("%w: %s", tooNew(request), strings.Join(old, ", "))
 	}
-	if !n.knowsAlive() {
+	if !n.live.conclusive() {
 		return errNotYet
 	}
-	if !n.mem.voters().Elect(n.alive) {
+	if !n.mem.voters().Elect(n.live.alive) {
 		return ErrUnhealthy
 	}
 	if n.raw.Propose(apply.LevelEntry(level, met)) == nil {

@@ -60,7 +60,7 @@ func (n *Node) recallPair() {
 
 // partPair asks for the second voter to learn again, once it has been left alone for too long.
 func (n *Node) partPair() {
-	p, now := &n.pair, n.leases.Now()
+	p, now := &n.pair, n.live.now()
 	if !n.mayAdjust() {
 		p.since = 0
 		return

@@ -1,7 +1,5 @@
 package raftnode
 
-import "github.com/quorumkv/quorumkv/internal/env"
-
 // phase is how much of its part in the cluster a node can take.
 type phase int
 
@@ -29,13 +27,4 @@ func (n *Node) phase() phase {
 		return rebuilding
 	}
 	return running
-}
-
-// do runs work on a lane, and then done on the loop, unless the node has stopped by then.
-func (n *Node) do(lane env.Lane, work func() error, done func(error)) {
-	lane.Do(work, func(err error) {
-		if !n.stopped {
-			done(err)
-		}
-	})
 }

@@ -53,7 +53,7 @@ func (n *Node) promoteReady() {
 	if !n.mayAdjust() {
 		return
 	}
-	voters, spares := n.due(n.leases.Now())
+	voters, spares := n.due(n.live.now())
 	switch {
 	case len(voters) > 0:
 		n.promote(voters[0])
@@ -98,7 +98,7 @@ func (n *Node) promote(id uint64) {
 // replacementFor is a member that is ready to vote and was added for that, if the change takes away a voter that is alive: the new one votes
 // first. It is 0 if there is none.
 func (n *Node) replacementFor(c *apply.Change) uint64 {
-	if c.Kind != apply.RemoveMember || !n.mem.voters().Has(c.Member) || !n.alive(c.Member) {
+	if c.Kind != apply.RemoveMember || !n.mem.voters().Has(c.Member) || !n.live.alive(c.Member) {
 		return 0
 	}
 	i := slices.IndexFunc(n.view.Roster.Seats, func(s apply.Seat) bool {

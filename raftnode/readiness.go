@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -31,24 +30,9 @@ func (n *Node) noteProgress(now time.Duration) {
 	}
 }
 
-// alive tells whether a member took part in raft within the last election timeout. One that asks for what its disk lost says something, and
-// can neither vote nor acknowledge. Time is that of leases: it stands still while this process is paused, so that the others are not taken for
-// dead after that.
-func (n *Node) alive(id uint64) bool {
-	at, ok := n.seen[id]
-	return id == n.self.Member || ok && n.leases.Now()-at < n.cfg.electionTimeout()
-}
-
-// knowsAlive tells whether this leader can tell who is alive. Members answer leaders alone: a new one waits until it has heard from all, but no
-// longer than an election timeout.
-func (n *Node) knowsAlive() bool {
-	h, silent := &n.hearing, func(m apply.Member) bool { return !n.alive(m.ID) }
-	return h.term == n.term && n.leases.Now()-h.began >= n.cfg.electionTimeout() || !slices.ContainsFunc(n.view.Members, silent)
-}
-
 // unhealthy refuses a change for which too few voters are alive.
 func (n *Node) unhealthy() error {
-	if !n.knowsAlive() {
+	if !n.live.conclusive() {
 		return errNotYet
 	}
 	return ErrUnhealthy
@@ -66,7 +50,7 @@ func (n *Node) keepsUp(id uint64) bool {
 			match = pr.Match
 		}
 	})
-	return n.alive(id) && (n.progress.term != n.term || match >= n.progress.then) // a new leader knows nothing of the time before
+	return n.live.alive(id) && (n.progress.term != n.term || match >= n.progress.then) // a new leader knows nothing of the time before
 }
 
 // ready tells whether a learner can vote without harm: its directory speaks for it, it has what the others have, and has come to the same

@@ -53,7 +53,7 @@ func (n *Node) memberChanged(c *apply.Change, old apply.Voters) {
 	}
 	n.pair.votesChanged(c, voters)
 	if c.Kind == apply.RemoveMember {
-		n.exchange.removed = n.leases.Now()
+		n.exchange.removed = n.live.now()
 	}
 }
 
@@ -71,7 +71,7 @@ func (n *Node) Configuration() (upTo uint64, voters, learners []uint64) {
 func (n *Node) acceptedSnapshot(s *raftpb.Snapshot) {
 	if !raft.IsEmptySnap(s) {
 		n.pair = pair{}
-		n.exchange.removed = n.leases.Now()
+		n.exchange.removed = n.live.now()
 		n.mem.reconfigure(s.GetMetadata().GetIndex(), s.GetMetadata().GetConfState())
 	}
 }
@@ -87,10 +87,7 @@ func (n *Node) followMembers(old *apply.View) {
 		n.door.Forget(old.Roster.Removed)
 	}
 	for _, id := range v.Roster.Removed {
-		delete(n.heard, id)
-		delete(n.spoke, id)
-		delete(n.seen, id)
-		delete(n.starting, id)
+		n.live.peerRemoved(id)
 		delete(n.taken, id)
 		delete(n.snaps.offered, id)
 	}

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/lease"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -61,7 +62,6 @@ type Config struct {
 }
 
 const (
-	clockTicks = 2 // the longest step of the clock
 	askTicks   = 5 // until the leader is asked again for a client
 	roundTicks = 3 // until a round, or a survey, is sent again
 	pageTicks  = 6 // for voters without which too few are certain
@@ -83,7 +83,7 @@ type Lessor struct {
 	host  Host
 	stats Stats
 
-	steady steadyClock
+	steady steady.Clock
 	// table is read through get and page, which apply restart.
 	table   btree.Map[int64, *leased]
 	restart restart
@@ -147,12 +147,12 @@ type leading struct {
 func New(host Host, c Config) *Lessor {
 	return &Lessor{
 		cfg: c, host: host, newest: map[uint64]questionID{},
-		steady: steadyClock{set: c.Clock.Now(), limit: clockTicks * c.Tick},
+		steady: steady.New(c.Clock, c.Tick),
 	}
 }
 
 // Now is the time that leases live by. It makes only small steps, however long the process was paused.
-func (l *Lessor) Now() time.Duration { return l.steady.read(l.cfg.Clock.Now()) }
+func (l *Lessor) Now() time.Duration { return l.steady.Now() }
 
 // Stats counts since boot.
 func (l *Lessor) Stats() Stats { return l.stats }
@@ -254,7 +254,7 @@ func (l *Lessor) Turn() {
 
 // Tick looks at whatever is bound in time.
 func (l *Lessor) Tick(now time.Duration) {
-	l.steady.step(now)
+	l.steady.Step(now)
 	l.calls.expire(now, l.host.Timeout)
 	l.retryCalls(now)
 	if l.lead != nil {
@@ -318,4 +318,12 @@ func (l *Lessor) TTL(id int64) (seconds int64, found bool) {
 		return 0, false
 	}
 	return int64(e.ttl / time.Second), true
+}
+
+// later is t + d, without overflow.
+func later(t, d time.Duration) time.Duration {
+	if d > math.MaxInt64-t {
+		return math.MaxInt64
+	}
+	return t + d
 }

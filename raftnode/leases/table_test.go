@@ -66,6 +66,14 @@ func soleLeader() *member {
 	return m
 }
 
+// advanceClock lets time pass without the other work of a tick.
+func (m *member) advanceClock(d time.Duration) {
+	for range d / tick {
+		m.c.now += tick
+		m.steady.Step(m.c.now)
+	}
+}
+
 func TestSurveyAndExpiryTakeAPagePerTurn(t *testing.T) {
 	m := soleLeader()
 	m.Turn()
@@ -73,7 +81,7 @@ func TestSurveyAndExpiryTakeAPagePerTurn(t *testing.T) {
 	if !m.Settled() {
 		t.Fatal("the survey has not ended")
 	}
-	m.steady.now += ttl * time.Second // all are due, and all were renewed
+	m.advanceClock(ttl * time.Second) // all are due, and all were renewed
 	m.table.Scan(func(_ int64, e *leased) bool { m.Lessor.renew(e, m.Lessor.Now()); return true })
 	m.ProposeExpiries()
 	inSteps(t, m.ProposeExpiries, func() (requeued int) {
@@ -109,7 +117,7 @@ func TestExpiryBatchIsBoundedByKeys(t *testing.T) {
 	for range manyLeases / maxAsked {
 		m.Turn()
 	}
-	m.steady.now += ttl * time.Second
+	m.advanceClock(ttl * time.Second)
 	if m.ProposeExpiries(); len(m.commands) != 2 {
 		t.Errorf("%d revocations in one entry, want 2", len(m.commands))
 	}

@@ -119,7 +119,7 @@ var bugs = []Bug{
 		Promises: []string{check.Leases},
 		Edits: []mutant.Edit{
 			{
-				File: "raftnode/leases/clock.go",
+				File: "raftnode/internal/steady/steady.go",
 				Old:  "return c.now + min(clock-c.set, c.limit)",
 				New:  "return c.now + clock - c.set",
 			},
@@ -162,8 +162,8 @@ var bugs = []Bug{
 			},
 			{
 				File: "raftnode/node.go",
-				Old:  "	stats     Stats\n",
-				New:  "	begun     *apply.View\n	stats     Stats\n",
+				Old:  "	published Status\n",
+				New:  "	begun     *apply.View\n	published Status\n",
 			},
 			{
 				File: "raftnode/status.go",

@@ -459,7 +459,7 @@ var diskBugs = []Bug{
 			"no write is accepted any more.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/stall.go",
-			Old:  "if n.leads() && n.othersElect() && n.transfer == nil && !s.handed {",
+			Old:  "if n.leads() && n.live.othersHaveQuorum() && n.transfer == nil && !s.handed {",
 			New:  "if false {",
 		}},
 	},

@@ -46,9 +46,9 @@ var leaseBugs = []Bug{
 		Name: "lease-tick-clock",
 		What: "Deadlines are counted from the last tick, not from now: a lease expires up to a tick before its time.",
 		Edits: []mutant.Edit{{
-			File: "raftnode/leases/lessor.go",
-			Old:  "return l.steady.read(l.cfg.Clock.Now()) }",
-			New:  "return l.steady.now }",
+			File: "raftnode/internal/steady/steady.go",
+			Old:  "return c.read(c.source.Now()) }",
+			New:  "return c.now }",
 		}},
 	},
 	{
@@ -116,7 +116,7 @@ var leaseBugs = []Bug{
 		What: "The clock of leases follows the node's over any distance: processes that stood still find all leases expired " +
 			"before anybody can renew one (etcd #15247).",
 		Edits: []mutant.Edit{{
-			File: "raftnode/leases/clock.go",
+			File: "raftnode/internal/steady/steady.go",
 			Old:  "	return c.now + min(clock-c.set, c.limit)\n",
 			New:  "	return c.now + clock - c.set\n",
 		}},
@@ -126,9 +126,9 @@ var leaseBugs = []Bug{
 		What: "The clock of leases is the wall's, which somebody sets: a lease expires before its time, or never.",
 		Edits: []mutant.Edit{
 			{
-				File: "raftnode/leases/lessor.go",
-				Old:  "return l.steady.read(l.cfg.Clock.Now()) }",
-				New:  "return time.Duration(l.cfg.Clock.Wall().UnixNano()) }",
+				File: "raftnode/internal/steady/steady.go",
+				Old:  "return c.read(c.source.Now()) }",
+				New:  "return time.Duration(c.source.Wall().UnixNano()) }",
 			},
 		},
 	},

@@ -95,7 +95,7 @@ var memberBugs = []Bug{
 		What: "A learner does not answer requests for votes, although it may have been promoted without knowing it: nobody is " +
 			"elected (etcd #10998).",
 		Edits: []mutant.Edit{{File: "raftnode/messages.go",
-			Old: "	n.heardLeader(m)\n", New: "	if k := m.GetType(); (k == raftpb.MsgVote || k == raftpb.MsgPreVote) && !n.mem.voters().Has(n.self.Member) {\n		return\n	}\n	n.heardLeader(m)\n"}},
+			Old: "	n.live.stepped(m)\n", New: "	if k := m.GetType(); (k == raftpb.MsgVote || k == raftpb.MsgPreVote) && !n.mem.voters().Has(n.self.Member) {\n		return\n	}\n	n.live.stepped(m)\n"}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/members_longest_log$"},
 	},
 	{
@@ -164,8 +164,8 @@ var memberBugs = []Bug{
 	{
 		Name: "log-cut-under-joiner",
 		What: "The log is cut under a new member that fetches a snapshot: it has to begin again, and again (CockroachDB #8639).",
-		Edits: []mutant.Edit{{File: "raftnode/compact.go",
-			Old: "now-at < startPatience {", New: "now-at < 0 {"}},
+		Edits: []mutant.Edit{{File: "raftnode/liveness.go",
+			Old: "now-at < startPatience", New: "now-at < 0"}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/join_(busy|from_follower)$"},
 	},
 	{
@@ -192,15 +192,15 @@ var memberBugs = []Bug{
 	{
 		Name: "just-dead-counts",
 		What: "A change of members begins that needs one who died a moment ago: it never ends, and no write after it does.",
-		Edits: []mutant.Edit{{File: "raftnode/changes.go",
-			Old: "|| n.answered[id]", New: "|| n.alive(id)"}},
+		Edits: []mutant.Edit{{File: "raftnode/liveness.go",
+			Old: "|| l.responded[id]", New: "|| l.alive(id)"}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/members_just_dead$"},
 	},
 	{
 		Name: "old-quorum-ignored",
 		What: "A change of members begins that the old members cannot commit: a dead member that was not removed is removed when it is back.",
 		Edits: []mutant.Edit{
-			{File: "raftnode/changes.go", Old: "case !old.Elect(n.alive):", New: "case !voters.Elect(n.alive):"},
+			{File: "raftnode/changes.go", Old: "case !old.Elect(n.live.alive):", New: "case !voters.Elect(n.live.alive):"},
 			{File: "raftnode/changes.go", Old: "!old.Elect(answered) || ", New: ""}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/members_two_one_dead$"},
 	},

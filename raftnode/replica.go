@@ -1,0 +1,117 @@
+package raftnode
+
+import (
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+	"go.etcd.io/raft/v3"
+
+	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/invariant"
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/wal"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+// replica is the state that the node shares with its components: who this member is, raft, and how far the log is applied.
+//
+// [Node] embeds the replica and updates it. Each component embeds a pointer to it, and may read it, count in stats and call raft. Whatever
+// else a component needs from the node is listed in the component's own fields and host interface.
+type replica struct {
+	env    env.Env
+	cfg    Config
+	logger hclog.Logger
+
+	identity wal.Identity
+	// self holds the member ID and the boot epoch. Its counter is the last request ID that was assigned.
+	self apply.RequestID
+	// listed is the member list on disk, which names the peers while there is no state; see memberlist.go.
+	listed []apply.Member
+
+	raw *raft.RawNode // nil while the log or the state is being restored from a peer
+	mem *memoryLog
+
+	// role, leader and term are as of the last Ready. raw.BasicStatus may be newer.
+	role   raft.StateType
+	leader uint64
+	term   uint64
+
+	applied  uint64
+	view     *apply.View // the read snapshot at applied; nil while there is no state
+	caughtUp uint64      // the commit index known at boot: nothing is served before it is applied
+
+	stats Stats
+
+	runTurn func() // Node.turn
+	turning bool   // a turn is queued
+	started bool
+	stopped bool
+}
+
+// schedule queues a turn behind everything that is already posted to the loop. That is the only batching rule: a turn handles together
+// whatever is waiting when it starts.
+func (r *replica) schedule() {
+	if r.turning || r.stopped || !r.started {
+		return
+	}
+	r.turning = true
+	r.env.Post(r.runTurn)
+}
+
+// do runs work on a lane, and then done on the loop, unless the node has stopped by then.
+func (r *replica) do(lane env.Lane, work func() error, done func(error)) {
+	lane.Do(work, func(err error) {
+		if !r.stopped {
+			done(err)
+		}
+	})
+}
+
+// send passes a message to the transport.
+func (r *replica) send(to uint64, m *peerpb.Message) {
+	invariant.Check(r.started, "a message to member %x before the node has started: nobody takes it yet", to)
+	m.From, m.To = r.self.Member, to
+	r.cfg.Send(to, m)
+}
+
+// nextID assigns a request ID.
+func (r *replica) nextID() apply.RequestID {
+	r.self.Counter++
+	return r.self
+}
+
+func (r *replica) leads() bool { return r.raw != nil && r.role == raft.StateLeader }
+
+// newLeader reports whether this node leads but has not applied an entry of its own term yet. Its commit index may then be lower than
+// what the previous leader acknowledged (Raft thesis, section 6.4). raft holds reads back by itself in that case, except on a single
+// voter, where asynchronous appends leave a gap between the election and the first commit.
+func (r *replica) newLeader() bool { return r.role == raft.StateLeader && r.view.Term < r.term }
+
+// alone reports whether this node is the only voter, so that its own disk is the quorum.
+func (r *replica) alone() bool { return slices.Equal(r.mem.voters(), apply.Voters{r.self.Member}) }
+
+// level returns the cluster version (feature level) that this node has applied.
+func (r *replica) level() int {
+	if r.view == nil {
+		return 0
+	}
+	return r.view.Roster.Level
+}
+
+// Members returns the membership that this node has applied. While the node has no state, it returns the last member list that it saved.
+func (r *replica) Members() []apply.Member {
+	if r.view != nil {
+		return r.view.Members
+	}
+	return r.listed
+}
+
+// nameOf returns a member's name for the server log, or its ID if the member has not announced a name yet.
+func (r *replica) nameOf(id uint64) string {
+	for _, m := range r.Members() {
+		if m.ID == id && m.Name != "" {
+			return m.Name
+		}
+	}
+	return hex(id)
+}
