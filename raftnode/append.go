@@ -107,6 +107,9 @@ func (w *appendWork) add(m *raftpb.Message) {
 	w.responses = append(w.responses, m.GetResponses()...)
 }
 
+// lastIndex returns the end of raft's log, including the entries that are not durable yet.
+func (n *Node) lastIndex() uint64 { return max(n.appends.last, n.mem.last()) }
+
 // startAppend gives the wal lane its next write, if it is free and there is one.
 func (n *Node) startAppend() {
 	n.voteAhead()

@@ -52,8 +52,7 @@ func (n *Node) observe() {
 		n.stall.silent, n.stall.handed = false, false
 		n.notices.clear()
 		n.refuseForeign()
-		n.dropChanges()
-		clear(n.readySince)
+		n.membership.steppedDown()
 	}
 	if n.leader != 0 {
 		n.requeueSent()

@@ -30,30 +30,12 @@ func (n *Node) reconfigure(entries []*raftpb.Entry) {
 		invariant.Check(err == nil, "entry %d is a change of members that cannot be read: %v", e.GetIndex(), err)
 		old := n.mem.voters()
 		n.mem.reconfigure(e.GetIndex(), n.raw.ApplyConfChange(change))
-		n.memberChanged(apply.ChangeIn(e.GetData()), old)
+		n.membership.configChanged(apply.ChangeIn(e.GetData()), old)
 		changed = changed || change.GetNodeId() != 0
 	}
 	if changed {
 		n.leases.MembersChanged()
 		n.observe() // a leader that was removed leads no more
-	}
-}
-
-// memberChanged takes note of a change that raft has heard of, nil if it changed nothing. old are the voters before it.
-func (n *Node) memberChanged(c *apply.Change, old apply.Voters) {
-	if c == nil {
-		return
-	}
-	if n.cfg.Observe.Changed != nil {
-		n.cfg.Observe.Changed(c.Kind, n.leads())
-	}
-	voters := n.mem.voters()
-	if slices.Equal(old, voters) {
-		return
-	}
-	n.pair.votesChanged(c, voters)
-	if c.Kind == apply.RemoveMember {
-		n.exchange.removed = n.live.now()
 	}
 }
 
@@ -70,8 +52,7 @@ func (n *Node) Configuration() (upTo uint64, voters, learners []uint64) {
 // acceptedSnapshot takes over the configuration of a snapshot as soon as raft does, which is before it is installed.
 func (n *Node) acceptedSnapshot(s *raftpb.Snapshot) {
 	if !raft.IsEmptySnap(s) {
-		n.pair = pair{}
-		n.exchange.removed = n.live.now()
+		n.membership.configRestored()
 		n.mem.reconfigure(s.GetMetadata().GetIndex(), s.GetMetadata().GetConfState())
 	}
 }

@@ -154,7 +154,7 @@ func (n *Node) tellTerm(leader uint64) {
 
 // serveLog answers a peer that lost entries.
 func (n *Node) serveLog(from uint64, q *peerpb.LogFetch) {
-	n.exchange.asked = n.live.now()
+	n.membership.peerIsRepairing()
 	a := &peerpb.LogPiece{Id: q.GetId(), Index: q.GetIndex()}
 	n.fillPiece(a, q)
 	a.Crc = crcOf(a.GetEntries())

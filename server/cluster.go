@@ -13,7 +13,7 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// clusterServer is etcdserverpb.Cluster. The leader decides what is allowed (raftnode/changes.go).
+// clusterServer is etcdserverpb.Cluster. The leader decides what is allowed (raftnode/membership.go).
 type clusterServer struct {
 	*api
 	pb.UnimplementedClusterServer

@@ -10,8 +10,8 @@ import (
 )
 
 func TestRaft(t *testing.T) {
-	// So changeMembers proposes a change only when an entry of the leader's own term is applied and the last change is settled, and
-	// changeApplied looks at what became of it.
+	// So membership.step proposes a change only when an entry of the leader's own term is applied and the last change is settled, and
+	// membership.appliedTo looks at what became of it.
 	t.Run("a change is replaced by an empty entry while an older one may not be applied", func(t *testing.T) {
 		c := newCluster(t, 3, voters(1, 2, 3))
 		c.elect(1, 1, 2, 3)
@@ -194,7 +194,7 @@ func TestRaft(t *testing.T) {
 		c.elect(1, 1)
 	})
 
-	// So a leader hands over before it is removed (resign).
+	// So a leader hands over before it is removed (membership.transferFirst).
 	t.Run("a leader that applies its removal steps down at once, and does not see to it that the others know", func(t *testing.T) {
 		c := newCluster(t, 3, voters(1, 2, 3))
 		leader := c.elect(1, 1, 2, 3)

@@ -32,31 +32,31 @@ var memberBugs = []Bug{
 		Name: "leader-removes-itself",
 		What: "A leader removes itself without a handover: it steps down before anybody else knows that the removal is " +
 			"committed (etcd #10563).",
-		Edits: []mutant.Edit{{File: "raftnode/changes.go",
-			Old: "n.replacementFor(c) == 0 {", New: "waited < 0 {"}},
+		Edits: []mutant.Edit{{File: "raftnode/membership_checks.go",
+			Old: "m.successor(c) == 0 {", New: "waited < 0 {"}},
 	},
 	{
 		Name: "check-stranded",
 		What: "A history check that lacked the report of a removed voter is not repeated: no learner can be promoted until the next " +
 			"periodic check.",
-		Edits: []mutant.Edit{{File: "raftnode/histories.go", Old: " || c.Stranded(n.mem.voters())", New: ""}},
+		Edits: []mutant.Edit{{File: "raftnode/histories.go", Old: " || c.Stranded(h.mem.voters())", New: ""}},
 		Test:  &mutant.Test{Package: "raftnode", Run: "TestScripts/members_check_stranded$"},
 	},
 	{
 		Name:  "new-voter-cannot-lead",
 		What:  "A leadership transfer to a member that was added as a voter and has caught up is rejected.",
-		Edits: []mutant.Edit{{File: "raftnode/transfer.go", Old: "newVoters{n}.transferTo(target, done)", New: "done(ErrBadTransferee)"}},
+		Edits: []mutant.Edit{{File: "raftnode/transfer.go", Old: "n.membership.promoteAndTransfer(target, done)", New: "done(ErrBadTransferee)"}},
 	},
 	{
 		Name: "new-voter-cannot-replace",
 		What: "The only voter cannot be removed, although a member that was added as a voter has caught up.",
-		Edits: []mutant.Edit{{File: "raftnode/changes.go",
+		Edits: []mutant.Edit{{File: "raftnode/membership_checks.go",
 			Old: "ErrLastVoter) || c.Kind != apply.RemoveMember:", New: "ErrLastVoter) || c.Kind != apply.AddMember:"}},
 	},
 	{
 		Name: "stop-before-new-voter",
 		What: "A voter stops while a member that was added as a voter is still a learner: two of three members run, without a quorum.",
-		Edits: []mutant.Edit{{File: "raftnode/newvoters.go",
+		Edits: []mutant.Edit{{File: "raftnode/membership_newvoters.go",
 			Old: "tolerated(voters+len(ids)) == tolerated(voters)", New: "tolerated(voters+len(ids)) >= tolerated(voters)"}},
 	},
 	{
@@ -69,9 +69,9 @@ var memberBugs = []Bug{
 		Name: "change-beside-others",
 		What: "Other changes are proposed between the check of a change and its application: it meets a state that it does not " +
 			"fit.",
-		Edits: []mutant.Edit{{File: "raftnode/changes.go",
-			Old: "case n.applied < n.lastIndex() || !n.lookUp(asked.ID):", New: "case !n.lookUp(asked.ID):"},
-			{File: "raftnode/changes.go", Old: "return c.id == apply.RequestID{} // nothing is proposed beside a change", New: "return true"}},
+		Edits: []mutant.Edit{{File: "raftnode/membership_change.go",
+			Old: "case m.applied < m.host.lastIndex() || !m.checkDuplicate(r.ID):", New: "case !m.checkDuplicate(r.ID):"},
+			{File: "raftnode/membership_change.go", Old: "return c.id == apply.RequestID{} // nothing is proposed while a change is in flight", New: "return true"}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/members_same_url$"},
 	},
 	{
@@ -110,7 +110,7 @@ var memberBugs = []Bug{
 		What: "The leader waits for a change that raft has replaced with an empty entry: no other one begins (CockroachDB #106147).",
 		Edits: []mutant.Edit{
 			{File: "raftnode/apply.go", Old: "			n.route(r)\n", New: "			n.env.Clock.After(time.Millisecond, func() { n.route(r) })\n"},
-			{File: "raftnode/changes.go", Old: "case c.index > n.applied:", New: "case c.index > n.mem.confAt:"}},
+			{File: "raftnode/membership_change.go", Old: "case c.index > m.applied:", New: "case c.index > m.mem.confAt:"}},
 	},
 	{
 		Name: "old-change-told-again",
@@ -185,8 +185,8 @@ var memberBugs = []Bug{
 	{
 		Name: "quorum-ignored",
 		What: "Members are removed without regard to who is alive: what is left has no quorum (Consul #5922).",
-		Edits: []mutant.Edit{{File: "raftnode/changes.go",
-			Old: "	case voters.Elect(n.keepsUp):", New: "	case voters.Elect(n.keepsUp) || c.Kind != apply.PromoteMember:"}},
+		Edits: []mutant.Edit{{File: "raftnode/membership_checks.go",
+			Old: "	case voters.Elect(m.keepsUp):", New: "	case voters.Elect(m.keepsUp) || c.Kind != apply.PromoteMember:"}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/members_refused$"},
 	},
 	{
@@ -200,15 +200,15 @@ var memberBugs = []Bug{
 		Name: "old-quorum-ignored",
 		What: "A change of members begins that the old members cannot commit: a dead member that was not removed is removed when it is back.",
 		Edits: []mutant.Edit{
-			{File: "raftnode/changes.go", Old: "case !old.Elect(n.live.alive):", New: "case !voters.Elect(n.live.alive):"},
-			{File: "raftnode/changes.go", Old: "!old.Elect(answered) || ", New: ""}},
+			{File: "raftnode/membership_checks.go", Old: "case !old.Elect(m.live.alive):", New: "case !voters.Elect(m.live.alive):"},
+			{File: "raftnode/membership_checks.go", Old: "!old.Elect(m.live.answeredProbe) || ", New: ""}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/members_two_one_dead$"},
 	},
 	{
 		Name: "ready-between-checks-only",
 		What: "A learner counts as ready only between two comparisons of histories: under load they follow each other, and it never votes.",
-		Edits: []mutant.Edit{{File: "raftnode/readiness.go",
-			Old: "_, before := n.readySince[s.Member]", New: "before := false"}},
+		Edits: []mutant.Edit{{File: "raftnode/membership_checks.go",
+			Old: "_, wasReady := m.readySince[s.Member]", New: "wasReady := false"}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestReadyDuringChecks$"},
 	},
 	{

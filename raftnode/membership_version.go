@@ -1,0 +1,52 @@
+package raftnode
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/quorumkv/quorumkv/storage/apply"
+)
+
+// ensureVersion returns nil if the cluster version (apply.Roster.Level) is high enough for a request. Older builds stop at a configuration
+// change and do not know users, so such a request must not enter the log while one of them is running.
+//
+// Otherwise ensureVersion proposes to raise the version, no further than the request needs, once every live member has announced that it
+// supports that version. A member that is down does not block this, because the request may be to remove it.
+func (m *membership) ensureVersion(request []byte) error {
+	level := apply.LevelOf(request)
+	if m.level() >= level {
+		return nil
+	}
+	var outdated []string
+	var directories []apply.Seat
+	for _, member := range m.view.Members {
+		id := member.ID
+		if id != m.self.Member && m.live.alive(id) && m.peers.Level(id) < level {
+			outdated = append(outdated, m.nameOf(id))
+		}
+		if directory, ok := m.directoryOf(id); ok {
+			directories = append(directories, apply.Seat{Member: id, Incarnation: directory})
+		}
+	}
+	if len(outdated) > 0 {
+		return fmt.Errorf("%w: %s", tooNew(request), strings.Join(outdated, ", "))
+	}
+	if !m.live.conclusive() {
+		return errNotYet
+	}
+	if !m.mem.voters().Elect(m.live.alive) {
+		return ErrUnhealthy
+	}
+	if m.raw.Propose(apply.LevelEntry(level, directories)) == nil {
+		m.changes.index = m.host.lastIndex() + 1
+	}
+	return errNotYet
+}
+
+// tooNew returns the error for a request that some member does not support.
+func tooNew(request []byte) error {
+	if apply.IsAboutMembers(request) {
+		return ErrOldMembers
+	}
+	return ErrOldForUsers
+}
