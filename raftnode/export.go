@@ -178,6 +178,6 @@ func (n *Node) recallExports(why error) {
 func (n *Node) tickExports(now time.Duration) {
 	if c := n.flush.committing; c > 0 && now-c >= exportsHoldUp && n.cfg.Backend.Outgrown(n.flush.size) {
 		n.recallExports(ErrExportHoldsUp)
-		n.recallGiving()
+		n.sender.abortStream()
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/internal/wire/buffers"
@@ -353,9 +352,7 @@ func (n *Node) snapshotFailed(from uint64, m *peerpb.SnapshotFailed) {
 	if m.GetDamaged() {
 		n.verifier.examine(m.GetIndex())
 	}
-	if o, ok := n.snaps.offered[from]; ok && o.index == m.GetIndex() {
-		n.endOffer(from, raft.SnapshotFailure)
-	}
+	n.sender.fetchFailed(from, m.GetIndex())
 }
 
 // fetchTick asks again for a piece that did not come and ends a transfer without progress.

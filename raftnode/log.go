@@ -27,7 +27,7 @@ type memoryLog struct {
 	offsets []uint64
 	end     uint64
 
-	// snapshot answers raft's request for one; it is the node's (snapshot.go).
+	// snapshot answers raft's request for one; see snapshotSender.raftSnapshot.
 	snapshot func() (*raftpb.Snapshot, error)
 }
 

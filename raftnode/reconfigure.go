@@ -70,7 +70,7 @@ func (n *Node) followMembers(old *apply.View) {
 	for _, id := range v.Roster.Removed {
 		n.live.peerRemoved(id)
 		delete(n.taken, id)
-		delete(n.snaps.offered, id)
+		n.sender.peerRemoved(id)
 	}
 	n.listMembers()
 	n.tellPeers()

@@ -21,6 +21,8 @@ type verifier struct {
 	lane    env.Lane
 	busy    bool  // a reader's report is being checked, or the pause after the check has not ended
 	waiting error // the first report that arrived meanwhile
+
+	examining bool // examine is reading the file
 }
 
 // After each check the verifier pauses for pauseFactor times as long as the check took, and at least for minPause. That bounds the load
@@ -128,24 +130,16 @@ func (v *verifier) quarantine(view *apply.View, why error, confirmed bool) {
 // was corrupt, and the next request makes a new one.
 func (v *verifier) examine(index uint64) {
 	n := v.n
-	f, g := n.snaps.file, n.snaps.giving
-	copied, given := f != nil && f.meta.Index == index, g != nil && g.meta.Index == index
-	if n.snaps.examining || n.view == nil || !copied && !given {
+	if v.examining || n.view == nil || !n.sender.discard(index) {
 		return
 	}
-	n.snaps.examining = true
-	if copied {
-		n.forgetSnapshot(f)
-	}
-	if given {
-		n.recallGiving()
-	}
+	v.examining = true
 	n.afterFlush(func() { // nobody writes meanwhile
 		n.do(n.applyLane, func() error {
 			_, err := n.openMachine(n.state.db)
 			return err
 		}, func(err error) {
-			n.snaps.examining = false
+			v.examining = false
 			if errors.Is(err, backend.ErrDamaged) {
 				n.loseState(err, true)
 			}

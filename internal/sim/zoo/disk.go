@@ -124,8 +124,8 @@ var diskBugs = []Bug{
 		What: "Any request for a piece of a snapshot keeps the leader's offer alive: a member that never heard of it, and fetches " +
 			"the same file for a state that it has lost, gets no other.",
 		Edits: []mutant.Edit{{
-			File: "raftnode/snapshot.go",
-			Old:  "ok && offset > o.reached {",
+			File: "raftnode/snapshot_sender.go",
+			Old:  "ok && q.GetOffset() > o.reached {",
 			New:  "ok {",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/restore_offer_lost"},
@@ -412,8 +412,8 @@ var diskBugs = []Bug{
 		What: "A stalled leader drops a snapshot offer without a timeout for it: raft never sends that follower anything again.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/messages.go",
-			Old:  "	if m.GetType() == raftpb.MsgSnap {\n		n.snapshotOffered(m)",
-			New:  "	if m.GetType() == raftpb.MsgSnap && !n.withheld(m) {\n		n.snapshotOffered(m)",
+			Old:  "	if m.GetType() == raftpb.MsgSnap {\n		n.sender.offered(m)",
+			New:  "	if m.GetType() == raftpb.MsgSnap && !n.withheld(m) {\n		n.sender.offered(m)",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/stall_snapshot"},
 	},
@@ -501,9 +501,9 @@ var diskBugs = []Bug{
 			Old:  "	n.tellWhere(m)\n	if meta.GetIndex() <= n.applied {\n",
 			New:  "	if meta.GetIndex() <= n.applied {\n		n.tellWhere(m)\n",
 		}, { // nor is it asked
-			File: "raftnode/snapshot.go",
-			Old:  "	if n.snaps.wanted {\n",
-			New:  "	if n.snaps.wanted && n.stopped {\n",
+			File: "raftnode/snapshot_sender.go",
+			Old:  "	if s.wanted {\n",
+			New:  "	if s.wanted && s.stopped {\n",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/snapshot_needless"},
 	},
@@ -512,8 +512,8 @@ var diskBugs = []Bug{
 		What: "A leader without space for a snapshot does not ask the follower that seems to need one where it is: others gave that one " +
 			"its log back, and it waits for nothing. This one was real.",
 		Edits: []mutant.Edit{{
-			File: "raftnode/snapshot.go",
-			Old:  "	if n.snaps.wanted {\n",
+			File: "raftnode/snapshot_sender.go",
+			Old:  "	if s.wanted {\n",
 			New:  "	if false {\n",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/snapshot_impossible"},
