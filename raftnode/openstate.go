@@ -101,7 +101,3 @@ func (n *Node) stateLost(why error) error {
 	}
 	return backend.Condemn(n.env.FS, stateDir, n.lost.reason)
 }
-
-func (n *Node) openMachine(db *backend.DB) (*apply.Machine, error) {
-	return apply.Open(db, n.identity.ClusterID, n.cfg.Recent)
-}

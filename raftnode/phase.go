@@ -4,7 +4,7 @@ package raftnode
 type phase int
 
 const (
-	// repairing: the log lost entries. The node is silent until peers have given them back; see repair.go.
+	// repairing: the log lost entries. The node is silent until peers have given them back; see logrepair.go.
 	repairing phase = iota
 	// restoring: the log is whole, and there was no state at the start. The node is silent until a peer has given one.
 	restoring

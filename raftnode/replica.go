@@ -9,6 +9,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/invariant"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/wal"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -114,4 +115,9 @@ func (r *replica) nameOf(id uint64) string {
 		}
 	}
 	return hex(id)
+}
+
+// openMachine reads a state file, and returns the state machine on it. It may run on any lane.
+func (r *replica) openMachine(db *backend.DB) (*apply.Machine, error) {
+	return apply.Open(db, r.identity.ClusterID, r.cfg.Recent)
 }

@@ -182,7 +182,7 @@ func (s *snapshotSender) stateDiverged() { s.removeCopy(s.file) }
 func (s *snapshotSender) openStream(to uint64) {
 	s.prepare(true, func(pin *backend.Pin, m snap.Meta) {
 		defer s.prepared()
-		content, err := snap.Send(m, pin, pin.Size(), int64(piecesAhead*s.cfg.ChunkBytes))
+		content, err := snap.Send(m, pin, pin.Size(), int64(fetchWindow*s.cfg.ChunkBytes))
 		if err != nil {
 			pin.Close()
 			s.logger.Warn("snapshot not made", "index", m.Index, "error", err)

@@ -246,7 +246,7 @@ var bugs = []Bug{
 		Promises: []string{check.Linearizable, check.NoStaleRead, check.ReplicasAgree},
 		Edits: []mutant.Edit{
 			{
-				File: "raftnode/install.go",
+				File: "raftnode/snapshot_stage.go",
 				Old:  "	return &staged{meta: m, gen: gen, machine: machine}, nil\n",
 				New:  "	machine.ForgetKeys()\n	return &staged{meta: m, gen: gen, machine: machine}, nil\n",
 			},

@@ -266,8 +266,8 @@ var diskBugs = []Bug{
 		What: "A member whose log is damaged knows a later term than the leader, and does not say so: that leader cannot help, and " +
 			"no other one is ever elected. This one was real.",
 		Edits: []mutant.Edit{{
-			File: "raftnode/repairfetch.go",
-			Old:  "		n.tellTerm(from)\n",
+			File: "raftnode/logrepair_fetch.go",
+			Old:  "		p.depose(from)\n",
 			New:  "",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/repair_term"},
@@ -313,9 +313,9 @@ var diskBugs = []Bug{
 		What: "A node whose log lost entries starts with what is left instead of keeping silent: it votes and acknowledges " +
 			"without what it acknowledged before.",
 		Edits: []mutant.Edit{{
-			File: "raftnode/repair.go",
+			File: "raftnode/openlog.go",
 			Old:  "	if !joined {\n",
-			New:  "	if !joined && p.from.Index == 0 {\n",
+			New:  "	if !joined && p.committed.Index == 0 {\n",
 		}},
 	},
 	{
@@ -332,9 +332,9 @@ var diskBugs = []Bug{
 		What: "A log whose end is lost is repaired from whoever answers first, not from a leader: that one may lack what this " +
 			"node acknowledged, and an acknowledged write is lost.",
 		Edits: []mutant.Edit{{
-			File: "raftnode/repairfetch.go",
-			Old:  "	case n.raw != nil && n.raw.BasicStatus().RaftState == raft.StateLeader:\n",
-			New:  "	case n.raw != nil && n.raw.BasicStatus().RaftState <= raft.StateLeader:\n",
+			File: "raftnode/logrepair_serve.go",
+			Old:  "	case r.raw != nil && r.raw.BasicStatus().RaftState == raft.StateLeader:\n",
+			New:  "	case r.raw != nil && r.raw.BasicStatus().RaftState <= raft.StateLeader:\n",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/repair_tail"},
 	},
@@ -343,13 +343,13 @@ var diskBugs = []Bug{
 		What: "Whoever has an entry of the right index fills a hole, whatever its term: the log is patched with another one's " +
 			"history, and the log is nobody's.",
 		Edits: []mutant.Edit{{
-			File: "raftnode/repairfetch.go",
-			Old:  "err == nil && known == q.GetKnownTerm():\n",
-			New:  "err == nil && known > 0:\n",
+			File: "raftnode/logrepair_serve.go",
+			Old:  "err == nil && anchorTerm == q.GetKnownTerm():\n",
+			New:  "err == nil && anchorTerm > 0:\n",
 		}, {
-			File: "raftnode/repairfetch.go",
-			Old:  "	case len(p.got) < missing || p.got[missing-1].GetTerm() != p.behind.Term:\n",
-			New:  "	case len(p.got) < missing:\n",
+			File: "raftnode/logrepair_fetch.go",
+			Old:  "	case len(p.fetched) < missing || p.fetched[missing-1].GetTerm() != p.anchor.Term:\n",
+			New:  "	case len(p.fetched) < missing:\n",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/repair_diverged"},
 	},
@@ -358,9 +358,9 @@ var diskBugs = []Bug{
 		What: "What a member sends for a hole is not compared with the header that the lost frame left: an entry that no log " +
 			"ever had is taken for an acknowledged one.",
 		Edits: []mutant.Edit{{
-			File: "raftnode/repairfetch.go",
-			Old:  "		if err := p.check(entries); err != nil {\n",
-			New:  "		if err := p.check(entries); err != nil && len(entries) == 0 {\n",
+			File: "raftnode/logrepair_fetch.go",
+			Old:  "		if err := p.verifyGap(entries); err != nil {\n",
+			New:  "		if err := p.verifyGap(entries); err != nil && len(entries) == 0 {\n",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/repair_forged"},
 	},
@@ -497,9 +497,9 @@ var diskBugs = []Bug{
 		What: "A follower fetches every snapshot that it is offered, without a word on where it is: one whose log others gave back, and " +
 			"whose disk is full, waits for space that it does not need. This one was real.",
 		Edits: []mutant.Edit{{
-			File: "raftnode/fetch.go",
-			Old:  "	n.tellWhere(m)\n	if meta.GetIndex() <= n.applied {\n",
-			New:  "	if meta.GetIndex() <= n.applied {\n		n.tellWhere(m)\n",
+			File: "raftnode/snapshot_fetcher.go",
+			Old:  "	s.reportPosition(m)\n	if meta.GetIndex() <= s.applied {\n",
+			New:  "	if meta.GetIndex() <= s.applied {\n		s.reportPosition(m)\n",
 		}, { // nor is it asked
 			File: "raftnode/snapshot_sender.go",
 			Old:  "	if s.wanted {\n",

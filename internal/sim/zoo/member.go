@@ -157,8 +157,8 @@ var memberBugs = []Bug{
 	{
 		Name: "snapshot-before-its-add",
 		What: "A new member takes a snapshot from before its add: raft listens to nobody with it (raft-rs #472).",
-		Edits: []mutant.Edit{{File: "raftnode/fetch.go",
-			Old: "if f.offer == nil && n.unknownTo(s.machine.View()) {", New: "if f.offer == nil && n.stopped && n.unknownTo(s.machine.View()) {"}},
+		Edits: []mutant.Edit{{File: "raftnode/install.go",
+			Old: "if s.requested && !slices", New: "if s.requested && n.stopped && !slices"}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/members_replaced$"},
 	},
 	{

@@ -55,7 +55,7 @@ var quarantineBugs = []Bug{
 		Name: "suspect-waits-for-every-peer",
 		What: "A member with a suspect state file asks every peer twice before it tries the file, however many have no state.",
 		Edits: []mutant.Edit{{
-			File: "raftnode/fetch.go",
+			File: "raftnode/stateloss.go",
 			Old:  " || now-n.lost.since >= suspectPeers*n.cfg.questions(restorePatience))",
 			New:  ")",
 		}},

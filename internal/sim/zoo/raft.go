@@ -201,9 +201,9 @@ var raftBugs = []Bug{
 		What: "A snapshot's file is deleted once its content is staged, although until the state was switched a start still needs " +
 			"it (etcd #18055).",
 		Edits: []mutant.Edit{{
-			File: "raftnode/install.go",
+			File: "raftnode/snapshot_stage.go",
 			Old:  "	return &staged{meta: m, gen: gen, machine: machine}, nil\n",
-			New: "	_ = snap.Remove(n.env.FS, snapDir, m.Index, m.Term)\n" +
+			New: "	_ = snap.Remove(s.env.FS, snapDir, m.Index, m.Term)\n" +
 				"	return &staged{meta: m, gen: gen, machine: machine}, nil\n",
 		}},
 	},

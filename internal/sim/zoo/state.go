@@ -236,9 +236,9 @@ var stateBugs = []Bug{
 		What: "A node that has diverged takes its new state from whoever is next, not from a member that agrees with the " +
 			"majority: one that has diverged as well.",
 		Edits: []mutant.Edit{{
-			File: "raftnode/fetch.go",
-			Old:  "id == n.self.Member || n.lost.sources != nil && !slices.Contains(n.lost.sources, id)",
-			New:  "id == n.self.Member",
+			File: "raftnode/donors.go",
+			Old:  "id == d.self.Member || d.lost.sources != nil && !slices.Contains(d.lost.sources, id)",
+			New:  "id == d.self.Member",
 		}},
 	},
 	{

@@ -1,0 +1,89 @@
+package raftnode
+
+import (
+	"fmt"
+	"hash/crc32"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/quorumkv/quorumkv/storage/wal"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+// serveLog responds to a peer's logRepair.
+func (n *Node) serveLog(from uint64, q *peerpb.LogFetch) {
+	n.membership.peerIsRepairing()
+	resp := &peerpb.LogPiece{Id: q.GetId(), Index: q.GetIndex()}
+	if n.repair != nil {
+		fillFromSalvaged(resp, q, n.repair.salvaged)
+	} else {
+		fillFromLog(resp, q, &n.replica, n.lastIndex())
+	}
+	resp.Crc = entriesCRC(resp.GetEntries())
+	n.send(from, &peerpb.Message{Body: &peerpb.Message_LogPiece{LogPiece: resp}})
+}
+
+// fillFromLog serves a request from an intact log, which must have the peer's anchor or belong to a leader. lastIndex includes the entries
+// that are not durable here yet, because followers may already have acknowledged them.
+func fillFromLog(resp *peerpb.LogPiece, q *peerpb.LogFetch, r *replica, lastIndex uint64) {
+	anchorTerm, err := r.mem.Term(q.GetKnownIndex())
+	switch {
+	case q.GetIndex() < r.mem.baseIndex:
+		resp.Source = peerpb.LogPiece_COMPACTED
+		return
+	case q.GetKnownIndex() > q.GetIndex() && err == nil && anchorTerm == q.GetKnownTerm():
+		resp.Source, resp.Last = peerpb.LogPiece_HOLDS, q.GetKnownIndex()
+	case r.raw != nil && r.raw.BasicStatus().RaftState == raft.StateLeader:
+		resp.Source, resp.Term, resp.Last = peerpb.LogPiece_LEADS, r.raw.BasicStatus().GetTerm(), lastIndex
+	default:
+		resp.Reason = "does not lead"
+		if q.GetKnownIndex() > 0 {
+			resp.Reason = fmt.Sprintf("has no entry %d of term %d, and does not lead", q.GetKnownIndex(), q.GetKnownTerm())
+		}
+		return
+	}
+	if end := min(resp.GetLast(), r.mem.last()); q.GetIndex() < end {
+		resp.Entries, _ = r.mem.Entries(q.GetIndex()+1, end+1, maxSizePerMsg) // both bounds are within the log
+	}
+}
+
+// fillFromSalvaged serves a request from a log that is under repair itself, so that members which lost different entries can help each
+// other. The requested entries and the peer's anchor must lie in one intact range. Such a range was once the end of this log, so Log Matching
+// holds for it.
+func fillFromSalvaged(resp *peerpb.LogPiece, q *peerpb.LogFetch, salvaged wal.Remains) {
+	after, anchor := q.GetIndex(), q.GetKnownIndex()
+	for _, intact := range []struct {
+		base    uint64
+		entries []*raftpb.Entry
+	}{{salvaged.Base.Index, salvaged.Entries}, {salvaged.Behind.Index, salvaged.Tail}} {
+		if after < intact.base || anchor <= after || anchor > intact.base+uint64(len(intact.entries)) {
+			continue
+		}
+		entries := intact.entries[after-intact.base : anchor-intact.base]
+		if entries[len(entries)-1].GetTerm() == q.GetKnownTerm() {
+			resp.Source, resp.Last, resp.Entries = peerpb.LogPiece_HOLDS, anchor, limitSize(entries, maxSizePerMsg)
+			return
+		}
+	}
+	resp.Reason = "has lost entries of its own"
+}
+
+// limitSize returns the longest prefix of entries that fits into the given number of bytes, but at least one entry.
+func limitSize(entries []*raftpb.Entry, bytes uint64) []*raftpb.Entry {
+	size := uint64(0)
+	for i, e := range entries {
+		if size += entrySize(e); size > bytes && i > 0 {
+			return entries[:i]
+		}
+	}
+	return entries
+}
+
+func entriesCRC(entries []*raftpb.Entry) uint32 {
+	crc := uint32(0)
+	for _, e := range entries {
+		crc = crc32.Update(crc, castagnoli, e.GetData())
+	}
+	return crc
+}
