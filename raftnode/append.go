@@ -227,8 +227,7 @@ func (n *Node) appended(w appendWork) {
 		n.route(m)
 	}
 	if len(w.entries) > 0 {
-		n.vouch()
-		n.commitWithLeader()
+		n.followerCommit.appended()
 	}
 }
 

@@ -57,8 +57,7 @@ func (n *Node) observe() {
 	if n.leader != 0 {
 		n.requeueSent()
 	}
-	n.reads.forget(status.GetCommit())
-	n.reads.restart()
+	n.reads.leaderChanged(status.GetCommit())
 	n.leases.LeaderChanged()
 	n.transferObserved()
 	n.schedule()

@@ -17,7 +17,7 @@ type lessorHost struct{ n *Node }
 func (n *Node) newLessor() *leases.Lessor {
 	return leases.New(lessorHost{n}, leases.Config{
 		Clock: n.env.Clock, Self: n.self, Tick: n.cfg.Tick, Patience: n.cfg.electionTimeout(),
-		MaxCalls: n.cfg.MaxLeaseCalls, Overloaded: ErrTooManyRequests, Logger: n.logger, State: lessorState{committedLog{n}},
+		MaxCalls: n.cfg.MaxLeaseCalls, Overloaded: ErrTooManyRequests, Logger: n.logger, State: lessorState{committedLog{&n.replica}},
 	})
 }
 
@@ -29,7 +29,7 @@ func (h lessorHost) Standing() leases.Standing {
 	}
 }
 
-func (h lessorHost) Answered() uint64                  { return h.n.shown() }
+func (h lessorHost) Answered() uint64                  { return h.n.reads.visibleIndex() }
 func (h lessorHost) Send(to uint64, m *peerpb.Message) { h.n.send(to, m) }
 func (h lessorHost) Schedule()                         { h.n.schedule() }
 func (h lessorHost) NextID() apply.RequestID           { return h.n.nextID() }
@@ -49,7 +49,7 @@ func (h lessorHost) Timeout(started time.Duration) error {
 type lessorState struct{ committedLog }
 
 func (s lessorState) Keys(id int64) int {
-	keys, _ := s.n.view.Leases.Held(id)
+	keys, _ := s.view.Leases.Held(id)
 	return keys.Len()
 }
 

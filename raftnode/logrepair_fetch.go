@@ -6,6 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quorumkv/quorumkv/raftnode/internal/raftmsg"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -157,6 +158,5 @@ func (p *logRepair) receiveFromLeader(from uint64, m *peerpb.LogPiece) {
 // depose tells a leader of an older term about this node's term, as raft would if it were running. The leader steps down, and its successor
 // can help. The cluster may never learn of that term from any other member.
 func (p *logRepair) depose(leader uint64) {
-	m := &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: &p.self.Member, To: &leader, Term: p.mem.hard.Term}
-	p.send(leader, &peerpb.Message{Body: &peerpb.Message_Raft{Raft: m}})
+	p.transmit(raftmsg.NewerTerm(p.self.Member, leader, p.mem.hard.GetTerm()))
 }

@@ -49,6 +49,7 @@ type membership struct {
 	live      *liveness
 	histories *historyChecker
 	peers     knownPeers
+	reads     interface{ broadcastHeartbeat() }
 	leases    interface{ Settled() bool } // no change begins before a new leader has collected the lease deadlines
 
 	changes     changeQueue
@@ -77,7 +78,6 @@ type membershipHost interface {
 	// Leadership.
 	TransferLeadership(target uint64, done func(error))
 	transferring() bool
-	broadcastHeartbeat()
 }
 
 // knownPeers is what the handshakes with peers have shown; see [admission.Door].

@@ -70,7 +70,7 @@ func (m *membership) enqueue(q queued) {
 	default:
 		m.changes.waiting = append(m.changes.waiting, changeRequest{queued: q, change: change, arrived: m.env.Clock.Now()})
 		m.live.beginProbe()
-		m.host.broadcastHeartbeat()
+		m.reads.broadcastHeartbeat()
 		m.schedule()
 	}
 }

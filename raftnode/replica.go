@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/invariant"
@@ -73,6 +74,11 @@ func (r *replica) send(to uint64, m *peerpb.Message) {
 	invariant.Check(r.started, "a message to member %x before the node has started: nobody takes it yet", to)
 	m.From, m.To = r.self.Member, to
 	r.cfg.Send(to, m)
+}
+
+// transmit passes a Raft message to the transport. Messages from raft itself go through Node.route first.
+func (r *replica) transmit(m *raftpb.Message) {
+	r.send(m.GetTo(), &peerpb.Message{Body: &peerpb.Message_Raft{Raft: m}})
 }
 
 // nextID assigns a request ID.

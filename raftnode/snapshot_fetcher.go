@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/raftnode/internal/raftmsg"
 	"github.com/quorumkv/quorumkv/storage/snap"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -104,10 +105,7 @@ func (s *snapshotFetcher) offered(m *raftpb.Message) {
 // reportPosition makes raft respond to an offer with this node's commit index. The leader may only know where the node was before other peers
 // repaired its log or its state. If the leader's log continues from there, it sends entries, which take less time and disk space.
 func (s *snapshotFetcher) reportPosition(offer *raftpb.Message) {
-	_ = s.raw.Step(&raftpb.Message{
-		Type: raftpb.MsgSnap.Enum(), From: offer.From, To: offer.To, Term: offer.Term,
-		Snapshot: &raftpb.Snapshot{},
-	})
+	_ = s.raw.Step(raftmsg.EmptySnapshot(offer.GetFrom(), offer.GetTo(), offer.GetTerm()))
 	s.schedule()
 }
 

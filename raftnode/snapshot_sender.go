@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/raftnode/internal/raftmsg"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/datadir"
@@ -203,14 +204,12 @@ func (s *snapshotSender) probeFollowers() {
 	if !s.leads() {
 		return
 	}
-	self, term := s.self.Member, s.term
 	s.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id == self || p.Next > s.mem.baseIndex {
+		if id == s.self.Member || p.Next > s.mem.baseIndex {
 			return
 		}
-		m := &raftpb.Message{Type: raftpb.MsgSnap.Enum(), From: &self, To: &id, Term: &term, Snapshot: &raftpb.Snapshot{}}
-		if !s.host.withheld(m) {
-			s.send(id, &peerpb.Message{Body: &peerpb.Message_Raft{Raft: m}})
+		if m := raftmsg.EmptySnapshot(s.self.Member, id, s.term); !s.host.withheld(m) {
+			s.transmit(m)
 		}
 	})
 }

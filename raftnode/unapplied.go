@@ -9,16 +9,16 @@ import (
 )
 
 // committedLog is the node's [lookahead.Log]. It has the entries that are both committed and durable on this node.
-type committedLog struct{ n *Node }
+type committedLog struct{ *replica }
 
 func (l committedLog) Committed() (index, term uint64) {
-	index = min(l.n.raw.BasicStatus().GetCommit(), l.n.mem.last())
-	term, _ = l.n.mem.Term(index) // 0 if the entry is compacted
+	index = min(l.raw.BasicStatus().GetCommit(), l.mem.last())
+	term, _ = l.mem.Term(index) // 0 if the entry is compacted
 	return index, term
 }
 
 func (l committedLog) Entry(index uint64) *raftpb.Entry {
-	entries, err := l.n.mem.Entries(index, index+1, 0)
+	entries, err := l.mem.Entries(index, index+1, 0)
 	if err != nil {
 		return nil
 	}
@@ -27,11 +27,11 @@ func (l committedLog) Entry(index uint64) *raftpb.Entry {
 
 // awaitsFirstCommit reports whether the node leads and has not committed an entry of its own term yet.
 func (l committedLog) awaitsFirstCommit() bool {
-	if !l.n.newLeader() {
+	if !l.newLeader() {
 		return false
 	}
 	_, term := l.Committed()
-	return term < l.n.term
+	return term < l.term
 }
 
 // authReads serves confirmed reads with [Read.AuthOnly] ahead of the apply lane. They also stay in the read queue, which serves them
@@ -56,21 +56,21 @@ func (a *authReads) add(c confirmedReads) {
 
 // serve finishes the reads for which no entry up to their read index changes users or roles. It serves none before the node is
 // ready, because callers go on to use the published view.
-func (a *authReads) serve(n *Node) {
+func (a *authReads) serve(q *readQueue, ready bool) {
 	for len(a.waiting) > 0 && !slices.ContainsFunc(a.waiting[0].reads, func(r *Read) bool { return !r.finished }) {
 		a.waiting = a.waiting[1:]
 	}
-	if len(a.waiting) == 0 || !n.published.Ready {
+	if len(a.waiting) == 0 || !ready {
 		return
 	}
-	if a.scanner.Advance(committedLog{n}, n.applied) {
-		n.schedule()
+	if a.scanner.Advance(committedLog{q.replica}, q.applied) {
+		q.schedule()
 	}
-	if a.scanner.Pending(lookahead.Change{Kind: lookahead.Auth}, n.applied) {
+	if a.scanner.Pending(lookahead.Change{Kind: lookahead.Auth}, q.applied) {
 		return
 	}
-	for len(a.waiting) > 0 && a.waiting[0].index <= a.scanner.Horizon(n.applied) {
-		n.serve(a.waiting[0].reads)
+	for len(a.waiting) > 0 && a.waiting[0].index <= a.scanner.Horizon(q.applied) {
+		q.serve(a.waiting[0].reads)
 		a.waiting = a.waiting[1:]
 	}
 }

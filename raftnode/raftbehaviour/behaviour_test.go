@@ -1,4 +1,4 @@
-// Package raftbehaviour shows what raft does, alone and in memory, where changes of members rest on it. When an upgrade of raft fails here,
+// Package raftbehaviour shows what raft does, alone and in memory, where configuration changes and hand-made messages rely on it. When an upgrade of raft fails here,
 // what the comment of that test says has to be thought over. The comments name functions of package raftnode.
 package raftbehaviour
 
@@ -224,7 +224,7 @@ func TestRaft(t *testing.T) {
 		c.elect(1, 1, 3)
 	})
 
-	// So members tell each other what is committed when a vote is refused (committedElsewhere).
+	// So members tell each other what is committed when a vote is refused (commitHints).
 	t.Run("nobody is elected while the longest log is that of a member that does not stand", func(t *testing.T) {
 		t.Run("as it does not know that it was promoted", func(t *testing.T) {
 			c, promotion := newPromoted(t)

@@ -10,6 +10,8 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/raftnode/internal/raftmsg"
 )
 
 // patient is many election timeouts, in ticks.
@@ -147,6 +149,7 @@ type node struct {
 	applied, kept state
 	busy          bool              // the batches wait
 	batches       []*raftpb.Message // to be applied
+	reads         []raft.ReadState
 }
 
 type state struct {
@@ -193,7 +196,9 @@ func (n *node) start(commit uint64) {
 func (n *node) turn() (out []*raftpb.Message) {
 	n.t.Helper()
 	for n.HasReady() || len(n.batches) > 0 && !n.busy {
-		for _, m := range n.Ready().Messages {
+		rd := n.Ready()
+		n.reads = append(n.reads, rd.ReadStates...)
+		for _, m := range rd.Messages {
 			switch m.GetTo() {
 			case raft.LocalAppendThread:
 				out = append(out, n.write(m)...)
@@ -295,17 +300,14 @@ func (n *node) expect(members string) {
 	}
 }
 
-// hear does what committedElsewhere does.
+// hear does what commitHints.receive does.
 func (n *node) hear(from, committed uint64) {
 	n.t.Helper()
 	term, err := n.disk.Term(committed)
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	n.step(&raftpb.Message{
-		Type: raftpb.MsgApp.Enum(), From: &from, To: &n.id, Term: new(n.BasicStatus().GetTerm()),
-		Index: &committed, LogTerm: &term, Commit: &committed,
-	})
+	n.step(raftmsg.Commit(from, n.id, n.BasicStatus().GetTerm(), committed, term))
 	if err := n.ForgetLeader(); err != nil {
 		n.t.Fatal(err)
 	}

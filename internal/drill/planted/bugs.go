@@ -60,14 +60,13 @@ var bugs = []Bug{
 			},
 			{
 				File: "raftnode/readindex.go",
-				Old:  "	q := &n.reads\n	if q.context != nil",
-				New: `	q := &n.reads
-	if n.leader == 0 && n.applied >= n.caughtUp {
+				Old:  "	if q.context != nil ||",
+				New: `	if q.leader == 0 && q.applied >= q.caughtUp {
 		reads := q.waiting
 		q.waiting = nil
-		n.serve(reads)
+		q.serve(reads)
 	}
-	if q.context != nil`,
+	if q.context != nil ||`,
 			},
 		},
 	},
@@ -152,11 +151,10 @@ var bugs = []Bug{
 		Edits: []mutant.Edit{
 			{
 				File: "raftnode/leader.go",
-				Old:  "	n.reads.restart()\n	n.leases.LeaderChanged()\n",
+				Old:  "	n.leases.LeaderChanged()\n",
 				New: `	if n.leader != 0 {
 		n.begun = n.view
 	}
-	n.reads.restart()
 	n.leases.LeaderChanged()
 `,
 			},

@@ -197,7 +197,7 @@ var leaseBugs = []Bug{
 		What: "A read of users and roles is served ahead of an unapplied entry that changes them: a password that was replaced still works.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/unapplied.go",
-			Old:  "if a.scanner.Pending(lookahead.Change{Kind: lookahead.Auth}, n.applied) {",
+			Old:  "if a.scanner.Pending(lookahead.Change{Kind: lookahead.Auth}, q.applied) {",
 			New:  "if false {",
 		}},
 	},

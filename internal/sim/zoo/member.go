@@ -79,14 +79,14 @@ var memberBugs = []Bug{
 		What: "Only a member that refused a vote tells what is committed, not one that was asked by a shorter log: the removed " +
 			"member has the longest log, and nobody is elected (etcd #12359).",
 		Edits: []mutant.Edit{{File: "raftnode/messages.go",
-			Old: "	n.askedForVote(m)\n", New: ""}},
+			Old: "	n.commitHints.voteRequested(m)\n", New: ""}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/members_longest_log$"},
 	},
 	{
 		Name: "committed-used-when-known",
 		What: "A node listens to others about what it knows to be committed already: its election timeout begins anew each " +
 			"time, and the member with the longest log never stands.",
-		Edits: []mutant.Edit{{File: "raftnode/committed.go",
+		Edits: []mutant.Edit{{File: "raftnode/commit_hints.go",
 			Old: "m.GetIndex() <= s.GetCommit() || ", New: ""}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/members_longest_log$"},
 	},

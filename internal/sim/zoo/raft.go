@@ -53,20 +53,20 @@ var raftBugs = []Bug{
 		Edits: []mutant.Edit{
 			{
 				File: "raftnode/readindex.go",
-				Old: `	q.counter++
-	q.context = readContext(n.self, q.counter)
+				Old: `	q.rounds++
+	q.context = readContext(q.self, q.rounds)
 `,
-				New: `	q.context = readContext(n.self, q.counter)
+				New: `	q.context = readContext(q.self, q.rounds)
 `,
 			},
 			{
 				File: "raftnode/readindex.go",
-				Old: `	reads := q.asked
-	q.asked, q.context = nil, nil
+				Old: `	reads := q.inRound
+	q.inRound, q.context = nil, nil
 `,
-				New: `	reads := q.asked
-	q.counter++
-	q.asked, q.context = nil, nil
+				New: `	reads := q.inRound
+	q.rounds++
+	q.inRound, q.context = nil, nil
 `,
 			},
 		},
@@ -87,8 +87,8 @@ var raftBugs = []Bug{
 			"restart a read misses a write that was acknowledged before it began. This one was real.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/readindex.go",
-			Old:  "n.leader == 0 || (committedLog{n}).awaitsFirstCommit() {",
-			New:  "n.leader == 0 {",
+			Old:  "q.leader == 0 || (committedLog{q.replica}).awaitsFirstCommit() {",
+			New:  "q.leader == 0 {",
 		}},
 	},
 	{
@@ -97,7 +97,7 @@ var raftBugs = []Bug{
 			"they are deposed without knowing it, and a read misses a write that was acknowledged before it began.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/readindex.go",
-			Old:  "return id == n.self.Member || id == m.GetFrom() }",
+			Old:  "return id == q.self.Member || id == m.GetFrom() }",
 			New:  "return id != 0 }",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/reads_five"},
@@ -108,7 +108,7 @@ var raftBugs = []Bug{
 			"misses a write that the last leader acknowledged before it began.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/readindex.go",
-			Old:  "if !n.leads() || status.RaftState != raft.StateLeader || status.GetTerm() != n.term || n.newLeader() ||",
+			Old:  "if !q.leads() || status.RaftState != raft.StateLeader || status.GetTerm() != q.term || q.newLeader() ||",
 			New:  "if status.RaftState != raft.StateLeader ||",
 		}},
 	},
