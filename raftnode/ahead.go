@@ -87,7 +87,7 @@ func (n *Node) voteAhead() {
 }
 
 // forgetSilentLeader lets a node vote against a leader that it has not heard for an election timeout, although no time
-// passes for raft while its disk has no room (standsStill).
+// passes for raft while its disk has no room (walWatchdog.suspendsTicks).
 func (n *Node) forgetSilentLeader(now time.Duration) {
 	if n.appends.blocked != nil && n.leader != 0 && !n.leads() && !n.live.reachable(n.leader, now) {
 		_ = n.raw.ForgetLeader() // the error says that proposals are dropped, and this is none

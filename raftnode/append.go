@@ -121,12 +121,19 @@ func (n *Node) startAppend() {
 			continue
 		}
 		if len(w.entries) == 0 && !n.hardChanged(w) {
-			// Only the commit index moved. It rides on the next frame as a hint and is no reason to write (4.2).
+			// Only the commit index moved. Raft does not need it to be durable, so the next frame carries it as a hint.
 			n.appended(w)
 			continue
 		}
-		n.write(w)
+		n.writeWAL(w)
 	}
+}
+
+// onWAL runs work on the wal lane, and then done on the loop, unless the node has stopped by then. Every job for that lane starts here,
+// except the one that closes the files, so that the watchdog sees them all.
+func (n *Node) onWAL(work func() error, done func(error)) {
+	n.stall.jobQueued()
+	n.walLane.Do(work, func(err error) { n.stall.jobEnded(done, err) })
 }
 
 // hardChanged compares with what is durable: the loop's copy is updated after each save.
@@ -134,7 +141,8 @@ func (n *Node) hardChanged(w appendWork) bool {
 	return newer(w.term, w.vote, n.mem.hard.GetTerm(), n.mem.hard.GetVote())
 }
 
-func (n *Node) write(w appendWork) {
+// writeWAL writes and syncs one frame on the wal lane, and then delivers the messages that waited for it.
+func (n *Node) writeWAL(w appendWork) {
 	n.appends.busy = true
 	w.commit = max(w.commit, n.mem.hard.GetCommit()) // what was passed over without a write since the last one
 	var took, tookToWrite time.Duration
@@ -154,7 +162,7 @@ func (n *Node) write(w appendWork) {
 	}, func(err error) {
 		if errors.Is(err, env.ErrNoSpace) {
 			n.appends.ahead.begin(&w)
-			n.waitForSpace(func() { n.write(w) }) // and all others behind it
+			n.waitForSpace(func() { n.writeWAL(w) }) // and all others behind it
 			n.voteAhead()
 			return
 		}

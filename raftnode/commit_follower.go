@@ -29,7 +29,7 @@ import (
 type followerCommit struct {
 	*replica
 	notices *notices // knows which followers wait for which entries
-	stall   *stall
+	stall   *walWatchdog
 
 	sent     sentAcks    // as the leader
 	received receivedAck // as a follower

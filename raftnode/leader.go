@@ -23,7 +23,7 @@ func (n *Node) PeerGone(id uint64) {
 	n.logger.Info("the leader's process is gone: no election timeout is waited for", "leader", n.nameOf(id),
 		"leader-id", hex(id), "term", n.term)
 	_ = n.raw.ForgetLeader() // the error says that proposals are dropped, and this is none
-	if !n.standsStill() {
+	if !n.stall.suspendsTicks() {
 		for range n.cfg.ElectionTicks - goneElectionTicks {
 			n.raw.Tick()
 		}
@@ -49,9 +49,9 @@ func (n *Node) observe() {
 		n.logger.Info("leader lost", "leader", n.nameOf(oldLeader), "leader-id", hex(oldLeader), "term", n.term)
 	}
 	if wasLeader && n.role != raft.StateLeader {
-		n.stall.silent, n.stall.handed = false, false
+		n.stall.steppedDown()
 		n.notices.clear()
-		n.refuseForeign()
+		n.returnForwarded()
 		n.membership.steppedDown()
 	}
 	if n.leader != 0 {

@@ -46,9 +46,10 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 //   - A state that is known to have diverged is never served.
 type snapshotSender struct {
 	*replica
-	host senderHost
-	lane env.Lane
-	lost *stateLoss
+	host  senderHost
+	lane  env.Lane
+	lost  *stateLoss
+	stall *walWatchdog
 
 	file   *snapshotCopy   // nil if there is none
 	stream *snapshotStream // nil if there is none
@@ -70,7 +71,6 @@ type snapshotSender struct {
 type senderHost interface {
 	canPinState() bool
 	pinState(forStream bool, done func(*backend.Pin, snap.Meta, error))
-	withheld(*raftpb.Message) bool
 }
 
 // offer is a MsgSnap whose outcome raft is waiting for.
@@ -80,9 +80,9 @@ type offer struct {
 	activity time.Duration // when the offer was sent, or when reached last grew
 }
 
-func newSnapshotSender(r *replica, host senderHost, lane env.Lane, lost *stateLoss) *snapshotSender {
+func newSnapshotSender(r *replica, host senderHost, lane env.Lane, lost *stateLoss, stall *walWatchdog) *snapshotSender {
 	return &snapshotSender{
-		replica: r, host: host, lane: lane, lost: lost,
+		replica: r, host: host, lane: lane, lost: lost, stall: stall,
 		waiting: map[uint64]*peerpb.SnapshotFetch{}, offers: map[uint64]offer{},
 	}
 }
@@ -208,7 +208,7 @@ func (s *snapshotSender) probeFollowers() {
 		if id == s.self.Member || p.Next > s.mem.baseIndex {
 			return
 		}
-		if m := raftmsg.EmptySnapshot(s.self.Member, id, s.term); !s.host.withheld(m) {
+		if m := raftmsg.EmptySnapshot(s.self.Member, id, s.term); !s.stall.withheld(m) {
 			s.transmit(m)
 		}
 	})

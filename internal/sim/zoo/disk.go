@@ -413,7 +413,7 @@ var diskBugs = []Bug{
 		Edits: []mutant.Edit{{
 			File: "raftnode/messages.go",
 			Old:  "	if m.GetType() == raftpb.MsgSnap {\n		n.sender.offered(m)",
-			New:  "	if m.GetType() == raftpb.MsgSnap && !n.withheld(m) {\n		n.sender.offered(m)",
+			New:  "	if m.GetType() == raftpb.MsgSnap && !n.stall.withheld(m) {\n		n.sender.offered(m)",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/stall_snapshot"},
 	},
@@ -459,7 +459,7 @@ var diskBugs = []Bug{
 			"no write is accepted any more.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/stall.go",
-			Old:  "if n.leads() && n.live.othersHaveQuorum() && n.transfer == nil && !s.handed {",
+			Old:  "if w.leads() && w.live.othersHaveQuorum() && !w.host.transferring() && !w.transferTried {",
 			New:  "if false {",
 		}},
 	},

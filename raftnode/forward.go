@@ -1,0 +1,163 @@
+package raftnode
+
+import (
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+// forward sends this node's queued commands to the leader. A command is sent again to each new leader until it has a result. The state
+// machine drops the duplicate if the old leader's log also has it (docs/decisions/0001-forward-again-to-a-new-leader.md).
+func (n *Node) forward() {
+	n.returnForwarded()
+	n.refuseTooNew()
+	for len(n.queue) > 0 {
+		batch, consumed := n.nextBatch()
+		if len(batch) > 0 {
+			f := &peerpb.Forward{
+				Epoch: n.self.Epoch, Counters: make([]uint64, len(batch)), Requests: make([][]byte, len(batch)),
+			}
+			for i, c := range batch {
+				f.Counters[i], f.Requests[i] = c.ID.Counter, c.Request
+			}
+			n.send(n.leader, &peerpb.Message{Body: &peerpb.Message_Forward{Forward: f}})
+		}
+		n.dequeue(consumed)
+	}
+}
+
+// receiveForward queues a follower's commands, if this node leads and has capacity.
+//
+// A refusal guarantees that the command never takes effect. So a command that may be a second copy of an accepted one is dropped silently
+// instead. If it was in fact the first copy, its client gets a timeout.
+func (n *Node) receiveForward(from uint64, f *peerpb.Forward) {
+	leads := n.raw != nil && n.role == raft.StateLeader
+	var misdirected, overload, growth []apply.RequestID
+	for i, request := range f.GetRequests() {
+		id, newest := apply.RequestID{Member: from, Epoch: f.GetEpoch(), Counter: f.GetCounters()[i]}, n.taken[from]
+		firstCopy := id.Epoch > newest.Epoch || id.Epoch == newest.Epoch && id.Counter > newest.Counter
+		full := len(n.queue) >= n.cfg.MaxPending || !fitsQueue(len(request), n.qbytes, n.cfg.MaxPendingBytes)
+		grows := !full && n.refusesGrowth(request)
+		switch {
+		case !leads:
+			misdirected = append(misdirected, id)
+		case full && firstCopy:
+			overload = append(overload, id)
+		case grows && firstCopy:
+			growth = append(growth, id)
+		case !full && !grows:
+			if firstCopy {
+				n.taken[from] = id
+			}
+			n.enqueue(queued{Command: apply.Command{ID: id, Request: request}, repeated: !firstCopy})
+		}
+	}
+	n.refuse(misdirected, notLeader)
+	n.refuse(overload, peerpb.ForwardRefused_OVERLOADED)
+	n.refuse(growth, peerpb.ForwardRefused_NO_SPACE)
+}
+
+// refuse tells the sender of these commands that this node will not propose them. All IDs must belong to one member.
+func (n *Node) refuse(ids []apply.RequestID, why peerpb.ForwardRefused_Reason) {
+	if len(ids) == 0 {
+		return
+	}
+	r := &peerpb.ForwardRefused{Reason: why}
+	for _, id := range ids {
+		r.Ids = append(r.Ids, wireID(id))
+	}
+	n.send(ids[0].Member, &peerpb.Message{Body: &peerpb.Message_ForwardRefused{ForwardRefused: r}})
+}
+
+// reject fails a command that the leader will not propose. A second copy of a forwarded command gets no refusal, because the first copy may
+// still take effect.
+func (n *Node) reject(q queued, why error) {
+	switch {
+	case q.own != nil:
+		n.pending.finish(q.ID.Counter, apply.Response{}, why)
+	case !q.repeated:
+		n.refuse([]apply.RequestID{q.ID}, reasonOf(why))
+	}
+}
+
+// refuseTooNew fails this node's queued commands that the leader's build does not support.
+func (n *Node) refuseTooNew() {
+	supported := max(n.door.Level(n.leader), n.level())
+	if supported >= apply.Level {
+		return
+	}
+	for _, q := range slices.Clone(n.queue) {
+		if q.own != nil && !q.own.finished && apply.LevelOf(q.Request) > supported {
+			n.pending.finish(q.ID.Counter, apply.Response{}, fmt.Errorf("%w: %s", tooNew(q.Request), n.nameOf(n.leader)))
+		}
+	}
+}
+
+// returnForwarded refuses the forwarded commands that are still queued when this node has stopped leading.
+func (n *Node) returnForwarded() {
+	own := n.queue[:0]
+	for _, q := range n.queue {
+		if q.own != nil {
+			own = append(own, q)
+			continue
+		}
+		n.qbytes -= len(q.Request)
+		n.refuse([]apply.RequestID{q.ID}, notLeader)
+	}
+	clear(n.queue[len(own):])
+	n.queue = own
+}
+
+// receiveRefusal fails the proposals that the leader has refused.
+func (n *Node) receiveRefusal(r *peerpb.ForwardRefused) {
+	for _, id := range r.GetIds() {
+		p := n.pending.byCounter[id.GetCounter()]
+		if p == nil || requestID(id) != p.id || !p.sent {
+			continue
+		}
+		if r.GetReason() == notLeader {
+			continue // requeueSent sends the command to the next leader
+		}
+		n.stats.ProposalsFailed++
+		switch {
+		case p.again:
+			// An earlier leader's log may have the command, so its outcome is unknown.
+			n.pending.finish(p.id.Counter, apply.Response{}, ErrTimeoutLeaderLost)
+		default:
+			n.pending.finish(p.id.Counter, apply.Response{}, refusalOf(r.GetReason(), p.Request))
+		}
+	}
+}
+
+// requeueSent puts the commands that were sent but have no result back at the front of the queue, in their original order.
+func (n *Node) requeueSent() {
+	var again []queued
+	for _, p := range n.pending.order {
+		if p.sent && !p.finished {
+			p.sent, p.again = false, true
+			n.qbytes += len(p.Request)
+			again = append(again, queued{Command: apply.Command{ID: p.id, Request: p.Request}, own: p})
+		}
+	}
+	n.queue = append(again, n.queue...)
+}
+
+// retryForwards requeues the sent commands after the transport has lost messages to the leader. raft does not retransmit them.
+func (n *Node) retryForwards() {
+	if n.lostToLeader && n.leader != 0 && n.role != raft.StateLeader {
+		n.requeueSent()
+	}
+	n.lostToLeader = false
+}
+
+func wireID(id apply.RequestID) *peerpb.RequestID {
+	return &peerpb.RequestID{Member: id.Member, Epoch: id.Epoch, Counter: id.Counter}
+}
+
+func requestID(id *peerpb.RequestID) apply.RequestID {
+	return apply.RequestID{Member: id.GetMember(), Epoch: id.GetEpoch(), Counter: id.GetCounter()}
+}
