@@ -53,11 +53,10 @@ func TestUpgradeMemberByMember(t *testing.T) {
 		n.Use(cluster.QuorumKV(t))
 		n.Restart()
 		c.Revision(i)
+		load.NoteRecovery()
 		awaitAcks(t, load, 500) // every client has found it again
-		before := load.Failed()
-		awaitAcks(t, load, 1500)
-		if failed := load.Failed() - before; failed > 0 {
-			t.Errorf("%d requests failed while all members ran, after the upgrade of %s", failed, n.Name)
+		for _, failure := range load.FailuresDuring(func() { awaitAcks(t, load, 1500) }) {
+			t.Errorf("while all members ran, after the upgrade of %s: %v", n.Name, failure)
 		}
 	}
 	if response, err := c.Client().Get(ctx, leaseKeptKey); err != nil || len(response.Kvs) != 1 {

@@ -28,6 +28,7 @@ func TestFromPlainText(t *testing.T) {
 			n.Set(flags(n)...)
 			n.Restart()
 			c.Revision(i)
+			load.NoteRecovery()
 			awaitAcks(t, load, 100) // every client has found it again
 			goOn(t, load, "after the restart of "+n.Name)
 		}

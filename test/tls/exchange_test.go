@@ -80,6 +80,7 @@ func TestNewAuthority(t *testing.T) {
 		awaitAcks(t, load, 50) // the others go on
 		n.Restart()
 		s.Revision(i)
+		load.NoteRecovery()
 		awaitAcks(t, load, 100) // every client has found it again
 		goOn(t, load, "after the restart of "+n.Name)
 	}

@@ -98,9 +98,7 @@ func (l *load) use(c *cluster.Cluster) {
 // goOn waits for writes, and for the same without a failed request where that is promised.
 func goOn(t *testing.T, load *load, what string) {
 	t.Helper()
-	before := load.Failed()
-	awaitAcks(t, load, 100)
-	for _, failure := range load.Failures()[before:] {
+	for _, failure := range load.FailuresDuring(func() { awaitAcks(t, load, 100) }) {
 		t.Errorf("%s: %v", what, failure)
 	}
 }

@@ -34,5 +34,5 @@ func (f *failures) add(request string, began time.Time, err error) {
 func (f *failures) list() []Failure {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Clip(f.all)
+	return slices.Clone(f.all)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,14 +44,15 @@ const pause = 20 * time.Millisecond
 type Load struct {
 	Ledger *Ledger
 
-	cfg     Config
-	floor   Floor
-	nodes   []nodeFloor // serializable reads, by target
-	reads   atomic.Int64
-	failed  failures
-	ctx     context.Context
-	cancel  context.CancelFunc
-	workers sync.WaitGroup
+	cfg       Config
+	floor     Floor
+	nodes     []nodeFloor // serializable reads, by target
+	reads     atomic.Int64
+	failed    failures
+	recovered time.Time // used only by the test's goroutine
+	ctx       context.Context
+	cancel    context.CancelFunc
+	workers   sync.WaitGroup
 }
 
 // nodeFloor is the floor of serializable reads from one process of one node.
@@ -106,10 +108,18 @@ func (l *Load) AwaitAcks(more int64, timeout time.Duration) error {
 }
 
 // Failed returns the number of requests that were answered with an error, or not in time.
-func (l *Load) Failed() int64 { return int64(len(l.Failures())) }
+func (l *Load) Failed() int64 { return int64(len(l.failed.list())) }
 
-// Failures describes the failed requests, in the order in which they ended.
-func (l *Load) Failures() []Failure { return l.failed.list() }
+// NoteRecovery records that all members serve again after an outage.
+func (l *Load) NoteRecovery() { l.recovered = time.Now() }
+
+// FailuresDuring returns the requests that fail while f runs, except those that began before the last NoteRecovery. A request to a
+// member that is down waits for a connection, so it can time out seconds after that member has returned.
+func (l *Load) FailuresDuring(f func()) []Failure {
+	before := l.Failed()
+	f()
+	return slices.DeleteFunc(l.failed.list()[before:], func(f Failure) bool { return f.Began.Before(l.recovered) })
+}
 
 // String sums the load up.
 func (l *Load) String() string {
