@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
+	"github.com/quorumkv/quorumkv/storage/backend/internal/boltfile"
 )
 
 // A commit of bbolt grows the file and syncs that, writes its pages and syncs them, writes the meta page and syncs it.
@@ -66,7 +67,7 @@ func record(d *DB, path string, b *Batch) (r recording, err error) {
 	}
 	hook := writeHook(d)
 	write := *hook
-	metaEnd := int64(metaPages * os.Getpagesize())
+	metaEnd := int64(boltfile.MetaPages * os.Getpagesize())
 	*hook = func(p []byte, off int64) (int, error) {
 		w := diskWrite{off, bytes.Clone(p)}
 		switch {

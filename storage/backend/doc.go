@@ -53,7 +53,7 @@
 // # Exports
 //
 // The file that leaves a node is not this one: [Pin.Export] writes a new bbolt file of chosen rows, from its first byte to its last.
-// pages.go has the format.
+// Package boltfile has the format.
 //
 // # Determinism
 //

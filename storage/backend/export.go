@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/quorumkv/quorumkv/storage/backend/internal/boltfile"
 )
 
 // Content is one bucket of an [Export].
@@ -26,7 +28,7 @@ type Content struct {
 type Export struct {
 	pin     *Pin
 	content []Content
-	roots   []uint64 // a page for each bucket
+	buckets []boltfile.Bucket
 	pages   uint64
 }
 
@@ -34,57 +36,48 @@ type Export struct {
 func (p *Pin) Export(content []Content, goOn func() error) (*Export, error) {
 	x := &Export{pin: p, content: slices.Clone(content)}
 	slices.SortFunc(x.content, func(a, b Content) int { return bytes.Compare(a.Bucket, b.Bucket) })
-	w := &pageWriter{next: firstTreePage}
+	w := boltfile.NewCounter()
 	err := x.guarded(func() (err error) {
-		x.roots, err = x.trees(w, false, goOn)
+		x.buckets, err = x.trees(w, false, goOn)
 		return err
 	})
-	x.pages = w.next
+	x.pages = w.Pages()
 	return x, err
 }
 
 // Size is the number of bytes that WriteTo writes.
-func (x *Export) Size() int64 { return int64(x.pages) * filePageSize }
+func (x *Export) Size() int64 { return int64(x.pages) * boltfile.WriterPageSize }
 
 // WriteTo writes the file. Its error matches ErrDamaged if a row is damaged, and is that of w if w has failed.
 func (x *Export) WriteTo(w io.Writer) (int64, error) {
 	out := &sink{w: w}
-	pages := &pageWriter{out: out}
+	pages := boltfile.NewWriter(out)
 	err := x.guarded(func() error {
-		if err := pages.writeHead(x.pages, x.names()); err != nil {
+		if err := pages.WriteHeader(x.pages, x.buckets); err != nil {
 			return err
 		}
-		roots, err := x.trees(pages, true, func() error { return nil })
-		if err == nil && (pages.next != x.pages || !slices.Equal(roots, x.roots)) {
-			err = fmt.Errorf("rows changed while they were read: %d pages instead of %d: %w", pages.next, x.pages, ErrDamaged)
+		written, err := x.trees(pages, true, func() error { return nil })
+		sameRoot := func(a, b boltfile.Bucket) bool { return a.Root == b.Root }
+		if err == nil && (pages.Pages() != x.pages || !slices.EqualFunc(written, x.buckets, sameRoot)) {
+			err = fmt.Errorf("rows changed while they were read: %d pages instead of %d: %w", pages.Pages(), x.pages, ErrDamaged)
 		}
 		return err
 	})
 	if out.err != nil {
 		err = out.err
 	}
-	return int64(pages.next) * filePageSize, err
-}
-
-// names is the page with the names of the buckets.
-func (x *Export) names() *page {
-	p := &page{kind: kindLeaf}
-	p.reset()
-	for i, c := range x.content {
-		p.add(element{flags: bucketFlag, key: c.Bucket, value: appendBucket(nil, x.roots[i])})
-	}
-	return p
+	return int64(pages.Pages()) * boltfile.WriterPageSize, err
 }
 
 // rowsBetween is how many rows are read between two calls of goOn.
 const rowsBetween = 1024
 
-// trees writes all buckets, and returns the page of the root of each.
-func (x *Export) trees(w *pageWriter, verify bool, goOn func() error) (roots []uint64, err error) {
+// trees writes all buckets and returns their root pages.
+func (x *Export) trees(w *boltfile.Writer, verify bool, goOn func() error) (written []boltfile.Bucket, err error) {
 	rows := 0
 	var ended error
 	for _, c := range x.content {
-		t := newTree(w)
+		t := w.NewBucket()
 		if c.Rows != nil {
 			err = c.Rows(x.pin.tx, verify, func(key, value []byte) error {
 				if rows%rowsBetween == 0 {
@@ -93,7 +86,7 @@ func (x *Export) trees(w *pageWriter, verify bool, goOn func() error) (roots []u
 					}
 				}
 				rows++
-				return t.add(key, value)
+				return t.Add(key, value)
 			})
 		}
 		if ended != nil {
@@ -102,13 +95,13 @@ func (x *Export) trees(w *pageWriter, verify bool, goOn func() error) (roots []u
 		if err != nil {
 			return nil, fmt.Errorf("export bucket %s: %w", c.Bucket, err)
 		}
-		root, err := t.end()
+		root, err := t.Finish()
 		if err != nil {
 			return nil, err
 		}
-		roots = append(roots, root)
+		written = append(written, boltfile.Bucket{Name: c.Bucket, Root: root})
 	}
-	return roots, nil
+	return written, nil
 }
 
 // guarded runs f, which reads the pinned state.

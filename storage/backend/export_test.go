@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/quorumkv/quorumkv/storage/backend/internal/boltfile"
 )
 
 // allRows is the content of an export that leaves nothing out.
@@ -62,12 +64,13 @@ func randomRows(rng *rand.Rand, b *Batch, rows map[string]string) {
 		case 2:
 			key, count = 3000, rng.IntN(200)
 		case 3: // rows around the size of a page
-			value, count = filePageSize-pageHeadBytes-elementBytes-key+rng.IntN(5)-2, rng.IntN(20)
+			const headerBytes = 16 + 16 // of the page and of one element
+			value, count = boltfile.WriterPageSize-headerBytes-key+rng.IntN(5)-2, rng.IntN(20)
 		}
 		for i := range count {
 			k := fmt.Sprintf("%06d%s", i, strings.Repeat("k", rng.IntN(key)))
 			v := strings.Repeat(string(rune('a'+i%26)), value)
-			if value > filePageSize {
+			if value > boltfile.WriterPageSize {
 				v = v[:rng.IntN(value)]
 			}
 			b.Put(name, []byte(k), []byte(v))
@@ -107,7 +110,7 @@ func exportSeed(t *testing.T, seed uint64) error {
 	if err := errors.Join(checkPages(written), sameContent(written, rows)); err != nil {
 		return err
 	}
-	if written.pageSize != filePageSize {
+	if written.pageSize != boltfile.WriterPageSize {
 		return fmt.Errorf("pages of %d bytes", written.pageSize)
 	}
 	change := new(Batch)
@@ -165,7 +168,7 @@ func TestExportOfBadRows(t *testing.T) {
 		"no key":       func(add func(key, value []byte) error) error { return key(add, "") },
 		"more than were counted": func(add func(key, value []byte) error) error {
 			runs++
-			return add([]byte("a"), make([]byte, runs*filePageSize))
+			return add([]byte("a"), make([]byte, runs*boltfile.WriterPageSize))
 		},
 	} {
 		pin, err := d.Pin()

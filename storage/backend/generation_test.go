@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
+	"github.com/quorumkv/quorumkv/storage/backend/internal/boltfile"
 )
 
 // snapshot returns the copy of a state that holds these pairs.
@@ -437,7 +438,7 @@ func TestStageSurvivesRottenPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	page, refused := os.Getpagesize(), 0
-	for at := metaPages * page; at < len(sound); at += page {
+	for at := boltfile.MetaPages * page; at < len(sound); at += page {
 		for what, rot := range map[string]func(p []byte){
 			"zeroed": func(p []byte) { clear(p) },
 			"id":     func(p []byte) { p[0] ^= 1 },
@@ -505,7 +506,7 @@ func TestRottenPagesAreFoundFirst(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		clear(file[metaPages*os.Getpagesize():])
+		clear(file[boltfile.MetaPages*os.Getpagesize():])
 		if err := os.WriteFile(g.osPath(), file, 0o600); err != nil {
 			t.Fatal(err)
 		}

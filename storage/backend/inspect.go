@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/storage/backend/internal/boltfile"
 )
 
 // Inventory is what lies in a state directory.
@@ -101,9 +102,21 @@ func openReadOnly(path string) (*DB, error) {
 	d := new(DB)
 	err := d.open(path, os.O_RDONLY, bbolt.Options{ReadOnly: true})
 	if err == nil {
-		err = checkTree(d.file)
+		err = boltfile.CheckStructure(d.file)
 	}
 	return d, err
+}
+
+// CheckTree reads every page of the open file without bbolt, and checks the structure and the order of keys. It also works on a lost
+// handle. The error matches ErrDamaged or ErrClosed.
+func (d *DB) CheckTree() error {
+	if d.Lost() { // no commit can reuse pages any more
+		return ReadRows(d.file, func([]byte) Row { return func(_, _ []byte) error { return nil } })
+	}
+	return d.Read(func(tx *bbolt.Tx) error {
+		// The walk starts at the transaction's root: commits may reuse the pages of any newer state.
+		return boltfile.CheckTree(d.tree(tx, tx.Cursor().Bucket()))
+	})
 }
 
 // CheckPages lets bbolt walk every page of a file and passes what it finds to bad: pages that are in use twice or not at

@@ -15,6 +15,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
+	"github.com/quorumkv/quorumkv/storage/backend/internal/boltfile"
 )
 
 // onWrite puts itself between bbolt and its file. It is called before each write; an error is the write's result, after
@@ -60,7 +61,7 @@ func keys(t *testing.T, d *DB) (n int, index string) {
 // Whichever page finds the disk full, the state stays as it was, for this handle and for one that comes after a crash,
 // and the same batch goes in once there is space.
 func TestCommitOnAFullDisk(t *testing.T) {
-	metaEnd := int64(metaPages * os.Getpagesize())
+	metaEnd := int64(boltfile.MetaPages * os.Getpagesize())
 	full := &os.PathError{Op: "write", Path: "db", Err: syscall.ENOSPC}
 	for at := 0; ; at++ {
 		fsys := newFS(t)
@@ -156,7 +157,7 @@ func TestFullDiskAtTheMetaPage(t *testing.T) {
 		hook := writeHook(d)
 		real := *hook
 		*hook = func(p []byte, off int64) (int, error) {
-			if off >= int64(metaPages*os.Getpagesize()) {
+			if off >= int64(boltfile.MetaPages*os.Getpagesize()) {
 				return real(p, off)
 			}
 			n, _ := real(p[:min(c.written, len(p))], off)

@@ -6,6 +6,8 @@ import (
 	"io"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/quorumkv/quorumkv/storage/backend/internal/boltfile"
 )
 
 // Pin holds one committed state while later commits go on. The pages that it needs are not reused meanwhile, so the
@@ -73,7 +75,7 @@ func (p *Pin) ReadAt(b []byte, off int64) (n int, err error) {
 
 // readHead has bbolt make the meta pages, which tell where the others begin. They come first, and no more of the copy is wanted.
 func (p *Pin) readHead() error {
-	head := &prefix{most: metaPages * p.db.pageSize}
+	head := &prefix{most: boltfile.MetaPages * p.db.pageSize}
 	if _, err := p.WriteTo(head); !errors.Is(err, errEnough) {
 		return fmt.Errorf("read meta pages of state: %w", errors.Join(err, ErrDamaged))
 	}

@@ -2,55 +2,47 @@ package backend
 
 import (
 	"go.etcd.io/bbolt"
+
+	"github.com/quorumkv/quorumkv/storage/backend/internal/boltfile"
 )
 
-// Rows reads all rows of a bucket, in order, from the file and not from its mapping: each part of a mapping costs a page fault when it is met
-// first.
+// Rows iterates over a bucket in key order. It reads the file instead of the memory map, where each first access costs a page fault.
 type Rows struct {
 	db     *DB
-	tree   *pageTree
-	root   int64
-	opened bool
-	cursor *bbolt.Cursor // of a small bucket, which has no page of its own
+	cursor *boltfile.Cursor
+	// An inline bucket has no page of its own, and is read through bbolt instead.
+	inline  *bbolt.Cursor
+	started bool
 }
 
-// Rows returns the rows for a read transaction of this file.
+// Rows returns the rows of a bucket in a read transaction of this file.
 func (d *DB) Rows(tx *bbolt.Tx, bucket []byte) *Rows {
-	b, pageSize := tx.Bucket(bucket), int64(d.pageSize)
-	r := &Rows{db: d, root: int64(b.Root())}
-	if r.root == 0 {
-		r.cursor = b.Cursor()
-	} else {
-		r.tree = newPageTree(d.file, pageSize, tx.Size()/pageSize)
+	b := tx.Bucket(bucket)
+	if b.Root() == 0 {
+		return &Rows{inline: b.Cursor()}
 	}
-	return r
+	return &Rows{db: d, cursor: boltfile.NewCursor(d.tree(tx, b))}
 }
 
-// Next returns the next row, and no key behind the last one. Both slices are valid until the next call.
+// tree locates the pages of a bucket.
+func (d *DB) tree(tx *bbolt.Tx, b *bbolt.Bucket) boltfile.Tree {
+	pageSize := int64(d.pageSize)
+	return boltfile.Tree{File: d.file, PageSize: pageSize, Pages: tx.Size() / pageSize, Root: int64(b.Root())}
+}
+
+// Next returns the next row, or a nil key after the last row. Both slices are valid until the next call.
 func (r *Rows) Next() (key, value []byte, err error) {
-	if !r.opened {
-		r.opened = true
-		if r.cursor != nil {
-			key, value = r.cursor.First()
-			return key, value, nil
+	switch {
+	case r.inline == nil:
+		key, value, err = r.cursor.Next()
+		if key == nil && err == nil && r.db.usage != nil {
+			err = r.db.usage.Add(r.cursor)
 		}
-		if err := r.tree.open(r.root); err != nil {
-			return nil, nil, err
-		}
-	} else if r.cursor != nil {
-		key, value = r.cursor.Next()
-		return key, value, nil
+	case r.started:
+		key, value = r.inline.Next()
+	default:
+		r.started = true
+		key, value = r.inline.First()
 	}
-	e, more, err := r.tree.next(0)
-	if err == nil && !more {
-		return nil, nil, r.db.survey.add(r.root, r.tree.reached)
-	}
-	var b []byte
-	if err == nil {
-		b, err = r.tree.row(e)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	return b[:e.keyBytes:e.keyBytes], b[e.keyBytes:], nil
+	return key, value, err
 }

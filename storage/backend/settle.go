@@ -7,18 +7,19 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/storage/backend/internal/boltfile"
 )
 
-// settle makes the state durable that d, just opened, reads from the file. The process before this one may have ended between
-// the write of a meta page and its sync. bbolt takes that page as it finds it in the system's memory and writes the next
-// commit over pages that only the state before it needed. A power cut in that commit would bring that state back, damaged.
+// settle makes the state that d has just read durable, and then writes the freelist.
 //
-// The page is written again before the sync: after a sync that failed the system takes it for stored. The pages that it refers
-// to were synced before it was first written.
+// The previous process may have died between writing a meta page and syncing it. bbolt would read that page from the page cache, and its
+// next commit would overwrite pages that only the previous state needs. A power cut during that commit would bring back the previous
+// state, corrupted. settle rewrites the meta page before the sync, because the kernel marks a page as clean after a failed sync. The
+// pages that the meta page refers to were synced before it was first written.
 //
-// Then the file gets the list of its free pages, as with a commit: the list is durable before the meta page that names it. Without space for
-// the list bbolt finds the pages by itself.
-func (g generation) settle(d *DB, free freePages) error {
+// The freelist is written like a commit: the list is durable before the meta page that points to it. If the disk has no space for the
+// list, bbolt finds the free pages itself.
+func (g generation) settle(d *DB, free boltfile.Freelist) error {
 	at, err := d.newestMeta()
 	if err != nil {
 		return err
@@ -35,16 +36,16 @@ func (g generation) settle(d *DB, free freePages) error {
 	if err == nil {
 		_, err = file.WriteAt(page, at)
 	}
-	if err == nil && free.list != nil {
-		if _, err = file.WriteAt(free.list, free.listAt); errors.Is(err, env.ErrNoSpace) {
-			free, err = freePages{}, nil
+	if err == nil && free.List != nil {
+		if _, err = file.WriteAt(free.List, free.ListOffset); errors.Is(err, env.ErrNoSpace) {
+			free, err = boltfile.Freelist{}, nil
 		}
 	}
 	if err == nil {
 		err = file.Sync()
 	}
-	if err == nil && free.meta != nil {
-		if _, err = file.WriteAt(free.meta, free.metaAt); err == nil {
+	if err == nil && free.Meta != nil {
+		if _, err = file.WriteAt(free.Meta, free.MetaOffset); err == nil {
 			err = file.Sync()
 		}
 	}
@@ -58,7 +59,7 @@ func (g generation) settle(d *DB, free freePages) error {
 // the same state.
 func (d *DB) newestMeta() (at int64, err error) {
 	err = d.Read(func(tx *bbolt.Tx) error {
-		at = int64(tx.ID()%metaPages) * int64(d.pageSize)
+		at = boltfile.MetaOffset(uint64(tx.ID()), int64(d.pageSize))
 		return nil
 	})
 	return at, err

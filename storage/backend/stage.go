@@ -134,11 +134,11 @@ func (s *Staged) Finish() error {
 		return nil
 	}
 	file := s.db.file
-	err := s.db.survey.complete(file)
+	err := s.db.usage.Complete()
 	if err == nil {
-		free := s.db.survey.freePages(file) // in any order: nothing of this counts yet
-		if _, err = file.WriteAt(free.list, free.listAt); err == nil {
-			_, err = file.WriteAt(free.meta, free.metaAt)
+		free := s.db.usage.Freelist() // no sync between the two writes: this generation is not current yet
+		if _, err = file.WriteAt(free.List, free.ListOffset); err == nil {
+			_, err = file.WriteAt(free.Meta, free.MetaOffset)
 		}
 	}
 	if err == nil && !s.o.NoSync {

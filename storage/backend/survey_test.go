@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/quorumkv/quorumkv/storage/backend/internal/boltfile"
 )
 
 // TestFreePagesOfStaged: bbolt finds the same free pages in a list that a staged state has as by going over all pages, and goes on from there.
@@ -23,7 +25,7 @@ func TestFreePagesOfStaged(t *testing.T) {
 			}
 			free := want.bolt.Stats().FreePageN
 			mustClose(t, want)
-			if free > most || rows > 300 && free <= mostElements {
+			if free > most || rows > 300 && free <= boltfile.MaxElements {
 				t.Fatalf("%d free pages", free)
 			}
 			content, err := os.ReadFile(sent)

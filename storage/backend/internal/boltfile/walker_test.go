@@ -1,4 +1,4 @@
-package backend
+package boltfile
 
 import (
 	"bytes"
@@ -43,7 +43,7 @@ func TestPagesThatLeadNowhere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := checkTree(bytes.NewReader(whole)); err != nil {
+	if err := CheckStructure(bytes.NewReader(whole)); err != nil {
 		t.Fatalf("a sound file: %v", err)
 	}
 	branch, leaf := -1, -1
@@ -76,10 +76,10 @@ func TestPagesThatLeadNowhere(t *testing.T) {
 	} {
 		b := bytes.Clone(whole)
 		change(b)
-		if err := ReadRows(bytes.NewReader(b), func([]byte) Row { return anyRow }); !errors.Is(err, ErrDamaged) {
+		if err := ReadRows(bytes.NewReader(b), func([]byte) Row { return ignoreRow }); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: rows are read, and %v", what, err)
 		}
-		if err := checkTree(bytes.NewReader(b)); !errors.Is(err, ErrDamaged) && !strings.Contains(what, "key") {
+		if err := CheckStructure(bytes.NewReader(b)); !errors.Is(err, ErrCorrupt) && !strings.Contains(what, "key") {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
