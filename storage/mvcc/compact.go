@@ -24,16 +24,16 @@ func (s *Store) Compact(rev int64) error {
 func (s *Store) CompactStep(max int) (done bool) {
 	invariant.Check(!s.txn, "compact step inside a write transaction")
 	for ; max > 0 && s.hasCompactable(); max-- {
-		if s.condemned.rows() == 0 {
-			s.condemned.gather(&s.index.past, s.compact)
+		if s.compacting.len() == 0 {
+			s.compacting.refill(&s.index.past, s.compact)
 			s.view = nil
 		}
-		s.remove(s.condemned.take())
+		s.remove(s.compacting.pop())
 	}
 	if s.hasCompactable() {
 		return false
 	}
-	s.condemned = condemned{}
+	s.compacting = compactionQueue{}
 	if s.finished != s.compact {
 		s.finished = s.compact
 		s.metaDirty = true
@@ -42,19 +42,19 @@ func (s *Store) CompactStep(max int) (done bool) {
 }
 
 // Compactable is how many rows CompactStep has left to remove.
-func (s *Store) Compactable() int { return s.index.past.waitingAt(s.compact) + s.condemned.rows() }
+func (s *Store) Compactable() int { return s.index.past.waitingAt(s.compact) + s.compacting.len() }
 
 // CompactableBytes is the size of the rows that CompactStep has left to remove.
 func (s *Store) CompactableBytes() int64 {
-	return s.garbageBytes - s.index.past.takenBytes + s.condemned.bytes
+	return s.garbageBytes - s.index.past.takenBytes + s.compacting.bytes
 }
 
 func (s *Store) hasCompactable() bool {
-	return s.condemned.rows() > 0 || s.index.past.hasUpTo(s.compact)
+	return s.compacting.len() > 0 || s.index.past.hasUpTo(s.compact)
 }
 
 // remove notes a row for the next Seal. With a deletion its key goes, unless it was put again.
-func (s *Store) remove(w condemnedRow) {
+func (s *Store) remove(w compactedRow) {
 	s.deletes = append(s.deletes, deletedRow{rev: w.revision(), tombstone: w.tombstone()})
 	s.freshDeleteBytes += revisionKeyBytes(w.tombstone())
 	if !w.tombstone() {

@@ -307,7 +307,7 @@ func sameStore(t testing.TB, a, b *Store) {
 			st.Items = append(st.Items, fmt.Sprintf("%s: %+v after %+v", e.key, it, past.before(e.it, s.compact)))
 			return true
 		})
-		for _, c := range s.condemned.gathered[s.condemned.taken:] {
+		for _, c := range s.compacting.batch[s.compacting.next:] {
 			st.Past = append(st.Past, c.row)
 		}
 		for i := past.taken; i < past.pushed; i++ {

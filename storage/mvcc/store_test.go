@@ -169,21 +169,21 @@ func TestCompactionFollowsTheFile(t *testing.T) {
 			r.put(fmt.Sprint(k), "v")
 		}
 	}
-	for range condemnedRows + 1_000 - garbage {
+	for range compactionBatchRows + 1_000 - garbage {
 		r.put("again", "v")
 	}
 	r.flush()
 	r.compact(r.store.Revision())
 	for !r.store.CompactStep(100) {
-		if n := len(r.store.condemned.gathered); n > condemnedRows {
+		if n := len(r.store.compacting.batch); n > compactionBatchRows {
 			t.Fatalf("%d rows gathered", n)
 		}
 	}
-	if n := len(r.store.deletes); n != condemnedRows+999 {
+	if n := len(r.store.deletes); n != compactionBatchRows+999 {
 		t.Fatalf("%d rows deleted", n)
 	}
 	byRevision := func(a, b deletedRow) int { return a.rev.Compare(b.rev) }
-	for _, part := range [][]deletedRow{r.store.deletes[:condemnedRows], r.store.deletes[condemnedRows:]} {
+	for _, part := range [][]deletedRow{r.store.deletes[:compactionBatchRows], r.store.deletes[compactionBatchRows:]} {
 		if !slices.IsSortedFunc(part, byRevision) {
 			t.Errorf("%d rows from %v to %v are not in order", len(part), part[0].rev, part[len(part)-1].rev)
 		}
