@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
+	"github.com/quorumkv/quorumkv/internal/sys/atomicfile"
 	"github.com/quorumkv/quorumkv/storage/chain"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
@@ -61,16 +62,9 @@ func (f folder) touch() error {
 	return errors.Join(file.Close(), os.Remove(file.Name()))
 }
 
-// writeFile writes a file durably, its name apart.
+// writeFile replaces a small file of a chain atomically and durably.
 func writeFile(path string, content []byte) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	if _, err = file.Write(content); err == nil {
-		err = file.Sync()
-	}
-	return errors.Join(err, file.Close())
+	return atomicfile.Write(path, content, atomicfile.Options{Mode: 0o600, Sync: true, TempSuffix: ".part"})
 }
 
 func (f folder) fs() fs.FS                  { return os.DirFS(f.path) }
@@ -117,7 +111,7 @@ func (f folder) create(cluster uint64, now time.Time) (chain.Chain, error) {
 			continue
 		}
 		if err == nil {
-			err = snapfile.SyncFolder(f.path)
+			err = atomicfile.SyncDir(f.path)
 		}
 		return c, err
 	}
@@ -204,14 +198,7 @@ func (f folder) sweep() error {
 
 // mark replaces the file that says up to where a chain is complete.
 func (f folder) mark(c chain.Chain, m chain.Mark) error {
-	path := filepath.Join(f.of(c), chain.CompleteName)
-	if err := writeFile(path+".part", []byte(m.String())); err != nil {
-		return err
-	}
-	if err := os.Rename(path+".part", path); err != nil {
-		return err
-	}
-	return snapfile.SyncFolder(f.of(c))
+	return writeFile(filepath.Join(f.of(c), chain.CompleteName), []byte(m.String()))
 }
 
 // errNoEnd means that a chain has no change by which its source could be recognised.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
+	"github.com/quorumkv/quorumkv/internal/sys/atomicfile"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
@@ -35,7 +35,7 @@ func newJournal(dir string, number int, earlier *chain.Journal) (*journal, error
 	if earlier != nil {
 		j.snapshot, j.saved = earlier.HasSnapshotAuth(), earlier.SavedAuthRevision(math.MaxUint64)
 	}
-	if err := errors.Join(j.write([]byte(chain.JournalMagic), nil), snapfile.SyncFolder(dir)); err != nil {
+	if err := errors.Join(j.write([]byte(chain.JournalMagic), nil), atomicfile.SyncDir(dir)); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	return j, nil

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
+	"github.com/quorumkv/quorumkv/internal/sys/atomicfile"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
@@ -53,7 +53,7 @@ func (w *writer) begin() error {
 		return err
 	}
 	if _, err = file.WriteString(chain.Magic); err == nil {
-		err = snapfile.SyncFolder(w.dir)
+		err = atomicfile.SyncDir(w.dir)
 	}
 	if err != nil { // it has nothing, and would count as another run
 		return errors.Join(err, file.Close(), os.Remove(name))

@@ -14,6 +14,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
+	"github.com/quorumkv/quorumkv/internal/sys/atomicfile"
 	"github.com/quorumkv/quorumkv/internal/sys/writeback"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
@@ -172,7 +173,7 @@ func (t *target) publish() error {
 	if err := t.file.Close(); err != nil && runtime.GOOS != "windows" {
 		return err
 	}
-	return SyncFolder(filepath.Dir(t.path))
+	return atomicfile.SyncDir(filepath.Dir(t.path))
 }
 
 // abandon removes what was written. Its errors change nothing: the next run writes over what is left.
@@ -186,20 +187,4 @@ func (t *target) abandon() error {
 		return errors.Join(t.file.Close(), os.Remove(t.part))
 	}
 	return errors.Join(os.Remove(t.part), t.file.Close())
-}
-
-// SyncFolder makes the names in a folder durable, where the system can do that.
-func SyncFolder(dir string) error {
-	if runtime.GOOS == "windows" {
-		return nil
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	err = d.Sync()
-	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) { // some network file systems
-		err = nil
-	}
-	return errors.Join(err, d.Close())
 }

@@ -10,9 +10,9 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"runtime"
 
 	"github.com/quorumkv/quorumkv/internal/certs/pemfile"
+	"github.com/quorumkv/quorumkv/internal/sys/atomicfile"
 )
 
 const (
@@ -71,32 +71,15 @@ func (f Folder) writeKey(name string, der []byte) error {
 	return f.write(name, secretMode, pem.EncodeToMemory(&pem.Block{Type: pemfile.PrivateKey, Bytes: der}))
 }
 
-// write gives a file its name only when all of it is on the disk.
-func (f Folder) write(name string, mode os.FileMode, data []byte) (err error) {
-	dir := filepath.Dir(name)
-	if err := os.MkdirAll(dir, folderMode); err != nil {
-		return err
-	}
-	file, err := os.CreateTemp(dir, "."+filepath.Base(name)+".*")
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(file.Name()))
-		}
-	}()
-	_, err = file.Write(data)
-	if err = errors.Join(err, file.Chmod(mode), file.Sync(), file.Close()); err != nil {
+// write replaces a file atomically and durably.
+func (f Folder) write(name string, mode os.FileMode, data []byte) error {
+	if err := os.MkdirAll(filepath.Dir(name), folderMode); err != nil {
 		return err
 	}
 	if err := f.before("write " + filepath.Base(name)); err != nil {
 		return err
 	}
-	if err := os.Rename(file.Name(), name); err != nil {
-		return err
-	}
-	return syncFolder(dir)
+	return atomicfile.Write(name, data, atomicfile.Options{Mode: mode, Sync: true})
 }
 
 func (f Folder) remove(name string) error {
@@ -106,7 +89,7 @@ func (f Folder) remove(name string) error {
 	if err := os.Remove(name); err != nil {
 		return err
 	}
-	return syncFolder(filepath.Dir(name))
+	return atomicfile.SyncDir(filepath.Dir(name))
 }
 
 func (f Folder) before(what string) error {
@@ -114,15 +97,4 @@ func (f Folder) before(what string) error {
 		return nil
 	}
 	return f.step(what)
-}
-
-func syncFolder(name string) error {
-	if runtime.GOOS == "windows" {
-		return nil // folders cannot be synced there
-	}
-	dir, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/quorumkv/quorumkv/internal/sys/atomicfile"
 )
 
 // Names of the files that [Report.Write] writes.
@@ -34,27 +36,9 @@ func (r *Report) Write(dir string) error {
 	return replace(filepath.Join(dir, PageName), page.Bytes())
 }
 
-// replace puts a file in the place of what was there, at once.
-func replace(path string, content []byte) (err error) {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
-	if err != nil {
+func replace(path string, content []byte) error {
+	if err := atomicfile.Write(path, content, atomicfile.Options{Mode: 0o644}); err != nil {
 		return fmt.Errorf("write report %s: %w", path, err)
 	}
-	defer func() {
-		if err != nil {
-			os.Remove(f.Name())
-			err = fmt.Errorf("write report %s: %w", path, err)
-		}
-	}()
-	_, err = f.Write(content)
-	if err == nil {
-		err = f.Chmod(0o644)
-	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return nil
 }
