@@ -258,7 +258,7 @@ func TestNewChain(t *testing.T) {
 				time.Sleep(settled)
 				r.end(t)
 
-				c.happen(t, cluster, first.Path(folder))
+				c.happen(t, cluster, filepath.Join(folder, first.Name))
 				r = start(t, cluster, Config{Folder: folder, Keep: time.Hour})
 				time.Sleep(settled)
 				if s := expectAll(t, folder, cluster); s.Name == first.Name {

@@ -204,6 +204,3 @@ func Newest(all []State) (newest []State) {
 	}
 	return newest
 }
-
-// Path is where the files of a chain are.
-func (s State) Path(folder string) string { return filepath.Join(folder, s.Name) }

@@ -228,7 +228,7 @@ func TestWithoutJournal(t *testing.T) {
 		time.Sleep(settled)
 		f.run.end(t)
 		for _, name := range []string{chain.JournalName(1), chain.LineageName} {
-			if err := os.Remove(filepath.Join(f.chain().Path(f.folder), name)); err != nil {
+			if err := os.Remove(filepath.Join(f.folder, f.chain().Name, name)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -243,7 +243,7 @@ func TestWithoutJournal(t *testing.T) {
 
 func TestCorruptJournal(t *testing.T) {
 	withBackup(t, func(t *testing.T, f *followed) {
-		name := filepath.Join(f.chain().Path(f.folder), chain.JournalName(1))
+		name := filepath.Join(f.folder, f.chain().Name, chain.JournalName(1))
 		before, err := os.Stat(name)
 		if err != nil {
 			t.Fatal(err)
