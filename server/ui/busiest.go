@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/server/busy"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -11,16 +12,7 @@ import (
 // shownPrefixes is how many of the busiest are shown.
 const shownPrefixes = 15
 
-// busyPrefix is what happens below a prefix, per second, through all members that answer.
-type busyPrefix struct {
-	Prefix       []byte  `json:"prefix"` // empty: keys without a slash
-	Reads        float64 `json:"reads"`
-	Writes       float64 `json:"writes"`
-	BytesRead    float64 `json:"bytesRead"`
-	BytesWritten float64 `json:"bytesWritten"`
-}
-
-func (u *UI) busiest(ctx context.Context) []busyPrefix {
+func (u *UI) busiest(ctx context.Context) []uiapi.BusyPrefix {
 	ctx, cancel := context.WithTimeout(ctx, roundLimit)
 	defer cancel()
 	var mu sync.Mutex
@@ -56,9 +48,12 @@ func (u *UI) busiest(ctx context.Context) []busyPrefix {
 	}
 	busy.Sort(all)
 	all = busy.Telling(all)
-	list := []busyPrefix{}
+	list := []uiapi.BusyPrefix{}
 	for _, p := range all[:min(len(all), shownPrefixes)] {
-		list = append(list, busyPrefix{[]byte(p.Name), brief(p.Reads), brief(p.Writes), brief(p.BytesRead), brief(p.BytesWritten)})
+		list = append(list, uiapi.BusyPrefix{
+			Prefix: []byte(p.Name), Reads: brief(p.Reads), Writes: brief(p.Writes),
+			BytesRead: brief(p.BytesRead), BytesWritten: brief(p.BytesWritten),
+		})
 	}
 	return list
 }

@@ -8,6 +8,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 // What clients do and hold is gathered for each stream that asks for it, with the rights of its user.
@@ -26,13 +28,8 @@ const (
 	advance = 2
 )
 
-// clients is the event of that name. A part that the user may not see is left out. One that cannot be had now is null.
-type clients struct {
-	Busiest  json.RawMessage   `json:"busiest,omitempty"`
-	Leases   json.RawMessage   `json:"leases,omitempty"`
-	Watches  json.RawMessage   `json:"watches,omitempty"`
-	Problems map[string]string `json:"problems,omitempty"` // why a part is null, by its name
-}
+// clients builds the event of that name.
+type clients uiapi.RawClients
 
 func (c *clients) part(name string, content any, err error) json.RawMessage {
 	switch {
@@ -79,7 +76,7 @@ func (u *UI) followClients(ctx context.Context, events chan<- []byte) {
 // gatherClients returns an event, and the pause that pays for it.
 func (u *UI) gatherClients(ctx context.Context) (event []byte, pause time.Duration) {
 	c := clients{Problems: make(map[string]string)}
-	var busiest []busyPrefix
+	var busiest []uiapi.BusyPrefix
 	var watches []Watch
 	deciding, cancel := context.WithTimeout(ctx, roundLimit) // a refusal needs a majority
 	defer cancel()
@@ -102,9 +99,9 @@ func (u *UI) gatherClients(ctx context.Context) (event []byte, pause time.Durati
 }
 
 // leasesInTime does not keep the other parts waiting for a leader, who alone knows how long leases last.
-func (u *UI) leasesInTime(ctx context.Context) (leases, error) {
+func (u *UI) leasesInTime(ctx context.Context) (uiapi.Leases, error) {
 	if u.Member.Status().Leader == 0 {
-		return leases{}, rpctypes.ErrGRPCNoLeader
+		return uiapi.Leases{}, rpctypes.ErrGRPCNoLeader
 	}
 	ctx, cancel := context.WithTimeout(ctx, leasesLimit)
 	defer cancel()

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/certs/revocable"
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -24,17 +25,17 @@ type Drills interface {
 	Run(ctx context.Context, o Order, show func(Drill))
 }
 
-// Scenario is one kind of drill.
-type Scenario struct {
-	Name   string `json:"name"`
-	Title  string `json:"title"`
-	Short  string `json:"short"` // one line
-	Does   string `json:"does"`
-	Rounds int    `json:"rounds"` // by default
-	// About how long it takes, in ms: First and, for each round, Each.
-	First int64 `json:"first"`
-	Each  int64 `json:"each"`
-}
+// The messages that a [Drills] implementation fills in.
+type (
+	// Scenario is one kind of drill.
+	Scenario = uiapi.Scenario
+	// Drill is the progress or the result of a drill.
+	Drill = uiapi.Drill
+	// News is a line of a drill's timeline.
+	News = uiapi.News
+	// Mark is a measured value and its threshold.
+	Mark = uiapi.Mark
+)
 
 // Order is what somebody wants to have rehearsed, on whom.
 type Order struct {
@@ -47,46 +48,6 @@ type Order struct {
 	TLS      func(host string) *tls.Config // for dialling members; nil if this one speaks no TLS
 
 	Revocations revocable.Checker // closes connections to revoked members; may be nil
-}
-
-// Drill is one as it stands. Times are in ms.
-type Drill struct {
-	Scenario string `json:"scenario"`
-	Title    string `json:"title"`
-	Phase    string `json:"phase"`
-	Fault    string `json:"fault"` // what is done to whom now
-	Elapsed  int64  `json:"elapsed"`
-	Expected int64  `json:"expected"`
-	News     []News `json:"news"`
-	Healed   bool   `json:"healed"` // no fault is left, and none will follow
-
-	Writes    int   `json:"writes"` // acknowledged
-	PerSecond int   `json:"perSecond"`
-	Broken    bool  `json:"broken"` // a promise, so far
-	Gap       int64 `json:"gap"`    // the longest time without an acknowledged write
-
-	Over    bool     `json:"over"`
-	Failure string   `json:"failure"` // why there is no result
-	Verdict string   `json:"verdict"` // as report.Verdict
-	Summary string   `json:"summary"`
-	Lost    int      `json:"lost"` // acknowledged writes
-	Marks   []Mark   `json:"marks"`
-	Notes   []string `json:"notes"`
-	Report  []byte   `json:"-"` // a page for people
-}
-
-// News is what happened, and when since the start.
-type News struct {
-	At   int64  `json:"at"`
-	Text string `json:"text"`
-}
-
-// Mark is a figure that had to be kept.
-type Mark struct {
-	Name  string `json:"name"`
-	Value string `json:"value"`
-	Bound string `json:"bound"`
-	Kept  bool   `json:"kept"`
 }
 
 var (
@@ -183,10 +144,7 @@ const mostRounds = 100
 
 // serveDrill starts a drill for whoever may see everything and knows the token.
 func (u *UI) serveDrill(w http.ResponseWriter, r *http.Request) {
-	var q struct {
-		Scenario, Token string
-		Rounds          int
-	}
+	var q uiapi.DrillRequest
 	if !receive(w, r, &q, bodyLimit) {
 		return
 	}

@@ -12,6 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 // Keys are shown as a tree: what follows a slash is in the folder before it. The store knows no folders, so a list skips from one to the
@@ -23,33 +25,11 @@ const (
 	shownVersions = 20
 )
 
-// Range is a part of the keys. An empty end is that of the store.
-type Range struct {
-	First []byte `json:"first"`
-	End   []byte `json:"end"`
-}
-
-type listRequest struct {
-	Folder []byte `json:"folder"` // what the keys begin with
-	Within Range  `json:"within"`
-	From   []byte `json:"from"` // where to go on
-}
-
-type listing struct {
-	Entries []entry `json:"entries"`
-	Next    []byte  `json:"next"` // null: that is all
-}
-
-// entry is a key, or a folder.
-type entry struct {
-	Key    []byte `json:"key"`
-	Folder bool   `json:"folder"`
-	Count  int64  `json:"count"`  // of keys in the folder
-	Within *Range `json:"within"` // null: as asked
-}
+// Range is a key range.
+type Range = uiapi.Range
 
 func (u *UI) serveKeys(w http.ResponseWriter, r *http.Request) {
-	var q listRequest
+	var q uiapi.ListRequest
 	if !receive(w, r, &q, bodyLimit) {
 		return
 	}
@@ -65,10 +45,10 @@ func (u *UI) serveKeys(w http.ResponseWriter, r *http.Request) {
 	reply(w, l)
 }
 
-func (u *UI) list(ctx context.Context, q listRequest) (l listing, err error) {
+func (u *UI) list(ctx context.Context, q uiapi.ListRequest) (l uiapi.Listing, err error) {
 	kv := pb.NewKVClient(u.Calls)
 	from, end := slices.MaxFunc([][]byte{q.Folder, q.Within.First, q.From, {0}}, bytes.Compare), earlier(endOf(q.Folder), q.Within.End)
-	l.Entries = []entry{}
+	l.Entries = []uiapi.Entry{}
 	folders := 0
 	for {
 		r, err := kv.Range(ctx, &pb.RangeRequest{Key: from, RangeEnd: orAll(end), Limit: listedKeys, KeysOnly: true, Serializable: true})
@@ -85,7 +65,7 @@ func (u *UI) list(ctx context.Context, q listRequest) (l listing, err error) {
 				return l, nil
 			}
 			from, skip = append(slices.Clone(k.GetKey()), 0), nil
-			e := entry{Key: k.GetKey()}
+			e := uiapi.Entry{Key: k.GetKey()}
 			if name := folderOf(k.GetKey(), len(q.Folder)); name != nil {
 				if e, err = u.folder(ctx, kv, name, q.Within); err != nil {
 					return l, err
@@ -101,10 +81,10 @@ func (u *UI) list(ctx context.Context, q listRequest) (l listing, err error) {
 	}
 }
 
-func (u *UI) folder(ctx context.Context, kv pb.KVClient, name []byte, within Range) (entry, error) {
+func (u *UI) folder(ctx context.Context, kv pb.KVClient, name []byte, within Range) (uiapi.Entry, error) {
 	first := slices.MaxFunc([][]byte{name, within.First}, bytes.Compare)
 	r, err := kv.Range(ctx, &pb.RangeRequest{Key: first, RangeEnd: orAll(earlier(endOf(name), within.End)), CountOnly: true, Serializable: true})
-	return entry{Key: name, Folder: true, Count: r.GetCount()}, err
+	return uiapi.Entry{Key: name, Folder: true, Count: r.GetCount()}, err
 }
 
 // folderOf returns the part of a key up to the first slash behind the folder that it is looked at in, or nil. A slash at the beginning of a name
@@ -148,7 +128,7 @@ func orAll(end []byte) []byte {
 }
 
 // places lists what a user may read who may not read everything.
-func (u *UI) places(ctx context.Context) (l listing, err error) {
+func (u *UI) places(ctx context.Context) (l uiapi.Listing, err error) {
 	user, err := u.Permit(ctx)
 	if err != nil {
 		return l, err
@@ -158,7 +138,7 @@ func (u *UI) places(ctx context.Context) (l listing, err error) {
 	if err != nil {
 		return l, err
 	}
-	l.Entries = []entry{}
+	l.Entries = []uiapi.Entry{}
 	for _, name := range who.GetRoles() {
 		role, err := users.RoleGet(ctx, &pb.AuthRoleGetRequest{Role: name})
 		if err != nil {
@@ -168,7 +148,7 @@ func (u *UI) places(ctx context.Context) (l listing, err error) {
 			if p.GetPermType() == authpb.WRITE {
 				continue
 			}
-			e := entry{Key: p.GetKey()}
+			e := uiapi.Entry{Key: p.GetKey()}
 			if len(p.GetRangeEnd()) > 0 {
 				e.Folder, e.Within = true, &Range{First: p.GetKey(), End: p.GetRangeEnd()}
 				if bytes.Equal(p.GetRangeEnd(), []byte{0}) {
@@ -186,8 +166,10 @@ func (u *UI) places(ctx context.Context) (l listing, err error) {
 		}
 	}
 	// Of ranges that begin with the same key the longest stays, which has the keys of the others.
-	slices.SortFunc(l.Entries, func(a, b entry) int { return cmp.Or(bytes.Compare(a.Key, b.Key), compareReach(b.Within, a.Within)) })
-	l.Entries = slices.CompactFunc(l.Entries, func(a, b entry) bool { return bytes.Equal(a.Key, b.Key) && a.Folder == b.Folder })
+	slices.SortFunc(l.Entries, func(a, b uiapi.Entry) int {
+		return cmp.Or(bytes.Compare(a.Key, b.Key), compareReach(b.Within, a.Within))
+	})
+	l.Entries = slices.CompactFunc(l.Entries, func(a, b uiapi.Entry) bool { return bytes.Equal(a.Key, b.Key) && a.Folder == b.Folder })
 	return l, nil
 }
 
@@ -208,34 +190,14 @@ func compareReach(a, b *Range) int {
 	return bytes.Compare(a.End, b.End)
 }
 
-type keyRequest struct {
-	Key      []byte `json:"key"`
-	Revision int64  `json:"revision"` // 0: the newest
-}
-
-// version is a key as it was from one revision on.
-type version struct {
-	Revision int64  `json:"revision"`
-	Created  int64  `json:"created"`
-	Version  int64  `json:"version"`
-	Lease    string `json:"lease"` // "": none
-	Value    []byte `json:"value"`
-}
-
-type history struct {
-	Versions []version `json:"versions"` // the newest first
-	More     int64     `json:"more"`     // the revision to ask for next; 0: there are no older ones since the key was created
-	Lost     bool      `json:"lost"`     // older ones were compacted
-}
-
 // serveHistory goes back from one version of a key to the one before, until it was created.
 func (u *UI) serveHistory(w http.ResponseWriter, r *http.Request) {
-	var q keyRequest
+	var q uiapi.HistoryRequest
 	if !receive(w, r, &q, bodyLimit) {
 		return
 	}
 	ctx, kv := u.Caller(r), pb.NewKVClient(u.Calls)
-	h := history{Versions: []version{}, More: q.Revision}
+	h := uiapi.History{Versions: []uiapi.KeyVersion{}, More: q.Revision}
 	for size := 0; len(h.Versions) < shownVersions && size < mostHistoryBytes; {
 		r, err := kv.Range(ctx, &pb.RangeRequest{Key: q.Key, Revision: h.More, Serializable: true})
 		if len(h.Versions) > 0 && status.Code(err) == codes.OutOfRange { // compacted
@@ -264,8 +226,8 @@ func (u *UI) serveHistory(w http.ResponseWriter, r *http.Request) {
 // mostHistoryBytes is after how many bytes of values an answer ends.
 const mostHistoryBytes = 1 << 20
 
-func versionOf(k *mvccpb.KeyValue) version {
-	v := version{Revision: k.GetModRevision(), Created: k.GetCreateRevision(), Version: k.GetVersion(), Value: k.GetValue()}
+func versionOf(k *mvccpb.KeyValue) uiapi.KeyVersion {
+	v := uiapi.KeyVersion{Revision: k.GetModRevision(), Created: k.GetCreateRevision(), Version: k.GetVersion(), Value: k.GetValue()}
 	if k.GetLease() != 0 {
 		v.Lease = hexLease(k.GetLease())
 	}

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/server/internal/leasepreview"
 )
 
@@ -24,34 +25,6 @@ const (
 	// askedAtOnce keeps that short if the leader is far away.
 	askedAtOnce = 50
 )
-
-// leases are those that a user may see, and the locks and elections that clients hold with them.
-type leases struct {
-	Leases []lease `json:"leases"`
-	More   int     `json:"more"` // that are not described
-	Queues []queue `json:"queues"`
-}
-
-type lease struct {
-	ID       string   `json:"id"`
-	Granted  int64    `json:"granted"` // seconds
-	Left     int64    `json:"left"`
-	Keys     [][]byte `json:"keys"`
-	MoreKeys int      `json:"moreKeys,omitempty"` // that are not in Keys
-}
-
-// queue is a lock or an election. etcd's clients queue with one key each below its name; the one that was created first has its turn.
-type queue struct {
-	Name    []byte  `json:"name"`
-	Waiting []place `json:"waiting"` // the first does not wait: it holds the lock, or leads
-}
-
-type place struct {
-	Lease string `json:"lease"`
-	Left  int64  `json:"left"`
-	Since int64  `json:"since"` // revision
-	Value []byte `json:"value"` // of an election: what the candidate says
-}
 
 func hexLease(id int64) string { return fmt.Sprintf("%x", uint64(id)) }
 
@@ -64,15 +37,15 @@ func (u *UI) serveLeases(w http.ResponseWriter, r *http.Request) {
 	reply(w, l)
 }
 
-func (u *UI) describeLeases(ctx context.Context) (l leases, err error) {
+func (u *UI) describeLeases(ctx context.Context) (l uiapi.Leases, err error) {
 	client, kv := pb.NewLeaseClient(u.Calls), pb.NewKVClient(u.Calls)
 	all, err := client.LeaseLeases(ctx, &pb.LeaseLeasesRequest{})
 	if err != nil {
 		return l, err
 	}
-	l.Leases, l.Queues = []lease{}, []queue{}
+	l.Leases, l.Queues = []uiapi.Lease{}, []uiapi.Queue{}
 	l.More = max(0, len(all.GetLeases())-shownLeases)
-	queues := make(map[string]*queue)
+	queues := make(map[string]*uiapi.Queue)
 	shown := all.GetLeases()[:min(len(all.GetLeases()), shownLeases)]
 	times, errs := timesToLive(ctx, client, shown)
 	for i, one := range shown {
@@ -83,7 +56,7 @@ func (u *UI) describeLeases(ctx context.Context) (l leases, err error) {
 		if err != nil {
 			return l, err
 		}
-		described := lease{ID: hexLease(one.GetID()), Granted: t.GetGrantedTTL(), Left: t.GetTTL(), Keys: t.GetKeys(), MoreKeys: t.omitted}
+		described := uiapi.Lease{ID: hexLease(one.GetID()), Granted: t.GetGrantedTTL(), Left: t.GetTTL(), Keys: t.GetKeys(), MoreKeys: t.omitted}
 		l.Leases = append(l.Leases, described)
 		for _, key := range t.GetKeys() {
 			name, isPlace := strings.CutSuffix(string(key), "/"+described.ID)
@@ -96,18 +69,20 @@ func (u *UI) describeLeases(ctx context.Context) (l leases, err error) {
 			}
 			for _, k := range r.GetKvs() {
 				if queues[name] == nil {
-					queues[name] = &queue{Name: []byte(name)}
+					queues[name] = &uiapi.Queue{Name: []byte(name)}
 				}
-				queues[name].Waiting = append(queues[name].Waiting, place{described.ID, described.Left, k.GetCreateRevision(), k.GetValue()})
+				queues[name].Waiting = append(queues[name].Waiting, uiapi.Waiter{
+					Lease: described.ID, Left: described.Left, Since: k.GetCreateRevision(), Value: k.GetValue(),
+				})
 			}
 		}
 	}
 	for _, q := range queues {
-		slices.SortFunc(q.Waiting, func(a, b place) int { return cmp.Compare(a.Since, b.Since) })
+		slices.SortFunc(q.Waiting, func(a, b uiapi.Waiter) int { return cmp.Compare(a.Since, b.Since) })
 		l.Queues = append(l.Queues, *q)
 	}
-	slices.SortFunc(l.Queues, func(a, b queue) int { return slices.Compare(a.Name, b.Name) })
-	slices.SortFunc(l.Leases, func(a, b lease) int { return cmp.Or(cmp.Compare(a.Left, b.Left), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(l.Queues, func(a, b uiapi.Queue) int { return slices.Compare(a.Name, b.Name) })
+	slices.SortFunc(l.Leases, func(a, b uiapi.Lease) int { return cmp.Or(cmp.Compare(a.Left, b.Left), cmp.Compare(a.ID, b.ID)) })
 	return l, nil
 }
 

@@ -8,78 +8,17 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
-// picture is the cluster as this member sees it, for the page. Times are in milliseconds since 1970, and 0 if there is none.
-type picture struct {
-	verdict
-	Cluster string  `json:"cluster"`
-	Self    string  `json:"self"`
-	Leader  *leader `json:"leader"` // nil: none
-	Members []row   `json:"members"`
-	Reads   *rate   `json:"reads"` // nil: not known yet
-	Writes  *rate   `json:"writes"`
-	Failed  float64 `json:"failed"` // reads and writes per second that return an error
-	Events  []event `json:"events"` // the newest first
-}
-
-type leader struct {
-	Name  string `json:"name"`
-	Since int64  `json:"since"`
-	Term  uint64 `json:"term"`
-}
-
-// row is a member.
-type row struct {
-	ID       string        `json:"id"`
-	Name     string        `json:"name"`
-	URL      string        `json:"url"` // of its own page; "" if it has not said where
-	Leads    bool          `json:"leads"`
-	Votes    bool          `json:"votes"`
-	Answers  bool          `json:"answers"`
-	Earlier  bool          `json:"earlier"` // its build does not say how it is
-	Silent   int64         `json:"silent"`  // since when
-	Longer   bool          `json:"longer"`  // or longer
-	Ready    bool          `json:"ready"`
-	Behind   uint64        `json:"behind"` // entries
-	Started  int64         `json:"started"`
-	Version  string        `json:"version"`
-	File     int64         `json:"file"` // bytes
-	Free     uint64        `json:"free"`
-	Disk     uint64        `json:"disk"` // 0: unknown
-	Ends     []certificate `json:"ends"`
-	Problems []string      `json:"problems"`
-
-	heard bool // by the leader, though not by this member
-}
-
-type certificate struct {
-	Side string `json:"side"`
-	What string `json:"what"`
-	End  int64  `json:"end"`
-	Warn bool   `json:"warn"` // the member warns about it
-}
-
 // olderBuildsNotice is how long before the expiry a member warns if it does not send that time.
 const olderBuildsNotice = 14 * 24 * time.Hour
 
-// rate is what happens now, through all members.
-type rate struct {
-	PerSecond float64 `json:"perSecond"`
-	Median    float64 `json:"median"` // in ms
-	Slow      float64 `json:"slow"`   // what 99 % stay below, in ms
-}
-
-type event struct {
-	Time int64  `json:"time"`
-	Text string `json:"text"`
-}
-
-func (s *survey) picture(members []apply.Member, self uint64, now time.Time) picture {
+func (s *survey) picture(members []apply.Member, self uint64, now time.Time) uiapi.ClusterStatus {
 	status := s.member.Status()
-	p := picture{Cluster: fmt.Sprintf("%x", status.ClusterID)}
+	p := uiapi.ClusterStatus{Cluster: fmt.Sprintf("%x", status.ClusterID)}
 	names := make(map[uint64]string, len(members))
 	commit := uint64(0)
 	for _, m := range members {
@@ -94,9 +33,9 @@ func (s *survey) picture(members []apply.Member, self uint64, now time.Time) pic
 		p.Members = append(p.Members, s.row(m, status.Leader, led, now))
 	}
 	s.commit = commit
-	slices.SortFunc(p.Members, func(a, b row) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(p.Members, func(a, b uiapi.Member) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	if status.Leader != 0 {
-		p.Leader = &leader{Name: names[status.Leader], Since: s.leaderSince(status.Leader, status.Term), Term: status.Term}
+		p.Leader = &uiapi.Leader{Name: names[status.Leader], Since: s.leaderSince(status.Leader, status.Term), Term: status.Term}
 	}
 	p.Reads, p.Writes, p.Failed = s.rates()
 	p.Events = s.events()
@@ -104,8 +43,8 @@ func (s *survey) picture(members []apply.Member, self uint64, now time.Time) pic
 	if v := s.member.View(); v != nil {
 		alarms = v.Alarms
 	}
-	p.verdict = judge(p.Self, p.Members, alarmsOf(alarms, names))
-	if p.lost { // a leader notices that a moment later
+	p.Health = judge(p.Self, p.Members, alarmsOf(alarms, names))
+	if p.QuorumLost { // a leader notices that a moment later
 		p.Leader = nil
 		for i := range p.Members {
 			p.Members[i].Leads = false
@@ -114,9 +53,9 @@ func (s *survey) picture(members []apply.Member, self uint64, now time.Time) pic
 	return p
 }
 
-func (s *survey) row(m apply.Member, leads uint64, led *answer, now time.Time) row {
+func (s *survey) row(m apply.Member, leads uint64, led *answer, now time.Time) uiapi.Member {
 	a := s.answers[m.ID]
-	r := row{
+	r := uiapi.Member{
 		ID: fmt.Sprintf("%x", m.ID), Name: nameOf(m), URL: pageOf(m), Leads: m.ID == leads, Votes: !m.Learner, Answers: !a.gone, Earlier: a.earlier,
 	}
 	if a.gone {
@@ -126,7 +65,7 @@ func (s *survey) row(m apply.Member, leads uint64, led *answer, now time.Time) r
 			if i >= 0 {
 				r.Silent, r.Longer = led.account.GetSilent()[i].GetSince(), led.account.GetSilent()[i].GetLonger()
 			}
-			r.heard = i < 0 && now.Sub(a.lost) > leaderNotices && now.UnixMilli()-led.account.GetLeaderSince() > leaderNotices.Milliseconds()
+			r.ReachesLeader = i < 0 && now.Sub(a.lost) > leaderNotices && now.UnixMilli()-led.account.GetLeaderSince() > leaderNotices.Milliseconds()
 		}
 		return r
 	}
@@ -137,7 +76,7 @@ func (s *survey) row(m apply.Member, leads uint64, led *answer, now time.Time) r
 	r.Problems = t.GetProblems()
 	for _, c := range t.GetCertificates() {
 		warnFrom := cmp.Or(c.GetWarnFrom(), c.GetEnd()-olderBuildsNotice.Milliseconds())
-		r.Ends = append(r.Ends, certificate{c.GetSide(), c.GetWhat(), c.GetEnd(), now.UnixMilli() > warnFrom})
+		r.Ends = append(r.Ends, uiapi.Certificate{Side: c.GetSide(), What: c.GetWhat(), End: c.GetEnd(), Warn: now.UnixMilli() > warnFrom})
 	}
 	return r
 }
@@ -166,7 +105,7 @@ func pageOf(m apply.Member) string {
 	return ""
 }
 
-func (s *survey) rates() (reads, writes *rate, failedPerSecond float64) {
+func (s *survey) rates() (reads, writes *uiapi.Rate, failedPerSecond float64) {
 	var r, w Counts
 	var readsPerSecond, writesPerSecond float64
 	known := false
@@ -188,8 +127,8 @@ func (s *survey) rates() (reads, writes *rate, failedPerSecond float64) {
 	return newRate(r, readsPerSecond), newRate(w, writesPerSecond), brief(failedPerSecond)
 }
 
-func newRate(c Counts, perSecond float64) *rate {
-	return &rate{PerSecond: brief(perSecond), Median: brief(quantile(c, 0.5)), Slow: brief(quantile(c, 0.99))}
+func newRate(c Counts, perSecond float64) *uiapi.Rate {
+	return &uiapi.Rate{PerSecond: brief(perSecond), Median: brief(quantile(c, 0.5)), Slow: brief(quantile(c, 0.99))}
 }
 
 // brief keeps three digits, so that what looks the same is the same.
@@ -201,18 +140,9 @@ func brief(x float64) float64 {
 	return math.Round(x*scale) / scale
 }
 
-// pastHour has one place for each slot: the first is the oldest.
-type pastHour struct {
-	Start  int64     `json:"start"`
-	Step   int64     `json:"step"`
-	Reads  []float64 `json:"reads"` // per second
-	Writes []float64 `json:"writes"`
-	Slow   []float64 `json:"slow"` // what 99 % of both stay below, in ms; 0: there were none
-}
-
-func (s *survey) lastHour(now time.Time) pastHour {
+func (s *survey) lastHour(now time.Time) uiapi.Hour {
 	first := slotOf(now) - hourSlots
-	h := pastHour{
+	h := uiapi.Hour{
 		Start: first * slotLength.Milliseconds(), Step: slotLength.Milliseconds(),
 		Reads: make([]float64, hourSlots), Writes: make([]float64, hourSlots), Slow: make([]float64, hourSlots),
 	}
@@ -236,16 +166,16 @@ func (s *survey) lastHour(now time.Time) pastHour {
 const sameEvent = 20 * time.Second
 
 // events puts together what the members have noted. Elections and alarms are noted by all of them.
-func (s *survey) events() []event {
-	var all []event
+func (s *survey) events() []uiapi.Event {
+	var all []uiapi.Event
 	for _, a := range s.answers {
 		for _, e := range a.account.GetEvents() {
-			all = append(all, event{e.GetTime(), s.chronicle.tell(e)})
+			all = append(all, uiapi.Event{Time: e.GetTime(), Text: s.chronicle.tell(e)})
 		}
 	}
-	slices.SortFunc(all, func(a, b event) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.Text, b.Text)) })
+	slices.SortFunc(all, func(a, b uiapi.Event) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.Text, b.Text)) })
 	told := make(map[string]int64)
-	all = slices.DeleteFunc(all, func(e event) bool {
+	all = slices.DeleteFunc(all, func(e uiapi.Event) bool {
 		before, known := told[e.Text]
 		if known && e.Time-before < sameEvent.Milliseconds() {
 			return true

@@ -12,6 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 const (
@@ -31,7 +33,7 @@ func (u *UI) serveStream(w http.ResponseWriter, r *http.Request, inside bool) {
 		refuse(w, err)
 		return
 	}
-	var wants struct{ Clients bool }
+	var wants uiapi.StreamRequest
 	_ = json.NewDecoder(http.MaxBytesReader(w, r.Body, bodyLimit)).Decode(&wants) // any other body, or none, asks for the overview
 	clients := make(chan []byte)
 	if inside && wants.Clients {
@@ -91,18 +93,8 @@ func (u *UI) serveStream(w http.ResponseWriter, r *http.Request, inside bool) {
 	}
 }
 
-// abilities are what a page can do beside showing the overview.
-type abilities struct {
-	Inside bool `json:"inside"` // shows what clients have stored
-	Writes bool `json:"writes"`
-	// Clients says that a stream has the event of that name, if its request has the body {"clients":true}.
-	Clients bool `json:"clients"`
-	// Scenarios of drills; nil if there can be none.
-	Scenarios []Scenario `json:"scenarios"`
-}
-
-func (u *UI) abilities(inside bool) abilities {
-	a := abilities{Inside: inside, Writes: inside && u.Writes, Clients: inside}
+func (u *UI) abilities(inside bool) uiapi.Capabilities {
+	a := uiapi.Capabilities{Inside: inside, Writes: inside && u.Writes, Clients: inside}
 	if inside && u.Drills != nil {
 		a.Scenarios = u.Drills.Scenarios()
 	}
@@ -140,15 +132,10 @@ func reply(w http.ResponseWriter, what any) {
 	_, _ = w.Write(encode(what)) // the page is gone if this fails
 }
 
-// problem is why a request is refused. Login says that a user's name and password may help.
-type problem struct {
-	Message string `json:"message"`
-	Login   bool   `json:"login"`
-}
-
-func problemOf(err error) problem {
+func problemOf(err error) uiapi.Error {
 	s := status.Convert(err)
-	return problem{s.Message(), s.Code() == codes.Unauthenticated || s.Message() == rpctypes.ErrorDesc(rpctypes.ErrGRPCUserEmpty)}
+	login := s.Code() == codes.Unauthenticated || s.Message() == rpctypes.ErrorDesc(rpctypes.ErrGRPCUserEmpty)
+	return uiapi.Error{Message: s.Message(), Login: login}
 }
 
 func refuse(w http.ResponseWriter, err error) {

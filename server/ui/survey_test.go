@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -63,7 +64,7 @@ func TestSurvey(t *testing.T) {
 		if now.hour == nil {
 			t.Error("the last hour is missing")
 		}
-		var p picture
+		var p uiapi.ClusterStatus
 		if err := json.Unmarshal(now.picture, &p); err != nil {
 			t.Fatal(err)
 		}

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/internal/certs/revocable"
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -107,11 +108,7 @@ func (u *UI) Account(q *peerpb.TellRequest) *peerpb.Account {
 }
 
 // Watch is a client that watches keys, through this member.
-type Watch struct {
-	Client string  `json:"client"` // its address
-	User   string  `json:"user"`
-	Ranges []Range `json:"ranges"`
-}
+type Watch = uiapi.Watch
 
 // Handler serves the page at [Path]. Only with inside set it shows what clients have stored.
 func (u *UI) Handler(inside bool) http.Handler {

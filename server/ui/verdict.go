@@ -8,43 +8,20 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/quorumkv/quorumkv/internal/cli/hints"
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// verdict says how the cluster is, and what to do if it is not well.
-type verdict struct {
-	State    state  `json:"state"`
-	Headline string `json:"headline"`
-	Meaning  string `json:"meaning"` // what it means for clients
-	Tasks    []task `json:"tasks"`
-
-	lost bool // there is no majority
-}
-
-type state string
-
-const (
-	well      state = "well"
-	attention state = "attention" // clients are served, and somebody has to look
-	down      state = "down"      // some clients are not served
-)
-
-// task is one thing to see to.
-type task struct {
-	Who  string `json:"who"` // the name of a member, or ""
-	What string `json:"what"`
-	Do   string `json:"do"` // "" if what is wrong says it
-}
-
 type alarm struct {
-	task
+	task  uiapi.Task
 	space bool // writes that need some are refused
 }
 
 func alarmsOf(all []apply.Alarm, names map[uint64]string) (found []alarm) {
 	for _, a := range all {
 		found = append(found, alarm{
-			task{names[a.Member], "Alarm " + a.Type.String() + ":", hints.Alarm(a.Type)}, a.Type == pb.AlarmType_NOSPACE,
+			task:  uiapi.Task{Who: names[a.Member], What: "Alarm " + a.Type.String() + ":", Do: hints.Alarm(a.Type)},
+			space: a.Type == pb.AlarmType_NOSPACE,
 		})
 	}
 	return found
@@ -57,39 +34,39 @@ const (
 	stallProblem = "disk stalled "
 )
 
-func (r row) reports(prefix string) bool {
-	return slices.ContainsFunc(r.Problems, func(p string) bool { return strings.HasPrefix(p, prefix) })
+func reports(m uiapi.Member, prefix string) bool {
+	return slices.ContainsFunc(m.Problems, func(p string) bool { return strings.HasPrefix(p, prefix) })
 }
 
-func anyReports(members []row, prefix string) bool {
-	return slices.ContainsFunc(members, func(m row) bool { return m.reports(prefix) })
+func anyReports(members []uiapi.Member, prefix string) bool {
+	return slices.ContainsFunc(members, func(m uiapi.Member) bool { return reports(m, prefix) })
 }
 
 // judge decides by what members say, and who says nothing. self is who asks them.
-func judge(self string, members []row, alarms []alarm) verdict {
+func judge(self string, members []uiapi.Member, alarms []alarm) uiapi.Health {
 	var silent, missing, ill []string
 	voters, alive, stalled := 0, 0, 0
-	v := verdict{State: well, Tasks: []task{}}
+	v := uiapi.Health{State: uiapi.Well, Tasks: []uiapi.Task{}}
 	for _, m := range members {
 		if m.Votes {
 			voters++
 		}
 		if m.Answers && m.Votes {
 			alive++
-			if m.reports(stallProblem) {
+			if reports(m, stallProblem) {
 				stalled++
 			}
 		}
 		if !m.Answers {
 			silent = append(silent, m.Name)
 		}
-		if m.heard {
-			v.Tasks = append(v.Tasks, task{Who: m.Name, What: "is heard by the leader, but not by " + self + ": look at the network between the two"})
+		if m.ReachesLeader {
+			v.Tasks = append(v.Tasks, uiapi.Task{Who: m.Name, What: "is heard by the leader, but not by " + self + ": look at the network between the two"})
 		} else if !m.Answers {
 			missing = append(missing, m.Name)
 		}
 		for _, p := range m.Problems {
-			v.Tasks = append(v.Tasks, task{Who: m.Name, What: p})
+			v.Tasks = append(v.Tasks, uiapi.Task{Who: m.Name, What: p})
 		}
 		if m.Answers && len(m.Problems) > 0 {
 			ill = append(ill, m.Name)
@@ -101,33 +78,33 @@ func judge(self string, members []row, alarms []alarm) verdict {
 		full = full || a.space
 	}
 	// A leader elsewhere that answers has a majority, whomever this member reaches.
-	led := slices.ContainsFunc(members, func(m row) bool { return m.Leads && m.Answers && m.Name != self })
+	led := slices.ContainsFunc(members, func(m uiapi.Member) bool { return m.Leads && m.Answers && m.Name != self })
 	spare := alive - (voters/2 + 1)
-	v.lost = spare < 0 && !led
-	v.Tasks = append(start(missing, v.lost), v.Tasks...)
+	v.QuorumLost = spare < 0 && !led
+	v.Tasks = append(start(missing, v.QuorumLost), v.Tasks...)
 	switch {
-	case v.lost:
-		v.State, v.Headline = down, fmt.Sprintf("No majority: %s %s not answer", list(silent), plural(len(silent), "does", "do"))
+	case v.QuorumLost:
+		v.State, v.Headline = uiapi.Down, fmt.Sprintf("No majority: %s %s not answer", list(silent), plural(len(silent), "does", "do"))
 		v.Meaning = self + " takes no writes, and answers only reads that may be old: " + hints.Majority + "."
-	case !slices.ContainsFunc(members, func(m row) bool { return m.Leads }):
-		v.State, v.Headline = down, "There is no leader at the moment"
+	case !slices.ContainsFunc(members, func(m uiapi.Member) bool { return m.Leads }):
+		v.State, v.Headline = uiapi.Down, "There is no leader at the moment"
 		v.Meaning = "An election takes a second or two. Writes wait for it."
 	case full:
-		v.State, v.Headline = down, "There is no space: writes that need some are refused"
+		v.State, v.Headline = uiapi.Down, "There is no space: writes that need some are refused"
 		v.Meaning = "Reads, deletes and compactions work."
 	case anyReports(members, quotaProblem):
-		v.State, v.Headline = down, "Quota reached: writes that do not fit are refused"
+		v.State, v.Headline = uiapi.Down, "Quota reached: writes that do not fit are refused"
 		v.Meaning = "Reads, deletes and compactions work."
 	case spare >= 0 && stalled > spare:
-		v.State, v.Headline = down, "Disk stalled: writes wait"
+		v.State, v.Headline = uiapi.Down, "Disk stalled: writes wait"
 		v.Meaning = "Too few voters can write to their WAL to form a quorum."
 	case len(silent) > 0:
-		v.State, v.Headline = attention, fmt.Sprintf("%s %s not answer", list(silent), plural(len(silent), "does", "do"))
+		v.State, v.Headline = uiapi.Attention, fmt.Sprintf("%s %s not answer", list(silent), plural(len(silent), "does", "do"))
 		v.Meaning = "Clients are served. " + margin(voters, spare)
 	case len(alarms) > 0:
-		v.State, v.Headline, v.Meaning = attention, "An alarm is raised", "Clients are served. "+margin(voters, spare)
+		v.State, v.Headline, v.Meaning = uiapi.Attention, "An alarm is raised", "Clients are served. "+margin(voters, spare)
 	case len(ill) > 0:
-		v.State, v.Headline = attention, fmt.Sprintf("%s %s attention", list(ill), plural(len(ill), "needs", "need"))
+		v.State, v.Headline = uiapi.Attention, fmt.Sprintf("%s %s attention", list(ill), plural(len(ill), "needs", "need"))
 		v.Meaning = "Clients are served. " + margin(voters, spare)
 	case len(members) == 1:
 		v.Headline, v.Meaning = "All is well", "There is one member. While it is down, nobody is served."
@@ -141,21 +118,21 @@ func judge(self string, members []row, alarms []alarm) verdict {
 }
 
 // start says what to do about members that are not there.
-func start(missing []string, majorityLost bool) []task {
+func start(missing []string, majorityLost bool) []uiapi.Task {
 	if len(missing) == 0 {
-		return []task{}
+		return []uiapi.Task{}
 	}
 	their := "its"
 	if len(missing) > 1 {
 		their = "their"
 	}
-	t := task{What: fmt.Sprintf("Start %s, or look at %s network.", list(missing), their)}
+	t := uiapi.Task{What: fmt.Sprintf("Start %s, or look at %s network.", list(missing), their)}
 	if majorityLost {
 		t.Do = fmt.Sprintf("If %s data is lost for good, `quorumctl recover DIR --plan` says what can be saved from this member.", their)
 	} else {
 		t.Do = fmt.Sprintf("If %s data is lost for good, let a new member join, and remove %s with `quorumctl member remove --dead`.", their, list(missing))
 	}
-	return []task{t}
+	return []uiapi.Task{t}
 }
 
 func margin(voters, spare int) string {

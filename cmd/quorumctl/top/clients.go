@@ -9,6 +9,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 const (
@@ -19,46 +21,8 @@ const (
 	namesInCell = 3
 )
 
-// clients is what the page shows of them. A part that the user may not see is nil.
-type clients struct {
-	Busiest []struct {
-		Prefix                                 []byte
-		Reads, Writes, BytesRead, BytesWritten float64
-	}
-	Leases  *leases
-	Watches []struct {
-		Client, User string
-		Ranges       []keyRange
-	}
-	Problems map[string]string // why a part cannot be had now, by its name
-}
-
-type leases struct {
-	Leases []struct {
-		ID            string
-		Granted, Left int64
-		Keys          [][]byte
-		MoreKeys      int // that are not in Keys
-	}
-	More   int
-	Queues []struct {
-		Name    []byte
-		Waiting []place // the first one has its turn
-	}
-}
-
-type keyRange struct {
-	First []byte `json:"first"`
-	End   []byte `json:"end"`
-}
-
-type place struct {
-	Lease string
-	Value []byte
-}
-
 // pollClients calls show with what clients do, again and again, until that fails or the member does.
-func (m *member) pollClients(ctx context.Context, show func(*clients)) error {
+func (m *member) pollClients(ctx context.Context, show func(*uiapi.Clients)) error {
 	for {
 		_, c, err := m.clients(ctx)
 		if err != nil {
@@ -78,7 +42,7 @@ func (m *member) pollClients(ctx context.Context, show func(*clients)) error {
 }
 
 // clients returns the parts that the user may see, also as one JSON object.
-func (m *member) clients(ctx context.Context) (json.RawMessage, *clients, error) {
+func (m *member) clients(ctx context.Context) (json.RawMessage, *uiapi.Clients, error) {
 	parts := map[string]json.RawMessage{}
 	for _, name := range []string{"busiest", "leases", "watches"} {
 		var part json.RawMessage
@@ -95,12 +59,12 @@ func (m *member) clients(ctx context.Context) (json.RawMessage, *clients, error)
 	if err != nil {
 		return nil, nil, err
 	}
-	c := new(clients)
+	c := new(uiapi.Clients)
 	return data, c, decode(data, c)
 }
 
-// write begins with what is short: a screen may have no room for all leases.
-func (c *clients) write(s *sheet) {
+// writeClients begins with what is short: a screen may have no room for all leases.
+func writeClients(s *sheet, c *uiapi.Clients) {
 	var busiest, locks, watches, granted [][]string
 	for _, b := range c.Busiest {
 		busiest = append(busiest, []string{
@@ -108,12 +72,12 @@ func (c *clients) write(s *sheet) {
 		})
 	}
 	for _, x := range c.Watches {
-		watches = append(watches, []string{x.Client, x.User, firstFew(x.Ranges, 0, keyRange.text)})
+		watches = append(watches, []string{x.Client, x.User, firstFew(x.Ranges, 0, rangeText)})
 	}
-	held := cmp.Or(c.Leases, &leases{})
+	held := cmp.Or(c.Leases, &uiapi.Leases{})
 	for _, q := range held.Queues {
 		turn := min(1, len(q.Waiting))
-		locks = append(locks, []string{string(q.Name), firstFew(q.Waiting[:turn], 0, place.text), firstFew(q.Waiting[turn:], 0, place.text)})
+		locks = append(locks, []string{string(q.Name), firstFew(q.Waiting[:turn], 0, waiterText), firstFew(q.Waiting[turn:], 0, waiterText)})
 	}
 	for _, l := range held.Leases {
 		keys := firstFew(l.Keys, l.MoreKeys, func(key []byte) string { return string(key) })
@@ -155,10 +119,10 @@ func firstFew[T any](list []T, omitted int, text func(T) string) string {
 	return strings.Join(names, ", ")
 }
 
-// text is the name of a candidate. A client that waits for a lock has only a lease.
-func (p place) text() string { return cmp.Or(string(p.Value), "lease "+p.Lease) }
+// waiterText is the name of a candidate. A client that waits for a lock has only a lease.
+func waiterText(p uiapi.Waiter) string { return cmp.Or(string(p.Value), "lease "+p.Lease) }
 
-func (r keyRange) text() string {
+func rangeText(r uiapi.Range) string {
 	switch first, end := string(r.First), string(r.End); {
 	case end == "":
 		return first

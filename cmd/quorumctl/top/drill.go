@@ -6,36 +6,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
-
-// scenario is one kind of drill. It takes about First and, for each round, Each milliseconds.
-type scenario struct {
-	Name   string `json:"name"`
-	Title  string `json:"title"`
-	Short  string `json:"short"`
-	Does   string `json:"does"`
-	Rounds int    `json:"rounds"` // by default
-	First  int64  `json:"first"`
-	Each   int64  `json:"each"`
-}
-
-// drill is one as it stands. Times are in milliseconds.
-type drill struct {
-	Scenario, Title, Phase, Fault string
-	Elapsed, Expected, Gap        int64
-	Writes, PerSecond, Lost       int
-	Healed, Broken, Over          bool
-	Failure, Verdict, Summary     string
-	Notes                         []string
-	News                          []struct {
-		At   int64
-		Text string
-	}
-	Marks []struct {
-		Name, Value, Bound string
-		Kept               bool
-	}
-}
 
 func writeNoDrills(s *sheet) {
 	s.say("This member allows no drills. To rehearse failures here, start all members with --enable-drills and the same --drills-token.")
@@ -43,7 +16,7 @@ func writeNoDrills(s *sheet) {
 	s.say("`quorumctl drill failover --local 3` rehearses on a cluster of its own.")
 }
 
-func writeScenarios(s *sheet, all []scenario) {
+func writeScenarios(s *sheet, all []uiapi.Scenario) {
 	var rows [][]string
 	for _, one := range all {
 		rows = append(rows, []string{one.Name, one.Short})
@@ -55,7 +28,7 @@ func inSeconds(ms int64) time.Duration {
 	return (time.Duration(ms) * time.Millisecond).Round(time.Second)
 }
 
-func (d *drill) headline() (style, string) {
+func drillHeadline(d *uiapi.Drill) (style, string) {
 	switch {
 	case d.Failure != "":
 		return bad, d.Title + " could not run"
@@ -75,8 +48,8 @@ func (d *drill) headline() (style, string) {
 
 const progressCells = 40
 
-func (d *drill) write(s *sheet) {
-	st, headline := d.headline()
+func writeDrill(s *sheet, d *uiapi.Drill) {
+	st, headline := drillHeadline(d)
 	s.sayIn(st, "%s", headline)
 	s.say("%s", cmp.Or(d.Failure, d.Summary, d.Fault, sentence(d.Phase)))
 	s.gap()

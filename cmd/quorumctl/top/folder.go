@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 const (
@@ -13,26 +15,7 @@ const (
 	asking = "Asking the member…"
 )
 
-// entry is a key, or a folder.
-type entry struct {
-	Key    []byte    `json:"key"`
-	Folder bool      `json:"folder"`
-	Count  int64     `json:"count"`            // of keys in the folder
-	Within *keyRange `json:"within,omitempty"` // what a user may read who may not read everything
-}
-
-type listing struct {
-	Entries []entry
-	Next    []byte // nil: that is all
-}
-
-type listRequest struct {
-	Folder []byte   `json:"folder"`
-	Within keyRange `json:"within"`
-	From   []byte   `json:"from"`
-}
-
-func (m *member) list(ctx context.Context, q listRequest) (l listing, err error) {
+func (m *member) list(ctx context.Context, q uiapi.ListRequest) (l uiapi.Listing, err error) {
 	err = m.ask(ctx, "keys", q, &l)
 	return l, err
 }
@@ -40,21 +23,23 @@ func (m *member) list(ctx context.Context, q listRequest) (l listing, err error)
 // folder has the entries below a prefix, as far as they were fetched.
 type folder struct {
 	prefix   string
-	within   keyRange
-	entries  []entry
+	within   uiapi.Range
+	entries  []uiapi.Entry
 	next     []byte
 	complete bool
 }
 
-func (f *folder) request() listRequest { return listRequest{[]byte(f.prefix), f.within, f.next} }
+func (f *folder) request() uiapi.ListRequest {
+	return uiapi.ListRequest{Folder: []byte(f.prefix), Within: f.within, From: f.next}
+}
 
-func (f *folder) add(l listing) {
+func (f *folder) add(l uiapi.Listing) {
 	f.entries, f.next, f.complete = append(f.entries, l.Entries...), l.Next, l.Next == nil
 }
 
 // child is the folder that an entry stands for.
-func (f *folder) child(e entry) folder {
-	if e.isRange() {
+func (f *folder) child(e uiapi.Entry) folder {
+	if isRange(e) {
 		return folder{within: *e.Within}
 	}
 	return folder{prefix: string(e.Key), within: *cmp.Or(e.Within, &f.within)}
@@ -68,13 +53,13 @@ func (f *folder) title() string {
 }
 
 // isRange is true of a right to keys that need not begin with the first of them.
-func (e entry) isRange() bool {
+func isRange(e uiapi.Entry) bool {
 	return e.Within != nil && string(e.Within.End) != clientv3.GetPrefixRangeEnd(string(e.Key))
 }
 
-// name leaves out the folders that a prefix names.
-func (e entry) name(prefix string) string {
-	if e.isRange() {
+// entryName leaves out the folders that a prefix names.
+func entryName(e uiapi.Entry, prefix string) string {
+	if isRange(e) {
 		return rangeName(*e.Within)
 	}
 	above := prefix[:strings.LastIndexByte(prefix, '/')+1]
@@ -82,11 +67,11 @@ func (e entry) name(prefix string) string {
 }
 
 // rangeName is for the ranges of folders, where an empty end is that of the store.
-func rangeName(r keyRange) string {
+func rangeName(r uiapi.Range) string {
 	if len(r.End) == 0 {
 		r.End = []byte{0}
 	}
-	return spelled(r.text())
+	return spelled(rangeText(r))
 }
 
 // foldersAbove returns the prefixes that lead to a key, as members make them: a slash at the beginning of a name belongs to it.

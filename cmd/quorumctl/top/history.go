@@ -9,31 +9,21 @@ import (
 
 	"github.com/aymanbagabas/go-udiff"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
-// version is a key as it was from one revision on.
-type version struct {
-	Revision int64  `json:"revision"`
-	Created  int64  `json:"created"`
-	Version  int64  `json:"version"`
-	Lease    string `json:"lease"`
-	Value    []byte `json:"value"`
-	Hidden   bool   `json:"hidden,omitempty"` // the value is left out
-}
-
 type history struct {
-	Key      []byte    `json:"key"`
-	Versions []version `json:"versions"` // the newest first
-	More     int64     `json:"more"`     // the revision to ask for next; 0: there are no older ones
-	Lost     bool      `json:"lost"`     // older ones were compacted
+	Key []byte `json:"key"`
+	uiapi.History
 }
 
 // history returns the versions of a key from a revision back; 0 is the newest.
 func (m *member) history(ctx context.Context, key []byte, revision int64) (*history, error) {
 	h := &history{Key: key}
-	err := m.ask(ctx, "history", map[string]any{"key": key, "revision": revision}, h)
+	err := m.ask(ctx, "history", uiapi.HistoryRequest{Key: key, Revision: revision}, h)
 	if refusalOf(err).Reason == rpctypes.ErrCompacted.Error() {
-		return &history{Key: key, Lost: true}, nil
+		return &history{Key: key, History: uiapi.History{Lost: true}}, nil
 	}
 	return h, err
 }

@@ -3,15 +3,14 @@ package top
 import (
 	"math"
 	"slices"
-)
 
-// hour has the requests of the last hour, the oldest first: per second, and within how many milliseconds 99 % were answered.
-type hour struct{ Reads, Writes, Slow []float64 }
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+)
 
 // hourBars leaves room for the other columns on a screen of 80.
 const hourBars = 36
 
-func (h *hour) write(s *sheet) {
+func writeHour(s *sheet, h *uiapi.Hour) {
 	var rows [][]string
 	add := func(what string, values []float64, text func(float64) string) {
 		if len(values) > 0 && slices.Max(values) > 0 {

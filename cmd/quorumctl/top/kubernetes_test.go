@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 func servedNames(t *testing.T) (n *fieldNames) {
@@ -90,7 +92,8 @@ func TestSecrets(t *testing.T) {
 				}
 			}
 		}
-		if got := (history{Versions: []version{{Value: []byte(value)}}}).concealed().Versions[0]; got.Value != nil || !got.Hidden {
+		h := history{History: uiapi.History{Versions: []uiapi.KeyVersion{{Value: []byte(value)}}}}
+		if got := h.concealed().Versions[0]; got.Value != nil || !got.Hidden {
 			t.Errorf("%q is in the JSON", value)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 // errEnough ends a stream that has told all that is needed.
@@ -41,7 +42,7 @@ func overviewOnce(ctx context.Context, m *member, s *sheet) (data any, err error
 		if n.picture == nil || n.picture.Reads == nil || n.hour.Reads == nil { // the first picture lacks the numbers of requests
 			return nil
 		}
-		n.picture.write(s, n.hour, time.Now())
+		writeStatus(s, n.picture, n.hour, time.Now())
 		return errEnough
 	})
 	return data, err
@@ -60,7 +61,7 @@ func clientsOnce(ctx context.Context, m *member, s *sheet) (data any, err error)
 			return nil
 		}
 		data = n.data
-		n.clients.write(s)
+		writeClients(s, n.clients)
 		return errEnough
 	})
 	if !errors.Is(err, errNoClients) {
@@ -68,15 +69,15 @@ func clientsOnce(ctx context.Context, m *member, s *sheet) (data any, err error)
 	}
 	data, c, err := m.clients(ctx)
 	if err == nil {
-		c.write(s)
+		writeClients(s, c)
 	}
 	return data, err
 }
 
 func drillsOnce(ctx context.Context, m *member, s *sheet) (any, error) {
 	var data struct {
-		Scenarios []scenario      `json:"scenarios"`
-		Drill     json.RawMessage `json:"drill"`
+		Scenarios []uiapi.Scenario `json:"scenarios"`
+		Drill     json.RawMessage  `json:"drill"`
 	}
 	pictures := 0
 	err := m.follow(ctx, false, func(n news) error {
@@ -95,11 +96,17 @@ func drillsOnce(ctx context.Context, m *member, s *sheet) (any, error) {
 		writeScenarios(s, data.Scenarios)
 		if n.drill != nil {
 			data.Drill = n.data
-			n.drill.write(s)
+			writeDrill(s, n.drill)
 		}
 		return errEnough
 	})
 	return data, err
+}
+
+// printedEntry is an entry in the JSON output, which omits "within" where a member sends null.
+type printedEntry struct {
+	uiapi.Entry
+	Within *uiapi.Range `json:"within,omitempty"`
 }
 
 // keysOnce gives each request its own time, as a long list takes many.
@@ -130,8 +137,10 @@ func (o options) keysOnce(_ context.Context, m *member, s *sheet) (any, error) {
 		}
 		f.add(l)
 	}
+	printed := []printedEntry{}
 	for _, e := range f.entries {
-		text := e.name("")
+		printed = append(printed, printedEntry{e, e.Within})
+		text := entryName(e, "")
 		if e.Folder {
 			text += "   " + counted(e.Count, "key")
 		}
@@ -140,5 +149,5 @@ func (o options) keysOnce(_ context.Context, m *member, s *sheet) (any, error) {
 	if len(f.entries) == 0 {
 		s.say(noKeys)
 	}
-	return map[string][]entry{"entries": append([]entry{}, f.entries...)}, nil
+	return map[string][]printedEntry{"entries": printed}, nil
 }

@@ -5,42 +5,14 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
-
-// picture is what a member's page shows, as far as a terminal has room for it. Times are in milliseconds since 1970.
-type picture struct {
-	State, Headline, Meaning, Self string
-	Tasks                          []struct{ Who, What, Do string }
-	Leader                         *struct {
-		Name  string
-		Since int64
-		Term  uint64
-	}
-	Members []memberState
-	Reads   *rate // nil: not known yet
-	Writes  *rate
-	Failed  float64 // requests per second
-	Events  []struct {
-		Time int64
-		Text string
-	}
-}
-
-type memberState struct {
-	Name, Version                         string
-	Leads, Votes, Answers, Earlier, Ready bool
-	Silent, File                          int64
-	Behind, Free, Disk                    uint64
-	Problems                              []string
-	Ends                                  []struct{ End int64 }
-}
-
-type rate struct{ PerSecond, Slow float64 }
 
 const shownEvents = 10
 
-func (p *picture) write(s *sheet, last *hour, now time.Time) {
-	s.sayIn(p.style(), "%s. %s", p.Headline, p.Meaning)
+func writeStatus(s *sheet, p *uiapi.ClusterStatus, last *uiapi.Hour, now time.Time) {
+	s.sayIn(stateStyle(p.State), "%s. %s", p.Headline, p.Meaning)
 	for _, t := range p.Tasks {
 		s.say("- %s", strings.Join(strings.Fields(t.Who+" "+t.What+" "+t.Do), " "))
 	}
@@ -58,26 +30,26 @@ func (p *picture) write(s *sheet, last *hour, now time.Time) {
 		if p.Failed > 0 {
 			failed = " " + decimal(p.Failed) + " failed requests a second."
 		}
-		s.say("%s, %s.%s", p.Writes.text("writes"), p.Reads.text("reads"), failed)
+		s.say("%s, %s.%s", rateText(p.Writes, "writes"), rateText(p.Reads, "reads"), failed)
 	}
 	s.gap()
 	var members [][]string
 	for _, m := range p.Members {
-		members = append(members, m.cells(p.Leader != nil, now))
+		members = append(members, memberCells(m, p.Leader != nil, now))
 	}
 	s.table(members, "MEMBER", "ROLE", "STATE", "DISK FREE", "DATA", "CERTIFICATES", "VERSION")
 	for _, e := range p.Events[:min(len(p.Events), shownEvents)] {
 		s.say("%s  %s", time.UnixMilli(e.Time).Format(time.DateTime), e.Text)
 	}
-	last.write(s) // last, so that scripts find all other lines in the same place with and without it
+	writeHour(s, last) // last, so that scripts find all other lines in the same place with and without it
 }
 
-func (p *picture) style() style {
-	return cmp.Or(map[string]style{"well": good, "down": bad}[p.State], warning)
+func stateStyle(state uiapi.State) style {
+	return cmp.Or(map[uiapi.State]style{uiapi.Well: good, uiapi.Down: bad}[state], warning)
 }
 
-func (m *memberState) cells(hasLeader bool, now time.Time) []string {
-	cells := []string{m.Name, m.role(hasLeader), m.state(hasLeader, now), "", "", "", ""}
+func memberCells(m uiapi.Member, hasLeader bool, now time.Time) []string {
+	cells := []string{m.Name, memberRole(m, hasLeader), memberState(m, hasLeader, now), "", "", "", ""}
 	if m.Answers && !m.Earlier {
 		if m.Disk > 0 {
 			cells[3] = inBytes(float64(m.Free))
@@ -96,7 +68,7 @@ func (m *memberState) cells(hasLeader bool, now time.Time) []string {
 	return cells
 }
 
-func (m *memberState) role(hasLeader bool) string {
+func memberRole(m uiapi.Member, hasLeader bool) string {
 	switch {
 	case m.Leads:
 		return "leads"
@@ -108,7 +80,7 @@ func (m *memberState) role(hasLeader bool) string {
 	return ""
 }
 
-func (m *memberState) state(hasLeader bool, now time.Time) string {
+func memberState(m uiapi.Member, hasLeader bool, now time.Time) string {
 	switch {
 	case !m.Answers:
 		return "does not answer for " + since(now, m.Silent)
@@ -126,7 +98,7 @@ func (m *memberState) state(hasLeader bool, now time.Time) string {
 	return "up to date"
 }
 
-func (r *rate) text(what string) string {
+func rateText(r *uiapi.Rate, what string) string {
 	text := decimal(r.PerSecond) + " " + what + " a second"
 	if r.Slow > 0 {
 		text += fmt.Sprintf(" (99 %% within %s)", milliseconds(r.Slow))

@@ -5,10 +5,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 func TestTopPicture(t *testing.T) {
-	var p picture
+	var p uiapi.ClusterStatus
 	err := json.Unmarshal([]byte(`{"headline":"n2 does not answer","meaning":"Clients are served.","self":"n1",
 		"tasks":[{"who":"","what":"Start n2.","do":"Or not."}],"leader":{"name":"n1","since":1000000,"term":4},
 		"members":[{"name":"n1","leads":true,"votes":true,"answers":true,"ready":true,"free":54100000000,"disk":100000000000,"file":20500000,
@@ -19,7 +21,7 @@ func TestTopPicture(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out sheet
-	p.write(&out, &hour{Writes: []float64{0, 1, 50, 100}}, time.UnixMilli(1090000))
+	writeStatus(&out, &p, &uiapi.Hour{Writes: []float64{0, 1, 50, 100}}, time.UnixMilli(1090000))
 	for _, want := range []string{
 		"n2 does not answer. Clients are served.\n- Start n2. Or not.\n", "n1 has been leading for 1m30s (term 4). Seen from n1.",
 		"146 writes a second (99 % within 4.2ms), 0 reads a second.", "54.1 GB", "20.5 MB", "until 2027-01-15", `n2\x1b[31m`, "does not answer for 1m0s",
@@ -33,13 +35,13 @@ func TestTopPicture(t *testing.T) {
 		t.Errorf("control characters are in %q", out.String())
 	}
 	var without sheet
-	p.write(&without, &hour{}, time.UnixMilli(1090000))
+	writeStatus(&without, &p, &uiapi.Hour{}, time.UnixMilli(1090000))
 	if !strings.HasPrefix(out.String(), without.String()) {
 		t.Errorf("the last hour moves other lines:\n%s", out.String())
 	}
 	var fresh sheet
 	p.Leader.Since = 0
-	p.write(&fresh, &hour{}, time.UnixMilli(1090000))
+	writeStatus(&fresh, &p, &uiapi.Hour{}, time.UnixMilli(1090000))
 	if !strings.Contains(fresh.String(), "n1 leads (term 4).") {
 		t.Errorf("a leader since an unknown time:\n%s", fresh)
 	}
@@ -49,9 +51,9 @@ func TestTopPicture(t *testing.T) {
 }
 
 func TestNobodyFollowsWithoutLeader(t *testing.T) {
-	p := picture{Self: "n1", Members: []memberState{{Name: "n1", Votes: true, Answers: true, Ready: true}}}
+	p := uiapi.ClusterStatus{Self: "n1", Members: []uiapi.Member{{Name: "n1", Votes: true, Answers: true, Ready: true}}}
 	var out sheet
-	p.write(&out, &hour{}, time.Now())
+	writeStatus(&out, &p, &uiapi.Hour{}, time.Now())
 	if text := out.String(); !strings.Contains(text, "waits for a leader") || strings.Contains(text, "follows") {
 		t.Errorf("without a leader:\n%s", text)
 	}
@@ -59,12 +61,12 @@ func TestNobodyFollowsWithoutLeader(t *testing.T) {
 
 func TestFailedRequests(t *testing.T) {
 	for failed, want := range map[string]string{"0": "0 reads a second.\n", "12": "0 reads a second. 12 failed requests a second.\n"} {
-		var p picture
+		var p uiapi.ClusterStatus
 		if err := json.Unmarshal([]byte(`{"reads":{},"writes":{},"failed":`+failed+`}`), &p); err != nil {
 			t.Fatal(err)
 		}
 		var out sheet
-		p.write(&out, &hour{}, time.Now())
+		writeStatus(&out, &p, &uiapi.Hour{}, time.Now())
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in\n%s", want, out.String())
 		}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 // fieldNames has the names that protobuf lacks, for Kubernetes' objects. Members serve them; test/kubernetes/fieldnames makes them.
@@ -32,8 +34,8 @@ var fieldPattern = regexp.MustCompile(`(\d+):([^/ ]*)/?(\*|\[\]|\{\})?(\w*)`)
 const anyObject, anyField = "?object", "?field"
 
 // fieldNames returns nil if the versions need none, or the member does not tell: fields keep their numbers then.
-func (m *member) fieldNames(ctx context.Context, versions []version) (n *fieldNames) {
-	if !slices.ContainsFunc(versions, func(v version) bool { return bytes.HasPrefix(v.Value, protobufMagic) }) {
+func (m *member) fieldNames(ctx context.Context, versions []uiapi.KeyVersion) (n *fieldNames) {
+	if !slices.ContainsFunc(versions, func(v uiapi.KeyVersion) bool { return bytes.HasPrefix(v.Value, protobufMagic) }) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.limit)

@@ -18,6 +18,7 @@ import (
 	"github.com/mattn/go-runewidth"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 // hostile would retitle a terminal, clear it, and turn the direction of text.
@@ -33,7 +34,7 @@ type user struct {
 	changes chan func()
 }
 
-func asUser(t *testing.T, o options, can abilities, answer func(ctx context.Context, path string, request []byte) any, act func(*user)) {
+func asUser(t *testing.T, o options, can uiapi.Capabilities, answer func(ctx context.Context, path string, request []byte) any, act func(*user)) {
 	synctest.Test(t, func(t *testing.T) {
 		post := func(ctx context.Context, path string, request []byte, read func(io.Reader) error) error {
 			switch a := answer(ctx, strings.TrimPrefix(path, pagePath), request).(type) {
@@ -58,7 +59,7 @@ func asUser(t *testing.T, o options, can abilities, answer func(ctx context.Cont
 			return cancel
 		})
 		can.Inside = true
-		u.s.hear(u.m, news{can: &can, picture: &picture{Headline: "All is well"}, hour: new(hour)})
+		u.s.hear(u.m, news{can: &can, picture: &uiapi.ClusterStatus{Health: uiapi.Health{Headline: "All is well"}}, hour: new(uiapi.Hour)})
 		act(u)
 	})
 }
@@ -120,7 +121,7 @@ func (u *user) sees(texts ...string) {
 }
 
 func TestOverview(t *testing.T) {
-	asUser(t, options{}, abilities{}, nil, func(u *user) {
+	asUser(t, options{}, uiapi.Capabilities{}, nil, func(u *user) {
 		p := fmt.Sprintf(`{"headline":%s,"members":[{"name":"%s","answers":true,"version":"9.9"}],"events":[%s{"text":"the oldest"}]}`,
 			marshal(t, hostile), strings.Repeat("n", 50), strings.Repeat(`{"text":"event"},`, 9))
 		if err := u.s.take("picture", []byte(p)); err != nil {
@@ -149,7 +150,7 @@ func TestOverview(t *testing.T) {
 
 func TestClientsInTheStream(t *testing.T) {
 	var stream context.Context
-	asUser(t, options{view: ofClients}, abilities{Clients: true}, func(ctx context.Context, path string, request []byte) any {
+	asUser(t, options{view: ofClients}, uiapi.Capabilities{Clients: true}, func(ctx context.Context, path string, request []byte) any {
 		if path != "stream" || string(request) != `{"clients":true}` {
 			t.Errorf("%s is asked for %s", path, request)
 		}
@@ -172,7 +173,7 @@ func TestClientsInTheStream(t *testing.T) {
 
 func TestClientsOfEarlierBuilds(t *testing.T) {
 	left := 60
-	asUser(t, options{view: ofClients}, abilities{}, func(_ context.Context, path string, _ []byte) any {
+	asUser(t, options{view: ofClients}, uiapi.Capabilities{}, func(_ context.Context, path string, _ []byte) any {
 		if path != "leases" {
 			return denied
 		}

@@ -9,6 +9,8 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 // silenceLimit is as on the page. A member gives a sign every 2 s.
@@ -20,26 +22,19 @@ var (
 )
 
 // refusedError ends the stream of a user who may not see it any more.
-type refusedError struct{ Message string }
+type refusedError uiapi.Error
 
 func (e *refusedError) Error() string { return printable(e.Message) }
-
-// abilities are what a member can show beside the overview.
-type abilities struct {
-	Inside    bool       // keys, clients and drills
-	Clients   bool       // in a stream
-	Scenarios []scenario // nil: it allows no drills
-}
 
 // news is what a stream has told so far. What its pointers lead to never changes.
 type news struct {
 	event   string          // the latest
 	data    json.RawMessage // of that
-	can     *abilities
-	picture *picture
-	hour    *hour
-	drill   *drill
-	clients *clients
+	can     *uiapi.Capabilities
+	picture *uiapi.ClusterStatus
+	hour    *uiapi.Hour
+	drill   *uiapi.Drill
+	clients *uiapi.Clients
 }
 
 func (n *news) take(event string, data []byte) error {
@@ -74,8 +69,8 @@ func (m *member) follow(ctx context.Context, withClients bool, tell func(news) e
 	defer cancel(nil)
 	silence := time.AfterFunc(m.limit, func() { cancel(errSilent) })
 	defer silence.Stop()
-	return m.post(ctx, "stream", map[string]bool{"clients": withClients}, func(body io.Reader) error {
-		n, event := news{can: new(abilities), hour: new(hour)}, ""
+	return m.post(ctx, "stream", uiapi.StreamRequest{Clients: withClients}, func(body io.Reader) error {
+		n, event := news{can: new(uiapi.Capabilities), hour: new(uiapi.Hour)}, ""
 		for lines := bufio.NewReader(body); ; {
 			line, err := lines.ReadString('\n')
 			if err != nil && ctx.Err() != nil {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 // clientsView follows the clients only while it is shown, as that is work for the member.
@@ -28,9 +30,9 @@ func (v *clientsView) follow() {
 	}
 	m, streams := v.s.member, v.s.can.Clients
 	v.cancel = v.s.start(func(ctx context.Context, apply func(func())) {
-		show := func(c *clients) {
+		show := func(c *uiapi.Clients) {
 			var text sheet
-			c.write(&text)
+			writeClients(&text, c)
 			apply(func() { v.show(text) })
 		}
 		for ctx.Err() == nil {
@@ -56,7 +58,7 @@ func (v *clientsView) stop() {
 }
 
 // followClients asks again and again if the member is of a build whose stream has no clients.
-func (m *member) followClients(ctx context.Context, streams bool, show func(*clients)) error {
+func (m *member) followClients(ctx context.Context, streams bool, show func(*uiapi.Clients)) error {
 	if !streams {
 		return m.pollClients(ctx, show)
 	}

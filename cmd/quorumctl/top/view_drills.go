@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/mattn/go-runewidth"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 // mostRounds is what members carry out.
@@ -26,12 +28,12 @@ type drillsView struct {
 }
 
 type order struct {
-	scenario
+	uiapi.Scenario
 	rounds int
 }
 
 // hear shows a drill that has begun, whoever started it. Without a keyboard, there is no other way to the last one.
-func (v *drillsView) hear(before, now *drill) {
+func (v *drillsView) hear(before, now *uiapi.Drill) {
 	switch {
 	case now == nil:
 		v.watching = false
@@ -96,7 +98,7 @@ func (v *drillsView) confirm(o *order, token string) {
 			return
 		}
 		request(v.s, func(ctx context.Context, m *member) (answer struct{}, err error) {
-			return answer, m.ask(ctx, "drill", map[string]any{"scenario": o.Name, "rounds": o.rounds, "token": token}, new(any))
+			return answer, m.ask(ctx, "drill", uiapi.DrillRequest{Scenario: o.Name, Rounds: o.rounds, Token: token}, new(any))
 		}, func(_ struct{}, err error) {
 			switch {
 			case err == nil:
@@ -164,10 +166,10 @@ func (v *drillsView) draw(width, height int) (sheet, string) {
 		v.top = 0
 		v.order.write(&text, v.s.member.endpoint)
 	case v.watching && d != nil:
-		d.write(&text)
+		writeDrill(&text, d)
 	default:
 		if d != nil {
-			st, headline := d.headline()
+			st, headline := drillHeadline(d)
 			text.sayIn(st, "%s.", headline)
 			text.gap()
 		}

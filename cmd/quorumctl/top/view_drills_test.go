@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
-var twoDrills = abilities{Scenarios: []scenario{
+var twoDrills = uiapi.Capabilities{Scenarios: []uiapi.Scenario{
 	{Name: "failover", Title: "Failover", Rounds: 20},
 	{Name: "split-brain", Title: "Split brain", Does: hostile, Rounds: 3, First: 5000, Each: 10_000},
 }}
@@ -73,7 +75,7 @@ func TestDrillOfSomebodyElse(t *testing.T) {
 }
 
 func TestNoDrills(t *testing.T) {
-	asUser(t, options{view: ofDrills}, abilities{}, nil, func(u *user) {
+	asUser(t, options{view: ofDrills}, uiapi.Capabilities{}, nil, func(u *user) {
 		u.press(keyEnter, "e", "v").sees("--enable-drills", "!Enter")
 	})
 }

@@ -3,6 +3,8 @@ package top
 import (
 	"context"
 	"slices"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 // keyView shows the value of a key, or its history.
@@ -38,7 +40,7 @@ func (v *keyView) load() {
 			return
 		}
 		v.loaded, v.keys.names = true, names
-		v.secret = v.secret || slices.ContainsFunc(h.Versions, func(one version) bool { return isSecret(one.Value) })
+		v.secret = v.secret || slices.ContainsFunc(h.Versions, func(one uiapi.KeyVersion) bool { return isSecret(one.Value) })
 		v.Versions, v.More, v.Lost = append(v.Versions, h.Versions...), h.More, h.Lost
 	})
 }

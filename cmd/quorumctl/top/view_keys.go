@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 // keysView walks the tree of keys.
@@ -79,7 +81,7 @@ func (v *keysView) goTo(w *wanted) {
 func (v *keysView) load(f *folderView) {
 	f.loading = true
 	q := f.request()
-	request(v.s, func(ctx context.Context, m *member) (listing, error) { return m.list(ctx, q) }, func(l listing, err error) {
+	request(v.s, func(ctx context.Context, m *member) (uiapi.Listing, error) { return m.list(ctx, q) }, func(l uiapi.Listing, err error) {
 		if f.loading, f.failed = false, err; err != nil {
 			if forbidden(err) && f.passed && len(v.path) > 1 && v.innermost() == f && v.key == nil {
 				v.path = v.path[:len(v.path)-1] // the user came from below, and may not read this one
@@ -88,7 +90,7 @@ func (v *keysView) load(f *folderView) {
 		}
 		f.add(l)
 		if f.seek != "" {
-			at, _ := slices.BinarySearchFunc(f.entries, []byte(f.seek), func(e entry, seek []byte) int { return bytes.Compare(e.Key, seek) })
+			at, _ := slices.BinarySearchFunc(f.entries, []byte(f.seek), func(e uiapi.Entry, seek []byte) int { return bytes.Compare(e.Key, seek) })
 			if f.cursor = max(0, min(at, len(f.entries)-1)); at < len(f.entries) {
 				f.seek = ""
 			}
@@ -179,7 +181,7 @@ func (f *folderView) draw(width, height int) (rows sheet, where string) {
 	f.top = max(0, min(f.top, f.cursor, len(f.entries)-f.height), f.cursor-f.height+1)
 	for i := f.top; i < min(len(f.entries), f.top+f.height); i++ {
 		e := f.entries[i]
-		st, text := plain, "  "+e.name(f.prefix)
+		st, text := plain, "  "+entryName(e, f.prefix)
 		if i == f.cursor {
 			st, text = selected, ">"+strings.TrimPrefix(text, " ")
 		}

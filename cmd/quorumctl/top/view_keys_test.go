@@ -6,24 +6,26 @@ import (
 	"fmt"
 	"strconv"
 	"testing"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 func TestKeysComeInPages(t *testing.T) {
 	const all, page = 100_000, 1000
 	pages := 0
-	asUser(t, options{view: ofKeys}, abilities{}, func(_ context.Context, _ string, request []byte) any {
-		var q listRequest
+	asUser(t, options{view: ofKeys}, uiapi.Capabilities{}, func(_ context.Context, _ string, request []byte) any {
+		var q uiapi.ListRequest
 		if err := json.Unmarshal(request, &q); err != nil {
 			return err
 		}
 		if len(q.Folder) == 0 {
-			return listing{Entries: []entry{{Key: []byte(hostile)}, {Key: []byte("many/"), Folder: true, Count: all}, {Key: []byte("\xff")}}}
+			return uiapi.Listing{Entries: []uiapi.Entry{{Key: []byte(hostile)}, {Key: []byte("many/"), Folder: true, Count: all}, {Key: []byte("\xff")}}}
 		}
 		pages++
-		var l listing
+		var l uiapi.Listing
 		from, _ := strconv.Atoi(string(q.From))
 		for i := range page {
-			l.Entries = append(l.Entries, entry{Key: fmt.Appendf(nil, "many/%06d", from+i)})
+			l.Entries = append(l.Entries, uiapi.Entry{Key: fmt.Appendf(nil, "many/%06d", from+i)})
 		}
 		if from+page < all {
 			l.Next = fmt.Append(nil, from+page)
@@ -46,21 +48,21 @@ func TestKeysComeInPages(t *testing.T) {
 }
 
 func TestKeysOfAUserWithFewRights(t *testing.T) {
-	asUser(t, options{view: ofKeys, key: "shop/eu/"}, abilities{}, func(_ context.Context, _ string, request []byte) any {
-		var q listRequest
+	asUser(t, options{view: ofKeys, key: "shop/eu/"}, uiapi.Capabilities{}, func(_ context.Context, _ string, request []byte) any {
+		var q uiapi.ListRequest
 		if err := json.Unmarshal(request, &q); err != nil {
 			return err
 		}
 		switch string(q.Folder) + "|" + string(q.Within.First) {
 		case "|":
-			return listing{Entries: []entry{
-				{Key: []byte("a"), Folder: true, Within: &keyRange{[]byte("a"), []byte("m")}},
-				{Key: []byte("shop/eu/"), Folder: true, Within: &keyRange{[]byte("shop/eu/"), []byte("shop/eu0")}},
+			return uiapi.Listing{Entries: []uiapi.Entry{
+				{Key: []byte("a"), Folder: true, Within: &uiapi.Range{First: []byte("a"), End: []byte("m")}},
+				{Key: []byte("shop/eu/"), Folder: true, Within: &uiapi.Range{First: []byte("shop/eu/"), End: []byte("shop/eu0")}},
 			}}
 		case "|a":
-			return listing{Entries: []entry{{Key: []byte("kiwi")}}}
+			return uiapi.Listing{Entries: []uiapi.Entry{{Key: []byte("kiwi")}}}
 		case "shop/eu/|":
-			return listing{Entries: []entry{{Key: []byte("shop/eu/cart")}}}
+			return uiapi.Listing{Entries: []uiapi.Entry{{Key: []byte("shop/eu/cart")}}}
 		}
 		return denied
 	}, func(u *user) {
@@ -72,15 +74,15 @@ func TestKeysOfAUserWithFewRights(t *testing.T) {
 }
 
 func TestKeyAndItsHistory(t *testing.T) {
-	asUser(t, options{view: ofKeys, key: "app"}, abilities{}, func(_ context.Context, _ string, request []byte) any {
+	asUser(t, options{view: ofKeys, key: "app"}, uiapi.Capabilities{}, func(_ context.Context, _ string, request []byte) any {
 		var q struct{ Revision int64 }
 		if err := json.Unmarshal(request, &q); err != nil {
 			return err
 		}
 		if q.Revision == 0 {
-			return history{More: 8, Versions: []version{{Revision: 9, Version: 3, Value: []byte("{\"n\":3,\"s\":\"\u009b\"}")}}}
+			return uiapi.History{More: 8, Versions: []uiapi.KeyVersion{{Revision: 9, Version: 3, Value: []byte("{\"n\":3,\"s\":\"\u009b\"}")}}}
 		}
-		return history{Lost: true, Versions: []version{
+		return uiapi.History{Lost: true, Versions: []uiapi.KeyVersion{
 			{Revision: 8, Version: 2, Value: []byte("{\"n\":2,\"s\":\"\u009b\"}")}, {Revision: 7, Version: 1, Value: []byte(hostile)},
 		}}
 	}, func(u *user) {
@@ -93,14 +95,14 @@ func TestKeyAndItsHistory(t *testing.T) {
 }
 
 func TestSecretIsHiddenUntilAskedFor(t *testing.T) {
-	asUser(t, options{view: ofKeys, key: "s"}, abilities{}, func(_ context.Context, path string, _ []byte) any {
+	asUser(t, options{view: ofKeys, key: "s"}, uiapi.Capabilities{}, func(_ context.Context, path string, _ []byte) any {
 		switch path {
 		case "kubernetes.json":
 			return servedNames(t)
 		case "keys":
-			return listing{Entries: []entry{{Key: []byte("s")}}}
+			return uiapi.Listing{Entries: []uiapi.Entry{{Key: []byte("s")}}}
 		}
-		return history{Versions: []version{{Value: secret("swordfish")}, {Value: secret("hunter2")}}}
+		return uiapi.History{Versions: []uiapi.KeyVersion{{Value: secret("swordfish")}, {Value: secret("hunter2")}}}
 	}, func(u *user) {
 		for range formatNames {
 			u.press("f").sees("password: (hidden)", "!swordfish")

@@ -1,0 +1,63 @@
+package uiapi
+
+import "encoding/json"
+
+// Clients describes what clients do and hold. A part that the user may not see is absent. A part that is unavailable is null, and
+// Problems has the reason.
+type Clients = clients[[]BusyPrefix, *Leases, []Watch]
+
+// RawClients is Clients with parts that are already encoded, which lets a member distinguish absent, null and empty.
+type RawClients = clients[json.RawMessage, json.RawMessage, json.RawMessage]
+
+type clients[B, L, W any] struct {
+	Busiest  B                 `json:"busiest,omitempty"`
+	Leases   L                 `json:"leases,omitempty"`
+	Watches  W                 `json:"watches,omitempty"`
+	Problems map[string]string `json:"problems,omitempty"` // by the name of the part
+}
+
+// BusyPrefix is the traffic below a key prefix, per second, over all reachable members.
+type BusyPrefix struct {
+	Prefix       []byte  `json:"prefix"` // empty for keys without a slash
+	Reads        float64 `json:"reads"`
+	Writes       float64 `json:"writes"`
+	BytesRead    float64 `json:"bytesRead"`
+	BytesWritten float64 `json:"bytesWritten"`
+}
+
+// Watch is a client that watches keys through the reporting member.
+type Watch struct {
+	Client string  `json:"client"` // its address
+	User   string  `json:"user"`
+	Ranges []Range `json:"ranges"`
+}
+
+// Leases lists the leases that a user may see, and the locks and elections that are held with them.
+type Leases struct {
+	Leases []Lease `json:"leases"`
+	More   int     `json:"more"` // the number of leases that are not listed
+	Queues []Queue `json:"queues"`
+}
+
+// Lease is a lease with a preview of its keys.
+type Lease struct {
+	ID       string   `json:"id"`      // hexadecimal
+	Granted  int64    `json:"granted"` // TTL in seconds
+	Left     int64    `json:"left"`
+	Keys     [][]byte `json:"keys"`
+	MoreKeys int      `json:"moreKeys,omitempty"` // the number of keys that are not listed
+}
+
+// Queue is a lock or an election. Each of etcd's clients queues with one key below the name, and the oldest key wins.
+type Queue struct {
+	Name    []byte   `json:"name"`
+	Waiting []Waiter `json:"waiting"` // the first one holds the lock or is the leader
+}
+
+// Waiter is a client in a [Queue].
+type Waiter struct {
+	Lease string `json:"lease"`
+	Left  int64  `json:"left"`
+	Since int64  `json:"since"` // the create revision of its key
+	Value []byte `json:"value"` // the value of a candidate in an election
+}

@@ -1,0 +1,102 @@
+package uiapi
+
+// ClusterStatus is the cluster as one member sees it.
+type ClusterStatus struct {
+	Health
+	Cluster string   `json:"cluster"`
+	Self    string   `json:"self"`
+	Leader  *Leader  `json:"leader"` // nil if there is none
+	Members []Member `json:"members"`
+	Reads   *Rate    `json:"reads"` // nil if not known yet
+	Writes  *Rate    `json:"writes"`
+	Failed  float64  `json:"failed"` // reads and writes per second that return an error
+	Events  []Event  `json:"events"` // newest first
+}
+
+// Health summarizes the state of the cluster, and what an operator should do about it.
+type Health struct {
+	State    State  `json:"state"`
+	Headline string `json:"headline"`
+	Meaning  string `json:"meaning"` // the effect on clients
+	Tasks    []Task `json:"tasks"`
+
+	QuorumLost bool `json:"-"`
+}
+
+// State is the severity of a [Health].
+type State string
+
+const (
+	Well      State = "well"
+	Attention State = "attention" // clients are served, but an operator has to look
+	Down      State = "down"      // some requests are not served
+)
+
+// Task is a problem and its remedy.
+type Task struct {
+	Who  string `json:"who"` // the name of a member, or ""
+	What string `json:"what"`
+	Do   string `json:"do"` // "" if What includes the remedy
+}
+
+// Leader is the current leader.
+type Leader struct {
+	Name  string `json:"name"`
+	Since int64  `json:"since"`
+	Term  uint64 `json:"term"`
+}
+
+// Member is the status of one member.
+type Member struct {
+	ID       string        `json:"id"`
+	Name     string        `json:"name"`
+	URL      string        `json:"url"` // of its web UI; "" if unknown
+	Leads    bool          `json:"leads"`
+	Votes    bool          `json:"votes"`
+	Answers  bool          `json:"answers"`
+	Earlier  bool          `json:"earlier"` // it runs an older build that reports no status
+	Silent   int64         `json:"silent"`  // the time since which it is unreachable
+	Longer   bool          `json:"longer"`  // it may have become unreachable before Silent
+	Ready    bool          `json:"ready"`
+	Behind   uint64        `json:"behind"` // apply lag in entries
+	Started  int64         `json:"started"`
+	Version  string        `json:"version"`
+	File     int64         `json:"file"` // size of the backend in bytes
+	Free     uint64        `json:"free"` // free disk space in bytes
+	Disk     uint64        `json:"disk"` // disk size in bytes; 0 if unknown
+	Ends     []Certificate `json:"ends"`
+	Problems []string      `json:"problems"`
+
+	// ReachesLeader is set for a member that the leader can reach and the reporting member cannot.
+	ReachesLeader bool `json:"-"`
+}
+
+// Certificate is the expiry of one of a member's certificates.
+type Certificate struct {
+	Side string `json:"side"`
+	What string `json:"what"`
+	End  int64  `json:"end"`
+	Warn bool   `json:"warn"` // the member warns about the expiry
+}
+
+// Rate is the current throughput and latency, over all members.
+type Rate struct {
+	PerSecond float64 `json:"perSecond"`
+	Median    float64 `json:"median"` // latency in ms
+	Slow      float64 `json:"slow"`   // 99th percentile latency in ms
+}
+
+// Event is an entry of the event history.
+type Event struct {
+	Time int64  `json:"time"`
+	Text string `json:"text"`
+}
+
+// Hour holds the time series of the last hour, oldest value first.
+type Hour struct {
+	Start  int64     `json:"start"`
+	Step   int64     `json:"step"`  // in ms
+	Reads  []float64 `json:"reads"` // per second
+	Writes []float64 `json:"writes"`
+	Slow   []float64 `json:"slow"` // 99th percentile latency of reads and writes in ms; 0 if there were none
+}
