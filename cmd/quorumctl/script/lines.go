@@ -10,7 +10,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"unicode/utf16"
+
+	"github.com/quorumkv/quorumkv/internal/wire/utf16text"
 )
 
 // Lines reads lines of text in UTF-8 or, after a byte order mark, in UTF-16. The mark is not part of the text. Lines never
@@ -33,16 +34,20 @@ func (l *Lines) Next() (string, error) {
 	if l.order == nil {
 		return l.in.ReadString('\n')
 	}
-	var units []uint16
-	for pair := make([]byte, 2); ; {
-		if _, err := io.ReadFull(l.in, pair); errors.Is(err, io.ErrUnexpectedEOF) {
-			return string(utf16.Decode(units)), io.EOF // half a character
+	line, err := l.readUTF16()
+	return string(utf16text.Decode(line, l.order)), err
+}
+
+// readUTF16 returns a line without decoding it. A decoding reader would read ahead, and hide that input from More.
+func (l *Lines) readUTF16() (line []byte, err error) {
+	for unit := make([]byte, 2); ; {
+		if _, err := io.ReadFull(l.in, unit); errors.Is(err, io.ErrUnexpectedEOF) {
+			return line, io.EOF // half a character
 		} else if err != nil {
-			return string(utf16.Decode(units)), err
+			return line, err
 		}
-		unit := l.order.Uint16(pair)
-		if units = append(units, unit); unit == '\n' {
-			return string(utf16.Decode(units)), nil
+		if line = append(line, unit...); l.order.Uint16(unit) == '\n' {
+			return line, nil
 		}
 	}
 }
@@ -58,12 +63,7 @@ func (l *Lines) skipMark() {
 	}
 	mark, _ := ByteOrderMark(string(begin))
 	l.in.Discard(len(mark))
-	switch mark {
-	case MarkLittle:
-		l.order = binary.LittleEndian
-	case MarkBig:
-		l.order = binary.BigEndian
-	}
+	l.order = utf16text.ByteOrder([]byte(mark))
 }
 
 // Byte order marks.

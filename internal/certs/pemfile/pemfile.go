@@ -8,12 +8,12 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"encoding/base64"
-	"encoding/binary"
 	"encoding/pem"
 	"os"
 	"strings"
 	"time"
-	"unicode/utf16"
+
+	"github.com/quorumkv/quorumkv/internal/wire/utf16text"
 )
 
 // Types of PEM blocks.
@@ -41,7 +41,9 @@ func Read(name string) ([]byte, error) {
 
 // Clean is Read for the content of a file, which may be several files joined, each PEM or DER. Data that is neither stays as it is.
 func Clean(data []byte) []byte {
-	data = decodeUTF16(data)
+	if order := utf16text.ByteOrder(data); order != nil {
+		data = utf16text.Decode(data[2:], order) // without the mark
+	}
 	if inner, err := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(bytes.TrimPrefix(data, []byte(markUTF8))))); err == nil {
 		if clean := toPEM(inner); clean != nil {
 			return clean
@@ -98,23 +100,6 @@ func toPEM(data []byte) []byte {
 		return nil
 	}
 	return clean.Bytes()
-}
-
-func decodeUTF16(data []byte) []byte {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(data, []byte("\xff\xfe")):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(data, []byte("\xfe\xff")):
-		order = binary.BigEndian
-	default:
-		return data
-	}
-	var units []uint16
-	for rest := data[2:]; len(rest) >= 2; rest = rest[2:] {
-		units = append(units, order.Uint16(rest))
-	}
-	return []byte(string(utf16.Decode(units)))
 }
 
 // fromDER returns the DER value at the start of data and the bytes after it, or nil if Parse does not know its kind.
