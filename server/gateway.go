@@ -10,8 +10,11 @@ import (
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	gw "go.etcd.io/etcd/api/v3/etcdserverpb/gw"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 )
 
 // bodyFactor is how much longer than the message in it a JSON text may be: its bytes are base64, and whatever a client
@@ -42,8 +45,19 @@ func newGateway(a *api) http.Handler {
 			panic(fmt.Sprintf("server: gateway: %v", err)) // only its constants could be wrong
 		}
 	}
-	bodies := &intake{next: mux, memory: a.requests, largest: limit, timeout: a.bodyTimeout}
-	return a.crowd.wrap(&socketBridge{next: bodies, limit: limit, guard: a.guard})
+	bodies := &intake{next: mux, budget: a.requests, largest: limit, timeout: a.bodyTimeout}
+	return limitConcurrency(a.concurrency, &socketBridge{next: bodies, limit: limit, guard: a.guard})
+}
+
+// limitConcurrency responds with status 503 to the requests that the concurrency limit refuses.
+func limitConcurrency(limit *limits.ConcurrencyLimit, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := limit.Admit(r.URL.Path); err != nil {
+			http.Error(w, status.Convert(err).Message(), http.StatusServiceUnavailable)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // withoutBeta serves the paths of etcd 3.3 under those of today.

@@ -104,7 +104,7 @@ func scheduled[T any](
 		a.heavyReads.NoteSmallRequest()
 		return read(ctx, v)
 	}
-	turn, err := a.heavyReads.start(ctx, a.heavyReads.Scheduler, a.answers.callers.connection(ctx), work)
+	turn, err := a.heavyReads.start(ctx, a.heavyReads.Scheduler, a.callers.Connection(ctx), work)
 	if err != nil {
 		return resp, err
 	}

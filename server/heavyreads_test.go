@@ -161,12 +161,12 @@ func TestEtcdClientRetriesAfterOverload(t *testing.T) {
 // A read that waits for memory which a slow client holds must not keep the slot from reads that need less.
 func TestReadThatWaitsForMemoryFreesItsSlot(t *testing.T) {
 	e := scarceMemory(t, 2.5)
-	e.api.answers.patience = time.Minute
+	e.api.responses.Timeout = time.Minute
 	e.occupySlot(t, 100)()
 	slow := []*slowReader{e.slowReader(t, rangeAll), e.slowReader(t, rangeAll)}
 	ctx, blocked := testContext(t), make(chan error, 1)
 	go func() { blocked <- rangeAll(ctx, e.dial(t)) }()
-	eventually(t, "a third read waits for memory", func() bool { return e.api.answers.waiting() > 0 })
+	eventually(t, "a third read waits for memory", func() bool { return e.api.responses.Queued() > 0 })
 
 	page := &pb.RangeRequest{Key: everything.Key, RangeEnd: everything.RangeEnd, Limit: 8}
 	if _, err := pb.NewKVClient(e.dial(t)).Range(ctx, page); err != nil || len(blocked) > 0 {

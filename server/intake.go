@@ -8,6 +8,8 @@ import (
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 )
 
 // How long a request through HTTP may take to come: its headers, and then its body, unless that is a stream.
@@ -20,7 +22,7 @@ const (
 // until its end is found, and then decoded.
 type intake struct {
 	next    http.Handler
-	memory  *memory
+	budget  *limits.Budget
 	largest int64
 	timeout time.Duration
 }
@@ -30,13 +32,13 @@ func (i *intake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		control := http.NewResponseController(w)
 		_ = control.SetReadDeadline(time.Now().Add(i.timeout)) // a WebSocket has none, and waits for its client
 		r.Body = &body{r.Body, func() { _ = control.SetReadDeadline(time.Time{}) }}
-		if size := i.size(r); size > freeBytes {
-			p := &holding{memory: i.memory, bytes: insideCopies * size}
-			if err := i.memory.queueUp(r.Context(), p); err != nil {
+		if size := i.size(r); size > limits.SmallBytes {
+			reservation, err := i.budget.Reserve(r.Context(), limits.InProcessCopies*size)
+			if err != nil {
 				http.Error(w, status.Convert(err).Message(), runtime.HTTPStatusFromCode(status.Code(err)))
 				return
 			}
-			defer p.release()
+			defer reservation.Release()
 		}
 	}
 	i.next.ServeHTTP(w, r)
@@ -47,8 +49,8 @@ func (i *intake) size(r *http.Request) int64 {
 	if r.ContentLength >= 0 {
 		return min(r.ContentLength, i.largest)
 	}
-	start := bufio.NewReaderSize(r.Body, freeBytes)
-	_, err := start.Peek(freeBytes)
+	start := bufio.NewReaderSize(r.Body, limits.SmallBytes)
+	_, err := start.Peek(limits.SmallBytes)
 	r.Body = struct {
 		io.Reader
 		io.Closer

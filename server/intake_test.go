@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 )
 
 // A request through HTTP that does not come in time ends its connection. Watches go on for as long as their clients like, and so
@@ -26,7 +28,7 @@ func TestRequestsThatNeverCome(t *testing.T) {
 		t.Fatalf("watch: %s %v", created, err)
 	}
 	answered := make(chan error, 1)
-	go func() { answered <- e.post(t, largeJSON(2*freeBytes)) }()
+	go func() { answered <- e.post(t, largeJSON(2*limits.SmallBytes)) }()
 	<-n.began
 	for name, begun := range map[string]string{
 		"one byte": "G",

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -158,12 +159,12 @@ func TestLeaseListingsReserveMemory(t *testing.T) {
 	if r, err := leases.LeaseTimeToLive(ctx, withKeys); !slices.EqualFunc(r.GetKeys(), keys, func(a []byte, b string) bool { return string(a) == b }) {
 		t.Errorf("%d keys, %v", len(r.GetKeys()), err)
 	}
-	eventually(t, "the memory is released", func() bool { return e.api.answers.held() == 0 })
+	eventually(t, "the memory is released", func() bool { return e.api.responses.Reserved() == 0 })
 
 	cfg := testConfig()
-	cfg.AnswerMemory = freeBytes
+	cfg.ResponseMemory = limits.SmallBytes
 	e = serve(t, n, cfg)
-	e.api.answers.available = func(int64) int64 { return freeBytes }
+	e.api.responses.Available = func(int64) int64 { return limits.SmallBytes }
 	leases = pb.NewLeaseClient(e.dial(t))
 	for name, err := range map[string]error{
 		"keys": errorOf(leases.LeaseTimeToLive(ctx, withKeys)), "leases": errorOf(leases.LeaseLeases(ctx, &pb.LeaseLeasesRequest{})),

@@ -12,7 +12,7 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// Estimates for [api.withRoom], which reserves twice as much.
+// Estimates for [api.withReservation], which reserves twice as much.
 const (
 	// listedLeaseBytes covers one lease of LeaseLeases: its status, its message and its encoding.
 	listedLeaseBytes = 80
@@ -46,7 +46,7 @@ func reserving[Request any, Response proto.Message](
 			return nil, err
 		}
 		return interceptor(ctx, r, &grpc.UnaryServerInfo{Server: srv, FullMethod: method}, func(ctx context.Context, _ any) (any, error) {
-			return l.withRoom(ctx, func(v *apply.View) int64 { return estimate(ctx, v, r) },
+			return l.withReservation(ctx, func(v *apply.View) int64 { return estimate(ctx, v, r) },
 				func() (proto.Message, error) { return serve(l, ctx, r) })
 		})
 	}

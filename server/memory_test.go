@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -11,13 +12,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
+	"github.com/hashicorp/go-hclog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/quorumkv/quorumkv/server/port"
+	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 )
 
 // The large answer of these tests: each pair has a buffer of its own.
@@ -40,7 +42,7 @@ func scarceMemory(t *testing.T, answers float64) *edge {
 	}
 	n.flush(t)
 	cfg := testConfig()
-	cfg.AnswerMemory = int64(answers * largeBytes)
+	cfg.ResponseMemory = int64(answers * largeBytes)
 	return serve(t, n, cfg)
 }
 
@@ -84,11 +86,11 @@ func (e *edge) slowReader(t *testing.T, ask func(context.Context, *grpc.ClientCo
 	if err := putOn(t, r.conn); err != nil { // it is connected
 		t.Fatal(err)
 	}
-	held := e.api.answers.held()
+	held := e.api.responses.Reserved()
 	r.pause()
 	t.Cleanup(r.resume) // or its connection could not be closed
 	go func() { r.answer <- ask(testContext(t), r.conn) }()
-	eventually(t, "the answer holds memory", func() bool { return e.api.answers.held() > held })
+	eventually(t, "the answer holds memory", func() bool { return e.api.responses.Reserved() > held })
 	return r
 }
 
@@ -128,8 +130,8 @@ func TestSlowReadersLeaveTheMemberItsMemory(t *testing.T) {
 		if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "etcdserver: too many requests: other clients") {
 			t.Errorf("a third large answer: %v", err)
 		}
-		if held := e.api.answers.held(); held > e.api.answers.room {
-			t.Errorf("answers hold %d bytes of %d", held, e.api.answers.room)
+		if held := e.api.responses.Reserved(); held > e.api.responses.Size() {
+			t.Errorf("answers hold %d bytes of %d", held, e.api.responses.Size())
 		}
 	}
 	if err := putOn(t, late); err != nil {
@@ -151,7 +153,7 @@ func TestSlowReadersLeaveTheMemberItsMemory(t *testing.T) {
 	if err := <-patient.answer; err != nil {
 		t.Errorf("the slow client: %v", err)
 	}
-	eventually(t, "all is given back", func() bool { return e.api.answers.held() == 0 })
+	eventually(t, "all is given back", func() bool { return e.api.responses.Reserved() == 0 })
 }
 
 // An answer that is larger than all the room passes, also beside others, but only one such at a time.
@@ -169,7 +171,7 @@ func TestOneAnswerIsNeverTooLarge(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	eventually(t, "all is given back", func() bool { return e.api.answers.held() == 0 })
+	eventually(t, "all is given back", func() bool { return e.api.responses.Reserved() == 0 })
 }
 
 // Every call with a large answer asks for room.
@@ -203,7 +205,7 @@ func TestEveryLargeAnswerIsCounted(t *testing.T) {
 			if err := <-slow.answer; err != nil {
 				t.Error(err)
 			}
-			eventually(t, "all is given back", func() bool { return e.api.answers.held() == 0 })
+			eventually(t, "all is given back", func() bool { return e.api.responses.Reserved() == 0 })
 		})
 	}
 }
@@ -211,8 +213,8 @@ func TestEveryLargeAnswerIsCounted(t *testing.T) {
 // An answer through the gateway counts until its client has read the JSON, however many ask at once.
 func TestLargeAnswersThroughTheGateway(t *testing.T) {
 	const times = 6 // more than the system takes for a client that does not read
-	e := scarceMemory(t, 2*times*answerCopies*insideCopies)
-	e.api.answers.patience = 10 * time.Millisecond
+	e := scarceMemory(t, 2*times*responseCopies*limits.InProcessCopies)
+	e.api.responses.Timeout = 10 * time.Millisecond
 	const clients = 5
 	var slow []net.Conn
 	for range clients {
@@ -230,44 +232,18 @@ func TestLargeAnswersThroughTheGateway(t *testing.T) {
 			served++
 		}
 	}
-	if held := e.api.answers.held(); served == 0 || served == clients || held > e.api.answers.room {
-		t.Errorf("%d of %d clients are served at once, with %d bytes of %d", served, clients, held, e.api.answers.room)
+	if held := e.api.responses.Reserved(); served == 0 || served == clients || held > e.api.responses.Size() {
+		t.Errorf("%d of %d clients are served at once, with %d bytes of %d", served, clients, held, e.api.responses.Size())
 	}
 	for _, conn := range slow {
 		conn.Close()
 	}
-	eventually(t, "all is given back", func() bool { return e.api.answers.held() == 0 })
-}
-
-// Who reads nothing while others wait loses the connection.
-func TestStandstillEnds(t *testing.T) {
-	m := newMemory("answers", 100, prometheus.NewRegistry())
-	v := newVisitor(t)
-	if _, err := m.ask(port.WithVisitor(t.Context(), v), 80); err != nil {
-		t.Fatal(err)
-	}
-	if idle := m.idlers(); idle != nil {
-		t.Errorf("closed at once: %v", idle)
-	}
-	for h := range m.holdings {
-		h.standing = h.standing.Add(-2 * standstill)
-	}
-	p, err := m.ask(t.Context(), 30)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if v.Context().Err() == nil {
-		t.Error("who reads nothing keeps the room")
-	}
-	p.close()
-	if held := m.held(); held != 0 {
-		t.Errorf("%d bytes stay taken", held)
-	}
+	eventually(t, "all is given back", func() bool { return e.api.responses.Reserved() == 0 })
 }
 
 func TestResponseThatCannotFitIsRefused(t *testing.T) {
 	e := scarceMemory(t, 0.1)
-	e.api.answers.available = func(int64) int64 { return largeBytes / 2 }
+	e.api.responses.Available = func(int64) int64 { return largeBytes / 2 }
 	ctx, conn := testContext(t), e.dial(t)
 	kv := pb.NewKVClient(conn)
 	before := e.api.node.Status().Applied
@@ -280,47 +256,37 @@ func TestResponseThatCannotFitIsRefused(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if applied := e.api.node.Status().Applied; applied != before || e.api.answers.held() != 0 {
-		t.Errorf("refused requests left %d entries in the Raft log and hold %d bytes", applied-before, e.api.answers.held())
+	if applied := e.api.node.Status().Applied; applied != before || e.api.responses.Reserved() != 0 {
+		t.Errorf("refused requests left %d entries in the Raft log and hold %d bytes", applied-before, e.api.responses.Reserved())
 	}
 	if _, err := kv.Range(ctx, &pb.RangeRequest{Key: everything.Key, RangeEnd: everything.RangeEnd, Limit: largePairs / 4}); err != nil {
 		t.Errorf("a range that fits: %v", err)
 	}
 }
 
-func TestBudgetBesideOtherReservations(t *testing.T) {
-	const budget, overdraft = 32 << 20, 32 << 20 / clientOverdraftShare
-	cancelled, cancel := context.WithCancel(t.Context())
-	cancel() // ask succeeds only if it need not wait
-	for name, tc := range map[string]struct {
-		held    []int64 // by the same client
-		ask     int64
-		granted bool
-	}{
-		"overdraft beside a full budget":      {held: []int64{budget}, ask: overdraft, granted: true},
-		"more than the overdraft":             {held: []int64{budget}, ask: overdraft + 1},
-		"overdraft used up":                   {held: []int64{budget, overdraft}, ask: 1},
-		"within what an oversized one leaves": {held: []int64{3*budget - budget/4}, ask: budget / 4, granted: true},
-		"beyond what an oversized one leaves": {held: []int64{3*budget - budget/4}, ask: budget/4 + 1},
-		"oversized beside the others":         {held: []int64{budget}, ask: 2 * budget, granted: true},
-		"oversized that fits only alone":      {held: []int64{budget}, ask: 2*budget + 1},
-	} {
-		m := newMemory("answers", budget, prometheus.NewRegistry())
-		m.available = func(int64) int64 { return 3 * budget }
-		owner := newVisitor(t)
-		for _, bytes := range tc.held {
-			if err := m.queueUp(port.WithVisitor(cancelled, owner), &holding{memory: m, bytes: bytes}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if err := m.queueUp(port.WithVisitor(cancelled, owner), &holding{memory: m, bytes: tc.ask}); (err == nil) != tc.granted {
-			t.Errorf("%s: %v", name, err)
-		}
+func TestRefusedDeleteIsNotProposed(t *testing.T) {
+	n := newSoloNode(t)
+	n.fill(t, "k", 1000, 1)
+	deleting := func(keys int) *pb.InternalRaftRequest {
+		return &pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte("k"), RangeEnd: fmt.Appendf(nil, "k%05d", keys)}}
 	}
-}
-
-func newVisitor(t *testing.T) *port.Visitor {
-	near, far := net.Pipe()
-	t.Cleanup(func() { far.Close() })
-	return port.NewPlaces(port.Share{Clients: 1, Operators: 1, Waiting: 1}, "client", prometheus.NewRegistry()).Enter(near)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	m := newMember(func(func()) { cancel() }, Limits{}.withDefaults(), hclog.NewNullLogger())
+	memory := n.View().Deletions(deleting(500)).Memory()
+	m.deletes = limits.NewDeleteLimit(memory)
+	m.deletes.Available = func(int64) int64 { return memory }
+	m.publish(raftnode.Status{}, n.View())
+	if _, err := m.Propose(ctx, deleting(1000)); status.Code(toStatus(err)) != codes.ResourceExhausted || ctx.Err() != nil {
+		t.Errorf("got %v; reached the Raft loop: %t", err, ctx.Err() != nil)
+	}
+	if got := counted(t, m.deletes.Refusals); got != 1 {
+		t.Errorf("the metric counts %v refusals, want 1", got)
+	}
+	if _, err := m.Propose(ctx, deleting(500)); !errors.Is(err, context.Canceled) {
+		t.Errorf("a delete that fits must be proposed: %v", err)
+	}
+	if held, err := m.deletes.Admit(testContext(t), m.View, deleting(500)); err != nil || held == 0 {
+		t.Errorf("the next delete reserved %d bytes, so the budget was not released: %v", held, err)
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/quorumkv/quorumkv/internal/wire/buffers"
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -33,7 +34,7 @@ const (
 )
 
 // decodedPairBytes is the struct into which the JSON gateway decodes a pair. The field names of its JSON take about as much, and
-// insideCopies covers them.
+// limits.InProcessCopies covers them.
 const decodedPairBytes = int64(unsafe.Sizeof(mvccpb.KeyValue{}))
 
 // rangeEncoder makes a RangeResponse. It is closed with finish or free.
@@ -41,15 +42,15 @@ type rangeEncoder struct {
 	full mem.BufferSlice
 	last *[]byte // what is being filled
 
-	// What it takes to ask for room, once the answer is large. One closure more for each range would be felt.
-	memory  *memory
+	// What reserve needs once the response is large. A closure instead would cost each range an allocation.
+	api     *api
 	ctx     context.Context
 	view    *apply.View
 	request *pb.RangeRequest
 
-	pairs   int // their bytes
-	portion *portion
-	refused error
+	pairs       int // their bytes
+	reservation *limits.ResponseReservation
+	refused     error
 }
 
 // append gives f, which appends to its argument, room for that many bytes in one piece.
@@ -76,8 +77,8 @@ func (c *rangeEncoder) put() {
 	switch {
 	case c.last == nil:
 		return
-	case c.portion != nil:
-		c.full = append(c.full, c.portion.buffer(c.last))
+	case c.reservation != nil:
+		c.full = append(c.full, c.reservation.Buffer(c.last))
 	default:
 		c.full = append(c.full, mem.NewBuffer(c.last, buffers.Pool))
 	}
@@ -86,8 +87,8 @@ func (c *rangeEncoder) put() {
 
 // pair returns the room for an encoded pair of that size, or nil if the answer may not become that large.
 func (c *rangeEncoder) pair(size int) (room []byte) {
-	if c.pairs += size; c.pairs > freeBytes && c.portion == nil {
-		if c.portion, c.refused = c.ask(); c.refused != nil {
+	if c.pairs += size; c.pairs > limits.SmallBytes && c.reservation == nil {
+		if c.reservation, c.refused = c.reserve(); c.refused != nil {
 			return nil
 		}
 	}
@@ -121,16 +122,16 @@ func (c *rangeEncoder) finish(more bool, count int64) encodedMessage {
 func (c *rangeEncoder) free() {
 	c.put()
 	c.full.Free()
-	if c.portion != nil {
-		c.portion.close()
+	if c.reservation != nil {
+		c.reservation.Release()
 	}
 }
 
-// ask gets room for all of the answer: for as many buffers as its pairs will take.
-func (c *rangeEncoder) ask() (*portion, error) {
+// reserve reserves the memory of the whole response: all buffers that its pairs will take.
+func (c *rangeEncoder) reserve() (*limits.ResponseReservation, error) {
 	left, bytes := 0, int64(0) // left in the last buffer
 	perPair := int64(0)
-	if c.memory.callers.of(c.ctx) != nil {
+	if c.api.callers.InProcess(c.ctx) {
 		perPair = decodedPairBytes
 	}
 	err := apply.RangeSizes(c.view.KV, c.request, func(size int) {
@@ -145,7 +146,7 @@ func (c *rangeEncoder) ask() (*portion, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.memory.ask(c.ctx, bytes)
+	return c.api.responses.ReserveResponse(c.ctx, bytes)
 }
 
 // encodedRange is Range for requests whose answer can be sent as it is read.
@@ -156,7 +157,7 @@ func (k *kvServer) encodedRange(ctx context.Context, r *pb.RangeRequest) (any, e
 	k.metrics.ranges.Add(1)
 	resp, err := readView(ctx, k.api, r.Serializable, &k.metrics.rangeRequest, r,
 		func(ctx context.Context, v *apply.View) (encodedMessage, error) {
-			c := rangeEncoder{memory: k.answers, ctx: ctx, view: v, request: r}
+			c := rangeEncoder{api: k.api, ctx: ctx, view: v, request: r}
 			c.header(k.header.fill(&pb.ResponseHeader{Revision: v.KV.Revision()}))
 			more, count, err := apply.RangeEncoded(v.KV, r, c.pair)
 			if err != nil {

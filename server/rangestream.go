@@ -28,7 +28,7 @@ func (k *kvServer) RangeStream(r *pb.RangeRequest, out grpc.ServerStreamingServe
 		return err
 	}
 	s := rangeStream{api: k.api, ctx: withNeeds(out.Context(), apply.NeedsOfRange(r)), local: r.Serializable, rest: proto.CloneOf(r), send: out.SendMsg}
-	s.mem.memory = k.answers
+	s.mem.budget = k.responses
 	defer s.mem.release()
 	return toStatus(k.reportDamage(s.run(r)))
 }

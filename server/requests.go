@@ -30,12 +30,9 @@ func (a *api) admitRequest(ctx context.Context, bytes int) (leave func(), err er
 	if port.VisitorOf(ctx) == nil {
 		return func() {}, nil
 	}
-	if a.requests.waiting() > a.requests.room { // they are in memory already
-		return nil, a.requests.refuse(int64(bytes))
-	}
-	p := &holding{memory: a.requests, bytes: requestCopies * int64(bytes)}
-	if err := a.requests.queueUp(ctx, p); err != nil {
+	reservation, err := a.requests.ReserveReceived(ctx, int64(bytes), requestCopies)
+	if err != nil {
 		return nil, toStatus(err)
 	}
-	return p.release, nil
+	return reservation.Release, nil
 }

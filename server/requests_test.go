@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -24,7 +25,7 @@ type stuckNode struct {
 }
 
 func (n stuckNode) Propose(ctx context.Context, r *pb.InternalRaftRequest) (apply.Response, error) {
-	if len(r.GetPut().GetValue()) > freeBytes {
+	if len(r.GetPut().GetValue()) > limits.SmallBytes {
 		n.began <- struct{}{}
 		<-n.answer
 	}
@@ -39,7 +40,7 @@ func TestLargeRequestsLeaveTheMemberItsMemory(t *testing.T) {
 	cfg := testConfig()
 	cfg.RequestMemory = 5 * size
 	e := serve(t, n, cfg)
-	e.api.requests.patience = time.Millisecond
+	e.api.requests.Timeout = time.Millisecond
 	answer := sync.OnceFunc(func() { close(n.answer) })
 	t.Cleanup(answer) // or the server would not stop
 	conn := e.dial(t)
@@ -79,7 +80,7 @@ func TestLargeRequestsLeaveTheMemberItsMemory(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	eventually(t, "all is given back", func() bool { return e.api.requests.held() == 0 })
+	eventually(t, "all is given back", func() bool { return e.api.requests.Reserved() == 0 })
 }
 
 // post puts something through the gateway.

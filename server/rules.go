@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/server/drillpb"
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/ui"
 	"github.com/quorumkv/quorumkv/server/v3electionpb"
 	"github.com/quorumkv/quorumkv/server/v3lockpb"
@@ -18,13 +19,13 @@ import (
 // The rules say how a member treats each method of its services for clients, and each HTTP route. What has no rule is not served:
 // whoever adds something decides here.
 
-// kind decides who finds room when too many calls or connections are open.
-type kind int
+// kind decides which calls are refused when too many calls or connections are open.
+type kind = limits.Class
 
 const (
-	ordinary     kind = iota // reads, writes, and whatever else ends soon
-	lasting                  // may stay open for as long as the client likes: refused before the others
-	forOperators             // about the member itself, for operators, probes and scrapers: there is always room
+	ordinary     = limits.Ordinary
+	lasting      = limits.LongLived
+	forOperators = limits.Operator
 )
 
 // access decides who may call while authentication is on.

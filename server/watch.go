@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/sys/resources"
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/storage/watch"
 )
 
@@ -51,12 +52,12 @@ func (w *watchServer) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.
 	w.metrics.watchStreams.Inc()
 	defer w.metrics.watchStreams.Dec()
 	feed.post(func() { feed.stream.LimitMemory(w.watcherMemory) })
-	relay := w.answers.callers.relayOf(ctx)
+	relay := w.callers.RelayOf(ctx)
 	s := &watchStream{
 		watchServer: w, feed: feed, stream: stream, sendMsg: stream.SendMsg, sent: make(chan struct{}, 1), batches: newBatchReader(w.api, relay),
 	}
 	if relay != nil {
-		s.sendMsg = lockstep(stream, relay)
+		s.sendMsg = limits.Lockstep(stream, relay)
 	}
 	defer s.batches.reserved.release()
 	received := make(chan error, 1) // the end of receive, sent once

@@ -8,13 +8,14 @@ import (
 
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/admission"
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/watch"
 )
 
 const (
 	// catchUpBytes is the size of a batch for a stream that is behind, while the memory budget for responses has plenty left.
-	// Other batches have at most freeBytes, so a client that stops reading normally holds none of the budget.
+	// Other batches have at most limits.SmallBytes, so a client that stops reading normally holds none of the budget.
 	catchUpBytes = 512 << 10
 	// hugeEvents is a number of events that the store never keeps in memory once it has flushed them, and flushBytes the memory
 	// that the flush takes for each.
@@ -64,12 +65,12 @@ func (r *batchReader) fill(ctx context.Context, b *encodedBatch, work *watch.Wor
 			return err
 		}
 	}
-	if r.reserved.portion == nil && r.relay == nil && (needsFile || r.behind) {
-		if p := r.answers.tryAsk(ctx, catchUpBytes); p != nil {
-			r.reserved = reservation{portion: p, bytes: catchUpBytes}
+	if r.reserved.memory == nil && r.relay == nil && (needsFile || r.behind) {
+		if p := r.responses.TryReserveResponse(ctx, catchUpBytes); p != nil {
+			r.reserved = reservation{memory: p, bytes: catchUpBytes}
 		}
 	}
-	limit := min(max(r.reserved.bytes, freeBytes), catchUpBytes)
+	limit := min(max(r.reserved.bytes, limits.SmallBytes), catchUpBytes)
 	found, err := watch.Read(work, limit, func(bytes int) error { return r.turn.yield(ctx, bytes) })
 	if err != nil {
 		return err
@@ -87,7 +88,7 @@ func (r *batchReader) fill(ctx context.Context, b *encodedBatch, work *watch.Wor
 func (r *batchReader) addLarge(ctx context.Context, b *encodedBatch, large *watch.Large) error {
 	if need := (demand{large.Revision, large.Events, chunked(large.Bytes)}); r.reserved.bytes < need.bytes {
 		r.turn.release()
-		var tooLarge *tooLargeError
+		var tooLarge *limits.TooLargeError
 		switch err := r.reserve(ctx, need); {
 		case errors.As(err, &tooLarge):
 			r.cancel(b, large, tooLarge)
@@ -106,28 +107,28 @@ var errFlushFirst = errors.New("the revision has to be flushed first")
 func (r *batchReader) reserve(ctx context.Context, d demand) error {
 	r.reserved.release()
 	if v := r.node.View(); d.events >= hugeEvents && v != nil && v.KV.Recent(d.revision) &&
-		r.answers.available(0) < max(r.answers.room, int64(d.bytes))+int64(d.events)*flushBytes {
+		r.responses.Available(0) < max(r.responses.Size(), int64(d.bytes))+int64(d.events)*flushBytes {
 		return errFlushFirst
 	}
 	total := int64(d.bytes)
 	if r.relay != nil {
-		ctx, total = r.relay, insideCopies*total
+		ctx, total = r.relay, limits.InProcessCopies*total
 	}
-	p, err := r.answers.ask(ctx, total)
+	p, err := r.responses.ReserveResponse(ctx, total)
 	if err == nil {
-		r.reserved = reservation{portion: p, bytes: d.bytes, relayed: r.relay != nil}
+		r.reserved = reservation{memory: p, bytes: d.bytes, relayed: r.relay != nil}
 	}
 	return err
 }
 
 // cancel ends the watchers of a revision that can never fit.
-func (r *batchReader) cancel(b *encodedBatch, large *watch.Large, why *tooLargeError) {
+func (r *batchReader) cancel(b *encodedBatch, large *watch.Large, why *limits.TooLargeError) {
 	reason := fmt.Sprintf("etcdserver: watch canceled: the events of revision %d need %d MiB of memory, and this member has %d MiB "+
 		"available: watch a smaller range or without prev_kv, resume after that revision, or give the member more memory",
-		large.Revision, why.need>>20, why.available>>20)
+		large.Revision, why.Need>>20, why.Available>>20)
 	ids := large.Cancel()
 	r.logger.Warn("watch canceled: the events of one revision do not fit into memory",
-		"revision", large.Revision, "bytes", why.need, "available", why.available, "watches", len(ids))
+		"revision", large.Revision, "bytes", why.Need, "available", why.Available, "watches", len(ids))
 	for _, id := range ids {
 		b.responses = append(b.responses, encodedResponse{id: id, cancelReason: reason})
 	}
@@ -143,7 +144,7 @@ func (r *batchReader) awaitMemory(ctx context.Context, stopped <-chan struct{}) 
 		case <-stopped:
 			return raftnode.ErrStopped
 		}
-		var tooLarge *tooLargeError
+		var tooLarge *limits.TooLargeError
 		if err := r.reserve(ctx, r.wanted); err == nil || errors.As(err, &tooLarge) {
 			r.wanted = demand{}
 		}
@@ -162,7 +163,7 @@ func (t *readerTurn) yield(ctx context.Context, bytes int) (err error) {
 	if t.read != nil {
 		return t.read.Pause(int64(bytes))
 	}
-	reads, client := t.api.heavyReads, t.api.answers.callers.connection(ctx)
+	reads, client := t.api.heavyReads, t.api.callers.Connection(ctx)
 	for {
 		if t.read, err = reads.start(ctx, reads.catchUp, client, catchUpBytes); !errors.Is(err, errOverloaded) {
 			return err
@@ -184,14 +185,14 @@ func (t *readerTurn) release() {
 
 // reservation is memory from the budget for responses that holds no data yet.
 type reservation struct {
-	portion *portion // nil without a reservation
+	memory  *limits.ResponseReservation // nil without a reservation
 	bytes   int
 	relayed bool // it also covers the copies of a relay
 }
 
 func (r *reservation) release() {
-	if r.portion != nil {
-		r.portion.close()
+	if r.memory != nil {
+		r.memory.Release()
 	}
 	*r = reservation{}
 }
@@ -263,17 +264,17 @@ func (b *encodedBatch) addLarge(large *watch.Large, reserved *reservation) error
 	return err
 }
 
-// allocate prepares for events of at most so many bytes. More than freeBytes take over the reservation, which then ends as gRPC
+// allocate prepares for events of at most so many bytes. More than limits.SmallBytes take over the reservation, which then ends as gRPC
 // sends them. A relayed reservation ends when the batch is freed.
 func (b *encodedBatch) allocate(reserved *reservation, bytes int) {
 	switch {
-	case bytes <= freeBytes:
+	case bytes <= limits.SmallBytes:
 		b.events.open = new(make([]byte, 0, bytes))
 		return
 	case reserved.relayed:
 		b.relayed = *reserved
 	default:
-		b.events.portion = reserved.portion
+		b.events.reservation = reserved.memory
 	}
 	*reserved = reservation{}
 }

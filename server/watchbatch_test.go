@@ -9,6 +9,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 )
 
 const (
@@ -25,7 +27,7 @@ func watchDeletion(prevKV bool) *pb.WatchRequest {
 // serveLargeDeletion serves a store whose last revision deletes deletedBytes of values.
 func serveLargeDeletion(t *testing.T, budget int64) *edge {
 	n, cfg := newSoloNode(t), testConfig()
-	cfg.AnswerMemory = budget
+	cfg.ResponseMemory = budget
 	e := serve(t, n, cfg)
 	c, ctx := e.client(t), testContext(t)
 	for i := range deletedKeys {
@@ -61,12 +63,12 @@ func expectDeletion(t *testing.T, stream pb.Watch_WatchClient, previousBytes int
 }
 
 // reserveAll takes the whole budget for responses. It waits until all of it is free.
-func reserveAll(t *testing.T, e *edge) []*portion {
+func reserveAll(t *testing.T, e *edge) []*limits.ResponseReservation {
 	t.Helper()
-	var all []*portion
+	var all []*limits.ResponseReservation
 	ctx := testContext(t)
-	for m := e.api.answers; len(all) < 2; {
-		if p, err := m.ask(ctx, m.room/2); err == nil {
+	for m := e.api.responses; len(all) < 2; {
+		if p, err := m.ReserveResponse(ctx, m.Size()/2); err == nil {
 			all = append(all, p)
 		} else if ctx.Err() != nil {
 			t.Fatal(err)
@@ -79,7 +81,7 @@ func reserveAll(t *testing.T, e *edge) []*portion {
 // arrives in one response, and returns its memory.
 func TestWatchWaitsForMemory(t *testing.T) {
 	e := serveLargeDeletion(t, 8<<20)
-	e.api.answers.patience = time.Millisecond
+	e.api.responses.Timeout = time.Millisecond
 	taken := reserveAll(t, e)
 	large, small := watcherOf(t, e), watcherOf(t, e)
 	request(t, large, watchDeletion(true))
@@ -91,7 +93,7 @@ func TestWatchWaitsForMemory(t *testing.T) {
 		t.Fatal("the large revision did not ask for memory")
 	}
 	for _, p := range taken {
-		p.close()
+		p.Release()
 	}
 	expectDeletion(t, large, deletedBytes)
 	reserveAll(t, e)
@@ -100,7 +102,7 @@ func TestWatchWaitsForMemory(t *testing.T) {
 // TestWatchCanceledIfTooLarge: only the watcher whose revision can never fit ends, and it is told why.
 func TestWatchCanceledIfTooLarge(t *testing.T) {
 	e := serveLargeDeletion(t, 1<<20)
-	e.api.answers.available = func(int64) int64 { return 2 << 20 }
+	e.api.responses.Available = func(int64) int64 { return 2 << 20 }
 	stream := watcherOf(t, e)
 	request(t, stream, watchDeletion(true))
 	nextResponse(t, stream)
@@ -116,7 +118,7 @@ func TestWatchCanceledIfTooLarge(t *testing.T) {
 func TestHugeRevisionWaitsForFlush(t *testing.T) {
 	n := newSoloNode(t)
 	e := serve(t, n, testConfig())
-	e.api.answers.available = func(int64) int64 { return e.api.answers.room }
+	e.api.responses.Available = func(int64) int64 { return e.api.responses.Size() }
 	c, ctx := e.client(t), testContext(t)
 	const perTxn = 128
 	for first := 0; first < hugeEvents; first += perTxn {
@@ -178,12 +180,12 @@ func TestRelayedWatchHoldsMemory(t *testing.T) {
 	request(t, stream, watchDeletion(true))
 	nextResponse(t, stream)
 	expectDeletion(t, stream, deletedBytes)
-	if held := e.api.answers.held(); held < insideCopies*deletedBytes {
+	if held := e.api.responses.Reserved(); held < limits.InProcessCopies*deletedBytes {
 		t.Errorf("%d bytes are reserved while the relay holds a response of %d", held, deletedBytes)
 	}
 	request(t, stream, askProgress)
 	nextResponse(t, stream)
-	if held := e.api.answers.held(); held != 0 {
+	if held := e.api.responses.Reserved(); held != 0 {
 		t.Errorf("%d bytes are reserved after the relay has consumed the response", held)
 	}
 }

@@ -3,11 +3,12 @@ package server
 import (
 	"google.golang.org/grpc/mem"
 
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/storage/watch"
 )
 
 // eventChunkBytes is the size of the chunks of an eventBuffer.
-const eventChunkBytes = freeBytes
+const eventChunkBytes = limits.SmallBytes
 
 // chunked returns the memory that an eventBuffer takes for so many bytes.
 func chunked(bytes int) int { return (bytes + eventChunkBytes - 1) / eventChunkBytes * eventChunkBytes }
@@ -15,11 +16,11 @@ func chunked(bytes int) int { return (bytes + eventChunkBytes - 1) / eventChunkB
 // eventBuffer holds the encoded events of a batch. A large batch takes pooled chunks, so it leaves no garbage, and its reservation
 // shrinks with each chunk that the client reads.
 type eventBuffer struct {
-	chunks  mem.BufferSlice // all but the last are full
-	portion *portion        // lends the chunks; nil if they are plain slices
-	open    *[]byte         // the chunk being filled
-	scratch []byte
-	len     int
+	chunks      mem.BufferSlice             // all but the last are full
+	reservation *limits.ResponseReservation // lends the chunks; nil if they are plain slices
+	open        *[]byte                     // the chunk being filled
+	scratch     []byte
+	len         int
 }
 
 // writeEvent appends an event. One that does not fit into the open chunk is encoded in scratch memory, which is kept for the next.
@@ -47,19 +48,19 @@ func (b *eventBuffer) write(data []byte) {
 }
 
 func (b *eventBuffer) newChunk() *[]byte {
-	if b.portion == nil {
+	if b.reservation == nil {
 		return new(make([]byte, 0, eventChunkBytes))
 	}
-	chunk := b.portion.Get(eventChunkBytes)
+	chunk := b.reservation.Get(eventChunkBytes)
 	*chunk = (*chunk)[:0]
 	return chunk
 }
 
 func (b *eventBuffer) closeChunk() {
-	if b.portion == nil {
+	if b.reservation == nil {
 		b.chunks = append(b.chunks, mem.SliceBuffer(*b.open))
 	} else {
-		b.chunks = append(b.chunks, b.portion.buffer(b.open))
+		b.chunks = append(b.chunks, b.reservation.Buffer(b.open))
 	}
 	b.open = nil
 }
@@ -70,11 +71,11 @@ func (b *eventBuffer) finish() {
 		b.closeChunk()
 	}
 	switch {
-	case b.portion == nil:
+	case b.reservation == nil:
 	case b.len == 0:
-		b.portion.close()
+		b.reservation.Release()
 	default:
-		b.portion.keep(int64(chunked(b.len)))
+		b.reservation.ShrinkTo(int64(chunked(b.len)))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
@@ -35,12 +36,12 @@ func (a *api) write(ctx context.Context, r *pb.InternalRaftRequest, m *requestMe
 		return a.propose(ctx, r, m)
 	}
 	if v := a.node.View(); v != nil {
-		if bytes := storedCopies * keptValueBytes(v.KV, r.Txn); bytes > freeBytes {
-			kept := &holding{memory: a.requests, bytes: bytes}
-			if err := a.requests.queueUp(ctx, kept); err != nil {
+		if bytes := storedCopies * keptValueBytes(v.KV, r.Txn); bytes > limits.SmallBytes {
+			kept, err := a.requests.Reserve(ctx, bytes)
+			if err != nil {
 				return apply.Response{}, err
 			}
-			defer kept.release()
+			defer kept.Release()
 		}
 		var measuring mvcc.Cost
 		if r.Txn == nil || hasKeyRange(r.Txn) {
@@ -94,7 +95,7 @@ func keptValueBytes(v *mvcc.View, t *pb.TxnRequest) (most int64) {
 // completeResponse runs the reads that the apply lane has deferred. The write saw a later state than its reservation did. If the
 // response has outgrown the reservation by more than a quarter, it waits for memory for as long as the client does.
 func completeResponse(ctx context.Context, resp apply.Response, mem *responseMemory) error {
-	need := answerCopies * int64(proto.Size(resp.Txn)+proto.Size(resp.DeleteRange)+proto.Size(resp.Put))
+	need := responseCopies * int64(proto.Size(resp.Txn)+proto.Size(resp.DeleteRange)+proto.Size(resp.Put))
 	if resp.Deferred != nil {
 		need += responseBytes(resp.Deferred.Size())
 	}
@@ -103,7 +104,7 @@ func completeResponse(ctx context.Context, resp apply.Response, mem *responseMem
 		if err == nil {
 			break
 		}
-		if _, never := errors.AsType[*tooLargeError](err); never || ctx.Err() != nil {
+		if _, never := errors.AsType[*limits.TooLargeError](err); never || ctx.Err() != nil {
 			return err
 		}
 	}

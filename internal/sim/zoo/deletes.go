@@ -28,11 +28,11 @@ var deleteBugs = []Bug{
 		Name: "delete-counted-before-its-wait",
 		What: "A delete that waited for another one is not counted again: its range may have outgrown the memory by then.",
 		Edits: []mutant.Edit{{
-			File: "server/deletelimit.go",
+			File: "server/internal/limits/deletes.go",
 			Old:  "		held, v = want, view()\n",
 			New:  "		held = want\n",
 		}},
-		Test: &mutant.Test{Package: "server", Run: "^TestLargeDeletesTakeTurns$"},
+		Test: &mutant.Test{Package: "server/internal/limits", Run: "^TestLargeDeletesTakeTurns$"},
 	},
 	{
 		Name: "deletes-share-a-flush",

@@ -19,8 +19,8 @@ var limitBugs = []Bug{
 		Name: "clients-take-memory",
 		What: "Nothing bounds the answers that are held for slow readers, or the large requests under way: enough of them end the process.",
 		Edits: []mutant.Edit{{
-			File: "server/memory.go",
-			Old:  "	return m.taken+p.bytes <= budget\n",
+			File: "server/internal/limits/budget.go",
+			Old:  "	return b.used+r.bytes <= limit\n",
 			New:  "	return true\n",
 		}},
 		Test: &mutant.Test{Package: "server", Run: "^TestSlowReadersLeaveTheMemberItsMemory$"},

@@ -1,7 +1,6 @@
-package server
+package limits
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -9,20 +8,24 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/hashicorp/go-hclog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/backend"
+	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
 
 // deleteRig has 1,000 keys, of which the first 600 are attached to lease 1. Its budget covers 100 keys, and its memory 500.
 type deleteRig struct {
-	*deleteLimit
-	t    *testing.T
-	node *soloNode
+	*DeleteLimit
+	t       *testing.T
+	machine *apply.Machine
 }
 
 func numberedKey(n int) []byte { return fmt.Appendf(nil, "k%04d", n) }
@@ -32,8 +35,19 @@ func memoryToDelete(keys int) int64 {
 }
 
 func newDeleteRig(t *testing.T) *deleteRig {
-	r := &deleteRig{deleteLimit: newDeleteLimit(deleteShare * memoryToDelete(100)), t: t, node: newSoloNode(t)}
-	r.available, r.collect = func(int64) int64 { return memoryToDelete(500) }, func() {}
+	const cluster = 1
+	members := []apply.Member{{ID: 1, PeerURLs: []string{"http://a:2380"}}}
+	db, err := backend.Create(memfs.New(1, t.TempDir()), "state", backend.Options{NoSync: true}, apply.InitialBatch(cluster, members))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
+	machine, err := apply.Open(db, cluster, mvcc.Recent{Rows: -1, Bytes: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &deleteRig{DeleteLimit: NewDeleteLimit(deleteShare * memoryToDelete(100)), t: t, machine: machine}
+	r.Available, r.collect = func(int64) int64 { return memoryToDelete(500) }, func() {}
 	r.commit(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 1, TTL: 60}})
 	r.commit(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 2, TTL: 60}})
 	r.fill(0, 600, 1)
@@ -43,7 +57,18 @@ func newDeleteRig(t *testing.T) *deleteRig {
 
 func (r *deleteRig) commit(request *pb.InternalRaftRequest) {
 	r.t.Helper()
-	if _, err := r.node.Propose(context.Background(), request); err != nil {
+	data, err := proto.Marshal(request)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	applied, _ := r.machine.Applied()
+	batch := apply.EncodeBatch([]apply.Command{{ID: apply.RequestID{Member: 1, Epoch: 1, Counter: applied}, Request: data}})
+	entry := &raftpb.Entry{Index: new(applied + 1), Term: new(uint64(1)), Type: new(raftpb.EntryNormal), Data: batch}
+	out, err := r.machine.Apply([]*raftpb.Entry{entry}, apply.RequestID{Member: 1, Epoch: 1})
+	if err == nil {
+		err = out.Results[0].Err
+	}
+	if err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -107,8 +132,8 @@ func TestDeleteLimit(t *testing.T) {
 		{"key that the lease has", attaching(5, 1), ""},
 		{"new key for a small lease", attaching(700, 2), ""},
 	} {
-		held, err := r.admit(t.Context(), r.node.View, tc.request)
-		r.release(held)
+		held, err := r.Admit(t.Context(), r.machine.View, tc.request)
+		r.Release(held)
 		refused := status.Code(err) == codes.ResourceExhausted && strings.Contains(err.Error(), tc.refusal)
 		if tc.refusal == "" && err != nil || tc.refusal != "" && !refused {
 			t.Errorf("%s: %v, want %q", tc.name, err, tc.refusal)
@@ -121,16 +146,16 @@ func TestDeleteLimit(t *testing.T) {
 
 func TestDeletesWithinTheBudgetAreNeverRefused(t *testing.T) {
 	r := newDeleteRig(t)
-	r.available = func(int64) int64 { return 0 }
-	if _, err := r.admit(t.Context(), r.node.View, deleting(0, 100)); err != nil {
+	r.Available = func(int64) int64 { return 0 }
+	if _, err := r.Admit(t.Context(), r.machine.View, deleting(0, 100)); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestLargeDeleteIsCheckedAgainstTheCurrentHeap(t *testing.T) {
 	r := newDeleteRig(t)
-	r.collect = func() { r.available = func(int64) int64 { return memoryToDelete(200) } }
-	if _, err := r.admit(t.Context(), r.node.View, deleting(0, 300)); status.Code(err) != codes.ResourceExhausted {
+	r.collect = func() { r.Available = func(int64) int64 { return memoryToDelete(200) } }
+	if _, err := r.Admit(t.Context(), r.machine.View, deleting(0, 300)); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("got %v, want a refusal", err)
 	}
 }
@@ -139,13 +164,13 @@ func TestLargeDeleteIsCheckedAgainstTheCurrentHeap(t *testing.T) {
 func TestLargeDeletesTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newDeleteRig(t)
-		held, err := r.admit(t.Context(), r.node.View, deleting(0, 400))
+		held, err := r.Admit(t.Context(), r.machine.View, deleting(0, 400))
 		if err != nil {
 			t.Fatal(err)
 		}
 		second := make(chan error, 1)
 		go func() {
-			_, err := r.admit(t.Context(), r.node.View, deleting(950, 2000))
+			_, err := r.Admit(t.Context(), r.machine.View, deleting(950, 2000))
 			second <- err
 		}()
 		synctest.Wait()
@@ -153,12 +178,12 @@ func TestLargeDeletesTakeTurns(t *testing.T) {
 			t.Fatalf("the second delete did not wait: %v", <-second)
 		}
 		for _, small := range []*pb.InternalRaftRequest{attaching(1, 2), deleting(0, 10), revoking(2)} {
-			if _, err := r.admit(t.Context(), r.node.View, small); err != nil {
+			if _, err := r.Admit(t.Context(), r.machine.View, small); err != nil {
 				t.Errorf("%v: %v", small, err)
 			}
 		}
 		r.fill(1000, 1500, 0)
-		r.release(held)
+		r.Release(held)
 		if err := <-second; status.Code(err) != codes.ResourceExhausted {
 			t.Errorf("a delete whose range grew beyond the limit: %v", err)
 		}
@@ -167,31 +192,13 @@ func TestLargeDeletesTakeTurns(t *testing.T) {
 
 func TestRefusalHidesTheLeaseFromOtherUsers(t *testing.T) {
 	r := newDeleteRig(t)
-	v := *r.node.View()
+	v := *r.machine.View()
 	users := *v.Auth
 	users.Enabled, v.Auth = true, &users
 	request := revoking(1)
 	request.Header = &pb.RequestHeader{Username: "ann"}
-	if _, err := r.admit(t.Context(), func() *apply.View { return &v }, request); !errors.Is(err, apply.ErrPermissionDenied) {
+	if _, err := r.Admit(t.Context(), func() *apply.View { return &v }, request); !errors.Is(err, apply.ErrPermissionDenied) {
 		t.Errorf("got %v, want %v", err, apply.ErrPermissionDenied)
-	}
-}
-
-func TestRefusedDeleteIsNotProposed(t *testing.T) {
-	r := newDeleteRig(t)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	m := newMember(func(func()) { cancel() }, Limits{}.withDefaults(), hclog.NewNullLogger())
-	m.deletes = r.deleteLimit
-	m.publish(raftnode.Status{}, r.node.View())
-	if _, err := m.Propose(ctx, deleting(0, 1000)); status.Code(toStatus(err)) != codes.ResourceExhausted || ctx.Err() != nil {
-		t.Errorf("got %v; reached the Raft loop: %t", err, ctx.Err() != nil)
-	}
-	if got := counted(t, r.refusals); got != 1 {
-		t.Errorf("the metric counts %v refusals, want 1", got)
-	}
-	if _, err := m.Propose(ctx, deleting(0, 500)); !errors.Is(err, context.Canceled) || !r.inFlight.TryAcquire(r.budget) {
-		t.Errorf("a delete that fits must be proposed, and release the budget: %v", err)
 	}
 }
 
@@ -207,12 +214,12 @@ func TestDeleteUnderADataLimit(t *testing.T) {
 
 func TestStateIsLostWhileDeleteWaits(t *testing.T) {
 	r := newDeleteRig(t)
-	next := r.node.View()
+	next := r.machine.View()
 	viewOnce := func() (v *apply.View) {
 		v, next = next, nil
 		return v
 	}
-	if _, err := r.admit(t.Context(), viewOnce, deleting(0, 50)); !errors.Is(err, raftnode.ErrNotReady) {
+	if _, err := r.Admit(t.Context(), viewOnce, deleting(0, 50)); !errors.Is(err, raftnode.ErrNotReady) {
 		t.Errorf("got %v, want %v", err, raftnode.ErrNotReady)
 	}
 	if !r.inFlight.TryAcquire(r.budget) {

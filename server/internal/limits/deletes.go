@@ -1,4 +1,4 @@
-package server
+package limits
 
 import (
 	"context"
@@ -17,36 +17,35 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-const (
-	// deleteShare is the divisor of the process's memory that concurrent deletes share.
-	deleteShare = 16
-	// freeDeleteBytes is the memory up to which a delete does not wait for other deletes: about 25 small keys.
-	freeDeleteBytes = 8 << 10
-)
+// smallDeleteBytes is the memory up to which a delete does not wait for other deletes: about 25 small keys.
+const smallDeleteBytes = 8 << 10
 
-// deleteLimit keeps deletes that a member has no memory for out of the Raft log. A committed entry cannot be rejected, so it would end
+// DeleteLimit keeps deletes that a member has no memory for out of the Raft log. A committed entry cannot be rejected, so it would end
 // every member, and end it again at each start.
 //
 // Deletes that fit into a budget share it, and are never refused, so that a member that is short of memory can still be emptied. A
 // larger delete takes the whole budget and must fit into the memory that is available then.
-type deleteLimit struct {
+type DeleteLimit struct {
+	// Available returns the memory that a delete may take. Only tests change it.
+	Available func(need int64) int64
+	// Refusals counts the refused requests. The owner registers it.
+	Refusals prometheus.Counter
+
 	budget   int64
 	inFlight *semaphore.Weighted
-	// available returns the memory that a delete may take, and collect is runtime.GC.
-	available func(need int64) int64
-	collect   func()
-	refusals  prometheus.Counter
+	collect  func() // runtime.GC
 }
 
-func newDeleteLimit(memory int64) *deleteLimit {
+// NewDeleteLimit returns the limit for a process with that many bytes of memory.
+func NewDeleteLimit(memory int64) *DeleteLimit {
 	budget := memory / deleteShare
 	dataLimit := resources.DataLimit()
-	return &deleteLimit{
+	return &DeleteLimit{
 		budget: budget, inFlight: semaphore.NewWeighted(budget), collect: runtime.GC,
-		refusals: prometheus.NewCounter(prometheus.CounterOpts{
+		Refusals: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "quorumkv_deletes_refused_total", Help: "Deletes, revocations and puts with a lease that were refused for lack of memory.",
 		}),
-		available: func(need int64) int64 {
+		Available: func(need int64) int64 {
 			available := resources.AvailableFor(need)
 			return min(available, mappableForDelete(dataLimit, resources.HeapLimit()-available))
 		},
@@ -57,8 +56,8 @@ func newDeleteLimit(memory int64) *deleteLimit {
 // grows one slice for all rows of a transaction, and the slice never fits where its smaller copies were.
 func mappableForDelete(dataLimit, live int64) int64 { return max(0, dataLimit-dataLimit/8-live) / 2 }
 
-// admit waits until a request may be proposed, or refuses it. The caller passes held to release once the request is applied.
-func (l *deleteLimit) admit(ctx context.Context, view func() *apply.View, r *pb.InternalRaftRequest) (held int64, err error) {
+// Admit waits until a request may be proposed, or refuses it. The caller passes held to Release once the request is applied.
+func (l *DeleteLimit) Admit(ctx context.Context, view func() *apply.View, r *pb.InternalRaftRequest) (held int64, err error) {
 	v := view()
 	if v == nil {
 		return 0, nil
@@ -72,9 +71,9 @@ func (l *deleteLimit) admit(ctx context.Context, view func() *apply.View, r *pb.
 	// Keys may be added during the wait, so they are counted again after it.
 	for d := v.Deletions(r); ; d = v.Deletions(r) {
 		want := min(d.Memory(), l.budget)
-		if want <= max(held, freeDeleteBytes) {
+		if want <= max(held, smallDeleteBytes) {
 			if err := l.checkDelete(v, r, d); err != nil {
-				l.release(held)
+				l.Release(held)
 				return 0, err
 			}
 			return held, nil
@@ -82,33 +81,34 @@ func (l *deleteLimit) admit(ctx context.Context, view func() *apply.View, r *pb.
 		if held > 0 {
 			want = l.budget // a range that keeps growing does not wait a third time
 		}
-		l.release(held)
+		l.Release(held)
 		if err := l.inFlight.Acquire(ctx, want); err != nil {
 			return 0, err
 		}
 		held, v = want, view()
 		if v == nil {
-			l.release(held)
+			l.Release(held)
 			return 0, raftnode.ErrNotReady
 		}
 	}
 }
 
-func (l *deleteLimit) release(held int64) {
+// Release returns what Admit has reserved.
+func (l *DeleteLimit) Release(held int64) {
 	if held > 0 {
 		l.inFlight.Release(held)
 	}
 }
 
 // checkDelete refuses deletions that exceed both the budget and the available memory.
-func (l *deleteLimit) checkDelete(v *apply.View, r *pb.InternalRaftRequest, d apply.Deletions) error {
+func (l *DeleteLimit) checkDelete(v *apply.View, r *pb.InternalRaftRequest, d apply.Deletions) error {
 	if d.Memory() <= l.budget {
 		return nil
 	}
-	available := l.available(d.Memory())
+	available := l.Available(d.Memory())
 	if d.Memory() <= available {
 		l.collect() // the heap may have grown since the last collection
-		available = l.available(d.Memory())
+		available = l.Available(d.Memory())
 	}
 	switch {
 	case d.Memory() <= available:
@@ -120,7 +120,7 @@ func (l *deleteLimit) checkDelete(v *apply.View, r *pb.InternalRaftRequest, d ap
 }
 
 // checkAttach refuses a put that adds a key to a lease whose keys could not be deleted then: the expiry of a lease cannot be refused.
-func (l *deleteLimit) checkAttach(v *apply.View, r *pb.InternalRaftRequest, put *pb.PutRequest) error {
+func (l *DeleteLimit) checkAttach(v *apply.View, r *pb.InternalRaftRequest, put *pb.PutRequest) error {
 	if put.GetLease() == 0 {
 		return nil
 	}
@@ -132,14 +132,14 @@ func (l *deleteLimit) checkAttach(v *apply.View, r *pb.InternalRaftRequest, put 
 	if i := sort.Search(keys.Len(), func(i int) bool { return keys.At(i) >= string(put.Key) }); i < keys.Len() && keys.At(i) == string(put.Key) {
 		return nil
 	}
-	if available := l.available(d.Memory()); d.Memory() > available {
+	if available := l.Available(d.Memory()); d.Memory() > available {
 		return l.refuseLease(v, r, put.Lease, d, available, "attach further keys to another lease")
 	}
 	return nil
 }
 
 // checkAttaches is checkAttach for all puts of a transaction, which may be nil.
-func (l *deleteLimit) checkAttaches(v *apply.View, r *pb.InternalRaftRequest, txn *pb.TxnRequest) error {
+func (l *DeleteLimit) checkAttaches(v *apply.View, r *pb.InternalRaftRequest, txn *pb.TxnRequest) error {
 	if txn == nil {
 		return nil
 	}
@@ -157,15 +157,15 @@ func (l *deleteLimit) checkAttaches(v *apply.View, r *pb.InternalRaftRequest, tx
 }
 
 // refuseLease reveals the size of a lease only to a user who may revoke it.
-func (l *deleteLimit) refuseLease(v *apply.View, r *pb.InternalRaftRequest, id int64, d apply.Deletions, available int64, remedy string) error {
+func (l *DeleteLimit) refuseLease(v *apply.View, r *pb.InternalRaftRequest, id int64, d apply.Deletions, available int64, remedy string) error {
 	if allowed, _ := v.LeaseAccess(id, r.GetHeader().GetUsername(), true); !allowed {
 		return apply.ErrPermissionDenied
 	}
 	return l.refusal(fmt.Sprintf("the end of lease %016x would delete", id), d, available, remedy)
 }
 
-func (l *deleteLimit) refusal(what string, d apply.Deletions, available int64, remedy string) error {
-	l.refusals.Inc()
+func (l *DeleteLimit) refusal(what string, d apply.Deletions, available int64, remedy string) error {
+	l.Refusals.Inc()
 	limit := max(available, l.budget) / (d.Memory()/int64(d.Keys) + 1)
 	return status.Errorf(codes.ResourceExhausted, "etcdserver: %s %d keys, which needs %d MiB of memory, and this member has %d MiB available "+
 		"(the limit is %d such keys at a time): %s, or give the members more memory", what, d.Keys, d.Memory()>>20, available>>20, limit, remedy)

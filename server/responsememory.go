@@ -6,28 +6,29 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
 
 // A response that is not encoded as it is read is in memory twice when it is sent: as a message, and as its bytes.
-const answerCopies = 2
+const responseCopies = 2
 
 // responseMemory is the reservation for a response that is built as a message. It is taken before anything is read or written, and ends with
 // seal or release. A nil pointer counts nothing.
 type responseMemory struct {
-	memory  *memory
-	portion *portion // nil while the response is small
-	bytes   int64
+	budget      *limits.Budget
+	reservation *limits.ResponseReservation // nil while the response is small
+	bytes       int64
 }
 
 // cover makes the reservation at least that large. It releases what it holds before it waits for more.
 func (r *responseMemory) cover(ctx context.Context, bytes int64) (err error) {
-	if r == nil || bytes <= max(r.bytes, answerCopies*freeBytes) {
+	if r == nil || bytes <= max(r.bytes, responseCopies*limits.SmallBytes) {
 		return nil
 	}
 	r.release()
-	if r.portion, err = r.memory.ask(ctx, bytes); err == nil {
+	if r.reservation, err = r.budget.ReserveResponse(ctx, bytes); err == nil {
 		r.bytes = bytes
 	}
 	return err
@@ -55,10 +56,10 @@ func responseBytes(s mvcc.Size) int64 {
 }
 
 func (r *responseMemory) release() {
-	if r.portion != nil {
-		r.portion.close()
+	if r.reservation != nil {
+		r.reservation.Release()
 	}
-	r.portion, r.bytes = nil, 0
+	r.reservation, r.bytes = nil, 0
 }
 
 // seal ends the reservation, and returns what gRPC is to send. A large response is encoded, and holds only the memory of its bytes
@@ -68,28 +69,28 @@ func (r *responseMemory) seal(resp proto.Message, err error) (any, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case r.portion == nil:
+	case r.reservation == nil:
 		return resp, nil
 	}
 	size := proto.Size(resp)
-	if size <= freeBytes {
+	if size <= limits.SmallBytes {
 		return resp, nil
 	}
 	b, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(make([]byte, 0, size), resp)
 	if err != nil {
 		return nil, err
 	}
-	p := r.portion
-	r.portion = nil
-	p.keep(int64(size))
-	return encodedMessage{p.buffer(&b)}, nil
+	reservation := r.reservation
+	r.reservation = nil
+	reservation.ShrinkTo(int64(size))
+	return encodedMessage{reservation.Buffer(&b)}, nil
 }
 
-// withRoom makes a call whose response may be large, and returns what gRPC is to send. bytes estimates its encoded size.
-func (a *api) withRoom(ctx context.Context, bytes func(*apply.View) int64, call func() (proto.Message, error)) (any, error) {
-	r := responseMemory{memory: a.answers}
+// withReservation makes a call whose response may be large, and returns what gRPC is to send. bytes estimates its encoded size.
+func (a *api) withReservation(ctx context.Context, bytes func(*apply.View) int64, call func() (proto.Message, error)) (any, error) {
+	r := responseMemory{budget: a.responses}
 	if v := a.node.View(); v != nil {
-		if err := r.cover(ctx, answerCopies*bytes(v)); err != nil {
+		if err := r.cover(ctx, responseCopies*bytes(v)); err != nil {
 			return nil, toStatus(err)
 		}
 	}

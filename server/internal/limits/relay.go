@@ -1,4 +1,4 @@
-package server
+package limits
 
 import (
 	"context"
@@ -9,14 +9,14 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// The JSON gateway relays a watch through the member's own gRPC connection, and holds several copies of a response until its
+// The JSON gateway relays a watch through the in-process gRPC connection, and holds several copies of a response until its
 // HTTP client has read it. To keep those copies within the memory budget, a relayed stream runs in lockstep: a send returns only
 // when the relay asks for the next response, and the reservation lasts until then.
 
 type relayKey struct{}
 
-// relayWatches is the stream interceptor of the member's own connection.
-func (c *callers) relayWatches(
+// InterceptStream is the stream client interceptor of the in-process connection. It makes each watch a relayed stream.
+func (c *Callers) InterceptStream(
 	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
 	if method != pb.Watch_Watch_FullMethodName {
@@ -37,28 +37,28 @@ func (c *callers) relayWatches(
 type relayClient struct {
 	grpc.ClientStream
 	consumed chan<- struct{}
-	holding  bool // a response
+	pending  bool // the relay has received a response, and has not asked for the next one
 }
 
 func (r *relayClient) RecvMsg(m any) error {
-	if r.holding {
+	if r.pending {
 		r.consumed <- struct{}{} // does not block: the server took the last signal before it sent this response
 	}
 	err := r.ClientStream.RecvMsg(m)
-	r.holding = err == nil
+	r.pending = err == nil
 	return err
 }
 
-// relayOf returns the context of the relay behind a call, or nil if the client is connected directly.
-func (c *callers) relayOf(ctx context.Context) context.Context {
+// RelayOf returns the context of the relay behind a call, or nil if the client is connected directly.
+func (c *Callers) RelayOf(ctx context.Context) context.Context {
 	if caller := c.of(ctx); caller != nil && caller.Value(relayKey{}) != nil {
 		return caller
 	}
 	return nil
 }
 
-// lockstep returns a function that sends a response and waits until the relay has consumed it.
-func lockstep(stream grpc.ServerStream, relay context.Context) func(any) error {
+// Lockstep returns a function that sends a response and waits until the relay has consumed it. relay comes from [Callers.RelayOf].
+func Lockstep(stream grpc.ServerStream, relay context.Context) func(any) error {
 	consumed := relay.Value(relayKey{}).(chan struct{})
 	return func(m any) error {
 		if err := stream.SendMsg(m); err != nil {

@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 )
 
 // fill puts count keys with a prefix, in one entry.
@@ -32,10 +34,10 @@ func (n *soloNode) fill(t *testing.T, prefix string, count, valueBytes int) {
 // tightMemory serves a node on a member that has only so many bytes available for responses and for requests.
 func tightMemory(t *testing.T, n *soloNode, bytes int64) (*edge, pb.KVClient) {
 	cfg := testConfig()
-	cfg.AnswerMemory, cfg.RequestMemory = bytes, bytes
+	cfg.ResponseMemory, cfg.RequestMemory = bytes, bytes
 	e := serve(t, n, cfg)
-	e.api.answers.available = func(int64) int64 { return bytes }
-	e.api.requests.available = e.api.answers.available
+	e.api.responses.Available = func(int64) int64 { return bytes }
+	e.api.requests.Available = e.api.responses.Available
 	return e, pb.NewKVClient(e.dial(t))
 }
 
@@ -104,7 +106,7 @@ func TestRequestsReserveWhatTheyHold(t *testing.T) {
 		t.Errorf("small keys through the gateway: %q, %v", line, err)
 	}
 	conn.Close()
-	eventually(t, "all memory is released", func() bool { return e.api.answers.held() == 0 && e.api.requests.held() == 0 })
+	eventually(t, "all memory is released", func() bool { return e.api.responses.Reserved() == 0 && e.api.requests.Reserved() == 0 })
 }
 
 // A stream that has learned to send many small keys in one piece does not take as many large values.
@@ -125,7 +127,7 @@ func TestRangeStreamBoundsPieces(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
-	eventually(t, "all memory is released", func() bool { return e.api.answers.held() == 0 })
+	eventually(t, "all memory is released", func() bool { return e.api.responses.Reserved() == 0 })
 }
 
 // The range of a write transaction may grow between its reservation and its apply.
@@ -136,7 +138,7 @@ func TestWriteResponseOutgrowsReservation(t *testing.T) {
 		empty := n.View()
 		n.fill(t, "big/", 20, 100<<10)
 		e, _ := tightMemory(t, n, available)
-		k, mem := &kvServer{api: e.api}, responseMemory{memory: e.api.answers}
+		k, mem := &kvServer{api: e.api}, responseMemory{budget: e.api.responses}
 		n.oldViewOnce.Store(empty)
 		resp, err := k.txn(testContext(t), &pb.TxnRequest{Success: []*pb.RequestOp{
 			putOp(&pb.PutRequest{Key: []byte("k")}), rangeOp(&pb.RangeRequest{Key: []byte("big/"), RangeEnd: []byte("big0")}),
@@ -146,7 +148,7 @@ func TestWriteResponseOutgrowsReservation(t *testing.T) {
 			t.Errorf("with %d bytes available: got %v, want %v", available, err, want)
 		case err != nil && !strings.Contains(err.Error(), fmt.Sprint("the write was applied at revision ", n.View().KV.Revision())):
 			t.Errorf("the error does not say that the write was applied: %v", err)
-		case err == nil && (len(resp.Responses[1].GetResponseRange().GetKvs()) != 20 || mem.bytes < int64(answerCopies*proto.Size(resp))):
+		case err == nil && (len(resp.Responses[1].GetResponseRange().GetKvs()) != 20 || mem.bytes < int64(responseCopies*proto.Size(resp))):
 			t.Errorf("a response of %d bytes has a reservation of %d", proto.Size(resp), mem.bytes)
 		}
 		mem.release()
@@ -161,8 +163,8 @@ func TestGatewayWriteResponseOutgrowsReservation(t *testing.T) {
 	smaller := n.View()
 	n.fill(t, "big/", 20, 100<<10)
 	e, _ := tightMemory(t, n, 1<<20) // both reservations are oversized
-	e.api.answers.available = func(int64) int64 { return 64 << 20 }
-	k, mem := &kvServer{api: e.api}, responseMemory{memory: e.api.answers}
+	e.api.responses.Available = func(int64) int64 { return 64 << 20 }
+	k, mem := &kvServer{api: e.api}, responseMemory{budget: e.api.responses}
 	defer mem.release()
 	txn := func(ctx context.Context, _ string, _, _ any, _ *grpc.ClientConn, _ ...grpc.CallOption) error {
 		md, _ := metadata.FromOutgoingContext(ctx)
@@ -172,10 +174,10 @@ func TestGatewayWriteResponseOutgrowsReservation(t *testing.T) {
 		}}, &mem)
 		return err
 	}
-	if err := e.api.answers.callers.introduce(testContext(t), pb.KV_Txn_FullMethodName, nil, nil, nil, txn); err != nil {
+	if err := e.api.callers.InterceptUnary(testContext(t), pb.KV_Txn_FullMethodName, nil, nil, nil, txn); err != nil {
 		t.Fatal(err)
 	}
-	if held, want := e.api.answers.held(), insideCopies*mem.bytes; held != want {
+	if held, want := e.api.responses.Reserved(), limits.InProcessCopies*mem.bytes; held != want {
 		t.Errorf("the response holds %d bytes, want %d", held, want)
 	}
 }

@@ -25,15 +25,15 @@ func watchOn(ctx context.Context, conn *grpc.ClientConn) (pb.Watch_WatchClient, 
 }
 
 // With too many calls open, those that last are refused first, then all but an operator's.
-func TestCrowd(t *testing.T) {
+func TestConcurrencyLimit(t *testing.T) {
 	for name, c := range map[string]struct {
 		spare      int // goroutines that there may be beside those there are
 		put, watch codes.Code
 		refused    string
 	}{
-		"roomy":   {1000, codes.OK, codes.OK, "0"},
-		"crowded": {-100, codes.OK, codes.Unavailable, "2"},
-		"packed":  {-1000, codes.ResourceExhausted, codes.Unavailable, "3"},
+		"normal":   {1000, codes.OK, codes.OK, "0"},
+		"high":     {-100, codes.OK, codes.Unavailable, "2"},
+		"critical": {-1000, codes.ResourceExhausted, codes.Unavailable, "3"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			// Those of the test itself come and go.
@@ -43,8 +43,12 @@ func TestCrowd(t *testing.T) {
 				go func() { <-end }()
 			}
 			e := serve(t, newSoloNode(t), testConfig())
-			e.api.crowd.most = runtime.NumGoroutine() + c.spare
-			e.api.crowd.look()
+			e.api.concurrency.MaxGoroutines = runtime.NumGoroutine() + c.spare
+			for range 1000 { // the limit counts the goroutines only after a number of calls
+				if err := e.api.concurrency.Admit("/health"); err != nil {
+					t.Fatal(err)
+				}
+			}
 			conn := e.dial(t)
 			if err := putOn(t, conn); status.Code(err) != c.put {
 				t.Errorf("put: %v, want %v", err, c.put)
