@@ -66,7 +66,7 @@ func tokenOf(ctx context.Context) string {
 }
 
 func withoutBearer(token string) string {
-	return strings.TrimSpace(strings.TrimPrefix(token, bearer+" "))
+	return strings.TrimSpace(strings.TrimPrefix(token, "Bearer "))
 }
 
 // lastOf returns the last value of a key: those before it are a client's, who may send any through the gateway.

@@ -73,3 +73,30 @@ func TestWrongMessageOnASocket(t *testing.T) {
 		}
 	}
 }
+
+// net/http forgets a connection that became a WebSocket; Shutdown ends it all the same.
+func TestShutdownEndsSockets(t *testing.T) {
+	e := serve(t, newSoloNode(t), testConfig())
+	conn, _, err := websocket.Dial(testContext(t), "ws://"+e.addr+"/v3/kv/range", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.CloseNow()
+	ctx := testContext(t)
+	closed := make(chan error, 1)
+	go func() {
+		_, _, err := conn.Read(ctx)
+		closed <- err
+	}()
+	e.stop()
+	if err := <-closed; err == nil || ctx.Err() != nil {
+		t.Errorf("it went on until %v", err)
+	}
+}
+
+func say(t *testing.T, conn *websocket.Conn, message string) {
+	t.Helper()
+	if err := conn.Write(testContext(t), websocket.MessageText, []byte(message)); err != nil {
+		t.Fatal(err)
+	}
+}

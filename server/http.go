@@ -8,14 +8,22 @@ import (
 	"net/http/pprof"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/version"
 
+	"github.com/quorumkv/quorumkv/server/internal/gateway"
 	"github.com/quorumkv/quorumkv/server/port"
 	"github.com/quorumkv/quorumkv/server/ui"
 	"github.com/quorumkv/quorumkv/storage/apply"
+)
+
+// How long the headers of an HTTP request may take to arrive, and then its body, unless the body is a stream.
+const (
+	headerTimeout = 10 * time.Second
+	bodyTimeout   = 2 * time.Minute
 )
 
 // newHTTPServer returns a server for what answers beside gRPC.
@@ -63,7 +71,7 @@ func withTLS(next http.Handler) http.Handler {
 // newHTTPHandler serves the endpoints that probes, scrapers and scripts know from etcd; bodies, codes and headers are
 // etcd's to the byte.
 func newHTTPHandler(a *api) http.Handler {
-	return withoutBeta(a.withPage(true, a.guard.wrap(a.endpoints().mux())))
+	return gateway.RewriteBeta(a.withPage(true, a.guard.Wrap(a.endpoints().mux())))
 }
 
 // withPage serves the page about this member before everything else. It has a guard of its own. Only with inside set it shows keys.
@@ -115,7 +123,10 @@ func (a *api) endpoints() routes {
 		r["/debug/pprof/trace"] = a.forRoot(pprof.Trace)
 	}
 	if a.gateway {
-		r["/v3/"] = newGateway(a)
+		r["/v3/"] = gateway.New(gateway.Config{
+			Conn: a.self.conn, Paths: pathsOf, MaxMessageBytes: a.limits.RequestBytes + messageOverheadBytes, BodyTimeout: a.bodyTimeout,
+			Requests: a.requests, Concurrency: a.concurrency, Guard: a.guard,
+		})
 	}
 	return r
 }

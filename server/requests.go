@@ -25,7 +25,7 @@ func (r *sizedRequest[T]) measure(bytes int) any {
 	return &r.message
 }
 
-// admitRequest waits for room for a large request, and returns what gives it back. One through the gateway has its room: see intake.
+// admitRequest waits for room for a large request, and returns what gives it back. One through the gateway has its room: see package gateway.
 func (a *api) admitRequest(ctx context.Context, bytes int) (leave func(), err error) {
 	if port.VisitorOf(ctx) == nil {
 		return func() {}, nil

@@ -115,6 +115,9 @@ var methodRules = map[string]methodRule{
 	healthpb.Health_Watch_FullMethodName: {forOperators, byAll, ""},
 }
 
+// pathsOf returns the gateway's paths for a method.
+func pathsOf(method string) []string { return strings.Fields(methodRules[method].paths) }
+
 func errNoRule(method string) error {
 	return status.Errorf(codes.Unimplemented, "%s is not served: it has no rule", method)
 }

@@ -44,7 +44,7 @@ var tlsBugs = []Bug{
 		Name: "page-with-the-browsers-certificate",
 		What: "A browser sends its certificate for every page that asks: any page that a user opens can write in the user's name.",
 		Edits: []mutant.Edit{{
-			File: "server/guard.go",
+			File: "server/internal/gateway/guard.go",
 			Old:  "	certified := r.TLS != nil && len(r.TLS.PeerCertificates) > 0\n",
 			New:  "	certified := false\n",
 		}},

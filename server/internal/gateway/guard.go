@@ -1,4 +1,4 @@
-package server
+package gateway
 
 import (
 	"fmt"
@@ -10,38 +10,41 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// guard stands before the HTTP endpoints: it tells browsers which pages may call them, and turns away requests for a
-// host name that is not ours. The latter is what a page does that had its own name pointed at us (DNS rebinding).
-type guard struct {
+// Guard protects HTTP endpoints from foreign web pages. It implements CORS (--cors), refuses cross-site requests that could change data
+// (CSRF), and refuses unknown host names (--host-whitelist), which is the defence against DNS rebinding.
+type Guard struct {
 	origins, hosts []string // nil: all
 	logger         hclog.Logger
 }
 
-func newGuard(origins, hosts []string, logger hclog.Logger) guard {
-	return guard{allUnlessNamed(origins), allUnlessNamed(hosts), logger}
+// NewGuard returns a Guard that allows these origins and hosts. An empty list, or a list with "*", allows all.
+func NewGuard(origins, hosts []string, logger hclog.Logger) Guard {
+	return Guard{allowList(origins), allowList(hosts), logger}
 }
 
-func allUnlessNamed(names []string) []string {
+// allowList returns nil if names allows everything.
+func allowList(names []string) []string {
 	if len(names) == 0 || slices.Contains(names, "*") {
 		return nil
 	}
 	return names
 }
 
-func (g guard) wrap(next http.Handler) http.Handler {
+// Wrap puts the guard in front of next. It responds to CORS preflight requests itself.
+func (g Guard) Wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// TLS proves whom the client meant to reach.
+		// With TLS, the client has verified the server's name.
 		if host := hostname(r.Host); r.TLS == nil && g.hosts != nil && !slices.Contains(g.hosts, host) {
 			g.logger.Warn("request for an unknown host name", "host", host)
 			http.Error(w, misdirected(host), http.StatusMisdirectedRequest)
 			return
 		}
-		g.allow(w.Header(), r.Header.Get("Origin"))
+		g.addCORSHeaders(w.Header(), r.Header.Get("Origin"))
 		if r.Method == http.MethodOptions {
 			w.WriteHeader(http.StatusOK)
 			return
 		}
-		// A browser sends many a POST without asking first, and only withholds the answer from the page.
+		// A browser sends a simple POST without a preflight, and only hides the response from the page.
 		if r.Method != http.MethodGet && g.refuse(w, r) {
 			return
 		}
@@ -50,16 +53,16 @@ func (g guard) wrap(next http.Handler) http.Handler {
 }
 
 // allows reports whether pages from origin may call.
-func (g guard) allows(origin string) bool {
+func (g Guard) allows(origin string) bool {
 	return g.origins == nil || slices.Contains(g.origins, origin)
 }
 
-// refuse answers a request that a page makes which may not call, and reports whether it has. Browsers say where a page is
-// from whenever it could change something; a page of this server's own may call.
+// refuse responds with status 403 if the request comes from an origin that is not allowed, and reports whether it did. Browsers send the
+// Origin header with every request that could change data. The server's own origin is always allowed.
 //
-// A browser sends a client certificate without being asked, and the page then has the rights of whoever sits before it. So with
-// one only pages that --cors names may call; that all may is not enough.
-func (g guard) refuse(w http.ResponseWriter, r *http.Request) bool {
+// A browser presents its client certificate for any page, which then has the user's permissions. So a request with a certificate must
+// come from an origin that --cors names explicitly; "*" is not enough.
+func (g Guard) refuse(w http.ResponseWriter, r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	certified := r.TLS != nil && len(r.TLS.PeerCertificates) > 0
 	allowed := g.allows(origin) && (!certified || g.origins != nil)
@@ -70,7 +73,7 @@ func (g guard) refuse(w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-func (g guard) allow(h http.Header, origin string) {
+func (g Guard) addCORSHeaders(h http.Header, origin string) {
 	switch {
 	case g.origins == nil:
 		origin = "*"

@@ -1,4 +1,4 @@
-package server
+package gateway
 
 import (
 	"bytes"
@@ -11,34 +11,30 @@ import (
 	"github.com/coder/websocket"
 )
 
-// socketBridge lets browsers, which have no other way to stream both ways, use the gateway through a WebSocket: each
-// message from the client is one request, each line of the answer a message to it. Everything else passes by.
+// socketBridge serves the gateway over a WebSocket, which is a browser's only way to stream in both directions. Each message from the
+// client is one request, and each line of the response is one message to the client. Other HTTP requests pass through unchanged.
 //
-// The form is that of the bridge in etcd, except that there unary methods and those that stream in one direction wait
-// for the client to close before they answer.
+// The protocol is etcd's, with one difference: for a method that takes one request, etcd responds only after the client has closed.
 type socketBridge struct {
 	next  http.Handler
 	limit int64 // bytes in one message from the client
-	guard guard
+	guard Guard
 }
-
-// twoWay are the paths of the methods that take a stream of requests; all others take one.
-var twoWay = map[string]bool{"/v3/watch": true, "/v3/lease/keepalive": true}
 
 func (b *socketBridge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !wantsSocket(r.Header) {
 		b.next.ServeHTTP(w, r)
 		return
 	}
-	// Browsers do not ask before they connect, so it is refused here.
+	// Browsers send no CORS preflight for a WebSocket, so the origin is checked here.
 	if b.guard.refuse(w, r) {
 		return
 	}
 	conn, err := websocket.Accept(w, r, &websocket.AcceptOptions{
-		Subprotocols: []string{bearer}, InsecureSkipVerify: true, // the origin is checked
+		Subprotocols: []string{bearer}, InsecureSkipVerify: true, // the guard has checked the origin
 	})
 	if err != nil {
-		return // it has been answered
+		return // Accept has sent the error
 	}
 	defer conn.CloseNow()
 	conn.SetReadLimit(b.limit)
@@ -56,22 +52,22 @@ func (b *socketBridge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	go func() {
 		defer close(received)
 		defer cancel() // the client is gone
-		receiveSocket(ctx, conn, requests, !twoWay[r.URL.Path])
+		receiveSocket(ctx, conn, requests, !bidiPaths[r.URL.Path])
 	}()
-	answer := &socketWriter{ctx: ctx, conn: conn, header: http.Header{}}
-	b.next.ServeHTTP(answer, request)
-	_ = body.Close() // nobody reads what still comes
-	if answer.end() == nil && ctx.Err() == nil {
+	response := &socketWriter{ctx: ctx, conn: conn, header: http.Header{}}
+	b.next.ServeHTTP(response, request)
+	_ = body.Close() // discards further messages
+	if response.end() == nil && ctx.Err() == nil {
 		_ = conn.Close(websocket.StatusNormalClosure, "")
 	}
 	conn.CloseNow()
 	<-received
 }
 
-// errNoRequest ends the body of a request that never came. The gateway would take a plain end for an empty request, and carry it out.
+// errNoRequest ends the body of a request that never arrived. The mux would treat EOF as an empty request, and execute it.
 var errNoRequest = errors.New("the WebSocket closed before its request")
 
-// receiveSocket writes the client's messages to requests until the client closes. If once is set, only the first.
+// receiveSocket writes the client's messages to requests until the client closes. If once is set, it writes only the first.
 func receiveSocket(ctx context.Context, conn *websocket.Conn, requests *io.PipeWriter, once bool) {
 	if once {
 		defer requests.CloseWithError(errNoRequest) // does nothing after the Close below
@@ -83,7 +79,7 @@ func receiveSocket(ctx context.Context, conn *websocket.Conn, requests *io.PipeW
 		if err != nil {
 			return
 		}
-		// An error means that the request has been answered: what is left is to wait for the client's close.
+		// An error means that the handler has returned. The loop continues until the client closes.
 		_, _ = requests.Write(append(message, '\n'))
 		if once {
 			requests.Close()
@@ -93,7 +89,7 @@ func receiveSocket(ctx context.Context, conn *websocket.Conn, requests *io.PipeW
 
 const bearer = "Bearer"
 
-// socketHeaders are the headers of the request behind r. Browsers cannot set any on a WebSocket, so the token comes as a
+// socketHeaders returns the headers for the bridged request. Browsers cannot set headers on a WebSocket, so the token comes as a
 // subprotocol ("Bearer, TOKEN") or as a cookie.
 func socketHeaders(r *http.Request) http.Header {
 	h := http.Header{}
@@ -127,12 +123,12 @@ func headerHas(h http.Header, name, token string) bool {
 	return false
 }
 
-// socketWriter is the response to a request that came through a WebSocket. There is no place for its status or headers.
+// socketWriter is the http.ResponseWriter of a bridged request. A WebSocket cannot carry the status or the headers, so they are dropped.
 type socketWriter struct {
 	ctx    context.Context
 	conn   *websocket.Conn
 	header http.Header
-	line   []byte // begun, and not sent yet
+	line   []byte // the incomplete last line
 }
 
 func (s *socketWriter) Header() http.Header { return s.header }
@@ -160,7 +156,7 @@ func (s *socketWriter) Write(p []byte) (int, error) {
 	}
 }
 
-// end sends what is left without the end of a line.
+// end sends an incomplete last line.
 func (s *socketWriter) end() error {
 	if len(s.line) == 0 {
 		return nil

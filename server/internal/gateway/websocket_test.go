@@ -1,4 +1,4 @@
-package server
+package gateway
 
 import (
 	"bufio"
@@ -10,10 +10,22 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 	"github.com/hashicorp/go-hclog"
+	"go.uber.org/goleak"
 )
+
+// TestMain fails when a goroutine is left once all tests have passed.
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// testContext bounds a test that would otherwise hang.
+func testContext(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	t.Cleanup(cancel)
+	return ctx
+}
 
 // dialSocket connects to h through a WebSocket.
 func dialSocket(t *testing.T, h http.Handler, path string, o *websocket.DialOptions) (*websocket.Conn, error) {
@@ -27,7 +39,7 @@ func dialSocket(t *testing.T, h http.Handler, path string, o *websocket.DialOpti
 	return conn, err
 }
 
-// echo answers each line of the request, and says at its end that it came.
+// echo repeats each line of the request, and then writes "end".
 func echo(w http.ResponseWriter, r *http.Request) {
 	lines := bufio.NewScanner(r.Body)
 	for lines.Scan() {
@@ -83,7 +95,7 @@ func TestSocketWithOneRequest(t *testing.T) {
 	expectMessage(t, conn, "POST Bearer mine: one")
 	expectMessage(t, conn, "end")
 	if _, _, err := conn.Read(testContext(t)); websocket.CloseStatus(err) != websocket.StatusNormalClosure {
-		t.Errorf("after the answer: %v", err)
+		t.Errorf("after the response: %v", err)
 	}
 }
 
@@ -129,7 +141,7 @@ func TestSocketThatIsCutOffSendsNoMore(t *testing.T) {
 }
 
 func TestSocketFromAForeignPage(t *testing.T) {
-	bridge := &socketBridge{next: http.HandlerFunc(echo), limit: 100, guard: newGuard([]string{"http://good"}, nil, hclog.NewNullLogger())}
+	bridge := &socketBridge{next: http.HandlerFunc(echo), limit: 100, guard: NewGuard([]string{"http://good"}, nil, hclog.NewNullLogger())}
 	for origin, ok := range map[string]bool{"http://good": true, "http://bad": false, "": true} {
 		h := http.Header{}
 		if origin != "" {
@@ -147,25 +159,5 @@ func TestSocketFromAForeignPage(t *testing.T) {
 	const want = `Pages from "http://bad" may not use this server: allow them with --cors.`
 	if got := strings.TrimSpace(w.Body.String()); w.Code != http.StatusForbidden || got != want {
 		t.Errorf("%d %s, want %s", w.Code, got, want)
-	}
-}
-
-// net/http forgets a connection that became a WebSocket; Shutdown ends it all the same.
-func TestShutdownEndsSockets(t *testing.T) {
-	e := serve(t, newSoloNode(t), testConfig())
-	conn, _, err := websocket.Dial(testContext(t), "ws://"+e.addr+"/v3/kv/range", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.CloseNow()
-	ctx := testContext(t)
-	closed := make(chan error, 1)
-	go func() {
-		_, _, err := conn.Read(ctx)
-		closed <- err
-	}()
-	e.stop()
-	if err := <-closed; err == nil || ctx.Err() != nil {
-		t.Errorf("it went on until %v", err)
 	}
 }

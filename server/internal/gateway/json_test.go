@@ -1,10 +1,12 @@
-package server
+package gateway
 
 import (
 	"bytes"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -15,7 +17,7 @@ import (
 
 // TestSpacesOfJSON: whatever spaces a build puts between the parts of a message, the text is the same. Strings stay as they are.
 func TestSpacesOfJSON(t *testing.T) {
-	seed := testSeed()
+	seed, _ := strconv.ParseUint(os.Getenv("SEED"), 10, 64)
 	if seed == 0 {
 		seed = rand.Uint64()
 	}
@@ -41,7 +43,8 @@ func TestSpacesOfJSON(t *testing.T) {
 		}
 		for _, form := range []string{string(text), strings.ReplaceAll(spaced.String(), "\n", "")} {
 			if got := withoutSpaces([]byte(form)); string(got) != want.String() {
-				t.Fatalf("%s\nbecomes\n%s\nwant\n%s\nrepeat with: SEED=%d go test ./server -run '^TestSpacesOfJSON$'", form, got, want.String(), seed)
+				t.Fatalf("%s\nbecomes\n%s\nwant\n%s\nrepeat with: SEED=%d go test ./server/internal/gateway -run '^TestSpacesOfJSON$'",
+					form, got, want.String(), seed)
 			}
 		}
 	}
@@ -52,7 +55,7 @@ func TestSpacesOfJSON(t *testing.T) {
 	}
 }
 
-// BenchmarkGatewayJSON compares what it takes to write an answer with what it takes to remove the spaces from it.
+// BenchmarkGatewayJSON compares what it takes to write a response with what it takes to remove the spaces from it.
 func BenchmarkGatewayJSON(b *testing.B) {
 	for _, size := range []int{20, 200, 2000} {
 		m := &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: 7, ClusterId: 1 << 60, MemberId: 1 << 61}}
@@ -74,10 +77,10 @@ func BenchmarkGatewayJSON(b *testing.B) {
 			}
 		})
 		b.Run(fmt.Sprintf("withoutSpaces/%d", size), func(b *testing.B) {
-			room := make([]byte, len(spaced))
+			buffer := make([]byte, len(spaced))
 			for b.Loop() {
-				copy(room, spaced)
-				withoutSpaces(room)
+				copy(buffer, spaced)
+				withoutSpaces(buffer)
 			}
 		})
 		b.Run(fmt.Sprintf("compact/%d", size), func(b *testing.B) {

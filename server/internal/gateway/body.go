@@ -1,0 +1,71 @@
+package gateway
+
+import (
+	"bufio"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/server/internal/limits"
+)
+
+// bodyLimiter sets a read deadline for the body of a request, and reserves memory for a large body before it is read: the decoder buffers
+// the whole text before it builds the message. Streams of requests are exempt from both.
+type bodyLimiter struct {
+	next     http.Handler
+	budget   *limits.Budget
+	maxBytes int64
+	timeout  time.Duration
+}
+
+func (l *bodyLimiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if !bidiPaths[r.URL.Path] && r.ContentLength != 0 {
+		control := http.NewResponseController(w)
+		_ = control.SetReadDeadline(time.Now().Add(l.timeout)) // fails for a WebSocket, which has no deadline
+		r.Body = &notifyingBody{r.Body, func() { _ = control.SetReadDeadline(time.Time{}) }}
+		if size := l.size(r); size > limits.SmallBytes {
+			reservation, err := l.budget.Reserve(r.Context(), limits.InProcessCopies*size)
+			if err != nil {
+				http.Error(w, status.Convert(err).Message(), runtime.HTTPStatusFromCode(status.Code(err)))
+				return
+			}
+			defer reservation.Release()
+		}
+	}
+	l.next.ServeHTTP(w, r)
+}
+
+// size returns the length of the body. A body of unknown length counts as empty if it is small, and as maxBytes otherwise.
+func (l *bodyLimiter) size(r *http.Request) int64 {
+	if r.ContentLength >= 0 {
+		return min(r.ContentLength, l.maxBytes)
+	}
+	start := bufio.NewReaderSize(r.Body, limits.SmallBytes)
+	_, err := start.Peek(limits.SmallBytes)
+	r.Body = struct {
+		io.Reader
+		io.Closer
+	}{start, r.Body}
+	if err != nil {
+		return 0
+	}
+	return l.maxBytes
+}
+
+// notifyingBody calls atEOF, which clears the read deadline: otherwise the deadline would cancel a call that waits for its response.
+// An expired deadline is not cleared, so that later reads fail too.
+type notifyingBody struct {
+	io.ReadCloser
+	atEOF func()
+}
+
+func (b *notifyingBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err == io.EOF {
+		b.atEOF()
+	}
+	return n, err
+}

@@ -1,0 +1,122 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+)
+
+// bidiPaths has the paths of the bidirectional streaming methods. All other methods take one request.
+var bidiPaths = map[string]bool{"/v3/watch": true, "/v3/lease/keepalive": true}
+
+// addBidiStreams replaces the generated routes of the bidirectional streaming methods. Those routes ignore a request that they cannot
+// decode, so the client waits for a response that never comes. In a mux, the route that was added last takes precedence.
+func (rt router) addBidiStreams(conn *grpc.ClientConn) error {
+	return errors.Join(
+		bidiRoute(rt, pb.Watch_Watch_FullMethodName, pb.NewWatchClient(conn).Watch, checkWatchRequest),
+		bidiRoute(rt, pb.Lease_LeaseKeepAlive_FullMethodName, pb.NewLeaseClient(conn).LeaseKeepAlive,
+			func(*pb.LeaseKeepAliveRequest) error { return nil }),
+	)
+}
+
+// checkWatchRequest refuses an empty request, which would get no response. A request with only unknown fields is decoded as empty.
+func checkWatchRequest(r *pb.WatchRequest) error {
+	if r.GetRequestUnion() == nil {
+		return status.Error(codes.InvalidArgument, "request has no create_request, cancel_request or progress_request")
+	}
+	return nil
+}
+
+// bidiRoute adds a bidirectional streaming method. It decodes the first request before the call begins, so that an error in that request
+// gets an HTTP status as with every other method. An error in a later request cancels the call, and becomes the last message of the
+// response. check validates each request, and gets nil if the body is empty.
+func bidiRoute[T, Resp any, Req message[T]](
+	rt router, method string,
+	call func(context.Context, ...grpc.CallOption) (grpc.BidiStreamingClient[T, Resp], error), check func(Req) error,
+) error {
+	return rt.handle(method, func(ctx context.Context, in, out runtime.Marshaler, w http.ResponseWriter, r *http.Request) error {
+		requests := requestReader[T, Req]{decoder: in.NewDecoder(r.Body), check: check}
+		first, err := requests.next()
+		if first == nil && err == nil {
+			err = check(nil)
+		}
+		if err != nil {
+			return err
+		}
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		stream, err := call(ctx)
+		if err != nil {
+			return err
+		}
+		go func() {
+			if err := requests.forward(first, stream); err != nil {
+				cancel(err)
+			}
+		}()
+		withCause := func(err error) error {
+			if cause := context.Cause(ctx); err != nil && status.Code(cause) == codes.InvalidArgument {
+				return cause
+			}
+			return err
+		}
+		header, err := stream.Header()
+		if err != nil {
+			return withCause(err)
+		}
+		ctx = runtime.NewServerMetadataContext(ctx, runtime.ServerMetadata{HeaderMD: header})
+		runtime.ForwardResponseStream(ctx, rt.mux, out, w, r, func() (proto.Message, error) {
+			resp, err := stream.Recv()
+			return any(resp).(proto.Message), withCause(err)
+		})
+		return nil
+	})
+}
+
+// requestStream is the sending half of a call.
+type requestStream[T any] interface {
+	Send(*T) error
+	CloseSend() error
+}
+
+// requestReader reads the requests in a body.
+type requestReader[T any, Req message[T]] struct {
+	decoder runtime.Decoder
+	check   func(Req) error
+}
+
+// next returns the next request, nil at the end of the body, or a status error for an invalid request.
+func (q *requestReader[T, Req]) next() (*T, error) {
+	req := new(T)
+	err := q.decoder.Decode(Req(req))
+	switch {
+	case err == nil:
+		return req, q.check(req)
+	case errors.Is(err, io.EOF), errors.Is(err, http.ErrBodyReadAfterClose):
+		// HTTP/1.1 closes the rest of the body when the response begins.
+		return nil, nil
+	}
+	return nil, status.Error(codes.InvalidArgument, err.Error())
+}
+
+// forward sends req, unless it is nil, and all following requests. It stops at the first invalid request, and returns its error.
+func (q *requestReader[T, Req]) forward(req *T, stream requestStream[T]) error {
+	for req != nil {
+		if stream.Send(req) != nil {
+			return nil // Recv returns the reason
+		}
+		var err error
+		if req, err = q.next(); err != nil {
+			return err
+		}
+	}
+	return stream.CloseSend()
+}
