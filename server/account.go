@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	dto "github.com/prometheus/client_model/go"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
 
@@ -114,32 +112,4 @@ func (o *observed) Account() *peerpb.Account {
 	return account
 }
 
-// Load counts failed requests separately: as reads and writes, they would show load on a cluster that serves nothing.
-func (o *observed) Load() *peerpb.Load {
-	m := o.metrics
-	load := &peerpb.Load{
-		Reads:  countsOf(m.rangeRequest.ok, m.readOnlyTxn.ok),
-		Writes: countsOf(m.put.ok, m.deleteRange.ok, m.txn.ok),
-	}
-	for _, n := range countsOf(m.rangeRequest.failed, m.readOnlyTxn.failed, m.put.failed, m.deleteRange.failed, m.txn.failed) {
-		load.Failed += n
-	}
-	return load
-}
-
-func countsOf(kinds ...prometheus.Observer) ui.Counts {
-	sum := make(ui.Counts, len(ui.LatencyBounds)+1)
-	for _, kind := range kinds {
-		var m dto.Metric
-		if h, ok := kind.(prometheus.Metric); !ok || h.Write(&m) != nil {
-			continue // it is a histogram, and has no way to fail
-		}
-		below := uint64(0)
-		for i, b := range m.GetHistogram().GetBucket() {
-			sum[i] += b.GetCumulativeCount() - below
-			below = b.GetCumulativeCount()
-		}
-		sum[len(sum)-1] += m.GetHistogram().GetSampleCount() - below
-	}
-	return sum
-}
+func (o *observed) Load() *peerpb.Load { return o.metrics.Load() }

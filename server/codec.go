@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
 
+	"github.com/quorumkv/quorumkv/server/internal/metrics"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -16,8 +17,8 @@ type countingCodec struct {
 	sent, received prometheus.Counter
 }
 
-func newCountingCodec(m *metrics) countingCodec {
-	return countingCodec{CodecV2: encoding.GetCodecV2(proto.Name), sent: m.sent, received: m.received}
+func newCountingCodec(m *metrics.Metrics) countingCodec {
+	return countingCodec{CodecV2: encoding.GetCodecV2(proto.Name), sent: m.SentBytes, received: m.ReceivedBytes}
 }
 
 func (c countingCodec) Marshal(v any) (mem.BufferSlice, error) {

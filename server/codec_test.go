@@ -7,12 +7,14 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/server/internal/metrics"
 )
 
 // TestCodecDecodesAsTheLibraryDoes: requests that are decoded by hand, and such that are left to the library half way.
 func TestCodecDecodesAsTheLibraryDoes(t *testing.T) {
 	bytes := prometheus.NewCounter(prometheus.CounterOpts{})
-	c := newCountingCodec(&metrics{sent: bytes, received: bytes})
+	c := newCountingCodec(&metrics.Metrics{SentBytes: bytes, ReceivedBytes: bytes})
 	for _, want := range []proto.Message{
 		&pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("z"), Limit: 5},
 		&pb.RangeRequest{Key: []byte("k"), Limit: 5, SortOrder: pb.RangeRequest_DESCEND},

@@ -3,7 +3,6 @@ package server
 import (
 	"fmt"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/quorumkv/quorumkv/raftnode"
@@ -58,24 +57,14 @@ func (a *api) fileProblems(kind string) (found []string) {
 	return found
 }
 
-// fileMetrics count these problems when Prometheus asks.
-type fileMetrics struct{ a *api }
-
-var descFileProblems = desc("quorumkv_file_problems",
-	"Problems with files that somebody has to correct, by kind: certificates, audit-log, token-keys; Status says which.", "kind")
-
-// Describe implements prometheus.Collector.
-func (fileMetrics) Describe(ch chan<- *prometheus.Desc) { ch <- descFileProblems }
-
-// Collect implements prometheus.Collector.
-func (m fileMetrics) Collect(ch chan<- prometheus.Metric) {
+// countFileProblems returns the number of problems for each kind of file, for the metrics.
+func (a *api) countFileProblems() map[string]int {
+	counts := map[string]int{}
 	for _, kind := range fileKinds {
-		n := len(m.a.fileProblems(kind))
-		if kind == "certificates" { // alerts on this metric must fire before a certificate expires
-			n += len(certificateWarnings(m.a.certs))
-		}
-		ch <- prometheus.MustNewConstMetric(descFileProblems, prometheus.GaugeValue, float64(n), kind)
+		counts[kind] = len(a.fileProblems(kind))
 	}
+	counts["certificates"] += len(certificateWarnings(a.certs)) // alerts on this metric must fire before a certificate expires
+	return counts
 }
 
 // unsettledNotice says for whom a change of members has been waiting for too long. Only the leader knows their names.

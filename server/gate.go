@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/metrics"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/storage/backend"
@@ -17,7 +18,7 @@ import (
 // Services write through propose, and read keys through view. Watches and leases have calls of their own in [node].
 
 // propose sends a write through the log. The node bounds the time that it may take. m may be nil.
-func (a *api) propose(ctx context.Context, r *pb.InternalRaftRequest, m *requestMetrics) (apply.Response, error) {
+func (a *api) propose(ctx context.Context, r *pb.InternalRaftRequest, m *metrics.Latency) (apply.Response, error) {
 	start := time.Now()
 	by, err := a.signature(ctx)
 	if err != nil {
@@ -26,24 +27,24 @@ func (a *api) propose(ctx context.Context, r *pb.InternalRaftRequest, m *request
 	r.Header = by
 	resp, err := a.node.Propose(ctx, r)
 	if m != nil {
-		m.observe(start, err)
+		m.Observe(start, err)
 	}
 	return resp, err
 }
 
 // readView answers a read from a linearizable view, or from the local one. An expensive read waits for its turn first.
 func readView[T any](
-	ctx context.Context, a *api, serializable bool, m *requestMetrics, request any,
+	ctx context.Context, a *api, serializable bool, m *metrics.Latency, request any,
 	read func(context.Context, *apply.View) (T, error),
 ) (resp T, err error) {
 	start := time.Now()
-	defer func() { m.observe(start, err) }()
+	defer func() { m.Observe(start, err) }()
 	v, err := a.view(ctx, serializable)
 	for err == nil {
 		began := time.Now()
 		resp, err = scheduled(ctx, a, v, costOf(v.KV, request), read)
-		if m.read != nil {
-			m.read.observe(began, err)
+		if m.Read != nil {
+			m.Read.Observe(began, err)
 		}
 		if err == nil {
 			return resp, nil
@@ -74,7 +75,7 @@ func (a *api) view(ctx context.Context, serializable bool) (*apply.View, error) 
 	if !serializable {
 		v, err := a.node.Read(ctx)
 		if err != nil && ctx.Err() == nil {
-			a.metrics.readsFailed.Inc()
+			a.metrics.ReadsFailed.Inc()
 		}
 		if err == nil {
 			err = a.readable(ctx, v)

@@ -41,7 +41,7 @@ func (c compacted) Revision() int64 {
 
 func (c compacted) Compact(ctx context.Context, revision int64) error {
 	request := &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: revision}}
-	_, err := c.propose(asMember(ctx), request, &c.metrics.compaction)
+	_, err := c.propose(asMember(ctx), request, &c.metrics.Compaction)
 	if errors.Is(err, mvcc.ErrCompacted) {
 		return nil
 	}

@@ -133,7 +133,7 @@ func (a *api) endpoints() routes {
 
 // observation is for what watches the member.
 func (a *api) observation() routes {
-	r := routes{"/health": getOnly(a.serveHealth), "/metrics": a.metrics.handler}
+	r := routes{"/health": getOnly(a.serveHealth), "/metrics": a.metrics.Handler}
 	a.addProbes(r)
 	return r
 }
@@ -171,12 +171,12 @@ func (a *api) serveHealth(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if reason != "" {
-		a.metrics.healthFail.Inc()
+		a.metrics.HealthFail.Inc()
 		a.logger.Debug("health check failed", "reason", h.Reason)
 		http.Error(w, string(body), http.StatusServiceUnavailable)
 		return
 	}
-	a.metrics.healthSuccess.Inc()
+	a.metrics.HealthSuccess.Inc()
 	_, _ = w.Write(body) // the client is gone if this fails
 }
 
@@ -201,7 +201,7 @@ func (a *api) unhealthy(ctx context.Context, serializable bool, excluded []strin
 // tryRead reads a key that need not exist.
 func (a *api) tryRead(ctx context.Context, serializable bool) error {
 	r := &pb.RangeRequest{Key: []byte("health"), KeysOnly: true, Limit: 1}
-	_, err := readView(asMember(ctx), a, serializable, &a.metrics.rangeRequest, r,
+	_, err := readView(asMember(ctx), a, serializable, &a.metrics.Range, r,
 		func(_ context.Context, v *apply.View) (*pb.RangeResponse, error) { return apply.Range(v.KV, r) })
 	return err
 }

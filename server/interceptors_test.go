@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/metrics"
 )
 
 func TestRequireLeader(t *testing.T) {
@@ -77,7 +78,7 @@ func TestClientVersion(t *testing.T) {
 	}
 	// gRPC itself refuses to send such a header, so the check is called as if it had come.
 	bad := metadata.NewIncomingContext(t.Context(), metadata.Pairs("client-api-version", "\xff"))
-	_, err := e.api.admit(bad, &raftnode.Status{}, e.api.metrics.unaryClients)
+	_, err := e.api.admit(bad, &raftnode.Status{}, e.api.metrics.UnaryClients)
 	checkStatus(t, err, rpctypes.ErrGRPCInvalidClientAPIVersion)
 
 	for _, ctx := range []context.Context{with("3.7"), with("3.7"), testContext(t)} {
@@ -85,7 +86,7 @@ func TestClientVersion(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for i := range 2 * maxClientVersions {
+	for i := range 2 * metrics.MaxClientVersions {
 		if _, err := kv.Range(with(fmt.Sprint("made up ", i)), get); err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +95,7 @@ func TestClientVersion(t *testing.T) {
 	series := `etcd_server_client_requests_total{client_api_version="%s",type="unary"}`
 	for version, want := range map[string]string{
 		"3.7": "2", "unknown": "1", "made up 0": "1", "made up 100": "",
-		"other": fmt.Sprint(2*maxClientVersions - (maxClientVersions - 2)),
+		"other": fmt.Sprint(2*metrics.MaxClientVersions - (metrics.MaxClientVersions - 2)),
 	} {
 		if got := m[fmt.Sprintf(series, version)]; got != want {
 			t.Errorf("version %q counted %q times, want %q", version, got, want)

@@ -150,7 +150,7 @@ func (k *keepAliveStream) answer() error {
 			}
 			<-k.flying
 			if a.resp.TTL > 0 {
-				k.metrics.leaseRenewed.Inc()
+				k.metrics.LeaseRenewed.Inc()
 			}
 		case err := <-received:
 			if !errors.Is(err, io.EOF) {

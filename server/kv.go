@@ -36,7 +36,7 @@ func (k *kvServer) put(ctx context.Context, r *pb.PutRequest, mem *responseMemor
 	if err := checkPut(r); err != nil {
 		return nil, err
 	}
-	resp, err := k.write(ctx, &pb.InternalRaftRequest{Put: r}, &k.metrics.put, mem)
+	resp, err := k.write(ctx, &pb.InternalRaftRequest{Put: r}, &k.metrics.Put, mem)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -48,7 +48,7 @@ func (k *kvServer) deleteRange(ctx context.Context, r *pb.DeleteRangeRequest, me
 	if err := checkDelete(r); err != nil {
 		return nil, err
 	}
-	resp, err := k.write(ctx, &pb.InternalRaftRequest{DeleteRange: r}, &k.metrics.deleteRange, mem)
+	resp, err := k.write(ctx, &pb.InternalRaftRequest{DeleteRange: r}, &k.metrics.DeleteRange, mem)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -72,17 +72,17 @@ func (k *kvServer) txn(ctx context.Context, r *pb.TxnRequest, mem *responseMemor
 
 func (k *kvServer) runTxn(ctx context.Context, r *pb.TxnRequest, mem *responseMemory) (*pb.TxnResponse, error) {
 	if !apply.TxnIsReadOnly(r) {
-		resp, err := k.write(ctx, &pb.InternalRaftRequest{Txn: r}, &k.metrics.txn, mem)
+		resp, err := k.write(ctx, &pb.InternalRaftRequest{Txn: r}, &k.metrics.Txn, mem)
 		return resp.Txn, err
 	}
-	resp, err := readView(ctx, k.api, apply.TxnIsSerializable(r), &k.metrics.readOnlyTxn, r,
+	resp, err := readView(ctx, k.api, apply.TxnIsSerializable(r), &k.metrics.ReadOnlyTxn, r,
 		func(ctx context.Context, v *apply.View) (*pb.TxnResponse, error) {
 			if err := mem.coverRead(ctx, v.KV, r); err != nil {
 				return nil, err
 			}
 			return apply.Txn(v.KV, r)
 		})
-	k.metrics.ranges.Add(uint64(len(resp.GetResponses())))
+	k.metrics.Ranges.Add(uint64(len(resp.GetResponses())))
 	return resp, err
 }
 
@@ -90,8 +90,8 @@ func (k *kvServer) readRange(ctx context.Context, r *pb.RangeRequest, mem *respo
 	if err := checkRange(r); err != nil {
 		return nil, err
 	}
-	k.metrics.ranges.Add(1)
-	resp, err := readView(ctx, k.api, r.Serializable, &k.metrics.rangeRequest, r,
+	k.metrics.Ranges.Add(1)
+	resp, err := readView(ctx, k.api, r.Serializable, &k.metrics.Range, r,
 		func(ctx context.Context, v *apply.View) (*pb.RangeResponse, error) {
 			if err := mem.coverRead(ctx, v.KV, r); err != nil {
 				return nil, err
@@ -108,7 +108,7 @@ func (k *kvServer) readRange(ctx context.Context, r *pb.RangeRequest, mem *respo
 // Compact returns once the history is out of reach for clients. With r.Physical it also waits until this member, and no
 // other, has deleted it.
 func (k *kvServer) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
-	resp, err := k.propose(ctx, &pb.InternalRaftRequest{Compaction: r}, &k.metrics.compaction)
+	resp, err := k.propose(ctx, &pb.InternalRaftRequest{Compaction: r}, &k.metrics.Compaction)
 	if err != nil {
 		return nil, toStatus(err)
 	}

@@ -31,11 +31,11 @@ func (l *leaseServer) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (
 	if grant.ID == 0 {
 		grant.ID = 1 + rand.Int64N(math.MaxInt64)
 	}
-	resp, err := l.propose(ctx, &pb.InternalRaftRequest{LeaseGrant: grant}, &l.metrics.leaseGrant)
+	resp, err := l.propose(ctx, &pb.InternalRaftRequest{LeaseGrant: grant}, &l.metrics.LeaseGrant)
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	l.metrics.leaseTTL.Observe(float64(grant.TTL))
+	l.metrics.LeaseTTL.Observe(float64(grant.TTL))
 	resp.LeaseGrant.Header = l.header.fill(resp.LeaseGrant.Header)
 	return resp.LeaseGrant, nil
 }
@@ -48,7 +48,7 @@ func (l *leaseServer) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest)
 			return nil, toStatus(err)
 		}
 	}
-	resp, err := l.propose(ctx, &pb.InternalRaftRequest{LeaseRevoke: r}, &l.metrics.leaseRevoke)
+	resp, err := l.propose(ctx, &pb.InternalRaftRequest{LeaseRevoke: r}, &l.metrics.LeaseRevoke)
 	if err != nil {
 		return nil, toStatus(err)
 	}

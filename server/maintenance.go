@@ -71,7 +71,7 @@ func (a *api) founded() bool { return a.node.Status().Applied > 1 }
 // HashKV hashes the history up to a revision as etcd does. Members with the same history and the same compact revision
 // give the same hash.
 func (m *maintenanceServer) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
-	resp, err := readView(ctx, m.api, true, &m.metrics.hashKV, r, func(_ context.Context, v *apply.View) (*pb.HashKVResponse, error) {
+	resp, err := readView(ctx, m.api, true, &m.metrics.HashKV, r, func(_ context.Context, v *apply.View) (*pb.HashKVResponse, error) {
 		h, err := v.KV.HashKV(r.Revision)
 		return &pb.HashKVResponse{
 			Header:          &pb.ResponseHeader{Revision: v.KV.Revision()},
@@ -93,7 +93,7 @@ func (m *maintenanceServer) HashKV(ctx context.Context, r *pb.HashKVRequest) (*p
 func (m *maintenanceServer) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.HashResponse, error) {
 	start := time.Now()
 	h, err := m.HashKV(ctx, &pb.HashKVRequest{})
-	m.metrics.hash.Observe(time.Since(start).Seconds())
+	m.metrics.Hash.Observe(time.Since(start).Seconds())
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/wire/peerstatus"
 	"github.com/quorumkv/quorumkv/raftnode"
-	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
 // TestMetricsOfMembers: what is counted of changes of members has etcd's names where etcd counts the same.
@@ -46,27 +45,6 @@ func TestMetricsOfMembers(t *testing.T) {
 	} {
 		if !strings.Contains(text, "\n"+line) {
 			t.Errorf("not in the metrics: %s", line)
-		}
-	}
-}
-
-// TestSpares: only those count that would vote in the place of another member, and that can be heard.
-func TestSpares(t *testing.T) {
-	members := []apply.Member{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4, Learner: true}, {ID: 5, Learner: true}, {ID: 6, Learner: true}}
-	v := &apply.View{Members: members, Roster: &apply.Roster{Seats: []apply.Seat{
-		{Member: 1}, {Member: 2}, {Member: 3, Aim: apply.AimSpare}, {Member: 4, Aim: apply.AimSpare}, {Member: 5, Aim: apply.AimSpare},
-		{Member: 6, Aim: apply.AimLearner},
-	}}}
-	for _, tc := range []struct {
-		silent []raftnode.Silence
-		want   int
-	}{
-		{nil, 2},
-		{[]raftnode.Silence{{Member: 2}, {Member: 5}}, 1},
-		{[]raftnode.Silence{{Member: 4}, {Member: 5}}, 0},
-	} {
-		if got := spares(v, &raftnode.Hearing{Silent: tc.silent}); got != tc.want {
-			t.Errorf("%d spares while %v are silent, want %d", got, tc.silent, tc.want)
 		}
 	}
 }

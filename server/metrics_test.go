@@ -1,8 +1,6 @@
 package server
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,8 +10,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/token"
@@ -181,24 +177,6 @@ func TestMetricsCountMessages(t *testing.T) {
 	} {
 		if got[name] != want {
 			t.Errorf("%s = %q, want %q", name, got[name], want)
-		}
-	}
-}
-
-func TestCodeOf(t *testing.T) {
-	for _, c := range []struct {
-		err  error
-		want codes.Code
-	}{
-		{nil, codes.OK},
-		{status.Error(codes.Unavailable, "no leader"), codes.Unavailable},
-		{fmt.Errorf("put: %w", status.Error(codes.NotFound, "no lease")), codes.NotFound},
-		{context.Canceled, codes.Canceled},
-		{fmt.Errorf("wait: %w", context.DeadlineExceeded), codes.DeadlineExceeded},
-		{errors.New("anything else"), codes.Unknown},
-	} {
-		if got := codeOf(c.err); got != c.want {
-			t.Errorf("%v is %s, want %s", c.err, got, c.want)
 		}
 	}
 }

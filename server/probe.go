@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // check is one part of a probe.
@@ -54,7 +52,7 @@ func (a *api) serveProbe(w http.ResponseWriter, r *http.Request, kind string, ch
 	failed := false
 	for _, c := range checks {
 		err := c.run(r.Context())
-		a.countProbe(kind, c.name, err == nil)
+		a.metrics.CountProbe(kind, c.name, err == nil)
 		if err != nil {
 			failed = true
 			fmt.Fprintf(&report, "[-]%s failed: %s\n", c.name, errorText(err))
@@ -79,13 +77,4 @@ func (a *api) serveProbe(w http.ResponseWriter, r *http.Request, kind string, ch
 		report.Reset()
 	}
 	_, _ = io.WriteString(w, report.String()+"ok\n")
-}
-
-func (a *api) countProbe(kind, name string, good bool) {
-	status, value := "error", 0.0
-	if good {
-		status, value = "success", 1
-	}
-	a.metrics.probe.With(prometheus.Labels{"type": kind, "name": name}).Set(value)
-	a.metrics.probes.With(prometheus.Labels{"type": kind, "name": name, "status": status}).Inc()
 }

@@ -154,8 +154,8 @@ func (k *kvServer) encodedRange(ctx context.Context, r *pb.RangeRequest) (any, e
 	if err := checkRange(r); err != nil {
 		return nil, err
 	}
-	k.metrics.ranges.Add(1)
-	resp, err := readView(ctx, k.api, r.Serializable, &k.metrics.rangeRequest, r,
+	k.metrics.Ranges.Add(1)
+	resp, err := readView(ctx, k.api, r.Serializable, &k.metrics.Range, r,
 		func(ctx context.Context, v *apply.View) (encodedMessage, error) {
 			c := rangeEncoder{api: k.api, ctx: ctx, view: v, request: r}
 			c.header(k.header.fill(&pb.ResponseHeader{Revision: v.KV.Revision()}))

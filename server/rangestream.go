@@ -48,7 +48,7 @@ type rangeStream struct {
 }
 
 func (s *rangeStream) run(r *pb.RangeRequest) error {
-	s.metrics.ranges.Add(1)
+	s.metrics.Ranges.Add(1)
 	view, err := s.view(s.ctx, r.Serializable)
 	if err != nil {
 		return err

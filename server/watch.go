@@ -49,8 +49,8 @@ func (w *watchServer) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.
 	}
 	defer feed.close()
 	defer w.open.add(ctx, feed)()
-	w.metrics.watchStreams.Inc()
-	defer w.metrics.watchStreams.Dec()
+	w.metrics.WatchStreams.Inc()
+	defer w.metrics.WatchStreams.Dec()
 	feed.post(func() { feed.stream.LimitMemory(w.watcherMemory) })
 	relay := w.callers.RelayOf(ctx)
 	s := &watchStream{
@@ -241,8 +241,8 @@ func (s *watchStream) send(b *encodedBatch) error {
 	}
 	if events > 0 {
 		took := time.Since(start).Seconds()
-		s.metrics.watchSend.Observe(took)
-		s.metrics.watchSendPerEvent.Observe(took / float64(events))
+		s.metrics.WatchSend.Observe(took)
+		s.metrics.WatchSendPerEvent.Observe(took / float64(events))
 	}
 	return nil
 }
@@ -254,7 +254,7 @@ func (s *watchStream) sendOne(b *encodedBatch, r *encodedResponse, header *pb.Re
 			Header: header, WatchId: r.id, Canceled: r.cancelReason != "", CompactRevision: r.compacted, CancelReason: r.cancelReason,
 		})
 	}
-	s.metrics.watchEvents.Add(float64(r.events.count))
+	s.metrics.WatchEvents.Add(float64(r.events.count))
 	for from, to := r.events.from, r.events.to; from < to; {
 		end := to
 		if r.fragment {

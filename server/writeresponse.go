@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumkv/quorumkv/server/internal/limits"
+	"github.com/quorumkv/quorumkv/server/internal/metrics"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
@@ -23,7 +24,7 @@ const storedCopies = 3
 
 // write proposes a put, a delete or a transaction, and returns its complete response. It reserves the memory for ranges and previous
 // pairs first, so a write whose response cannot fit is refused before it reaches the Raft log.
-func (a *api) write(ctx context.Context, r *pb.InternalRaftRequest, m *requestMetrics, mem *responseMemory) (apply.Response, error) {
+func (a *api) write(ctx context.Context, r *pb.InternalRaftRequest, m *metrics.Latency, mem *responseMemory) (apply.Response, error) {
 	var reads any
 	switch {
 	case r.Txn != nil:

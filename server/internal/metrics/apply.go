@@ -1,4 +1,4 @@
-package server
+package metrics
 
 import (
 	"sync"
@@ -12,8 +12,8 @@ import (
 // slowApply is etcd's default of --warning-apply-duration.
 const slowApply = 100 * time.Millisecond
 
-// applyMetrics say how long the commands of the log took. Commands are applied in batches, and a clock for each would cost more
-// than most of them: each counts with its share of its batch's time.
+// applyMetrics measure how long commands take to apply. Commands are applied in batches, and reading the clock would cost more than most
+// commands do, so each command counts with an equal share of its batch's time.
 type applyMetrics struct {
 	slow prometheus.Counter
 	took applyDurations
@@ -34,7 +34,7 @@ func (m *applyMetrics) observe(d time.Duration, work *apply.Work) {
 	m.took.observe(d, work)
 }
 
-// opNames are etcd's values of the label op. What members tell each other is etcd's ClusterMemberAttrSet or nothing there.
+// opNames are etcd's values of the label op. Member attributes count as ClusterMemberAttrSet; etcd has no equivalent of Internal.
 var opNames = [apply.Kinds]string{
 	apply.KindPut: "Put", apply.KindDeleteRange: "DeleteRange", apply.KindTxn: "Txn", apply.KindCompaction: "Compaction",
 	apply.KindLeaseGrant: "LeaseGrant", apply.KindLeaseRevoke: "LeaseRevoke", apply.KindAlarm: "Alarm",
@@ -56,7 +56,7 @@ type applyDurations struct {
 	series [apply.Kinds][2]durations // by kind; failed, succeeded
 }
 
-// durations has in each bucket what is above the bound before it.
+// durations is one histogram. Its buckets are not cumulative.
 type durations struct {
 	count   uint64
 	sum     float64
@@ -90,7 +90,7 @@ func (d *durations) add(n uint64, each float64, bucket int) {
 // Describe implements prometheus.Collector.
 func (a *applyDurations) Describe(ch chan<- *prometheus.Desc) { ch <- descApplyDuration }
 
-// Collect implements prometheus.Collector. As with etcd, a series is there from its first command on.
+// Collect implements prometheus.Collector. As in etcd, a series appears with its first command.
 func (a *applyDurations) Collect(ch chan<- prometheus.Metric) {
 	a.mu.Lock()
 	series := a.series

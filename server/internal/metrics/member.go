@@ -1,4 +1,4 @@
-package server
+package metrics
 
 import (
 	"time"
@@ -8,12 +8,13 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// memberMetrics count changes of members.
+// memberMetrics count membership changes.
 type memberMetrics struct {
-	changes  [len(changeNames)]prometheus.Counter
-	promoted prometheus.Counter
-	refused  *prometheus.CounterVec
-	held     prometheus.Observer
+	changes   [len(changeNames)]prometheus.Counter
+	promoted  prometheus.Counter
+	refused   *prometheus.CounterVec
+	held      prometheus.Observer
+	errorText func(error) string
 }
 
 // changeNames are the values of the label kind.
@@ -21,7 +22,7 @@ var changeNames = [...]string{
 	apply.AddMember: "add", apply.PromoteMember: "promote", apply.DemoteMember: "demote", apply.RemoveMember: "remove",
 }
 
-func newMemberMetrics(r prometheus.Registerer) *memberMetrics {
+func newMemberMetrics(r prometheus.Registerer, errorText func(error) string) *memberMetrics {
 	changes := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "quorumkv_member_changes_total", Help: "Changes of members that this member applied, by kind.",
 	}, []string{"kind"})
@@ -34,7 +35,8 @@ func newMemberMetrics(r prometheus.Registerer) *memberMetrics {
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "etcd_server_learner_promote_failures", Help: "Promotions of learners that this member refused as the leader, by reason.",
 		}, []string{"Reason"}),
-		held: held,
+		held:      held,
+		errorText: errorText,
 	}
 	for kind, name := range changeNames {
 		m.changes[kind] = changes.WithLabelValues(name)
@@ -50,7 +52,9 @@ func (m *memberMetrics) changed(kind apply.ChangeKind, leads bool) {
 	}
 }
 
-// promotionRefused counts by the text that the client gets, as etcd does.
-func (m *memberMetrics) promotionRefused(why error) { m.refused.WithLabelValues(errorText(why)).Inc() }
+// promotionRefused counts by the error text that the client gets, as etcd does.
+func (m *memberMetrics) promotionRefused(err error) {
+	m.refused.WithLabelValues(m.errorText(err)).Inc()
+}
 
 func (m *memberMetrics) writesHeld(d time.Duration) { m.held.Observe(d.Seconds()) }

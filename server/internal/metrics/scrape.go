@@ -1,4 +1,4 @@
-package server
+package metrics
 
 import (
 	"os"
@@ -16,17 +16,10 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// scrape is the collector of everything that the node knows anyway: nothing is counted twice, and all values of one
-// scrape come from one Status and one view.
-type scrape struct {
-	node   node
-	sizes  func() (total, inUse int64)
-	quota  int64
-	member uint64
-	// exchanges is set if the leader removes dead voters by itself.
-	exchanges bool
-	// ranges counts those that were answered without the log.
-	ranges *atomic.Uint64
+// statusCollector exports what the node knows anyway, so that nothing is counted twice. It reads one Status and one view for each scrape.
+type statusCollector struct {
+	Config
+	ranges *atomic.Uint64 // Metrics.Ranges
 }
 
 func desc(name, help string, labels ...string) *prometheus.Desc {
@@ -104,7 +97,7 @@ var (
 )
 
 // Describe names every metric that Collect may send.
-func (s scrape) Describe(ch chan<- *prometheus.Desc) {
+func (s statusCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		descHasLeader, descIsLeader, descIsLearner, descLeaderChanges, descCommitted, descApplied, descPending,
 		descFailed, descSlowReads, descQuota, descVersion, descGoVersion, descCluster, descID,
@@ -120,18 +113,18 @@ func (s scrape) Describe(ch chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect reads the node. Types are etcd's too: the two indexes count entries and are gauges all the same.
-func (s scrape) Collect(ch chan<- prometheus.Metric) {
+// Collect reads the node. Metric types follow etcd, so some metrics whose names end in _total are gauges.
+func (s statusCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
 	count := func(d *prometheus.Desc, v uint64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
 	}
-	status := s.node.Status()
-	gauge(descHasLeader, truth(status.Leader != 0))
-	gauge(descIsLeader, truth(status.Role == raft.StateLeader))
-	gauge(descIsLearner, truth(status.Learner))
+	status := s.Node.Status()
+	gauge(descHasLeader, boolValue(status.Leader != 0))
+	gauge(descIsLeader, boolValue(status.Role == raft.StateLeader))
+	gauge(descIsLearner, boolValue(status.Learner))
 	count(descLeaderChanges, status.LeaderChanges)
 	gauge(descCommitted, float64(status.Commit))
 	gauge(descApplied, float64(status.Applied))
@@ -153,14 +146,14 @@ func (s scrape) Collect(ch chan<- prometheus.Metric) {
 	count(descDiskStalls, status.DiskStalls)
 	gauge(descDiskStall, status.DiskStall.Seconds())
 	gauge(descLogBytes, float64(status.LogBytes))
-	gauge(descInstalling, truth(status.Installing))
-	gauge(descDamaged, truth(status.Damage != ""))
+	gauge(descInstalling, boolValue(status.Installing))
+	gauge(descDamaged, boolValue(status.Damage != ""))
 	count(descRepairs, status.Repairs)
 	count(descInstalled, status.SnapshotsInstalled)
 	count(descChecks, status.HistoryChecks)
 	count(descUndecided, status.HistoryChecksUndecided)
 	count(descDiverged, status.HistoriesDiverged)
-	gauge(descDisputed, truth(status.Dispute != ""))
+	gauge(descDisputed, boolValue(status.Dispute != ""))
 	count(descScrubPasses, status.Scrub.Passes)
 	gauge(descScrubLast, float64(status.Scrub.LastPass))
 	count(descScrubBytes, status.Scrub.Bytes)
@@ -176,19 +169,19 @@ func (s scrape) Collect(ch chan<- prometheus.Metric) {
 		gauge(descSilent, float64(len(status.Hearing.Silent)))
 	}
 	gauge(descUnsettled, status.Unsettled.Seconds())
-	gauge(descQuota, float64(s.quota))
+	gauge(descQuota, float64(s.QuotaBytes))
 	gauge(descVersion, 1, version.Version)
 	gauge(descGoVersion, 1, runtime.Version())
-	gauge(descCluster, 1, version.Cluster(dataVersion))
-	gauge(descID, 1, strconv.FormatUint(s.member, 16))
+	gauge(descCluster, 1, version.Cluster(s.DataVersion))
+	gauge(descID, 1, strconv.FormatUint(s.MemberID, 16))
 
 	gauge(descWatchers, float64(status.Watchers))
 	gauge(descSlowWatchers, float64(status.SlowWatchers))
-	total, inUse := s.sizes()
+	total, inUse := s.Sizes()
 	gauge(descSize, float64(total))
 	gauge(descInUse, float64(inUse))
-	if v := s.node.View(); v != nil {
-		if s.exchanges && status.Hearing != nil {
+	if v := s.Node.View(); v != nil {
+		if s.ExchangesDead && status.Hearing != nil {
 			gauge(descSpares, float64(spares(v, status.Hearing)))
 		}
 		for _, a := range v.Alarms {
@@ -207,7 +200,7 @@ func (s scrape) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// spares counts the members that would vote in the place of another one, without those that are silent.
+// spares counts the standby learners that the leader can reach.
 func spares(v *apply.View, h *raftnode.Hearing) (n int) {
 	for _, m := range v.Members {
 		seat, _ := v.Roster.Seat(m.ID)
@@ -219,14 +212,14 @@ func spares(v *apply.View, h *raftnode.Hearing) (n int) {
 	return n
 }
 
-func truth(b bool) float64 {
+func boolValue(b bool) float64 {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-// fileDescriptors is known where there is a proc file system.
+// fileDescriptors returns the number of open files and their limit. It needs /proc.
 func fileDescriptors() (used int, limit uint64, ok bool) {
 	open, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
@@ -236,5 +229,5 @@ func fileDescriptors() (used int, limit uint64, ok bool) {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
 		return 0, 0, false
 	}
-	return len(open), uint64(r.Cur), true // FreeBSD's has a sign
+	return len(open), uint64(r.Cur), true // r.Cur is signed on FreeBSD
 }

@@ -1,4 +1,4 @@
-package server
+package metrics
 
 import (
 	"context"
@@ -10,23 +10,23 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// callMetrics count the calls of every method under the names that all gRPC servers in Go use, and etcd with them. It is
-// a part of each call, so the counters of a method are looked up once, when its server is made.
+// callMetrics count gRPC calls under the names of go-grpc-middleware, which etcd uses. That library looks up a method's counters with
+// every call; a MethodTable looks them up once.
 type callMetrics struct {
 	started, handled, received, sent *prometheus.CounterVec
-	seconds                          *prometheus.HistogramVec // nil unless they are wanted
+	seconds                          *prometheus.HistogramVec // nil without Config.LatencyHistograms
 }
 
 // methodMetrics are the counters of one method.
 type methodMetrics struct {
 	started, received, sent prometheus.Counter
-	handled                 [codes.Unauthenticated + 1]prometheus.Counter // by code; the last of all codes bounds it
-	seconds                 prometheus.Observer                           // nil unless they are wanted
+	handled                 [codes.Unauthenticated + 1]prometheus.Counter // by code; Unauthenticated is the highest
+	seconds                 prometheus.Observer                           // nil without Config.LatencyHistograms
 }
 
-// methodTable has the methods of one server by their full names: all that gRPC lets through to the interceptors. It does not
-// change once the server runs.
-type methodTable map[string]*methodMetrics
+// MethodTable holds the counters of one gRPC server's methods, by full method name. The server is created with the interceptors of an
+// empty table, which [Metrics.AddMethods] fills once the services are registered. The table must not change while the server runs.
+type MethodTable map[string]*methodMetrics
 
 func newCallMetrics(r prometheus.Registerer, latencyHistograms bool) *callMetrics {
 	vec := func(name, help string, labels ...string) *prometheus.CounterVec {
@@ -52,12 +52,12 @@ func newCallMetrics(r prometheus.Registerer, latencyHistograms bool) *callMetric
 	return m
 }
 
-// enter adds every method that is registered with s to t. All their series are there from then on, at zero: alert rules
-// compare rates, and a series that appears with its first error has none.
-func (m *callMetrics) enter(t methodTable, s *grpc.Server) {
+// AddMethods adds every method that is registered with s to t. It creates all their series with the value zero, because alert rules
+// compare rates, and a series that first appears with an error has no rate.
+func (m *Metrics) AddMethods(t MethodTable, s *grpc.Server) {
 	for service, info := range s.GetServiceInfo() {
 		for _, method := range info.Methods {
-			t["/"+service+"/"+method.Name] = m.method(service, method)
+			t["/"+service+"/"+method.Name] = m.calls.method(service, method)
 		}
 	}
 }
@@ -90,9 +90,8 @@ func callType(info grpc.MethodInfo) string {
 	return "unary"
 }
 
-// unary counts the calls that go through next. It calls next itself: gRPC's chain of interceptors is made anew for each
-// call.
-func (t methodTable) unary(next grpc.UnaryServerInterceptor) grpc.UnaryServerInterceptor {
+// Unary returns an interceptor that counts each call and passes it to next. Chaining the two with gRPC would allocate for each call.
+func (t MethodTable) Unary(next grpc.UnaryServerInterceptor) grpc.UnaryServerInterceptor {
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 		m := t[info.FullMethod]
 		began := m.begin()
@@ -106,7 +105,8 @@ func (t methodTable) unary(next grpc.UnaryServerInterceptor) grpc.UnaryServerInt
 	}
 }
 
-func (t methodTable) stream(next grpc.StreamServerInterceptor) grpc.StreamServerInterceptor {
+// Stream is Unary for streams. It also counts their messages.
+func (t MethodTable) Stream(next grpc.StreamServerInterceptor) grpc.StreamServerInterceptor {
 	return func(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 		m := t[info.FullMethod]
 		began := m.begin()
@@ -116,7 +116,7 @@ func (t methodTable) stream(next grpc.StreamServerInterceptor) grpc.StreamServer
 	}
 }
 
-// begin counts a call that starts, and returns when that was, if anybody wants to know.
+// begin counts a new call. It reads the clock only if the latency is measured.
 func (m *methodMetrics) begin() (began time.Time) {
 	m.started.Inc()
 	if m.seconds != nil {

@@ -1,4 +1,4 @@
-package server
+package metrics
 
 import (
 	"testing"
@@ -6,10 +6,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// TestSpaceMetrics: nothing is said of a volume before the node has looked at it. No space would be an alert.
+// TestSpaceMetrics: the series are absent before the first sample, because a value of zero would fire an alert.
 func TestSpaceMetrics(t *testing.T) {
 	r := prometheus.NewRegistry()
-	observer := newNodeMetrics(r).observer()
+	observer := NewNodeObserver(r, error.Error)
 	gather := func() (free, reserve float64) {
 		t.Helper()
 		families, err := r.Gather()
@@ -28,7 +28,7 @@ func TestSpaceMetrics(t *testing.T) {
 		return free, reserve
 	}
 	if free, reserve := gather(); free != -1 || reserve != -1 {
-		t.Errorf("before the first look: %v free, %v in reserve", free, reserve)
+		t.Errorf("before the first sample: %v free, %v in reserve", free, reserve)
 	}
 	observer.Space(5000, 1000)
 	observer.Space(3000, 1000)

@@ -1,4 +1,4 @@
-package server
+package metrics
 
 import (
 	"sync/atomic"
@@ -12,9 +12,9 @@ var (
 		"Space set aside for a full disk. With less than twice as much free, the alarm NOSPACE is raised.")
 )
 
-// spaceMetrics have what the node saw at its last look at the volume. A scrape does not look itself: it would wait for a disk that hangs.
+// spaceMetrics export the node's last sample of the data volume. A scrape does not query the volume, because it would block on a hung disk.
 type spaceMetrics struct {
-	last atomic.Pointer[diskSpace] // nil: the node has not looked, or never does
+	last atomic.Pointer[diskSpace] // nil before the first sample
 }
 
 type diskSpace struct{ free, reserve uint64 }
@@ -25,7 +25,7 @@ func newSpaceMetrics(r prometheus.Registerer) *spaceMetrics {
 	return m
 }
 
-func (m *spaceMetrics) looked(free, reserve uint64) { m.last.Store(&diskSpace{free, reserve}) }
+func (m *spaceMetrics) observe(free, reserve uint64) { m.last.Store(&diskSpace{free, reserve}) }
 
 // Describe implements prometheus.Collector.
 func (m *spaceMetrics) Describe(ch chan<- *prometheus.Desc) {
