@@ -6,12 +6,33 @@ import (
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/quorumkv/quorumkv/server/internal/metrics"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// countingCodec is gRPC's protobuf codec, with the bytes counted.
+// encodedMessage is a response that is encoded already. The codec passes it to gRPC unchanged.
+type encodedMessage mem.BufferSlice
+
+// sizedRequest is a request with its encoded size, which the codec records. Computing the size again would slow down small requests.
+type sizedRequest[T any] struct {
+	message T
+	bytes   int
+}
+
+// measured is a sizedRequest of any type.
+type measured interface {
+	measure(bytes int) (message any)
+}
+
+func (r *sizedRequest[T]) measure(bytes int) any {
+	r.bytes = bytes
+	return &r.message
+}
+
+// countingCodec is gRPC's protobuf codec with two additions: it counts the bytes, and it bypasses the protobuf library for the most
+// frequent requests and for an encodedMessage.
 type countingCodec struct {
 	encoding.CodecV2
 	sent, received prometheus.Counter
@@ -42,7 +63,8 @@ func (c countingCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	return c.CodecV2.Unmarshal(data, v)
 }
 
-// decode decodes what most requests are without the protobuf library, if it can. What it decodes keeps a copy of data.
+// decode decodes a range, a put or a transaction by hand. It reports false if the protobuf library has to decode the message. The request
+// refers to a copy of data.
 func decode(data mem.BufferSlice, v any) (ok bool) {
 	switch r := v.(type) {
 	case *pb.RangeRequest:
@@ -53,4 +75,12 @@ func decode(data mem.BufferSlice, v any) (ok bool) {
 		ok = apply.DecodeTxn(data.Materialize(), r)
 	}
 	return ok
+}
+
+// appendVarint appends a varint field, unless its value is zero.
+func appendVarint(b []byte, field protowire.Number, v uint64) []byte {
+	if v == 0 {
+		return b
+	}
+	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), v)
 }

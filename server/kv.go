@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -8,28 +9,17 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// kvServer is etcdserverpb.KV: it checks the form of a request, sends writes through the log and reads to a view, and
-// completes the answer's header. It holds no state, and starts nothing that outlives a call. gRPC calls it through
-// kvService, which gives each response a memory reservation.
-type kvServer struct {
-	*api
-	pb.UnsafeKVServer // a method missing here is a compile error
-}
+// kvServer implements etcdserverpb.KV. Each method validates its request, sends a write through the Raft log or runs a read on a view
+// (both in gate.go), and fills in the response header. It holds no state, and starts nothing that outlives a call.
+//
+// gRPC calls these methods through kvService. A result of type any is either the method's response message or an encodedMessage. A
+// large response is always encoded, so that its memory reservation can shrink as the client reads.
+type kvServer struct{ *api }
 
-func (k *kvServer) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
-	return k.put(ctx, r, nil)
-}
-
-func (k *kvServer) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
-	return k.deleteRange(ctx, r, nil)
-}
-
-func (k *kvServer) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	return k.txn(ctx, r, nil)
-}
-
-func (k *kvServer) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
-	return k.readRange(ctx, r, nil)
+// Put returns once a quorum has the write on disk and this member has applied it.
+func (k *kvServer) Put(ctx context.Context, r *pb.PutRequest) (any, error) {
+	mem := responseMemory{budget: k.responses}
+	return mem.seal(k.put(ctx, r, &mem))
 }
 
 func (k *kvServer) put(ctx context.Context, r *pb.PutRequest, mem *responseMemory) (*pb.PutResponse, error) {
@@ -44,6 +34,64 @@ func (k *kvServer) put(ctx context.Context, r *pb.PutRequest, mem *responseMemor
 	return resp.Put, nil
 }
 
+// Range serves most requests with encodedRange. Only a request that filters, sorts by anything but the key, or just counts needs a
+// response message.
+func (k *kvServer) Range(ctx context.Context, r *pb.RangeRequest) (any, error) {
+	if apply.IsEncodable(r) {
+		return k.encodedRange(ctx, r)
+	}
+	mem := responseMemory{budget: k.responses}
+	return mem.seal(k.messageRange(ctx, r, &mem))
+}
+
+// encodedRange copies the key-value pairs from the store straight into the buffers that gRPC sends (rangeencode.go).
+func (k *kvServer) encodedRange(ctx context.Context, r *pb.RangeRequest) (any, error) {
+	if err := checkRange(r); err != nil {
+		return nil, err
+	}
+	k.metrics.Ranges.Add(1)
+	resp, err := readView(ctx, k.api, r.Serializable, &k.metrics.Range, r,
+		func(ctx context.Context, v *apply.View) (encodedMessage, error) {
+			c := rangeEncoder{api: k.api, ctx: ctx, view: v, request: r}
+			c.header(k.header.fill(&pb.ResponseHeader{Revision: v.KV.Revision()}))
+			more, count, err := apply.RangeEncoded(v.KV, r, c.pair)
+			if err != nil {
+				c.free()
+				return nil, cmp.Or(c.refused, err)
+			}
+			return c.finish(more, count), nil
+		})
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return resp, nil
+}
+
+// messageRange builds the response as a message. It can serve every request.
+func (k *kvServer) messageRange(ctx context.Context, r *pb.RangeRequest, mem *responseMemory) (*pb.RangeResponse, error) {
+	if err := checkRange(r); err != nil {
+		return nil, err
+	}
+	k.metrics.Ranges.Add(1)
+	resp, err := readView(ctx, k.api, r.Serializable, &k.metrics.Range, r,
+		func(ctx context.Context, v *apply.View) (*pb.RangeResponse, error) {
+			if err := mem.coverRead(ctx, v.KV, r); err != nil {
+				return nil, err
+			}
+			return apply.Range(v.KV, r)
+		})
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	resp.Header = k.header.fill(resp.Header)
+	return resp, nil
+}
+
+func (k *kvServer) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (any, error) {
+	mem := responseMemory{budget: k.responses}
+	return mem.seal(k.deleteRange(ctx, r, &mem))
+}
+
 func (k *kvServer) deleteRange(ctx context.Context, r *pb.DeleteRangeRequest, mem *responseMemory) (*pb.DeleteRangeResponse, error) {
 	if err := checkDelete(r); err != nil {
 		return nil, err
@@ -56,8 +104,13 @@ func (k *kvServer) deleteRange(ctx context.Context, r *pb.DeleteRangeRequest, me
 	return resp.DeleteRange, nil
 }
 
-// txn sends a transaction that may write through the log, whatever its compares will say. One that only reads is
-// answered from a view, like a Range.
+// Txn sends a transaction that may write through the Raft log, whatever the result of its compares. A read-only transaction is served
+// from a view, like a Range.
+func (k *kvServer) Txn(ctx context.Context, r *pb.TxnRequest) (any, error) {
+	mem := responseMemory{budget: k.responses}
+	return mem.seal(k.txn(ctx, r, &mem))
+}
+
 func (k *kvServer) txn(ctx context.Context, r *pb.TxnRequest, mem *responseMemory) (*pb.TxnResponse, error) {
 	if err := checkTxn(r, k.limits.TxnOps); err != nil {
 		return nil, err
@@ -84,25 +137,6 @@ func (k *kvServer) runTxn(ctx context.Context, r *pb.TxnRequest, mem *responseMe
 		})
 	k.metrics.Ranges.Add(uint64(len(resp.GetResponses())))
 	return resp, err
-}
-
-func (k *kvServer) readRange(ctx context.Context, r *pb.RangeRequest, mem *responseMemory) (*pb.RangeResponse, error) {
-	if err := checkRange(r); err != nil {
-		return nil, err
-	}
-	k.metrics.Ranges.Add(1)
-	resp, err := readView(ctx, k.api, r.Serializable, &k.metrics.Range, r,
-		func(ctx context.Context, v *apply.View) (*pb.RangeResponse, error) {
-			if err := mem.coverRead(ctx, v.KV, r); err != nil {
-				return nil, err
-			}
-			return apply.Range(v.KV, r)
-		})
-	if err != nil {
-		return nil, toStatus(err)
-	}
-	resp.Header = k.header.fill(resp.Header)
-	return resp, nil
 }
 
 // Compact returns once the history is out of reach for clients. With r.Physical it also waits until this member, and no

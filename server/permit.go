@@ -8,7 +8,6 @@ import (
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -122,29 +121,6 @@ func (a *api) renewToken(c *call) {
 	if c != nil && c.proof.User != "" && c.shown.token != "" {
 		_, _ = a.tokens.Check(c.shown.token)
 	}
-}
-
-// answer has a service answer a call that may be made. If the service is told only then that authentication is on, which this member did not
-// know, nothing has come of the call yet: it begins again, with what its caller has shown.
-func (a *api) answer(
-	ctx context.Context, rule methodRule, req any, service grpc.UnaryHandler,
-) (permitted context.Context, resp any, err error) {
-	if permitted, err = a.permit(ctx, rule, req); err != nil {
-		return permitted, nil, a.firstMistake(req, err)
-	}
-	resp, err = service(permitted, req)
-	late := errors.Is(err, errSwitchedOn) || errors.Is(err, rpctypes.ErrGRPCUserEmpty)
-	if !late || callOf(permitted) != nil {
-		return permitted, resp, err
-	}
-	if _, err = a.node.Read(ctx); err == nil {
-		permitted, err = a.permit(ctx, rule, req)
-	}
-	if err != nil {
-		return permitted, nil, a.firstMistake(req, toStatus(err))
-	}
-	resp, err = service(permitted, req)
-	return permitted, resp, err
 }
 
 // asMember returns a context for what this member does of its own accord, such as answering a probe.

@@ -304,7 +304,7 @@ func TestCallFromBefore(t *testing.T) {
 			return tt.serve(ctx, req)
 		}
 		by := metadata.NewIncomingContext(ctx, metadata.Pairs(causeName, tt.caller))
-		_, _, err := e.api.answer(by, methodRule{access: byRequest}, tt.req, handler)
+		_, _, err := e.api.callHandler(by, methodRule{access: byRequest}, tt.req, handler)
 		if rpctypes.ErrorDesc(err) != rpctypes.ErrorDesc(tt.want) {
 			t.Errorf("%s: %v, want %v", tt.name, err, tt.want)
 		}

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"unsafe"
@@ -27,7 +26,7 @@ const (
 	fieldCount = protowire.Number(4)
 )
 
-// Sizes of the buffers: the first one takes a small answer. A pair that is larger has one of its own size.
+// Sizes of the buffers: the first one takes a small response. A pair that is larger has one of its own size.
 const (
 	firstRangeBuffer = 4 << 10
 	rangeBuffer      = 32 << 10
@@ -37,7 +36,7 @@ const (
 // limits.InProcessCopies covers them.
 const decodedPairBytes = int64(unsafe.Sizeof(mvccpb.KeyValue{}))
 
-// rangeEncoder makes a RangeResponse. It is closed with finish or free.
+// rangeEncoder encodes a RangeResponse for kvServer.encodedRange. It is closed with finish or free.
 type rangeEncoder struct {
 	full mem.BufferSlice
 	last *[]byte // what is being filled
@@ -53,7 +52,7 @@ type rangeEncoder struct {
 	refused     error
 }
 
-// append gives f, which appends to its argument, room for that many bytes in one piece.
+// append calls f with a buffer that has space for that many more bytes. f appends to the buffer.
 func (c *rangeEncoder) append(bytes int, f func(b []byte) []byte) {
 	if c.last == nil || cap(*c.last)-len(*c.last) < bytes {
 		c.grow(bytes)
@@ -61,7 +60,7 @@ func (c *rangeEncoder) append(bytes int, f func(b []byte) []byte) {
 	*c.last = f(*c.last)
 }
 
-// grow goes on in another buffer.
+// grow starts a new buffer.
 func (c *rangeEncoder) grow(bytes int) {
 	size := max(rangeBuffer, bytes)
 	if c.last == nil && bytes <= firstRangeBuffer {
@@ -85,8 +84,8 @@ func (c *rangeEncoder) put() {
 	c.last = nil
 }
 
-// pair returns the room for an encoded pair of that size, or nil if the answer may not become that large.
-func (c *rangeEncoder) pair(size int) (room []byte) {
+// pair returns the space for an encoded pair of that size, or nil if the memory for the response was refused.
+func (c *rangeEncoder) pair(size int) (space []byte) {
 	if c.pairs += size; c.pairs > limits.SmallBytes && c.reservation == nil {
 		if c.reservation, c.refused = c.reserve(); c.refused != nil {
 			return nil
@@ -95,10 +94,10 @@ func (c *rangeEncoder) pair(size int) (room []byte) {
 	c.append(protowire.SizeTag(fieldKvs)+protowire.SizeBytes(size), func(b []byte) []byte {
 		b = protowire.AppendTag(b, fieldKvs, protowire.BytesType)
 		b = protowire.AppendVarint(b, uint64(size))
-		room = b[len(b) : len(b)+size : len(b)+size]
+		space = b[len(b) : len(b)+size : len(b)+size]
 		return b[:len(b)+size]
 	})
-	return room
+	return space
 }
 
 // header comes first.
@@ -147,27 +146,4 @@ func (c *rangeEncoder) reserve() (*limits.ResponseReservation, error) {
 		return nil, err
 	}
 	return c.api.responses.ReserveResponse(c.ctx, bytes)
-}
-
-// encodedRange is Range for requests whose answer can be sent as it is read.
-func (k *kvServer) encodedRange(ctx context.Context, r *pb.RangeRequest) (any, error) {
-	if err := checkRange(r); err != nil {
-		return nil, err
-	}
-	k.metrics.Ranges.Add(1)
-	resp, err := readView(ctx, k.api, r.Serializable, &k.metrics.Range, r,
-		func(ctx context.Context, v *apply.View) (encodedMessage, error) {
-			c := rangeEncoder{api: k.api, ctx: ctx, view: v, request: r}
-			c.header(k.header.fill(&pb.ResponseHeader{Revision: v.KV.Revision()}))
-			more, count, err := apply.RangeEncoded(v.KV, r, c.pair)
-			if err != nil {
-				c.free()
-				return nil, cmp.Or(c.refused, err)
-			}
-			return c.finish(more, count), nil
-		})
-	if err != nil {
-		return nil, toStatus(err)
-	}
-	return resp, nil
 }

@@ -27,6 +27,13 @@ func soilBuffers() {
 	}
 }
 
+// rangeAsMessage serves any range with messageRange.
+func (k *kvServer) rangeAsMessage(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+	memory := responseMemory{budget: k.responses}
+	defer memory.release()
+	return k.messageRange(ctx, r, &memory)
+}
+
 // An encoded answer is, byte for byte, the message that the general way gives: with no pair, one, more than a buffer takes,
 // and one that is larger than a buffer, from bbolt and from memory.
 func TestEncodedRange(t *testing.T) {
@@ -63,7 +70,7 @@ func TestEncodedRange(t *testing.T) {
 		if !apply.IsPlain(r) {
 			t.Errorf("%v is not plain", r)
 		}
-		want, err := k.Range(t.Context(), r)
+		want, err := k.rangeAsMessage(t.Context(), r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -108,7 +115,7 @@ func TestEncodedRangeErrors(t *testing.T) {
 		{t.Context(), &pb.RangeRequest{Key: []byte("k"), Revision: 100}},
 		{cancelled, &pb.RangeRequest{Key: []byte("k"), Serializable: true}},
 	} {
-		_, want := k.Range(c.ctx, c.r)
+		_, want := k.rangeAsMessage(c.ctx, c.r)
 		if _, err := k.encodedRange(c.ctx, c.r); want == nil || !errors.Is(err, want) {
 			t.Errorf("%v: %v, want %v", c.r, err, want)
 		}

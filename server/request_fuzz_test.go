@@ -118,7 +118,7 @@ func send(t *testing.T, k *kvServer, m proto.Message) {
 		_, err = k.Compact(ctx, r)
 	case *pb.RangeRequest:
 		var resp *pb.RangeResponse
-		resp, err = k.Range(ctx, r)
+		resp, err = k.rangeAsMessage(ctx, r)
 		var all discard
 		if checkRangeStream(r) == nil {
 			streamed := k.RangeStream(r, &all)

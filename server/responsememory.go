@@ -14,8 +14,8 @@ import (
 // A response that is not encoded as it is read is in memory twice when it is sent: as a message, and as its bytes.
 const responseCopies = 2
 
-// responseMemory is the reservation for a response that is built as a message. It is taken before anything is read or written, and ends with
-// seal or release. A nil pointer counts nothing.
+// responseMemory is the reservation for a response that is built as a message. It is taken before anything is read or written, and ends
+// with seal or release.
 type responseMemory struct {
 	budget      *limits.Budget
 	reservation *limits.ResponseReservation // nil while the response is small
@@ -24,7 +24,7 @@ type responseMemory struct {
 
 // cover makes the reservation at least that large. It releases what it holds before it waits for more.
 func (r *responseMemory) cover(ctx context.Context, bytes int64) (err error) {
-	if r == nil || bytes <= max(r.bytes, responseCopies*limits.SmallBytes) {
+	if bytes <= max(r.bytes, responseCopies*limits.SmallBytes) {
 		return nil
 	}
 	r.release()

@@ -16,9 +16,8 @@ import (
 // An event goes to many watchers, and the responses that carry it differ in a few bytes. So events are encoded once for all
 // watchers of a stream that get the same, and gRPC is handed the bytes.
 
-// Fields of WatchResponse, ResponseHeader and Event.
+// Fields of WatchResponse and Event.
 const (
-	fieldHeader       = protowire.Number(1)
 	fieldWatchID      = protowire.Number(2)
 	fieldCreated      = protowire.Number(3)
 	fieldCanceled     = protowire.Number(4)
@@ -26,18 +25,10 @@ const (
 	fieldFragment     = protowire.Number(7)
 	fieldEvents       = protowire.Number(11)
 
-	fieldClusterID = protowire.Number(1)
-	fieldMemberID  = protowire.Number(2)
-	fieldRevision  = protowire.Number(3)
-	fieldRaftTerm  = protowire.Number(4)
-
 	fieldType   = protowire.Number(1)
 	fieldKV     = protowire.Number(2)
 	fieldPrevKV = protowire.Number(3)
 )
-
-// encodedMessage is a message in its wire form, for countingCodec.
-type encodedMessage mem.BufferSlice
 
 // responseFramer puts encoded events into the responses of one batch, which share the header.
 type responseFramer struct {
@@ -89,20 +80,6 @@ const (
 	fragmentFlagBytes = 2
 )
 
-// encodeHeader returns the header of a response.
-func encodeHeader(h *pb.ResponseHeader) []byte {
-	b := make([]byte, 0, 64)
-	b = protowire.AppendTag(b, fieldHeader, protowire.BytesType)
-	b = append(b, 0) // its length: well below 128
-	start := len(b)
-	b = appendVarint(b, fieldClusterID, h.ClusterId)
-	b = appendVarint(b, fieldMemberID, h.MemberId)
-	b = appendVarint(b, fieldRevision, uint64(h.Revision))
-	b = appendVarint(b, fieldRaftTerm, h.RaftTerm)
-	b[start-1] = byte(len(b) - start)
-	return b
-}
-
 // eventsSize is the size of events as appendEvent encodes them.
 func eventsSize(events []watch.Event) (size int) {
 	for i := range events {
@@ -144,12 +121,4 @@ func appendKV(b []byte, field protowire.Number, kv *mvccpb.KeyValue) []byte {
 	b = protowire.AppendTag(b, field, protowire.BytesType)
 	b = protowire.AppendVarint(b, uint64(mvcc.KeyValueSize(kv)))
 	return mvcc.AppendKeyValue(b, kv)
-}
-
-// appendVarint appends a field, unless it is zero.
-func appendVarint(b []byte, field protowire.Number, v uint64) []byte {
-	if v == 0 {
-		return b
-	}
-	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), v)
 }

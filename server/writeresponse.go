@@ -22,19 +22,19 @@ const responseReadBytes = 16 << 20
 // storedCopies is how often a new value is in memory until it is flushed: in the overlay, in the flush, and in bbolt's dirty pages.
 const storedCopies = 3
 
-// write proposes a put, a delete or a transaction, and returns its complete response. It reserves the memory for ranges and previous
-// pairs first, so a write whose response cannot fit is refused before it reaches the Raft log.
-func (a *api) write(ctx context.Context, r *pb.InternalRaftRequest, m *metrics.Latency, mem *responseMemory) (apply.Response, error) {
+// writeWithReads proposes a transaction, or a put or a delete with prev_kv, and returns its complete response. It first reserves the memory
+// for ranges and previous pairs, so a write whose response cannot fit is refused before it reaches the Raft log.
+func (a *api) writeWithReads(
+	ctx context.Context, r *pb.InternalRaftRequest, m *metrics.Latency, mem *responseMemory,
+) (apply.Response, error) {
 	var reads any
 	switch {
 	case r.Txn != nil:
 		reads = r.Txn
-	case r.Put.GetPrevKv():
+	case r.Put != nil:
 		reads = &pb.RangeRequest{Key: r.Put.Key}
-	case r.DeleteRange.GetPrevKv():
-		reads = &pb.RangeRequest{Key: r.DeleteRange.Key, RangeEnd: r.DeleteRange.RangeEnd}
 	default:
-		return a.propose(ctx, r, m)
+		reads = &pb.RangeRequest{Key: r.DeleteRange.Key, RangeEnd: r.DeleteRange.RangeEnd}
 	}
 	if v := a.node.View(); v != nil {
 		if bytes := storedCopies * keptValueBytes(v.KV, r.Txn); bytes > limits.SmallBytes {
@@ -100,7 +100,7 @@ func completeResponse(ctx context.Context, resp apply.Response, mem *responseMem
 	if resp.Deferred != nil {
 		need += responseBytes(resp.Deferred.Size())
 	}
-	for mem != nil && need > mem.bytes+mem.bytes/4 {
+	for need > mem.bytes+mem.bytes/4 {
 		err := mem.cover(ctx, need)
 		if err == nil {
 			break

@@ -7,7 +7,7 @@ import (
 )
 
 // Protobuf tags (field number << 3 | wire type, which is 0 for a number and 2 for bytes and messages) of a transaction in an
-// InternalRaftRequest and of what is in one. Those of puts are in putcodec.go.
+// InternalRaftRequest and of what is in one. Puts are in putcodec.go, and ranges in rangecodec.go.
 const (
 	tagRequestTxn = 6<<3 | 2
 
@@ -27,14 +27,6 @@ const (
 	tagOpRange  = 1<<3 | 2
 	tagOpPut    = 2<<3 | 2
 	tagOpDelete = 3<<3 | 2
-
-	tagRangeKey          = 1<<3 | 2
-	tagRangeEnd          = 2<<3 | 2
-	tagRangeLimit        = 3 << 3
-	tagRangeRevision     = 4 << 3
-	tagRangeSerializable = 7 << 3
-	tagRangeKeysOnly     = 8 << 3
-	tagRangeCountOnly    = 9 << 3
 
 	tagDeleteKey    = 1<<3 | 2
 	tagDeleteEnd    = 2<<3 | 2
@@ -124,33 +116,6 @@ func appendOp(ops []*pb.RequestOp, message []byte) ([]*pb.RequestOp, bool) {
 		ok = false
 	}
 	return append(ops, op), ok
-}
-
-// DecodeRange is to a RangeRequest what DecodePut is to a PutRequest.
-func DecodeRange(message []byte, r *pb.RangeRequest) bool {
-	return protofield.Each(message, func(f protofield.Field) bool {
-		switch f.Tag {
-		case tagRangeKey:
-			r.Key = f.Bytes
-			return len(f.Bytes) > 0
-		case tagRangeEnd:
-			r.RangeEnd = f.Bytes
-			return len(f.Bytes) > 0
-		case tagRangeLimit:
-			r.Limit = int64(f.Number)
-		case tagRangeRevision:
-			r.Revision = int64(f.Number)
-		case tagRangeSerializable:
-			r.Serializable = f.Number != 0
-		case tagRangeKeysOnly:
-			r.KeysOnly = f.Number != 0
-		case tagRangeCountOnly:
-			r.CountOnly = f.Number != 0
-		default:
-			return false
-		}
-		return true
-	})
 }
 
 func decodeDelete(message []byte, r *pb.DeleteRangeRequest) bool {

@@ -148,7 +148,7 @@ var gateBugs = []Bug{
 		Name: "switched-on-unknown",
 		What: "A member that does not know yet that authentication is on tells a user who has shown a token that there is no name.",
 		Edits: []mutant.Edit{{
-			File: "server/permit.go",
+			File: "server/interceptors.go",
 			Old:  "	if !late || ",
 			New:  "	if late || !late || ",
 		}},
