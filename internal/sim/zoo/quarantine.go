@@ -56,7 +56,7 @@ var quarantineBugs = []Bug{
 		What: "A member with a suspect state file asks every peer twice before it tries the file, however many have no state.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/stateloss.go",
-			Old:  " || now-n.lost.since >= suspectPeers*n.cfg.questions(restorePatience))",
+			Old:  " || n.env.Clock.Now()-n.lost.since >= suspectPeers*n.cfg.questions(restorePatience))",
 			New:  ")",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/repair_suspect_many"},
