@@ -4,7 +4,7 @@
 // Invariants:
 //   - A file under a snapshot's name is complete, synced, and was verified against its checksum when it was received. It
 //     never changes.
-//   - Whatever is unfinished ends in ".tmp", and [Sweep] may remove it at any start.
+//   - Whatever is unfinished ends in ".tmp", and may be removed at any start.
 //   - Content is served only with its checksum: [Reader.Content] ends in [ErrDamaged] instead of io.EOF if one bit is wrong.
 //
 // A snapshot file, snap/<index>-<term>.db (16 hex digits each; numbers little endian):

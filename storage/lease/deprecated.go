@@ -1,0 +1,9 @@
+package lease
+
+// Holds reports whether a key is attached to a lease.
+//
+// Deprecated: Use [Set.Held], which returns the keys of a lease.
+func (s *Set) Holds(id int64, key string) bool {
+	keys, _ := s.Held(id)
+	return keys.tree != nil && keys.tree.Contains(key)
+}
