@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/internal/drill/admin"
 	"github.com/quorumkv/quorumkv/internal/fault"
 	"github.com/quorumkv/quorumkv/server/drillpb"
@@ -360,9 +361,9 @@ func TestStalledDiskHoldsWritesAndNoStop(t *testing.T) {
 		t.Errorf("a put was acknowledged after %v, and the disk stalled for %v", d, fault.MinTTL)
 	}
 	r.setFaults(t, testDrillToken, stall, time.Hour)
-	put := make(chan error, 1)
+	put, call := make(chan error, 1), testContext(t)
 	go func() {
-		_, err := client.Put(testContext(t), "k", "w")
+		_, err := client.Put(call, "k", "w")
 		put <- err
 	}()
 	waitFor(t, "the put waits for the log", func() bool { return r.member.Status().Pending > 0 })
@@ -370,8 +371,9 @@ func TestStalledDiskHoldsWritesAndNoStop(t *testing.T) {
 	if err := r.stop(); err != nil {
 		t.Error(err)
 	}
-	if d := time.Since(start); d > 10*time.Second { // 1.5 s, and what a busy machine takes
-		t.Errorf("the stop took %v", d)
+	timelimit.Check(t, "the shutdown", time.Since(start), 10*time.Second)
+	if call.Err() != nil {
+		t.Error("the shutdown waited until the client gave up")
 	}
 	<-put
 }

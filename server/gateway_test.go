@@ -14,6 +14,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 )
 
 // post sends one request to the gateway of e and returns status and body.
@@ -184,12 +186,14 @@ func TestShutdownEndsGatewayCalls(t *testing.T) {
 		close(left)
 	}
 	e := serve(t, n, testConfig())
-	go post(testContext(t), http.DefaultClient, e, "/v3/kv/range", `{"key":"YQ=="}`)
+	call := testContext(t)
+	go post(call, http.DefaultClient, e, "/v3/kv/range", `{"key":"YQ=="}`)
 	<-entered
 	begin := time.Now()
 	e.stop()
-	if took := time.Since(begin); took > time.Second {
-		t.Errorf("stopping took %v", took)
+	timelimit.Check(t, "the shutdown", time.Since(begin), time.Second)
+	if call.Err() != nil {
+		t.Error("the shutdown waited until the client gave up")
 	}
 	select {
 	case <-left:
@@ -223,12 +227,14 @@ func TestShutdownLeavesTimeForAFarewell(t *testing.T) {
 			parted <- err
 		}
 		e = serve(t, n, testConfig())
-		go pb.NewKVClient(e.dial(t)).Range(testContext(t), &pb.RangeRequest{Key: []byte("k")})
+		call := testContext(t)
+		go pb.NewKVClient(e.dial(t)).Range(call, &pb.RangeRequest{Key: []byte("k")})
 		<-entered
 		begin := time.Now()
 		e.stop()
-		if took := time.Since(begin); took > time.Second {
-			t.Errorf("stopping took %v", took)
+		timelimit.Check(t, "the shutdown", time.Since(begin), time.Second)
+		if call.Err() != nil {
+			t.Error("the shutdown waited until the client gave up")
 		}
 		if err := <-parted; (err != nil) != hangs {
 			t.Errorf("the farewell ended with %v; hangs: %v", err, hangs)

@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/chromedp"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/internal/drill/admin"
 	"github.com/quorumkv/quorumkv/internal/fault"
 	"github.com/quorumkv/quorumkv/test/cluster"
@@ -113,9 +114,7 @@ func TestMembersFail(t *testing.T) {
 	next, _ := c.LeaderAfter(before.RaftTerm)
 	elected := time.Now() // how long that takes on a busy machine is not the page's business
 	p.await(t, says("leader", c.Nodes[next].Name+" has been leading")+" && "+says("headline", killed.Name+" does not answer"))
-	if took := time.Since(elected); took > seenWithin {
-		t.Errorf("the page says %s after the election who leads", took)
-	}
+	timelimit.Check(t, "showing the new leader", time.Since(elected), seenWithin)
 	t.Logf("the page names the next leader %s after the last one was killed", time.Since(killedAt))
 	p.await(t, says("events", c.Nodes[next].Name+" leads in place of "+killed.Name))
 	p.screenshots(t, "degraded")

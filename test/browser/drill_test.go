@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 )
 
 // startDrill fills in the dialog of a drill.
@@ -58,9 +60,8 @@ func TestDrillFromThePage(t *testing.T) {
 			n.AwaitMetric("quorumkv_drill_faults_active", func(sum float64) bool { return sum == 0 })
 		}
 	}
-	if took := time.Since(stopped); took > 5*time.Second { // they would last for twice as long
-		t.Errorf("faults lasted for %s after the member that ran the drill was stopped", took)
-	}
+	// The faults would expire by themselves after twice as long.
+	timelimit.Check(t, "ending the faults after the member that ran the drill was stopped", time.Since(stopped), 5*time.Second)
 }
 
 // TestNoDrills: a member that allows none says so, and with which flag it would.

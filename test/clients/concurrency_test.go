@@ -12,6 +12,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 )
 
 // TestMutex: workers on all nodes take turns in a critical section, while leaders are killed. What a worker writes is
@@ -112,9 +114,7 @@ func TestMutexExpires(t *testing.T) {
 	if err := waits.Lock(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if waited := time.Since(begin); waited > 8*time.Second {
-		t.Errorf("the lock of a session of 2 s was free after %v", waited)
-	}
+	timelimit.Check(t, "releasing the lock of a session with a TTL of 2 s", time.Since(begin), 8*time.Second)
 	response, err := second.Txn(ctx).If(held.IsOwner()).Then(clientv3.OpPut("clients/stale", "x")).Commit()
 	if err != nil || response.Succeeded {
 		t.Errorf("the one that lost the lock writes: %v, %v", response, err)

@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -138,9 +139,10 @@ func expire(t *testing.T, p *processes) (outcome []string) {
 			continue
 		}
 		age := st.at(died[l.id]).Sub(begun[l.id])
-		if age < granted[l.id] || age > granted[l.id]+expirySlack {
+		if age < granted[l.id] {
 			t.Errorf("lease %d of %v ended after %v", l.id, granted[l.id], age)
 		}
+		timelimit.Check(t, fmt.Sprintf("the expiry of lease %d", l.id), age, granted[l.id]+expirySlack)
 	}
 	for _, key := range []string{"free", "moved"} {
 		n := len(ask(1, &pb.RangeRequest{Key: []byte(key)}).message.(*pb.RangeResponse).Kvs)

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
+	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/internal/drill"
 	"github.com/quorumkv/quorumkv/internal/drill/report"
 	"github.com/quorumkv/quorumkv/test/cluster"
@@ -40,6 +41,18 @@ func active(t *testing.T, c *cluster.Cluster) (sum float64) {
 	return sum
 }
 
+// lastDeadline returns the time at which the last rule expires by itself.
+func lastDeadline(t *testing.T, c *cluster.Cluster) (deadline time.Time) {
+	t.Helper()
+	for i := range c.Nodes {
+		r := faults(t, c, i)
+		if until := time.Unix(0, r.DeadlineUnixNs); r.DeadlineUnixNs != 0 && until.After(deadline) {
+			deadline = until
+		}
+	}
+	return deadline
+}
+
 // TestKilledDrill makes sure that a drill's faults end when it cannot end them itself: at their deadline, and the cluster
 // heals.
 func TestKilledDrill(t *testing.T) {
@@ -48,22 +61,17 @@ func TestKilledDrill(t *testing.T) {
 	d := begin(t, c, reportDir(t))
 	d.Signal(unix.SIGKILL)
 	d.AwaitExit(limit)
-	var deadline time.Time
-	for i := range c.Nodes {
-		r := faults(t, c, i)
-		if until := time.Unix(0, r.DeadlineUnixNs); r.DeadlineUnixNs != 0 && until.After(deadline) {
-			deadline = until
-		}
-	}
+	deadline := lastDeadline(t, c)
 	left := time.Until(deadline)
 	if left <= 0 || left > 30*time.Second {
 		t.Fatalf("the rules of a drill that was killed hold for another %v", left)
 	}
 	for i, n := range c.Nodes {
-		await(t, n.Name+" has no rules after their deadline", time.Until(deadline)+5*time.Second, func() bool {
+		await(t, n.Name+" has no rules after their deadline", limit, func() bool {
 			return faults(t, c, i).DeadlineUnixNs == 0
 		})
 	}
+	timelimit.Check(t, "removing the rules after their deadline", time.Since(deadline), 5*time.Second)
 	if n := active(t, c); n != 0 {
 		t.Errorf("%v rules hold by the metrics", n)
 	}
@@ -79,8 +87,11 @@ func TestInterruptedDrill(t *testing.T) {
 	c := drillable(t)
 	dir := reportDir(t)
 	d := begin(t, c, dir)
+	deadline := lastDeadline(t, c)
 	d.Signal(unix.SIGINT)
-	await(t, "no rules hold after Ctrl-C", 5*time.Second, func() bool { return active(t, c) == 0 })
+	interrupted := time.Now()
+	await(t, "Ctrl-C removes the rules before they expire", time.Until(deadline), func() bool { return active(t, c) == 0 })
+	timelimit.Check(t, "removing the rules after Ctrl-C", time.Since(interrupted), 5*time.Second)
 	code, output := d.AwaitExit(limit)
 	if code != 128+int(unix.SIGINT) {
 		t.Errorf("exit code %d:\n%s", code, output)

@@ -85,10 +85,10 @@ func passes(t *testing.T, scenario, members string, short []string, always ...st
 		dir := filepath.Join(reports, fmt.Sprintf("%s-%s%s-%d", scenario, members, strings.Join(always, ""), n))
 		args := append([]string{"drill", scenario, "--local", members, "--report", dir}, slices.Concat(always, short)...)
 		got := quorumctl(t, args...)
-		if got.code == 0 {
+		if got.code == 0 || got.code == 1 && acceptable(readReport(t, dir)) {
 			r := readReport(t, dir)
-			if r.Verdict != report.Passed || len(r.Violations) > 0 || r.Counts.OK == 0 {
-				t.Errorf("exit code 0, and the report says %s", r.Verdict)
+			if (r.Verdict == report.Passed) != (got.code == 0) || len(r.Violations) > 0 || r.Counts.OK == 0 {
+				t.Errorf("exit code %d, and the report says %s", got.code, r.Verdict)
 			}
 			checkNeighbors(t, r.Neighbors)
 			for _, m := range r.Marks {

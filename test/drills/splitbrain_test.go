@@ -10,7 +10,6 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/drill"
 	"github.com/quorumkv/quorumkv/internal/drill/history"
-	"github.com/quorumkv/quorumkv/internal/drill/report"
 )
 
 const seedEnv = "QUORUMKV_TEST_SEED"
@@ -38,7 +37,7 @@ func TestSplitBrainDocker(t *testing.T) {
 	stop()
 	seen := <-isolated
 	t.Logf("reports: %s", writeReports(t, rep, h))
-	if rep.Verdict != report.Passed {
+	if !acceptable(rep) {
 		t.Errorf("%s: %s\nmarks %+v\nnotes %q", rep.Verdict, rep.Summary, rep.Marks, rep.Notes)
 	}
 

@@ -17,6 +17,7 @@ import (
 	lockpb "go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -211,9 +212,10 @@ func TestStopUnderWaiters(t *testing.T) {
 
 	exit := c.Nodes[leader].Stop()
 	t.Logf("stopped after %v", exit.Elapsed.Round(time.Millisecond))
-	if exit.Code != 0 || exit.Elapsed > 1500*time.Millisecond {
+	if exit.Code != 0 {
 		t.Errorf("code %d after %v", exit.Code, exit.Elapsed)
 	}
+	timelimit.Check(t, "the shutdown", exit.Elapsed, 1500*time.Millisecond)
 	resp, err := c.Client(other).Get(ctx, "l/", clientv3.WithPrefix())
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -78,9 +79,7 @@ func TestTerminateLeader(t *testing.T) {
 		if !c.Program.IsEtcd() && exit.Code != 0 {
 			t.Errorf("exit code %d after SIGTERM, want 0; last lines:\n%s", exit.Code, strings.Join(c.Nodes[leader].Log(5), "\n"))
 		}
-		if exit.Elapsed > 5*time.Second {
-			t.Errorf("took %v to leave; 1.5 s are promised", exit.Elapsed)
-		}
+		timelimit.Check(t, "the leader's shutdown", exit.Elapsed, 5*time.Second) // the documented time is 1.5 s
 		if next == leader || nextTerm > term+2 {
 			t.Errorf("%s leads in term %d after %s of term %d left", c.Nodes[next].Name, nextTerm, c.Nodes[leader].Name, term)
 		}

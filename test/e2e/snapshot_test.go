@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -40,9 +41,7 @@ func TestSnapshotCatchUp(t *testing.T) {
 	behind := time.Since(began)
 	t.Logf("%s was ready after %v, and up to date %v later", c.Nodes[follower].Name, ready.Round(time.Millisecond),
 		behind.Round(time.Millisecond))
-	if took := ready + behind; took > catchUpLimit {
-		t.Errorf("it took %v to catch up, more than %v", took.Round(time.Millisecond), catchUpLimit)
-	}
+	timelimit.Check(t, "catching up", ready+behind, catchUpLimit)
 	if received := snapshotsReceived(c.Nodes[follower]); received == 0 {
 		t.Errorf("%s caught up without a snapshot", c.Nodes[follower].Name)
 	}

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
+	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -69,9 +70,7 @@ func TestFullVolume(t *testing.T) {
 		t.Logf("%s volume: writes were back after %v", round.whose, took[len(took)-1].Round(time.Millisecond))
 		awaitAcks(t, load, 100)
 	}
-	if quickest := slices.Min(took); quickest > writesBack { // of three, for the machine may be busy
-		t.Errorf("writes were back after %v at best, promised are %v", quickest, writesBack)
-	}
+	timelimit.Check(t, "accepting writes again, in the fastest round,", slices.Min(took), writesBack)
 	for i, n := range c.Nodes {
 		if !n.Running() || n.Generation() != generations[i] {
 			t.Errorf("%s did not live through it", n.Name)

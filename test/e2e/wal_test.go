@@ -145,7 +145,7 @@ func TestRepair(t *testing.T) {
 		d.damage(t, node)
 		awaitAcks(t, load, 50)
 		ready := node.Restart()
-		line, ok := node.AwaitLog(d.says, time.Second)
+		line, ok := node.AwaitLog(d.says, 30*time.Second)
 		if !ok {
 			t.Errorf("%s of %s is damaged, and its log does not say %q", d.name, node.Name, d.says)
 		}

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -205,9 +206,7 @@ func TestSilentClient(t *testing.T) {
 			grown := c.Nodes[node].RSS() - idle
 			t.Logf("median of a put %v before, %v during, worst %v; memory of the node %+d MiB", before[len(before)/2],
 				during[len(during)/2], during[len(during)-1], grown>>20)
-			if median := during[len(during)/2]; median > latencyBound+10*before[len(before)/2] {
-				t.Errorf("a put takes %v, it took %v before", median, before[len(before)/2])
-			}
+			timelimit.Check(t, "the median put", during[len(during)/2], latencyBound+10*before[len(before)/2])
 			if grown > memoryBound {
 				t.Errorf("the node has grown by %d MiB", grown>>20)
 			}
