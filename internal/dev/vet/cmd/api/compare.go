@@ -1,0 +1,62 @@
+package main
+
+import (
+	"fmt"
+	"go/types"
+	"slices"
+	"strings"
+
+	"golang.org/x/exp/apidiff"
+	"golang.org/x/tools/go/packages"
+)
+
+const module = "github.com/quorumkv/quorumkv/"
+
+// loadPackages loads names, files and whatever else mode asks for. An error in any package is an error.
+func loadPackages(dir string, mode packages.LoadMode, pattern string) ([]*packages.Package, error) {
+	pkgs, err := packages.Load(&packages.Config{Mode: packages.NeedName | packages.NeedFiles | mode, Dir: dir}, pattern)
+	if err != nil {
+		return nil, fmt.Errorf("load packages: %w", err)
+	}
+	if n := packages.PrintErrors(pkgs); n > 0 {
+		return nil, fmt.Errorf("%d errors in packages", n)
+	}
+	return pkgs, nil
+}
+
+// importable reports whether another module can import p.
+func importable(p *packages.Package) bool {
+	return p.Name != "main" && len(p.GoFiles) > 0 && !isInternal(p.PkgPath)
+}
+
+func isInternal(importPath string) bool {
+	return slices.Contains(strings.Split(importPath, "/"), "internal")
+}
+
+// incompatibleChanges returns one line for each change, in sorted order.
+func incompatibleChanges(before []*types.Package, after []*packages.Package) []string {
+	var lines []string
+	for _, old := range before {
+		name := strings.TrimPrefix(old.Path(), module)
+		i := slices.IndexFunc(after, func(p *packages.Package) bool { return p.PkgPath == old.Path() && importable(p) })
+		if i < 0 {
+			lines = append(lines, name+": package removed")
+			continue
+		}
+		for _, c := range apidiff.Changes(old, after[i].Types).Changes {
+			if !c.Compatible && !isNewRPC(after[i], c.Message) {
+				lines = append(lines, name+": "+strings.ReplaceAll(c.Message, module, ""))
+			}
+		}
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// isNewRPC reports whether a message of apidiff, such as "PeerClient.Ping: added", is about a new method of a generated gRPC interface.
+func isNewRPC(p *packages.Package, message string) bool {
+	method, added := strings.CutSuffix(message, ": added")
+	name, _, _ := strings.Cut(method, ".")
+	object := p.Types.Scope().Lookup(name)
+	return added && object != nil && strings.HasSuffix(p.Fset.Position(object.Pos()).Filename, "_grpc.pb.go")
+}

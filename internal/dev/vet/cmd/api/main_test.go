@@ -1,0 +1,73 @@
+package main
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// writeModule writes a module in which each file has the given declarations.
+func writeModule(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	texts := map[string]string{"go.mod": "module " + strings.TrimSuffix(module, "/") + "\n\ngo 1.26.0\n"}
+	for name, declarations := range files {
+		if declarations != "" {
+			texts[name] = "package " + filepath.Base(filepath.Dir(name)) + "\n\n" + declarations + "\n"
+		}
+	}
+	for name, text := range texts {
+		name = filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+func TestCheck(t *testing.T) {
+	released := map[string]string{
+		"server/open.go":         "func Open() {}",
+		"pb/kv_grpc.pb.go":       "type KVClient interface{ Get() }",
+		"pb/store.go":            "type Store interface{ Get() }",
+		"server/internal/a/a.go": "func F() {}",
+	}
+	baseline := filepath.Join(t.TempDir(), "baseline.zip")
+	if err := record(writeModule(t, released), baseline); err != nil {
+		t.Fatal(err)
+	}
+	for _, tc := range []struct {
+		name, file, declarations, accepted string
+		printed                            string
+		fails                              bool
+	}{
+		{name: "new function", file: "server/start.go", declarations: "func Start() {}"},
+		{name: "internal package removed", file: "server/internal/a/a.go"},
+		{name: "new RPC", file: "pb/kv_grpc.pb.go", declarations: "type KVClient interface{ Get(); Put() }"},
+		{name: "RPC removed", file: "pb/kv_grpc.pb.go", declarations: "type KVClient interface{}",
+			printed: "pb: KVClient.Get: removed\n", fails: true},
+		{name: "new method of a hand-written interface", file: "pb/store.go", declarations: "type Store interface{ Get(); Put() }",
+			printed: "pb: Store.Put: added\n", fails: true},
+		{name: "new parameter", file: "server/open.go", declarations: "func Open(int) {}",
+			printed: "server: Open: changed from func() to func(int)\n", fails: true},
+		{name: "package removed", file: "server/open.go", printed: "server: package removed\n", fails: true},
+		{name: "accepted change", file: "server/open.go", accepted: "# comment\nserver: package removed\n"},
+		{name: "stale exception", accepted: "server: package removed\n", fails: true},
+		{name: "compile error", file: "server/start.go", declarations: "func Start() { undefined() }", fails: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			files := maps.Clone(released)
+			files[tc.file] = tc.declarations
+			var out strings.Builder
+			err := check(&out, writeModule(t, files), baseline, tc.accepted)
+			if (err != nil) != tc.fails || out.String() != tc.printed {
+				t.Errorf("error %v and output %q, want failure %t and output %q", err, out.String(), tc.fails, tc.printed)
+			}
+		})
+	}
+}
