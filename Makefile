@@ -1,4 +1,4 @@
-# The verbs of this project; `make help` lists them.
+# `make help` lists the targets. The times are for 2 cores and a warm build cache.
 GO       ?= go
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 LDFLAGS  := -s -w -X main.version=$(VERSION)
@@ -6,145 +6,178 @@ SEEDS    ?= 1..3000
 SOAK     ?= 30m
 FUZZTIME ?= 10s
 
+SIM      = $(GO) run ./internal/sim/cmd/sim -quiet
+LINT_NEW = $(GO) run ./internal/dev/vet/cmd/lintnew
+
 # One way to build for programs, tests and tools, so that each package is compiled once. The race detector needs C.
 export CGO_ENABLED := 0
 export GOFLAGS     := -trimpath $(GOFLAGS)
 
 .DEFAULT_GOAL := help
 
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+# One step at a time, also with -j: other work on the machine disturbs the end-to-end tests.
+.NOTPARALLEL:
 
-build: ## bin/quorumkv and bin/quorumctl
+MAIN_TARGETS := build run quick test check sim bench dist
+
+help: ## list the targets
+	@awk -F ':.*## ' -v main='$(MAIN_TARGETS)' ' \
+	  /^[a-z0-9-]+:.*## / { order[++count] = $$1; line[$$1] = sprintf("  %-17s %s\n", $$1, $$2) } \
+	  END { print "Main targets:"; n = split(main, names, " "); \
+	    for (i = 1; i <= n; i++) { printf "%s", line[names[i]]; delete line[names[i]] } \
+	    print "\nOther targets:"; for (i = 1; i <= count; i++) printf "%s", line[order[i]] }' $(MAKEFILE_LIST)
+
+build: ## build bin/quorumkv and bin/quorumctl
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/quorumkv ./cmd/quorumctl
 
-run: build ## a three-node cluster on this machine, ready to use
+run: build ## start a three-member cluster on this machine
 	bin/quorumkv cluster
 
-image: build ## container image quorumkv:latest
+image: build ## build the container image quorumkv:latest
 	docker build -t quorumkv -f deploy/Dockerfile bin
 
 # kubeadm compares tags as versions, and this one grows with each commit.
 TAG ?= $(shell TZ=UTC git log -1 --format=0.0.0-%cd --date=format-local:%Y%m%d%H%M%S 2>/dev/null || echo 0.0.0)
 
-image-kubeadm: build ## container image quorumkv/etcd:TAG, which kubeadm runs in the place of its etcd
+image-kubeadm: build ## build the container image quorumkv/etcd:TAG, which replaces etcd under kubeadm
 	docker build -t quorumkv/etcd:$(TAG) -f deploy/kubeadm/Dockerfile bin
 
-dist: ## archives, .deb and .rpm packages, checksums and lists of modules, in dist/: some minutes
+dist: ## build release archives, .deb and .rpm packages, checksums and SBOMs in dist/
 	GO='$(GO)' deploy/package/dist.sh '$(VERSION)'
 
-test: check ## everything that has to pass: about 15 minutes on 2 cores
-	$(MAKE) -j 2 sim-beside slow-tests
+quick: format-check vet unit ## check formatting, and run go vet, the unit tests and 30 simulator seeds (2 min)
+	$(SIM) -seeds 1..30
 
-slow-tests:
-	$(MAKE) -j 1 unit-once race-quick e2e
+# .ci/run adds the tests that do not fit into 15 minutes.
+test: check unit sim-short e2e-main ## run the checks, the unit tests, 350 simulator seeds and the main end-to-end tests (15 min)
 
-check: ## formatter, vet, linter, determinism, other systems
-	@out=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
-	$(GO) vet ./...
-	cd test && $(GO) vet ./...
+check: format-check vet ## run the static checks: gofmt, go vet, staticcheck, determinism, API compatibility, other platforms
 	$(GO) tool staticcheck ./...
+	$(LINT_NEW) test
 	$(GO) run ./internal/dev/vet/cmd/vet ./...
+	$(GO) run ./internal/dev/vet/cmd/api
 	$(GO) run ./internal/dev/vet/cmd/systems
 
-unit: ## tests of every package
+format-check:
+	@out=$$(gofmt -l .) || exit 1; if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
+
+vet:
+	$(GO) vet ./...
+	cd test && $(GO) vet ./...
+
+unit: ## run the unit tests
 	$(GO) test ./...
 
-# Packages that race-quick tests are left out, unless it cannot. LARGE is a test that copies gigabytes, for which the race detector
-# takes a minute.
-LARGE := ^TestRequestsAtTheLimit$$
-unit-once:
-	@if $(RACES); then \
-	  $(GO) test $$($(GO) list ./... | grep -vxF "$$($(GO) list $(RACING))") && $(GO) test -run '$(LARGE)' ./server; \
-	else $(MAKE) unit; fi
+sim: ## run the simulator on the regression seeds and on SEEDS=1..3000, and check their coverage (9 min)
+	$(SIM) -corpus -seeds $(SEEDS) -floor
 
-sim: ## the simulator: seeds that ever failed, then SEEDS (1..3000), and that they came across enough
-	$(GO) run ./internal/sim/cmd/sim -corpus -seeds $(SEEDS) -quiet -floor
+# .ci/run continues with seed 351.
+sim-short:
+	$(MAKE) sim SEEDS=1..350
 
-# The simulator takes the processor time that other tests leave while they wait; nice keeps it out of their way. These are
-# the first seeds of make sim; .ci/run plays the others.
-sim-beside:
-	nice -n 19 $(MAKE) sim SEEDS=1..350
-
-soak: build ## the simulator on new seeds, the comparison with etcd, then the lifecycle test, each for SOAK (30m), with totals and coverage
-	$(GO) run ./internal/sim/cmd/sim -for $(SOAK) -seeds $$(date +%s)000.. -quiet -coverage
+soak: build ## run the simulator, the comparison with etcd and the lifecycle test on new seeds, for SOAK=30m each
+	$(SIM) -for $(SOAK) -seeds $$(date +%s)000.. -coverage
 	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -v -run TestDifferential ./differential
 	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -parallel 3 -v -run TestNewSeeds ./lifecycle
 
-zoo: build ## planted bugs, which must be found: by the simulator within 2,000 seeds or 5 minutes each, by the test named, by drills, by the lifecycle test: 40 minutes
+zoo: build ## check that the simulator, the tests and the drills find every planted bug (40 min)
 	$(GO) run ./internal/sim/cmd/zoo
 	$(GO) run ./internal/drill/cmd/planted
 	cd test && QUORUMKV_PLANTED=1 $(GO) test -count=1 -timeout 20m -v -run TestPlantedBugsAreFound ./lifecycle
 
-# Three packages run at a time, for each waits for processes now and then. The longest come first, so that none runs alone at the end.
-e2e: build ## real processes, driven by etcd's own client and etcdctl
-	cd test && $(GO) test -count=1 -p 3 -parallel 4 -timeout 20m ./e2e ./drills ./differential ./tls ./backup ./lifecycle ./browser ./...
+# Three packages run at a time, because each spends much of its time waiting for processes. The longest start first, so that none
+# runs alone at the end.
+E2E = cd test && $(GO) test -count=1 -p 3 -parallel 4 -timeout 20m
 
-compare: build ## the comparison with a real etcd, until every kind of answer was met: a minute
+e2e: e2e-main e2e-drills ## run all end-to-end tests, with real processes and etcd's own clients
+
+e2e-main: build ## run the end-to-end tests except those of e2e-drills
+	$(E2E) ./e2e ./differential ./tls ./backup ./lifecycle $$($(GO) list ./... | grep -vE '/test/(drills|browser)$$')
+
+e2e-drills: build ## run the end-to-end tests of the drills and the web UI
+	$(E2E) ./drills ./browser
+
+# See internal/dev/timelimit. Only the packages that import it are tested.
+TIMED = $$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | grep '\[.*/timelimit' | cut -d ' ' -f 1)
+
+time-limits: export QUORUMKV_TIME_LIMITS := 1
+time-limits: build ## run the tests that have time limits, one at a time, and enforce the limits; needs an idle machine
+	$(GO) test -count=1 -p 1 -parallel 1 $(TIMED)
+	cd test && $(GO) test -count=1 -p 1 -parallel 1 -timeout 90m $(TIMED)
+
+compare: build ## compare the responses to 52,000 random requests with those of etcd (1 min)
 	cd test && QUORUMKV_DIFFERENTIAL_REQUESTS=52000 $(GO) test -count=1 -run '^TestDifferential$$' ./differential
 
-etcd-tests: build ## etcd's own tests of members and users, on QuorumKV: about 15 minutes
+etcd-tests: build ## run etcd's own membership and authentication tests against QuorumKV (15 min)
 	cd test && QUORUMKV_ETCD_TESTS=1 $(GO) test -count=1 -timeout 45m -v ./etcdtests
 
-chart: ## renders the Helm chart, checks its objects, and that deploy/kubernetes has them: seconds; the first run compiles for minutes
+chart: ## test the Helm chart, and check that deploy/kubernetes matches it
+	$(LINT_NEW) test/chart
 	cd test/chart && $(GO) vet ./... && $(GO) test -count=1 ./... $(CHARTFLAGS)
 
 manifests: CHARTFLAGS = -update
-manifests: chart ## deploy/kubernetes anew from deploy/chart
+manifests: chart ## regenerate deploy/kubernetes from deploy/chart
 
-pods: build ## the StatefulSet of deploy/kubernetes, played with processes that lose their volumes: a minute
+pods: build ## test the StatefulSet of deploy/kubernetes, with processes in place of pods (1 min)
 	cd test && QUORUMKV_PODS=1 $(GO) test -count=1 -v -run '^TestPods' ./e2e
 
-kubernetes: build ## a real kube-apiserver on QuorumKV: four minutes; the first run builds Kubernetes, about 12 minutes of processor time
+kubernetes: build ## test a real kube-apiserver on QuorumKV (4 min; the first run also builds Kubernetes)
 	@echo "The programs of Kubernetes are built first, unless they are there: that takes minutes without output."
+	$(LINT_NEW) test/kubernetes
 	cd test/kubernetes && $(GO) vet ./... && $(GO) test -count=1 -timeout 60m -v ./...
 
 # Prometheus without its clients of clouds.
 alerts: export GOFLAGS := -tags=remove_all_sd $(GOFLAGS)
-alerts: build ## alerts and dashboard, with Prometheus: a minute; the first run builds it, about 4 minutes of processor time
+alerts: build ## test the alerts and the dashboard with Prometheus (1 min; the first run also builds Prometheus)
+	$(LINT_NEW) test/monitoring/prometheus
 	cd test/monitoring/prometheus && $(GO) vet ./... && \
 	$(GO) tool promtool check config --syntax-only ../../../deploy/prometheus/prometheus.yml && \
 	$(GO) tool promtool check rules ../../../deploy/prometheus/quorumkv.rules.yml && \
 	$(GO) tool promtool test rules ../../../deploy/prometheus/quorumkv.test.yml && \
 	$(GO) test -count=1 ./...
 
-drills: build ## every drill at full length, three nodes, five and over TLS, reports in drills/: about 19 minutes
+drills: export QUORUMKV_TIME_LIMITS := 1
+drills: build ## run every drill at full length, and write the reports to drills/ (19 min)
 	mkdir -p drills
 	cd test && QUORUMKV_DRILLS=$(CURDIR)/drills/$$(date +%Y%m%d-%H%M%S) $(GO) test -count=1 -timeout 60m -v -run 'TestScenarios|TestFiveMembers|TestOverTLS' ./drills
 
-memory-limit: build ## heavy clients against members in cgroups of 512 MiB: four minutes; CASE=large-delete; skipped without cgroups
-	cd test && QUORUMKV_MEMORY_LIMIT=1 $(GO) test -count=1 -timeout 40m -v -run '^TestMemoryLimit$$/($(CASE))' ./memorylimit
+# With cgroup v2, CGROUP_EXEC must start the test in a delegated cgroup; see docs/testing.md.
+memory-limit: build ## test heavy clients against members limited to 512 MiB; CASE=NAME selects cases; needs cgroups (4 min)
+	cd test && QUORUMKV_MEMORY_LIMIT=1 $(GO) test -count=1 -timeout 40m -v -exec '$(CGROUP_EXEC)' -run '^TestMemoryLimit$$/($(CASE))' ./memorylimit
 
-drills-docker: build ## split brain in containers, cut by Docker: 45 s; skipped where no engine runs
+drills-docker: build ## run the split-brain drill in containers; needs Docker (1 min)
 	test/drills/docker.sh
 
-machines: build ## what docs/operations.md says, typed on machines with systemd: 25 s; skipped without root and systemd-nspawn
+machines: build ## run the commands of docs/operations.md in systemd containers; needs root and systemd-nspawn
 	test/machines/machines.sh
 
-packages: build dist ## installs them on machines with systemd, upgrades and removes them, and types docs/install.md; skipped as machines is
+packages: build dist ## install, upgrade and remove the packages in systemd containers; needs root and systemd-nspawn
 	test/machines/packages.sh
 
 race race-quick: export CGO_ENABLED := 1
 
-race: ## unit tests under the race detector
+race: ## run all unit tests with the race detector (5 min)
 	$(GO) test -race ./...
 
 RACING := ./server/... ./transport ./internal/env ./internal/fault ./internal/local ./internal/drill ./internal/drill/load \
 	./internal/drill/localcluster ./cmd/quorumctl/drills/live
 
+# This test copies gigabytes, which takes a minute under the race detector. make unit runs it.
+LARGE := ^TestRequestsAtTheLimit$$
+
 RACES = cc=$$($(GO) env CC); command -v $${cc%% *} >/dev/null
 
-race-quick: ## those of the packages that run goroutines, under the race detector
+race-quick: ## run the unit tests of the concurrent packages with the race detector (2 min)
 	@if $(RACES); then \
 	  $(GO) test -race -count=1 -skip '$(LARGE)' $(RACING) && \
 	  $(GO) test -race -count=1 -run '^TestReadersBesideTheWriter$$' ./storage/mvcc; \
 	else echo "race-quick: skipped: the race detector needs a C compiler"; fi
 
 fuzz: CORPUS = $$($(GO) env GOCACHE)/fuzz/quorumkv
-fuzz: ## every fuzz target for FUZZTIME (10s), from what earlier runs found
+fuzz: ## run every fuzz target for FUZZTIME=10s, continuing from earlier runs
 fuzz-quick: CORPUS = $$tmp/corpus
 fuzz-quick: FUZZTIME = 3s
-fuzz-quick: ## every fuzz target for 3 seconds, from its seeds
+fuzz-quick: ## run every fuzz target for 3 seconds, starting from its seed corpus
 # Go reports the end of the time as a failure now and then, on a busy machine: only what it calls a failing input is one.
 fuzz fuzz-quick:
 	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && export tmp && \
@@ -159,25 +192,34 @@ fuzz fuzz-quick:
 	    echo "ok   $$0 $$f $$(echo "$$out" | grep -Eo "execs: [0-9]+" | tail -n 1 | grep . || echo "seeds only")"; \
 	  done'
 
-bench: build ## every row beside a real etcd, into docs/benchmarks.md: about 100 minutes; BENCH='-rows put-1000', BENCH=-resume
+bench: build ## benchmark QuorumKV and etcd, and update docs/benchmarks.md (100 min); options: BENCH='-rows put-1000', BENCH=-resume
 	cd test && $(GO) run ./bench -results ../bench-results -document ../docs/benchmarks.md $(BENCH)
 
-bench-quick: build ## the first rows beside a real etcd: two minutes
+bench-quick: build ## run the first few benchmarks on QuorumKV and etcd (2 min)
 	cd test && $(GO) run ./bench -quick $(BENCH)
 
-bench-rows: build ## every row of make bench at a tiny size, so that none rots: two minutes
+bench-rows: build ## run every benchmark at a tiny size, to check that it works (2 min)
 	cd test && QUORUMKV_BENCH_ROWS=1 $(GO) test -count=1 -timeout 20m -run '^TestRows$$' ./bench
 
-bench-growth: build ## cost by keys, nodes, size of values and clients, as pictures in docs/: ten minutes
+bench-growth: build ## measure how cost grows with keys, members, value size and clients, and update the charts in docs/ (10 min)
 	cd test && $(GO) run ./bench -growth -results ../bench-results -document ../docs/benchmarks.md $(BENCH)
 
-bench-kubernetes: build ## creates through a kube-apiserver beside a real etcd, in four turns each: ten minutes
+bench-kubernetes: build ## benchmark creating objects through a kube-apiserver on QuorumKV and etcd (10 min)
 	cd test/kubernetes && QUORUMKV_KUBERNETES_ROUNDS=4 $(GO) test -count=1 -timeout 60m -v -run '^TestCreates$$' .
 
-bench-paths: ## Go's benchmarks of the hot paths
+bench-paths: ## run the Go microbenchmarks of the hot paths
 	$(GO) test -run '^$$' -bench . -benchtime 1s ./storage/... ./raftnode/... ./internal/env/... ./transport/...
 
-clean: ## remove what make made, with the data of make run
+# These two programs are pinned here and not in go.mod, so that users of the module do not depend on them.
+vulncheck: ## look for known vulnerabilities in the dependencies; reads https://vuln.go.dev
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...
+
+lint-workflows: ## check the GitHub workflows with actionlint
+	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+
+clean: ## remove bin/ and the data of make run
 	rm -rf bin cluster.quorumkv
 
-.PHONY: help build run image image-kubeadm dist test check unit unit-once slow-tests sim sim-beside soak zoo e2e compare etcd-tests chart manifests pods kubernetes bench-kubernetes alerts drills memory-limit drills-docker machines packages race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth bench-paths clean
+.PHONY: help build run image image-kubeadm dist quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
+	time-limits compare etcd-tests chart manifests pods kubernetes alerts drills memory-limit drills-docker machines packages race race-quick \
+	fuzz fuzz-quick bench bench-quick bench-rows bench-growth bench-kubernetes bench-paths vulncheck lint-workflows clean

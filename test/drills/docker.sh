@@ -1,10 +1,15 @@
 #!/usr/bin/env bash
 # Runs the tests of this package that need a cluster in containers: brings up deploy/docker-compose.yml with bin/'s programs,
-# under names and ports of its own, and takes everything down again, whatever happens. Without an engine it says so and passes.
+# under names and ports of its own, and takes everything down again, whatever happens. Without an engine it says so and passes,
+# unless QUORUMKV_NO_SKIP is set.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 skip() {
+	if [ -n "${QUORUMKV_NO_SKIP:-}" ]; then
+		echo "drills-docker: $1" >&2
+		exit 1
+	fi
 	echo "drills-docker: skipped: $1"
 	exit 0
 }

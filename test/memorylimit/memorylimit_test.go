@@ -31,6 +31,9 @@ func TestMemoryLimit(t *testing.T) {
 		t.Skip("takes minutes: run make memory-limit")
 	}
 	cgroups, err := cluster.OwnCgroups(t)
+	if err != nil && os.Getenv("QUORUMKV_NO_SKIP") != "" {
+		t.Fatalf("cannot create memory cgroups: %v", err)
+	}
 	if err != nil {
 		t.Skipf("cannot create memory cgroups: %v", err)
 	}

@@ -1,0 +1,49 @@
+# The targets of .ci/run and the check of these workflows, each on a runner of its own.
+name: Change
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  make:
+    name: make ${{ matrix.target }}
+    runs-on: ubuntu-24.04 # has Chrome, Docker, Python, Node.js and Java
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        target:
+          - check
+          - unit
+          - race-quick
+          - sim
+          - e2e-main
+          - e2e-drills
+          - compare
+          - bench-rows
+          - fuzz-quick
+          - chart
+          - memory-limit
+          - drills-docker
+          - lint-workflows
+    env:
+      QUORUMKV_NO_SKIP: "1"
+      CGROUP_EXEC: sudo --preserve-env systemd-run --scope --property Delegate=yes # for memory-limit
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the upgrade tests build earlier releases
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+          cache-dependency-path: "**/go.sum"
+      - run: make ${{ matrix.target }}

@@ -1,0 +1,42 @@
+# The tests that take too long for every change, or that need an idle machine.
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  make:
+    name: make ${{ matrix.target }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        target:
+          - time-limits
+          - soak
+          - zoo
+          - race
+          - fuzz FUZZTIME=2m
+          - drills
+          - etcd-tests
+          - kubernetes
+          - pods
+          - alerts
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the upgrade tests build earlier releases
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+          cache-dependency-path: "**/go.sum"
+      - name: Allow the user namespace in which etcd's tests run
+        if: matrix.target == 'etcd-tests'
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: make ${{ matrix.target }}
