@@ -1,5 +1,7 @@
 // Package raftnode orders commands and makes them durable. It is the Ready loop around etcd's raft library.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // A [Node] is deterministic. All of its methods run on the loop of its env.Env, one at a time, and never block. Every effect goes through that
 // Env, and results come back through callbacks on the loop. The server wraps a Node in blocking calls; the simulator drives it from a seed.
 //

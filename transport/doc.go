@@ -1,5 +1,7 @@
 // Package transport carries messages between the nodes of a cluster over gRPC.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // Every peer has three outgoing streams, one for each class of traffic, and each stream has its own TCP connection:
 // streams that share one also share its flow control and its writer, and a heartbeat would queue behind a snapshot.
 //

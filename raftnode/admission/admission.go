@@ -1,5 +1,7 @@
 // Package admission decides which run of a member is listened to.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // A vote and an acknowledgement count because the member that gave them will not forget them. A member whose data directory
 // was wiped, copied or brought back from a backup has forgotten, so its peers remember for it: nothing that a run of a
 // member says is listened to before that run is admitted, and which run that was is durable first. From then on no

@@ -1,5 +1,7 @@
 // Package ballast keeps space on the volume for when the disk is full. The ballast is a file that holds nothing: when a write
 // finds no space, the file goes, and the write is tried again.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package ballast
 
 import (

@@ -1,5 +1,7 @@
 // Package leases decides when leases end.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // Which leases exist is in the log. When one ends is not, because renewals are too many to log. Every member keeps a table of
 // deadlines, in memory only, and these rules make the tables as good as a log:
 //

@@ -1,5 +1,7 @@
 // Package scrub reads all files of a member, slowly and again and again, in search of damage.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // Damage in files that are never read goes unnoticed until that copy is needed, perhaps because another disk has failed. So it is
 // looked for while everything in the files is still known elsewhere:
 //

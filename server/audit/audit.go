@@ -1,5 +1,7 @@
 // Package audit writes down who did what: a line of JSON for each call. The gate records, and one goroutine writes.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // Invariants:
 //
 //   - [Log.Record] never waits for a disk, and cannot fail. A disk that is full or hangs costs lines. The next line that is written says

@@ -1,5 +1,7 @@
 // Package bdp spares a member the pings with which gRPC's Go clients measure the bandwidth-delay product.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // Such a client sends a ping whenever it gets data, unless its last one is unanswered. It counts the bytes that come before the answer, and
 // widens its flow-control window if they nearly fill it. With small answers they never do. But each call then takes four packets instead of
 // two, and twice the system calls on both sides. Only the client could turn this off, and etcd's does not.

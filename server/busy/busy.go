@@ -1,5 +1,7 @@
 // Package busy finds out below which prefixes most happens.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // A prefix ends with a slash; each request counts for the first three of its key. At most some 1,000 requests a second are looked at, and the
 // others are estimated. Memory is bounded: when there are too many prefixes, the ones with the fewest requests are forgotten.
 package busy

@@ -1,6 +1,8 @@
 // Package compactor compacts the history of keys without being asked: what is older than a period, or than a number of
 // revisions. It runs on every member, and acts on the leader alone.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // It is a client of its member like any other. A compaction that comes twice, or while somebody else compacts, does no harm:
 // the second is refused, and whoever wanted it has what it wanted.
 package compactor

@@ -1,5 +1,7 @@
 // Package joining brings new members into a cluster that runs.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 //	newcomer                                       member (Reception)
 //	Find: who belongs to the cluster?         →    Introduce: calls the newcomer back at its URLs, and answers
 //	makes its data directory

@@ -1,5 +1,7 @@
 // Package login checks names and passwords.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // Invariants:
 //
 //   - Whoever logs in knows the password of a user of the newest state. A password that was changed meanwhile does not count, nor does one

@@ -1,6 +1,8 @@
 // Package token is about who a client has shown itself to be. A member issues a token to a user who has logged in, and the client shows it
 // with each call, to any member.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // Invariants:
 //
 //   - A token says that somebody was a user at an auth revision. Whether that still counts is for the store to say

@@ -1,5 +1,7 @@
 // Package ui serves a page that shows the cluster live, from the member itself.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // The page gets everything through one stream of server-sent events. While a page is open, one goroutine asks all members how they are,
 // once a second, over the connections that members have anyway; each page gets the same result. While none is open, only the chronicle
 // works, which keeps the last hour. A page that shows the clients has them in the same stream, see clients.go.

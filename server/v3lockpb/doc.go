@@ -1,6 +1,8 @@
 // Package v3lockpb holds the messages and the service of etcd's lock API, generated from lock.proto. etcd publishes them
 // only inside its server module, so they are written down here again; names and numbers are the wire format.
 //
+// This package is meant for users, and later releases keep it compatible.
+//
 // A program that links this package and etcd's own copy panics when it starts, because both register the same names. The
 // test module, where etcd's server lives, talks to this one over the network only.
 package v3lockpb

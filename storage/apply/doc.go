@@ -1,6 +1,8 @@
 // Package apply is the replicated state machine. It applies committed raft entries to the key-value store, the membership and the
 // other parts of the state, and answers the commands that this node proposed.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // Invariants:
 //
 //   - Apply is a pure function of (state, entry). It reads no clock, no configuration and nothing from disk except the

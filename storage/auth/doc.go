@@ -1,6 +1,8 @@
 // Package auth is a store of users and roles: who there is, what each may read and write, and whether that counts, which it does while
 // auth is on. It is a part of the replicated state (package apply), which carries out the requests in the order of the log.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // Invariants:
 //
 //   - A [State] never changes, and may be read from any goroutine. A request leads to a new one, which shares nearly everything

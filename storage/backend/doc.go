@@ -1,6 +1,8 @@
 // Package backend owns the state file of a node: one bbolt database per generation, and the name of the generation that
 // counts. It knows buckets and bytes, nothing of what they mean.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // The file is a cache of the log. Losing it costs time, never data, so damage has one answer: the caller drops the
 // generation and builds another from a snapshot and the log. Three rules keep that true.
 //

@@ -1,6 +1,8 @@
 // Package chain is the format of continuous backups, and reads them. A backup is a folder of chains. A chain is complete in
 // itself: a snapshot, and every revision since.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 //	20261218T163000Z-cdf818194e3a8c32/   when the snapshot began to arrive, and the id of the cluster
 //	  base.db                            the snapshot; base.db.part until it is whole
 //	  00000001.revs, 00000002.revs       the revisions after it, in order

@@ -1,6 +1,8 @@
 // Package check walks a data directory that no server uses and says what is wrong with it: each structure by itself, and
 // then the structures against each other.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // It reads through the packages that own the files, with the code that a server reads them with, and changes nothing. A
 // damaged structure does not hide the next: whatever can still be read is.
 //

@@ -1,5 +1,7 @@
 // Package convert reads snapshot files, as etcd 3.4 to 3.7 and QuorumKV write them, and makes new clusters of what is in them.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // A snapshot is a bbolt file with the SHA-256 of all that precedes it at its end. [Open] reads it once in order, which verifies it and
 // brings it into the page cache: bbolt's mapping reads it page by page, ten times more slowly. The file is never changed.
 //

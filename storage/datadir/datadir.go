@@ -1,5 +1,7 @@
 // Package datadir says what the files in a node's data directory are called. Who owns each, and what is in it, is in the
 // package that the comment names.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package datadir
 
 const (

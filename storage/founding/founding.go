@@ -1,6 +1,8 @@
 // Package founding makes the data directories of a new cluster that begins with a state: that of a member that is left of another
 // cluster (package recovery), or that of a snapshot (package convert).
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // All ids are drawn at random. So members of the new cluster and of any other one refuse each other in the first words that they
 // exchange, even if both clusters were made from the same data. A cluster that begins empty has ids made of its flags instead, which
 // each of its members finds on its own (server/identity.go). The names in the identity's list of first members tell the two apart:

@@ -1,6 +1,8 @@
 // Package lease owns the set of leases as the log decides it: which exist, with what time to live, and which keys they
 // hold. When a lease ends is not known here; that is the business of raftnode, which owns the clock.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // A [Set] belongs to one goroutine, the apply lane. It is deterministic: keys come in byte order, leases in order of ids.
 // Other goroutines read a [View].
 //

@@ -1,5 +1,7 @@
 // Package mvcc owns the key space and its history: every change ever made to a key, until a compaction gives it up.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // A change is a row, stored in bbolt under its [Revision]. The [Store] is the one writer; it belongs to the applier and
 // knows nothing of goroutines. A [View] is a state of the store that never changes: any number of goroutines read views
 // without a lock while the store goes on.

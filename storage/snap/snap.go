@@ -1,6 +1,8 @@
 // Package snap keeps whole copies of the state in files, to be sent to followers whose entries are gone, and received
 // from leaders. It knows nothing of what the content means.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // Invariants:
 //   - A file under a snapshot's name is complete, synced, and was verified against its checksum when it was received. It
 //     never changes.

@@ -3,6 +3,8 @@
 // at the end of the log a write that was never acknowledged (torn, cut off silently), or one that was (corrupt,
 // refused)?
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // # Invariants
 //
 // W1: a frame with content is synced before the next frame is written. So at any moment at most one frame with content,

@@ -1,5 +1,7 @@
 // Package watch decides which watcher gets which part of the history, and when.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // The history itself is not here: it is in the views of mvcc, whose overlay is the one ring of recent events that all
 // watchers share. A watcher is a position in it. So a thousand watchers that do not read cost a thousand positions.
 //

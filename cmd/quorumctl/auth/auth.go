@@ -1,4 +1,6 @@
 // Package auth has the commands that say who may use a cluster, and for what.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package auth
 
 import (

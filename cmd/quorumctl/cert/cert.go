@@ -1,4 +1,6 @@
 // Package cert has the command cert, which makes the certificates of a cluster and says what such files are.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package cert
 
 import (

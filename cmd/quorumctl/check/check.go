@@ -1,5 +1,7 @@
 // Package check has the command check: check perf and check datascale put load on a cluster, check files looks for damage in a
 // data directory.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package check
 
 import (

@@ -1,4 +1,6 @@
 // Package cluster has the commands that look at members of a cluster and direct them.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package cluster
 
 import (

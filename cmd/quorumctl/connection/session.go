@@ -1,5 +1,7 @@
 // Package connection makes clients of a cluster as the flags of the program say, and explains why a request failed: it asks
 // each endpoint what is wrong with it.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package connection
 
 import (

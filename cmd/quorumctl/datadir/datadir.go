@@ -1,5 +1,7 @@
 // Package datadir is what commands share that work on the data directory of a member while the member does not run: they open
 // the directory, have exit codes of their own, and use the same words for what is in it.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package datadir
 
 import (

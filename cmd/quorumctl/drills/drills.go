@@ -1,5 +1,7 @@
 // Package drills has the command drill, which runs the drills of internal/drill on a running cluster or on one of its own, and
 // writes their reports.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package drills
 
 import (

@@ -1,4 +1,6 @@
 // Package exit has the exit codes of quorumctl, and errors that carry one together with advice for the user.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package exit
 
 import (

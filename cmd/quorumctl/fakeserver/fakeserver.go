@@ -1,5 +1,7 @@
 // Package fakeserver is a server of the etcd v3 API for tests. It writes down each request and always answers the same, so
 // that tests can keep in files what quorumctl sends and prints.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package fakeserver
 
 import (

@@ -1,4 +1,6 @@
 // Package kv has the commands that read, write and watch keys, and those for leases.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package kv
 
 import (

@@ -1,4 +1,6 @@
 // Package locks has the commands lock and elect. Both hold a key that belongs to a lease, see claim.go.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package locks
 
 import (

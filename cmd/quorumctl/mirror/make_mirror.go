@@ -1,4 +1,6 @@
 // Package mirror has the command make-mirror, which copies keys and their changes to another cluster.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package mirror
 
 import (

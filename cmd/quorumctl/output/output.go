@@ -2,6 +2,8 @@
 // protobuf. Scripts parse these bytes, so they are an interface: the golden files under testdata were checked against
 // a real etcdctl, and a change in one of them is a change that users will notice.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // Invariants:
 //   - A format that cannot show a kind of response is refused when the printer is made, so a command learns it before
 //     it sends a request.

@@ -1,5 +1,7 @@
 // Package program is what every command gets from quorumctl itself: its streams and environment, the flags that all commands
 // take, signals, and the way in which wrong usage is explained. It knows nothing of clusters.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package program
 
 import (

@@ -1,4 +1,6 @@
 // Package recovery has the command recover, which starts a new cluster from the data of one member.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package recovery
 
 import (

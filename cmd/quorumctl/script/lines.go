@@ -1,5 +1,7 @@
 // Package script reads commands that people type or keep in a file, as txn and watch take them from standard input: lines in
 // any encoding that editors write, and the words of a line.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package script
 
 import (

@@ -1,4 +1,6 @@
 // Package snapshots has the command snapshot: the state of a cluster in a file.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package snapshots
 
 import (

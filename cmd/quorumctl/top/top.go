@@ -1,5 +1,7 @@
 // Package top has the command top, which shows in a terminal what the page of a member shows.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // Everything that is shown is a [sheet] first, which lets no control character pass. once.go prints one. On a terminal, one goroutine
 // (live.go) owns the [screen] with its four views, and hears of keys, of the member's stream and of answers to what the views have asked.
 package top

@@ -1,4 +1,6 @@
 // Package porttest writes what HTTP/2 clients send, byte by byte, for tests.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package porttest
 
 import (

@@ -1,4 +1,6 @@
 // Package fakedrills has drills for tests of the command line: they inject no faults and end as the test wants.
+//
+// This package is an implementation detail of QuorumKV and is not meant for users.
 package fakedrills
 
 import (

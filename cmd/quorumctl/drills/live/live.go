@@ -1,6 +1,8 @@
 // Package live shows a drill while it runs: on a terminal as a small picture that is redrawn in place below the news, and
 // elsewhere as plain lines.
 //
+// This package is an implementation detail of QuorumKV and is not meant for users.
+//
 // Invariants: a frame is one write, and never wider or higher than the terminal, so that nothing flickers or scrolls by
 // itself; after Close the cursor is visible, the picture gone and the news left, and nothing is written any more.
 package live
