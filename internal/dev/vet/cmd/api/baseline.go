@@ -72,7 +72,7 @@ type baseline struct {
 	checked map[string]*types.Package // includes the dependencies
 }
 
-// readBaseline returns the importable packages that record wrote. Their dependencies are those of the module in dir.
+// readBaseline returns the importable packages that record wrote. The module in dir provides their dependencies.
 func readBaseline(dir, file string) ([]*types.Package, error) {
 	b := &baseline{token.NewFileSet(), map[string][]*ast.File{}, map[string]*types.Package{"unsafe": types.Unsafe}}
 	imports, err := b.parse(file)

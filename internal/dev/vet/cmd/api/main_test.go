@@ -34,7 +34,7 @@ func TestCheck(t *testing.T) {
 	released := map[string]string{
 		"server/open.go":         "func Open() {}",
 		"pb/kv_grpc.pb.go":       "type KVClient interface{ Get() }",
-		"pb/store.go":            "type Store interface{ Get() }",
+		"pb/store.go":            "type Store interface{ Load() }",
 		"server/internal/a/a.go": "func F() {}",
 	}
 	baseline := filepath.Join(t.TempDir(), "baseline.zip")
@@ -51,7 +51,7 @@ func TestCheck(t *testing.T) {
 		{name: "new RPC", file: "pb/kv_grpc.pb.go", declarations: "type KVClient interface{ Get(); Put() }"},
 		{name: "RPC removed", file: "pb/kv_grpc.pb.go", declarations: "type KVClient interface{}",
 			printed: "pb: KVClient.Get: removed\n", fails: true},
-		{name: "new method of a hand-written interface", file: "pb/store.go", declarations: "type Store interface{ Get(); Put() }",
+		{name: "new method of a hand-written interface", file: "pb/store.go", declarations: "type Store interface{ Load(); Put() }",
 			printed: "pb: Store.Put: added\n", fails: true},
 		{name: "new parameter", file: "server/open.go", declarations: "func Open(int) {}",
 			printed: "server: Open: changed from func() to func(int)\n", fails: true},
