@@ -9,10 +9,11 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/quorumkv/quorumkv/internal/wire/utf16text"
 )
 
 // parseConfig returns the mapping that a configuration file is, or nil if it has nothing. Files come out of editors, web
@@ -77,11 +78,7 @@ func missingSpace(path, text string) error {
 // unless it only shows in comments.
 func decodeText(path string, data []byte) (string, error) {
 	if order := utf16Order(data); order != nil {
-		units := make([]uint16, len(data)/2)
-		for i := range units {
-			units[i] = order.Uint16(data[2*i:])
-		}
-		data = []byte(string(utf16.Decode(units)))
+		data = utf16text.Decode(data, order)
 	}
 	data = bytes.TrimPrefix(data, []byte("\ufeff"))
 	if utf8.Valid(data) {
@@ -104,11 +101,14 @@ func decodeText(path string, data []byte) (string, error) {
 // utf16Order returns the byte order of UTF-16, or nil for anything else. Without a byte order mark the first character
 // tells: a configuration begins with an ASCII one, of which UTF-16 makes a zero and itself.
 func utf16Order(data []byte) binary.ByteOrder {
+	if order := utf16text.ByteOrder(data); order != nil {
+		return order
+	}
 	switch {
 	case len(data) < 2:
-	case data[0] == 0xff && data[1] == 0xfe, data[0] != 0 && data[1] == 0:
+	case data[0] != 0 && data[1] == 0:
 		return binary.LittleEndian
-	case data[0] == 0xfe && data[1] == 0xff, data[0] == 0 && data[1] != 0:
+	case data[0] == 0 && data[1] != 0:
 		return binary.BigEndian
 	}
 	return nil
