@@ -1,16 +1,5 @@
 // Command quorumkv runs one member of a QuorumKV cluster (serve.go) or a whole local cluster of such members
-// (cluster.go).
-//
-// # Configuration
-//
-// settings.go lists every setting once; its name is a flag, two environment variables and a key of the configuration
-// file. Each setting is taken from the strongest source that has it:
-//
-//	flag  >  QUORUMKV_*  >  ETCD_*  >  --config-file  >  QUORUMKV_DEFAULT_*  >  built-in default
-//
-// foreign.go lists the settings of etcd that we lack. They are known, so that none is passed over silently: a value that
-// asks for what happens anyway is accepted, any other is an error that says what to do, or a warning where nobody can
-// rely on it. Environment variables of unknown names are left alone; unknown flags and file keys are errors.
+// (cluster.go). Package internal/cli/settings loads its configuration.
 //
 // # Process
 //

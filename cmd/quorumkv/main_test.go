@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorumkv/quorumkv/internal/cli/buildinfo"
+	"github.com/quorumkv/quorumkv/internal/cli/settings"
 	"github.com/quorumkv/quorumkv/internal/local/fakenode"
 	"github.com/quorumkv/quorumkv/server"
 )
@@ -41,13 +41,13 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// loadArgs loads a configuration as the command line does.
-func loadArgs(args, environ []string) (server.Config, []string, error) {
-	root := newRoot()
-	if err := root.ParseFlags(doubleDash(root.Flags(), args)); err != nil {
-		return server.Config{}, nil, flagError(root.Flags(), err)
+func writeConfig(t *testing.T, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "config.yaml")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
 	}
-	return load(root.Flags(), environ)
+	return path
 }
 
 func TestVersion(t *testing.T) {
@@ -131,7 +131,8 @@ func TestAllMistakesAtOnce(t *testing.T) {
 		"PATH:4: max-txn-ops 0 must be at least 1",
 		`--cors "ui" must be * or where a page comes from, such as https://ui.example.com:8080`,
 		`ETCD_LOG_LEVEL "loud" must be debug, info, warn or error`,
-		"ETCD_DISCOVERY: etcd has this setting, but QuorumKV does not support it: " + adviceDiscovery,
+		"ETCD_DISCOVERY: etcd has this setting, but QuorumKV does not support it: " +
+			"discovery is not supported yet; list the members in --initial-cluster",
 	}
 	got := strings.Split(strings.TrimSuffix(strings.ReplaceAll(errs.String(), file, "PATH"), "\n"), "\n")
 	for i := range want {
@@ -170,18 +171,29 @@ func TestHelpNamesEverySettingAndNoForeignOne(t *testing.T) {
 	if status := run([]string{"--help"}, &out, &out); status != 0 {
 		t.Fatalf("exit status %d", status)
 	}
-	for _, s := range settings {
-		if !strings.Contains(out.String(), " --"+s.name+" ") {
-			t.Errorf("--%s is missing", s.name)
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	settings.AddFlags(flags)
+	flags.VisitAll(func(f *pflag.Flag) {
+		if shown := strings.Contains(out.String(), " --"+f.Name+" "); shown == f.Hidden {
+			t.Errorf("--%s: shown %t, hidden %t", f.Name, shown, f.Hidden)
 		}
-	}
-	for _, f := range foreignSettings {
-		if strings.Contains(out.String(), " --"+f.name+" ") {
-			t.Errorf("--%s is shown", f.name)
-		}
-	}
+	})
 	if !strings.Contains(out.String(), "quorumkv cluster") {
 		t.Error("no example for the cluster command")
+	}
+}
+
+// Every flag of etcd is known, so that none is mistaken for a spelling mistake.
+func TestEtcdFlagsAreKnown(t *testing.T) {
+	text, err := os.ReadFile("testdata/etcd-3.7.3-flags.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	root := newRoot()
+	for _, name := range strings.Fields(string(text)) {
+		if root.Flags().Lookup(name) == nil {
+			t.Errorf("--%s is unknown", name)
+		}
 	}
 }
 
@@ -203,38 +215,6 @@ func TestCompletion(t *testing.T) {
 	run([]string{"__complete", "--log-format", ""}, &out, &out)
 	if !strings.HasPrefix(out.String(), "json\netcd-json\ntext\n") {
 		t.Errorf("log-format completes to %q", out.String())
-	}
-}
-
-func TestDoubleDash(t *testing.T) {
-	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	addFlags(flags)
-	for _, c := range []struct{ in, want string }{
-		{"-name a -data-dir=b", "--name a --data-dir=b"},
-		{"--name -name -enable-pprof -log-level debug", "--name -name --enable-pprof --log-level debug"},
-		{"-quota-backend-bytes -1", "--quota-backend-bytes -1"},
-		{"-h -unknown x", "-h -unknown x"},
-		{"cluster -- -name", "cluster -- -name"},
-		{"-name", "--name"},
-	} {
-		if got := strings.Join(doubleDash(flags, strings.Fields(c.in)), " "); got != c.want {
-			t.Errorf("%s: got %s, want %s", c.in, got, c.want)
-		}
-	}
-}
-
-func TestSuggest(t *testing.T) {
-	candidates := []string{"name", "data-dir", "listen-peer-urls", "log-level"}
-	for word, want := range map[string]string{
-		"nam": "name", "nmae": "name", "data_dir": "data-dir", "datadir": "data-dir", "listen-peers-url": "listen-peer-urls",
-		"loglevel": "log-level", "x": "", "something-else": "", "": "",
-	} {
-		if want != "" {
-			want = fmt.Sprintf("; did you mean %q?", want)
-		}
-		if got := suggest(word, candidates, "%q"); got != want {
-			t.Errorf("%q: got %q, want %q", word, got, want)
-		}
 	}
 }
 

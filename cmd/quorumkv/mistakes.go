@@ -8,6 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/quorumkv/quorumkv/internal/cli/settings"
+	"github.com/quorumkv/quorumkv/internal/cli/spelling"
 )
 
 // usageError marks mistakes in flags, environment or configuration file, which starting again cannot mend. Several of them
@@ -35,7 +38,7 @@ func lines(err error) []string {
 
 // setArgs gives root its command line. When a flag of it does not exist, all other mistakes are reported as well.
 func setArgs(root *cobra.Command, args []string) {
-	args = doubleDash(root.Flags(), args)
+	args = settings.DoubleDash(root.Flags(), args)
 	root.SetArgs(args)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		unknown := unknownFlags(root.Flags(), args)
@@ -48,11 +51,11 @@ func setArgs(root *cobra.Command, args []string) {
 		}
 		known := pflag.NewFlagSet("", pflag.ContinueOnError)
 		known.ParseErrorsAllowlist.UnknownFlags = true
-		addFlags(known)
+		settings.AddFlags(known)
 		if err := known.Parse(args); err != nil && !errors.Is(err, pflag.ErrHelp) {
 			problems = append(problems, err)
 		}
-		_, _, err = load(known, os.Environ())
+		_, _, err = settings.Load(known, os.Environ())
 		return usageError{errors.Join(append(problems, err)...)}
 	})
 }
@@ -96,5 +99,5 @@ func unknownFlag(flags *pflag.FlagSet, name string) error {
 			names = append(names, f.Name)
 		}
 	})
-	return fmt.Errorf("unknown flag --%s%s", name, suggest(name, names, "--%s"))
+	return fmt.Errorf("unknown flag --%s%s", name, spelling.Suggest(name, names, "--%s"))
 }

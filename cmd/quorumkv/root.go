@@ -4,22 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
+	"github.com/quorumkv/quorumkv/internal/cli/settings"
+	"github.com/quorumkv/quorumkv/internal/cli/spelling"
 	"github.com/quorumkv/quorumkv/internal/cli/usage"
 	"github.com/quorumkv/quorumkv/internal/cli/values"
 	"github.com/quorumkv/quorumkv/server"
 )
-
-// rawFlag keeps a flag's last text; load interprets it together with the other sources.
-type rawFlag struct{ text, kind string }
-
-func (f *rawFlag) Set(s string) error { f.text = s; return nil }
-func (f *rawFlag) String() string     { return f.text }
-func (f *rawFlag) Type() string       { return f.kind }
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
@@ -68,11 +61,11 @@ Exit status: 0 after SIGINT or SIGTERM, 2 when the configuration is wrong, 1 aft
 		for _, c := range cmd.Commands() {
 			commands = append(commands, c.Name())
 		}
-		hint := suggest(args[0], commands, "%q")
+		hint := spelling.Suggest(args[0], commands, "%q")
 		if _, err := values.Switch(args[0]); err == nil {
 			hint = "; a switch takes its value with =, such as --enable-pprof=false"
 		}
-		_, _, err := load(cmd.Flags(), os.Environ())
+		_, _, err := settings.Load(cmd.Flags(), os.Environ())
 		return usageError{errors.Join(fmt.Errorf("%q is neither a flag nor a command%s", args[0], hint), err)}
 	}
 	root.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -82,7 +75,7 @@ Exit status: 0 after SIGINT or SIGTERM, 2 when the configuration is wrong, 1 aft
 		}
 		return err
 	}
-	addFlags(root.Flags())
+	settings.AddFlags(root.Flags())
 	root.InitDefaultHelpFlag()
 	root.InitDefaultVersionFlag()
 	addCompletions(root)
@@ -91,44 +84,12 @@ Exit status: 0 after SIGINT or SIGTERM, 2 when the configuration is wrong, 1 aft
 	return root
 }
 
-func addFlags(flags *pflag.FlagSet) {
-	flags.SortFlags = false
-	add := func(name, kind, usage, def string) *pflag.Flag {
-		f := &pflag.Flag{Name: name, Usage: usage, Value: &rawFlag{kind: kind}, DefValue: def}
-		if kind == kindSwitch {
-			f.NoOptDefVal = "true"
-		}
-		flags.AddFlag(f)
-		return f
-	}
-	defaults := server.DefaultConfig()
-	for _, s := range settings {
-		def := s.bind(&defaults).String()
-		if slices.Contains(derived, s.name) {
-			def = ""
-		}
-		add(s.name, s.kind, s.usage, def)
-	}
-	add("config-file", "file", "YAML file with these settings; see above for what goes before what", "")
-	for _, f := range foreignSettings {
-		kind := "text"
-		if f.bool {
-			kind = kindSwitch
-		}
-		add(f.name, kind, "setting of etcd", "").Hidden = true
-	}
-	for _, f := range formerNames {
-		kind, _ := kindOf(f.now)
-		add(f.old, kind, "former name of --"+f.now, "").Hidden = true
-	}
-}
-
 func addCompletions(root *cobra.Command) {
 	words := map[string][]string{
 		"initial-cluster-state": {server.ClusterStateNew, server.ClusterStateExisting},
 		"log-level":             {"debug", "info", "warn", "error"},
 		"log-format":            {server.LogFormatJSON, server.LogFormatEtcdJSON, server.LogFormatText},
-		"metrics":               {metricsBasic, metricsExtensive},
+		"metrics":               {settings.MetricsBasic, settings.MetricsExtensive},
 	}
 	err := errors.Join(root.MarkFlagDirname("data-dir"), root.MarkFlagFilename("config-file", "yaml", "yml", "json"))
 	for name, choices := range words {

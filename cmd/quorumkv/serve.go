@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
+	"github.com/quorumkv/quorumkv/internal/cli/settings"
 	"github.com/quorumkv/quorumkv/internal/sys/gctuner"
 	"github.com/quorumkv/quorumkv/internal/sys/volume"
 	"github.com/quorumkv/quorumkv/server"
@@ -43,7 +44,7 @@ const (
 
 func runServer(flags *pflag.FlagSet, environ []string) error {
 	outliveReaders()
-	cfg, warnings, err := load(flags, environ)
+	cfg, warnings, err := settings.Load(flags, environ)
 	if err != nil {
 		return usageError{err}
 	}
@@ -111,7 +112,7 @@ func serve(ctx context.Context, cfg server.Config, logger hclog.Logger, manager 
 	for ready, stopping, running := m.Ready(), ctx.Done(), true; running; {
 		select {
 		case <-ready:
-			logger.Info(readyMessage, "name", cfg.Name, "client-urls", urlsValue{&cfg.AdvertiseClientURLs}.String())
+			logger.Info(readyMessage, "name", cfg.Name, "client-urls", settings.JoinURLs(cfg.AdvertiseClientURLs))
 			started()
 			manager.ready()
 			ready = nil

@@ -187,3 +187,10 @@ func TestLogOutputs(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 }
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return oneLine(err)
+}

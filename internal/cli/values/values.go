@@ -39,3 +39,7 @@ func Switch(text string) (bool, error) {
 	}
 	return b, nil
 }
+
+// EnvPrefixes are the beginnings of the environment variables that configure a server, the stronger first. The second
+// lets what was written for etcd go on working.
+var EnvPrefixes = []string{"QUORUMKV_", "ETCD_"}

@@ -25,7 +25,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/internal/certs/pemfile"
-	"github.com/quorumkv/quorumkv/internal/local"
+	"github.com/quorumkv/quorumkv/internal/cli/values"
 )
 
 // Variables that tell fake nodes, by name and separated by commas, how to behave.
@@ -96,7 +96,7 @@ func concerns(variable, node string) bool {
 // load reads the file, as a real server would: variables of the environment go before it, so there must be none.
 func load(args, environ []string) (config, error) {
 	for _, entry := range environ {
-		for _, prefix := range local.EnvPrefixes {
+		for _, prefix := range values.EnvPrefixes {
 			if strings.HasPrefix(entry, prefix) {
 				return nil, fmt.Errorf("the environment configures the node: %s", entry)
 			}

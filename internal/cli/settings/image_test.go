@@ -1,4 +1,4 @@
-package main
+package settings
 
 import (
 	"os"
@@ -10,7 +10,7 @@ import (
 // imageEnvironment returns what the container image sets.
 func imageEnvironment(t *testing.T) []string {
 	t.Helper()
-	text, err := os.ReadFile("../../deploy/Dockerfile")
+	text, err := os.ReadFile("../../../deploy/Dockerfile")
 	if err != nil {
 		t.Fatal(err)
 	}

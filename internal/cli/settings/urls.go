@@ -1,4 +1,4 @@
-package main
+package settings
 
 import (
 	"net/url"
@@ -25,9 +25,12 @@ func (v urlsValue) Set(s string) error {
 	return nil
 }
 
-func (v urlsValue) String() string {
-	words := make([]string, len(*v.p))
-	for i, u := range *v.p {
+func (v urlsValue) String() string { return JoinURLs(*v.p) }
+
+// JoinURLs formats URLs as the value of a flag.
+func JoinURLs(urls []url.URL) string {
+	words := make([]string, len(urls))
+	for i, u := range urls {
 		words[i] = u.String()
 	}
 	return strings.Join(words, ",")

@@ -1,4 +1,4 @@
-package main
+package settings
 
 import (
 	"errors"
@@ -371,20 +371,6 @@ func TestWALDir(t *testing.T) {
 	}
 }
 
-// Every flag of etcd is known, so that none is mistaken for a spelling mistake.
-func TestEtcdFlagsAreKnown(t *testing.T) {
-	text, err := os.ReadFile("testdata/etcd-3.7.3-flags.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	root := newRoot()
-	for _, name := range strings.Fields(string(text)) {
-		if root.Flags().Lookup(name) == nil {
-			t.Errorf("--%s is unknown", name)
-		}
-	}
-}
-
 func TestForeignSettings(t *testing.T) {
 	block := writeConfig(t, "name: a\ndiscovery-config:\n  endpoints: x\n")
 	sample := writeConfig(t, `
@@ -490,7 +476,7 @@ func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
-	return oneLine(err)
+	return strings.ReplaceAll(err.Error(), "\n", "; ")
 }
 
 // What a unit sets for one start, so that a member is replaced, counts beside the file that founded the cluster.

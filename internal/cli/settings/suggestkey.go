@@ -1,8 +1,10 @@
-package main
+package settings
 
 import (
 	"fmt"
 	"strings"
+
+	"github.com/quorumkv/quorumkv/internal/cli/spelling"
 )
 
 // suggestKey continues the error about an unknown key of a configuration file. name is the setting that the key would stand for, and written
@@ -26,5 +28,5 @@ func suggestKey(name, written string) string {
 			keys = append(keys, k)
 		}
 	}
-	return suggest(key, keys, "%q")
+	return spelling.Suggest(key, keys, "%q")
 }

@@ -1,9 +1,10 @@
-package main
+package settings
 
 import (
 	"slices"
 	"strings"
 
+	"github.com/quorumkv/quorumkv/internal/cli/spelling"
 	"github.com/quorumkv/quorumkv/internal/cli/values"
 )
 
@@ -22,7 +23,7 @@ func judgeGates(l *loader, g given) {
 		on, err := values.Switch(value)
 		switch {
 		case !slices.Contains(gates, name):
-			l.wrong("%s: there is no feature gate %q%s", g.where, name, suggest(name, gates, "%s"))
+			l.wrong("%s: there is no feature gate %q%s", g.where, name, spelling.Suggest(name, gates, "%s"))
 		case err != nil:
 			l.wrong("%s: %q: %w", g.where, word, err)
 		case on && name == gateLocalAddress:

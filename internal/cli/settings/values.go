@@ -1,4 +1,4 @@
-package main
+package settings
 
 import (
 	"fmt"
@@ -35,23 +35,24 @@ func (v switchValue) String() string { return strconv.FormatBool(*v.p) }
 type metricsValue struct{ extensive *bool }
 
 func (v metricsValue) Set(s string) error {
-	if s != metricsBasic && s != metricsExtensive {
-		return fmt.Errorf("want %s or %s", metricsBasic, metricsExtensive)
+	if s != MetricsBasic && s != MetricsExtensive {
+		return fmt.Errorf("want %s or %s", MetricsBasic, MetricsExtensive)
 	}
-	*v.extensive = s == metricsExtensive
+	*v.extensive = s == MetricsExtensive
 	return nil
 }
 
 func (v metricsValue) String() string {
 	if *v.extensive {
-		return metricsExtensive
+		return MetricsExtensive
 	}
-	return metricsBasic
+	return MetricsBasic
 }
 
+// Values of the setting "metrics".
 const (
-	metricsBasic     = "basic"
-	metricsExtensive = "extensive"
+	MetricsBasic     = "basic"
+	MetricsExtensive = "extensive"
 )
 
 // durationValue takes "20s". Bare integers have a meaning in configuration files only; see file.go.

@@ -1,4 +1,4 @@
-package main
+package settings
 
 import (
 	"errors"
@@ -26,8 +26,8 @@ type loader struct {
 	idle     idleSettings
 }
 
-// load returns the configuration with what should be logged as a warning, or everything that is wrong with it.
-func load(flags *pflag.FlagSet, environ []string) (server.Config, []string, error) {
+// Load returns the configuration with what should be logged as a warning, or everything that is wrong with it.
+func Load(flags *pflag.FlagSet, environ []string) (server.Config, []string, error) {
 	l := loader{cfg: server.DefaultConfig(), taken: map[string]given{}}
 	complete := l.read(flags, environ)
 	for _, s := range settings {
@@ -45,6 +45,16 @@ func load(flags *pflag.FlagSet, environ []string) (server.Config, []string, erro
 		return server.Config{}, nil, err
 	}
 	return l.cfg, slices.Concat(l.warnings, l.idle.warnings()), nil
+}
+
+// LoadFile is Load for a command line that has only --config-file, in an empty environment.
+func LoadFile(path string) (server.Config, []string, error) {
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	AddFlags(flags)
+	if err := flags.Set("config-file", path); err != nil {
+		return server.Config{}, nil, err
+	}
+	return Load(flags, nil)
 }
 
 func (l *loader) wrong(format string, args ...any) {

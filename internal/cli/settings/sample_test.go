@@ -1,4 +1,4 @@
-package main
+package settings
 
 import (
 	"os"
@@ -9,7 +9,7 @@ import (
 
 // TestSampleConfiguration: the file that packages install works as it is, and so does each of its settings without the "# ".
 func TestSampleConfiguration(t *testing.T) {
-	const path = "../../deploy/package/config.yaml"
+	const path = "../../../deploy/package/config.yaml"
 	if _, warnings, err := loadArgs([]string{"--config-file", path}, nil); err != nil || len(warnings) > 0 {
 		t.Errorf("as it is: %v, %v", warnings, err)
 	}

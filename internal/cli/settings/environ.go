@@ -1,12 +1,12 @@
-package main
+package settings
 
 import (
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/quorumkv/quorumkv/internal/cli/spelling"
 	"github.com/quorumkv/quorumkv/internal/cli/values"
-	"github.com/quorumkv/quorumkv/internal/local"
 )
 
 // packagedPrefix begins the variables that give a setting a default weaker than every other source. Images and packages
@@ -28,7 +28,7 @@ func newEnvironment(environ []string) environment {
 }
 
 // prefixes begin the variables of operators, the stronger first.
-func (environment) prefixes() []string { return local.EnvPrefixes }
+func (environment) prefixes() []string { return values.EnvPrefixes }
 
 func (e environment) source(prefix string) source {
 	by := operator
@@ -60,7 +60,7 @@ func (e environment) misspelt() []string {
 			if variable[:len(prefix)] == prefix && slices.Contains(suffixes, suffix) {
 				break
 			}
-			if hint := suggest(suffix, suffixes, prefix+"%s"); hint != "" {
+			if hint := spelling.Suggest(suffix, suffixes, prefix+"%s"); hint != "" {
 				warnings = append(warnings, fmt.Sprintf("the environment variable %s is not a setting%s", variable, hint))
 				break
 			}
