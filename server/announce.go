@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"errors"
+	"net/url"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -15,6 +17,9 @@ import (
 func (s *Server) announce(ctx context.Context) {
 	for ctx.Err() == nil {
 		v, err := s.member.Read(ctx)
+		if err == nil {
+			err = s.announcePeerPorts(ctx, v)
+		}
 		if err == nil && s.known(v) {
 			close(s.ready)
 			return
@@ -35,6 +40,28 @@ func (s *Server) announce(ctx context.Context) {
 			s.logger.Warn("not part of a working quorum yet", "reason", err)
 		}
 	}
+}
+
+// announcePeerPorts updates the member's peer URLs in the cluster if it advertises port 0. The port is another one after each start, and
+// members that join later could not reach the old one.
+func (s *Server) announcePeerPorts(ctx context.Context, v *apply.View) error {
+	if !s.cfg.advertisesPeerPortZero() {
+		return nil
+	}
+	urls := slices.Compact(slices.Sorted(slices.Values(announced(s.cfg.AdvertisePeerURLs, s.peers))))
+	if slices.Equal(urls, peerURLsOf(v.Members, s.self)) {
+		return nil
+	}
+	err := s.member.ProposeOwn(ctx, v.ByMember(apply.UpdateRequest(s.self, urls)))
+	if errors.Is(err, apply.ErrPeerURLExists) { // a retry would fail again
+		s.logger.Warn("the cluster keeps this member's old peer URLs, because it lists another member at the new ones", "peer-urls", urls)
+		return nil
+	}
+	return err
+}
+
+func (c *Config) advertisesPeerPortZero() bool {
+	return slices.ContainsFunc(c.AdvertisePeerURLs, func(u url.URL) bool { return u.Port() == "0" })
 }
 
 func (s *Server) known(v *apply.View) bool {

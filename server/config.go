@@ -49,7 +49,7 @@ var ErrAdvertiseClientURLs = errors.New(
 	"--advertise-client-urls is required when --listen-client-urls is set explicitly: give the URLs that clients use")
 
 // Config holds the settings of one member. Start from [DefaultConfig], change fields, call [Config.Validate], and treat
-// it as a value from then on. Logger and metrics registerer are passed beside it. Each field has the name of the flag
+// it as a value from then on. The logger is passed beside it. Each field has the name of the flag
 // that sets it; errors of Validate use that name.
 type Config struct {
 	// Name (--name) is the member's human-readable name; default "default". It says which entry of InitialCluster is
@@ -71,7 +71,8 @@ type Config struct {
 	// http://127.0.0.1:2380. Same form as ListenClientURLs.
 	ListenPeerURLs []url.URL
 	// AdvertisePeerURLs (--initial-advertise-peer-urls) are the peer addresses the other members use; default
-	// http://127.0.0.1:2380. They may differ from ListenPeerURLs when something forwards in between.
+	// http://127.0.0.1:2380. They may differ from ListenPeerURLs when something forwards in between. Port 0 stands for
+	// the port that ListenPeerURLs got; the member then updates its peer URLs in the cluster after each start.
 	AdvertisePeerURLs []url.URL
 	// ListenClientHTTPURLs (--listen-client-http-urls) are addresses for HTTP only; when set, ListenClientURLs serve
 	// gRPC only. Default none.

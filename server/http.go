@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"expvar"
 	"net/http"
-	"net/http/pprof"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 
 	"github.com/quorumkv/quorumkv/server/internal/gateway"
+	"github.com/quorumkv/quorumkv/server/internal/profiles"
 	"github.com/quorumkv/quorumkv/server/port"
 	"github.com/quorumkv/quorumkv/server/ui"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -116,11 +116,9 @@ func (a *api) endpoints() routes {
 	r["/version"] = getOnly(a.serveVersion)
 	r["/debug/vars"] = a.forRoot(getOnly(expvar.Handler().ServeHTTP))
 	if a.profiles {
-		r["/debug/pprof/"] = a.forRoot(pprof.Index)
-		r["/debug/pprof/cmdline"] = a.forRoot(pprof.Cmdline)
-		r["/debug/pprof/profile"] = a.forRoot(pprof.Profile)
-		r["/debug/pprof/symbol"] = a.forRoot(pprof.Symbol)
-		r["/debug/pprof/trace"] = a.forRoot(pprof.Trace)
+		for _, name := range []string{"", "cmdline", "profile", "symbol", "trace"} {
+			r["/debug/pprof/"+name] = a.forRoot(profiles.Serve)
+		}
 	}
 	if a.gateway {
 		r["/v3/"] = gateway.New(gateway.Config{

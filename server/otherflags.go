@@ -277,6 +277,7 @@ func (c flagCheck) warnMoved(ctx context.Context) {
 	}
 	samePort := slices.ContainsFunc(c.cfg.ListenPeerURLs, func(u url.URL) bool { return strings.Contains(own+",", ":"+u.Port()+",") })
 	switch {
+	case c.cfg.advertisesPeerPortZero(): // announcePeerPorts updates the URL
 	case samePort && slices.ContainsFunc(now, transport.Near): // the advertised URL is a default
 	case len(c.members) == 1:
 		c.logger.Warn("the cluster lists this member at another peer URL, where new members would look for it. Before you add one, run "+

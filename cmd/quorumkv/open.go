@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	_ "net/http/pprof" // the member serves these handlers with --enable-pprof; nothing serves http.DefaultServeMux
 
 	"github.com/hashicorp/go-hclog"
 
