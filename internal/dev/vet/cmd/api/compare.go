@@ -35,22 +35,48 @@ func isInternal(importPath string) bool {
 
 // incompatibleChanges returns one line for each change, in sorted order.
 func incompatibleChanges(before []*types.Package, after []*packages.Package) []string {
+	current := map[string]*packages.Package{}
+	for _, p := range after {
+		if importable(p) {
+			current[p.PkgPath] = p
+		}
+	}
+	for _, old := range before {
+		if p := current[old.Path()]; p != nil {
+			undoMoves(old, p.Types)
+		}
+	}
 	var lines []string
 	for _, old := range before {
 		name := strings.TrimPrefix(old.Path(), module)
-		i := slices.IndexFunc(after, func(p *packages.Package) bool { return p.PkgPath == old.Path() && importable(p) })
-		if i < 0 {
+		p := current[old.Path()]
+		if p == nil {
 			lines = append(lines, name+": package removed")
 			continue
 		}
-		for _, c := range apidiff.Changes(old, after[i].Types).Changes {
-			if !c.Compatible && !isNewRPC(after[i], c.Message) {
+		for _, c := range apidiff.Changes(old, p.Types).Changes {
+			if !c.Compatible && !isNewRPC(p, c.Message) {
 				lines = append(lines, name+": "+strings.ReplaceAll(c.Message, module, ""))
 			}
 		}
 	}
 	slices.Sort(lines)
 	return lines
+}
+
+// undoMoves handles a type that has moved to an internal package and left an alias behind. Users cannot tell the difference, but apidiff
+// reports a changed type. undoMoves gives the type its old package and name, so that apidiff compares its fields and methods instead.
+func undoMoves(old, current *types.Package) {
+	for _, name := range old.Scope().Names() {
+		was, _ := old.Scope().Lookup(name).(*types.TypeName)
+		is, _ := current.Scope().Lookup(name).(*types.TypeName)
+		if was == nil || is == nil || was.IsAlias() || !is.IsAlias() {
+			continue
+		}
+		if moved, ok := types.Unalias(is.Type()).(*types.Named); ok && moved.Obj().Pkg() != nil && isInternal(moved.Obj().Pkg().Path()) {
+			*moved.Obj() = *types.NewTypeName(is.Pos(), current, name, moved)
+		}
+	}
 }
 
 // isNewRPC reports whether a message of apidiff, such as "PeerClient.Ping: added", is about a new method of a generated gRPC interface.
