@@ -2,7 +2,7 @@
 // http.DefaultServeMux, so it would publish the profiles of every program that embeds a member and serves that mux.
 //
 // If the program itself imports net/http/pprof, as the quorumkv command does, its handlers serve the requests. Otherwise this package
-// serves what `go tool pprof` and `go tool trace` need, which excludes delta profiles and symbol lookups.
+// serves the same endpoints, with a plain list as the index.
 package profiles
 
 import (
@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"runtime"
 	"runtime/pprof"
 	"runtime/trace"
 	"strconv"
@@ -40,18 +41,40 @@ func Serve(w http.ResponseWriter, r *http.Request) {
 		record(w, r, "30", pprof.StartCPUProfile, pprof.StopCPUProfile)
 	case name == "trace":
 		record(w, r, "1", trace.Start, trace.Stop)
-	case name == "symbol", r.FormValue("seconds") != "":
-		http.Error(w, "delta profiles and symbol lookups need net/http/pprof: import it in the program that embeds this member",
-			http.StatusNotImplemented)
+	case name == "symbol":
+		lookUpSymbols(w, r)
 	case pprof.Lookup(name) == nil:
 		http.Error(w, "unknown profile: "+path+" lists the profiles", http.StatusNotFound)
+	case r.FormValue("seconds") != "":
+		d := delta{source: pprof.Lookup(name)}
+		record(w, r, "", d.start, d.stop)
 	default:
 		debug, _ := strconv.Atoi(r.FormValue("debug")) // 0 is the binary format
 		_ = pprof.Lookup(name).WriteTo(w, debug)       // fails only if the client is gone
 	}
 }
 
-// record streams a CPU profile or an execution trace for the requested number of seconds.
+// lookUpSymbols names the functions at a list of addresses, such as 0x4a10+0x4b20, in the query or the body.
+func lookUpSymbols(w http.ResponseWriter, r *http.Request) {
+	addresses := r.URL.RawQuery
+	if r.Method == http.MethodPost {
+		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 16<<20))
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		addresses = string(body)
+	}
+	fmt.Fprintln(w, "num_symbols: 1") // any positive number says that the program has symbols
+	for text := range strings.SplitSeq(addresses, "+") {
+		address, _ := strconv.ParseUint(text, 0, 64) // no function is at 0
+		if f := runtime.FuncForPC(uintptr(address)); f != nil {
+			fmt.Fprintf(w, "%#x %s\n", address, f.Name())
+		}
+	}
+}
+
+// record writes a CPU profile, a delta profile or an execution trace for the requested number of seconds.
 func record(w http.ResponseWriter, r *http.Request, defaultSeconds string, start func(io.Writer) error, stop func()) {
 	duration, err := time.ParseDuration(cmp.Or(r.FormValue("seconds"), defaultSeconds) + "s")
 	if err != nil || duration <= 0 {
