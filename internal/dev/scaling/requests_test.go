@@ -115,7 +115,7 @@ func (m *member) putValues(prefix string, lease int64) {
 
 // evict pushes all earlier writes out of the recent history that a member keeps in memory, so that reads go to the state file.
 func (m *member) evict() {
-	for range 3 {
+	for range 6 { // more than twice the default of mvcc.Recent.Rows
 		m.putKeys("filler/", 3000, 0)
 	}
 	m.settle()
