@@ -22,8 +22,9 @@ import (
 // A request for a change is proposed and forwarded like any write. The leader moves it from the proposal queue to a queue of its own
 // (enqueue), and handles one change at a time (advance, in membership_change.go):
 //
-//  1. Check. The leader verifies that the change is valid, and that the old and the new voters each have a live quorum
-//     (membership_checks.go). If the change removes or demotes the leader, the leader transfers leadership and its successor starts over.
+//  1. Check. The leader verifies that the change is valid and, unless it adds a member, that the voters before and after it each have a
+//     live quorum (membership_checks.go). If the change removes or demotes the leader, the leader transfers leadership and its successor
+//     starts over.
 //  2. Drain. The leader holds other proposals back until it has applied its whole log. The last check therefore sees exactly the state to
 //     which the change will be applied.
 //  3. Change. The leader proposes the ConfChange, and a quorum of the old voters commits it.
@@ -42,7 +43,8 @@ import (
 // # Automatic changes
 //
 // The leader also requests changes by itself, through the same queue and the same checks: it promotes learners (membership_promote.go),
-// demotes the second of two voters (membership_demote.go), and replaces a dead voter (membership_replace.go).
+// demotes a standby that became the second of two voters
+// (membership_demote.go), and replaces a dead voter (membership_replace.go).
 type membership struct {
 	*replica
 	host      membershipHost

@@ -15,8 +15,8 @@ import (
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
 
-// This file leads from the services to the node. Every write passes propose, and every read of keys passes view. Watches and leases have
-// their own methods in [node].
+// This file leads from the services to the node. Every write of keys passes propose, and every read of keys passes view. Watches, leases
+// and membership changes have their own methods in [node].
 
 // write proposes a put, a delete or a transaction. mem gets the reservation for a response that contains key-value pairs.
 func (a *api) write(ctx context.Context, r *pb.InternalRaftRequest, m *metrics.Latency, mem *responseMemory) (apply.Response, error) {

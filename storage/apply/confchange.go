@@ -136,7 +136,7 @@ func (m *Machine) misfit(cmd *Command, c *Change, term uint64) error {
 func (m *Machine) settle(self RequestID, results []Result) []Result {
 	r := m.roster.get()
 	if r.Settled {
-		return results // each new leader proposes a settling entry
+		return results // a duplicate, which a leader change can cause
 	}
 	m.history.settled(r.Change)
 	m.checks.stirred = true

@@ -9,8 +9,9 @@ import (
 // part is one piece of the replicated state. The file of a part has all that concerns it: the commands that change it, what they
 // add to the history hash, and its form in the state file.
 //
-// A new part is also a field of [state] and the last entry of [state.parts]. [Machine.execute] calls its commands. New errors get a
-// number in outcomes, new records of the history hash a tag in hash.go, and what readers may see gets a field of [View].
+// A new part is also a field of [state] and the last entry of [state.parts]. [Machine.execute] calls its commands, or
+// [Machine.executeOwn] if etcd does not have them. New errors get a number in outcomes, new records of the history hash a tag in hash.go,
+// and what readers may see gets a field of [View].
 type part interface {
 	// load reads what the last flush wrote. It returns [backend.ErrDamaged] if the sum of that is another one. The bucket meta
 	// exists.

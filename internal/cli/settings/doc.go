@@ -6,7 +6,7 @@
 //
 //	flag  >  QUORUMKV_*  >  ETCD_*  >  --config-file  >  QUORUMKV_DEFAULT_*  >  built-in default
 //
-// foreign.go lists the settings of etcd that we lack. They are known, so that none is passed over silently: a value that
+// foreign.go lists the settings of etcd that we lack. They are known, so that no setting is ignored silently: a value that
 // asks for what happens anyway is accepted, any other is an error that says what to do, or a warning where nobody can
 // rely on it. Environment variables of unknown names are left alone; unknown flags and file keys are errors.
 package settings
