@@ -143,7 +143,7 @@ drills: build ## run every drill at full length, and write the reports to drills
 	cd test && QUORUMKV_DRILLS=$(CURDIR)/drills/$$(date +%Y%m%d-%H%M%S) $(GO) test -count=1 -timeout 60m -v -run 'TestScenarios|TestFiveMembers|TestOverTLS' ./drills
 
 # With cgroup v2, CGROUP_EXEC must start the test in a delegated cgroup; see docs/testing.md.
-memory-limit: build ## test heavy clients against members limited to 512 MiB; CASE=NAME selects cases; needs cgroups (4 min)
+memory-limit: build ## test heavy clients against members limited to 512 MiB; CASE=NAME selects cases; needs cgroups (6 min)
 	cd test && QUORUMKV_MEMORY_LIMIT=1 $(GO) test -count=1 -timeout 40m -v -exec '$(CGROUP_EXEC)' -run '^TestMemoryLimit$$/($(CASE))' ./memorylimit
 
 drills-docker: build ## run the split-brain drill in containers; needs Docker (1 min)
@@ -168,7 +168,7 @@ LARGE := ^TestRequestsAtTheLimit$$
 
 RACES = cc=$$($(GO) env CC); command -v $${cc%% *} >/dev/null
 
-race-quick: ## run the unit tests of the concurrent packages with the race detector (2 min)
+race-quick: ## run the unit tests of the concurrent packages with the race detector (3 min)
 	@if $(RACES); then \
 	  $(GO) test -race -count=1 -skip '$(LARGE)' $(RACING) && \
 	  $(GO) test -race -count=1 -run '^TestReadersBesideTheWriter$$' ./storage/mvcc; \
