@@ -26,7 +26,7 @@ func (d donors) all() []uint64 {
 	return slices.Compact(ids)
 }
 
-// first returns the donor to start with, or 0 if there is none.
+// first returns the donor to start with, or 0 if no member can be a donor.
 func (d donors) first() uint64 { return d.after(d.self.Member) }
 
 // after returns the donor that follows id.

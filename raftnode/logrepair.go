@@ -54,7 +54,7 @@ type logRepair struct {
 
 	base      wal.Snapshot    // the repaired log starts after this entry
 	prefix    []*raftpb.Entry // the entries after base, up to committed
-	committed snap.Meta       // the last entry before the gap, which is known to be committed; index 0 if there is none
+	committed snap.Meta       // the last entry before the gap, which is known to be committed; index 0 without such an entry
 	anchor    wal.Snapshot    // index 0 if it is unknown
 	tail      []*raftpb.Entry // the entries after anchor
 

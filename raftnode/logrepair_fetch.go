@@ -101,7 +101,7 @@ func (p *logRepair) receiveAnchored(m *peerpb.LogPiece) {
 	default:
 		entries := p.fetched[:missing:missing]
 		if err := p.verifyGap(entries); err != nil {
-			p.logger.Error("a member sent entries that are not those of this log",
+			p.logger.Error("a member sent entries that do not match this log",
 				"member", p.nameOf(p.peer), "member-id", hex(p.peer), "error", err)
 			p.peerCannotHelp(fmt.Sprintf("what it sends is wrong: %v", err))
 			return

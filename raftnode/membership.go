@@ -30,7 +30,7 @@ import (
 //  3. Change. The leader proposes the ConfChange, and a quorum of the old voters commits it.
 //  4. Settle. When it has applied the change, the leader proposes a no-op ConfChange, and other proposals resume. A quorum of the new voters
 //     commits the no-op. Each of them now has two ConfChanges in its WAL, which proves after any crash that the first one is committed
-//     (memoryLog.settledBefore). The change is then called settled: the client gets its response, a removed member is told to exit, and the
+//     (memoryLog.settledBefore). The change is then called settled: the client gets its response, a removed member is rejected and exits, and the
 //     next change may begin.
 //
 // # Invariants

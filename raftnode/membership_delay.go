@@ -14,7 +14,7 @@ const SettlingPatience = 10 * time.Second
 // changeDelay measures the change in progress. A change that does not finish blocks the next one and may block writes, so the operator has
 // to learn which member is not storing its entries.
 type changeDelay struct {
-	index        uint64        // of the change; 0 if there is none
+	index        uint64        // log index of the change; 0 without a change
 	since        time.Duration // when this node first saw the change, on the pause-safe clock
 	elapsed      time.Duration // since then, in whole seconds
 	waitingFor   string        // the lagging members, on the leader and after SettlingPatience

@@ -21,7 +21,7 @@ const demoteAfter = 10 * time.Second
 // voter. Writes have then been stored on at least two disks, and must not silently drop to one.
 type twoVoters struct {
 	known  bool          // second is valid
-	second uint64        // the member whose promotion made two voters; 0 if there is none
+	second uint64        // the member whose promotion made two voters; 0 without such a promotion
 	since  time.Duration // since when the leader has been free to promote a third voter; 0 if it is not
 }
 

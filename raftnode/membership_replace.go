@@ -23,7 +23,7 @@ const (
 // exactly one voter is silent and replacementBlocker finds nothing.
 type replacement struct {
 	term  uint64        // in which this leader observed dead
-	dead  uint64        // the only silent voter; 0 if there is none, or more than one
+	dead  uint64        // the only silent voter; 0 unless exactly one voter is silent
 	since time.Duration // when dead became the only silent voter
 	// lastRemoval is when a voter was last removed. A boot or a snapshot counts as a removal, because it hides when the last one was.
 	lastRemoval   time.Duration
@@ -45,7 +45,7 @@ func (m *membership) replaceDeadVoter() {
 	if dead != r.dead || r.term != m.term {
 		r.term, r.dead, r.since, r.loggedBlocker = m.term, dead, now, ""
 		if r.removal != nil && r.removal == m.automatic {
-			m.cancelAutomatic() // the evidence for it no longer holds
+			m.cancelAutomatic() // the silent voter or the term has changed
 		}
 	}
 	if dead == 0 || now-r.since < m.cfg.ExchangeDeadAfter || !m.mayChangeAutomatically() {

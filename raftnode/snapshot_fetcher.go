@@ -217,7 +217,7 @@ func (s *snapshotFetcher) finish(f *fetch) {
 	})
 }
 
-// tick requests a lost chunk again, and ends a fetch that makes no progress or is no longer needed.
+// tick requests a lost chunk again, and ends a fetch that makes no progress or that the log has overtaken.
 func (s *snapshotFetcher) tick(now time.Duration) {
 	f := s.current
 	switch {

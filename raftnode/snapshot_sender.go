@@ -51,8 +51,8 @@ type snapshotSender struct {
 	lost  *stateLoss
 	stall *walWatchdog
 
-	file   *snapshotCopy   // nil if there is none
-	stream *snapshotStream // nil if there is none
+	file   *snapshotCopy   // nil unless a copy exists
+	stream *snapshotStream // nil unless a stream is open
 	// closing holds the pins of earlier streams until the snap lane has released them.
 	closing []*backend.Pin
 	// needsCopy is the member whose stream was aborted last.
@@ -176,7 +176,7 @@ func (s *snapshotSender) sendChunk(to uint64, src *snapshotSource, offset uint64
 	})
 }
 
-// tick fails the offers of followers that make no progress, and releases sources that are no longer read.
+// tick fails the offers of followers that make no progress, and releases idle sources.
 func (s *snapshotSender) tick(now time.Duration) {
 	if s.raw == nil {
 		return

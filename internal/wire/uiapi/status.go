@@ -5,7 +5,7 @@ type ClusterStatus struct {
 	Health
 	Cluster string   `json:"cluster"`
 	Self    string   `json:"self"`
-	Leader  *Leader  `json:"leader"` // nil if there is none
+	Leader  *Leader  `json:"leader"` // nil without a leader
 	Members []Member `json:"members"`
 	Reads   *Rate    `json:"reads"` // nil if not known yet
 	Writes  *Rate    `json:"writes"`

@@ -44,7 +44,7 @@ func (g Guard) Wrap(next http.Handler) http.Handler {
 			w.WriteHeader(http.StatusOK)
 			return
 		}
-		// A browser sends a simple POST without a preflight, and only hides the response from the page.
+		// A browser sends a simple POST without a preflight, and only hides the response from the calling script.
 		if r.Method != http.MethodGet && g.refuse(w, r) {
 			return
 		}

@@ -68,7 +68,7 @@ type Budget struct {
 	mu        sync.Mutex
 	granted   map[*Reservation]struct{}
 	used      int64                   // by all granted reservations except the oversized one
-	oversized *Reservation            // nil if there is none
+	oversized *Reservation            // nil unless a reservation exceeds the budget
 	ceiling   int64                   // what the oversized reservation and all others may take together
 	overdrawn map[*port.Visitor]int64 // by owner
 	queue     admission.Queue[*Reservation]

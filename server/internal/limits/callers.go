@@ -36,7 +36,7 @@ func (c *Callers) InterceptUnary(
 // InProcess reports whether the call of ctx has a registered in-process caller.
 func (c *Callers) InProcess(ctx context.Context) bool { return c.of(ctx) != nil }
 
-// of returns the context of the in-process caller behind the call of ctx, or nil if there is none.
+// of returns the context of the in-process caller behind the call of ctx, or nil if the call has no such caller.
 func (c *Callers) of(ctx context.Context) context.Context {
 	ids := metadata.ValueFromIncomingContext(ctx, callerKey)
 	if len(ids) == 0 || port.VisitorOf(ctx) != nil {
