@@ -158,7 +158,14 @@ func (r *run) removeDead(m *machine) {
 			Token  string
 			Silent []struct{ Name string }
 		}
-		r.decode(r.ctl("member", "remove", "--dead", "-w", "json"), &dead)
+		find := r.online("member", "remove", "--dead", "-w", "json")
+		// A leader of the previous release reports no silent members before its first tick, and the command then fails.
+		if len(r.model.outdated) > 0 {
+			if result := r.try(find); result.Code != 0 {
+				return fmt.Errorf("%s failed: %s", find, result.Stderr)
+			}
+		}
+		r.decode(r.succeed(find), &dead)
 		// On a busy machine, the leader may also miss a live member for a moment.
 		if len(dead.Silent) == 1 && dead.Silent[0].Name == m.name {
 			r.try(r.online("member", "remove", "--dead", "--confirm", dead.Token))
