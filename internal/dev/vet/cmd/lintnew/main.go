@@ -39,13 +39,10 @@ func main() {
 
 // run checks the module in a directory below root. The names in exempt are relative to root.
 func run(w io.Writer, root, module string, exempt []string) error {
-	root, err := filepath.Abs(root)
-	if err != nil {
-		return err
-	}
+	// Only the end of a path is compared. With -trimpath, staticcheck shares its cache between checkouts, and a cached problem
+	// carries the path of the checkout in which it was first found.
 	covered := func(file string) bool {
-		name, err := filepath.Rel(root, file)
-		return err != nil || !slices.Contains(exempt, filepath.ToSlash(name))
+		return !slices.ContainsFunc(exempt, func(name string) bool { return strings.HasSuffix(filepath.ToSlash(file), "/"+name) })
 	}
 	dir := filepath.Join(root, module)
 	dirs, err := coveredPackages(dir, covered)

@@ -9,6 +9,14 @@ import (
 )
 
 func TestOnlyNewFilesAreReported(t *testing.T) {
+	// The second checkout gets its results from staticcheck's cache, with the paths of the first.
+	t.Setenv("GOFLAGS", "-trimpath")
+	t.Setenv("STATICCHECK_CACHE", t.TempDir())
+	t.Run("first checkout", testCheckout)
+	t.Run("second checkout", testCheckout)
+}
+
+func testCheckout(t *testing.T) {
 	root := t.TempDir()
 	if err := os.Mkdir(filepath.Join(root, "test"), 0o700); err != nil {
 		t.Fatal(err)
