@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 	"github.com/quorumkv/quorumkv/test/workload"
 )
@@ -20,10 +21,18 @@ const (
 	chaosTime    = 30 * time.Second
 	watchers     = 200
 	leases       = 1000
-	leaseSlack   = 12 * time.Second // one leader lost, and a busy machine
 	lastKey      = "z/last"
 	progressFlag = "--watch-progress-notify-interval=250ms"
 )
+
+// leaseSlack is how long a lease may outlive its TTL. The time limit allows for the loss of one leader. Without time limits, the
+// test only checks that every lease expires.
+func leaseSlack() time.Duration {
+	if timelimit.Enforced() {
+		return 12 * time.Second
+	}
+	return time.Minute
+}
 
 // TestWatchersAndLeasesUnderChaos: 200 watchers and 1,000 leases while nodes are killed, paused and restarted in turn.
 // Afterwards a watch of the full history proves that each watcher was told every revision of its prefix, whole, once and
@@ -73,11 +82,11 @@ func TestWatchersAndLeasesUnderChaos(t *testing.T) {
 		t.Error(err)
 	}
 	held.Stop()
-	slack := leaseSlack
+	slack := leaseSlack()
 	if c.Program.IsEtcd() {
 		slack = -1 // it gives every lease its full TTL again at each change of leader
 	}
-	awaitDeadLeases(ctx, t, c, held.Last(leaseSlack))
+	awaitDeadLeases(ctx, t, c, held.Last(leaseSlack()))
 	settle(t, c, load)
 	finish(t, c, all)
 
