@@ -23,29 +23,31 @@ func newCluster() *cobra.Command {
 	dir, drills := "cluster.quorumkv", false
 	cmd := &cobra.Command{
 		Use:   "cluster [flags]",
-		Short: "Start a local cluster of 1, 3 or 5 nodes, to try things out",
-		Long: `cluster starts 1, 3 or 5 quorumkv processes on 127.0.0.1, waits until all are healthy, and says where they are and
-what to try. Node i serves clients on PORT+10000*(i-1) and its peers one port above. Ctrl-C stops all nodes in order.
-Started again with the same folder, the cluster goes on with its data.
+		Short: "Start a local cluster of 1, 3 or 5 members for development and testing",
+		Long: `cluster starts 1, 3 or 5 quorumkv processes on 127.0.0.1, waits until all members are healthy, and prints their
+endpoints and some commands to try. Member i listens for clients on port PORT+10000*(i-1) and for peers on the next port.
+Ctrl-C stops all members gracefully. Starting again with the same --data-dir keeps the data.
 
-With another number of nodes it then grows or shrinks. New nodes copy the data and begin to vote. The last nodes leave for
-good, one after the other; their folders stay, and are not used again. If that is interrupted, the same command completes it.
+To resize the cluster, start it again with a different --nodes. New members copy the data and then become voters. When
+the cluster shrinks, the last members are removed permanently, one at a time; their directories are kept but not reused.
+If a resize is interrupted, run the same command again to complete it.
 
-With --tls the folder also gets an authority and certificates for the nodes and for clients. The lines that are printed have
-quorumctl and etcdctl use them. Each start renews certificates that are in the last third of their year.`,
-		Example: `  # three nodes on ports 2379, 12379 and 22379
+With --tls, a CA and certificates for the members and for clients are created in the data directory, and the printed
+commands configure quorumctl and etcdctl to use them. The certificates are valid for one year. Each start renews those
+that are in the last third of their validity period.`,
+		Example: `  # Start three members on ports 2379, 12379 and 22379
   quorumkv cluster
 
-  # five nodes on ports 3000, 13000, 23000, 33000 and 43000
+  # Start five members on ports 3000, 13000, 23000, 33000 and 43000
   quorumkv cluster --nodes 5 --port 3000 --data-dir five
 
-  # two more nodes for the cluster of the first example
+  # Grow the cluster of the first example to five members
   quorumkv cluster --nodes 5
 
-  # a cluster over TLS
+  # Start a cluster that uses mutual TLS (mTLS)
   quorumkv cluster --tls --data-dir secure
 
-  # a cluster that quorumctl drill may cut in two
+  # Allow quorumctl drill to inject faults such as network partitions
   quorumkv cluster --enable-drills`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -64,11 +66,11 @@ quorumctl and etcdctl use them. Each start renews certificates that are in the l
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.IntVar(&want.Nodes, "nodes", want.Nodes, "number of nodes: 1, 3 or 5")
-	flags.StringVar(&dir, "data-dir", dir, "folder of the nodes' data, logs and configuration files")
-	flags.IntVar(&want.Port, "port", want.Port, "port on which the first node serves clients")
-	flags.BoolVar(&want.TLS, "tls", want.TLS, "encrypt all connections, and accept only clients with a certificate, which is made too")
-	flags.BoolVar(&drills, "enable-drills", drills, "let quorumctl drill do harm to the nodes, with a token that is printed")
+	flags.IntVar(&want.Nodes, "nodes", want.Nodes, "number of members: 1, 3 or 5")
+	flags.StringVar(&dir, "data-dir", dir, "directory for the members' data, logs and configuration files")
+	flags.IntVar(&want.Port, "port", want.Port, "client port of the first member")
+	flags.BoolVar(&want.TLS, "tls", want.TLS, "generate certificates and use mutual TLS (mTLS) for all connections")
+	flags.BoolVar(&drills, "enable-drills", drills, "allow quorumctl drill to inject faults into the members; the drill token is printed")
 	if err := cmd.MarkFlagDirname("data-dir"); err != nil {
 		panic(err)
 	}

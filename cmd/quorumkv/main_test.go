@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -180,6 +181,41 @@ func TestHelpNamesEverySettingAndNoForeignOne(t *testing.T) {
 	})
 	if !strings.Contains(out.String(), "quorumkv cluster") {
 		t.Error("no example for the cluster command")
+	}
+}
+
+func TestHelpShowsEveryFlagInOneGroup(t *testing.T) {
+	var grouped, visible, want []string
+	for _, g := range settings.FlagGroups {
+		grouped = append(grouped, g.Flags...)
+		want = append(append(want, g.Title), g.Flags...)
+	}
+	newRoot().Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden && f.Name != "help" && f.Name != "version" {
+			visible = append(visible, f.Name)
+		}
+	})
+	slices.Sort(grouped)
+	slices.Sort(visible)
+	if diff := cmp.Diff(visible, grouped); diff != "" {
+		t.Errorf("each visible flag must be in exactly one of settings.FlagGroups (-visible +grouped):\n%s", diff)
+	}
+
+	var out bytes.Buffer
+	run([]string{"--help"}, &out, &out)
+	_, flags, _ := strings.Cut(out.String(), "Available Commands:")
+	var got []string
+	for _, m := range regexp.MustCompile(`(?m)^(?:(\S.*) flags:$| +(?:-\w, )?--(\S+))`).FindAllStringSubmatch(flags, -1) {
+		got = append(got, m[1]+m[2])
+	}
+	if diff := cmp.Diff(append(want, "Other", "help", "version"), got); diff != "" {
+		t.Errorf("headings and flags in the help (-want +got):\n%s", diff)
+	}
+
+	out.Reset()
+	run([]string{"cluster", "--help"}, &out, &out)
+	if !strings.Contains(out.String(), "\nFlags:\n      --nodes ") {
+		t.Errorf("the flags of a subcommand must not be grouped:\n%s", out.String())
 	}
 }
 

@@ -18,34 +18,36 @@ func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "quorumkv [flags]",
 		Short: "Run one member of a QuorumKV cluster",
-		Long: `quorumkv runs one member of a QuorumKV cluster: a replicated key-value store that speaks the etcd v3 API.
-Without flags it is a cluster of one on http://127.0.0.1:2379 with its data in ./default.quorumkv.
+		Long: `quorumkv runs one member of a QuorumKV cluster, a replicated key-value store that implements the etcd v3 API.
+Without flags, it starts a single-member cluster on http://127.0.0.1:2379 and stores its data in ./default.quorumkv.
 
-Flags have etcd's names. Each may also be given in the environment (--data-dir as QUORUMKV_DATA_DIR or ETCD_DATA_DIR)
-or as a key of a YAML file (--config-file). A flag goes before the environment, the environment before the file, and
-the file before what an image or a package sets (QUORUMKV_DEFAULT_DATA_DIR).
-Settings of etcd that change nothing here are passed over with a warning. Others that QuorumKV does not support are
-refused, with a hint what to do instead.
+Flags use etcd's names. Each flag can also be set as an environment variable (QUORUMKV_DATA_DIR or ETCD_DATA_DIR for
+--data-dir) or as a key in a YAML file (--config-file). The order of precedence, from highest to lowest, is: flags,
+QUORUMKV_* variables, ETCD_* variables, the configuration file, and defaults set by an image or a package
+(QUORUMKV_DEFAULT_*).
 
-Exit status: 0 after SIGINT or SIGTERM, 2 when the configuration is wrong, 1 after any other failure.`,
-		Example: `  # a single node in the current directory
+etcd settings that have no effect in QuorumKV are ignored with a warning. Other unsupported etcd settings are rejected
+with an error that says what to do instead.
+
+Exit status: 0 after SIGINT or SIGTERM, 2 if the configuration is invalid, 1 after any other failure.`,
+		Example: `  # Start a single member with its data in the current directory
   quorumkv
 
-  # three nodes on this machine, with one command
+  # Start a three-member cluster on this machine
   quorumkv cluster
 
-  # the first of three machines
+  # Bootstrap the first member of a cluster on three machines
   quorumkv --name n1 --data-dir /var/lib/quorumkv \
     --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://10.0.0.1:2379 \
     --listen-peer-urls http://10.0.0.1:2380 --initial-advertise-peer-urls http://10.0.0.1:2380 \
     --initial-cluster n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380
 
-  # one more machine joins their cluster
+  # Add a fourth member to that cluster
   quorumkv --name n4 --data-dir /var/lib/quorumkv --join http://10.0.0.1:2379 \
     --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://10.0.0.4:2379 \
     --listen-peer-urls http://10.0.0.4:2380
 
-  # everything from a file, with more detailed logs
+  # Read the settings from a file and enable debug logging
   quorumkv --config-file /etc/quorumkv.yaml --log-level debug`,
 		Version:       buildVersion(),
 		SilenceErrors: true,
@@ -81,6 +83,7 @@ Exit status: 0 after SIGINT or SIGTERM, 2 when the configuration is wrong, 1 aft
 	addCompletions(root)
 	root.AddCommand(newCluster(), newVersion())
 	usage.Tidy(root)
+	groupFlagsInHelp(root)
 	return root
 }
 

@@ -35,13 +35,13 @@ func AddFlags(flags *pflag.FlagSet) {
 		}
 		add(s.name, s.kind, s.usage, def)
 	}
-	add("config-file", "file", "YAML file with these settings; see above for what goes before what", "")
+	add("config-file", "file", "path to a YAML configuration file; flags and environment variables take precedence over it", "")
 	for _, f := range foreignSettings {
 		kind := "text"
 		if f.bool {
 			kind = kindSwitch
 		}
-		add(f.name, kind, "setting of etcd", "").Hidden = true
+		add(f.name, kind, "etcd setting", "").Hidden = true
 	}
 	for _, f := range formerNames {
 		kind, _ := kindOf(f.now)
