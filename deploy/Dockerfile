@@ -1,20 +1,19 @@
-# An image of the two programs and nothing else: no shell, no libc, no packages to patch.
+# An image that contains only quorumkv and quorumctl, without a shell, libc or packages. See docs/containers.md.
 #
 #   make build && docker build -t quorumkv -f deploy/Dockerfile bin        # or: make image
 #
-# The programs in bin/ are static (CGO_ENABLED=0), so the base is empty and nothing is pulled.
+# The programs in bin/ are statically linked (CGO_ENABLED=0), so no base image is pulled.
 
-# A new volume takes over owner and mode of the directory it is mounted on. Nothing in an empty image can make one for
-# somebody else than root, but it can be copied.
+# A new volume inherits the owner and mode of its mount point. An empty image has no mkdir or chown, so this stage creates a directory
+# that COPY --chown can give to the server's user.
 FROM scratch AS empty
 WORKDIR /empty
 
-# The server runs as an ordinary user. With `-v "$PWD/vol:/etcd-data"` the engine makes a missing vol, and it belongs to root.
-# So quorumctl gets the capability to change owners (CAP_CHOWN). It uses it for one thing: to give an empty volume to the server,
-# when the server asks for it at its start (internal/sys/volume). A container without this capability works as well. Its directories
-# of the host must then belong to the server's user.
-# The classic builder copies a file's capability only with its whole directory.
-# In an image for another processor, PERMIT is a quorumctl that this one can run.
+# The server runs as an unprivileged user, but with `-v "$PWD/vol:/etcd-data"` Docker creates a missing host directory as root.
+# quorumctl therefore gets CAP_CHOWN, which it uses only to give an empty volume to the server at startup (internal/sys/volume).
+# The container also works without this capability if its host directories already belong to the server's user.
+# The classic builder preserves a file capability only when it copies the whole directory.
+# When building for another architecture, PERMIT names a quorumctl that runs on the build machine.
 FROM scratch AS claiming
 ARG PERMIT=quorumctl
 COPY ${PERMIT} /permit
@@ -26,21 +25,21 @@ COPY --from=empty --chown=65532:65532 /empty /var/lib/quorumkv
 COPY --from=claiming /usr/local/bin/ /usr/local/bin/
 COPY quorumkv /usr/local/bin/
 
-# An id that no user of the host has.
+# A user ID that is unlikely to exist on the host.
 USER 65532:65532
 
-# Defaults, which give way to every flag, variable and file of the operator, with etcd's names or ours. Inside a container
-# only 0.0.0.0 can be published. What is announced is right for the container itself, and for its host with -p 2379:2379;
-# the other members, and clients elsewhere, need addresses that only the operator knows.
+# These defaults have the lowest precedence: any flag, environment variable or configuration file overrides them. Publishing a port
+# requires listening on 0.0.0.0. The advertised URL works inside the container, and on the host with -p 2379:2379. Set your own URLs
+# for remote clients and for other members.
 ENV QUORUMKV_DEFAULT_DATA_DIR=/var/lib/quorumkv/data \
     QUORUMKV_DEFAULT_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 \
     QUORUMKV_DEFAULT_ADVERTISE_CLIENT_URLS=http://127.0.0.1:2379
 VOLUME /var/lib/quorumkv
 
-# 2379: clients, metrics and health. 2380: the other members.
+# 2379: clients, metrics and health checks. 2380: peers.
 EXPOSE 2379 2380
 
-# A linearizable read through this member: it is unhealthy as long as it has no majority, and restarting it would not help.
+# A linearizable read through this member. The check fails while there is no quorum, which a restart does not fix.
 HEALTHCHECK --interval=5s --timeout=6s --start-period=30s --retries=3 CMD ["quorumctl", "endpoint", "health"]
 
 ENTRYPOINT ["quorumkv"]

@@ -1,47 +1,46 @@
-# Three members on one host, to try things out and as an example to start from. In production each member has a host of
-# its own: what they must not share is a disk and a power supply.
+# Three members on one host, for development and testing. In production, run each member on its own host, so that members share
+# neither a disk nor a power supply. See docs/containers.md.
 #
-#   make image                                               # from the repository's root, once
+#   make image                                               # once, in the root of the repository
 #   docker-compose -f deploy/docker-compose.yml up -d        # or: docker compose ...
 #   docker-compose -f deploy/docker-compose.yml exec n1 quorumctl endpoint status --cluster -w table
 #   quorumctl --endpoints 127.0.0.1:2379,127.0.0.1:12379,127.0.0.1:22379 put greeting hello
-#   docker-compose -f deploy/docker-compose.yml down         # keeps the data; with -v it is gone
+#   docker-compose -f deploy/docker-compose.yml down         # keeps the data unless you add -v
 #
-# From the environment:
-#   QUORUMKV_IMAGE                   image to run (quorumkv)
-#   QUORUMKV_PORT_1, _2, _3          ports on 127.0.0.1 (2379, 12379, 22379); set but empty: any free one
-#   QUORUMKV_ENABLE_DRILLS           true: drills are allowed (false)
-#   QUORUMKV_DRILLS_TOKEN            to whom: see docs/drills.md
+# Environment variables:
+#   QUORUMKV_IMAGE                   image to run (default: quorumkv)
+#   QUORUMKV_PORT_1, _2, _3          ports on 127.0.0.1 (default: 2379, 12379, 22379); an empty value selects a free port
+#   QUORUMKV_ENABLE_DRILLS           true allows drills (default: false)
+#   QUORUMKV_DRILLS_TOKEN            token that authorises drills; see docs/drills.md
 
 x-member: &member
   image: ${QUORUMKV_IMAGE:-quorumkv}
-  pull_policy: never # `make image` makes it; a registry may know something else by that name
-  # Also after a crash of the host; not after `stop`.
+  pull_policy: never # built by `make image`; a registry may have an unrelated image with this name
+  # Restart after a crash or a reboot of the host, but not after `stop`.
   restart: unless-stopped
-  # It needs 1.5 s: hand leadership over, finish requests. A kill loses nothing that was acknowledged.
+  # A member needs up to 1.5 s to transfer leadership and finish requests. SIGKILL loses no acknowledged write.
   stop_grace_period: 10s
-  # All it writes is its data.
+  # A member writes only to its volume.
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  # Names of members are never asked of the host's name servers: that one is down and has no address is known at once,
-  # however slow those are.
+  # Do not forward member names to the host's DNS servers, so that looking up a stopped member fails immediately even if they are slow.
   dns_opt: ["ndots:1"]
   dns_search: ["."]
-  # Logs go to the engine, which by default keeps them for ever.
+  # Docker's default log driver keeps logs without a size limit.
   logging:
     driver: json-file
     options: {max-size: 10m, max-file: "3"}
 
 x-settings: &settings
-  # All members, by names that only the network `peers` knows: a member that is cut off there has no way around it.
+  # These host names resolve only on the network `peers`, so a member that is disconnected from it has no other route to its peers.
   QUORUMKV_INITIAL_CLUSTER: n1=http://n1-peer:2380,n2=http://n2-peer:2380,n3=http://n3-peer:2380
-  # Different for every cluster: members of two that meet by mistake refuse each other.
+  # Use a different token for each cluster, so that members of different clusters reject each other.
   QUORUMKV_INITIAL_CLUSTER_TOKEN: compose
-  # Every address of the container, which may change; the networks decide who gets there.
+  # Listen on all interfaces, because the container's addresses may change. The networks control access.
   QUORUMKV_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
   QUORUMKV_LISTEN_PEER_URLS: http://0.0.0.0:2380
-  # Whether `quorumctl drill` may make members fail, and who may ask for it.
+  # Whether `quorumctl drill` may inject faults, and the token that it must present.
   QUORUMKV_ENABLE_DRILLS: ${QUORUMKV_ENABLE_DRILLS:-false}
   QUORUMKV_DRILLS_TOKEN: ${QUORUMKV_DRILLS_TOKEN:-}
 
@@ -86,9 +85,9 @@ services:
     volumes: ["n3:/var/lib/quorumkv"]
 
 networks:
-  # Applications in containers join this one and use n1:2379,n2:2379,n3:2379. It leads to the published ports.
+  # Application containers join this network and connect to n1:2379,n2:2379,n3:2379. The published ports also use it.
   clients:
-  # Members among themselves; it leads nowhere else.
+  # Peer traffic only, without external access.
   peers:
     internal: true
 

@@ -1,15 +1,16 @@
-# `make image` makes the image. Push it to a registry that the nodes reach, and name it here.
+# Build the image with `make image`, push it to a registry that the nodes can reach, and set its name here. See docs/containers.md.
 image: quorumkv
 imagePullSecrets: [] # for a private registry: [{name: SECRET}]
 
-# Members. Three survive the loss of one, five that of two.
+# Number of members. Three members tolerate one failure, and five tolerate two.
 replicas: 3
 
 storage:
-  size: 10Gi # four times the quota for live data, which is 2 GiB by default, and 2 GiB more
-  className: "" # empty: the cluster's default. Volumes on local SSDs are the fastest
+  size: 10Gi # four times the storage quota (2 GiB by default), plus 2 GiB
+  className: "" # if empty, the default storage class. Local SSDs are fastest
 
-# Secret with ca.crt, tls.crt and tls.key, in the form of cert-manager. Empty: no TLS, and who reaches the pods can read and change everything.
+# Name of a Secret with ca.crt, tls.crt and tls.key, as cert-manager creates it. Enables mTLS for clients and peers.
+# If empty, TLS is disabled, and anyone who can reach the pods can read and modify all data.
 tlsSecret: ""
 
 resources:
@@ -19,26 +20,26 @@ resources:
   limits:
     memory: 2Gi
 
-# More flags of quorumkv, such as --auto-compaction-retention=24
+# Additional quorumkv flags, such as --auto-compaction-retention=24
 args: []
 
-# For the members and the backup jobs.
+# These apply to the members and to the backup jobs.
 nodeSelector: {}
 tolerations: []
 
-# true leaves out runAsUser, runAsGroup and fsGroup (65532), for platforms that assign them, such as OpenShift.
+# If true, omit runAsUser, runAsGroup and fsGroup (65532), for platforms that assign them, such as OpenShift.
 omitUserIDs: false
 
 # `helm upgrade` fails while so many members are down that restarting one more would lose quorum. true skips this check.
 upgradeWhileDegraded: false
 
-# Snapshots of all keys, in a volume of their own. Each schedule has one file, which it replaces. Should the cluster lose everything and begin
-# anew, the older files still have the data. Without schedules there are no backups: --set backup.schedules=null
+# Snapshots, stored in a separate volume. Each schedule overwrites its own file, so if the cluster loses its data and starts again empty,
+# the less frequent snapshots still contain the data. To disable backups: --set backup.schedules=null
 backup:
   schedules:
     hourly: "10 * * * *"
     daily: "20 3 * * *"
     weekly: "30 4 * * 0"
-  size: 10Gi # one snapshot more than there are files must fit
-  className: "" # empty: storage.className. An existing volume keeps its class
+  size: 10Gi # must hold one snapshot per schedule, plus one
+  className: "" # if empty, storage.className. An existing volume keeps its class
   # nodeSelector: {} # replaces the nodeSelector above for the backup jobs

@@ -1,8 +1,8 @@
-# An image that kubeadm runs in the place of its etcd. Its static pod calls `etcd`, and people in the pod call `etcdctl`.
+# An image that replaces etcd under kubeadm. The static pod runs `etcd` and administrators run `etcdctl`, so the programs have those names.
 #
-#   make image-kubeadm                   # quorumkv/etcd:VERSION; docs/kubernetes.md has the rest
+#   make image-kubeadm                   # builds quorumkv/etcd:TAG; see docs/kubernetes.md
 #
-# The server runs as root, as kubeadm's etcd does: the certificates and the data belong to root.
+# The server runs as root, like kubeadm's etcd, because root owns the certificates and the data.
 FROM scratch
 COPY quorumkv /usr/local/bin/etcd
 COPY quorumctl /usr/local/bin/etcdctl

@@ -51,7 +51,7 @@ func renderFor(cluster engine.ClientProvider, values map[string]any) (Rendered, 
 
 // Manifests are the files for `kubectl apply`, by name. They leave out the job that only `helm install --wait` needs.
 func (r Rendered) Manifests() map[string]string {
-	const head = "# Made from deploy/chart by `make manifests`.\n"
+	const head = "# Generated from deploy/chart by `make manifests`.\n"
 	return map[string]string{
 		"quorumkv.yaml": head + fmt.Sprintf("%s\n---\n%s\n---\n%s\n", r["services.yaml"], r["statefulset.yaml"], r["protection.yaml"]),
 		"backup.yaml":   head + r["backup.yaml"] + "\n",

@@ -142,8 +142,8 @@ func TestNotes(t *testing.T) {
 	one := render(t, map[string]any{"replicas": 1, "tlsSecret": "certificates"})["NOTES.txt"]
 	three := render(t, nil)["NOTES.txt"]
 	for text, parts := range map[string][]string{
-		one:   {"1 member of QuorumKV starts", "https://quorumkv.default.svc:2379"},
-		three: {"3 members of QuorumKV start.", "http://quorumkv.default.svc:2379", "Without TLS"},
+		one:   {"1 QuorumKV member is starting.", "https://quorumkv.default.svc:2379"},
+		three: {"3 QuorumKV members are starting.", "http://quorumkv.default.svc:2379", "Without TLS"},
 	} {
 		if i := slices.IndexFunc(parts, func(p string) bool { return !strings.Contains(text, p) }); i >= 0 {
 			t.Errorf("no %q in:\n%s", parts[i], text)

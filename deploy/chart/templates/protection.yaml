@@ -1,4 +1,4 @@
-# A node that is drained takes one member at most, and only while the others are ready.
+# Draining nodes evicts at most one member at a time, and only while the other members are ready.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -11,7 +11,7 @@ spec:
     matchLabels:
       {{- include "memberLabels" . | nindent 6 }}
 ---
-# Only members reach the port for members: it lets everybody read and change everything who gets there.
+# Restrict the peer port to members, because access to it allows reading and modifying all data.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

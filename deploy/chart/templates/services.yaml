@@ -1,4 +1,4 @@
-# For clients in the cluster: {{ .Release.Name }}:2379
+# The endpoint for clients inside Kubernetes: {{ .Release.Name }}:2379
 apiVersion: v1
 kind: Service
 metadata:
@@ -13,7 +13,7 @@ spec:
       port: 2379
       targetPort: client
 ---
-# Gives each member a name of its own, also before it is ready: the others have to find it first.
+# Gives each member a stable DNS name. Names are published before pods are ready, because members need each other to become ready.
 apiVersion: v1
 kind: Service
 metadata:

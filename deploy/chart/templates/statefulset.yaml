@@ -22,7 +22,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # A member hands leadership over and ends within 1.5 s. A kill loses nothing that was acknowledged.
+      # A member transfers leadership and exits within 1.5 s. SIGKILL loses no acknowledged write.
       terminationGracePeriodSeconds: 10
       securityContext:
         runAsNonRoot: true
@@ -34,7 +34,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
-      # Each member on a node of its own, as long as there are enough, and in a zone of its own if possible.
+      # Spread the members evenly over nodes and, if possible, over zones.
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -72,7 +72,7 @@ spec:
             - --listen-peer-urls={{ include "scheme" . }}://0.0.0.0:2380
             - --initial-advertise-peer-urls={{ include "scheme" . }}://$(POD_NAME).{{ .Release.Name }}-peers.$(POD_NAMESPACE).svc:2380
             - --listen-metrics-urls=http://0.0.0.0:2381
-            # Found the cluster if all of these are new, else join it. A pod that lost its volume takes its own place again.
+            # Bootstrap the cluster if all these members are empty, otherwise join it. A pod that lost its volume replaces its old member.
             - --initial-cluster={{ include "members" . }}
             - --initial-cluster-state=auto
             - --replace
@@ -111,7 +111,7 @@ spec:
               containerPort: 2380
             - name: metrics
               containerPort: 2381
-          # Whether it answers at all. It does without a majority and during a repair, when a restart would only harm.
+          # Checks only that the process responds. It passes without a quorum and during a repair, when a restart would not help.
           livenessProbe:
             httpGet:
               path: /livez?exclude=serializable_read
@@ -119,7 +119,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # It answers once it has read its data, or has found the others. That may take long.
+          # A member responds only after it has loaded its data or reached its peers, which can take a long time.
           startupProbe:
             httpGet:
               path: /livez?exclude=serializable_read
@@ -127,7 +127,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 1800
-          # Whether it serves clients, which takes a majority.
+          # Checks that the member can serve clients, which requires a quorum.
           readinessProbe:
             httpGet:
               path: /readyz

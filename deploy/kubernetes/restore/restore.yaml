@@ -1,4 +1,5 @@
-# Makes the data of the first member from a snapshot; the others copy it from there. docs/operations.md, "In Kubernetes", has the steps.
+# Restores a snapshot into the volume of the first member, from which the other members copy the data.
+# See docs/containers.md, "Restore a StatefulSet from a snapshot".
 # Copy storageClassName, nodeSelector, tolerations, imagePullSecrets and the user IDs from the StatefulSet if you changed them there.
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -38,7 +39,7 @@ spec:
             - /backups/hourly.db # or daily.db, or weekly.db
             - --data-dir=/var/lib/quorumkv/data
             - --name=quorumkv-0
-            # With TLS, write https://
+            # With TLS, use https:// in both URLs.
             - --initial-cluster=quorumkv-0=http://quorumkv-0.quorumkv-peers.$(POD_NAMESPACE).svc:2380
             - --initial-advertise-peer-urls=http://quorumkv-0.quorumkv-peers.$(POD_NAMESPACE).svc:2380
           env:

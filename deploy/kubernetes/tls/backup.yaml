@@ -1,6 +1,5 @@
-# Made from deploy/chart by `make manifests`.
-# Snapshots of the cluster in a volume of their own: one file an hour, a day and a week old at most. A new one takes the place of the old one
-# once it is whole.
+# Generated from deploy/chart by `make manifests`.
+# A separate volume for snapshots, with one file per schedule. A new snapshot replaces the previous file only after it is complete.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

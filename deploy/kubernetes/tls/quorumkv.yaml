@@ -1,5 +1,5 @@
-# Made from deploy/chart by `make manifests`.
-# For clients in the cluster: quorumkv:2379
+# Generated from deploy/chart by `make manifests`.
+# The endpoint for clients inside Kubernetes: quorumkv:2379
 apiVersion: v1
 kind: Service
 metadata:
@@ -17,7 +17,7 @@ spec:
       port: 2379
       targetPort: client
 ---
-# Gives each member a name of its own, also before it is ready: the others have to find it first.
+# Gives each member a stable DNS name. Names are published before pods are ready, because members need each other to become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -72,7 +72,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # A member hands leadership over and ends within 1.5 s. A kill loses nothing that was acknowledged.
+      # A member transfers leadership and exits within 1.5 s. SIGKILL loses no acknowledged write.
       terminationGracePeriodSeconds: 10
       securityContext:
         runAsNonRoot: true
@@ -82,7 +82,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
-      # Each member on a node of its own, as long as there are enough, and in a zone of its own if possible.
+      # Spread the members evenly over nodes and, if possible, over zones.
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -112,7 +112,7 @@ spec:
             - --listen-peer-urls=https://0.0.0.0:2380
             - --initial-advertise-peer-urls=https://$(POD_NAME).quorumkv-peers.$(POD_NAMESPACE).svc:2380
             - --listen-metrics-urls=http://0.0.0.0:2381
-            # Found the cluster if all of these are new, else join it. A pod that lost its volume takes its own place again.
+            # Bootstrap the cluster if all these members are empty, otherwise join it. A pod that lost its volume replaces its old member.
             - --initial-cluster=quorumkv-0=https://quorumkv-0.quorumkv-peers.$(POD_NAMESPACE).svc:2380,quorumkv-1=https://quorumkv-1.quorumkv-peers.$(POD_NAMESPACE).svc:2380,quorumkv-2=https://quorumkv-2.quorumkv-peers.$(POD_NAMESPACE).svc:2380
             - --initial-cluster-state=auto
             - --replace
@@ -149,7 +149,7 @@ spec:
               containerPort: 2380
             - name: metrics
               containerPort: 2381
-          # Whether it answers at all. It does without a majority and during a repair, when a restart would only harm.
+          # Checks only that the process responds. It passes without a quorum and during a repair, when a restart would not help.
           livenessProbe:
             httpGet:
               path: /livez?exclude=serializable_read
@@ -157,7 +157,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # It answers once it has read its data, or has found the others. That may take long.
+          # A member responds only after it has loaded its data or reached its peers, which can take a long time.
           startupProbe:
             httpGet:
               path: /livez?exclude=serializable_read
@@ -165,7 +165,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 1800
-          # Whether it serves clients, which takes a majority.
+          # Checks that the member can serve clients, which requires a quorum.
           readinessProbe:
             httpGet:
               path: /readyz
@@ -203,7 +203,7 @@ spec:
           requests:
             storage: 10Gi
 ---
-# A node that is drained takes one member at most, and only while the others are ready.
+# Draining nodes evicts at most one member at a time, and only while the other members are ready.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -219,7 +219,7 @@ spec:
       app.kubernetes.io/instance: quorumkv
       app.kubernetes.io/component: member
 ---
-# Only members reach the port for members: it lets everybody read and change everything who gets there.
+# Restrict the peer port to members, because access to it allows reading and modifying all data.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
