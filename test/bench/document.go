@@ -3,8 +3,39 @@ package main
 import (
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 )
+
+// assetsDir returns the directory that holds the raw results and the charts of a document.
+func assetsDir(document string) string { return filepath.Join(filepath.Dir(document), "benchmarks") }
+
+// resultsFile returns the file that holds the raw results of a document.
+func resultsFile(document string) string { return filepath.Join(assetsDir(document), "results.md") }
+
+// publish writes the summaries to the document and the raw results to its results file. It skips every section that has a row which
+// was not selected.
+func (r *report) publish(document string, selected []string) error {
+	for _, s := range sections {
+		if slices.ContainsFunc(s.rows, func(r row) bool { return !slices.Contains(selected, r.name) }) {
+			continue
+		}
+		var summary, raw strings.Builder
+		part := r.of(s)
+		part.writeSummary(&summary, s, false)
+		part.writeOrigin(&raw)
+		raw.WriteString("\n")
+		part.writeDetail(&raw)
+		if err := replaceSection(document, s.name, summary.String()); err != nil {
+			return err
+		}
+		if err := replaceSection(resultsFile(document), s.name, raw.String()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // replaceSection puts text between the two comments that mark a section of a document.
 func replaceSection(path, section, text string) error {

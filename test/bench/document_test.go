@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -34,19 +35,55 @@ func TestReplaceSection(t *testing.T) {
 	}
 }
 
-// TestDocumentHasSections keeps the page that make bench writes to in step with it.
-func TestDocumentHasSections(t *testing.T) {
-	text, err := os.ReadFile("../../docs/benchmarks.md")
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(t.TempDir(), "page.md")
-	if err := os.WriteFile(path, text, 0o600); err != nil {
+	return string(text)
+}
+
+const publishedPage = "../../docs/benchmarks.md"
+
+// copyPages copies the published page and its results file to a temporary directory, and returns the path of the page.
+func copyPages(t *testing.T) string {
+	t.Helper()
+	page := filepath.Join(t.TempDir(), "page.md")
+	if err := os.CopyFS(assetsDir(page), os.DirFS(assetsDir(publishedPage))); err != nil {
 		t.Fatal(err)
 	}
-	for _, section := range []string{"table", "isolation", "growth"} {
-		if err := replaceSection(path, section, "new"); err != nil {
-			t.Error(err)
+	if err := os.WriteFile(page, []byte(readFile(t, publishedPage)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return page
+}
+
+// TestPublish checks that the published pages have a block for every section, and that each result goes to the right page.
+func TestPublish(t *testing.T) {
+	page := copyPages(t)
+	if err := testReport().publish(page, rowNames()); err != nil {
+		t.Fatal(err)
+	}
+	const summaryLine, rawLine = "| Throughput | 2000/s | 1000/s | 2.00 (1.00–3.00) |\n", "| range-1000 | quorumkv | 2000 |"
+	if text := readFile(t, page); !strings.Contains(text, summaryLine) || strings.Contains(text, rawLine) {
+		t.Errorf("the page must have %q and not %q:\n%s", summaryLine, rawLine, text)
+	}
+	if text := readFile(t, resultsFile(page)); !strings.Contains(text, rawLine) || strings.Contains(text, summaryLine) {
+		t.Errorf("the results file must have %q and not %q:\n%s", rawLine, summaryLine, text)
+	}
+}
+
+func TestPublishKeepsOtherSections(t *testing.T) {
+	page := copyPages(t)
+	if err := testReport().publish(page, namesOf(isolationRows)); err != nil {
+		t.Fatal(err)
+	}
+	for path, original := range map[string]string{page: publishedPage, resultsFile(page): resultsFile(publishedPage)} {
+		got, gotRest, _ := strings.Cut(readFile(t, path), "<!-- isolation: begin -->")
+		want, wantRest, _ := strings.Cut(readFile(t, original), "<!-- isolation: begin -->")
+		if got != want || gotRest == wantRest {
+			t.Errorf("%s: only the isolation section must change, got:\n%s%s", original, got, gotRest)
 		}
 	}
 }

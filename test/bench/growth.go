@@ -51,27 +51,35 @@ func measureGrowth(ctx context.Context, h *host, o options) {
 		}
 		done = append(done, g.summarize(found.Results))
 	}
+	intro := fmt.Sprintf("%s\nValues are medians of %d rounds of %v. The error bars show the lowest and highest value.\n",
+		like.Machine.origin(time.Now().UTC().Format(time.DateOnly)), o.size.rounds, o.size.duration)
 	text := &strings.Builder{}
-	fmt.Fprintf(text, "%s. %s.\n\n", time.Now().UTC().Format(time.DateOnly), like.Machine)
-	fmt.Fprintf(text, "Figures are medians of %d rounds of %v. The bars show the lowest and the highest.\n", o.size.rounds,
-		o.size.duration)
 	for _, g := range done {
-		if o.document != "" {
-			dir := filepath.Join(filepath.Dir(o.document), "benchmarks")
-			if err := g.draw(dir); err != nil {
-				h.Fatalf("%v", err)
-			}
-			fmt.Fprintf(text, "\n![%s](benchmarks/%s.svg)\n", g.growth.title, g.growth.name)
-		}
 		g.write(text)
 	}
-	fmt.Print(text.String())
+	fmt.Print(intro, text)
 	if o.document == "" {
 		return
 	}
-	if err := replaceSection(o.document, "growth", text.String()); err != nil {
+	if err := publishGrowth(assetsDir(o.document), intro, done); err != nil {
 		h.Fatalf("%v", err)
 	}
+}
+
+// publishGrowth writes the charts to dir, together with growth.md, which shows them. They have a page of their own because they are
+// measured separately from the main tables, possibly with another build.
+func publishGrowth(dir, intro string, done []grown) error {
+	text := &strings.Builder{}
+	fmt.Fprintf(text, "# Scaling benchmarks\n\n`make bench-growth` writes this page. It uses the minimal client; see [Benchmarks](../benchmarks.md).\n\n%s",
+		intro)
+	for _, g := range done {
+		if err := g.draw(dir); err != nil {
+			return err
+		}
+		fmt.Fprintf(text, "\n![%s](%s.svg)\n", g.growth.title, g.growth.name)
+		g.write(text)
+	}
+	return os.WriteFile(filepath.Join(dir, "growth.md"), []byte(text.String()), 0o666)
 }
 
 // grow measures all points. The systems of a point take turns, as those of a row do.

@@ -60,6 +60,24 @@ func TestGrowthPictures(t *testing.T) {
 	}
 }
 
+// TestPublishGrowth checks that the page shows every chart, under the name of its file.
+func TestPublishGrowth(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "benchmarks")
+	var done []grown
+	for _, g := range growths(1) {
+		done = append(done, g.summarize(madeUp(g)))
+	}
+	if err := publishGrowth(dir, "Measured today.\n", done); err != nil {
+		t.Fatal(err)
+	}
+	page := readFile(t, filepath.Join(dir, "growth.md"))
+	for _, name := range growthNames() {
+		if _, err := os.Stat(filepath.Join(dir, name+".svg")); err != nil || !strings.Contains(page, "]("+name+".svg)") {
+			t.Errorf("chart %s is missing (%v), or the page does not show it:\n%s", name, err, page)
+		}
+	}
+}
+
 // TestGrowth measures one picture at a tiny size: the one whose systems go on from point to point.
 func TestGrowth(t *testing.T) {
 	code := newHost(testOutput{t}).run(func(h *host) {

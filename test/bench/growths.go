@@ -83,16 +83,16 @@ func growths(shrink int) []growth {
 	slow := func(title, row string) panel {
 		return panel{title: title + ", 99th percentile", row: row, figure: p99, axis: "milliseconds", scale: 1e3}
 	}
-	memory := panel{title: "Memory of a node, without mapped file", row: "memory", figure: heapMemory, axis: "MiB",
+	memory := panel{title: "Memory per member, without mapped files", row: "memory", figure: heapMemory, axis: "MiB",
 		scale: 1.0 / (1 << 20)}
 	return []growth{
-		{name: "keys", title: "Cost by keys in the store (256-byte values, three nodes, 300 clients)", along: "keys",
+		{name: "keys", title: "Scaling with the number of keys (256-byte values, three members, 300 clients)", along: "keys",
 			label: chart.Number, points: keys, panels: []panel{puts, ranges, memory}},
-		{name: "nodes", title: "Cost by nodes (256-byte values, 10,000 keys, 300 clients)", along: "nodes",
+		{name: "nodes", title: "Scaling with the number of members (256-byte values, 10,000 keys, 300 clients)", along: "members",
 			label: chart.Number, points: nodes, panels: []panel{puts, ranges, slow("Puts", "put")}},
-		{name: "values", title: "Cost by size of values (three nodes, 50 clients)", along: "size of a value",
+		{name: "values", title: "Scaling with the value size (three members, 50 clients)", along: "value size",
 			label: chart.Bytes, points: values, panels: []panel{puts, ranges, slow("Puts", "put")}},
-		{name: "clients", title: "Cost by clients (256-byte values, three nodes, 10,000 keys)", along: "clients",
+		{name: "clients", title: "Scaling with the number of clients (256-byte values, three members, 10,000 keys)", along: "clients",
 			label: chart.Number, points: clients, panels: []panel{puts, ranges, slow("Puts", "put"), slow("Ranges", "range")}},
 	}
 }

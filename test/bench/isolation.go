@@ -33,8 +33,8 @@ const (
 	totalCPU      = "server CPU"
 	extraCPU      = "server CPU above the base load"
 	fileGrowth    = "file at the end / at half time"
-	fileBound     = "4 x bytes between compactions + live data"
-	fileByBound   = "file at the end / bound"
+	fileBound     = "size target"
+	fileByBound   = "file at the end / size target"
 	failedRuns    = "failed"
 )
 

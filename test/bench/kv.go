@@ -179,6 +179,6 @@ func scanRow(t *turn) sample {
 // Names of figures of scans and of memory.
 const (
 	megabytes  = "MB per second"
-	memoryPeak = "most memory"
-	filePeak   = "most mapped file"
+	memoryPeak = "peak memory"
+	filePeak   = "peak mapped file"
 )

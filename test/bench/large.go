@@ -46,8 +46,8 @@ func (t *turn) restart(node *cluster.Node) sample {
 // Names of figures of nodes that start.
 const (
 	readyTime   = "ready after"
-	servingTime = "says so after"
-	nodeCPU     = "its processor time"
+	servingTime = "logs readiness after"
+	nodeCPU     = "member CPU time"
 	caughtUp    = "caught up after"
 )
 
@@ -100,8 +100,8 @@ func (t *turn) awaitRevision(node *cluster.Node, revision int64) {
 // Names of figures of compaction.
 const (
 	idleP99      = "p99 idle"
-	compactedP99 = "p99 meanwhile"
-	slowdown     = "p99 meanwhile / idle"
+	compactedP99 = "p99 during compaction"
+	slowdown     = "p99 during compaction / idle"
 	compactTime  = "compacted after"
 )
 

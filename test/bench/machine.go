@@ -60,7 +60,8 @@ func (b *bench) version(name, prefix string, args ...string) string {
 	return strings.TrimSpace(text)
 }
 
-func (m machine) String() string {
-	return fmt.Sprintf("%d CPUs (%s), %d GB of memory, %s; QuorumKV %s with %s, etcd %s", m.CPUs, m.CPU, m.MemoryGB, m.Kernel,
-		m.QuorumKV, m.Go, m.Etcd)
+// origin is the text above a table of results.
+func (m machine) origin(date string) string {
+	return fmt.Sprintf("Measured on %s with QuorumKV %s (%s) and etcd %s.\nMachine: %d CPUs (%s), %d GB of memory, %s.", date, m.QuorumKV, m.Go,
+		m.Etcd, m.CPUs, m.CPU, m.MemoryGB, m.Kernel)
 }

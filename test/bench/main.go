@@ -81,7 +81,8 @@ func parse(args []string) (options, error) {
 	large := flags.Int("large", 0, "keys of large stores (1000000); a follower misses half as many writes")
 	flags.StringVar(&o.results, "results", "", "directory that keeps the measurements of each row, for -resume")
 	flags.BoolVar(&o.resume, "resume", false, "take rows from -results that have the same programs and settings")
-	flags.StringVar(&o.document, "document", "", "document to put a report of all rows into, such as ../docs/benchmarks.md")
+	flags.StringVar(&o.document, "document", "",
+		"page to update, such as ../docs/benchmarks.md; raw results and charts go to benchmarks/ next to it")
 	flags.StringVar(&o.profiles, "profiles", "", "directory for profiles of QuorumKV, such as ../profiles; costs some speed")
 	if err := flags.Parse(args); err != nil {
 		return o, err
@@ -176,18 +177,11 @@ func compare(ctx context.Context, h *host, o options) {
 			keep.put(h, r, found[r.name], report)
 		}
 	}
-	report.write(os.Stdout, true)
+	report.write(os.Stdout)
 	if o.document == "" {
 		return
 	}
-	for _, s := range sections {
-		if slices.ContainsFunc(s.rows, func(r row) bool { return !slices.Contains(o.rows, r.name) }) {
-			continue
-		}
-		text := &strings.Builder{}
-		report.writeSection(text, s, false)
-		if err := replaceSection(o.document, s.name, text.String()); err != nil {
-			h.Fatalf("%v", err)
-		}
+	if err := report.publish(o.document, o.rows); err != nil {
+		h.Fatalf("%v", err)
 	}
 }

@@ -13,8 +13,8 @@ import (
 const (
 	firstPart = "first tenth"
 	lastPart  = "last tenth"
-	firstCPU  = "processor time of the first tenth"
-	lastCPU   = "processor time of the last tenth"
+	firstCPU  = "CPU time of the first tenth"
+	lastCPU   = "CPU time of the last tenth"
 	countTime = "count"
 	pageTime  = "page"
 )

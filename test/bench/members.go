@@ -19,10 +19,10 @@ import (
 // Names of figures of members that come and go.
 const (
 	calmGap   = "gap without a change"
-	addGap    = "gap while a member comes"
+	addGap    = "gap while a member joins"
 	removeGap = "gap when the leader is removed"
 	joinTime  = "votes after"
-	rateThen  = "puts beside it / before"
+	rateThen  = "puts during the join / before"
 	rateAfter = "puts with four members / before"
 	rateFirst = "puts before"
 )

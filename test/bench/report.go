@@ -26,79 +26,95 @@ type section struct {
 	explain func(io.Writer, size)
 }
 
-var sections = []section{{"table", speedRows, explainSpeed}, {"isolation", isolationRows, explainIsolation}}
-
-// write prints all sections. The targets are for the terminal: a published page has only measurements.
-func (r *report) write(w io.Writer, targets bool) {
-	for _, s := range sections {
-		r.writeSection(w, s, targets)
-	}
+// sections are in the order of the document. Each name marks a block in the document and a block in the file of raw results.
+var sections = []section{
+	{"tool", rowsOf("tool-put-1000", "tool-range-1000", "tool-put-1", "tool-range-1", "client-txn-300"), explainSpeed},
+	{"minimal", rowsOf("put-1000", "put-1", "put-4k", "range-1000", "range-serializable-1000", "range-1", "range-10k", "txn-300",
+		"mixed-1000", "put-1000-tls", "put-1-tls", "range-1000-tls", "far-apart", "watch-fanout", "watch-latency", "keep-alive", "users",
+		"watch-idle"), explainSpeed},
+	{"large", rowsOf("memory", "restart", "catch-up", "compaction", "many-keys", "snapshot"), explainSpeed},
+	{"membership", rowsOf("failover", "members", "join", "join-busy", "join-idle", "join-apart"), explainSpeed},
+	{"isolation", isolationRows, explainIsolation},
 }
 
-// writeSection prints the table of a section and, below it, all figures.
-func (r *report) writeSection(w io.Writer, part section, targets bool) {
+func rowsOf(names ...string) (found []row) {
+	for _, name := range names {
+		found = append(found, rowOf(name))
+	}
+	return found
+}
+
+// write prints the report for the terminal: the summary of each section with the targets, and then its raw results.
+func (r *report) write(w io.Writer) {
+	for _, s := range sections {
+		if part := r.of(s); len(part.rows)+len(part.missing) > 0 {
+			part.writeSummary(w, s, true)
+			part.writeDetail(w)
+			fmt.Fprintln(w)
+		}
+	}
+	fmt.Fprintln(w, "Ratio is QuorumKV's value divided by etcd's. Server CPU and client CPU are in seconds per 100,000 operations.")
+}
+
+// of returns the part of the report that belongs to a section.
+func (r *report) of(part section) *report {
 	names := namesOf(part.rows)
-	r = &report{
+	return &report{
 		size:    r.size,
 		rows:    slices.DeleteFunc(slices.Clone(r.rows), func(s saved) bool { return !slices.Contains(names, s.Row) }),
 		missing: slices.DeleteFunc(slices.Clone(r.missing), func(name string) bool { return !slices.Contains(names, name) }),
 	}
+}
+
+// writeSummary prints the table that compares the systems. The targets are for the terminal: a published page has only measurements.
+func (r *report) writeSummary(w io.Writer, part section, targets bool) {
+	r.writeOrigin(w)
+	part.explain(w, r.size)
+	r.writeTable(w, targets)
+}
+
+// writeOrigin prints when, with which builds and on which machine the rows were measured.
+func (r *report) writeOrigin(w io.Writer) {
 	if len(r.rows) == 0 {
 		return
 	}
-	first, last := r.rows[0], r.rows[0]
-	for _, s := range r.rows {
-		if s.Finished.Before(first.Finished) {
-			first = s
-		}
-		if s.Finished.After(last.Finished) {
-			last = s
-		}
-	}
-	fmt.Fprintf(w, "%s. %s.\n\n", dates(first.Finished, last.Finished), first.Machine)
-	part.explain(w, r.size)
-	r.writeTable(w, targets)
-	r.writeTwins(w)
-	r.writeDetail(w)
-	fmt.Fprintln(w)
+	byTime := func(a, b saved) int { return a.Finished.Compare(b.Finished) }
+	first, last := slices.MinFunc(r.rows, byTime), slices.MaxFunc(r.rows, byTime)
+	fmt.Fprintln(w, first.Machine.origin(dates(first.Finished, last.Finished)))
 }
 
 func explainSpeed(w io.Writer, z size) {
-	fmt.Fprintf(w, `Three nodes of each system and the clients run on this machine, in turns. Figures are medians of %d rounds of %v, or of
-the time that the work takes (1,000,000 keys: %d rounds; failover: %d leaders). Ratio: QuorumKV's figure divided by etcd's in the same
-round (failover: in all rounds), with the lowest and the highest in parentheses. Echo: QuorumKV's figure as a share of the echo server's.
-
-`, z.rounds, z.duration, z.roundsOf(rowOf("memory")), z.roundsOf(rowOf("failover")))
+	fmt.Fprintf(w, "A round with a fixed duration lasts %v.\n\n", z.duration)
 	if z.large != fullSize.large {
 		fmt.Fprintf(w, "Large stores have only %d keys in this run.\n\n", z.large)
 	}
 }
 
 func explainIsolation(w io.Writer, z size) {
-	fmt.Fprintf(w, `Rounds: %d. Elections, lost leases and failed requests are totals of all rounds; other figures are medians. The lists run for %v,
-and the puts at full speed for %v. Ratio: QuorumKV's figure divided by etcd's in the same round, with the lowest and the highest in parentheses.
-
-`, z.roundsOf(isolationRows[0]), listPhase*z.duration, z.sustained())
+	fmt.Fprintf(w, "The lists run for %v, and the puts at full speed for %v.\n\n", listPhase*z.duration, z.sustained())
 }
 
 // writeTable prints the lines that have something to compare: a run may have left systems out.
 func (r *report) writeTable(w io.Writer, targets bool) {
 	var lines []string
 	for _, s := range r.rows {
-		for _, l := range rowOf(s.Row).lines {
-			if len(s.Results[quorumKV]) > 0 && len(s.Results[etcd]) > 0 {
-				lines = append(lines, l.text(s.Results, targets))
-			}
+		rounds := len(s.Results[quorumKV])
+		if rounds == 0 || len(s.Results[etcd]) == 0 {
+			continue
+		}
+		workload := fmt.Sprintf("%s (`%s`, %d round%s)", rowOf(s.Row).what, s.Row, rounds, only(rounds > 1, "s"))
+		for i, l := range rowOf(s.Row).lines {
+			lines = append(lines, fmt.Sprintf("| %s %s", only(i == 0, workload), l.text(s.Results, targets)))
 		}
 	}
 	for _, name := range r.missing {
-		lines = append(lines, fmt.Sprintf("| %s | failed | | | |%s", rowOf(name).what, only(targets, " | no |")))
+		lines = append(lines, fmt.Sprintf("| %s (`%s`) | | failed | | |%s", rowOf(name).what, name, only(targets, " | | no |")))
 	}
 	if len(lines) == 0 {
 		return
 	}
-	fmt.Fprintf(w, "| work | QuorumKV | etcd | ratio | echo |%s\n", only(targets, " target | met |"))
-	fmt.Fprintf(w, "|---|---:|---:|---:|---:|%s\n", only(targets, "---:|---|"))
+	fmt.Fprintf(w, "| Workload | Metric | QuorumKV | etcd | Ratio |%s\n", only(targets, " Of echo | Target | Met |"))
+	fmt.Fprintf(w, "|---|---|---:|---:|---:|%s\n", only(targets, "---:|---:|---|"))
 	fmt.Fprintf(w, "%s\n\n", strings.Join(lines, "\n"))
 }
 
@@ -120,9 +136,8 @@ func dates(first, last time.Time) string {
 
 func (l line) text(found results, targets bool) string {
 	ratio := ""
-	if !l.total && len(ratios(found[quorumKV], found[etcd], l.figure)) > 0 {
-		s := l.compare(found)
-		ratio = fmt.Sprintf("%.2f (%.2f–%.2f)", s.median, s.least, s.most)
+	if rounds := len(ratios(found[quorumKV], found[etcd], l.figure)); !l.total && rounds > 0 {
+		ratio = l.compare(found).text(quotient, rounds)
 	}
 	share := ""
 	if len(found[echo]) > 0 {
@@ -135,8 +150,13 @@ func (l line) text(found results, targets bool) string {
 			met = "yes"
 		}
 	}
-	return fmt.Sprintf("| %s | %s | %s | %s | %s |%s", l.work, l.cell(found[quorumKV]), l.cell(found[etcd]), ratio, share,
-		only(targets, fmt.Sprintf(" %s | %s |", l.asked(), met)))
+	return fmt.Sprintf("| %s | %s | %s | %s |%s", l.work, l.cell(found[quorumKV]), l.cell(found[etcd]), ratio,
+		only(targets, fmt.Sprintf(" %s | %s | %s |", share, l.asked(), met)))
+}
+
+// text formats the median, followed by the range if there was more than one round.
+func (s spread) text(u unit, rounds int) string {
+	return u(s.median) + only(rounds > 1, fmt.Sprintf(" (%s–%s)", u(s.least), u(s.most)))
 }
 
 // cell is the figure of one system, with a note if rounds failed or members died.
@@ -207,10 +227,7 @@ func (l line) share(found results) float64 {
 var columns = []string{rate, mean, p50, p99, serverCPU, clientCPU, errorCount}
 
 func (r *report) writeDetail(w io.Writer) {
-	fmt.Fprint(w, `All figures are medians. CPU is in seconds per 100,000 operations: of all servers together, and of the clients.
-
-`)
-	fmt.Fprintln(w, "| row | system | per second | mean | p50 | p99 | server CPU | client CPU | errors | other |")
+	fmt.Fprintln(w, "| Benchmark | System | Per second | Mean | p50 | p99 | Server CPU | Client CPU | Errors | Other |")
 	fmt.Fprintln(w, "|---|---|---:|---:|---:|---:|---:|---:|---:|---|")
 	for _, s := range r.rows {
 		for _, system := range systemsOf(rowOf(s.Row)) {
@@ -248,8 +265,8 @@ func others(rounds []sample) string {
 	slices.Sort(names)
 	var texts []string
 	for _, name := range names {
-		v, u := spreadOf(figures(rounds, name)), unitOf[name]
-		texts = append(texts, fmt.Sprintf("%s %s (%s–%s)", name, u(v.median), u(v.least), u(v.most)))
+		values := figures(rounds, name)
+		texts = append(texts, name+" "+spreadOf(values).text(unitOf[name], len(values)))
 	}
 	return strings.Join(texts, "; ")
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,16 +31,16 @@ func testReport() *report {
 
 func TestReport(t *testing.T) {
 	var out strings.Builder
-	testReport().write(&out, true)
+	testReport().write(&out)
 	for _, want := range []string{
-		"2026-11-26. 2 CPUs (a processor), 24 GB of memory, Linux 6; QuorumKV v1 with go1.26, etcd 3.7.3.\n",
-		"| range, one key, linearizable, 1,000 clients: per second | 2000/s | 1000/s | 2.00 (1.00–3.00) | 75 % | ≥ 1.50x, ≥ 90 % of echo | no |\n",
-		"p99 by p99 idle | 1.50x | 3.00x | 0.47 (0.38–0.80) |  | ≤ 1.50x | yes |\n",
-		"gap in acknowledged writes | 1.50 s | 1.20 s | 1.25 (0.50–2.00) |  | ≤ 1.00x | no |\n",
-		"| the same, graceful stop | 60.0 ms | 300 ms | 0.20 (0.20–0.20) |  | ≤ 50.0 ms | no |\n",
-		"| 1,000,000 keys: a node starts | failed | | | | | no |\n",
+		"Measured on 2026-11-26 with QuorumKV v1 (go1.26) and etcd 3.7.3.\nMachine: 2 CPUs (a processor), 24 GB of memory, Linux 6.\n",
+		"| Linearizable read, 1,000 clients (`range-1000`, 3 rounds) | Throughput | 2000/s | 1000/s | 2.00 (1.00–3.00) | 75 % | ≥ 1.50x, ≥ 90 % of echo | no |\n",
+		"p99 put latency relative to before | 1.50x | 3.00x | 0.47 (0.38–0.80) |  | ≤ 1.50x | yes |\n",
+		"Write gap after SIGKILL | 1.50 s | 1.20 s | 1.25 (0.50–2.00) |  | ≤ 1.00x | no |\n",
+		"|  | Write gap after a graceful stop | 60.0 ms | 300 ms | 0.20 (0.20–0.20) |  | ≤ 50.0 ms | no |\n",
+		"| Follower restart with 1,000,000 keys (`restart`) | | failed | | | | | no |\n",
 		"| range-1000 | quorumkv | 2000 | | | 250 ms | | | 3 |  |\n",
-		"| compaction | etcd | | | | 250 ms | | | 3 | p99 meanwhile / idle 3.00x (2.00x–4.00x) |\n",
+		"| compaction | etcd | | | | 250 ms | | | 3 | p99 during compaction / idle 3.00x (2.00x–4.00x) |\n",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the report lacks %q:\n%s", want, out.String())
@@ -50,11 +51,13 @@ func TestReport(t *testing.T) {
 // TestReportOfAPage has the same measurements without targets.
 func TestReportOfAPage(t *testing.T) {
 	var out strings.Builder
-	testReport().write(&out, false)
+	for _, s := range sections {
+		testReport().of(s).writeSummary(&out, s, false)
+	}
 	for _, want := range []string{
-		"| work | QuorumKV | etcd | ratio | echo |\n|---|---:|---:|---:|---:|\n",
-		"| 2000/s | 1000/s | 2.00 (1.00–3.00) | 75 % |\n",
-		"| 1,000,000 keys: a node starts | failed | | | |\n",
+		"| Workload | Metric | QuorumKV | etcd | Ratio |\n|---|---|---:|---:|---:|\n",
+		"| 2000/s | 1000/s | 2.00 (1.00–3.00) |\n",
+		"| Follower restart with 1,000,000 keys (`restart`) | | failed | | |\n",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the report lacks %q:\n%s", want, out.String())
@@ -72,13 +75,19 @@ func TestIsolationReport(t *testing.T) {
 		saved{Row: "noisy-delete", Results: results{quorumKV: {calm}, etcd: {{failedRuns: 1, membersDown: 1}}}},
 		saved{Row: "noisy-revoke", Results: results{quorumKV: {{failedRuns: 1}}, etcd: {calm}}})
 	var speed, isolation strings.Builder
-	r.writeSection(&speed, sections[0], true)
-	r.writeSection(&isolation, sections[1], true)
+	for _, s := range sections {
+		out := &speed
+		if s.name == "isolation" {
+			out = &isolation
+		}
+		r.of(s).writeSummary(out, s, true)
+		r.of(s).writeDetail(out)
+	}
 	for _, want := range []string{
-		"closed: elections | 1 | 0 (1 of 3 rounds failed) |  |  | none | no |\n",
-		"all members | 2.00 s | 4.00 s (1 of 3 rounds failed) | 0.50 (0.50–0.50) |  | ≤ 1.00x | yes |\n",
-		"keys: elections | 0 | failed (a member died) |  |  | none | yes |\n",
-		"revoked: elections | failed | 0 |  |  | none | no |\n",
+		"(`noisy-watches`, 3 rounds) | Elections | 1 | 0 (1 of 3 rounds failed) |  |  | none | no |\n",
+		"Server CPU | 2.00 s | 4.00 s (1 of 3 rounds failed) | 0.50 (0.50–0.50) |  | ≤ 1.00x | yes |\n",
+		"(`noisy-delete`, 1 round) | Elections | 0 | failed (a member died) |  |  | none | yes |\n",
+		"(`noisy-revoke`, 1 round) | Elections | failed | 0 |  |  | none | no |\n",
 	} {
 		if !strings.Contains(isolation.String(), want) {
 			t.Errorf("the report lacks %q:\n%s", want, &isolation)
@@ -86,6 +95,30 @@ func TestIsolationReport(t *testing.T) {
 	}
 	if strings.Contains(speed.String(), "noisy") || strings.Contains(isolation.String(), "range-1000") {
 		t.Errorf("a section has rows of the other:\n%s%s", &speed, &isolation)
+	}
+}
+
+func TestRatioText(t *testing.T) {
+	l := lower("time", mean, seconds, 0)
+	for want, found := range map[string]results{
+		"| 0.50 |":              {quorumKV: {{mean: 1}}, etcd: {{mean: 2}}},
+		"| <0.01 |":             {quorumKV: {{mean: 0.001}}, etcd: {{mean: 4}}},
+		"| 0.01 (<0.01–0.02) |": {quorumKV: {{mean: 0.001}, {mean: 0.02}}, etcd: {{mean: 1}, {mean: 1}}},
+	} {
+		if got := l.text(found, false); !strings.HasSuffix(got, want) {
+			t.Errorf("got %q, want the suffix %q", got, want)
+		}
+	}
+}
+
+func TestEveryRowIsInOneSection(t *testing.T) {
+	var got []string
+	for _, s := range sections {
+		got = append(got, namesOf(s.rows)...)
+	}
+	slices.Sort(got)
+	if want := slices.Sorted(slices.Values(rowNames())); !slices.Equal(got, want) {
+		t.Errorf("the sections have the rows %v, want %v", got, want)
 	}
 }
 

@@ -62,7 +62,7 @@ func quickSize() size {
 // row is one kind of work.
 type row struct {
 	name    string
-	what    string // the work, for the list of rows
+	what    string // the workload, for the tables and the list of rows
 	echo    bool   // also measured on the echo server
 	bare    bool   // also measured on the bare cluster
 	measure func(*turn) sample
@@ -82,7 +82,7 @@ type row struct {
 
 // line is a line of the table: one figure of a row, and what is asked of it.
 type line struct {
-	work   string
+	work   string // the label of the metric
 	figure string
 	unit   unit
 	// What is asked; 0 is nothing. Bounds of figures that shall be small are the most, of others the least.
@@ -96,8 +96,8 @@ type line struct {
 	total, none bool
 }
 
-func faster(work string, ratio, echo float64) line {
-	return line{work: work + ": per second", figure: rate, unit: perSecond, ratio: ratio, echo: echo}
+func faster(ratio, echo float64) line {
+	return line{work: "Throughput", figure: rate, unit: perSecond, ratio: ratio, echo: echo}
 }
 
 func lower(work, figure string, u unit, ratio float64) line {
@@ -115,214 +115,211 @@ func never(work, figure string) line {
 // largeRounds are those of rows that write a large store for each round.
 const largeRounds = 3
 
-// rows are all rows, in the order of the tables.
+// rows are all rows, in the order in which they run.
 var rows = slices.Concat(speedRows, isolationRows)
 
-// speedRows are the rows of the main table.
+// speedRows are all rows except the isolation rows. Each must be in one of the sections in report.go.
 var speedRows = []row{
-	{name: "put-1000", what: "put, 1,000 clients on 100 connections", echo: true, measure: putRow(1000, 256), lines: []line{
-		faster("put, 1,000 clients on 100 connections", 2.0, 0),
-		lower("the same: p99 latency", p99, seconds, 0.5),
-		lower("the same: server CPU seconds per 100,000 puts, all nodes", serverCPU, cpuSeconds, 0.45),
+	{name: "put-1000", what: "Put, 1,000 clients", echo: true, measure: putRow(1000, 256), lines: []line{
+		faster(2.0, 0),
+		lower("p99 latency", p99, seconds, 0.5),
+		lower("Server CPU per 100,000 puts", serverCPU, cpuSeconds, 0.45),
 	}},
-	{name: "put-1", what: "put, 1 client", echo: true, bare: true, measure: putRow(1, 256), lines: []line{
-		lower("put, 1 client: mean latency", mean, seconds, 0.55),
+	{name: "put-1", what: "Put, 1 client", echo: true, bare: true, measure: putRow(1, 256), lines: []line{
+		lower("Mean latency", mean, seconds, 0.55),
 	}},
-	{name: "put-4k", what: "put, 4 KiB values, 200 clients", echo: true, measure: putRow(200, 4<<10), lines: []line{
-		faster("put, 4 KiB values, 200 clients", 1.8, 0),
+	{name: "put-4k", what: "Put, 4 KiB values, 200 clients", echo: true, measure: putRow(200, 4<<10), lines: []line{
+		faster(1.8, 0),
 	}},
-	{name: "range-1000", what: "range, one key, linearizable, 1,000 clients", echo: true, bare: true,
+	{name: "range-1000", what: "Linearizable read, 1,000 clients", echo: true, bare: true,
 		measure: rangeRow(1000, false), lines: []line{
-			faster("range, one key, linearizable, 1,000 clients", 1.5, 0.90),
+			faster(1.5, 0.90),
 		}},
-	{name: "range-serializable-1000", what: "range, one key, serializable, 1,000 clients", echo: true,
+	{name: "range-serializable-1000", what: "Serializable read, 1,000 clients", echo: true,
 		measure: rangeRow(1000, true), lines: []line{
-			faster("range, one key, serializable, 1,000 clients", 1.1, 0.95),
+			faster(1.1, 0.95),
 		}},
-	{name: "range-1", what: "range, one key, linearizable, 1 client", echo: true, measure: rangeRow(1, false), lines: []line{
-		lower("range, one key, linearizable, 1 client: mean latency", mean, seconds, 0.6),
+	{name: "range-1", what: "Linearizable read, 1 client", echo: true, measure: rangeRow(1, false), lines: []line{
+		lower("Mean latency", mean, seconds, 0.6),
 	}},
-	{name: "range-10k", what: "range over 10,000 keys, 20 clients", measure: scanRow, lines: []line{
-		{work: "range over 10,000 keys, 20 clients: MB/s", figure: megabytes, unit: plain, ratio: 2.0},
-		lower("the same: memory, all nodes", memoryPeak, inBytes, 0.5),
+	{name: "range-10k", what: "Range of 10,000 keys, 20 clients", measure: scanRow, lines: []line{
+		{work: "Throughput in MB/s", figure: megabytes, unit: plain, ratio: 2.0},
+		lower("Peak memory, all members", memoryPeak, inBytes, 0.5),
 	}},
-	{name: "txn-300", what: "transactions, compare-and-swap, 300 clients", measure: txnRow(300), lines: []line{
-		faster("txn compare-and-swap (the Kubernetes update), 300 clients", 2.0, 0),
+	{name: "txn-300", what: "Compare-and-swap, 300 clients", measure: txnRow(300), lines: []line{
+		faster(2.0, 0),
 	}},
-	{name: "mixed-1000", what: "90 % range, 10 % put, 1,000 clients", echo: true, measure: mixedRow(1000), lines: []line{
-		faster("mixed 90 % range, 10 % put, 1,000 clients", 1.5, 0),
+	{name: "mixed-1000", what: "90% reads and 10% puts, 1,000 clients", echo: true, measure: mixedRow(1000), lines: []line{
+		faster(1.5, 0),
 	}},
 	// TLS is no excuse: the same is asked as without.
-	{name: "put-1000-tls", what: "put over TLS, 1,000 clients on 100 connections", tls: true, measure: putRow(1000, 256), lines: []line{
-		faster("put over TLS, 1,000 clients on 100 connections", 2.0, 0),
+	{name: "put-1000-tls", what: "Put over mTLS, 1,000 clients", tls: true, measure: putRow(1000, 256), lines: []line{
+		faster(2.0, 0),
 	}},
-	{name: "put-1-tls", what: "put over TLS, 1 client", tls: true, measure: putRow(1, 256), lines: []line{
-		lower("put over TLS, 1 client: mean latency", mean, seconds, 0.55),
+	{name: "put-1-tls", what: "Put over mTLS, 1 client", tls: true, measure: putRow(1, 256), lines: []line{
+		lower("Mean latency", mean, seconds, 0.55),
 	}},
-	{name: "range-1000-tls", what: "range over TLS, one key, linearizable, 1,000 clients", tls: true,
+	{name: "range-1000-tls", what: "Linearizable read over mTLS, 1,000 clients", tls: true,
 		measure: rangeRow(1000, false), lines: []line{
-			faster("range over TLS, one key, linearizable, 1,000 clients", 1.5, 0),
+			faster(1.5, 0),
 		}},
-	{name: "far-apart", what: "1 client, messages between members take 10 ms", distance: 10 * time.Millisecond, measure: farApartRow, lines: []line{
-		lower("members 10 ms apart, 1 client: median of a put through the leader", leaderPut, seconds, 0),
-		lower("the same, through a follower", followerPut, seconds, 0.55),
-		lower("members 10 ms apart, 1 client: median of a linearizable range through the leader", leaderRange, seconds, 0),
-		lower("the same, through a follower", followerRange, seconds, 0.55),
+	{name: "far-apart", what: "Members 10 ms apart, 1 client", distance: 10 * time.Millisecond, measure: farApartRow, lines: []line{
+		lower("Median put latency, leader", leaderPut, seconds, 0),
+		lower("Median put latency, follower", followerPut, seconds, 0.55),
+		lower("Median linearizable read latency, leader", leaderRange, seconds, 0),
+		lower("Median linearizable read latency, follower", followerRange, seconds, 0.55),
 	}},
 	// The same work with etcd's own tool, which takes more of the processor than all servers together.
-	{name: "tool-put-1000", what: "put with etcd's benchmark tool, 1,000 clients on 100 connections",
+	{name: "tool-put-1000", what: "Put with the benchmark tool, 1,000 clients",
 		echo: true, measure: toolRow(1000, 60_000, "put", "--val-size=256", "--key-space-size=10000"), lines: []line{
-			faster("put with etcd's benchmark tool, 1,000 clients on 100 connections", 1.8, 0),
-			lower("the same: p99 latency", p99, seconds, 0),
-			lower("the same: server CPU seconds per 100,000 puts, all nodes", serverCPU, cpuSeconds, 0.5),
-			lower("the same: memory of all nodes afterwards (without mapped files)", heapMemory, inBytes, 1.0),
+			faster(1.8, 0),
+			lower("p99 latency", p99, seconds, 0),
+			lower("Server CPU per 100,000 puts", serverCPU, cpuSeconds, 0.5),
+			lower("Memory afterwards, all members", heapMemory, inBytes, 1.0),
 		}},
-	{name: "tool-range-1000", what: "linearizable range with etcd's benchmark tool, 1,000 clients on 100 connections",
+	{name: "tool-range-1000", what: "Linearizable read with the benchmark tool, 1,000 clients",
 		echo: true, measure: toolRow(1000, 100_000, "range", "00000000"), lines: []line{
-			faster("range with etcd's benchmark tool, one key, linearizable, 1,000 clients on 100 connections", 1.45, 0),
+			faster(1.45, 0),
 		}},
-	{name: "tool-put-1", what: "put with etcd's benchmark tool, 1 client",
+	{name: "tool-put-1", what: "Put with the benchmark tool, 1 client",
 		echo: true, measure: toolRow(1, 3000, "put", "--val-size=256"), lines: []line{
-			lower("put with etcd's benchmark tool, 1 client: mean latency", mean, seconds, 0.7),
+			lower("Mean latency", mean, seconds, 0.7),
 		}},
-	{name: "tool-range-1", what: "linearizable range with etcd's benchmark tool, 1 client",
+	{name: "tool-range-1", what: "Linearizable read with the benchmark tool, 1 client",
 		echo: true, measure: toolRow(1, 6000, "range", "00000000"), lines: []line{
-			lower("range with etcd's benchmark tool, one key, linearizable, 1 client: mean latency", mean, seconds, 0),
+			lower("Mean latency", mean, seconds, 0),
 		}},
-	{name: "client-txn-300", what: "transactions, compare-and-swap, with etcd's Go client, 300 clients on 100 connections",
+	{name: "client-txn-300", what: "Compare-and-swap with the Go client, 300 clients",
 		measure: goClientTxnRow(300), lines: []line{
-			faster("txn compare-and-swap with etcd's Go client, 300 clients on 100 connections", 1.8, 0),
+			faster(1.8, 0),
 		}},
-	{name: "watch-fanout", what: "1 writer, 1,000 watchers", measure: fanoutRow, lines: []line{
-		{work: "watch fan-out, 1 writer, 1,000 watchers: events per second", figure: rate, unit: perSecond, ratio: 2.0},
+	{name: "watch-fanout", what: "Watch fan-out, 1 writer and 1,000 watchers", measure: fanoutRow, lines: []line{
+		{work: "Event throughput", figure: rate, unit: perSecond, ratio: 2.0},
 	}},
-	{name: "watch-latency", what: "a watcher on each node under 5,000 puts per second", measure: watchLatencyRow, lines: []line{
-		lower("watch latency under 5,000 puts/s: p99", p99, seconds, 0.5),
+	{name: "watch-latency", what: "One watcher per member, 5,000 puts/s", measure: watchLatencyRow, lines: []line{
+		lower("p99 event latency", p99, seconds, 0.5),
 	}},
-	{name: "keep-alive", what: "10,000 leases, 1,000 clients", measure: keepAliveRow(1000), lines: []line{
-		faster("lease keep-alive, 10,000 leases", 2.0, 0),
+	{name: "keep-alive", what: "Keep-alives for 10,000 leases, 1,000 clients", measure: keepAliveRow(1000), lines: []line{
+		faster(2.0, 0),
 	}},
-	{name: "memory", what: "1,000,000 keys: memory of a node", fresh: true, most: largeRounds, measure: memoryRow, lines: []line{
-		lower("memory of a node with 1,000,000 keys of 256 bytes (without mapped file)", heapMemory, inBytes, 0.5),
+	{name: "memory", what: "Idle cluster with 1,000,000 keys", fresh: true, most: largeRounds, measure: memoryRow, lines: []line{
+		lower("Memory per member", heapMemory, inBytes, 0.5),
 	}},
-	{name: "restart", what: "1,000,000 keys: a node starts", fresh: true, most: largeRounds, with: "memory", measure: restartRow, lines: []line{
-		lower("restart to ready with 1,000,000 keys", readyTime, seconds, 0.4),
+	{name: "restart", what: "Follower restart with 1,000,000 keys", fresh: true, most: largeRounds, with: "memory", measure: restartRow, lines: []line{
+		lower("Time until ready", readyTime, seconds, 0.4),
 	}},
-	{name: "catch-up", what: "1,000,000 keys: a node missed 500,000 writes", fresh: true, most: largeRounds, with: "memory",
+	{name: "catch-up", what: "Follower restart after 500,000 missed writes", fresh: true, most: largeRounds, with: "memory",
 		measure: catchUpRow, lines: []line{
-			lower("follower catch-up after 500,000 missed writes", caughtUp, seconds, 0.5),
+			lower("Catch-up time", caughtUp, seconds, 0.5),
 		}},
-	{name: "compaction", what: "puts while 1,000,000 revisions are compacted", fresh: true, most: largeRounds, with: "memory",
+	{name: "compaction", what: "Compaction of 1,000,000 revisions", fresh: true, most: largeRounds, with: "memory",
 		measure: compactionRow, lines: []line{
-			{work: "writes while compaction of 1,000,000 revisions runs: p99 by p99 idle", figure: slowdown, unit: times,
+			{work: "p99 put latency relative to before", figure: slowdown, unit: times,
 				own: 1.5, small: true},
 		}},
-	{name: "many-keys", what: "one member grows to 10,000,000 keys, lists them and starts again", fresh: true, nodes: 1, most: 1,
+	{name: "many-keys", what: "Single member with 10,000,000 keys", fresh: true, nodes: 1, most: 1,
 		measure: manyKeysRow, lines: []line{
-			lower("one member, keys of 39 bytes, 12 clients with 100 puts at a time (one round): the first million", firstPart, seconds, 0),
-			lower("the same: the tenth million", lastPart, seconds, 0),
-			lower("10,000,000 keys: memory (without mapped file)", heapMemory, inBytes, 0),
-			{work: "10,000,000 keys: restart to ready", figure: readyTime, unit: seconds, own: 10, small: true},
-			lower("10,000,000 keys: count all", countTime, seconds, 0),
-			lower("10,000,000 keys: a page of 500 (the Kubernetes list)", pageTime, seconds, 0),
+			lower("Time to write the first million", firstPart, seconds, 0),
+			lower("Time to write the tenth million", lastPart, seconds, 0),
+			lower("Memory", heapMemory, inBytes, 0),
+			{work: "Restart time", figure: readyTime, unit: seconds, own: 10, small: true},
+			lower("Time to count all keys", countTime, seconds, 0),
+			lower("Time to list a page of 500 keys", pageTime, seconds, 0),
 		}},
-	{name: "snapshot", what: "a snapshot of 1,000,000 keys with 1 KiB each is saved, beside 1,000 puts per second", fresh: true, most: largeRounds,
+	{name: "snapshot", what: "Snapshot of 1,000,000 keys with 1 KiB values", fresh: true, most: largeRounds,
 		measure: snapshotRow, lines: []line{
-			lower("snapshot of 1,000,000 keys with 1 KiB each, saved by each system's own tool", saveTime, seconds, 1.3),
-			lower("the same: p99 of 1,000 puts per second meanwhile", savedP99, seconds, 1.0),
+			lower("Time to save", saveTime, seconds, 1.3),
+			lower("p99 latency of concurrent puts", savedP99, seconds, 1.0),
 		}},
-	{name: "failover", what: "the leader is killed, and stopped", times: 4, measure: failoverRow, lines: []line{
-		{work: "failover by SIGKILL of the leader: gap in acknowledged writes", figure: killGap, unit: seconds,
+	{name: "failover", what: "Leader failover", times: 4, measure: failoverRow, lines: []line{
+		{work: "Write gap after SIGKILL", figure: killGap, unit: seconds,
 			ratio: 1.0, small: true, unpaired: true},
-		{work: "the same, graceful stop", figure: stopGap, unit: seconds, own: 0.050, small: true, unpaired: true},
+		{work: "Write gap after a graceful stop", figure: stopGap, unit: seconds, own: 0.050, small: true, unpaired: true},
 	}},
-	{name: "members", what: "a member is added and promoted, and the leader removed, under 1,000 clients", fresh: true,
+	{name: "members", what: "Membership changes, 1,000 clients", fresh: true,
 		measure: membersRow, lines: []line{
-			{work: "a member is added, started and promoted under 1,000 clients: gap in acknowledged writes", figure: addGap, unit: seconds,
+			{work: "Write gap while adding a member", figure: addGap, unit: seconds,
 				own: 0.050, small: true, unpaired: true},
-			{work: "the same, the leader is removed", figure: removeGap, unit: seconds, own: 1.5, small: true, unpaired: true},
+			{work: "Write gap while removing the leader", figure: removeGap, unit: seconds, own: 1.5, small: true, unpaired: true},
 		}},
-	{name: "join", what: "a new member copies 1,000,000 keys beside 500 puts per second", fresh: true, most: largeRounds, measure: pacedJoinRow, lines: []line{
-		lower("a new member with 1,000,000 keys, beside 500 puts per second: from its start until it votes", joinTime, seconds, 0.5),
-		{work: "the same: puts per second of others meanwhile, by those before", figure: rateThen, unit: times, own: 0.9},
+	{name: "join", what: "New member, 500 puts/s", fresh: true, most: largeRounds, measure: pacedJoinRow, lines: []line{
+		lower("Time until it votes", joinTime, seconds, 0.5),
+		{work: "Put rate relative to before", figure: rateThen, unit: times, own: 0.9},
 	}},
-	{name: "join-busy", what: "a new member copies 1,000,000 keys beside 8 clients that write without a pause", fresh: true, most: largeRounds,
+	{name: "join-busy", what: "New member, 8 clients at full speed", fresh: true, most: largeRounds,
 		with: "join", measure: joinRow, lines: []line{
-			lower("a new member with 1,000,000 keys, beside 8 clients that write without a pause", joinTime, seconds, 0.5),
-			{work: "the same: puts per second of others meanwhile, by those before", figure: rateThen, unit: times, own: 0.9},
+			lower("Time until it votes", joinTime, seconds, 0.5),
+			{work: "Put rate relative to before", figure: rateThen, unit: times, own: 0.9},
 		}},
-	{name: "join-idle", what: "the same, and the new member gets only the processor time that is left", fresh: true, most: largeRounds, with: "join",
+	{name: "join-idle", what: "New member at the lowest CPU priority, 8 clients at full speed", fresh: true, most: largeRounds, with: "join",
 		measure: idleJoinRow, lines: []line{
-			lower("a new member with 1,000,000 keys and the lowest priority, beside 8 clients that write without a pause", joinTime, seconds, 0.5),
-			{work: "the same: puts per second of others meanwhile, by those before", figure: rateThen, unit: times, own: 0.9},
+			lower("Time until it votes", joinTime, seconds, 0.5),
+			{work: "Put rate relative to before", figure: rateThen, unit: times, own: 0.9},
 		}},
-	{name: "join-apart", what: "the same, with a processor of the new member's own, as on a machine of its own", fresh: true, most: largeRounds,
+	{name: "join-apart", what: "New member on a dedicated CPU, 8 clients at full speed", fresh: true, most: largeRounds,
 		with: "join", measure: joinApartRow, lines: []line{
-			lower("a new member with 1,000,000 keys and a processor of its own, beside 8 clients that write without a pause", joinTime, seconds, 0.5),
-			{work: "the same: puts per second of others meanwhile, by those before", figure: rateThen, unit: times, own: 0.9},
+			lower("Time until it votes", joinTime, seconds, 0.5),
+			{work: "Put rate relative to before", figure: rateThen, unit: times, own: 0.9},
 		}},
-	{name: "users", what: "put, 1,000 clients, with authentication on and off", fresh: true, measure: usersRow, lines: []line{
-		{work: "put with authentication on, 1,000 clients: per second, by the same without", figure: usersRate, unit: times, own: 0.95},
+	{name: "users", what: "Put with authentication, 1,000 clients", fresh: true, measure: usersRow, lines: []line{
+		{work: "Throughput relative to no authentication", figure: usersRate, unit: times, own: 0.95},
 	}},
-	{name: "watch-idle", what: "memory of 10,000 idle watchers on one node", fresh: true, nodes: 1,
+	{name: "watch-idle", what: "Single member with 10,000 idle watchers", fresh: true, nodes: 1,
 		measure: idleWatchersRow, lines: []line{
-			lower("memory of an idle watcher, 10,000 on one node", bytesEach, inBytes, 0),
+			lower("Memory per watcher", bytesEach, inBytes, 0),
 		}},
 }
 
-var baseErrors = counted("the same: failed requests of the base load", errorCount)
+var baseErrors = counted("Failed base load requests", errorCount)
 
-func watchLines(work string) []line {
-	return []line{
-		never(work+": elections", elections),
-		lower("the same: server CPU, all members", totalCPU, cpuSeconds, 1),
-		lower("the same, minus the CPU of the base load alone", extraCPU, cpuSeconds, 0),
-		baseErrors,
-	}
+var watchLines = []line{
+	never("Elections", elections),
+	lower("Server CPU", totalCPU, cpuSeconds, 1),
+	lower("Server CPU above the base load", extraCPU, cpuSeconds, 0),
+	baseErrors,
 }
 
-func deleteLines(work string) []line {
-	return []line{
-		never(work+": elections", elections),
-		never("the same: other leases lost", leasesLost),
-		lower("the same: time until the keys are gone", heavyTime, seconds, 0),
-		baseErrors,
-	}
+var deleteLines = []line{
+	never("Elections", elections),
+	never("Other leases lost", leasesLost),
+	lower("Time until the keys are deleted", heavyTime, seconds, 0),
+	baseErrors,
 }
 
 // isolationRows have a table of their own.
 var isolationRows = []row{
-	{name: "noisy-lists", what: "the base load beside 20 clients that list 60 MB at a time", fresh: true, most: largeRounds,
+	{name: "noisy-lists", what: "20 clients list 60 MB at a time", fresh: true, most: largeRounds,
 		measure: isolated(listsRow), lines: []line{
-			lower("base load alone: p99 of small writes", aloneWriteP99, seconds, 0),
-			lower("the same: p99 of reads", aloneReadP99, seconds, 0),
-			lower("20 clients list 60 MB at a time: p99 of small writes", smallWriteP99, seconds, 0),
-			lower("the same: p99 of reads", readP99, seconds, 0),
-			{work: "the same: p99 of small writes, divided by p99 alone", figure: writeSlowdown, unit: times, own: 3, small: true},
-			{work: "the same: p99 of reads, divided by p99 alone", figure: readSlowdown, unit: times, own: 3, small: true},
-			{work: "the same: MB/s listed", figure: megabytes, unit: plain},
-			lower("the same: peak memory, all members", memoryPeak, inBytes, 0),
-			counted("the same: failed lists", heavyErrors),
+			lower("p99 of small writes, base load alone", aloneWriteP99, seconds, 0),
+			lower("p99 of reads, base load alone", aloneReadP99, seconds, 0),
+			lower("p99 of small writes", smallWriteP99, seconds, 0),
+			lower("p99 of reads", readP99, seconds, 0),
+			{work: "p99 of small writes relative to alone", figure: writeSlowdown, unit: times, own: 3, small: true},
+			{work: "p99 of reads relative to alone", figure: readSlowdown, unit: times, own: 3, small: true},
+			{work: "List throughput in MB/s", figure: megabytes, unit: plain},
+			lower("Peak memory, all members", memoryPeak, inBytes, 0),
+			counted("Failed lists", heavyErrors),
 			baseErrors,
 		}},
-	{name: "noisy-watches", what: "the base load beside 100,000 watches that are opened, fired and closed", fresh: true, most: largeRounds,
-		with: "noisy-lists", measure: isolated(watchStormRow), lines: watchLines("100,000 watches are opened, fired and closed")},
-	{name: "noisy-resume", what: "the base load beside 100 watch streams that resume 200,000 changes behind", fresh: true, most: largeRounds,
-		with: "noisy-lists", measure: isolated(resumeRow), lines: watchLines("100 watch streams resume 200,000 changes behind")},
-	{name: "noisy-delete", what: "the base load beside a delete of 1,000,000 keys", fresh: true, most: largeRounds,
-		with: "noisy-lists", measure: isolated(deleteRow), lines: deleteLines("a delete of 1,000,000 keys")},
-	{name: "noisy-revoke", what: "the base load beside the revocation of a lease with 1,000,000 keys", fresh: true, most: largeRounds,
-		with: "noisy-lists", measure: isolated(revokeRow), lines: deleteLines("a lease with 1,000,000 keys is revoked")},
-	{name: "noisy-writes", what: "the base load beside writes at full speed for five minutes, compacted every 5 s", fresh: true, most: 1,
+	{name: "noisy-watches", what: "100,000 watches are opened, triggered and closed", fresh: true, most: largeRounds,
+		with: "noisy-lists", measure: isolated(watchStormRow), lines: watchLines},
+	{name: "noisy-resume", what: "100 watches resume 200,000 changes behind", fresh: true, most: largeRounds,
+		with: "noisy-lists", measure: isolated(resumeRow), lines: watchLines},
+	{name: "noisy-delete", what: "Delete of 1,000,000 keys", fresh: true, most: largeRounds,
+		with: "noisy-lists", measure: isolated(deleteRow), lines: deleteLines},
+	{name: "noisy-revoke", what: "Revocation of a lease with 1,000,000 keys", fresh: true, most: largeRounds,
+		with: "noisy-lists", measure: isolated(revokeRow), lines: deleteLines},
+	{name: "noisy-writes", what: "Puts at full speed, compaction every 5 s", fresh: true, most: 1,
 		measure: isolated(sustainedRow), lines: []line{
-			faster("puts at full speed, compacted every 5 s (one round)", 0, 0),
-			lower("the same: database file at half time", fileAtHalf, inBytes, 0),
-			lower("the same: database file at the end", fileAtEnd, inBytes, 0),
-			{work: "the same: file at the end, divided by the file at half time", figure: fileGrowth, unit: times, own: 1, small: true},
-			{work: "the same: file at the end, divided by (4 × bytes written between compactions + live data)", figure: fileByBound,
+			faster(0, 0),
+			lower("Database size at half time", fileAtHalf, inBytes, 0),
+			lower("Database size at the end", fileAtEnd, inBytes, 0),
+			{work: "Final size relative to half time", figure: fileGrowth, unit: times, own: 1, small: true},
+			{work: "Final size relative to the size target", figure: fileByBound,
 				unit: times, own: 1, small: true},
-			counted("the same: failed requests of the heavy clients", heavyErrors),
+			counted("Failed heavy client requests", heavyErrors),
 			baseErrors,
+			counted("Other leases lost", leasesLost),
 		}},
 }
 

@@ -13,7 +13,7 @@ import (
 // Names of figures of snapshots.
 const (
 	saveTime = "saved after"
-	savedP99 = "p99 beside it"
+	savedP99 = "p99 during the snapshot"
 )
 
 // savedValue is the size of the values in a store of 1 GiB.

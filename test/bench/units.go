@@ -24,6 +24,14 @@ func plain(v float64) string {
 
 func whole(v float64) string { return fmt.Sprintf("%.0f", v) }
 
+// quotient formats a ratio with two decimals, and never as 0.00.
+func quotient(v float64) string {
+	if v >= 0 && v < 0.005 {
+		return "<0.01"
+	}
+	return fmt.Sprintf("%.2f", v)
+}
+
 func perSecond(v float64) string { return plain(v) + "/s" }
 
 func cpuSeconds(v float64) string { return plain(v) + " s" }

@@ -9,8 +9,8 @@ import (
 
 // Names of figures of users.
 const (
-	openRate  = "puts without users"
-	usersRate = "puts with users / without"
+	openRate  = "puts without authentication"
+	usersRate = "puts with authentication / without"
 )
 
 const benchPassword = "bench"

@@ -211,7 +211,7 @@ func idleWatchersRow(t *turn) sample {
 
 // Names of figures of memory.
 const (
-	bytesEach  = "bytes each"
+	bytesEach  = "memory per watcher"
 	heapMemory = "memory"
 	fileMemory = "mapped file"
 )
