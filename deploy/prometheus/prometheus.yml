@@ -1,4 +1,4 @@
-# Prometheus for the three members that docs/operations.md sets up. "Metrics and alerts" there says where the files come from.
+# Prometheus configuration for the three-member cluster of docs/production.md. To install it, see docs/monitoring.md#prometheus.
 
 global:
   scrape_interval: 15s
@@ -6,13 +6,13 @@ global:
 
 rule_files: [quorumkv.rules.yml]
 
-# Who hears of alerts:
+# To send notifications, enter your Alertmanager:
 # alerting:
 #   alertmanagers:
 #     - static_configs: [{targets: ['127.0.0.1:9093']}]
 
 scrape_configs:
-  # The alerts want quorumkv in the name of the job. etcd's own alerts and dashboard want etcd.
+  # QuorumKV's alerts select jobs with quorumkv in their name. etcd's alerts and dashboard select jobs with etcd.
   - job_name: quorumkv-etcd
     scheme: https
     tls_config:

@@ -1,12 +1,12 @@
-# Alerts for QuorumKV, for Prometheus and whatever takes its rules.
+# Prometheus alert rules for QuorumKV. docs/alerts.md is their runbook.
 #
-# The members of one cluster share the labels job, namespace and cluster; those that are not set do not matter. The name of the scrape
-# job contains quorumkv: up and etcd's metrics say nothing else of whose they are.
+# The rules group members into clusters by the labels job, namespace and cluster, of which the last two are optional. The name of the
+# scrape job must contain quorumkv, because nothing else distinguishes up and the etcd_* metrics from another system's.
 #
-# critical: clients are affected, or will be within hours. warning: the next morning will do.
+# critical: clients are affected, or will be soon. warning: can wait until the next working day.
 
 groups:
-  # Members, and who leads them.
+  # Availability and membership.
   - name: quorumkv-members
     rules:
       - alert: QuorumKVNoMetrics
@@ -15,12 +15,12 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Prometheus does not watch any member of QuorumKV.
+          summary: Prometheus has no QuorumKV targets.
           description: >-
-            No scrape job with quorumkv in its name has a target. The other alerts cannot fire.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#metrics-and-alerts
+            No scrape job with quorumkv in its name has a target, so the cluster is not monitored.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvnometrics
 
-      # Members that are all down say nothing.
+      # If all members are down, etcd_server_has_leader has no series.
       - alert: QuorumKVNoLeader
         expr: |
           max by (job, namespace, cluster) (etcd_server_has_leader{job=~".*quorumkv.*"}) == 0
@@ -29,10 +29,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A cluster has no leader.
+          summary: The cluster has no leader.
           description: >-
-            No member of {{ or $labels.cluster $labels.job }} knows a leader, so nothing can be written.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#loss-of-quorum
+            No member of {{ or $labels.cluster $labels.job }} reports a leader, or none can be scraped. Writes fail without a leader.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvnoleader
 
       - alert: QuorumKVMemberDown
         expr: up{job=~".*quorumkv.*"} == 0
@@ -42,10 +42,10 @@ groups:
         annotations:
           summary: A member is down.
           description: >-
-            {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has not answered for 10 minutes.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#a-member-does-not-start
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} could not be scraped for 10 minutes.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvmemberdown
 
-      # Members that are down have an alert of their own.
+      # QuorumKVMemberDown covers the members that are down.
       - alert: QuorumKVMemberSilent
         expr: |
           max by (job, namespace, cluster) (quorumkv_members_silent)
@@ -54,13 +54,13 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A leader does not hear a member that may be up.
+          summary: The leader cannot reach a member that may be running.
           description: >-
-            The leader of {{ or $labels.cluster $labels.job }} does not hear {{ $value }} members. quorumctl member remove --dead lists
-            them, and removes nobody.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#more-or-other-members
+            The leader of {{ or $labels.cluster $labels.job }} cannot reach {{ $value }} member(s). quorumctl member remove --dead lists
+            them without removing them.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvmembersilent
 
-      # One or two voters never have one to spare.
+      # A cluster of one or two voters never tolerates a failure.
       - alert: QuorumKVNoVoterMayFail
         expr: |
           min by (job, namespace, cluster) (quorumkv_voters_margin) < 1
@@ -69,22 +69,22 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: If one more voter fails, a cluster stops.
+          summary: One more voter failure would lose quorum.
           description: >-
-            Too few voters of {{ or $labels.cluster $labels.job }} are well: without any one of them, nothing can be written.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#more-or-other-members
+            {{ or $labels.cluster $labels.job }} has no failure tolerance left. If another voter fails, writes stop.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvnovotermayfail
 
-      # The metric is there only where dead voters are exchanged.
+      # The metric exists only with --exchange-dead-after.
       - alert: QuorumKVNoSpare
         expr: max by (job, namespace, cluster) (quorumkv_spares) < 1
         for: 30m
         labels:
           severity: warning
         annotations:
-          summary: No spare could replace a dead voter.
+          summary: No spare is available to replace a failed voter.
           description: >-
-            {{ or $labels.cluster $labels.job }} exchanges dead voters by itself (--exchange-dead-after), but has no spare.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#more-or-other-members
+            {{ or $labels.cluster $labels.job }} has automatic replacement enabled (--exchange-dead-after), but has no spare.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvnospare
 
       - alert: QuorumKVMemberChangeStuck
         expr: max by (job, namespace, cluster) (quorumkv_member_change_unsettled_seconds) > 10
@@ -92,23 +92,23 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A change of members does not come to its end.
+          summary: A membership change has not finished.
           description: >-
-            Members of {{ or $labels.cluster $labels.job }} cannot change, and writes may wait. quorumctl endpoint status names who is
-            waited for.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#more-or-other-members
+            A membership change in {{ or $labels.cluster $labels.job }} blocks further changes and may delay writes. quorumctl endpoint
+            status shows which members it is waiting for.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvmemberchangestuck
 
       - alert: QuorumKVMemberRestarts
         expr: changes(process_start_time_seconds{job=~".*quorumkv.*"}[30m]) > 3
         labels:
           severity: warning
         annotations:
-          summary: A member starts again and again.
+          summary: A member restarts repeatedly.
           description: >-
-            {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} was started {{ $value }} times in 30 minutes.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#a-member-does-not-start
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has restarted {{ $value }} times in 30 minutes.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvmemberrestarts
 
-  # What makes writes slow.
+  # Latency and errors.
   - name: quorumkv-speed
     rules:
       # A rolling restart of five members moves leadership five times at worst.
@@ -117,10 +117,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A cluster elects leaders again and again.
+          summary: The leader changes frequently.
           description: >-
-            {{ or $labels.cluster $labels.job }} has had {{ $value | humanize }} leaders in 30 minutes. Each election interrupts writes.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#slow-members
+            {{ or $labels.cluster $labels.job }} has had {{ $value | humanize }} leader changes in 30 minutes. Each election interrupts
+            writes.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvmanyelections
 
       - alert: QuorumKVSlowDisk
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*quorumkv.*"}[5m])) > 0.25
@@ -128,13 +129,13 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The disk of a member is slow.
+          summary: A member's disk is slow.
           description: >-
-            One of 100 writes to the log of {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} takes
-            {{ $value | humanizeDuration }} or longer.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#slow-members
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has a 99th percentile WAL fsync latency of
+            {{ $value | humanizeDuration }}.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvslowdisk
 
-      # In minutes, as a busy cluster writes thousands of entries between two scrapes.
+      # The lag is measured in time, because a busy cluster writes thousands of entries between two scrapes.
       - alert: QuorumKVMemberBehind
         expr: |
           etcd_server_proposals_applied_total{job=~".*quorumkv.*"}
@@ -144,12 +145,13 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A member is behind.
+          summary: A member lags behind.
           description: >-
-            {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} lacks writes that others had 5 minutes ago.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#slow-members
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has not applied writes that another member had applied 5
+            minutes ago.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvmemberbehind
 
-      # What clients do wrong has other codes.
+      # Client errors have other status codes.
       - alert: QuorumKVRequestsFail
         expr: |
           sum by (job, namespace, cluster) (rate(grpc_server_handled_total{
@@ -162,12 +164,12 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Requests of clients fail.
+          summary: Client requests are failing.
           description: >-
-            {{ $value | humanizePercentage }} of all requests to {{ or $labels.cluster $labels.job }} fail.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#health
+            {{ $value | humanizePercentage }} of the requests to {{ or $labels.cluster $labels.job }} fail.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvrequestsfail
 
-  # Space, and disks that hang.
+  # Disks.
   - name: quorumkv-disks
     rules:
       - alert: QuorumKVWritesRefused
@@ -176,24 +178,24 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'An alarm is raised: puts are refused.'
+          summary: An alarm is active.
           description: >-
-            {{ or $labels.cluster $labels.job }} refuses puts, since member {{ $labels.server_id }} has the alarm
-            {{ $labels.alarm_type }}.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#a-full-disk
+            Member {{ $labels.server_id }} of {{ or $labels.cluster $labels.job }} has the alarm {{ $labels.alarm_type }}. The cluster
+            rejects puts while a NOSPACE alarm is active.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvwritesrefused
 
-      # Below twice the reserve, writes are refused.
+      # Below twice the size of the ballast (the reserve), puts are rejected.
       - alert: QuorumKVDiskNearlyFull
         expr: quorumkv_disk_free_bytes < 4 * quorumkv_disk_reserve_bytes
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: The disk of a member is nearly full.
+          summary: A member's disk is nearly full.
           description: >-
-            {{ $value | humanize1024 }}B are free on the disk of {{ $labels.instance }}. With less still,
-            {{ or $labels.cluster $labels.job }} refuses puts.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#a-full-disk
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has {{ $value | humanize1024 }}B of free disk space. Below
+            twice the size of the ballast file, the cluster rejects puts.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvdisknearlyfull
 
       - alert: QuorumKVDiskHangs
         expr: quorumkv_disk_stalled_seconds > 1
@@ -201,13 +203,13 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The disk of a member hangs.
+          summary: A member's disk is stalled.
           description: >-
-            A write to the log of {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has been hanging for
-            {{ $value | humanizeDuration }}. Requests through this member time out.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#a-disk-that-hangs
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has been waiting {{ $value | humanizeDuration }} for a WAL
+            write. Requests through this member time out.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvdiskhangs
 
-  # Damage, and what is done against it.
+  # Data integrity and backups.
   - name: quorumkv-data
     rules:
       - alert: QuorumKVRepairWaits
@@ -216,13 +218,13 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A member waits for its repair.
+          summary: A member is waiting for repair.
           description: >-
-            The disk of {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has lost data, and the other members have not
-            replaced it yet.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#a-member-is-repaired
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has corrupt or missing data, and has not been able to
+            repair it from its peers.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvrepairwaits
 
-      # A start repairs before the first scrape, where increase sees nothing.
+      # A repair at startup precedes the first scrape, so increase() misses it.
       - alert: QuorumKVDamageFound
         expr: |
           increase(quorumkv_repairs_total[1d]) > 0
@@ -231,11 +233,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Files of a member were damaged.
+          summary: A member found corruption in its files.
           description: >-
-            {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has found damage in its files in the last day, and repairs it
-            by itself. Its disk may be failing.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#a-member-looks-for-damage
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} found corruption within the last day. The repair is
+            automatic, but the disk may be failing.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvdamagefound
 
       - alert: QuorumKVNotScrubbed
         expr: |
@@ -245,21 +247,21 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A member cannot read all of its files.
+          summary: A member cannot verify all of its files.
           description: >-
-            {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has looked for damage for two days without coming to an end.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#a-member-looks-for-damage
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has been scrubbing for two days without completing a pass.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvnotscrubbed
 
       - alert: QuorumKVHistoryDiverged
         expr: increase(quorumkv_history_diverged_total[1d]) > 0
         labels:
           severity: warning
         annotations:
-          summary: The data of a member differed from the others'.
+          summary: A member's data diverged from the majority.
           description: >-
-            {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has replaced its state, which differed from the majority's.
-            Its memory may be failing.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#members-are-compared
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} had to rebuild its state, which differed from the
+            majority's. The machine's memory may be faulty.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvhistorydiverged
 
       - alert: QuorumKVHistoriesDisputed
         expr: max by (job, namespace, cluster) (quorumkv_history_disputed) > 0
@@ -267,20 +269,21 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Members differ, and no majority says which is right.
+          summary: Members have different data, and there is no majority.
           description: >-
-            Members of {{ or $labels.cluster $labels.job }} have different data, and clients may read either.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#members-are-compared
+            The history hashes of the members of {{ or $labels.cluster $labels.job }} differ. Clients may read different data from different
+            members.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvhistoriesdisputed
 
       - alert: QuorumKVHistoriesUndecided
         expr: max by (job, namespace, cluster) (increase(quorumkv_history_checks_undecided_total[1h])) > 5
         labels:
           severity: warning
         annotations:
-          summary: Members cannot be compared.
+          summary: Corruption checks end without a result.
           description: >-
-            Comparisons of the members of {{ or $labels.cluster $labels.job }} come to no verdict.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#members-are-compared
+            The hash comparisons between the members of {{ or $labels.cluster $labels.job }} repeatedly fail to reach a majority.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvhistoriesundecided
 
       # Every kind of backup takes a snapshot once a day.
       - alert: QuorumKVNoBackup
@@ -293,12 +296,12 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A cluster has no backup of the last day.
+          summary: The cluster has no recent backup.
           description: >-
-            Nobody has taken a snapshot of {{ or $labels.cluster $labels.job }} for 26 hours.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#backups
+            No snapshot of {{ or $labels.cluster $labels.job }} has been taken for 26 hours.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvnobackup
 
-  # What ends one day.
+  # Limits and certificates.
   - name: quorumkv-limits
     rules:
       - alert: QuorumKVQuota
@@ -307,10 +310,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The quota is nearly reached.
+          summary: The storage quota is over 80 % full.
           description: >-
-            {{ $value | humanizePercentage }} of the quota of {{ or $labels.cluster $labels.job }} are in use.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#compaction
+            {{ or $labels.cluster $labels.job }} uses {{ $value | humanizePercentage }} of its storage quota.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvquota
 
       - alert: QuorumKVQuota
         expr: max by (job, namespace, cluster) (quorumkv_live_bytes / etcd_server_quota_backend_bytes) > 0.95
@@ -318,13 +321,12 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'The quota is reached: puts are refused soon.'
+          summary: The storage quota is over 95 % full.
           description: >-
-            {{ $value | humanizePercentage }} of the quota of {{ or $labels.cluster $labels.job }} are in use. Beyond it, puts are
-            refused.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#compaction
+            {{ or $labels.cluster $labels.job }} uses {{ $value | humanizePercentage }} of its storage quota. At 100 %, puts are rejected.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvquota
 
-      # The member says how early to warn: 14 days, or a fifth of a short lifetime. For older builds it is always 14 days.
+      # The member exports the notice period: 14 days, or a fifth of a short lifetime. Older versions do not, and get 14 days.
       - alert: QuorumKVCertificateEnds
         expr: |
           quorumkv_tls_not_after_seconds - time()
@@ -335,11 +337,11 @@ groups:
         annotations:
           summary: A certificate expires soon, or a CRL is overdue.
           description: >-
-            {{ $labels.instance }} of {{ or $labels.cluster $labels.job }}: {{ $labels.what }} ({{ $labels.side }}) ends in
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }}: {{ $labels.what }} ({{ $labels.side }}) expires in
             {{ $value | humanizeDuration }}.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#certificates
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvcertificateends
 
-      # The last seventh of that time: 2 of 14 days. An overdue CRL stays in force and fails no connection.
+      # The last seventh of the notice period: 2 of 14 days. An overdue CRL stays in force and fails no connection.
       - alert: QuorumKVCertificateEnds
         expr: |
           quorumkv_tls_not_after_seconds{what!="crl"} - time()
@@ -350,11 +352,11 @@ groups:
         annotations:
           summary: A certificate is about to expire.
           description: >-
-            {{ $labels.instance }} of {{ or $labels.cluster $labels.job }}: {{ $labels.what }} ({{ $labels.side }}) ends in
-            {{ $value | humanizeDuration }}. Then connections fail.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#certificates
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }}: {{ $labels.what }} ({{ $labels.side }}) expires in
+            {{ $value | humanizeDuration }}. New TLS connections will then fail.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvcertificateends
 
-      # Certificates that end have an alert of their own.
+      # QuorumKVCertificateEnds covers expiring certificates.
       - alert: QuorumKVFileProblem
         expr: |
           quorumkv_file_problems > 0
@@ -364,11 +366,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A member cannot use one of its files.
+          summary: A member cannot use a TLS file, a JWT key or its audit log.
           description: >-
-            {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has a problem with its {{ $labels.kind }}. quorumctl endpoint
-            status says which.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#health
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has a problem with its {{ $labels.kind }}. quorumctl
+            endpoint status describes it.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvfileproblem
 
       - alert: QuorumKVConnectionsNearLimit
         expr: quorumkv_connections / quorumkv_connections_limit > 0.9
@@ -376,11 +378,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A member refuses connections soon.
+          summary: A member is near its connection limit.
           description: >-
-            {{ $value | humanizePercentage }} of the connections that {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} may
-            have are open (kind: {{ $labels.kind }}).
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#clients
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} uses {{ $value | humanizePercentage }} of its limit on
+            {{ $labels.kind }} connections.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvconnectionsnearlimit
 
       - alert: QuorumKVClientsRefused
         expr: |
@@ -392,11 +394,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A member has no room for some clients.
+          summary: A member rejects clients for lack of resources.
           description: >-
-            {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} refuses connections or requests, as its open files or its
-            memory are not enough.
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#clients
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} rejects connections or requests, because it has reached
+            its limit on open files or a memory budget.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvclientsrefused
 
       - alert: QuorumKVDrillFaults
         expr: max by (job, namespace, cluster, instance, kind) (quorumkv_drill_faults_active) > 0
@@ -404,8 +406,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The faults of a drill are still set.
+          summary: Faults injected by a drill are still active.
           description: >-
-            {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has had faults of a drill for 30 minutes (kind:
+            Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has had injected faults for 30 minutes (kind:
             {{ $labels.kind }}).
-          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#health
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvdrillfaults

@@ -1,10 +1,10 @@
-# Tests of the alerts, for promtool test rules. Each alert fires for the cluster bad, and not for the cluster good; nor does any other.
+# Tests of the alerts, for promtool test rules. In each test, only the named alert fires, and not for the cluster "good".
 
 rule_files: [quorumkv.rules.yml]
 evaluation_interval: 1m
 
 tests:
-  # A target of another job is none.
+  # A target of another job does not count.
   - name: QuorumKVNoMetrics
     interval: 1m
     input_series:
@@ -18,7 +18,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVNoMetrics"}', value: 1}
 
-  # A member that is cut off knows no leader, but others do. Members that are down say nothing.
+  # A partitioned member has no leader, but the others do. Members that are down export no metrics.
   - name: QuorumKVNoLeader
     interval: 1m
     input_series:
@@ -70,7 +70,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVMemberDown", cluster="bad"}', value: 1}
 
-  # The leader of the good cluster does not hear the member that is down.
+  # The leader of the good cluster cannot reach the member that is down.
   - name: QuorumKVMemberSilent
     interval: 1m
     input_series:
@@ -94,7 +94,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVMemberSilent", cluster="bad"}', value: 1}
 
-  # A cluster of one never has a voter to spare.
+  # A single-member cluster never tolerates a failure.
   - name: QuorumKVNoVoterMayFail
     interval: 1m
     input_series:
@@ -204,7 +204,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVSlowDisk", cluster="bad"}', value: 1}
 
-  # Scrapes of a busy cluster are apart: that is not behind.
+  # The members of a busy cluster are scraped at different times, which is not lag.
   - name: QuorumKVMemberBehind
     interval: 1m
     input_series:
@@ -224,7 +224,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVMemberBehind", cluster="bad"}', value: 1}
 
-  # What clients do wrong does not count.
+  # Client errors do not count.
   - name: QuorumKVRequestsFail
     interval: 1m
     input_series:
@@ -246,7 +246,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVRequestsFail", cluster="bad"}', value: 1}
 
-  # All members tell of one alarm, which is one alert.
+  # All members report the same alarm, which must produce one alert.
   - name: QuorumKVWritesRefused
     interval: 1m
     input_series:
@@ -313,7 +313,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVRepairWaits", cluster="bad"}', value: 1}
 
-  # The member of the first cluster repaired its log before it was scraped. What is left over in the log is harmless.
+  # The member of the first cluster repaired its WAL before it was scraped. WAL leftovers are harmless.
   - name: QuorumKVDamageFound
     interval: 1m
     input_series:
@@ -383,7 +383,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVHistoryDiverged", cluster="bad"}', value: 1}
 
-  # While reports arrive, it may be so for a moment.
+  # A dispute can appear for a moment while the reports arrive.
   - name: QuorumKVHistoriesDisputed
     interval: 1m
     input_series:
@@ -414,7 +414,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVHistoriesUndecided", cluster="bad"}', value: 1}
 
-  # A snapshot of any member will do. A cluster that began today has time.
+  # A snapshot of any member will do. A cluster that is less than a day old needs none yet.
   - name: QuorumKVNoBackup
     interval: 5m
     input_series:
@@ -562,7 +562,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVConnectionsNearLimit", cluster="bad"}', value: 1}
 
-  # One refusal is no alert.
+  # A single refusal does not fire the alert.
   - name: QuorumKVClientsRefused
     interval: 1m
     input_series:
@@ -602,7 +602,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVDrillFaults", cluster="bad"}', value: 1}
 
-  # Three members are upgraded, each is off for four minutes, the leader last. Nobody is called.
+  # Three members are upgraded, the leader last, and each is down for four minutes. No alert fires.
   - name: a rolling upgrade
     interval: 1m
     input_series:

@@ -32,8 +32,8 @@ func alerts(t *testing.T) []Alert {
 
 // TestAlerts: who is called is told what is wrong and where it says what to do. promtool tests each alert, see make alerts.
 func TestAlerts(t *testing.T) {
-	const page = "https://github.com/quorumkv/quorumkv/blob/main/docs/operations.md#"
-	anchors, tests := Anchors(read(t, "docs/operations.md")), read(t, "deploy/prometheus/quorumkv.test.yml")
+	const page = "https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#"
+	anchors, tests := Anchors(read(t, "docs/alerts.md")), read(t, "deploy/prometheus/quorumkv.test.yml")
 	for _, a := range alerts(t) {
 		if s := a.Labels["severity"]; s != "critical" && s != "warning" {
 			t.Errorf("%s has severity %q", a.Name, s)
@@ -41,8 +41,12 @@ func TestAlerts(t *testing.T) {
 		if a.Annotations["summary"] == "" || a.Annotations["description"] == "" {
 			t.Errorf("%s does not say what is wrong", a.Name)
 		}
-		if anchor, found := strings.CutPrefix(a.Annotations["runbook_url"], page); !found || !anchors[anchor] {
-			t.Errorf("%s: no section of docs/operations.md is at %s", a.Name, a.Annotations["runbook_url"])
+		anchor := strings.ToLower(a.Name)
+		if !anchors[anchor] {
+			t.Errorf("%s has no section in docs/alerts.md", a.Name)
+		}
+		if got := a.Annotations["runbook_url"]; got != page+anchor {
+			t.Errorf("%s has runbook_url %s, want %s", a.Name, got, page+anchor)
 		}
 		if !strings.Contains(tests, `{alertname="`+a.Name+`"`) {
 			t.Errorf("%s has no test in which it fires", a.Name)

@@ -171,8 +171,8 @@ func TestDashboard(t *testing.T) {
 	}
 	// Panels that are empty while all is well, and why.
 	empty := map[string]string{
-		"Certificates end in":  "no TLS",
-		"Last look for damage": "the first one takes its time",
+		"Certificate expiry":    "no TLS",
+		"Time since last scrub": "the first one takes its time",
 	}
 	chosen := strings.NewReplacer("$__rate_interval", "1m", "$job", "quorumkv-etcd", "$cluster", "one")
 	all := strings.NewReplacer("$__rate_interval", "1m", "$job", ".*", "$cluster", ".*")
