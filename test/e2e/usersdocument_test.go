@@ -13,16 +13,16 @@ import (
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
-// TestUsersDocument types the commands of docs/operations.md, "Users", as they stand there. They lead from nothing to a cluster in which each
-// application sees its own keys only.
+// TestUsersDocument runs the commands of docs/authentication.md, "Password authentication". They lead from an empty cluster to one in which
+// each application sees only its own keys.
 func TestUsersDocument(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
-	page, err := os.ReadFile("../../docs/operations.md")
+	page, err := os.ReadFile("../../docs/authentication.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "\n## Users\n")
+	_, section, _ := strings.Cut(string(page), "\n## Password authentication\n")
 	commands := regexp.MustCompile("(?s)```sh\n(.*?)```").FindStringSubmatch(section)
 	if commands == nil {
 		t.Fatal("the section has no commands")

@@ -1,6 +1,7 @@
 package tls
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,19 +30,19 @@ func need(t *testing.T, programs ...string) {
 	}
 }
 
-// TestDocumentedCommands runs the commands of docs/operations.md for curl and for browsers against the documented mTLS setup.
+// TestDocumentedCommands runs the manual's commands for curl and for browsers against the documented mTLS setup.
 func TestDocumentedCommands(t *testing.T) {
 	need(t, "sh", "curl", "openssl")
 	a := newAuthority(t)
 	alice := a.client("alice")
 	c := cluster.Start(t, cluster.Config{Nodes: 1, Program: cluster.QuorumKV(t), Secure: true, TLS: alice.config(), Flags: a.member("n1").flags()})
-	doc := strings.ReplaceAll(readDocument(t, "docs/operations.md"), "\\\n", "")
-	run := func(pattern, suffix string) {
+	run := func(page, pattern, suffix string) {
 		t.Helper()
+		doc := strings.ReplaceAll(readDocument(t, page), "\\\n", "")
 		command := regexp.MustCompile(pattern).FindString(doc)
 		command = regexp.MustCompile(`://[^/ ]+`).ReplaceAllString(command, strings.TrimPrefix(c.Nodes[0].ClientURL(), "https"))
 		if command == "" {
-			t.Fatalf("no command matches %s", pattern)
+			t.Fatalf("%s: no command matches %s", page, pattern)
 		}
 		sh := exec.CommandContext(t.Context(), "sh", "-c", command+suffix)
 		sh.Dir = a.dir
@@ -50,9 +51,63 @@ func TestDocumentedCommands(t *testing.T) {
 			t.Errorf("%s: %v\n%s", command, err, out)
 		}
 	}
-	run(`(?m)^curl .*://.*/readyz.*`, " --fail")
-	run(`(?m)^openssl pkcs12 .*`, " -passout pass:secret")
-	run(`(?m)^curl .*://.*/v3/maintenance/alarm.*`, " --fail")
+	run("docs/monitoring.md", `(?m)^ *curl .*://.*/readyz.*`, " --fail")
+	run("docs/tls.md", `(?m)^ *openssl pkcs12 .*`, " -passout pass:secret")
+	run("docs/troubleshooting.md", `(?m)^ *curl .*://.*/v3/maintenance/alarm.*`, " --fail")
+}
+
+// TestDocumentedCertificateUsers follows docs/authentication.md on an mTLS cluster, from the administrator's certificate to enabled RBAC.
+func TestDocumentedCertificateUsers(t *testing.T) {
+	need(t, "sh")
+	a := newAuthority(t)
+	c := cluster.Start(t, cluster.Config{
+		Nodes: 1, Program: cluster.QuorumKV(t), Secure: true, TLS: a.client("harness").config(), Flags: a.member("n1").flags(),
+	})
+	checkout := filepath.Dir(a.dir)
+	if err := os.Mkdir(filepath.Join(checkout, "bin"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink(cluster.Quorumctl(t), filepath.Join(checkout, "bin", "quorumctl")); err != nil {
+		t.Fatal(err)
+	}
+	page := readDocument(t, "docs/authentication.md")
+	commandsOf := func(heading string) (commands string) {
+		_, section, _ := strings.Cut(page, "\n## "+heading+"\n")
+		section, _, _ = strings.Cut(section, "\n## ")
+		for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
+			commands += block[1]
+		}
+		if commands == "" {
+			t.Fatalf("the section %q has no commands", heading)
+		}
+		return regexp.MustCompile(`https://\S+`).ReplaceAllString(commands, c.Nodes[0].ClientURL())
+	}
+	adminShell := commandsOf("Set up the administrator certificate")
+	run := func(commands string) (string, error) {
+		sh := exec.CommandContext(t.Context(), "sh", "-ec", adminShell+commands)
+		sh.Dir, sh.Env = checkout, []string{"PATH=/usr/bin:/bin"}
+		out, err := sh.CombinedOutput()
+		return string(out), err
+	}
+	if out, err := run(commandsOf("Enable authentication") + commandsOf("Certificate users")); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, try := range []struct {
+		certificate, command string
+		permitted            bool
+	}{
+		{"client-root", "snapshot save backup.db", true},
+		{"client-alice", "get billing/greeting", true},
+		{"client-shop", "put shop/greeting hello", true},
+		{"client-billing", "put shop/greeting hello", false},
+		{"n1", "endpoint status", true},
+		{"n1", "user list", false},
+	} {
+		out, err := run(fmt.Sprintf("quorumctl --cert tls/%[1]s.crt --key tls/%[1]s.key %s", try.certificate, try.command))
+		if denied := strings.Contains(out, "permission denied"); (err == nil) != try.permitted || denied == try.permitted {
+			t.Errorf("%s as %s: %v\n%s", try.command, try.certificate, err, out)
+		}
+	}
 }
 
 // TestKeysAreIgnored: git does not offer the keys that the documented commands write into a checkout.
@@ -63,6 +118,9 @@ func TestKeysAreIgnored(t *testing.T) {
 		t.Fatal(err)
 	}
 	commands := [][]string{{"init"}, {"check-ignore", "tls/ca.key"}}
+	for _, name := range regexp.MustCompile(`\btls-\w+`).FindAllString(readDocument(t, "docs/tls.md"), -1) {
+		commands = append(commands, []string{"check-ignore", name + "/ca.key"})
+	}
 	for _, m := range regexp.MustCompile(`cluster --tls --data-dir ([\w.]+)`).FindAllStringSubmatch(readDocument(t, "README.md"), -1) {
 		commands = append(commands, []string{"check-ignore", m[1] + "/tls/ca.key"})
 	}
