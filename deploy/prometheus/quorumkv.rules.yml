@@ -81,9 +81,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: No spare is available to replace a failed voter.
+          summary: No standby learner is available to replace a failed voter.
           description: >-
-            {{ or $labels.cluster $labels.job }} has automatic replacement enabled (--exchange-dead-after), but has no spare.
+            {{ or $labels.cluster $labels.job }} has automatic replacement enabled (--exchange-dead-after), but has no standby learner.
           runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvnospare
 
       - alert: QuorumKVMemberChangeStuck

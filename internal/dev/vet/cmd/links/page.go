@@ -13,7 +13,7 @@ import (
 	"golang.org/x/net/html"
 )
 
-// page holds the anchors of a Markdown file, and the targets of its links and images.
+// page holds the anchors of a Markdown file, and the distinct targets of its links and images.
 type page struct {
 	anchors map[string]bool
 	targets []string
@@ -41,7 +41,9 @@ func parsePage(text []byte) (page, error) {
 			case "id", "name":
 				p.anchors[a.Val] = true
 			case "href", "src":
-				p.targets = append(p.targets, a.Val)
+				if !slices.Contains(p.targets, a.Val) {
+					p.targets = append(p.targets, a.Val)
+				}
 			}
 		}
 	}
