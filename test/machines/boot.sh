@@ -10,8 +10,9 @@ for program in systemd-nspawn nsenter ip; do
 	command -v $program >/dev/null || skip "there is no $program"
 done
 
-work=$(mktemp -d) net=quorumkv-$$
-declare -A leader # the first process of each machine
+repository=$PWD work=$(mktemp -d) net=quorumkv-$$
+declare -A leader    # the first process of each machine
+declare -A container # its systemd-nspawn process
 
 finish() {
 	status=$?
@@ -19,7 +20,7 @@ finish() {
 	trap '' INT TERM HUP
 	if [ $status -ne 0 ]; then
 		for m in "${!leader[@]}"; do
-			on "$m" 'journalctl --no-pager --unit quorumkv | tail -n 20' || true
+			on "$m" 'journalctl --no-pager --unit "quorumkv*" --unit prometheus | tail -n 20' || true
 		done
 	fi
 	for m in "${!leader[@]}"; do
@@ -63,16 +64,27 @@ boot() {
 
 	systemd-nspawn --quiet --directory "$at/root" --machine "$net-$1" --network-namespace-path "/run/netns/$space" \
 		--register=no --keep-unit --boot </dev/null >"$at/console" 2>&1 &
-	local container=$!
+	container[$1]=$!
 	for _ in $(seq 100); do
-		leader[$1]=$(pgrep --parent $container || true)
+		leader[$1]=$(pgrep --parent "${container[$1]}" || true)
 		if [ -n "${leader[$1]}" ] && on "$1" 'systemctl is-active --quiet machine.target' 2>/dev/null; then
 			return
 		fi
-		kill -0 $container 2>/dev/null || skip "no container starts here: $(tail -n 1 "$at/console")"
+		kill -0 "${container[$1]}" 2>/dev/null || skip "no container starts here: $(tail -n 1 "$at/console")"
 		sleep 0.2
 	done
 	skip "systemd does not come up in a container here"
+}
+
+# destroy NAME powers a machine off and discards its files.
+destroy() {
+	kill -s RTMIN+4 "${leader[$1]}"
+	wait "${container[$1]}"
+	unset "leader[$1]"
+	ip -netns "$net" link delete "$1"
+	ip netns delete "$net-$1"
+	umount "$work/$1/root" "$work/$1"
+	rmdir "$work/$1"
 }
 
 # on NAME COMMANDS runs them as root on a machine.
@@ -81,17 +93,24 @@ on() {
 		bash -ec "cd; $2"
 }
 
-# page SECTION TEXT prints the block of commands with the text in a section of $document.
+# page FILE#ANCHOR TEXT prints the first code block that contains TEXT in a section of docs/FILE or in its subsections, without the
+# indentation of a list item. If there is none, it ends the script: callers use it in command substitutions, whose status is ignored.
 page() {
-	awk -v section="## $1" -v text="$2" '
-		/^## / { inside = $0 == section }
-		inside && /^ *```/ {
-			if (open && index(block, text)) { printf "%s", block; found = 1; exit }
-			open = !open; block = ""; next
+	awk -v anchor="${1#*#}" -v text="$2" '
+		/^ *```/ {
+			if (open && level && index(block, text)) { printf "%s", block; found = 1; exit }
+			open = !open; block = ""; indent = index($0, "`"); next
 		}
-		inside && open { block = block $0 "\n" }
-		END { exit !found }' "$document" ||
-		{ echo "$document: no commands with $2 under $1" >&2; return 1; }
+		open { block = block substr($0, indent) "\n"; next }
+		/^#+ / {
+			if (length($1) <= level) exit
+			name = tolower(substr($0, length($1) + 2)); gsub(/[^a-z0-9 _-]/, "", name); gsub(/ /, "-", name)
+			if (!level && name == anchor) level = length($1)
+		}
+		END { exit !found }' "$repository/docs/${1%#*}" && return
+	echo "docs/$1: no code block contains: $2" >&2
+	kill $$
+	return 1
 }
 
 ip netns add "$net"

@@ -7,7 +7,6 @@ cpu=$(go env GOARCH)
 deb=$(ls dist/*_"$cpu".deb) || { echo "packages: run make dist first" >&2; exit 1; }
 rpm=$(ls dist/*."$(uname -m)".rpm)
 
-document=docs/install.md
 . test/machines/boot.sh
 
 echo "packages of the build before"
@@ -68,18 +67,20 @@ fi
 echo "packages: the page"
 boot page 10.0.0.3
 cp -r bin dist "$work/page/root/root/"
-# typed SECTION TEXT is what somebody types there who has built everything, and is root.
+# typed ANCHOR TEXT prints a code block of docs/install.md for a root user who has already built everything.
 typed() {
 	echo 'sudo() { "$@"; }'
-	page "$1" "$2" | sed "/^make /d; s/amd64/$cpu/"
+	page "install.md#$1" "$2" | sed "/^make /d; s/amd64/$cpu/"
 }
-on page "$(typed Package "dpkg --install")
+on page "$(typed install-a-deb-or-rpm-package "dpkg --install")
+	$(typed install-a-deb-or-rpm-package "put greeting hello")
 	quorumctl get greeting | grep -x hello
-	$(typed Package "rm -r")
+	$(typed reuse-a-single-member-in-a-new-cluster "rm -r")
 	systemctl start quorumkv
 	test -z \"\$(quorumctl get greeting)\"
 	dpkg --purge quorumkv"
-for form in Archive Programs; do
-	on page "$(typed $form "put greeting hello"); kill %1; wait %1"
-done
+on page "$(typed install-from-an-archive "tar -xzf")
+	$(typed install-from-an-archive "put greeting hello"); kill %1; wait %1"
+on page "$(typed build-from-source "sudo install")
+	$(typed build-from-source "put greeting hello"); kill %1; wait %1"
 echo "packages: installed, used, upgraded and removed"

@@ -29,7 +29,10 @@ echo "machines: a disk at /var/lib/quorumkv, the WAL on another, and an audit lo
 on single "systemctl stop quorumkv
 	mount --bind /var/lib/quorumkv /var/lib/quorumkv
 	echo QUORUMKV_AUDIT_LOG=/var/log/quorumkv/audit.log >/etc/default/quorumkv
-	$(page "The log on another disk" ReadWritePaths)
+	mkdir /mnt/wal
+	$(page production.md#put-the-wal-on-a-separate-disk "ln -s")
+	$(page production.md#put-the-wal-on-a-separate-disk ReadWritePaths)
+	test -L /var/lib/quorumkv/data/wal
 	$has_data
 	test -f /var/log/quorumkv/audit.log"
 
