@@ -16,8 +16,8 @@ var version string
 func (a *app) newVersion() *cobra.Command {
 	return &cobra.Command{
 		Use:               "version",
-		Short:             "Show the version of quorumctl and of the API it speaks",
-		Long:              "Show the version of quorumctl and of the etcd API it speaks. No server is asked.",
+		Short:             "Show the version of quorumctl and the etcd version it implements",
+		Long:              "Show the version of quorumctl and the etcd version it implements. No server is contacted.",
 		Example:           `  quorumctl version`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		Run: func(*cobra.Command, []string) {
@@ -29,5 +29,5 @@ func (a *app) newVersion() *cobra.Command {
 func buildVersion() string { return buildinfo.Version(version) }
 
 func (a *app) versionText() string {
-	return fmt.Sprintf("quorumctl version: %s\nAPI version: %s\n", a.Version, etcdversion.APIVersion)
+	return fmt.Sprintf("quorumctl version: %s\nAPI version: %s\netcd version: %s\n", a.Version, etcdversion.APIVersion, etcdversion.Version)
 }
