@@ -1,6 +1,8 @@
 # `make help` lists the targets. The times are for 2 cores and a warm build cache.
 GO       ?= go
-VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+# Overrides the version that internal/cli/buildinfo defines.
+VERSION  ?=
+RELEASE   = $(shell deploy/package/version.sh --release)
 LDFLAGS  := -s -w -X main.version=$(VERSION)
 SEEDS    ?= 1..3000
 SOAK     ?= 30m
@@ -37,13 +39,20 @@ image: build ## build the container image quorumkv:latest
 	docker build -t quorumkv -f deploy/Dockerfile bin
 
 # kubeadm compares tags as versions, and this one grows with each commit.
-TAG ?= $(shell TZ=UTC git log -1 --format=0.0.0-%cd --date=format-local:%Y%m%d%H%M%S 2>/dev/null || echo 0.0.0)
+TAG ?= $(RELEASE)$(shell TZ=UTC git log -1 --format=-%cd --date=format-local:%Y%m%d%H%M%S 2>/dev/null)
 
 image-kubeadm: build ## build the container image quorumkv/etcd:TAG, which replaces etcd under kubeadm
 	docker build -t quorumkv/etcd:$(TAG) -f deploy/kubeadm/Dockerfile bin
 
-dist: ## build release archives, .deb and .rpm packages, checksums and SBOMs in dist/
+dist: ## build archives, packages, images, SBOMs and checksums in dist/; options: PLATFORMS=linux/amd64, IMAGES=no
 	GO='$(GO)' deploy/package/dist.sh '$(VERSION)'
+
+release: ## build the files of make dist as a release, with release notes; see docs/releasing.md
+	cd deploy/package && $(GO) test ./image
+	GO='$(GO)' deploy/package/dist.sh --release
+
+docs: ## regenerate docs/reference from the code
+	UPDATE_DOCS=1 $(GO) test -count=1 -run 'ReferenceIsCurrent$$' ./cmd/quorumkv ./cmd/quorumctl ./server
 
 quick: format-check vet unit ## check formatting, and run go vet, the unit tests and 30 simulator seeds (2 min)
 	$(SIM) -seeds 1..30
@@ -149,7 +158,7 @@ memory-limit: build ## test heavy clients against members limited to 512 MiB; CA
 drills-docker: build ## run the split-brain drill in containers; needs Docker (1 min)
 	test/drills/docker.sh
 
-machines: build ## run the commands of docs/operations.md in systemd containers; needs root and systemd-nspawn
+machines: build ## run the commands of the operations pages in systemd containers; needs root and systemd-nspawn
 	test/machines/machines.sh
 
 packages: build dist ## install, upgrade and remove the packages in systemd containers; needs root and systemd-nspawn
@@ -221,6 +230,6 @@ lint-workflows: ## check the GitHub workflows with actionlint
 clean: ## remove bin/ and the data of make run
 	rm -rf bin cluster.quorumkv
 
-.PHONY: help build run image image-kubeadm dist quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
+.PHONY: help build run image image-kubeadm dist release docs quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
 	time-limits compare etcd-tests chart manifests pods kubernetes alerts drills memory-limit drills-docker machines packages race race-quick \
 	fuzz fuzz-quick bench bench-quick bench-rows bench-growth bench-kubernetes bench-paths vulncheck lint-workflows clean

@@ -11,13 +11,13 @@ import (
 	"github.com/quorumkv/quorumkv/internal/cli/buildinfo"
 )
 
-// version is set by the build of a release: -ldflags "-X main.version=1.2.3".
-var version string
+// deploy/package/dist.sh sets both with -ldflags "-X main.version=1.2.3 -X main.commit=...".
+var version, commit string
 
 func newVersion() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
-		Short: "Show the version of quorumkv, as --version does",
+		Short: "Show the QuorumKV version and the etcd version it implements",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return usageError{fmt.Errorf("version takes nothing, not %q", args[0])}
@@ -32,12 +32,16 @@ func buildVersion() string { return buildinfo.Version(version) }
 
 func versionText() string {
 	text := fmt.Sprintf("quorumkv Version: %s\netcd Version: %s\n", buildVersion(), etcdversion.Version)
+	sha := commit
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {
 			if s.Key == "vcs.revision" {
-				text += fmt.Sprintf("Git SHA: %s\n", s.Value)
+				sha = s.Value
 			}
 		}
+	}
+	if sha != "" {
+		text += fmt.Sprintf("Git SHA: %s\n", sha)
 	}
 	return text + fmt.Sprintf("Go Version: %s\nGo OS/Arch: %s/%s\n", runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }

@@ -3,4 +3,5 @@ name: quorumkv
 description: A replicated key-value store that implements the etcd v3 API
 type: application
 version: 0.2.0
+appVersion: "0.1.0"
 kubeVersion: ">=1.27.0-0"

@@ -1,20 +1,57 @@
 #!/usr/bin/env bash
-# Makes in dist/ what people install:
+# Usage: dist.sh [VERSION | --release]
 #
-#   quorumkv-VERSION-OS-CPU.tar.gz     both programs, manual pages, completion, the unit for systemd
+# Builds these files in dist/; see docs/releasing.md.
+#
+#   quorumkv-VERSION-OS-CPU.tar.gz            both programs, manual pages, shell completion, the systemd unit
 #   quorumctl-VERSION-windows-amd64.exe
-#   .deb and .rpm for Linux
-#   quorumkv-VERSION-linux-CPU-image.tar.gz     container images for docker load, where a Docker engine runs
-#   NAME.cdx.json                      a program's modules and their versions (CycloneDX)
+#   .deb and .rpm packages for Linux
+#   quorumkv-VERSION-linux-CPU-image.tar.gz   container images for docker load
+#   NAME.cdx.json                             the SBOM of a program (CycloneDX)
+#   RELEASE_NOTES.md                          with --release: this version's section of CHANGELOG.md
 #   SHA256SUMS
+#
+# PLATFORMS selects the targets, and IMAGES=no leaves the container images out.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 go=${GO:-go}
-export CGO_ENABLED=0 SOURCE_DATE_EPOCH
-SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
+platforms=${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64}
+images=${IMAGES:-yes}
+[[ $platforms == *linux/* ]] || images=no
 
-version=$(deploy/package/version.sh "$1" "$SOURCE_DATE_EPOCH")
+fail() {
+  echo "dist.sh: $*" >&2
+  exit 1
+}
+
+# The output must not depend on the directory, the user, the clock, or the tags and untracked files of the checkout.
+export CGO_ENABLED=0 GOFLAGS="-trimpath -buildvcs=false ${GOFLAGS:-}" LC_ALL=C TZ=UTC SOURCE_DATE_EPOCH
+umask 022
+commit=
+if [ -e .git ]; then
+  commit=$(git rev-parse HEAD)
+  SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
+else
+  SOURCE_DATE_EPOCH=$(date -r go.mod +%s) # git archive gives every file the time of the commit
+fi
+
+notes=
+if [ "${1:-}" = --release ]; then
+  version=$(deploy/package/version.sh --release)
+  [ -z "$commit" ] || [ -z "$(git status --porcelain)" ] || fail "the checkout has uncommitted changes; commit or remove them"
+  notes=$(awk -v version="$version" '/^## / { inside = $2 == version } inside' CHANGELOG.md)
+  [ -n "$notes" ] || fail "CHANGELOG.md has no section for $version"
+else
+  version=${1:-$(deploy/package/version.sh)}
+  version=${version#v}
+fi
+
+if [ "$images" != no ] && ! docker info >/dev/null 2>&1; then
+  [ -z "$notes" ] || fail "Docker is not available; start it, or leave the container images out with IMAGES=no"
+  echo "skipping the container images: Docker is not available"
+  images=no
+fi
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -28,12 +65,13 @@ for program in quorumkv quorumctl; do
   "$work/tools/$program" "$work/shared/man"
 done
 gzip -9n "$work"/shared/man/*
+touch -d "@$SOURCE_DATE_EPOCH" "$work"/shared/man{,/*} # nfpm keeps the times of a directory tree
 sed 's|/usr/local/bin/||' deploy/quorumkv.service >"$work/shared/quorumkv.service"
 
 build() { # GOOS GOARCH PROGRAM...
   local to=$work/$1-$2
   mkdir -p "$to"
-  GOOS=$1 GOARCH=$2 "$go" build -ldflags "-s -w -X main.version=$version" -o "$to/" "${@:3}"
+  GOOS=$1 GOARCH=$2 "$go" build -ldflags "-s -w -X main.version=$version -X main.commit=$commit" -o "$to/" "${@:3}"
 }
 
 "$go" build -o "$work/tools/quorumctl" ./cmd/quorumctl
@@ -41,46 +79,46 @@ build() { # GOOS GOARCH PROGRAM...
 "$work/tools/quorumctl" completion fish >"$work/shared/completion/quorumctl.fish"
 "$work/tools/quorumctl" completion zsh >"$work/shared/completion/_quorumctl"
 
-for os in linux darwin; do
-  for cpu in amd64 arm64; do
-    echo "$os $cpu"
-    build $os $cpu ./cmd/quorumkv ./cmd/quorumctl
-    name=quorumkv-$version-$os-$cpu
-    mkdir "$work/$name"
-    cp -r "$work/$os-$cpu"/* "$work"/shared/{man,completion} LICENSE CHANGELOG.md "$work/$name/"
-    if [ $os = linux ]; then
-      cp deploy/quorumkv.service deploy/package/config.yaml "$work/$name/"
-    fi
-    tar --create --directory "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=go+rX,go-w "$name" |
-      gzip -9n >"dist/$name.tar.gz"
-    if [ $os = linux ]; then
-      for format in deb rpm; do
-        GOARCH=$cpu VERSION=$version PROGRAMS=$work/$os-$cpu SHARED=$work/shared \
-          "$work/tools/nfpm" package --config deploy/package/nfpm.yaml --packager $format --target dist/ >/dev/null
-      done
-    fi
+for platform in $platforms; do
+  os=${platform%/*} cpu=${platform#*/}
+  echo "$os $cpu"
+  if [ "$os" = windows ]; then
+    build windows "$cpu" ./cmd/quorumctl
+    cp "$work/windows-$cpu/quorumctl.exe" "dist/quorumctl-$version-windows-$cpu.exe"
+    continue
+  fi
+
+  build "$os" "$cpu" ./cmd/quorumkv ./cmd/quorumctl
+  name=quorumkv-$version-$os-$cpu
+  mkdir "$work/$name"
+  cp -r "$work/$os-$cpu"/* "$work"/shared/{man,completion} LICENSE CHANGELOG.md "$work/$name/"
+  if [ "$os" = linux ]; then
+    cp deploy/quorumkv.service deploy/package/config.yaml "$work/$name/"
+  fi
+  tar --create --directory "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=go+rX,go-w "$name" |
+    gzip -9n >"dist/$name.tar.gz"
+
+  # The SBOMs describe the first platform.
+  for program in quorumkv quorumctl; do
+    [ -e "dist/$program.cdx.json" ] || "$work/tools/cyclonedx-gomod" bin -json -noserial -notimestamp -version "v$version" \
+      -output "dist/$program.cdx.json" "$work/$os-$cpu/$program"
   done
-done
 
-echo "windows amd64"
-build windows amd64 ./cmd/quorumctl
-cp "$work/windows-amd64/quorumctl.exe" "dist/quorumctl-$version-windows-amd64.exe"
+  [ "$os" = linux ] || continue
+  for format in deb rpm; do
+    GOARCH=$cpu VERSION=$version PROGRAMS=$work/$os-$cpu SHARED=$work/shared \
+      "$work/tools/nfpm" package --config deploy/package/nfpm.yaml --packager $format --target dist/ >/dev/null
+  done
 
-if docker info >/dev/null 2>&1; then
+  [ "$images" != no ] || continue
+  echo "container image $cpu"
   tag=quorumkv:${version//+/-}
-  for cpu in amd64 arm64; do
-    echo "container image $cpu"
-    cp "$work/tools/quorumctl" "$work/linux-$cpu/permit"
-    docker build -q --build-arg PERMIT=permit -t "$tag-building" -f deploy/Dockerfile "$work/linux-$cpu" >/dev/null
-    docker save "$tag-building" | "$work/tools/image" $cpu "$tag" "dist/quorumkv-$version-linux-$cpu-image.tar.gz"
-    docker image rm "$tag-building" >/dev/null
-  done
-else
-  echo "no container images: no Docker engine answers here"
-fi
-
-for program in quorumkv quorumctl; do
-  "$work/tools/cyclonedx-gomod" bin -json -noserial -output "dist/$program.cdx.json" "$work/linux-amd64/$program"
+  cp "$work/tools/quorumctl" "$work/linux-$cpu/permit"
+  docker build -q --build-arg PERMIT=permit -t "$tag-building" -f deploy/Dockerfile "$work/linux-$cpu" >/dev/null
+  docker save "$tag-building" | "$work/tools/image" "$cpu" "$tag" "$SOURCE_DATE_EPOCH" "dist/quorumkv-$version-linux-$cpu-image.tar.gz"
+  docker image rm "$tag-building" >/dev/null
 done
+
+[ -z "$notes" ] || echo "$notes" >dist/RELEASE_NOTES.md
 (cd dist && sha256sum -- * >"$work/sums" && mv "$work/sums" SHA256SUMS)
 ls -l dist

@@ -9,9 +9,9 @@ fi
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
 fi
-# Nothing is started: the first start founds a cluster, which the configuration describes. Nothing is restarted: members are upgraded one
-# after the other.
+# The package does not start the service, because the first start bootstraps the cluster from the configuration. It does not restart the
+# service either, because a rolling upgrade restarts one member at a time.
 case "$1:$2" in
-configure: | 1:) echo "quorumkv: write /etc/quorumkv/config.yaml, then: systemctl enable --now quorumkv" ;;
-*) echo "quorumkv: restart one member after the other, when the others are healthy: systemctl restart quorumkv" ;;
+configure: | 1:) echo "quorumkv: edit /etc/quorumkv/config.yaml, then run: systemctl enable --now quorumkv" ;;
+*) echo "quorumkv: restart one member at a time, while all others are healthy: systemctl restart quorumkv" ;;
 esac

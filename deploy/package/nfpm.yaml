@@ -10,8 +10,8 @@ vendor: QuorumKV
 license: Apache-2.0
 homepage: https://github.com/quorumkv/quorumkv
 description: |
-  Replicated key-value store that speaks the etcd v3 API.
-  quorumkv runs one member of a cluster, and quorumctl talks to it.
+  Replicated key-value store that implements the etcd v3 API.
+  quorumkv runs one member of a cluster, and quorumctl is the command-line client.
 
 contents:
   - {src: "${PROGRAMS}/quorumkv", dst: /usr/bin/quorumkv, expand: true}
@@ -22,10 +22,13 @@ contents:
   - {src: "${SHARED}/completion/quorumctl.fish", dst: /usr/share/fish/vendor_completions.d/quorumctl.fish, expand: true}
   - {src: "${SHARED}/completion/_quorumctl", dst: /usr/share/zsh/vendor-completions/_quorumctl, packager: deb, expand: true}
   - {src: "${SHARED}/completion/_quorumctl", dst: /usr/share/zsh/site-functions/_quorumctl, packager: rpm, expand: true}
-  - {src: LICENSE, dst: /usr/share/doc/quorumkv/copyright}
-  - {src: deploy/package/sysusers.conf, dst: /usr/lib/sysusers.d/quorumkv.conf}
-  - {src: deploy/package/default, dst: /etc/default/quorumkv, type: "config|noreplace"}
-  - {src: deploy/package/config.yaml, dst: /etc/quorumkv/config.yaml, type: "config|noreplace"}
+  - {src: LICENSE, dst: /usr/share/doc/quorumkv/copyright, file_info: {mode: 0644}}
+  - {src: deploy/package/sysusers.conf, dst: /usr/lib/sysusers.d/quorumkv.conf, file_info: {mode: 0644}}
+  - {src: deploy/package/default, dst: /etc/default/quorumkv, type: "config|noreplace", file_info: {mode: 0644}}
+  - {src: deploy/package/config.yaml, dst: /etc/quorumkv/config.yaml, type: "config|noreplace", file_info: {mode: 0644}}
+
+rpm:
+  buildhost: localhost # the default, the name of the machine, is not reproducible
 
 scripts:
   postinstall: deploy/package/installed.sh

@@ -1,18 +1,16 @@
 #!/usr/bin/env bash
-# Usage: version.sh DESCRIPTION COMMIT-TIME
+# Usage: version.sh [--release]
 #
-# Prints the package version for the output of `git describe --tags --always --dirty`. Package managers sort what follows "-" before the
-# release and what follows "+" after it, so commits after a tag go behind "+".
+# Prints the package version. With --release, and outside a git checkout, that is the version defined in internal/cli/buildinfo.
+# Otherwise the commit's time and hash follow after "+", so that package managers sort development builds by age, after the last release.
 set -euo pipefail
-description=${1%-dirty} dirty=
-[ "$description" = "$1" ] || dirty=.dirty
+cd "$(dirname "$0")/../.."
 
-release='[0-9]+\.[0-9]+\.[0-9]+.*'
-if [[ $description =~ ^v?($release)-([0-9]+)-(g[0-9a-f]+)$ ]]; then
-  echo "${BASH_REMATCH[1]}+${BASH_REMATCH[2]}.${BASH_REMATCH[3]}$dirty"
-elif [[ $description =~ ^v?($release)$ ]]; then
-  echo "${BASH_REMATCH[1]}${dirty:++0$dirty}"
-else
-  # No release yet. The "g" keeps a hash such as 0123456 from being an invalid number in a semantic version.
-  echo "0.0.0-$(TZ=UTC date -d "@$2" +%Y%m%d%H%M%S).g$description$dirty"
+version=$(sed -n 's/^const Release = "\(.*\)"$/\1/p' internal/cli/buildinfo/buildinfo.go)
+[ -n "$version" ] || { echo "version.sh: internal/cli/buildinfo/buildinfo.go does not define Release" >&2; exit 1; }
+
+if [ "${1:-}" != --release ] && [ -e .git ]; then
+  version+=+$(TZ=UTC git log -1 --abbrev=8 --format=%cd.g%h --date=format-local:%Y%m%d%H%M%S)
+  [ -z "$(git status --porcelain --untracked-files=no)" ] || version+=.dirty
 fi
+echo "$version"

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/quorumkv/quorumkv/internal/cli/buildinfo"
 )
 
 func TestUnitSettings(t *testing.T) {
@@ -32,32 +34,70 @@ func TestUnitSettings(t *testing.T) {
 	}
 }
 
-// TestVersions lists builds from the oldest to the newest.
+// TestVersions runs version.sh in a source tree of its own, on builds from the oldest to the newest.
 func TestVersions(t *testing.T) {
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip("git is not installed")
+	}
+	script, err := os.ReadFile("../../deploy/package/version.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	run := func(commands string) string {
+		t.Helper()
+		cmd := exec.Command("bash", "-euc", `
+			release() { echo "const Release = \"$1\"" >internal/cli/buildinfo/buildinfo.go; }
+			commit() { git add . && GIT_COMMITTER_DATE="$1 +0100" git -c user.name=test -c user.email=test commit -q --allow-empty -m test; }
+			`+commands)
+		cmd.Dir = dir
+		cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TZ=Asia/Tokyo", "SCRIPT=" + string(script)}
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", commands, err, out)
+		}
+		return strings.TrimSpace(string(out))
+	}
+	run(`mkdir -p deploy/package internal/cli/buildinfo; echo "$SCRIPT" >deploy/package/version.sh`)
+
 	_, noDpkg := exec.LookPath("dpkg")
-	previous := "0~"
-	for _, c := range []struct{ described, want string }{
-		{"0123456", "0.0.0-20270115080000.g0123456"},
-		{"0123456-dirty", "0.0.0-20270115080000.g0123456.dirty"},
-		{"v1.0.0-rc.1", "1.0.0-rc.1"},
-		{"v1.0.0-rc.1-3-gabc1234", "1.0.0-rc.1+3.gabc1234"},
-		{"v1.0.0-rc.2", "1.0.0-rc.2"},
-		{"v1.0.0", "1.0.0"},
-		{"v1.0.0-dirty", "1.0.0+0.dirty"},
-		{"v1.0.0-5-gabc1234", "1.0.0+5.gabc1234"},
-		{"v1.0.0-5-gabc1234-dirty", "1.0.0+5.gabc1234.dirty"},
-		{"v1.0.0-10-g0123456", "1.0.0+10.g0123456"},
-		{"1.0.1", "1.0.1"},
+	previous := "0.0.0~20270115080000.g0123456" // a package from before the first release
+	for _, c := range []struct{ change, args, want string }{
+		{"release 0.1.0", "", "0.1.0"}, // a source archive
+		{"git init -q; commit 1800000000", "", "0.1.0+20270115080000.gCOMMIT"},
+		{"commit 1800000001; git tag v9.9.9", "", "0.1.0+20270115080001.gCOMMIT"},
+		{"echo >>deploy/package/version.sh", "", "0.1.0+20270115080001.gCOMMIT.dirty"},
+		{"release 0.2.0-rc.1; commit 1800000002", "--release", "0.2.0-rc.1"},
+		{"commit 1800000003", "", "0.2.0-rc.1+20270115080003.gCOMMIT"},
+		{"release 0.2.0; commit 1800000004", "--release", "0.2.0"},
 	} {
-		out, err := exec.Command("../../deploy/package/version.sh", c.described, "1800000000").CombinedOutput()
-		got := strings.TrimSpace(string(out))
-		if err != nil || got != c.want {
-			t.Errorf("%s: %q, %v; want %s", c.described, got, err, c.want)
+		run(c.change)
+		got := run("bash deploy/package/version.sh " + c.args)
+		want := c.want
+		if strings.Contains(want, "COMMIT") {
+			want = strings.Replace(want, "COMMIT", run("git rev-parse HEAD")[:8], 1)
+		}
+		if got != want {
+			t.Errorf("after %s: got %q, want %q", c.change, got, want)
 		}
 		packaged := strings.Replace(got, "-", "~", 1) // as nfpm writes a prerelease
 		if noDpkg == nil && exec.Command("dpkg", "--compare-versions", previous, "lt", packaged).Run() != nil {
 			t.Errorf("dpkg does not sort %s before %s", previous, packaged)
 		}
 		previous = packaged
+	}
+}
+
+func TestReleaseVersionAgrees(t *testing.T) {
+	out, err := exec.Command("../../deploy/package/version.sh", "--release").CombinedOutput()
+	if got := strings.TrimSpace(string(out)); err != nil || got != buildinfo.Release {
+		t.Errorf("version.sh --release: got %q, %v; want %s", got, err, buildinfo.Release)
+	}
+	chart, err := os.ReadFile("../../deploy/chart/Chart.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := `appVersion: "` + buildinfo.Release + `"`; !slices.Contains(strings.Split(string(chart), "\n"), want) {
+		t.Errorf("Chart.yaml lacks the line %s", want)
 	}
 }
