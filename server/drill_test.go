@@ -159,10 +159,10 @@ func TestDrillRulesThatAreWrongAreRefused(t *testing.T) {
 		"peer 3 is no member of the cluster": {Links: []fault.Link{{Peer: 3, Out: true, Drop: 1}}},
 		"peer 1 is this member itself":       {Links: []fault.Link{{Peer: testMember, Out: true, Drop: 1}}},
 		"drop 2 must be a probability":       {Links: []fault.Link{{Out: true, Drop: 2}}},
-		"disk fault 9 is not known":          {Disk: 9},
+		"disk fault 9 is unknown":            {Disk: 9},
 	} {
 		err := admin.SetFaults(testContext(t), conn, testDrillToken, r, time.Minute)
-		if err == nil || !strings.Contains(err.Error(), "it refuses the faults: ") || !strings.Contains(err.Error(), want) {
+		if err == nil || !strings.Contains(err.Error(), "the member rejected the fault rules: ") || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v, want %q", r, err, want)
 		}
 	}

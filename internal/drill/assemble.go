@@ -42,7 +42,7 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 		finished := slices.DeleteFunc(slices.Clone(r.rounds), func(s struck) bool { return !s.finished })
 		out.Marks = append(out.Marks, report.Mark{
 			Name: "rounds that came to their end", Value: fmt.Sprint(len(finished)), Bound: fmt.Sprint(r.options.Rounds),
-			Why: fmt.Sprintf("The next one did not: %v.", r.stuck),
+			Why: fmt.Sprintf("The next round did not finish: %v.", r.stuck),
 		})
 	}
 	out.Verdict, out.Summary = verdict(out, interrupted)
@@ -68,12 +68,12 @@ func verdict(r *report.Report, interrupted bool) (report.Verdict, string) {
 	case len(r.Violations) > 0:
 		return report.Violated, r.Violations[0].Plain
 	case interrupted:
-		return report.Interrupted, fmt.Sprintf("The drill did not come to its end; nothing is broken in the %s until then.", operations)
+		return report.Interrupted, fmt.Sprintf("The drill was interrupted. No guarantee was violated in the %s recorded.", operations)
 	case len(missed) > 0:
-		return report.Missed, fmt.Sprintf("Nothing was lost, but a mark was missed. %s: %s (mark: %s).",
+		return report.Missed, fmt.Sprintf("Nothing was lost, but a threshold was missed. %s: %s (threshold: %s).",
 			missed[0].Name, missed[0].Value, missed[0].Bound)
 	}
-	return report.Passed, fmt.Sprintf("%s in %s: nothing was lost, no answer was wrong, and every mark was kept.", operations,
+	return report.Passed, fmt.Sprintf("%s in %s: nothing was lost, no response was wrong, and all thresholds were met.", operations,
 		report.Several(len(r.Rounds), "round", "rounds"))
 }
 

@@ -11,13 +11,15 @@ import (
 )
 
 var diskStall = Scenario{
-	Name: "disk-stall", Title: "Disk stall", Short: "make the disk of the leader's log hang, then a follower's",
-	Does: "Writes to the leader's log do not return for half a minute, as with a failing disk or storage network. " +
+	Name: "disk-stall", Title: "Disk stall", Short: "stall the leader's WAL disk, then a follower's",
+	Does: "Writes to the leader's WAL hang for up to 30 s, as with a failing disk or storage network. " +
 		"The next round does the same to a follower.",
-	Proves:    "Another member replaces a leader whose disk hangs. A follower whose disk hangs delays nobody.",
-	NotProved: "Surviving a disk that returns wrong data: see docs/reliability.md.",
-	Marks:     []string{"another leader within 2.5 s", "with a follower's disk: throughput of the others falls by 10 % at most"},
-	Rounds:    2, Hold: 30 * time.Second,
+	Proves: "A leader with a stalled disk is replaced by another member. A follower with a stalled disk does not slow down the other " +
+		"members.",
+	NotProved: "That the cluster survives a disk that returns corrupt data. See docs/reliability.md.",
+	Marks: []string{"a new leader is elected within 2.5 s",
+		"while a follower's disk is stalled, the throughput of the other members drops by at most 10 %"},
+	Rounds: 2, Hold: 30 * time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {
@@ -28,7 +30,7 @@ var diskStall = Scenario{
 		if r.number%2 == 0 {
 			whom, r.kind = r.voters(leader)[0], "follower"
 		}
-		r.begin("the disk of its log hangs", whom)
+		r.begin("WAL disk stalled", whom)
 		if err := r.rule(ctx, whom, fault.Rules{Disk: fault.DiskStall}); err != nil {
 			return err
 		}
@@ -40,12 +42,13 @@ var diskStall = Scenario{
 			others := m.others(s.whom...)
 			if s.kind == "leader" {
 				marks = append(marks, atMost(fmt.Sprintf("another leader (round %d)", s.number), m.newLeader(s), 2500*time.Millisecond,
-					"A leader that cannot write is of no use, though it still sends heartbeats."))
+					"A leader that cannot write its WAL still sends heartbeats, so it has to step down."))
 				continue
 			}
 			before, during := m.rate(others, s.begin-calm, s.begin), m.rate(others, s.struckAt, s.healing)
 			marks = append(marks, share(fmt.Sprintf("throughput of the others (round %d)", s.number), min(1, during/max(before, 1)),
-				int(before+0.5), 0.9, "A quorum is there without the slow member. In writes per second."))
+				int(before+0.5), 0.9, "Compared with the writes per second before the fault. The other members form a quorum without "+
+					"the stalled follower."))
 		}
 		return marks
 	},
@@ -53,28 +56,28 @@ var diskStall = Scenario{
 
 var diskFull = Scenario{
 	Name: "disk-full", Title: "Disk full", Short: "fill a member's disk, and free it again",
-	Does: "The leader's disk has no space left for any file that would grow. After a while there is space again.",
-	Proves: "A full disk ends no process and loses nothing. Writes are refused with a clear error, reads and " +
-		"deletes continue, and writes resume by themselves.",
-	NotProved: "That other programs on the same disk cope: give the member its own volume.",
-	Marks: []string{"99 % of reads are answered", "deletes are taken", "writes are back 5 s after the space",
-		"no member ends"},
+	Does: "The leader's disk runs out of space, so that no file can grow. The space is then freed.",
+	Proves: "A full disk causes no crash and no data loss. Writes are rejected with a clear error, reads and deletes continue, and " +
+		"writes resume automatically.",
+	NotProved: "That other programs on the same disk keep working. Give each member its own volume.",
+	Marks: []string{"99 % of reads succeed", "deletes succeed", "writes resume within 5 s after space is freed",
+		"no member exits"},
 	Rounds: 1, Hold: 8 * time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {
 			return err
 		}
-		r.begin("its disk is full", leader)
+		r.begin("disk full", leader)
 		if err := r.rule(ctx, leader, fault.Rules{Disk: fault.DiskFull}); err != nil {
 			return err
 		}
 		refused := func() bool { return r.rec.Totals().Refused > 0 }
-		if err := until(ctx, 10*time.Second, "a write that is refused for want of space", refused); err != nil {
+		if err := until(ctx, 10*time.Second, "a write to be rejected for lack of space", refused); err != nil {
 			return err
 		}
 		r.full()
-		r.show.say("writes are refused, %v after the disk was full", (r.struckAt - r.struck.begin).Round(time.Millisecond))
+		r.show.say("writes are rejected, %v after the disk became full", (r.struckAt - r.struck.begin).Round(time.Millisecond))
 		if err := r.lastAndHeal(ctx); err != nil {
 			return err
 		}
@@ -90,13 +93,13 @@ var diskFull = Scenario{
 			back = max(back, m.firstPut(s.over))
 		}
 		return []report.Mark{
-			share("reads answered while the disk is full", float64(reads)/float64(max(1, of)), of, 0.99, "Whoever only reads must "+
-				"not notice."),
+			share("reads answered while the disk is full", float64(reads)/float64(max(1, of)), of, 0.99, "A full disk must not affect "+
+				"clients that only read."),
 			{
 				Name: "deletes taken while the disk is full", Value: fmt.Sprint(deletes), Bound: ">= 1", Kept: deletes > 0,
-				Why: "How an application makes room.",
+				Why: "Applications need deletes to free space.",
 			},
-			atMost("until writes are back", back, 5*time.Second, "Nobody has to clear an alarm by hand."),
+			atMost("until writes are back", back, 5*time.Second, "Writes must resume without an operator disarming an alarm."),
 		}
 	},
 }

@@ -26,23 +26,23 @@ const (
 func (r *run) finish(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishLimit)
 	defer cancel()
-	r.show.phase("waiting for the last answers")
+	r.show.phase("waiting for the last responses")
 	r.show.loadEnds()
 	r.load.StopRequests()
 	r.show.phase("reading the history")
 	if err := r.awaitWell(ctx, r.rec.Now()); err != nil {
-		r.note("Not all members served in the end: %v.", err)
+		r.note("Not all members had recovered at the end of the drill: %v.", err)
 	}
 	last, err := r.mark(ctx)
 	if err != nil {
-		r.note("The last write was not acknowledged, so the end of the history is not known: %v.", err)
+		r.note("The last write was not acknowledged, so the final revision of the history is unknown: %v.", err)
 		r.load.Stop()
 		return
 	}
 	r.rec.Edit(func(h *history.History) { h.Last = last })
 	caughtUp, stop := context.WithTimeout(ctx, askLimit+7*time.Second)
 	if behind := r.load.AwaitWatchers(caughtUp, last); behind > 0 {
-		r.note("%d watchers had not seen everything when the drill ended.", behind)
+		r.note("%d watchers had not received all events when the drill ended.", behind)
 	}
 	stop()
 	r.load.Stop()
@@ -60,7 +60,7 @@ func (r *run) claims() {
 	for i, m := range r.members {
 		claims, err := readClaims(r.cluster.Processes().Log(i))
 		if err != nil {
-			r.note("The log of %s could not be read: %v.", m.Name, err)
+			r.note("The server log of %s could not be read: %v.", m.Name, err)
 		}
 		for k := range claims {
 			claims[k].Member = m.Name
@@ -121,7 +121,7 @@ func (r *run) truth(ctx context.Context, last int64) {
 		if compacted, ok := r.compacted(ctx, i); ok && compacted >= from {
 			from = compacted + 1
 			r.rec.Edit(func(h *history.History) { h.Compacted = compacted })
-			r.note("Somebody compacted the store at revision %d during the drill: what was before that cannot be checked.", compacted)
+			r.note("The store was compacted at revision %d during the drill, so earlier revisions cannot be checked.", compacted)
 		}
 	}
 	r.note("The history could not be read: %v.", err)
@@ -149,7 +149,7 @@ func (r *run) dump(ctx context.Context, i int, at int64) {
 	name := r.members[i].Name
 	g, err := r.client(i).Get(ctx, r.prefix, clientv3.WithPrefix(), clientv3.WithRev(at), clientv3.WithSerializable())
 	if err != nil {
-		r.note("The keys of %s could not be read in the end: %v.", name, err)
+		r.note("The keys of %s could not be read at the end of the drill: %v.", name, err)
 		return
 	}
 	hash, err := r.client(i).HashKV(ctx, r.client(i).Endpoints()[0], at)
@@ -188,7 +188,7 @@ func (r *run) cleanUp(leases []history.Lease) {
 		}
 	}
 	if err != nil {
-		r.note("The drill's keys could not be removed: %v. They begin with %s.", err, r.prefix)
+		r.note("The drill's keys could not be removed: %v. Their prefix is %s.", err, r.prefix)
 	}
 	for _, l := range leases {
 		if err != nil || ctx.Err() != nil {

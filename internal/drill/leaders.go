@@ -11,11 +11,10 @@ import (
 
 var failover = Scenario{
 	Name: "failover", Title: "Failover", Short: "kill the leader or cut it off, repeatedly",
-	Does: "Each round cuts the leader off from the other members. On a cluster of the drill's own, every second round kills it " +
-		"with SIGKILL instead. It comes back once another member leads and has accepted writes.",
-	Proves: "The cluster elects a new leader within seconds, keeps everything it acknowledged, and takes the old " +
-		"leader back as a follower.",
-	NotProved: "Surviving the loss of a whole site (see majority-down) or of power: the kernel still writes the " +
+	Does: "Each round cuts the leader off from the other members. On a temporary cluster (--local), every second round kills it with " +
+		"SIGKILL instead. The old leader is brought back after a new leader has accepted writes.",
+	Proves: "The cluster elects a new leader within seconds, no acknowledged write is lost, and the old leader rejoins as a follower.",
+	NotProved: "That the cluster survives the loss of a whole site (see majority-down) or a power failure. The kernel still flushes the " +
 		"files of a killed process.",
 	Marks: []string{"write gap: p50 at most 2 s, p99 at most 3.5 s"}, Rounds: 20, Hold: 1500 * time.Millisecond,
 	strike: func(ctx context.Context, r *round) error {
@@ -30,7 +29,8 @@ var failover = Scenario{
 		if err != nil {
 			return err
 		}
-		r.show.say("%s leads, %v after %s was struck", r.members[next].Name, (r.rec.Now() - r.struckAt).Round(time.Millisecond),
+		r.show.say("%s is the new leader, %v after the fault on %s",
+			r.members[next].Name, (r.rec.Now() - r.struckAt).Round(time.Millisecond),
 			r.members[leader].Name)
 		if err := r.awaitWrite(ctx, r.struckAt); err != nil {
 			return err
@@ -39,10 +39,11 @@ var failover = Scenario{
 	},
 	marks: func(m *measured) []report.Mark {
 		gaps := m.gaps("")
-		const why = "How long clients of the other members wait when a leader dies: mostly the election timeout."
+		const why = "How long clients of the other members wait after the leader fails. Most of it is the election timeout."
 		return []report.Mark{
 			atMost("write gap, p50", percentile(gaps, 50), 2*time.Second, why),
-			atMost("write gap, p99", percentile(gaps, 99), 3500*time.Millisecond, "The worst of them: elections may need a second try."),
+			atMost("write gap, p99", percentile(gaps, 99), 3500*time.Millisecond, "The longest gaps occur when an election needs a "+
+				"second attempt."),
 		}
 	},
 }
@@ -63,10 +64,10 @@ func (r *round) fell(ctx context.Context, kill bool, members ...int) error {
 }
 
 var handover = Scenario{
-	Name: "handover", Title: "Handover", Short: "hand leadership over, as before maintenance",
-	Does:      "Each round asks the leader to hand leadership over to the next member, under load.",
+	Name: "handover", Title: "Handover", Short: "transfer leadership, as before planned maintenance",
+	Does:      "Each round asks the leader to transfer leadership to the next member, under load.",
 	Proves:    "Planned maintenance of the leader causes no election timeout.",
-	NotProved: "The time to replace a leader that fails: see failover.",
+	NotProved: "How long it takes to replace a failed leader. See failover.",
 	Marks:     []string{"write gap: p50 at most 100 ms, p99 at most 1.5 s"}, Rounds: 20, Hold: time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
@@ -75,7 +76,7 @@ var handover = Scenario{
 		}
 		voters := r.voters()
 		next := voters[(slices.Index(voters, leader)+1)%len(voters)]
-		r.begin("hands leadership over to "+r.members[next].Name, leader)
+		r.begin("leadership transferred to "+r.members[next].Name, leader)
 		r.whom = nil // everybody has to go on
 		asking, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
@@ -90,9 +91,9 @@ var handover = Scenario{
 	marks: func(m *measured) []report.Mark {
 		gaps := m.gaps("")
 		return []report.Mark{
-			atMost("write gap, p50", percentile(gaps, 50), 100*time.Millisecond, "What clients notice of a planned handover."),
-			atMost("write gap, p99", percentile(gaps, 99), 1500*time.Millisecond, "The worst: one lost message costs an election "+
-				"timeout."),
+			atMost("write gap, p50", percentile(gaps, 50), 100*time.Millisecond, "How long writes pause during a leadership transfer."),
+			atMost("write gap, p99", percentile(gaps, 99), 1500*time.Millisecond, "In the worst case, one lost message costs an "+
+				"election timeout."),
 		}
 	},
 }

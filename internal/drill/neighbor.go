@@ -26,14 +26,14 @@ const (
 )
 
 var noisyNeighbor = Scenario{
-	Name: "noisy-neighbor", Title: "Noisy neighbor", Short: "run heavy clients beside the load, one at a time",
+	Name: "noisy-neighbor", Title: "Noisy neighbor", Short: "run heavy clients alongside the normal load, one at a time",
 	Does: "Each round sends one kind of heavy client to the leader: large lists, a storm of watches that is opened, fired and " +
 		"closed, watchers that resume far behind, a large delete, and the revocation of a large lease. The report compares the " +
 		"latency of the other clients before and during each round.",
 	Proves: "These heavy clients cause no election, do not make another client lose a lease, and crash no member.",
-	NotProved: "A bound on latency, which is reported but not judged: it depends on the machines, and the heavy clients share the " +
+	NotProved: "A bound on latency, which is reported but has no threshold: it depends on the machines, and the heavy clients share the " +
 		"drill's process with the clients that measure it.",
-	Marks:        []string{"0 members lost", "0 elections", "0 leases lost that were kept alive"},
+	Marks:        []string{"0 members lost", "0 elections", "0 leases lost while being renewed"},
 	HeavyClients: true, Rounds: len(heavy.Workloads(heavy.DefaultKeys)), Hold: 5 * time.Second, setup: 3 * time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		ctx, stop := r.monitorMembers(ctx)
@@ -140,7 +140,7 @@ func (r *run) monitorMembers(ctx context.Context) (_ context.Context, stop func(
 // admitHeavyClients refuses a drill whose heavy clients cannot connect, or whose keys would take a member close to its quota.
 func (r *run) admitHeavyClients(ctx context.Context) error {
 	if r.options.Connector == nil {
-		return errors.New("heavy clients need connections of their own: run this drill with quorumctl drill")
+		return errors.New("heavy clients need separate connections: run this drill with quorumctl drill")
 	}
 	var needed int64
 	for n := range r.options.Rounds {

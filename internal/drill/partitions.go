@@ -10,17 +10,17 @@ import (
 )
 
 var splitBrain = Scenario{
-	Name: "split-brain", Title: "Split brain", Short: "cut the cluster in two, with the old leader in the minority and clients " +
-		"on both sides",
-	Does: "In turn: the leader is cut off with a minority; the leader cannot hear the others; two halves see " +
-		"each other only through one member; the others cannot hear the leader. Clients stay active on all sides. Each " +
-		"round ends with a whole network.",
-	Proves: "A minority acknowledges no write and answers no linearizable read, whatever its leader believes. So " +
-		"the two sides never disagree, and nothing has to be merged or discarded afterwards.",
-	NotProved: "That clients find the majority: that depends on their list of endpoints. The minority still " +
-		"answers serializable reads, which may be old.",
+	Name: "split-brain", Title: "Split brain", Short: "partition the network, with the leader in the minority and clients on both sides",
+	Does: "The rounds cycle through four network partitions: the leader is isolated with a minority; the leader receives no messages; " +
+		"two halves are connected only through one member; the leader's messages are dropped. Clients stay active on all sides. The " +
+		"network is restored after each round.",
+	Proves: "A minority acknowledges no write and serves no linearizable read, even if it contains the old leader. The two sides " +
+		"therefore never diverge, and nothing has to be merged or discarded afterwards.",
+	NotProved: "That clients reach the majority, which depends on their list of endpoints. The minority still serves serializable " +
+		"reads, which may be stale.",
 	Marks: []string{"the minority acknowledges 0 writes and 0 linearizable reads",
-		"write gap on the majority's side at most 3.5 s, in the rounds that cut off a minority", "all members serve 5 s after the heal"},
+		"write gap on the majority's side at most 3.5 s, in the rounds that cut off a minority",
+		"all members recover within 5 s after the partition ends"},
 	Rounds: 4, Hold: 8 * time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
@@ -45,11 +45,14 @@ var splitBrain = Scenario{
 			gap = max(gap, m.gap(m.others(s.whom...), s.begin, s.healing))
 		}
 		return []report.Mark{
-			none("writes that the minority acknowledged", writes, "Each would be lost, or overwrite another, after the heal."),
-			none("linearizable reads that the minority answered", reads, "Each could be older than what the majority has acknowledged."),
-			atMost("write gap on the majority's side", gap, 3500*time.Millisecond, "The majority goes on once it has a leader of "+
-				"its own. Only rounds that cut off a minority count, until the heal; the longest pause covers all rounds and the recovery."),
-			atMost("until all members serve after the heal", heal, 5*time.Second, "How long the other side stays behind."),
+			none("writes that the minority acknowledged", writes, "Such a write would be lost, or overwrite another write, when the "+
+				"partition ends."),
+			none("linearizable reads that the minority answered", reads, "Such a read could miss writes that the majority has "+
+				"acknowledged."),
+			atMost("write gap on the majority's side", gap, 3500*time.Millisecond, "The majority resumes once it has elected a leader. "+
+				"Measured only while a minority is cut off; the longest pause covers all rounds and the recovery."),
+			atMost("until all members serve after the heal", heal, 5*time.Second, "How long the isolated members take to catch up after "+
+				"the partition ends."),
 		}
 	},
 }
@@ -72,32 +75,32 @@ func (r *round) split(ctx context.Context, leader int) error {
 		r.begin("cut off from the majority", minority...)
 		return r.cut(ctx, minority)
 	case 2:
-		r.begin("cannot hear the other members, they hear it", leader)
+		r.begin("incoming peer messages dropped", leader)
 		return r.links(ctx, []int{leader}, rest, fault.Link{In: true, Drop: 1})
 	case 3:
 		bridge := voters[0]
 		half := append([]int{leader}, voters[1:1+(len(voters)-1)/2]...)
 		far := r.others(append([]int{bridge}, half...)...)
-		r.begin("see each other only through "+r.members[bridge].Name, append(half, far...)...)
+		r.begin("connected only through "+r.members[bridge].Name, append(half, far...)...)
 		r.whom = nil
 		return r.links(ctx, half, far, fault.Link{In: true, Out: true, Drop: 1})
 	default:
-		r.begin("cannot be heard by the other members, it hears them", leader)
+		r.begin("outgoing peer messages dropped", leader)
 		return r.links(ctx, []int{leader}, rest, fault.Link{Out: true, Drop: 1})
 	}
 }
 
 var slowNetwork = Scenario{
-	Name: "slow-network", Title: "Slow network", Short: "delay and lose messages between all members",
-	Does:      "All messages between members are delayed by 20 to 60 ms, and 2 % are lost, as between distant sites.",
-	Proves:    "The cluster keeps its leader and continues more slowly, with everything in order.",
-	NotProved: "Any throughput on such a network: the load is light.",
-	Marks:     []string{"the leader stays", "write gap at most 2 s"}, Rounds: 1, Hold: 20 * time.Second,
+	Name: "slow-network", Title: "Slow network", Short: "delay and drop messages between all members",
+	Does:      "All messages between members are delayed by 20 to 60 ms, and 2 % are dropped, as between distant sites.",
+	Proves:    "The cluster keeps its leader and stays consistent, at a higher latency.",
+	NotProved: "What throughput such a network allows. The drill's load is light.",
+	Marks:     []string{"no leader change", "write gap at most 2 s"}, Rounds: 1, Hold: 20 * time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		if _, err := r.leader(ctx); err != nil {
 			return err
 		}
-		r.begin("messages to the others are 20 to 60 ms late, 2 % get lost", r.others()...)
+		r.begin("peer messages delayed by 20 to 60 ms, 2 % dropped", r.others()...)
 		r.whom = nil
 		for i := range r.members {
 			slow := fault.Link{Out: true, Drop: 0.02, Delay: 20 * time.Millisecond, Jitter: 40 * time.Millisecond}
@@ -109,8 +112,8 @@ var slowNetwork = Scenario{
 		return r.lastAndHeal(ctx)
 	},
 	marks: func(m *measured) []report.Mark {
-		return []report.Mark{m.steady(), atMost("write gap", percentile(m.gaps(""), 100), 2*time.Second, "Lost messages are "+
-			"sent again with the next heartbeat.")}
+		return []report.Mark{m.steady(), atMost("write gap", percentile(m.gaps(""), 100), 2*time.Second, "Dropped messages are "+
+			"retransmitted with the next heartbeat.")}
 	},
 }
 
@@ -120,24 +123,23 @@ func (m *measured) steady() report.Mark {
 	for _, s := range m.rounds {
 		changes += m.leaderChanges(s.begin, m.end(s))
 	}
-	return none("changes of the leader", changes, "A network that is bad, not broken, is no reason for an election.")
+	return none("changes of the leader", changes, "A degraded network must not cause an election.")
 }
 
 var flappingLink = Scenario{
 	Name: "flapping-link", Title: "Flapping link", Short: "interrupt the link between the leader and a follower repeatedly",
-	Does: "The link between the leader and one follower is cut for up to a second, restored for as long, and so " +
-		"on.",
-	Proves: "A follower that briefly loses the leader does not depose it, and clients of the other members notice " +
-		"nothing.",
-	NotProved: "Links that corrupt data: unit tests cover the checksums of messages.",
-	Marks:     []string{"the leader stays", "write gap of the others at most 1 s"}, Rounds: 1, Hold: 20 * time.Second,
+	Does: "The link between the leader and one follower alternates between down and up, for up to a second each.",
+	Proves: "A follower that briefly loses contact with the leader does not force an election, and clients of the other members are not " +
+		"affected.",
+	NotProved: "That the cluster survives links that corrupt data. Unit tests cover the message checksums.",
+	Marks:     []string{"no leader change", "write gap on the other members at most 1 s"}, Rounds: 1, Hold: 20 * time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {
 			return err
 		}
 		follower := r.voters(leader)[0]
-		r.begin("its link with the leader "+r.members[leader].Name+" comes and goes", follower)
+		r.begin("flapping link to the leader "+r.members[leader].Name, follower)
 		for end := r.rec.Now() + r.hold; r.rec.Now() < end; {
 			if err := r.links(ctx, []int{follower}, []int{leader}, fault.Link{In: true, Out: true, Drop: 1}); err != nil {
 				return err
@@ -158,7 +160,7 @@ var flappingLink = Scenario{
 	},
 	marks: func(m *measured) []report.Mark {
 		return []report.Mark{m.steady(), atMost("write gap of the others", percentile(m.gaps(""), 100), time.Second,
-			"Whoever does not use the link must not notice.")}
+			"The fault must not affect clients of the other members.")}
 	},
 }
 

@@ -22,18 +22,18 @@ func plain(v *history.Violation, faults []history.Fault) string {
 	when := during(op, faults)
 	switch v.Promise {
 	case check.NoLostWrite:
-		return sentence(when, member+" confirmed a write of "+key+" that was lost")
+		return sentence(when, member+" acknowledged a write of "+key+" that was lost")
 	case check.NoStaleRead:
-		return sentence(when, member+" answered a read with an old value of "+key)
+		return sentence(when, member+" returned a stale value of "+key)
 	case check.Linearizable, check.CrossCheck:
 		if op.Kind == history.Get && len(v.Ops) > 1 && v.Ops[1].End <= op.Begin && v.Ops[1].Revision > op.Revision {
-			return sentence(when, member+" answered a read of "+key+" with old data")
+			return sentence(when, member+" returned stale data for "+key)
 		}
-		return sentence(when, member+" gave an answer about "+key+" that contradicts what other clients were told")
+		return sentence(when, member+" returned a result for "+key+" that contradicts the responses to other clients")
 	case check.NoInventedWrite:
-		return sentence(when, member+" made a change of "+key+" twice, or after it had refused it")
+		return sentence(when, member+" applied a write of "+key+" twice, or after rejecting it")
 	case check.Serializable:
-		return sentence(when, member+" showed "+key+" as it never was, or older than it had shown it before")
+		return sentence(when, member+" returned a state of "+key+" that never existed, or that is older than one it returned before")
 	}
 	return general(v.Promise)
 }
@@ -42,19 +42,19 @@ func plain(v *history.Violation, faults []history.Fault) string {
 func general(promise string) string {
 	switch promise {
 	case check.NoLostWrite:
-		return "A write that was confirmed was lost."
+		return "An acknowledged write was lost."
 	case check.NoInventedWrite:
 		return "The store has a change that no client made."
 	case check.Watches:
-		return "A client that follows all changes missed one, or was told a wrong one."
+		return "A watcher missed an event or received a wrong one."
 	case check.Leases:
-		return "Keys with a time to live went too early, or stayed too long."
+		return "Keys attached to a lease were deleted too early or too late."
 	case check.OneLeader:
-		return "Two members led the cluster at the same time."
+		return "Two members were leader in the same term."
 	case check.ReplicasAgree:
 		return "The members do not hold the same data."
 	}
-	return "Clients were given answers that contradict each other."
+	return "Clients received responses that contradict each other."
 }
 
 // during names the fault that the member asked was under, as the beginning of a sentence.

@@ -13,18 +13,18 @@ import (
 func TestPlain(t *testing.T) {
 	faults := []history.Fault{
 		{At: 1 * time.Second, Until: 2 * time.Second, Members: []string{"n2"}, What: "cut off from the majority"},
-		{At: 5 * time.Second, Members: []string{"n2", "n3"}, What: "its disk is full"},
+		{At: 5 * time.Second, Members: []string{"n2", "n3"}, What: "disk full"},
 	}
 	for _, tc := range []struct {
 		promise, member string
 		begin           time.Duration
 		want            string
 	}{
-		{check.NoStaleRead, "n2", 1500 * time.Millisecond, "While cut off from the majority, n2 answered a read with an old value of k21."},
-		{check.NoStaleRead, "n1", 1500 * time.Millisecond, "n1 answered a read with an old value of k21."},
-		{check.NoStaleRead, "n2", 3 * time.Second, "n2 answered a read with an old value of k21."},
-		{check.NoLostWrite, "n3", 9 * time.Second, "During a fault (its disk is full), n3 confirmed a write of k21 that was lost."},
-		{check.OneLeader, "", 0, "Two members led the cluster at the same time."},
+		{check.NoStaleRead, "n2", 1500 * time.Millisecond, "While cut off from the majority, n2 returned a stale value of k21."},
+		{check.NoStaleRead, "n1", 1500 * time.Millisecond, "n1 returned a stale value of k21."},
+		{check.NoStaleRead, "n2", 3 * time.Second, "n2 returned a stale value of k21."},
+		{check.NoLostWrite, "n3", 9 * time.Second, "During a fault (disk full), n3 acknowledged a write of k21 that was lost."},
+		{check.OneLeader, "", 0, "Two members were leader in the same term."},
 	} {
 		v := history.Violation{Promise: tc.promise}
 		if tc.member != "" {
@@ -37,7 +37,7 @@ func TestPlain(t *testing.T) {
 	old := history.Violation{Promise: check.Linearizable, Ops: []history.Op{
 		{Member: "n1", Kind: history.Get, Key: "p/k05", Begin: 10, End: 11, Revision: 601}, {Member: "n2", Begin: 1, End: 9, Revision: 610},
 	}}
-	if got := plain(&old, nil); got != "n1 answered a read of k05 with old data." {
+	if got := plain(&old, nil); got != "n1 returned stale data for k05." {
 		t.Errorf("a read from the past: %q", got)
 	}
 	for _, c := range check.All(&history.History{}).Checks { // every promise has words, with and without a request

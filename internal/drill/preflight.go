@@ -26,10 +26,11 @@ const (
 func (r *run) preflight(ctx context.Context) (revision int64, err error) {
 	r.show.phase("checking that the cluster is healthy")
 	if r.scenario.NeedsProcesses && r.cluster.Processes() == nil {
-		return 0, fmt.Errorf("%s kills or stops members, which only works on a cluster of its own: use --local 3", r.scenario.Name)
+		return 0, fmt.Errorf("%s kills or stops members, so it needs a temporary cluster: use --local 3", r.scenario.Name)
 	}
 	if len(r.members) < 3 {
-		return 0, fmt.Errorf("the cluster has %d members: a drill needs 3 or more, so that one may fail", len(r.members))
+		return 0, fmt.Errorf("the cluster has %d members: a drill needs at least 3, so that the cluster tolerates a failure",
+			len(r.members))
 	}
 	if err := r.healthy(ctx); err != nil {
 		return 0, err
@@ -43,7 +44,8 @@ func (r *run) preflight(ctx context.Context) (revision int64, err error) {
 		return 0, err
 	}
 	if n := len(r.voters()); n < 3 {
-		return 0, fmt.Errorf("%d of the cluster's %d members vote: a drill needs 3 or more that do, so that one may fail", n, len(r.members))
+		return 0, fmt.Errorf("%d of the cluster's %d members are voters: a drill needs at least 3 voters to tolerate a failure",
+			n, len(r.members))
 	}
 	if err := r.leftovers(ctx); err != nil {
 		return 0, err
@@ -63,9 +65,9 @@ func (r *run) steady(ctx context.Context) error {
 	change, err := r.cluster.ComingChange(ctx)
 	switch {
 	case err != nil:
-		return fmt.Errorf("ask whether the members of the cluster change: %w", err)
+		return fmt.Errorf("check for membership changes: %w", err)
 	case change != "":
-		return fmt.Errorf("the members of the cluster are changing: %s; try again in a moment", change)
+		return fmt.Errorf("a membership change is in progress: %s; try again in a moment", change)
 	}
 	return nil
 }
@@ -80,7 +82,7 @@ func (r *run) leftovers(ctx context.Context) error {
 		return unhealthy(r.members[0], err)
 	}
 	if g.Count > 0 {
-		r.note("Other drills have left %s: if none is under way, remove them with quorumctl del --prefix %s.",
+		r.note("Other drills have left %s: if no other drill is running, remove them with quorumctl del --prefix %s.",
 			report.Several(int(g.Count), "key", "keys"), Prefix)
 	}
 	return nil
@@ -101,13 +103,13 @@ func (r *run) healthy(ctx context.Context) error {
 		case len(s.Errors) > 0:
 			return unhealthy(m, errors.New(strings.Join(s.Errors, "; ")))
 		case s.Leader == 0:
-			return unhealthy(m, errors.New("it knows no leader"))
+			return unhealthy(m, errors.New("the member has no leader"))
 		case i > 0 && s.Leader != leader:
-			return unhealthy(m, fmt.Errorf("it follows %x, and %s follows %x", s.Leader, follows, leader))
+			return unhealthy(m, fmt.Errorf("its leader is %x, but the leader of %s is %x", s.Leader, follows, leader))
 		case i > 0 && s.Header.ClusterId != cluster:
 			return unhealthy(m, fmt.Errorf("it belongs to cluster %x, and %s to %x", s.Header.ClusterId, follows, cluster))
 		case s.Header.MemberId != m.ID:
-			return unhealthy(m, fmt.Errorf("member %x answers there, not %x", s.Header.MemberId, m.ID))
+			return unhealthy(m, fmt.Errorf("the endpoint belongs to member %x, not %x", s.Header.MemberId, m.ID))
 		}
 		r.versions = append(r.versions, s.Version)
 		if s.IsLearner {
@@ -132,7 +134,7 @@ func (r *run) healthy(ctx context.Context) error {
 }
 
 func unhealthy(m Member, err error) error {
-	return fmt.Errorf("the cluster is not healthy: %s (%s): %w; a drill starts on a healthy cluster only", m.Name, m.Endpoint, err)
+	return fmt.Errorf("the cluster is not healthy: %s (%s): %w; a drill requires a healthy cluster", m.Name, m.Endpoint, err)
 }
 
 func (r *run) status(ctx context.Context, i int) (*pb.StatusResponse, error) {

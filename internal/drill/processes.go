@@ -10,13 +10,13 @@ import (
 )
 
 var rollingRestart = Scenario{
-	Name: "rolling-restart", Title: "Rolling restart", Short: "restart one member after the other, as an upgrade does",
-	Does: "Each member in turn is stopped with SIGTERM and started again with its data. The next one follows when " +
-		"all members serve.",
-	Proves: "An upgrade interrupts clients that know all endpoints only for a moment, because a leader hands over " +
-		"before it stops.",
-	NotProved:      "That two versions work together: the same program is started again.",
-	Marks:          []string{"no request fails that is sent to one member after the other", "write gap per member: p50 at most 300 ms"},
+	Name: "rolling-restart", Title: "Rolling restart", Short: "restart the members one at a time, as in a rolling upgrade",
+	Does: "Each member in turn is stopped with SIGTERM and started again with its data. The next member is restarted when all members " +
+		"have recovered.",
+	Proves: "A rolling restart interrupts clients that use all endpoints only briefly, because the leader transfers leadership before " +
+		"it stops.",
+	NotProved:      "That two versions work together. The drill restarts the same binary.",
+	Marks:          []string{"no request fails if it is retried on the other members", "write gap per member: p50 at most 300 ms"},
 	NeedsProcesses: true, Hold: time.Second, // Rounds: one for each member
 	strike: func(ctx context.Context, r *round) error {
 		i := (r.number - 1) % len(r.members)
@@ -31,22 +31,22 @@ var rollingRestart = Scenario{
 	},
 	marks: func(m *measured) []report.Mark {
 		return []report.Mark{
-			none("requests that failed on every member in turn", m.rec.GaveUp(), "What an application with all endpoints would "+
-				"have seen fail."),
-			atMost("write gap per member, p50", percentile(m.gaps(""), 50), 300*time.Millisecond, "How long no client at all got a "+
-				"write acknowledged."),
+			none("requests that failed on every member in turn", m.rec.GaveUp(), "Requests that would have failed for an application "+
+				"that uses all endpoints."),
+			atMost("write gap per member, p50", percentile(m.gaps(""), 50), 300*time.Millisecond, "How long no member acknowledged "+
+				"a write."),
 		}
 	},
 }
 
 var pause = Scenario{
-	Name: "pause", Title: "Pause", Short: "freeze the leader, then a follower, then set the clocks wrong",
-	Does: "In turn: the leader's process is stopped for a while and continued, as when a virtual machine moves; " +
-		"the same with a follower; the wall clocks of all members jump by an hour and back.",
-	Proves: "A leader that was paused serves no old data and ends no lease that was renewed meanwhile. No " +
-		"decision depends on the time of day.",
-	NotProved:      "Clocks that run too fast or too slow: the simulator covers those.",
-	Marks:          []string{"0 stale reads", "0 leases lost that were kept alive", "write gap at most 3.5 s"},
+	Name: "pause", Title: "Pause", Short: "freeze the leader, then a follower, then step the wall clocks",
+	Does: "The rounds cycle through three faults: the leader's process is paused and resumed, as during a virtual machine migration; a " +
+		"follower's process is paused and resumed; the wall clocks of all members jump by an hour and back.",
+	Proves: "A leader that was paused serves no stale data and expires no lease that was renewed during the pause. No decision depends " +
+		"on the wall clock.",
+	NotProved:      "That the cluster tolerates clock drift. The simulator covers clocks that run fast or slow.",
+	Marks:          []string{"0 stale reads", "0 leases lost while being renewed", "write gap at most 3.5 s"},
 	NeedsProcesses: true, Rounds: 3, Hold: 10 * time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
@@ -55,11 +55,11 @@ var pause = Scenario{
 		}
 		switch r.number % 3 {
 		case 1:
-			r.begin("its process is stopped", leader)
+			r.begin("process paused with SIGSTOP", leader)
 			err = r.pause(leader)
 		case 2:
 			follower := r.voters(leader)[0]
-			r.begin("its process is stopped", follower)
+			r.begin("process paused with SIGSTOP", follower)
 			err = r.pause(follower)
 		default:
 			err = r.stepClocks(ctx)
@@ -71,7 +71,7 @@ var pause = Scenario{
 	},
 	marks: func(m *measured) []report.Mark {
 		return []report.Mark{atMost("write gap of the others", percentile(m.gaps(""), 100), 3500*time.Millisecond,
-			"A leader that sleeps is replaced like a dead one.")}
+			"A paused leader is replaced in the same way as a failed leader.")}
 	},
 }
 
@@ -94,32 +94,33 @@ func (r *round) stepClocks(ctx context.Context) error {
 
 var minorityDown = Scenario{
 	Name: "minority-down", Title: "Minority down", Short: "lose as many members as the cluster can tolerate",
-	Does: "The largest minority, including the leader, is killed (on a running cluster: cut off), and comes back " +
-		"after a while.",
-	Proves:    "The others continue with everything that was acknowledged, and the lost members catch up.",
-	NotProved: "Surviving the loss of their disks: they come back with their data.",
-	Marks:     []string{"write gap at most 3.5 s", "all members serve 10 s after they are back"}, Rounds: 2, Hold: 8 * time.Second,
+	Does: "The largest possible minority, including the leader, is killed and later restarted. On a running cluster these members are " +
+		"cut off instead.",
+	Proves:    "The remaining members keep serving with every acknowledged write, and the failed members catch up.",
+	NotProved: "That the cluster survives the loss of these members' disks. The members return with their data.",
+	Marks:     []string{"write gap at most 3.5 s", "all members recover within 10 s after the fault ends"},
+	Rounds:    2, Hold: 8 * time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		return r.fellSome(ctx, (len(r.voters())-1)/2)
 	},
 	marks: func(m *measured) []report.Mark {
 		return []report.Mark{
-			atMost("write gap of the others", percentile(m.gaps(""), 100), 3500*time.Millisecond, "The majority needs a new "+
-				"leader, nothing else."),
-			atMost("until all members serve again", m.slowestHeal(), 10*time.Second, "They start, and catch up with what they missed."),
+			atMost("write gap of the others", percentile(m.gaps(""), 100), 3500*time.Millisecond, "The majority only has to elect a new "+
+				"leader."),
+			atMost("until all members serve again", m.slowestHeal(), 10*time.Second, "The failed members have to start and catch up."),
 		}
 	},
 }
 
 var majorityDown = Scenario{
-	Name: "majority-down", Title: "Majority down", Short: "lose more members than the cluster can tolerate, and get them back",
-	Does: "A majority, including the leader, is killed (on a running cluster: cut off), and comes back with its " +
-		"data after a while.",
-	Proves: "Without a quorum no write is acknowledged and no linearizable read answered, while serializable " +
+	Name: "majority-down", Title: "Majority down", Short: "lose quorum, then bring the failed members back",
+	Does: "A majority, including the leader, is killed and later restarted with its data. On a running cluster these members are cut " +
+		"off instead.",
+	Proves: "Without a quorum no write is acknowledged and no linearizable read is served, while serializable " +
 		"reads continue. Once the members are back, the cluster works again and nothing is lost.",
-	NotProved: "Recovery without the lost disks: see `quorumctl recover`.",
-	Marks: []string{"0 writes and 0 linearizable reads without a quorum", "99 % of serializable reads are answered",
-		"all members serve 10 s after they are back"},
+	NotProved: "That the cluster can be recovered without the disks of the failed members. See `quorumctl recover`.",
+	Marks: []string{"0 writes and 0 linearizable reads without a quorum", "99 % of serializable reads succeed",
+		"all members recover within 10 s after the fault ends"},
 	Rounds: 1, Hold: 8 * time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		return r.fellSome(ctx, len(r.voters())/2+1)
@@ -134,11 +135,12 @@ var majorityDown = Scenario{
 			stale, answered = stale+of, answered+int(part*float64(of)+0.5)
 		}
 		return []report.Mark{
-			none("writes acknowledged without a quorum", writes, "Each would be a promise that the members left cannot keep."),
-			none("linearizable reads answered without a quorum", reads, "Each might be old: nobody could know."),
-			share("serializable reads answered", float64(answered)/float64(max(1, stale)), stale, 0.99, "What goes on while an "+
-				"operator looks for the others."),
-			atMost("until all members serve again", m.slowestHeal(), 10*time.Second, "From the start of the lost members on."),
+			none("writes acknowledged without a quorum", writes, "The remaining members cannot make such a write durable."),
+			none("linearizable reads answered without a quorum", reads, "Such a read could be stale."),
+			share("serializable reads answered", float64(answered)/float64(max(1, stale)), stale, 0.99, "Serializable reads must stay "+
+				"available until quorum is restored."),
+			atMost("until all members serve again", m.slowestHeal(), 10*time.Second, "Measured from the moment the failed members are "+
+				"brought back."),
 		}
 	},
 }

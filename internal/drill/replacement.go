@@ -8,14 +8,14 @@ import (
 )
 
 var replaceMember = Scenario{
-	Name: "replace-member", Title: "Replace a member", Short: "lose a member with its disk, and replace it with one command",
-	Does: "A follower is killed and its data directory deleted, as when a disk breaks. After a while a new member takes its place, started " +
-		"like the old one with `--join URL --replace`. The next round does the same to the leader.",
-	Proves: "A lost disk costs no acknowledged write. One command makes the cluster whole again: the new member copies the data while " +
-		"clients go on, serves, and votes.",
-	NotProved: "Surviving the loss of more disks at a time than the cluster can tolerate: see `quorumctl recover`.",
-	Marks: []string{"write gap at most 3.5 s", "all members serve 15 s after the command",
-		"the new member votes 25 s after the command"},
+	Name: "replace-member", Title: "Replace a member", Short: "lose a member and its data, and replace it with one command",
+	Does: "A follower is killed and its data directory deleted, as after a disk failure. A new member is then started with the old " +
+		"member's settings and `--join URL --replace`. The next round does the same to the leader.",
+	Proves: "A disk failure loses no acknowledged write. One command restores the cluster: the new member copies the data while clients " +
+		"continue, starts serving, and is promoted to voter.",
+	NotProved: "That the cluster survives losing the disks of a majority at once. See `quorumctl recover`.",
+	Marks: []string{"write gap at most 3.5 s", "all members recover within 15 s after the command",
+		"the new member is a voter within 25 s after the command"},
 	NeedsProcesses: true, Rounds: 2, Hold: 5 * time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		whom, err := r.leader(ctx)
@@ -37,10 +37,10 @@ var replaceMember = Scenario{
 	},
 	marks: func(m *measured) []report.Mark {
 		return []report.Mark{
-			atMost("write gap of the others", percentile(m.gaps(""), 100), 3500*time.Millisecond, "A member that joins must not stop those "+
-				"that work. Where the leader was lost, the others first need a new one."),
+			atMost("write gap of the others", percentile(m.gaps(""), 100), 3500*time.Millisecond, "A joining member must not block the "+
+				"other members. If the leader was lost, they first elect a new one."),
 			atMost("until all members serve again", m.slowestHeal(), 15*time.Second, "The new member copies all data first."),
-			atMost("until the new member votes", m.slowestVote(), 25*time.Second, "Until then the cluster cannot afford another failure."),
+			atMost("until the new member votes", m.slowestVote(), 25*time.Second, "Until then the cluster has a reduced fault tolerance."),
 		}
 	},
 }
@@ -48,7 +48,7 @@ var replaceMember = Scenario{
 // awaitVote waits until there is another member in the place of an old one, and votes.
 func (r *round) awaitVote(ctx context.Context, i int, old uint64) error {
 	name := r.members[i].Name
-	err := until(ctx, 30*time.Second, "the new member "+name+" votes", func() bool {
+	err := until(ctx, 30*time.Second, "the new member "+name+" to become a voter", func() bool {
 		p := r.rec.Look()[name]
 		return p.At > r.over && p.Error == "" && p.ID != old && !p.Learner
 	})
@@ -56,7 +56,7 @@ func (r *round) awaitVote(ctx context.Context, i int, old uint64) error {
 		return err
 	}
 	r.votes = r.rec.Now()
-	r.show.say("%s votes, %v after it was started", name, (r.votes - r.over).Round(time.Millisecond))
+	r.show.say("%s is a voter, %v after it was started", name, (r.votes - r.over).Round(time.Millisecond))
 	return nil
 }
 

@@ -220,18 +220,18 @@ func (r *round) awaitWrite(ctx context.Context, after time.Duration) error {
 // heal undoes everything and waits until all members serve.
 func (r *round) heal(ctx context.Context) error {
 	r.healing = r.rec.Now()
-	r.phase("healing")
+	r.phase("removing the fault")
 	if err := r.undo(ctx); err != nil {
 		return err
 	}
 	r.over = r.rec.Now()
 	r.ended()
-	r.show.say("healed")
+	r.show.say("fault removed")
 	if err := r.awaitWell(ctx, r.over); err != nil {
 		return err
 	}
 	r.well, r.next = r.rec.Now(), r.leads(-1)
-	r.show.say("all members serve again, %v after the heal", (r.well - r.over).Round(time.Millisecond))
+	r.show.say("all members recovered, %v after the fault was removed", (r.well - r.over).Round(time.Millisecond))
 	return nil
 }
 
@@ -290,7 +290,7 @@ func (r *run) start(i int, lost bool) error {
 	}
 	command, err := r.cluster.Processes().Replace(i)
 	if err == nil {
-		r.show.say("a new member takes the place of %s: %s", r.members[i].Name, command)
+		r.show.say("a new member replaces %s: %s", r.members[i].Name, command)
 	}
 	return err
 }
@@ -298,7 +298,7 @@ func (r *run) start(i int, lost bool) error {
 // awaitWell waits until every member has answered a linearizable read that began after a time, and all follow one leader.
 func (r *run) awaitWell(ctx context.Context, since time.Duration) error {
 	for i, m := range r.members {
-		err := until(ctx, 30*time.Second, m.Name+" serves again", func() bool {
+		err := until(ctx, 30*time.Second, m.Name+" to recover", func() bool {
 			p := r.rec.Look()[m.Name]
 			if p.At <= since || p.Error != "" || p.Leader == 0 {
 				return false
@@ -319,8 +319,8 @@ func (r *run) awaitWell(ctx context.Context, since time.Duration) error {
 func (r *run) healAll() error {
 	ctx, cancel := context.WithTimeout(context.Background(), healLimit)
 	defer cancel()
-	r.show.phase("healing")
-	err := until(ctx, healLimit, "every member is as it was", func() bool { return r.undo(ctx) == nil })
+	r.show.phase("removing all faults")
+	err := until(ctx, healLimit, "all faults to be removed", func() bool { return r.undo(ctx) == nil })
 	if err != nil {
 		return errors.Join(err, r.undo(ctx))
 	}

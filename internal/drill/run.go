@@ -38,7 +38,7 @@ const (
 )
 
 // errViolated ends the rounds of a drill: there is nothing more to find out.
-var errViolated = errors.New("a promise is broken")
+var errViolated = errors.New("a guarantee was violated")
 
 // run is a drill under way. Its goroutine is that of Run; the load and the observer's ticker have others.
 type run struct {
@@ -93,12 +93,12 @@ func Run(ctx context.Context, c Cluster, s Scenario, o Options, obs Observer) (*
 	healErr := r.healAll() // whatever happened, and with time of its own
 	if err != nil && strikes.Err() == nil {
 		r.stuck = err
-		r.note("The drill ended before its time: %v.", err)
+		r.note("The drill ended early: %v.", err)
 	} else if errors.Is(context.Cause(strikes), errViolated) {
-		r.note("The drill stopped at the first broken promise.")
+		r.note("The drill stopped at the first violation of a guarantee.")
 	}
 	if healErr != nil {
-		r.note("Healing failed: %v. Fault rules end by themselves.", healErr)
+		r.note("The faults could not be removed: %v. Fault rules expire automatically.", healErr)
 	}
 	r.finish(ctx)
 	r.claims()
@@ -145,7 +145,7 @@ func (s Scenario) Expected(rounds int) time.Duration { return Options{Rounds: ro
 
 // strikes runs the rounds.
 func (r *run) strikes(ctx context.Context) error {
-	r.show.phase("all is well")
+	r.show.phase("running the load before the first fault")
 	if err := pass(ctx, calm); err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (r *run) strikes(ctx context.Context) error {
 			return fmt.Errorf("round %d: %w", n+1, err)
 		}
 	}
-	r.show.phase("all is well again")
+	r.show.phase("running the load after the last fault")
 	return pass(ctx, r.options.Duration-r.rec.Now())
 }
 
@@ -172,7 +172,7 @@ func (r *run) strike(ctx context.Context, n int) error {
 	if err != nil {
 		return err
 	}
-	round.phase("over")
+	round.phase("finished")
 	return pass(ctx, calm)
 }
 
@@ -223,7 +223,7 @@ func until(ctx context.Context, limit time.Duration, what string, holds func() b
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			return fmt.Errorf("%s: not within %v", what, limit)
+			return fmt.Errorf("timed out after %v waiting for %s", limit, what)
 		}
 	}
 	return nil

@@ -29,22 +29,21 @@ func TestDocumentation(t *testing.T) {
 	for _, s := range Scenarios() {
 		fmt.Fprintf(&want, "\n### %s: %s\n\n", s.Name, s.Short)
 		fmt.Fprintln(&want, wrap(s.Does))
-		fmt.Fprintf(&want, "\n%s\n", wrap("*Passing proves:* "+s.Proves))
-		fmt.Fprintf(&want, "\n%s\n", wrap("*It does not prove:* "+s.NotProved))
-		fmt.Fprintf(&want, "\n%s\n", wrap("*Marks:* "+strings.Join(s.Marks, "; ")+"."))
+		fmt.Fprintf(&want, "\n%s\n", item("Passing proves: "+s.Proves))
+		fmt.Fprintf(&want, "%s\n", item("Passing does not prove: "+s.NotProved))
+		fmt.Fprintf(&want, "%s\n", item("Thresholds: "+strings.Join(s.Marks, "; ")+"."))
 		rounds := fmt.Sprintf("%d rounds", s.Rounds)
 		switch s.Rounds {
 		case 0:
-			rounds = "a round for each member"
+			rounds = "one round per member"
 		case 1:
 			rounds = "1 round"
 		}
-		where := "any cluster"
+		where := "a temporary or a running cluster"
 		if s.NeedsProcesses {
-			where = "a cluster of its own, `--local`"
+			where = "a temporary cluster (`--local`) only"
 		}
-		fmt.Fprintf(&want, "\n%s\n", wrap(fmt.Sprintf("*By default:* %s, the fault lasts up to %v. *Runs on* %s.",
-			rounds, s.Hold, where)))
+		fmt.Fprintf(&want, "- Defaults: %s; each fault lasts up to %v.\n- Runs on: %s.\n", rounds, s.Hold, where)
 	}
 	if *update {
 		if err := os.WriteFile(path, []byte(hand+mark+want.String()), 0o644); err != nil {
@@ -56,6 +55,9 @@ func TestDocumentation(t *testing.T) {
 		t.Errorf("%s differs from the scenarios: go test ./internal/drill -run TestDocumentation -update", path)
 	}
 }
+
+// item formats a text as an item of a Markdown list.
+func item(text string) string { return "- " + strings.ReplaceAll(wrap(text), "\n", "\n  ") }
 
 // wrap breaks a text into lines of at most 120 bytes.
 func wrap(text string) string {

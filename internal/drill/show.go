@@ -140,7 +140,7 @@ func (s *show) update(line string) {
 		p.Violations = 1
 	}
 	if line == "" && leads >= 0 && (leads != s.leads || p.Term != s.term) {
-		p.Line = fmt.Sprintf("%s leads in term %d", p.Leader, p.Term)
+		p.Line = fmt.Sprintf("%s is leader in term %d", p.Leader, p.Term)
 	}
 	if leads >= 0 {
 		s.leads, s.term = leads, p.Term

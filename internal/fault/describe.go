@@ -52,16 +52,16 @@ func (l Link) effect() string {
 		parts = append(parts, fmt.Sprintf("lost %.4g%%", 100*l.Drop))
 	}
 	if l.Duplicate != 0 {
-		parts = append(parts, fmt.Sprintf("doubled %.4g%%", 100*l.Duplicate))
+		parts = append(parts, fmt.Sprintf("duplicated %.4g%%", 100*l.Duplicate))
 	}
 	switch {
 	case l.Jitter != 0:
-		parts = append(parts, fmt.Sprintf("late %v to %v", l.Delay, l.Delay+l.Jitter))
+		parts = append(parts, fmt.Sprintf("delayed %v to %v", l.Delay, l.Delay+l.Jitter))
 	case l.Delay != 0:
-		parts = append(parts, fmt.Sprintf("late %v", l.Delay))
+		parts = append(parts, fmt.Sprintf("delayed %v", l.Delay))
 	}
 	if len(parts) == 0 {
-		return "untouched"
+		return "unaffected"
 	}
 	return strings.Join(parts, ", ")
 }
@@ -69,11 +69,11 @@ func (l Link) effect() string {
 func (d Disk) String() string {
 	switch d {
 	case DiskWell:
-		return "disk well"
+		return "no disk fault"
 	case DiskStall:
-		return "log writes stalled"
+		return "WAL writes stalled"
 	case DiskFail:
-		return "log syncs failing"
+		return "WAL syncs failing"
 	case DiskFull:
 		return "disk full"
 	}

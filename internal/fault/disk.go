@@ -155,11 +155,11 @@ func ofLog(name string) bool {
 }
 
 func noSpace(op, name string) error {
-	return &fs.PathError{Op: op, Path: name, Err: fmt.Errorf("%w: %w (a drill's fault)", env.ErrNoSpace, syscall.ENOSPC)}
+	return &fs.PathError{Op: op, Path: name, Err: fmt.Errorf("%w: %w (injected by a drill)", env.ErrNoSpace, syscall.ENOSPC)}
 }
 
 func syncFailed(name string) error {
-	return &fs.PathError{Op: "sync", Path: name, Err: fmt.Errorf("%w (a drill's fault)", syscall.EIO)}
+	return &fs.PathError{Op: "sync", Path: name, Err: fmt.Errorf("%w (injected by a drill)", syscall.EIO)}
 }
 
 // wrongClock has a wall clock that is off. Monotonic time, which all decisions use, is right.

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrClosed says that the member stops and takes no rules any more.
-var ErrClosed = errors.New("the member is stopping and takes no faults any more")
+var ErrClosed = errors.New("the member is stopping and accepts no more faults")
 
 // Injector holds the rules of one member and lets it meet them. A nil Injector has none, ever. All methods may be called
 // from anywhere, at once.

@@ -116,8 +116,8 @@ func TestReplacedRulesHaveTheirOwnDeadline(t *testing.T) {
 		}
 		if want := []string{
 			"began messages from and to every peer cut ",
-			"changed log writes stalled ",
-			"ended log writes stalled cleared",
+			"changed WAL writes stalled ",
+			"ended WAL writes stalled cleared",
 			"began wall clock +1h0m0s ",
 			"ended wall clock +1h0m0s the member stops",
 		}; !slices.Equal(got, want) {

@@ -31,7 +31,7 @@ func TestValidateNamesWhatIsWrong(t *testing.T) {
 		{"no number", Rules{Links: []Link{{In: true, Drop: math.NaN()}}}, anyPeer, "drop NaN"},
 		{"a negative delay", Rules{Links: []Link{{In: true, Delay: -1}}}, anyPeer, "delay -1ns"},
 		{"a long jitter", Rules{Links: []Link{{In: true, Jitter: MaxDelay + 1}}}, anyPeer, "jitter 10.000000001s"},
-		{"no direction", Rules{Links: []Link{{Drop: 1}}}, anyPeer, "neither direction"},
+		{"no direction", Rules{Links: []Link{{Drop: 1}}}, anyPeer, "no direction"},
 		{"a disk that is none", Rules{Disk: 4}, anyPeer, "disk fault 4"},
 		{"a wall clock centuries off", Rules{Wall: math.MinInt64}, anyPeer, "wall clock off by"},
 		{"too many", Rules{Links: make([]Link, maxLinks+1)}, anyPeer, "257 link rules"},
@@ -53,13 +53,13 @@ func TestValidateNamesWhatIsWrong(t *testing.T) {
 func TestRulesInWords(t *testing.T) {
 	for want, r := range map[string]Rules{
 		"no faults": {Links: []Link{{In: true}}},
-		"messages from and to every peer cut; log writes stalled": {
+		"messages from and to every peer cut; WAL writes stalled": {
 			Links: []Link{{In: true, Out: true, Drop: 1}}, Disk: DiskStall},
-		"messages to peer a1 lost 2.5%, doubled 10%, late 50ms to 60ms; wall clock -1h0m0s": {
+		"messages to peer a1 lost 2.5%, duplicated 10%, delayed 50ms to 60ms; wall clock -1h0m0s": {
 			Links: []Link{{Peer: 0xa1, Out: true, Drop: 0.025, Duplicate: 0.1, Delay: 50 * time.Millisecond,
 				Jitter: 10 * time.Millisecond}},
 			Wall: -time.Hour},
-		"messages from peer 2 late 1s; disk full; wall clock +1s": {
+		"messages from peer 2 delayed 1s; disk full; wall clock +1s": {
 			Links: []Link{{Peer: 2, In: true, Delay: time.Second}}, Disk: DiskFull, Wall: time.Second},
 	} {
 		if got := r.String(); got != want {

@@ -22,7 +22,7 @@ const (
 // CheckTTL says what is wrong with the time that rules shall hold.
 func CheckTTL(ttl time.Duration) error {
 	if ttl < MinTTL || ttl > MaxTTL {
-		return fmt.Errorf("ttl %v must be between %v and %v: set the rules again before they end to keep them longer",
+		return fmt.Errorf("ttl %v must be between %v and %v: to keep the rules longer, set them again before they expire",
 			ttl, MinTTL, MaxTTL)
 	}
 	return nil
@@ -40,7 +40,7 @@ func (r Rules) Validate(peer func(id uint64) error) error {
 		}
 	}
 	if r.Disk < DiskWell || r.Disk > DiskFull {
-		return fmt.Errorf("disk fault %d is not known: it is one of %d (well), %d (stall), %d (fail), %d (full)",
+		return fmt.Errorf("disk fault %d is unknown: use one of %d (none), %d (stall), %d (fail), %d (full)",
 			r.Disk, DiskWell, DiskStall, DiskFail, DiskFull)
 	}
 	if r.Wall < -MaxWall || r.Wall > MaxWall {
@@ -67,7 +67,7 @@ func (l Link) validate(peer func(id uint64) error) error {
 		}
 	}
 	if l.harms() && !l.In && !l.Out {
-		return errors.New("it concerns neither direction: set in, out or both")
+		return errors.New("the rule has no direction: set in, out or both")
 	}
 	if l.Peer != 0 {
 		return peer(l.Peer)

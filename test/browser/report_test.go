@@ -102,7 +102,7 @@ func TestReadout(t *testing.T) {
 		column.dispatchEvent(new PointerEvent("pointermove", {bubbles: true}));
 		return document.getElementById("readout").textContent;
 	})()`)
-	for _, want := range []string{"writes/s", "reads/s", "p99", "leads, term"} {
+	for _, want := range []string{"writes/s", "reads/s", "p99", "leader n", ", term "} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the readout says %q, want something with %q", text, want)
 		}

@@ -52,7 +52,7 @@ func TestServersWithoutDrills(t *testing.T) {
 func TestClusterThatCannotBeDrilled(t *testing.T) {
 	t.Parallel()
 	c := drillable(t)
-	refused(t, c.Endpoints(), []string{"does not accept the drill token"}, "split-brain", "--drills-token", "guessed")
+	refused(t, c.Endpoints(), []string{"rejected the drill token"}, "split-brain", "--drills-token", "guessed")
 	refused(t, c.Endpoints(), []string{"--drills-token"}, "split-brain")
 
 	down := c.Followers()[0]

@@ -31,9 +31,9 @@ func TestRunningCluster(t *testing.T) {
 			t.Errorf("quorumctl %v: exit code %d, want 2 and %q\n%s%s", args, got.code, want, got.stderr, got.stdout)
 		}
 	}
-	refused("it wants its drill token", "drill", "handover", "--endpoints", endpoints)
-	refused("it does not accept the drill token", "drill", "handover", "--endpoints", endpoints, "--drills-token", "wrong")
-	refused("only: add --local 3", "drill", "pause", "--endpoints", endpoints, "--drills-token", token)
+	refused("the member requires a drill token", "drill", "handover", "--endpoints", endpoints)
+	refused("the member rejected the drill token", "drill", "handover", "--endpoints", endpoints, "--drills-token", "wrong")
+	refused("needs a temporary cluster: add --local 3", "drill", "pause", "--endpoints", endpoints, "--drills-token", token)
 	without := strings.Join(cluster.Start(t, cluster.Config{}).Endpoints(), ",")
 	refused("without --enable-drills", "drill", "handover", "--endpoints", without, "--drills-token", token)
 

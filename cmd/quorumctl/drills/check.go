@@ -13,26 +13,26 @@ import (
 	drillreport "github.com/quorumkv/quorumkv/internal/drill/report"
 )
 
-const checkHelp = `Judge what a drill recorded, again: every promise that the drill has checked, but not its marks.
+const checkHelp = `Check the recorded history of a drill again. All guarantees are checked; thresholds are not.
 
-The argument is the folder of a drill's report, or its file history.jsonl.gz. No server is asked. The exit code is 0 when
-every promise was kept, 1 when one was broken, 2 when the history cannot be read.`
+The argument is the report directory of a drill, or its file history.jsonl.gz. No server is contacted. The exit code is 0 if
+all guarantees held, 1 if one was violated, and 2 if the history cannot be read.`
 
 func (c *commands) newCheck() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:   "check [options] <folder or file>",
-		Short: "Judge again what a drill recorded",
+		Use:   "check [options] <directory or file>",
+		Short: "Check the recorded history of a drill again",
 		Long:  checkHelp,
 		Example: `  quorumctl drill check drill-failover-20261126-153012
   quorumctl drill check drill-failover-20261126-153012/history.jsonl.gz --json`,
 		GroupID:               groupCommands,
 		DisableFlagsInUseLine: true,
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print the checks, and all that shows a violation, as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the checks and the evidence for each violation as JSON")
 	cmd.RunE = drillError(func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
-			return fmt.Errorf("drill check takes one argument, the folder of a drill's report, not %d", len(args))
+			return fmt.Errorf("drill check takes one argument, the report directory of a drill, not %d", len(args))
 		}
 		h, err := readHistory(args[0])
 		if err != nil {
@@ -61,12 +61,12 @@ func (c *commands) printJudgement(r drillcheck.Result, asJSON bool) error {
 	}
 	w := tabwriter.NewWriter(c.Stdout, 0, 0, 2, ' ', 0)
 	for _, c := range r.Checks {
-		verdict := "kept"
+		verdict := "held"
 		switch {
 		case c.Violations == 1:
-			verdict = "BROKEN once"
+			verdict = "VIOLATED once"
 		case c.Violations > 1:
-			verdict = fmt.Sprintf("BROKEN %d times", c.Violations)
+			verdict = fmt.Sprintf("VIOLATED %d times", c.Violations)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\n", c.Promise, verdict, c.Looked)
 	}

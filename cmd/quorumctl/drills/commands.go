@@ -10,16 +10,16 @@ import (
 	"github.com/quorumkv/quorumkv/internal/drill"
 )
 
-const runHelp = `Run a drill: load a cluster, inject the fault, heal it, and judge what clients saw.
+const runHelp = `Run a drill: put load on a cluster, inject a fault, remove it, and check the responses that clients received.
 
-On a terminal its progress is shown as a picture, elsewhere as lines. Ctrl-C ends the drill early: it heals the cluster and
-judges what there is. A second one leaves at once; then faults end by themselves.
+Progress is shown as a live chart on a terminal, and as log lines otherwise. Ctrl-C ends the drill early: it removes the
+faults and checks the history recorded so far. A second Ctrl-C exits immediately, and the faults expire automatically.
 
-The report's folder holds report.html, for people, report.json, for scripts, and history.jsonl.gz, all that was recorded,
-which can be judged again with "quorumctl drill check"; with --local the members' logs too.
+The report directory contains report.html, report.json for scripts, and the recorded history in history.jsonl.gz, which
+"quorumctl drill check" can check again. With --local it also contains the members' server logs.
 
-The exit code is 0 when the drill is passed, 1 when a promise was broken or a mark missed, 2 when it could not be run, and
-130 when Ctrl-C ended it before anything was broken.`
+The exit code is 0 if the drill passed, 1 if a guarantee was violated or a threshold was missed, 2 if the drill could not
+run, and 130 if it was interrupted by Ctrl-C without a violation.`
 
 func (c *commands) newRun() *cobra.Command {
 	var f flags
@@ -53,7 +53,7 @@ func (c *commands) newRun() *cobra.Command {
 			return err
 		}
 		if len(args) > 1 {
-			return fmt.Errorf("drill run takes the name of one drill, and nothing else: what is %q?", args[1])
+			return fmt.Errorf("drill run takes the name of one drill: unexpected argument %q", args[1])
 		}
 		return c.rehearse(cmd, f, s)
 	})
@@ -80,7 +80,7 @@ func (c *commands) newNamed(s drill.Scenario) *cobra.Command {
 	f.register(cmd, s)
 	cmd.RunE = drillError(func(cmd *cobra.Command, args []string) error {
 		if !slices.Contains(c.Words, s.Name) { // a slip must do no harm: `drill fail` finds no drill, where cobra finds one
-			return fmt.Errorf("a drill has to be named in full: quorumctl drill %s", s.Name)
+			return fmt.Errorf("the name of a drill cannot be abbreviated: quorumctl drill %s", s.Name)
 		}
 		if len(args) > 0 {
 			return fmt.Errorf("drill %s takes flags only, not %q; see `quorumctl drill %s --help`", s.Name, args[0], s.Name)
@@ -102,20 +102,20 @@ func explain(s drill.Scenario) string {
 	section("What it does", s.Does)
 	section("What passing proves", s.Proves)
 	section("What it does not prove", s.NotProved)
-	b.WriteString("\nIt is passed when no promise is broken")
+	b.WriteString("\nThe drill passes if no guarantee is violated")
 	if len(s.Marks) > 0 {
-		b.WriteString(", and these marks are kept")
+		b.WriteString(" and these thresholds are met")
 	}
 	b.WriteString(":\n")
 	marks := s.Marks
 	if len(marks) == 0 {
-		marks = []string{"linearizability, no lost write, no stale read, complete watches, equal members"}
+		marks = []string{"linearizability, no lost write, no stale read, complete watches, identical replicas"}
 	}
 	for _, m := range marks {
 		b.WriteString(wrap(m, "  - ", "    ") + "\n")
 	}
 	if s.NeedsProcesses {
-		b.WriteString("\n" + wrap("It stops or kills members, and so needs a cluster of its own: --local 3 or --local 5.", "", ""))
+		b.WriteString("\n" + wrap("This drill stops or kills members, so it needs a temporary cluster: --local 3 or --local 5.", "", ""))
 	}
 	return strings.TrimSuffix(b.String(), "\n")
 }

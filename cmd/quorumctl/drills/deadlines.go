@@ -64,8 +64,8 @@ func (d *deadlines) text() string {
 		}
 	}
 	if names == nil {
-		return "no fault rules hold"
+		return "no fault rules are active"
 	}
-	return fmt.Sprintf("the fault rules of %s end by themselves within %v, at %s", strings.Join(names, ", "),
+	return fmt.Sprintf("the fault rules of %s expire within %v, at %s", strings.Join(names, ", "),
 		time.Until(last).Round(time.Second), last.Format(time.TimeOnly))
 }

@@ -26,14 +26,14 @@ const (
 	exitNotRun = 2 // the drill could not be run
 )
 
-const help = `Rehearse what production will do to a cluster, and prove from what clients saw that nothing was lost.
+const help = `Run chaos tests (drills) that inject faults into a cluster and verify that no data is lost.
 
-A drill loads the cluster, injects a fault, heals it, checks all that its clients saw for lost writes, stale reads and other
-broken promises, and writes a report. It works on a throw-away cluster of its own (--local 3), or on a running one, in
-which case the servers must have been started with --enable-drills; there it writes only below a prefix of its own, which it
-empties again, and its faults end by themselves whatever becomes of it.
+A drill puts load on the cluster, injects a fault, removes it, checks the clients' history for lost writes, stale reads and
+other violated guarantees, and writes a report. It runs on a temporary cluster (--local 3), or on a running cluster whose
+members were started with --enable-drills. It writes only under its own key prefix and deletes those keys afterwards.
+Injected faults expire automatically, even if quorumctl is killed.
 
-The exit code is 0 when the drill is passed, 1 when a promise was broken or a mark missed, 2 when it could not be run.`
+The exit code is 0 if the drill passed, 1 if a guarantee was violated or a threshold was missed, and 2 if it could not run.`
 
 const examples = `  quorumctl drill list
   quorumctl drill run failover --local 3
@@ -50,7 +50,7 @@ func New(run *program.Run, engine Engine) *cobra.Command {
 	c := &commands{run, engine}
 	cmd := &cobra.Command{
 		Use:     "drill <subcommand or name of a drill>",
-		Short:   "Rehearse failures, and prove that nothing was lost",
+		Short:   "Inject faults and verify that no data is lost (chaos tests)",
 		Long:    help,
 		Example: examples,
 	}
@@ -119,7 +119,7 @@ func (c *commands) unknown(name string) error {
 	if near := nearestOf(name, c.names()); len(near) > 0 {
 		return f.Because("%w; did you mean %s? `quorumctl drill list` shows all", f.Err, strings.Join(near, " or "))
 	}
-	return f.Because("%w; there are %s", f.Err, strings.Join(c.names(), ", "))
+	return f.Because("%w; available drills: %s", f.Err, strings.Join(c.names(), ", "))
 }
 
 func (c *commands) names() []string {
@@ -134,7 +134,7 @@ func (c *commands) newList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List all drills",
-		Long:  "List all drills: what each needs and does. JSON has also what passing proves and what not, and the marks.",
+		Long:  "List all drills and what each one needs and does. JSON output adds what passing proves, and the thresholds.",
 		Example: `  quorumctl drill list
   quorumctl drill list -w json`,
 		GroupID:           groupCommands,

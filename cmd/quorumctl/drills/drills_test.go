@@ -60,7 +60,7 @@ type announcements struct {
 }
 
 func (a *announcements) Write(p []byte) (int, error) {
-	if bytes.Contains(p, []byte("Ctrl-C again leaves at once")) {
+	if bytes.Contains(p, []byte("Ctrl-C again to exit immediately")) {
 		close(a.stopping)
 	}
 	return a.Buffer.Write(p)
@@ -146,7 +146,8 @@ func TestDrillLeftLocal(t *testing.T) {
 	}
 	dir := filepath.Join(t.TempDir(), "report")
 	code := r.program.run([]string{"drill", "failover", "--local", "3", "--report", dir})
-	want := "\nError: left without healing; its members are killed\nHint: the members' logs are in " + dir + "\n"
+	want := "\nError: exited without removing the faults; the members of the temporary cluster are killed\nHint: the members' logs " +
+		"are in " + dir + "\n"
 	if code != 130 || !closed || !strings.Contains(r.stderr.String(), want) {
 		t.Errorf("exit code %d, closed: %v\n%s", code, closed, r.stderr.String())
 	}
@@ -157,7 +158,7 @@ func TestDrillLeftLocal(t *testing.T) {
 
 // TestDrillLeft sends SIGINT until a drill that cannot heal is left: it says which rules hold and when they end.
 func TestDrillLeft(t *testing.T) {
-	const want = `(?m)^Error: left without healing; the fault rules of n1, n3 end by themselves within (39|40)s, at \d\d:\d\d:\d\d$`
+	const want = `(?m)^Error: exited without removing the faults; the fault rules of n1, n3 expire within (39|40)s, at \d\d:\d\d:\d\d$`
 	healing := make(chan struct{})
 	defer close(healing)
 	var r *rehearsal

@@ -40,24 +40,24 @@ type flags struct {
 func (f *flags) register(cmd *cobra.Command, scenarios ...drill.Scenario) {
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.IntVar(&f.local, "local", 0, "drill a throw-away cluster of 3 or 5 members on this machine")
-	fs.BoolVar(&f.tls, "tls", false, "with --local: its members and clients connect over TLS")
-	fs.StringVar(&f.server, "server", "", "with --local: the members' program (default: quorumkv beside quorumctl, or in PATH)")
+	fs.IntVar(&f.local, "local", 0, "run on a temporary cluster of 3 or 5 members on this machine")
+	fs.BoolVar(&f.tls, "tls", false, "with --local: use TLS for client and peer connections")
+	fs.StringVar(&f.server, "server", "", "with --local: the server binary (default: quorumkv next to quorumctl, or in PATH)")
 	fs.BoolVar(&f.keep, "keep", false, "with --local: keep the members' data")
 	fs.StringVar(&f.token, "drills-token", "",
-		"without --local: the servers' token for drills (or QUORUMCTL_DRILLS_TOKEN)")
-	fs.IntVar(&f.rounds, "rounds", 0, "inject the fault so many times (default: as many as the drill's marks are for)")
-	fs.IntVar(&f.clients, "clients", 0, "load the cluster with so many clients (default: the drill's)")
+		"without --local: the members' drill token (or QUORUMCTL_DRILLS_TOKEN)")
+	fs.IntVar(&f.rounds, "rounds", 0, "number of times to inject the fault (default: depends on the drill)")
+	fs.IntVar(&f.clients, "clients", 0, "number of clients that generate load (default: 12)")
 	if slices.ContainsFunc(scenarios, func(s drill.Scenario) bool { return s.HeavyClients }) {
 		fs.IntVar(&f.keys, "keys", 0, fmt.Sprintf("noisy-neighbor: keys in the large delete; all heavy clients scale with it (default: %d)",
 			heavy.DefaultKeys))
 		program.CompleteFlag(cmd, "keys")
 	}
-	fs.DurationVar(&f.duration, "duration", 0, "load the cluster for about so long in all (default: the drill's)")
-	fs.Uint64Var(&f.seed, "seed", 0, "of all random choices, to repeat those of a report (default: drawn)")
-	fs.StringVar(&f.report, "report", "", "new or empty folder for the report and all that was recorded "+
+	fs.DurationVar(&f.duration, "duration", 0, "approximate total duration of the load (default: depends on the drill)")
+	fs.Uint64Var(&f.seed, "seed", 0, "random seed, to repeat the choices of an earlier run (default: random)")
+	fs.StringVar(&f.report, "report", "", "new or empty directory for the report and the history "+
 		"(default: drill-NAME-TIME)")
-	fs.BoolVar(&f.json, "json", false, "print report.json, and the progress to standard error")
+	fs.BoolVar(&f.json, "json", false, "print report.json to standard output and progress to standard error")
 
 	program.CompleteFlag(cmd, "local", "3", "5")
 	for _, name := range []string{"rounds", "clients", "duration", "seed", "drills-token"} {
@@ -84,23 +84,23 @@ func (f *flags) check(flags *pflag.FlagSet, s drill.Scenario) error {
 	case given("local") && f.local != 3 && f.local != 5:
 		return fmt.Errorf("--local is %d; allowed: 3, 5", f.local)
 	case given("local") && given("endpoints"):
-		return fmt.Errorf("--local and --endpoints contradict each other: drill a cluster of your own or a running one")
+		return fmt.Errorf("--local and --endpoints cannot be combined: use either a temporary cluster or a running one")
 	case given("local") && given("drills-token"):
-		return fmt.Errorf("--drills-token is for running clusters: one of --local has a token of its own")
+		return fmt.Errorf("--drills-token cannot be combined with --local: a temporary cluster generates its own token")
 	case !given("local") && given("tls"):
-		return fmt.Errorf("--tls goes with --local only: a running cluster has TLS where its endpoints begin with https://")
+		return fmt.Errorf("--tls requires --local: for a running cluster with TLS, use https:// endpoints")
 	case !given("local") && given("server"):
-		return fmt.Errorf("--server goes with --local only: it is the program of the cluster's members")
+		return fmt.Errorf("--server requires --local: it names the server binary of the temporary cluster")
 	case !given("local") && given("keep"):
-		return fmt.Errorf("--keep goes with --local only: it keeps the data of the cluster's members")
+		return fmt.Errorf("--keep requires --local: it keeps the data of the temporary cluster")
 	case !given("local") && s.NeedsProcesses:
-		return fmt.Errorf("%s stops or kills members, which works on a cluster of its own only: add --local 3", s.Name)
+		return fmt.Errorf("%s stops or kills members, so it needs a temporary cluster: add --local 3", s.Name)
 	case given("keys") && !s.HeavyClients:
-		return fmt.Errorf("--keys sets the size of heavy clients, and %s has none: leave it out", s.Name)
+		return fmt.Errorf("--keys sets the size of heavy clients, and %s has none: omit the flag", s.Name)
 	case given("keys") && (f.keys < heavy.MinKeys || f.keys > heavy.MaxKeys):
 		return fmt.Errorf("--keys is %d; allowed: %d to %d", f.keys, heavy.MinKeys, heavy.MaxKeys)
 	case given("report") && f.report == "":
-		return fmt.Errorf("--report is empty; name a folder that is new or empty, or leave it out")
+		return fmt.Errorf("--report is empty; specify a new or empty directory, or omit the flag")
 	}
 	return nil
 }

@@ -35,13 +35,13 @@ func newReportFolder(path, name string) (*reportFolder, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if err := os.MkdirAll(path, 0o755); err != nil {
-			return nil, fmt.Errorf("make the report's folder: %w; name another one with --report", err)
+			return nil, fmt.Errorf("create the report directory: %w; specify another one with --report", err)
 		}
 		return &reportFolder{path: path, made: true}, nil
 	case err != nil:
-		return nil, fmt.Errorf("look into the report's folder: %w; name a new or empty folder with --report", err)
+		return nil, fmt.Errorf("read the report directory: %w; specify a new or empty directory with --report", err)
 	case len(entries) > 0:
-		return nil, fmt.Errorf("the report's folder %s is not empty; name a new one with --report", path)
+		return nil, fmt.Errorf("the report directory %s is not empty; specify a new one with --report", path)
 	}
 	return &reportFolder{path: path}, nil
 }
@@ -86,7 +86,7 @@ func (f *reportFolder) write(r *drillreport.Report, h *history.History) error {
 		err = r.Write(f.path)
 	}
 	if err != nil {
-		return fmt.Errorf("the drill is over (%s), but its report is not written: %w", r.Verdict, err)
+		return fmt.Errorf("the drill finished (%s), but its report could not be written: %w", r.Verdict, err)
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (f *reportFolder) lines() []string {
 	lines := []string{
 		"report   " + filepath.Join(f.path, drillreport.PageName),
 		"data     " + filepath.Join(f.path, drillreport.DataName),
-		"history  " + filepath.Join(f.path, historyFile) + "  (judge it again: quorumctl drill check " + shellword.Quote(f.path) + ")",
+		"history  " + filepath.Join(f.path, historyFile) + "  (check it again: quorumctl drill check " + shellword.Quote(f.path) + ")",
 	}
 	for _, path := range f.logs {
 		lines = append(lines, "log      "+path)
@@ -139,7 +139,7 @@ func readHistory(path string) (*history.History, error) {
 	}
 	file, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("open the history: %w; name the folder of a drill's report", err)
+		return nil, fmt.Errorf("open the history: %w; specify the report directory of a drill", err)
 	}
 	defer file.Close()
 	var in io.Reader = file

@@ -22,7 +22,7 @@ func startLocalMembers(ctx context.Context, m LocalMembers) (*Cluster, error) {
 		Settings: map[string]string{"enable-drills": "true", "drills-token": token},
 		Token:    token, SetFaults: admin.SetFaults,
 		Died: func(e local.Exit) {
-			m.say(fmt.Sprintf("%s has ended by itself (%s): %s", e.Node.Name, e.Reason, e.LastLine()))
+			m.say(fmt.Sprintf("%s exited unexpectedly (%s): %s", e.Node.Name, e.Reason, e.LastLine()))
 		},
 	})
 	if err != nil {

@@ -108,8 +108,8 @@ func identify(ctx context.Context, s connection.Settings, members []*pb.Member) 
 		case failures[i] != nil:
 			return nil, failures[i]
 		case !slices.ContainsFunc(members, func(m *pb.Member) bool { return m.ID == id }):
-			return nil, fmt.Errorf("%s leads to member %x, which is none of the cluster that the other endpoints belong to; "+
-				"name endpoints of one cluster", endpoints[i], id)
+			return nil, fmt.Errorf("%s is member %x, which is not in the same cluster as the other endpoints; specify endpoints of one "+
+				"cluster", endpoints[i], id)
 		case given[id] == "":
 			given[id] = endpoints[i]
 		}
@@ -117,8 +117,8 @@ func identify(ctx context.Context, s connection.Settings, members []*pb.Member) 
 	return given, nil
 }
 
-var errNoToken = errors.New("it wants its drill token: give it with --drills-token, or in QUORUMCTL_DRILLS_TOKEN; " +
-	"it is the server's --drills-token, or else what the server logged when it started")
+var errNoToken = errors.New("the member requires a drill token: pass it with --drills-token or QUORUMCTL_DRILLS_TOKEN; use the value of " +
+	"the member's --drills-token, or the token that it logged at startup")
 
 // SetFaults implements drill.Cluster.
 func (c *remoteCluster) SetFaults(ctx context.Context, i int, rules fault.Rules, ttl time.Duration) error {

@@ -97,8 +97,8 @@ func TestReachMembers(t *testing.T) {
 		"one of them": {[]string{"--endpoints", addresses[1], "--drills-token", "secret"}, ""},
 		"good":        {[]string{"--endpoints", strings.Join(addresses, ","), "--drills-token", "secret"}, ""},
 		"wrong token": {[]string{"--endpoints", strings.Join(addresses, ","), "--drills-token", "guess"},
-			"does not accept the drill token"},
-		"no token": {[]string{"--endpoints", strings.Join(addresses, ",")}, "it wants its drill token"},
+			"rejected the drill token"},
+		"no token": {[]string{"--endpoints", strings.Join(addresses, ",")}, "the member requires a drill token"},
 		"unreachable": {[]string{"--endpoints", addresses[0] + "," + fakeserver.DeadAddress(t), "--command-timeout", "1s"},
 			"refused the connection"},
 		"nobody there": {[]string{"--endpoints", fakeserver.DeadAddress(t), "--command-timeout", "1s"}, "refused the connection"},
@@ -128,7 +128,7 @@ func TestReachMembersWithoutDrills(t *testing.T) {
 	addresses, members := startFakeMembers(t, "")
 	args := []string{"--endpoints", strings.Join(addresses, ","), "--drills-token", "secret"}
 	code, stderr := drillMembers(t, args, members)
-	if code != 2 || !strings.Contains(stderr, "start it with --enable-drills") {
+	if code != 2 || !strings.Contains(stderr, "restart it with --enable-drills") {
 		t.Errorf("exit code %d\n%s", code, stderr)
 	}
 }
@@ -139,7 +139,7 @@ func TestReachOtherCluster(t *testing.T) {
 	other, others := startFakeMembers(t, "")
 	others[1].id = 0xc
 	code, stderr := drillMembers(t, []string{"--endpoints", one[0] + "," + other[1]}, members)
-	if code != 2 || !strings.Contains(stderr, "name endpoints of one cluster") {
+	if code != 2 || !strings.Contains(stderr, "specify endpoints of one cluster") {
 		t.Errorf("exit code %d\n%s", code, stderr)
 	}
 }

@@ -104,7 +104,7 @@ func (r *rehearsal) execute(folder *reportFolder) (out outcome, err error) {
 	case out = <-done:
 		return out, r.beforeIt(out.err)
 	case <-r.stop.Ctx.Done():
-		r.view.Say("stopping: the drill heals the cluster and judges what there is; Ctrl-C again leaves at once")
+		r.view.Say("stopping: removing the faults and checking the history so far; press Ctrl-C again to exit immediately")
 	}
 	select {
 	case out = <-done:
@@ -113,9 +113,9 @@ func (r *rehearsal) execute(folder *reportFolder) (out outcome, err error) {
 		r.view.Close()
 		text := rules.text()
 		if cluster.Processes() != nil {
-			text = "its members are killed"
+			text = "the members of the temporary cluster are killed"
 		}
-		return out, exit.Errorf(r.signalled(), "left without healing; %s", text)
+		return out, exit.Errorf(r.signalled(), "exited without removing the faults; %s", text)
 	}
 }
 

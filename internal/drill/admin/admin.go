@@ -19,14 +19,14 @@ import (
 
 // What keeps a member from taking rules. The errors of this package match one of these, or say which rule is wrong.
 var (
-	ErrDisabled = errors.New("it was started without --enable-drills; start it with --enable-drills to drill it")
-	ErrToken    = errors.New("it does not accept the drill token: give the one it was started with (--drills-token) " +
-		"or the one that it logged when it started")
-	ErrUnreachable = errors.New("it cannot be reached")
+	ErrDisabled = errors.New("the member was started without --enable-drills; restart it with --enable-drills to run drills")
+	ErrToken    = errors.New("the member rejected the drill token: use the value of its --drills-token, or the token that it logged at " +
+		"startup")
+	ErrUnreachable = errors.New("the member is unreachable")
 )
 
 // SetFaults replaces the faults of the member at the other end of conn by rules that end by themselves after ttl. Rules
-// without a fault heal it, whatever ttl is. Errors speak of the member as "it": the caller knows its name.
+// without a fault heal it, whatever ttl is. Errors do not name the member: the caller knows its name.
 func SetFaults(ctx context.Context, conn grpc.ClientConnInterface, token string, rules fault.Rules, ttl time.Duration) error {
 	ctx = metadata.AppendToOutgoingContext(ctx, drillpb.TokenKey, token)
 	_, err := drillpb.NewDrillClient(conn).SetFaults(ctx, &drillpb.SetFaultsRequest{
@@ -59,9 +59,9 @@ func explain(err error) error {
 	case codes.Unavailable:
 		return fmt.Errorf("%w: %s", ErrUnreachable, s.Message())
 	case codes.DeadlineExceeded:
-		return fmt.Errorf("%w: no answer in time", ErrUnreachable)
+		return fmt.Errorf("%w: the request timed out", ErrUnreachable)
 	case codes.Canceled:
 		return context.Canceled
 	}
-	return fmt.Errorf("it refuses the faults: %s", strings.TrimPrefix(s.Message(), "quorumkv: "))
+	return fmt.Errorf("the member rejected the fault rules: %s", strings.TrimPrefix(s.Message(), "quorumkv: "))
 }

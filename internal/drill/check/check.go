@@ -45,16 +45,17 @@ const (
 
 // promises are in the order in which they are reported: the most telling first.
 var promises = []struct{ name, means string }{
-	{NoLostWrite, "A write that was acknowledged is in the store, as it was written, on every member."},
-	{NoStaleRead, "A linearizable read sees every write that anybody knew of before the read began."},
-	{Linearizable, "All requests fit one order, the store's, and that order fits the time at which they were made."},
-	{NoInventedWrite, "Every change of the store is the work of one request, happened once, and was not refused."},
-	{Serializable, "A serializable read shows a state that the store was in, and none older than its member has shown since it started."},
-	{Watches, "A watcher is sent every change below its prefix, once, in order, whole, and as it was, however often it reconnects."},
-	{Leases, "A lease lives for its time to live after each renewal that was confirmed, then ends, and takes its keys with it."},
-	{OneLeader, "No two members lead in the same term."},
+	{NoLostWrite, "Every acknowledged write is stored unchanged on every member."},
+	{NoStaleRead, "A linearizable read sees every write that any client had observed before the read began."},
+	{Linearizable, "All requests are consistent with the store's revision order, and that order respects real time."},
+	{NoInventedWrite, "Every change in the store comes from one request that was not rejected, and was applied once."},
+	{Serializable, "A serializable read returns a state that existed, and never an older one than the member has returned since it " +
+		"started."},
+	{Watches, "A watcher receives every event under its prefix once, in order, unaltered and in whole revisions, even across reconnects."},
+	{Leases, "A lease lasts for its TTL after each confirmed renewal. It then expires, and its keys are deleted."},
+	{OneLeader, "Each term has at most one leader."},
 	{ReplicasAgree, "All members hold the same history and the same keys."},
-	{CrossCheck, "A checker that does not look at revisions finds an order for the requests as well."},
+	{CrossCheck, "An independent checker (porcupine), which ignores revisions, also finds the sampled requests linearizable."},
 }
 
 // most is how many violations of a promise are told in full.

@@ -62,19 +62,19 @@ func (c *checker) unexplained(e, before history.Event) {
 	l := c.byLease[before.Lease]
 	if l == nil {
 		c.broken(NoInventedWrite, append(c.refused(e), c.maker(before)), []history.Event{before, e},
-			"the store's history has the %s, and no request that was acknowledged, or may have been done, explains it", change(e))
+			"the store's history has the %s, but no acknowledged request and no request of unknown outcome explains it", change(e))
 		return
 	}
 	if c.ends[l.ID] != e.Revision {
 		c.broken(Leases, []*history.Op{c.maker(before)}, []history.Event{before, e},
-			"the %s is no request's, and its lease %x lived on: later changes have it", change(e), l.ID)
+			"no request caused the %s, and its lease %x had not expired: later changes use the lease", change(e), l.ID)
 		return
 	}
 	gone, _ := c.told.first(e.Revision)
 	sure := confirmed(l)
 	c.broken(Leases, []*history.Op{c.maker(before), gone.op}, []history.Event{before, e},
-		"lease %x of %s ended at revision %d, by %s at the latest (%s); it was last renewed by a request of %s that was confirmed: "+
-			"it lives until %s at least", l.ID, seconds(l.TTL), e.Revision, seconds(gone.at), gone, seconds(sure),
+		"lease %x with TTL %s expired at revision %d, no later than %s (%s); its last confirmed renewal was sent at %s, so it had to "+
+			"last until at least %s", l.ID, seconds(l.TTL), e.Revision, seconds(gone.at), gone, seconds(sure),
 		seconds(sure+least(l.TTL)))
 }
 

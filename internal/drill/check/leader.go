@@ -24,9 +24,9 @@ func (c *checker) leaders() {
 	}
 	for i := range c.h.Claims {
 		cl := &c.h.Claims[i]
-		c.reigns(reigns, reign{cl.Leader, cl.Term, fmt.Sprintf("the log of %s says so", cl.Member)})
+		c.reigns(reigns, reign{cl.Leader, cl.Term, fmt.Sprintf("the server log of %s", cl.Member)})
 	}
-	c.look(OneLeader, "%s polls of members and %s lines of logs, with leaders in %s terms", report.Whole(len(c.h.Polls)),
+	c.look(OneLeader, "%s status polls and %s server log lines, with leaders in %s terms", report.Whole(len(c.h.Polls)),
 		report.Whole(len(c.h.Claims)), report.Whole(len(reigns)))
 }
 
@@ -37,7 +37,7 @@ type reign struct {
 }
 
 func polled(p *history.Poll) (reign, bool) {
-	return reign{p.ID, p.Term, fmt.Sprintf("%s said so itself at %s", p.Member, seconds(p.At))},
+	return reign{p.ID, p.Term, fmt.Sprintf("the status of %s at %s", p.Member, seconds(p.At))},
 		p.Error == "" && p.ID != 0 && p.Leader == p.ID
 }
 
@@ -51,7 +51,7 @@ func (c *checker) reigns(known map[uint64]reign, r reign) {
 }
 
 func (r reign) against(other reign) string {
-	return fmt.Sprintf("members %x and %x both led in term %d: %s of %x, and %s of %x", r.leader, other.leader, r.term, r.why,
+	return fmt.Sprintf("members %x and %x were both leader in term %d: %s names %x, and %s names %x", r.leader, other.leader, r.term, r.why,
 		r.leader, other.why, other.leader)
 }
 

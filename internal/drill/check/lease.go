@@ -40,7 +40,8 @@ func (c *checker) gone(l *history.Lease) (first history.Renewal, said bool) {
 	if sure := confirmed(l); said && first.End < sure+least(l.TTL) {
 		put, events := c.attached(l)
 		c.broken(Leases, []*history.Op{put}, events,
-			"%s said at %s that there is no lease %x of %s; a request for it of %s was confirmed: it lives until %s at least",
+			"%s reported at %s that lease %x with TTL %s does not exist; a grant or renewal sent at %s was confirmed, so the lease had "+
+				"to last until at least %s",
 			first.Member, seconds(first.End), l.ID, seconds(l.TTL), seconds(sure), seconds(sure+least(l.TTL)))
 	}
 	return first, said
@@ -54,7 +55,7 @@ func (c *checker) outlived(l *history.Lease, gone time.Duration) bool {
 	}
 	put, events := c.attached(l)
 	c.broken(Leases, []*history.Op{put, p.op}, events,
-		"a member said at %s that there is no lease %x, and the store still had its keys when this began: %s", seconds(gone), l.ID,
+		"a member reported at %s that lease %x does not exist, but its keys still existed when this request began: %s", seconds(gone), l.ID,
 		answered(p.op))
 	return true
 }
@@ -74,7 +75,8 @@ func (c *checker) late(l *history.Lease) {
 	if p, ok := c.there(l); ok && p.at > due {
 		put, events := c.attached(l)
 		c.broken(Leases, []*history.Op{put, p.op}, events,
-			"lease %x of %s had to end by %s, and the store still had its keys when this began: %s", l.ID, seconds(l.TTL), seconds(due),
+			"lease %x with TTL %s had to expire by %s, but its keys still existed when this request began: %s",
+			l.ID, seconds(l.TTL), seconds(due),
 			answered(p.op))
 	}
 }

@@ -46,7 +46,7 @@ func (l *Live) Op(op history.Op) *history.Violation {
 	}
 	if changes(&op) {
 		if other := l.writes[op.Revision]; other != nil {
-			return violation(Linearizable, []*history.Op{other, &op}, nil, "%s, and %s: a revision is the work of one request",
+			return violation(Linearizable, []*history.Op{other, &op}, nil, "%s, and %s: a revision must belong to a single request",
 				answered(other), answered(&op))
 		}
 		l.writes[op.Revision] = &op
@@ -113,7 +113,7 @@ func late(op *history.Op, known proof) *history.Violation {
 	if w := known.op; op.Kind == history.Get && w != nil && w.Key == op.Key && changes(w) {
 		promise = NoStaleRead
 	}
-	return violation(promise, []*history.Op{op, known.op}, known.events(), "%s, and before it began this was known: %s",
+	return violation(promise, []*history.Op{op, known.op}, known.events(), "%s, but a newer state was observed before it began: %s",
 		answered(op), known)
 }
 
@@ -128,11 +128,12 @@ func (l *Live) Batch(w *history.Watch, b history.Batch) *history.Violation {
 		follows := e.Revision > last.Revision || i > 0 && e.Revision == last.Revision && e.Key != last.Key
 		switch {
 		case ok && !follows:
-			return violation(Watches, nil, []history.Event{last, e}, "watcher %d was sent by %s at %s the %s behind the %s", w.Watcher,
+			return violation(Watches, nil, []history.Event{last, e}, "watcher %d received from %s at %s the %s after the %s", w.Watcher,
 				w.Member, seconds(b.At), change(e), change(last))
 		case e.Revision <= noticed:
 			return violation(Watches, nil, []history.Event{e},
-				"watcher %d was sent by %s at %s the %s, and was beyond revision %d already", w.Watcher, w.Member, seconds(b.At), change(e),
+				"watcher %d received from %s at %s the %s, but had already passed revision %d",
+				w.Watcher, w.Member, seconds(b.At), change(e),
 				noticed)
 		}
 		last, ok = e, true

@@ -31,18 +31,18 @@ func (c *checker) order() {
 		switch {
 		case known.revision > revision:
 			c.broken(Linearizable, []*history.Op{op, known.op}, known.events(),
-				"%s was done at revision %d, and a higher one was known before it began: %s", request(op), revision, known)
+				"%s was executed at revision %d, but a higher revision was observed before it began: %s", request(op), revision, known)
 		case known.revision == revision && took:
 			c.broken(Linearizable, []*history.Op{op, known.op}, known.events(),
-				"%s made revision %d, which was known before it began: %s", request(op), revision, known)
+				"%s created revision %d, which was observed before it began: %s", request(op), revision, known)
 		}
 	}
-	c.look(Linearizable, "%s answers, each in the order of revisions and of time", report.Whole(answers))
+	c.look(Linearizable, "%s responses, checked against revision order and real time", report.Whole(answers))
 }
 
 // beyond finds an answer with a revision that the store had not reached after the last of them.
 func (c *checker) beyond(op *history.Op) {
 	if c.store.known && op.Revision > c.h.Last && !changes(op) { // a write is missing in the history, too: survived says so
-		c.broken(Linearizable, []*history.Op{op}, nil, "%s, and in the end the store was at revision %d", answered(op), c.h.Last)
+		c.broken(Linearizable, []*history.Op{op}, nil, "%s, but the final revision of the store is %d", answered(op), c.h.Last)
 	}
 }

@@ -60,9 +60,9 @@ func (c *checker) crossCheck() {
 			undecided++
 		}
 	}
-	c.look(CrossCheck, "%s requests of %s keys", report.Whole(requests), report.Whole(keys))
+	c.look(CrossCheck, "%s requests on %s keys", report.Whole(requests), report.Whole(keys))
 	if undecided > 0 {
-		c.look(CrossCheck, "%s requests of %s keys; not decided within %v: %s keys", report.Whole(requests), report.Whole(keys), sampleTime,
+		c.look(CrossCheck, "%s requests on %s keys; not decided within %v: %s keys", report.Whole(requests), report.Whole(keys), sampleTime,
 			report.Whole(undecided))
 	}
 }
@@ -84,7 +84,7 @@ func (c *checker) unordered(key string, ops []*history.Op) {
 	for i := n - 1; i >= 0 && len(shown) < most; i-- {
 		shown = append(shown, byEnd[i])
 	}
-	c.broken(CrossCheck, shown, nil, "porcupine finds no order for the requests of %s up to %s", key, answered(last))
+	c.broken(CrossCheck, shown, nil, "porcupine finds no linearization of the requests on %s up to %s", key, answered(last))
 }
 
 // sample is the beginning of a key's history, until it is too much.

@@ -39,14 +39,14 @@ func (c *checker) get(op *history.Op) {
 			witness = p
 		}
 		c.broken(NoStaleRead, []*history.Op{op, maker, witness.op}, []history.Event{missed},
-			"%s missed the %s, which was known before the read began: %s", answered(op), change(missed), witness)
+			"%s missed the %s, which was observed before the read began: %s", answered(op), change(missed), witness)
 		return
 	}
 	if !fits {
 		c.unlike(op, now, found)
 		return
 	}
-	c.broken(Linearizable, []*history.Op{op, known.op}, known.events(), "%s, and a higher revision was known before it began: %s",
+	c.broken(Linearizable, []*history.Op{op, known.op}, known.events(), "%s, but a higher revision was observed before it began: %s",
 		answered(op), known)
 }
 
@@ -100,7 +100,7 @@ func (c *checker) unchanged(op *history.Op) {
 		c.unlike(op, now, found)
 	case op.Kind == history.Swap && mod == op.Expected:
 		c.broken(Linearizable, []*history.Op{op, c.maker(now)}, shown(now, found),
-			"%s, and the key was as the compare wanted it: there was %s", answered(op), there(now, found))
+			"%s, but the comparison should have succeeded: the store had %s", answered(op), there(now, found))
 	case op.Kind == history.Swap && !agrees(op, now, found):
 		c.unlike(op, now, found)
 	}
@@ -108,7 +108,7 @@ func (c *checker) unchanged(op *history.Op) {
 
 // unlike notes a request that saw something else than what there was.
 func (c *checker) unlike(op *history.Op, now history.Event, found bool) {
-	c.broken(Linearizable, []*history.Op{op, c.maker(now)}, shown(now, now.Revision > 0), "%s, and there was %s", answered(op),
+	c.broken(Linearizable, []*history.Op{op, c.maker(now)}, shown(now, now.Revision > 0), "%s, but the store had %s", answered(op),
 		there(now, found))
 }
 
@@ -124,7 +124,7 @@ func agrees(op *history.Op, now history.Event, found bool) bool {
 func there(now history.Event, found bool) string {
 	switch {
 	case found:
-		return now.Value + " of the " + change(now)
+		return now.Value + " from the " + change(now)
 	case now.Revision > 0:
 		return "no key, since the " + change(now)
 	}

@@ -23,11 +23,11 @@ func (c *checker) replicas() {
 			first[at] = h
 		} else if other.Hash != h.Hash {
 			c.broken(ReplicasAgree, nil, nil,
-				"%s and %s have the hashes %08x and %08x of their history up to revision %d, compacted at %d", other.Member,
+				"%s and %s have different hashes, %08x and %08x, of their history up to revision %d, compacted at %d", other.Member,
 				h.Member, other.Hash, h.Hash, h.Revision, h.Compact)
 		}
 	}
-	c.look(ReplicasAgree, "%d hashes of whole histories, and the keys of %d of %d members", len(c.h.Hashes), len(c.h.Dumps),
+	c.look(ReplicasAgree, "%d history hashes, and the keys of %d of %d members", len(c.h.Hashes), len(c.h.Dumps),
 		len(c.h.Members))
 }
 
@@ -45,27 +45,27 @@ func (c *checker) dump(member string, keys []history.Event) {
 		ops := []*history.Op{c.maker(want)}
 		switch {
 		case found && !has:
-			c.broken(NoLostWrite, ops, []history.Event{want}, "%s has no key %s in the end, the store's history has the %s", member, key,
-				change(want))
+			c.broken(NoLostWrite, ops, []history.Event{want}, "the final state of %s lacks the key %s, but the store's history has the %s",
+				member, key, change(want))
 		case !found && has:
-			c.broken(NoInventedWrite, ops, []history.Event{want, got}, "%s has the key %s in the end, %s, and the store's history the %s",
-				member, key, full(got), change(want))
+			c.broken(NoInventedWrite, ops, []history.Event{want, got},
+				"the final state of %s has the key %s (%s), but the store's history has the %s", member, key, full(got), change(want))
 		case !found:
 		case got.Revision < want.Revision:
-			c.broken(NoLostWrite, ops, []history.Event{want, got}, "%s has %s in the end as of the %s, and the store's history has the %s",
-				member, key, full(got), full(want))
+			c.broken(NoLostWrite, ops, []history.Event{want, got},
+				"the final state of %s has %s from the %s, but the store's history has the %s", member, key, full(got), full(want))
 		case got.Revision > want.Revision || got.Value != want.Value:
 			c.broken(NoInventedWrite, append(ops, c.writers[got.Value]), []history.Event{want, got},
-				"%s has %s in the end as of the %s, and the store's history ends with the %s", member, key, full(got), full(want))
+				"the final state of %s has %s from the %s, but the store's history ends with the %s", member, key, full(got), full(want))
 		case !same(want, got):
-			c.broken(ReplicasAgree, ops, []history.Event{want, got}, "%s has %s in the end as %s, and the store's history as %s", member,
-				key, full(got), full(want))
+			c.broken(ReplicasAgree, ops, []history.Event{want, got},
+				"the final state of %s has %s as %s, but the store's history has it as %s", member, key, full(got), full(want))
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(held)) {
 		if e := held[key]; !c.store.compacted {
 			c.broken(NoInventedWrite, []*history.Op{c.writers[e.Value]}, []history.Event{e},
-				"%s has the key %s in the end, %s, and the store's history has no change of it", member, key, full(e))
+				"the final state of %s has the key %s (%s), but the store's history has no change to that key", member, key, full(e))
 		}
 	}
 }

@@ -28,9 +28,10 @@ func (c *checker) serializable() {
 		now, found, known := c.store.at(op.Key, op.Revision)
 		switch {
 		case c.store.known && op.Revision > c.h.Last:
-			c.broken(Serializable, []*history.Op{op}, nil, "%s, and in the end the store was at revision %d", answered(op), c.h.Last)
+			c.broken(Serializable, []*history.Op{op}, nil, "%s, but the final revision of the store is %d", answered(op), c.h.Last)
 		case known && !agrees(op, now, found):
-			c.broken(Serializable, []*history.Op{op, c.maker(now)}, shown(now, now.Revision > 0), "%s, and at that revision there was %s",
+			c.broken(Serializable, []*history.Op{op, c.maker(now)}, shown(now, now.Revision > 0), "%s, but at that revision the "+
+				"store had %s",
 				answered(op), there(now, found))
 		}
 	}
@@ -39,7 +40,7 @@ func (c *checker) serializable() {
 			c.forward(life)
 		}
 	}
-	c.look(Serializable, "%s reads of %d members", report.Whole(reads), len(perMember))
+	c.look(Serializable, "%s reads on %d members", report.Whole(reads), len(perMember))
 }
 
 // lives parts a member's answers by the process that gave them. What began before a start and was answered after it may be of
@@ -78,7 +79,8 @@ func (c *checker) forward(ops []*history.Op) {
 			}
 		}
 		if op.Kind == history.Stale && newest != nil && op.Revision < newest.Revision {
-			c.broken(Serializable, []*history.Op{op, newest}, nil, "%s was older than what %s had shown before it began: %s", answered(op),
+			c.broken(Serializable, []*history.Op{op, newest}, nil, "%s was older than a response that %s had sent before it began: %s",
+				answered(op),
 				op.Member, answered(newest))
 		}
 	}

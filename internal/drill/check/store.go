@@ -34,7 +34,7 @@ func newStore(c *checker) *store {
 		e := h.Truth[i]
 		if e.Revision < told {
 			c.broken(Watches, nil, []history.Event{h.Truth[i-1], e},
-				"the watch of the whole history told %s behind revision %d", change(e), told)
+				"the watch of the whole history delivered %s after revision %d", change(e), told)
 		}
 		told = max(told, e.Revision)
 		if e.Revision > s.base && e.Revision <= s.last && strings.HasPrefix(e.Key, h.Prefix) {
@@ -58,7 +58,7 @@ func (s *store) once(c *checker, all []history.Event) []history.Event {
 			twice = kept[i].Key == e.Key
 		}
 		if twice {
-			c.broken(Watches, nil, []history.Event{e}, "the watch of the whole history told two changes of %s at revision %d",
+			c.broken(Watches, nil, []history.Event{e}, "the watch of the whole history delivered two changes to %s at revision %d",
 				e.Key, e.Revision)
 			continue
 		}
@@ -76,7 +76,7 @@ func (s *store) replay(c *checker, i int32) {
 	}
 	if e.Deleted {
 		if !found {
-			c.broken(NoInventedWrite, nil, []history.Event{e}, "the store's history has a %s, and the key was not there", change(e))
+			c.broken(NoInventedWrite, nil, []history.Event{e}, "the store's history has a %s, but the key did not exist", change(e))
 		}
 		return
 	}
@@ -86,7 +86,7 @@ func (s *store) replay(c *checker, i int32) {
 	}
 	if e.Created != created || e.Version != version {
 		c.broken(Linearizable, nil, []history.Event{before, e},
-			"the store's history has the %s with create revision %d and version %d; by what it has before, they are %d and %d",
+			"the store's history has the %s with create revision %d and version %d; the earlier changes imply %d and %d",
 			change(e), e.Created, e.Version, created, version)
 	}
 }

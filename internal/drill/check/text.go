@@ -36,7 +36,7 @@ func answered(op *history.Op) string {
 	case !changes(op) && op.Kind == history.Delete:
 		return request(op) + fmt.Sprintf(", which found nothing at revision %d", op.Revision)
 	case !changes(op):
-		return request(op) + fmt.Sprintf(", which saw %s at revision %d", saw(op), op.Revision)
+		return request(op) + fmt.Sprintf(", which returned %s at revision %d", saw(op), op.Revision)
 	}
 	return request(op) + fmt.Sprintf(", acknowledged at revision %d", op.Revision)
 }

@@ -37,8 +37,8 @@ func (c *checker) watches() {
 			}
 		}
 	}
-	c.look(Watches, "%s events and %s notices of progress, sent to %d watchers over %s connections", report.Whole(events), report.Whole(notices),
-		len(order), report.Whole(len(c.h.Watches)))
+	c.look(Watches, "%s events and %s progress notifications, sent to %d watchers over %s connections",
+		report.Whole(events), report.Whole(notices), len(order), report.Whole(len(c.h.Watches)))
 }
 
 // follower is one watcher's position.
@@ -54,7 +54,7 @@ type follower struct {
 func (f *follower) connect(w *history.Watch) {
 	f.w = w
 	if w.From > f.next && f.next > 0 {
-		f.due(w.From-1, "was resumed by %s from revision %d", w.Member, w.From)
+		f.due(w.From-1, "resumed on %s from revision %d", w.Member, w.From)
 	}
 	if w.From > 0 {
 		f.next, f.noticed = w.From, false
@@ -66,7 +66,7 @@ func (f *follower) connect(w *history.Watch) {
 func (f *follower) due(upTo int64, format string, args ...any) {
 	if i := f.coming(f.next, upTo); f.next > 0 && f.comes(i, upTo) {
 		missed := f.c.store.changes[i]
-		f.broken(missed, []history.Event{missed}, format+", and had not been sent the %s", append(args, change(missed))...)
+		f.broken(missed, []history.Event{missed}, format+", but had not received the %s", append(args, change(missed))...)
 	}
 }
 
@@ -86,7 +86,7 @@ func (f *follower) comes(i int, upTo int64) bool {
 }
 
 func (f *follower) progress(b *history.Batch) {
-	f.due(b.Revision, "was told by %s at %s of progress up to revision %d", f.w.Member, seconds(b.At), b.Revision)
+	f.due(b.Revision, "received from %s at %s a progress notification for revision %d", f.w.Member, seconds(b.At), b.Revision)
 	if b.Revision >= f.next {
 		f.next, f.noticed = b.Revision+1, true
 	}
@@ -105,7 +105,7 @@ func (f *follower) changes(b *history.Batch) {
 	for j := range b.Events {
 		e := b.Events[j]
 		if !strings.HasPrefix(e.Key, f.w.Prefix) {
-			f.broken(e, []history.Event{e}, "watches %q and was sent by %s the %s", f.w.Prefix, f.w.Member, change(e))
+			f.broken(e, []history.Event{e}, "watches %q but received from %s the %s", f.w.Prefix, f.w.Member, change(e))
 			continue
 		}
 		if !f.ordered(b, e) {
@@ -119,7 +119,7 @@ func (f *follower) changes(b *history.Batch) {
 		f.next, f.noticed = last+1, false
 		if f.comes(i, last) {
 			rest := f.c.store.changes[i]
-			f.broken(rest, []history.Event{f.last, rest}, "was sent by %s at %s a part of revision %d, without the %s", f.w.Member,
+			f.broken(rest, []history.Event{f.last, rest}, "received from %s at %s a part of revision %d, without the %s", f.w.Member,
 				seconds(b.At), last, change(rest))
 		}
 	}
@@ -129,19 +129,19 @@ func (f *follower) changes(b *history.Batch) {
 func (f *follower) ordered(b *history.Batch, e history.Event) bool {
 	switch {
 	case e.Revision < f.next && f.noticed:
-		f.broken(e, []history.Event{e}, "was sent by %s at %s the %s, after a notice of progress up to revision %d", f.w.Member,
+		f.broken(e, []history.Event{e}, "received from %s at %s the %s, after a progress notification for revision %d", f.w.Member,
 			seconds(b.At), change(e), f.next-1)
 	case e.Revision < f.next && e.Revision == f.last.Revision && e.Key != f.last.Key:
-		f.broken(e, []history.Event{f.last, e}, "was sent by %s at %s the rest of revision %d on its own: %s", f.w.Member,
+		f.broken(e, []history.Event{f.last, e}, "received from %s at %s the rest of revision %d in a separate response: %s", f.w.Member,
 			seconds(b.At), e.Revision, change(e))
 	case e.Revision < f.next:
-		f.broken(e, []history.Event{e}, "was sent by %s at %s the %s, and was beyond revision %d already", f.w.Member, seconds(b.At),
+		f.broken(e, []history.Event{e}, "received from %s at %s the %s, but had already passed revision %d", f.w.Member, seconds(b.At),
 			change(e), f.next-1)
 	case e.Revision < f.last.Revision:
-		f.broken(e, []history.Event{f.last, e}, "was sent by %s at %s the %s behind the %s", f.w.Member, seconds(b.At), change(e),
+		f.broken(e, []history.Event{f.last, e}, "received from %s at %s the %s after the %s", f.w.Member, seconds(b.At), change(e),
 			change(f.last))
 	case e.Revision == f.last.Revision && e.Key == f.last.Key:
-		f.broken(e, []history.Event{f.last, e}, "was sent by %s at %s the %s twice", f.w.Member, seconds(b.At), change(e))
+		f.broken(e, []history.Event{f.last, e}, "received from %s at %s the %s twice", f.w.Member, seconds(b.At), change(e))
 	default:
 		return true
 	}
@@ -156,20 +156,20 @@ func (f *follower) fits(i int, upTo int64, e history.Event) int {
 	}
 	p := s.place(e.Key, e.Revision)
 	if p < 0 {
-		f.broken(e, []history.Event{e}, "was sent by %s the %s, which is not in the store's history", f.w.Member, change(e))
+		f.broken(e, []history.Event{e}, "received from %s the %s, which is not in the store's history", f.w.Member, change(e))
 		return i
 	}
 	switch {
 	case p < i:
-		f.broken(e, []history.Event{e}, "was sent by %s the %s twice", f.w.Member, change(e))
+		f.broken(e, []history.Event{e}, "received from %s the %s twice", f.w.Member, change(e))
 		return i
 	case p > i:
 		missed := s.changes[i]
-		f.broken(missed, []history.Event{missed, e}, "was sent by %s the %s without the %s before it", f.w.Member, change(e),
+		f.broken(missed, []history.Event{missed, e}, "received from %s the %s without the %s before it", f.w.Member, change(e),
 			change(missed))
 	}
 	if want := s.changes[p]; !same(want, e) {
-		f.broken(e, []history.Event{want, e}, "was sent by %s the %s; in the store's history it is the %s", f.w.Member, full(e),
+		f.broken(e, []history.Event{want, e}, "received from %s the %s; in the store's history it is the %s", f.w.Member, full(e),
 			full(want))
 	}
 	return f.skip(p+1, upTo)

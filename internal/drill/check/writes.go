@@ -40,8 +40,8 @@ func (c *checker) writes() {
 			c.compared(op)
 		}
 	}
-	c.look(NoLostWrite, "%s acknowledged writes, and what %d members hold in the end", report.Whole(acknowledged), len(c.h.Dumps))
-	c.look(NoInventedWrite, "%s changes of the store, of which %s are writes that nobody was told about",
+	c.look(NoLostWrite, "%s acknowledged writes, and the final state of %d members", report.Whole(acknowledged), len(c.h.Dumps))
+	c.look(NoInventedWrite, "%s changes in the store, of which %s are writes whose client received no response",
 		report.Whole(len(c.store.changes)), report.Whole(done))
 }
 
@@ -51,7 +51,7 @@ func (c *checker) origin(i int) {
 	op := c.writers[e.Value]
 	at := []history.Event{e}
 	if op == nil || op.Key != e.Key {
-		c.broken(NoInventedWrite, []*history.Op{op}, at, "the store's history has the %s, which nobody asked for", change(e))
+		c.broken(NoInventedWrite, []*history.Op{op}, at, "the store's history has the %s, which no client requested", change(e))
 		return
 	}
 	if first, twice := c.took[op]; twice {
@@ -65,13 +65,13 @@ func (c *checker) origin(i int) {
 	c.took[op], c.changed[i] = e.Revision, op
 	switch {
 	case op.Outcome == history.Refused:
-		c.broken(NoInventedWrite, []*history.Op{op}, at, "%s was refused (%s), and took effect at revision %d", request(op),
+		c.broken(NoInventedWrite, []*history.Op{op}, at, "%s was refused (%s), but took effect at revision %d", request(op),
 			op.Error, e.Revision)
 	case op.Outcome == history.OK && !changes(op):
-		c.broken(NoInventedWrite, []*history.Op{op}, at, "%s was answered at revision %d as not done, and took effect at revision %d",
+		c.broken(NoInventedWrite, []*history.Op{op}, at, "%s was reported as not applied at revision %d, but took effect at revision %d",
 			request(op), op.Revision, e.Revision)
 	case op.Lease != e.Lease:
-		c.broken(Linearizable, []*history.Op{op}, at, "%s has lease %x in the store, it was put with lease %x", request(op), e.Lease,
+		c.broken(Linearizable, []*history.Op{op}, at, "%s has lease %x in the store, but was put with lease %x", request(op), e.Lease,
 			op.Lease)
 	}
 }
@@ -89,7 +89,8 @@ func (c *checker) survived(op *history.Op) {
 	}
 	if op.Kind == history.Delete {
 		if p < 0 || !there[0].Deleted {
-			c.broken(NoLostWrite, []*history.Op{op}, there, "%s, and the store's history has no deletion of the key there", answered(op))
+			c.broken(NoLostWrite, []*history.Op{op}, there, "%s, but the store's history has no deletion of the key at that revision",
+				answered(op))
 		} else if c.changed[p] == nil {
 			c.changed[p], c.took[op] = op, op.Revision
 		}
@@ -97,10 +98,10 @@ func (c *checker) survived(op *history.Op) {
 	}
 	switch took, ok := c.took[op]; {
 	case !ok:
-		c.broken(NoLostWrite, []*history.Op{op}, there, "%s, and the store's history has no such change", answered(op))
+		c.broken(NoLostWrite, []*history.Op{op}, there, "%s, but the store's history has no such change", answered(op))
 	case took != op.Revision:
 		c.broken(Linearizable, []*history.Op{op}, []history.Event{s.changes[s.place(op.Key, took)]},
-			"%s, and in the store's history it took effect at revision %d", answered(op), took)
+			"%s, but in the store's history it took effect at revision %d", answered(op), took)
 	}
 }
 
@@ -129,7 +130,7 @@ func (c *checker) unique() {
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return compare(a.Revision, b.Revision) })
 	for i := 1; i < len(ops); i++ {
 		if ops[i].Revision == ops[i-1].Revision {
-			c.broken(Linearizable, []*history.Op{ops[i-1], ops[i]}, nil, "%s, and %s: a revision is the work of one request",
+			c.broken(Linearizable, []*history.Op{ops[i-1], ops[i]}, nil, "%s, and %s: a revision must belong to a single request",
 				answered(ops[i-1]), answered(ops[i]))
 		}
 	}
@@ -141,7 +142,7 @@ func (c *checker) single() {
 	for i := 1; i < len(all); i++ {
 		if all[i].Revision == all[i-1].Revision && !(all[i].Deleted && all[i-1].Deleted) {
 			c.broken(Linearizable, []*history.Op{c.changed[i-1], c.changed[i]}, all[i-1:i+1],
-				"revision %d holds the %s and the %s: a revision is the work of one request", all[i].Revision, change(all[i-1]),
+				"revision %d holds the %s and the %s: a revision must belong to a single request", all[i].Revision, change(all[i-1]),
 				change(all[i]))
 		}
 	}

@@ -110,7 +110,7 @@ func Read(r io.Reader) (*History, error) {
 			return h, nil
 		}
 		if last {
-			return nil, fmt.Errorf("read history: line %d: cut off in the middle: the file is not whole", number)
+			return nil, fmt.Errorf("read history: line %d: the file is truncated", number)
 		}
 		if h == nil {
 			h, err = readHeader(text)
@@ -126,11 +126,11 @@ func Read(r io.Reader) (*History, error) {
 func readHeader(text []byte) (*History, error) {
 	var head header
 	if err := json.Unmarshal(text, &head); err != nil {
-		return nil, fmt.Errorf("this is no drill's history: %w", err)
+		return nil, fmt.Errorf("not a drill history: %w", err)
 	}
 	switch {
 	case head.Format == 0:
-		return nil, errors.New(`this is no drill's history: no "quorumkv_drill_history" in it`)
+		return nil, errors.New(`not a drill history: the field "quorumkv_drill_history" is missing`)
 	case head.Format != Format:
 		return nil, fmt.Errorf("format %d, this program reads %d: use the version that wrote it", head.Format, Format)
 	}
@@ -145,7 +145,7 @@ func (h *History) readLine(text []byte) error {
 		return err
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("something stands behind the object")
+		return errors.New("unexpected data after the JSON object")
 	}
 	things := 0
 	take(&h.Ops, l.Op, &things)
@@ -168,7 +168,7 @@ func (h *History) readLine(text []byte) error {
 		h.Dumps[l.Dump.Member] = l.Dump.Keys
 	}
 	if things != 1 {
-		return fmt.Errorf("%d things in a line, want one", things)
+		return fmt.Errorf("%d records in one line, want one", things)
 	}
 	return nil
 }

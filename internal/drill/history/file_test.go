@@ -65,15 +65,15 @@ func TestReadRefuses(t *testing.T) {
 	const head = `{"quorumkv_drill_history":2,"prefix":"d/"}` + "\n"
 	for text, want := range map[string]string{
 		"":                                    "line 1: the file is empty",
-		"{}\n":                                `line 1: this is no drill's history: no "quorumkv_drill_history" in it`,
-		"hello\n":                             "line 1: this is no drill's history: ",
+		"{}\n":                                `line 1: not a drill history: the field "quorumkv_drill_history" is missing`,
+		"hello\n":                             "line 1: not a drill history: ",
 		`{"quorumkv_drill_history":9}` + "\n": "line 1: format 9, this program reads 2: use the version that wrote it",
-		head + `{"op":{"id":1}`:               "line 2: cut off in the middle",
-		head + `{"op":{"id":1}}` + "\n" + "null\n":                "line 3: 0 things in a line, want one",
+		head + `{"op":{"id":1}`:               "line 2: the file is truncated",
+		head + `{"op":{"id":1}}` + "\n" + "null\n":                "line 3: 0 records in one line, want one",
 		head + `{"op":{"id":"x"}}` + "\n":                         "line 2: json: cannot unmarshal string",
 		head + `{"oops":{}}` + "\n":                               `line 2: json: unknown field "oops"`,
-		head + `{"op":{},"poll":{}}` + "\n":                       "line 2: 2 things in a line, want one",
-		head + `{"op":{}} 1` + "\n":                               "line 2: something stands behind the object",
+		head + `{"op":{},"poll":{}}` + "\n":                       "line 2: 2 records in one line, want one",
+		head + `{"op":{}} 1` + "\n":                               "line 2: unexpected data after the JSON object",
 		head + strings.Repeat(`{"dump":{"member":"n1"}}`+"\n", 2): `line 3: a second dump of member "n1"`,
 	} {
 		if h, err := Read(strings.NewReader(text)); h != nil || err == nil || !strings.HasPrefix(err.Error(), "read history: "+want) {

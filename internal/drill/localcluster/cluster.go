@@ -83,7 +83,7 @@ func (c *Cluster) start(ctx context.Context, progress local.Progress) error {
 	for _, n := range c.local.Nodes() {
 		client, err := newClient(n.ClientAddress(), c.local.ClientTLS())
 		if err != nil {
-			return fmt.Errorf("make a client of %s: %w", n.Name, err)
+			return fmt.Errorf("create a client for %s: %w", n.Name, err)
 		}
 		c.clients = append(c.clients, client)
 	}

@@ -42,7 +42,7 @@ func stop(n *local.Node, limit time.Duration) error {
 		return fmt.Errorf("%s did not stop within %v of SIGTERM: killed (its log is %s)", n.Name, limit, n.Log)
 	}
 	if exit, _ := n.Exit(); !exit.Clean {
-		return fmt.Errorf("%s stopped with a failure (%s): %s (its log is %s)", n.Name, exit.Reason, exit.LastLine(), n.Log)
+		return fmt.Errorf("%s exited with an error (%s): %s (its log is %s)", n.Name, exit.Reason, exit.LastLine(), n.Log)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func (f Figures) List() []Figure {
 	if f.Faults == 0 {
 		return nil
 	}
-	recovery := "not seen"
+	recovery := "not observed"
 	if f.Recovery >= 0 {
 		recovery = span(f.Recovery)
 	}

@@ -24,9 +24,9 @@ func TestFailureInPlainWords(t *testing.T) {
 		where, text string
 		inOrder     []string
 	}{
-		{"text", text.String(), []string{"VIOLATED: 2 promises were broken", plain,
+		{"text", text.String(), []string{"VIOLATED: 2 guarantees were violated", plain,
 			"faults: 2  writes lost: 1  longest pause: 1.80 s  time to recover: 2.30 s", plain, "Client 4 read v-7-210"}},
-		{"page", page, []string{"VIOLATED: 2 promises were broken", plain,
+		{"page", page, []string{"VIOLATED: 2 guarantees were violated", plain,
 			"faults 2 writes lost 1 longest pause 1.80 s time to recover 2.30 s", "What was done " + r.Does,
 			"What passing proves " + r.Proves, "What it does not prove " + r.NotProved, plain, "Client 4 read v-7-210"}},
 	} {
@@ -41,7 +41,7 @@ func TestFailureInPlainWords(t *testing.T) {
 		}
 	}
 	r.Figures.Recovery = -1
-	if list := r.Figures.List(); list[3].Value != "not seen" {
+	if list := r.Figures.List(); list[3].Value != "not observed" {
 		t.Errorf("recovery that never came: %+v", list)
 	}
 }

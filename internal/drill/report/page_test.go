@@ -327,11 +327,11 @@ func TestVerdictInWords(t *testing.T) {
 		r    *report.Report
 		want string
 	}{
-		{example.Passed(), "PASSED: 5 promises held, 3 figures within their marks"},
-		{example.Violated(), "VIOLATED: 2 promises were broken"},
-		{example.Missed(), "MISSED: 2 figures are beyond their marks"},
-		{example.Interrupted(), "INTERRUPTED: nothing was broken so far"},
-		{&report.Report{Verdict: report.Passed}, "PASSED: nothing was broken"},
+		{example.Passed(), "PASSED: 5 of 5 guarantees held, 3 of 3 thresholds met"},
+		{example.Violated(), "VIOLATED: 2 guarantees were violated"},
+		{example.Missed(), "MISSED: 2 thresholds were not met"},
+		{example.Interrupted(), "INTERRUPTED: no guarantee was violated so far"},
+		{&report.Report{Verdict: report.Passed}, "PASSED: no guarantee was violated"},
 	} {
 		var text bytes.Buffer
 		if err := c.r.Text(&text, false); err != nil {

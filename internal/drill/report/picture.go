@@ -90,8 +90,8 @@ func (p *picture) svg() template.HTML {
 
 // describe says in words what the picture shows, for those who do not see it.
 func (r *Report) describe(end time.Duration) string {
-	return fmt.Sprintf("%s on one axis of time: throughput, latency, leader and term, and errors at %s. %s. "+
-		"The same figures are in the table below the picture.", span(end),
+	return fmt.Sprintf("%s on one time axis: throughput, latency, leader and term, and errors at %s. %s. "+
+		"The same figures are in the table below the chart.", span(end),
 		Several(len(r.Timeline.Sides), "member", "members"), Several(len(r.Timeline.Faults), "fault", "faults"))
 }
 
@@ -188,7 +188,7 @@ func (p *picture) latency() {
 	if high == 0 {
 		return
 	}
-	p.title("Latency", "of answers, logarithmic", key{"p50", "p50"}, key{"p99", "p99"})
+	p.title("Latency", "of responses, logarithmic", key{"p50", "p50"}, key{"p99", "p99"})
 	y := scale{low: niceFloor(low.Seconds()), high: niceCeil(high.Seconds()), start: p.y + plotHeight, stop: p.y, log: true}
 	ticks := latencyTicks(y.low, y.high)
 	p.grid(ticks, y)
@@ -213,7 +213,7 @@ func (p *picture) reigns(leaders []Reign) {
 	if len(leaders) == 0 {
 		return
 	}
-	p.title("Leader and term", "as members said")
+	p.title("Leader and term", "as reported by members")
 	drawn := math.Inf(-1)
 	for _, l := range leaders {
 		from, to := p.interval(l.Span)
@@ -223,8 +223,8 @@ func (p *picture) reigns(leaders []Reign) {
 		drawn = to
 		if l.Leader == "" {
 			p.rect("vacant", from, p.y+reignHeight/2-1, to-from, 2)
-			if fits("nobody", from, to) {
-				p.text("vacant-label", "middle", (from+to)/2, p.y+7, "nobody")
+			if fits("no leader", from, to) {
+				p.text("vacant-label", "middle", (from+to)/2, p.y+7, "no leader")
 			}
 			continue
 		}
@@ -356,9 +356,9 @@ func (c column) text(end time.Duration, leaders []Reign) string {
 	leader := ""
 	for _, l := range leaders {
 		if middle := (c.begin + c.end) / 2; l.Begin <= middle && middle < l.End {
-			leader = " · nobody leads"
+			leader = " · no leader"
 			if l.Leader != "" {
-				leader = fmt.Sprintf(" · %s leads, term %d", short(l.Leader, 16), l.Term)
+				leader = fmt.Sprintf(" · leader %s, term %d", short(l.Leader, 16), l.Term)
 			}
 		}
 	}

@@ -97,7 +97,7 @@ func (t *text) marks(marks []Mark) {
 				continue
 			}
 			shown++
-			sign := t.paint(green, "kept  ")
+			sign := t.paint(green, "met   ")
 			if !m.Kept {
 				sign = t.paint(red, "MISSED")
 			}
@@ -105,7 +105,7 @@ func (t *text) marks(marks []Mark) {
 		}
 	}
 	table.Flush()
-	t.more(len(marks), mostMarksInText, "figure", "figures")
+	t.more(len(marks), mostMarksInText, "threshold", "thresholds")
 }
 
 func (t *text) counts(c Counts) {
@@ -142,6 +142,6 @@ func (t *text) violation(number, all int, v history.Violation) {
 		if e.Deleted {
 			what = "deleted"
 		}
-		t.line("  the store: revision %d, %s %s", e.Revision, short(e.Key, mostOfValue), what)
+		t.line("  store history: revision %d, %s %s", e.Revision, short(e.Key, mostOfValue), what)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// result is the verdict as a word and a sentence: "VIOLATED", "2 promises were broken".
+// result is the verdict as a word and a sentence: "VIOLATED", "2 guarantees were violated".
 func (r *Report) result() (word, sentence string) {
 	word = strings.ToUpper(Visible(string(r.Verdict)))
 	switch r.Verdict {
@@ -14,17 +14,17 @@ func (r *Report) result() (word, sentence string) {
 	case Violated:
 		n := len(r.broken())
 		if n == 1 {
-			return word, "1 promise was broken"
+			return word, "1 guarantee was violated"
 		}
-		return word, fmt.Sprintf("%d promises were broken", n)
+		return word, fmt.Sprintf("%d guarantees were violated", n)
 	case Missed:
 		n := len(r.missed())
 		if n == 1 {
-			return word, "1 figure is beyond its mark"
+			return word, "1 threshold was not met"
 		}
-		return word, fmt.Sprintf("%d figures are beyond their marks", n)
+		return word, fmt.Sprintf("%d thresholds were not met", n)
 	case Interrupted:
-		return word, "nothing was broken so far"
+		return word, "no guarantee was violated so far"
 	default:
 		return word, ""
 	}
@@ -33,13 +33,13 @@ func (r *Report) result() (word, sentence string) {
 func (r *Report) held() string {
 	var parts []string
 	if n := len(r.Checks); n > 0 {
-		parts = append(parts, Several(n, "promise held", "promises held"))
+		parts = append(parts, Whole(n)+" of "+Several(n, "guarantee held", "guarantees held"))
 	}
 	if n := len(r.Marks); n > 0 {
-		parts = append(parts, Several(n, "figure within its mark", "figures within their marks"))
+		parts = append(parts, Whole(n)+" of "+Several(n, "threshold met", "thresholds met"))
 	}
 	if len(parts) == 0 {
-		return "nothing was broken"
+		return "no guarantee was violated"
 	}
 	return strings.Join(parts, ", ")
 }

@@ -132,9 +132,9 @@ func (f *picture) figures(r *row, m drill.MemberProgress) {
 	r.add(normal, fmt.Sprintf(" %8s/s", count(m.OKPerSecond)))
 	switch {
 	case slices.Contains(f.p.Struck, m.Name) && f.p.Fault != "":
-		r.add(yellow, "  struck")
+		r.add(yellow, "  fault")
 	case !m.Reachable:
-		r.add(red, "  no answer")
+		r.add(red, "  unreachable")
 	}
 	if m.ErrorsPerSecond > 0 {
 		r.add(red, "  "+count(m.ErrorsPerSecond)+" err")

@@ -58,9 +58,9 @@ func load(p drill.Progress) string {
 
 // standing says who leads and what was worst so far.
 func standing(p drill.Progress) string {
-	text := "nobody leads"
+	text := "no leader"
 	if p.Leader != "" {
-		text = fmt.Sprintf("%s leads in term %d", p.Leader, p.Term)
+		text = fmt.Sprintf("%s is leader in term %d", p.Leader, p.Term)
 	}
 	return text + ", longest gap " + short(p.LongestGap)
 }

@@ -37,7 +37,7 @@ func Passed() *report.Report {
 func Missed() *report.Report {
 	r := drill{members: 3, rounds: 4, round: 15 * time.Second, step: 250 * time.Millisecond, gap: 4200 * time.Millisecond}.run()
 	r.Verdict = report.Missed
-	r.Summary = "No promise was broken, but half of the write gaps lasted 4.21 s or longer, and 2 s is the mark."
+	r.Summary = "No guarantee was violated, but half of the write gaps lasted 4.21 s or longer, and the threshold is 2 s."
 	r.Marks[0].Kept, r.Marks[0].Value = false, "4.21 s"
 	r.Marks[1].Kept, r.Marks[1].Value = false, "4.87 s"
 	return r
@@ -47,7 +47,7 @@ func Missed() *report.Report {
 func Neighbors() *report.Report {
 	r := drill{members: 3, rounds: 2, round: 12 * time.Second, step: 100 * time.Millisecond, gap: 1300 * time.Millisecond}.run()
 	r.Scenario, r.Title, r.Verdict = "noisy-neighbor", "Noisy neighbor", report.Missed
-	r.Summary = "Nothing was lost, but a mark was missed. elections: 1 (mark: 0)."
+	r.Summary = "Nothing was lost, but a threshold was missed. elections: 1 (threshold: 0)."
 	r.Marks = []report.Mark{{Name: "elections", Value: "1", Bound: "0", Why: "No client can write during an election."}}
 	const ms = time.Millisecond
 	before := report.SmallRequests{Reads: 600, Writes: 700, ReadP99: 11 * ms, WriteP99: 12 * ms, Slowest: 20 * ms}
@@ -241,7 +241,7 @@ func (d drill) run() *report.Report {
 			{Name: "write gap, p50", Value: "1.31 s", Bound: "<= 2 s", Kept: true,
 				Why: "Half of the times that a leader is lost, clients wait no longer than this."},
 			{Name: "write gap, p99", Value: "1.62 s", Bound: "<= 3.5 s", Kept: true, Why: "The longest wait to plan for."},
-			{Name: "acknowledged writes lost", Value: "0", Bound: "0", Kept: true, Why: "An acknowledgement is a promise."},
+			{Name: "acknowledged writes lost", Value: "0", Bound: "0", Kept: true, Why: "An acknowledged write must be durable."},
 		},
 		Counts: report.Counts{
 			Operations: 48210, OK: 47512, Refused: 601, Unknown: 97, UnknownDone: 31, WatchEvents: 126024, Renewals: 412,
