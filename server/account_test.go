@@ -119,7 +119,7 @@ func TestPageWithUsers(t *testing.T) {
 
 	_, next := openStream(t, e, "")
 	var p struct{ Headline string }
-	if err := json.Unmarshal([]byte(next("picture")), &p); err != nil || p.Headline != "All is well" {
+	if err := json.Unmarshal([]byte(next("picture")), &p); err != nil || p.Headline != "The cluster is healthy" {
 		t.Errorf("%+v, %v", p, err)
 	}
 	client := e.client(t)

@@ -49,8 +49,8 @@ func TestPageStartsDrills(t *testing.T) {
 	}
 	start("", "failover", token, "user name is empty")
 	start(login("ann"), "failover", token, "permission denied")
-	start(root, "failover", "", "not the drill token")
-	start(root, "failover", token+"x", "not the drill token")
+	start(root, "failover", "", "token is not valid")
+	start(root, "failover", token+"x", "token is not valid")
 	start(root, "rolling-restart", token, "no such drill")
 	if w := ask(e.api, "POST", "http://10.0.0.1:2379/ui/drill", "Origin", "http://other"); w.Code != 403 {
 		t.Errorf("another page: %d", w.Code)
@@ -59,7 +59,7 @@ func TestPageStartsDrills(t *testing.T) {
 	if o := <-d.begun; o.Scenario != "failover" || o.Rounds != 3 || o.Token != token || o.Login != root || len(o.Members) != 1 {
 		t.Errorf("%+v", o)
 	}
-	start(root, "failover", token, "is under way")
+	start(root, "failover", token, "is already running")
 	askPage(t, e, root, "drill/end", nil, new(any))
 	<-d.ended
 }

@@ -43,7 +43,7 @@ func TestPageWrites(t *testing.T) {
 	}{
 		{"put", fields{"key": x, "revision": seen, "value": []byte("2")}, "", "2"},
 		{"put", fields{"key": x, "revision": seen, "value": []byte("3")}, "was changed", "2"},
-		{"put", fields{"key": x, "value": []byte("3")}, "such a key already", "2"},
+		{"put", fields{"key": x, "value": []byte("3")}, "already exists", "2"},
 		{"put", fields{"key": []byte("/ann/y"), "value": []byte("3")}, "", "2"},
 		{"put", fields{"key": []byte("/bob/x"), "value": []byte("3")}, "permission denied", "2"},
 		{"delete", fields{"key": x, "revision": seen}, "was changed", "2"},

@@ -98,12 +98,12 @@ func (c *chronicle) observe(now time.Time, s raftnode.Status, v *apply.View) {
 			happened bool
 			text     string
 		}{
-			{s.Damage != "" && old.Damage == "", "# lacks data that its disk lost, and gets it from the others"},
-			{s.Damage == "" && old.Damage != "", "# has all of its data again"},
-			{s.Repairs > old.Repairs, "# repaired a damaged file"},
-			{s.SnapshotsInstalled > old.SnapshotsInstalled, "# took over the state of another member"},
-			{s.HistoriesDiverged > old.HistoriesDiverged, "# differed from the majority, and rebuilds its state"},
-			{s.DiskStalls > old.DiskStalls, "The disk of # hung"},
+			{s.Damage != "" && old.Damage == "", "# lost data on disk and is fetching it from its peers"},
+			{s.Damage == "" && old.Damage != "", "# recovered its lost data"},
+			{s.Repairs > old.Repairs, "# repaired a corrupt file"},
+			{s.SnapshotsInstalled > old.SnapshotsInstalled, "# installed a snapshot from another member"},
+			{s.HistoriesDiverged > old.HistoriesDiverged, "# diverged from the majority and is rebuilding its state"},
+			{s.DiskStalls > old.DiskStalls, "The disk of # stalled"},
 		} {
 			if change.happened {
 				note(change.text, s.MemberID)
@@ -127,7 +127,7 @@ func (c *chronicle) compareLeader(now time.Time, s raftnode.Status, note func(st
 	case s.Leader != 0 && c.last == 0:
 		note("# leads", s.Leader)
 	case s.Leader != 0 && s.Leader == c.last && s.Term == c.lastTerm: // nobody was elected: this member was cut off
-		note("# hears the leader again", s.MemberID)
+		note("# reconnected to the leader", s.MemberID)
 	case s.Leader != 0 && s.Leader == c.last:
 		note("# was elected again", s.Leader)
 	case s.Leader != 0:
@@ -181,12 +181,20 @@ func noteAlarm(note func(string, ...uint64), a apply.Alarm, end string) {
 	note("Alarm "+a.Type.String()+" of #"+end, a.Member)
 }
 
+// eventWording rewords the events that every member records. Duplicates are recognized by their text, so members of all versions must
+// send these events in the same words.
+var eventWording = strings.NewReplacer(
+	"# leads in place of #", "# replaced # as the leader",
+	"# leads", "# became the leader",
+	" is over", " was cleared",
+)
+
 // tell returns the text of an event, also one that another member has noted.
 func (c *chronicle) tell(e *peerpb.Event) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var text strings.Builder
-	for i, part := range strings.Split(e.GetText(), "#") {
+	for i, part := range strings.Split(eventWording.Replace(e.GetText()), "#") {
 		if i > 0 && i <= len(e.GetMembers()) {
 			text.WriteString(c.name(e.GetMembers()[i-1]))
 		}

@@ -49,9 +49,9 @@ func TestChronicle(t *testing.T) {
 		got = append(got, c.tell(e))
 	}
 	want := []string{
-		"n1 leads", "n2 leads in place of n1", "n1 repaired a damaged file", "Alarm NOSPACE of n2",
-		"n2 was removed from the cluster", "Alarm NOSPACE of n2 is over", "n1 has no leader", "n2 was elected again",
-		"n1 hears the leader again",
+		"n1 became the leader", "n2 replaced n1 as the leader", "n1 repaired a corrupt file", "Alarm NOSPACE of n2",
+		"n2 was removed from the cluster", "Alarm NOSPACE of n2 was cleared", "n1 has no leader", "n2 was elected again",
+		"n1 reconnected to the leader",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("%q\nwant %q", got, want)

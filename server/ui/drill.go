@@ -51,12 +51,12 @@ type Order struct {
 }
 
 var (
-	errNoDrills   = status.Error(codes.FailedPrecondition, "This member allows no drills: it was started without --enable-drills.")
-	errDrillToken = status.Error(codes.PermissionDenied, "This is not the drill token of this member.")
-	errDrillRuns  = status.Error(codes.FailedPrecondition, "A drill is under way. End it first.")
+	errNoDrills   = status.Error(codes.FailedPrecondition, "Drills are disabled: this member was started without --enable-drills.")
+	errDrillToken = status.Error(codes.PermissionDenied, "The drill token is not valid for this member.")
+	errDrillRuns  = status.Error(codes.FailedPrecondition, "A drill is already running. Stop it first.")
 	errNoScenario = status.Error(codes.NotFound, "There is no such drill for a running cluster.")
 	errNoLogin    = status.Error(codes.FailedPrecondition,
-		"A drill needs a user with a name and a password, and you are known by a certificate: use quorumctl drill.")
+		"This drill needs a login with a user name and password, but you are authenticated by a certificate. Use quorumctl drill.")
 )
 
 // healLimit is how long the end of this member waits for a drill to heal the others. What is left then ends by itself.

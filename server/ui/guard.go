@@ -34,13 +34,13 @@ func (u *UI) guarded(next http.Handler) http.Handler {
 			w.Header().Set(name, value)
 		}
 		if host := hostOf(r.Host); r.TLS == nil && !u.answersTo(host) {
-			http.Error(w, fmt.Sprintf("This page does not answer to the host name %q, which may be another page's trick (DNS rebinding).\n\n"+
+			http.Error(w, fmt.Sprintf("The web UI rejects the unknown host name %q, to prevent DNS rebinding attacks.\n\n"+
 				"Use the IP address, a name from --advertise-client-urls, or https. To allow this name: --host-whitelist '*,%s'\n", host, host),
 				http.StatusMisdirectedRequest)
 			return
 		}
 		if err := origins.Check(r); err != nil {
-			http.Error(w, "Other pages may not use this one.", http.StatusForbidden)
+			http.Error(w, "The web UI does not accept cross-origin requests.", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)

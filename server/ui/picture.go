@@ -8,6 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/version"
+
+	"github.com/quorumkv/quorumkv/internal/cli/buildinfo"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -18,11 +21,14 @@ const olderBuildsNotice = 14 * 24 * time.Hour
 
 func (s *survey) picture(members []apply.Member, self uint64, now time.Time) uiapi.ClusterStatus {
 	status := s.member.Status()
-	p := uiapi.ClusterStatus{Cluster: fmt.Sprintf("%x", status.ClusterID)}
+	p := uiapi.ClusterStatus{Cluster: fmt.Sprintf("%x", status.ClusterID), Version: buildinfo.Release, EtcdVersion: version.Version}
 	names := make(map[uint64]string, len(members))
 	commit := uint64(0)
 	for _, m := range members {
 		names[m.ID] = nameOf(m)
+		if v := s.answers[m.ID].account.GetVersion(); m.ID == self && v != "" { // an embedded member may have no build version
+			p.Version = v
+		}
 		if a := s.answers[m.ID]; !a.gone {
 			commit = max(commit, a.account.GetCommit())
 		}

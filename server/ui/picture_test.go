@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/version"
+
+	"github.com/quorumkv/quorumkv/internal/cli/buildinfo"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -36,6 +39,18 @@ func TestCertificateWarning(t *testing.T) {
 		s := &survey{answers: map[uint64]*answer{1: {account: account}}}
 		if got := s.row(apply.Member{ID: 1}, 0, nil, now).Ends[0].Warn; got != c.want {
 			t.Errorf("%s: warning %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+// The status has the versions of the reporting member, not those of a peer.
+func TestVersions(t *testing.T) {
+	for build, want := range map[string]string{"1.2.3": "1.2.3", "": buildinfo.Release} {
+		s := newSurvey(fakeMember{}, newChronicle(fakeMember{}))
+		s.answers = map[uint64]*answer{1: {account: &peerpb.Account{Version: build}}, 2: {account: &peerpb.Account{Version: "4.5.6"}}}
+		p := s.picture([]apply.Member{{ID: 1}, {ID: 2}}, 1, time.Now())
+		if p.Version != want || p.EtcdVersion != version.Version {
+			t.Errorf("build %q reports QuorumKV %q and etcd %q, want %q and %q", build, p.Version, p.EtcdVersion, want, version.Version)
 		}
 	}
 }

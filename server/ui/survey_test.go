@@ -68,7 +68,7 @@ func TestSurvey(t *testing.T) {
 		if err := json.Unmarshal(now.picture, &p); err != nil {
 			t.Fatal(err)
 		}
-		if p.Headline != "n3 does not answer" || len(p.Members) != 3 {
+		if p.Headline != "n3 is unreachable" || len(p.Members) != 3 {
 			t.Fatalf("%+v", p)
 		}
 		if n1, n2, n3 := p.Members[0], p.Members[1], p.Members[2]; n1.URL != "http://n1:2379/ui/" || !n1.Leads || !n1.Ready ||

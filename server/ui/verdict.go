@@ -61,7 +61,9 @@ func judge(self string, members []uiapi.Member, alarms []alarm) uiapi.Health {
 			silent = append(silent, m.Name)
 		}
 		if m.ReachesLeader {
-			v.Tasks = append(v.Tasks, uiapi.Task{Who: m.Name, What: "is heard by the leader, but not by " + self + ": look at the network between the two"})
+			v.Tasks = append(v.Tasks, uiapi.Task{
+				Who: m.Name, What: "is reachable from the leader, but not from " + self + ": check the network between the two members",
+			})
 		} else if !m.Answers {
 			missing = append(missing, m.Name)
 		}
@@ -82,37 +84,39 @@ func judge(self string, members []uiapi.Member, alarms []alarm) uiapi.Health {
 	spare := alive - (voters/2 + 1)
 	v.QuorumLost = spare < 0 && !led
 	v.Tasks = append(start(missing, v.QuorumLost), v.Tasks...)
+	unreachable := list(silent) + plural(len(silent), " is", " are") + " unreachable"
 	switch {
 	case v.QuorumLost:
-		v.State, v.Headline = uiapi.Down, fmt.Sprintf("No majority: %s %s not answer", list(silent), plural(len(silent), "does", "do"))
-		v.Meaning = self + " takes no writes, and answers only reads that may be old: " + hints.Majority + "."
+		v.State, v.Headline = uiapi.Down, "Quorum lost: "+unreachable
+		v.Meaning = self + " accepts no writes and serves only serializable reads, which may be stale: " + hints.Majority + "."
 	case !slices.ContainsFunc(members, func(m uiapi.Member) bool { return m.Leads }):
-		v.State, v.Headline = uiapi.Down, "There is no leader at the moment"
-		v.Meaning = "An election takes a second or two. Writes wait for it."
+		v.State, v.Headline = uiapi.Down, "The cluster has no leader"
+		v.Meaning = "An election takes a second or two. Writes wait until it finishes."
 	case full:
-		v.State, v.Headline = uiapi.Down, "There is no space: writes that need some are refused"
+		v.State, v.Headline = uiapi.Down, "Out of space: writes that need more space are rejected"
 		v.Meaning = "Reads, deletes and compactions work."
 	case anyReports(members, quotaProblem):
-		v.State, v.Headline = uiapi.Down, "Quota reached: writes that do not fit are refused"
+		v.State, v.Headline = uiapi.Down, "Quota reached: writes that do not fit are rejected"
 		v.Meaning = "Reads, deletes and compactions work."
 	case spare >= 0 && stalled > spare:
-		v.State, v.Headline = uiapi.Down, "Disk stalled: writes wait"
+		v.State, v.Headline = uiapi.Down, "Disk stalled: writes are blocked"
 		v.Meaning = "Too few voters can write to their WAL to form a quorum."
 	case len(silent) > 0:
-		v.State, v.Headline = uiapi.Attention, fmt.Sprintf("%s %s not answer", list(silent), plural(len(silent), "does", "do"))
-		v.Meaning = "Clients are served. " + margin(voters, spare)
+		v.State, v.Headline = uiapi.Attention, unreachable
+		v.Meaning = "Requests are being served. " + margin(voters, spare)
 	case len(alarms) > 0:
-		v.State, v.Headline, v.Meaning = uiapi.Attention, "An alarm is raised", "Clients are served. "+margin(voters, spare)
+		v.State, v.Headline, v.Meaning = uiapi.Attention, "An alarm is active", "Requests are being served. "+margin(voters, spare)
 	case len(ill) > 0:
 		v.State, v.Headline = uiapi.Attention, fmt.Sprintf("%s %s attention", list(ill), plural(len(ill), "needs", "need"))
-		v.Meaning = "Clients are served. " + margin(voters, spare)
+		v.Meaning = "Requests are being served. " + margin(voters, spare)
 	case len(members) == 1:
-		v.Headline, v.Meaning = "All is well", "There is one member. While it is down, nobody is served."
+		v.Headline, v.Meaning = "The cluster is healthy", "It has one member, so it is unavailable whenever that member is down."
 	default:
-		v.Headline, v.Meaning = "All is well", fmt.Sprintf("All %d members answer. %s", len(members), margin(voters, spare))
+		v.Headline, v.Meaning = "The cluster is healthy", fmt.Sprintf("All %d members are reachable. %s",
+			len(members), margin(voters, spare))
 	}
 	if anyReports(members, drillProblem) {
-		v.Meaning += " A drill is under way: its faults are meant, and end by themselves."
+		v.Meaning += " A drill is running: its faults are intentional and expire automatically."
 	}
 	return v
 }
@@ -126,11 +130,13 @@ func start(missing []string, majorityLost bool) []uiapi.Task {
 	if len(missing) > 1 {
 		their = "their"
 	}
-	t := uiapi.Task{What: fmt.Sprintf("Start %s, or look at %s network.", list(missing), their)}
+	t := uiapi.Task{What: fmt.Sprintf("Start %s, or check %s network.", list(missing), their)}
 	if majorityLost {
-		t.Do = fmt.Sprintf("If %s data is lost for good, `quorumctl recover DIR --plan` says what can be saved from this member.", their)
+		t.Do = fmt.Sprintf("If %s data is permanently lost, `quorumctl recover DIR --plan` shows what can be recovered from this member.",
+			their)
 	} else {
-		t.Do = fmt.Sprintf("If %s data is lost for good, let a new member join, and remove %s with `quorumctl member remove --dead`.", their, list(missing))
+		t.Do = fmt.Sprintf("If %s data is permanently lost, add a new member and remove %s with `quorumctl member remove --dead`.",
+			their, list(missing))
 	}
 	return []uiapi.Task{t}
 }
@@ -140,11 +146,11 @@ func margin(voters, spare int) string {
 	case voters == 1:
 		return "There is one voter, and writes stop if it fails."
 	case spare <= 0:
-		return "No further member may fail, or writes stop."
+		return "If another voter fails, quorum is lost and writes stop."
 	case spare == 1:
-		return "One may fail without harm."
+		return "The cluster can tolerate 1 member failure."
 	}
-	return fmt.Sprintf("%d may fail without harm.", spare)
+	return fmt.Sprintf("The cluster can tolerate %d member failures.", spare)
 }
 
 // list joins names: a, b and c.

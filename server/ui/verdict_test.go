@@ -6,6 +6,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/quorumkv/quorumkv/internal/cli/hints"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
@@ -35,19 +36,21 @@ func TestVerdict(t *testing.T) {
 		headline string
 		says     string // in what it means and what to do
 	}{
-		{"well", []uiapi.Member{member("n1", leads), member("n2", nil), member("n3", nil)}, nil, uiapi.Well, "All is well", "One may fail"},
+		{"well", []uiapi.Member{member("n1", leads), member("n2", nil), member("n3", nil)}, nil, uiapi.Well, "The cluster is healthy",
+			"tolerate 1 member failure"},
 		{"five", []uiapi.Member{member("n1", leads), member("n2", nil), member("n3", nil), member("n4", nil), member("n5", nil)}, nil,
-			uiapi.Well, "All is well", "2 may fail"},
-		{"alone", []uiapi.Member{member("n1", leads)}, nil, uiapi.Well, "All is well", "one member"},
+			uiapi.Well, "The cluster is healthy", "tolerate 2 member failures"},
+		{"alone", []uiapi.Member{member("n1", leads)}, nil, uiapi.Well, "The cluster is healthy", "one member"},
 		{"one silent", []uiapi.Member{member("n1", leads), member("n2", silent), member("n3", nil)}, nil,
-			uiapi.Attention, "n2 does not answer", "Start n2"},
+			uiapi.Attention, "n2 is unreachable", "Start n2"},
 		{"a learner silent", []uiapi.Member{member("n1", leads), member("n2", nil), member("n3", nil), member("n4", func(r *uiapi.Member) { r.Answers, r.Votes = false, false })}, nil,
-			uiapi.Attention, "n4 does not answer", "One may fail"},
+			uiapi.Attention, "n4 is unreachable", "tolerate 1 member failure"},
 		{"cut off from one", []uiapi.Member{member("n1", leads), member("n2", func(r *uiapi.Member) { r.Answers, r.ReachesLeader = false, true }), member("n3", nil)}, nil,
-			uiapi.Attention, "n2 does not answer", "look at the network between"},
+			uiapi.Attention, "n2 is unreachable", "check the network between"},
 		{"no majority", []uiapi.Member{member("n1", nil), member("n2", silent), member("n3", silent)}, nil,
-			uiapi.Down, "No majority: n2 and n3 do not answer", "quorumctl recover"},
-		{"election", []uiapi.Member{member("n1", nil), member("n2", silent), member("n3", nil)}, nil, uiapi.Down, "There is no leader at the moment", "Start n2"},
+			uiapi.Down, "Quorum lost: n2 and n3 are unreachable", "quorumctl recover"},
+		{"election", []uiapi.Member{member("n1", nil), member("n2", silent), member("n3", nil)}, nil, uiapi.Down, "The cluster has " +
+			"no leader", "Start n2"},
 		{"ill", []uiapi.Member{member("n1", leads), member("n2", ill), member("n3", nil)}, nil, uiapi.Attention, "n2 needs attention", "disk stalled"},
 		{"quota", []uiapi.Member{member("n1", leadsWith("quota: 999 of 1000 bytes hold data")), member("n2", silent), member("n3", nil)}, nil,
 			uiapi.Down, "Quota reached", "deletes"},
@@ -55,14 +58,16 @@ func TestVerdict(t *testing.T) {
 		{"a disk that the quorum needs stalls", []uiapi.Member{member("n1", leads), member("n2", ill), member("n3", silent)}, nil,
 			uiapi.Down, "Disk stalled", "Start n3"},
 		{"alone with a problem", []uiapi.Member{member("n1", leadsWith("a certificate expires"))}, nil, uiapi.Attention, "n1 needs attention", "one voter"},
-		{"in a drill", []uiapi.Member{member("n1", drilled), member("n2", silent), member("n3", silent)}, nil, uiapi.Down, "No majority", "end by themselves"},
-		{"alarm", []uiapi.Member{member("n1", leads)}, alarmsOf([]apply.Alarm{{Member: 1, Type: pb.AlarmType_NOSPACE}}, nil), uiapi.Down, "There is no space", "free some"},
+		{"in a drill", []uiapi.Member{member("n1", drilled), member("n2", silent), member("n3", silent)}, nil, uiapi.Down, "Quorum lost",
+			"expire automatically"},
+		{"alarm", []uiapi.Member{member("n1", leads)}, alarmsOf([]apply.Alarm{{Member: 1, Type: pb.AlarmType_NOSPACE}}, nil), uiapi.Down,
+			"Out of space", hints.Alarm(pb.AlarmType_NOSPACE)},
 		{"another alarm", []uiapi.Member{member("n1", leads)}, alarmsOf([]apply.Alarm{{Member: 1, Type: pb.AlarmType_CORRUPT}}, nil),
-			uiapi.Attention, "An alarm is raised", "compare them"},
+			uiapi.Attention, "An alarm is active", hints.Alarm(pb.AlarmType_CORRUPT)},
 		{"a leader that has not noticed yet", []uiapi.Member{member("n1", leads), member("n2", silent), member("n3", silent)}, nil,
-			uiapi.Down, "No majority", "Start n2 and n3"},
+			uiapi.Down, "Quorum lost", "Start n2 and n3"},
 		{"cut off from all but the leader", []uiapi.Member{member("n1", nil), member("n2", silent), member("n3", silent), member("n4", silent), member("n5", leads)}, nil,
-			uiapi.Attention, "n2, n3 and n4 do not answer", "Clients are served"},
+			uiapi.Attention, "n2, n3 and n4 are unreachable", "Requests are being served"},
 	} {
 		v := judge("n1", c.members, c.alarms)
 		said := v.Meaning

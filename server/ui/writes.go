@@ -29,9 +29,9 @@ type revokeRequest struct {
 }
 
 var (
-	errReadOnly = status.Error(codes.PermissionDenied, "This page changes nothing: the member was started without --ui-writes.")
-	errExists   = status.Error(codes.Aborted, "There is such a key already. Nothing was written.")
-	errChanged  = status.Error(codes.Aborted, "The key was changed since you looked at it. Nothing was written.")
+	errReadOnly = status.Error(codes.PermissionDenied, "The web UI is read-only: the member was started without --ui-writes.")
+	errExists   = status.Error(codes.Aborted, "The key already exists. Nothing was written.")
+	errChanged  = status.Error(codes.Aborted, "The key was changed after you loaded it. Nothing was written.")
 )
 
 // changing answers a request to change something, where the page may.
@@ -50,7 +50,8 @@ func changing[Q any](u *UI, change func(ctx context.Context, q Q) error) http.Ha
 		case codes.OK:
 			reply(w, struct{}{})
 		case codes.Unavailable, codes.DeadlineExceeded:
-			refuse(w, status.Errorf(status.Code(err), "%s. It may have happened all the same: look before you repeat it.", status.Convert(err).Message()))
+			refuse(w, status.Errorf(status.Code(err), "%s. The change may still have been applied: check before you retry.",
+				status.Convert(err).Message()))
 		default:
 			refuse(w, err)
 		}

@@ -7,8 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/version"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumkv/quorumkv/internal/cli/buildinfo"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -48,7 +50,8 @@ func TestClients(t *testing.T) {
 		p.await(t, says(element, text))
 	}
 	p.screenshots(t, "clients")
-	top(t, n, "", 0, "All is well", n.Name+" +leads")
+	p.await(t, says("where", buildinfo.Release)+" && "+says("where", "etcd API "+version.Version))
+	top(t, n, "", 0, "The cluster is healthy", n.Name+" +leader", `\(QuorumKV \d+\.\d+\.\d+\S*, etcd API 3\.\d+\.\d+\)`)
 	top(t, n, "--clients", 0, `chair +first +second\\x1b\[31m`, `of 600s +chair/`, `127.0.0.1:\d+ +- +shop/\.\.\.`, `WRITTEN\nchair/ `)
 }
 

@@ -75,7 +75,7 @@ func startPage(t *testing.T, nodes int, flags ...string) (*cluster.Cluster, *clu
 		n = c.Nodes[c.Followers()[0]]
 	}
 	p := visit(t, browser, n.ClientURL()+"/ui", n.ClientURL()+"/ui", views[0])
-	p.await(t, says("headline", "All is well"))
+	p.await(t, says("headline", "The cluster is healthy"))
 	return c, n, p
 }
 
@@ -85,13 +85,13 @@ func TestMembersFail(t *testing.T) {
 	c, own, p := startPage(t, 3)
 	led, cut := c.Leader(), c.Followers()[1]
 	killed := c.Nodes[led]
-	p.await(t, says("leader", killed.Name+" has been leading"))
+	p.await(t, says("leader", killed.Name+" has been the leader"))
 	p.screenshots(t, "well")
 	evaluate[any](t, p, `void import("./overview.js").then(({showPicture}) => {
 		showPicture({state: "well", tasks: [], members: [], events: [], leader: {name: "new", since: 0, term: 9}});
 		window.justElected = document.getElementById("leader").textContent;
 	})`)
-	p.await(t, `window.justElected === "new leads (term 9)"`)
+	p.await(t, `window.justElected === "new is the leader (term 9)"`)
 
 	faults := func(rules fault.Rules) {
 		t.Helper()
@@ -100,10 +100,10 @@ func TestMembersFail(t *testing.T) {
 		}
 	}
 	faults(fault.Rules{Links: []fault.Link{{In: true, Out: true, Drop: 1}}})
-	p.await(t, says("headline", c.Nodes[cut].Name+" does not answer"))
+	p.await(t, says("headline", c.Nodes[cut].Name+" is unreachable"))
 	faults(fault.Rules{})
-	p.await(t, says("headline", "All is well"))
-	p.await(t, says("leader", killed.Name+" has been leading"))
+	p.await(t, says("headline", "The cluster is healthy"))
+	p.await(t, says("leader", killed.Name+" has been the leader"))
 
 	before, err := c.Status(led)
 	if err != nil {
@@ -113,19 +113,19 @@ func TestMembersFail(t *testing.T) {
 	killed.Kill()
 	next, _ := c.LeaderAfter(before.RaftTerm)
 	elected := time.Now() // how long that takes on a busy machine is not the page's business
-	p.await(t, says("leader", c.Nodes[next].Name+" has been leading")+" && "+says("headline", killed.Name+" does not answer"))
+	p.await(t, says("leader", c.Nodes[next].Name+" has been the leader")+" && "+says("headline", killed.Name+" is unreachable"))
 	timelimit.Check(t, "showing the new leader", time.Since(elected), seenWithin)
 	t.Logf("the page names the next leader %s after the last one was killed", time.Since(killedAt))
-	p.await(t, says("events", c.Nodes[next].Name+" leads in place of "+killed.Name))
+	p.await(t, says("events", c.Nodes[next].Name+" replaced "+killed.Name+" as the leader"))
 	p.screenshots(t, "degraded")
 
 	c.Nodes[cut].Kill()
-	p.await(t, says("headline", "No majority"))
+	p.await(t, says("headline", "Quorum lost"))
 	p.screenshots(t, "no-quorum")
 	c.AwaitNoLeader(slices.Index(c.Nodes, own))
-	top(t, own, "--clients", 0, "Leases: not known now", "Watches through this member: none")
+	top(t, own, "--clients", 0, "Leases: unavailable", "Watches on this member: none")
 	own.Kill()
-	p.await(t, says("headline", own.Name+" does not answer this page"))
+	p.await(t, says("headline", own.Name+" is unreachable from this browser"))
 	p.screenshots(t, "lost")
 }
 
@@ -242,8 +242,8 @@ func TestUserSeesHisPrefix(t *testing.T) {
 		}
 	}
 	p.await(t, `!document.getElementById("login").hidden`)
-	p.told(t, "Log in to go on.")
-	p.hears(t, `form "Who are you?"`, `textbox "Name" "This cluster has users. Log in as one of them to see how it is."`)
+	p.told(t, "Log in to continue.")
+	p.hears(t, `form "Log in"`, `textbox "Name" "Authentication is enabled on this cluster. Enter your user name and password."`)
 	login := func(password string) {
 		evaluate[any](t, p, `(() => {
 			const form = document.getElementById("login");
@@ -256,9 +256,9 @@ func TestUserSeesHisPrefix(t *testing.T) {
 	p.await(t, says("login-error", "authentication failed"))
 	p.screenshots(t, "login")
 	login("secret")
-	p.await(t, `document.getElementById("login").hidden && `+says("headline", "All is well"))
+	p.await(t, `document.getElementById("login").hidden && `+says("headline", "The cluster is healthy"))
 	p.told(t, "You are logged in.")
-	p.await(t, focused("h1", "All is well"))
+	p.await(t, focused("h1", "The cluster is healthy"))
 	evaluate[any](t, p, `location.hash = "keys"`)
 	p.openEntry(t, "shop/")
 	p.openEntry(t, "price")
@@ -272,7 +272,7 @@ func TestUserSeesHisPrefix(t *testing.T) {
 	p.await(t, says("watches", "permission denied"))
 	top(t, n, "", 1, "--user")
 	top(t, n, "--clients", 1, "--user")
-	top(t, n, "--clients --user=ann:secret", 0, "second: this user may not", "member: this user may not")
+	top(t, n, "--clients --user=ann:secret", 0, "second: permission denied", "member: permission denied")
 	top(t, n, "--clients --user=root:root", 0, "billing/", "member: none")
 
 	// Keys of a range need not begin with its first one, and a shorter range does not hide a longer one.

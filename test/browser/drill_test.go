@@ -25,7 +25,7 @@ func TestDrillFromThePage(t *testing.T) {
 	c, own, p := startPage(t, 3)
 	evaluate[any](t, p, `location.hash = "drills"`)
 	p.startDrill(t, "Failover", "1", "a wrong token")
-	p.await(t, `document.querySelector("dialog .error")?.textContent.includes("not the drill token")`)
+	p.await(t, `document.querySelector("dialog .error")?.textContent.includes("token is not valid")`)
 	p.press(t, "dialog", "Cancel")
 	if evaluate[bool](t, p, `!document.getElementById("drill").hidden`) {
 		t.Error("there is a drill without its token")
@@ -36,23 +36,24 @@ func TestDrillFromThePage(t *testing.T) {
 	p.await(t, says("drill", "cut off from all other members"))
 	p.screenshots(t, "drill")
 	// On a busy machine the cluster may take longer than the marks allow.
-	p.await(t, says("drill", "Failover passed")+" || "+says("drill", "Failover missed a mark"))
+	p.await(t, says("drill", "Failover passed")+" || "+says("drill", "Failover missed a threshold"))
 	p.await(t, `[...document.querySelectorAll("#drill dl > div")].some((e) => e.textContent === "Writes lost0")`)
 	p.screenshots(t, "verdict")
 	result := evaluate[string](t, p, `document.querySelector("#drill h1").textContent`)
-	if told := p.told(t, result); len(told) < 3 || !strings.HasPrefix(told[0], "Failover is under way") || !strings.Contains(told[1], "cut off") ||
+	if told := p.told(t, result); len(told) < 3 || !strings.HasPrefix(told[0], "Failover is running") || !strings.Contains(told[1],
+		"cut off") ||
 		!strings.HasPrefix(told[2], result) {
 		t.Errorf("a screen reader should say the start, the fault and the result, and says %q", told)
 	}
-	p.hears(t, map[string]string{"Failover passed": `StaticText "kept:"`, "Failover missed a mark": `StaticText "missed:"`}[result])
+	p.hears(t, map[string]string{"Failover passed": `StaticText "met:"`, "Failover missed a threshold": `StaticText "missed:"`}[result])
 
 	p.startDrill(t, "Majority down", "1", drillsToken)
-	p.await(t, says("drill", "cut off from all other members")+" && "+says("headline", "No majority"))
-	p.press(t, "#drill", "End it and heal everything")
-	p.await(t, says("drill", "Majority down ended early")+" && "+says("headline", "All is well"))
+	p.await(t, says("drill", "cut off from all other members")+" && "+says("headline", "Quorum lost"))
+	p.press(t, "#drill", "Stop the drill")
+	p.await(t, says("drill", "Majority down ended early")+" && "+says("headline", "The cluster is healthy"))
 
 	p.startDrill(t, "Majority down", "1", drillsToken)
-	p.await(t, says("drill", "cut off from all other members")+" && "+says("headline", "No majority"))
+	p.await(t, says("drill", "cut off from all other members")+" && "+says("headline", "Quorum lost"))
 	own.Stop()
 	stopped := time.Now()
 	for _, n := range c.Nodes {

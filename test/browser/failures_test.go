@@ -25,7 +25,7 @@ func TestFailedRequests(t *testing.T) {
 		}
 	})
 	p.await(t, displayed("failed", "Failed requests: "))
-	top(t, n, "", 0, `0 writes a second, .* [0-9.]+ failed requests a second`)
+	top(t, n, "", 0, `0 writes/s, .* [0-9.]+ failed requests/s`)
 	stop()
 	p.await(t, "!"+displayed("failed", ""))
 }

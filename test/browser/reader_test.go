@@ -93,7 +93,7 @@ func (p *page) stay(t *testing.T, selector string) (check func()) {
 func TestReaderHearsOfAnElection(t *testing.T) {
 	c, _, p := startPage(t, 3)
 	killed := c.Nodes[c.Leader()]
-	p.await(t, says("leader", killed.Name+" has been leading"))
+	p.await(t, says("leader", killed.Name+" has been the leader"))
 	p.hears(t, `cell "no TLS"`, `StaticText "up to date"`)
 	if evaluate[bool](t, p, `document.querySelector("td span.small") !== null`) {
 		t.Error("a remark in a cell is a span, which is spoken as one word with the text before it")
@@ -107,9 +107,10 @@ func TestReaderHearsOfAnElection(t *testing.T) {
 	p.await(t, focused("h1", "Keys")+" && "+says("keys-note", "no keys"))
 	p.listen(t)
 	killed.Kill()
-	told := p.told(t, " leads now.")
+	told := p.told(t, " is the new leader.")
 	// On a busy machine an election may last so long that it is told too.
-	if last := told[len(told)-1]; len(told) > 2 || !strings.Contains(last, killed.Name+" does not answer") || !strings.HasSuffix(last, " leads now.") {
+	if last := told[len(told)-1]; len(told) > 2 || !strings.Contains(last, killed.Name+" is unreachable") || !strings.HasSuffix(last,
+		" is the new leader.") {
 		t.Errorf("a screen reader says %q", told)
 	}
 	row = evaluate[string](t, p, `document.querySelector("#members tbody").textContent`)
@@ -146,7 +147,7 @@ func TestReaderChangesKeys(t *testing.T) {
 		t.Errorf("when a key is opened, a screen reader says %q", told)
 	}
 	p.hears(t, `listbox "Keys and folders in shop/"`)
-	press("#key", "Show older ones")
+	press("#key", "Show older versions")
 	p.await(t, focused("summary", "version 2"))
 
 	press("#key", "Change")
@@ -154,16 +155,16 @@ func TestReaderChangesKeys(t *testing.T) {
 	p.await(t, focused("h2", "shop/price"))
 	press("#key", "Change")
 	press("#key", "Save")
-	press("dialog", "Change it")
+	press("dialog", "Change key")
 	p.told(t, "The key is changed.")
 	p.await(t, focused("h2", "shop/price"))
 	press("#keys-path", "All keys")
 	p.await(t, focused("#keys-list", "shop/"))
 
 	press("#key", "Delete")
-	p.hears(t, `alertdialog "Delete shop/price?" "Clients will not find the key any more."`)
+	p.hears(t, `alertdialog "Delete shop/price?" "The key will be deleted for all clients."`)
 	n.Kill()
-	press("dialog", "Delete it")
-	p.await(t, `document.querySelector("dialog .error").textContent && `+focused("button", "Delete it"))
-	p.await(t, `document.querySelector("dialog [aria-live]").textContent.includes("does not answer this page")`)
+	press("dialog", "Delete key")
+	p.await(t, `document.querySelector("dialog .error").textContent && `+focused("button", "Delete key"))
+	p.await(t, `document.querySelector("dialog [aria-live]").textContent.includes("is unreachable from this browser")`)
 }

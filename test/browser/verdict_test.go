@@ -33,15 +33,15 @@ func TestLostQuorumInEveryView(t *testing.T) {
 	}
 	for _, view := range []string{"clients", "drills", "keys"} {
 		open(view)
-		p.await(t, displayed("banner", "No majority"))
+		p.await(t, displayed("banner", "Quorum lost"))
 	}
 	p.await(t, displayed("keys-stale", "may be stale"))
 	p.screenshots(t, "keys-no-quorum")
 	c.AwaitNoLeader(slices.Index(c.Nodes, own))
-	top(t, own, "", 0, own.Name+` +- +waits for a leader`)
+	top(t, own, "", 0, own.Name+` +- +waiting for a leader`)
 
 	c.StartAll()
-	p.await(t, says("headline", "All is well")+" && !"+displayed("banner", ""))
+	p.await(t, says("headline", "The cluster is healthy")+" && !"+displayed("banner", ""))
 	p.await(t, displayed("keys-stale", "")) // the list is still the old one
 	open("overview")
 	open("keys")

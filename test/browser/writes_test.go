@@ -56,7 +56,7 @@ func TestKeysChange(t *testing.T) {
 	p.press(t, "dialog", "Continue")
 	p.await(t, `document.querySelector("dialog h2")?.textContent === "Create shop/price?"`)
 	check("shop/price", "(none)")
-	p.press(t, "dialog", "Create it")
+	p.press(t, "dialog", "Create key")
 	p.await(t, says("key", "shop/price"))
 	check("shop/price", "7 €")
 
@@ -68,20 +68,20 @@ func TestKeysChange(t *testing.T) {
 	if _, err := client.Put(ctx, "shop/price", "100 €"); err != nil { // somebody else is faster
 		t.Fatal(err)
 	}
-	p.press(t, "dialog", "Change it")
+	p.press(t, "dialog", "Change key")
 	p.await(t, `document.querySelector("dialog .error")?.textContent.includes("was changed")`)
 	check("shop/price", "100 €")
 	p.press(t, "dialog", "Cancel")
 	p.press(t, "#key", "Save") // what is written over is seen first
 	p.await(t, `document.querySelector("dialog del")?.textContent.includes("100 €")`)
-	p.press(t, "dialog", "Change it")
+	p.press(t, "dialog", "Change key")
 	p.await(t, `!document.querySelector("dialog") && document.querySelector("#key pre")?.textContent === "8 €"`)
 	check("shop/price", "8 €")
 
 	p.press(t, "#key", "Delete")
 	p.await(t, `document.querySelector("dialog h2")?.textContent === "Delete shop/price?"`)
-	p.press(t, "dialog", "Delete it")
-	p.await(t, says("key", "This key is gone."))
+	p.press(t, "dialog", "Delete key")
+	p.await(t, says("key", "This key does not exist."))
 	check("shop/price", "(none)")
 
 	lease, err := client.Grant(ctx, 600)
@@ -94,7 +94,7 @@ func TestKeysChange(t *testing.T) {
 	evaluate[any](t, p, `location.hash = "clients"`)
 	p.press(t, "#leases", "Revoke")
 	p.await(t, `document.querySelector("dialog")?.textContent.includes("session/1")`)
-	p.press(t, "dialog", "Revoke it")
+	p.press(t, "dialog", "Revoke lease")
 	p.await(t, says("leases", "There are no leases."))
 	check("session/1", "(none)")
 }

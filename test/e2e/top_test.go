@@ -127,8 +127,8 @@ func TestTop(t *testing.T) {
 	p.press("h", `- old\n\+ new`)
 	p.press("3", `of 600s`)
 	p.press("4", `> Failover`)
-	p.press("\r\rthe-token-of-this-test\ryes\r", `Failover is under way`)
-	ctl("top --drills", 0, `(?s)failover .*Failover is under way`)
+	p.press("\r\rthe-token-of-this-test\ryes\r", `Failover is running`)
+	ctl("top --drills", 0, `(?s)failover .*Failover is running`)
 	p.press("e", `Failover (ended early|could not run)`) // which depends on whether it has got to its first fault
 	if err := unix.IoctlSetWinsize(int(p.theirs.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 5, Col: 60}); err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ func TestExpiryInMonitoring(t *testing.T) {
 		problems         float64
 	}{
 		"one year":    {365 * 24 * time.Hour, 14 * 24 * time.Hour, "n1 needs attention", ports},
-		"short-lived": {65 * time.Hour, 13 * time.Hour, "All is well", 0},
+		"short-lived": {65 * time.Hour, 13 * time.Hour, "The cluster is healthy", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, end := newAuthority(t), time.Now().Add(left)

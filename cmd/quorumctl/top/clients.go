@@ -86,10 +86,10 @@ func writeClients(s *sheet, c *uiapi.Clients) {
 	section := func(title, part string, allowed bool, rows [][]string, columns ...string) {
 		switch {
 		case c.Problems[part] != "":
-			s.sayIn(warning, "%s: not known now: %s", title, c.Problems[part])
+			s.sayIn(warning, "%s: unavailable: %s", title, c.Problems[part])
 			s.gap()
 		case !allowed:
-			s.say("%s: this user may not see them.", title)
+			s.say("%s: permission denied.", title)
 			s.gap()
 		case len(rows) == 0:
 			s.say("%s: none.", title)
@@ -101,7 +101,7 @@ func writeClients(s *sheet, c *uiapi.Clients) {
 	}
 	section("Busiest keys, per second", "busiest", c.Busiest != nil, busiest, "PREFIX", "READS", "WRITES", "READ", "WRITTEN")
 	section("Locks and elections", "leases", c.Leases != nil, locks, "NAME", "HELD BY", "WAITING")
-	section("Watches through this member", "watches", c.Watches != nil, watches, "CLIENT", "USER", "KEYS")
+	section("Watches on this member", "watches", c.Watches != nil, watches, "CLIENT", "USER", "KEYS")
 	section("Leases", "leases", c.Leases != nil, granted, "LEASE", "LEFT", "KEYS")
 	if held.More > 0 {
 		s.say("There are %d more leases: quorumctl lease list", held.More)
@@ -129,7 +129,7 @@ func rangeText(r uiapi.Range) string {
 	case first == "\x00" && end == "\x00":
 		return "all keys"
 	case end == "\x00":
-		return first + " and all after it"
+		return first + " and all later keys"
 	case end == clientv3.GetPrefixRangeEnd(first):
 		return first + "..."
 	default:

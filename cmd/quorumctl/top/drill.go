@@ -11,9 +11,9 @@ import (
 )
 
 func writeNoDrills(s *sheet) {
-	s.say("This member allows no drills. To rehearse failures here, start all members with --enable-drills and the same --drills-token.")
+	s.say("Drills are disabled on this member. To enable them, start all members with --enable-drills and the same --drills-token.")
 	s.gap()
-	s.say("`quorumctl drill failover --local 3` rehearses on a cluster of its own.")
+	s.say("`quorumctl drill failover --local 3` runs a drill on a temporary cluster.")
 }
 
 func writeScenarios(s *sheet, all []uiapi.Scenario) {
@@ -33,17 +33,17 @@ func drillHeadline(d *uiapi.Drill) (style, string) {
 	case d.Failure != "":
 		return bad, d.Title + " could not run"
 	case !d.Over:
-		return warning, d.Title + " is under way"
+		return warning, d.Title + " is running"
 	case d.Verdict == "passed":
 		return good, d.Title + " passed"
 	case d.Verdict == "missed":
-		return warning, d.Title + " missed a mark"
+		return warning, d.Title + " missed a threshold"
 	case d.Verdict == "violated":
 		return bad, d.Title + " failed"
 	case d.Verdict == "interrupted":
 		return strong, d.Title + " ended early"
 	}
-	return strong, d.Title + " is over"
+	return strong, d.Title + " finished"
 }
 
 const progressCells = 40
@@ -57,19 +57,19 @@ func writeDrill(s *sheet, d *uiapi.Drill) {
 	if !d.Over {
 		done := int(min(max(0, d.Elapsed*progressCells/max(1, d.Expected)), progressCells))
 		s.say("%s%s %s of about %s", strings.Repeat("█", done), strings.Repeat("░", progressCells-done), inSeconds(d.Elapsed), inSeconds(d.Expected))
-		if rate, lost = fmt.Sprintf(" (%d a second)", d.PerSecond), "none so far"; d.Broken {
-			lost = "a promise is broken"
+		if rate, lost = fmt.Sprintf(" (%d/s)", d.PerSecond), "none so far"; d.Broken {
+			lost = "a guarantee was violated"
 		}
 	}
 	if d.Failure == "" {
-		s.say("Writes acknowledged:      %d%s", d.Writes, rate)
-		s.say("Writes lost:              %s", lost)
-		s.say("Longest gap between them: %s", milliseconds(float64(d.Gap)))
+		s.say("Writes acknowledged: %d%s", d.Writes, rate)
+		s.say("Writes lost:         %s", lost)
+		s.say("Longest write gap:   %s", milliseconds(float64(d.Gap)))
 		s.gap()
 	}
 	bounds := strings.NewReplacer("<=", "at most", ">=", "at least")
 	for _, m := range d.Marks {
-		st, word := plain, "kept  "
+		st, word := plain, "met   "
 		if !m.Kept {
 			st, word = warning, "MISSED"
 		}

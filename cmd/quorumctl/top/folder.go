@@ -12,7 +12,7 @@ import (
 
 const (
 	noKeys = "There are no keys here."
-	asking = "Asking the member…"
+	asking = "Loading…"
 )
 
 func (m *member) list(ctx context.Context, q uiapi.ListRequest) (l uiapi.Listing, err error) {

@@ -54,12 +54,12 @@ func (h history) concealed() history {
 func (h *history) writeValue(s *sheet, r renderer) {
 	s.add(strong, byCharacters, spelled(string(h.Key)))
 	if len(h.Versions) == 0 {
-		s.say("This key is gone.")
+		s.say("This key does not exist.")
 		return
 	}
 	v, lease := h.Versions[0], ""
 	if v.Lease != "" {
-		lease = fmt.Sprintf(", until lease %s ends", v.Lease)
+		lease = fmt.Sprintf(", attached to lease %s", v.Lease)
 	}
 	s.sayIn(quiet, "%s, version %d, written at revision %d, created at %d%s",
 		inBytes(float64(len(v.Value))), v.Version, v.Revision, v.Created, lease)
@@ -98,7 +98,7 @@ func (h *history) writeChanges(s *sheet, r renderer, skip int) {
 	case h.Lost:
 		s.sayIn(quiet, "Older versions were compacted.")
 	case len(h.Versions) == 0:
-		s.say("This key is gone.")
+		s.say("This key does not exist.")
 	case h.More == 0:
 		s.sayIn(quiet, "The key was created at revision %d.", h.Versions[0].Created)
 	}
@@ -112,7 +112,7 @@ func writeDiff(s *sheet, before, after string) {
 		return
 	}
 	if len(diff.Hunks) == 0 {
-		s.sayIn(quiet, "Only what is not shown here is different.")
+		s.sayIn(quiet, "The values differ only in parts that are not shown.")
 	}
 	for i, hunk := range diff.Hunks {
 		if i > 0 {

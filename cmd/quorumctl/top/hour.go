@@ -17,9 +17,9 @@ func writeHour(s *sheet, h *uiapi.Hour) {
 			rows = append(rows, []string{what, text(slices.Max(values)), bars(values)})
 		}
 	}
-	add("writes a second", h.Writes, decimal)
-	add("reads a second", h.Reads, decimal)
-	add("99 % within", h.Slow, milliseconds)
+	add("writes/s", h.Writes, decimal)
+	add("reads/s", h.Reads, decimal)
+	add("p99 latency", h.Slow, milliseconds)
 	if rows != nil {
 		s.gap()
 		s.table(rows, "LAST HOUR", "PEAK", "UNTIL NOW")

@@ -52,7 +52,8 @@ func showLive(run *program.Run, session *connection.Session, t *terminal, o opti
 	defer func() {
 		t.leave()
 		if d := s.drill; d != nil && !d.Over && !d.Healed {
-			fmt.Fprintf(run.Stderr, "The drill goes on. To watch or end it: quorumctl top --drills --endpoints %s\n", s.member.endpoint)
+			fmt.Fprintf(run.Stderr, "The drill is still running. To follow or stop it: quorumctl top --drills --endpoints %s\n",
+				s.member.endpoint)
 		}
 	}()
 

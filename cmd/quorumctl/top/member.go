@@ -81,7 +81,7 @@ func (m *member) ask(ctx context.Context, path string, request, answer any) erro
 
 func decode(data []byte, to any) error {
 	if err := json.Unmarshal(data, to); err != nil {
-		return fmt.Errorf("what the member sends is not understood: %w", err)
+		return fmt.Errorf("cannot decode the member's response: %w", err)
 	}
 	return nil
 }
@@ -114,16 +114,17 @@ func explain(s *connection.Session, err error) error {
 	refusal := refusalOf(err)
 	switch {
 	case refusal.Login:
-		f.Hint("authentication is on: say who you are with --user")
+		f.Hint("authentication is enabled: log in with --user")
 	case forbidden(err):
 		f.Hint("`quorumctl top --keys` without a prefix shows what this user may read")
 	case errors.Is(err, errOnlyOverview), refusal.Code == http.StatusMethodNotAllowed:
-		f.Hint("name an address for clients with --endpoints, not one for metrics")
+		f.Hint("pass a client URL to --endpoints, not a metrics URL")
 	case refusal.Code == http.StatusNotFound:
-		f.Hint("the member runs an earlier build or etcd, or with --enable-ui=false; see `quorumctl endpoint status --cluster -w table`")
+		f.Hint("the member runs an older version or etcd, or was started with --enable-ui=false; see `quorumctl endpoint status " +
+			"--cluster -w table`")
 	}
 	if len(f.Hints) == 0 {
-		f.Hint("`quorumctl endpoint health` says what is wrong with each endpoint")
+		f.Hint("run `quorumctl endpoint health` to check each endpoint")
 	}
 	return f
 }

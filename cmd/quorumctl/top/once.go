@@ -125,7 +125,7 @@ func (o options) keysOnce(_ context.Context, m *member, s *sheet) (any, error) {
 		s.gap()
 		h.writeChanges(s, r, 0)
 		if h.More != 0 {
-			s.say("There are older versions. On a terminal, top shows them all.")
+			s.say("Older versions are not shown. Run top on a terminal to see them.")
 		}
 		return h.concealed(), nil
 	}

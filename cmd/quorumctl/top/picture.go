@@ -19,16 +19,17 @@ func writeStatus(s *sheet, p *uiapi.ClusterStatus, last *uiapi.Hour, now time.Ti
 	s.gap()
 	switch {
 	case p.Leader == nil:
-		s.say("Nobody leads. Seen from %s.", p.Self)
+		s.say("There is no leader. Connected to %s.", connectedTo(p))
 	case p.Leader.Since == 0: // the member does not know it yet
-		s.say("%s leads (term %d). Seen from %s.", p.Leader.Name, p.Leader.Term, p.Self)
+		s.say("%s is the leader (term %d). Connected to %s.", p.Leader.Name, p.Leader.Term, connectedTo(p))
 	default:
-		s.say("%s has been leading for %s (term %d). Seen from %s.", p.Leader.Name, since(now, p.Leader.Since), p.Leader.Term, p.Self)
+		s.say("%s has been the leader for %s (term %d). Connected to %s.",
+			p.Leader.Name, since(now, p.Leader.Since), p.Leader.Term, connectedTo(p))
 	}
 	if p.Reads != nil && p.Writes != nil {
 		failed := ""
 		if p.Failed > 0 {
-			failed = " " + decimal(p.Failed) + " failed requests a second."
+			failed = " " + decimal(p.Failed) + " failed requests/s."
 		}
 		s.say("%s, %s.%s", rateText(p.Writes, "writes"), rateText(p.Reads, "reads"), failed)
 	}
@@ -42,6 +43,14 @@ func writeStatus(s *sheet, p *uiapi.ClusterStatus, last *uiapi.Hour, now time.Ti
 		s.say("%s  %s", time.UnixMilli(e.Time).Format(time.DateTime), e.Text)
 	}
 	writeHour(s, last) // last, so that scripts find all other lines in the same place with and without it
+}
+
+// connectedTo names the reporting member with its versions. Older members do not report them.
+func connectedTo(p *uiapi.ClusterStatus) string {
+	if p.Version == "" {
+		return p.Self
+	}
+	return fmt.Sprintf("%s (QuorumKV %s, etcd API %s)", p.Self, p.Version, p.EtcdVersion)
 }
 
 func stateStyle(state uiapi.State) style {
@@ -71,11 +80,11 @@ func memberCells(m uiapi.Member, hasLeader bool, now time.Time) []string {
 func memberRole(m uiapi.Member, hasLeader bool) string {
 	switch {
 	case m.Leads:
-		return "leads"
+		return "leader"
 	case !m.Votes:
-		return "does not vote"
+		return "learner"
 	case m.Answers && hasLeader:
-		return "follows"
+		return "follower"
 	}
 	return ""
 }
@@ -83,13 +92,13 @@ func memberRole(m uiapi.Member, hasLeader bool) string {
 func memberState(m uiapi.Member, hasLeader bool, now time.Time) string {
 	switch {
 	case !m.Answers:
-		return "does not answer for " + since(now, m.Silent)
+		return "unreachable for " + since(now, m.Silent)
 	case m.Earlier:
-		return "answers"
+		return "reachable"
 	case !m.Ready:
-		return "serves nothing yet"
+		return "not ready"
 	case !hasLeader:
-		return "waits for a leader"
+		return "waiting for a leader"
 	case m.Behind > 0:
 		return fmt.Sprintf("%d entries behind", m.Behind)
 	case len(m.Problems) > 0:
@@ -99,9 +108,9 @@ func memberState(m uiapi.Member, hasLeader bool, now time.Time) string {
 }
 
 func rateText(r *uiapi.Rate, what string) string {
-	text := decimal(r.PerSecond) + " " + what + " a second"
+	text := decimal(r.PerSecond) + " " + what + "/s"
 	if r.Slow > 0 {
-		text += fmt.Sprintf(" (99 %% within %s)", milliseconds(r.Slow))
+		text += fmt.Sprintf(" (p99 %s)", milliseconds(r.Slow))
 	}
 	return text
 }

@@ -76,11 +76,11 @@ func (s *screen) hear(m *member, n news) {
 // lose keeps what was known, unless the user may not see it any more.
 func (s *screen) lose(m *member, err error) {
 	if refusalOf(err).Login || forbidden(err) {
-		s.lost = fmt.Sprintf("%s refuses: %s. Start top again with a --user who may see it.", m.endpoint, reason(err))
+		s.lost = fmt.Sprintf("%s denied access: %s. Restart top with a --user that has permission.", m.endpoint, reason(err))
 		s.picture, s.prompt = nil, nil
 		return
 	}
-	s.lost = fmt.Sprintf("%s does not answer: %s. What you see is from %s.", m.endpoint, reason(err), s.heard.Format(time.TimeOnly))
+	s.lost = fmt.Sprintf("%s is unreachable: %s. Showing data from %s.", m.endpoint, reason(err), s.heard.Format(time.TimeOnly))
 }
 
 func (s *screen) tell(st style, format string, args ...any) {
@@ -165,7 +165,7 @@ func (s *screen) tabs(width int) string {
 // bottom names as many keys as there is room for, and always the way out.
 func (s *screen) bottom(where string, width int) string {
 	if !s.keyboard {
-		return ends("Ctrl-C ends. Standard input is no keyboard, so other keys do nothing.", where, width)
+		return ends("Ctrl-C quits. Other keys are off: standard input is not a terminal.", where, width)
 	}
 	var hints []string
 	if !s.hidden() {

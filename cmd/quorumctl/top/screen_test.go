@@ -59,7 +59,8 @@ func asUser(t *testing.T, o options, can uiapi.Capabilities, answer func(ctx con
 			return cancel
 		})
 		can.Inside = true
-		u.s.hear(u.m, news{can: &can, picture: &uiapi.ClusterStatus{Health: uiapi.Health{Headline: "All is well"}}, hour: new(uiapi.Hour)})
+		u.s.hear(u.m, news{can: &can, picture: &uiapi.ClusterStatus{Health: uiapi.Health{Headline: "The cluster is " +
+			"healthy"}}, hour: new(uiapi.Hour)})
 		act(u)
 	})
 }
@@ -128,13 +129,13 @@ func TestOverview(t *testing.T) {
 			t.Fatal(err)
 		}
 		u.sees("[1 Overview]", tamed, "q quit", "!the oldest", "1-10/17", "\nnnn")
-		u.press(keyRight).sees("!\nMEMBER", "\nNobody leads")
+		u.press(keyRight).sees("!\nMEMBER", "\nThere is no leader")
 		u.press(keyEnd).sees("the oldest", "8-17/17")
 		u.press(keyBackTab).sees("[4 Drills]")
 		u.press(keyTab).sees("[1 Overview]", "the oldest")
 
 		u.s.lose(u.m, errors.New("it is gone"))
-		u.sees("n1:2379 does not answer: it is gone", "event")
+		u.sees("n1:2379 is unreachable: it is gone", "event")
 		for height := 1; height < 6; height++ {
 			if rows := u.s.draw(height, height); len(rows) != height {
 				t.Errorf("%d rows on a screen of %d", len(rows), height)
@@ -160,9 +161,9 @@ func TestClientsInTheStream(t *testing.T) {
 		return io.MultiReader(strings.NewReader("event: clients\ndata: "+
 			`{"watches":[{"user":`+string(marshal(t, hostile))+`}],"leases":null,"problems":{"leases":"no leader"}}`+"\n\n"), rest)
 	}, func(u *user) {
-		u.sees("second: this user may not see", "elections: not known now: no leader", tamed)
+		u.sees("second: permission denied", "elections: unavailable: no leader", tamed)
 		time.Sleep(silenceLimit + time.Millisecond) // of the test's clock
-		u.sees("fallen silent")
+		u.sees("timed out waiting for an update")
 		time.Sleep(retryAfter)
 		u.sees(tamed)
 		if u.press("1"); stream.Err() == nil {

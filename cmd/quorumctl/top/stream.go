@@ -17,8 +17,8 @@ import (
 const silenceLimit = 5 * time.Second
 
 var (
-	errSilent       = errors.New("it has fallen silent")
-	errOnlyOverview = errors.New("this address is for metrics, and shows only the overview")
+	errSilent       = errors.New("timed out waiting for an update")
+	errOnlyOverview = errors.New("this is a metrics URL, which serves only the overview")
 )
 
 // refusedError ends the stream of a user who may not see it any more.
@@ -77,7 +77,7 @@ func (m *member) follow(ctx context.Context, withClients bool, tell func(news) e
 				return context.Cause(ctx)
 			}
 			if err != nil {
-				return fmt.Errorf("the member has ended the stream: %w", err)
+				return fmt.Errorf("the member closed the stream: %w", err)
 			}
 			line = strings.TrimSuffix(line, "\n")
 			if name, ok := strings.CutPrefix(line, "event: "); ok {

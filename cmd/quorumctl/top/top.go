@@ -17,15 +17,15 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 )
 
-const help = `Show the cluster live, as members do at http://MEMBER:2379/ui. There are four views:
+const help = `Show the live state of the cluster, like the web UI at http://MEMBER:2379/ui. There are four views:
 
-  1 Overview   whether it is well, and if not, what to do; its members, requests and events
-  2 Keys       keys as a tree by /, their values, and what each revision changed
+  1 Overview   cluster health and suggested actions, members, request rates and events
+  2 Keys       keys as a tree split at /, their values, and the changes in each revision
   3 Clients    the busiest keys, locks and elections, watches and leases
-  4 Drills     rehearse a failure and watch it, if the members allow drills
+  4 Drills     start and follow a drill (chaos test), if the members have drills enabled
 
-On a terminal, 1 to 4 and Tab switch between them, and the bottom line names the other keys. It goes on until q or
-Ctrl-C, with another endpoint if one fails. Elsewhere, and with -w json, one view is printed once.`
+On a terminal, 1 to 4 and Tab switch views, and the bottom line lists the other keys. q or Ctrl-C quits. If an endpoint
+fails, top switches to the next one. If the output is not a terminal, or with -w json, one view is printed once.`
 
 const examples = `  quorumctl top
   quorumctl top --keys config/
@@ -47,15 +47,16 @@ func New(run *program.Run) *cobra.Command {
 	var chosen [len(viewNames)]bool
 	cmd := &cobra.Command{
 		Use:               "top [--keys [prefix or key] | --clients | --drills]",
-		Short:             "Show the cluster live: whether it is well, its keys, clients and drills",
+		Short:             "Show live cluster health, keys, clients and drills",
 		Long:              help,
 		Example:           examples,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().BoolVar(&chosen[ofKeys], "keys", false, "begin with the keys, at the prefix or key that follows")
-	cmd.Flags().BoolVar(&chosen[ofClients], "clients", false, "begin with the busiest keys, locks and elections, watches and leases")
-	cmd.Flags().BoolVar(&chosen[ofDrills], "drills", false, "begin with the drills")
-	cmd.Flags().StringVar(&o.token, "drills-token", "", "the servers' token for drills (or QUORUMCTL_DRILLS_TOKEN; default: ask for it)")
+	cmd.Flags().BoolVar(&chosen[ofKeys], "keys", false, "start in the Keys view, at the prefix or key given as argument")
+	cmd.Flags().BoolVar(&chosen[ofClients], "clients", false, "start in the Clients view: busiest keys, locks, elections, watches "+
+		"and leases")
+	cmd.Flags().BoolVar(&chosen[ofDrills], "drills", false, "start in the Drills view")
+	cmd.Flags().StringVar(&o.token, "drills-token", "", "the members' drill token (or QUORUMCTL_DRILLS_TOKEN; default: prompt)")
 	program.CompleteFlag(cmd, "drills-token")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := o.choose(run, chosen[:], args); err != nil {
@@ -85,7 +86,7 @@ func New(run *program.Run) *cobra.Command {
 func (o *options) choose(run *program.Run, chosen []bool, args []string) error {
 	for view, on := range chosen {
 		if on && o.view != ofOverview {
-			return exit.Errorf(exit.BadArgs, "top begins with one view").Hint("give only one of --keys, --clients and --drills")
+			return exit.Errorf(exit.BadArgs, "top can start in only one view").Hint("give only one of --keys, --clients and --drills")
 		}
 		if on {
 			o.view = view
@@ -96,7 +97,8 @@ func (o *options) choose(run *program.Run, chosen []bool, args []string) error {
 	case o.view != ofKeys:
 		run.Warnf("%q has no effect without --keys", args[0])
 	case len(args) > 1:
-		return exit.Errorf(exit.BadArgs, "top --keys takes one prefix or key, not %d", len(args)).Hint("put quotes around one that has spaces")
+		return exit.Errorf(exit.BadArgs, "top --keys takes one prefix or key, not %d", len(args)).Hint("quote a prefix or key that " +
+			"contains spaces")
 	default:
 		o.key = args[0]
 	}

@@ -39,7 +39,7 @@ func (v *clientsView) follow() {
 			err := m.followClients(ctx, streams, show)
 			if _, refused := errors.AsType[*refusedError](err); !refused { // else the next request logs in again
 				var text sheet
-				text.sayIn(bad, "%s does not tell of its clients: %s", m.endpoint, reason(err))
+				text.sayIn(bad, "Cannot get client information from %s: %s", m.endpoint, reason(err))
 				apply(func() { v.show(text) })
 			}
 			select {

@@ -50,7 +50,7 @@ func (v *drillsView) press(k key) {
 			return answer, m.ask(ctx, "drill/end", nil, new(any))
 		}, func(_ struct{}, err error) {
 			if err != nil {
-				v.s.tell(bad, "The drill was not ended: %s", reason(err))
+				v.s.tell(bad, "The drill was not stopped: %s", reason(err))
 			}
 		})
 	case k == "s" && d != nil && d.Over && d.Failure == "":
@@ -62,7 +62,7 @@ func (v *drillsView) press(k key) {
 	case v.watching:
 		v.pager.press(k)
 	case k == keyEnter && d != nil && !d.Over:
-		v.s.tell(warning, "A drill is under way. End it first.")
+		v.s.tell(warning, "A drill is already running. Stop it first.")
 	case k == keyEnter && v.cursor < len(all):
 		v.order = &order{all[v.cursor], all[v.cursor].Rounds}
 		v.askRounds(v.order)
@@ -76,7 +76,7 @@ func (v *drillsView) askRounds(o *order) {
 		if answer = strings.TrimSpace(answer); answer != "" {
 			rounds, err := strconv.Atoi(answer)
 			if err != nil || rounds < 1 || rounds > mostRounds {
-				v.s.tell(bad, "Give a number from 1 to %d.", mostRounds)
+				v.s.tell(bad, "Enter a number from 1 to %d.", mostRounds)
 				v.askRounds(o)
 				return
 			}
@@ -92,7 +92,7 @@ func (v *drillsView) askRounds(o *order) {
 
 // confirm wants a word, which no key that is held down and no stray paste gives.
 func (v *drillsView) confirm(o *order, token string) {
-	v.s.prompt = &prompt{question: "Type yes to strike this cluster", done: func(answer string) {
+	v.s.prompt = &prompt{question: "Type yes to inject faults into this cluster", done: func(answer string) {
 		if !strings.EqualFold(strings.TrimSpace(answer), "yes") {
 			v.s.tell(warning, "The drill was not started.")
 			return
@@ -104,7 +104,7 @@ func (v *drillsView) confirm(o *order, token string) {
 			case err == nil:
 				v.token, v.watching, v.top = token, true, 0
 			case refusalOf(err).Code == 0:
-				v.s.tell(bad, "The member did not answer, so the drill may have begun: %s", reason(err))
+				v.s.tell(bad, "The member did not respond, but the drill may have started: %s", reason(err))
 			default:
 				v.s.tell(bad, "The drill was not started: %s", reason(err))
 			}
@@ -142,7 +142,7 @@ func (v *drillsView) hints() (hints []string) {
 	switch {
 	case d == nil:
 	case !d.Over:
-		hints = append(hints, "e end it and heal")
+		hints = append(hints, "e stop the drill")
 	case d.Failure == "" && v.watching:
 		hints = append(hints, "s save the report")
 	}
@@ -152,7 +152,7 @@ func (v *drillsView) hints() (hints []string) {
 	case v.watching:
 		return append(hints, "← all drills", "↑↓ scroll")
 	case d != nil:
-		hints = append(hints, "v view it")
+		hints = append(hints, "v view the drill")
 	}
 	return append(hints, "↑↓ move", "Enter start…")
 }
@@ -200,12 +200,12 @@ func (v *drillsView) writeChoice(s *sheet) {
 }
 
 func (o *order) write(s *sheet, endpoint string) {
-	s.sayIn(warning, "%s: strike the cluster of %s?", o.Title, endpoint)
+	s.sayIn(warning, "%s: inject faults into the cluster at %s?", o.Title, endpoint)
 	s.gap()
 	s.say("%s", o.Does)
 	s.gap()
-	s.say("Applications notice the faults. Meanwhile the drill's own clients write to the cluster, and check that nothing is lost.")
+	s.say("The faults affect your applications. The drill's own clients write to the cluster and check that no data is lost.")
 	s.gap()
-	s.say("With %s it takes about %s. It goes on if you quit top, and you can end it at any time.",
+	s.say("With %s the drill takes about %s. It continues if you quit top, and you can stop it at any time.",
 		counted(int64(o.rounds), "round"), inSeconds(o.First+int64(o.rounds)*o.Each))
 }

@@ -34,7 +34,7 @@ func TestDrillNeedsTokenAndConsent(t *testing.T) {
 		}
 		return object{}
 	}, func(u *user) {
-		u.press(keyDown, keyEnter).sees("Split brain: strike the cluster of n1:2379?", tamed, "about 35s")
+		u.press(keyDown, keyEnter).sees("Split brain: inject faults into the cluster at n1:2379?", tamed, "about 35s")
 		u.press(keyEnter, keyEnter).sees("was not started")
 		u.press(keyEnter, keyEnter, "yes", keyEscape).sees("> Split brain")
 		u.press(keyEnter, "101", keyEnter).sees("from 1 to 100")
@@ -58,14 +58,14 @@ func TestDrillOfSomebodyElse(t *testing.T) {
 	}, func(u *user) {
 		running := object{"title": "Failover", "fault": "n2: cut off", "elapsed": 9000, "expected": 8000, "news": []object{{"text": hostile}}}
 		u.hearsOf(running)
-		u.sees("Failover is under way", "n2: cut off", "none so far", tamed)
+		u.sees("Failover is running", "n2: cut off", "none so far", tamed)
 		u.press(keyLeft).hearsOf(running)
-		u.press(keyEnter).sees("> Failover", "End it first")
+		u.press(keyEnter).sees("> Failover", "Stop it first")
 		if u.press("ve").look(); !ended {
 			t.Error("the drill goes on")
 		}
 		u.hearsOf(object{"title": "Failover", "over": true, "verdict": "missed", "marks": []object{{"name": "gap", "value": "3 s", "bound": "<= 2 s"}}})
-		u.sees("Failover missed a mark", "MISSED gap: 3 s (at most 2 s)")
+		u.sees("Failover missed a threshold", "MISSED gap: 3 s (at most 2 s)")
 		u.press("s").sees("The report is in drill-")
 		names, _ := filepath.Glob("drill-*.html")
 		if report, err := os.ReadFile(strings.Join(names, "")); string(report) != "<html>" {

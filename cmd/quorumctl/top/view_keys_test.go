@@ -106,7 +106,7 @@ func TestSecretIsHiddenUntilAskedFor(t *testing.T) {
 	}, func(u *user) {
 		for range formatNames {
 			u.press("f").sees("password: (hidden)", "!swordfish")
-			u.press("h").sees("Only what is not shown", "!swordfish", "!hunter2")
+			u.press("h").sees("differ only in parts that are not shown", "!swordfish", "!hunter2")
 			u.press("h")
 		}
 		u.press("s").sees("password: swordfish")

@@ -11,6 +11,10 @@ type ClusterStatus struct {
 	Writes  *Rate    `json:"writes"`
 	Failed  float64  `json:"failed"` // reads and writes per second that return an error
 	Events  []Event  `json:"events"` // newest first
+
+	// The QuorumKV version of the reporting member, and the version of the etcd API that it implements. Older members send neither.
+	Version     string `json:"version"`
+	EtcdVersion string `json:"etcdVersion"`
 }
 
 // Health summarizes the state of the cluster, and what an operator should do about it.

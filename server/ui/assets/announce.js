@@ -37,7 +37,7 @@ function tell() {
   clearTimeout(waiting);
   waiting = undefined;
   const {verdict, leader} = newest;
-  const news = [verdict !== told.verdict && verdict, leader && leader !== told.leader && `${leader} leads now.`].filter(Boolean);
+  const news = [verdict !== told.verdict && verdict, leader && leader !== told.leader && `${leader} is the new leader.`].filter(Boolean);
   told = {verdict, leader: leader || told.leader};
   if (news.length) {
     announce(news.join(" "));

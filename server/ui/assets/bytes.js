@@ -47,7 +47,7 @@ export function rangeName({first, end}) {
     return from;
   }
   if (to.length === 1 && to[0] === 0) {
-    return from === "\\x00" ? "all keys" : `${from} and all after it`;
+    return from === "\\x00" ? "all keys" : `${from} and all later keys`;
   }
   return isPrefix({first, end}) ? `${from}…` : `${from} up to ${nameOf(to)}`;
 }

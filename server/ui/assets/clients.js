@@ -25,8 +25,8 @@ function place(p) {
 }
 
 const revoke = ({id, keys}) => propose({
-  title: `Revoke lease ${id}?`, action: "Revoke it", harmful: true, done: `Lease ${id} is revoked.`,
-  content: keys?.length ? [element("p", null, "Its keys are deleted:"), element("pre", null, keys.map((k) => nameOf(decode(k))).join("\n"))] :
+  title: `Revoke lease ${id}?`, action: "Revoke lease", harmful: true, done: `Lease ${id} is revoked.`,
+  content: keys?.length ? [element("p", null, "These keys will be deleted:"), element("pre", null, keys.map((k) => nameOf(decode(k))).join("\n"))] :
     element("p", null, "It has no keys."),
   run: async () => {
     await ask("revoke", {lease: id});
@@ -40,14 +40,14 @@ const few = (n, format) => n === 0 ? "" : n < 1 ? "< 1" : format(n);
 // isBusy leaves out what nearly nothing happens to, if there are others.
 const isBusy = ({reads, writes}, i) => i < 5 || reads + writes >= 1;
 
-const busiest = (list) => [table("Busiest keys", ["Keys below", "Reads", "Writes", "Bytes read", "Bytes written"], list.filter(isBusy).map((b) => ({
+const busiest = (list) => [table("Busiest keys", ["Prefix", "Reads", "Writes", "Bytes read", "Bytes written"], list.filter(isBusy).map((b) => ({
   cells: [nameOf(decode(b.prefix)) || "(keys without a slash)", few(b.reads, number), few(b.writes, number), few(b.bytesRead, wholeBytes),
     few(b.bytesWritten, wholeBytes)],
-})), "There were no requests for keys in the last minutes.", "numbers")];
+})), "There were no requests for keys in the last few minutes.", "numbers")];
 
-const locks = ({queues}) => [table("Locks and elections", ["Lock or election", "Has it", "Waits"], queues.map((q) => ({
+const locks = ({queues}) => [table("Locks and elections", ["Lock or election", "Held by", "Waiting"], queues.map((q) => ({
   key: q.name, cells: [nameOf(decode(q.name)), place(q.waiting[0]), q.waiting.slice(1).map((p) => element("div", null, place(p)))],
-})), "Nobody holds a lock.")];
+})), "There are no locks or elections.")];
 
 // lines shows the first ones of a list.
 const lines = (list, most, format, total = list.length) =>
@@ -59,7 +59,7 @@ const revoker = (l) => element("button", {type: "button", class: "link revoke", 
 const steadily = (a, b) => a.granted - b.granted || a.id.localeCompare(b.id);
 
 const leases = ({leases, more}) => [
-  table("Leases", ["Lease", "Ends", "Keys"], leases.toSorted(steadily).map((l) => ({
+  table("Leases", ["Lease", "TTL", "Keys"], leases.toSorted(steadily).map((l) => ({
     key: l.id, cells: [[l.id, may.writes && revoker(l)], `${left(l.left)} of ${span(l.granted * 1000)}`,
       lines(l.keys ?? [], 20, (k) => nameOf(decode(k)), (l.keys?.length ?? 0) + (l.moreKeys ?? 0))],
   })), "There are no leases."),
@@ -67,12 +67,12 @@ const leases = ({leases, more}) => [
 
 const watches = (list) => [table("Watches", ["Client", "Keys"], list.map((w) => ({
   key: w.client, cells: [[w.client, small(w.user)], lines(w.ranges, 50, rangeName)],
-})), "Nobody watches keys through this member.")];
+})), "There are no watches on this member.")];
 
 export function showClients(all) {
   setText(byID("clients-time"), `as of ${atClock(Date.now())}`); // with many leases, updates are rare
   const show = (id, part, make) => patch(byID(id), all[part] ? make(all[part]) :
-    [element("p", null, part in all ? `This is not known at the moment (${all.problems[part]}).` : "This user may not see that (permission denied).")]);
+    [element("p", null, part in all ? `Currently unavailable (${all.problems[part]}).` : "Not available to this user (permission denied).")]);
   show("busiest", "busiest", busiest);
   show("locks", "leases", locks);
   show("leases", "leases", leases);

@@ -16,8 +16,8 @@ export function showDrills() {
   fill(byID("scenarios"), [may.scenarios, running], ([scenarios]) => scenarios ? scenarios.map((s) => element("li", null,
     element("div", null, element("strong", null, s.title), element("div", {class: "quiet"}, sentence(s.short))),
     element("button", {type: "button", "aria-label": `Start ${s.title}`, disabled: running, onclick: () => start(s)}, "Start"))) :
-    element("li", null, element("p", null, "This cluster allows no drills. Start its members with ", element("code", null, "--enable-drills"), " to rehearse failures here. ",
-      element("code", null, "quorumctl drill failover --local 3"), " rehearses on a cluster of its own.")));
+    element("li", null, element("p", null, "Drills are disabled. Start the members with ", element("code", null, "--enable-drills"), " to enable them. ",
+      element("code", null, "quorumctl drill failover --local 3"), " runs a drill on a temporary cluster.")));
 }
 
 const sentence = (text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
@@ -27,15 +27,15 @@ const about = (ms) => ms < 90_000 ? `${Math.round(ms / 5000) * 5} s` : `${Math.r
 async function start(s) {
   const lasts = element("span");
   const say = (rounds) => {
-    lasts.textContent = `It takes about ${about(s.first + rounds * s.each)}.`;
+    lasts.textContent = `The drill takes about ${about(s.first + rounds * s.each)}.`;
   };
   say(s.rounds);
   const started = await propose({
-    title: `${s.title}: strike this cluster?`, action: "Start the drill", harmful: true,
+    title: `${s.title}: inject faults into this cluster?`, action: "Start the drill", harmful: true,
     content: [
       element("p", null, s.does),
-      element("p", null, "Applications notice the faults. Meanwhile the drill's own clients write to the cluster, and check that nothing is lost. ", lasts,
-        " It goes on if you close this page, and you can end it at any time."),
+      element("p", null, "The faults affect your applications. The drill's own clients write to the cluster and check that no data is lost. ", lasts,
+        " It continues if you close this page, and you can stop it at any time."),
       element("label", null, "Rounds", element("input", {
         name: "rounds", type: "number", min: 1, max: 100, required: true, value: s.rounds, oninput: (event) => say(Number(event.target.value)),
       })),
@@ -52,11 +52,11 @@ async function start(s) {
   }
 }
 
-const words = {passed: ["passed", "well"], missed: ["missed a mark", "attention"], violated: ["failed", "down"], interrupted: ["ended early", ""]};
+const words = {passed: ["passed", "well"], missed: ["missed a threshold", "attention"], violated: ["failed", "down"], interrupted: ["ended early", ""]};
 
 export function showDrill(d) {
   const [word, state] = d.failure ? ["could not run", "down"] : words[d.verdict] ?? ["", ""];
-  const title = d.over ? `${d.title} ${word}` : `${d.title} is under way`;
+  const title = d.over ? `${d.title} ${word}` : `${d.title} is running`;
   announceDrill(d, title);
   running = !d.over;
   showDrills();
@@ -66,15 +66,15 @@ export function showDrill(d) {
     element("h1", null, title), element("p", null, d.failure || d.summary || d.fault || sentence(d.phase)),
     ...d.over ? [] : [element("progress", {max: d.expected, value: Math.min(d.elapsed, d.expected), "aria-label": "Progress"})],
     ...d.failure ? [] : [element("dl", {class: "results"},
-      figure("Writes acknowledged", number(d.writes), d.over ? "" : `${number(d.perSecond)} a second`),
-      figure("Writes lost", d.over ? number(d.lost) : d.broken ? "a promise is broken" : "none so far"),
-      figure("Longest gap between them", milliseconds(d.gap)))],
+      figure("Writes acknowledged", number(d.writes), d.over ? "" : `${number(d.perSecond)}/s`),
+      figure("Writes lost", d.over ? number(d.lost) : d.broken ? "a guarantee was violated" : "none so far"),
+      figure("Longest write gap", milliseconds(d.gap)))],
     ...d.marks?.length ? [element("ul", {class: "marks"}, d.marks.map((m) => element("li", {class: m.kept ? "" : "warn"},
-      element("span", {"aria-hidden": "true"}, m.kept ? "✓ " : "✕ "), unseen(m.kept ? "kept: " : "missed: "),
+      element("span", {"aria-hidden": "true"}, m.kept ? "✓ " : "✕ "), unseen(m.kept ? "met: " : "missed: "),
       `${m.name}: ${m.value} (${m.bound.replace("<=", "at most").replace(">=", "at least")})`)))] : [],
     ...d.notes?.length ? [element("ul", null, d.notes.map((n) => element("li", null, n)))] : [],
     element("div", {class: "buttons"}, d.over ? !d.failure && element("button", {type: "button", "data-key": "save", onclick: save}, "Save the report") :
-      element("button", {type: "button", class: "harmful", disabled: d.healed, onclick: () => ask("drill/end", {})}, "End it and heal everything")),
+      element("button", {type: "button", class: "harmful", disabled: d.healed, onclick: () => ask("drill/end", {})}, "Stop the drill")),
     element("ol", {class: "news"}, d.news.map((n, i) =>
       element("li", {"data-key": i}, element("span", {class: "quiet"}, milliseconds(n.at)), element("span", null, n.text))).reverse()),
   ]);
@@ -89,7 +89,7 @@ function announceDrill(d, title) {
     announce(`${title}. ${d.failure || d.summary}`);
   }
   if (!d.over && d.broken && !before.broken) {
-    announce("A promise is broken.");
+    announce("A guarantee was violated.");
   }
   if (!d.over && d.fault && d.fault !== before.fault && !byID("view-drills").hidden) {
     announce(d.fault);

@@ -47,7 +47,7 @@ async function loadVersions() {
     }
     versions.push(...h.versions);
     ({more, lost} = h);
-    showKey(versions[0] ? "" : "This key is gone.");
+    showKey(versions[0] ? "" : "This key does not exist.");
   } catch (error) {
     showKey(error.message);
   }
@@ -108,12 +108,12 @@ function showKey(note) {
     note && element("p", {role: "alert"}, note),
     ...newest ? [
       element("p", {class: "quiet"}, `${size(decode(newest.value).length)}, version ${number(newest.version)}, written at revision ${newest.revision}, ` +
-        `created at ${newest.created}${newest.lease ? `, until lease ${newest.lease} ends` : ""}`),
+        `created at ${newest.created}${newest.lease ? `, attached to lease ${newest.lease}` : ""}`),
       ...draft === null ? [choice(), element("pre", {tabindex: 0}, clip(render(newest.value))), actions(newest)] : [editor(newest)],
       element("h3", null, "History"),
       element("ol", {class: "history"}, versions.map((v, i) => change(v, versions[i + 1]))),
-      more ? button("Show older ones", showOlder) :
-        element("p", {class: "quiet"}, lost ? "Older ones were compacted." : `The key was created at revision ${newest.created}.`),
+      more ? button("Show older versions", showOlder) :
+        element("p", {class: "quiet"}, lost ? "Older versions were compacted." : `The key was created at revision ${newest.created}.`),
     ] : []);
   restore();
 }
@@ -172,7 +172,7 @@ function editor(newest) {
 
 // put writes the draft if the key is as it was at that revision. Otherwise the key is shown as it is, and the draft stays.
 const put = (revision, content) => propose({
-  title: `Change ${nameOf(decode(opened))}?`, action: "Change it", content, done: "The key is changed.",
+  title: `Change ${nameOf(decode(opened))}?`, action: "Change key", content, done: "The key is changed.",
   run: () => reloadAfter(async (key) => {
     await ask("put", {key, revision, value: encode(draft)});
     draft = null;
@@ -180,7 +180,7 @@ const put = (revision, content) => propose({
 });
 
 const remove = ({revision}) => propose({
-  title: `Delete ${nameOf(decode(opened))}?`, action: "Delete it", harmful: true, content: element("p", null, "Clients will not find the key any more."),
+  title: `Delete ${nameOf(decode(opened))}?`, action: "Delete key", harmful: true, content: element("p", null, "The key will be deleted for all clients."),
   run: () => reloadAfter(async (key) => {
     await ask("delete", {key, revision});
     deleted(key);
@@ -213,7 +213,7 @@ export async function newKey(folder, created) {
   });
   const key = given && encode(name);
   if (given && await propose({
-    title: `Create ${nameOf(decode(key))}?`, action: "Create it", content: text ? element("pre", null, clip(revealed(text))) : element("p", null, "It gets no value."),
+    title: `Create ${nameOf(decode(key))}?`, action: "Create key", content: text ? element("pre", null, clip(revealed(text))) : element("p", null, "The value is empty."),
     done: "The key is created.", run: () => ask("put", {key, revision: 0, value: encode(text)}),
   })) {
     created(key);
@@ -233,7 +233,7 @@ function change(v, before) {
     }
     const lines = before && diff(render(before.value), render(v.value));
     details.append(!lines ? element("pre", {tabindex: 0}, clip(render(v.value))) : lines.some(isDifferent) ? compared(lines) :
-      element("p", {class: "quiet"}, before.value === v.value ? "The value is the same." : "Only what is not shown here is different."));
+      element("p", {class: "quiet"}, before.value === v.value ? "The value is the same." : "The values differ only in parts that are not shown."));
   });
   return element("li", null, details);
 }

@@ -5,7 +5,7 @@ import {byID, element, fill, patch, prose, setText, small, unseen} from "./dom.j
 import {bytes, milliseconds, moment, number, onDate, span} from "./format.js";
 
 export function showPicture(p) {
-  setText(byID("where"), `seen from ${p.self}`);
+  setText(byID("where"), `${p.version} · etcd API ${p.etcdVersion} · connected to ${p.self}`);
   showVerdict(p);
   fill(byID("tasks"), p.tasks, (tasks) => tasks.map((t) => element("li", null,
     t.who && element("strong", null, t.who, " "), prose(t.what), t.do && element("div", {class: "quiet"}, prose(capital(t.do))))));
@@ -13,7 +13,7 @@ export function showPicture(p) {
   patch(byID("members").tBodies[0], p.members.map((m) => row(m, p)));
   fill(byID("events"), p.events, (events) => events.length ? events.map((e) =>
     element("li", {"data-key": `${e.time} ${e.text}`}, element("time", {datetime: new Date(e.time).toISOString()}, moment(e.time)), element("span", null, e.text))) :
-    element("li", null, "Nothing since the members started."));
+    element("li", null, "No events since the members started."));
   now = p;
   showLoad();
 }
@@ -21,9 +21,9 @@ export function showPicture(p) {
 // Right after an election no member has said since when.
 function leading(leader) {
   if (!leader) {
-    return "Nobody leads";
+    return "No leader";
   }
-  return `${leader.name} ${leader.since ? `has been leading for ${span(Date.now() - leader.since)}` : "leads"} (term ${leader.term})`;
+  return `${leader.name} ${leader.since ? `has been the leader for ${span(Date.now() - leader.since)}` : "is the leader"} (term ${leader.term})`;
 }
 
 export function showVerdict({state, headline, meaning}) {
@@ -42,7 +42,7 @@ function row(m, {self, leader}) {
   return element("tr", {role: "row", "data-key": m.id},
     element("th", {role: "rowheader", scope: "row"},
       m.url && m.name !== self ? element("a", {class: "name", href: m.url}, m.name) : element("span", {class: "name"}, m.name),
-      small(m.leads ? "leads" : !m.votes ? "does not vote" : m.answers && leader ? "follows" : "")),
+      small(m.leads ? "leader" : !m.votes ? "learner" : m.answers && leader ? "follower" : "")),
     cell("State", state(m, leader)), cell("Disk", disk(m)), cell("Certificates", certificates(m)), cell("Version", version(m)));
 }
 
@@ -50,16 +50,16 @@ const cell = (label, content) => element("td", {role: "cell", "data-label": labe
 
 function state(m, leader) {
   if (!m.answers) {
-    return [element("span", {class: "bad"}, "does not answer"), small(`for ${span(Date.now() - m.silent)}${m.longer ? " or longer" : ""}`)];
+    return [element("span", {class: "bad"}, "unreachable"), small(`for ${span(Date.now() - m.silent)}${m.longer ? " or longer" : ""}`)];
   }
   if (m.earlier) {
-    return ["answers", small("its build does not say more")];
+    return ["reachable", small("older version, no details")];
   }
   if (!m.ready) {
-    return element("span", {class: "warn"}, "serves nothing yet");
+    return element("span", {class: "warn"}, "not ready");
   }
   if (!leader) {
-    return element("span", {class: "warn"}, "waits for a leader");
+    return element("span", {class: "warn"}, "waiting for a leader");
   }
   if (m.behind) {
     return element("span", {class: "warn"}, `${number(m.behind)} entries behind`);
@@ -104,12 +104,12 @@ function showLoad() {
     return;
   }
   const past = (values, latest) => ({start: hour.start, step: hour.step, values: [...values, latest ?? 0]});
-  const perSecond = (n) => `${n > 0 && n < 1 ? "< 1" : number(n)} a second`;
+  const perSecond = (n) => `${n > 0 && n < 1 ? "< 1" : number(n)} per second`;
   const {reads, writes, failed} = now;
   byID("failed").hidden = !failed;
   setText(byID("failed"), failed ? `Failed requests: ${perSecond(failed)}` : "");
   draw(byID("writes"), "Writes", writes ? perSecond(writes.perSecond) : sign("…", "not known yet"), past(hour.writes, writes?.perSecond), perSecond);
   draw(byID("reads"), "Reads", reads ? perSecond(reads.perSecond) : sign("…", "not known yet"), past(hour.reads, reads?.perSecond), perSecond);
   const slow = Math.max(writes?.slow ?? 0, reads?.slow ?? 0);
-  draw(byID("slow"), "99 % are answered within", slow ? milliseconds(slow) : sign("–", "no requests"), past(hour.slow, slow), (ms) => ms ? milliseconds(ms) : "none");
+  draw(byID("slow"), "p99 latency", slow ? milliseconds(slow) : sign("–", "no requests"), past(hour.slow, slow), (ms) => ms ? milliseconds(ms) : "none");
 }

@@ -93,8 +93,8 @@ function show(event, data) {
 function showLost(why) {
   showView();
   const verdict = {
-    state: "down", headline: last ? `${last.self} does not answer this page` : "This member does not answer",
-    meaning: last ? `What you see below is from ${atClock(heard)}. The other members may be well.` : why,
+    state: "down", headline: last ? `${last.self} is unreachable from this browser` : "This member is unreachable",
+    meaning: last ? `Showing data from ${atClock(heard)}. The other members may still be healthy.` : why,
   };
   showVerdict(verdict);
   setLeaderKnown(false);
@@ -103,13 +103,13 @@ function showLost(why) {
     return;
   }
   document.body.classList.add("old");
-  fill(byID("tasks"), [last.members.map((m) => m.url), why], () => element("li", null, "Look from another member: ",
+  fill(byID("tasks"), [last.members.map((m) => m.url), why], () => element("li", null, "Open the web UI of another member: ",
     last.members.filter((m) => m.url && m.name !== last.self).flatMap((m, i) => [i ? ", " : "", element("a", {href: m.url}, m.name)])));
 }
 
 async function loggedIn() {
   if (view) { // a screen reader may miss the move of the focus while all that it was reading goes away
-    announce("The member asks who you are. Log in to go on.");
+    announce("Authentication is required. Log in to continue.");
   }
   byID("login").hidden = false;
   byID("views").hidden = true;

@@ -57,7 +57,7 @@ export async function follow(wants, on) {
     for (let text = ""; ;) {
       const {done, value} = await reader.read();
       if (done) {
-        throw new Error("the stream has ended");
+        throw new Error("the member closed the stream");
       }
       clearTimeout(silence);
       silence = setTimeout(() => end.abort(), patience);
