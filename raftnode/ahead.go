@@ -74,7 +74,7 @@ func (n *Node) voteAhead() {
 		switch {
 		case errors.Is(err, env.ErrNoSpace): // tried again with the write that waits
 		case err != nil:
-			n.fail(fmt.Errorf("save a vote ahead of the log: %w", err))
+			n.fail(fmt.Errorf("persist a vote during a WAL write: %w", err))
 		default:
 			a.work.responses = a.work.responses[len(w.responses):]
 			n.promised(w.term, w.vote, 0)

@@ -193,7 +193,7 @@ func (n *Node) writeWAL(w appendWork) {
 func (n *Node) prepareSegment() {
 	n.snapLane.Do(func() error { return wal.PrepareSegment(n.env.FS, walDir, n.cfg.SegmentBytes) }, func(err error) {
 		if err != nil {
-			n.logger.Warn("next log segment not prepared", "error", err)
+			n.logger.Warn("failed to preallocate the next WAL segment", "error", err)
 		}
 	})
 }

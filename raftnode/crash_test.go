@@ -98,7 +98,7 @@ func TestEtcdData(t *testing.T) {
 	}
 	n.open()
 	out := c.take()
-	for _, says := range []string{"data directory has etcd's data", "/var/lib/etcd/member", "snapshot restore", "etcdutl"} {
+	for _, says := range []string{"data directory contains etcd data", "/var/lib/etcd/member", "snapshot restore", "etcdutl"} {
 		if !strings.Contains(out, says) {
 			t.Errorf("%q is not in %s", says, out)
 		}

@@ -30,7 +30,7 @@ const (
 var ErrForeignData = errors.New("data directory belongs to another member")
 
 // ErrEtcdData says that the data directory is etcd's.
-var ErrEtcdData = errors.New("data directory has etcd's data")
+var ErrEtcdData = errors.New("data directory contains etcd data")
 
 // ErrIdentityMissing says that the directory holds a node's files but not who it was.
 var ErrIdentityMissing = errors.New("identity file is missing")
@@ -50,7 +50,7 @@ func loadOrCreate(e env.Env, cfg Config) (wal.Identity, error) {
 		return id, err
 	}
 	if len(cfg.Members) == 0 {
-		return id, fmt.Errorf("no data to start from, and no members to start a new cluster with")
+		return id, fmt.Errorf("there is no data to start from, and no members to bootstrap a new cluster with")
 	}
 	id = wal.Identity{
 		ClusterID: cfg.ClusterID,
@@ -64,8 +64,8 @@ func loadOrCreate(e env.Env, cfg Config) (wal.Identity, error) {
 
 func checkIdentity(id wal.Identity, cfg Config) error {
 	if id.ClusterID != cfg.ClusterID || id.MemberID != cfg.MemberID {
-		return fmt.Errorf("%w: it holds member %x of cluster %x, this start is for member %x of cluster %x: look for the "+
-			"right --data-dir; nothing was changed in this one", ErrForeignData, id.MemberID, id.ClusterID, cfg.MemberID, cfg.ClusterID)
+		return fmt.Errorf("%w: it holds member %x of cluster %x, but the flags describe member %x of cluster %x: check --data-dir; "+
+			"this directory was not modified", ErrForeignData, id.MemberID, id.ClusterID, cfg.MemberID, cfg.ClusterID)
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func create(f env.FS, cfg Config, id wal.Identity) error {
 // created, and did not live to sync the name of, would be gone after a power cut, with all that was written to it since.
 func endCreation(f env.FS) error {
 	if err := f.Remove(creating); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("end the creation of data: %w", err)
+		return fmt.Errorf("finish creating the data directory: %w", err)
 	}
 	if err := f.SyncDir(""); err != nil {
 		return fmt.Errorf("sync the data directory: %w", err)
@@ -128,14 +128,15 @@ func interrupted(f env.FS, dir string) (marked bool, err error) {
 	}
 	// Who starts a member here expects to find the keys: an empty store in their place would look like their loss.
 	if slices.Contains(names, datadir.Etcd) && !isFile(f, datadir.Etcd) {
-		return false, fmt.Errorf("%w: %s is there, in which etcd keeps its files; they are not read, and nothing was changed. To take the "+
-			"data over, start etcd on this directory again, then: etcdctl snapshot save FILE; quorumctl snapshot restore FILE --data-dir NEW; "+
-			"and start with the new directory. If `etcdutl snapshot restore` has just made this directory, etcd is not needed: restore the same "+
-			"snapshot file with `quorumctl snapshot restore` instead", ErrEtcdData, path.Join(dir, datadir.Etcd))
+		return false, fmt.Errorf("%w: found %s, where etcd keeps its files. QuorumKV does not read them, and nothing was modified. "+
+			"To migrate the data, start etcd on this directory again, then run: etcdctl snapshot save FILE; "+
+			"quorumctl snapshot restore FILE --data-dir NEW; and start with the new directory. If `etcdutl snapshot restore` has just "+
+			"created this directory, etcd is not needed: restore the same snapshot file with `quorumctl snapshot restore` instead",
+			ErrEtcdData, path.Join(dir, datadir.Etcd))
 	}
 	if slices.Contains(names, datadir.Restoring) {
-		return false, fmt.Errorf("%w: a `quorumctl snapshot restore` into %s was interrupted, or is still running. Once it has ended, empty the "+
-			"directory and restore again", ErrIdentityMissing, dir)
+		return false, fmt.Errorf("%w: a `quorumctl snapshot restore` into %s was interrupted, or is still running. Once it has exited, "+
+			"empty the directory and restore again", ErrIdentityMissing, dir)
 	}
 	var found string
 	for _, name := range names {
@@ -147,7 +148,7 @@ func interrupted(f env.FS, dir string) (marked bool, err error) {
 		}
 	}
 	if found != "" && !marked {
-		return false, fmt.Errorf("%w, but %q is there: %s", ErrIdentityMissing, found, admission.NotThisMember)
+		return false, fmt.Errorf("%w, but %q exists: %s", ErrIdentityMissing, found, admission.NotThisMember)
 	}
 	return marked, nil
 }

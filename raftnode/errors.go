@@ -22,9 +22,9 @@ var (
 	// ErrUnhealthy: refused, for too few of the voters that the change of members leaves are alive.
 	ErrUnhealthy = errors.New("unhealthy cluster")
 	// ErrOldMembers: refused, for a live member would not understand it.
-	ErrOldMembers = errors.New("members can change once all of them run this version: upgrade the others first")
+	ErrOldMembers = errors.New("membership changes require all members to run this version: upgrade the other members first")
 	// ErrOldForUsers is ErrOldMembers for what is about users and roles.
-	ErrOldForUsers = errors.New("there can be users and roles once all members run this version: upgrade the others first")
+	ErrOldForUsers = errors.New("users and roles require all members to run this version: upgrade the other members first")
 	// ErrLearnerNotReady: refused, the learner does not have yet what the others have.
 	ErrLearnerNotReady = errors.New("can only promote a learner member which is in sync with leader")
 	// ErrTooManyLearners: refused, there are as many as may be.

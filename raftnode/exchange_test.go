@@ -122,7 +122,7 @@ func TestExchange(t *testing.T) {
 		c.node(4).open()
 		c.expectVoters(4, 1, 2, 3)
 		c.expectVoters(3, 1, 2, 4)
-		expectOnce(t, log, "no spare has been ready for five minutes")
+		expectOnce(t, log, "no standby learner has been ready for five minutes")
 	})
 	t.Run("a voter was removed", func(t *testing.T) {
 		c, log := withSpare(t, 3, after)
@@ -134,7 +134,7 @@ func TestExchange(t *testing.T) {
 		c.node(4).crash(false)
 		c.expectVoters(57, 1, 2, 4)
 		c.expectVoters(3, 1, 2, 5)
-		expectOnce(t, log, "a voter was removed, or this leader was started or got a snapshot, less than an hour ago")
+		expectOnce(t, log, "less than an hour has passed since a voter was removed, or since this leader started or installed a snapshot")
 	})
 	t.Run("the leader does not know whether a voter was removed", func(t *testing.T) {
 		c, _ := withSpare(t, 3, after)
@@ -184,7 +184,7 @@ func TestExchange(t *testing.T) {
 		c.settle()
 		c.expectVoters(9, 1, 2, 3)
 		c.expectVoters(2, 1, 2, 4)
-		expectOnce(t, log, "a member has lost entries of its log")
+		expectOnce(t, log, "a member has lost WAL entries")
 	})
 	t.Run("histories are disputed", func(t *testing.T) {
 		c, log := withSpare(t, 3, raftnode.Config{ExchangeDeadAfter: 10 * time.Minute, CheckInterval: time.Minute})
@@ -193,7 +193,7 @@ func TestExchange(t *testing.T) {
 		c.node(2).twist = true
 		c.node(1).propose("put", putRequest("k", "v"))
 		c.expectVoters(30, 1, 2, 3)
-		expectOnce(t, log, "no majority says which is right")
+		expectOnce(t, log, "no hash has a majority")
 	})
 	t.Run("a drill is on", func(t *testing.T) {
 		disturbed := true
@@ -205,7 +205,7 @@ func TestExchange(t *testing.T) {
 		c.expectVoters(20, 1, 2, 3)
 		disturbed = false
 		c.expectVoters(1, 1, 2, 4)
-		expectOnce(t, log, "the faults of a drill are set")
+		expectOnce(t, log, "a drill is injecting faults")
 	})
 	t.Run("the leader changes before it begins", func(t *testing.T) {
 		c, _ := withSpare(t, 3, after)

@@ -47,13 +47,13 @@ const (
 // Why there is no export, or no more.
 var (
 	// ErrTooManyExports: as many as may be are under way.
-	ErrTooManyExports = fmt.Errorf("%d snapshots of this member are being read already", maxExports)
+	ErrTooManyExports = fmt.Errorf("this member is already sending %d snapshots", maxExports)
 	// ErrExportNoSpace: the disk is nearly full, and the state file grows while an export is read.
-	ErrExportNoSpace = errors.New("the disk of this member is nearly full, and a snapshot under way takes space on it")
+	ErrExportNoSpace = errors.New("this member's disk is nearly full, and sending a snapshot needs additional space")
 	// ErrExportState: the state is lost or has diverged, or another one takes its place.
 	ErrExportState = errors.New("the state of this member is being replaced")
 	// ErrExportHoldsUp: the state file has to be mapped anew.
-	ErrExportHoldsUp = errors.New("the state file of this member has grown so much that others wait for the end of the snapshot")
+	ErrExportHoldsUp = errors.New("this member's state file must be remapped to grow, and the snapshot was blocking that")
 )
 
 // Export gives e the state.

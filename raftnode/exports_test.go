@@ -143,7 +143,7 @@ func TestExportsAreFew(t *testing.T) {
 	first, _ := n.export("first"), n.export("second")
 	n.export("third")
 	c.settle()
-	c.expect("third: 2 snapshots of this member are being read already")
+	c.expect("third: this member is already sending 2 snapshots")
 	first.read()
 	n.export("fourth")
 	c.settle()
@@ -201,9 +201,9 @@ func TestExportsAreRecalled(t *testing.T) {
 		}
 		n.propose("put", putRequest("k", "v"))
 		c.settle()
-		c.expect("backup recalled: the disk of this member is nearly full")
+		c.expect("backup recalled: this member's disk is nearly full")
 		n.export("late")
-		c.expect("late: the disk of this member is nearly full")
+		c.expect("late: this member's disk is nearly full")
 	})
 	t.Run("a commit waits", func(t *testing.T) {
 		c := newCluster(t, 1, raftnode.Config{BallastBytes: -1})
@@ -218,7 +218,7 @@ func TestExportsAreRecalled(t *testing.T) {
 			t.Errorf("too soon: %s", said)
 		}
 		c.tick(5, n)
-		c.expect("backup recalled: the state file of this member has grown so much")
+		c.expect("backup recalled: this member's state file must be remapped to grow")
 	})
 }
 

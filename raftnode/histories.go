@@ -87,7 +87,7 @@ func (h *historyChecker) propose(request []byte) {
 	h.host.Propose(&Proposal{Request: request, Done: func(_ apply.Response, err error) {
 		h.proposing = false
 		if err != nil && !h.stopped {
-			h.logger.Debug("histories not compared yet", "error", err)
+			h.logger.Debug("failed to propose a corruption check; will retry", "error", err)
 		}
 	}})
 }
@@ -101,7 +101,7 @@ func (h *historyChecker) follow(c *apply.Check, now time.Duration) {
 	h.latest = c
 	if c.Index != last.Index {
 		if last.Index > 0 && !last.Decided && !h.hopelessLogged && !last.Stranded(h.mem.voters()) {
-			h.undecided(last, "too few members have reported before the next check")
+			h.undecided(last, "too few members reported a hash before the next check")
 		}
 		h.latestAt, h.hopelessLogged = now, false
 	}
@@ -109,20 +109,20 @@ func (h *historyChecker) follow(c *apply.Check, now time.Duration) {
 	case c.Decided && !(last.Decided && last.Index == c.Index):
 		h.stats.HistoryChecks++
 		h.decided = c
-		h.logger.Debug("histories compared", "check-index", c.Index, "hash", hash(c.Verdict), "reported-by", c.Agreeing())
+		h.logger.Debug("corruption check completed", "check-index", c.Index, "hash", hash(c.Verdict), "reported-by", c.Agreeing())
 	case !h.hopelessLogged && c.Hopeless(h.mem.voters()):
 		h.hopelessLogged = true
 		h.undecided(c, "no hash has a majority")
 	}
 	h.dispute = ""
 	if c.Disputed() {
-		h.dispute = fmt.Sprintf("members differ in their history, and no majority says which is right: %s", c)
+		h.dispute = fmt.Sprintf("the members' history hashes differ, and no hash has a majority: %s", c)
 	}
 }
 
 func (h *historyChecker) undecided(c *apply.Check, why string) {
 	h.stats.HistoryChecksUndecided++
-	h.logger.Error("comparison of histories came to no verdict: "+why, "check-index", c.Index, "own-hash", hash(c.Hash),
+	h.logger.Error("corruption check was inconclusive: "+why, "check-index", c.Index, "own-hash", hash(c.Hash),
 		"reports", c.String())
 }
 

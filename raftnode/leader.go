@@ -20,7 +20,7 @@ func (n *Node) PeerGone(id uint64) {
 	if n.stopped || n.raw == nil || id != n.raw.BasicStatus().Lead || id == n.self.Member {
 		return
 	}
-	n.logger.Info("the leader's process is gone: no election timeout is waited for", "leader", n.nameOf(id),
+	n.logger.Info("the leader's process has exited: not waiting for the election timeout", "leader", n.nameOf(id),
 		"leader-id", hex(id), "term", n.term)
 	_ = n.raw.ForgetLeader() // the error says that proposals are dropped, and this is none
 	if !n.stall.suspendsTicks() {

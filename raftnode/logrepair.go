@@ -130,7 +130,7 @@ func (p *logRepair) joinTail() ([]*raftpb.Entry, bool) {
 func (p *logRepair) installSnapshot() {
 	s := p.fetcher.staged
 	if s.meta.Index <= p.committed.Index {
-		p.fetcher.discardStaged(func() { p.peerCannotHelp(fmt.Sprintf("offers an older snapshot, at index %d", s.meta.Index)) })
+		p.fetcher.discardStaged(func() { p.peerCannotHelp(fmt.Sprintf("offered an outdated snapshot, at index %d", s.meta.Index)) })
 		return
 	}
 	p.host.switchTo(s, func(opened) { p.continueAfter(s.meta) })
@@ -167,13 +167,13 @@ func (p *logRepair) finish(entries []*raftpb.Entry, term uint64) {
 		p.rewriting = false
 		switch {
 		case errors.Is(err, env.ErrNoSpace):
-			p.logger.Warn("log not repaired yet", "error", err)
+			p.logger.Warn("WAL repair is waiting for disk space", "error", err)
 			p.retryRewrite, p.lastRequest = func() { p.finish(entries, term) }, p.env.Clock.Now()
 		case err != nil:
 			p.host.fail(err)
 		default:
 			p.stats.Repairs++
-			p.logger.Warn("log repaired", "from", p.committed.Index, "to", rec.Base.Index+uint64(len(rec.Entries)),
+			p.logger.Warn("WAL repaired", "from", p.committed.Index, "to", rec.Base.Index+uint64(len(rec.Entries)),
 				"by", p.nameOf(p.peer), "by-id", hex(p.peer))
 			rec.CommitHint = max(rec.CommitHint, p.committed.Index)
 			p.host.logRepaired(rec, hard)
@@ -201,12 +201,12 @@ func (p *logRepair) rewriteWAL(entries []*raftpb.Entry, term uint64) error {
 
 // describeLoss says which entries are missing.
 func (p *logRepair) describeLoss() string {
-	what := "the log lost entries of unknown indexes"
+	what := "the WAL lost entries with unknown indexes"
 	if p.cause != nil {
 		what = p.cause.Error()
 	}
 	if p.anchor.Index == 0 {
-		what += "; where the log ended is not known"
+		what += "; the last index of the WAL is unknown"
 	}
 	return what
 }
@@ -214,7 +214,7 @@ func (p *logRepair) describeLoss() string {
 // describe says which entries are missing, and what each peer has responded.
 func (p *logRepair) describe() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s; have all up to index %d", p.describeLoss(), p.lastFetched())
+	fmt.Fprintf(&b, "%s; all entries up to index %d are available", p.describeLoss(), p.lastFetched())
 	for _, id := range slices.Sorted(maps.Keys(p.responses)) {
 		fmt.Fprintf(&b, "; member %x: %s", id, p.responses[id])
 	}

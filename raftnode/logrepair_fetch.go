@@ -31,7 +31,7 @@ func (p *logRepair) tick(now time.Duration) {
 		p.retryRewrite()
 	default:
 		if p.outstanding != 0 {
-			p.responses[p.peer] = "no answer"
+			p.responses[p.peer] = "no response"
 			p.nextPeer()
 		}
 		p.request()
@@ -43,7 +43,7 @@ func (p *logRepair) nextPeer() {
 	p.dropFetched()
 	last := p.peer
 	if p.peer = p.donors.after(last); p.peer <= last {
-		p.logger.Warn("log not repaired yet: nobody could help", "state", p.describe())
+		p.logger.Warn("WAL repair is waiting: no peer could supply the missing entries", "state", p.describe())
 	}
 }
 
@@ -77,7 +77,7 @@ func (p *logRepair) receive(from uint64, m *peerpb.LogPiece) {
 	case peerpb.LogPiece_LEADS:
 		p.receiveFromLeader(from, m)
 	case peerpb.LogPiece_COMPACTED:
-		p.responses[from] = "its log begins later, a snapshot of it is needed"
+		p.responses[from] = "has compacted these entries, so a snapshot is needed"
 		p.fetcher.request(from)
 	default:
 		p.peerCannotHelp(m.GetReason())
@@ -97,13 +97,13 @@ func (p *logRepair) receiveAnchored(m *peerpb.LogPiece) {
 	case len(p.fetched) < missing && len(m.GetEntries()) > 0:
 		p.request()
 	case len(p.fetched) < missing || p.fetched[missing-1].GetTerm() != p.anchor.Term:
-		p.peerCannotHelp(fmt.Sprintf("does not send entry %d of term %d, which it says it has", p.anchor.Index, p.anchor.Term))
+		p.peerCannotHelp(fmt.Sprintf("did not send entry %d of term %d, although it reported having it", p.anchor.Index, p.anchor.Term))
 	default:
 		entries := p.fetched[:missing:missing]
 		if err := p.verifyGap(entries); err != nil {
-			p.logger.Error("a member sent entries that do not match this log",
+			p.logger.Error("a member sent entries that do not match the local WAL",
 				"member", p.nameOf(p.peer), "member-id", hex(p.peer), "error", err)
-			p.peerCannotHelp(fmt.Sprintf("what it sends is wrong: %v", err))
+			p.peerCannotHelp(fmt.Sprintf("sent invalid entries: %v", err))
 			return
 		}
 		p.finish(append(entries, p.tail...), 0)
@@ -131,10 +131,10 @@ func (p *logRepair) receiveFromLeader(from uint64, m *peerpb.LogPiece) {
 	switch {
 	case m.GetTerm() < max(p.mem.hard.GetTerm(), p.committed.Term):
 		p.depose(from)
-		p.peerCannotHelp(fmt.Sprintf("leads in term %d, which is over", m.GetTerm()))
+		p.peerCannotHelp(fmt.Sprintf("is the leader of the outdated term %d", m.GetTerm()))
 		return
 	case m.GetLast() < p.committed.Index:
-		p.peerCannotHelp(fmt.Sprintf("leads with a log that ends at %d", m.GetLast()))
+		p.peerCannotHelp(fmt.Sprintf("is the leader, but its log ends at index %d", m.GetLast()))
 		return
 	case source != p.source && len(p.fetched) > 0: // the earlier entries come from another log
 		p.dropFetched()

@@ -37,9 +37,9 @@ func fillFromLog(resp *peerpb.LogPiece, q *peerpb.LogFetch, r *replica, lastInde
 	case r.raw != nil && r.raw.BasicStatus().RaftState == raft.StateLeader:
 		resp.Source, resp.Term, resp.Last = peerpb.LogPiece_LEADS, r.raw.BasicStatus().GetTerm(), lastIndex
 	default:
-		resp.Reason = "does not lead"
+		resp.Reason = "is not the leader"
 		if q.GetKnownIndex() > 0 {
-			resp.Reason = fmt.Sprintf("has no entry %d of term %d, and does not lead", q.GetKnownIndex(), q.GetKnownTerm())
+			resp.Reason = fmt.Sprintf("has no entry %d of term %d, and is not the leader", q.GetKnownIndex(), q.GetKnownTerm())
 		}
 		return
 	}
@@ -66,7 +66,7 @@ func fillFromSalvaged(resp *peerpb.LogPiece, q *peerpb.LogFetch, salvaged wal.Re
 			return
 		}
 	}
-	resp.Reason = "has lost entries of its own"
+	resp.Reason = "has also lost entries"
 }
 
 // limitSize returns the longest prefix of entries that fits into the given number of bytes, but at least one entry.

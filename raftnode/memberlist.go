@@ -17,7 +17,7 @@ import (
 func (n *Node) openMemberList() error {
 	founders, err := apply.DecodeMembers(n.identity.Bootstrap)
 	if err != nil {
-		return fmt.Errorf("first membership in the identity file: %w", err)
+		return fmt.Errorf("initial membership in the identity file: %w", err)
 	}
 	n.founders, n.listed = founders, founders
 	list, err := wal.LoadMemberList(n.env.FS)
@@ -25,7 +25,7 @@ func (n *Node) openMemberList() error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case errors.Is(err, wal.ErrMemberListLost):
-		n.logger.Warn("the list of members was unreadable: asking the first ones, if it is needed", "error", err)
+		n.logger.Warn("the member list file is unreadable: falling back to the initial members", "error", err)
 		return nil
 	case err != nil:
 		return err

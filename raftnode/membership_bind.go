@@ -17,7 +17,7 @@ func (m *membership) bindDirectories() {
 		m.host.Propose(&Proposal{Request: apply.ClaimRequest(s.Member, directory), Done: func(_ apply.Response, err error) {
 			m.binding = false
 			if err != nil && !m.stopped {
-				m.logger.Debug("member not claimed yet", "member-id", hex(s.Member), "error", err)
+				m.logger.Debug("failed to bind a member to its data directory; will retry", "member-id", hex(s.Member), "error", err)
 			}
 		}})
 		return

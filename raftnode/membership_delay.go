@@ -54,7 +54,7 @@ func (m *membership) trackDelay() {
 	d.waitingFor = m.laggingVoters()
 	if d.logged != index {
 		d.logged = index
-		m.logger.Warn("a change of members does not come to its end: members have not stored or applied it",
+		m.logger.Warn("a membership change is still pending: some members have not stored or applied it",
 			"change-index", index, "waiting-for", d.waitingFor, "elapsed", d.elapsed)
 	}
 }

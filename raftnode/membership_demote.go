@@ -79,6 +79,6 @@ func (m *membership) demoteSecondVoter() {
 	case now-t.since >= demoteAfter:
 		t.since = 0
 		m.changeAutomatically(&apply.Change{Kind: apply.DemoteMember, Member: t.second},
-			"member learns again until there is a third that can vote")
+			"demoted a voter to learner until a third member can vote")
 	}
 }

@@ -36,7 +36,7 @@ func (m *membership) promoteDueLearner() {
 		return
 	}
 	seat, _ := m.view.Roster.Seat(id)
-	m.changeAutomatically(&apply.Change{Kind: apply.PromoteMember, Member: id, Aim: seat.Aim}, "member votes now")
+	m.changeAutomatically(&apply.Change{Kind: apply.PromoteMember, Member: id, Aim: seat.Aim}, "promoted a learner to voter")
 }
 
 // dueLearners updates readySince, and returns the learners that have been ready for promoteAfter, by target role.

@@ -54,13 +54,15 @@ func (m *membership) replaceDeadVoter() {
 	if blocker := m.replacementBlocker(now); blocker != "" {
 		if blocker != r.loggedBlocker {
 			r.loggedBlocker = blocker
-			m.logger.Warn("a dead voter is not exchanged: "+blocker, "member", m.nameOf(dead), "member-id", hex(dead), "silent-for", now-r.since)
+			m.logger.Warn("automatic replacement of an unreachable voter is blocked: "+blocker,
+				"member", m.nameOf(dead), "member-id", hex(dead), "silent-for", now-r.since)
 		}
 		return
 	}
-	m.logger.Warn("exchanging a dead voter for a spare", "member", m.nameOf(dead), "member-id", hex(dead), "silent-for", now-r.since)
+	m.logger.Warn("replacing an unreachable voter with a standby learner",
+		"member", m.nameOf(dead), "member-id", hex(dead), "silent-for", now-r.since)
 	r.since = now // if the removal is rejected, the whole wait starts again
-	m.changeAutomatically(&apply.Change{Kind: apply.RemoveMember, Member: dead}, "dead member was removed")
+	m.changeAutomatically(&apply.Change{Kind: apply.RemoveMember, Member: dead}, "removed an unreachable voter")
 	r.removal = m.automatic
 }
 
@@ -69,15 +71,15 @@ func (m *membership) replacementBlocker(now time.Duration) string {
 	r := &m.replacement
 	switch {
 	case now-r.lastRemoval < replacementInterval:
-		return "a voter was removed, or this leader was started or got a snapshot, less than an hour ago"
+		return "less than an hour has passed since a voter was removed, or since this leader started or installed a snapshot"
 	case r.lastLogFetch > 0 && now-r.lastLogFetch < m.cfg.ExchangeDeadAfter:
-		return "a member has lost entries of its log, and the dead one may have the last copy"
+		return "a member has lost WAL entries, and the unreachable voter may have the last copy"
 	case m.histories.dispute != "":
 		return m.histories.dispute
 	case m.cfg.Disturbed != nil && m.cfg.Disturbed():
-		return "the faults of a drill are set"
+		return "a drill is injecting faults"
 	case !slices.ContainsFunc(m.view.Roster.Seats, func(s apply.Seat) bool { return m.stableStandby(s, now) }):
-		return "no spare has been ready for five minutes"
+		return "no standby learner has been ready for five minutes"
 	}
 	return ""
 }

@@ -50,10 +50,10 @@ func TestContradictions(t *testing.T) {
 		{"hard state older than the log", func(n *node) error {
 			f, err := wal.CreateHardState(n.fs, wal.HardState{Term: 1, BootEpoch: 1})
 			return errors.Join(err, f.Close())
-		}, "hard state is at term 1, and the log has entries of term 2"},
+		}, "hard state is at term 1, but the WAL has entries of term 2"},
 		{"log of another history than the state", func(n *node) error {
 			return replaceLog(n, wal.Snapshot{Index: n.stat.Applied, Term: 1})
-		}, "state has applied index 3 of term 2, and the log has term 1 there"},
+		}, "state file has applied index 3 of term 2, but the WAL has term 1 at that index"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cluster := newCluster(t, 3, raftnode.Config{SegmentBytes: 8 << 10})
@@ -94,7 +94,7 @@ func TestLoneMemberWithShortLog(t *testing.T) {
 	}
 	before := stateContent(t, n)
 	n.open()
-	if out := c.take(); n.raft != nil || !strings.Contains(out, "nothing was changed") {
+	if out := c.take(); n.raft != nil || !strings.Contains(out, "was not modified") {
 		t.Fatalf("opened: %v\n%s", n.raft != nil, out)
 	}
 	if !bytes.Equal(stateContent(t, n), before) {

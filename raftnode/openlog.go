@@ -39,7 +39,7 @@ func (n *Node) openLog(log *wal.Reading, err error, applied uint64) (rec wal.Rec
 		return rec, nil, err
 	}
 	n.stats.Repairs++
-	n.logger.Warn("log repaired: the state has all that was damaged", "index", applied)
+	n.logger.Warn("WAL repaired: all corrupt entries were already applied to the state file", "index", applied)
 	rec, err = n.disk.openLog(n.env.FS, cfg, nil, applied)
 	return rec, nil, err
 }
@@ -71,11 +71,11 @@ func (n *Node) prepareRepair(p *logRepair) error {
 	}
 	n.mem.setHard(n.disk.hard.Term, n.disk.hard.Vote, p.committed.Index)
 	if p.peer = n.donors.first(); p.peer == 0 {
-		return fmt.Errorf("%s; there is no other member to fetch it from, and nothing was changed on disk: restore this node "+
-			"from a backup, or %s", p.describeLoss(), n.lastResort())
+		return fmt.Errorf("%s; there is no other member to fetch the entries from, and nothing was changed on disk: "+
+			"restore this member from a backup, or %s", p.describeLoss(), n.lastResort())
 	}
 	n.repair = p
-	n.logger.Warn("taking no part in the cluster until the log is repaired", "missing", p.describeLoss())
+	n.logger.Warn("not participating in the cluster until the WAL is repaired", "missing", p.describeLoss())
 	return nil
 }
 

@@ -95,7 +95,7 @@ func (n *Node) unlessDamaged(err error) error {
 // stateLost notes that the state file cannot be used. It quarantines a file that failed the full check of a start.
 func (n *Node) stateLost(why error) error {
 	n.lost = stateLoss{reason: why.Error(), suspect: errors.Is(why, backend.ErrSuspect), since: n.env.Clock.Now()}
-	n.logger.Warn("state file is damaged, it will be rebuilt", withStack(why)...)
+	n.logger.Warn("state file is corrupt and will be rebuilt", withStack(why)...)
 	if n.lost.suspect {
 		return nil
 	}

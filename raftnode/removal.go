@@ -27,5 +27,5 @@ func (n *Node) endRemoved(by uint64) {
 	}
 	n.logger.Info("this member was removed from the cluster", "by", n.nameOf(by), "by-id", hex(by))
 	n.halt()
-	n.cfg.Failed(fmt.Errorf("%w, as member %s says", ErrRemoved, n.nameOf(by)))
+	n.cfg.Failed(fmt.Errorf("%w, as reported by member %s", ErrRemoved, n.nameOf(by)))
 }

@@ -87,7 +87,7 @@ func (h scrubHost) LogDamaged(d scrub.LogDamage, tried func(gone bool)) {
 func (h scrubHost) State(done func(*backend.DB)) { h.n.verifier.currentFile(done) }
 
 func (h scrubHost) StateDamaged(db *backend.DB, why error, done func(same bool)) {
-	h.n.logger.Warn("scrub found damage in the state", "error", why)
+	h.n.logger.Warn("scrubber found corruption in the state file", "error", why)
 	h.n.verifier.check(db, why, done)
 }
 
@@ -112,7 +112,7 @@ func (n *Node) renewLog() {
 		case errors.Is(err, env.ErrNoSpace):
 			r.confirmed = true
 			n.publish()
-			n.logger.Warn("scrub found damage in the log, and there is no space to write it anew", "what", r.What)
+			n.logger.Warn("scrubber found corruption in the WAL, but there is no disk space to rewrite it", "what", r.What)
 			r.notBefore = n.env.Clock.Now() + spaceInterval
 		case err != nil:
 			n.fail(fmt.Errorf("write-ahead log: %s: %w", r.What, err))
@@ -147,9 +147,9 @@ func (n *Node) logRenewed(r *logRenewal, base wal.Snapshot) {
 	n.appends.sealed, n.appends.idleFrom = false, n.env.Clock.Now()
 	n.scrubber.LogRenewed(r.LogDamage)
 	if !r.Serious {
-		n.logger.Info("scrub found a part of the log that nobody can read or needs: log written anew", "what", r.What,
+		n.logger.Info("scrubber found an unreadable part of the WAL that is not needed: rewrote the WAL", "what", r.What,
 			"from", base.Index)
 		return
 	}
-	n.logger.Warn("scrub found damage in the log: written anew from memory", "what", r.What, "from", base.Index)
+	n.logger.Warn("scrubber found corruption in the WAL: rewrote it from memory", "what", r.What, "from", base.Index)
 }

@@ -89,9 +89,9 @@ func (s *snapshotFetcher) offered(m *raftpb.Message) {
 	switch f := s.current; {
 	case f == nil || f.staging:
 	case f.offer == nil:
-		s.cancel("the leader offers one, and the log needs it")
+		s.cancel("superseded by a snapshot offered by the leader")
 	case f.offer.GetTerm() < m.GetTerm(): // raft would reject the old offer, and its sender may be gone
-		s.cancel("there is an offer of a later term")
+		s.cancel("superseded by a snapshot offered in a later term")
 	}
 	if !s.idle() {
 		return // raft repeats the offer
@@ -172,7 +172,7 @@ func (s *snapshotFetcher) receiveChunk(from uint64, c *peerpb.SnapshotChunk) {
 			return
 		}
 		if err != nil {
-			s.fail(fmt.Sprintf("store piece at offset %d: %v", c.GetOffset(), err))
+			s.fail(fmt.Sprintf("write chunk at offset %d: %v", c.GetOffset(), err))
 			return
 		}
 		f.lastProgress = s.env.Clock.Now()
@@ -223,12 +223,12 @@ func (s *snapshotFetcher) tick(now time.Duration) {
 	switch {
 	case f == nil || f.staging:
 	case f.offer != nil && f.meta.Index <= s.applied:
-		s.cancel("the leader's log has brought more")
+		s.cancel("already caught up from the leader's log")
 	case f.writing > 0:
 	case now-f.lastProgress >= s.cfg.questions(snapshotGiveUp):
-		s.fail("no answer")
+		s.fail("no response")
 	case f.offer == nil && f.received == 0 && now-f.lastProgress >= s.cfg.questions(restorePatience):
-		s.fail("no answer yet") // any other peer will do
+		s.fail("no response yet") // any other peer will do
 	case now-f.lastRequest >= snapshotRetry:
 		s.restartWindow(f)
 	}
@@ -272,10 +272,10 @@ func (s *snapshotFetcher) failCorrupt(err error) {
 func (s *snapshotFetcher) cancel(reason string) {
 	f := s.current
 	s.current = nil
-	s.logger.Warn("snapshot not received", "from", s.nameOf(f.from), "from-id", hex(f.from), "index", f.meta.Index, "reason", reason)
+	s.logger.Warn("failed to receive a snapshot", "from", s.nameOf(f.from), "from-id", hex(f.from), "index", f.meta.Index, "reason", reason)
 	s.lane.Do(f.sink.discard, func(err error) {
 		if err != nil {
-			s.logger.Warn("partial snapshot not removed", "index", f.meta.Index, "error", err)
+			s.logger.Warn("failed to remove a partial snapshot", "index", f.meta.Index, "error", err)
 		}
 	})
 }

@@ -118,14 +118,14 @@ func (s *snapshotSender) serve(from uint64, q *peerpb.SnapshotFetch) {
 	case s.lost.check > 0:
 		s.send(from, snapshotFailedMessage(q.GetIndex(), q.GetTerm(), "the history of this member has diverged"))
 	case anySnapshot && s.applied < q.GetIndex():
-		s.send(from, snapshotFailedMessage(0, 0, fmt.Sprintf("its state is at index %d only", s.applied)))
+		s.send(from, snapshotFailedMessage(0, 0, fmt.Sprintf("the peer has applied entries only up to index %d", s.applied)))
 	case s.stream != nil && s.stream.to == from && s.stream.satisfies(q):
 		stream := s.stream
 		s.sendChunk(from, &stream.snapshotSource, q.GetOffset(), func() bool { return s.stream == stream }, s.abortStream)
 	case anySnapshot && (f == nil || f.meta.Index < max(q.GetIndex(), s.mem.baseIndex)):
 		s.prepareFor(from, q)
 	case f == nil || !f.satisfies(q):
-		s.send(from, snapshotFailedMessage(q.GetIndex(), q.GetTerm(), "not here any more"))
+		s.send(from, snapshotFailedMessage(q.GetIndex(), q.GetTerm(), "the snapshot is no longer available"))
 	default:
 		// A follower that missed the offer may fetch the same copy repeatedly, for a state that it has lost. That does not count as progress:
 		// the offer has to time out, so that raft repeats it.
@@ -167,7 +167,7 @@ func (s *snapshotSender) sendChunk(to uint64, src *snapshotSource, offset uint64
 		switch {
 		case !valid(): // the peer repeats its request, and gets the reason then
 		case err != nil:
-			s.logger.Warn("snapshot not readable", "index", src.meta.Index, "offset", offset, "error", err)
+			s.logger.Warn("failed to read a snapshot", "index", src.meta.Index, "offset", offset, "error", err)
 			s.send(to, snapshotFailedMessage(src.meta.Index, src.meta.Term, err.Error()))
 			drop()
 		default:

@@ -80,7 +80,7 @@ func (s *snapshotSender) prepare(forStream bool, pinned func(*backend.Pin, snap.
 			pin.Close()
 		}
 		if errors.Is(err, env.ErrNoSpace) && !s.stopped {
-			s.logger.Warn("snapshot not made", "error", err)
+			s.logger.Warn("failed to create a snapshot", "error", err)
 		}
 	})
 }
@@ -117,13 +117,13 @@ func (s *snapshotSender) makeCopy() {
 		}, func(err error) {
 			defer s.prepared()
 			if err != nil { // this delays a follower, but does not affect the node's own files
-				s.logger.Warn("snapshot not made", "index", meta.Index, "error", err)
+				s.logger.Warn("failed to create a snapshot", "index", meta.Index, "error", err)
 				return
 			}
 			now := s.env.Clock.Now()
 			s.file = &snapshotCopy{snapshotSource: snapshotSource{meta: meta, content: reader, lastUse: now}, reader: reader}
 			observe(s.cfg.Observe.Snapshot, now-start)
-			s.logger.Info("snapshot made", "index", meta.Index, "term", meta.Term, "bytes", reader.Size(), "elapsed", now-start)
+			s.logger.Info("snapshot created", "index", meta.Index, "term", meta.Term, "bytes", reader.Size(), "elapsed", now-start)
 			if s.lost.check > 0 {
 				s.removeCopy(s.file)
 			}
@@ -170,7 +170,7 @@ func (s *snapshotSender) removeCopy(c *snapshotCopy) {
 	s.file = nil
 	s.lane.Do(func() error { return c.delete(s.env.FS) }, func(err error) {
 		if err != nil {
-			s.logger.Warn("snapshot not removed", "index", c.meta.Index, "error", err)
+			s.logger.Warn("failed to remove a snapshot", "index", c.meta.Index, "error", err)
 		}
 	})
 }
@@ -185,7 +185,7 @@ func (s *snapshotSender) openStream(to uint64) {
 		content, err := snap.Send(m, pin, pin.Size(), int64(fetchWindow*s.cfg.ChunkBytes))
 		if err != nil {
 			pin.Close()
-			s.logger.Warn("snapshot not made", "index", m.Index, "error", err)
+			s.logger.Warn("failed to create a snapshot", "index", m.Index, "error", err)
 			return
 		}
 		s.stream = &snapshotStream{snapshotSource: snapshotSource{meta: m, content: content}, to: to, pin: pin}

@@ -147,7 +147,7 @@ func (s *snapshotFetcher) discardStaged(done func()) {
 		return errors.Join(st.gen.Discard(), st.removeFile(s.env.FS))
 	}, func(err error) {
 		if err != nil {
-			s.logger.Warn("unused snapshot not removed", "index", st.meta.Index, "error", err)
+			s.logger.Warn("failed to remove an unused snapshot", "index", st.meta.Index, "error", err)
 		}
 		done()
 	})

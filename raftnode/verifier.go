@@ -118,7 +118,7 @@ func (v *verifier) quarantine(view *apply.View, why error, confirmed bool) {
 	}, func(err error) {
 		switch {
 		case err != nil:
-			n.logger.Warn("damaged state not marked", "error", err)
+			n.logger.Warn("failed to quarantine the corrupt state file", "error", err)
 		case sound && n.phase() == rebuilding:
 			n.lost.suspect = true
 			v.falseAlarm(why)

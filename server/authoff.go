@@ -25,17 +25,19 @@ func (s *Server) switchAuthOff(ctx context.Context, files env.FS) {
 	for err == nil {
 		done := s.tryAuthOff(ctx)
 		if done == nil {
-			s.logger.Warn("authentication is off, as `quorumctl auth disable --data-dir` has asked: set the password of root, and switch it on again")
+			s.logger.Warn("authentication was disabled by `quorumctl auth disable --data-dir`: set the root password, " +
+				"then enable authentication again")
 			err = files.Remove(datadir.AuthOff)
 			break
 		}
 		if ctx.Err() != nil {
 			return
 		}
-		s.logger.Warn("authentication is not switched off yet", "reason", done) // every attempt takes up to the request timeout
+		s.logger.Warn("failed to disable authentication; retrying", "reason", done) // every attempt takes up to the request timeout
 	}
 	if err != nil {
-		s.logger.Error("authentication will be switched off at the next start again: remove the file", "file", datadir.AuthOff, "error", err)
+		s.logger.Error("authentication will be disabled again at the next start unless you remove this file",
+			"file", datadir.AuthOff, "error", err)
 	}
 }
 

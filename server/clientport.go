@@ -98,7 +98,7 @@ func (p *clientPort) Shutdown(ctx context.Context) {
 		return nil
 	})
 	if err := group.Wait(); err != nil {
-		p.Logger.Debug("requests were cut off", "error", err)
+		p.Logger.Debug("requests were interrupted by the shutdown", "error", err)
 	}
 	p.own.GracefulStop()
 	p.self.close()

@@ -54,7 +54,7 @@ func TestConcurrencyLimit(t *testing.T) {
 				t.Errorf("put: %v, want %v", err, c.put)
 			}
 			_, err := watchOn(testContext(t), conn)
-			if status.Code(err) != c.watch || err != nil && !strings.Contains(err.Error(), "too many calls are open") {
+			if status.Code(err) != c.watch || err != nil && !strings.Contains(err.Error(), "too many concurrent requests") {
 				t.Errorf("watch: %v, want %v", err, c.watch)
 			}
 			if _, err := pb.NewMaintenanceClient(conn).Status(testContext(t), &pb.StatusRequest{}); err != nil {

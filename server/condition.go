@@ -73,7 +73,7 @@ func unsettledNotice(s raftnode.Status) string {
 	case s.Unsettled < raftnode.SettlingPatience:
 		return ""
 	case s.WaitsFor == "":
-		return fmt.Sprintf("a change of members has not been settled for %v", s.Unsettled)
+		return fmt.Sprintf("a membership change has been pending for %v", s.Unsettled)
 	}
-	return fmt.Sprintf("a change of members has not been settled for %v: waiting for %s", s.Unsettled, s.WaitsFor)
+	return fmt.Sprintf("a membership change has been pending for %v: waiting for %s", s.Unsettled, s.WaitsFor)
 }

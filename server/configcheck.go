@@ -72,7 +72,7 @@ func (c *Config) ValidateBootstrap() error {
 		given   bool
 	}{{"observer", c.Observer}, {"replace", c.Replace && !auto}} {
 		if with.given {
-			return wrong(with.setting, "is for a member that joins a cluster: name one of its members with --join")
+			return wrong(with.setting, "applies only when joining a cluster: set --join to the URL of one of its members")
 		}
 	}
 	var names []string
@@ -86,7 +86,7 @@ func (c *Config) ValidateBootstrap() error {
 		for _, u := range m.PeerURLs {
 			for _, other := range c.InitialCluster[:i] {
 				if peerurl.Overlap(sortedURLs(other.PeerURLs), []string{u.String()}) {
-					return wrong("initial-cluster", "gives %s to both %q and %q", u.String(), other.Name, m.Name)
+					return wrong("initial-cluster", "assigns %s to both %q and %q", u.String(), other.Name, m.Name)
 				}
 			}
 		}
@@ -102,7 +102,7 @@ func (c *Config) ValidateBootstrap() error {
 			c.Name, strings.Join(names, ", "))
 	}
 	if !sameURLs(self.PeerURLs, c.AdvertisePeerURLs) {
-		return wrong("initial-cluster", "says %s=%s but initial-advertise-peer-urls is %s: give both the same URLs",
+		return wrong("initial-cluster", "has %s=%s but initial-advertise-peer-urls is %s: set both to the same URLs",
 			c.Name, joinURLs(self.PeerURLs), joinURLs(c.AdvertisePeerURLs))
 	}
 	return nil
@@ -149,7 +149,7 @@ func (c *Config) resolve() {
 
 func (c *Config) checkNames(found *problems) {
 	if c.Name == "" || strings.ContainsAny(c.Name, ",=") {
-		found.add("name", "%q must not be empty and must not hold ',' or '='", c.Name)
+		found.add("name", "%q must not be empty and must not contain ',' or '='", c.Name)
 	}
 	if c.DataDir == "" {
 		found.add("data-dir", "is empty")
@@ -190,7 +190,7 @@ func (c *Config) checkURLs(found *problems) {
 	bound := map[string]owner{} // listening address -> what has it
 	for _, l := range lists {
 		if l.required && len(l.urls) == 0 {
-			found.add(l.setting, "%sis empty: give at least one URL such as http://127.0.0.1:2379", l.part)
+			found.add(l.setting, "%sis empty: set at least one URL, such as http://127.0.0.1:2379", l.part)
 		}
 		for _, u := range l.urls {
 			if err := checkURL(u, l.listen); err != nil {
@@ -202,7 +202,7 @@ func (c *Config) checkURLs(found *problems) {
 			}
 			place, owner := port.Place(u), owner{l.setting, u.Scheme}
 			if other, taken := bound[place]; taken && (other.setting != owner.setting || other.scheme == owner.scheme) {
-				found.add(l.setting, "%s is an address of %s already: use another port", u.String(), other.setting)
+				found.add(l.setting, "%s is already used by %s: use another port", u.String(), other.setting)
 				continue
 			}
 			bound[place] = owner
@@ -230,11 +230,11 @@ func (c *Config) checkTimes(found *problems) {
 		{"grpc-keepalive-timeout", c.GRPCKeepAliveTimeout},
 	} {
 		if d.value < 0 {
-			found.add(d.field, "%v must not be negative (0 switches it off)", d.value)
+			found.add(d.field, "%v must not be negative (0 disables it)", d.value)
 		}
 	}
 	if d := c.ExchangeDeadAfter; d != 0 && d < raftnode.MinExchangeDeadAfter {
-		found.add("exchange-dead-after", "%v must be at least %v (0: nobody is removed without a command)", d, raftnode.MinExchangeDeadAfter)
+		found.add("exchange-dead-after", "%v must be at least %v (0 disables automatic replacement)", d, raftnode.MinExchangeDeadAfter)
 	}
 	if c.CorruptCheckTime < 0 {
 		found.add("corrupt-check-time", "%v must not be negative (0 is the default)", c.CorruptCheckTime)
@@ -244,7 +244,7 @@ func (c *Config) checkTimes(found *problems) {
 			c.WatchProgressNotifyInterval)
 	}
 	if c.ScrubInterval < minScrubInterval {
-		found.add("scrub-interval", "%v must be at least %v (scrub-rate-bytes 0 switches scrubbing off)", c.ScrubInterval,
+		found.add("scrub-interval", "%v must be at least %v (scrub-rate-bytes 0 disables scrubbing)", c.ScrubInterval,
 			minScrubInterval)
 	}
 }
@@ -273,7 +273,7 @@ func (c *Config) checkLimits(found *problems) {
 		found.add("max-txn-ops", "%d must be at least 1", c.MaxTxnOps)
 	}
 	if c.ScrubRateBytes != 0 && c.ScrubRateBytes < minScrubRateBytes {
-		found.add("scrub-rate-bytes", "%d must be at least %d, or 0 to switch scrubbing off", c.ScrubRateBytes,
+		found.add("scrub-rate-bytes", "%d must be at least %d, or 0 to disable scrubbing", c.ScrubRateBytes,
 			minScrubRateBytes)
 	}
 }
@@ -292,7 +292,7 @@ func (c *Config) checkCompaction(found *problems) {
 func (c *Config) checkBrowsers(found *problems) {
 	for _, origin := range c.CORS {
 		if u, err := url.Parse(origin); origin != "*" && (err != nil || u.Scheme == "" || u.Scheme+"://"+u.Host != origin) {
-			found.add("cors", "%q must be * or where a page comes from, such as https://ui.example.com:8080", origin)
+			found.add("cors", "%q must be * or an origin, such as https://ui.example.com:8080", origin)
 		}
 	}
 	for _, host := range c.HostWhitelist {
@@ -309,13 +309,13 @@ func (c *Config) checkDrills(found *problems) {
 		return
 	}
 	if !c.EnableDrills {
-		found.add("drills-token", "is set but drills are off: add --enable-drills, or leave the token out")
+		found.add("drills-token", "is set but drills are disabled: add --enable-drills, or remove the token")
 	}
 	plain := func(r rune) bool { return r > ' ' && r <= '~' }
 	if len(token) < minDrillsToken || len(token) > maxDrillsToken ||
 		strings.ContainsFunc(token, func(r rune) bool { return !plain(r) }) {
 		found.add("drills-token", "(%d bytes) must be %d to %d printable ASCII characters without spaces: "+
-			"openssl rand -hex 16 makes one", len(token), minDrillsToken, maxDrillsToken)
+			"generate one with openssl rand -hex 16", len(token), minDrillsToken, maxDrillsToken)
 	}
 }
 
@@ -339,7 +339,7 @@ func checkURL(u url.URL, listen bool) error {
 	switch u.Scheme {
 	case "unix", "unixs":
 		if path := u.Host + u.Path; path == "" || len(path) > maxSocketPath {
-			return fmt.Errorf("the socket's path has %d bytes; it must have 1 to %d", len(path), maxSocketPath)
+			return fmt.Errorf("the socket path is %d bytes long; it must be 1 to %d bytes", len(path), maxSocketPath)
 		}
 		return nil
 	case "http", "https":
@@ -357,7 +357,7 @@ func checkURL(u url.URL, listen bool) error {
 		return fmt.Errorf("port %s must be between 0 and 65535", port)
 	}
 	if _, err := netip.ParseAddr(host); listen && err != nil && host != "localhost" {
-		return fmt.Errorf("the host %q must be an IP address or localhost; names are for advertised URLs", host)
+		return fmt.Errorf("the host %q must be an IP address or localhost; host names are allowed only in advertised URLs", host)
 	}
 	return nil
 }

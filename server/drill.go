@@ -36,18 +36,18 @@ func newDrills(token string, r prometheus.Registerer, logger hclog.Logger) *dril
 		var b [16]byte
 		rand.Read(b[:])
 		token = hex.EncodeToString(b[:])
-		logger.Warn("drills are enabled: this member can be told to fail by whoever knows this token; "+
-			"hand it to quorumctl drill, or give all members the same one with --drills-token", "token", token)
+		logger.Warn("drills are enabled: anyone with this token can inject faults into this member; pass it to quorumctl drill, "+
+			"or set the same --drills-token on all members", "token", token)
 	} else {
-		logger.Warn("drills are enabled: this member can be told to fail by whoever knows its --drills-token")
+		logger.Warn("drills are enabled: anyone with the --drills-token can inject faults into this member")
 	}
 	d := &drills{
 		token: sha256.Sum256([]byte(token)),
 		active: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "quorumkv_drill_faults_active", Help: "Rules of a drill that hold now, by what they disturb.",
+			Name: "quorumkv_drill_faults_active", Help: "Number of active fault injection rules, by kind of fault.",
 		}, []string{"kind"}),
 		total: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "quorumkv_drill_faults_total", Help: "Rules of drills that were set, by what they disturb.",
+			Name: "quorumkv_drill_faults_total", Help: "Total number of fault injection rules that were set, by kind of fault.",
 		}, []string{"kind"}),
 		logger:   logger,
 		refusals: rate.Sometimes{Interval: refusalsLogged},
@@ -65,7 +65,7 @@ func (d *drills) admits(token, client string) bool {
 		return true
 	}
 	d.refusals.Do(func() {
-		d.logger.Warn("call refused, its token is missing or wrong, and perhaps more of them", "client", client)
+		d.logger.Warn("rejected a drill request with a missing or wrong token (this message is rate-limited)", "client", client)
 	})
 	return false
 }
@@ -75,13 +75,13 @@ func (d *drills) changed(c fault.Change) {
 	switch c.Event {
 	case fault.Began:
 		d.measure(c.Rules, true)
-		d.logger.Warn("faults begin", "faults", c.Rules.String(), "until", deadline(c.Until))
+		d.logger.Warn("fault injection started", "faults", c.Rules.String(), "until", deadline(c.Until))
 	case fault.Changed:
 		d.measure(c.Rules, true)
-		d.logger.Warn("faults change", "faults", c.Rules.String(), "until", deadline(c.Until))
+		d.logger.Warn("fault injection changed", "faults", c.Rules.String(), "until", deadline(c.Until))
 	case fault.Ended:
 		d.measure(fault.Rules{}, false)
-		d.logger.Warn("faults end", "reason", c.Why, "faults", c.Rules.String())
+		d.logger.Warn("fault injection ended", "reason", c.Why, "faults", c.Rules.String())
 	}
 }
 

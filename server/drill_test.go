@@ -118,7 +118,7 @@ func TestDrillCallNeedsTheToken(t *testing.T) {
 		t.Error("a call that was refused set rules")
 	}
 	// The log says it, once in a while: whoever guesses must not fill it.
-	if n := strings.Count(log.String(), "call refused"); n < 1 || n > 5 {
+	if n := strings.Count(log.String(), "rejected a drill request"); n < 1 || n > 5 {
 		t.Errorf("%d lines for 15 calls that were refused:\n%s", n, log.String())
 	}
 	if err := admin.SetFaults(testContext(t), conn, "wrong", cutFromAll, time.Minute); !errors.Is(err, admin.ErrToken) {
@@ -156,10 +156,10 @@ func TestDrillRulesThatAreWrongAreRefused(t *testing.T) {
 	e := drilledEdge(t)
 	conn := e.dial(t)
 	for want, r := range map[string]fault.Rules{
-		"peer 3 is no member of the cluster": {Links: []fault.Link{{Peer: 3, Out: true, Drop: 1}}},
-		"peer 1 is this member itself":       {Links: []fault.Link{{Peer: testMember, Out: true, Drop: 1}}},
-		"drop 2 must be a probability":       {Links: []fault.Link{{Out: true, Drop: 2}}},
-		"disk fault 9 is unknown":            {Disk: 9},
+		"peer 3 is not a member of the cluster": {Links: []fault.Link{{Peer: 3, Out: true, Drop: 1}}},
+		"peer 1 is this member itself":          {Links: []fault.Link{{Peer: testMember, Out: true, Drop: 1}}},
+		"drop 2 must be a probability":          {Links: []fault.Link{{Out: true, Drop: 2}}},
+		"disk fault 9 is unknown":               {Disk: 9},
 	} {
 		err := admin.SetFaults(testContext(t), conn, testDrillToken, r, time.Minute)
 		if err == nil || !strings.Contains(err.Error(), "the member rejected the fault rules: ") || !strings.Contains(err.Error(), want) {
@@ -310,14 +310,14 @@ func TestFaultsShowWhileTheyHold(t *testing.T) {
 	}
 
 	r.setFaults(t, token[1], fault.Rules{Wall: time.Minute}, fault.MinTTL)
-	log.wait(t, `\[WARN\] +drill: faults end: reason=expired`)
+	log.wait(t, "\\[WARN\\] +drill: fault injection ended: reason=expired")
 	for where, text := range looks() {
 		if strings.Contains(text, "drill: ") || strings.Contains(text, `quorumkv_drill_faults_active{kind="wall"} 1`) {
 			t.Errorf("afterwards %s says %s", where, text)
 		}
 	}
-	text := log.wait(t, `\[WARN\] +drill: faults begin: faults="messages from .* cut; wall clock -1h0m0s" until=20`)
-	if !regexp.MustCompile(`\[WARN\] +drill: faults change: faults="wall clock \+1m0s" until=20`).MatchString(text) {
+	text := log.wait(t, "\\[WARN\\] +drill: fault injection started: faults=\"messages from .* cut; wall clock -1h0m0s\" until=20")
+	if !regexp.MustCompile("\\[WARN\\] +drill: fault injection changed: faults=\"wall clock \\+1m0s\" until=20").MatchString(text) {
 		t.Errorf("no line about the change:\n%s", text)
 	}
 }
@@ -331,11 +331,11 @@ func TestConfiguredDrillTokenIsNeverLogged(t *testing.T) {
 	if !errors.Is(err, admin.ErrToken) {
 		t.Errorf("a wrong token: %v", err)
 	}
-	log.wait(t, "call refused")
+	log.wait(t, "rejected a drill request")
 	if err := r.stop(); err != nil {
 		t.Error(err)
 	}
-	text := log.wait(t, "faults end: reason=\"the member stops\"")
+	text := log.wait(t, "fault injection ended: reason=\"the member stops\"")
 	for _, secret := range []string{testDrillToken, "secret-guess"} {
 		if strings.Contains(text, secret) {
 			t.Errorf("the log holds %q:\n%s", secret, text)

@@ -25,11 +25,11 @@ type drillServer struct {
 }
 
 var errDrillToken = status.Error(codes.PermissionDenied,
-	"quorumkv: the metadata "+drillpb.TokenKey+" is missing or is not this member's drill token, "+
-		"which it logs when it starts unless --drills-token sets it")
+	"quorumkv: the metadata "+drillpb.TokenKey+" is missing or is not this member's drill token, which is set with --drills-token or "+
+		"else logged at startup")
 
 // errNoMembersYet is not the client's fault: the same rules may do in a moment.
-var errNoMembersYet = errors.New("this member does not know the members of its cluster yet: try again in a moment")
+var errNoMembersYet = errors.New("this member does not know the cluster membership yet: try again in a moment")
 
 func (d *drillServer) SetFaults(ctx context.Context, r *drillpb.SetFaultsRequest) (*drillpb.SetFaultsResponse, error) {
 	if err := d.checkToken(ctx); err != nil {
@@ -81,14 +81,14 @@ func (d *drillServer) checkToken(ctx context.Context) error {
 // checkPeer says whether rules may name a member.
 func (d *drillServer) checkPeer(id uint64) error {
 	if id == d.header.memberID {
-		return fmt.Errorf("peer %x is this member itself: name one of the others", id)
+		return fmt.Errorf("peer %x is this member itself: specify another member", id)
 	}
 	v := d.node.View()
 	if v == nil {
 		return errNoMembersYet
 	}
 	if !slices.ContainsFunc(v.Members, func(m apply.Member) bool { return m.ID == id }) {
-		return fmt.Errorf("peer %x is no member of the cluster: list them with quorumctl member list", id)
+		return fmt.Errorf("peer %x is not a member of the cluster: list the members with quorumctl member list", id)
 	}
 	return nil
 }

@@ -70,7 +70,8 @@ func (e *Embedded) WaitReady(ctx context.Context) error {
 	case <-e.running.Done():
 		return e.stopped()
 	case <-ctx.Done():
-		return fmt.Errorf("member %s is not ready: %w. A majority of the members must run and reach each other", e.server.cfg.Name, ctx.Err())
+		return fmt.Errorf("member %s is not ready: %w. A majority of the members must be running and able to reach each other",
+			e.server.cfg.Name, ctx.Err())
 	}
 }
 

@@ -50,7 +50,7 @@ func TestErrorsOnTheWire(t *testing.T) {
 		{apply.ErrKeyNotFound, codes.InvalidArgument, "etcdserver: key not found"},
 		{apply.ErrMemberNotFound, codes.NotFound, "etcdserver: member not found"},
 		{fmt.Errorf("%w: n3", raftnode.ErrOldMembers), codes.FailedPrecondition,
-			"etcdserver: members can change once all of them run this version: upgrade the others first: n3"},
+			"etcdserver: membership changes require all members to run this version: upgrade the other members first: n3"},
 		{backend.ErrDamaged, codes.DataLoss, "etcdserver: corrupt cluster"},
 		{context.Canceled, codes.Canceled, "context canceled"},
 		{context.DeadlineExceeded, codes.DeadlineExceeded, "context deadline exceeded"},

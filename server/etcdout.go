@@ -11,8 +11,8 @@ import (
 // whyNoEtcd is for people who look for the reason.
 const whyNoEtcd = `QuorumKV keeps its data in this directory.
 
-This file makes an etcd fail that is started here by mistake. It would begin an empty store, and Kubernetes would stop everything that it
-does not find there. How to go back to etcd: docs/operations.md, "From etcd, and back".
+This file prevents etcd from starting here by mistake. etcd would create an empty store, and Kubernetes would then stop every workload
+that is missing from it. To migrate back to etcd, see docs/migrate-from-etcd.md#migrate-back-to-etcd.
 `
 
 // keepEtcdOut makes sure that etcd does not start on this data directory. It has the same flags, and ignores files that it does not know.

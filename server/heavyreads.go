@@ -48,15 +48,15 @@ func newHeavyReads(n node, most int, r prometheus.Registerer) *heavyReads {
 		}),
 		catchUp: admission.NewScheduler(admission.Config{Processors: (runtime.GOMAXPROCS(0) + 1) / 2, MaxReads: most}),
 		waited: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "quorumkv_expensive_reads_wait_seconds", Help: "Time that expensive reads waited before they began.",
+			Name: "quorumkv_expensive_reads_wait_seconds", Help: "Time that expensive reads spent in the queue.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 		}),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "quorumkv_expensive_reads_refused_total", Help: "Expensive reads that were refused because their queue was full.",
+			Name: "quorumkv_expensive_reads_refused_total", Help: "Total number of expensive reads rejected because the queue was full.",
 		}),
 	}
 	r.MustRegister(h.waited, h.refused, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "quorumkv_expensive_reads_waiting", Help: "Expensive reads that wait for their turn.",
+		Name: "quorumkv_expensive_reads_waiting", Help: "Number of expensive reads in the queue.",
 	}, func() float64 {
 		_, reads := h.Reads()
 		_, watches := h.catchUp.Reads()

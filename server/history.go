@@ -70,7 +70,7 @@ func (a *api) warnOfFullness(ctx context.Context) {
 			continue
 		}
 		last = time.Now()
-		a.logger.Warn("the store is filling its quota, at which writes are refused: "+a.limits.roomAdvice(v), "live-bytes",
+		a.logger.Warn("the store is approaching its quota, above which writes are rejected: "+a.limits.roomAdvice(v), "live-bytes",
 			v.KV.LiveBytes(), "of-these-old-revisions", v.KV.HistoryBytes(), "quota-backend-bytes", a.limits.QuotaBytes)
 	}
 }

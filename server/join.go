@@ -47,7 +47,8 @@ func (s *Server) whoStarts(ctx context.Context, files env.FS) (founding, error) 
 		return founding{}, err
 	}
 	if self := s.ownURL(s.cfg.Join); self != "" {
-		return founding{}, wrong("join", "%s is this member itself: name another one. The first member of a cluster starts without --join", self)
+		return founding{}, wrong("join", "%s is this member's own URL: specify another member. "+
+			"The first member of a cluster starts without --join", self)
 	}
 	n := s.newcomer()
 	if f := s.cfg.founding(); f != nil {
@@ -58,14 +59,15 @@ func (s *Server) whoStarts(ctx context.Context, files env.FS) (founding, error) 
 		}
 	}
 	if len(n.Members)+len(n.Addresses) == 0 && n.Founding == nil {
-		return founding{}, wrong("initial-cluster-state", "existing: --initial-cluster has to name other members, which are asked; or name one "+
-			"with --join")
+		return founding{}, wrong("initial-cluster-state", "existing: --initial-cluster must list at least one other member to contact; "+
+			"alternatively, use --join")
 	}
 	stop := s.answerAs(n.Peer)
 	defer stop()
 	found, err := n.Find(ctx)
 	if u, ok := errors.AsType[*joining.WrongURL](err); ok {
-		return founding{}, wrong("initial-advertise-peer-urls", "%v. Others must reach this member there, and it listens at %s: see --listen-peer-urls", u,
+		return founding{}, wrong("initial-advertise-peer-urls", "%v. The other members must be able to reach this member at that URL, "+
+			"but it listens on %s: check --listen-peer-urls", u,
 			strings.Join(announced(s.cfg.ListenPeerURLs, s.peers), ","))
 	}
 	if found.New {
@@ -143,7 +145,7 @@ func (s *Server) answerAs(n *transport.Newcomer) (stop func()) {
 		doors.Shut()
 		answers.Stop()
 		if err := serving.Wait(); err != nil {
-			s.logger.Warn("members could not call back", "error", err)
+			s.logger.Warn("failed to serve peer connections while joining", "error", err)
 		}
 		for _, back := range takeBack {
 			back()
@@ -159,7 +161,7 @@ func (s *Server) begin(ctx context.Context) error {
 	if s.joins != nil {
 		err := s.newcomer().Enter(ctx, *s.joins, s.raft.Incarnation())
 		if _, refused := errors.AsType[*joining.Refused](err); refused {
-			return fmt.Errorf("the cluster does not take this member in: %w. Data directory %s has no data yet: to start over, %s", err,
+			return fmt.Errorf("the cluster rejected this member: %w. Data directory %s has no data yet: to start over, %s", err,
 				s.cfg.DataDir, replaceAdvice)
 		}
 		if err != nil {

@@ -102,10 +102,10 @@ func TestJoinFlags(t *testing.T) {
 		change func(*Config)
 		says   string
 	}{
-		{func(c *Config) { c.Observer = true }, "observer is for a member that joins"},
-		{func(c *Config) { c.Replace = true }, "replace is for a member that joins"},
-		{func(c *Config) { c.Join = c.ListenPeerURLs }, "is this member itself"},
-		{func(c *Config) { c.InitialClusterState = ClusterStateExisting }, "--initial-cluster has to name other members"},
+		{func(c *Config) { c.Observer = true }, "observer applies only when joining"},
+		{func(c *Config) { c.Replace = true }, "replace applies only when joining"},
+		{func(c *Config) { c.Join = c.ListenPeerURLs }, "is this member's own URL"},
+		{func(c *Config) { c.InitialClusterState = ClusterStateExisting }, "--initial-cluster must list at least one other member"},
 	} {
 		cfg := reachable(t, "a")
 		c.change(&cfg)
@@ -172,7 +172,7 @@ func TestReceptionJoin(t *testing.T) {
 	if err := n.ProposeOwn(t.Context(), (&apply.Change{Kind: apply.RemoveMember, Member: 7}).Request()); err != nil {
 		t.Fatal(err)
 	}
-	if err := ask(spare(), 1); err == nil || !strings.Contains(err.Error(), "it was removed") {
+	if err := ask(spare(), 1); err == nil || !strings.Contains(err.Error(), "member was removed") {
 		t.Errorf("after its removal: %v", err)
 	}
 	q := spare()
@@ -202,7 +202,7 @@ func TestReceptionReplace(t *testing.T) {
 		t.Errorf("by a follower: %v", err)
 	}
 	r.Leads, r.Connected = func() bool { return true }, func(id uint64) bool { return id == 7 }
-	if _, err := r.Introduce(t.Context(), q); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "is alive") {
+	if _, err := r.Introduce(t.Context(), q); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "is still running") {
 		t.Errorf("one that is alive: %v", err)
 	}
 	r.Connected = func(uint64) bool { return false }

@@ -114,8 +114,8 @@ func TestUnsettledIsShown(t *testing.T) {
 		want  string
 	}{
 		{9 * time.Second, "", ""},
-		{10 * time.Second, "n2, n3", "a change of members has not been settled for 10s: waiting for n2, n3"},
-		{90 * time.Second, "", "a change of members has not been settled for 1m30s"},
+		{10 * time.Second, "n2, n3", "a membership change has been pending for 10s: waiting for n2, n3"},
+		{90 * time.Second, "", "a membership change has been pending for 1m30s"},
 	} {
 		n.change(func(s *raftnode.Status) { s.Unsettled, s.WaitsFor = tc.took, tc.waits })
 		if got := strings.Join(a.problems(n.Status()), "; "); got != tc.want {

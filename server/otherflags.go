@@ -26,7 +26,7 @@ import (
 // The directory may be out of date, so the other members are asked before a refusal.
 
 // errOtherFlags says that the flags do not fit a member's data directory.
-var errOtherFlags = errors.New("the flags are not those of this member")
+var errOtherFlags = errors.New("the flags do not match this member's data directory")
 
 // owner is the member that a data directory belongs to, and the cluster around it as far as the directory says.
 type owner struct {
@@ -41,7 +41,7 @@ type owner struct {
 func ownerOf(id wal.Identity, files env.FS) (owner, error) {
 	first, err := apply.DecodeMembers(id.Bootstrap)
 	if err != nil {
-		return owner{}, fmt.Errorf("first membership in the identity file: %w", err)
+		return owner{}, fmt.Errorf("initial membership in the identity file: %w", err)
 	}
 	o := owner{cluster: id.ClusterID, id: id.MemberID, first: first, members: first, files: files}
 	if list, err := wal.LoadMemberList(files); err == nil { // if not, the node says what is wrong
@@ -133,8 +133,9 @@ func (c flagCheck) run(ctx context.Context) error {
 // as after a restore in Kubernetes.
 func (c flagCheck) checkAlone(ctx context.Context) error {
 	if c.restoredAlone() && !c.cfg.joins() { // the flags describe the cluster before the restore, which may still run
-		return fmt.Errorf("%w: data-dir %s holds a cluster of one member, which quorumctl has made, and --initial-cluster has %d. Start it "+
-			"without --initial-cluster; `quorumctl snapshot restore --initial-cluster` makes directories for several members", errOtherFlags,
+		return fmt.Errorf("%w: data-dir %s holds a single-member cluster created by quorumctl, but --initial-cluster lists %d members. "+
+			"Start it without --initial-cluster; to create directories for several members, "+
+			"use `quorumctl snapshot restore --initial-cluster`", errOtherFlags,
 			c.cfg.DataDir, len(c.cfg.InitialCluster))
 	}
 	running, ok := c.others.survey(ctx, nil, func(joining.Cluster) bool { return true })
@@ -233,20 +234,24 @@ func (c flagCheck) copyOfRunning() error {
 
 // misplaced is the refusal of flags that put the member at urls. taken is set if another member has them.
 func (c flagCheck) misplaced(urls []string, taken, responded bool) error {
-	facts := fmt.Sprintf("data-dir %s belongs to the member at %s, and the flags have %s at %s", c.cfg.DataDir, strings.Join(c.urls(), ","),
+	facts := fmt.Sprintf("data-dir %s belongs to the member at %s, but the flags place %s at %s",
+		c.cfg.DataDir, strings.Join(c.urls(), ","),
 		c.cfg.Name, strings.Join(urls, ","))
 	switch {
 	case taken:
-		return fmt.Errorf("%w: %s, where another member is. Start %s with its own directory, never with an empty one", raftnode.ErrForeignData,
+		return fmt.Errorf("%w: %s, which is the URL of another member. Start %s with its own directory, never with an empty one",
+			raftnode.ErrForeignData,
 			facts, c.cfg.Name)
 	case responded:
-		return fmt.Errorf("%w: %s, where the cluster has none. If the member has moved there, run %s and start it again. If this is a new "+
-			"member on a cloned disk, delete the directory and start with --join. Otherwise find its own directory", errOtherFlags, facts,
+		return fmt.Errorf("%w: %s, where the cluster has no member. If the member has moved there, run %s and start it again. "+
+			"If this is a new member on a cloned disk, delete the directory and start with --join. "+
+			"Otherwise start it with its own directory", errOtherFlags, facts,
 			c.update(urls))
 	}
-	return fmt.Errorf("%w: %s, and no quorum of the other members confirmed a move. If only this member has moved, start it "+
-		"without --initial-cluster and --join, then run %s. If all members have moved, return them to their old addresses, or run `quorumctl "+
-		"recover %s --plan` on one and let the others join it. Otherwise find its own directory", errOtherFlags, facts, c.update(urls),
+	return fmt.Errorf("%w: %s, and no quorum of the other members confirmed a move. If only this member has moved, "+
+		"start it without --initial-cluster and --join, then run %s. If all members have moved, return them to their old addresses, "+
+		"or run `quorumctl recover %s --plan` on one and let the others join it. Otherwise start it with its own directory",
+		errOtherFlags, facts, c.update(urls),
 		c.cfg.DataDir)
 }
 
@@ -280,11 +285,11 @@ func (c flagCheck) warnMoved(ctx context.Context) {
 	case c.cfg.advertisesPeerPortZero(): // announcePeerPorts updates the URL
 	case samePort && slices.ContainsFunc(now, transport.Near): // the advertised URL is a default
 	case len(c.members) == 1:
-		c.logger.Warn("the cluster lists this member at another peer URL, where new members would look for it. Before you add one, run "+
-			c.update(now), "peer-url", own, "initial-advertise-peer-urls", strings.Join(now, ","))
+		c.logger.Warn("the cluster lists this member at a different peer URL, which new members would try to connect to. "+
+			"Before you add a member, run "+c.update(now), "peer-url", own, "initial-advertise-peer-urls", strings.Join(now, ","))
 	default:
-		c.logger.Warn("the other members look for this one at other peer URLs: listen there, or tell them with "+c.update(now)+
-			". That needs a quorum: if all members have moved, see `quorumctl recover --help`",
+		c.logger.Warn("the cluster lists this member at different peer URLs: listen on those URLs, or update them with "+c.update(now)+
+			". The update needs a quorum: if all members have moved, see `quorumctl recover --help`",
 			"peer-url", own, "listen-peer-urls", joinURLs(c.cfg.ListenPeerURLs))
 	}
 }

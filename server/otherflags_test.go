@@ -76,7 +76,8 @@ func TestTheDirectoryDecides(t *testing.T) {
 		{"one member less", "a", token, "a=a:1,b=b:1", nil, nil},
 		{"token", "a", "mine", "a=a:1,b=b:1,c=c:1", nil, nil},
 		{"name", "b", token, "a=a:1,b=b:1,c=c:1", raftnode.ErrForeignData,
-			[]string{"d belongs to the member at http://a:1", "b at http://b:1, where another member is", "never with an empty one"}},
+			[]string{"d belongs to the member at http://a:1", "b at http://b:1, which is the URL of another member",
+				"never with an empty one"}},
 		{"own address", "a", token, "a=a:2,b=b:1,c=c:1", errOtherFlags,
 			[]string{"a at http://a:2, and no quorum", "start it without --initial-cluster", "--peer-urls=http://a:2`", "quorumctl recover d"}},
 	} {
@@ -195,7 +196,7 @@ func TestFlagsAreCheckedWithTheOthers(t *testing.T) {
 		says                    string // "": it starts
 	}{
 		{"moved after member update", "a", "a=x:1,b=b:1", "new", pair, running(9, moved, b), ""},
-		{"moved without member update", "a", "a=x:1,b=b:1", "new", pair, running(9, a, b), "where the cluster has none"},
+		{"moved without member update", "a", "a=x:1,b=b:1", "new", pair, running(9, a, b), "where the cluster has no member"},
 		{"moved, listed by another cluster", "a", "a=x:1,b=b:1", "new", pair, running(8, moved, b), "no quorum"},
 		{"moved with its name", "a", "a=x:1,b=b:1", "existing", pair, running(9, a, b), ""},
 		{"another name of its address", "a", "a=x:1,b=b:1", "new", pair, fakeOthers{self: true}, ""},
@@ -203,7 +204,7 @@ func TestFlagsAreCheckedWithTheOthers(t *testing.T) {
 		{"clone of a stopped member", "x", "x=x:1,b=b:1", "existing", pair, running(9, a, b), "cloned disk"},
 		{"clone of a running member", "a", "a=x:1", "new", pair, fakeOthers{occupant: 1}, "is a copy"},
 		{"clone of a single member", "x", "x=x:1,a=a:1", "existing", restored, running(9, a), "is a copy"},
-		{"swapped, without --initial-cluster", "b", "b=b:1", "new", pair, fakeOthers{}, "where another member is"},
+		{"swapped, without --initial-cluster", "b", "b=b:1", "new", pair, fakeOthers{}, "which is the URL of another member"},
 		{"restored beside its old cluster", "a", "a=a:1,b=b:1", "auto", restored, running(8, a, b), "separate single-member cluster"},
 		{"restored and removed", "a", "a=a:1,b=b:1", "auto", fresh, running(8, b), "separate single-member cluster"},
 		{"restored for others to join", "a", "a=a:1,b=b:1", "auto", fresh, fakeOthers{}, ""},

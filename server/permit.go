@@ -161,7 +161,7 @@ func (a *api) allows(v *apply.View, c *call, n auth.Needs) (who token.Statement,
 }
 
 // errSwitchedOn answers a call that began while authentication was off. Clients repeat it, and show who they are.
-var errSwitchedOn = status.Error(codes.Unavailable, "etcdserver: authentication was switched on during the call")
+var errSwitchedOn = status.Error(codes.Unavailable, "etcdserver: authentication was enabled during the request")
 
 // identify returns who the caller is, as far as the users of a view know.
 func (a *api) identify(v *apply.View, c *call) (who token.Statement, err error) {

@@ -79,7 +79,7 @@ func TestSilentConnectionsYield(t *testing.T) {
 func TestFullMemberAnswers(t *testing.T) {
 	e := scarceEdge(t, port.Share{Clients: 3, Operators: 1, Waiting: 4})
 	taken := e.occupy(t, 3)
-	const why = "too many connections: all 3 places"
+	const why = "too many connections: the limit of 3,"
 
 	late := e.dial(t)
 	if err := putOn(t, late); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), why) {

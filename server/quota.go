@@ -46,7 +46,7 @@ func (q *quota) check(v *apply.View, r *pb.InternalRaftRequest) error {
 	live := quotaUsed(v)
 	if cost > 0 && live+cost > q.QuotaBytes {
 		if !q.refusing.Swap(true) {
-			q.logger.Warn("the store has reached its quota: writes that make it grow are refused until keys are deleted and compacted",
+			q.logger.Warn("the store has reached its quota: writes that add data are rejected until keys are deleted and compacted",
 				"live-bytes", live, "quota-backend-bytes", q.QuotaBytes)
 		}
 		return raftnode.ErrNoSpace
@@ -68,7 +68,8 @@ func (l Limits) quotaNotice(v *apply.View) string {
 	if v == nil || !l.nearlyFull(quotaUsed(v)) {
 		return ""
 	}
-	return fmt.Sprintf("quota: %d of %d bytes hold data, and larger writes are refused: delete keys and compact, or raise --quota-backend-bytes",
+	return fmt.Sprintf("quota: %d of %d bytes are in use, and writes that exceed it are rejected: delete keys and compact, "+
+		"or raise --quota-backend-bytes",
 		quotaUsed(v), l.QuotaBytes)
 }
 

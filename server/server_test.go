@@ -239,7 +239,7 @@ func TestOpenRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := Open(t.Context(), founded, hclog.NewNullLogger())
-	if !errors.Is(err, wal.ErrIdentityLost) || !strings.Contains(err.Error(), "keep it down") {
+	if !errors.Is(err, wal.ErrIdentityLost) || !strings.Contains(err.Error(), "Keep it stopped") {
 		t.Errorf("lost identity: %v", err)
 	}
 
@@ -266,7 +266,7 @@ func TestOpenRefuses(t *testing.T) {
 
 	cfg = anyPort(t)
 	cfg.InitialClusterState = ClusterStateExisting
-	if _, err := Open(t.Context(), cfg, hclog.NewNullLogger()); err == nil || !strings.Contains(err.Error(), "name one with --join") {
+	if _, err := Open(t.Context(), cfg, hclog.NewNullLogger()); err == nil || !strings.Contains(err.Error(), "alternatively, use --join") {
 		t.Errorf("joining nobody: %v", err)
 	}
 

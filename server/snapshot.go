@@ -30,7 +30,7 @@ const (
 	snapshotPatience = 30 * time.Second
 )
 
-var errIdleClient = errors.New("the client has taken nothing of its snapshot for too long")
+var errIdleClient = errors.New("the client stopped reading the snapshot")
 
 // snapshotEnds says how a client hears of what ends a snapshot, or does not let it begin, and what it can do. None of the codes is
 // Unavailable: etcd's client would ask the same member again for as long as it takes, and tell nobody why.
@@ -39,17 +39,17 @@ var snapshotEnds = []struct {
 	code codes.Code
 	next string
 }{
-	{raftnode.ErrTooManyExports, codes.ResourceExhausted, "wait for one of them to end, or ask another member"},
-	{raftnode.ErrExportNoSpace, codes.ResourceExhausted, "ask another member, or free space on that disk"},
-	{raftnode.ErrExportState, codes.FailedPrecondition, "ask another member, or try again later"},
-	{raftnode.ErrExportHoldsUp, codes.Aborted, "take it again, there is room for more now"},
-	{errIdleClient, codes.DeadlineExceeded, "take it again, to a faster place"},
+	{raftnode.ErrTooManyExports, codes.ResourceExhausted, "wait for one of them to finish, or use another member"},
+	{raftnode.ErrExportNoSpace, codes.ResourceExhausted, "use another member, or free space on that disk"},
+	{raftnode.ErrExportState, codes.FailedPrecondition, "use another member, or try again later"},
+	{raftnode.ErrExportHoldsUp, codes.Aborted, "try again, because the state file now has room to grow"},
+	{errIdleClient, codes.DeadlineExceeded, "try again with a faster destination"},
 }
 
 func snapshotStatus(err error) error {
 	for _, e := range snapshotEnds {
 		if errors.Is(err, e.err) {
-			return status.Error(e.code, fmt.Sprintf("no snapshot: %v; %s", err, e.next))
+			return status.Error(e.code, fmt.Sprintf("snapshot failed: %v; %s", err, e.next))
 		}
 	}
 	return toStatus(err)
@@ -76,7 +76,7 @@ func (m *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 		state.OmitKeys()
 	}
 	if state.unconfirmed != nil {
-		m.logger.Warn("without a leader, a client's snapshot may lack the newest writes", "revision", state.Revision,
+		m.logger.Warn("no leader: the snapshot sent to a client may lack the latest writes", "revision", state.Revision,
 			"reason", state.unconfirmed)
 	}
 	s := &snapshotStream{api: m.api, ctx: ctx, stream: stream, digest: sha256.New()}
@@ -95,7 +95,7 @@ func (m *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 		err = context.Cause(ctx)
 	}
 	if err != nil {
-		m.logger.Warn("snapshot for a client ended early", "revision", revision, "elapsed", time.Since(began), "reason", err)
+		m.logger.Warn("failed to send a snapshot to a client", "revision", revision, "elapsed", time.Since(began), "reason", err)
 		return snapshotStatus(err)
 	}
 	m.logger.Info("snapshot sent to a client", "revision", revision, "bytes", s.size, "elapsed", time.Since(began))

@@ -141,7 +141,8 @@ func (s *Server) openTLS(side side) (*certs.Side, error) {
 	logger := s.logger.Named("tls")
 	if _, _, ok := side.secure(); !ok {
 		if side.tls.CertFile != "" {
-			logger.Warn("a certificate has no effect: no URL begins with https", "file", side.tls.CertFile, "setting", side.listen[0].setting)
+			logger.Warn("ignoring the certificate because no listen URL uses https",
+				"file", side.tls.CertFile, "setting", side.listen[0].setting)
 		}
 		return nil, nil
 	}

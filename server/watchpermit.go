@@ -16,7 +16,8 @@ import (
 // has published last, so its users decide.
 
 // errWithdrawn ends a stream. Clients open another one, and are told for each watcher whether it may be.
-var errWithdrawn = status.Error(codes.Unavailable, "etcdserver: a permission or a login that watchers of this stream need has ended")
+var errWithdrawn = status.Error(codes.Unavailable, "etcdserver: a permission or token required by a watcher on this stream was "+
+	"revoked or has expired")
 
 func rangeOf(s *watch.Spec) auth.Range { return auth.Range{Key: []byte(s.Key), End: []byte(s.End)} }
 

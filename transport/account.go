@@ -11,8 +11,8 @@ import (
 )
 
 var (
-	errNotConnected = status.Error(codes.Unavailable, "there is no connection to it")
-	errNoAccount    = status.Error(codes.Unimplemented, "this member does not say how it is")
+	errNotConnected = status.Error(codes.Unavailable, "not connected to that member")
+	errNoAccount    = status.Error(codes.Unimplemented, "this member does not report its status")
 )
 
 // AskAccount has a peer say how it is, and what else q asks for. It uses the connection of the control stream, and fails at once where there is none.

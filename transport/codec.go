@@ -21,7 +21,7 @@ const crcBytes = 4
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-var errDamaged = errors.New("message damaged on the way: its checksum differs")
+var errDamaged = errors.New("message was corrupted in transit: checksum mismatch")
 
 func init() { encoding.RegisterCodecV2(codec{}) }
 

@@ -89,7 +89,7 @@ func runMetadata(r peerpb.Hello, urls []address) metadata.MD {
 
 func parseHello(md metadata.MD) (h hello, err error) {
 	if v := first(md, keyProtocol); v != protocolVersion {
-		return h, fmt.Errorf("protocol version differs: the sender speaks %q, this member %q", v, protocolVersion)
+		return h, fmt.Errorf("protocol version differs: the sender uses %q, this member %q", v, protocolVersion)
 	}
 	for _, id := range []struct {
 		key string

@@ -90,8 +90,8 @@ func TestHandshakeRefusesWhatDoesNotFit(t *testing.T) {
 		{with(keyCluster, "c2"), "cluster id differs: the sender belongs to c2, this member to c1"},
 		{with(keyTo, "3"), "wrong member: the sender wants 3, this is 2"},
 		{with(keyFrom, "2"), "the sender has this member's own id 2"},
-		{with(keyProtocol, "1"), `protocol version differs: the sender speaks "1", this member "3"`},
-		{with(keyProtocol, ""), `protocol version differs: the sender speaks "", this member "3"`},
+		{with(keyProtocol, "1"), "protocol version differs: the sender uses \"1\", this member \"3\""},
+		{with(keyProtocol, ""), "protocol version differs: the sender uses \"\", this member \"3\""},
 		{with(keyCluster, ""), `quorumkv-cluster is "", want an id`},
 		{with(keyFrom, "0"), `quorumkv-from is "0", want an id`},
 		{with(keyTo, "xyz"), `quorumkv-to is "xyz", want an id`},
@@ -268,7 +268,7 @@ func TestOnlyHonestMessagesPass(t *testing.T) {
 	if got := int(n.metric("etcd_network_peer_received_failures_total", "1")); got != forged {
 		t.Errorf("%d failures counted for %d forged messages", got, forged)
 	}
-	if got := n.logs.count("peer message dropped, more may follow", bulk); got != 1 {
+	if got := n.logs.count("dropped an invalid peer message; further drops on this stream are not logged", bulk); got != 1 {
 		t.Errorf("%d log lines about dropped messages on one stream", got)
 	}
 }

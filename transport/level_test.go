@@ -21,7 +21,7 @@ func TestRequiredLevel(t *testing.T) {
 	link(a, old, c)
 	since, _ := a.Active(3)
 	a.RequireLevel(1)
-	const reason = "the cluster is at level 1, and the version of member 2 understands level 0: upgrade this member"
+	const reason = "the cluster is at level 1, but the version of member 2 supports only level 0: upgrade this member"
 	for range classes {
 		if line := a.logs.wait(t, "peer lost", "2"); line.reason != reason {
 			t.Errorf("%s stream to the old member lost: %s", line.class, line.reason)

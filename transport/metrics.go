@@ -34,20 +34,21 @@ func newMetrics(r prometheus.Registerer, self uint64) (*metrics, error) {
 	}
 	m := &metrics{
 		sentBytes:     counter("peer_sent_bytes_total", "Bytes sent to a peer.", "To"),
-		sentFailures:  counter("peer_sent_failures_total", "Messages to a peer that were dropped.", "To"),
+		sentFailures:  counter("peer_sent_failures_total", "Total number of messages to a peer that were dropped.", "To"),
 		receivedBytes: counter("peer_received_bytes_total", "Bytes received from a peer.", "From"),
-		recvFailures:  counter("peer_received_failures_total", "Messages and streams from a peer that were refused.", "From"),
+		recvFailures: counter("peer_received_failures_total", "Total number of messages and streams from a peer that were rejected.",
+			"From"),
 		roundTrip: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: "etcd", Subsystem: "network", Name: "peer_round_trip_time_seconds",
-			Help:    "Round trip of a ping to a peer.",
+			Help:    "Round-trip time of a ping to a peer.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16), // 0.1 ms to 3.3 s
 		}, []string{"To"}),
 		active:       gauge("active_peers", "Whether the control stream to a peer is up."),
-		known:        gauge("known_peers", "The peers that this member knows of."),
-		disconnected: counter("disconnected_peers_total", "How often a peer was lost.", "Local", "Remote"),
+		known:        gauge("known_peers", "Peers known to this member."),
+		disconnected: counter("disconnected_peers_total", "Total number of disconnections from a peer.", "Local", "Remote"),
 		local:        label(self),
 		heartbeatsLost: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "etcd_server_heartbeat_send_failures_total", Help: "Heartbeats of this leader that were not sent.",
+			Name: "etcd_server_heartbeat_send_failures_total", Help: "Total number of heartbeats that this leader failed to send.",
 		}),
 	}
 	if r == nil {

@@ -118,7 +118,7 @@ func TestDeadConnectionIsNoticedByPing(t *testing.T) {
 	a.connectedTo(2)
 	w.freeze(true)
 	for range classes { // all streams to the peer go, not only the one that is pinged
-		if line := a.logs.wait(t, "peer lost", "2"); line.reason != "no answer to a ping for 500ms" {
+		if line := a.logs.wait(t, "peer lost", "2"); line.reason != "no response to a ping for 500ms" {
 			t.Errorf("%s stream lost: %s", line.class, line.reason)
 		}
 	}

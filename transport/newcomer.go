@@ -92,8 +92,8 @@ func (s *newcomerService) Join(context.Context, *peerpb.JoinRequest) (*peerpb.Jo
 // Found agrees: this process has no data either. It may be about to find a cluster, but then the caller has asked a member of that, too.
 func (s *newcomerService) Found(_ context.Context, q *peerpb.FoundRequest) (*peerpb.FoundResponse, error) {
 	if s.founds == 0 || s.founds != q.GetCluster() {
-		return nil, status.Error(codes.Unavailable, "it founds no cluster, or another one: give all members the same --initial-cluster, "+
-			"--initial-cluster-state and --initial-cluster-token")
+		return nil, status.Error(codes.Unavailable, "this peer is not bootstrapping the same cluster: set the same --initial-cluster, "+
+			"--initial-cluster-state and --initial-cluster-token on all members")
 	}
 	return &peerpb.FoundResponse{}, nil
 }

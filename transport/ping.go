@@ -27,7 +27,7 @@ func (s *sender) ping(ctx context.Context, conn *grpc.ClientConn) error {
 		case err == nil:
 			s.peer.metrics.roundTrip.Observe(time.Since(start).Seconds())
 		case status.Code(err) == codes.DeadlineExceeded:
-			err = fmt.Errorf("no answer to a ping for %s", s.t.timing.pingTimeout)
+			err = fmt.Errorf("no response to a ping for %s", s.t.timing.pingTimeout)
 			s.peer.cut(err)
 			return err
 		default:

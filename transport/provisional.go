@@ -40,7 +40,7 @@ func (t *Transport) startProvisional(h hello) *peer {
 	p.stay = time.AfterFunc(t.timing.provisional, func() { t.expire(p) })
 	peers[h.from] = p
 	t.peers.Store(&peers)
-	p.log.Info("a member called that is not known yet: it is answered", "urls", joinURLs(h.urls))
+	p.log.Info("accepted a provisional connection from a member that is not in the local membership yet", "urls", joinURLs(h.urls))
 	return p
 }
 
@@ -63,5 +63,5 @@ func (t *Transport) expire(p *peer) {
 	delete(peers, p.id)
 	t.peers.Store(&peers)
 	t.stopPeer(p)
-	p.log.Info("a member that is not known does not call any more: it is forgotten")
+	p.log.Info("dropped a provisional peer that is no longer connected")
 }

@@ -137,7 +137,7 @@ func TestListChangesDuringAHandshake(t *testing.T) {
 	<-asked
 	a.SetPeers(nil)
 	answer <- struct{}{}
-	if end := i.end(s); end.Code() != codes.Unavailable || !strings.Contains(end.Message(), "call again") {
+	if end := i.end(s); end.Code() != codes.Unavailable || !strings.Contains(end.Message(), "reconnect") {
 		t.Errorf("ended with %v", end)
 	}
 	s = i.open(h.metadata())

@@ -12,8 +12,8 @@ import (
 )
 
 var (
-	errSuperseded  = status.Error(codes.Aborted, "a newer stream of the same member and class took over")
-	errListChanged = status.Error(codes.Unavailable, "the list of members has changed: call again")
+	errSuperseded  = status.Error(codes.Aborted, "superseded by a newer stream of the same member and class")
+	errListChanged = status.Error(codes.Unavailable, "the membership has changed: reconnect")
 )
 
 // service is the gRPC face of the transport.
@@ -131,7 +131,8 @@ func (r *receiver) receive() {
 			r.metrics.failures.Inc()
 			if !quiet {
 				quiet = true
-				r.t.log.Warn("peer message dropped, more may follow", "peer-id", label(r.from.member),
+				r.t.log.Warn("dropped an invalid peer message; further drops on this stream are not logged",
+					"peer-id", label(r.from.member),
 					"class", r.from.class.String(), "reason", err)
 			}
 			continue

@@ -26,7 +26,7 @@ type Reception interface {
 // maxIntroducing newcomers are called back at a time: each may cost maxURLs connections.
 const maxIntroducing = 8
 
-var errNoReception = status.Error(codes.Unimplemented, "this member takes in no others")
+var errNoReception = status.Error(codes.Unimplemented, "this member does not accept join requests")
 
 // Introduce first makes sure that the caller, and nobody else, is where it says. A member with a wrong URL would be deaf.
 func (s *service) Introduce(ctx context.Context, q *peerpb.IntroduceRequest) (*peerpb.IntroduceResponse, error) {
@@ -36,7 +36,7 @@ func (s *service) Introduce(ctx context.Context, q *peerpb.IntroduceRequest) (*p
 	select {
 	case s.t.introducing <- struct{}{}:
 	default:
-		return nil, status.Error(codes.ResourceExhausted, "too many others are joining: try again")
+		return nil, status.Error(codes.ResourceExhausted, "too many members are joining: try again")
 	}
 	err := s.t.callBack(ctx, q)
 	<-s.t.introducing
@@ -76,7 +76,8 @@ func (t *Transport) callBack(ctx context.Context, q *peerpb.IntroduceRequest) er
 	group, ctx := errgroup.WithContext(ctx)
 	for _, a := range addresses {
 		if why := t.useless(a, near); why != "" {
-			return status.Errorf(codes.InvalidArgument, "%s: %s (member %s sees it at %s)", a.url, why, label(t.cfg.MemberID), from)
+			return status.Errorf(codes.InvalidArgument, "%s: %s (member %s sees the connection coming from %s)",
+				a.url, why, label(t.cfg.MemberID), from)
 		}
 		group.Go(func() error { return t.callNewcomer(ctx, a, q.GetToken()) })
 	}
@@ -105,11 +106,13 @@ func (t *Transport) callNewcomer(ctx context.Context, a address, token []byte) e
 	answer, err := call(ctx, t.dialer(), a, &refused, peerpb.PeerClient.Ping, &peerpb.PingRequest{})
 	switch {
 	case refused.Load():
-		return status.Errorf(codes.InvalidArgument, "%s: nobody listens there, seen from member %s", a.url, label(t.cfg.MemberID))
+		return status.Errorf(codes.InvalidArgument, "%s: connection refused when member %s connected to it", a.url, label(t.cfg.MemberID))
 	case err != nil:
-		return status.Errorf(codes.Unavailable, "member %s does not reach this one at %s: %s", label(t.cfg.MemberID), a.url, reasonOf(err))
+		return status.Errorf(codes.Unavailable, "member %s cannot reach the joining member at %s: %s",
+			label(t.cfg.MemberID), a.url, reasonOf(err))
 	case !bytes.Equal(answer.GetNewcomer(), token):
-		return status.Errorf(codes.InvalidArgument, "%s: somebody else answers there, seen from member %s", a.url, label(t.cfg.MemberID))
+		return status.Errorf(codes.InvalidArgument, "%s: a different process responded when member %s connected to it",
+			a.url, label(t.cfg.MemberID))
 	}
 	return nil
 }

@@ -60,10 +60,10 @@ func TestNewcomersAreCalledBack(t *testing.T) {
 	}{
 		{[]string{own}, ""},
 		{[]string{own, strings.Replace(own, "127.0.0.1", "localhost", 1)}, ""},
-		{[]string{own, others}, others + ": somebody else answers there"},
-		{[]string{at}, at + ": somebody else answers there"},
-		{[]string{"http://" + nobody.Addr().String()}, "nobody listens there"},
-		{[]string{strings.Replace(own, "http", "https", 1)}, "speak no TLS"},
+		{[]string{own, others}, others + ": a different process responded"},
+		{[]string{at}, at + ": a different process responded"},
+		{[]string{"http://" + nobody.Addr().String()}, "connection refused when member"},
+		{[]string{strings.Replace(own, "http", "https", 1)}, "do not use TLS"},
 		{[]string{own + "/path"}, "a path"},
 		{nil, "0 URLs"},
 	} {
@@ -88,9 +88,9 @@ func TestNewcomersAreCalledBack(t *testing.T) {
 func TestUselessAddresses(t *testing.T) {
 	plain := startNode(t, 1, "127.0.0.1:0")
 	for raw, far := range map[string]string{
-		"http://127.0.0.1:2380": "only its own machine", "http://localhost:2380": "only its own machine",
-		"http://0.0.0.0:2380": "only its own machine", "unix:///run/s": "only its own machine",
-		"http://10.0.0.1:2380": "", "https://10.0.0.1:2380": "speak no TLS",
+		"http://127.0.0.1:2380": "only from its own machine", "http://localhost:2380": "only from its own machine",
+		"http://0.0.0.0:2380": "only from its own machine", "unix:///run/s": "only from its own machine",
+		"http://10.0.0.1:2380": "", "https://10.0.0.1:2380": "do not use TLS",
 	} {
 		a, err := parseToldURL(raw)
 		if err != nil {

@@ -74,7 +74,7 @@ func parseToldURL(raw string) (address, error) {
 	a.told = true
 	u, err := url.Parse(raw)
 	if err != nil || raw != u.Scheme+"://"+u.Host+u.EscapedPath() {
-		return wrong("more than a scheme and a place")
+		return wrong("must contain only a scheme and an address")
 	}
 	if a.network == "unix" {
 		return a, nil
@@ -107,11 +107,11 @@ func (t *Transport) useless(a address, near bool) string {
 	plain := t.cfg.TLS == nil || slices.ContainsFunc(t.said, func(own address) bool { return !own.secure })
 	switch {
 	case a.near() && !near: // it names a socket or a port that is not the caller's
-		return "only its own machine reaches this address"
+		return "this address is reachable only from its own machine"
 	case a.secure && t.cfg.TLS == nil:
-		return "the members of this cluster speak no TLS"
+		return "the members of this cluster do not use TLS"
 	case !a.secure && !plain: // where members speak TLS, nobody makes them speak plain text
-		return "the members of this cluster speak TLS only"
+		return "the members of this cluster require TLS"
 	}
 	return ""
 }

@@ -51,7 +51,7 @@ that are in the last third of their validity period.`,
   quorumkv cluster --enable-drills`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usageError{fmt.Errorf("cluster takes flags only, not %q", args[0])}
+				return usageError{fmt.Errorf("cluster accepts only flags, not %q", args[0])}
 			}
 			if err := want.validate(); err != nil {
 				return usageError{err}
@@ -94,7 +94,7 @@ func runCluster(dir string, want shape, given func(flag string) bool, token stri
 	}
 	binary, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program's file: %w", err)
+		return fmt.Errorf("find the path of this executable: %w", err)
 	}
 	l, count, err := chooseLayout(dir, want, given)
 	if err != nil {
@@ -104,7 +104,7 @@ func runCluster(dir string, want shape, given func(flag string) bool, token stri
 	nodes := l.nodes(settings)
 	err = local.CheckPorts(nodes)
 	if errors.Is(err, local.ErrPortTaken) {
-		return fmt.Errorf("%w: stop the process that has it, or choose another --port%s", err, otherPort(dir))
+		return fmt.Errorf("%w: stop the process that uses it, or choose another --port%s", err, otherPort(dir))
 	}
 	if err != nil {
 		return err

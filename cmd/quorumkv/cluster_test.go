@@ -153,7 +153,7 @@ func TestClusterForDrills(t *testing.T) {
 	dir, port := filepath.Join(t.TempDir(), "it"), strconv.Itoa(freePort(t, 3))
 	for _, drills := range []bool{true, false} {
 		p := startProcess(t, nil, "cluster", "--data-dir", dir, "--port", port, "--enable-drills="+strconv.FormatBool(drills))
-		p.await("Ctrl-C stops all nodes")
+		p.await("Ctrl-C stops all members")
 		_, hint, told := strings.Cut(strings.Join(p.seen, "\n"), "QUORUMCTL_DRILLS_TOKEN=")
 		token, hint, _ := strings.Cut(hint, " ")
 		text, err := os.ReadFile(filepath.Join(dir, "n2.yaml"))
@@ -173,7 +173,7 @@ func TestClusterForDrills(t *testing.T) {
 func TestClusterLife(t *testing.T) {
 	dir, port := filepath.Join(t.TempDir(), "it's new"), freePort(t, 3)
 	p := startProcess(t, nil, "cluster", "--data-dir", dir, "--port", strconv.Itoa(port))
-	p.await("Ctrl-C stops all nodes")
+	p.await("Ctrl-C stops all members")
 	rows := p.rows()
 	if len(rows) != 0 {
 		t.Fatalf("a path with a blank cannot match the pattern, yet %v", rows)
@@ -187,7 +187,7 @@ func TestClusterLife(t *testing.T) {
 		t.Fatal(err)
 	}
 	p = startProcess(t, nil, "cluster", "--data-dir", plain) // goes on with the folder's port
-	p.await("Ctrl-C stops all nodes")
+	p.await("Ctrl-C stops all members")
 	rows = p.rows()
 	for i, role := range []string{"follower", "leader", "follower"} {
 		name, clients := "n"+strconv.Itoa(i+1), port+10_000*i
@@ -217,10 +217,10 @@ func TestClusterLife(t *testing.T) {
 		t.Errorf("the node's process group is %d (%v): a Ctrl-C of the terminal would reach it", pgid, err)
 	}
 	syscall.Kill(pid, syscall.SIGKILL)
-	p.await("n2 (pid " + rows["n2"][0] + ") has ended: killed by signal 9 (killed)")
+	p.await("n2 (pid " + rows["n2"][0] + ") exited: killed by signal 9 (killed)")
 	p.await("last lines of " + filepath.Join(plain, "n2.log"))
 	p.await("fake node n2 starts")
-	p.await("2 of 3 nodes run, still a majority")
+	p.await("2 of 3 members are running; quorum is intact")
 	p.await("--config-file " + filepath.Join(plain, "n2.yaml"))
 	p.signal(syscall.SIGTERM)
 	p.await("stopping")
@@ -238,7 +238,7 @@ func TestClusterLife(t *testing.T) {
 
 func TestClusterAllNodesDie(t *testing.T) {
 	p := startProcess(t, nil, "cluster", "--data-dir", filepath.Join(t.TempDir(), "c"), "--port", strconv.Itoa(freePort(t, 3)))
-	p.await("Ctrl-C stops all nodes")
+	p.await("Ctrl-C stops all members")
 	for _, row := range p.rows() {
 		pid, err := strconv.Atoi(row[0])
 		if err != nil {
@@ -246,8 +246,8 @@ func TestClusterAllNodesDie(t *testing.T) {
 		}
 		syscall.Kill(pid, syscall.SIGKILL)
 	}
-	p.await("1 of 3 nodes run, no majority")
-	if _, status := p.end(); status != 1 || !strings.Contains(p.errs.String(), "all 3 nodes have ended") {
+	p.await("1 of 3 members are running; quorum is lost")
+	if _, status := p.end(); status != 1 || !strings.Contains(p.errs.String(), "all 3 members exited") {
 		t.Errorf("exit status %d, stderr %s", status, p.errs.String())
 	}
 }
@@ -258,7 +258,7 @@ func TestClusterNodeDoesNotStart(t *testing.T) {
 	p := startProcess(t, []string{fakenode.Broken + "=n5", fakenode.Sick + "=n3"},
 		"cluster", "--nodes=5", "--data-dir", dir, "--port", strconv.Itoa(freePort(t, 5)))
 	_, status := p.end()
-	want := "quorumkv: n5 ended before it was healthy (exit status 3): the disk is on fire (its log is " +
+	want := "quorumkv: n5 exited before it became healthy (exit status 3): the disk is on fire (its log is " +
 		filepath.Join(dir, "n5.log") + ")\n"
 	if status != 1 || p.errs.String() != want {
 		log, err := os.ReadFile(filepath.Join(dir, "n5.log"))
@@ -277,7 +277,7 @@ func TestClusterInterruptedTwice(t *testing.T) {
 		"cluster", "--data-dir", filepath.Join(t.TempDir(), "c"), "--port", strconv.Itoa(freePort(t, 3)))
 	p.await("is healthy (2 of 3)")
 	p.signal(syscall.SIGINT)
-	p.await("waiting for n1; Ctrl-C again kills")
+	p.await("waiting for n1; press Ctrl-C again to kill")
 	p.signal(syscall.SIGINT)
 	if rest, status := p.end(); status != 0 || !slices.Contains(rest, "n1 killed") {
 		t.Errorf("exit status %d, %q, stderr %s", status, rest, p.errs.String())
@@ -288,7 +288,7 @@ func TestClusterInterruptedTwice(t *testing.T) {
 // because equal ones may be merged.
 func TestClusterSignalledTwiceAtOnce(t *testing.T) {
 	p := startProcess(t, nil, "cluster", "--data-dir", filepath.Join(t.TempDir(), "c"), "--port", strconv.Itoa(freePort(t, 3)))
-	p.await("Ctrl-C stops all nodes")
+	p.await("Ctrl-C stops all members")
 	p.signal(syscall.SIGINT)
 	p.signal(syscall.SIGTERM)
 	p.await("stopping")
@@ -325,21 +325,21 @@ func TestClusterRefuses(t *testing.T) {
 		want string
 	}{
 		{"no ports for more nodes", []string{"--data-dir", high, "--nodes=5"},
-			"--nodes 5: the folder " + high + " was made with port 40000, and so many nodes need one of at most 25534, since each uses the " +
-				"ports 10000 above those of the one before; choose another --data-dir"},
+			"--nodes 5: the cluster in " + high + " was created with port 40000, but this many members need a port of at most 25534, " +
+				"because each member's ports are 10000 higher than the previous member's; choose another --data-dir"},
 		{"other port", []string{"--data-dir", made, "--port=4"},
-			"--port 4: the folder " + made + " was made with port " + strconv.Itoa(port) +
-				"; leave --port out or choose another --data-dir"},
+			"--port 4: the cluster in " + made + " was created with port " + strconv.Itoa(port) + "; omit --port or choose another --data-dir"},
 		{"other security", []string{"--data-dir", made, "--tls"},
-			"--tls=true: the folder " + made + " was made with --tls=false; leave --tls out or choose another --data-dir"},
+			"--tls=true: the cluster in " + made + " was created with --tls=false; omit --tls or choose another --data-dir"},
 		{"someone's folder", []string{"--data-dir", used},
-			"--data-dir " + used + " holds other files (thesis.tex): choose an empty or new folder"},
+			"--data-dir " + used + " contains other files (thesis.tex): choose an empty or new directory"},
 		{"damaged", []string{"--data-dir", damaged},
-			filepath.Join(damaged, layoutFile) + ` is damaged: put back {"nodes":3,"port":2379} with this cluster's numbers`},
+			filepath.Join(damaged, layoutFile) + " is corrupt: recreate it as {\"nodes\":3,\"port\":2379}, " +
+				"using this cluster's member count and port"},
 		{"file in the way", []string{"--data-dir", filepath.Join(used, "thesis.tex"), "--port", strconv.Itoa(port)},
 			"read --data-dir: open " + filepath.Join(used, "thesis.tex", layoutFile) + ": not a directory"},
 		{"unwritable", []string{"--data-dir", "/proc/none/c", "--port", strconv.Itoa(port)},
-			"make --data-dir: mkdir /proc/none: no such file or directory"},
+			"create --data-dir: mkdir /proc/none: no such file or directory"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var out, errs bytes.Buffer
@@ -363,8 +363,8 @@ func TestClusterPortTaken(t *testing.T) {
 	fresh := filepath.Join(t.TempDir(), "b")
 	var errs bytes.Buffer
 	status := run([]string{"cluster", "--data-dir", fresh, "--port", strconv.Itoa(l.Port)}, io.Discard, &errs)
-	want := "quorumkv: port " + strconv.Itoa(l.Port) +
-		" (clients of n1) is taken: stop the process that has it, or choose another --port: " + shellword.Quote(os.Args[0]) + " cluster --port PORT\n"
+	want := "quorumkv: port " + strconv.Itoa(l.Port) + " (clients of n1) is in use: stop the process that uses it, " +
+		"or choose another --port: " + shellword.Quote(os.Args[0]) + " cluster --port PORT\n"
 	if status != 1 || errs.String() != want {
 		t.Errorf("exit status %d, %s", status, errs.String())
 	}

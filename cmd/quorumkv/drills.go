@@ -122,7 +122,7 @@ func reachMembers(o ui.Order) (*remote.Cluster, error) {
 		}
 		client, err := memberClient(m.ClientURLs[0], o)
 		if err != nil {
-			return c, fmt.Errorf("make a client of %s: %w", name, err)
+			return c, fmt.Errorf("create a client for %s: %w", name, err)
 		}
 		c.Add(drill.Member{Name: name, ID: m.ID, Endpoint: m.ClientURLs[0]}, client)
 	}

@@ -21,24 +21,24 @@ func explain(err error, cfg server.Config) error {
 	}
 	data := failedSetting(err, cfg)
 	if errors.Is(err, env.ErrInUse) {
-		return fmt.Errorf("%w (another process runs on it: stop that, or choose another --data-dir)", err)
+		return fmt.Errorf("%w (another process is using it: stop that process, or choose another --data-dir)", err)
 	}
 	for _, e := range []struct {
 		errno syscall.Errno
 		hint  string
 	}{
-		{syscall.EADDRINUSE, "another process has this address: stop it, or choose other --listen-*-urls"},
-		{syscall.EADDRNOTAVAIL, "this machine does not have this address: correct --listen-*-urls"},
+		{syscall.EADDRINUSE, "another process is listening on this address: stop it, or change --listen-*-urls"},
+		{syscall.EADDRNOTAVAIL, "this address is not assigned to this machine: correct --listen-*-urls"},
 		{syscall.EROFS, data + " must be on a writable file system; under systemd, add its directory, or the target of a symbolic link, " +
 			"to ReadWritePaths= with `systemctl edit quorumkv`"},
-		{syscall.EACCES, data + " and its contents must be writable for this user, and ports below 1024 are root's"},
-		{syscall.EPERM, data + " and its contents must be writable for this user"},
-		{syscall.ENOTDIR, "the path of " + data + " has a file in place of a directory"},
+		{syscall.EACCES, data + " and its contents must be writable by this user, and only root can listen on ports below 1024"},
+		{syscall.EPERM, data + " and its contents must be writable by this user"},
+		{syscall.ENOTDIR, "the path of " + data + " contains a file where a directory is expected"},
 		{syscall.ENOSPC, "the disk of " + data + " is full"},
 		{syscall.EDQUOT, "the disk quota for " + data + " is used up"},
-		{syscall.EMFILE, "raise the limit of open files (ulimit -n)"},
-		{syscall.ENOMEM, "the member maps at least 16 GiB of address space for its state file, which takes no memory: " +
-			"remove the limit on address space (ulimit -v, or LimitAS= under systemd)"},
+		{syscall.EMFILE, "raise the open file limit (ulimit -n)"},
+		{syscall.ENOMEM, "the member maps at least 16 GiB of address space for its state file, which does not use physical memory: " +
+			"remove the address space limit (ulimit -v, or LimitAS= under systemd)"},
 	} {
 		if errors.Is(err, e.errno) {
 			return fmt.Errorf("%w (%s)", err, e.hint)
@@ -71,11 +71,12 @@ func foreignOwner(err error) string {
 	if self := os.Getuid(); ok && int(owner.Uid) != self {
 		// systemd may map file owners below its state directory. It stops doing so once that directory itself belongs to the user.
 		if state := os.Getenv("STATE_DIRECTORY"); state != "" && strings.HasPrefix(path, state+"/") {
-			return fmt.Sprintf("%s belongs to user %d and this is user %d: stop the service, and run `chown -R %[3]d:%d %s/`",
+			return fmt.Sprintf("%s is owned by user %d, but this process runs as user %d: stop the service, "+
+				"and run `chown -R %[3]d:%d %s/`",
 				path, owner.Uid, self, os.Getgid(), state)
 		}
-		return fmt.Sprintf("%s belongs to user %d and this is user %d: run `chown -R %[3]d` on it, for a container on the "+
-			"directory of the host, or run as its owner, in Docker with --user %[2]d", path, owner.Uid, self)
+		return fmt.Sprintf("%s is owned by user %d, but this process runs as user %d: run `chown -R %[3]d` on it (for a container, "+
+			"on the host directory), or run as its owner (in Docker, with --user %[2]d)", path, owner.Uid, self)
 	}
 	return ""
 }

@@ -52,12 +52,12 @@ type shape struct {
 
 func (s shape) validate() error {
 	if s.Nodes != 1 && s.Nodes != 3 && s.Nodes != mostNodes {
-		return fmt.Errorf("--nodes %d: must be 1, 3 or 5, which survive no, one or two failures", s.Nodes)
+		return fmt.Errorf("--nodes %d: must be 1, 3 or 5, which tolerate zero, one or two failures", s.Nodes)
 	}
 	if highest := highestPort(s.Nodes); s.Port < 1 || s.Port > highest {
 		why := ""
 		if s.Nodes > 1 {
-			why = fmt.Sprintf(", since node %d uses the ports %d above it", s.Nodes, portStride*(s.Nodes-1))
+			why = fmt.Sprintf(", because the ports of member %d are %d higher", s.Nodes, portStride*(s.Nodes-1))
 		}
 		return fmt.Errorf("--port %d: must be between 1 and %d%s", s.Port, highest, why)
 	}
@@ -98,7 +98,7 @@ func (l layout) encode() ([]byte, error) {
 	return append(text, '\n'), err
 }
 
-var errLayout = errors.New("this is not the layout of a cluster")
+var errLayout = errors.New("invalid cluster layout")
 
 func decodeLayout(text []byte) (layout, error) {
 	var stored storedLayout
@@ -146,7 +146,7 @@ func chooseLayout(dir string, want shape, given func(flag string) bool) (l layou
 	if errors.Is(err, fs.ErrNotExist) {
 		entries, err := os.ReadDir(dir)
 		if name := inTheWay(entries); err == nil && name != "" {
-			return l, 0, fmt.Errorf("--data-dir %s holds other files (%s): choose an empty or new folder%s",
+			return l, 0, fmt.Errorf("--data-dir %s contains other files (%s): choose an empty or new directory%s",
 				dir, name, ifCluster(name, dir))
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -159,23 +159,24 @@ func chooseLayout(dir string, want shape, given func(flag string) bool) (l layou
 	}
 	have, err := decodeLayout(data)
 	if err != nil {
-		return l, 0, fmt.Errorf("%s is damaged: put back %s with this cluster's numbers",
+		return l, 0, fmt.Errorf("%s is corrupt: recreate it as %s, using this cluster's member count and port",
 			filepath.Join(dir, layoutFile), exampleLayout(dir))
 	}
 	if given("port") && want.Port != have.Port {
-		return l, 0, fmt.Errorf("--port %d: the folder %s was made with port %d; leave --port out"+
-			" or choose another --data-dir", want.Port, dir, have.Port)
+		return l, 0, fmt.Errorf("--port %d: the cluster in %s was created with port %d; omit --port or choose another --data-dir",
+			want.Port, dir, have.Port)
 	}
 	if given("tls") && want.TLS != have.TLS {
-		return l, 0, fmt.Errorf("--tls=%t: the folder %s was made with --tls=%t; leave --tls out"+
-			" or choose another --data-dir", want.TLS, dir, have.TLS)
+		return l, 0, fmt.Errorf("--tls=%t: the cluster in %s was created with --tls=%t; omit --tls or choose another --data-dir",
+			want.TLS, dir, have.TLS)
 	}
 	if !given("nodes") {
 		return have, 0, nil
 	}
 	if highest := highestPort(want.Nodes); have.Port > highest {
-		return l, 0, fmt.Errorf("--nodes %d: the folder %s was made with port %d, and so many nodes need one of at most %d, since each uses the "+
-			"ports %d above those of the one before; choose another --data-dir", want.Nodes, dir, have.Port, highest, portStride)
+		return l, 0, fmt.Errorf("--nodes %d: the cluster in %s was created with port %d, but this many members need a port of at most "+
+			"%d, because each member's ports are %d higher than the previous member's; choose another --data-dir",
+			want.Nodes, dir, have.Port, highest, portStride)
 	}
 	return have, want.Nodes, nil
 }
@@ -258,7 +259,7 @@ func (l layout) save(dir string) error {
 // writeFolder makes the folder with everything but the data, which the nodes make themselves.
 func writeFolder(dir string, l layout, c *local.Cluster) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make --data-dir: %w", err)
+		return fmt.Errorf("create --data-dir: %w", err)
 	}
 	if err := l.save(dir); err != nil {
 		return err

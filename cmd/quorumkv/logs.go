@@ -65,7 +65,7 @@ func openLogFile(name string) (*os.File, error) {
 func missingLine(cfg server.Config, missing int) []byte {
 	var line bytes.Buffer
 	cfg.LogLevel = "warn"
-	newLogger(cfg, &line).Warn("log lines are missing here: nobody read them, or the disk was full", "lines", missing)
+	newLogger(cfg, &line).Warn("log lines were dropped: the log output was blocked, or the disk was full", "lines", missing)
 	return line.Bytes()
 }
 

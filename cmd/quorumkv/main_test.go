@@ -75,31 +75,31 @@ func TestWrongUse(t *testing.T) {
 		{"--name", "flag needs an argument: --name"},
 		{"clutser", `"clutser" is neither a flag nor a command; did you mean "cluster"?`},
 		{"--heartbeat-interval=abc",
-			`--heartbeat-interval: "abc": want milliseconds, such as 100, or a duration, such as 100ms or 1s`},
+			"--heartbeat-interval: \"abc\": expected milliseconds, such as 100, or a duration, such as 100ms or 1s"},
 		{"--grpc-keepalive-timeout=20",
-			`--grpc-keepalive-timeout: "20": want a duration with its unit, such as 500ms, 20s or 2h`},
+			"--grpc-keepalive-timeout: \"20\": expected a duration with a unit, such as 500ms, 20s or 2h"},
 		{"--max-txn-ops=-1", `--max-txn-ops: "-1": out of range`},
 		{"--max-concurrent-streams=4294967296", `--max-concurrent-streams: "4294967296": out of range`},
-		{"--quota-backend-bytes=2GB", `--quota-backend-bytes: "2GB": want bytes, and 2GB is read as 2000000000 by some ` +
-			`and as 2147483648 by others: write the number, or 2GiB`},
-		{"--enable-pprof=maybe", `--enable-pprof: "maybe": want true or false`},
+		{"--quota-backend-bytes=2GB", "--quota-backend-bytes: \"2GB\": ambiguous unit: 2GB can mean 2000000000 or 2147483648 bytes; " +
+			"write the number of bytes, or 2GiB"},
+		{"--enable-pprof=maybe", "--enable-pprof: \"maybe\": expected true or false"},
 		{"--listen-peer-urls=127.0.0.1:2380",
 			`--listen-peer-urls: "127.0.0.1:2380" is not a URL: write http://127.0.0.1:2380`},
 		{"--listen-peer-urls=http://::1:2380",
 			`--listen-peer-urls: "http://::1:2380" has an IPv6 address without brackets: write http://[::1]:2380`},
 		{"--listen-peer-urls=fe80::1", `--listen-peer-urls: "fe80::1" has an IPv6 address without brackets: write http://[fe80::1]:PORT`},
-		{"--initial-cluster=n1", `--initial-cluster: want NAME=URL,NAME=URL, but one part is "n1"`},
+		{"--initial-cluster=n1", "--initial-cluster: expected NAME=URL,NAME=URL, but one part is \"n1\""},
 		{"--listen-client-urls=http://127.0.0.1:1", server.ErrAdvertiseClientURLs.Error()},
 		{"--election-timeout=300", "--election-timeout 300ms must be at least 5 times heartbeat-interval 100ms"},
-		{"--enable-pprof no", `"no" is neither a flag nor a command; a switch takes its value with =, such as --enable-pprof=false`},
+		{"--enable-pprof no", "\"no\" is neither a flag nor a command; a boolean flag takes its value after =, as in --enable-pprof=false"},
 		{"--config-file=/nonexistent", "read --config-file: open /nonexistent: no such file or directory"},
-		{"cluster --nodes=4", "--nodes 4: must be 1, 3 or 5, which survive no, one or two failures"},
+		{"cluster --nodes=4", "--nodes 4: must be 1, 3 or 5, which tolerate zero, one or two failures"},
 		{"cluster --nodes=five", `invalid argument "five" for "--nodes" flag: must be an integer`},
-		{"cluster --port=0", "--port 0: must be between 1 and 45534, since node 3 uses the ports 20000 above it"},
+		{"cluster --port=0", "--port 0: must be between 1 and 45534, because the ports of member 3 are 20000 higher"},
 		{"cluster --port=25535 --nodes=5",
-			"--port 25535: must be between 1 and 25534, since node 5 uses the ports 40000 above it"},
+			"--port 25535: must be between 1 and 25534, because the ports of member 5 are 40000 higher"},
 		{"cluster --node=3", "unknown flag --node; did you mean --nodes?"},
-		{"cluster here", `cluster takes flags only, not "here"`},
+		{"cluster here", "cluster accepts only flags, not \"here\""},
 	} {
 		t.Run(c.args, func(t *testing.T) {
 			var out, errs bytes.Buffer
@@ -128,9 +128,9 @@ func TestAllMistakesAtOnce(t *testing.T) {
 		"unknown flag --log-formt; did you mean --log-format?",
 		"flag needs an argument: --data-dir",
 		`PATH:1: unknown key "nam"; did you mean "name"?`,
-		`PATH:2: heartbeat-interval: "soon": want milliseconds, such as 100, or a duration, such as 100ms or 1s`,
+		"PATH:2: heartbeat-interval: \"soon\": expected milliseconds, such as 100, or a duration, such as 100ms or 1s",
 		"PATH:4: max-txn-ops 0 must be at least 1",
-		`--cors "ui" must be * or where a page comes from, such as https://ui.example.com:8080`,
+		"--cors \"ui\" must be * or an origin, such as https://ui.example.com:8080",
 		`ETCD_LOG_LEVEL "loud" must be debug, info, warn or error`,
 		"ETCD_DISCOVERY: etcd has this setting, but QuorumKV does not support it: " +
 			"discovery is not supported yet; list the members in --initial-cluster",
@@ -147,12 +147,12 @@ func TestAllMistakesAtOnce(t *testing.T) {
 // What counts only for a member's first start shows once its data directory turned out to be empty.
 func TestWrongFirstStart(t *testing.T) {
 	for _, c := range []struct{ name, state, cluster, want string }{
-		{"state", "existing", "n1=http://127.0.0.1:3", "initial-cluster-state existing: --initial-cluster has to name " +
-			"other members, which are asked; or name one with --join"},
+		{"state", "existing", "n1=http://127.0.0.1:3", "initial-cluster-state existing: --initial-cluster must list at least one other " +
+			"member to contact; alternatively, use --join"},
 		{"name", "new", "n2=http://127.0.0.1:1",
 			`initial-cluster has no member named "n1" (it has n2): set --name to this member's entry, or add one`},
-		{"URL", "new", "n1=http://127.0.0.1:1,n2=http://127.0.0.1:2", "initial-cluster says n1=http://127.0.0.1:1 but " +
-			"initial-advertise-peer-urls is http://127.0.0.1:3: give both the same URLs"},
+		{"URL", "new", "n1=http://127.0.0.1:1,n2=http://127.0.0.1:2", "initial-cluster has n1=http://127.0.0.1:1 but " +
+			"initial-advertise-peer-urls is http://127.0.0.1:3: set both to the same URLs"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var out, errs bytes.Buffer

@@ -23,6 +23,6 @@ func ifCluster(name, dir string) string {
 	if name != "n1" && !strings.HasPrefix(name, "n1.") {
 		return ""
 	}
-	return fmt.Sprintf(`; or, if it is a local cluster's, put back %s: %s with this cluster's numbers`,
+	return fmt.Sprintf("; or, if it belongs to a local cluster, recreate %s as %s, using this cluster's member count and port",
 		filepath.Join(dir, layoutFile), exampleLayout(dir))
 }

@@ -14,9 +14,9 @@ func TestFolderOfACluster(t *testing.T) {
 	}{
 		{nil, ""},
 		{[]string{"lost+found", ".snapshot", ".Trash-1000", ".DS_Store", ".notes.swp", "notes~"}, ""},
-		{[]string{"lost+found", "thesis.tex"}, "holds other files (thesis.tex): choose an empty or new folder"},
-		{[]string{"n1.yaml", "n2.yaml"}, `put back DIR/cluster.json: {"nodes":3,"port":2379}`},
-		{[]string{"n1.yaml", "tls"}, `put back DIR/cluster.json: {"nodes":3,"port":2379,"tls":true}`},
+		{[]string{"lost+found", "thesis.tex"}, "contains other files (thesis.tex): choose an empty or new directory"},
+		{[]string{"n1.yaml", "n2.yaml"}, `recreate DIR/cluster.json as {"nodes":3,"port":2379}`},
+		{[]string{"n1.yaml", "tls"}, `recreate DIR/cluster.json as {"nodes":3,"port":2379,"tls":true}`},
 	} {
 		dir := t.TempDir()
 		for _, name := range tc.files {

@@ -143,7 +143,7 @@ func sayLast(to io.Writer, line string) {
 
 // missingText is the notice for text that people read.
 func missingText(missing int) []byte {
-	return fmt.Appendf(nil, "(%d lines are missing here: nobody read them, or the disk was full)\n", missing)
+	return fmt.Appendf(nil, "(%d lines were dropped: the output was blocked, or the disk was full)\n", missing)
 }
 
 // outliveReaders keeps the process alive when whoever reads its standard output or error goes away. By default Go ends a

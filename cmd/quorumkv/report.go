@@ -49,18 +49,18 @@ func (s *supervisor) introduce(ctx context.Context) {
 	fmt.Fprintf(s.out, "  %s get greeting\n", all)
 	fmt.Fprintf(s.out, "  %s endpoint status -w table\n", all)
 	if leader != nil && len(endpoints) > 1 {
-		fmt.Fprintf(s.out, "  kill -9 %d    # the leader, %s: the others elect a new one, and the data is still there\n",
+		fmt.Fprintf(s.out, "  kill -9 %d    # kill the leader, %s: the other members elect a new leader, and no data is lost\n",
 			leader.PID(), leader.Name)
 	}
 	if s.token != "" && len(endpoints) > 1 {
 		// Not as a flag: other users of the machine see those.
 		fmt.Fprintf(s.out, "  QUORUMCTL_DRILLS_TOKEN=%s %s drill split-brain\n", s.token, all)
 	}
-	all = "all nodes"
+	all = "all members"
 	if len(endpoints) == 1 {
-		all = "the node"
+		all = "the member"
 	}
-	fmt.Fprintf(s.out, "\nCtrl-C stops %s. The same command goes on with the same data.\n", all)
+	fmt.Fprintf(s.out, "\nCtrl-C stops %s. Run the same command to restart with the same data.\n", all)
 }
 
 // exportSettings prints the lines that have clients find the cluster over TLS. etcdctl reads these variables, and so does quorumctl.
@@ -91,26 +91,26 @@ func beside(command, name string) string {
 // reportDeath says which node ended and how, what that means, and how to start it again.
 func (s *supervisor) reportDeath(e local.Exit, alive int) {
 	n := e.Node
-	fmt.Fprintf(s.out, "\n%s (pid %d) has ended: %s\n", n.Name, e.PID, e.Reason)
+	fmt.Fprintf(s.out, "\n%s (pid %d) exited: %s\n", n.Name, e.PID, e.Reason)
 	fmt.Fprintf(s.out, "  last lines of %s:\n", n.Log)
 	for _, line := range e.LastLines {
 		fmt.Fprintf(s.out, "    %s\n", line)
 	}
-	meaning := "no majority: writes wait until a node is back"
+	meaning := "quorum is lost: writes wait until a member is restarted"
 	if alive > len(s.Nodes())/2 {
-		meaning = "still a majority: the cluster goes on serving"
+		meaning = "quorum is intact: the cluster is still available"
 	}
-	fmt.Fprintf(s.out, "  %d of %d nodes run, %s.\n", alive, len(s.Nodes()), meaning)
-	fmt.Fprintf(s.out, "  Start it again in another terminal, where Ctrl-C stops it: %s --config-file %s\n",
+	fmt.Fprintf(s.out, "  %d of %d members are running; %s.\n", alive, len(s.Nodes()), meaning)
+	fmt.Fprintf(s.out, "  To restart it, run this in another terminal (Ctrl-C there stops it): %s --config-file %s\n",
 		shellword.Quote(s.command), shellword.Quote(n.Config))
 }
 
 // several is a number of nodes in words.
 func several(nodes int) string {
 	if nodes == 1 {
-		return "1 node"
+		return "1 member"
 	}
-	return fmt.Sprintf("%d nodes", nodes)
+	return fmt.Sprintf("%d members", nodes)
 }
 
 // names lists nodes: "n3", "n4 and n5".

@@ -60,7 +60,7 @@ func (s *supervisor) shrink(stop, hurry context.Context) error {
 			return s.cannotLeave(leave, cmp.Or(why, err))
 		case err != nil: // some may not be up yet
 			if why == nil {
-				fmt.Fprintf(s.out, "waiting until %s can leave\n", names(leave))
+				fmt.Fprintf(s.out, "waiting until %s can be removed\n", names(leave))
 			}
 			why = err
 			pause(limit, retryPause)
@@ -95,12 +95,12 @@ func (s *supervisor) expelOne(ctx context.Context, leave, stay []*local.Node) (*
 func (s *supervisor) cannotLeave(left []*local.Node, err error) error {
 	switch {
 	case errors.Is(err, rpctypes.ErrUserEmpty):
-		return fmt.Errorf("%s cannot leave the cluster %s", names(left), s.whileOff())
+		return fmt.Errorf("cannot remove %s from the cluster %s", names(left), s.whileOff())
 	case !errors.Is(err, rpctypes.ErrUnhealthy):
-		return fmt.Errorf("%s cannot leave the cluster: %w", names(left), err)
+		return fmt.Errorf("cannot remove %s from the cluster: %w", names(left), err)
 	}
-	return fmt.Errorf("%s cannot leave the cluster: too few of the nodes that would be left are healthy to be a majority%s. Mend them, or keep "+
-		"all nodes with --nodes %d", names(left), s.ended(), len(s.Nodes()))
+	return fmt.Errorf("cannot remove %s from the cluster: too few of the remaining members are healthy to form a quorum%s. Repair them, "+
+		"or keep all members with --nodes %d", names(left), s.ended(), len(s.Nodes()))
 }
 
 // minorityRuns tells whether nodes are to leave that do not run, so that those that stay are no majority.
@@ -118,8 +118,9 @@ func (s *supervisor) minorityRuns() bool {
 // minority explains why the nodes that stay cannot let the others go.
 func (s *supervisor) minority() error {
 	stay, leave := s.parted()
-	return fmt.Errorf("%s cannot leave the cluster: most of its %d nodes must run to agree to that%s. If their data is lost, the data of %s can "+
-		"begin a new cluster: quorumctl recover %s --plan", names(leave), len(s.Nodes()), s.ended(), stay[0].Name, shellword.Quote(stay[0].Data))
+	return fmt.Errorf("cannot remove %s from the cluster: a majority of its %d members must be running%s. If their data is lost, "+
+		"you can bootstrap a new cluster from the data of %s: quorumctl recover %s --plan",
+		names(leave), len(s.Nodes()), s.ended(), stay[0].Name, shellword.Quote(stay[0].Data))
 }
 
 // ended lists the nodes that do not run.
@@ -127,7 +128,7 @@ func (s *supervisor) ended() string {
 	var text strings.Builder
 	for _, n := range s.Nodes() {
 		if exit, ended := n.Exit(); ended {
-			fmt.Fprintf(&text, "; %s has ended (%s), see %s", n.Name, exit.Reason, n.Log)
+			fmt.Fprintf(&text, "; %s exited (%s), see %s", n.Name, exit.Reason, n.Log)
 		}
 	}
 	return text.String()
@@ -176,15 +177,15 @@ func (s *supervisor) mayJoin(stop context.Context) error {
 	defer cancel()
 	users, err := s.HasUsers(asking)
 	if err == nil && users {
-		err = fmt.Errorf("no node can join %s", s.whileOff())
+		err = fmt.Errorf("cannot add members %s", s.whileOff())
 	}
 	return err
 }
 
 // whileOff says how to change the nodes of a cluster that has users.
 func (s *supervisor) whileOff() string {
-	return fmt.Sprintf("while authentication is on: run this with --nodes %d, and `quorumctl --user root auth disable`; then repeat this, and "+
-		"`quorumctl auth enable`", len(s.Nodes()))
+	return fmt.Sprintf("while authentication is enabled: start the cluster with --nodes %d and run `quorumctl --user root auth "+
+		"disable`, then repeat this command and run `quorumctl auth enable`", len(s.Nodes()))
 }
 
 // awaitVotes waits until all nodes vote, if nodes have come. One more than an odd number would be of no use, and goes on learning.
@@ -201,7 +202,7 @@ func (s *supervisor) awaitVotes(stop context.Context) error {
 		}
 		if !said {
 			said = true
-			fmt.Fprintf(s.out, "waiting until %s may vote\n", names(learners))
+			fmt.Fprintf(s.out, "waiting for the promotion of %s\n", names(learners))
 		}
 	}
 	return nil
@@ -225,7 +226,7 @@ func (s *supervisor) forget(n *local.Node) error {
 	if err := s.layout.save(s.Dir()); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.out, "%s has left the cluster; %s is not needed any more\n", n.Name, n.Data)
+	fmt.Fprintf(s.out, "%s was removed from the cluster; %s is no longer needed\n", n.Name, n.Data)
 	if err := s.Drop(n); err != nil {
 		return fmt.Errorf("write to --data-dir: %w", err)
 	}
@@ -237,7 +238,7 @@ func farewell(leaving []*local.Node) string {
 	if len(leaving) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(", and %s, which will leave", names(leaving))
+	return fmt.Sprintf(", and %s, which will be removed", names(leaving))
 }
 
 // pause waits for a moment, or until ctx ends.

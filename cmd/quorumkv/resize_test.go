@@ -33,7 +33,7 @@ func resized(t *testing.T, dir string, nodes int) (rows map[string][]string, sai
 func TestClusterIsResized(t *testing.T) {
 	dir, port := filepath.Join(t.TempDir(), "c"), freePort(t, 5)
 	p := startProcess(t, nil, "cluster", "--data-dir", dir, "--port", strconv.Itoa(port))
-	p.await("Ctrl-C stops all nodes")
+	p.await("Ctrl-C stops all members")
 	p.signal(syscall.SIGTERM)
 	p.end()
 	for _, c := range []struct {
@@ -42,11 +42,11 @@ func TestClusterIsResized(t *testing.T) {
 		says  string
 	}{
 		{5, "n1 n2 n3 n4 n5", "adding n4 and n5\n"},
-		{3, "n1 n2 n3", "starting 3 nodes in " + dir + ", and n4 and n5, which will leave\n"},
+		{3, "n1 n2 n3", "starting 3 members in " + dir + ", and n4 and n5, which will be removed\n"},
 		{5, "n1 n2 n3 n6 n7", "adding n6 and n7\n"},
-		{1, "n1", "n2 has left the cluster; " + filepath.Join(dir, "n2") + " is not needed any more\n"},
+		{1, "n1", "n2 was removed from the cluster; " + filepath.Join(dir, "n2") + " is no longer needed\n"},
 		{3, "n1 n8 n9", " is healthy (3 of 3)\n"},
-		{3, "n1 n8 n9", "starting 3 nodes in " + dir + "\n"},
+		{3, "n1 n8 n9", "starting 3 members in " + dir + "\n"},
 	} {
 		rows, said := resized(t, dir, c.count)
 		names := slices.Sorted(maps.Keys(rows))
@@ -72,14 +72,14 @@ func TestClusterIsResized(t *testing.T) {
 func TestClusterIsResizedAfterKill(t *testing.T) {
 	dir, port := filepath.Join(t.TempDir(), "c"), freePort(t, 5)
 	p := startProcess(t, nil, "cluster", "--data-dir", dir, "--port", strconv.Itoa(port))
-	p.await("Ctrl-C stops all nodes")
+	p.await("Ctrl-C stops all members")
 	p.signal(syscall.SIGTERM)
 	p.end()
 	for _, c := range []struct {
 		nodes int
 		line  string // after which it is killed
 	}{
-		{5, "adding "}, {3, " stopped"}, {5, " is healthy (4 of 5)"}, {3, " has left the cluster"},
+		{5, "adding "}, {3, " stopped"}, {5, " is healthy (4 of 5)"}, {3, " was removed from the cluster"},
 	} {
 		p := startProcess(t, nil, "cluster", "--data-dir", dir, "--nodes", strconv.Itoa(c.nodes))
 		p.await(c.line)
@@ -132,8 +132,8 @@ func TestClusterCannotShrink(t *testing.T) {
 	var out bytes.Buffer
 	s := &supervisor{Cluster: c, out: &out, layout: l, count: 1, healthLimit: 20 * time.Second, leaveLimit: 5 * time.Second, stopLimit: 5 * time.Second}
 	err = s.run(t.Context(), t.Context())
-	want := "n2 and n3 cannot leave the cluster: too few of the nodes that would be left are healthy to be a majority; n3 has ended " +
-		"(exit status 3), see " + c.Nodes()[2].Log + ". Mend them, or keep all nodes with --nodes 3"
+	want := "cannot remove n2 and n3 from the cluster: too few of the remaining members are healthy to form a quorum; " +
+		"n3 exited (exit status 3), see " + c.Nodes()[2].Log + ". Repair them, or keep all members with --nodes 3"
 	if err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s\n%s", err, want, out.String())
 	}
@@ -148,7 +148,8 @@ func TestClusterWithUsersCannotGrow(t *testing.T) {
 	p.end()
 	t.Setenv(fakenode.Users, "yes")
 	p = startProcess(t, nil, "cluster", "--data-dir", dir, "--nodes", "3")
-	if _, status := p.end(); status != 1 || !strings.Contains(p.errs.String(), "authentication is on: run this with --nodes 1") {
+	if _, status := p.end(); status != 1 || !strings.Contains(p.errs.String(), "authentication is enabled: "+
+		"start the cluster with --nodes 1") {
 		t.Errorf("exit status %d, %s", status, p.errs.String())
 	}
 	if rows, _ := resized(t, dir, 1); len(rows) != 1 {

@@ -65,7 +65,7 @@ Exit status: 0 after SIGINT or SIGTERM, 2 if the configuration is invalid, 1 aft
 		}
 		hint := spelling.Suggest(args[0], commands, "%q")
 		if _, err := values.Switch(args[0]); err == nil {
-			hint = "; a switch takes its value with =, such as --enable-pprof=false"
+			hint = "; a boolean flag takes its value after =, as in --enable-pprof=false"
 		}
 		_, _, err := settings.Load(cmd.Flags(), os.Environ())
 		return usageError{errors.Join(fmt.Errorf("%q is neither a flag nor a command%s", args[0], hint), err)}

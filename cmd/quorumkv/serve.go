@@ -60,7 +60,7 @@ func runServer(flags *pflag.FlagSet, environ []string) error {
 		logs.Warn(w)
 	}
 	if claimed {
-		logs.Info("took over the volume, which was empty and belonged to another user", "volume", mountPoint, "user", os.Getuid())
+		logs.Info("took ownership of the volume, which was empty and owned by another user", "volume", mountPoint, "user", os.Getuid())
 	}
 	loaded := gctuner.Set()
 	if cfg.EnablePprof {
@@ -79,12 +79,12 @@ func runServer(flags *pflag.FlagSet, environ []string) error {
 	if err := serve(ctx, cfg, logs, newServiceManager(logs), open); err != nil {
 		err = explain(err, cfg)
 		if !logs.stderr {
-			logs.Error("stopped by a failure", "error", err)
+			logs.Error("stopped because of an error", "error", err)
 		}
 		return err
 	}
 	if ctx.Err() == nil { // the only reason to end without a signal and without an error
-		logs.Warn("stopped: it was removed from the cluster. To add it again, delete its data directory and start it with --join",
+		logs.Warn("stopped: this member was removed from the cluster. To add it again, delete its data directory and start it with --join",
 			"data-dir", cfg.DataDir)
 		return nil
 	}

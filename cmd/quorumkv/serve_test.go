@@ -121,8 +121,8 @@ func TestExplain(t *testing.T) {
 		err  error
 		want string
 	}{
-		{fmt.Errorf("listen on 127.0.0.1:2379: %w", syscall.EADDRINUSE), "listen on 127.0.0.1:2379: address already in use " +
-			"(another process has this address: stop it, or choose other --listen-*-urls)"},
+		{fmt.Errorf("listen on 127.0.0.1:2379: %w", syscall.EADDRINUSE), "listen on 127.0.0.1:2379: address already in use (another " +
+			"process is listening on this address: stop it, or change --listen-*-urls)"},
 		{fmt.Errorf("create wal: %w", &fs.PathError{Op: "mkdir", Path: "x", Err: syscall.EROFS}),
 			"create wal: mkdir x: read-only file system (--data-dir default.quorumkv " + writable},
 		{fmt.Errorf("audit-log: %w", &fs.PathError{Op: "open", Path: cfg.AuditLog, Err: syscall.EROFS}),
@@ -130,7 +130,8 @@ func TestExplain(t *testing.T) {
 		{&fs.PathError{Op: "open", Path: cfg.LogOutputs[1], Err: syscall.ENOSPC},
 			"open /var/log/kv.log: no space left on device (the disk of --log-outputs /var/log/kv.log is full)"},
 		{fmt.Errorf("open state: %w", syscall.ENOMEM), "open state: cannot allocate memory (the member maps at least 16 GiB of address " +
-			"space for its state file, which takes no memory: remove the limit on address space (ulimit -v, or LimitAS= under systemd))"},
+			"space for its state file, which does not use physical memory: remove the address space limit (ulimit -v, " +
+			"or LimitAS= under systemd))"},
 		{errors.Join(errors.New("a"), errors.New("b")), "a; b"},
 	} {
 		if got := oneLine(explain(c.err, cfg)); got != c.want {
@@ -148,7 +149,7 @@ func TestExplainForeignOwner(t *testing.T) {
 		}
 	}
 	denied := &fs.PathError{Op: "mkdir", Path: filepath.Join(dir, "not", "there"), Err: syscall.EACCES}
-	want := fmt.Sprintf("%s belongs to user %d and this is user %d: run `chown -R %[3]d` on it", dir, owner, os.Getuid())
+	want := fmt.Sprintf("%s is owned by user %d, but this process runs as user %d: run `chown -R %[3]d` on it", dir, owner, os.Getuid())
 	if got := explain(denied, server.DefaultConfig()).Error(); !strings.Contains(got, want) {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

@@ -29,13 +29,13 @@ func TestLogOfOneMember(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if strings.Contains(string(text), "handover") || strings.Contains(string(text), "leader transfer") {
+	if strings.Contains(string(text), "leadership transfer") || strings.Contains(string(text), "leader transfer") {
 		t.Errorf("a member alone hands over:\n%s", text)
 	}
 	url, peer := "unix://"+socket, "unix://"+filepath.Join(filepath.Dir(socket), "p")
 	for message, want := range map[string]map[string]any{
 		"listening": {"listen-client-urls": url, "advertise-client-urls": url, "listen-peer-urls": peer, "advertise-peer-urls": peer},
-		"disk space is set aside in the data directory, for when the disk is full: --disk-ballast-bytes says how much": {
+		"created a ballast file that reserves space for recovering from a full disk; --disk-ballast-bytes sets its size": {
 			"file": "ballast", "bytes": 1048576.0},
 	} {
 		fields := logged(t, text, message)

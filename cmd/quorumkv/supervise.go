@@ -116,9 +116,9 @@ func (s *supervisor) watch(stop context.Context) error {
 		}
 	}
 	if len(down) == 1 {
-		return fmt.Errorf("the only node has ended; the logs are in %s", s.Dir())
+		return fmt.Errorf("the only member exited; the logs are in %s", s.Dir())
 	}
-	return fmt.Errorf("all %d nodes have ended; the logs are in %s", len(down), s.Dir())
+	return fmt.Errorf("all %d members exited; the logs are in %s", len(down), s.Dir())
 }
 
 // stop stops the nodes one after the other.
@@ -144,11 +144,11 @@ func (s *supervisor) stopNode(n *local.Node, hurry context.Context) {
 			if exit, _ := n.Exit(); exit.Clean {
 				fmt.Fprintf(s.out, "%s stopped\n", n.Name)
 			} else {
-				fmt.Fprintf(s.out, "%s stopped with a failure (%s): %s\n", n.Name, exit.Reason, exit.LastLine())
+				fmt.Fprintf(s.out, "%s stopped with an error (%s): %s\n", n.Name, exit.Reason, exit.LastLine())
 			}
 			return
 		case <-slow.C:
-			fmt.Fprintf(s.out, "waiting for %s; Ctrl-C again kills the nodes that are left\n", n.Name)
+			fmt.Fprintf(s.out, "waiting for %s; press Ctrl-C again to kill the remaining members\n", n.Name)
 		case <-limit.C:
 			fmt.Fprintf(s.out, "%s did not stop within %v: killed\n", n.Name, s.stopLimit)
 			kill()

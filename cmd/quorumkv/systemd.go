@@ -25,7 +25,7 @@ type serviceManager struct {
 func newServiceManager(logger hclog.Logger) serviceManager {
 	// Nothing here could honestly say that a member is well: one whose disk hangs, or that has no majority, must not be ended.
 	if interval, err := daemon.SdWatchdogEnabled(false); err == nil && interval > 0 {
-		logger.Warn("systemd will end this process: it sends no watchdog messages, so take WatchdogSec out of the unit",
+		logger.Warn("systemd will kill this process because it sends no watchdog notifications: remove WatchdogSec from the unit",
 			"watchdog", interval.String())
 	}
 	return serviceManager{logger: logger, tell: func(state string) error {
@@ -53,6 +53,6 @@ func (m serviceManager) extendStart(ctx context.Context) {
 
 func (m serviceManager) send(state string) {
 	if err := m.tell(state); err != nil {
-		m.logger.Warn("systemd was not told", "state", state, "error", err)
+		m.logger.Warn("failed to notify systemd", "state", state, "error", err)
 	}
 }

@@ -128,7 +128,7 @@ func (f *osFS) enough(name string, size int64) error {
 	if err != nil || uint64(size) <= free {
 		return nil // where nobody can tell, it is tried
 	}
-	return fmt.Errorf("%d bytes are wanted, %d are free: %w", size, free, syscall.ENOSPC)
+	return fmt.Errorf("%d bytes are needed, %d are free: %w", size, free, syscall.ENOSPC)
 }
 
 func fill(file *os.File, size int64) error {

@@ -21,9 +21,9 @@ func OpenReadOnly(root string) (*ReadOnly, error) {
 		return nil, fmt.Errorf("resolve data directory %s: %w", root, err)
 	}
 	if info, err := os.Stat(path); err != nil {
-		return nil, fmt.Errorf("look at data directory: %w", err)
+		return nil, fmt.Errorf("stat data directory: %w", err)
 	} else if !info.IsDir() {
-		return nil, fmt.Errorf("%s is no directory", path)
+		return nil, fmt.Errorf("%s is not a directory", path)
 	}
 	dir, err := lockRoot(path, lockShared)
 	if err != nil {

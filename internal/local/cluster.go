@@ -79,7 +79,7 @@ func New(cfg Config) (*Cluster, error) {
 	if c.temporary {
 		var err error
 		if c.dir, err = os.MkdirTemp("", "quorumkv-local-"); err != nil {
-			return nil, fmt.Errorf("make a folder for the local cluster: %w", err)
+			return nil, fmt.Errorf("create a directory for the local cluster: %w", err)
 		}
 	}
 	if cfg.TLS {

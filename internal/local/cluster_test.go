@@ -26,7 +26,7 @@ func TestKillTerminateRestart(t *testing.T) {
 	if pgid, err := syscall.Getpgid(first); err != nil || pgid != first {
 		t.Errorf("its process group is %d (%v): a Ctrl-C of the terminal would reach it", pgid, err)
 	}
-	if err := n.Start(); err == nil || !strings.Contains(err.Error(), "it runs already") {
+	if err := n.Start(); err == nil || !strings.Contains(err.Error(), "it is already running") {
 		t.Errorf("second start: %v", err)
 	}
 
@@ -104,7 +104,7 @@ func TestDied(t *testing.T) {
 	n := c.Nodes()[2]
 	syscall.Kill(n.PID(), syscall.SIGKILL)
 	e := <-died
-	if e.Node != n || e.PID != n.PID() || e.Reason != "killed by signal 9 (killed), as kill -9 and a system out of memory do" ||
+	if e.Node != n || e.PID != n.PID() || e.Reason != "killed by signal 9 (killed), for example by kill -9 or the OOM killer" ||
 		!slices.Equal(e.LastLines, []string{"fake node n3 starts"}) {
 		t.Errorf("%+v", e)
 	}
@@ -159,7 +159,7 @@ func TestAwaitHealthyFails(t *testing.T) {
 	killed := c.Nodes()[0]
 	time.AfterFunc(0, func() { killed.Kill() })
 	err = c.AwaitHealthy(t.Context(), time.Minute, local.Progress{})
-	if err == nil || !strings.HasPrefix(err.Error(), "n1 ended before it was healthy (killed by signal 9") {
+	if err == nil || !strings.HasPrefix(err.Error(), "n1 exited before it became healthy (killed by signal 9") {
 		t.Errorf("ended: %v", err)
 	}
 }

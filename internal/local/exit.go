@@ -30,7 +30,7 @@ func exitReason(state *os.ProcessState) string {
 	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		reason := fmt.Sprintf("killed by signal %d (%v)", status.Signal(), status.Signal())
 		if status.Signal() == syscall.SIGKILL {
-			reason += ", as kill -9 and a system out of memory do"
+			reason += ", for example by kill -9 or the OOM killer"
 		}
 		return reason
 	}
@@ -66,7 +66,7 @@ func (n *Node) linesFrom(start int64) []string {
 	}
 	text = bytes.TrimSpace(text)
 	if len(text) == 0 {
-		return []string{"(it wrote nothing)"}
+		return []string{"(no output)"}
 	}
 	lines := strings.Split(string(text), "\n")
 	return lines[max(0, len(lines)-lastLinesCount):]

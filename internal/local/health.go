@@ -25,7 +25,7 @@ const progressPeriod = 5 * time.Second
 type EndedError struct{ Exit }
 
 func (e *EndedError) Error() string {
-	return fmt.Sprintf("%s ended before it was healthy (%s): %s (its log is %s)", e.Node.Name, e.Reason, e.LastLine(), e.Node.Log)
+	return fmt.Sprintf("%s exited before it became healthy (%s): %s (its log is %s)", e.Node.Name, e.Reason, e.LastLine(), e.Node.Log)
 }
 
 // AwaitHealthy returns once each of these nodes, of all if none is named, has said that it is healthy. One that ends meanwhile is an
@@ -135,13 +135,13 @@ func (n *Node) askHealth(ctx context.Context, client *http.Client) string {
 	defer response.Body.Close()
 	var answer struct{ Health, Reason string }
 	if err := json.NewDecoder(io.LimitReader(response.Body, 64<<10)).Decode(&answer); err != nil {
-		return fmt.Sprintf("GET /health answers %s", response.Status)
+		return fmt.Sprintf("GET /health returned %s", response.Status)
 	}
 	if response.StatusCode == http.StatusOK && answer.Health == "true" {
 		return ""
 	}
 	if answer.Reason == "" {
-		return fmt.Sprintf("GET /health answers %s", response.Status)
+		return fmt.Sprintf("GET /health returned %s", response.Status)
 	}
 	return answer.Reason
 }

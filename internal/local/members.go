@@ -71,7 +71,7 @@ func (c *Cluster) HasUsers(ctx context.Context) (bool, error) {
 	defer client.Close()
 	status, err := client.AuthStatus(ctx)
 	if err != nil {
-		return false, fmt.Errorf("ask whether authentication is on: %w", err)
+		return false, fmt.Errorf("check whether authentication is enabled: %w", err)
 	}
 	return status.Enabled, nil
 }
@@ -109,5 +109,5 @@ func (c *Cluster) handOver(ctx context.Context, leader *Node, to []*Node, ids ma
 			return nil
 		}
 	}
-	return fmt.Errorf("hand leadership over from %s: %w", leader.Name, err)
+	return fmt.Errorf("transfer leadership from %s: %w", leader.Name, err)
 }

@@ -67,7 +67,7 @@ func (n *Node) run(args []string) error {
 		return fmt.Errorf("start %s: %w", n.Name, ErrClosed)
 	}
 	if n.process != nil && !n.process.ended() {
-		return fmt.Errorf("start %s: it runs already, as process %d", n.Name, n.process.cmd.Process.Pid)
+		return fmt.Errorf("start %s: it is already running as process %d", n.Name, n.process.cmd.Process.Pid)
 	}
 	log, err := os.OpenFile(n.Log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {

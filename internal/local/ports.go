@@ -18,7 +18,7 @@ const (
 )
 
 // ErrPortTaken means that somebody listens on a port that a node needs.
-var ErrPortTaken = errors.New("is taken")
+var ErrPortTaken = errors.New("is in use")
 
 // Reserve claims ports that nothing listens on, all of them or none, until release is called or the process ends. Other drills and tests
 // on this machine then avoid these ports, even while the node that uses them is stopped.
@@ -62,7 +62,7 @@ func FreeNodes(count int, settings map[string]string) ([]NodeConfig, error) {
 	ports := make([]int, 0, 2*count)
 	for tries := 0; len(ports) < cap(ports); tries++ {
 		if tries == 1000 {
-			return nil, fmt.Errorf("find ports for %d nodes: too few are free between %d and %d", count, firstFreePort, lastFreePort)
+			return nil, fmt.Errorf("find ports for %d members: too few are free between %d and %d", count, firstFreePort, lastFreePort)
 		}
 		port := firstFreePort + rand.IntN(lastFreePort-firstFreePort+1)
 		if release, ok := Reserve(port); ok {

@@ -34,7 +34,7 @@ func TestFreeNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	want := "port " + strconv.Itoa(nodes[3].PeerPort) + " (peers of n4) is taken"
+	want := "port " + strconv.Itoa(nodes[3].PeerPort) + " (peers of n4) is in use"
 	if err := local.CheckPorts(nodes); !errors.Is(err, local.ErrPortTaken) || err.Error() != want {
 		t.Errorf("%v, want %s", err, want)
 	}

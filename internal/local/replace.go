@@ -13,12 +13,12 @@ import (
 // Wipe deletes the data of a node that does not run.
 func (n *Node) Wipe() error {
 	if n.Runs() {
-		return fmt.Errorf("delete the data of %s: it runs", n.Name)
+		return fmt.Errorf("delete the data of %s: it is still running", n.Name)
 	}
 	return os.RemoveAll(n.Data)
 }
 
-var errAlone = errors.New("no other node runs")
+var errAlone = errors.New("no other member is running")
 
 // Replace starts a new member in the place of the node, whose data is gone for good. It returns the command, as an operator types it.
 func (n *Node) Replace() (command string, err error) {

@@ -14,7 +14,7 @@ const serverName = "quorumkv"
 func FindServer(named, flag string) (string, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return "", fmt.Errorf("find this program's file: %w", err)
+		return "", fmt.Errorf("find the path of this executable: %w", err)
 	}
 	return findServer(named, flag, filepath.Dir(self))
 }
@@ -26,7 +26,7 @@ func findServer(named, flag, beside string) (string, error) {
 			_, err = exec.LookPath(path)
 		}
 		if err != nil {
-			return "", fmt.Errorf("%s %s is not a program that can be run: %w", flag, named, err)
+			return "", fmt.Errorf("%s %s is not executable: %w", flag, named, err)
 		}
 		return path, nil
 	}
@@ -37,6 +37,6 @@ func findServer(named, flag, beside string) (string, error) {
 	if path, err := exec.LookPath(serverName); err == nil {
 		return path, nil
 	}
-	return "", fmt.Errorf("the server's program %s is neither beside this one (%s) nor in PATH (%s):"+
-		" build it there, or name it with %s FILE", serverName, neighbour, os.Getenv("PATH"), flag)
+	return "", fmt.Errorf("the server binary %s is neither next to this program (%s) nor in PATH (%s): build it there, "+
+		"or specify it with %s FILE", serverName, neighbour, os.Getenv("PATH"), flag)
 }

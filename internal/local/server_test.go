@@ -23,12 +23,12 @@ func TestFindServer(t *testing.T) {
 		{name: "beside", beside: beside, path: onPath, want: neighbour},
 		{name: "in PATH", beside: empty, path: empty + ":" + onPath, want: found},
 		{name: "nowhere", beside: empty, path: empty,
-			err: "the server's program quorumkv is neither beside this one (" + filepath.Join(empty, "quorumkv") +
-				") nor in PATH (" + empty + "): build it there, or name it with --server FILE"},
+			err: "the server binary quorumkv is neither next to this program (" + filepath.Join(empty, "quorumkv") + ") nor in PATH (" +
+				empty + "): build it there, or specify it with --server FILE"},
 		{name: "named, not there", named: "/no/such", beside: beside, path: onPath,
-			err: "--server /no/such is not a program that can be run: exec: \"/no/such\": stat /no/such: no such file or directory"},
+			err: "--server /no/such is not executable: exec: \"/no/such\": stat /no/such: no such file or directory"},
 		{name: "named, no program", named: text, beside: beside, path: onPath,
-			err: "--server " + text + " is not a program that can be run: exec: \"" + text + "\": permission denied"},
+			err: "--server " + text + " is not executable: exec: \"" + text + "\": permission denied"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Setenv("PATH", c.path)

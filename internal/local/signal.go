@@ -8,7 +8,7 @@ import (
 )
 
 // ErrNotRunning means that a node has no process to which something could be done.
-var ErrNotRunning = errors.New("it does not run")
+var ErrNotRunning = errors.New("the member is not running")
 
 // Kill ends the process at once, paused or not, and returns when it is gone.
 func (n *Node) Kill() error {

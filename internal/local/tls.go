@@ -31,19 +31,19 @@ func newSecurity(dir string) *security {
 // prepare makes what is missing, and renews what ends soon.
 func (s *security) prepare(nodes []*Node) error {
 	if _, err := s.folder.Init(); err != nil {
-		return fmt.Errorf("make the cluster's authority: %w", err)
+		return fmt.Errorf("create the cluster's CA: %w", err)
 	}
 	s.members = map[string]issue.Issued{}
 	for _, n := range nodes {
 		made, err := s.folder.KeepMember(n.Name, []string{host})
 		if err != nil {
-			return fmt.Errorf("make the certificate of %s: %w", n.Name, err)
+			return fmt.Errorf("create the certificate of %s: %w", n.Name, err)
 		}
 		s.members[n.Name] = made
 	}
 	made, err := s.folder.KeepClient(user)
 	if err != nil {
-		return fmt.Errorf("make the certificate for clients: %w", err)
+		return fmt.Errorf("create the client certificate: %w", err)
 	}
 	s.files = ClientFiles{CA: s.folder.CAFile(), Cert: made.CertFile, Key: made.KeyFile}
 	ca, err := pemfile.Open(s.files.CA)

@@ -28,7 +28,7 @@ func TestTLSDamaged(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := c.WriteFiles(); err == nil || !strings.Contains(err.Error(), damaged) ||
-		!strings.Contains(err.Error(), "remove the folder "+folder+",") {
+		!strings.Contains(err.Error(), "remove the directory "+folder) {
 		t.Error(err)
 	}
 	if err := errors.Join(os.RemoveAll(folder), c.WriteFiles()); err != nil {

@@ -72,7 +72,7 @@ func Open(c Config, hello peerpb.Hello) (*Door, error) {
 		d.file, peers, err = wal.OpenPeers(c.FS)
 		if errors.Is(err, wal.ErrPeersLost) {
 			// One of many members that remember: that it forgot does no harm unless another member is wiped before it meets this one.
-			c.Logger.Warn("the list of known peers was unreadable: starting an empty one", "error", err)
+			c.Logger.Warn("the list of known peers is unreadable: starting with an empty list", "error", err)
 			lost = true
 			d.file, peers, err = wal.CreatePeers(c.FS)
 		}
@@ -198,9 +198,9 @@ func (d *Door) Speaks(member uint64, b peerpb.Boot) bool {
 }
 
 // NotThisMember says what to do with a data directory that has forgotten what its member promised.
-const NotThisMember = "it must not come back as the same member, for it might vote twice in one term; keep it down, the " +
-	"others go on while they are a quorum. Then a new member can take its place: start it with an empty data directory, and " +
-	"--join URL-OF-ANOTHER-MEMBER --replace"
+const NotThisMember = "this member must not rejoin under the same ID, because it could vote twice in one term. Keep it stopped; " +
+	"the other members continue as long as they have a quorum. To replace it, start it with an empty data directory and --join " +
+	"URL-OF-ANOTHER-MEMBER --replace"
 
 const (
 	replaceMember  = "delete this data directory and start once with --join URL-OF-ANOTHER-MEMBER --replace"
@@ -209,16 +209,17 @@ const (
 
 // What a run is refused for, with what is to be done. All are for good.
 var (
-	errWiped = errors.New("it was wiped or replaced. Start the member with its old data directory. If that is lost, " + replaceMember +
-		". Until then, keep it down")
+	errWiped = errors.New("the data directory was wiped or replaced. Start the member with its old data directory. If that is lost, " +
+		replaceMember + ". Until then, keep it stopped")
 	errCopy = errors.New("there are two copies of the directory. Stop both, keep the one that ran last, and start the member on it. If that " +
 		"one is lost or refused too, " + replaceMember + ". " + recoverCluster)
 	errForgetful = errors.New("its disk lost synced data, or the directory is an old copy. To replace the member, " + replaceMember +
 		". A newer copy works only if no peer has accepted this one. " + recoverCluster)
-	errFull = errors.New("no more members can be remembered")
+	errFull = errors.New("the list of known peers is full")
 	errOld  = errors.New("upgrade it")
 
-	errRemoved = errors.New("it was removed from the cluster; to come back it joins as a new member, with an empty data directory")
+	errRemoved = errors.New("the member was removed from the cluster; to add it again, " +
+		"join it as a new member with an empty data directory")
 )
 
 // refusal is err as whoever called shall get it.
@@ -235,9 +236,9 @@ func (d *Door) refusal(err error) error {
 // newTo is what the state has, and a build does not know that only knows an earlier level of it.
 func newTo(level int) string {
 	if level == 0 {
-		return "changes of members, of which there was one"
+		return "membership changes, which this cluster has used"
 	}
-	return "users and roles, of which there were some"
+	return "users and roles, which this cluster has used"
 }
 
 // judge says why a run may not speak for a member.
@@ -249,31 +250,34 @@ func (d *Door) judge(member uint64, h peerpb.Hello) error {
 	case gone:
 		return errRemoved
 	case h.Level < d.roster.Level:
-		return fmt.Errorf("member %x runs a version that does not know %s: %w", member, newTo(h.Level), errOld)
+		return fmt.Errorf("member %x runs a version that does not support %s: %w", member, newTo(h.Level), errOld)
 	case !met && len(d.met) == wal.MaxPeers:
-		return fmt.Errorf("this member has met %d others: %w", len(d.met), errFull)
+		return fmt.Errorf("this member already knows %d peers: %w", len(d.met), errFull)
 	case !met:
 		return nil
 	case d.Speaks(member, h.Boot): // it says the same as when it was admitted, and has promised more since
 		return nil
 	case p.Incarnation != h.Incarnation:
-		return fmt.Errorf("%w (member %x comes with data directory %x, but its data directory is %x)", errWiped, member, h.Incarnation,
+		return fmt.Errorf("%w (member %x connected with data directory %x, but is known with data directory %x)",
+			errWiped, member, h.Incarnation,
 			p.Incarnation)
 	case p.Refused != 0 && slices.Contains(h.Runs, p.Refused):
-		return fmt.Errorf("%w (member %x comes with a data directory that had forgotten what it promised when it was here before)",
+		return fmt.Errorf("%w (member %x connected with a data directory that was refused earlier for losing synced data)",
 			errForgetful, member)
 	case h.Epoch < p.Epoch:
-		return fmt.Errorf("%w (member %x comes with start %d of its data directory, but its start %d was here already)", errCopy, member,
+		return fmt.Errorf("%w (member %x connected with start number %d of its data directory, but start number %d was already seen)",
+			errCopy, member,
 			h.Epoch, p.Epoch)
 	case !descends(h, p):
-		return fmt.Errorf("%w (member %x comes with start %d of its data directory, which knows nothing of a start %d that was here)",
+		return fmt.Errorf("%w (member %x connected with start number %d of its data directory, which has no record of the previously "+
+			"seen start number %d)",
 			errCopy, member, h.Epoch, p.Epoch)
 	case h.Term < t.term:
-		return fmt.Errorf("%w (member %x has forgotten term %d, in which it voted or acknowledged, it comes with term %d)", errForgetful,
+		return fmt.Errorf("%w (member %x voted or acknowledged entries in term %d, but connected with term %d)", errForgetful,
 			member, t.term, h.Term)
 	case h.Term == t.ackTerm && h.Last < t.ack && !h.Repairing:
-		return fmt.Errorf("%w (member %x has forgotten entries, it acknowledged all up to %d in term %d and comes with a log that ends "+
-			"at %d)", errForgetful, member, t.ack, t.ackTerm, h.Last)
+		return fmt.Errorf("%w (member %x acknowledged entries up to index %d in term %d, but connected with a log that ends at index %d)",
+			errForgetful, member, t.ack, t.ackTerm, h.Last)
 	}
 	return nil
 }

@@ -32,11 +32,11 @@ func Keep(f env.FS, bytes uint64) (found bool, err error) {
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("look for the ballast: %w", err)
+		return false, fmt.Errorf("check the ballast file: %w", err)
 	}
 	size, err := file.Size()
 	if err = errors.Join(err, file.Close()); err != nil {
-		return false, fmt.Errorf("look for the ballast: %w", err)
+		return false, fmt.Errorf("check the ballast file: %w", err)
 	}
 	if uint64(size) != bytes {
 		return true, Remove(f)

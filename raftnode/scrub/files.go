@@ -37,13 +37,13 @@ func (s *Scrubber) mended(p *pass, file string, damage, err error, count *uint64
 		s.leaveOut(p, file, err)
 	case damage == nil:
 	case errors.Is(err, env.ErrNoSpace):
-		s.leaveOut(p, file, fmt.Errorf("it is damaged (%w), and there is no space to write it anew: %w", damage, err))
+		s.leaveOut(p, file, fmt.Errorf("the file is corrupt (%w), and there is no disk space to rewrite it: %w", damage, err))
 	case err != nil:
-		s.host.Failed(fmt.Errorf("the %s is damaged (%w) and could not be written anew: %w", file, damage, err))
+		s.host.Failed(fmt.Errorf("the %s is corrupt (%w) and could not be rewritten: %w", file, damage, err))
 		return false
 	default:
 		*count++
-		s.cfg.Logger.Warn("scrub found damage: written anew from memory", "what", file, "error", damage)
+		s.cfg.Logger.Warn("scrubber found a corrupt file: rewrote it from memory", "what", file, "error", damage)
 	}
 	return true
 }

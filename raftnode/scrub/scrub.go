@@ -177,7 +177,7 @@ func (s *Scrubber) end(p *pass) {
 	} else {
 		s.stats.Passes++
 		s.stats.LastPass = s.cfg.Clock.Wall().Unix()
-		s.cfg.Logger.Info("scrubbed: all files were read", "bytes", s.stats.PassBytes, "elapsed", s.cfg.Clock.Now()-p.started)
+		s.cfg.Logger.Info("scrubber pass completed", "bytes", s.stats.PassBytes, "elapsed", s.cfg.Clock.Now()-p.started)
 	}
 	s.stats.PassBytes = 0
 	for _, done := range p.done {
@@ -212,5 +212,5 @@ func (s *Scrubber) piece() int64 { return min(max(s.cfg.Rate/4, minPiece), maxPi
 // leaveOut notes that a pass could not look at something.
 func (s *Scrubber) leaveOut(p *pass, what string, err error) {
 	p.partial = true
-	s.cfg.Logger.Warn("not scrubbed", "what", what, "error", err)
+	s.cfg.Logger.Warn("scrubber skipped a file", "what", what, "error", err)
 }

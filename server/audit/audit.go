@@ -107,7 +107,7 @@ func (systemClock) After(d time.Duration) <-chan time.Time { return time.After(d
 // Open begins to write to a file, or goes on with it.
 func Open(file string, events Events) (*Log, error) {
 	if _, ok := leastKinds[events]; !ok {
-		return nil, fmt.Errorf("audit events %q: allowed are %s, %s and %s", events, Changes, Writes, All)
+		return nil, fmt.Errorf("audit events %q: must be %s, %s or %s", events, Changes, Writes, All)
 	}
 	out, err := openFile(file)
 	if err != nil {
@@ -188,9 +188,9 @@ func (l *Log) Problems() []string {
 	defer l.mu.Unlock()
 	switch lost := l.changes.lost + l.others.lost; {
 	case l.failed != nil:
-		return []string{fmt.Sprintf("the audit log is not written: %v", l.failed)}
+		return []string{fmt.Sprintf("cannot write the audit log: %v", l.failed)}
 	case lost > 0:
-		return []string{fmt.Sprintf("the audit log lacks %d lines: its disk is too slow, or hangs", lost)}
+		return []string{fmt.Sprintf("the audit log dropped %d lines: its disk is too slow or has stalled", lost)}
 	}
 	return nil
 }

@@ -304,7 +304,7 @@ func TestHangingDisk(t *testing.T) {
 	for range changesRoom + 3 {
 		l.Record(userAdd)
 	}
-	if p := l.Problems(); len(p) != 1 || !strings.Contains(p[0], "lacks 8 lines") {
+	if p := l.Problems(); len(p) != 1 || !strings.Contains(p[0], "dropped 8 lines") {
 		t.Errorf("problems: %q", p)
 	}
 	close(goOn)

@@ -65,9 +65,9 @@ func (c *Compactor) compact(ctx context.Context, revision int64) (done bool) {
 	err := c.member.Compact(ctx, revision)
 	switch {
 	case err == nil:
-		c.logger.Info("compacted the history of keys", "revision", revision, "kept", c.keep.String())
+		c.logger.Info("compacted the key history", "revision", revision, "kept", c.keep.String())
 	case ctx.Err() == nil:
-		c.logger.Warn("could not compact the history of keys, and will try again", "revision", revision, "error", err)
+		c.logger.Warn("failed to compact the key history; will retry", "revision", revision, "error", err)
 	}
 	return err == nil
 }

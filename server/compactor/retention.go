@@ -31,7 +31,7 @@ func ParseRetention(mode, text string) (Retention, error) {
 		if d, err := time.ParseDuration(text); err == nil && d == 0 {
 			return Retention{}, nil
 		}
-		return Retention{}, errors.New("with --auto-compaction-mode=revision it is a number of revisions, such as 1000")
+		return Retention{}, errors.New("with --auto-compaction-mode=revision, expected a number of revisions, such as 1000")
 	}
 	if number && n <= int64(math.MaxInt64/time.Hour) {
 		return Retention{Period: time.Duration(n) * time.Hour}, nil
@@ -39,7 +39,7 @@ func ParseRetention(mode, text string) (Retention, error) {
 	if d, err := time.ParseDuration(text); err == nil && d >= 0 {
 		return Retention{Period: d}, nil
 	}
-	return Retention{}, errors.New("want hours, such as 1, or a time, such as 30m")
+	return Retention{}, errors.New("expected a number of hours, such as 1, or a duration, such as 30m")
 }
 
 // None reports whether everything is kept.

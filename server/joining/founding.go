@@ -50,7 +50,8 @@ func (n *Newcomer) mayFound(ctx context.Context) (begun bool, why error) {
 	if len(open) == 0 {
 		return false, nil
 	}
-	return false, errors.New("there is no cluster to join, and to found one takes all of --initial-cluster. " + strings.Join(open, "; "))
+	return false, errors.New("there is no cluster to join, and bootstrapping one requires all members of --initial-cluster. " +
+		strings.Join(open, "; "))
 }
 
 // askFounder asks at each URL of a founder, until one has an answer.

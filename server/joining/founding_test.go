@@ -67,8 +67,8 @@ func TestMayFound(t *testing.T) {
 		{"all are new", [][]string{{fresh}, {answers(nil)}}, false, ""},
 		{"one is at its second URL", [][]string{{fresh}, {away, fresh}}, false, ""},
 		{"one is away", [][]string{{fresh}, {away}}, false, away + ": dial tcp"},
-		{"one founds another cluster", [][]string{{fresh}, {empty(cluster + 1)}}, false, "it founds no cluster, or another one"},
-		{"one only joins", [][]string{{empty(0)}}, false, "it founds no cluster, or another one"},
+		{"one founds another cluster", [][]string{{fresh}, {empty(cluster + 1)}}, false, "this peer is not bootstrapping the same cluster"},
+		{"one only joins", [][]string{{empty(0)}}, false, "this peer is not bootstrapping the same cluster"},
 		{"one has a history", [][]string{{fresh}, {away}, {begun}}, true, ""},
 		{"one is of an earlier version", [][]string{{fresh}, {earlier}}, true, ""},
 	} {

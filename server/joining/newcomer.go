@@ -105,15 +105,16 @@ func (n *Newcomer) find(ctx context.Context) (Cluster, error) {
 	}
 	switch {
 	case known.GetLevel() > apply.Level:
-		return Cluster{}, &Refused{fmt.Sprintf("the members run a later version, whose data this one does not understand (level %d, "+
-			"here %d): install theirs", known.GetLevel(), apply.Level)}
+		return Cluster{}, &Refused{fmt.Sprintf("the cluster runs a newer version with a data format that this version does not support "+
+			"(level %d, supported %d): upgrade this member", known.GetLevel(), apply.Level)}
 	case own == nil && n.Invited:
-		return Cluster{}, fmt.Errorf("the cluster has no member at %s yet: `quorumctl member add %s --peer-urls=%s` adds it", n.URLs[0], n.Name,
+		return Cluster{}, fmt.Errorf("the cluster has no member at %s yet: add it with `quorumctl member add %s --peer-urls=%s`",
+			n.URLs[0], n.Name,
 			strings.Join(n.URLs, ","))
 	case own != nil && own.GetClaimed():
-		return Cluster{}, &Refused{fmt.Sprintf("member %s at %s has a data directory already, and it is not this one. If its disk is not "+
-			"mounted, mount it and start again. If the data is lost for good, start once with --join URL-OF-ANOTHER-MEMBER --replace: a new "+
-			"member then takes its place", cmp.Or(own.GetName(), hexID(own.GetId())), own.GetPeerUrls()[0])}
+		return Cluster{}, &Refused{fmt.Sprintf("member %s at %s already has a different data directory. If its disk is not mounted, "+
+			"mount it and start again. If the data is permanently lost, replace the member: "+
+			"start once with --join URL-OF-ANOTHER-MEMBER --replace", cmp.Or(own.GetName(), hexID(own.GetId())), own.GetPeerUrls()[0])}
 	}
 	c := Cluster{ID: known.GetCluster(), Self: own.GetId()}
 	for _, m := range known.GetMembers() {
@@ -211,18 +212,18 @@ func (n *Newcomer) ask(ctx context.Context, places []place, question func(ctx co
 		case p.noClients != nil && (code == codes.Unimplemented || text(p.noClients) == text(err)):
 			why = fmt.Errorf("%s: %s", p.url, text(p.noClients))
 		case p.noClients != nil:
-			why = fmt.Errorf("%s: %s; and if it is a URL for members: %s", p.url, text(p.noClients), text(err))
+			why = fmt.Errorf("%s: %s; when tried as a peer URL: %s", p.url, text(p.noClients), text(err))
 		case code == codes.Unimplemented:
-			why = fmt.Errorf("whoever is at %s takes in no new members: it may be an etcd, or an earlier version of QuorumKV", p.url)
+			why = fmt.Errorf("the server at %s does not accept join requests: it may be etcd, or an earlier version of QuorumKV", p.url)
 		case transport.Near(p.url) && len(n.Addresses) > 0 && !slices.ContainsFunc(n.Addresses, transport.Near):
-			why = fmt.Errorf("the cluster has a member at %s, and only its own machine reaches this address: start that member with another "+
-				"--listen-peer-urls, and tell the cluster with `quorumctl member update`", p.url)
+			why = fmt.Errorf("the cluster has a member at %s, which is reachable only from that member's machine: "+
+				"restart that member with another --listen-peer-urls, and update its peer URL with `quorumctl member update`", p.url)
 		default:
 			why = fmt.Errorf("%s: %s", p.url, text(err))
 		}
 	}
 	if why == nil {
-		return errors.New("there is no other member to ask")
+		return errors.New("there is no other member to contact")
 	}
 	return why
 }
@@ -261,7 +262,7 @@ func (n *Newcomer) list(ctx context.Context, address string) (urls []string, err
 	}
 	if strings.HasSuffix(u.Scheme, "s") {
 		if n.ClientTLS == nil {
-			return nil, errors.New("it speaks TLS, and this member has no certificate for clients: see --cert-file")
+			return nil, errors.New("the URL uses TLS, but this member has no certificate for client connections: set --cert-file")
 		}
 		security = revocable.Credentials(n.ClientTLS(u.Hostname()), n.ClientRevocations)
 	}
@@ -277,7 +278,8 @@ func (n *Newcomer) list(ctx context.Context, address string) (urls []string, err
 	case status.Code(err) == codes.Unimplemented:
 		return []string{address}, nil // members speak there
 	case errors.Is(err, rpctypes.ErrGRPCUserEmpty):
-		return nil, errors.New("authentication is on, and a newcomer has no password: give --join a peer URL, which is for members")
+		return nil, errors.New("authentication is enabled, and a joining member has no password: " +
+			"set --join to a peer URL instead of a client URL")
 	}
 	for _, m := range answer.GetMembers() {
 		urls = append(urls, m.PeerURLs...)
@@ -328,7 +330,7 @@ func needsRoot(err error) bool { return strings.HasPrefix(text(err), onlyRootAdd
 // text is what an error says, without what gRPC puts around it.
 func text(err error) string {
 	if status.Code(err) == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded) {
-		return "no answer"
+		return "no response"
 	}
 	said := status.Convert(err).Message()
 	if _, inner, ok := strings.Cut(said, `desc = "`); ok {

@@ -119,7 +119,7 @@ func TestText(t *testing.T) {
 	for want, err := range map[string]error{
 		"dial tcp 127.0.0.1:1: connect: connection refused": status.Error(codes.Unavailable,
 			`connection error: desc = "transport: Error while dialing: dial tcp 127.0.0.1:1: connect: connection refused"`),
-		"no answer":         context.DeadlineExceeded,
+		"no response":       context.DeadlineExceeded,
 		"this is no member": status.Error(codes.Unavailable, "this is no member"),
 		"plain":             errors.New("plain"),
 	} {

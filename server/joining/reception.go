@@ -61,7 +61,7 @@ func (r *Reception) Introduce(ctx context.Context, q *peerpb.IntroduceRequest) (
 	members := r.Reached(v.Members)
 	if v.Auth.Enabled && indexAt(ctx, members, q.GetPeerUrls()) < 0 {
 		// Before it has a data directory, which would not be the one of the member that root adds.
-		return nil, status.Errorf(codes.Unavailable, "%s: %s (an observer also takes --learner)", onlyRootAdds,
+		return nil, status.Errorf(codes.Unavailable, "%s: %s (add --learner for an observer)", onlyRootAdds,
 			addCommand(unknownName, q.GetPeerUrls()))
 	}
 	answer := &peerpb.IntroduceResponse{Cluster: r.ClusterID, Level: uint32(v.Roster.Level)}
@@ -97,14 +97,15 @@ func (r *Reception) replace(ctx context.Context, v *apply.View, urls []string) (
 	}
 	switch {
 	case v.Auth.Enabled: // the newcomer goes on to ask, until it finds a place of its own
-		return nil, status.Errorf(codes.Unavailable, "authentication is on, so that only the user root replaces members: `quorumctl --user root "+
-			"member remove %s` and %s", hexID(old.ID), addCommand(nameOf(old), urls))
+		return nil, status.Errorf(codes.Unavailable, "authentication is enabled, so only the root user can replace members: "+
+			"run `quorumctl --user root member remove %s` and %s", hexID(old.ID), addCommand(nameOf(old), urls))
 	case !r.Leads():
-		return nil, status.Error(codes.Aborted, "another member leads, and decides who is replaced")
+		return nil, status.Error(codes.Aborted, "only the leader can replace a member, and this member is not the leader")
 	case r.Connected(old.ID):
-		return nil, status.Errorf(codes.Unavailable, "member %s is alive: stop it before it is replaced", nameOf(old))
+		return nil, status.Errorf(codes.Unavailable, "member %s is still running: stop it before replacing it", nameOf(old))
 	}
-	r.Logger.Warn("a member is replaced: another data directory takes its place", "member", old.Name, "member-id", hexID(old.ID))
+	r.Logger.Warn("replacing a member with a new member that has a different data directory",
+		"member", old.Name, "member-id", hexID(old.ID))
 	if err := r.Node.ProposeOwn(ctx, (&apply.Change{Kind: apply.RemoveMember, Member: old.ID}).Request()); err != nil {
 		return nil, refusal(err)
 	}
@@ -123,10 +124,10 @@ func (r *Reception) Found(ctx context.Context, q *peerpb.FoundRequest) error {
 	case err != nil:
 		return refusal(err)
 	case met || !unused:
-		return status.Error(codes.FailedPrecondition, "the cluster has begun")
+		return status.Error(codes.FailedPrecondition, "the cluster is already bootstrapped")
 	case q.GetCluster() != r.ClusterID:
-		return status.Error(codes.Unavailable, "it has founded another cluster, which has not begun: give all members the same "+
-			"--initial-cluster and --initial-cluster-token")
+		return status.Error(codes.Unavailable, "this peer is bootstrapping a different cluster: set the same --initial-cluster and "+
+			"--initial-cluster-token on all members")
 	}
 	return nil
 }
@@ -141,10 +142,12 @@ func (r *Reception) Join(ctx context.Context, q *peerpb.JoinRequest) error {
 	id, directory := q.GetMember(), [16]byte{}
 	aim, known := aims[q.GetAim()]
 	if len(q.GetIncarnation()) != copy(directory[:], q.GetIncarnation()) || directory == [16]byte{} || id == 0 || !known {
-		return status.Errorf(codes.InvalidArgument, "member %s with data directory %x and aim %v", hexID(id), q.GetIncarnation(), q.GetAim())
+		return status.Errorf(codes.InvalidArgument, "invalid join request: member %s, data directory %x, role %v",
+			hexID(id), q.GetIncarnation(), q.GetAim())
 	}
 	if q.GetCluster() != r.ClusterID {
-		return status.Errorf(codes.FailedPrecondition, "its data directory was made for cluster %s, and this is %s", hexID(q.GetCluster()),
+		return status.Errorf(codes.FailedPrecondition, "the joining member's data directory was created for cluster %s, "+
+			"but this is cluster %s", hexID(q.GetCluster()),
 			hexID(r.ClusterID))
 	}
 	v, err := r.Node.Read(ctx)
@@ -155,13 +158,13 @@ func (r *Reception) Join(ctx context.Context, q *peerpb.JoinRequest) error {
 	listed := slices.ContainsFunc(v.Members, func(m apply.Member) bool { return m.ID == id })
 	switch {
 	case v.Roster.WasRemoved(id):
-		return status.Error(codes.FailedPrecondition, "it was removed from the cluster")
+		return status.Error(codes.FailedPrecondition, "the member was removed from the cluster")
 	case !listed && q.GetAim() == peerpb.JoinRequest_LISTED:
 		return status.Error(codes.FailedPrecondition, "the cluster has no such member")
 	case !listed && v.Auth.Enabled: // it was switched on after the newcomer had been introduced
 		return status.Error(codes.FailedPrecondition, onlyRootAdds)
 	case !listed:
-		r.Logger.Info("a new member joins", "member-id", hexID(id), "peer-urls", q.GetPeerUrls())
+		r.Logger.Info("adding a new member", "member-id", hexID(id), "peer-urls", q.GetPeerUrls())
 		change := apply.Change{
 			Kind: apply.AddMember, Member: id, PeerURLs: q.GetPeerUrls(), Aim: aim, Incarnation: directory,
 		}
@@ -182,9 +185,9 @@ var final = []struct {
 	err  error
 	text string
 }{
-	{apply.ErrPeerURLExists, "another member has one of its URLs"},
-	{apply.ErrClaimed, "another data directory speaks for this member"},
-	{raftnode.ErrTooManyLearners, "there are as many members as may be: 64, and among them as many learners as --max-learners says"},
+	{apply.ErrPeerURLExists, "another member already uses one of the peer URLs"},
+	{apply.ErrClaimed, "this member ID is already bound to another data directory"},
+	{raftnode.ErrTooManyLearners, "too many members: a cluster has at most 64 members, and at most --max-learners learners"},
 	{raftnode.ErrOldMembers, ""}, // its own text names them
 }
 

@@ -24,7 +24,7 @@ func (n *Newcomer) Survey(ctx context.Context, wanted func(Cluster) bool) (found
 		asking.Go(func() {
 			known, err := n.Peer.Introduce(ctx, url, n.URLs, false)
 			if err != nil {
-				n.Logger.Debug("no membership from this URL", "url", url, "reason", text(err))
+				n.Logger.Debug("failed to get the membership from this URL", "url", url, "reason", text(err))
 				if needsRoot(err) {
 					withheld.Store(true)
 				}

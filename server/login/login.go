@@ -26,7 +26,7 @@ var (
 	// ErrFailed does not say what is wrong, so that nobody learns who exists. Its text is etcd's.
 	ErrFailed = errors.New("authentication failed, invalid user ID or password")
 	// ErrBusy asks the client to try again.
-	ErrBusy = errors.New("too many passwords wait to be checked: try again")
+	ErrBusy = errors.New("too many password checks are queued: try again")
 	// ErrTooLong is about a new password. Its text is the one that etcd's clients get.
 	ErrTooLong = bcrypt.ErrPasswordTooLong
 )

@@ -66,14 +66,16 @@ func NewPlaces(s Share, kind string, r prometheus.Registerer) *Places {
 		r.MustRegister(c)
 		return c
 	}
-	p.turnedAway = counter("quorumkv_connections_refused_total", "Connections that asked for something when all places were taken.")
-	p.dropped = counter("quorumkv_connections_dropped_total", "Connections that were closed to make room before they asked for anything.")
+	p.turnedAway = counter("quorumkv_connections_refused_total", "Total number of connections that sent a request and were rejected "+
+		"because the connection limit was reached.")
+	p.dropped = counter("quorumkv_connections_dropped_total", "Total number of connections that were closed before their first request, "+
+		"to make room for new connections.")
 	r.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "quorumkv_connections", Help: "Connections that are open.", ConstLabels: labels,
+			Name: "quorumkv_connections", Help: "Number of open connections.", ConstLabels: labels,
 		}, func() float64 { return float64(p.Open()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "quorumkv_connections_limit", Help: "Connections that may be open.", ConstLabels: labels,
+			Name: "quorumkv_connections_limit", Help: "Maximum number of open connections.", ConstLabels: labels,
 		}, func() float64 { return float64(s.total()) }),
 	)
 	return p
@@ -177,7 +179,7 @@ func (p *Places) seat(v *Visitor, as standing) bool {
 
 // full says what a client that gets no place is told.
 func (p *Places) full() string {
-	return fmt.Sprintf("too many connections: all %d places that the limit of open files (ulimit -n) leaves are taken; "+
+	return fmt.Sprintf("too many connections: the limit of %d, derived from the open file limit (ulimit -n), is reached; "+
 		"try another member, or close connections that are not needed", p.share.Clients)
 }
 

@@ -101,7 +101,8 @@ func (d *Doors) Watch(ctx context.Context) {
 				continue
 			}
 			if err := d.Certificates.Accepts(*state); err != nil {
-				d.Logger.Warn("a connection is closed: its certificate is not accepted any more", "remote", v.RemoteAddr().String(), "reason", err)
+				d.Logger.Warn("closed a connection whose certificate is no longer accepted",
+					"remote", v.RemoteAddr().String(), "reason", err)
 				v.Close()
 			}
 		}

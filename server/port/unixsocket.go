@@ -21,12 +21,12 @@ func listenUnix(path string) (net.Listener, error) {
 	case statErr != nil:
 		return nil, err
 	case found.Mode()&fs.ModeSocket == 0:
-		return nil, errors.New("a file that is not a socket has this path: remove it, or choose another path")
+		return nil, errors.New("the path exists and is not a socket: remove the file, or choose another path")
 	case !abandoned(path):
 		return nil, err
 	}
 	if err := removeSocket(path, found); err != nil {
-		return nil, fmt.Errorf("remove the socket that an ended process left: %w", err)
+		return nil, fmt.Errorf("remove stale socket: %w", err)
 	}
 	return net.Listen("unix", path)
 }

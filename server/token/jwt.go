@@ -163,7 +163,7 @@ func (t *webTokens) look() {
 	case err == nil:
 		t.refused = refusal{}
 		if taken {
-			t.logger.Info("uses changed keys for tokens")
+			t.logger.Info("reloaded the token signing keys")
 		}
 	case t.refused.err == nil:
 		t.refused = refusal{err: err, since: t.clock.Now()}
@@ -208,5 +208,6 @@ func (t *webTokens) problems() []string {
 	if t.refused.err == nil || t.clock.Now()-t.refused.since < patience {
 		return nil
 	}
-	return []string{fmt.Sprintf("--auth-token: the files changed, but the earlier keys stay in use: %v", t.refused.err)}
+	return []string{fmt.Sprintf("--auth-token: failed to reload the changed key files, so the previous keys stay in use: %v",
+		t.refused.err)}
 }

@@ -242,20 +242,21 @@ func TestFileErrors(t *testing.T) {
 	f.write("empty", nil)
 	f.write("locked", pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: []byte{1}}))
 	for options, want := range map[string]string{
-		"priv-key=DIR/missing":                "priv-key DIR/missing does not exist",
-		"priv-key=DIR":                        "priv-key DIR is a directory or a device, not a file",
-		"priv-key=DIR/empty":                  "priv-key DIR/empty is empty",
-		"priv-key=DIR/text":                   "priv-key DIR/text has no private key",
-		"priv-key=DIR/pub":                    "priv-key DIR/pub has no private key",
-		"priv-key=DIR/half":                   "priv-key DIR/half is damaged or cut off",
-		"priv-key=DIR/locked":                 "priv-key DIR/locked holds a key with a password: openssl pkey",
-		"priv-key=DIR/rsa":                    "priv-key DIR/rsa: its key is RSA, and sign-method ES256 needs ECDSA on P-256",
+		"priv-key=DIR/missing": "priv-key DIR/missing does not exist",
+		"priv-key=DIR":         "priv-key DIR is a directory or a device, not a file",
+		"priv-key=DIR/empty":   "priv-key DIR/empty is empty",
+		"priv-key=DIR/text":    "priv-key DIR/text has no private key",
+		"priv-key=DIR/pub":     "priv-key DIR/pub has no private key",
+		"priv-key=DIR/half":    "priv-key DIR/half is corrupt or truncated",
+		"priv-key=DIR/locked": "priv-key DIR/locked contains a password-protected key: " +
+			"remove the password with openssl pkey",
+		"priv-key=DIR/rsa":                    "priv-key DIR/rsa: the key is RSA, but sign-method ES256 requires ECDSA on P-256",
 		"pub-key=DIR/missing":                 "pub-key DIR/missing does not exist",
-		"pub-key=DIR/text":                    "pub-key DIR/text has no public key in PEM form",
-		"pub-key=DIR/key":                     "pub-key DIR/key holds a private key",
-		"pub-key=DIR/halfpub":                 "pub-key DIR/halfpub is damaged or cut off",
-		"pub-key=DIR/p384":                    "pub-key DIR/p384: its key is ECDSA on P-384, and",
-		"pub-key=DIR/others,priv-key=DIR/key": "priv-key DIR/key does not belong to a key in pub-key DIR/others",
+		"pub-key=DIR/text":                    "pub-key DIR/text contains no public key in PEM format",
+		"pub-key=DIR/key":                     "pub-key DIR/key contains a private key",
+		"pub-key=DIR/halfpub":                 "pub-key DIR/halfpub is corrupt or truncated",
+		"pub-key=DIR/p384":                    "pub-key DIR/p384: the key is ECDSA on P-384, but",
+		"pub-key=DIR/others,priv-key=DIR/key": "priv-key DIR/key does not match any key in pub-key DIR/others",
 	} {
 		dir := func(s string) string { return strings.ReplaceAll(s, "DIR", f.path) }
 		s, err := Parse("jwt,sign-method=ES256," + dir(options))
@@ -330,7 +331,8 @@ func TestNewKeys(t *testing.T) {
 			t.Errorf("%q after 9 seconds", p)
 		}
 		looks(3)
-		want := "--auth-token: the files changed, but the earlier keys stay in use: priv-key " + f.path + "/key does not belong"
+		want := "--auth-token: failed to reload the changed key files, so the previous keys stay in use: priv-key " + f.path +
+			"/key does not match"
 		if p := m.Problems(); len(p) != 1 || !strings.HasPrefix(p[0], want) || strings.Count(log.String(), want) != 1 {
 			t.Errorf("%q, and the log has %q", p, log.String())
 		}
@@ -349,7 +351,7 @@ func TestNewKeys(t *testing.T) {
 		looks(3)
 		wantValid(t, m, second, Statement{"ann", 3})
 		wantError(t, m, first, errSignature)
-		if n := strings.Count(log.String(), "uses changed keys"); n != 2 {
+		if n := strings.Count(log.String(), "reloaded the token signing keys"); n != 2 {
 			t.Errorf("%d changes in the log: %s", n, log.String())
 		}
 	})

@@ -83,7 +83,7 @@ func readFile(option, path string) ([]byte, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%s %s does not exist", option, path)
 	case errors.Is(err, fs.ErrPermission):
-		return nil, fmt.Errorf("%s %s: the user of this process may not read it", option, path)
+		return nil, fmt.Errorf("%s %s is not readable by the user of this process", option, path)
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", option, err)
 	case len(data) == 0:
@@ -138,7 +138,7 @@ func (s *Settings) newKeys(f keyFiles, clock Clock) (*keys, error) {
 		if public == nil {
 			public = append(public, private.Public())
 		} else if !slices.ContainsFunc(public, func(p jwt.VerificationKey) bool { return pemfile.Belongs(private, p) }) {
-			return nil, fmt.Errorf("%s %s does not belong to a key in %s %s: tokens that this member issues would be refused",
+			return nil, fmt.Errorf("%s %s does not match any key in %s %s: tokens issued by this member would be rejected",
 				optPrivateKey, s.privateKey, optPublicKey, s.publicKey)
 		}
 		k.sign = signer(method, private)
@@ -154,7 +154,7 @@ func signer(method jwt.SigningMethod, key any) func(jwt.Claims) (string, error) 
 // fits returns an error if the method takes other keys.
 func (s *Settings) fits(key crypto.PublicKey) error {
 	if have, need := kindOf(key), keyFor(s.method); have != need {
-		return fmt.Errorf("its key is %s, and %s %s needs %s", have, optMethod, s.method, need)
+		return fmt.Errorf("the key is %s, but %s %s requires %s", have, optMethod, s.method, need)
 	}
 	return nil
 }

@@ -13,11 +13,11 @@ import (
 
 // Errors of files continue a sentence that begins with the file's name.
 var (
-	errCutOff    = errors.New("is damaged or cut off")
-	errNoPublic  = errors.New("has no public key in PEM form: openssl pkey -in PRIVATE -pubout writes one")
-	errIsPrivate = errors.New("holds a private key: openssl pkey -in PRIVATE -pubout writes the public one")
+	errCutOff    = errors.New("is corrupt or truncated")
+	errNoPublic  = errors.New("contains no public key in PEM format: create one with openssl pkey -in PRIVATE -pubout")
+	errIsPrivate = errors.New("contains a private key: extract the public key with openssl pkey -in PRIVATE -pubout")
 	errNoPrivate = errors.New("has no private key")
-	errLocked    = errors.New("holds a key with a password: openssl pkey -in OLD -out NEW takes the password off")
+	errLocked    = errors.New("contains a password-protected key: remove the password with openssl pkey -in OLD -out NEW")
 )
 
 // parsePublic returns the keys of a file with public keys, certificates, or both.

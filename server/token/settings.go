@@ -50,10 +50,10 @@ func Parse(value string) (Settings, error) {
 	switch s.kind {
 	case kindSimple, kindNone:
 		if more && s.kind == kindSimple && strings.Contains(rest, optTTL+"=") {
-			return s, fmt.Errorf("%q takes no options: leave out %q, which etcd ignores, and set --auth-token-ttl in seconds", name, rest)
+			return s, fmt.Errorf("%q takes no options: remove %q, which etcd ignores, and set --auth-token-ttl in seconds", name, rest)
 		}
 		if more {
-			return s, fmt.Errorf("%q takes no options: leave out %q", name, rest)
+			return s, fmt.Errorf("%q takes no options: remove %q", name, rest)
 		}
 		return s, nil
 	case kindJWT:
@@ -63,7 +63,7 @@ func Parse(value string) (Settings, error) {
 		}
 		return s, err
 	}
-	return s, fmt.Errorf("%q is no kind of token: use simple, or jwt with its options", name)
+	return s, fmt.Errorf("unknown token type %q: use simple, or jwt with its options", name)
 }
 
 // parseOptions reads NAME=VALUE,NAME=VALUE.
@@ -80,11 +80,11 @@ func parseOptions(text string) (map[string]string, error) {
 			if near := spelling.Nearest(name, jwtOptions); near != "" {
 				return nil, fmt.Errorf("the option %q is unknown: did you mean %s?", name, near)
 			}
-			return nil, fmt.Errorf("the option %q is unknown: there are %s", name, strings.Join(jwtOptions, ", "))
+			return nil, fmt.Errorf("the option %q is unknown: the options are %s", name, strings.Join(jwtOptions, ", "))
 		case !ok:
 			return nil, fmt.Errorf("%s has no value: write %s=VALUE", name, name)
 		case twice:
-			return nil, fmt.Errorf("%s is there twice", name)
+			return nil, fmt.Errorf("%s is set twice", name)
 		}
 		options[name] = value
 	}
@@ -96,10 +96,10 @@ func (s *Settings) setJWT(options map[string]string) error {
 	if ttl := options[optTTL]; ttl != "" {
 		var err error
 		if s.ttl, err = time.ParseDuration(ttl); err != nil {
-			return fmt.Errorf("%s %q is no time: write it with a unit, as in 10m", optTTL, ttl)
+			return fmt.Errorf("%s %q is not a duration: write it with a unit, as in 10m", optTTL, ttl)
 		}
 		if s.ttl < time.Second {
-			return fmt.Errorf("%s %s is too short: the shortest is 1s", optTTL, ttl)
+			return fmt.Errorf("%s %s is too short: the minimum is 1s", optTTL, ttl)
 		}
 	}
 	switch {
@@ -108,9 +108,9 @@ func (s *Settings) setJWT(options map[string]string) error {
 	case !slices.Contains(methods, s.method):
 		return fmt.Errorf("%s %q is unknown: use one of %s", optMethod, s.method, strings.Join(methods, ", "))
 	case s.privateKey == "" && secret(s.method):
-		return fmt.Errorf("%s is missing: %s signs and checks with the secret in that file", optPrivateKey, s.method)
+		return fmt.Errorf("%s is missing: %s signs and verifies tokens with the secret in that file", optPrivateKey, s.method)
 	case s.privateKey == "" && s.publicKey == "":
-		return fmt.Errorf("%s is missing, the file with the key to sign with; %s alone is for a member that only checks tokens",
+		return fmt.Errorf("%s is missing: set it to the file of the signing key, or set only %s on a member that only verifies tokens",
 			optPrivateKey, optPublicKey)
 	}
 	return nil
@@ -142,7 +142,7 @@ func (s Settings) Open(m Member) (Tokens, error) {
 type none struct{ fixed }
 
 func (none) Issue(Statement, *auth.State) (string, error) {
-	return "", fmt.Errorf("%w: --auth-token is empty, and users need certificates", ErrNotIssued)
+	return "", fmt.Errorf("%w: --auth-token is empty, so users must authenticate with client certificates", ErrNotIssued)
 }
 
 func (none) Check(string) (Statement, error) { return Statement{}, ErrInvalid }

@@ -28,23 +28,23 @@ func TestParse(t *testing.T) {
 
 func TestParseErrors(t *testing.T) {
 	for value, want := range map[string]string{
-		"jwtt":              `"jwtt" is no kind of token: use simple, or jwt with its options`,
-		"simple,ttl=5m":     `"simple" takes no options: leave out "ttl=5m", which etcd ignores, and set --auth-token-ttl`,
+		"jwtt":              "unknown token type \"jwtt\": use simple, or jwt with its options",
+		"simple,ttl=5m":     "\"simple\" takes no options: remove \"ttl=5m\", which etcd ignores, and set --auth-token-ttl",
 		",":                 `"" takes no options`,
 		"jwt":               "sign-method is missing: use one of RS256, RS384",
 		"jwt,":              "sign-method is missing",
 		"jwt,pubkey=k":      `the option "pubkey" is unknown: did you mean pub-key?`,
-		"jwt,issuer=k":      `the option "issuer" is unknown: there are pub-key, priv-key, sign-method, ttl`,
+		"jwt,issuer=k":      "the option \"issuer\" is unknown: the options are pub-key, priv-key, sign-method, ttl",
 		"jwt,pub-key=k,":    `the option "" is unknown`,
 		"jwt,pub-key":       "pub-key has no value: write pub-key=VALUE",
-		"jwt,ttl=1m,ttl=1m": "ttl is there twice",
+		"jwt,ttl=1m,ttl=1m": "ttl is set twice",
 
 		"jwt,priv-key=k,sign-method=RS1":            `sign-method "RS1" is unknown: use one of RS256,`,
 		"jwt,priv-key=k,sign-method=none":           `sign-method "none" is unknown`,
-		"jwt,sign-method=RS256":                     "priv-key is missing, the file with the key to sign with",
-		"jwt,sign-method=HS256,pub-key=k":           "priv-key is missing: HS256 signs and checks with the secret in that file",
-		"jwt,priv-key=k,sign-method=RS256,ttl=600":  `ttl "600" is no time: write it with a unit, as in 10m`,
-		"jwt,priv-key=k,sign-method=RS256,ttl=-5m":  "ttl -5m is too short: the shortest is 1s",
+		"jwt,sign-method=RS256":                     "priv-key is missing: set it to the file of the signing key",
+		"jwt,sign-method=HS256,pub-key=k":           "priv-key is missing: HS256 signs and verifies tokens with the secret in that file",
+		"jwt,priv-key=k,sign-method=RS256,ttl=600":  "ttl \"600\" is not a duration: write it with a unit, as in 10m",
+		"jwt,priv-key=k,sign-method=RS256,ttl=-5m":  "ttl -5m is too short: the minimum is 1s",
 		"jwt,priv-key=k,sign-method=RS256,ttl=10ms": "ttl 10ms is too short",
 	} {
 		_, err := Parse(value)

@@ -48,14 +48,14 @@ var (
 	ErrInvalid = errors.New("invalid auth token")
 	// ErrUnknownKey is about a token whose key this member does not know. The key may be on its way: only after a linearizable read the
 	// token is invalid.
-	ErrUnknownKey = errors.New("auth token with a key that this member does not know")
+	ErrUnknownKey = errors.New("auth token is signed with a key that this member does not know")
 	// ErrNotIssued answers logins on a member that has nothing to sign with.
-	ErrNotIssued = errors.New("this member issues no tokens")
+	ErrNotIssued = errors.New("this member does not issue tokens")
 )
 
 var (
 	errMalformed = fmt.Errorf("%w: it is malformed", ErrInvalid)
-	errSignature = fmt.Errorf("%w: its signature is wrong", ErrInvalid)
+	errSignature = fmt.Errorf("%w: its signature is invalid", ErrInvalid)
 	errTime      = fmt.Errorf("%w: it has expired, or the clocks of members differ", ErrInvalid)
 )
 

@@ -11,7 +11,7 @@ func (v *View) Settled() bool { return v.Roster.Change == 0 || v.Roster.Settled 
 // ComingChange says, for people, which change of members is under way, or comes without another request; "" if there is none.
 func (v *View) ComingChange() string {
 	if !v.Settled() {
-		return "a change of members is not complete yet"
+		return "a membership change is still pending"
 	}
 	var voters, spares int
 	var spare Member
@@ -34,5 +34,5 @@ func (v *View) ComingChange() string {
 }
 
 func willVote(m Member) string {
-	return fmt.Sprintf("member %s has joined, and does not vote yet", cmp.Or(m.Name, fmt.Sprintf("%x", m.ID)))
+	return fmt.Sprintf("member %s has joined, but is still a learner", cmp.Or(m.Name, fmt.Sprintf("%x", m.ID)))
 }

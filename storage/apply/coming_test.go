@@ -15,13 +15,15 @@ func TestComingChange(t *testing.T) {
 		view View
 		want string
 	}{
-		"founders":      {View{Members: three, Roster: &Roster{Settled: true}}, ""},
-		"settled":       {View{Members: three, Roster: &Roster{Change: 7, Settled: true}}, ""},
-		"not settled":   {View{Members: three, Roster: &Roster{Change: 7}}, "a change of members is not complete yet"},
-		"a new voter":   {View{Members: append(three[:3:3], Member{ID: 4, Name: "n4", Learner: true}), Roster: &Roster{Seats: seats(0, 0, 0, AimVoter)}}, "member n4 has joined, and does not vote yet"},
-		"an observer":   {View{Members: append(three[:3:3], member(4, true)), Roster: &Roster{Seats: seats(0, 0, 0, AimLearner)}}, ""},
-		"a lone spare":  {View{Members: append(three[:3:3], member(4, true)), Roster: &Roster{Seats: seats(0, 0, 0, AimSpare)}}, ""},
-		"of two spares": {View{Members: append(three[:3:3], member(4, true), member(5, true)), Roster: &Roster{Seats: seats(0, 0, 0, AimSpare, AimSpare)}}, "member 5 has joined, and does not vote yet"},
+		"founders":    {View{Members: three, Roster: &Roster{Settled: true}}, ""},
+		"settled":     {View{Members: three, Roster: &Roster{Change: 7, Settled: true}}, ""},
+		"not settled": {View{Members: three, Roster: &Roster{Change: 7}}, "a membership change is still pending"},
+		"a new voter": {View{Members: append(three[:3:3], Member{ID: 4, Name: "n4", Learner: true}), Roster: &Roster{Seats: seats(0, 0, 0, AimVoter)}}, "member n4 has joined, " +
+			"but is still a learner"},
+		"an observer":  {View{Members: append(three[:3:3], member(4, true)), Roster: &Roster{Seats: seats(0, 0, 0, AimLearner)}}, ""},
+		"a lone spare": {View{Members: append(three[:3:3], member(4, true)), Roster: &Roster{Seats: seats(0, 0, 0, AimSpare)}}, ""},
+		"of two spares": {View{Members: append(three[:3:3], member(4, true), member(5, true)), Roster: &Roster{Seats: seats(0, 0, 0, AimSpare, AimSpare)}}, "member 5 has joined, " +
+			"but is still a learner"},
 	} {
 		if got := c.view.ComingChange(); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)

@@ -28,7 +28,7 @@ var (
 	// ErrMemberNotFound answers whatever concerns a member that the cluster does not have.
 	ErrMemberNotFound = errors.New("member not found")
 	// ErrNotMember answers a command that no member proposed. There is no dedupe window to recognise its duplicates.
-	ErrNotMember = errors.New("command from a process that is no member")
+	ErrNotMember = errors.New("command from a process that is not a member")
 	// ErrClaimed answers the claim of a member for which another data directory speaks.
 	ErrClaimed = errors.New("member has another data directory")
 	// ErrMemberIDExists speaks against adding a member with an id that is in use, or ever was.
@@ -36,14 +36,14 @@ var (
 	// ErrPeerURLExists speaks against giving a member a URL of another one.
 	ErrPeerURLExists = errors.New("peer URL already exists")
 	// ErrNotLearner speaks against promoting a voter, ErrNotVoter against demoting a learner.
-	ErrNotLearner = errors.New("member is no learner")
-	ErrNotVoter   = errors.New("member is no voter")
+	ErrNotLearner = errors.New("member is not a learner")
+	ErrNotVoter   = errors.New("member is not a voter")
 	// ErrLastVoter speaks against removing or demoting the only voter.
 	ErrLastVoter = errors.New("member is the only voter")
 	// ErrUnsettled speaks against a change that comes before the one before it is settled.
-	ErrUnsettled = errors.New("another change of members is under way")
+	ErrUnsettled = errors.New("another membership change is in progress")
 	// ErrNoName answers a client without a name while authentication is on, whatever was known when the command was proposed.
-	ErrNoName = errors.New("user name is missing, and authentication is on")
+	ErrNoName = errors.New("user name is missing, and authentication is enabled")
 	// ErrOldProof answers a user who has another password, or is another user of that name, since the proof in the command's header, or
 	// if authentication was off since.
 	ErrOldProof = errors.New("user has to log in again")
@@ -60,7 +60,7 @@ var (
 	// ErrClusterMismatch means that the state belongs to another cluster.
 	ErrClusterMismatch = errors.New("state of another cluster")
 	// ErrLevel means that a later version of the software has raised the level of the state beyond [Level].
-	ErrLevel = errors.New("level that this version does not know")
+	ErrLevel = errors.New("unsupported data format level")
 )
 
 // ErrNotReadOnly is returned by [Txn] for a transaction that may write.

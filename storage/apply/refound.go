@@ -22,7 +22,7 @@ func (m *Machine) Refound(clusterID uint64, members []Member) error {
 	m.history.sum = foundingHash(m.history.sum, clusterID, m.members.get())
 	f := m.seal()
 	if err := m.Flushed(f, f.Commit()); err != nil {
-		return fmt.Errorf("found a new cluster at entry %d: %w", m.index, err)
+		return fmt.Errorf("bootstrap a new cluster at entry %d: %w", m.index, err)
 	}
 	return nil
 }

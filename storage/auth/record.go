@@ -85,7 +85,7 @@ func decodeUser(key, stored []byte) (*User, error) {
 		u.Credentials = f.Number
 	}
 	if !ascending(u.Roles, strings.Compare) || !bytes.Equal(u.encode(), stored) {
-		return nil, fmt.Errorf("user %q, %d bytes that nobody writes: %w", key, len(stored), backend.ErrDamaged)
+		return nil, fmt.Errorf("user %q, %d unexpected bytes: %w", key, len(stored), backend.ErrDamaged)
 	}
 	return u, nil
 }
@@ -102,7 +102,7 @@ func decodeRole(key, stored []byte) (*Role, error) {
 	}
 	role := newRole(string(key), permissions)
 	if !ascending(permissions, comparePermissions) || !bytes.Equal(role.encode(), stored) {
-		return nil, fmt.Errorf("role %q, %d bytes that nobody writes: %w", key, len(stored), backend.ErrDamaged)
+		return nil, fmt.Errorf("role %q, %d unexpected bytes: %w", key, len(stored), backend.ErrDamaged)
 	}
 	return role, nil
 }

@@ -211,10 +211,10 @@ func sameRows(want, got *bbolt.Tx) error {
 			l, w = b.Next()
 		}
 		if k != nil || l != nil {
-			return fmt.Errorf("the copy reads differently in bucket %s: %w", name, errBadCopy)
+			return fmt.Errorf("the copy differs from the original in bucket %s: %w", name, errBadCopy)
 		}
 		return nil
 	})
 }
 
-var errBadCopy = errors.New("the disk or the memory of this machine is at fault")
+var errBadCopy = errors.New("this machine's disk or memory is faulty")

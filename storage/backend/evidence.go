@@ -21,7 +21,7 @@ const (
 
 // ErrSuspect is the ErrDamaged of a generation of which nothing is known but that two attempts to open it died. It may be
 // sound: crashes of another cause look the same, and Options.Insist opens it.
-var ErrSuspect = fmt.Errorf("two attempts to open it died: %w", ErrDamaged)
+var ErrSuspect = fmt.Errorf("the process crashed twice while opening the state file: %w", ErrDamaged)
 
 // Condemn quarantines the current generation, durably: Open refuses it from then on (but see Options.Recheck), and when another
 // generation takes its place it is kept as evidence. The first reason stays. The state may be open.
@@ -34,7 +34,7 @@ func Condemn(fsys env.FS, dir, reason string) error {
 		err = g.condemn(reason)
 	}
 	if err != nil {
-		return fmt.Errorf("condemn state: %w", err)
+		return fmt.Errorf("quarantine state file: %w", err)
 	}
 	return nil
 }
@@ -69,7 +69,7 @@ func (g generation) condemned() (why string, err error) {
 		return "", err
 	}
 	if why = strings.TrimSpace(string(b[:n])); why == "" {
-		why = "for a reason that is lost"
+		why = "reason unknown"
 	}
 	return why, nil
 }
@@ -78,7 +78,7 @@ func (g generation) condemned() (why string, err error) {
 func (g generation) refuseCondemned(recheck func(reason string) bool) error {
 	why, err := g.condemned()
 	if err == nil && why != "" && (recheck == nil || !recheck(why)) {
-		err = fmt.Errorf("it was found damaged before: %s: %w", why, ErrDamaged)
+		err = fmt.Errorf("the file was quarantined earlier: %s: %w", why, ErrDamaged)
 	}
 	return err
 }

@@ -15,7 +15,7 @@ var (
 	// ErrNoBolt says that a file is not a bbolt file.
 	ErrNoBolt = boltfile.ErrNotBolt
 	// ErrBusy says that another process has a file open for writing.
-	ErrBusy = errors.New("another process writes to it")
+	ErrBusy = errors.New("another process is writing to the file")
 	// ErrNewBolt says that a file has a format of bbolt that this build does not know.
 	ErrNewBolt = boltfile.ErrUnknownVersion
 )

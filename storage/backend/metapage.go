@@ -71,7 +71,7 @@ func (d *DB) secureNewest() error {
 		s.mended = s.mended || !s.lost()
 		return nil
 	}
-	err = fmt.Errorf("write the newest meta page again, which the disk has lost: %w", classify(err))
+	err = fmt.Errorf("rewrite the latest meta page, which the disk lost: %w", classify(err))
 	if refusedForSpace(err) {
 		return fmt.Errorf("%w: %w", env.ErrNoSpace, err)
 	}

@@ -88,7 +88,7 @@ func (x *Export) judge(at int, v *View, k, stored []byte) error {
 	}
 	it := v.index.get(alias(kv.Key)).it
 	if it == nil {
-		return fmt.Errorf("row %v of key %q, which nobody has put: %w", r, kv.Key, backend.ErrDamaged)
+		return fmt.Errorf("row %v of key %q, which was never put: %w", r, kv.Key, backend.ErrDamaged)
 	}
 	if w, ok := v.index.at(it, v.compact); ok && w.revision() == r || tombstone && r.Main == v.compact {
 		return nil

@@ -60,7 +60,7 @@ func (a *Arrival) Finish() (content int64, err error) {
 		return 0, fmt.Errorf("snapshot at index %d has %d of %d bytes", a.meta.Index, a.off, a.total)
 	}
 	damaged := func(err error) error {
-		return fmt.Errorf("%w: what came as the one at index %d, term %d: %w", ErrDamaged, a.meta.Index, a.meta.Term, err)
+		return fmt.Errorf("%w: received as index %d, term %d: %w", ErrDamaged, a.meta.Index, a.meta.Term, err)
 	}
 	footer := a.end[len(a.end)-footerSize:]
 	t, hasConf, err := decodeFooter(footer, a.total)

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrPassed says that a part of a snapshot is not to be had a second time.
-var ErrPassed = errors.New("this part of the snapshot was sent a while ago, and is not kept")
+var ErrPassed = errors.New("this part of the snapshot was already sent and is no longer buffered")
 
 // blockBytes is how much a Sending reads at once.
 const blockBytes = 64 << 10

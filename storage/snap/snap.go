@@ -52,7 +52,7 @@ type Meta struct {
 }
 
 // ErrDamaged says that a snapshot file is not what was once written. Remove it and take or fetch another.
-var ErrDamaged = errors.New("snapshot is damaged")
+var ErrDamaged = errors.New("snapshot is corrupt")
 
 const (
 	suffix    = ".db"

@@ -70,12 +70,12 @@ func (d directory) chain(f env.FS, dir string, cfg Config, w *window) (links []l
 		if len(rest) > 0 && rest[len(rest)-1] != prev {
 			links = append(links, link{
 				segment: segment{number: prev, name: segmentName(dir, prev)},
-				broken:  fmt.Sprintf("the file is missing, although older ones exist and segment %d follows it", l.number),
+				broken:  fmt.Sprintf("the file is missing, although older segments exist and segment %d follows it", l.number),
 			})
 		}
 	}
 	if w.failed && !w.read {
-		return nil, nil, fmt.Errorf("read the headers of %d log segments in %s: %w: nothing can be read there, look at the device",
+		return nil, nil, fmt.Errorf("read the headers of %d log segments in %s: %w: none is readable, check the disk",
 			len(d.numbers), dir, env.ErrUnreadable)
 	}
 	slices.Reverse(links)

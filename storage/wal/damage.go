@@ -66,6 +66,6 @@ func (d *damage) merge(more damage) {
 func (d *damage) corrupt(first, last uint64) *CorruptError {
 	return &CorruptError{
 		Segment: d.segment, Offset: d.offset, First: first, Last: last,
-		Reason: d.what + "; this is no torn write: " + d.proof,
+		Reason: d.what + "; this is not a torn write: " + d.proof,
 	}
 }

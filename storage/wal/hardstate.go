@@ -127,7 +127,7 @@ func (f *HardStateFile) Mend(fsys env.FS) (damage, err error) {
 		if !errors.Is(err, env.ErrNoSpace) {
 			f.err = err
 		}
-		return damage, fmt.Errorf("write hard state anew: %w", err)
+		return damage, fmt.Errorf("rewrite hard state: %w", err)
 	}
 	return damage, nil
 }

@@ -88,10 +88,10 @@ func MendIdentity(f env.FS, id Identity) (damage, err error) {
 	case bytes.Equal(encodeIdentity(found), encodeIdentity(id)):
 		return nil, nil
 	default:
-		damage = fmt.Errorf("file %s is another one, of member %x in cluster %x", identityName, found.MemberID, found.ClusterID)
+		damage = fmt.Errorf("file %s belongs to another member: member %x in cluster %x", identityName, found.MemberID, found.ClusterID)
 	}
 	if err := writeNew(f, identityName, encodeIdentity(id)); err != nil {
-		return damage, fmt.Errorf("write identity anew: %w", err)
+		return damage, fmt.Errorf("rewrite identity: %w", err)
 	}
 	return damage, nil
 }
@@ -121,7 +121,7 @@ func decodeIdentity(b []byte) (Identity, error) {
 		return Identity{}, fmt.Errorf("it starts with %x, not %x", b[:8], identityMagic)
 	}
 	if level >= identityVersions {
-		return Identity{}, fmt.Errorf("it has version %d, which a later build may know", b[7])
+		return Identity{}, fmt.Errorf("it has format version %d, which may need a newer release", b[7])
 	}
 	bootstrap := b[identityFixedSize:]
 	if n := le.Uint32(b[40:]); uint64(n) != uint64(len(bootstrap)) {

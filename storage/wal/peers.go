@@ -30,7 +30,7 @@ type Peers struct {
 }
 
 // ErrPeersLost says that both copies are damaged: the node does not know any more whom it has met, nor its own runs.
-var ErrPeersLost = errors.New("the list of peers met is lost")
+var ErrPeersLost = errors.New("the list of known peers is lost")
 
 const (
 	peersName      = datadir.Peers

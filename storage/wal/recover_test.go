@@ -56,7 +56,7 @@ func TestClassification(t *testing.T) {
 				s.put("c", 7, 7, 2)
 				s.flipHeader("b")
 			},
-			first: 3, last: 6, reason: "was written only once this was synced",
+			first: 3, last: 6, reason: "was written only after this part was synced",
 		},
 		{
 			name: "two in a row damaged",
@@ -311,7 +311,7 @@ func TestClassification(t *testing.T) {
 				s.flipPayload("b")
 				s.flip(segmentName(testDir, s.log.number), 60)
 			},
-			first: 4, last: 0, reason: "a segment is synced, header first",
+			first: 4, last: 0, reason: "a segment's header is synced before the file is renamed",
 		},
 		{
 			name: "a segment is missing",

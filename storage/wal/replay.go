@@ -165,7 +165,7 @@ func (r *replay) spoiled(h frameHeader, offset int64, d damage) {
 
 // after is the proof that a frame's header gives for everything before it.
 func after(h frameHeader, offset int64) string {
-	return fmt.Sprintf("%s at offset %d was written only once this was synced", h, offset)
+	return fmt.Sprintf("%s at offset %d was written only after this part was synced", h, offset)
 }
 
 // hurt records damage. With an older one pending, both stand or fall together.
@@ -264,8 +264,8 @@ func (r *replay) enter(h segmentHeader, start int64, name string) error {
 		r.cut(h.lastIndex, h.lastTerm)
 	case r.damage != nil:
 		// Not final: a boot's copy of the last frame may follow and bring back what is missing.
-		r.prove(fmt.Sprintf("the header of segment %s was written only once this was synced, and says that the log went on "+
-			"to index %d, term %d", name, h.lastIndex, h.lastTerm))
+		r.prove(fmt.Sprintf("the header of segment %s was written only after this part was synced, "+
+			"and shows that the log continued to index %d, term %d", name, h.lastIndex, h.lastTerm))
 		r.damage.last = max(r.damage.last, h.lastIndex)
 		if r.gaps != nil {
 			r.gaps.stated = Snapshot{Index: h.lastIndex, Term: h.lastTerm}

@@ -56,7 +56,7 @@ func Salvage(f env.FS, dir string, cfg Config, applied uint64) (Remains, error) 
 		return Remains{}, err
 	}
 	if len(d.numbers) == 0 {
-		return Remains{Damage: &CorruptError{Segment: dir, Reason: "no file is left of the log"}}, nil
+		return Remains{Damage: &CorruptError{Segment: dir, Reason: "no WAL files are left"}}, nil
 	}
 	w := new(window)
 	links, _, err := d.chain(f, dir, cfg, w)

@@ -151,9 +151,9 @@ func (s *scanner) spare(d damage, off int64) bool {
 func (s *scanner) proof(from, to int64) string {
 	switch {
 	case from < s.seg.header.born:
-		return fmt.Sprintf("the first %d bytes of the segment were synced before it got its name", s.seg.header.born)
+		return fmt.Sprintf("the first %d bytes of the segment were synced before the file was renamed", s.seg.header.born)
 	case s.w.unreadable(from, to):
-		return "the disk cannot read some of it, and a crash leaves what can be read"
+		return "the disk returns read errors, which a crash does not cause"
 	}
 	return ""
 }
@@ -190,7 +190,8 @@ func (s *scanner) unreadable(off int64, g gap) {
 	}
 	if d.ragged { // what was written behind the copy has no original
 		s.r.hurt(damage{
-			segment: s.seg.name, offset: born, what: fmt.Sprintf("all from offset %d on is damaged", born), proof: s.proof(born, to), blind: true,
+			segment: s.seg.name, offset: born, what: fmt.Sprintf("everything from offset %d on is damaged",
+				born), proof: s.proof(born, to), blind: true,
 		})
 	}
 }

@@ -186,7 +186,7 @@ func (l *Log) Renew(base Snapshot, entries []*raftpb.Entry) error {
 		return err
 	}
 	if err != nil {
-		return l.fail(fmt.Errorf("renew the log: %w", err))
+		return l.fail(fmt.Errorf("rewrite the WAL: %w", err))
 	}
 	old, replaced := l.file, make([]uint64, 0, len(l.segments))
 	for _, s := range l.segments {
@@ -200,7 +200,7 @@ func (l *Log) Renew(base Snapshot, entries []*raftpb.Entry) error {
 		l.advance(first.frameHeader, first.record)
 	}
 	if err := errors.Join(old.Close(), sweep(l.fs, l.dir, nil, replaced)); err != nil {
-		return l.fail(fmt.Errorf("renew the log: %w", err))
+		return l.fail(fmt.Errorf("rewrite the WAL: %w", err))
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (t *twin) save(content [twinBytes]byte) error {
 }
 
 // errNotKept says that the disk took a copy, and does not have it.
-var errNotKept = errors.New("the disk does not keep it")
+var errNotKept = errors.New("the disk did not persist the write")
 
 // write makes one copy durable and looks whether the disk has it, and if not does so once more.
 func (t *twin) write(i int, content [twinBytes]byte) error {
@@ -83,7 +83,7 @@ func (t *twin) holds(i int, content [twinBytes]byte) error {
 		return err
 	}
 	if b != content {
-		return errors.New("what is there is not what was written")
+		return errors.New("the data read back differs from the data written")
 	}
 	return nil
 }

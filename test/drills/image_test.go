@@ -66,7 +66,8 @@ func TestImageRefusesDocker(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), startLimit)
 		_, err := docker(ctx, append(args, os.Getenv("QUORUMKV_IMAGE"))...)
 		cancel()
-		if want := fmt.Sprintf("belongs to user %d and this is user 65532", c.owner); err == nil || !strings.Contains(err.Error(), want) {
+		if want := fmt.Sprintf("is owned by user %d, but this process runs as user 65532",
+			c.owner); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want %q", name, err, want)
 		}
 	}

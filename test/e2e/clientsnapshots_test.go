@@ -269,10 +269,10 @@ func TestSnapshotThatBreaksOff(t *testing.T) {
 		return
 	}
 	idle, _ := beginSnapshot(t.Context(), t, c, 1)
-	if _, ok := c.Nodes[1].AwaitLog("snapshot for a client ended early", time.Minute); !ok {
+	if _, ok := c.Nodes[1].AwaitLog("failed to send a snapshot to a client", time.Minute); !ok {
 		t.Fatal("a client that reads nothing keeps its snapshot")
 	}
-	if _, err := io.Copy(io.Discard, idle); err == nil || !strings.Contains(err.Error(), "taken nothing of its snapshot") {
+	if _, err := io.Copy(io.Discard, idle); err == nil || !strings.Contains(err.Error(), "stopped reading the snapshot") {
 		t.Errorf("it hears %v", err)
 	}
 }
@@ -288,10 +288,10 @@ func TestSnapshotOnAFullVolume(t *testing.T) {
 	putLarge(t, c, 24)
 	stream, _ := beginSnapshot(t.Context(), t, c, 0)
 	filler := fillVolume(t, n.Dir)
-	if _, ok := n.AwaitLog("snapshot for a client ended early", restoreLimit); !ok {
+	if _, ok := n.AwaitLog("failed to send a snapshot to a client", restoreLimit); !ok {
 		t.Fatal("the snapshot goes on")
 	}
-	const why = "the disk of this member is nearly full"
+	const why = "this member's disk is nearly full"
 	if _, err := io.Copy(io.Discard, stream); err == nil || !strings.Contains(err.Error(), why) {
 		t.Errorf("its client hears %v", err)
 	}

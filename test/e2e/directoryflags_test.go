@@ -92,7 +92,7 @@ func TestClonedAndSwappedDirectories(t *testing.T) {
 	clone := c.Add("--join=" + c.Nodes[0].ClientURL())
 	c.Nodes = c.Nodes[:3]
 	exchangeDir(t, clone, copyDir(t, third.Dir))
-	mustNotStart(t, clone, "the flags are not those of this member", "cloned disk")
+	mustNotStart(t, clone, "the flags do not match this member's data directory", "cloned disk")
 	third.Restart()
 	mustNotStart(t, clone, "is a copy of the directory")
 	clone.Set("--join=")
@@ -146,7 +146,7 @@ func TestLastMemberStartsWithOldFlags(t *testing.T) {
 		begin := time.Now()
 		removeMember(t, c, last, memberID(t, c, removed))
 		exit := removed.AwaitExit(begin, exitPatience)
-		if line := exit.Output[len(exit.Output)-1]; exit.Code != 0 || !strings.Contains(line, "it was removed from the cluster") {
+		if line := exit.Output[len(exit.Output)-1]; exit.Code != 0 || !strings.Contains(line, "this member was removed from the cluster. To add it") {
 			t.Errorf("%s ended with exit code %d and the line %s", removed.Name, exit.Code, line)
 		}
 		c.Nodes = c.Nodes[1:]
@@ -167,7 +167,7 @@ func TestMemberIsMovedWhileStopped(t *testing.T) {
 	id := memberID(t, c, n)
 	n.Stop()
 	moveTo(n, url)
-	mustNotStart(t, n, "where the cluster has none", "quorumctl member update "+id)
+	mustNotStart(t, n, "where the cluster has no member", "quorumctl member update "+id)
 	memberCommand(t, c.Nodes[0], "update", id, "--peer-urls="+url)
 	n.Restart()
 

@@ -38,7 +38,7 @@ func TestDiverged(t *testing.T) {
 	node.Kill()
 	diverge(t, node, right, wrong)
 	node.Restart()
-	const found = "history differs from the majority's"
+	const found = "history hash differs from the majority hash"
 	if got, err := serializable(ctx, c, victim); got != wrong { // it may have been soon to find out
 		if _, soon := node.AwaitLog(found, 0); !soon {
 			t.Fatalf("%s holds %q, %v", node.Name, got, err)

@@ -23,7 +23,8 @@ func TestComingFromEtcd(t *testing.T) {
 	empty := exchangeDir(t, n, etcd.Nodes[0].Dir)
 	r := cluster.Run(t, own.Program.Path, n.Args(), exitPatience)
 	for _, says := range []string{
-		"data directory has etcd's data", n.Dir + "/member", "etcdctl snapshot save FILE; quorumctl snapshot restore FILE --data-dir NEW",
+		"data directory contains etcd data",
+		n.Dir + "/member", "etcdctl snapshot save FILE; quorumctl snapshot restore FILE --data-dir NEW",
 	} {
 		if r.TimedOut || r.Code != 1 || !strings.Contains(r.Stderr, says) {
 			t.Errorf("exit code %d, still running: %v, without %q\n%s", r.Code, r.TimedOut, says, r.Stderr)

@@ -38,7 +38,7 @@ func TestLifeOfACluster(t *testing.T) {
 	begin := time.Now()
 	lost.Start() // it stands in the cluster's list, and so might its disk be one that is not mounted
 	exit := lost.AwaitExit(begin, exitPatience)
-	if last := exit.Output[len(exit.Output)-1]; exit.Code != 1 || !strings.Contains(last, "has a data directory already") ||
+	if last := exit.Output[len(exit.Output)-1]; exit.Code != 1 || !strings.Contains(last, "already has a different data directory") ||
 		!strings.Contains(last, "--replace") {
 		t.Errorf("a member without its data ended with %d: %s", exit.Code, last)
 	}
@@ -54,7 +54,7 @@ func TestLifeOfACluster(t *testing.T) {
 		}
 		removed, begin := c.Nodes[i], time.Now()
 		removeMember(t, c, removed, memberID(t, c, removed))
-		if exit := removed.AwaitExit(begin, exitPatience); exit.Code != 0 || !said(exit.Output, "it was removed from the cluster") {
+		if exit := removed.AwaitExit(begin, exitPatience); exit.Code != 0 || !said(exit.Output, "this member was removed from the cluster. To add it") {
 			t.Errorf("%s ended with %d, and does not say that it was removed:\n%s", what, exit.Code, lastLines(exit.Output))
 		}
 		c.Nodes = slices.Delete(c.Nodes, i, i+1)
@@ -188,11 +188,11 @@ func TestJoinRefused(t *testing.T) {
 		says  []string
 	}{
 		{"a URL where nobody is", []string{"--initial-advertise-peer-urls=" + nobody}, 2,
-			[]string{"initial-advertise-peer-urls", nobody + ": nobody listens there", "--listen-peer-urls"}},
+			[]string{"initial-advertise-peer-urls", nobody + ": connection refused when member", "--listen-peer-urls"}},
 		{"a URL of the other member", []string{"--initial-advertise-peer-urls=" + member.PeerURL()}, 2,
-			[]string{"initial-advertise-peer-urls", member.PeerURL() + ": somebody else answers there"}},
+			[]string{"initial-advertise-peer-urls", member.PeerURL() + ": a different process responded"}},
 		{"the directory of the other member", []string{"--data-dir=" + member.Dir}, 1,
-			[]string{member.Dir, "data directory is in use", "another process runs on it"}},
+			[]string{member.Dir, "data directory is in use", "another process is using it"}},
 	} {
 		n := c.Add("--join=" + member.ClientURL())
 		c.Nodes = c.Nodes[:1]

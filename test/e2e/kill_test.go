@@ -102,7 +102,7 @@ func TestLeaderGone(t *testing.T) {
 	leader, term := c.LeaderAfter(0)
 	c.Nodes[leader].Kill()
 	if !slices.ContainsFunc(survivors, func(i int) bool {
-		_, told := c.Nodes[i].AwaitLog("the leader's process is gone", 10*time.Second)
+		_, told := c.Nodes[i].AwaitLog("the leader's process has exited", 10*time.Second)
 		return told
 	}) {
 		t.Fatal("no follower noticed")

@@ -61,7 +61,7 @@ func TestLocalClusterOverTLS(t *testing.T) {
 func startLocalCluster(t *testing.T, args ...string) (c *cluster.Command, exports, commands []string) {
 	t.Helper()
 	c = cluster.Background(t, cluster.QuorumKV(t).Path, append([]string{"cluster"}, args...))
-	c.AwaitLine("Ctrl-C stops all nodes", time.Minute)
+	c.AwaitLine("Ctrl-C stops all members", time.Minute)
 	for _, line := range c.Lines() {
 		switch typed, indented := strings.CutPrefix(line, "  "); {
 		case !indented || strings.HasPrefix(typed, "kill"):

@@ -20,7 +20,7 @@ func TestLocalClusterWithUsers(t *testing.T) {
 			[]string{"cluster", "--data-dir", dir, "--port", fmt.Sprint(port), "--nodes", fmt.Sprint(nodes)})
 	}
 	c := start(3)
-	c.AwaitLine("Ctrl-C stops all nodes", time.Minute)
+	c.AwaitLine("Ctrl-C stops all members", time.Minute)
 	for _, args := range []string{"user add root --interactive=false", "auth enable"} {
 		endpoint := []string{fmt.Sprintf("127.0.0.1:%d", port)}
 		if r := runTool(t, quorumctlPath(t), endpoint, "secret\n", strings.Fields(args)); r.code != 0 {
@@ -30,7 +30,7 @@ func TestLocalClusterWithUsers(t *testing.T) {
 	stopLocalCluster(c)
 
 	c = start(3)
-	c.AwaitLine("Ctrl-C stops all nodes", time.Minute)
+	c.AwaitLine("Ctrl-C stops all members", time.Minute)
 	stopLocalCluster(c)
 	text := strings.Join(c.Lines(), "\n")
 	if strings.Contains(text, "unknown") || strings.Count(text, " leader ") != 1 || strings.Count(text, " follower ") != 2 {
@@ -38,7 +38,8 @@ func TestLocalClusterWithUsers(t *testing.T) {
 	}
 	for _, nodes := range []int{1, 5} {
 		c = start(nodes)
-		if code, output := c.AwaitExit(time.Minute); code == 0 || !strings.Contains(output, "while authentication is on: run this with --nodes 3") {
+		if code, output := c.AwaitExit(time.Minute); code == 0 || !strings.Contains(output, "while authentication is enabled: "+
+			"start the cluster with --nodes 3") {
 			t.Errorf("%d nodes: exit code %d\n%s", nodes, code, output)
 		}
 	}

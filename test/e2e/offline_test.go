@@ -251,7 +251,7 @@ func refuseOldFlags(t *testing.T, p cluster.Program, old *cluster.Node, dir stri
 		}
 	}
 	r := cluster.Run(t, p.Path, args, 20*time.Second)
-	if r.TimedOut || r.Code == 0 || !strings.Contains(r.Stderr, "flags are not those of this member") {
+	if r.TimedOut || r.Code == 0 || !strings.Contains(r.Stderr, "flags do not match this member's data directory") {
 		t.Errorf("with the old flags: exit code %d, still running: %v\n%s", r.Code, r.TimedOut, r.Stderr)
 	}
 }

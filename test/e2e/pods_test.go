@@ -299,7 +299,7 @@ func (p *pods) update() {
 		if grace := time.Duration(p.set.Spec.Template.Spec.Grace) * time.Second; exit.Code != 0 || exit.Elapsed > grace/2 {
 			p.t.Errorf("%s ended with %d after %v, and has %v", n.Name, exit.Code, exit.Elapsed, grace)
 		}
-		if led && !said(exit.Output, "handing leadership over") {
+		if led && !said(exit.Output, "transferring leadership") {
 			p.t.Errorf("%s led, and did not hand over:\n%s", n.Name, lastLines(exit.Output))
 		}
 		n.Start()

@@ -39,13 +39,13 @@ func TestLocalClusterIsResized(t *testing.T) {
 	}
 
 	c := start(3)
-	c.AwaitLine("Ctrl-C stops all nodes", time.Minute)
+	c.AwaitLine("Ctrl-C stops all members", time.Minute)
 	quorumctl(3, "put", "greeting", "hello")
 	stopLocalCluster(c)
 	for _, step := range []struct {
 		nodes int
 		kill  string // the line after which the command is killed first
-	}{{5, "adding n4 and n5"}, {3, "n5 has left"}, {1, ""}} {
+	}{{5, "adding n4 and n5"}, {3, "n5 was removed"}, {1, ""}} {
 		if step.kill != "" {
 			c := start(step.nodes)
 			c.AwaitLine(step.kill, time.Minute)

@@ -42,16 +42,18 @@ func TestScrub(t *testing.T) {
 		name, says string
 		damage     func(t *testing.T, n *cluster.Node) (mended func() bool)
 	}{
-		{"the middle of the log", "scrub found damage in the log: written anew from memory", func(t *testing.T, n *cluster.Node) func() bool {
-			path, frame := middleFrame(t, readWAL(t, n), rng)
-			flipByte(t, path, frame.offset+walFrameHeader, frame.size-walFrameHeader-8)
-			return func() bool { _, err := os.Stat(path); return errors.Is(err, fs.ErrNotExist) }
-		}},
-		{"a sector of the log", "scrub found damage in the log: written anew from memory", func(t *testing.T, n *cluster.Node) func() bool {
-			path, frame := middleFrame(t, readWAL(t, n), rng)
-			overwrite(t, path, frame.offset/512*512, make([]byte, 512))
-			return func() bool { _, err := os.Stat(path); return errors.Is(err, fs.ErrNotExist) }
-		}},
+		{"the middle of the log", "scrubber found corruption in the WAL: rewrote it from memory",
+			func(t *testing.T, n *cluster.Node) func() bool {
+				path, frame := middleFrame(t, readWAL(t, n), rng)
+				flipByte(t, path, frame.offset+walFrameHeader, frame.size-walFrameHeader-8)
+				return func() bool { _, err := os.Stat(path); return errors.Is(err, fs.ErrNotExist) }
+			}},
+		{"a sector of the log", "scrubber found corruption in the WAL: rewrote it from memory",
+			func(t *testing.T, n *cluster.Node) func() bool {
+				path, frame := middleFrame(t, readWAL(t, n), rng)
+				overwrite(t, path, frame.offset/512*512, make([]byte, 512))
+				return func() bool { _, err := os.Stat(path); return errors.Is(err, fs.ErrNotExist) }
+			}},
 		{"a copy of the hard state", `"hard state"`, func(t *testing.T, n *cluster.Node) func() bool {
 			path := filepath.Join(n.Dir, "hardstate")
 			flipByte(t, path, rng.Int64N(2)*4096+8, 32)
@@ -130,7 +132,7 @@ func TestScrubFindsAValue(t *testing.T) {
 	if found == 0 {
 		t.Fatalf("the value is not in the state file of %s", node.Name)
 	}
-	if _, ok := node.AwaitLog("scrub found damage in the state", scrubTimeout); !ok {
+	if _, ok := node.AwaitLog("scrubber found corruption in the state file", scrubTimeout); !ok {
 		t.Fatalf("%s did not find the damaged value", node.Name)
 	}
 	await(t, "the value is served again", func() bool { return read() == nil })

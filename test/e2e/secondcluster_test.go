@@ -71,11 +71,11 @@ func TestWipedFirstMemberNeverServes(t *testing.T) {
 			}
 			first.Kill()
 			own := exchangeDir(t, first, "")
-			mustNeverServe(t, first, "it was wiped or replaced")
+			mustNeverServe(t, first, "was wiped or replaced")
 			othersServe(t, c, "wiped")
 
 			c.KillAll()
-			mustNeverServe(t, first, "in an earlier run", "it was wiped or replaced")
+			mustNeverServe(t, first, "in an earlier run", "was wiped or replaced")
 			first.Set("--join="+c.Nodes[1].ClientURL(), "--replace=true")
 			mustNeverServe(t, first, "quorumkv: --replace is ignored because "+first.Dir+" is not empty")
 
@@ -97,7 +97,7 @@ func TestLoneMemberStopsWhenPeersReturn(t *testing.T) {
 	first.Restart()
 	growToThree(t, c)
 	c.KillAll()
-	for dir, reason := range map[string]string{"": "it was wiped or replaced", beforeGrowth: "two copies of the directory"} {
+	for dir, reason := range map[string]string{"": "was wiped or replaced", beforeGrowth: "two copies of the directory"} {
 		exchangeDir(t, first, dir)
 		first.Restart()
 		begin := time.Now()
@@ -177,7 +177,7 @@ func TestWipedMajorityStaysRefused(t *testing.T) {
 		n.Wipe()
 	}
 	for _, n := range wiped {
-		mustBeRefused(t, n, "it was wiped or replaced")
+		mustBeRefused(t, n, "was wiped or replaced")
 	}
 	survivor.Kill()
 	for _, n := range wiped {

@@ -47,7 +47,7 @@ func TestMembersWithUsers(t *testing.T) {
 	lost.Wipe()
 	lost.Set("--join="+c.Nodes[0].PeerURL(), "--replace=true")
 	lost.Start()
-	typed(lost, "replaces members")
+	typed(lost, "can replace members")
 	awaitVoters(t, c, 3)
 
 	joined := c.Add("--join=" + c.Nodes[0].PeerURL())
@@ -71,7 +71,7 @@ func TestMembersWithUsers(t *testing.T) {
 
 	stranger := c.Add("--join=" + c.Nodes[0].ClientURL())
 	stranger.Start()
-	if _, ok := stranger.AwaitLog("give --join a peer URL", exitPatience); !ok {
+	if _, ok := stranger.AwaitLog("set --join to a peer URL", exitPatience); !ok {
 		t.Errorf("whoever asks at a URL for clients is not told to ask elsewhere:\n%s", lastLines(stranger.Log(60)))
 	}
 	stranger.Kill()

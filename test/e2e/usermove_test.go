@@ -29,7 +29,7 @@ func TestMemberMovesWithAuthentication(t *testing.T) {
 	n.Stop()
 	url := freePeerURL(t)
 	moveTo(n, url)
-	mustNotStart(t, n, "where the cluster has none", "quorumctl member update "+id)
+	mustNotStart(t, n, "where the cluster has no member", "quorumctl member update "+id)
 	update(url)
 	n.Restart()
 

@@ -119,21 +119,21 @@ func TestRepair(t *testing.T) {
 		name, says string
 		damage     func(t *testing.T, n *cluster.Node)
 	}{
-		{"one bit of the log", "log repaired", func(t *testing.T, n *cluster.Node) {
+		{"one bit of the log", "WAL repaired", func(t *testing.T, n *cluster.Node) {
 			path, frame := middleFrame(t, readWAL(t, n), rng)
 			flip(t, path, frame.offset+walFrameHeader+rng.Int64N(frame.size-walFrameHeader-8), byte(1)<<rng.IntN(8))
 		}},
-		{"the head of the newest segment", "log repaired", func(t *testing.T, n *cluster.Node) {
+		{"the head of the newest segment", "WAL repaired", func(t *testing.T, n *cluster.Node) {
 			files := readWAL(t, n)
 			overwrite(t, files[len(files)-1].path, 0, make([]byte, 512))
 		}},
-		{"all of the log", "log repaired", func(t *testing.T, n *cluster.Node) { removeFiles(t, n, "wal", "*.log") }},
-		{"the state's meta pages", "state file is damaged", func(t *testing.T, n *cluster.Node) {
+		{"all of the log", "WAL repaired", func(t *testing.T, n *cluster.Node) { removeFiles(t, n, "wal", "*.log") }},
+		{"the state's meta pages", "state file is corrupt and will be rebuilt", func(t *testing.T, n *cluster.Node) {
 			for _, path := range match(t, n, "state", "*", "db") {
 				overwrite(t, path, 0, make([]byte, 2*os.Getpagesize()))
 			}
 		}},
-		{"the state", "state file is damaged", func(t *testing.T, n *cluster.Node) { removeFiles(t, n, "state", "*", "db") }},
+		{"the state", "state file is corrupt and will be rebuilt", func(t *testing.T, n *cluster.Node) { removeFiles(t, n, "state", "*", "db") }},
 	}
 	for i, d := range damages {
 		victim := c.Leader()

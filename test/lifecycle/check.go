@@ -59,7 +59,7 @@ func (r *run) checkProcesses() {
 }
 
 // alarming matches log lines that only a corrupt disk may cause. No step corrupts a disk.
-var alarming = regexp.MustCompile(`panic|quarantined|state is damaged|history differs`)
+var alarming = regexp.MustCompile(`panic|quarantined|state is (damaged|corrupt)|history (hash )?differs`)
 
 func (r *run) checkLog(m *machine) {
 	if m.name == etcdMachine {

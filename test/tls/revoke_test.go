@@ -34,7 +34,7 @@ func TestRevoked(t *testing.T) {
 	}
 	begin := time.Now()
 	for i, n := range s.Nodes {
-		if _, ok := n.AwaitLog("a connection is closed: its certificate is not accepted any more", patience); !ok {
+		if _, ok := n.AwaitLog("closed a connection whose certificate is no longer accepted", patience); !ok {
 			t.Fatalf("%s closes no connection", n.Name)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -116,7 +116,7 @@ func TestRevokedWhileJoining(t *testing.T) {
 	}
 	a.cert("revoke", a.file("caller.crt"))
 	m.refuse(a)
-	if _, ok := n.AwaitLog("a connection is closed: its certificate is not accepted any more", patience); !ok {
+	if _, ok := n.AwaitLog("closed a connection whose certificate is no longer accepted", patience); !ok {
 		t.Error("the connection stays open")
 	}
 }

@@ -10,9 +10,9 @@ const Majority = "a majority of the members must be up and connected to each oth
 func Alarm(t pb.AlarmType) string {
 	switch t {
 	case pb.AlarmType_CORRUPT:
-		return "a member's data differs from the others'; compare them with `quorumctl endpoint hashkv --cluster`"
+		return "a member's data differs from that of the other members; compare them with `quorumctl endpoint hashkv --cluster`"
 	case pb.AlarmType_NOSPACE:
-		return "the space is used up; `quorumctl alarm list` says on whose disk: free some there, or delete keys and compact"
+		return "a member is out of space; `quorumctl alarm list` shows which one: free disk space there, or delete keys and compact"
 	}
-	return "it answers reads, but something is wrong; its log may say more"
+	return "the member serves reads but reports a problem; check its server log"
 }

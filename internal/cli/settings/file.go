@@ -39,7 +39,7 @@ func readFile(path string) (*configFile, error) {
 		key, node := root.Content[i], root.Content[i+1]
 		name := presentName(values.Bare(key.Value))
 		if first, ok := lines[name]; ok {
-			f.wrong(key, "%s stands on line %d already", values.Bare(key.Value), first)
+			f.wrong(key, "%s is already set on line %d", values.Bare(key.Value), first)
 			continue
 		}
 		lines[name] = key.Line
@@ -115,7 +115,7 @@ func nodeText(node *yaml.Node, kind string) (string, error) {
 		}
 		return strings.Join(words, ","), nil
 	}
-	return "", errors.New("want a single value or a list, not a nested section or an alias")
+	return "", errors.New("expected a single value or a list, not a nested section or an alias")
 }
 
 // checkBlock accepts a section whose values are all empty or false, as in etcd's sample file.

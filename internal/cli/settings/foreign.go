@@ -24,17 +24,17 @@ type foreign struct {
 
 const (
 	adviceDiscovery = "discovery is not supported yet; list the members in --initial-cluster"
-	idleDiscovery   = "there is no discovery yet"
-	idleProxy       = "there is no proxy mode"
+	idleDiscovery   = "discovery is not supported"
+	idleProxy       = "proxy mode is not supported"
 	adviceTracing   = "distributed tracing is not supported yet; remove it and use the metrics under /metrics"
 )
 
 var foreignSettings = []foreign{
 	{name: "pre-vote", bool: true, same: []string{"true"}, ignore: true, advice: "elections always start with a pre-vote"},
 	{name: "strict-reconfig-check", bool: true, same: []string{"true"}, ignore: true,
-		advice: "changes that would lose the quorum are always refused"},
+		advice: "membership changes that would lose quorum are always rejected"},
 	{name: "force-new-cluster", bool: true, same: []string{"false"},
-		advice: "remove it; a new cluster is made from one member's data by quorumctl recover DATA-DIR --plan"},
+		advice: "remove it; to create a new cluster from one member's data, see quorumctl recover DATA-DIR --plan"},
 	{name: "discovery", advice: adviceDiscovery},
 	{name: "discovery-token", advice: adviceDiscovery},
 	{name: "discovery-endpoints", advice: adviceDiscovery},
@@ -55,44 +55,44 @@ var foreignSettings = []foreign{
 	{name: "discovery-srv-name", ignore: true, advice: idleDiscovery},
 
 	{name: "wal-dir", judge: judgeLogPlace},
-	{name: "max-snapshots", ignore: true, advice: "files go as soon as nothing needs them"},
-	{name: "max-wals", ignore: true, advice: "files go as soon as nothing needs them"},
-	{name: "v2-deprecation", ignore: true, advice: "there is no v2 store; etcd passes it over as well"},
+	{name: "max-snapshots", ignore: true, advice: "files are deleted as soon as they are no longer needed"},
+	{name: "max-wals", ignore: true, advice: "files are deleted as soon as they are no longer needed"},
+	{name: "v2-deprecation", ignore: true, advice: "there is no v2 store; etcd ignores it too"},
 	{name: "memory-mlock", bool: true, same: []string{"false"},
-		advice: "locking memory is not supported yet; remove it and switch swap off on this machine"},
-	{name: "backend-bbolt-freelist-type", ignore: true, advice: "it is not visible outside the store's file"},
-	{name: "backend-batch-interval", ignore: true, advice: "writes are durable in the log before they are acknowledged"},
-	{name: "backend-batch-limit", ignore: true, advice: "writes are durable in the log before they are acknowledged"},
+		advice: "locking memory is not supported yet; remove it and disable swap on this machine"},
+	{name: "backend-bbolt-freelist-type", ignore: true, advice: "it only affects the internal layout of the state file"},
+	{name: "backend-batch-interval", ignore: true, advice: "writes are durable in the WAL before they are acknowledged"},
+	{name: "backend-batch-limit", ignore: true, advice: "writes are durable in the WAL before they are acknowledged"},
 	{name: "unsafe-no-fsync", bool: true, same: []string{"false"}, ignore: true,
-		advice: "every write is synced, which is slower and safe"},
+		advice: "every write is always synced to disk"},
 	{name: "bootstrap-defrag-threshold-megabytes", same: []string{"0"}, ignore: true,
 		advice: "free pages do not count towards the quota"},
-	{name: "compaction-batch-limit", ignore: true, advice: "compaction always runs in small slices between other work"},
-	{name: "compaction-sleep-interval", ignore: true, advice: "compaction always runs in small slices between other work"},
+	{name: "compaction-batch-limit", ignore: true, advice: "compaction always runs in small batches between other work"},
+	{name: "compaction-sleep-interval", ignore: true, advice: "compaction always runs in small batches between other work"},
 	{name: "compact-hash-check-time", ignore: true, advice: "etcd uses it only with the feature gate CompactHashCheck"},
 	{name: "feature-gates", judge: judgeGates},
 	{name: "downgrade-check-time", ignore: true, advice: "there are no downgrades to check for"},
 
 	{name: "socket-reuse-port", bool: true, same: []string{"false"}, ignore: true,
-		advice: "each process needs ports of its own"},
-	{name: "socket-reuse-address", bool: true, same: []string{"true"}, ignore: true, advice: "it is always on"},
-	{name: "raft-read-timeout", ignore: true, advice: "peer connections have keepalives of their own"},
-	{name: "raft-write-timeout", ignore: true, advice: "peer connections have keepalives of their own"},
+		advice: "each process needs its own ports"},
+	{name: "socket-reuse-address", bool: true, same: []string{"true"}, ignore: true, advice: "it is always enabled"},
+	{name: "raft-read-timeout", ignore: true, advice: "peer connections use their own keepalives"},
+	{name: "raft-write-timeout", ignore: true, advice: "peer connections use their own keepalives"},
 
 	{name: "logger", same: []string{"zap"}, ignore: true, advice: "there is only one logger"},
 	{name: "enable-log-rotation", bool: true, same: []string{"false"},
-		advice: "remove it, and have logrotate take care of the files of --log-outputs, with copytruncate"},
-	{name: "log-rotation-config-json", ignore: true, advice: "it counts only with --enable-log-rotation"},
-	{name: "warning-apply-duration", ignore: true, advice: "it would only tune a log line"},
-	{name: "warning-unary-request-duration", ignore: true, advice: "it would only tune a log line"},
+		advice: "remove it, and rotate the --log-outputs files with logrotate, using copytruncate"},
+	{name: "log-rotation-config-json", ignore: true, advice: "it applies only with --enable-log-rotation"},
+	{name: "warning-apply-duration", ignore: true, advice: "it only sets the threshold of an etcd log message"},
+	{name: "warning-unary-request-duration", ignore: true, advice: "it only sets the threshold of an etcd log message"},
 	{name: "enable-distributed-tracing", bool: true, same: []string{"false"}, advice: adviceTracing},
-	{name: "distributed-tracing-address", ignore: true, advice: "it counts only with --enable-distributed-tracing"},
-	{name: "distributed-tracing-service-name", ignore: true, advice: "it counts only with --enable-distributed-tracing"},
-	{name: "distributed-tracing-instance-id", ignore: true, advice: "it counts only with --enable-distributed-tracing"},
-	{name: "distributed-tracing-sampling-rate", ignore: true, advice: "it counts only with --enable-distributed-tracing"},
+	{name: "distributed-tracing-address", ignore: true, advice: "it applies only with --enable-distributed-tracing"},
+	{name: "distributed-tracing-service-name", ignore: true, advice: "it applies only with --enable-distributed-tracing"},
+	{name: "distributed-tracing-instance-id", ignore: true, advice: "it applies only with --enable-distributed-tracing"},
+	{name: "distributed-tracing-sampling-rate", ignore: true, advice: "it applies only with --enable-distributed-tracing"},
 
 	// Those below are gone from etcd 3.7, but not from people's files.
-	{name: "proxy", same: []string{"off"}, advice: "there is no proxy mode; remove it and point clients at the members"},
+	{name: "proxy", same: []string{"off"}, advice: "proxy mode is not supported; remove it and point clients at the members"},
 	{name: "proxy-failure-wait", ignore: true, advice: idleProxy},
 	{name: "proxy-refresh-interval", ignore: true, advice: idleProxy},
 	{name: "proxy-dial-timeout", ignore: true, advice: idleProxy},
@@ -100,8 +100,8 @@ var foreignSettings = []foreign{
 	{name: "proxy-read-timeout", ignore: true, advice: idleProxy},
 	{name: "enable-v2", bool: true, same: []string{"false"}, advice: "there is no v2 API; remove it"},
 	{name: "experimental-enable-v2v3", advice: "there is no v2 API; remove it"},
-	{name: "log-package-levels", ignore: true, advice: "--log-level is for all packages"},
-	{name: "debug", bool: true, same: []string{"false"}, ignore: true, advice: "--log-level=debug is what it was"},
+	{name: "log-package-levels", ignore: true, advice: "--log-level applies to all packages"},
+	{name: "debug", bool: true, same: []string{"false"}, ignore: true, advice: "use --log-level=debug instead"},
 	{name: "experimental-initial-corrupt-check", bool: true, same: []string{"true", "false"}},
 	{name: "experimental-compact-hash-check-enabled", bool: true, same: []string{"true", "false"}},
 	{name: "experimental-enable-lease-checkpoint", bool: true, same: []string{"true", "false"}},
@@ -184,5 +184,5 @@ func (s idleSettings) warnings() []string {
 	if len(parts) == 0 {
 		return nil
 	}
-	return []string{"settings of etcd that have no effect here: " + strings.Join(parts, "; ")}
+	return []string{"ignoring etcd settings that have no effect in QuorumKV: " + strings.Join(parts, "; ")}
 }

@@ -23,11 +23,11 @@ func judgeGates(l *loader, g given) {
 		on, err := values.Switch(value)
 		switch {
 		case !slices.Contains(gates, name):
-			l.wrong("%s: there is no feature gate %q%s", g.where, name, spelling.Suggest(name, gates, "%s"))
+			l.wrong("%s: unknown feature gate %q%s", g.where, name, spelling.Suggest(name, gates, "%s"))
 		case err != nil:
 			l.wrong("%s: %q: %w", g.where, word, err)
 		case on && name == gateLocalAddress:
-			l.wrong("%s: %s is not supported: remove it; the system's routes choose the address from which a member calls the others",
+			l.wrong("%s: %s is not supported: remove it; the routing table determines the source address of peer connections",
 				g.where, name)
 		}
 	}

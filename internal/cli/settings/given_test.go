@@ -83,7 +83,7 @@ func TestTokensCountToTheLetter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"ETCD_INITIAL_CLUSTER_TOKEN has quotes or spaces around its value, and they count as a part of it"}
+	want := []string{"ETCD_INITIAL_CLUSTER_TOKEN has quotes or spaces around its value, and they are treated as part of the value"}
 	if diff := cmp.Diff(want, warnings); diff != "" || cfg.InitialClusterToken != `"one"` {
 		t.Errorf("token %s\n-want +got\n%s", cfg.InitialClusterToken, diff)
 	}
@@ -116,8 +116,8 @@ func TestOctalNumbers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{file + ":1: quota-backend-bytes: 0100000000 begins with 0 and so counts as octal, which is 16777216: " +
-		"write 100000000 if that is meant"}
+	want := []string{file + ":1: quota-backend-bytes: 0100000000 has a leading 0 and is read as octal, which is 16777216: " +
+		"write 100000000 if you meant decimal"}
 	if diff := cmp.Diff(want, warnings); diff != "" || cfg.QuotaBackendBytes != 16777216 {
 		t.Errorf("quota %d\n-want +got\n%s", cfg.QuotaBackendBytes, diff)
 	}

@@ -104,7 +104,7 @@ func (l *loader) strongest(name string, same func(a, b given) bool) given {
 		}
 		for _, weaker := range l.sources[i+1:] {
 			if other, ok := weaker[name]; ok && i > 0 && !same(g, other) {
-				l.warn("%s counts, not %s, which has another value", g.where, other.where)
+				l.warn("%s overrides %s, which has a different value", g.where, other.where)
 			}
 		}
 		return g
@@ -123,13 +123,13 @@ func (l *loader) take(s setting) {
 	}
 	l.taken[s.name] = g
 	if s.kind == kindText && g.literal != g.text {
-		l.warn("%s has quotes or spaces around its value, and they count as a part of it", g.where)
+		l.warn("%s has quotes or spaces around its value, and they are treated as part of the value", g.where)
 	}
 	if err := s.bind(&l.cfg).Set(s.textOf(g)); err != nil {
 		l.wrong("%s: %w", g.where, quoting(s.textOf(g), err))
 		l.refused = append(l.refused, s.name)
 	} else if octal, decimal, differ := octalReading(g.text); differ && slices.Contains(numbers, s.kind) {
-		l.warn("%s: %s begins with 0 and so counts as octal, which is %d: write %d if that is meant", g.where, g.text, octal, decimal)
+		l.warn("%s: %s has a leading 0 and is read as octal, which is %d: write %d if you meant decimal", g.where, g.text, octal, decimal)
 	}
 }
 
@@ -199,15 +199,15 @@ func (l *loader) placeData() {
 		l.cfg.DataDir = l.cfg.Name + ending
 	}
 	if strings.HasPrefix(l.cfg.DataDir, "~") || strings.Contains(l.cfg.DataDir, "$") {
-		l.warn("the data directory is called %q to the letter: only a shell makes something else of ~ and $", l.cfg.DataDir)
+		l.warn("the data directory is literally named %q: only a shell expands ~ and $", l.cfg.DataDir)
 	}
 	literal := g.literal + ending
 	if g.literal == g.text || literal == l.cfg.DataDir {
 		return
 	}
 	if info, err := os.Stat(literal); err == nil && info.IsDir() {
-		l.warn("the data stays in the directory %q, whose name has the quotes or spaces that %s has around its value: to be rid "+
-			"of them, stop the member and rename the directory to %s", literal, g.where, l.cfg.DataDir)
+		l.warn("using the existing data directory %q, whose name includes the quotes or spaces around the value of %s: to remove them, "+
+			"stop the member and rename the directory to %s", literal, g.where, l.cfg.DataDir)
 		l.cfg.DataDir = literal
 	}
 }

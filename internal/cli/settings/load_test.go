@@ -234,13 +234,13 @@ func TestHiddenValues(t *testing.T) {
 		want          []string
 	}{
 		{"our variable over etcd's and the file", nil, []string{"QUORUMKV_DATA_DIR=/ours", "ETCD_DATA_DIR=/etcd"}, []string{
-			"QUORUMKV_DATA_DIR counts, not ETCD_DATA_DIR, which has another value",
-			"QUORUMKV_DATA_DIR counts, not " + file + ":1: data-dir, which has another value",
+			"QUORUMKV_DATA_DIR overrides ETCD_DATA_DIR, which has a different value",
+			"QUORUMKV_DATA_DIR overrides " + file + ":1: data-dir, which has a different value",
 		}},
 		{"the same value in other words", nil, []string{"ETCD_DATA_DIR='/file'", "ETCD_ELECTION_TIMEOUT=1000"}, nil},
 		{"flag", []string{"--data-dir=/flag"}, []string{"QUORUMKV_DATA_DIR=/ours"}, nil},
 		{"setting of etcd", nil, []string{"ETCD_MAX_WALS=0"},
-			[]string{"ETCD_MAX_WALS counts, not " + file + ":3: max-wals, which has another value"}},
+			[]string{"ETCD_MAX_WALS overrides " + file + ":3: max-wals, which has a different value"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, warnings, err := loadArgs(append(c.args, "--config-file", file), c.environ)
@@ -249,7 +249,7 @@ func TestHiddenValues(t *testing.T) {
 			}
 			var got []string
 			for _, w := range warnings {
-				if !strings.HasPrefix(w, "settings of etcd that have no effect") {
+				if !strings.HasPrefix(w, "ignoring etcd settings that have no effect") {
 					got = append(got, w)
 				}
 			}
@@ -280,7 +280,7 @@ func TestEtcdSampleFile(t *testing.T) {
 	if diff := cmp.Diff(want, cfg); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
 	}
-	if len(warnings) != 1 || !strings.HasPrefix(warnings[0], "settings of etcd that have no effect here: ") {
+	if len(warnings) != 1 || !strings.HasPrefix(warnings[0], "ignoring etcd settings that have no effect in QuorumKV: ") {
 		t.Errorf("warnings:\n%s", strings.Join(warnings, "\n"))
 	}
 }
@@ -308,10 +308,10 @@ func TestFeatureGates(t *testing.T) {
 	for gates, want := range map[string]string{
 		"InitialCorruptCheck=true":                    "",
 		"CompactHashCheck=true,LeaseCheckpoint=false": "",
-		"InitialCorruptChek=true":                     `there is no feature gate "InitialCorruptChek"; did you mean InitialCorruptCheck?`,
-		"InitialCorruptCheck":                         `"InitialCorruptCheck": want true or false`,
-		"SetMemberLocalAddr=false,SetMemberLocalAddr=1": "SetMemberLocalAddr is not supported: remove it; the system's routes " +
-			"choose the address from which a member calls the others",
+		"InitialCorruptChek=true":                     `unknown feature gate "InitialCorruptChek"; did you mean InitialCorruptCheck?`,
+		"InitialCorruptCheck":                         "\"InitialCorruptCheck\": expected true or false",
+		"SetMemberLocalAddr=false,SetMemberLocalAddr=1": "SetMemberLocalAddr is not supported: remove it; the routing table " +
+			"determines the source address of peer connections",
 	} {
 		if want != "" {
 			want = "--feature-gates: " + want
@@ -332,13 +332,13 @@ func TestAutoCompaction(t *testing.T) {
 		{args: "--config-file " + file, mode: "revision", retention: "1000"},
 		{args: "--config-file " + file + " --auto-compaction-retention=0", mode: "revision", retention: "0"},
 		{args: "--auto-compaction-retention=", mode: "periodic", retention: "0"},
-		{args: "--auto-compaction-retention=1d", mode: "periodic", retention: "0", warning: `--auto-compaction-retention: "1d" ` +
-			"has no effect, so that nothing is compacted: want hours, such as 1, or a time, such as 30m"},
-		{args: "--auto-compaction-retention=-1h", mode: "periodic", retention: "0", warning: `--auto-compaction-retention: "-1h" ` +
-			"has no effect, so that nothing is compacted: want hours, such as 1, or a time, such as 30m"},
+		{args: "--auto-compaction-retention=1d", mode: "periodic", retention: "0", warning: "--auto-compaction-retention: " +
+			"\"1d\" is ignored, so auto-compaction is disabled: expected a number of hours, such as 1, or a duration, such as 30m"},
+		{args: "--auto-compaction-retention=-1h", mode: "periodic", retention: "0", warning: "--auto-compaction-retention: " +
+			"\"-1h\" is ignored, so auto-compaction is disabled: expected a number of hours, such as 1, or a duration, such as 30m"},
 		{args: "--auto-compaction-mode=revision", environ: "QUORUMKV_AUTO_COMPACTION_RETENTION=30m", mode: "revision", retention: "0",
-			warning: `QUORUMKV_AUTO_COMPACTION_RETENTION: "30m" has no effect, so that nothing is compacted: ` +
-				"with --auto-compaction-mode=revision it is a number of revisions, such as 1000"},
+			warning: "QUORUMKV_AUTO_COMPACTION_RETENTION: \"30m\" is ignored, so auto-compaction is disabled: " +
+				"with --auto-compaction-mode=revision, expected a number of revisions, such as 1000"},
 		{args: "--auto-compaction-mode=weekly --auto-compaction-retention=1w",
 			err: `--auto-compaction-mode "weekly" must be periodic or revision`},
 	} {
@@ -355,8 +355,8 @@ func TestWALDir(t *testing.T) {
 	data, other := t.TempDir(), t.TempDir()
 	args := []string{"--data-dir", data, "--wal-dir"}
 	_, _, err := loadArgs(append(args, other), nil)
-	want := "--wal-dir: the log is in D/wal. To have it on another disk, start the member once without this setting, stop it, and " +
-		"put a link there: mkdir -p O && mv D/wal/* O && rmdir D/wal && ln -s O D/wal"
+	want := "--wal-dir: the WAL is always in D/wal. To put it on another disk, start the member once without this setting, stop it, " +
+		"and replace that directory with a symbolic link: mkdir -p O && mv D/wal/* O && rmdir D/wal && ln -s O D/wal"
 	if got := strings.NewReplacer(data, "D", other, "O").Replace(errorText(err)); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -394,7 +394,7 @@ force-new-cluster: false
 auto-compaction-mode: periodic
 tls-min-version: 'TLS1.2'
 `)
-	const idle = "settings of etcd that have no effect here: "
+	const idle = "ignoring etcd settings that have no effect in QuorumKV: "
 	for _, c := range []struct {
 		args, environ string
 		warning, err  string // "" for none
@@ -402,22 +402,22 @@ tls-min-version: 'TLS1.2'
 		{args: "--pre-vote --strict-reconfig-check=1 --enable-grpc-gateway=false --logger=zap"},
 		{args: "--auto-compaction-mode=revision --auto-compaction-retention=0 --cert-file= --host-whitelist=*"},
 		{args: "--pre-vote=false", warning: idle + "pre-vote (elections always start with a pre-vote)"},
-		{args: "--memory-mlock", err: `--memory-mlock: etcd has this setting, but QuorumKV does not support the value "true": ` +
-			`locking memory is not supported yet; remove it and switch swap off on this machine`},
+		{args: "--memory-mlock", err: "--memory-mlock: etcd has this setting, but QuorumKV does not support the value \"true\": " +
+			"locking memory is not supported yet; remove it and disable swap on this machine"},
 		{args: "-force-new-cluster",
-			err: `--force-new-cluster: etcd has this setting, but QuorumKV does not support the value "true": ` +
-				`remove it; a new cluster is made from one member's data by quorumctl recover DATA-DIR --plan`},
+			err: "--force-new-cluster: etcd has this setting, but QuorumKV does not support the value \"true\": remove it; " +
+				"to create a new cluster from one member's data, see quorumctl recover DATA-DIR --plan"},
 		{args: "--cert-file=a.crt", environ: "ETCD_CLIENT_CERT_AUTH=true"}, // no URL asks for TLS
 		{args: "--discovery=x", err: "--discovery: etcd has this setting, but QuorumKV does not support it: " + adviceDiscovery},
-		{environ: "QUORUMKV_PRE_VOTE=2", err: `QUORUMKV_PRE_VOTE: "2": want true or false`},
+		{environ: "QUORUMKV_PRE_VOTE=2", err: "QUORUMKV_PRE_VOTE: \"2\": expected true or false"},
 		{args: "--unsafe-no-fsync",
-			warning: idle + "unsafe-no-fsync (every write is synced, which is slower and safe)"},
-		{environ: "ETCD_MAX_WALS=5", args: "--max-snapshots=7 --logger=x", warning: idle +
-			"max-snapshots, max-wals (files go as soon as nothing needs them); logger (there is only one logger)"},
+			warning: idle + "unsafe-no-fsync (every write is always synced to disk)"},
+		{environ: "ETCD_MAX_WALS=5", args: "--max-snapshots=7 --logger=x", warning: idle + "max-snapshots, " +
+			"max-wals (files are deleted as soon as they are no longer needed); logger (there is only one logger)"},
 		{args: "--config-file=" + block, err: block + ":3: discovery-config.endpoints: etcd has this setting, " +
 			"but QuorumKV does not support it: " + adviceDiscovery},
 		{args: "--config-file=" + sample,
-			warning: idle + "max-snapshots (files go as soon as nothing needs them)"},
+			warning: idle + "max-snapshots (files are deleted as soon as they are no longer needed)"},
 	} {
 		t.Run(c.args+c.environ, func(t *testing.T) {
 			_, warnings, err := loadArgs(strings.Fields(c.args), strings.Fields(c.environ))
@@ -446,16 +446,16 @@ func TestConfigFileMistakes(t *testing.T) {
 		{"removed key at the top", "peer-ca-file: x\n", `PATH:1: unknown key "peer-ca-file"; did you mean "peer-trusted-ca-file"?`},
 		{"value on another line", "nam:\n  x\n", `PATH:1: unknown key "nam"; did you mean "name"?`},
 		{"not a setting of files", "config-file: x\n", `PATH:1: unknown key "config-file"`},
-		{"twice", "name: a\n\nname: b\n", "PATH:3: name stands on line 1 already"},
+		{"twice", "name: a\n\nname: b\n", "PATH:3: name is already set on line 1"},
 		{"value", "name: a\nheartbeat-interval: soon\n",
-			`PATH:2: heartbeat-interval: "soon": want milliseconds, such as 100, or a duration, such as 100ms or 1s`},
+			"PATH:2: heartbeat-interval: \"soon\": expected milliseconds, such as 100, or a duration, such as 100ms or 1s"},
 		{"nanoseconds where etcd has milliseconds", "heartbeat-interval: 100000000\n",
-			`PATH:1: heartbeat-interval: "100000000": ` +
-				`a bare number counts milliseconds here, and this is over an hour: give the unit, such as 100ms`},
-		{"nested", "name:\n  first: a\n", "PATH:1: name: want a single value or a list, not a nested section or an alias"},
-		{"list", "- name\n", `PATH:1: want lines such as "name: node1"`},
+			"PATH:1: heartbeat-interval: \"100000000\": a number without a unit is read as milliseconds, " +
+				"which makes this more than an hour: add a unit, as in 100ms"},
+		{"nested", "name:\n  first: a\n", "PATH:1: name: expected a single value or a list, not a nested section or an alias"},
+		{"list", "- name\n", "PATH:1: expected lines such as \"name: node1\""},
 		{"two documents", "name: a\n---\nname: b\n",
-			"read --config-file PATH: it must hold one YAML document and nothing after it"},
+			"read --config-file PATH: the file must contain exactly one YAML document"},
 		{"syntax", "name: [a\n", "read --config-file PATH: yaml: line 1: did not find expected ',' or ']'"},
 		{"empty", "", ""},
 		{"comment", "# nothing yet\n", ""},

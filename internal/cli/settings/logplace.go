@@ -26,6 +26,7 @@ func judgeLogPlace(l *loader, g given) {
 		return
 	}
 	from, to := shellword.Quote(place), shellword.Quote(want)
-	l.wrong("%s: the log is in %s. To have it on another disk, start the member once without this setting, stop it, and put a "+
-		"link there: mkdir -p %s && mv %s/* %s && rmdir %s && ln -s %s %s", g.where, place, to, from, to, from, to, from)
+	l.wrong("%s: the WAL is always in %s. To put it on another disk, start the member once without this setting, stop it, "+
+		"and replace that directory with a symbolic link: mkdir -p %s && mv %s/* %s && rmdir %s && ln -s %s %s",
+		g.where, place, to, from, to, from, to, from)
 }

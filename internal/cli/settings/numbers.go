@@ -17,7 +17,7 @@ type numberValue[T integer] struct{ p *T }
 func (v numberValue[T]) Set(s string) error {
 	text, whole := wholeNumber(s)
 	if !whole {
-		return fmt.Errorf("want a whole number, in digits only")
+		return fmt.Errorf("expected an integer")
 	}
 	var n T
 	var ok bool
@@ -46,11 +46,11 @@ func (v bytesValue[T]) Set(s string) error {
 	rest := strings.ToLower(unit[1:])
 	n, err := strconv.ParseFloat(digits, 64)
 	if !known || err != nil || (rest != "" && rest != "b" && rest != "i" && rest != "ib") {
-		return fmt.Errorf("want a number of bytes, such as 8589934592 or 8GiB")
+		return fmt.Errorf("expected a number of bytes, such as 8589934592 or 8GiB")
 	}
 	binary := n * size.binary
 	if !strings.HasPrefix(rest, "i") {
-		return fmt.Errorf("want bytes, and %s is read as %.0f by some and as %.0f by others: write the number, or %s%siB",
+		return fmt.Errorf("ambiguous unit: %s can mean %.0f or %.0f bytes; write the number of bytes, or %s%siB",
 			s, n*size.decimal, binary, digits, strings.ToUpper(unit[:1]))
 	}
 	return numberValue[T](v).Set(strconv.FormatFloat(binary, 'f', -1, 64))

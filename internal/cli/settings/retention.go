@@ -10,7 +10,7 @@ func (l *loader) judgeRetention() {
 		return // an error of its own
 	}
 	if _, err := compactor.ParseRetention(mode, l.cfg.AutoCompactionRetention); err != nil {
-		l.warn("%s: %q has no effect, so that nothing is compacted: %v", l.taken["auto-compaction-retention"].where,
+		l.warn("%s: %q is ignored, so auto-compaction is disabled: %v", l.taken["auto-compaction-retention"].where,
 			l.cfg.AutoCompactionRetention, err)
 		l.cfg.AutoCompactionRetention = "0"
 	}

@@ -36,7 +36,7 @@ type metricsValue struct{ extensive *bool }
 
 func (v metricsValue) Set(s string) error {
 	if s != MetricsBasic && s != MetricsExtensive {
-		return fmt.Errorf("want %s or %s", MetricsBasic, MetricsExtensive)
+		return fmt.Errorf("expected %s or %s", MetricsBasic, MetricsExtensive)
 	}
 	*v.extensive = s == MetricsExtensive
 	return nil
@@ -61,7 +61,7 @@ type durationValue struct{ p *time.Duration }
 func (v durationValue) Set(s string) error {
 	d, err := time.ParseDuration(s)
 	if err != nil {
-		return fmt.Errorf("want a duration with its unit, such as 500ms, 20s or 2h")
+		return fmt.Errorf("expected a duration with a unit, such as 500ms, 20s or 2h")
 	}
 	*v.p = d
 	return nil
@@ -75,14 +75,15 @@ func (v millisValue) Set(s string) error {
 	if text, whole := wholeNumber(s); whole {
 		n, err := strconv.ParseInt(text, 0, 64)
 		if limit := int64(time.Hour / time.Millisecond); err != nil || n > limit || n < -limit {
-			return fmt.Errorf("a bare number counts milliseconds here, and this is over an hour: give the unit, such as 100ms")
+			return fmt.Errorf("a number without a unit is read as milliseconds, which makes this more than an hour: " +
+				"add a unit, as in 100ms")
 		}
 		*v.p = time.Duration(n) * time.Millisecond
 		return nil
 	}
 	d, err := time.ParseDuration(s)
 	if err != nil {
-		return fmt.Errorf("want milliseconds, such as 100, or a duration, such as 100ms or 1s")
+		return fmt.Errorf("expected milliseconds, such as 100, or a duration, such as 100ms or 1s")
 	}
 	*v.p = d
 	return nil

@@ -44,14 +44,14 @@ func parseYAML(path, text string) (*yaml.Node, error) {
 		return nil, fmt.Errorf("read --config-file %s: %w", path, err)
 	}
 	if err := decoder.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("read --config-file %s: it must hold one YAML document and nothing after it", path)
+		return nil, fmt.Errorf("read --config-file %s: the file must contain exactly one YAML document", path)
 	}
 	root := doc.Content[0]
 	if root.Kind == yaml.ScalarNode && root.Tag == "!!null" {
 		return nil, nil
 	}
 	if root.Kind != yaml.MappingNode {
-		return nil, fmt.Errorf("%s:%d: want lines such as \"name: node1\"", path, root.Line)
+		return nil, fmt.Errorf("%s:%d: expected lines such as \"name: node1\"", path, root.Line)
 	}
 	return root, nil
 }
@@ -92,7 +92,7 @@ func decodeText(path string, data []byte) (string, error) {
 			lines[i] = bytes.ToValidUTF8(line, []byte("?"))
 		default:
 			valid := bytes.IndexFunc(line, func(r rune) bool { return r == utf8.RuneError })
-			return "", fmt.Errorf("%s:%d: the file must be UTF-8, and byte %#x is not: save it in that encoding", path, i+1, line[valid])
+			return "", fmt.Errorf("%s:%d: byte %#x is not valid UTF-8: save the file as UTF-8", path, i+1, line[valid])
 		}
 	}
 	return string(bytes.Join(lines, nil)), nil

@@ -31,7 +31,7 @@ func TestFilesAsSaved(t *testing.T) {
 		{"end of file of DOS", plain + "\x1a", ""},
 		{"legacy code page in a comment", "# K\xfcche\nname: n1\nlog-level: debug\n", ""},
 		{"legacy code page in a value", "name: n1\nlog-level: debug\ndata-dir: /k\xfcche\n",
-			"PATH:3: the file must be UTF-8, and byte 0xfc is not: save it in that encoding"},
+			"PATH:3: byte 0xfc is not valid UTF-8: save the file as UTF-8"},
 		{"equals sign", "name: n1\nlog-level=debug\ncors: '*'\n", `PATH:2: "log-level=debug" must be "log-level: debug"`},
 		{"only equals signs", "name=n1\nlog-level=debug\n", `PATH:1: "name=n1" must be "name: n1"`},
 		{"no space behind a colon", "name: n1\nlisten-peer-urls:http://a:1\ncors: '*'\n",

@@ -31,7 +31,7 @@ func Members(text string) ([]Member, error) {
 	for _, word := range List(text) {
 		name, address, ok := strings.Cut(word, "=")
 		if !ok || name == "" || address == "" {
-			return nil, fmt.Errorf("want NAME=URL,NAME=URL, but one part is %q", word)
+			return nil, fmt.Errorf("expected NAME=URL,NAME=URL, but one part is %q", word)
 		}
 		u, err := URL(address)
 		if err != nil {
@@ -57,7 +57,7 @@ func URL(s string) (url.URL, error) {
 		return *u, nil
 	}
 	if strings.ContainsAny(s, " ;") {
-		return url.URL{}, fmt.Errorf("%q is not a URL: separate several with commas", s)
+		return url.URL{}, fmt.Errorf("%q is not a URL: separate multiple URLs with commas", s)
 	}
 	if guess := "http://" + s; !strings.Contains(s, "/") {
 		if u, err := url.Parse(guess); err == nil && u.Port() != "" {

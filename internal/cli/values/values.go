@@ -35,7 +35,7 @@ func Switch(text string) (bool, error) {
 	}
 	b, err := strconv.ParseBool(text)
 	if err != nil {
-		return false, errors.New("want true or false")
+		return false, errors.New("expected true or false")
 	}
 	return b, nil
 }

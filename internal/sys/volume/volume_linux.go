@@ -81,7 +81,7 @@ func Volume(path string) error {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	data := [2]unix.CapUserData{{Effective: capability, Permitted: capability}}
 	if err := unix.Capset(&header, &data[0]); err != nil {
-		return fmt.Errorf("this process may not change owners: %w", err)
+		return fmt.Errorf("this process is not permitted to change file ownership: %w", err)
 	}
 	return dir.Chown(os.Getuid(), os.Getgid())
 }

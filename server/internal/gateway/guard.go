@@ -69,7 +69,7 @@ func (g Guard) refuse(w http.ResponseWriter, r *http.Request) bool {
 	if _, host, _ := strings.Cut(origin, "://"); origin == "" || allowed || host == r.Host {
 		return false
 	}
-	http.Error(w, fmt.Sprintf("Pages from %q may not use this server: allow them with --cors.", origin), http.StatusForbidden)
+	http.Error(w, fmt.Sprintf("Cross-origin requests from %q are not allowed: add the origin to --cors.", origin), http.StatusForbidden)
 	return true
 }
 
@@ -93,7 +93,6 @@ func hostname(hostport string) string {
 }
 
 func misdirected(host string) string {
-	return fmt.Sprintf("This server does not answer to the host name %q.\n\n"+
-		"Either use TLS, where any name will do, or allow the name with --host-whitelist. The check protects browsers\n"+
-		"from pages that point a name of their own at this server (DNS rebinding, CVE-2018-5702).\n", host)
+	return fmt.Sprintf("This server does not accept requests for the host name %q.\n\nEither use TLS, which accepts any host name, "+
+		"or add the name to --host-whitelist. This check protects browsers\nfrom DNS rebinding attacks (CVE-2018-5702).\n", host)
 }

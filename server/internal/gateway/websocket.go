@@ -65,7 +65,7 @@ func (b *socketBridge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // errNoRequest ends the body of a request that never arrived. The mux would treat EOF as an empty request, and execute it.
-var errNoRequest = errors.New("the WebSocket closed before its request")
+var errNoRequest = errors.New("the WebSocket was closed before a request was received")
 
 // receiveSocket writes the client's messages to requests until the client closes. If once is set, it writes only the first.
 func receiveSocket(ctx context.Context, conn *websocket.Conn, requests *io.PipeWriter, once bool) {

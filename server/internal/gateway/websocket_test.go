@@ -156,7 +156,7 @@ func TestSocketFromAForeignPage(t *testing.T) {
 	r.Header = http.Header{"Origin": {"http://bad"}, "Connection": {"Upgrade"}, "Upgrade": {"websocket"}}
 	w := httptest.NewRecorder()
 	bridge.ServeHTTP(w, r)
-	const want = `Pages from "http://bad" may not use this server: allow them with --cors.`
+	const want = "Cross-origin requests from \"http://bad\" are not allowed: add the origin to --cors."
 	if got := strings.TrimSpace(w.Body.String()); w.Code != http.StatusForbidden || got != want {
 		t.Errorf("%d %s, want %s", w.Code, got, want)
 	}

@@ -92,14 +92,15 @@ func newBudget(name string, size int64, callers *Callers, r prometheus.Registere
 		granted: map[*Reservation]struct{}{}, overdrawn: map[*port.Visitor]int64{},
 	}
 	b.refusals = prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "quorumkv_" + name + "_refused_total", Help: "Large " + name + " for which there was no memory.",
+		Name: "quorumkv_" + name + "_refused_total", Help: "Total number of large " + name + " rejected because the memory " +
+			"budget was exhausted.",
 	})
 	r.MustRegister(b.refusals,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "quorumkv_" + name + "_bytes", Help: "Memory that large " + name + " hold.",
+			Name: "quorumkv_" + name + "_bytes", Help: "Memory in bytes reserved by large " + name + ".",
 		}, func() float64 { return float64(b.Reserved()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "quorumkv_" + name + "_limit_bytes", Help: "Memory that large " + name + " may hold.",
+			Name: "quorumkv_" + name + "_limit_bytes", Help: "Memory budget in bytes for large " + name + ".",
 		}, func() float64 { return float64(size) }),
 	)
 	return b
@@ -239,8 +240,8 @@ func (b *Budget) setCeiling(r *Reservation) error {
 // refuse counts a refusal that a retry may overcome, and returns its error.
 func (b *Budget) refuse(bytes int64) error {
 	b.refusals.Inc()
-	return status.Error(codes.ResourceExhausted, fmt.Sprintf("%s: other clients' large %s hold the memory budget, "+
-		"and this one needs %d MiB; send or ask for less at a time, retry later, or use another member",
+	return status.Error(codes.ResourceExhausted, fmt.Sprintf("%s: the memory budget for large %s is in use by other clients, "+
+		"and this one needs %d MiB; send or request less data at a time, retry later, or use another member",
 		rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests), b.name, max(bytes>>20, 1)))
 }
 

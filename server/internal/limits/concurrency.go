@@ -58,10 +58,10 @@ func NewConcurrencyLimit(classOf func(call string) Class, r prometheus.Registere
 	maxGoroutines := int(resources.Memory() / goroutineShare / goroutineBytes)
 	c := &ConcurrencyLimit{MaxGoroutines: maxGoroutines, classOf: classOf}
 	c.refused = prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "quorumkv_calls_refused_total", Help: "Calls that were refused because too many others were open.",
+		Name: "quorumkv_calls_refused_total", Help: "Total number of requests rejected by the concurrency limit.",
 	})
 	r.MustRegister(c.refused, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "quorumkv_goroutines_limit", Help: "Goroutines (go_goroutines) from which on clients' lasting calls are refused.",
+		Name: "quorumkv_goroutines_limit", Help: "Number of goroutines (go_goroutines) at which long-lived client requests are rejected.",
 	}, func() float64 { return float64(maxGoroutines) }))
 	return c
 }
@@ -105,6 +105,6 @@ func (c *ConcurrencyLimit) refusal(class Class) error {
 	if class == LongLived {
 		code = codes.Unavailable
 	}
-	return status.Error(code, fmt.Sprintf("too many calls are open: the memory of this process is enough for %d goroutines; "+
-		"try another member, or end watches and waits for locks that are not needed", c.MaxGoroutines))
+	return status.Error(code, fmt.Sprintf("too many concurrent requests: this process has memory for %d goroutines; try another member, "+
+		"or cancel watches and lock requests that are not needed", c.MaxGoroutines))
 }

@@ -43,7 +43,8 @@ func NewDeleteLimit(memory int64) *DeleteLimit {
 	return &DeleteLimit{
 		budget: budget, inFlight: semaphore.NewWeighted(budget), collect: runtime.GC,
 		Refusals: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "quorumkv_deletes_refused_total", Help: "Deletes, revocations and puts with a lease that were refused for lack of memory.",
+			Name: "quorumkv_deletes_refused_total", Help: "Total number of deletes, lease revocations and puts with a lease that were " +
+				"rejected for lack of memory.",
 		}),
 		Available: func(need int64) int64 {
 			available := resources.AvailableFor(need)
@@ -161,7 +162,7 @@ func (l *DeleteLimit) refuseLease(v *apply.View, r *pb.InternalRaftRequest, id i
 	if allowed, _ := v.LeaseAccess(id, r.GetHeader().GetUsername(), true); !allowed {
 		return apply.ErrPermissionDenied
 	}
-	return l.refusal(fmt.Sprintf("the end of lease %016x would delete", id), d, available, remedy)
+	return l.refusal(fmt.Sprintf("revocation or expiry of lease %016x would delete", id), d, available, remedy)
 }
 
 func (l *DeleteLimit) refusal(what string, d apply.Deletions, available int64, remedy string) error {

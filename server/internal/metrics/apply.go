@@ -21,7 +21,7 @@ type applyMetrics struct {
 
 func newApplyMetrics(r prometheus.Registerer) *applyMetrics {
 	m := &applyMetrics{
-		slow: counter(r, "etcd_server_slow_apply_total", "Batches of commands that took over 100 ms to apply."),
+		slow: counter(r, "etcd_server_slow_apply_total", "Total number of command batches that took more than 100 ms to apply."),
 	}
 	r.MustRegister(&m.took)
 	return m

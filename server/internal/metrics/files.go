@@ -3,7 +3,8 @@ package metrics
 import "github.com/prometheus/client_golang/prometheus"
 
 var descFileProblems = desc("quorumkv_file_problems",
-	"Problems with files that somebody has to correct, by kind: certificates, audit-log, token-keys; Status says which.", "kind")
+	"Number of file problems that need operator action, by kind: certificates, audit-log or token-keys. Endpoint status has the details.",
+	"kind")
 
 // FileProblems is the collector of problems with files that an operator maintains. Each scrape calls it for the counts by kind of file.
 type FileProblems func() map[string]int

@@ -24,16 +24,18 @@ var changeNames = [...]string{
 
 func newMemberMetrics(r prometheus.Registerer, errorText func(error) string) *memberMetrics {
 	changes := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "quorumkv_member_changes_total", Help: "Changes of members that this member applied, by kind.",
+		Name: "quorumkv_member_changes_total", Help: "Total number of membership changes applied by this member, by kind.",
 	}, []string{"kind"})
 	held := prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: "quorumkv_member_change_wait_duration_seconds", Help: "Time for which writes waited for a change of members, on the leader.",
+		Name: "quorumkv_member_change_wait_duration_seconds", Help: "Time that writes waited for a membership change on the leader.",
 		Buckets: prometheus.ExponentialBuckets(0.001, 2, 14),
 	})
 	m := &memberMetrics{
-		promoted: counter(r, "etcd_server_learner_promote_successes", "Learners that became voters while this member led."),
+		promoted: counter(r, "etcd_server_learner_promote_successes", "Total number of learners promoted while this "+
+			"member was the leader."),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "etcd_server_learner_promote_failures", Help: "Promotions of learners that this member refused as the leader, by reason.",
+			Name: "etcd_server_learner_promote_failures", Help: "Total number of learner promotions rejected while this member was " +
+				"the leader, by reason.",
 		}, []string{"Reason"}),
 		held:      held,
 		errorText: errorText,

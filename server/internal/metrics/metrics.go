@@ -97,7 +97,7 @@ func New(r *prometheus.Registry, cfg Config) *Metrics {
 		ReceivedBytes: counter(r, "etcd_network_client_grpc_received_bytes_total", "Bytes received from gRPC clients."),
 		WatchEvents:   counter(r, "etcd_debugging_mvcc_events_total", "Events sent to watchers by this member."),
 		WatchStreams: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "etcd_debugging_mvcc_watch_stream_total", Help: "Streams of watchers that are open on this member.",
+			Name: "etcd_debugging_mvcc_watch_stream_total", Help: "Number of open watch streams on this member.",
 		}),
 		ReadsFailed:  counter(r, "etcd_server_read_indexes_failed_total", "Linearizable reads that failed."),
 		LeaseRenewed: counter(r, "etcd_debugging_lease_renewed_total", "Leases renewed through this member."),
@@ -106,25 +106,25 @@ func New(r *prometheus.Registry, cfg Config) *Metrics {
 		WatchSend: histogram(r, "etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds",
 			"Time to send one batch of events on a watch stream.", 0.001, 14),
 		WatchSendPerEvent: histogram(r, "etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds",
-			"Time to send one batch of events on a watch stream, divided by its events.", 0.001, 14),
+			"Time to send one batch of events on a watch stream, divided by the number of events.", 0.001, 14),
 		HealthSuccess: counter(r, "etcd_server_health_success", "Health checks that succeeded."),
 		HealthFail:    counter(r, "etcd_server_health_failures", "Health checks that failed."),
 		probe: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "etcd_server_healthcheck", Help: "Last result of each part of a health check: 1 is good.",
+			Name: "etcd_server_healthcheck", Help: "Latest result of each health check: 1 for success, 0 for failure.",
 		}, []string{"type", "name"}),
 		probes: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "etcd_server_healthchecks_total", Help: "Results of each part of a health check.",
+			Name: "etcd_server_healthchecks_total", Help: "Total number of runs of each health check, by result.",
 		}, []string{"type", "name", "status"}),
 	}
 	r.MustRegister(m.WatchStreams, m.probe, m.probes, statusCollector{Config: cfg, ranges: m.Ranges})
 
 	clients := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "etcd_server_client_requests_total", Help: "Requests by the API version that the client says it speaks.",
+		Name: "etcd_server_client_requests_total", Help: "Total number of client requests, by the API version that the client reports.",
 	}, []string{"type", "client_api_version"})
 	m.UnaryClients, m.StreamClients = newClientVersions(clients, "unary"), newClientVersions(clients, "stream")
 
 	durations := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "etcd_server_request_duration_seconds", Help: "Time from a request's arrival at the store to its answer.",
+		Name: "etcd_server_request_duration_seconds", Help: "Time from the arrival of a request at the store to its response.",
 		Buckets: ui.LatencyBounds,
 	}, []string{"type", "success"})
 	for kind, rm := range map[string]*Latency{
@@ -136,7 +136,7 @@ func New(r *prometheus.Registry, cfg Config) *Metrics {
 	}
 
 	rangeReads := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "etcd_server_range_duration_seconds", Help: "Time to read a range from the store, without the wait for a read index.",
+		Name: "etcd_server_range_duration_seconds", Help: "Time to read a range from the store, excluding the wait for a read index.",
 		Buckets: prometheus.ExponentialBuckets(0.0001, 2, 20),
 	}, []string{"success"})
 	m.Range.Read = &Latency{ok: rangeReads.WithLabelValues("true"), failed: rangeReads.WithLabelValues("false")}

@@ -15,20 +15,20 @@ import (
 func NewNodeObserver(r prometheus.Registerer, errorText func(error) string) raftnode.Observer {
 	applied, members, space := newApplyMetrics(r), newMemberMetrics(r, errorText), newSpaceMetrics(r)
 	snapshot := inSeconds(histogram(r, "etcd_disk_backend_snapshot_duration_seconds",
-		"Time to copy the state, for a follower or a client.", 0.01, 17))
+		"Time to create a snapshot for a follower or a client.", 0.01, 17))
 	return raftnode.Observer{
 		WALSync: inSeconds(histogram(r, "etcd_disk_wal_fsync_duration_seconds",
-			"Time of one append to the write-ahead log, sync included.", 0.001, 14)),
+			"Duration of a WAL append, including the fsync.", 0.001, 14)),
 		WALWrite: inSeconds(histogram(r, "etcd_disk_wal_write_duration_seconds",
-			"Time of one append to the write-ahead log, without its sync.", 0.001, 14)),
+			"Duration of a WAL append, excluding the fsync.", 0.001, 14)),
 		DiskStall: inSeconds(histogram(r, "quorumkv_disk_stall_duration_seconds",
-			"Time that a write to the log hung, once it was too long and is over.", 1, 12)),
+			"Duration of disk stalls (WAL writes that exceeded the stall timeout), recorded when the stall ends.", 1, 12)),
 		BackendCommit: inSeconds(histogram(r, "etcd_disk_backend_commit_duration_seconds",
-			"Time of one commit of the state file.", 0.001, 14)),
+			"Duration of a commit of the state file (backend).", 0.001, 14)),
 		CompactionStep: inMilliseconds(histogram(r, "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
-			"Time for which one slice of a compaction held up applies.", 1, 13)),
+			"Time for which one compaction batch paused the applying of entries.", 1, 13)),
 		Compaction: inMilliseconds(histogram(r, "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
-			"Time from the first to the last slice of a compaction that removed revisions.", 100, 14)),
+			"Time from the first to the last batch of a compaction that removed revisions.", 100, 14)),
 
 		Apply:            func(d time.Duration, _ []*raftpb.Entry, work *apply.Work) { applied.observe(d, work) },
 		Snapshot:         snapshot,

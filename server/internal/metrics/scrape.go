@@ -27,73 +27,87 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	descHasLeader     = desc("etcd_server_has_leader", "Whether this member knows a leader.")
+	descHasLeader     = desc("etcd_server_has_leader", "Whether this member has a leader.")
 	descIsLeader      = desc("etcd_server_is_leader", "Whether this member is the leader.")
 	descIsLearner     = desc("etcd_server_is_learner", "Whether this member is a learner.")
-	descLeaderChanges = desc("etcd_server_leader_changes_seen_total", "Changes of the leader that this member saw.")
+	descLeaderChanges = desc("etcd_server_leader_changes_seen_total", "Total number of leader changes seen by this member.")
 	descCommitted     = desc("etcd_server_proposals_committed_total", "Index of the last committed entry.")
 	descApplied       = desc("etcd_server_proposals_applied_total", "Index of the last applied entry.")
-	descPending       = desc("etcd_server_proposals_pending", "Writes that wait for their answer.")
-	descFailed        = desc("etcd_server_proposals_failed_total", "Writes that were refused or timed out.")
-	descSlowReads     = desc("etcd_server_slow_read_indexes_total", "Read index rounds that had to be repeated.")
-	descQuota         = desc("etcd_server_quota_backend_bytes", "Limit of the store's size.")
-	descVersion       = desc("etcd_server_version", "Version of etcd whose API is served.", "server_version")
+	descPending       = desc("etcd_server_proposals_pending", "Number of writes waiting for a response.")
+	descFailed        = desc("etcd_server_proposals_failed_total", "Total number of writes that were rejected or timed out.")
+	descSlowReads     = desc("etcd_server_slow_read_indexes_total", "Total number of read index requests that had to be retried.")
+	descQuota         = desc("etcd_server_quota_backend_bytes", "Storage quota in bytes.")
+	descVersion       = desc("etcd_server_version", "Version of the etcd API that this member implements.", "server_version")
 	descGoVersion     = desc("etcd_server_go_version", "Version of Go that built this program.", "server_go_version")
-	descCluster       = desc("etcd_cluster_version", "Version of etcd that the cluster's data is of.", "cluster_version")
-	descID            = desc("etcd_server_id", "Member id, in hexadecimal.", "server_id")
+	descCluster       = desc("etcd_cluster_version", "Cluster version, as an etcd version.", "cluster_version")
+	descID            = desc("etcd_server_id", "Member ID in hexadecimal.", "server_id")
 
-	descSize     = desc("etcd_mvcc_db_total_size_in_bytes", "Size of the store's file.")
-	descInUse    = desc("etcd_mvcc_db_total_size_in_use_in_bytes", "Bytes of the store's file that hold data.")
-	descLive     = desc("quorumkv_live_bytes", "Size of the live data, which the quota limits; the same on all members.")
+	descSize     = desc("etcd_mvcc_db_total_size_in_bytes", "Size of the state file (backend) in bytes.")
+	descInUse    = desc("etcd_mvcc_db_total_size_in_use_in_bytes", "Bytes of the state file (backend) that are in use.")
+	descLive     = desc("quorumkv_live_bytes", "Size in bytes of the live data, to which the quota applies. The same on all members.")
 	descKeys     = desc("etcd_debugging_mvcc_keys_total", "Keys in the store.")
 	descRevision = desc("etcd_debugging_mvcc_current_revision", "Revision of the store.")
 	descCompact  = desc("etcd_debugging_mvcc_compact_revision", "Revision of the last compaction.")
 
-	descCompacted      = desc("etcd_debugging_mvcc_db_compaction_keys_total", "Revisions of keys that compactions removed.")
-	descBacklogRows    = desc("quorumkv_compaction_backlog_revisions", "Revisions of keys that are compacted and wait for removal.")
-	descBacklogBytes   = desc("quorumkv_compaction_backlog_bytes", "Size of the revisions that are compacted and wait for removal.")
-	descLastCompaction = desc("etcd_debugging_mvcc_db_compaction_last", "When a compaction last removed any, in Unix time; 0: not yet.")
+	descCompacted      = desc("etcd_debugging_mvcc_db_compaction_keys_total", "Total number of key revisions removed by compaction.")
+	descBacklogRows    = desc("quorumkv_compaction_backlog_revisions", "Number of compacted key revisions that are not yet removed.")
+	descBacklogBytes   = desc("quorumkv_compaction_backlog_bytes", "Size in bytes of the compacted key revisions that are not yet removed.")
+	descLastCompaction = desc("etcd_debugging_mvcc_db_compaction_last", "Unix time of the last compaction that removed revisions, "+
+		"or 0 if there was none.")
 
-	descWatchers      = desc("etcd_debugging_mvcc_watcher_total", "Watchers that are open on this member.")
-	descSlowWatchers  = desc("etcd_debugging_mvcc_slow_watcher_total", "Watchers that are so far behind that their events are read from disk.")
-	descAuthRevision  = desc("etcd_debugging_auth_revision", "Revision of the users and roles.")
-	descPutBytes      = desc("etcd_debugging_mvcc_total_put_size_in_bytes", "Bytes of the keys and values of the puts that this member applied.")
-	descLeasesGranted = desc("etcd_debugging_lease_granted_total", "Leases that were granted, as this member saw it.")
-	descLeasesRevoked = desc("etcd_debugging_lease_revoked_total", "Leases that were revoked or expired, as this member saw it.")
-	descRanges        = desc("etcd_mvcc_range_total", "Ranges that this member read, for clients and for the log.")
-	descPuts          = desc("etcd_mvcc_put_total", "Puts that this member applied.")
-	descDeletes       = desc("etcd_mvcc_delete_total", "Deletions that this member applied.")
-	descTxns          = desc("etcd_mvcc_txn_total", "Transactions of several operations that this member applied.")
-	descOpenReads     = desc("etcd_mvcc_db_open_read_transactions", "Read transactions that are open in the store's file.")
-	descLogBytes      = desc("etcd_disk_wal_write_bytes_total", "Bytes written to the write-ahead log.")
-	descInstalling    = desc("etcd_server_snapshot_apply_in_progress_total", "1 while a snapshot of another member takes the place of the state.")
-	descLeasesExpired = desc("etcd_debugging_server_lease_expired_total", "Leases that this member let expire as the leader.")
+	descWatchers     = desc("etcd_debugging_mvcc_watcher_total", "Number of watchers on this member.")
+	descSlowWatchers = desc("etcd_debugging_mvcc_slow_watcher_total", "Number of slow watchers, whose events are read from disk.")
+	descAuthRevision = desc("etcd_debugging_auth_revision", "Current revision of the authentication data (users and roles).")
+	descPutBytes     = desc("etcd_debugging_mvcc_total_put_size_in_bytes", "Total size in bytes of the keys and values of the puts "+
+		"applied by this member.")
+	descLeasesGranted = desc("etcd_debugging_lease_granted_total", "Total number of granted leases seen by this member.")
+	descLeasesRevoked = desc("etcd_debugging_lease_revoked_total", "Total number of revoked or expired leases seen by this member.")
+	descRanges        = desc("etcd_mvcc_range_total", "Total number of range reads by this member, "+
+		"for clients and while applying Raft entries.")
+	descPuts       = desc("etcd_mvcc_put_total", "Puts that this member applied.")
+	descDeletes    = desc("etcd_mvcc_delete_total", "Deletions that this member applied.")
+	descTxns       = desc("etcd_mvcc_txn_total", "Total number of transactions with more than one operation applied by this member.")
+	descOpenReads  = desc("etcd_mvcc_db_open_read_transactions", "Number of open read transactions on the state file (backend).")
+	descLogBytes   = desc("etcd_disk_wal_write_bytes_total", "Total number of bytes written to the WAL.")
+	descInstalling = desc("etcd_server_snapshot_apply_in_progress_total", "1 while this member is installing a snapshot from another "+
+		"member, otherwise 0.")
+	descLeasesExpired = desc("etcd_debugging_server_lease_expired_total", "Total number of leases that expired while this "+
+		"member was the leader.")
 
-	descAlarms     = desc("etcd_debugging_server_alarms", "Alarms that are raised: 1 for each.", "server_id", "alarm_type")
-	descDiskStalls = desc("quorumkv_disk_stalls_total", "Times that a write to the log hung for too long.")
-	descDiskStall  = desc("quorumkv_disk_stalled_seconds", "How long a write to the log has been hanging; 0: it does not.")
-	descDamaged    = desc("quorumkv_damaged", "1 while this member lacks data that its disk lost; Status says which.")
-	descInstalled  = desc("quorumkv_snapshots_installed_total", "Times that the state was replaced by a snapshot of another member.")
-	descChecks     = desc("quorumkv_history_checks_total", "Comparisons of the members' histories that came to a verdict.")
-	descUndecided  = desc("quorumkv_history_checks_undecided_total", "Comparisons of the members' histories without a verdict.")
-	descDiverged   = desc("quorumkv_history_diverged_total", "Times that this member's history was found to differ from the majority's.")
-	descDisputed   = desc("quorumkv_history_disputed", "1 while members differ and no majority tells which is right; Status says how.")
-	descRepairs    = desc("quorumkv_repairs_total", "Times that a file was made whole again.")
+	descAlarms     = desc("etcd_debugging_server_alarms", "Active alarms: 1 for each member and alarm type.", "server_id", "alarm_type")
+	descDiskStalls = desc("quorumkv_disk_stalls_total", "Total number of disk stalls (WAL writes that exceeded the stall timeout).")
+	descDiskStall  = desc("quorumkv_disk_stalled_seconds", "Duration of the current disk stall in seconds, or 0 if there is none.")
+	descDamaged    = desc("quorumkv_damaged", "1 while this member has corrupt or missing data on disk, otherwise 0. "+
+		"Endpoint status has the details.")
+	descInstalled = desc("quorumkv_snapshots_installed_total", "Total number of snapshots installed from other members.")
+	descChecks    = desc("quorumkv_history_checks_total", "Total number of corruption checks in which a majority of the members "+
+		"reported the same history hash.")
+	descUndecided = desc("quorumkv_history_checks_undecided_total", "Total number of inconclusive corruption checks.")
+	descDiverged  = desc("quorumkv_history_diverged_total", "Total number of times that this member's history hash differed "+
+		"from the majority hash.")
+	descDisputed = desc("quorumkv_history_disputed", "1 while the members' history hashes differ and none has a majority, "+
+		"otherwise 0. Endpoint status has the details.")
+	descRepairs = desc("quorumkv_repairs_total", "Total number of repairs of corrupt files.")
 
-	descScrubPasses = desc("quorumkv_scrub_passes_total", "Times that the scrubber has read all files, leaving nothing out.")
-	descScrubLast   = desc("quorumkv_scrub_last_pass_timestamp_seconds", "When the last such pass ended; 0: none has since the start.")
-	descScrubBytes  = desc("quorumkv_scrub_read_bytes_total", "Bytes that the scrubber has read.")
-	descScrubPass   = desc("quorumkv_scrub_pass_bytes", "Bytes read by the pass under way; 0 between two.")
-	descScrubDamage = desc("quorumkv_scrub_damage_total", "Damage that the scrubber has found, by where it was.", "part")
+	descScrubPasses = desc("quorumkv_scrub_passes_total", "Total number of complete scrubber passes over all data files.")
+	descScrubLast   = desc("quorumkv_scrub_last_pass_timestamp_seconds", "Unix time at which the last complete scrubber pass ended, "+
+		"or 0 if there was none since startup.")
+	descScrubBytes  = desc("quorumkv_scrub_read_bytes_total", "Total number of bytes read by the scrubber.")
+	descScrubPass   = desc("quorumkv_scrub_pass_bytes", "Bytes read by the current scrubber pass, or 0 between passes.")
+	descScrubDamage = desc("quorumkv_scrub_damage_total", "Total number of corruptions found by the scrubber, "+
+		"by part of the data directory.", "part")
 
-	descVoters    = desc("quorumkv_voters", "Members that vote.")
-	descMargin    = desc("quorumkv_voters_margin", "Voters that may fail before writes stop, by what the leader hears; from the leader only.")
-	descSilent    = desc("quorumkv_members_silent", "Members that the leader does not hear; from the leader only.")
-	descSpares    = desc("quorumkv_spares", "Spares that the leader hears; from a leader that exchanges dead voters only.")
-	descUnsettled = desc("quorumkv_member_change_unsettled_seconds", "How long a change of members has not been settled; 0: there is none.")
+	descVoters = desc("quorumkv_voters", "Number of voting members.")
+	descMargin = desc("quorumkv_voters_margin", "Number of additional voters that can fail before quorum is lost. "+
+		"Exported by the leader only.")
+	descSilent = desc("quorumkv_members_silent", "Number of members that the leader cannot reach. Exported by the leader only.")
+	descSpares = desc("quorumkv_spares", "Number of standby learners that the leader can reach. Exported by the leader only, "+
+		"and only with --exchange-dead-after.")
+	descUnsettled = desc("quorumkv_member_change_unsettled_seconds", "Time in seconds for which a membership change has been pending, "+
+		"or 0 if there is none.")
 
 	descFDUsed  = desc("os_fd_used", "File descriptors in use.")
-	descFDLimit = desc("os_fd_limit", "Limit of file descriptors.")
+	descFDLimit = desc("os_fd_limit", "Maximum number of open file descriptors.")
 )
 
 // Describe names every metric that Collect may send.

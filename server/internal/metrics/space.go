@@ -9,7 +9,7 @@ import (
 var (
 	descDiskFree    = desc("quorumkv_disk_free_bytes", "Free space on the volume of the data directory.")
 	descDiskReserve = desc("quorumkv_disk_reserve_bytes",
-		"Space set aside for a full disk. With less than twice as much free, the alarm NOSPACE is raised.")
+		"Size in bytes of the disk ballast. The NOSPACE alarm is raised when free space falls below twice this size.")
 )
 
 // spaceMetrics export the node's last sample of the data volume. A scrape does not query the volume, because it would block on a hung disk.

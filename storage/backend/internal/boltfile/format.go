@@ -36,7 +36,7 @@ import (
 // Package backend exports these errors as ErrDamaged, ErrNoBolt and ErrNewBolt.
 var (
 	ErrCorrupt        = errors.New("state is damaged")
-	ErrNotBolt        = errors.New("no bbolt file")
+	ErrNotBolt        = errors.New("not a bbolt file")
 	ErrUnknownVersion = errors.New("unknown version of bbolt's file format")
 )
 

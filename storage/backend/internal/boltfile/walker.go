@@ -214,11 +214,11 @@ func (w *walker) push(id int64) error {
 	}
 	end := id + h.pages()
 	if int64(h.id()) != id || end > w.Pages {
-		return fmt.Errorf("page %d calls itself %d: %w", id, h.id(), ErrCorrupt)
+		return fmt.Errorf("page %d has the ID %d in its header: %w", id, h.id(), ErrCorrupt)
 	}
 	for i := id; i < end; i++ {
 		if w.visited[i] {
-			return fmt.Errorf("page %d is there twice: %w", i, ErrCorrupt)
+			return fmt.Errorf("page %d is referenced twice: %w", i, ErrCorrupt)
 		}
 		w.visited[i] = true
 	}
