@@ -14,7 +14,7 @@ func newClaimVolume() *cobra.Command {
 	var permit bool
 	cmd := &cobra.Command{
 		Use:     volume.Command + " <directory>",
-		Short:   "Give an empty volume of a container to the user of this process",
+		Short:   "Make the user of this process the owner of an empty container volume",
 		Example: "  quorumctl " + volume.Command + " /etcd-data",
 		Hidden:  true,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -31,6 +31,6 @@ func newClaimVolume() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&permit, "permit", false, "allow the program at this path to do that")
+	cmd.Flags().BoolVar(&permit, "permit", false, "allow the program at the given path to take ownership of volumes")
 	return cmd
 }

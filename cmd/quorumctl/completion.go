@@ -6,16 +6,16 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 )
 
-const completionHelp = `Write a script to standard output that makes a shell complete quorumctl's commands and flags.
+const completionHelp = `Print a shell completion script for quorumctl's commands and flags.
 
-Load it in the running shell:
+To load it in the current shell:
 
   bash         source <(quorumctl completion bash)
   zsh          source <(quorumctl completion zsh)
   fish         quorumctl completion fish | source
   PowerShell   quorumctl completion powershell | Out-String | Invoke-Expression
 
-For all new shells, save it where the shell looks:
+To load it in every new shell, save it as:
 
   bash         /etc/bash_completion.d/quorumctl
   zsh          a file _quorumctl in a directory of $fpath, with compinit enabled
@@ -25,7 +25,7 @@ For all new shells, save it where the shell looks:
 func (a *app) newCompletion() *cobra.Command {
 	return &cobra.Command{
 		Use:   "completion [bash|zsh|fish|powershell]",
-		Short: "Write a completion script for a shell",
+		Short: "Print a shell completion script",
 		Long:  completionHelp,
 		Example: `  quorumctl completion bash > /etc/bash_completion.d/quorumctl
   quorumctl completion zsh > "${fpath[1]}/_quorumctl"`,
@@ -34,7 +34,7 @@ func (a *app) newCompletion() *cobra.Command {
 		Args: func(cmd *cobra.Command, args []string) error {
 			check := cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs)
 			if err := check(cmd, args); err != nil {
-				return exit.Errorf(exit.Failure, "%w", err).Hint("name one shell: bash, zsh, fish or powershell")
+				return exit.Errorf(exit.Failure, "%w", err).Hint("specify one shell: bash, zsh, fish or powershell")
 			}
 			return nil
 		},

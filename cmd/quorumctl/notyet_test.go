@@ -18,7 +18,7 @@ func TestNotYet(t *testing.T) {
 		for _, more := range []string{"", "x --flag y", "--flag"} {
 			var stdout, stderr strings.Builder
 			code := newApp(strings.NewReader(""), &stdout, &stderr, nil).run(append(words, strings.Fields(more)...))
-			want := "Error: `quorumctl " + m.Command + "` is not there yet\nHint: until then: " + m.Instead + "\n"
+			want := "Error: `quorumctl " + m.Command + "` is not supported\nHint: " + m.Instead + "\n"
 			if code != exit.Failure || stderr.String() != want || stdout.Len() > 0 {
 				t.Errorf("%s %s: exit code %d, %q, want %q", m.Command, more, code, &stderr, want)
 			}

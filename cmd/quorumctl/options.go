@@ -12,14 +12,16 @@ import (
 func (a *app) newOptions() *cobra.Command {
 	return &cobra.Command{
 		Use:   "options",
-		Short: "Show the flags that every command takes",
-		Long: "Show the flags that every command takes.\n\nEach can be set in the environment: --command-timeout as " +
-			"QUORUMCTL_COMMAND_TIMEOUT or\nETCDCTL_COMMAND_TIMEOUT, for example. A flag wins over the environment, and " +
-			"QUORUMCTL_ over ETCDCTL_.",
+		Short: "Show the global flags",
+		Long: `Show the global flags, which every command accepts.
+
+Each global flag can also be set with an environment variable: for example, --command-timeout with
+QUORUMCTL_COMMAND_TIMEOUT or ETCDCTL_COMMAND_TIMEOUT. A flag takes precedence over environment variables, and
+QUORUMCTL_ takes precedence over ETCDCTL_.`,
 		Example:           `  quorumctl options`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		Run: func(cmd *cobra.Command, _ []string) {
-			fmt.Fprintln(a.Stdout, "The flags that every command takes:")
+			fmt.Fprintln(a.Stdout, "Global flags, which every command accepts:")
 			fmt.Fprintln(a.Stdout)
 			fmt.Fprint(a.Stdout, globalUsages(cmd.Root()))
 		},

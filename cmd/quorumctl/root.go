@@ -42,10 +42,11 @@ func (a *app) sections() []section {
 
 func (a *app) newRoot() *cobra.Command {
 	root := a.NewRoot()
-	root.Short = "Talk to a QuorumKV cluster, or to any server of the etcd v3 API"
-	root.Long = "quorumctl talks to a QuorumKV cluster, or to any server of the etcd v3 API.\n\n" +
-		"It takes etcdctl's commands and flags and prints etcdctl's output. Every global flag can be set in the\n" +
-		"environment as QUORUMCTL_<FLAG> or ETCDCTL_<FLAG>, for example QUORUMCTL_ENDPOINTS."
+	root.Short = "Command-line client for QuorumKV and other servers of the etcd v3 API"
+	root.Long = `quorumctl is the command-line client for QuorumKV and other servers of the etcd v3 API.
+
+It accepts etcdctl's commands and flags, and prints the same output. Every global flag can also be set with an
+environment variable, QUORUMCTL_<FLAG> or ETCDCTL_<FLAG>, for example QUORUMCTL_ENDPOINTS.`
 	root.Example = `  quorumctl put greeting hello
   quorumctl get greeting
   quorumctl endpoint status --cluster -w table`
@@ -65,7 +66,7 @@ func (a *app) newRoot() *cobra.Command {
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		help(cmd, args)
-		fmt.Fprintln(cmd.OutOrStdout(), "\nUse \"quorumctl options\" for the flags that every command takes.")
+		fmt.Fprintln(cmd.OutOrStdout(), "\nUse \"quorumctl options\" to list the global flags.")
 	})
 	return root
 }

@@ -56,7 +56,7 @@ func TestMirrorSaysWhereToGoOn(t *testing.T) {
 	a := newApp(strings.NewReader(""), &stdout, &stderr, nil)
 	a.Notify = func(c chan<- os.Signal, _ ...os.Signal) { signals <- c }
 	code := a.run([]string{"--endpoints", f.Address, "make-mirror", f.Address, "--rev", "30"})
-	want := "Error: interrupted\nHint: to go on from there: --rev 43\n"
+	want := "Error: interrupted\nHint: to resume: --rev 43\n"
 	if code != 130 || a.EndedBy != syscall.SIGINT || stderr.String() != want {
 		t.Errorf("exit code %d, want 130; standard error:\n%swant:\n%s", code, stderr.String(), want)
 	}
@@ -83,7 +83,7 @@ func TestChecksCleanUp(t *testing.T) {
 		t.Errorf("exit code %d\n%s%s", code, stdout.String(), stderr.String())
 	}
 	requests := f.Take()
-	if strings.Contains(stderr.String(), "still there") {
+	if strings.Contains(stderr.String(), "could not be deleted") {
 		t.Errorf("the keys are gone, and it says\n%s", stderr.String())
 	}
 	if last := requests[len(requests)-1]; !strings.HasPrefix(last, `DeleteRange key:"/etcdctl-check-x/"`) {
@@ -99,7 +99,7 @@ func TestCheckThatCannotCleanUp(t *testing.T) {
 	a := newApp(strings.NewReader(""), &stdout, &stderr, nil)
 	a.Notify = func(c chan<- os.Signal, _ ...os.Signal) { c <- syscall.SIGINT }
 	code := a.run([]string{"check", "perf", "--endpoints", f.Address})
-	if code != exit.Interrupted || !strings.Contains(stderr.String(), "the keys of the check are still there") ||
+	if code != exit.Interrupted || !strings.Contains(stderr.String(), "its temporary keys could not be deleted") ||
 		!strings.Contains(stdout.String(), "FAIL: Cleanup failed during key deletion: ERROR(etcdserver: permission denied)") {
 		t.Errorf("exit code %d\n%s%s", code, stdout.String(), stderr.String())
 	}

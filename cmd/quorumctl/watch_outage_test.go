@@ -70,7 +70,7 @@ func TestWatchReportsWhyItCannotReconnect(t *testing.T) {
 	await("DELETE")
 	revoked.Store(true)
 	(*conn.Load()).Close()
-	await("does not accept the certificate of --cert")
+	await("rejects the certificate in --cert")
 
 	// The watch keeps trying: it receives the error of its next request.
 	server.Fail("Watch", codes.InvalidArgument, "end of the test")

@@ -202,7 +202,7 @@ func (f folder) mark(c chain.Chain, m chain.Mark) error {
 }
 
 // errNoEnd means that a chain has no change by which its source could be recognised.
-var errNoEnd = errors.New("nothing was written since the cluster was made")
+var errNoEnd = errors.New("the cluster had no writes when the chain started")
 
 // end returns the newest revision of a chain up to a limit, which its source must have as well, and the first one. Both may come
 // from the snapshot.
@@ -226,7 +226,7 @@ func (f folder) settle(c chain.Chain) (newest int, err error) {
 		return 0, err
 	}
 	if newest = files[len(files)-1]; newest != len(files) {
-		return newest, fmt.Errorf("%w: of its %d files of revisions, some are missing", errUnfit, newest)
+		return newest, fmt.Errorf("%w: some of its %d revision files are missing", errUnfit, newest)
 	}
 	file, err := os.OpenFile(filepath.Join(f.of(c), chain.RevsName(newest)), os.O_RDWR, 0)
 	if err != nil {

@@ -36,10 +36,10 @@ const (
 )
 
 // errUnfit means that a chain cannot go on: its source has another history, or not enough of it.
-var errUnfit = errors.New("the chain cannot go on")
+var errUnfit = errors.New("the chain cannot be continued")
 
 // errDiverged means that the source lacks history that the chain has.
-var errDiverged = errors.New("it was restored, or it lost its data")
+var errDiverged = errors.New("the source was restored, or lost its data")
 
 func diverged(format string, args ...any) error {
 	return fmt.Errorf("%w: %s: %w", errUnfit, fmt.Sprintf(format, args...), errDiverged)
@@ -115,7 +115,7 @@ func (k *keeper) resume(ctx context.Context, c chain.Chain) error {
 	return k.keep(ctx, cancel, w, journal, next)
 }
 
-const wentBack = "the source is at revision %d, and was at %d already"
+const wentBack = "the source is at revision %d, but had already reached revision %d"
 
 // compare reads the chain's journal, and verifies that the source is not behind what the chain has seen of it. That works even if the
 // snapshot or the revisions of the chain are corrupt.
@@ -160,13 +160,13 @@ func (k *keeper) recognise(ctx context.Context, cancel func(), last source.Revis
 	}
 	switch {
 	case late.Load():
-		return nil, fmt.Errorf("%w: the source does not show revision %d", errUnfit, last.Number)
+		return nil, fmt.Errorf("%w: the source did not return revision %d in time", errUnfit, last.Number)
 	case errors.Is(err, source.ErrCompacted):
 		return nil, fmt.Errorf("%w: %w", errUnfit, err)
 	case err != nil:
 		return nil, err
 	case there.Number != last.Number, !slices.EqualFunc(there.Events, last.Events, sameEvent):
-		return nil, diverged("revision %d is another one in the source now", last.Number)
+		return nil, diverged("revision %d differs between the source and the backup", last.Number)
 	}
 	return next, nil
 }

@@ -8,8 +8,8 @@ import (
 )
 
 // NeedsRoot is the advice for a backup that the server denies.
-const NeedsRoot = "backups need the role root. For a client certificate named NAME, run as root: " +
-	"quorumctl user add NAME --no-password && quorumctl user grant-role NAME root"
+const NeedsRoot = "backups need the root role. For a client certificate named NAME, run as the root user: quorumctl user add NAME " +
+	"--no-password && quorumctl user grant-role NAME root"
 
 // OldFolder is the subfolder to which `backup status` advises moving chains.
 const OldFolder = "old"

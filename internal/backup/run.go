@@ -114,7 +114,7 @@ type left struct {
 }
 
 // errLost says that an end was not clean.
-var errLost = errors.New("the folder does not answer: the newest revisions may be missing")
+var errLost = errors.New("the backup directory does not respond: the latest revisions may be missing")
 
 // Run writes a backup until ctx ends, for which it returns nil, or until it can never go on.
 func Run(ctx context.Context, c Config) error {
@@ -181,7 +181,7 @@ func (r *run) watch(ctx context.Context) {
 }
 
 func (r *run) noAnswer() {
-	r.Trouble(fmt.Errorf("%s does not answer: is its disk or its network share all right?", r.Folder))
+	r.Trouble(fmt.Errorf("%s does not respond: check its disk or network share", r.Folder))
 }
 
 func (r *run) loop(ctx context.Context) error {

@@ -216,13 +216,13 @@ func TestNewChain(t *testing.T) {
 		why    string
 		happen func(*testing.T, *sample.Cluster, string)
 	}{
-		{"it was restored", func(_ *testing.T, c *sample.Cluster, _ string) {
+		{"the source was restored", func(_ *testing.T, c *sample.Cluster, _ string) {
 			c.Restore(5)
 			for range 30 { // beyond where it was
 				c.Put("other", "history", 0)
 			}
 		}},
-		{"was at 21 already", func(_ *testing.T, c *sample.Cluster, _ string) { c.Restore(5) }},
+		{"had already reached revision 21", func(_ *testing.T, c *sample.Cluster, _ string) { c.Restore(5) }},
 		{"compacted", func(_ *testing.T, c *sample.Cluster, _ string) {
 			c.Put("x", "1", 0)
 			c.Put("x", "2", 0)

@@ -115,7 +115,8 @@ func (s *session) handle(ctx context.Context, e event) error {
 	case e.what == ended && e.from == s.current && errors.Is(e.err, errUnfit):
 		s.Report("%v. A new chain begins", e.err)
 		if s.diverged = errors.Is(e.err, errDiverged); s.diverged {
-			s.Warn("%s lacks history that %s has. Both histories are kept; `quorumctl backup status` says how to choose one", s.member,
+			s.Warn("%s lacks history that %s has. Both histories are kept; `quorumctl backup status` explains "+
+				"how to choose one", s.member,
 				e.from.chain.Name)
 		}
 		if s.current = nil; s.next == nil {
@@ -126,7 +127,7 @@ func (s *session) handle(ctx context.Context, e event) error {
 		return fmt.Errorf("%s: %w", s.member, e.err)
 	case e.what == ended && e.from == s.next && s.current != nil:
 		s.next, s.again = nil, time.After(beginAgain)
-		s.report(fmt.Errorf("begin a new chain: %w", e.err))
+		s.report(fmt.Errorf("start a new chain: %w", e.err))
 	case e.what == ended:
 		return e.err
 	case e.what == complete:
@@ -145,7 +146,7 @@ func (s *session) replace() error {
 	s.current, s.next, s.diverged = s.next, nil, false
 	retired, err := s.folder.retire(s.current.chain, s.Keep, s.now())
 	if retired != "" {
-		s.Report("%s is deleted: it ended too long ago to be kept", retired)
+		s.Report("%s is deleted: it ended before the retention period (--keep)", retired)
 	}
 	return err
 }

@@ -53,7 +53,7 @@ func (f folder) each(look func(chain.Chain) (State, error)) ([]State, error) {
 	if info, err := os.Stat(path); err != nil {
 		return nil, err
 	} else if !info.IsDir() {
-		return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("it is no folder")}
+		return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("not a directory")}
 	}
 	chains, err := chain.List(f.fs())
 	if err != nil {

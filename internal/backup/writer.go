@@ -47,7 +47,7 @@ func (w *writer) begin() error {
 	name := filepath.Join(w.dir, chain.RevsName(w.number+1))
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%w: %s is there", ErrTakenOver, name)
+		return fmt.Errorf("%w: %s already exists", ErrTakenOver, name)
 	}
 	if err != nil {
 		return err

@@ -96,7 +96,8 @@ func Open(port Port, files Files, policy Policy, logger hclog.Logger) (*Side, er
 	}
 	s.current.Store(s.withCRL(*first, crl, crl.lists, &set{}))
 	if port == Clients && first.pool != nil && !policy.ClientAuth {
-		s.logger.Info("clients need a certificate, but its common name is not a login: set --client-cert-auth to make it one")
+		s.logger.Info("clients need a certificate, but its common name is not used as the user name: set --client-cert-auth to log " +
+			"clients in by certificate")
 	}
 	s.logProblems()
 	return s, nil

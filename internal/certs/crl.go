@@ -23,7 +23,7 @@ func parseCRLFile(f *file) (crlFile, error) {
 		return crlFile{}, err
 	}
 	if len(c.Lists) == 0 {
-		return crlFile{}, f.lacks("a revocation list that a member can use", c)
+		return crlFile{}, f.lacks("a supported certificate revocation list (CRL)", c)
 	}
 	return crlFile{c.Lists, slices.Contains(c.others, version1)}, nil
 }

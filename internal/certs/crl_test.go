@@ -40,7 +40,7 @@ func TestRevoked(t *testing.T) {
 	m1, m2 := revoking(t, Peers, n1, both, lists), revoking(t, Peers, n2, both, lists)
 	wantError(t, meet(m1.Server(), dialer(ca, "n1", n2)).serverErr, `"n2"`, "is revoked")
 	wantError(t, meet(m2.Server(), m1.Client("n2")).clientErr, `"n2"`, "is revoked")
-	wantText(t, one(t, m2.Problems()), "other members with the same settings refuse", "is revoked")
+	wantText(t, one(t, m2.Problems()), "other members with the same settings would reject", "is revoked")
 }
 
 // TestForgedList: only the authority that signed a certificate can revoke it.
@@ -49,7 +49,7 @@ func TestForgedList(t *testing.T) {
 	alice := ca.client(t, "alice")
 	s := revoking(t, Clients, ca.member(t, "n1"), ca.certPEM(), crlPEM(forger.revoke(t, alice)))
 	meet(s.Server(), dialer(ca, "n1", alice)).accepted(t)
-	wantText(t, one(t, s.Problems()), "--client-crl-file", "no CA in --trusted-ca-file", `signed the list of "CA"`)
+	wantText(t, one(t, s.Problems()), "--client-crl-file", "no CA in --trusted-ca-file", `signed the CRL of "CA"`)
 }
 
 // TestRenewedAuthority: the new one has the old one's name, and counts from 1 again.
@@ -126,7 +126,7 @@ func TestOldList(t *testing.T) {
 		noFindings(t, s)
 		time.Sleep(9 * 24 * time.Hour)
 		wantError(t, meet(s.Server(), dialer(ca, "n1", alice)).serverErr, "is revoked")
-		wantText(t, one(t, s.Warnings()), `the list of "CA" stays in force, but a new one was due 2 days ago`)
+		wantText(t, one(t, s.Warnings()), `the CRL of "CA" is still enforced, but its next update was due 2 days ago`)
 		noProblems(t, s)
 	})
 }
@@ -173,9 +173,9 @@ func TestJoinedLists(t *testing.T) {
 		})
 	}
 	_, err := parse([]byte(string(a) + string(b[:len(b)/2])))
-	wantError(t, err, "damaged or cut off")
+	wantError(t, err, "corrupt or truncated")
 	for _, old := range []string{crlPEM(version1List(t)), string(version1List(t))} {
 		s := revoking(t, Clients, first.member(t, "n1"), first.certPEM(), crlPEM(a)+old)
-		wantText(t, one(t, s.Problems()), "also holds a revocation list of version 1, which has no effect")
+		wantText(t, one(t, s.Problems()), "also contains a version 1 revocation list, which is ignored")
 	}
 }

@@ -20,7 +20,7 @@ func title(cert *x509.Certificate) string {
 	case len(cert.Subject.Organization) > 0:
 		return cert.Subject.Organization[0]
 	}
-	return "number " + cert.SerialNumber.Text(16)
+	return "serial number " + cert.SerialNumber.Text(16)
 }
 
 func titles(certs []*x509.Certificate) string {
@@ -33,7 +33,7 @@ func titles(certs []*x509.Certificate) string {
 
 // describe names a certificate for the log. Whoever made it chose its texts, so they are quoted and bounded.
 func describe(cert *x509.Certificate) string {
-	parts := []string{"from " + some([]string{issue.Name(cert.Issuer)})}
+	parts := []string{"issued by " + some([]string{issue.Name(cert.Issuer)})}
 	if h := issue.Hosts(cert); len(h) > 0 {
 		parts = append(parts, "for "+some(h))
 	}
@@ -47,7 +47,7 @@ func describe(cert *x509.Certificate) string {
 		}
 	}
 	if len(usages) > 0 {
-		parts = append(parts, "used by "+strings.Join(usages, " and "))
+		parts = append(parts, "usable by "+strings.Join(usages, " and "))
 	}
 	return fmt.Sprintf("the certificate %s (%s)", some([]string{title(cert)}), strings.Join(parts, ", "))
 }
@@ -71,7 +71,7 @@ func some(texts []string) string {
 
 // made helps people to recognize one of their own certificates.
 func made(cert *x509.Certificate) string {
-	return fmt.Sprintf("made for %s, %s", title(cert), cert.NotBefore.Format("2 January 2006"))
+	return fmt.Sprintf("issued for %s on %s", title(cert), cert.NotBefore.Format("2 January 2006"))
 }
 
 // validity says that a certificate is not valid now, and "" if it is.

@@ -16,7 +16,7 @@ func TestDescribe(t *testing.T) {
 	text := describe(&x509.Certificate{
 		Subject: pkix.Name{CommonName: "a\n[ERROR] b"}, Issuer: pkix.Name{Organization: []string{"Example"}}, DNSNames: hosts,
 	})
-	wantText(t, text, `the certificate "a\n[ERROR] b" (from "O=Example", for "xxx`, "and 995 more")
+	wantText(t, text, `the certificate "a\n[ERROR] b" (issued by "O=Example", for "xxx`, "and 995 more")
 	if len(text) > 1000 || strings.Contains(text, "\n") {
 		t.Errorf("%d bytes: %s", len(text), text)
 	}

@@ -81,7 +81,7 @@ func (f *file) read() error {
 	data, err := os.ReadFile(f.path)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%s: the user of this process may not read it", f)
+		return fmt.Errorf("%s: permission denied for the user that runs this process", f)
 	case err != nil:
 		return fmt.Errorf("%s: %w", f.flag, err)
 	}
@@ -104,7 +104,7 @@ func (f *file) lacks(wanted string, c contents) error {
 	if len(c.others) > 0 {
 		advice = ": " + c.others[0].advice
 	}
-	return fmt.Errorf("%s holds %s, not %s%s", f, c, wanted, advice)
+	return fmt.Errorf("%s contains %s, not %s%s", f, c, wanted, advice)
 }
 
 // readFiles returns what the files hold now, except for the CRL file, which readCRL reads independently.

@@ -130,8 +130,8 @@ func TestServingCertificateOfAnotherCA(t *testing.T) {
 // TestUnusableRenewal: a certificate that others would refuse is reported and not loaded, until the one in use expires.
 func TestUnusableRenewal(t *testing.T) {
 	for want, renewed := range map[string]x509.Certificate{
-		`is not valid for "n1" of --`: {DNSNames: []string{"other.example"}, ExtKeyUsage: forBoth},
-		"is not made for servers":     {DNSNames: []string{"n1"}, ExtKeyUsage: forClients},
+		`is not valid for "n1" of --`:            {DNSNames: []string{"other.example"}, ExtKeyUsage: forBoth},
+		"is not valid for server authentication": {DNSNames: []string{"n1"}, ExtKeyUsage: forClients},
 	} {
 		for _, port := range []Port{Clients, Peers} {
 			synctest.Test(t, func(t *testing.T) {
@@ -145,7 +145,7 @@ func TestUnusableRenewal(t *testing.T) {
 				if got := shown(t, s, ca); got != "first" {
 					t.Errorf("%s: shows %s", port, got)
 				}
-				wantText(t, one(t, s.Problems()), "the earlier ones stay in use", want)
+				wantText(t, one(t, s.Problems()), "the previous ones stay in use", want)
 				looks(10)
 				if got := title(s.current.Load().own.leaf()); got != "second" {
 					t.Errorf("%s: keeps the expired certificate", port)

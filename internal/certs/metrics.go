@@ -6,13 +6,15 @@ import (
 
 func notAfter(port Port) *prometheus.Desc {
 	return prometheus.NewDesc("quorumkv_tls_not_after_seconds",
-		"When it ends, in seconds since 1970: certificate, client-certificate, ca; for crl, when the next update is due.",
+		"Expiry time in seconds since the Unix epoch, by file (certificate, client-certificate or ca). For crl, the time when the "+
+			"next update is due.",
 		[]string{"what"}, prometheus.Labels{"side": string(port)})
 }
 
 func expiryNotice(port Port) *prometheus.Desc {
 	return prometheus.NewDesc("quorumkv_tls_expiry_notice_seconds",
-		"How long before quorumkv_tls_not_after_seconds the member starts to warn: 14 days, less for a short lifetime, 0 for crl.",
+		"How many seconds before quorumkv_tls_not_after_seconds the member starts to warn: 14 days, less for short-lived "+
+			"certificates, and 0 for crl.",
 		[]string{"what"}, prometheus.Labels{"side": string(port)})
 }
 

@@ -33,8 +33,8 @@ func (s *Side) checkIssuer(n *set, id identity) error {
 	if s.port != Peers && !s.policy.SharedWithPeers || n.pool == nil || ca != nil {
 		return nil
 	}
-	return fmt.Errorf("%s is from %s, but %s has only %s: first give all members and clients a CA file with both CAs, then new "+
-		"certificates, and then a CA file with only the new CA%s",
+	return fmt.Errorf("%s was issued by %s, but %s has only %s: to rotate the CA, first give all members and clients a CA file with "+
+		"both CAs, then new certificates, and then a CA file with only the new CA%s",
 		id.file, some([]string{issue.Name(id.leaf().Issuer)}), s.files[caRole], titles(n.bundle), n.intermediateHint(path))
 }
 
@@ -43,7 +43,8 @@ func (s *Side) checkUsage(n *set, id identity) error {
 	if id.file != n.own.file || forServing(id.leaf()) {
 		return nil
 	}
-	return fmt.Errorf("%s is not made for servers: use a certificate with the extended key usage serverAuth", id.name(id.leaf()))
+	return fmt.Errorf("%s is not valid for server authentication: use a certificate with the extended key "+
+		"usage serverAuth", id.name(id.leaf()))
 }
 
 func forServing(c *x509.Certificate) bool {
@@ -81,7 +82,7 @@ func (s *Side) checkPeers(n *set, id identity) error {
 		names := slices.Compact([]string{n.own.leaf().Subject.CommonName, id.leaf().Subject.CommonName})
 		err = fmt.Errorf("%w (here %s)", err, some(names))
 	}
-	return fmt.Errorf("other members with the same settings refuse %s: %w", id.file, err)
+	return fmt.Errorf("other members with the same settings would reject %s: %w", id.file, err)
 }
 
 // checkCipherSuites checks that a TLS 1.2 handshake is possible with the key of the serving certificate.
@@ -108,7 +109,7 @@ func (s *Side) autoTLSConflict(n *set) error {
 	if s.port != Peers || !s.policy.SelfSigned || n.pool == nil || n.dial.file != n.own.file || pinned {
 		return nil
 	}
-	return fmt.Errorf("--peer-auto-tls conflicts with %s: members would refuse each other's self-signed certificates. "+
-		"To authenticate peers, replace --peer-auto-tls with --peer-cert-file and --peer-key-file (quorumctl cert makes them). "+
-		"To only encrypt, as etcd does with these flags, remove --peer-trusted-ca-file and --peer-client-cert-auth", s.files[caRole])
+	return fmt.Errorf("--peer-auto-tls conflicts with %s: members would refuse each other's self-signed certificates. To authenticate "+
+		"peers, replace --peer-auto-tls with --peer-cert-file and --peer-key-file (quorumctl cert creates them). To only encrypt, as "+
+		"etcd does with these flags, remove --peer-trusted-ca-file and --peer-client-cert-auth", s.files[caRole])
 }

@@ -24,21 +24,21 @@ type other struct {
 
 // others are the labels of PEM blocks that people take for a certificate or a key.
 var others = map[string]other{
-	"OPENSSH PRIVATE KEY": {"a key of OpenSSH", "use the key that was made with the certificate"},
-	"PUBLIC KEY":          {"a public key", "the private key is in another file"},
-	"PKCS7":               {"a PKCS #7 archive", "openssl pkcs7 -print_certs takes the certificates out"},
-	"TRUSTED CERTIFICATE": {"a certificate in a form of OpenSSL's own", "openssl x509 -in OLD -out NEW writes the usual one"},
+	"OPENSSH PRIVATE KEY": {"an OpenSSH key", "use the private key that was created with the certificate"},
+	"PUBLIC KEY":          {"a public key", "use the file with the private key"},
+	"PKCS7":               {"a PKCS #7 archive", "extract the certificates with openssl pkcs7 -print_certs"},
+	"TRUSTED CERTIFICATE": {"a certificate in OpenSSL's TRUSTED CERTIFICATE format", "convert it with openssl x509 -in OLD -out NEW"},
 }
 
 var (
-	request = other{"a certificate request", "an authority makes the certificate from it"}
-	locked  = other{"a key with a password", "openssl pkey -in OLD -out NEW takes the password off"}
+	request = other{"a certificate request", "have a CA issue a certificate from the request"}
+	locked  = other{"a password-protected key", "remove the password with openssl pkey -in OLD -out NEW"}
 	// openssl makes these unless its configuration says more.
-	version1 = other{"a revocation list of version 1", "openssl ca writes version 2 if its configuration has a crlnumber"}
-	archive  = other{"a PKCS #12 archive", "openssl pkcs12 -nodes -in OLD -out NEW takes certificate and key out"}
+	version1 = other{"a version 1 revocation list", "openssl ca writes version 2 if its configuration has a crlnumber"}
+	archive  = other{"a PKCS #12 archive", "extract the certificate and key with openssl pkcs12 -nodes -in OLD -out NEW"}
 )
 
-var errDamaged = errors.New("is damaged or cut off")
+var errDamaged = errors.New("is corrupt or truncated")
 
 // parse reads a whole file: one that is being written, or has a block that cannot be read, is an error. Errors continue a
 // sentence that begins with the file's name.
@@ -54,7 +54,7 @@ func parse(data []byte) (contents, error) {
 			c.others = append(c.others, archive)
 			return c, nil
 		}
-		return c, errors.New("has no certificate, key or revocation list in it")
+		return c, errors.New("contains no certificate, key or revocation list")
 	}
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		begun--

@@ -69,7 +69,7 @@ func TestParse(t *testing.T) {
 		}
 	}
 	_, err = parse([]byte(cert + "text" + cert)) // a block that cannot be read is not a comment
-	wantError(t, err, "damaged or cut off")
+	wantError(t, err, "corrupt or truncated")
 }
 
 func FuzzParse(f *testing.F) {

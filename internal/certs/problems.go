@@ -38,7 +38,8 @@ func (s *Side) Warnings() []string {
 func (s *Side) inspect() (f findings) {
 	n, now := s.current.Load(), time.Now()
 	if s.refused.err != nil && now.Sub(s.refused.since) >= patience {
-		f.problems = append(f.problems, fmt.Sprintf("the files changed, but the earlier ones stay in use: %s", s.refused.err))
+		f.problems = append(f.problems, fmt.Sprintf("the changed files were rejected, and the previous ones "+
+			"stay in use: %s", s.refused.err))
 	}
 	for _, id := range n.identities() {
 		path, _ := n.path(id.chain)
@@ -88,7 +89,7 @@ func (f *findings) expiry(cert *x509.Certificate, now time.Time, name, advice st
 func (s *Side) inspectCRL(n *set, now time.Time, f *findings) {
 	file := s.files[crlRole]
 	if n.crl.version1 {
-		f.problems = append(f.problems, fmt.Sprintf("%s also holds %s, which has no effect: %s", file, version1.kind, version1.advice))
+		f.problems = append(f.problems, fmt.Sprintf("%s also contains %s, which is ignored: %s", file, version1.kind, version1.advice))
 	}
 	for _, l := range n.revoked.lists {
 		issuer := issue.Name(l.Issuer)
@@ -96,7 +97,7 @@ func (s *Side) inspectCRL(n *set, now time.Time, f *findings) {
 		switch {
 		case l.signer != nil:
 		case slices.ContainsFunc(n.bundle, namesake) || !n.allowsIntermediates():
-			f.problems = append(f.problems, fmt.Sprintf("%s: no CA in %s signed the list of %q: add the CA that signed it", file,
+			f.problems = append(f.problems, fmt.Sprintf("%s: no CA in %s signed the CRL of %q: add the CA that signed it", file,
 				s.files[caRole], issuer))
 			continue
 		default:
@@ -104,7 +105,7 @@ func (s *Side) inspectCRL(n *set, now time.Time, f *findings) {
 				"intermediate CA, because %s does not have it", file, issuer, s.files[caRole]))
 		}
 		if !l.NextUpdate.IsZero() && now.After(l.NextUpdate) {
-			f.warnings = append(f.warnings, fmt.Sprintf("%s: the list of %q stays in force, but a new one was due %s ago", file,
+			f.warnings = append(f.warnings, fmt.Sprintf("%s: the CRL of %q is still enforced, but its next update was due %s ago", file,
 				issuer, span(now.Sub(l.NextUpdate))))
 		}
 	}
@@ -113,10 +114,10 @@ func (s *Side) inspectCRL(n *set, now time.Time, f *findings) {
 // renewal says how to get a new certificate like this one.
 func (s *Side) renewal(cert *x509.Certificate) string {
 	if s.policy.SelfSigned {
-		return "a restart of this member makes a new one"
+		return "restart this member to generate a new one"
 	}
 	if command := issue.Command(cert); command != "" {
-		return command + " makes a new one"
+		return command + " renews it"
 	}
 	return "replace it"
 }

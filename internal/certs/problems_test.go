@@ -28,7 +28,7 @@ func TestExpiry(t *testing.T) {
 		time.Sleep(7*24*time.Hour + time.Minute)
 		s.look()
 		s.look()
-		wantText(t, one(t, s.Warnings()), "--cert-file", "c.pem (made for n1, 1 January 1999) expires in 12 days: replace it")
+		wantText(t, one(t, s.Warnings()), "--cert-file", "c.pem (issued for n1 on 1 January 1999) expires in 12 days: replace it")
 		noProblems(t, s)
 		time.Sleep(24 * time.Hour)
 		s.look()
@@ -60,7 +60,7 @@ func TestRenewal(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := open(t, Peers, Files{Cert: n1.CertFile, Key: n1.KeyFile, CA: long.CAFile()}, Policy{})
-	wantText(t, one(t, s.Problems()), "n1.crt (made for n1, ", " ago: quorumctl cert member n1 makes a new one")
+	wantText(t, one(t, s.Problems()), "n1.crt (issued for n1 on ", " ago: quorumctl cert member n1 renews it")
 }
 
 func TestAuthorityEnds(t *testing.T) {

@@ -57,7 +57,7 @@ func (s *Side) takeNew() (taken bool, err error) {
 	case err == nil:
 		s.current.Store(next)
 		cert := next.own.leaf()
-		s.logger.Info("uses changed certificate files", "certificate", made(cert), "expires", cert.NotAfter.Format(time.RFC3339))
+		s.logger.Info("reloaded TLS certificate files", "certificate", made(cert), "expires", cert.NotAfter.Format(time.RFC3339))
 		return true, crlErr
 	case crlErr != nil:
 		return false, fmt.Errorf("%w; also, %w", crlErr, err)
@@ -68,7 +68,7 @@ func (s *Side) takeNew() (taken bool, err error) {
 	same := *old
 	same.data[crlRole] = crlData
 	s.current.Store(s.withCRL(same, crl, old.revoked.plus(crl.lists), old))
-	s.logger.Info("uses the changed CRL, but not yet the other changed files", "file", s.files[crlRole].path)
+	s.logger.Info("reloaded the CRL, but not yet the other changed TLS files", "file", s.files[crlRole].path)
 	return true, err
 }
 

@@ -51,10 +51,10 @@ func TestReload(t *testing.T) {
 			t.Fatalf("without its key: shows %s; problems: %q", got, s.Problems())
 		}
 		looks(2)
-		wantText(t, one(t, s.Problems()), "the files changed, but the earlier ones stay in use: --key-file",
-			"k.pem does not belong to --cert-file", "made for second")
+		wantText(t, one(t, s.Problems()), "the changed files were rejected, and the previous ones stay in use: --key-file",
+			"k.pem does not match --cert-file", "issued for second")
 		looks(5)
-		if n := strings.Count(l.String(), "does not belong to"); n != 1 {
+		if n := strings.Count(l.String(), "does not match"); n != 1 {
 			t.Errorf("logged %d times:\n%s", n, l)
 		}
 		f.write("k.pem", second.keyPEM(t))
@@ -100,7 +100,7 @@ func TestUnreadable(t *testing.T) {
 		f.write("c.pem", n1.certPEM())
 		f.write("ca.pem", ca.certPEM(), newAuthority(t, "New CA").certPEM()[:200])
 		looks(12)
-		wantText(t, one(t, s.Problems()), "ca.pem is damaged or cut off")
+		wantText(t, one(t, s.Problems()), "ca.pem is corrupt or truncated")
 		f.write("ca.pem", ca.certPEM())
 		looks(1)
 		if p := s.Problems(); len(p) > 0 || isClosed(changed) {
@@ -196,7 +196,7 @@ func TestWrongOrder(t *testing.T) {
 				change(t, f, after)
 				looks(12)
 				meet(s.Server(), dialer(before, "n1", before.member(t, "n2"))).accepted(t)
-				wantText(t, one(t, s.Problems()), "c.pem is from", "ca.pem has only", "first give all members and clients a CA file with both CAs")
+				wantText(t, one(t, s.Problems()), "c.pem was issued by", "ca.pem has only", "first give all members and clients a CA file with both CAs")
 			})
 		})
 	}
@@ -216,7 +216,7 @@ func TestNewClientCertificate(t *testing.T) {
 		f.write("c2.pem", stranger.certPEM())
 		f.write("k2.pem", stranger.keyPEM(t))
 		looks(12)
-		wantText(t, one(t, s.Problems()), "--peer-client-cert-file", `c2.pem is from "Other CA", but --peer-trusted-ca-file`)
+		wantText(t, one(t, s.Problems()), "--peer-client-cert-file", `c2.pem was issued by "Other CA", but --peer-trusted-ca-file`)
 	})
 }
 
@@ -234,14 +234,14 @@ func TestNewButNotValid(t *testing.T) {
 
 		f.member(certificate("expired", -72*time.Hour, -49*time.Hour))
 		looks(12)
-		wantText(t, one(t, s.Problems()), "c.pem (made for expired, ", ") expired 2 days ago")
+		wantText(t, one(t, s.Problems()), "c.pem (issued for expired on ", ") expired 2 days ago")
 		if current() != "first" {
 			t.Fatalf("uses %s", current())
 		}
 
 		f.member(certificate("soon", time.Minute, 2*time.Minute))
 		looks(50)
-		wantText(t, one(t, s.Problems()), "c.pem (made for soon, ", ") becomes valid in less than an hour, by this machine's clock")
+		wantText(t, one(t, s.Problems()), "c.pem (issued for soon on ", ") becomes valid in less than an hour, by this machine's clock")
 		looks(11)
 		if current() != "soon" {
 			t.Fatalf("uses %s although its time has come", current())

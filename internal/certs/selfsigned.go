@@ -25,7 +25,7 @@ const selfSignedName = "QuorumKV, self-signed"
 // missing, a new one is made.
 func SelfSigned(port Port, dir string, hosts []string, years int, logger hclog.Logger) (Files, error) {
 	if years < 1 {
-		return Files{}, errors.New("--self-signed-cert-validity is a number of years, at least 1")
+		return Files{}, errors.New("--self-signed-cert-validity must be at least 1 (year)")
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return Files{}, err
@@ -35,7 +35,8 @@ func SelfSigned(port Port, dir string, hosts []string, years int, logger hclog.L
 		return Files{}, err
 	}
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		logger.Warn("other users may open the folder with this member's keys: chmod 700 makes it private", "folder", dir,
+		logger.Warn("the directory with this member's private keys is accessible to other users: restrict "+
+			"it with chmod 700", "folder", dir,
 			"mode", fmt.Sprintf("%#o", mode))
 	}
 	files := Files{Cert: filepath.Join(dir, string(port)+".crt"), Key: filepath.Join(dir, string(port)+".key")}
@@ -51,7 +52,8 @@ func SelfSigned(port Port, dir string, hosts []string, years int, logger hclog.L
 	if err := errors.Join(os.WriteFile(files.Key, key, 0o600), os.WriteFile(files.Cert, cert, 0o644)); err != nil {
 		return Files{}, err
 	}
-	logger.Info("made a certificate that only encrypts: clients cannot know whose it is", "file", files.Cert)
+	logger.Info("generated a self-signed certificate: connections are encrypted, but clients cannot verify this "+
+		"member's identity", "file", files.Cert)
 	return files, nil
 }
 

@@ -66,7 +66,7 @@ func TestSelfSigned(t *testing.T) {
 
 func TestSelfSignedMistakes(t *testing.T) {
 	_, err := SelfSigned(Clients, t.TempDir(), nil, 0, hclog.NewNullLogger())
-	wantError(t, err, "--self-signed-cert-validity is a number of years, at least 1")
+	wantError(t, err, "--self-signed-cert-validity must be at least 1 (year)")
 
 	dir, l := t.TempDir(), &log{}
 	if err := os.Chmod(dir, 0o755); err != nil {
@@ -75,5 +75,5 @@ func TestSelfSignedMistakes(t *testing.T) {
 	if _, err := SelfSigned(Clients, dir, nil, 1, l.logger()); err != nil {
 		t.Fatal(err)
 	}
-	wantText(t, l.String(), "other users may open the folder", "0755")
+	wantText(t, l.String(), "is accessible to other users", "0755")
 }

@@ -63,7 +63,7 @@ func (s *Side) newSet(data [roles][]byte) (*set, error) {
 			return nil, err
 		}
 		if len(c.Certificates) == 0 {
-			return nil, ca.lacks("the certificate of an authority", c)
+			return nil, ca.lacks("a CA certificate", c)
 		}
 		n.bundle, n.pool = c.Certificates, c.Pool()
 		if n.main = n.authority(n.own.chain); n.main == nil {
@@ -100,7 +100,7 @@ func newIdentity(certFile, keyFile *file) (identity, error) {
 			return identity{}, keyFile.lacks("a private key", inKey)
 		}
 	case len(inCert.Keys) == 0:
-		return identity{}, fmt.Errorf("%s has no private key in it: name the key's file with %s", certFile, keyFile.flag)
+		return identity{}, fmt.Errorf("%s contains no private key: specify the key file with %s", certFile, keyFile.flag)
 	default:
 		keyFile = certFile
 	}
@@ -111,7 +111,7 @@ func newIdentity(certFile, keyFile *file) (identity, error) {
 			}
 		}
 	}
-	return identity{}, fmt.Errorf("%s does not belong to %s (%s): use the key that was made with it",
+	return identity{}, fmt.Errorf("%s does not match %s (%s): use the private key that was created with the certificate",
 		keyFile, certFile, made(inCert.Certificates[0]))
 }
 

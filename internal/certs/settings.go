@@ -16,7 +16,7 @@ func (s *Side) checkSettings() error {
 	f, p, flag := s.files, s.policy, s.port.flag
 	switch {
 	case !f[certRole].given() && !p.SelfSigned:
-		return fmt.Errorf("needs %s and %s; quorumctl cert makes them, %s is for tests",
+		return fmt.Errorf("needs %s and %s; create the files with quorumctl cert, or use %s for tests",
 			flag("cert-file"), flag("key-file"), flag("auto-tls"))
 	case f[clientKeyRole].given() && !f[clientCertRole].given():
 		return fmt.Errorf("%s needs %s", f[clientKeyRole], flag("client-cert-file"))
@@ -25,23 +25,25 @@ func (s *Side) checkSettings() error {
 	case p.MaxVersion != 0 && p.MaxVersion < p.MinVersion:
 		return fmt.Errorf("--tls-max-version %s is below --tls-min-version %s", versionName(p.MaxVersion), versionName(p.MinVersion))
 	case len(p.CipherSuites) > 0 && p.MinVersion == tls.VersionTLS13:
-		return fmt.Errorf("--cipher-suites has no effect with --tls-min-version TLS1.3, which has its own: leave it out")
+		return fmt.Errorf("--cipher-suites has no effect with --tls-min-version TLS1.3, whose cipher suites are not configurable: " +
+			"remove --cipher-suites")
 	case f[caRole].given():
 		return nil
 	case p.ClientAuth && p.SelfSigned && s.port == Peers:
-		return errors.New("--peer-auto-tls conflicts with --peer-client-cert-auth: a self-signed certificate cannot be verified. " +
-			"To authenticate peers, replace --peer-auto-tls with --peer-cert-file, --peer-key-file and --peer-trusted-ca-file " +
-			"(quorumctl cert makes them). To only encrypt, as etcd does with these flags, remove --peer-client-cert-auth")
+		return errors.New("--peer-auto-tls conflicts with --peer-client-cert-auth: a self-signed certificate cannot be verified. To " +
+			"authenticate peers, replace --peer-auto-tls with --peer-cert-file, --peer-key-file and --peer-trusted-ca-file (quorumctl " +
+			"cert creates them). To only encrypt, as etcd does with these flags, remove --peer-client-cert-auth")
 	case p.ClientAuth && p.SelfSigned:
 		return errors.New("--client-cert-auth with --auto-tls has no CA to verify clients with. To authenticate clients, add " +
 			"--trusted-ca-file. To only encrypt, as etcd does with these flags, remove --client-cert-auth")
 	case p.ClientAuth:
-		return fmt.Errorf("%s needs %s; to accept every authority that this machine trusts, as etcd does, "+
-			"name the system's bundle", flag("client-cert-auth"), flag("trusted-ca-file"))
+		return fmt.Errorf("%s needs %s; to accept every CA that this machine trusts, as etcd does, specify the "+
+			"system's CA bundle", flag("client-cert-auth"), flag("trusted-ca-file"))
 	case f[crlRole].given():
-		return fmt.Errorf("%s needs %s: without it nobody is asked for a certificate", f[crlRole], flag("trusted-ca-file"))
+		return fmt.Errorf("%s needs %s: without a CA, the member does not request client certificates", f[crlRole], flag("trusted-ca-file"))
 	case s.restricted():
-		return fmt.Errorf("%s needs %s: without it nobody is asked for a certificate", s.allowedFlag(), flag("trusted-ca-file"))
+		return fmt.Errorf("%s needs %s: without a CA, the member does not request client certificates",
+			s.allowedFlag(), flag("trusted-ca-file"))
 	}
 	return nil
 }
@@ -60,7 +62,7 @@ func (s *Side) allowedFlag() string {
 func Version(name string) (uint16, error) {
 	v, err := tlsutil.GetTLSVersion(name)
 	if err != nil {
-		return 0, fmt.Errorf("%q is no TLS version: use TLS1.2 or TLS1.3", name)
+		return 0, fmt.Errorf("%q is not a supported TLS version: use TLS1.2 or TLS1.3", name)
 	}
 	return v, nil
 }
@@ -88,7 +90,7 @@ func unknownSuite(name string) error {
 		}
 	}
 	if near := spelling.Nearest(name, known); near != "" {
-		return fmt.Errorf("%q is no cipher suite; did you mean %s?", name, near)
+		return fmt.Errorf("unknown cipher suite %q; did you mean %s?", name, near)
 	}
-	return fmt.Errorf("%q is no cipher suite; there are %s", name, strings.Join(known, ", "))
+	return fmt.Errorf("unknown cipher suite %q; the supported suites are %s", name, strings.Join(known, ", "))
 }

@@ -63,7 +63,7 @@ func (s *Side) acceptServer(host string, shown []*x509.Certificate) error {
 	case s.policy.SelfSigned:
 		return nil
 	case host == "":
-		return errors.New("the name of the server is not known, so its certificate cannot be verified")
+		return errors.New("the server name is unknown, so the server's certificate cannot be verified")
 	}
 	if err := s.verify(n, shown, host, x509.ExtKeyUsageServerAuth); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (s *Side) acceptMember(n *set, shown []*x509.Certificate) error {
 		return err
 	}
 	if leaf := shown[0]; len(issue.Hosts(leaf)) == 0 && !s.policy.AnyName {
-		return fmt.Errorf("%s has no host name and no address, as a member's has", describe(leaf))
+		return fmt.Errorf("%s has no host name or IP address, which a member's certificate must have", describe(leaf))
 	}
 	return n.revoked.check(shown)
 }
@@ -131,10 +131,10 @@ func (s *Side) Explain(err error) error {
 		if n.dial.file != n.own.file {
 			own += " or " + describe(n.dial.leaf())
 		}
-		return fmt.Errorf("the other side does not accept %s: %w", own, err)
+		return fmt.Errorf("the remote side rejected %s: %w", own, err)
 	case strings.Contains(err.Error(), "local error: tls: bad record MAC"):
 		// OpenSSL sends its alert unencrypted when it rejects a certificate in TLS 1.3, and Go cannot decrypt that record.
-		return fmt.Errorf("the other side probably does not trust %s: give it the CA certificate, with --cacert for curl: %w",
+		return fmt.Errorf("the remote side probably does not trust %s: give it the CA certificate, with --cacert for curl: %w",
 			describe(n.own.leaf()), err)
 	case strings.Contains(err.Error(), "no cipher suite supported") && s.checkCipherSuites(n) != nil:
 		return fmt.Errorf("%w: %w", err, s.checkCipherSuites(n))
@@ -152,24 +152,24 @@ func (s *Side) explain(n *set, chain []*x509.Certificate, users string, err erro
 	)
 	switch {
 	case errors.As(err, &unknown) && n.pool == nil:
-		return fmt.Errorf("%s is from an authority that this machine does not trust: name it with %s",
+		return fmt.Errorf("%s was issued by a CA that this machine does not trust: specify the CA certificate with %s",
 			describe(cert), s.files[caRole].flag)
 	case errors.As(err, &unknown) && slices.ContainsFunc(n.bundle, func(a *x509.Certificate) bool {
 		return bytes.Equal(a.RawSubject, cert.RawIssuer)
 	}):
-		return fmt.Errorf("%s is not from the authority of that name in %s, which has another key", describe(cert), s.files[caRole])
+		return fmt.Errorf("%s was not issued by the CA of that name in %s, which has a different key", describe(cert), s.files[caRole])
 	case errors.As(err, &unknown):
 		return fmt.Errorf("%s was not issued by a CA in %s: %s%s", describe(cert), s.files[caRole], titles(n.bundle),
 			n.intermediateHint(chain))
 	case errors.As(err, &host):
-		return fmt.Errorf("%s is not for %s", describe(cert), host.Host)
+		return fmt.Errorf("%s is not valid for %s", describe(cert), host.Host)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && !invalid.Cert.Equal(cert):
 		return fmt.Errorf("%s is not valid, because the CA %s of its chain %s", describe(cert), some([]string{title(invalid.Cert)}),
 			validity(invalid.Cert, time.Now()))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return fmt.Errorf("%s: %s", describe(cert), validity(invalid.Cert, time.Now()))
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		return fmt.Errorf("%s is not made for %s", describe(cert), users)
+		return fmt.Errorf("%s is not valid for use by %s", describe(cert), users)
 	}
 	return fmt.Errorf("%s: %w", describe(cert), err)
 }

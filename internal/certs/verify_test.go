@@ -41,13 +41,13 @@ func TestClients(t *testing.T) {
 	wantError(t, m.clientErr, "certificate required")
 	wantError(t, m.serverErr, "didn't provide a certificate")
 	wantError(t, s.Explain(meet(s.Server(), dialer(ca, "n1", other.client(t, "eve"))).serverErr),
-		`the certificate "eve" (from "Other CA", used by clients) was not issued by a CA in --trusted-ca-file`, `"CA"`)
+		`the certificate "eve" (issued by "Other CA", usable by clients) was not issued by a CA in --trusted-ca-file`, `"CA"`)
 	wantError(t, s.Explain(meet(s.Server(), dialer(ca, "n1", newAuthority(t, "CA").client(t, "eve"))).serverErr),
-		"is not from the authority of that name in --trusted-ca-file")
+		"was not issued by the CA of that name in --trusted-ca-file")
 	server := ca.sign(t, x509.Certificate{Subject: pkix.Name{CommonName: "web"}, ExtKeyUsage: forServers})
-	wantError(t, s.Explain(meet(s.Server(), dialer(ca, "n1", server)).serverErr), `"web"`, "is not made for clients")
+	wantError(t, s.Explain(meet(s.Server(), dialer(ca, "n1", server)).serverErr), `"web"`, "is not valid for use by clients")
 	wantError(t, s.Explain(meet(s.Server(), dialer(other, "n1", alice)).serverErr),
-		`the other side does not accept the certificate "n1" (from "CA", for "n1", used by servers and clients)`)
+		`the remote side rejected the certificate "n1" (issued by "CA", for "n1", usable by servers and clients)`)
 
 	s = open(t, Clients, files, Policy{AllowedHostnames: []string{"app.example.org"}})
 	wantError(t, meet(s.Server(), dialer(ca, "n1", alice)).serverErr,
@@ -109,7 +109,7 @@ func TestMembers(t *testing.T) {
 	nameless := sign(x509.Certificate{Subject: named("nameless"), ExtKeyUsage: forBoth})
 	stranger := newAuthority(t, "Other CA").member(t, "n5")
 	emptyHost := sign(x509.Certificate{Subject: named("cfssl"), DNSNames: []string{""}, ExtKeyUsage: forBoth})
-	wantError(t, meet(open(t, Peers, files, Policy{}).Server(), dialer(ca, "n1", emptyHost)).serverErr, "has no host name and no address")
+	wantError(t, meet(open(t, Peers, files, Policy{}).Server(), dialer(ca, "n1", emptyHost)).serverErr, "has no host name or IP address")
 
 	for _, c := range []struct {
 		rule    string
@@ -117,11 +117,12 @@ func TestMembers(t *testing.T) {
 		refused map[*pair]string // and all others are accepted
 	}{
 		{"default", Policy{}, map[*pair]string{
-			&client:   `"client" (from "etcd-ca", for "n4", used by clients) is not made for servers`,
-			&nameless: "has no host name and no address",
+			&client:   `"client" (issued by "etcd-ca", for "n4", usable by clients) is not valid for use by servers`,
+			&nameless: "has no host name or IP address",
 			&stranger: "was not issued by a CA in --peer-trusted-ca-file",
 		}},
-		{"any name", Policy{AnyName: true}, map[*pair]string{&client: "is not made for servers", &stranger: "not issued by a CA in"}},
+		{"any name", Policy{AnyName: true}, map[*pair]string{&client: "is not valid for use by servers",
+			&stranger: "not issued by a CA in"}},
 		{"common names", Policy{AllowedCNs: []string{"client", "nameless"}}, map[*pair]string{
 			&member: "is not one that --peer-cert-allowed-cn allows", &server: "allows", &old: "allows", &stranger: "not issued by a CA in",
 		}},
@@ -157,8 +158,8 @@ func TestDial(t *testing.T) {
 	}
 	n1, n2 := member(ca.member(t, "n1"), Policy{}), member(ca.member(t, "n2"), Policy{})
 	meet(n1.Server(), n2.Client("n1")).accepted(t)
-	wantError(t, meet(n1.Server(), n2.Client("n3")).clientErr, `"n1" (from "CA", for "n1"`, "is not for n3")
-	wantError(t, meet(n1.Server(), n2.Client("")).clientErr, "the name of the server is not known")
+	wantError(t, meet(n1.Server(), n2.Client("n3")).clientErr, `"n1" (issued by "CA", for "n1"`, "is not valid for n3")
+	wantError(t, meet(n1.Server(), n2.Client("")).clientErr, "the server name is unknown")
 	wantError(t, meet(member(newAuthority(t, "Other CA").member(t, "n1"), Policy{}).Server(), n2.Client("n1")).clientErr,
 		"was not issued by a CA in --peer-trusted-ca-file")
 	onlyN2 := member(ca.member(t, "n3"), Policy{AllowedCNs: []string{"n2"}})
@@ -171,7 +172,7 @@ func TestDial(t *testing.T) {
 
 	byAddress := ca.sign(t, x509.Certificate{IPAddresses: []net.IP{{10, 0, 0, 1}}, ExtKeyUsage: forBoth})
 	meet(member(byAddress, Policy{}).Server(), n2.Client("10.0.0.1")).accepted(t)
-	wantError(t, meet(member(byAddress, Policy{}).Server(), n2.Client("10.0.0.2")).clientErr, "is not for 10.0.0.2")
+	wantError(t, meet(member(byAddress, Policy{}).Server(), n2.Client("10.0.0.2")).clientErr, "is not valid for 10.0.0.2")
 }
 
 // TestClientCertificate: a member shows the other one of its certificates when it dials.
@@ -192,7 +193,7 @@ func TestClientCertificate(t *testing.T) {
 		t.Errorf("problems: %q", p)
 	}
 	wantText(t, one(t, open(t, Peers, files, Policy{}).Problems()),
-		"other members with the same settings refuse --peer-client-cert-file", "is not made for servers",
+		"other members with the same settings would reject --peer-client-cert-file", "is not valid for use by servers",
 		"set --peer-cert-allowed-cn on all members", `"n1", "n1-client"`)
 	strict := open(t, Peers, files, Policy{})
 	wantError(t, meet(strict.Server(), strict.Client("n1")).serverErr, "set --peer-cert-allowed-cn on all members")

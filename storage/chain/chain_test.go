@@ -171,7 +171,7 @@ func TestHistory(t *testing.T) {
 		{"a crash just now", [][]byte{revisions(t, 11, 12), cut(revisions(t, 13, 14), 5)}, 13, ""},
 		{"an older run goes on", [][]byte{revisions(t, 11, 19), revisions(t, 14, 15), revisions(t, 16, 22)}, 22, ""},
 		{"a missing file", [][]byte{revisions(t, 11, 12), revisions(t, 15, 16)}, 12, "revision 13 is missing"},
-		{"a damaged record", [][]byte{cut(revisions(t, 11, 13), 5), revisions(t, 14, 15)}, 12, "the record is cut off"},
+		{"a damaged record", [][]byte{cut(revisions(t, 11, 13), 5), revisions(t, 14, 15)}, 12, "the record is truncated"},
 		{"a gap behind the snapshot", [][]byte{revisions(t, 12, 15)}, 10, "revision 11 is missing"},
 		{"from the future", [][]byte{revisions(t, 11, 12), []byte("QKVREVS2")}, 10, "newer version"},
 	} {

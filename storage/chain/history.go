@@ -33,10 +33,10 @@ type GapError struct {
 func (e *GapError) Error() string {
 	text := fmt.Sprintf("revision %d is missing", e.Last+1)
 	if e.File != "" {
-		text += fmt.Sprintf(": %s goes on with %d", e.File, e.Next)
+		text += fmt.Sprintf(": %s continues with revision %d", e.File, e.Next)
 	}
 	if e.Before != nil {
-		text += fmt.Sprintf(", and before it, %v", e.Before)
+		text += fmt.Sprintf("; the preceding error was: %v", e.Before)
 	}
 	return text
 }

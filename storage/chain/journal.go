@@ -145,7 +145,7 @@ func (j *Journal) add(f frame) error {
 	case kindLockout:
 		j.lockout = f.time
 	default:
-		return fmt.Errorf("a record of kind %d: %w", f.kind, ErrNewer)
+		return fmt.Errorf("unknown record kind %d: %w", f.kind, ErrNewer)
 	}
 	return nil
 }

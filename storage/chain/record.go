@@ -30,7 +30,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 var ErrDamaged = errors.New("damaged")
 
 // ErrNewer means that a file was written by a newer version.
-var ErrNewer = errors.New("it was written by a newer version")
+var ErrNewer = errors.New("it was written by a newer version of quorumctl")
 
 // Record is a revision or a lease, whichever is not nil.
 type Record struct {
@@ -113,7 +113,7 @@ func newReader(r io.Reader, want string) (*Reader, error) {
 	case string(magic[:7]) == want[:7] && magic[7] > want[7]:
 		return nil, ErrNewer
 	}
-	return nil, fmt.Errorf("no file of revisions: %w", ErrDamaged)
+	return nil, fmt.Errorf("not a revision file: %w", ErrDamaged)
 }
 
 // Next returns the next record. The error is io.EOF behind the last one, and matches ErrDamaged when something else follows.
@@ -132,7 +132,7 @@ func (r *Reader) Next() (Record, error) {
 		record.Lease = &pb.LeaseGrantRequest{}
 		content = record.Lease
 	default:
-		return Record{}, fmt.Errorf("offset %d: a record of kind %d: %w", r.offset, f.kind, ErrNewer)
+		return Record{}, fmt.Errorf("offset %d: unknown record kind %d: %w", r.offset, f.kind, ErrNewer)
 	}
 	if err := proto.Unmarshal(f.content, content); err != nil {
 		return Record{}, r.damaged("%v", err)
@@ -172,7 +172,7 @@ func (r *Reader) frame() (frame, error) {
 // ended is the error for a file that ends where a record should go on. io.EOF is for one that ends between records.
 func (r *Reader) ended(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return r.damaged("the record is cut off")
+		return r.damaged("the record is truncated")
 	}
 	return err
 }

@@ -42,7 +42,7 @@ type Options struct {
 }
 
 // ErrNoData says that a directory holds nothing of a member.
-var ErrNoData = errors.New("no member's data")
+var ErrNoData = errors.New("no member data")
 
 // Run checks the data directory below fsys. The error says that nothing could be checked: it matches ErrNoData, or
 // fs.ErrPermission if some of it must not be read, which is no damage. Damage is in the report.
@@ -57,8 +57,8 @@ func Run(fsys env.FS, o Options) (Report, error) {
 	case !slices.ContainsFunc([]string{datadir.Identity, datadir.HardState, datadir.WAL, datadir.State}, has):
 		return Report{}, fmt.Errorf("%s holds %w", o.Dir, ErrNoData)
 	case has(datadir.Creating) && !has(datadir.Identity):
-		c.note(Finding{Part: "identity", File: datadir.Creating, What: "the first start of this member was interrupted: it " +
-			"has made no promise yet, and the next start begins anew"})
+		c.note(Finding{Part: "identity", File: datadir.Creating, What: "the member's first start was interrupted before it voted or " +
+			"acknowledged anything; the next start initializes the directory again"})
 		return c.report, nil
 	}
 	total, err := c.size("")
@@ -79,8 +79,8 @@ func Run(fsys env.FS, o Options) (Report, error) {
 	c.together()
 	c.snapshots()
 	if !has(datadir.Ballast) {
-		c.note(Finding{Part: "ballast", File: datadir.Ballast, What: "there is none; the member makes one once it has the " +
-			"space, unless it was told not to"})
+		c.note(Finding{Part: "ballast", File: datadir.Ballast, What: "the file that reserves disk space is missing; the member creates " +
+			"it when there is enough space, unless the reserve is disabled"})
 	}
 	return c.report, nil
 }
@@ -173,7 +173,7 @@ func (c *checker) identity() {
 	f := Finding{Part: "identity", File: datadir.Identity}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		f.What = "the file is missing, and with it the key to the checksums of the log"
+		f.What = "the file is missing; without it, the WAL checksums cannot be verified"
 		c.damage(f, c.identityLost())
 		return
 	case err != nil:
@@ -183,7 +183,7 @@ func (c *checker) identity() {
 	}
 	founders, err := apply.DecodeMembers(id.Bootstrap)
 	if err != nil {
-		f.What = fmt.Sprintf("the first membership in it: %v", err)
+		f.What = fmt.Sprintf("cannot decode the initial membership: %v", err)
 		c.damage(f, c.identityLost())
 		return
 	}
@@ -226,7 +226,7 @@ func (c *checker) hardState() {
 	}
 	hard, ok := wal.NewestHardState(copies)
 	if !ok {
-		f.What, f.Offset = fmt.Sprintf("both copies are damaged: copy 1: %v; copy 2: %v", copies[0].Damage, copies[1].Damage), at(0)
+		f.What, f.Offset = fmt.Sprintf("both copies are corrupt: copy 1: %v; copy 2: %v", copies[0].Damage, copies[1].Damage), at(0)
 		c.damage(f, c.votesLost())
 		return
 	}
@@ -234,13 +234,13 @@ func (c *checker) hardState() {
 	c.report.HardState = &HardState{Term: hard.Term, Vote: hexID(hard.Vote), BootEpoch: hard.BootEpoch}
 	for i, one := range copies {
 		if one.Damage != nil {
-			f.What, f.Offset = fmt.Sprintf("copy %d of 2 is damaged: %v", i+1, one.Damage), at(one.Offset)
+			f.What, f.Offset = fmt.Sprintf("copy %d of 2 is corrupt: %v", i+1, one.Damage), at(one.Offset)
 			c.damage(f, c.copyDamaged())
 			return
 		}
 	}
 	if copies[0].Sequence != copies[1].Sequence {
-		f.What = fmt.Sprintf("the copies are of saves %d and %d: a crash came between; the newer one counts",
+		f.What = fmt.Sprintf("the copies have sequence numbers %d and %d because a crash interrupted an update; the newer copy is used",
 			copies[0].Sequence, copies[1].Sequence)
 		c.note(f)
 	}

@@ -224,7 +224,7 @@ func TestDamage(t *testing.T) {
 				r.t.Fatal(err)
 			}
 			f.Close()
-		}, []string{"refuses hardstate hardstate"}, "older than the log"},
+		}, []string{"refuses hardstate hardstate"}, "older than the WAL"},
 
 		{"log, an applied entry", three, func(r *rig) { r.flip(r.segmentWith(sample.Value(5))) },
 			[]string{"repairs wal SEGMENT at 7-7"}, "payload has checksum"},
@@ -256,12 +256,12 @@ func TestDamage(t *testing.T) {
 			for _, n := range names {
 				r.remove(path.Join(datadir.WAL, n))
 			}
-		}, []string{"repairs wal wal"}, "there is no log"},
+		}, []string{"repairs wal wal"}, "the WAL is missing"},
 
 		{"state, a value", three, func(r *rig) { r.flip(stateFile, r.find(stateFile, sample.Value(20))) },
-			[]string{"repairs state " + stateFile}, "1 of 39 rows are damaged"},
+			[]string{"repairs state " + stateFile}, "1 of 39 rows are corrupt"},
 		{"state, a value, nobody to fetch from", alone, func(r *rig) { r.flip(stateFile, r.find(stateFile, sample.Value(20))) },
-			[]string{"repairs state " + stateFile}, "1 of 39 rows are damaged"},
+			[]string{"repairs state " + stateFile}, "1 of 39 rows are corrupt"},
 		{"state, its own record", three, func(r *rig) { r.flipBehind(stateFile, "quorumState") },
 			[]string{"repairs state " + stateFile}, "quorumState"},
 		{"state, a member", three, func(r *rig) { r.flip(stateFile, r.find(stateFile, "10.0.0.3")) },
@@ -276,11 +276,11 @@ func TestDamage(t *testing.T) {
 			if err != nil {
 				r.t.Fatal(err)
 			}
-		}, []string{"refuses state " + stateFile + " 41-41"}, "index 41 of term 2, the log has term 3"},
+		}, []string{"refuses state " + stateFile + " 41-41"}, "index 41 with term 2, but the WAL has term 3"},
 		{"identity of another cluster", three, func(r *rig) { r.identity(0xc2, sample.MemberID) },
 			[]string{"refuses state " + stateFile}, "belongs to cluster"},
 		{"identity of no member", three, func(r *rig) { r.identity(sample.ClusterID, 0xff) },
-			[]string{"unsafe state " + stateFile}, "is none of the cluster's 3 members"},
+			[]string{"unsafe state " + stateFile}, "is not one of the cluster's 3 members"},
 		{"state, file missing", three, func(r *rig) {
 			if err := os.Remove(r.fs.MapPath(stateFile)); err != nil {
 				r.t.Fatal(err)
@@ -293,13 +293,13 @@ func TestDamage(t *testing.T) {
 		}, []string{"repairs state " + stateFile}, "has 4096 bytes"},
 		{"CURRENT flipped", three, func(r *rig) { r.flip("state/CURRENT", 3) }, []string{"repairs state state/CURRENT"}, "holds"},
 		{"CURRENT missing", three, func(r *rig) { r.remove("state/CURRENT") }, []string{"repairs state state/CURRENT"},
-			"there is no state"},
+			"the state file is missing"},
 		{"two starts died", three, func(r *rig) { r.create("state/0000000000000001/reopening") },
-			[]string{"repairs state " + stateFile}, "two starts in a row"},
+			[]string{"repairs state " + stateFile}, "two consecutive starts"},
 		{"two starts died, nobody to fetch from", alone, func(r *rig) { r.create("state/0000000000000001/reopening") },
-			[]string{"note state " + stateFile}, "tries again all the same"},
+			[]string{"note state " + stateFile}, "tries again, because no other member has the state"},
 		{"one start died", three, func(r *rig) { r.create("state/0000000000000001/opening") },
-			[]string{"note state " + stateFile}, "once may be chance"},
+			[]string{"note state " + stateFile}, "a single crash may have another cause"},
 
 		{"a member that was removed", three, func(r *rig) { r.removeMembers(0) }, []string{"note state " + stateFile},
 			"was removed from the cluster"},
@@ -310,7 +310,7 @@ func TestDamage(t *testing.T) {
 		{"snapshot flipped", three, func(r *rig) { r.snapshot(); r.flip(snapFile, 10) }, []string{"harmless snap " + snapFile},
 			"checksum"},
 		{"snapshot unfinished", three, func(r *rig) { r.snapshot(); r.create("snap/x.tmp") }, []string{"note snap snap/x.tmp"},
-			"unfinished"},
+			"incomplete"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRig(t, c.cfg)

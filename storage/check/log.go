@@ -19,11 +19,11 @@ func (c *checker) log() {
 	f := Finding{Part: "wal", File: datadir.WAL}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		f.What = "there is no log"
+		f.What = "the WAL is missing"
 		c.damage(f, c.entriesDamaged())
 		return
 	case err != nil:
-		f.What = fmt.Sprintf("it cannot be read: %v", err)
+		f.What = fmt.Sprintf("the WAL cannot be read: %v", err)
 		c.damage(f, c.entriesDamaged())
 		return
 	}
@@ -64,16 +64,16 @@ func (c *checker) judgeLog() {
 		if f := (Finding{Part: "wal", File: segment, What: what}); c.wal.Rotten {
 			c.damage(f, c.damageForgiven())
 		} else {
-			f.What += "; nothing of it is missed: a seal that is lost with the power looks like that"
+			f.What += "; no data is missing: a power failure can leave an incomplete end-of-log marker like this"
 			c.note(f)
 		}
 	}
 	if c.wal.Torn != "" {
 		segment, what, _ := strings.Cut(c.wal.Torn, ": ")
-		c.note(Finding{Part: "wal", File: segment, What: "the log ends in a write that was cut off. A crash does " +
-			"that, and then it was never acknowledged; without a crash the disk has lost the log's end: " + what})
+		c.note(Finding{Part: "wal", File: segment, What: "the WAL ends in a torn write. After a crash this is expected, and the write " +
+			"was never acknowledged; without a crash, the disk has lost the end of the WAL: " + what})
 	}
 	for _, name := range c.wal.Litter {
-		c.note(Finding{Part: "wal", File: name, What: "the file is of no use any more; the next start removes it"})
+		c.note(Finding{Part: "wal", File: name, What: "the file is obsolete; the next start removes it"})
 	}
 }

@@ -44,11 +44,12 @@ func (c *checker) membership() {
 	switch {
 	case slices.ContainsFunc(c.applied.members, func(m apply.Member) bool { return m.ID == self }):
 	case c.applied.roster.WasRemoved(self):
-		f.What = fmt.Sprintf("member %s, whose directory this is, was removed from the cluster: it ends once the others tell it so",
+		f.What = fmt.Sprintf("this directory belongs to member %s, which was removed from the cluster; the server exits when its peers "+
+			"report the removal",
 			hexID(self))
 		c.note(f)
 	default:
-		f.What = fmt.Sprintf("member %s, whose directory this is, is none of the cluster's %d members", hexID(self),
+		f.What = fmt.Sprintf("this directory belongs to member %s, which is not one of the cluster's %d members", hexID(self),
 			len(c.applied.members))
 		c.damage(f, c.contradiction())
 	}

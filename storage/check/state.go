@@ -33,32 +33,33 @@ func (c *checker) state() {
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		spoiled("there is no state")
+		spoiled("the state file is missing")
 		return
 	case err != nil:
 		spoiled("%v", err)
 		return
 	}
 	for _, name := range v.Leftovers {
-		c.note(Finding{Part: "state", File: name, What: "the generation is not in use; the next start removes it"})
+		c.note(Finding{Part: "state", File: name, What: "this version of the state file is not in use; the next start removes it"})
 	}
 	switch {
 	case v.Attempts > 1 && c.alone():
-		c.note(Finding{Part: "state", File: file, What: "two starts in a row died while they opened the file; the next one tries " +
-			"again all the same, as nobody else has a state"})
+		c.note(Finding{Part: "state", File: file, What: "two consecutive starts crashed while opening the file; the next start tries " +
+			"again, because no other member has the state"})
 	case v.Attempts > 1:
-		spoiled("two starts in a row died while they opened it")
+		spoiled("two consecutive starts crashed while opening the file")
 	case v.Attempts == 1:
-		c.note(Finding{Part: "state", File: file, What: "the last start died while it opened the file; once may be chance"})
+		c.note(Finding{Part: "state", File: file, What: "the last start crashed while opening the file; a single crash may " +
+			"have another cause"})
 	}
 	if c.o.Pages != nil {
 		problems, err := c.o.Pages(c.fs.MapPath(file))
 		if err != nil {
-			spoiled("bbolt's check of its pages came to no end: %v", err)
+			spoiled("bbolt's page check did not finish: %v", err)
 			return
 		}
 		if len(problems) > 0 {
-			spoiled("bbolt finds %d faults in its pages, the first: %s", len(problems), problems[0])
+			spoiled("bbolt's page check found %d errors; the first is: %s", len(problems), problems[0])
 			return
 		}
 	}
@@ -98,7 +99,7 @@ func (c *checker) content(db *backend.DB, v backend.Inventory) error {
 	}
 	c.read(max(0, v.Bytes-read)) // free pages, and what bbolt needs to find its way
 	if damaged > 0 {
-		return fmt.Errorf("%d of %d rows are damaged: %w", damaged, rows, errors.Join(append(bad, err)...))
+		return fmt.Errorf("%d of %d rows are corrupt: %w", damaged, rows, errors.Join(append(bad, err)...))
 	}
 	if err != nil {
 		return fmt.Errorf("read rows: %w", err)
@@ -125,8 +126,9 @@ func (c *checker) content(db *backend.DB, v backend.Inventory) error {
 	}
 	c.report.State = &state
 	if c.id != nil && s.ClusterID != c.id.ClusterID {
-		c.damage(Finding{Part: "state", File: v.File, What: fmt.Sprintf("it belongs to cluster %s, the identity to cluster %s",
-			hexID(s.ClusterID), hexID(c.id.ClusterID))}, c.togetherNot("the state is another cluster's"))
+		c.damage(Finding{Part: "state", File: v.File, What: fmt.Sprintf("the state file belongs to cluster %s, but the identity file "+
+			"belongs to cluster %s",
+			hexID(s.ClusterID), hexID(c.id.ClusterID))}, c.togetherNot("the state file belongs to another cluster"))
 		return nil
 	}
 	c.applied = applied{index: s.Index, term: s.Term, members: s.Members, roster: view.Roster, ok: true}

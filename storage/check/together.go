@@ -18,8 +18,8 @@ func (c *checker) together() {
 	}
 	last, lastTerm := end(c.wal)
 	if c.hard != nil && c.hard.Term < lastTerm {
-		c.damage(Finding{Part: "hardstate", File: datadir.HardState, What: fmt.Sprintf("it is at term %d, the log has an entry "+
-			"of term %d at index %d: it is older than the log", c.hard.Term, lastTerm, last)}, c.hardStateOld())
+		c.damage(Finding{Part: "hardstate", File: datadir.HardState, What: fmt.Sprintf("the hard state is older than the WAL: it is at "+
+			"term %d, but the WAL has an entry of term %d at index %d", c.hard.Term, lastTerm, last)}, c.hardStateOld())
 	}
 	if c.applied.ok {
 		c.stateInLog()
@@ -33,12 +33,12 @@ func (c *checker) stateInLog() {
 	switch {
 	case a.index < base.Index:
 		if _, err := c.snapshot(base.Index, base.Term); err == nil {
-			f.What = fmt.Sprintf("it ends at index %d and the log begins after index %d: the installation of a snapshot was "+
-				"interrupted; its file is here, and the next start installs it", a.index, base.Index)
+			f.What = fmt.Sprintf("the state ends at index %d and the WAL begins after index %d because a snapshot installation was "+
+				"interrupted; the snapshot file is present, and the next start installs it", a.index, base.Index)
 			c.note(f)
 			return
 		}
-		f.What = fmt.Sprintf("it ends at index %d, and the log begins after index %d: entries %d to %d are missing",
+		f.What = fmt.Sprintf("the state ends at index %d, but the WAL begins after index %d: entries %d to %d are missing",
 			a.index, base.Index, a.index+1, base.Index)
 		f.First, f.Last = a.index+1, base.Index
 		c.damage(f, c.stateLost())
@@ -47,9 +47,9 @@ func (c *checker) stateInLog() {
 		return // what was found there says what becomes of it
 	}
 	if term, ok := c.wal.Term(a.index); ok && term != a.term {
-		f.What = fmt.Sprintf("it has applied index %d of term %d, the log has term %d there", a.index, a.term, term)
+		f.What = fmt.Sprintf("the state has applied index %d with term %d, but the WAL has term %d at that index", a.index, a.term, term)
 		f.First, f.Last = a.index, a.index
-		c.damage(f, c.togetherNot("the state is not what its log leads to"))
+		c.damage(f, c.togetherNot("the state file does not match the WAL"))
 	}
 }
 
@@ -86,7 +86,7 @@ func (c *checker) snapshots() {
 	}
 	for _, name := range names {
 		if strings.HasSuffix(name, ".tmp") {
-			c.note(Finding{Part: "snap", File: datadir.Snap + "/" + name, What: "an unfinished copy; the next start removes it"})
+			c.note(Finding{Part: "snap", File: datadir.Snap + "/" + name, What: "an incomplete snapshot file; the next start removes it"})
 		}
 	}
 }

@@ -21,18 +21,18 @@ const initialIndex = 1
 
 // startIt is the command that lets the server do its part.
 func (c *checker) startIt() string {
-	return fmt.Sprintf("quorumkv --data-dir %s ... (the flags it had), then look for the reason on its disk", c.o.Dir)
+	return fmt.Sprintf("start the member with its usual flags (quorumkv --data-dir %s ...), then check its disk for the cause", c.o.Dir)
 }
 
 // leaveIt is for damage that cannot be repaired under this member's id.
 func (c *checker) leaveIt() []string {
 	if c.alone() {
-		return []string{"restore it from a backup"}
+		return []string{"restore the cluster from a backup"}
 	}
 	return []string{
-		"quorumctl --endpoints OTHERS endpoint health: with a majority of the others up, nothing is lost. Then a new " +
-			"member can take its place: start it with an empty data directory, and --join URL-OF-ANOTHER-MEMBER --replace",
-		"without a majority: quorumctl recover DIR --plan, with the directory of another member that is whole",
+		"run quorumctl --endpoints OTHERS endpoint health. If the other members have a quorum, no data is lost: replace this member by " +
+			"starting it with an empty data directory and --join URL-OF-ANOTHER-MEMBER --replace",
+		"if quorum is lost: quorumctl recover DIR --plan, with the intact data directory of another member",
 	}
 }
 
@@ -42,11 +42,11 @@ func (c *checker) recoverIt() []string {
 }
 
 func (c *checker) identityLost() verdict {
-	return verdict{Refuses, "it does not start: it cannot know who it is", c.leaveIt()}
+	return verdict{Refuses, "the server does not start: its member ID and cluster ID are unknown", c.leaveIt()}
 }
 
 func (c *checker) refusedByPeers() verdict {
-	return verdict{Refuses, "it does not start: it would serve as a second cluster", []string{
+	return verdict{Refuses, "the server does not start: it would serve as a second cluster", []string{
 		"to rejoin the other members: stop the service, delete this directory, and start once with --join URL-OF-ANOTHER-MEMBER --replace",
 		"to keep it as a separate cluster: stop the members that refuse it, and delete the file " + path.Join(c.o.Dir, datadir.Refused),
 	}}
@@ -57,24 +57,26 @@ func (c *checker) votesLost() verdict {
 	if c.alone() {
 		next = c.recoverIt()
 	}
-	return verdict{Refuses, "it does not start: it cannot know whom it has voted for, and might vote again", next}
+	return verdict{Refuses, "the server does not start: its last vote is unknown, so it might vote twice in one term", next}
 }
 
 func (c *checker) copyDamaged() verdict {
-	return verdict{Repairs, "it writes the copy anew from the other one", []string{c.startIt()}}
+	return verdict{Repairs, "the server rewrites the corrupt copy from the intact one", []string{c.startIt()}}
 }
 
 // entriesDamaged judges entries that cannot be read.
 func (c *checker) entriesDamaged() verdict {
 	switch {
 	case c.stateHasDamaged():
-		return verdict{Repairs, fmt.Sprintf("it starts its log anew behind the damage: the state has applied up to index %d",
+		return verdict{Repairs, fmt.Sprintf("the server rewrites the WAL without the corrupt entries, which the state (applied index "+
+			"%d) already contains",
 			c.applied.index), []string{c.startIt()}}
 	case c.alone():
-		return verdict{Refuses, "it does not start: nobody else has the entries", c.recoverIt()}
+		return verdict{Refuses, "the server does not start: no other member has the entries", c.recoverIt()}
 	}
-	return verdict{Repairs, "it keeps silent until it has fetched the entries from its peers, then takes part again",
-		[]string{c.startIt(), fmt.Sprintf("if no majority is left to fetch from: quorumctl recover %s --plan", c.o.Dir)}}
+	return verdict{Repairs, "the server fetches the entries from its peers, and takes part in the cluster again once it has them",
+		[]string{c.startIt(), fmt.Sprintf("if quorum is lost, so that the entries cannot be fetched: quorumctl "+
+			"recover %s --plan", c.o.Dir)}}
 }
 
 // stateHasDamaged tells whether all entries that cannot be read are in the state, and the log goes on behind it.
@@ -89,35 +91,39 @@ func (c *checker) stateHasDamaged() bool {
 func (c *checker) stateLost() verdict {
 	switch {
 	case c.wal != nil && c.wal.Corrupt == nil && c.wal.Base.Index == initialIndex:
-		return verdict{Repairs, "it rebuilds the state from its log, which goes back to the beginning", []string{c.startIt()}}
+		return verdict{Repairs, "the server rebuilds the state from the WAL, which has all entries since the cluster " +
+			"was bootstrapped", []string{c.startIt()}}
 	case c.alone():
-		return verdict{Refuses, "it does not start: the log does not go back to the beginning, and nobody else has the state",
-			[]string{"restore it from a backup"}}
+		return verdict{Refuses, "the server does not start: the WAL does not have all entries since bootstrap, and no other " +
+			"member has the state",
+			[]string{"restore the cluster from a backup"}}
 	}
-	return verdict{Repairs, "it fetches a snapshot from a peer and takes part once it has it", []string{c.startIt()}}
+	return verdict{Repairs, "the server fetches a snapshot from a peer, and takes part in the cluster again once it " +
+		"has the snapshot", []string{c.startIt()}}
 }
 
 func (c *checker) snapshotDamaged() verdict {
-	return verdict{Harmless, "it removes the file: the state does not need it", []string{c.startIt()}}
+	return verdict{Harmless, "the server removes the file, which the state does not depend on", []string{c.startIt()}}
 }
 
 func (c *checker) membersDamaged() verdict {
-	return verdict{Harmless, "it passes over it: the state has the members, too", []string{c.startIt()}}
+	return verdict{Harmless, "the server ignores the file, because the state also contains the member list", []string{c.startIt()}}
 }
 
 func (c *checker) damageForgiven() verdict {
-	return verdict{Harmless, "it passes over it: what it held stands elsewhere in the log", []string{c.startIt()}}
+	return verdict{Harmless, "the server ignores the corrupt part, because its content is also stored " +
+		"elsewhere in the WAL", []string{c.startIt()}}
 }
 
 // togetherNot is for files that are sound and do not belong together.
 func (c *checker) togetherNot(then string) verdict {
-	return verdict{Refuses, "it does not start: " + then, slices.Concat(
-		[]string{"put back the files that belong together, if only some of them came from elsewhere"}, c.leaveIt())}
+	return verdict{Refuses, "the server does not start: " + then, slices.Concat(
+		[]string{"if only some of the files were copied or restored from elsewhere, put back a matching set of files"}, c.leaveIt())}
 }
 
 // hardStateOld is for promises that were forgotten. A new cluster does not need them.
 func (c *checker) hardStateOld() verdict {
-	v := c.togetherNot("it might vote again in a term in which it has voted")
+	v := c.togetherNot("it might vote twice in one term")
 	if c.alone() {
 		v.next = c.recoverIt()
 	}
@@ -125,6 +131,6 @@ func (c *checker) hardStateOld() verdict {
 }
 
 func (c *checker) contradiction() verdict {
-	return verdict{Unsafe, "it may start and break what it promised, or serve what is wrong",
-		slices.Concat([]string{"do not start it; keep the directory"}, c.leaveIt())}
+	return verdict{Unsafe, "the server may start, and then violate Raft's guarantees or serve wrong data",
+		slices.Concat([]string{"do not start the server; keep the directory"}, c.leaveIt())}
 }

@@ -70,7 +70,7 @@ func extent(file io.ReaderAt, size int64) (pages int64, err error) {
 		return 0, err
 	}
 	if content := contentBytes(size); content < pages || content%sector != 0 {
-		return 0, fmt.Errorf("%w: it has %d bytes of %d", ErrCutOff, size, pages+sha256.Size)
+		return 0, fmt.Errorf("%w: it has %d of %d bytes", ErrCutOff, size, pages+sha256.Size)
 	}
 	return pages, nil
 }

@@ -96,7 +96,7 @@ func (d *DryRun) Known() error { return knownVersion(d.version) }
 func (d *DryRun) Repeat(r chain.Record) error {
 	if r.Lease != nil {
 		if l := (lease.Lease{ID: r.Lease.GetID(), TTL: r.Lease.GetTTL()}); !l.Valid() {
-			return fmt.Errorf("lease %x of %d s", l.ID, l.TTL)
+			return fmt.Errorf("lease %x has an invalid ID or TTL (%d s)", l.ID, l.TTL)
 		}
 		d.leases[r.Lease.GetID()] = struct{}{}
 		return nil

@@ -11,15 +11,15 @@ import (
 
 var (
 	// ErrNoSnapshot says that a file is something else.
-	ErrNoSnapshot = errors.New("it is no snapshot")
+	ErrNoSnapshot = errors.New("the file is not a snapshot")
 	// ErrCutOff says that the end of a file is missing.
-	ErrCutOff = errors.New("its end is missing")
+	ErrCutOff = errors.New("the file is truncated")
 	// ErrNoSum says that a file has no SHA-256, and may be a copy of a server's own file.
-	ErrNoSum = errors.New("it has no SHA-256 at its end")
+	ErrNoSum = errors.New("the file has no SHA-256 checksum")
 	// ErrWrongSum says that a file was changed since its SHA-256 was made.
-	ErrWrongSum = errors.New("it is damaged: its SHA-256 is not the one at its end")
+	ErrWrongSum = errors.New("the file is corrupt: its SHA-256 checksum does not match")
 	// ErrNewFormat says that a later version has written the file.
-	ErrNewFormat = errors.New("it has a newer format")
+	ErrNewFormat = errors.New("the file has a newer format")
 )
 
 // damage is an error about what is in a file, in words that fit one.
@@ -28,12 +28,12 @@ type damage struct{ error }
 func (d damage) Unwrap() error { return d.error }
 
 func (d damage) Error() string {
-	const state = "state is damaged" // as backend.ErrDamaged says, which is about a member
+	state := backend.ErrDamaged.Error() // which is about a member
 	text := d.error.Error()
 	for _, part := range []string{"open key space: ", "panic: ", state + ": ", ": " + state} {
 		text = strings.ReplaceAll(text, part, "")
 	}
-	return "it is damaged: " + text
+	return "the file is corrupt: " + text
 }
 
 // isDamage tells what is wrong in a file from a disk that cannot be read or written.

@@ -164,7 +164,7 @@ func requireKeys(tx *bbolt.Tx) error {
 	return nil
 }
 
-var errNoKeys = fmt.Errorf("%w: it has no keys of etcd's", ErrNoSnapshot)
+var errNoKeys = fmt.Errorf("%w: it lacks etcd's key or meta bucket", ErrNoSnapshot)
 
 // storageVersionKey is where etcd 3.6 and later keep the version of their format. Files of QuorumKV have none: so every etcd from 3.4 to
 // 3.7 takes them.
@@ -173,7 +173,8 @@ var storageVersionKey = []byte("storageVersion")
 func knownVersion(version string) error {
 	var major, minor int
 	if n, _ := fmt.Sscanf(version, "%d.%d", &major, &minor); n == 2 && (major > knownMajor || major == knownMajor && minor > knownMinor) {
-		return fmt.Errorf("%w: that of etcd %s; known are those up to %d.%d", ErrNewFormat, version, knownMajor, knownMinor)
+		return fmt.Errorf("%w: it was written by etcd %s, and the newest supported version is %d.%d",
+			ErrNewFormat, version, knownMajor, knownMinor)
 	}
 	return nil
 }

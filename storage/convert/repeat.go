@@ -23,7 +23,7 @@ type BrokenError struct {
 	Err  error
 }
 
-func (e *BrokenError) Error() string { return fmt.Sprintf("behind revision %d: %v", e.Last, e.Err) }
+func (e *BrokenError) Error() string { return fmt.Sprintf("after revision %d: %v", e.Last, e.Err) }
 func (e *BrokenError) Unwrap() error { return e.Err }
 
 // repeat makes the changes after the snapshot again. No time passes meanwhile, so no lease ends. It returns the number of leases

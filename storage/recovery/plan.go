@@ -89,11 +89,11 @@ type Range struct {
 
 var (
 	// ErrStateUnusable says that the state of this member cannot be the start of anything.
-	ErrStateUnusable = errors.New("state cannot be used")
+	ErrStateUnusable = errors.New("the state file cannot be used")
 	// ErrNotMember says that the member is none of the cluster that its state describes.
-	ErrNotMember = errors.New("no member of its own cluster")
+	ErrNotMember = errors.New("not listed in its own cluster's membership")
 	// ErrToken says that the token is not that of the plan: the data is not what the plan showed.
-	ErrToken = errors.New("token does not belong to this data")
+	ErrToken = errors.New("the token does not match the current plan")
 )
 
 // Source is a data directory to recover from, opened for reading. Its user holds the directory's lock.
@@ -153,7 +153,8 @@ func (s *Source) open(fsys env.FS) (err error) {
 	}
 	if term, ok := log.Term(applied); ok && term != s.machine.View().Term {
 		if log.Corrupt == nil {
-			return fmt.Errorf("%w: it has applied index %d of term %d, the log has term %d there", ErrStateUnusable, applied,
+			return fmt.Errorf("%w: it has applied index %d with term %d, but the WAL has term "+
+				"%d at that index", ErrStateUnusable, applied,
 				s.machine.View().Term, term)
 		}
 		log.Whole, log.Entries = false, nil
@@ -177,7 +178,7 @@ func (s *Source) takeEntries(log *wal.Inspection, applied uint64) error {
 	last := base + uint64(len(log.Entries))
 	switch {
 	case applied < base:
-		return fmt.Errorf("%w: it ends at index %d and the log begins after index %d", ErrStateUnusable, applied, base)
+		return fmt.Errorf("%w: it ends at index %d, but the WAL begins after index %d", ErrStateUnusable, applied, base)
 	case last <= applied:
 		return nil
 	}
@@ -191,7 +192,7 @@ func (s *Source) applyTo(m *apply.Machine) error {
 	for rest := s.entries; len(rest) > 0; {
 		n := min(slice, len(rest))
 		if _, err := m.Apply(rest[:n], apply.RequestID{}); err != nil {
-			return fmt.Errorf("apply the log's entries: %w", err)
+			return fmt.Errorf("apply the WAL entries: %w", err)
 		}
 		rest = rest[n:]
 	}

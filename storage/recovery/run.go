@@ -37,14 +37,14 @@ func (s *Source) Bytes() int64 { return s.db.Size() }
 // token is not the plan's. A directory that it did not complete has no identity: no server starts on it as a member.
 func (s *Source) Run(to env.FS, token string, o Options) (Founded, error) {
 	if token != s.plan.Token {
-		return Founded{}, fmt.Errorf("%w: it is %q, the plan says %q now", ErrToken, token, s.plan.Token)
+		return Founded{}, fmt.Errorf("%w: got %q, but the plan's token is %q", ErrToken, token, s.plan.Token)
 	}
 	self := s.self
 	self.Learner = false
 	cluster := founding.Draw(o.Rand, []apply.Member{self})
 	base, err := s.makeState(to, o, cluster)
 	if err != nil {
-		return Founded{}, fmt.Errorf("make state: %w", err)
+		return Founded{}, fmt.Errorf("create the state file: %w", err)
 	}
 	member := cluster.Members[0].ID
 	if err := cluster.Complete(to, member, base, s.hard.Term, o.Rand); err != nil {
@@ -69,7 +69,8 @@ func (s *Source) makeState(to env.FS, o Options, cluster founding.Cluster) (base
 		return base, err
 	}
 	if m.HistoryHash() != s.machine.HistoryHash() {
-		return base, fmt.Errorf("the copy has history %016x, the plan was made with %016x", m.HistoryHash(), s.machine.HistoryHash())
+		return base, fmt.Errorf("the copy has history hash %016x, but the plan was made with %016x",
+			m.HistoryHash(), s.machine.HistoryHash())
 	}
 	return cluster.Claim(m)
 }

@@ -47,7 +47,7 @@ func TestDamagedMember(t *testing.T) {
 
 	// The leader is asked only if no follower is there, or none that will do.
 	both := n.ClientAddr + "," + c.Nodes[c.Leader()].ClientAddr
-	if r := ask(t, both, 0, "snapshot", "save", file); !strings.Contains(r.Stderr, "Another member is asked") {
+	if r := ask(t, both, 0, "snapshot", "save", file); !strings.Contains(r.Stderr, "Trying another member") {
 		t.Errorf("it says\n%s", r.Stderr)
 	}
 	ctl(t, c, 0, "snapshot", "restore", file, "--data-dir", filepath.Join(dir, "of-a-file"))

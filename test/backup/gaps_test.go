@@ -106,7 +106,7 @@ func TestChainWithLateJournal(t *testing.T) {
 
 	expectText(t, ctl(t, c, 0, "backup", "status", folder).Stdout, "GAP: .* did not record gaps.* revisions 3 to 4")
 	r := restore(early)
-	expectText(t, r.Stdout, "revision 3 is there, which the backup received at", "1 role")
+	expectText(t, r.Stdout, "all revisions up to 3 were restored; the backup received the last one at", "1 role")
 	expectText(t, r.Stderr, "does not record gaps", "included, because restored keys may have been written after it")
 	expectText(t, restore(late).Stdout, "users and roles are as of "+late.UTC().Format("2006-01-02 15:04:05.000"))
 }

@@ -124,7 +124,7 @@ func testSaveWithoutQuorum(t *testing.T, server cluster.Program) {
 	c.Nodes[2].Kill()
 	file := filepath.Join(t.TempDir(), "backup.db")
 	r := ctl(t, c, 0, "snapshot", "save", file, "--command-timeout", "20s")
-	if !strings.Contains(r.Stderr, "the newest writes may be missing") {
+	if !strings.Contains(r.Stderr, "the latest writes may be missing") {
 		t.Errorf("no warning:\n%s", r.Stderr)
 	}
 	var status struct{ TotalKey int }
@@ -192,7 +192,7 @@ func TestSaveFromMemberThatIsBehind(t *testing.T) {
 	for _, why := range []string{"is at revision 2", "has no data"} {
 		behind.Start()
 		r := ask(t, behind.ClientURL(), 5, "snapshot", "save", file, "--dial-timeout", "20s", "--command-timeout", "25s")
-		expectText(t, r.Stderr, why, "is as it was before")
+		expectText(t, r.Stderr, why, "is unchanged")
 		if now := ctl(t, c, 0, "snapshot", "status", file).Stdout; now != good {
 			t.Errorf("the file is now %q, and was %q", now, good)
 		}

@@ -125,7 +125,7 @@ func testBackupIsLockedOut(t *testing.T, server cluster.Program) {
 		t.Errorf("exit code %d\n%s", code, output)
 	}
 	asRoot(t, c, 0, "put later v")
-	expectText(t, ctl(t, c, 1, "backup", "status", folder).Stdout, "INCOMPLETE: .* lost its permission", "LATE: .* role root")
+	expectText(t, ctl(t, c, 1, "backup", "status", folder).Stdout, "INCOMPLETE: .* lost its permission", "LATE: .* need the root role")
 	restored, r := restoreAndStart(t, folder)
 	expectUsers(t, restored, true, "root")
 	expectText(t, r.Stderr, "Warning: writes .* may be missing: .* authentication was enabled")

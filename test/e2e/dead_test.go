@@ -21,7 +21,7 @@ func TestRemoveTheDead(t *testing.T) {
 		t.Helper()
 		return runTool(t, quorumctlPath(t), through, "", append([]string{"member", "remove", "--dead"}, args...))
 	}
-	if r := remove(); r.code != 0 || !strings.HasPrefix(r.stdout, "No member is silent: member "+leader) {
+	if r := remove(); r.code != 0 || !strings.HasPrefix(r.stdout, "No member is silent: the leader, member "+leader) {
 		t.Errorf("all are up: exit code %d\n%s%s", r.code, r.stdout, r.stderr)
 	}
 	dead.Kill()

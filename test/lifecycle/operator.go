@@ -36,7 +36,8 @@ func (o *operator) record(format string, args ...any) {
 // transient matches the errors after which an operator repeats a command: elections, timeouts, and membership changes that have to
 // wait until all members are connected. Any other error fails the run.
 var transient = regexp.MustCompile(`deadline exceeded|request timed out|leader changed|no leader|not leader|unhealthy cluster|` +
-	`not enough started members|connection refused|error reading from server|server stopped|leads, and cannot be asked`)
+	`not enough started members|connection refused|error reading from server|server stopped|` +
+	`cannot be (asked|reached) at its client URLs`)
 
 // clientFlags are the global flags of quorumctl for the given members.
 func (r *run) clientFlags(members []*machine) []string {

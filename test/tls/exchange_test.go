@@ -33,7 +33,7 @@ func startSecured(t *testing.T, a authority) secured {
 func (s secured) awaitTakenUp(t *testing.T, changes int) {
 	t.Helper()
 	for _, n := range s.Nodes {
-		if _, ok := n.AwaitLogs("uses changed certificate files", 2*changes, patience); !ok {
+		if _, ok := n.AwaitLogs("reloaded TLS certificate files", 2*changes, patience); !ok {
 			t.Fatalf("%s did not take up change %d", n.Name, changes)
 		}
 	}
@@ -109,7 +109,7 @@ func TestWrongOrder(t *testing.T) {
 		next.cert("member", name, "127.0.0.1")
 		m.show(next, name)
 	}
-	const refused, advice = "the earlier ones stay in use", "first give all members and clients a CA file with both CAs"
+	const refused, advice = "the previous ones stay in use", "first give all members and clients a CA file with both CAs"
 	for _, n := range s.Nodes {
 		line, ok := n.AwaitLogs(refused, 2, patience) // for clients and for peers
 		if !ok || !strings.Contains(line, advice) {

@@ -163,7 +163,7 @@ func TestKubeadm(t *testing.T) {
 			t.Errorf("%s at the port for members: %v", name, err)
 		}
 	}
-	member.AwaitLine("is not made for servers", patience) // the log says why
+	member.AwaitLine("is not valid for use by servers", patience) // the log says why
 }
 
 // greet begins HTTP/2 and reads the first byte of the answer: with TLS 1.3 a client hears only then that it was refused.

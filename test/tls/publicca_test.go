@@ -20,7 +20,7 @@ func TestMoveToAnotherServingCA(t *testing.T) {
 	})
 	public.cert("member", "n1", "127.0.0.1")
 	m.show(public, "n1")
-	if _, ok := c.Nodes[0].AwaitLog("uses changed certificate files", patience); !ok {
+	if _, ok := c.Nodes[0].AwaitLog("reloaded TLS certificate files", patience); !ok {
 		t.Fatal("the certificate is not loaded")
 	}
 	app.trust(public)

@@ -18,10 +18,10 @@ func TestStartRefused(t *testing.T) {
 		flags []string
 		want  string
 	}{
-		{nil, "needs --cert-file and --key-file; quorumctl cert makes them"},
-		{n1.flags()[:1], "name the key's file with --key-file"},
+		{nil, "needs --cert-file and --key-file; create the files with quorumctl cert"},
+		{n1.flags()[:1], "specify the key file with --key-file"},
 		{[]string{"--cert-file=" + n1.cert(), "--key-file=" + n2.key()},
-			n2.key() + " does not belong to --cert-file " + n1.cert() + " (made for n1, "},
+			n2.key() + " does not match --cert-file " + n1.cert() + " (issued for n1 on "},
 		{[]string{"--cert-file=" + n1.cert(), "--key-file=" + n1.key(), "--client-cert-auth"},
 			"--client-cert-auth needs --trusted-ca-file; to accept every"},
 	} {
@@ -62,13 +62,14 @@ func TestClientRefused(t *testing.T) {
 		says, logs        string
 	}{
 		{"another authority", n.ClientURL(), ben.clientFlags(),
-			"has a certificate of \"QuorumKV CA ", "the other side does not accept the certificate"},
+			"has a certificate issued by \"QuorumKV CA ", "the remote side rejected the certificate"},
 		{"another host", elsewhere, anna.clientFlags(),
-			"not for 127.0.0.2. Write one of these in --endpoints, or add the name: quorumctl cert member n1 127.0.0.2", ""},
-		{"no certificate", n.ClientURL(), trusting, "Give one with --cert and --key", "didn't provide a certificate"},
+			"not for 127.0.0.2. Use one of these hosts in --endpoints, or add the host to the certificate: " +
+				"quorumctl cert member n1 127.0.0.2", ""},
+		{"no certificate", n.ClientURL(), trusting, "Pass one with --cert and --key", "didn't provide a certificate"},
 		{"a stranger's certificate", n.ClientURL(), foreign,
-			"does not accept the certificate of --cert: it is of", "was not issued by a CA in --trusted-ca-file"},
-		{"a revoked certificate", n.ClientURL(), eve.clientFlags(), "the server's log says why", "is revoked"},
+			"rejects the certificate in --cert: it was issued by", "was not issued by a CA in --trusted-ca-file"},
+		{"a revoked certificate", n.ClientURL(), eve.clientFlags(), "the server log has the reason", "is revoked"},
 	} {
 		r := ctl(t, m.endpoint, append(m.flags, "get", "k")...)
 		if r.Code == 0 || !strings.Contains(r.Stderr, m.says) {
@@ -99,7 +100,7 @@ func TestExpired(t *testing.T) {
 	m.show(a, "n1")
 	c := cluster.Start(t, cluster.Config{Nodes: 1, Program: cluster.QuorumKV(t), Secure: true, TLS: client.config(), Flags: m.flags()})
 	n := c.Nodes[0]
-	const advice = "quorumctl cert member n1 makes a new one"
+	const advice = "quorumctl cert member n1 renews it"
 	if line, _ := n.AwaitLog(advice, patience); !strings.Contains(line, "expired ") {
 		t.Errorf("the log says %q", line)
 	}
@@ -113,7 +114,7 @@ func TestExpired(t *testing.T) {
 
 	a.cert("member", "n1")
 	m.show(a, "n1")
-	if _, ok := n.AwaitLogs("uses changed certificate files", 2, patience); !ok {
+	if _, ok := n.AwaitLogs("reloaded TLS certificate files", 2, patience); !ok {
 		t.Fatal("the new certificate is not taken up")
 	}
 	r = ctl(t, n.ClientURL(), append(client.clientFlags(), "endpoint", "status")...)
@@ -141,11 +142,11 @@ func TestPeerRefused(t *testing.T) {
 	}
 	c.Nodes[0].AwaitReady()
 	c.Nodes[1].AwaitReady()
-	const stranger = `the certificate \"n3\" (from \"QuorumKV CA `
+	const stranger = `the certificate \"n3\" (issued by \"QuorumKV CA `
 	if line, _ := c.Nodes[0].AwaitLog(stranger, patience); !strings.Contains(line, "was not issued by a CA in --peer-trusted-ca-file") {
 		t.Errorf("log of n1: %q", line)
 	}
-	if _, ok := c.Nodes[2].AwaitLog("the other side does not accept "+stranger, patience); !ok {
+	if _, ok := c.Nodes[2].AwaitLog("the remote side rejected "+stranger, patience); !ok {
 		t.Error("n3 does not log that its certificate is refused")
 	}
 }

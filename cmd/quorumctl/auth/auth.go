@@ -29,9 +29,10 @@ const root = "root"
 func newAuth(run *program.Run) *cobra.Command {
 	return program.Group(&cobra.Command{
 		Use:   "auth <subcommand>",
-		Short: "Switch authentication on and off",
-		Long: "Switch authentication on and off. While it is on, every client has to log in, and may do what its roles permit.\n\n" +
-			"The user root has to be there first: quorumctl user add root. It may do everything.",
+		Short: "Enable or disable authentication",
+		Long: "Enable or disable authentication. While authentication is enabled, every client must log in, and role-based access\n" +
+			"control (RBAC) limits it to the permissions of its user's roles.\n\n" +
+			"The root user, which has full access, must exist first. Create it with `quorumctl user add root`.",
 		Example: `  quorumctl auth enable
   quorumctl auth status`,
 	}, newAuthEnable(run), newAuthDisable(run), newAuthStatus(run))
@@ -40,9 +41,11 @@ func newAuth(run *program.Run) *cobra.Command {
 func newAuthEnable(run *program.Run) *cobra.Command {
 	return switchCommand(run, &cobra.Command{
 		Use:   "enable",
-		Short: "Let only users in",
-		Long: "Let only users in, who log in with --user.\n\nThe user root has to be there. If it lacks the role root, it gets it. Everybody else " +
-			"can do nothing from then on, until a role permits it.",
+		Short: "Enable authentication",
+		Long: `Enable authentication. From then on, clients must log in, for example with --user.
+
+The root user must exist. It is granted the root role if it does not have that role yet. Other users have no access
+until they are granted a role with permissions.`,
 		Example: `  quorumctl auth enable`,
 	}, "Authentication Enabled", func(ctx context.Context, s *connection.Session) error {
 		_, err := s.AuthEnable(ctx)
@@ -50,7 +53,8 @@ func newAuthEnable(run *program.Run) *cobra.Command {
 			return err
 		}
 		if _, err = s.RoleAdd(ctx, root); errors.Is(err, rpctypes.ErrRoleAlreadyExist) {
-			return exit.Errorf(exit.Failure, "%w", err).Hint("the user root lacks that role: `quorumctl user grant-role root root`, then repeat this")
+			return exit.Errorf(exit.Failure, "%w", err).
+				Hint("the root user does not have the root role; run `quorumctl user grant-role root root`, then try again")
 		}
 		if err == nil {
 			_, err = s.UserGrantRole(ctx, root, root)
@@ -65,16 +69,18 @@ func newAuthEnable(run *program.Run) *cobra.Command {
 func newAuthDisable(run *program.Run) *cobra.Command {
 	cmd := switchCommand(run, &cobra.Command{
 		Use:   "disable",
-		Short: "Let everybody in",
-		Long: "Let everybody in, without a name. Whoever reaches a client port may then read and write everything. Users and roles stay, for " +
-			"the next `auth enable`.\n\nIf nobody knows the password of root: stop a member, and run this on its machine with --data-dir.",
+		Short: "Disable authentication",
+		Long: "Disable authentication. Any client that can connect to a client port can then read and write all keys. Users and\n" +
+			"roles are kept, and apply again after the next `auth enable`.\n\n" +
+			"If the root password is lost, stop one member and run this command on its machine with --data-dir. The member\n" +
+			"disables authentication for the whole cluster when it starts.",
 		Example: "  quorumctl auth disable\n  quorumctl auth disable --data-dir n1.quorumkv",
 	}, "Authentication Disabled", func(ctx context.Context, s *connection.Session) error {
 		_, err := s.AuthDisable(ctx)
 		return err
 	})
 	ask, dir := cmd.RunE, ""
-	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of a stopped member, which switches authentication off when it starts")
+	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of a stopped member, which disables authentication at its next start")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !cmd.Flags().Changed("data-dir") {
 			return ask(cmd, args)
@@ -110,8 +116,9 @@ func switchCommand(run *program.Run, cmd *cobra.Command, done string,
 func newAuthStatus(run *program.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Say whether authentication is on",
-		Long:  "Say whether authentication is on, and the revision of users and roles, which rises with each of their changes. This needs no user.",
+		Short: "Show whether authentication is enabled",
+		Long: `Show whether authentication is enabled, and the auth revision, which increases with every change to users or roles.
+This command needs no credentials.`,
 		Example: `  quorumctl auth status
   quorumctl auth status -w json`,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -129,7 +136,7 @@ func noArguments(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	return exit.Errorf(exit.BadArgs, "auth %s command does not accept any arguments", cmd.Name()).
-		Hint("it concerns the whole cluster: quorumctl auth %s", cmd.Name())
+		Hint("the command applies to the whole cluster: quorumctl auth %s", cmd.Name())
 }
 
 // show asks the cluster about users or roles, and prints the answer.

@@ -24,8 +24,8 @@ func disableInFiles(run *program.Run, dir string) error {
 	if err = errors.Join(err, files.Close()); err != nil {
 		return exit.Errorf(datadir.ExitNotDone, "%w", err)
 	}
-	fmt.Fprintf(run.Stdout, "Start the member of %s: it switches authentication off in the whole cluster. Then set the password of root, and switch it on again:\n"+
-		"  quorumctl user passwd root\n  quorumctl auth enable\n", dir)
+	fmt.Fprintf(run.Stdout, "Start the member that uses %s. It disables authentication for the whole cluster. Then set the root "+
+		"password and enable authentication again:\n  quorumctl user passwd root\n  quorumctl auth enable\n", dir)
 	return nil
 }
 

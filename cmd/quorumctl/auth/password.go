@@ -7,7 +7,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 )
 
-const interactiveUsage = "ask for the password twice; false: read it once, from a file or a pipe"
+const interactiveUsage = "prompt for the password twice; if false, read it once from standard input"
 
 // askNewPassword asks for the new password of a user, twice if it is interactive.
 func askNewPassword(run *program.Run, user string, interactive bool) (string, error) {
@@ -17,7 +17,8 @@ func askNewPassword(run *program.Run, user string, interactive bool) (string, er
 			return "", unreadable(err)
 		}
 		if password == "" { // etcd's scripts make users for certificates like this
-			fmt.Fprintf(run.Stderr, "Note: the password is empty, so %s can only come with a certificate. --interactive=false reads it from standard input.\n", user)
+			fmt.Fprintf(run.Stderr, "Note: the password is empty, so %s can only log in with a client certificate. To read a password "+
+				"from standard input, use --interactive=false.\n", user)
 		}
 		return password, nil
 	}
@@ -37,15 +38,16 @@ func askNewPassword(run *program.Run, user string, interactive bool) (string, er
 		if again == "" {
 			return "", f.Hint("%s", piped)
 		}
-		return "", f.Hint("nothing was changed: try again")
+		return "", f.Hint("nothing was changed; try again")
 	}
 	return password, nil
 }
 
-const piped = "type it twice, or add --interactive=false to read it once, from a file or a pipe"
+const piped = "enter the password twice, or add --interactive=false to read it once from standard input"
 
 func emptyPassword() *exit.Error { return exit.Errorf(exit.BadArgs, "empty password") }
 
 func unreadable(err error) error {
-	return exit.Errorf(exit.BadArgs, "failed to ask password: %w", err).Hint("give it in a file: add --interactive=false < FILE")
+	return exit.Errorf(exit.BadArgs, "failed to ask password: %w", err).
+		Hint("to read the password from a file, add --interactive=false < FILE")
 }

@@ -20,8 +20,9 @@ import (
 func newRole(run *program.Run) *cobra.Command {
 	return program.Group(&cobra.Command{
 		Use:   "role <subcommand>",
-		Short: "Show and change roles, which permit keys to users",
-		Long:  "Show and change roles. A role permits its users to read or write some keys.",
+		Short: "Manage roles and their permissions",
+		Long: `Manage roles for role-based access control (RBAC). A role gives its users read or write permission on keys and key
+ranges.`,
 		Example: `  quorumctl role add auditor
   quorumctl role grant-permission reader read config/ --prefix`,
 	}, newRoleAdd(run), newRoleDelete(run), newRoleGet(run), newRoleList(run), newRoleGrantPermission(run), newRoleRevokePermission(run))
@@ -30,8 +31,8 @@ func newRole(run *program.Run) *cobra.Command {
 func newRoleAdd(run *program.Run) *cobra.Command {
 	return roleCommand(&cobra.Command{
 		Use:     "add <name>",
-		Short:   "Make a role",
-		Long:    "Make a role. It permits nothing until it gets a permission.",
+		Short:   "Create a role",
+		Long:    "Create a role. A new role has no permissions; add them with `quorumctl role grant-permission`.",
 		Example: `  quorumctl role add auditor`,
 	}, func(cmd *cobra.Command, name string) error {
 		return change(run, cmd, nil, func(ctx context.Context, s *connection.Session) (output.AuthChange, error) {
@@ -45,7 +46,7 @@ func newRoleDelete(run *program.Run) *cobra.Command {
 	return roleCommand(&cobra.Command{
 		Use:     "delete <name>",
 		Short:   "Delete a role",
-		Long:    "Delete a role. Its users lose what it permitted.",
+		Long:    "Delete a role. Users that have the role lose its permissions.",
 		Example: `  quorumctl role delete reader`,
 	}, func(cmd *cobra.Command, name string) error {
 		return change(run, cmd, nil, func(ctx context.Context, s *connection.Session) (output.AuthChange, error) {
@@ -58,8 +59,8 @@ func newRoleDelete(run *program.Run) *cobra.Command {
 func newRoleGet(run *program.Run) *cobra.Command {
 	return roleCommand(&cobra.Command{
 		Use:     "get <name>",
-		Short:   "Show what a role permits",
-		Long:    "Show the keys that a role permits to read and to write.",
+		Short:   "Show the permissions of a role",
+		Long:    "Show the keys and key ranges that a role may read and write.",
 		Example: `  quorumctl role get reader`,
 	}, func(cmd *cobra.Command, name string) error {
 		return show(run, cmd, output.NewRoles, func(s *connection.Session, ctx context.Context) (*clientv3.AuthRoleGetResponse, error) {
@@ -71,8 +72,8 @@ func newRoleGet(run *program.Run) *cobra.Command {
 func newRoleList(run *program.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:               "list",
-		Short:             "List the roles",
-		Long:              "List the roles.",
+		Short:             "List all roles",
+		Long:              "List all roles.",
 		Example:           `  quorumctl role list`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -88,9 +89,9 @@ func newRoleGrantPermission(run *program.Run) *cobra.Command {
 	var keys keyRange
 	cmd := &cobra.Command{
 		Use:   "grant-permission <role> read|write|readwrite <key> [<end>]",
-		Short: "Let a role read or write keys",
-		Long: "Let a role read or write a key, or the keys from one up to but not including another.\n\nA permission for the same keys is " +
-			"replaced, so `read` also takes away the right to write.",
+		Short: "Grant a role permission to read or write keys",
+		Long: "Grant a role permission to read or write a key, or the range from <key> up to but not including <end>.\n\n" +
+			"An existing permission for the same key or range is replaced, so granting `read` also revokes write access.",
 		Example: `  quorumctl role grant-permission reader read greeting
   quorumctl role grant-permission reader readwrite config/ --prefix
   quorumctl role grant-permission reader read "" --prefix`,
@@ -110,7 +111,8 @@ func newRoleGrantPermission(run *program.Run) *cobra.Command {
 		}
 		kind, err := clientv3.StrToPermissionType(args[1])
 		if err != nil {
-			return exit.Errorf(exit.BadArgs, "%w", err).Hint("after the role comes read, write or readwrite, and then the key")
+			return exit.Errorf(exit.BadArgs, "%w", err).
+				Hint("the permission type (read, write or readwrite) goes between the role and the key")
 		}
 		key, end, err := keys.bounds(run, args[2:])
 		if err != nil {
@@ -120,7 +122,7 @@ func newRoleGrantPermission(run *program.Run) *cobra.Command {
 			r, err := s.RoleGrantPermission(ctx, args[0], key, end, kind)
 			if errors.Is(err, rpctypes.ErrInvalidAuthMgmt) {
 				return output.AuthChange{}, exit.Errorf(exit.Failure, "%w", err).
-					Hint("the range is empty: its end, %q, has to be after its first key, %q", end, key)
+					Hint("the range is empty: the range end %q must sort after the key %q", end, key)
 			}
 			return output.AuthChange{Text: "Role " + args[0] + " updated", Response: (*pb.AuthRoleGrantPermissionResponse)(r)}, err
 		})
@@ -132,9 +134,9 @@ func newRoleRevokePermission(run *program.Run) *cobra.Command {
 	var keys keyRange
 	cmd := &cobra.Command{
 		Use:   "revoke-permission <role> <key> [<end>]",
-		Short: "Take a permission from a role",
-		Long: "Take a permission from a role. Name the keys as they were granted: `role get` shows them. A part of a permission cannot be " +
-			"taken.",
+		Short: "Revoke a permission from a role",
+		Long: "Revoke a permission from a role. Specify the key or range exactly as it was granted; `quorumctl role get` shows it.\n" +
+			"Part of a range cannot be revoked.",
 		Example: `  quorumctl role revoke-permission reader greeting
   quorumctl role revoke-permission reader config/ --prefix`,
 		DisableFlagsInUseLine: true,
@@ -187,8 +189,8 @@ func roleCommand(cmd *cobra.Command, do func(cmd *cobra.Command, name string) er
 type keyRange struct{ prefix, fromKey bool }
 
 func (r *keyRange) register(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&r.prefix, "prefix", false, "all keys that begin with the key; with \"\" all keys")
-	cmd.Flags().BoolVar(&r.fromKey, "from-key", false, "the key and all after it")
+	cmd.Flags().BoolVar(&r.prefix, "prefix", false, "apply to all keys with the prefix <key>; an empty <key> means all keys")
+	cmd.Flags().BoolVar(&r.fromKey, "from-key", false, "apply to <key> and all keys that sort after it")
 }
 
 const (
@@ -207,7 +209,7 @@ func (r *keyRange) bounds(run *program.Run, args []string) (key, end string, err
 	case r.prefix && r.fromKey:
 		return "", "", r.contradiction(errors.New("--from-key and --prefix flags are mutually exclusive"))
 	case len(args) > 2:
-		run.Warnf("%q and what follows is ignored. Quote a key that contains spaces", args[2])
+		run.Warnf("ignoring %q and any later arguments. Quote a key that contains spaces", args[2])
 	}
 	switch {
 	case r.fromKey, r.prefix && key == "":
@@ -217,7 +219,7 @@ func (r *keyRange) bounds(run *program.Run, args []string) (key, end string, err
 	case len(args) > 1:
 		end = args[1]
 	case key == "":
-		run.Warnf("this is about the key \"\\x00\" alone; \"\" --prefix means all keys")
+		run.Warnf("an empty key means only the key \"\\x00\"; for all keys, use \"\" --prefix")
 	}
 	if key == "" {
 		key = firstKey
@@ -226,5 +228,5 @@ func (r *keyRange) bounds(run *program.Run, args []string) (key, end string, err
 }
 
 func (r *keyRange) contradiction(err error) error {
-	return exit.Errorf(exit.BadArgs, "%w", err).Hint("use one of them: --prefix, --from-key, or a second key that ends the range")
+	return exit.Errorf(exit.BadArgs, "%w", err).Hint("use only one of --prefix, --from-key and a range end")
 }

@@ -19,8 +19,8 @@ import (
 func newUser(run *program.Run) *cobra.Command {
 	return program.Group(&cobra.Command{
 		Use:   "user <subcommand>",
-		Short: "Show and change users",
-		Long:  "Show and change users. What a user may do is in its roles.",
+		Short: "Manage users",
+		Long:  "Manage users. A user's permissions come from the roles that are granted to it.",
 		Example: `  quorumctl user add bob
   quorumctl user get alice --detail`,
 	}, newUserAdd(run), newUserDelete(run), newUserGet(run), newUserList(run), newUserPasswd(run), newUserGrantRole(run), newUserRevokeRole(run))
@@ -31,17 +31,19 @@ func newUserAdd(run *program.Run) *cobra.Command {
 	var password string
 	cmd := &cobra.Command{
 		Use:   "add <name>[:<password>]",
-		Short: "Make a user",
-		Long: "Make a user, who may do nothing until it gets a role. The command asks for the password twice.\n\nOther users of this machine see " +
-			"a password that is on the command line.",
+		Short: "Create a user",
+		Long: `Create a user. The command prompts for the password twice. A new user has no access until it is granted a role.
+
+A password on the command line is visible to other users of this machine.`,
 		Example: `  quorumctl user add bob
   quorumctl user add bob --interactive=false < password.txt
   quorumctl user add bob --no-password`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	cmd.Flags().BoolVar(&interactive, "interactive", true, interactiveUsage)
-	cmd.Flags().StringVar(&password, "new-user-password", "", "the password; the name may then contain a colon")
-	cmd.Flags().BoolVar(&noPassword, "no-password", false, "the user can log in with a certificate only")
+	cmd.Flags().StringVar(&password, "new-user-password", "", "password of the new user; with this flag, the name may contain a colon")
+	cmd.Flags().BoolVar(&noPassword, "no-password", false, "create a user without a password, which can only log in with a "+
+		"client certificate")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := userNamed(cmd, args); err != nil {
 			return err
@@ -55,7 +57,7 @@ func newUserAdd(run *program.Run) *cobra.Command {
 		case both && before == "":
 			return noUser(cmd)
 		case both && after == "":
-			return emptyPassword().Hint("for a user who logs in with a certificate only: --no-password")
+			return emptyPassword().Hint("to create a user that logs in with a client certificate only, use --no-password")
 		case both:
 			name, password = before, after
 		default:
@@ -76,7 +78,7 @@ func newUserDelete(run *program.Run) *cobra.Command {
 	return userCommand(&cobra.Command{
 		Use:     "delete <name>",
 		Short:   "Delete a user",
-		Long:    "Delete a user. Its roles stay.",
+		Long:    "Delete a user. The roles that were granted to the user are not deleted.",
 		Example: `  quorumctl user delete alice`,
 	}, func(cmd *cobra.Command, name string) error {
 		return change(run, cmd, nil, func(ctx context.Context, s *connection.Session) (output.AuthChange, error) {
@@ -91,7 +93,7 @@ func newUserPasswd(run *program.Run) *cobra.Command {
 	cmd := userCommand(&cobra.Command{
 		Use:   "passwd <name>",
 		Short: "Change the password of a user",
-		Long:  "Change the password of a user. The command asks for it twice.",
+		Long:  "Change the password of a user. The command prompts for the new password twice.",
 		Example: `  quorumctl user passwd alice
   quorumctl user passwd alice --interactive=false < password.txt`,
 	}, func(cmd *cobra.Command, name string) error {
@@ -114,7 +116,7 @@ func newUserGet(run *program.Run) *cobra.Command {
 	cmd := userCommand(&cobra.Command{
 		Use:   "get <name>",
 		Short: "Show the roles of a user",
-		Long:  "Show the roles of a user, and with --detail what they permit.",
+		Long:  "Show the roles of a user. With --detail, also show the permissions of each role.",
 		Example: `  quorumctl user get alice
   quorumctl user get alice --detail`,
 	}, func(cmd *cobra.Command, name string) error {
@@ -125,7 +127,7 @@ func newUserGet(run *program.Run) *cobra.Command {
 			return s.UserGet(ctx, name)
 		}, func(p output.Users, r *clientv3.AuthUserGetResponse) error { return p.User(name, r) })
 	})
-	cmd.Flags().BoolVar(&detail, "detail", false, "also show what the roles permit")
+	cmd.Flags().BoolVar(&detail, "detail", false, "also show the permissions of each role")
 	return cmd
 }
 
@@ -160,8 +162,8 @@ func showPermissions(run *program.Run, cmd *cobra.Command, user string) error {
 func newUserList(run *program.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:               "list",
-		Short:             "List the users",
-		Long:              "List the users.",
+		Short:             "List all users",
+		Long:              "List all users.",
 		Example:           `  quorumctl user list`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -176,8 +178,8 @@ func newUserList(run *program.Run) *cobra.Command {
 func newUserGrantRole(run *program.Run) *cobra.Command {
 	return userRoleCommand(run, &cobra.Command{
 		Use:     "grant-role <user> <role>",
-		Short:   "Give a role to a user",
-		Long:    "Give a role to a user, who may then do what the role permits. The role root permits everything.",
+		Short:   "Grant a role to a user",
+		Long:    "Grant a role to a user, which gives the user the role's permissions. The root role has full access.",
 		Example: `  quorumctl user grant-role alice reader`,
 	}, "user grant command requires user name and role name as its argument",
 		func(ctx context.Context, s *connection.Session, user, role string) (output.AuthChange, error) {
@@ -190,8 +192,8 @@ func newUserGrantRole(run *program.Run) *cobra.Command {
 func newUserRevokeRole(run *program.Run) *cobra.Command {
 	return userRoleCommand(run, &cobra.Command{
 		Use:     "revoke-role <user> <role>",
-		Short:   "Take a role from a user",
-		Long:    "Take a role from a user. It keeps what its other roles permit.",
+		Short:   "Revoke a role from a user",
+		Long:    "Revoke a role from a user. The user keeps the permissions of its other roles.",
 		Example: `  quorumctl user revoke-role alice reader`,
 	}, "user revoke-role requires user name and role name as its argument",
 		func(ctx context.Context, s *connection.Session, user, role string) (output.AuthChange, error) {

@@ -13,9 +13,10 @@ import (
 func New(run *program.Run) *cobra.Command {
 	return program.Group(&cobra.Command{
 		Use:   "backup <subcommand>",
-		Short: "Keep a backup of every revision, as it is written",
-		Long: "Keep a backup of every revision, as it is written.\n\nFor one file every hour or every day, `quorumctl snapshot save` is " +
-			"enough.",
+		Short: "Run or inspect a continuous backup",
+		Long: "Run or inspect a continuous backup. A continuous backup saves every revision shortly after it is written, so that\n" +
+			"`quorumctl snapshot restore` can do a point-in-time restore.\n\n" +
+			"For hourly or daily backups, `quorumctl snapshot save` is enough.",
 		Example: `  quorumctl backup run --to backups
   quorumctl backup status backups`,
 	}, newRun(run), newStatus(run))

@@ -70,10 +70,10 @@ func (g gapReport) write(out io.Writer) {
 	fmt.Fprintf(out, "GAP: %s to %s: ", backup.Moment(g.From), backup.Moment(g.To))
 	switch {
 	case g.BetweenChains:
-		fmt.Fprintf(out, "no chain covers this time; %s has the state after it\n", g.Chain)
+		fmt.Fprintf(out, "no chain covers this period; %s starts after it\n", g.Chain)
 	case g.First != 0 && g.Unrecorded:
-		fmt.Fprintf(out, "an earlier quorumctl wrote %s and did not record gaps; --time selects revisions %d to %d by when the backup "+
-			"received them\n", g.Chain, g.First, g.Last)
+		fmt.Fprintf(out, "%s was written by an older quorumctl, which did not record gaps; --time selects revisions %d to %d by when "+
+			"the backup received them\n", g.Chain, g.First, g.Last)
 	case g.First != 0:
 		fmt.Fprintf(out, "%s has revisions %d to %d, but not when they were written; restore them with --revision\n", g.Chain, g.First, g.Last)
 	default:

@@ -25,17 +25,16 @@ import (
 	"github.com/quorumkv/quorumkv/internal/backup/source"
 )
 
-const runHelp = `Write a snapshot to a folder, and then every revision, a second or two after it was written.
-
-The command runs until it is stopped. When it loses its server, or the folder takes nothing, it tries again every 10 seconds and
-goes on where it was. Once a day, and whenever it cannot go on, it begins a new chain with a new snapshot. It then deletes the
-oldest chain, if that ended longer ago than --keep says.
-
-Changes to users, roles and the authentication setting are saved too. From etcd, that takes a temporary snapshot after each
-change, so the folder needs room for one more. With authentication enabled, the command needs a user with the role root.
-
-The files have every value that was ever written, in clear. Only their owner may read them. Started a second time on the same
-folder, the command takes over, and the first one ends with exit code 5.`
+const runHelp = "Run a continuous backup: save a snapshot in a directory, then append every revision a second or two after it is\n" +
+	"written. A snapshot and the revisions that follow it form a chain.\n\n" +
+	"The command runs until it is stopped. If it loses the connection or cannot write to the directory, it retries every\n" +
+	"10 seconds and resumes where it left off. It starts a new chain with a new snapshot once a day, and whenever the\n" +
+	"current chain cannot be continued. It then deletes the oldest chain if that chain ended more than --keep ago.\n\n" +
+	"Changes to users, roles and the authentication setting are also saved. When the source is etcd, each such change\n" +
+	"requires a temporary snapshot, so the directory needs space for one more snapshot. If authentication is enabled, the\n" +
+	"command needs a user with the root role.\n\n" +
+	"The files contain every value that was written, unencrypted, and are readable only by their owner. If a second\n" +
+	"`backup run` is started on the same directory, it takes over and the first one exits with code 5."
 
 // days is a duration that may be written as 7d.
 type days time.Duration
@@ -69,18 +68,18 @@ func newRun(run *program.Run) *cobra.Command {
 	var to string
 	keep := days(7 * 24 * time.Hour)
 	cmd := &cobra.Command{
-		Use:   "run --to <folder>",
-		Short: "Write every revision to a folder until stopped",
+		Use:   "run --to <directory>",
+		Short: "Back up every revision to a directory until stopped",
 		Long:  runHelp,
 		Example: `  quorumctl backup run --to backups
   quorumctl backup run --to backups --keep 30d`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().StringVar(&to, "to", "", "the folder for the backup; it is made if only it is missing")
-	cmd.Flags().Var(&keep, "keep", "keep chains that ended within this `time`")
+	cmd.Flags().StringVar(&to, "to", "", "backup directory; it is created if it does not exist, but its parent must exist")
+	cmd.Flags().Var(&keep, "keep", "retention period: keep chains that ended within this `time`")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if to == "" || len(args) > 0 {
-			return exit.Errorf(exit.BadArgs, "backup run takes a folder with --to, and no other argument").
+			return exit.Errorf(exit.BadArgs, "backup run requires --to and takes no arguments").
 				Hint("for example: quorumctl backup run --to backups")
 		}
 		_, set, err := connection.Prepare(run, cmd, output.NewText)
@@ -107,16 +106,16 @@ func newRun(run *program.Run) *cobra.Command {
 			},
 			Trouble: func(err error) {
 				if source.IsDamage(err) {
-					run.Warnf("%v. Another member is asked if there is one, and this one again after 10 minutes", err)
+					run.Warnf("%v. Trying another member if there is one; this member is retried after 10 minutes", err)
 					return
 				}
-				run.Warnf("the backup waits, and tries again every 10 seconds: %s", inWords(member.Load().(string), err))
+				run.Warnf("the backup is paused and retries every 10 seconds: %s", inWords(member.Load().(string), err))
 			},
 		})
 		if err != nil {
 			return explain(err, to)
 		}
-		say("Stopped. To go on: quorumctl backup run --to %s", to)
+		say("Stopped. To resume: quorumctl backup run --to %s", to)
 		return nil
 	}
 	return cmd
@@ -144,12 +143,12 @@ func inWords(member string, err error) string {
 	var known rpctypes.EtcdError
 	switch {
 	case errors.As(err, &f) && errors.Is(err, context.DeadlineExceeded) && len(f.Hints) > 0:
-		return "no member responded in time. Checked afterwards: " + strings.Join(f.Hints, "; ")
+		return "no member responded in time. Diagnosis: " + strings.Join(f.Hints, "; ")
 	case errors.As(err, &f) && len(f.Hints) > 0:
 		return err.Error() + ": " + strings.Join(f.Hints, "; ")
 	case errors.As(err, &known):
 	case source.Code(err) == codes.DeadlineExceeded, errors.Is(err, context.DeadlineExceeded):
-		return member + " does not answer"
+		return member + " does not respond"
 	case source.Code(err) != codes.Unknown:
 		return member + ": " + err.Error()
 	}
@@ -168,17 +167,17 @@ func explain(err error, folder string) error {
 	var file *fs.PathError
 	switch {
 	case errors.Is(err, backup.ErrTakenOver):
-		f.WithCode(exit.Interrupted).Hint("that run goes on; stop it first if this one is to do it")
+		f.WithCode(exit.Interrupted).Hint("the other `backup run` continues the backup; stop it before you start this one again")
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		f.Hint("free some space, or name a folder on another disk")
+		f.Hint("free disk space, or use a directory on another disk")
 	case errors.As(err, &file) && errors.Is(err, fs.ErrNotExist):
-		f.Hint("the folder above it is missing: mount the disk, or mkdir -p %s", filepath.Dir(folder))
+		f.Hint("the parent directory does not exist; mount the disk, or run: mkdir -p %s", filepath.Dir(folder))
 	case errors.As(err, &file):
-		f.Hint("name a folder that can be written")
+		f.Hint("set --to to a writable directory")
 	case source.Code(err) == codes.Unimplemented:
-		f.Hint("this server sends no snapshots: it is too old, or --endpoints names something else")
+		f.Hint("the server does not support snapshots: it is too old, or --endpoints points to another service")
 	case source.Code(err) == codes.PermissionDenied, source.Code(err) == codes.Unauthenticated, source.Code(err) == codes.InvalidArgument:
-		f.Hint("log in as a user with the role root: --user name:password").Hint("%s", backup.NeedsRoot)
+		f.Hint("log in as a user with the root role: --user name:password").Hint("%s", backup.NeedsRoot)
 	}
 	return f
 }

@@ -29,30 +29,32 @@ const lateAfter = time.Minute
 // exitLate is the exit code of `backup status` when the newest writes are missing.
 const exitLate = 1
 
-const statusHelp = `Read the files of a continuous backup, and list what can be restored.
+const statusHelp = `Verify a continuous backup and list what can be restored from it. The command does not contact a server.
 
-All of it is tried, as a restore does, but nothing is written. This takes as long as the disk needs for all of the files. --quick only reads up to where the
-backup was complete, which shows whether it goes on. No server is asked.
+It runs a trial restore that reads all files and writes nothing, so it takes as long as reading the whole backup.
+With --quick it only reads the time up to which the backup is complete, which shows whether the backup is still
+running.
 
-GAP lines are periods that a restore by time cannot resolve. INCOMPLETE lines are missing changes to users and roles.
+A GAP line is a period that a restore with --time cannot resolve. An INCOMPLETE line means that changes to users and
+roles are missing.
 
-The exit code is 0 when the backup has all that was written until a minute ago. It is 1 when it has not, for any cluster in the
-folder, when the backup has lost its permission, or when its source has lost history (CONFLICT). It is 2 when the folder
-cannot be read.`
+The exit code is 0 if the backup contains everything that was written until a minute ago. It is 1 if the backup of
+any cluster in the directory is further behind, if the backup has lost its permission, or if its source has lost
+history (CONFLICT). It is 2 if the directory cannot be read.`
 
 func newStatus(run *program.Run) *cobra.Command {
 	var quick bool
 	cmd := &cobra.Command{
-		Use:   "status <folder>",
-		Short: "List what a continuous backup can restore",
+		Use:   "status <directory>",
+		Short: "Verify a continuous backup and list what it can restore",
 		Long:  statusHelp,
 		Example: `  quorumctl backup status backups
   quorumctl backup status backups -w json`,
 	}
-	cmd.Flags().BoolVar(&quick, "quick", false, "do not verify the files")
+	cmd.Flags().BoolVar(&quick, "quick", false, "only check that the backup is up to date; do not verify the files")
 	cmd.RunE = datadir.Command(func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
-			return exit.Errorf(datadir.ExitNotDone, "backup status takes one argument, the folder of a backup").
+			return exit.Errorf(datadir.ExitNotDone, "backup status takes one argument, the backup directory").
 				Hint("for example: quorumctl backup status backups")
 		}
 		printer, err := program.OpenPrinter(run, cmd, output.NewReport)
@@ -66,9 +68,9 @@ func newStatus(run *program.Run) *cobra.Command {
 			case errors.As(err, &explained):
 				return explained
 			case errors.Is(err, fs.ErrPermission):
-				f.Hint("run it as the user of `quorumctl backup run`")
+				f.Hint("run the command as the user that runs `quorumctl backup run`")
 			case errors.Is(err, fs.ErrNotExist):
-				f.Hint("name the folder that `quorumctl backup run` has after --to")
+				f.Hint("specify the directory that was passed to `quorumctl backup run --to`")
 			}
 			return f
 		}
@@ -112,7 +114,8 @@ func examine(ctx context.Context, folder string, quick bool) ([]backup.State, []
 	case r := <-done:
 		return r.all, r.lineages, r.err
 	case <-late.C:
-		return nil, nil, exit.Errorf(datadir.ExitNotDone, "%s does not answer", folder).Hint("is its disk or its network share all right?")
+		return nil, nil, exit.Errorf(datadir.ExitNotDone, "timed out reading %s", folder).
+			Hint("check the disk or network share that holds the directory")
 	}
 }
 
@@ -238,21 +241,23 @@ func (r report) write(out io.Writer) {
 		}
 		switch {
 		case c.Complete == nil:
-			fmt.Fprintf(out, "LATE: cluster %s: the newest chain, %s, is damaged. Start `quorumctl backup run` again: it begins a new one\n",
+			fmt.Fprintf(out, "LATE: cluster %s: the newest chain, %s, is damaged. Restart `quorumctl backup run` to start a new chain\n",
 				c.ID, c.Chain)
 		case c.lockedOut:
 			fmt.Fprintf(out, "LATE: cluster %s: the backup lost its permission. Start `quorumctl backup run` again; %s\n", c.ID, backup.NeedsRoot)
 			r.adviseMove(out, c)
 		case !c.Current && c.age <= lateAfter:
-			fmt.Fprintf(out, "LATE: cluster %s: the journal of %s ends too early. Restart `quorumctl backup run`: it saves the users again\n",
+			fmt.Fprintf(out, "LATE: cluster %s: the journal of %s ends too early. Restart `quorumctl backup run` to save "+
+				"the users again\n",
 				c.ID, c.Chain)
 		case c.Current && c.unread:
-			fmt.Fprintf(out, "Cluster %s: everything written until %s is there%s, if the files are whole: --quick does not read them\n", c.ID,
+			fmt.Fprintf(out, "Cluster %s: everything written until %s is there%s, if the files are intact: --quick does "+
+				"not verify them\n", c.ID,
 				c.Complete.UTC().Format(timeLayout), except)
 		case c.Current:
 			fmt.Fprintf(out, "Cluster %s: everything written until %s is there%s\n", c.ID, c.Complete.UTC().Format(timeLayout), except)
 		default:
-			missing := "nothing is there that was written"
+			missing := "nothing was backed up"
 			if c.lacks { // keys may still arrive
 				missing = "the backup has not been complete"
 			}
@@ -269,7 +274,7 @@ func (r report) write(out io.Writer) {
 func (r report) adviseMove(out io.Writer, late clusterReport) {
 	if slices.ContainsFunc(r.Clusters, func(other clusterReport) bool { return other.Current }) {
 		old := filepath.Join(r.folder, backup.OldFolder)
-		fmt.Fprintf(out, "      If a restore has put another cluster in its place, move its chains away: mkdir -p %s && mv %s %s\n", old,
+		fmt.Fprintf(out, "      If a restore replaced this cluster, move its chains away: mkdir -p %s && mv %s %s\n", old,
 			filepath.Join(r.folder, "*-"+late.ID), old)
 	}
 }

@@ -13,13 +13,12 @@ import (
 	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
-const certHelp = `Make the certificates with which members and clients of a cluster know each other, and look at such files.
-
-A certificate says who somebody is, and a key proves it. An authority (CA) signs certificates: who has its file ca.crt trusts
-them. So make one authority, then a certificate for each member and for each user. All files are in one folder. Keep it where
-nobody else can read it, and give to each machine only what these commands name.
-
-The same command again renews a certificate, with the same key.`
+const certHelp = "Create, renew, revoke and inspect the TLS certificates for mutual TLS (mTLS) between members and clients.\n\n" +
+	"First create a certificate authority (CA) with `cert init`. Then issue a certificate for each member and each user.\n" +
+	"Members and clients that have the CA certificate, ca.crt, trust the certificates that the CA issued.\n\n" +
+	"All files are kept in one directory, which also holds the CA's private key. Keep that directory private, and copy to\n" +
+	"each machine only the files that the commands list.\n\n" +
+	"To renew a certificate, run the same command again. The private key stays the same."
 
 // defaultDir is the folder of all files.
 const defaultDir = "tls"
@@ -30,7 +29,7 @@ func New(run *program.Run) *cobra.Command { return newCert(run, time.Now) }
 func newCert(run *program.Run, now func() time.Time) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cert <subcommand>",
-		Short: "Make certificates for members and clients, or say what a file is",
+		Short: "Create, renew, revoke and inspect TLS certificates",
 		Long:  certHelp,
 		Example: `  quorumctl cert init
   quorumctl cert member n1 10.0.0.1 n1.example.org
@@ -41,7 +40,7 @@ func newCert(run *program.Run, now func() time.Time) *cobra.Command {
 
 // folderFlag gives cmd the flag --dir.
 func folderFlag(cmd *cobra.Command) *string {
-	return cmd.Flags().String("dir", defaultDir, "folder with the authority and what it signed")
+	return cmd.Flags().String("dir", defaultDir, "directory that holds the CA and the certificates that it issued")
 }
 
 func folder(dir string, now func() time.Time) issue.Folder { return issue.Folder{Dir: dir, Now: now()} }

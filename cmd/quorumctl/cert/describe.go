@@ -52,19 +52,19 @@ func (s *survey) certificate(name string, c *x509.Certificate) entry {
 	case s.now.After(c.NotAfter):
 		wrong("it expired on %s%s", day(c.NotAfter), renew)
 	case s.now.Before(c.NotBefore):
-		wrong("it is not valid before %s; is the clock of this machine right?", c.NotBefore.UTC().Format("2 January 2006 15:04 MST"))
+		wrong("it is not valid before %s; check this machine's clock", c.NotBefore.UTC().Format("2 January 2006 15:04 MST"))
 	}
 	if list := s.listWith(c); list != "" {
-		wrong("it was revoked, says %s%s", list, renew)
+		wrong("it is revoked in %s%s", list, renew)
 	}
 	if !s.compare || c.IsCA {
 		return e
 	}
 	if s.named(func(f file) bool { return len(f.Keys) > 0 }) && !s.named(func(f file) bool { return hasKey(f, c.PublicKey) }) {
-		wrong("no key among the named files belongs to it")
+		wrong("none of the given files contains its private key")
 	}
 	if s.named(hasAuthority) && !s.named(func(f file) bool { return signed(f, c) }) {
-		wrong("no authority among the named files signed it")
+		wrong("it was not issued by any CA in the given files")
 	}
 	return e
 }
@@ -80,7 +80,7 @@ func (s *survey) key(name string, k crypto.Signer) entry {
 	}
 	owners := func(f file) bool { return len(f.Certificates)+len(f.Requests) > 0 }
 	if s.compare && s.named(owners) && !s.named(belongs) {
-		e.Problems = append(e.Problems, "it belongs to no certificate among the named files")
+		e.Problems = append(e.Problems, "it does not match any certificate in the given files")
 	}
 	return e
 }

@@ -20,11 +20,11 @@ import (
 func newInit(run *program.Run, now func() time.Time) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init [options]",
-		Short: "Make the authority that signs all other certificates",
-		Long: `Make the authority (CA) that signs all other certificates. It is valid for ten years.
+		Short: "Create or renew the certificate authority (CA)",
+		Long: `Create the certificate authority (CA) that issues member and client certificates. The CA is valid for ten years.
 
-An authority that is there is never replaced: in its last year this command renews it, with the same name and key, and before
-that it changes nothing.`,
+An existing CA is never replaced. In the CA's last year, this command renews it with the same name and key. Before
+that, it changes nothing.`,
 		Example:           `  quorumctl cert init`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
@@ -32,7 +32,7 @@ that it changes nothing.`,
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
 			return exit.Errorf(exit.BadArgs, "cert init takes no arguments").
-				Hint("a member's certificate comes after it: quorumctl cert member NAME HOST...")
+				Hint("to issue a member certificate afterwards: quorumctl cert member NAME HOST...")
 		}
 		printer, err := program.OpenPrinter(run, cmd, output.NewReport)
 		if err != nil {
@@ -52,30 +52,31 @@ func writeAuthority(w io.Writer, f issue.Folder, made issue.Issued) {
 	name, until := made.Cert.Subject.CommonName, day(made.Cert.NotAfter)
 	switch {
 	case made.Old == made.Cert:
-		fmt.Fprintf(w, "%s is there already: authority %s, until %s. Nothing was changed.\n", made.CertFile, name, until)
+		fmt.Fprintf(w, "%s already exists: CA %s, valid until %s. Nothing was changed.\n", made.CertFile, name, until)
 	case made.Old != nil:
-		fmt.Fprintf(w, "%s  authority %s, renewed until %s\n\n", made.CertFile, name, until)
-		fmt.Fprintf(w, "Give this file to everybody who has the old one, and %s to the members. What it signed stays valid.\n",
+		fmt.Fprintf(w, "%s  CA certificate %s, renewed until %s\n\n", made.CertFile, name, until)
+		fmt.Fprintf(w, "Copy this file to all members and clients that have the old one, and %s to the members. Issued "+
+			"certificates stay valid.\n",
 			f.CRLFile())
 		return
 	default:
-		fmt.Fprintf(w, "%s  authority %s, until %s; members and clients get a copy\n", made.CertFile, name, until)
-		fmt.Fprintf(w, "%s  its key: who has it can make certificates, so keep it secret, and keep a backup\n", made.KeyFile)
-		fmt.Fprintf(w, "%s  lists what it revoked, nothing so far; members get a copy\n", f.CRLFile())
+		fmt.Fprintf(w, "%s  CA certificate %s, valid until %s; copy it to members and clients\n", made.CertFile, name, until)
+		fmt.Fprintf(w, "%s  CA private key: it can issue certificates, so keep it secret and back it up\n", made.KeyFile)
+		fmt.Fprintf(w, "%s  certificate revocation list (CRL), empty so far; copy it to members\n", f.CRLFile())
 	}
-	fmt.Fprintf(w, "\nNext, for each member, with the names and addresses at which others reach it:\n  %s\n",
+	fmt.Fprintf(w, "\nNext, issue a certificate for each member, with the host names and addresses at which it is reached:\n  %s\n",
 		command(f.Dir, "member", "NAME", "HOST..."))
 }
 
 func newMember(run *program.Run, now func() time.Time) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "member [options] <name> [<host>...]",
-		Short: "Make or renew the certificate of a member",
-		Long: `Make or renew the certificate of a member. It is valid for a year.
+		Short: "Issue or renew a member certificate",
+		Long: `Issue or renew the certificate of a member, for use on its client and peer ports. It is valid for one year.
 
-Name every host name and address at which clients and other members reach the member, as in --endpoints and --initial-cluster
-but without ports. localhost is always there. To renew the certificate, leave the hosts out. To add or drop some, name all
-that it is to have.`,
+List every host name and IP address at which clients and other members reach the member, as in --endpoints and
+--initial-cluster but without ports. localhost is always included. To renew the certificate, omit the hosts. To add
+or remove hosts, give the complete new list.`,
 		Example: `  quorumctl cert member n1 10.0.0.1 n1.example.org
   quorumctl cert member n1`,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -115,18 +116,18 @@ func memberFlags(f issue.Folder, made issue.Issued) []string {
 func writeMember(w io.Writer, dir, name string, made issue.Issued, flags []string) {
 	writeFiles(w, made, "member "+name+", for "+list(issue.Hosts(made.Cert)))
 	if dropped := droppedHosts(made); len(dropped) > 0 {
-		fmt.Fprintf(w, "It is no longer for %s.\n", list(dropped))
+		fmt.Fprintf(w, "It is no longer valid for %s.\n", list(dropped))
 	}
 	if made.Old != nil {
 		return
 	}
 	f := issue.Folder{Dir: dir}
-	fmt.Fprintf(w, "Copy both files, %s and %s to the machine of %s. Start %[3]s with https:// in its URLs, and with\n",
+	fmt.Fprintf(w, "Copy both files, %s and %s to the machine of %s. Start %[3]s with https:// URLs and these flags:\n",
 		f.CAFile(), f.CRLFile(), name)
 	for _, line := range flags {
 		fmt.Fprintf(w, "  %s\n", line)
 	}
-	fmt.Fprintf(w, "Clients then need a certificate, too: %s\n", command(dir, "client", "USER"))
+	fmt.Fprintf(w, "Clients then need a certificate too: %s\n", command(dir, "client", "USER"))
 }
 
 func droppedHosts(made issue.Issued) []string {
@@ -145,10 +146,11 @@ func droppedHosts(made issue.Issued) []string {
 func newClient(run *program.Run, now func() time.Time) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "client [options] <user>",
-		Short: "Make or renew the certificate with which a user connects",
-		Long: `Make or renew the certificate with which a user or a program connects. It is valid for a year.
+		Short: "Issue or renew a client certificate",
+		Long: `Issue or renew the client certificate of a user or a program. It is valid for one year, and cannot be used as a
+server certificate.
 
-Members cannot serve with it. Where users have permissions, its name is the user.`,
+If authentication is enabled, the certificate's common name (CN) is the user name.`,
 		Example:           `  quorumctl cert client alice`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
@@ -172,7 +174,7 @@ Members cannot serve with it. Where users have permissions, its name is the user
 		return printer.Print(newReport(made, []string{flags}), func(w io.Writer) {
 			writeFiles(w, made, "user "+args[0])
 			if made.Old == nil {
-				fmt.Fprintf(w, "Who has both files and %s connects so:\n", f.CAFile())
+				fmt.Fprintf(w, "To connect with both files and %s:\n", f.CAFile())
 				fmt.Fprintf(w, "  quorumctl --endpoints https://HOST:2379 %s get KEY\n", flags)
 			}
 		})
@@ -185,15 +187,15 @@ func writeFiles(w io.Writer, made issue.Issued, of string) {
 	until := day(made.Cert.NotAfter)
 	switch {
 	case made.Old == nil:
-		fmt.Fprintf(w, "%s  certificate of %s, until %s\n", made.CertFile, of, until)
-		fmt.Fprintf(w, "%s  its key: keep it secret\n\n", made.KeyFile)
+		fmt.Fprintf(w, "%s  certificate of %s, valid until %s\n", made.CertFile, of, until)
+		fmt.Fprintf(w, "%s  private key: keep it secret\n\n", made.KeyFile)
 	case made.NewKey:
-		fmt.Fprintf(w, "%s  new certificate of %s, until %s\n", made.CertFile, of, until)
-		fmt.Fprintf(w, "%s  its new key: keep it secret\n\n", made.KeyFile)
-		fmt.Fprintf(w, "Replace both files wherever the old ones are.\n")
+		fmt.Fprintf(w, "%s  new certificate of %s, valid until %s\n", made.CertFile, of, until)
+		fmt.Fprintf(w, "%s  new private key: keep it secret\n\n", made.KeyFile)
+		fmt.Fprintf(w, "Replace both files on every machine that has the old ones.\n")
 	default:
-		fmt.Fprintf(w, "%s  renewed certificate of %s, until %s\n\n", made.CertFile, of, until)
-		fmt.Fprintf(w, "Replace the file wherever the old one is. The key stays the same.\n")
+		fmt.Fprintf(w, "%s  renewed certificate of %s, valid until %s\n\n", made.CertFile, of, until)
+		fmt.Fprintf(w, "Replace the certificate on every machine that has the old one. The private key is unchanged.\n")
 	}
 }
 
@@ -223,16 +225,16 @@ func explain(dir string, err error, words ...string) error {
 	case errors.Is(err, issue.ErrNoHosts):
 		return f.WithCode(exit.BadArgs).Hint("for example: %s", command(dir, "member", words[0], "10.0.0.1", "n1.example.org"))
 	case errors.Is(err, issue.ErrName):
-		return f.WithCode(exit.BadArgs).Hint("members may not be called ca, nor have names that begin with client-")
+		return f.WithCode(exit.BadArgs).Hint("a member name must not be ca or begin with client-")
 	case errors.Is(err, issue.ErrNoCA):
-		return f.Because("there is no authority in the folder %s yet", dir).Hint("make it first: %s", command(dir, "init")).
-			Hint("if it is in another folder, name that with --dir")
+		return f.Because("there is no CA in the directory %s", dir).Hint("create one first: %s", command(dir, "init")).
+			Hint("if the CA is in another directory, specify that directory with --dir")
 	case errors.Is(err, issue.ErrCAExpired):
 		return f.Hint("renew it: %s", command(dir, "init"))
 	case errors.Is(err, fs.ErrNotExist) && strings.Contains(err.Error(), "ca.key"):
-		return f.Hint("that is the key of the authority, without which nothing can be signed: run this where it is")
+		return f.Hint("signing requires the CA's private key; run the command on the machine that has it")
 	case errors.Is(err, fs.ErrPermission):
-		return f.Hint("run it as the user to whom the folder %s belongs", dir)
+		return f.Hint("run the command as the owner of the directory %s", dir)
 	}
 	return f
 }

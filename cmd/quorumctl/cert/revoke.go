@@ -20,17 +20,18 @@ import (
 func newRevoke(run *program.Run, now func() time.Time) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revoke [options] <file>",
-		Short: "Revoke a certificate whose key others may have",
-		Long: `Revoke a certificate, and those that it renewed, because others may have its key.
+		Short: "Revoke a certificate",
+		Long: `Revoke a certificate, for example because its private key is compromised. The earlier certificates that it renewed
+are revoked too.
 
-The authority signs a list (CRL) of all that was revoked. Members that have this list refuse them. The next certificate of the
-same name gets a new key.`,
+The command adds them to the CA's certificate revocation list (CRL). Members reject them once they have the new CRL.
+The next certificate that is issued for the same name gets a new private key.`,
 		Example: `  quorumctl cert revoke tls/client-alice.crt`,
 	}
 	dir := folderFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
-			return exit.Errorf(exit.BadArgs, "cert revoke takes one argument, the file of a certificate").
+			return exit.Errorf(exit.BadArgs, "cert revoke takes one argument, a certificate file").
 				Hint("for example: quorumctl cert revoke tls/client-alice.crt")
 		}
 		printer, err := program.OpenPrinter(run, cmd, output.NewReport)
@@ -45,11 +46,11 @@ same name gets a new key.`,
 		added, err := f.Revoke(cert)
 		switch {
 		case errors.Is(err, issue.ErrForeign):
-			return exit.Errorf(exit.Failure, "%s was signed by %s, not by the authority in the folder %s", args[0],
-				issue.Name(cert.Issuer), *dir).Hint("name the folder of that authority with --dir")
+			return exit.Errorf(exit.Failure, "%s was issued by %s, not by the CA in the directory %s", args[0],
+				issue.Name(cert.Issuer), *dir).Hint("specify the directory of the issuing CA with --dir")
 		case errors.Is(err, issue.ErrItself):
 			return exit.Errorf(exit.Failure, "%w", err).
-				Hint("make another in a new folder, and then all certificates anew: quorumctl cert init --dir NEW")
+				Hint("create a new CA in another directory, then issue all certificates again: quorumctl cert init --dir NEW")
 		case err != nil:
 			return explain(*dir, err)
 		}
@@ -58,11 +59,12 @@ same name gets a new key.`,
 			Revoked int    `json:"revoked"`
 		}{f.CRLFile(), added}, func(w io.Writer) {
 			if added == 0 {
-				fmt.Fprintf(w, "%s is on the list already: %s\n", args[0], f.CRLFile())
+				fmt.Fprintf(w, "%s is already in the CRL %s\n", args[0], f.CRLFile())
 				return
 			}
-			fmt.Fprintf(w, "%s  lists what was revoked, now with %s\n\n", f.CRLFile(), counted(added, cert.Subject.CommonName))
-			fmt.Fprintf(w, "Members refuse it once they have this file instead of the old one. They must have been started with these flags:\n")
+			fmt.Fprintf(w, "%s  updated CRL, which now revokes %s\n\n", f.CRLFile(), counted(added, cert.Subject.CommonName))
+			fmt.Fprintf(w, "Replace the old CRL with this file on every member. Members enforce it only if they were started "+
+				"with these flags:\n")
 			fmt.Fprintf(w, "  --client-crl-file %s --peer-crl-file %[1]s\n", shellword.Quote(f.CRLFile()))
 		})
 	}
@@ -76,10 +78,11 @@ func readCertificate(name string) (*x509.Certificate, error) {
 	}
 	c, err := pemfile.Parse(text)
 	if err == nil && len(c.Certificates) == 0 {
-		err = errors.New("it has no certificate")
+		err = errors.New("the file contains no certificate")
 	}
 	if err != nil {
-		return nil, exit.Errorf(exit.Failure, "%s: %w", name, err).Hint("see what it is: quorumctl cert show %s", shellword.Quote(name))
+		return nil, exit.Errorf(exit.Failure, "%s: %w", name, err).Hint("to inspect the file: "+
+			"quorumctl cert show %s", shellword.Quote(name))
 	}
 	return c.Certificates[0], nil
 }

@@ -25,13 +25,15 @@ const largestFile = 1 << 20
 func newShow(run *program.Run, now func() time.Time) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show [options] [<file>...]",
-		Short: "Say what files are, for whom, until when, and whether they fit together",
-		Long: `Say what files are, for whom, until when, and which key and which authority belong to a certificate.
+		Short: "Inspect certificates, keys and CRLs, and check that they match",
+		Long: `Inspect certificates, private keys, certificate revocation lists (CRLs) and certificate requests. For a certificate,
+the command shows the name, the hosts, the validity period, the private key and the issuing CA.
 
-These are looked for among the named files and those beside them. When several are named, the command also says which of them
-do not fit the others. A folder stands for all its files. It takes files of any program, and changes nothing.
+Keys and CAs are looked up in the given files and in the other files of their directories. If several files are
+given, the command also reports the ones that do not match the others. A directory argument means all files in it;
+without arguments, the command reads --dir. It accepts files created by any tool, and changes nothing.
 
-The exit code is 1 when something is wrong.`,
+The exit code is 1 if a problem is found.`,
 		Example: `  quorumctl cert show
   quorumctl cert show tls/n1.crt tls/n1.key tls/ca.crt`,
 	}
@@ -84,8 +86,8 @@ func expand(names []string) ([]string, error) {
 
 func explainMissing(dir string, err error) error {
 	if missing := new(fs.PathError); errors.As(err, &missing) && missing.Path == dir && errors.Is(err, fs.ErrNotExist) {
-		return exit.Errorf(exit.Failure, "there is no folder %s", dir).
-			Hint("name files, or another folder; to make certificates, begin with %s", command(dir, "init"))
+		return exit.Errorf(exit.Failure, "the directory %s does not exist", dir).
+			Hint("specify files or another directory; to create certificates, start with %s", command(dir, "init"))
 	}
 	return exit.Errorf(exit.Failure, "%w", err)
 }
@@ -202,9 +204,9 @@ func describeError(name string, err error) string {
 	quoted := shellword.Quote(name)
 	switch {
 	case errors.Is(err, pemfile.ErrLocked):
-		return fmt.Sprintf("%v; servers need it without: openssl pkey -in %s -out NEW", err, quoted)
+		return fmt.Sprintf("%v; servers need an unencrypted key: openssl pkey -in %s -out NEW", err, quoted)
 	case errors.Is(err, pemfile.ErrArchive):
-		return fmt.Sprintf("%v; take it apart: openssl pkcs12 -in %s -nodes -out NEW", err, quoted)
+		return fmt.Sprintf("%v; convert it to PEM: openssl pkcs12 -in %s -nodes -out NEW", err, quoted)
 	}
 	return err.Error()
 }

@@ -20,8 +20,8 @@ import (
 func newBbolt(run *program.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "bbolt <file>",
-		Short:   "Walk the pages of a bbolt file",
-		Long:    "Walk the pages of a bbolt file and print a line for each fault. `check files` does this, and more.",
+		Short:   "Check the page structure of a bbolt file",
+		Long:    "Check the page structure of a bbolt file and print one line for each error. `check files` includes this check.",
 		Example: `  quorumctl check bbolt n1.quorumkv/state/0000000000000001/db`,
 		Hidden:  true,
 		RunE: datadir.Command(func(_ *cobra.Command, args []string) error {

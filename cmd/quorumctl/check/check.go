@@ -31,9 +31,10 @@ import (
 func New(run *program.Run, loads Loads) *cobra.Command {
 	cmd := program.Group(&cobra.Command{
 		Use:   "check",
-		Short: "Check what a cluster can bear, or the files of a member",
-		Long: "Check what a cluster can bear, by writing keys that are deleted again; or look for damage in the files of a " +
-			"member\nthat does not run: `quorumctl check DIR` is `quorumctl check files DIR`, if DIR is a folder.",
+		Short: "Check a cluster's performance, or a member's data directory",
+		Long: "Check the performance or memory use of a cluster by writing temporary keys, or check the data directory of a stopped\n" +
+			"member for corruption.\n\n" +
+			"If DIR is a directory, `quorumctl check DIR` is short for `quorumctl check files DIR`.",
 		Example: `  quorumctl check perf
   quorumctl check n1.quorumkv`,
 	}, newPerf(run, loads), newDatascale(run, loads), newFiles(run), newBbolt(run))
@@ -58,10 +59,10 @@ type flags struct {
 
 func (f *flags) register(fs *pflag.FlagSet, prefix, loads string) {
 	fs.StringVar(&f.load, "load", "s", loads)
-	fs.StringVar(&f.prefix, "prefix", prefix, "write keys that begin with this; there must be none")
-	fs.BoolVar(&f.autoCompact, "auto-compact", false, "drop the history of all keys afterwards")
+	fs.StringVar(&f.prefix, "prefix", prefix, "prefix of the temporary keys; no existing key may have it")
+	fs.BoolVar(&f.autoCompact, "auto-compact", false, "compact the history of all keys after the check")
 	fs.BoolVar(&f.autoDefrag, "auto-defrag", false,
-		"have every server of --endpoints return free space to its disk afterwards")
+		"defragment every server in --endpoints after the check")
 }
 
 // loadNames maps the values of --load to the short one.
@@ -206,7 +207,7 @@ func (c *check) defragment(endpoint string) error {
 	_, err := c.clients[0].Defragment(ctx, endpoint)
 	switch {
 	case status.Code(err) == codes.Unimplemented:
-		c.program.Warnf("%s does not offer to be defragmented", endpoint)
+		c.program.Warnf("%s does not support defragmentation", endpoint)
 		return nil
 	case err != nil:
 		return c.clients[0].Explain(err)
@@ -237,7 +238,7 @@ func (c *check) printErrors(s *samples) bool {
 func interrupted(clean bool) error {
 	f := exit.Errorf(exit.Interrupted, "interrupted")
 	if clean {
-		return f.Hint("nothing can be said about the cluster; the keys of the check are deleted")
+		return f.Hint("the check has no result; its temporary keys were deleted")
 	}
-	return f.Hint("nothing can be said about the cluster; the keys of the check are still there")
+	return f.Hint("the check has no result; its temporary keys could not be deleted")
 }

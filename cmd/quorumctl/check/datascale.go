@@ -23,19 +23,19 @@ func newDatascale(run *program.Run, loads Loads) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "datascale [options]",
 		Short: "Check how much memory a server needs for its data",
-		Long: "Write many keys of one kilobyte each, and print by how much the memory of the first server of --endpoints " +
-			"grew.\nThe keys are deleted again. The memory is read from the server's /metrics.",
+		Long: `Write many keys of one kilobyte each, and print how much the memory use of the first server in --endpoints grew,
+according to its /metrics endpoint. The keys are deleted afterwards.`,
 		Example: `  quorumctl check datascale
   quorumctl check datascale --load m --auto-compact --auto-defrag`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	f.register(cmd.Flags(), "/etcdctl-check-datascale/",
-		"s, m, l or xl: 10000, 100000, 1000000 or 3000000 keys from 50, 200, 500 or 1000 clients")
+		"workload s, m, l or xl: 10000, 100000, 1000000 or 3000000 keys from 50, 200, 500 or 1000 clients")
 	program.CompleteFlag(cmd, "load", loadValues...)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 && isFolder(args[0]) { // `check data DIR` is short for this command, as in etcdctl
-			return exit.Errorf(exit.BadArgs, "check datascale takes no folder, and has written nothing").
-				Hint("to look for damage in the files of a member: quorumctl check files %s", args[0])
+			return exit.Errorf(exit.BadArgs, "check datascale does not take a directory; nothing was written").
+				Hint("to check a data directory for corruption: quorumctl check files %s", args[0])
 		}
 		name, err := f.loadName()
 		if err != nil {
@@ -108,7 +108,7 @@ func (c *check) serverMemory(when string) (float64, error) {
 	if err != nil {
 		c.printf("FAIL: Could not read %s %s the put operations.\n", memoryMetric, when)
 		return 0, exit.Errorf(exit.Failure, "read the metrics of %s: %w", endpoint, err).
-			Hint("the memory is read from /metrics of the first endpoint, which must be its client port")
+			Hint("memory use is read from /metrics on the first endpoint, which must be a client port")
 	}
 	return memory, nil
 }
@@ -131,5 +131,5 @@ func findMemory(metrics io.Reader) (float64, error) {
 	if err := lines.Err(); err != nil {
 		return 0, err
 	}
-	return 0, fmt.Errorf("they do not contain %s", memoryMetric)
+	return 0, fmt.Errorf("the metric %s is missing", memoryMetric)
 }

@@ -20,25 +20,23 @@ import (
 // exitDamaged is the exit code of `check files` when something is damaged.
 const exitDamaged = 1
 
-const filesHelp = `Look for damage in the data directory of a member that does not run.
-
-Nothing is changed. Identity, hard state, log, state file and snapshots are read whole, every checksum is verified, and
-they are compared with each other. For each damage there is what it is, where, what a server does about it when it is
-started on the directory, and the command to run next.
-
-    note      no damage: a crash leaves such things
-    harmless  it costs nothing
-    repairs   the server makes it good by itself, from its own files or its peers
-    refuses   the server does not start, or takes no part
-    unsafe    the server would start: do not let it
-
-` + "`quorumctl check DIR` is the same, if DIR is a folder. The exit code is 0 when nothing is damaged, 1 when something is\n" +
-	"or other members refused the directory, 2 when the directory could not be checked, for example because a server\nruns on it."
+const filesHelp = "Check the data directory of a stopped member for corruption. The command changes nothing.\n\n" +
+	"It reads the identity, hard state, WAL, state file and snapshots in full, verifies every checksum, and checks that\n" +
+	"the files are consistent with each other. For each finding it prints the location, the problem, what the server\n" +
+	"would do at its next start, and what to do next. Each finding has one of these levels:\n\n" +
+	"    note      not corruption; for example, something that a crash leaves behind\n" +
+	"    harmless  corruption that has no effect\n" +
+	"    repairs   the server repairs it automatically, from its own files or from its peers\n" +
+	"    refuses   the server does not start, or does not take part in the cluster\n" +
+	"    unsafe    the server would start, but must not be started\n\n" +
+	"If DIR is a directory, `quorumctl check DIR` is short for this command.\n\n" +
+	"The exit code is 0 if nothing is corrupt, 1 if something is corrupt or other members refused the directory, and 2 if\n" +
+	"the directory could not be checked, for example because a server is using it."
 
 func newFiles(run *program.Run) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "files [options] <data directory>",
-		Short: "Look for damage in the files of a member that does not run",
+		Short: "Check the data directory of a stopped member for corruption",
 		Long:  filesHelp,
 		Example: `  quorumctl check files n1.quorumkv
   quorumctl check n1.quorumkv -w json`,
@@ -78,7 +76,7 @@ func checkFiles(run *program.Run, cmd *cobra.Command, dir string) error {
 		if errors.Is(err, fs.ErrPermission) {
 			return f.Hint("%s", datadir.AsServersUser)
 		}
-		return f.Hint("it is what the server's --data-dir says")
+		return f.Hint("specify the directory that the server's --data-dir points to")
 	}
 	if err := printer.Print(report, reportText{dir, report}.write); err != nil {
 		return err

@@ -55,7 +55,7 @@ func (t reportText) writeParts(out io.Writer) {
 	if l := t.Log; l != nil {
 		held := datadir.Indexes(l.First, l.Last)
 		if l.Last < l.First {
-			held = fmt.Sprintf("empty behind index %d", l.Last)
+			held = fmt.Sprintf("empty after index %d", l.Last)
 		}
 		fmt.Fprintf(w, "log\t%s, last term %d, commit hint %d, %s, %d bytes\n", held,
 			l.LastTerm, l.Commit, datadir.Counted(l.Segments, "segment"), l.Bytes)

@@ -25,15 +25,15 @@ func newPerf(run *program.Run, loads Loads) *cobra.Command {
 	var f flags
 	cmd := &cobra.Command{
 		Use:   "perf [options]",
-		Short: "Check that a cluster is fast enough",
-		Long: "Write small values for a minute, and check that the cluster keeps up: that it executes at least 90% of the " +
-			"writes\nof the load, none in more than half a second. The keys are deleted again.",
+		Short: "Check the write throughput and latency of a cluster",
+		Long: `Write small values for one minute and check that the cluster keeps up: it must complete at least 90% of the
+workload's writes, and no write may take more than half a second. The keys are deleted afterwards.`,
 		Example: `  quorumctl check perf
   quorumctl check perf --load m --auto-compact`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	f.register(cmd.Flags(), "/etcdctl-check-perf/",
-		"s, m, l or xl: 150, 1000, 8000 or 15000 writes a second from 50, 200, 500 or 1000 clients")
+		"workload s, m, l or xl: 150, 1000, 8000 or 15000 writes per second from 50, 200, 500 or 1000 clients")
 	program.CompleteFlag(cmd, "load", loadValues...)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		name, err := f.loadName()

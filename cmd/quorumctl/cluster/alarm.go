@@ -14,9 +14,11 @@ import (
 func newAlarm(run *program.Run) *cobra.Command {
 	return program.Group(&cobra.Command{
 		Use:   "alarm <subcommand>",
-		Short: "Show or clear what is wrong with members",
-		Long: "Show or clear what is wrong with members.\n\nNOSPACE: the disk of a member is nearly full, and the cluster " +
-			"takes no writes but those that free space. Members of QuorumKV clear it when there is space again.",
+		Short: "List or clear alarms",
+		Long: `List or clear alarms.
+
+NOSPACE means that a member's disk is nearly full. The cluster then rejects all writes except the ones that free
+space. A QuorumKV member clears its alarm automatically when it has enough space again.`,
 		Example: `  quorumctl alarm list
   quorumctl alarm disarm`,
 	}, newAlarmList(run), newAlarmDisarm(run))
@@ -25,8 +27,8 @@ func newAlarm(run *program.Run) *cobra.Command {
 func newAlarmList(run *program.Run) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "list",
-		Short:             "List the alarms that are raised",
-		Long:              "List the alarms that are raised. Nothing is printed when there are none.",
+		Short:             "List active alarms",
+		Long:              "List active alarms. The command prints nothing if no alarm is active.",
 		Example:           `  quorumctl alarm list -w fields`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
@@ -43,9 +45,10 @@ func newAlarmList(run *program.Run) *cobra.Command {
 func newAlarmDisarm(run *program.Run) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "disarm",
-		Short: "Clear all alarms, and list those that were raised",
-		Long: "Clear all alarms, and list those that were raised.\n\nA member whose disk is still full raises its alarm again " +
-			"within a second.",
+		Short: "Clear all alarms",
+		Long: `Clear all alarms, and list the alarms that were active.
+
+A member whose disk is still full raises its alarm again within a second.`,
 		Example:           `  quorumctl alarm disarm`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
@@ -63,7 +66,7 @@ func runAlarm(run *program.Run, cmd *cobra.Command, args []string,
 	call func(*connection.Session) (*clientv3.AlarmResponse, error)) error {
 	if len(args) != 0 {
 		return exit.Errorf(exit.BadArgs, "alarm %s command accepts no arguments", cmd.Name()).
-			Hint("it concerns all alarms of the cluster: quorumctl alarm %s", cmd.Name())
+			Hint("the command applies to all alarms of the cluster: quorumctl alarm %s", cmd.Name())
 	}
 	printer, s, err := connection.Open(run, cmd, output.NewAlarms)
 	if err != nil {

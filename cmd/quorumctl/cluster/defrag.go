@@ -13,30 +13,31 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 )
 
-const defragHelp = `Give the space that deleting and compacting frees back to the disk.
+const defragHelp = `Defragment a member's database, to return the space freed by deletion and compaction to the file system.
 
-A running member of QuorumKV has nothing to do and answers at once: it uses free space again, and only data counts towards
-its quota. A running etcd blocks until its file is written anew.
+On a running QuorumKV member the command does nothing and returns immediately: the member reuses free space, and
+only live data counts towards its quota. A running etcd member blocks until its database file is rewritten.
 
-With --data-dir the state file of a member of QuorumKV that does not run is written anew, which makes it smaller. It stays the
-same member. Stop, defragment and start one member after the other, so that the cluster serves meanwhile. The disk needs room
-for the data once more. If the run is interrupted nothing is lost, and it can be repeated.
+With --data-dir, the command shrinks the state file of a stopped QuorumKV member by rewriting it. The member keeps
+its identity. Stop, defragment and start one member at a time, so that the cluster stays available. The disk needs
+space for a second copy of the data. An interrupted run loses nothing and can be repeated.
 
-The exit code is 0 when it is done, 1 when a running member was not defragmented, 2 when files were not.`
+The exit code is 0 on success, 1 if a running member was not defragmented, and 2 if a data directory was not
+defragmented.`
 
 func newDefrag(run *program.Run) *cobra.Command {
 	var cluster bool
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "defrag [options]",
-		Short: "Give free space back to the disk",
+		Short: "Defragment a member's database to free disk space",
 		Long:  defragHelp,
 		Example: `  quorumctl defrag --cluster
   quorumctl defrag --data-dir n1.quorumkv`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().BoolVar(&cluster, "cluster", false, "defragment all members that the cluster lists")
-	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of a member that does not run")
+	cmd.Flags().BoolVar(&cluster, "cluster", false, "use all endpoints from the cluster's member list")
+	cmd.Flags().StringVar(&dir, "data-dir", "", "defragment this data directory of a stopped member")
 	if err := cmd.MarkFlagDirname("data-dir"); err != nil {
 		panic(err)
 	}
@@ -46,12 +47,12 @@ func newDefrag(run *program.Run) *cobra.Command {
 		switch {
 		case len(args) > 0:
 			return exit.Errorf(exit.BadArgs, "defrag command accepts no arguments").
-				Hint("name servers with --endpoints, or the directory of a stopped member with --data-dir")
+				Hint("specify running members with --endpoints, or the directory of a stopped member with --data-dir")
 		case files && cluster:
-			return exit.Errorf(exit.BadArgs, "--data-dir and --cluster exclude each other").
-				Hint("the one is for a member that is stopped, the other for all that run")
+			return exit.Errorf(exit.BadArgs, "--data-dir and --cluster are mutually exclusive").
+				Hint("use --data-dir for one stopped member, or --cluster for all running members")
 		case files && dir == "":
-			return exit.Errorf(exit.BadArgs, "--data-dir is empty").Hint("it is what the server's --data-dir says")
+			return exit.Errorf(exit.BadArgs, "--data-dir is empty").Hint("specify the directory that the server's --data-dir points to")
 		case files:
 			return offline(cmd, args)
 		}

@@ -53,11 +53,11 @@ func explainDefrag(dir string, err error) error {
 	f := exit.Errorf(datadir.ExitNotDone, "%w", err)
 	switch {
 	case errors.Is(err, env.ErrNoSpace):
-		return f.Hint("the disk needs room for the data once more; nothing has changed in %s", dir)
+		return f.Hint("the disk needs space for a second copy of the data; %s is unchanged", dir)
 	case errors.Is(err, fs.ErrPermission):
 		return f.Hint("%s", datadir.AsServersUser)
 	case errors.Is(err, backend.ErrDamaged):
-		return f.Hint("nothing has changed; see what is wrong: quorumctl check files %s", dir)
+		return f.Hint("nothing was changed; to find the corruption: quorumctl check files %s", dir)
 	}
-	return f.Hint("nothing is lost: the member can be started, and this command repeated")
+	return f.Hint("no data was lost; you can start the member, or run this command again")
 }

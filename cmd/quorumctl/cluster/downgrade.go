@@ -14,15 +14,17 @@ import (
 func newDowngrade(run *program.Run) *cobra.Command {
 	return program.Group(&cobra.Command{
 		Use:   "downgrade <subcommand>",
-		Short: "Prepare a cluster of etcd for an older version",
-		Long: "Prepare a cluster of etcd for an older version, before its programs are replaced.\n\nMembers of QuorumKV have no " +
-			"older version to go back to, and refuse it. Their data can move to one in a snapshot.",
+		Short: "Prepare an etcd cluster for a downgrade",
+		Long: `Prepare an etcd cluster for a downgrade, before its binaries are replaced with an older version.
+
+QuorumKV does not use this command, and rejects its requests. To roll back a QuorumKV upgrade, see
+docs/upgrades.md#rollback. To move the data to an older etcd, save a snapshot and restore it there.`,
 		Example: `  quorumctl downgrade validate 3.6
   quorumctl downgrade enable 3.6`,
 	},
-		newDowngradeStep(run, "validate", "Ask whether the cluster can go back to a version", clientv3.DowngradeValidate),
-		newDowngradeStep(run, "enable", "Begin to go back to a version", clientv3.DowngradeEnable),
-		newDowngradeStep(run, "cancel", "End what `enable` began", clientv3.DowngradeCancel),
+		newDowngradeStep(run, "validate", "Check whether an etcd cluster can be downgraded to a version", clientv3.DowngradeValidate),
+		newDowngradeStep(run, "enable", "Start the downgrade of an etcd cluster to a version", clientv3.DowngradeEnable),
+		newDowngradeStep(run, "cancel", "Cancel the downgrade of an etcd cluster", clientv3.DowngradeCancel),
 	)
 }
 
@@ -74,5 +76,5 @@ func downgradeTarget(action clientv3.DowngradeAction, args []string) (string, er
 	default:
 		return args[0], nil
 	}
-	return "", exit.Errorf(exit.BadArgs, "%s", problem).Hint("name one version, such as 3.6")
+	return "", exit.Errorf(exit.BadArgs, "%s", problem).Hint("specify one version, such as 3.6")
 }

@@ -24,13 +24,13 @@ func newEndpoint(run *program.Run) *cobra.Command {
 	var cluster bool
 	cmd := &cobra.Command{
 		Use:   "endpoint <subcommand>",
-		Short: "Ask every endpoint for its health, status or hash",
-		Long:  "Ask every endpoint of --endpoints, or every member of the cluster with --cluster, one by one.",
+		Short: "Show the health, status or hash of each endpoint",
+		Long:  "Show the health, status or hash of each endpoint in --endpoints or, with --cluster, of each member of the cluster.",
 		Example: `  quorumctl endpoint health --cluster
   quorumctl endpoint status -w table
   quorumctl endpoint hashkv --cluster`,
 	}
-	cmd.PersistentFlags().BoolVar(&cluster, "cluster", false, "ask all members that the cluster lists")
+	cmd.PersistentFlags().BoolVar(&cluster, "cluster", false, "use all endpoints from the cluster's member list")
 	return program.Group(cmd, newEndpointHealth(run, &cluster), newEndpointStatus(run, &cluster), newEndpointHashKV(run, &cluster))
 }
 

@@ -16,14 +16,15 @@ func newEndpointHashKV(run *program.Run, cluster *bool) *cobra.Command {
 	var rev int64
 	cmd := &cobra.Command{
 		Use:   "hashkv",
-		Short: "Show each endpoint's hash over the history of all keys",
-		Long: "Show each endpoint's hash over the history of all keys.\n\nMembers with the same history have the same " +
-			"hash at the same revision.",
+		Short: "Show each endpoint's hash of the key-value history",
+		Long: `Show each endpoint's hash of the key-value history.
+
+Members with the same history have the same hash at the same revision.`,
 		Example: `  quorumctl endpoint hashkv --cluster
   quorumctl endpoint hashkv --cluster --rev 1042`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().Int64Var(&rev, "rev", 0, "hash up to this revision (0: the newest)")
+	cmd.Flags().Int64Var(&rev, "rev", 0, "hash the history up to this revision (0: the latest)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		s, err := newSurvey(run, cmd, cluster)
 		if err != nil {

@@ -24,10 +24,11 @@ import (
 func newEndpointHealth(run *program.Run, cluster *bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Check whether each endpoint can serve reads that a majority agrees on",
-		Long: "Check whether each endpoint can serve reads that a majority agrees on, and whether alarms are raised.\n\n" +
-			"All endpoints are asked at the same time. The exit code is 1 when one of them is not healthy, or when they report two " +
-			"cluster IDs or two working leaders.",
+		Short: "Check the health of each endpoint",
+		Long: `Check that each endpoint can serve a linearizable read, which requires a quorum, and that no alarm is active.
+
+All endpoints are checked in parallel. The exit code is 1 if an endpoint is unhealthy, or if the endpoints report
+two cluster IDs or two working leaders.`,
 		Example: `  quorumctl endpoint health
   quorumctl endpoint health --cluster -w table`,
 		ValidArgsFunction: cobra.NoFileCompletions,

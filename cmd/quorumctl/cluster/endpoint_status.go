@@ -20,14 +20,15 @@ import (
 func newEndpointStatus(run *program.Run, cluster *bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show version, size, leader and raft progress of each endpoint",
-		Long: `Show version, size, leader and raft progress of each endpoint.
+		Short: "Show the version, database size, leader and Raft progress of each endpoint",
+		Long: `Show the version, database size, leader and Raft progress of each endpoint.
 
-The columns of the simple format are: endpoint, ID, version, storage version, db size, in use, percentage not in use,
-quota, is leader, is learner, raft term, raft index, raft applied index, errors, downgrade target version, downgrade
-enabled.
+The columns of the simple format are: endpoint, ID, version, storage version, db size, in use, percentage not in
+use, quota, is leader, is learner, raft term, raft index, raft applied index, errors, downgrade target version,
+downgrade enabled.
 
-The exit code is 1 if an endpoint does not respond, or if the endpoints report two cluster IDs or two working leaders.`,
+The exit code is 1 if an endpoint does not respond, or if the endpoints report two cluster IDs or two working
+leaders.`,
 		Example: `  quorumctl endpoint status --cluster -w table
   quorumctl endpoint status --endpoints 10.0.0.1:2379,10.0.0.2:2379 -w json`,
 		ValidArgsFunction: cobra.NoFileCompletions,

@@ -13,8 +13,8 @@ import (
 func newMember(run *program.Run) *cobra.Command {
 	return program.Group(&cobra.Command{
 		Use:     "member <subcommand>",
-		Short:   "Show and change who belongs to the cluster",
-		Long:    "Show and change who belongs to the cluster.",
+		Short:   "Manage cluster membership",
+		Long:    "List, add, promote, update and remove the members of the cluster.",
 		Example: `  quorumctl member list -w table`,
 	}, newMemberList(run), newMemberAdd(run), newMemberPromote(run), newMemberRemove(run), newMemberUpdate(run))
 }

@@ -20,14 +20,15 @@ func newMemberAdd(run *program.Run) *cobra.Command {
 	var learner bool
 	cmd := &cobra.Command{
 		Use:   "add <name>",
-		Short: "Add a member that is about to start",
-		Long: "Add a member that is about to start.\n\nIt starts with the settings that are printed. A member of QuorumKV that is started " +
-			"with --join adds itself, and needs none of this.",
+		Short: "Add a member to the cluster",
+		Long: `Add a member to the cluster, before the new member is started. The command prints the settings to start it with.
+
+A QuorumKV member that is started with --join adds itself, and does not need this command.`,
 		Example:           `  quorumctl member add n4 --peer-urls=http://10.0.0.4:2380`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().StringVar(&urls, "peer-urls", "", "where the other members find it; several with commas")
-	cmd.Flags().BoolVar(&learner, "learner", false, "it does not vote until it is promoted")
+	cmd.Flags().StringVar(&urls, "peer-urls", "", "comma-separated peer URLs of the new member")
+	cmd.Flags().BoolVar(&learner, "learner", false, "add the member as a learner, which does not vote until it is promoted")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		const example = "for example: quorumctl member add n4 --peer-urls=http://10.0.0.4:2380"
 		switch {
@@ -79,10 +80,13 @@ func newMemberRemove(run *program.Run) *cobra.Command {
 	var token string
 	cmd := memberCommand(run, &cobra.Command{
 		Use:   "remove <member-id or name> | --dead [--confirm <token>]",
-		Short: "Remove a member for good",
-		Long: "Remove a member for good, whether it runs or not. Its process ends.\n\nWhat would leave fewer live voters than a majority is " +
-			"refused.\n\nWith --dead it shows which members the leader does not hear, and for how long, and prints a token. With --confirm and that " +
-			"token it removes them, one by one. If others are silent by then, nothing is done.",
+		Short: "Remove a member from the cluster",
+		Long: `Permanently remove a member from the cluster, whether or not it is running. A running member exits. The request is
+rejected if the remaining live voters would not form a quorum.
+
+With --dead, the command lists the members that the leader cannot reach and for how long, and prints a token. Run it
+again with --confirm and that token to remove those members one at a time. If the set of unreachable members has
+changed in the meantime, nothing is removed.`,
 		Example: `  quorumctl member remove 8e9e05c52164694d
   quorumctl member remove n2
   quorumctl member remove --dead
@@ -93,13 +97,14 @@ func newMemberRemove(run *program.Run) *cobra.Command {
 		answer := (*pb.MemberRemoveResponse)(r)
 		return output.MemberChange{Text: changed(id, "removed from", answer.GetHeader()), Response: answer}, err
 	})
-	cmd.Flags().BoolVar(&dead, "dead", false, "show the members that the leader does not hear")
-	cmd.Flags().StringVar(&token, "confirm", "", "remove those for which --dead printed this token")
+	cmd.Flags().BoolVar(&dead, "dead", false, "list the members that the leader cannot reach, and print a token for --confirm")
+	cmd.Flags().StringVar(&token, "confirm", "", "with --dead, remove the unreachable members for which this token was printed")
 	removeOne := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case !dead && token != "":
-			return exit.Errorf(exit.BadArgs, "--confirm is for --dead").Hint("begin with: quorumctl member remove --dead")
+			return exit.Errorf(exit.BadArgs, "--confirm requires --dead").
+				Hint("list the unreachable members first: quorumctl member remove --dead")
 		case !dead:
 			return removeOne(cmd, args)
 		case len(args) > 0:
@@ -113,8 +118,8 @@ func newMemberRemove(run *program.Run) *cobra.Command {
 func newMemberPromote(run *program.Run) *cobra.Command {
 	return memberCommand(run, &cobra.Command{
 		Use:     "promote <member-id or name>",
-		Short:   "Make a learner vote",
-		Long:    "Make a learner vote. It must have what the others have.",
+		Short:   "Promote a learner to a voting member",
+		Long:    "Promote a learner to a voting member. The learner must have caught up with the leader.",
 		Example: `  quorumctl member promote 8e9e05c52164694d`,
 	}, func(ctx context.Context, s *connection.Session, id uint64) (output.MemberChange, error) {
 		r, err := s.MemberPromote(ctx, id)
@@ -127,15 +132,15 @@ func newMemberUpdate(run *program.Run) *cobra.Command {
 	var urls string
 	cmd := memberCommand(run, &cobra.Command{
 		Use:     "update <member-id or name>",
-		Short:   "Tell the others where a member is",
-		Long:    "Tell the other members where they find a member that has moved.",
+		Short:   "Update the peer URLs of a member",
+		Long:    "Update the peer URLs of a member, so that the other members reach it at its new address.",
 		Example: `  quorumctl member update 8e9e05c52164694d --peer-urls=http://10.0.0.4:2380`,
 	}, func(ctx context.Context, s *connection.Session, id uint64) (output.MemberChange, error) {
 		r, err := s.MemberUpdate(ctx, id, strings.Split(urls, ","))
 		answer := (*pb.MemberUpdateResponse)(r)
 		return output.MemberChange{Text: changed(id, "updated in", answer.GetHeader()), Response: answer}, err
 	})
-	cmd.Flags().StringVar(&urls, "peer-urls", "", "where the other members find it now; several with commas")
+	cmd.Flags().StringVar(&urls, "peer-urls", "", "comma-separated new peer URLs of the member")
 	change := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 && urls == "" {

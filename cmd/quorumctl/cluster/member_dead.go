@@ -64,8 +64,10 @@ func removeDead(run *program.Run, cmd *cobra.Command, token string) error {
 	}
 	if !leader.said {
 		id := leader.status.GetLeader()
-		return exit.Errorf(exit.Failure, "member %x (%s) leads, and does not say which members it hears", id, memberOf(members, id).GetName()).
-			Hint("it runs an earlier build of QuorumKV, or etcd: upgrade it, or make a newer member lead with `quorumctl move-leader`").
+		return exit.Errorf(exit.Failure, "the leader, member %x (%s), does not report unreachable members",
+			id, memberOf(members, id).GetName()).
+			Hint("the leader runs etcd or an older QuorumKV; upgrade it, or transfer leadership to a newer member with " +
+				"`quorumctl move-leader`").
 			Hint("to remove a member that you know to be dead: quorumctl member remove <member-id>")
 	}
 	report := newDeadReport(leader, members)
@@ -73,8 +75,8 @@ func removeDead(run *program.Run, cmd *cobra.Command, token string) error {
 		return printer.Print(report, report.writePlan)
 	}
 	if token != report.Token {
-		return exit.Errorf(exit.Failure, "other members are silent than those for which this token was printed").
-			Hint("read who it is now: quorumctl member remove --dead")
+		return exit.Errorf(exit.Failure, "the set of unreachable members has changed since this token was printed").
+			Hint("list the unreachable members again: quorumctl member remove --dead")
 	}
 	failed := report.remove(set, leader.endpoint)
 	if err := printer.Print(report, report.writeDone); err != nil {
@@ -125,7 +127,7 @@ func (r *deadReport) remove(set connection.Settings, endpoint string) *exit.Erro
 		if err := removeSilent(s, m); err != nil {
 			f := s.ExplainWrite(err)
 			if errors.Is(err, errOtherLeader) {
-				f.Hint("read who is silent now: quorumctl member remove --dead")
+				f.Hint("list the unreachable members again: quorumctl member remove --dead")
 			}
 			return f.Because("member %s was not removed: %w", m, err)
 		}
@@ -134,7 +136,7 @@ func (r *deadReport) remove(set connection.Settings, endpoint string) *exit.Erro
 }
 
 // errOtherLeader means that the member that was asked cannot tell any more who is silent.
-var errOtherLeader = errors.New("another member leads now")
+var errOtherLeader = errors.New("the leader has changed")
 
 func removeSilent(s *connection.Session, m *silentMember) error {
 	ctx, cancel := s.Context()
@@ -156,14 +158,14 @@ func removeSilent(s *connection.Session, m *silentMember) error {
 
 func (r *deadReport) writePlan(w io.Writer) {
 	if len(r.Silent) == 0 {
-		fmt.Fprintf(w, "No member is silent: member %s leads, and has heard all others lately.\n", r.Leader)
+		fmt.Fprintf(w, "No member is silent: the leader, member %s, has recently heard from all other members.\n", r.Leader)
 		return
 	}
-	fmt.Fprintf(w, "Member %s leads, and does not hear:\n", r.Leader)
+	fmt.Fprintf(w, "The leader, member %s, cannot reach:\n", r.Leader)
 	for _, m := range r.Silent {
 		fmt.Fprintf(w, "  member %s at %s, for %s\n", m, strings.Join(m.PeerURLs, ","), m.duration())
 	}
-	fmt.Fprintf(w, "\nNothing is done yet. A member that is removed cannot come back under its id, also if it was only cut off.\n"+
+	fmt.Fprintf(w, "\nNothing has been changed yet. A removed member cannot rejoin with the same ID, even if it was only partitioned.\n"+
 		"To remove all of them: quorumctl member remove --dead --confirm %s\n", r.Token)
 }
 

@@ -75,11 +75,12 @@ func askLeader(s connection.Settings) (*rollCall, error) {
 		}
 		failed = cmp.Or(f, failed)
 	}
-	f = exit.Errorf(exit.Failure, "member %x (%s) leads, and cannot be asked at its client URLs", follower.status.GetLeader(), leader.GetName())
+	f = exit.Errorf(exit.Failure, "the leader, member %x (%s), cannot be reached at its client URLs",
+		follower.status.GetLeader(), leader.GetName())
 	if failed != nil {
 		f.Hints = slices.Clone(failed.Hints)
 	}
-	return nil, f.Hint("name an address of the leader with --endpoints")
+	return nil, f.Hint("specify a reachable address of the leader with --endpoints")
 }
 
 func rollCallOf(s connection.Settings, endpoint string) (r *rollCall, failed *exit.Error) {

@@ -16,9 +16,9 @@ import (
 func newMoveLeader(run *program.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "move-leader <transferee-member-id or name>",
-		Short: "Make another member the leader",
-		Long: "Have the leader, which must be among the endpoints, hand over to another voting member, as before its machine is " +
-			"taken down.\n`quorumctl member list` shows the IDs and names.",
+		Short: "Transfer leadership to another member",
+		Long: "Transfer leadership to another voting member, for example before maintenance on the leader's machine. The current\n" +
+			"leader must be one of the endpoints. `quorumctl member list` shows member IDs and names.",
 		Example:               `  quorumctl move-leader 8e9e05c52164694d`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -86,11 +86,11 @@ func findLeader(s connection.Settings) (leader, error) {
 		}
 	}
 	if failed != nil && len(others) > 0 {
-		failed.Hint("%s; the leader is none of them", connection.Answering(others))
+		failed.Hint("%s, but the leader is not among them", connection.Answering(others))
 	}
 	if failed != nil {
 		return leader{}, failed
 	}
 	return leader{}, exit.Errorf(exit.BadArgs, "no leader endpoint given at %v", s.Spec.Endpoints).
-		Hint("name the leader with --endpoints; `quorumctl endpoint status --cluster -w table` shows who leads")
+		Hint("include the leader in --endpoints; `quorumctl endpoint status --cluster -w table` shows which member is the leader")
 }

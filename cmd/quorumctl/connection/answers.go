@@ -62,17 +62,17 @@ func (r reach) summary(conditions []condition) string {
 	case len(well) == 0:
 		return ""
 	case len(others) == 0:
-		return fmt.Sprintf("%s now: try again, with a longer %s if it lasts", Answering(well), r.limit)
+		return fmt.Sprintf("%s now; try again, and raise %s if the error persists", Answering(well), r.limit)
 	default:
-		return fmt.Sprintf("%s: to go on without the rest, try again with --endpoints %s", Answering(well), strings.Join(well, ","))
+		return fmt.Sprintf("%s; to skip the other endpoints, try again with --endpoints %s", Answering(well), strings.Join(well, ","))
 	}
 }
 
 // Answering says that these endpoints answer.
 func Answering(endpoints []string) string {
 	if len(endpoints) == 1 {
-		return endpoints[0] + " answers"
+		return endpoints[0] + " responds"
 	}
 	last := len(endpoints) - 1
-	return strings.Join(endpoints[:last], ", ") + " and " + endpoints[last] + " answer"
+	return strings.Join(endpoints[:last], ", ") + " and " + endpoints[last] + " respond"
 }

@@ -26,8 +26,8 @@ func TestOnlyTheSilentAreBlamed(t *testing.T) {
 		CommandTimeout: 5 * time.Second,
 	}
 	hangs := func(endpoint string) string {
-		return endpoint + " accepts connections but timed out: no answer within 5s (--command-timeout). It hangs, or there is no " +
-			"leader. See `quorumctl endpoint status --cluster -w table`"
+		return endpoint + " accepts connections but timed out: no response within 5s (--command-timeout). The member is hung, " +
+			"or the cluster has no leader. See `quorumctl endpoint status --cluster -w table`"
 	}
 	for _, tc := range []struct {
 		name      string
@@ -36,12 +36,12 @@ func TestOnlyTheSilentAreBlamed(t *testing.T) {
 		want      []string
 	}{
 		{"one is silent, one cannot read", []string{silent, well.Address, stalled.Address, denies.Address}, context.DeadlineExceeded,
-			[]string{hangs(silent), hangs(stalled.Address), well.Address + " and " + denies.Address + " answer: to go on without the " +
-				"rest, try again with --endpoints " + well.Address + "," + denies.Address}},
+			[]string{hangs(silent), hangs(stalled.Address), well.Address + " and " + denies.Address + " respond; to skip the other " +
+				"endpoints, try again with --endpoints " + well.Address + "," + denies.Address}},
 		{"all answer now", []string{well.Address}, context.DeadlineExceeded,
-			[]string{well.Address + " answers now: try again, with a longer --command-timeout if it lasts"}},
+			[]string{well.Address + " responds now; try again, and raise --command-timeout if the error persists"}},
 		{"one of them has no leader", []string{stalled.Address, well.Address}, rpctypes.ErrNoLeader,
-			[]string{hangs(stalled.Address), well.Address + " answers: to go on without the rest, try again with " +
+			[]string{hangs(stalled.Address), well.Address + " responds; to skip the other endpoints, try again with " +
 				"--endpoints " + well.Address}},
 		{"the only one has no leader", []string{stalled.Address}, rpctypes.ErrNoLeader, []string{leaderHint}},
 	} {
@@ -60,8 +60,8 @@ func TestOnlyTheSilentAreBlamed(t *testing.T) {
 func TestHeadlessIsCutOff(t *testing.T) {
 	f := fakeserver.Start(t)
 	r := reach{endpoints: []string{f.Address}, condition: func(context.Context, string) condition { return headless }}
-	want := []string{f.Address + " answers, but knows no leader: it is cut off from the other members, or a majority of them is " +
-		"down. See `quorumctl endpoint status --cluster -w table`"}
+	want := []string{f.Address + " responds, but has no leader: it is partitioned from the other members, or quorum is lost. " +
+		"See `quorumctl endpoint status --cluster -w table`"}
 	if got := r.explain(); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // ConsistencyUsage is the help of the flag --consistency.
-const ConsistencyUsage = "l: linearizable, agreed with a majority; s: serializable, what the server has, perhaps stale"
+const ConsistencyUsage = "read consistency: l (linearizable, confirmed by a quorum) or s (serializable, local and possibly stale)"
 
 // ParseConsistency reads the flag --consistency.
 func ParseConsistency(value string) (serializable bool, err error) {

@@ -22,33 +22,34 @@ var advice = []struct {
 	err  error
 	hint string
 }{
-	{clientv3.ErrNoAvailableEndpoints, "name at least one server, for example --endpoints " + program.DefaultEndpoint},
-	{rpctypes.ErrEmptyKey, "a key has at least one byte; to mean every key, write \"\" --prefix"},
-	{rpctypes.ErrKeyNotFound, "--ignore-value and --ignore-lease need a key that exists; put it without them first"},
-	{rpctypes.ErrLeaseNotFound, "that lease does not exist or has expired; `quorumctl lease list` shows those there are"},
-	{rpctypes.ErrLeaseTTLTooLarge, "the largest time to live is 9000000000 seconds"},
-	{rpctypes.ErrCompacted, "that revision has been removed; `quorumctl get KEY -w fields` shows the current one"},
-	{rpctypes.ErrFutureRev, "that revision does not exist yet; `quorumctl get KEY -w fields` shows the current one"},
+	{clientv3.ErrNoAvailableEndpoints, "specify at least one server, for example --endpoints " + program.DefaultEndpoint},
+	{rpctypes.ErrEmptyKey, "a key must not be empty; for all keys, use \"\" --prefix"},
+	{rpctypes.ErrKeyNotFound, "--ignore-value and --ignore-lease need an existing key; put the key without these flags first"},
+	{rpctypes.ErrLeaseNotFound, "the lease does not exist or has expired; `quorumctl lease list` shows the active leases"},
+	{rpctypes.ErrLeaseTTLTooLarge, "the maximum TTL is 9000000000 seconds"},
+	{rpctypes.ErrCompacted, "that revision has been compacted; `quorumctl get KEY -w fields` shows the current revision"},
+	{rpctypes.ErrFutureRev, "that revision does not exist yet; `quorumctl get KEY -w fields` shows the current revision"},
 	{rpctypes.ErrDuplicateKey, "one transaction may change a key only once on each branch"},
-	{rpctypes.ErrTooManyOps, "split the transaction, or raise --max-txn-ops of the servers"},
-	{rpctypes.ErrRequestTooLarge, "split the value, or raise --max-request-bytes of the servers"},
+	{rpctypes.ErrTooManyOps, "split the transaction, or raise --max-txn-ops on the servers"},
+	{rpctypes.ErrRequestTooLarge, "split the value, or raise --max-request-bytes on the servers"},
 	{rpctypes.ErrNoSpace,
-		"delete keys and compact, free space on the disks of the members, or raise --quota-backend-bytes of the servers"},
+		"delete keys and compact, free disk space on the members, or raise --quota-backend-bytes on the servers"},
 	{rpctypes.ErrTooManyRequests, "the servers are overloaded; try again in a moment"},
-	{rpctypes.ErrNotLeader, "another member has come to lead meanwhile; try again"},
+	{rpctypes.ErrNotLeader, "the leader has changed; try again"},
 	{rpctypes.ErrBadLeaderTransferee, "the target is unknown, is a learner, or was just added and has not caught up; see IS LEARNER in " +
 		"`quorumctl endpoint status --cluster -w table`"},
-	{rpctypes.ErrMemberNotFound, "`quorumctl member list` shows the ids of the members"},
-	{rpctypes.ErrMemberBadURLs, "write URLs such as http://10.0.0.4:2380, and several with commas"},
-	{rpctypes.ErrPeerURLExist, "another member has this URL; `quorumctl member list` shows them"},
-	{rpctypes.ErrMemberNotLearner, "that member votes already"},
-	{rpctypes.Error(rpctypes.ErrGRPCLearnerNotReady), "it does not run, or is still copying the data; try again in a moment"},
-	{rpctypes.Error(rpctypes.ErrGRPCUnhealthy), "too few voting members would be up afterwards and have all data; start those that are down, see " +
-		"`quorumctl endpoint status --cluster -w table`"},
-	{rpctypes.ErrMemberNotEnoughStarted, "it is the only member that votes; to end the cluster, stop its process"},
-	{rpctypes.ErrInvalidDowngradeTargetVersion, "etcd goes back one minor version at a time, and QuorumKV not at all; to move the data " +
-		"to an older etcd, save it with `quorumctl snapshot save FILE` and restore it there"},
-	{rpctypes.ErrWrongDowngradeVersionFormat, "write a version of etcd, such as 3.6"},
+	{rpctypes.ErrMemberNotFound, "`quorumctl member list` shows the member IDs"},
+	{rpctypes.ErrMemberBadURLs, "use comma-separated URLs such as http://10.0.0.4:2380"},
+	{rpctypes.ErrPeerURLExist, "another member has this peer URL; `quorumctl member list` shows the peer URLs"},
+	{rpctypes.ErrMemberNotLearner, "that member is already a voting member"},
+	{rpctypes.Error(rpctypes.ErrGRPCLearnerNotReady), "the learner is down or has not caught up with the leader yet; try " +
+		"again in a moment"},
+	{rpctypes.Error(rpctypes.ErrGRPCUnhealthy), "too few voting members would be up and caught up after the change; start the members " +
+		"that are down (see `quorumctl endpoint status --cluster -w table`)"},
+	{rpctypes.ErrMemberNotEnoughStarted, "the only voting member cannot be removed; to shut down the cluster, stop that member's process"},
+	{rpctypes.ErrInvalidDowngradeTargetVersion, "etcd downgrades one minor version at a time, and QuorumKV does not support this " +
+		"command; to move the data to an older etcd, save it with `quorumctl snapshot save FILE` and restore it there"},
+	{rpctypes.ErrWrongDowngradeVersionFormat, "specify an etcd version, such as 3.6"},
 	{rpctypes.ErrNoLeader, leaderHint},
 	{rpctypes.ErrLeaderChanged, "a new leader was elected; try again"},
 	{rpctypes.ErrTimeout, leaderHint},
@@ -56,20 +57,22 @@ var advice = []struct {
 	{rpctypes.ErrTimeoutDueToConnectionLost, leaderHint},
 	{rpctypes.ErrStopped, "that server is stopping; try another with --endpoints"},
 	{rpctypes.Error(rpctypes.ErrGRPCNotSupportedForLearner),
-		"that server is a learner; read with --consistency s, or ask a voting member"},
-	{rpctypes.ErrUserEmpty, "the cluster wants to know who you are: log in with --user name:password"},
+		"that server is a learner; read with --consistency s, or use a voting member"},
+	{rpctypes.ErrUserEmpty, "authentication is enabled; log in with --user name:password"},
 	{rpctypes.ErrAuthFailed, "check --user and --password"},
-	{rpctypes.ErrPermissionDenied, "this user may not do that; log in as another with --user"},
-	{rpctypes.ErrRootUserNotExist, "somebody has to be able to do everything: `quorumctl user add root`, then repeat this"},
+	{rpctypes.ErrPermissionDenied, "the user does not have the required permission; log in as another user with --user"},
+	{rpctypes.ErrRootUserNotExist, "authentication requires the root user; run `quorumctl user add root`, then try again"},
 	{rpctypes.ErrUserAlreadyExist, "`quorumctl user passwd NAME` changes a password, and `quorumctl user list` shows all users"},
-	{rpctypes.ErrUserNotFound, "`quorumctl user list` shows the users, and `quorumctl user add NAME` makes one"},
-	{rpctypes.ErrRoleAlreadyExist, "`quorumctl role get NAME` shows what it permits"},
-	{rpctypes.ErrRoleNotFound, "`quorumctl role list` shows the roles, and `quorumctl role add NAME` makes one"},
-	{rpctypes.ErrRoleEmpty, "give it a name: quorumctl role add NAME"},
+	{rpctypes.ErrUserNotFound, "`quorumctl user list` shows the users, and `quorumctl user add NAME` creates one"},
+	{rpctypes.ErrRoleAlreadyExist, "`quorumctl role get NAME` shows the role's permissions"},
+	{rpctypes.ErrRoleNotFound, "`quorumctl role list` shows the roles, and `quorumctl role add NAME` creates one"},
+	{rpctypes.ErrRoleEmpty, "specify a role name: quorumctl role add NAME"},
 	{rpctypes.ErrRoleNotGranted, "`quorumctl user get NAME` shows the roles of a user"},
-	{rpctypes.ErrPermissionNotGranted, "name the keys as they were granted, with --prefix or --from-key: `quorumctl role get NAME` shows them"},
-	{rpctypes.ErrInvalidAuthMgmt, "while authentication is on, the user root and its role have to stay; `quorumctl auth disable` switches it off"},
-	{rpctypes.ErrAuthOldRevision, "users or roles were changed meanwhile; try again"},
+	{rpctypes.ErrPermissionNotGranted, "specify the keys exactly as they were granted, including --prefix or --from-key; `quorumctl " +
+		"role get NAME` shows them"},
+	{rpctypes.ErrInvalidAuthMgmt, "the root user and its root role are required while authentication is enabled; disable it first with " +
+		"`quorumctl auth disable`"},
+	{rpctypes.ErrAuthOldRevision, "users or roles changed during the request; try again"},
 	{rpctypes.ErrInvalidAuthToken, "the token is wrong or has expired; log in again. With JWT, all members need the same keys (--auth-token)"},
 }
 
@@ -87,33 +90,34 @@ func hints(err error, r reach) []string {
 	}
 	switch {
 	case needsTLS(err):
-		return []string{"name the file of the server's authority with --cacert, and a client certificate with --cert and --key if it wants one"}
+		return []string{"pass the server's CA certificate with --cacert and, if the server requires mTLS, a client certificate with " +
+			"--cert and --key"}
 	case errors.Is(err, context.DeadlineExceeded), status.Code(err) == codes.DeadlineExceeded,
 		status.Code(err) == codes.Unavailable:
 		return r.explain()
 	case strings.Contains(err.Error(), "leader transfer took too long"):
-		return []string{"that member did not take over: it is down, cut off or far behind, or another transfer was under way; see " +
-			"`quorumctl endpoint status --cluster -w table`"}
+		return []string{"the target member did not take over: it is down, partitioned or far behind, or another transfer was in " +
+			"progress; see `quorumctl endpoint status --cluster -w table`"}
 	case strings.Contains(err.Error(), "message recv limit"):
 		return []string{"--max-recv-bytes must not be smaller than --max-request-bytes"}
 	case strings.Contains(err.Error(), "unexpected HTTP status code"):
-		return []string{"what answered is no gRPC server: a proxy, or another service; check --endpoints and HTTPS_PROXY"}
+		return []string{"the response came from a proxy or another service, not from a gRPC server; check --endpoints and HTTPS_PROXY"}
 	case status.Code(err) == codes.Unimplemented && strings.Contains(err.Error(), "RangeStream does not support"):
-		return []string{"--stream reads in key order only: leave it out, or leave out the flags for order and revisions"}
+		return []string{"--stream reads in key order only; omit it, or omit the flags for sort order and revisions"}
 	case status.Code(err) == codes.Unimplemented && strings.Contains(err.Error(), "RangeStream"):
-		return []string{"--stream needs a server of version 3.7 or newer; leave it out"}
+		return []string{"--stream needs a server of version 3.7 or newer; omit the flag"}
 	case status.Code(err) == codes.Unimplemented && (strings.Contains(err.Error(), "unknown service etcdserverpb.KV") ||
 		strings.Contains(err.Error(), "unknown service etcdserverpb.Cluster")):
-		return []string{"that is no address for clients, but perhaps a member's for its peers; check --endpoints"}
+		return []string{"the endpoint is not a client port, and may be a member's peer port; check --endpoints"}
 	case status.Code(err) == codes.Unimplemented && strings.Contains(err.Error(), "users and roles are not available"):
-		return []string{"whoever reaches a client port may read and write everything: let members listen on 127.0.0.1 or a private network, " +
-			"or put a proxy that knows its users before them"}
+		return []string{"any client that can connect can read and write all keys; let the members listen only on 127.0.0.1 or a " +
+			"private network, or put an authenticating proxy in front of them"}
 	case strings.Contains(err.Error(), "password length exceeds 72 bytes"):
-		return []string{"take a shorter password"}
+		return []string{"use a shorter password"}
 	case status.Code(err) == codes.Unimplemented:
-		return []string{"this server does not offer what was asked; see `quorumctl endpoint status` for its version"}
+		return []string{"the server does not support this request; `quorumctl endpoint status` shows its version"}
 	case status.Code(err) == codes.ResourceExhausted && strings.Contains(err.Error(), "larger than max"): // gRPC's words
-		return []string{"the message is larger than a limit: see --max-request-bytes and --max-recv-bytes"}
+		return []string{"the message exceeds a size limit; see --max-request-bytes and --max-recv-bytes"}
 	}
 	return nil
 }

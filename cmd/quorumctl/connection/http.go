@@ -41,7 +41,7 @@ type HTTPError struct {
 }
 
 func (e *HTTPError) Error() string {
-	text := fmt.Sprintf("it answers %d %s", e.Code, http.StatusText(e.Code))
+	text := fmt.Sprintf("the server responded with %d %s", e.Code, http.StatusText(e.Code))
 	if e.Reason != "" {
 		text += fmt.Sprintf(": %q", e.Reason)
 	}

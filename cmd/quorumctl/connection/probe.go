@@ -61,7 +61,7 @@ type plainError struct {
 	certificates *tls.ConnectionState // of a connection with TLS, or nil if it does not take such
 }
 
-func (e *plainError) Error() string { return "the server speaks no HTTP/2 without TLS" }
+func (e *plainError) Error() string { return "the server does not support HTTP/2 without TLS" }
 
 // certificates makes a connection with TLS and returns its state, or nil if the server does not use TLS.
 func certificates(ctx context.Context, network, address string) *tls.ConnectionState {

@@ -25,7 +25,8 @@ func TestPublishedPortWithoutAServer(t *testing.T) {
 		l.Close()
 		<-done
 	}()
-	if _, hints := ask(t, l.Addr().String(), clientv3.SecureConfig{}); !strings.Contains(hints, "must listen on 0.0.0.0 in there") {
+	_, hints := ask(t, l.Addr().String(), clientv3.SecureConfig{})
+	if !strings.Contains(hints, "must listen on 0.0.0.0 inside the container") {
 		t.Errorf("hints %q", hints)
 	}
 }

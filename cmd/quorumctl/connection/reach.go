@@ -74,29 +74,30 @@ func (r reach) line(endpoint string, err error, c condition) string {
 	case c == answers:
 		return ""
 	case c == headless:
-		return endpoint + " answers, but knows no leader: it is cut off from the other members, or a majority of them is down. See " +
-			"`quorumctl endpoint status --cluster -w table`"
+		return endpoint + " responds, but has no leader: it is partitioned from the other members, or quorum is lost. See `quorumctl " +
+			"endpoint status --cluster -w table`"
 	case err == nil:
-		return fmt.Sprintf("%s accepts connections but timed out: no answer within %v (%s). It hangs, or there is no leader. See "+
-			"`quorumctl endpoint status --cluster -w table`", endpoint, r.waited, r.limit)
+		return fmt.Sprintf("%s accepts connections but timed out: no response within %v (%s). The member is hung, or the cluster has "+
+			"no leader. See `quorumctl endpoint status --cluster -w table`", endpoint, r.waited, r.limit)
 	case errors.As(err, &handshake):
 		return r.tlsLine(endpoint, handshake)
 	case errors.As(err, &plain):
 		return plainLine(endpoint, plain)
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ENOENT):
 		if _, a := networkAddress(endpoint); a == program.DefaultEndpoint || a == "localhost:2379" {
-			return endpoint + " refused the connection: no server listens there. Start one with `quorumkv`, or " +
-				"three local nodes with `quorumkv cluster`; or name another server with --endpoints"
+			return endpoint + " refused the connection: no server is listening there. Start one with `quorumkv`, start a local " +
+				"three-member cluster with `quorumkv cluster`, or specify another server with --endpoints"
 		}
-		return endpoint + " refused the connection: no server listens there. Is it running, and is --endpoints right?"
+		return endpoint + " refused the connection: no server is listening there. Check that the server is running and that " +
+			"--endpoints is correct"
 	case errors.As(err, &dns):
-		return fmt.Sprintf("%s: no address found for host %q. Is --endpoints right?", endpoint, dns.Name)
+		return fmt.Sprintf("%s: no address found for host %q. Check --endpoints", endpoint, dns.Name)
 	case errors.As(err, &address):
-		return fmt.Sprintf("%s is not an endpoint (%s). Write host:port, http://host:port or https://host:port",
+		return fmt.Sprintf("%s is not a valid endpoint (%s). Use host:port, http://host:port or https://host:port",
 			endpoint, address.Err)
 	case errors.Is(err, context.DeadlineExceeded), isTimeout(err):
 		return endpoint + " timed out: no connection within " + probeTimeout.String() +
-			". Is the machine up, and does a firewall let you through?"
+			". Check that the machine is up and that no firewall blocks the port"
 	default:
 		return fmt.Sprintf("%s cannot be reached: %v", endpoint, err)
 	}

@@ -28,7 +28,7 @@ func TestReachLine(t *testing.T) {
 		{"nowhere", dial(&net.AddrError{Err: "missing port in address"}), []string{"missing port", "host:port"}},
 		{"10.0.0.7:2379", dial(syscall.ENETUNREACH), []string{"cannot be reached", "network is unreachable"}},
 		{"https://10.0.0.7:2379", &handshakeError{err: context.DeadlineExceeded}, []string{"TLS handshake timed out", "waiting to join"}},
-		{"10.0.0.7:2379", nil, []string{"no answer within 5s (--command-timeout)"}},
+		{"10.0.0.7:2379", nil, []string{"no response within 5s (--command-timeout)"}},
 	} {
 		r := reach{waited: 5 * time.Second, limit: "--command-timeout"}
 		line := r.line(c.endpoint, c.probe, mute)

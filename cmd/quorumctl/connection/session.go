@@ -91,7 +91,7 @@ func (s *Session) Explain(err error) *exit.Error {
 func (s *Session) ExplainWrite(err error) *exit.Error {
 	f := s.Explain(err)
 	if outcomeOpen(err) && !s.failed.neverSent() {
-		f.Hint("the change may have been made all the same: look before you repeat it")
+		f.Hint("the change may still have been applied; check before you retry")
 	}
 	return f
 }

@@ -39,7 +39,7 @@ func newSettings(run *program.Run, cmd *cobra.Command) (Settings, error) {
 	for _, name := range []string{"cert", "key", "cacert"} {
 		if f := cmd.Flags().Lookup(name); f.Changed && f.Value.String() == "" {
 			return Settings{}, exit.Errorf(exit.BadArgs, "empty string is passed to --%s option", name).
-				Hint("give --%s the name of a PEM file, or leave it out", name)
+				Hint("set --%s to a PEM file, or omit the flag", name)
 		}
 	}
 	endpoints, err := findEndpoints(run)
@@ -77,7 +77,7 @@ func findEndpoints(run *program.Run) ([]string, error) {
 		records, err := srv.GetClient("etcd-client", g.DiscoverySRV, g.DiscoverySRVName)
 		if err != nil {
 			return nil, exit.Errorf(exit.Failure, "%w", err).
-				Hint("--discovery-srv %q: no SRV records; name the servers with --endpoints instead", g.DiscoverySRV)
+				Hint("--discovery-srv %q: no SRV records; specify the servers with --endpoints instead", g.DiscoverySRV)
 		}
 		for _, ep := range records.Endpoints {
 			if !g.InsecureDiscovery && strings.HasPrefix(ep, "http://") {
@@ -94,7 +94,7 @@ func findEndpoints(run *program.Run) ([]string, error) {
 		ep = strings.TrimSpace(ep)
 		if bracketless(ep) {
 			return nil, exit.Errorf(exit.BadArgs, "endpoint %s: an IPv6 address needs brackets", ep).
-				Hint("write [ADDRESS]:PORT, such as [::1]:2379")
+				Hint("use [ADDRESS]:PORT, such as [::1]:2379")
 		}
 		found = append(found, ep)
 	}
@@ -128,7 +128,7 @@ func Login(run *program.Run, user, password, prompt string) (*clientv3.AuthConfi
 	}
 	password, err := run.AskPassword(prompt)
 	if err != nil {
-		return nil, exit.Errorf(exit.Failure, "read password: %w", err).Hint("give it with --password or --user name:password")
+		return nil, exit.Errorf(exit.Failure, "read password: %w", err).Hint("pass the password with --password or --user name:password")
 	}
 	return &clientv3.AuthConfig{Username: user, Password: password}, nil
 }

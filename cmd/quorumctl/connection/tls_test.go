@@ -140,11 +140,11 @@ func TestTLSHints(t *testing.T) {
 		want   []string
 	}{
 		"no authority": {p.server(n1, nil), "https://", clientv3.SecureConfig{},
-			[]string{`has a certificate of "` + p.ca + `"`, "--cacert"}},
+			[]string{`has a certificate issued by "` + p.ca + `"`, "--cacert"}},
 		"another authority": {p.server(n1, nil), "https://", clientv3.SecureConfig{Cacert: other.CAFile()},
-			[]string{`has a certificate of "` + p.ca + `"; --cacert has "` + other.ca + `"`}},
+			[]string{`has a certificate issued by "` + p.ca + `"; --cacert has "` + other.ca + `"`}},
 		"nobody's certificate": {selfSigned(t), "https://", trusting,
-			[]string{"that nobody else signed", "--cacert"}},
+			[]string{"has a self-signed certificate", "--cacert"}},
 		"no such host": {p.server(n1, nil), "unixs://", trusting,
 			[]string{"for localhost, 10.0.0.1, 127.0.0.1, ::1, not for n1", "quorumctl cert member n1 10.0.0.1 n1"}},
 		"a user's certificate": {p.server(alice, nil), "https://", trusting, []string{"without host names", "127.0.0.1"}},
@@ -152,28 +152,29 @@ func TestTLSHints(t *testing.T) {
 			[]string{"expired on ", "quorumctl cert member old"}},
 		"not valid yet": {future.server(future.member("new"), nil), "https://", trusting, []string{"not valid before", "clock"}},
 		"no client certificate": {wanting, "https://", trusting,
-			[]string{`wants a client certificate of "` + p.ca + `"`, "--cert and --key"}},
-		"none with TLS 1.2":             {wanting12, "https://", trusting, []string{"wants a client certificate", "--cert and --key"}},
-		"none for an unknown authority": {silent, "https://", trusting, []string{"wants a client certificate. Give one"}},
+			[]string{`requires a client certificate issued by "` + p.ca + `"`, "--cert and --key"}},
+		"none with TLS 1.2":             {wanting12, "https://", trusting, []string{"requires a client certificate", "--cert and --key"}},
+		"none for an unknown authority": {silent, "https://", trusting, []string{"requires a client certificate. Pass one"}},
 		"a client of another authority": {wanting, "https://", of(mallory),
-			[]string{"does not accept", `it is of "` + other.ca + `", and must be of "` + p.ca + `"`}},
-		"the same with TLS 1.2": {wanting12, "https://", of(mallory), []string{"does not accept", "must be of"}},
+			[]string{"rejects the certificate", `it was issued by "` + other.ca + `", but must be issued by "` + p.ca + `"`}},
+		"the same with TLS 1.2": {wanting12, "https://", of(mallory), []string{"rejects the certificate", "must be issued by"}},
 		"an expired client": {wanting, "https://", of(past.client("bob")),
-			[]string{"does not accept", "expired", "quorumctl cert client bob"}},
-		"a revoked client":       {refusing(wanting), "https://", of(alice), []string{"does not accept", "the server's log says why"}},
+			[]string{"rejects the certificate", "expired", "quorumctl cert client bob"}},
+		"a revoked client": {refusing(wanting), "https://", of(alice), []string{"rejects the certificate",
+			"the server log has the reason"}},
 		"no common cipher suite": {rsaOnly, "https://", trusting, []string{"uses TLS, but rejects the handshake", "--cipher-suites"}},
 		"no intermediate CA": {belowIntermediate(t, time.Hour, 1), "https://", trusting,
 			[]string{`If "between" is an intermediate CA, append its certificate to the member's --cert-file`}},
 		"expired intermediate CA": {belowIntermediate(t, -time.Minute, 2), "https://", trusting, []string{`whose CA "between" expired on`}},
 		"http to https": {p.server(n1, nil), "http://", clientv3.SecureConfig{},
-			[]string{"uses TLS", "write https://127.0.0.1:", `authority "` + p.ca + `" with --cacert`}},
+			[]string{"uses TLS", "use https://127.0.0.1:", `CA "` + p.ca + `" with --cacert`}},
 		"no scheme to https": {p.server(n1, nil), "", clientv3.SecureConfig{},
-			[]string{"uses TLS", "write https://127.0.0.1:"}},
+			[]string{"uses TLS", "use https://127.0.0.1:"}},
 		"http to https with clients":   {wanting12, "http://", clientv3.SecureConfig{}, []string{"uses TLS", p.ca}},
-		"https to http":                {nil, "https://", trusting, []string{"does not use TLS", "write http://127.0.0.1:"}},
-		"flags for TLS to http":        {nil, "", trusting, []string{"does not use TLS", "write http://127.0.0.1:"}},
-		"https to a web server":        {noHTTP2, "https://", trusting, []string{"uses TLS, but speaks no gRPC"}},
-		"https to a server of old TLS": {noALPN, "https://", trusting, []string{"uses TLS, but speaks no gRPC"}},
+		"https to http":                {nil, "https://", trusting, []string{"does not use TLS", "use http://127.0.0.1:"}},
+		"flags for TLS to http":        {nil, "", trusting, []string{"does not use TLS", "use http://127.0.0.1:"}},
+		"https to a web server":        {noHTTP2, "https://", trusting, []string{"uses TLS, but does not serve gRPC"}},
+		"https to a server of old TLS": {noALPN, "https://", trusting, []string{"uses TLS, but does not serve gRPC"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var options []grpc.ServerOption
@@ -332,11 +333,11 @@ func TestTLSFiles(t *testing.T) {
 		flags clientv3.SecureConfig
 		want  string
 	}{
-		"exchanged":            {clientv3.SecureConfig{Cert: alice.KeyFile, Key: alice.CertFile}, "exchange them"},
+		"exchanged":            {clientv3.SecureConfig{Cert: alice.KeyFile, Key: alice.CertFile}, "swap them"},
 		"another key":          {clientv3.SecureConfig{Cert: alice.CertFile, Key: bob.KeyFile}, "quorumctl cert show"},
-		"no key":               {clientv3.SecureConfig{Cert: alice.CertFile}, "give both"},
+		"no key":               {clientv3.SecureConfig{Cert: alice.CertFile}, "must be used together"},
 		"a key as --cacert":    {clientv3.SecureConfig{Cacert: alice.KeyFile}, "quorumctl cert show"},
-		"a folder as --cacert": {clientv3.SecureConfig{Cacert: p.Dir}, "must name readable"},
+		"a folder as --cacert": {clientv3.SecureConfig{Cacert: p.Dir}, "must be readable"},
 	} {
 		failed, hints := ask(t, "https://127.0.0.1:1", c.flags)
 		if failed == nil || failed.Code != exit.BadArgs || !strings.Contains(hints, c.want) {

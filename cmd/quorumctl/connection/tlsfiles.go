@@ -20,7 +20,7 @@ type security struct {
 	trusted []string    // names of the authorities of --cacert
 }
 
-const unreadable = "--cert, --key and --cacert must name readable PEM files, and --cert and --key belong together"
+const unreadable = "--cert, --key and --cacert must be readable PEM files, and --key must match --cert"
 
 // loadTLS understands the flags as the client library does, and has its words for what is wrong. But it also reads files that are
 // not saved as plain PEM.
@@ -54,11 +54,11 @@ func loadTLS(flags *clientv3.SecureConfig) (security, *exit.Error) {
 	case errors.Is(err, pemfile.ErrDamaged) && len(c.Certificates) > 0:
 		err = nil // the right one may be among those that are left, as etcdctl hopes
 	case err == nil && len(c.Certificates) == 0:
-		err = errors.New("it has no certificate")
+		err = errors.New("the file contains no certificate")
 	}
 	if err != nil {
 		return s, exit.Errorf(exit.BadArgs, "--cacert %s: %w", flags.Cacert, err).
-			Hint("see what it is: quorumctl cert show %s", shellword.Quote(flags.Cacert))
+			Hint("to inspect the file: quorumctl cert show %s", shellword.Quote(flags.Cacert))
 	}
 	s.config.RootCAs = c.Pool()
 	for _, ca := range c.Certificates {
@@ -89,13 +89,13 @@ func pairHint(certFile, keyFile string) string {
 	key, keyErr := pemfile.Open(keyFile)
 	switch {
 	case certFile == "" || keyFile == "":
-		return "--cert and --key belong together: give both. If one file has the certificate and its key, name it twice"
+		return "--cert and --key must be used together. If one file contains both the certificate and its key, pass it to both flags"
 	case certErr == nil && keyErr == nil && len(cert.Certificates) == 0 && len(key.Keys) == 0:
-		return "--cert has a key and --key has a certificate: exchange them"
+		return "--cert contains a key and --key contains a certificate; swap them"
 	}
 	if missing := new(fs.PathError); errors.As(certErr, &missing) || errors.As(keyErr, &missing) {
 		return unreadable
 	}
-	return fmt.Sprintf("--cert takes a certificate and --key its key; see what these files are: quorumctl cert show %s %s",
+	return fmt.Sprintf("--cert takes a certificate and --key its private key; to inspect the files: quorumctl cert show %s %s",
 		shellword.Quote(certFile), shellword.Quote(keyFile))
 }

@@ -30,9 +30,9 @@ func (r reach) tlsLine(endpoint string, e *handshakeError) string {
 	case errors.As(e, &invalid):
 		return endpoint + invalidLine(invalid)
 	case errors.As(e, &record):
-		return fmt.Sprintf("%s does not use TLS: write %s, and leave out the TLS flags", endpoint, withScheme(endpoint, "http", "unix"))
+		return fmt.Sprintf("%s does not use TLS: use %s, and omit the TLS flags", endpoint, withScheme(endpoint, "http", "unix"))
 	case errors.Is(e, errNoHTTP2), strings.Contains(e.Error(), "no application protocol"):
-		return endpoint + " uses TLS, but speaks no gRPC on it. Is it the peer port, or another service?"
+		return endpoint + " uses TLS, but does not serve gRPC. Check that it is a client port, not a peer port or another service"
 	case isTimeout(e):
 		return endpoint + " accepts connections, but the TLS handshake timed out. The member may be starting, waiting to join its cluster, " +
 			"or hung: see its log"
@@ -42,7 +42,7 @@ func (r reach) tlsLine(endpoint string, e *handshakeError) string {
 		return fmt.Sprintf("%s uses TLS, but rejects the handshake (%v). Check that the member's --cipher-suites and TLS versions fit its "+
 			"key and this client; the server log has the reason", endpoint, e.err)
 	}
-	return fmt.Sprintf("%s does not complete the TLS handshake (%v). If it does not use TLS, write %s, and leave out the TLS flags",
+	return fmt.Sprintf("%s does not complete the TLS handshake (%v). If it does not use TLS, use %s, and omit the TLS flags",
 		endpoint, e.err, withScheme(endpoint, "http", "unix"))
 }
 
@@ -51,14 +51,16 @@ func (r reach) authorityLine(chain []*x509.Certificate) string {
 	name := issue.Name(last.Issuer)
 	switch {
 	case len(chain) == 1 && last.CheckSignature(last.SignatureAlgorithm, last.RawTBSCertificate, last.Signature) == nil:
-		return fmt.Sprintf(" has a certificate that nobody else signed, of %q. If you trust it, name its file with --cacert", name)
+		return fmt.Sprintf(" has a self-signed certificate for %q. If you trust it, pass that certificate with --cacert", name)
 	case len(r.tls.trusted) == 0:
-		return fmt.Sprintf(" has a certificate of %q, which this machine does not trust. Pass the certificate of that CA with --cacert%s",
+		return fmt.Sprintf(" has a certificate issued by %q, which this machine does not trust. Pass the certificate of that CA "+
+			"with --cacert%s",
 			name, intermediateHint(last, "the member's --cert-file"))
 	case slices.Contains(r.tls.trusted, name):
-		return fmt.Sprintf(" has a certificate of another %q than --cacert. Name the file of the right one with --cacert", name)
+		return fmt.Sprintf(" has a certificate issued by %q, but the CA of that name in --cacert has a different key. Pass the "+
+			"certificate of the issuing CA with --cacert", name)
 	}
-	return fmt.Sprintf(" has a certificate of %q; --cacert has %s. Pass the certificate of the issuing CA with --cacert%s", name,
+	return fmt.Sprintf(" has a certificate issued by %q; --cacert has %s. Pass the certificate of the issuing CA with --cacert%s", name,
 		quoted(r.tls.trusted), intermediateHint(last, "the member's --cert-file"))
 }
 
@@ -73,15 +75,16 @@ func intermediateHint(last *x509.Certificate, file string) string {
 func hostLine(e x509.HostnameError) string {
 	hosts := issue.Hosts(e.Certificate)
 	if len(hosts) == 0 {
-		return fmt.Sprintf(" has a certificate without host names, of %q. It needs one that is for %s",
+		return fmt.Sprintf(" has a certificate for %q without host names (subject alternative names). It needs a certificate that "+
+			"is valid for %s",
 			issue.Name(e.Certificate.Subject), e.Host)
 	}
-	line := fmt.Sprintf(" has a certificate for %s, not for %s. Write one of these in --endpoints, or ",
+	line := fmt.Sprintf(" has a certificate for %s, not for %s. Use one of these hosts in --endpoints, or ",
 		strings.Join(hosts, ", "), e.Host)
 	if command := issue.Command(e.Certificate, e.Host); command != "" {
-		return line + "add the name: " + command
+		return line + "add the host to the certificate: " + command
 	}
-	return line + "have a certificate made that is for " + e.Host + ", too"
+	return line + "issue a certificate that is also valid for " + e.Host
 }
 
 func invalidLine(e x509.CertificateInvalidError) string {
@@ -91,7 +94,7 @@ func invalidLine(e x509.CertificateInvalidError) string {
 	case e.Reason == x509.Expired:
 		return " has a certificate that " + validity(e.Cert)
 	case e.Reason == x509.IncompatibleUsage:
-		return " has a certificate that is not for servers"
+		return " has a certificate that is not valid for server authentication"
 	}
 	return fmt.Sprintf(" has a certificate that is not valid (%v)", e)
 }
@@ -99,7 +102,7 @@ func invalidLine(e x509.CertificateInvalidError) string {
 // validity says why a certificate is not valid now.
 func validity(c *x509.Certificate) string {
 	if time.Now().Before(c.NotBefore) {
-		return "is not valid before " + c.NotBefore.UTC().Format("2 January 2006 15:04 MST") + ". Is the clock of this machine right?"
+		return "is not valid before " + c.NotBefore.UTC().Format("2 January 2006 15:04 MST") + ". Check this machine's clock"
 	}
 	line := "expired on " + c.NotAfter.UTC().Format("2 January 2006")
 	if command := issue.Command(c); command != "" {
@@ -117,11 +120,11 @@ func clientLine(e *handshakeError) string {
 	}
 	if len(e.shown.Certificate) == 0 {
 		if len(accepted) == 0 {
-			return " wants a client certificate. Give one with --cert and --key"
+			return " requires a client certificate. Pass one with --cert and --key"
 		}
-		return fmt.Sprintf(" wants a client certificate of %s. Give one with --cert and --key", quoted(accepted))
+		return fmt.Sprintf(" requires a client certificate issued by %s. Pass one with --cert and --key", quoted(accepted))
 	}
-	const refuses = " does not accept the certificate of --cert: "
+	const refuses = " rejects the certificate in --cert: "
 	c, err := x509.ParseCertificate(e.shown.Certificate[0])
 	if err != nil {
 		return refuses + err.Error()
@@ -141,26 +144,26 @@ func clientLine(e *handshakeError) string {
 	case len(accepted) > 0 && !slices.ContainsFunc(e.asked.AcceptableCAs, func(raw []byte) bool {
 		return string(raw) == string(last.RawIssuer) || string(raw) == string(last.RawSubject)
 	}):
-		return fmt.Sprintf("%sit is of %q, and must be of %s%s", refuses, issue.Name(last.Issuer), quoted(accepted),
+		return fmt.Sprintf("%sit was issued by %q, but must be issued by %s%s", refuses, issue.Name(last.Issuer), quoted(accepted),
 			intermediateHint(last, "--cert"))
 	case len(c.ExtKeyUsage) > 0 && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageClientAuth) &&
 		!slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny):
-		return refuses + "it is not for clients"
+		return refuses + "it is not valid for client authentication"
 	}
-	return refuses + "it may be revoked; the server's log says why"
+	return refuses + "it may be revoked; the server log has the reason"
 }
 
 // plainLine says why a connection without TLS failed.
 func plainLine(endpoint string, e *plainError) string {
 	switch {
 	case e.certificates != nil:
-		return fmt.Sprintf("%s uses TLS: write %s, and name the file of its authority%s with --cacert", endpoint,
+		return fmt.Sprintf("%s uses TLS: use %s, and pass the certificate of its CA%s with --cacert", endpoint,
 			withScheme(endpoint, "https", "unixs"), authorityOf(e.certificates))
 	case e.http1:
-		return endpoint + " is no client port: it speaks HTTP/1.1 only. Is it the peer port, or another service?"
+		return endpoint + " is not a client port: it supports only HTTP/1.1. It may be a peer port or another service"
 	}
-	return endpoint + " hangs up. If it is a container's published port, the server must listen on 0.0.0.0 in there, not on " +
-		"127.0.0.1"
+	return endpoint + " closed the connection. If it is a container's published port, the server must listen on 0.0.0.0 inside the " +
+		"container, not on 127.0.0.1"
 }
 
 func authorityOf(state *tls.ConnectionState) string {

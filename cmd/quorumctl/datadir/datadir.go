@@ -21,7 +21,7 @@ import (
 const ExitNotDone = 2
 
 // AsServersUser is the hint for files that this user may not read.
-const AsServersUser = "run it as the user that the server runs as"
+const AsServersUser = "run the command as the user that runs the server"
 
 // Command gives every error of run the exit code ExitNotDone, except one that is only an exit code.
 func Command(run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
@@ -61,7 +61,8 @@ func OpenToWrite(dir string) (*env.OS, error) {
 		return nil, explain(dir, err)
 	}
 	if !member {
-		return nil, exit.Errorf(ExitNotDone, "%s holds no data of a member", dir).Hint("it is what the server's --data-dir says")
+		return nil, exit.Errorf(ExitNotDone, "%s is not a member's data directory", dir).
+			Hint("specify the directory that the server's --data-dir points to")
 	}
 	o, err := env.NewOS(dir)
 	if err != nil {
@@ -74,9 +75,9 @@ func explain(dir string, err error) error {
 	f := exit.Errorf(ExitNotDone, "%w", err)
 	switch {
 	case errors.Is(err, env.ErrInUse):
-		return f.Hint("a server runs on %s; stop it first, or ask it: quorumctl endpoint status", dir)
+		return f.Hint("a server is using %s; stop it first, or query it with `quorumctl endpoint status`", dir)
 	case errors.Is(err, fs.ErrNotExist):
-		return f.Hint("it is what the server's --data-dir says")
+		return f.Hint("specify the directory that the server's --data-dir points to")
 	case errors.Is(err, fs.ErrPermission):
 		return f.Hint("%s", AsServersUser)
 	}

@@ -15,7 +15,7 @@ func Publish(from, to string) error {
 		return err
 	}
 	if err := atomicfile.SyncDir(filepath.Dir(to)); err != nil {
-		return fmt.Errorf("sync the folder above %s: %w", to, err)
+		return fmt.Errorf("sync the parent directory of %s: %w", to, err)
 	}
 	return nil
 }

@@ -17,14 +17,15 @@ func newCompaction(run *program.Run) *cobra.Command {
 	var physical bool
 	cmd := &cobra.Command{
 		Use:   "compaction [options] <revision>",
-		Short: "Drop the history of keys before a revision",
-		Long: "Drop the history of keys before a revision.\n\nReads as of older revisions fail from then on. The newest " +
-			"value of every key stays.",
+		Short: "Compact the key-value history up to a revision",
+		Long: `Compact the key-value history: discard all values that were overwritten or deleted up to a revision.
+
+Reads at older revisions fail afterwards. The current value of every key is kept.`,
 		Example: `  quorumctl compaction 1042
   quorumctl compaction 1042 --physical --command-timeout 1m`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().BoolVar(&physical, "physical", false, "wait until the old revisions are gone from the server's disk")
+	cmd.Flags().BoolVar(&physical, "physical", false, "wait until the compacted revisions are removed from the server's database")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
 			return exit.Errorf(exit.BadArgs, "compaction command needs 1 argument").

@@ -25,10 +25,10 @@ type delFlags struct {
 }
 
 func (f *delFlags) register(fs *pflag.FlagSet) {
-	fs.BoolVar(&f.keys.prefix, "prefix", false, "delete all keys that begin with <key>")
+	fs.BoolVar(&f.keys.prefix, "prefix", false, "delete all keys with the prefix <key>")
 	fs.BoolVar(&f.keys.fromKey, "from-key", false,
-		"delete all keys that are equal to <key> or sort after it, byte by byte")
-	fs.BoolVar(&f.rangeSet, "range", false, "delete the range up to <range_end> at once, without a pause to interrupt")
+		"delete all keys that are greater than or equal to <key> in byte order")
+	fs.BoolVar(&f.rangeSet, "range", false, "delete the range up to <range_end> without the 2-second safety delay")
 	fs.BoolVar(&f.prevKV, "prev-kv", false, "also print the deleted keys and values")
 }
 

@@ -45,21 +45,21 @@ var (
 )
 
 func (f *getFlags) register(fs *pflag.FlagSet) {
-	fs.BoolVar(&f.keys.prefix, "prefix", false, "all keys that begin with <key>")
-	fs.BoolVar(&f.keys.fromKey, "from-key", false, "all keys that are equal to <key> or sort after it, byte by byte")
+	fs.BoolVar(&f.keys.prefix, "prefix", false, "get all keys with the prefix <key>")
+	fs.BoolVar(&f.keys.fromKey, "from-key", false, "get all keys that are greater than or equal to <key> in byte order")
 	fs.StringVar(&f.consistency, "consistency", "l", connection.ConsistencyUsage)
-	fs.Int64Var(&f.rev, "rev", 0, "read as of this revision (0: the newest)")
-	fs.Int64Var(&f.limit, "limit", 0, "at most this many keys (0: all)")
-	fs.StringVar(&f.order, "order", "", "ASCEND or DESCEND (empty: ascending)")
-	fs.StringVar(&f.sortBy, "sort-by", "", "CREATE, KEY, MODIFY, VALUE or VERSION (empty: KEY)")
-	fs.BoolVar(&f.keysOnly, "keys-only", false, "leave out the values")
-	fs.BoolVar(&f.countOnly, "count-only", false, "only count the keys (with -w fields)")
-	fs.Int64Var(&f.minCreateRev, "min-create-rev", 0, "only keys created at this revision or later")
-	fs.Int64Var(&f.maxCreateRev, "max-create-rev", 0, "only keys created at this revision or earlier")
-	fs.Int64Var(&f.minModRev, "min-mod-rev", 0, "only keys last changed at this revision or later")
-	fs.Int64Var(&f.maxModRev, "max-mod-rev", 0, "only keys last changed at this revision or earlier")
-	fs.BoolVar(&f.valueOnly, "print-value-only", false, "print values without their keys (with -w simple)")
-	fs.BoolVar(&f.stream, "stream", false, "receive the answer in pieces, for very large ranges (server 3.7 or newer)")
+	fs.Int64Var(&f.rev, "rev", 0, "read at this revision (0: the latest)")
+	fs.Int64Var(&f.limit, "limit", 0, "maximum number of keys to return (0: no limit)")
+	fs.StringVar(&f.order, "order", "", "sort order: ASCEND or DESCEND (empty: ascending)")
+	fs.StringVar(&f.sortBy, "sort-by", "", "sort target: CREATE, KEY, MODIFY, VALUE or VERSION (empty: KEY)")
+	fs.BoolVar(&f.keysOnly, "keys-only", false, "return only the keys, without values")
+	fs.BoolVar(&f.countOnly, "count-only", false, "return only the number of keys (requires -w fields)")
+	fs.Int64Var(&f.minCreateRev, "min-create-rev", 0, "return only keys created at this revision or later")
+	fs.Int64Var(&f.maxCreateRev, "max-create-rev", 0, "return only keys created at this revision or earlier")
+	fs.Int64Var(&f.minModRev, "min-mod-rev", 0, "return only keys last modified at this revision or later")
+	fs.Int64Var(&f.maxModRev, "max-mod-rev", 0, "return only keys last modified at this revision or earlier")
+	fs.BoolVar(&f.valueOnly, "print-value-only", false, "print only the values, without keys (requires -w simple)")
+	fs.BoolVar(&f.stream, "stream", false, "stream the response in chunks, for very large ranges (requires server version 3.7 or newer)")
 }
 
 func newGet(run *program.Run) *cobra.Command {
@@ -124,7 +124,7 @@ func (f *getFlags) printer(c output.Config) (output.KV, error) {
 		return nil, exit.Errorf(exit.BadArgs, "--count-only is only for `--write-out=fields`").Hint("add -w fields")
 	}
 	if f.valueOnly && c.Format != "simple" {
-		return nil, exit.Errorf(exit.BadArgs, "print-value-only is only for `--write-out=simple`").Hint("leave out -w %s", c.Format)
+		return nil, exit.Errorf(exit.BadArgs, "print-value-only is only for `--write-out=simple`").Hint("omit -w %s", c.Format)
 	}
 	c.ValueOnly = f.valueOnly
 	return output.NewKV(c)
@@ -132,7 +132,7 @@ func (f *getFlags) printer(c output.Config) (output.KV, error) {
 
 func (f *getFlags) warnIgnored(run *program.Run, args []string) {
 	if len(args) > 2 {
-		run.Warnf("get takes a key and a range end; %q and what follows is ignored", args[2])
+		run.Warnf("get takes a key and a range end; ignoring %q and any later arguments", args[2])
 	}
 }
 

@@ -19,7 +19,7 @@ func (r keyRange) request(args []string) (key string, opts []clientv3.OpOption, 
 		if r.prefix || r.fromKey {
 			return "", nil, exit.Errorf(exit.BadArgs,
 				"too many arguments, only accept one argument when `--prefix` or `--from-key` is set").
-				Hint("leave out %q: --prefix and --from-key already say where the range ends", args[1])
+				Hint("omit %q: --prefix and --from-key already define the end of the range", args[1])
 		}
 		return key, []clientv3.OpOption{clientv3.WithRange(args[1])}, nil
 	}

@@ -20,9 +20,10 @@ import (
 func newLease(run *program.Run) *cobra.Command {
 	return program.Group(&cobra.Command{
 		Use:   "lease",
-		Short: "Grant, renew, revoke and look at leases",
-		Long: "Grant, renew, revoke and look at leases.\n\n" +
-			"A lease is a time to live that keys can be attached to: when it ends, they are deleted.",
+		Short: "Grant, renew, revoke and inspect leases",
+		Long: `Grant, renew, revoke and inspect leases.
+
+A lease has a time to live (TTL). When a lease expires or is revoked, the keys that are attached to it are deleted.`,
 		Example: `  quorumctl lease grant 60`,
 	}, newLeaseGrant(run), newLeaseRevoke(run), newLeaseTimeToLive(run), newLeaseList(run), newLeaseKeepAlive(run))
 }
@@ -30,9 +31,10 @@ func newLease(run *program.Run) *cobra.Command {
 func newLeaseGrant(run *program.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "grant <ttl>",
-		Short: "Create a lease of so many seconds",
-		Long: "Create a lease of so many seconds and print its id.\n\nServers raise a time that is shorter than an election " +
-			"takes.",
+		Short: "Create a lease with a TTL in seconds",
+		Long: `Create a lease with a time to live (TTL) in seconds, and print its ID.
+
+If the TTL is shorter than a leader election takes, the server raises it to its minimum.`,
 		Example:               `  quorumctl lease grant 60`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -63,8 +65,8 @@ func newLeaseGrant(run *program.Run) *cobra.Command {
 func newLeaseRevoke(run *program.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:                   "revoke <leaseID>",
-		Short:                 "End a lease and delete its keys",
-		Long:                  "End a lease and delete the keys that are attached to it.",
+		Short:                 "Revoke a lease and delete its keys",
+		Long:                  "Revoke a lease and delete the keys that are attached to it.",
 		Example:               `  quorumctl lease revoke 694d8f1c0a2b3c01`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -93,8 +95,8 @@ func newLeaseTimeToLive(run *program.Run) *cobra.Command {
 	var keys bool
 	cmd := &cobra.Command{
 		Use:   "timetolive <leaseID> [options]",
-		Short: "Show how long a lease has left",
-		Long:  "Show how long a lease has left, and with --keys which keys are attached to it.",
+		Short: "Show the remaining TTL of a lease",
+		Long:  "Show the remaining time to live (TTL) of a lease. With --keys, also list the keys that are attached to it.",
 		Example: `  quorumctl lease timetolive 694d8f1c0a2b3c01
   quorumctl lease timetolive 694d8f1c0a2b3c01 --keys`,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -128,8 +130,8 @@ func newLeaseTimeToLive(run *program.Run) *cobra.Command {
 func newLeaseList(run *program.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:                   "list",
-		Short:                 "List the ids of all leases",
-		Long:                  "List the ids of all leases, those that end first at the top.",
+		Short:                 "List the IDs of all leases",
+		Long:                  "List the IDs of all leases, in the order in which they expire.",
 		Example:               `  quorumctl lease list`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -154,13 +156,13 @@ func newLeaseKeepAlive(run *program.Run) *cobra.Command {
 	var once bool
 	cmd := &cobra.Command{
 		Use:   "keep-alive [options] <leaseID>",
-		Short: "Renew a lease, again and again",
-		Long:  "Renew a lease, again and again, until it is gone or the command is stopped.",
+		Short: "Keep a lease alive",
+		Long:  "Renew a lease periodically, until it expires or is revoked, or the command is stopped.",
 		Example: `  quorumctl lease keep-alive 694d8f1c0a2b3c01
   quorumctl lease keep-alive --once 694d8f1c0a2b3c01`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().BoolVar(&once, "once", false, "renew the lease once and return")
+	cmd.Flags().BoolVar(&once, "once", false, "renew the lease once and exit")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		id, err := leaseArgument(args, "lease keep-alive command needs lease ID as argument")
 		if err != nil {
@@ -201,7 +203,7 @@ func keepAlive(run *program.Run, s *connection.Session, id clientv3.LeaseID, pri
 		}
 	}
 	if !connected(s.ActiveConnection()) {
-		run.Warnf("there is no connection to a server: the lease is not renewed any more, and ends when its time is over")
+		run.Warnf("no connection to a server: the lease is not being renewed, and expires when its TTL runs out")
 	}
 	return printer.Ended(id)
 }
@@ -220,12 +222,12 @@ func connected(conn *grpc.ClientConn) bool {
 // leaseArgument reads the only argument of a command, a lease id in hexadecimal.
 func leaseArgument(args []string, usage string) (clientv3.LeaseID, error) {
 	if len(args) != 1 {
-		return 0, exit.Errorf(exit.BadArgs, "%s", usage).Hint("`quorumctl lease list` shows the ids of all leases")
+		return 0, exit.Errorf(exit.BadArgs, "%s", usage).Hint("`quorumctl lease list` shows the IDs of all leases")
 	}
 	id, err := strconv.ParseInt(args[0], 16, 64)
 	if err != nil {
 		return 0, exit.Errorf(exit.BadArgs, "bad lease ID arg (%w), expecting ID in Hex", err).
-			Hint("the id is %q; allowed: a hexadecimal id such as 694d8f1c0a2b3c01", args[0])
+			Hint("the ID is %q; allowed: a hexadecimal ID such as 694d8f1c0a2b3c01", args[0])
 	}
 	return clientv3.LeaseID(id), nil
 }

@@ -26,10 +26,10 @@ type putFlags struct {
 }
 
 func (f *putFlags) register(fs *pflag.FlagSet) {
-	fs.StringVar(&f.lease, "lease", "0", "attach the key to the lease with this hexadecimal id (0: none)")
+	fs.StringVar(&f.lease, "lease", "0", "attach the key to the lease with this hexadecimal ID (0: no lease)")
 	fs.BoolVar(&f.prevKV, "prev-kv", false, "also print the key and value that were replaced")
-	fs.BoolVar(&f.ignoreValue, "ignore-value", false, "keep the value of the key, which must exist")
-	fs.BoolVar(&f.ignoreLease, "ignore-lease", false, "keep the lease of the key, which must exist")
+	fs.BoolVar(&f.ignoreValue, "ignore-value", false, "keep the key's current value; the key must exist")
+	fs.BoolVar(&f.ignoreLease, "ignore-lease", false, "keep the key's current lease; the key must exist")
 }
 
 func newPut(run *program.Run) *cobra.Command {
@@ -37,8 +37,10 @@ func newPut(run *program.Run) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "put [options] <key> <value> (without <value>: from standard input)",
 		Short: "Store a value under a key",
-		Long: "Store a value under a key.\n\nWithout a value, all of standard input is the value, a final line break " +
-			"included.\nA value that begins with '-' needs '--' before it.",
+		Long: `Store a value under a key.
+
+If <value> is omitted, all of standard input is stored, including a trailing newline. Put '--' before a value that
+begins with '-'.`,
 		Example: `  quorumctl put greeting hello
   quorumctl put config < config.yaml
   quorumctl put offset -- -5
@@ -75,7 +77,7 @@ func newPut(run *program.Run) *cobra.Command {
 // warnIgnored says what of the arguments is lost. A value is cut at a space when its quotes are forgotten.
 func (f *putFlags) warnIgnored(run *program.Run, args []string) {
 	if len(args) > 2 {
-		run.Warnf("put takes one value; %q and what follows is ignored. Quote a value that contains spaces", args[2])
+		run.Warnf("put takes one value; ignoring %q and any later arguments. Quote a value that contains spaces", args[2])
 	}
 }
 
@@ -87,18 +89,18 @@ func (f *putFlags) request(args []string, stdin io.Reader) (key, value string, o
 	}
 	if f.ignoreValue && len(args) > 1 {
 		return "", "", nil, exit.Errorf(exit.BadArgs, "put command needs only 1 argument when 'ignore-value' is set").
-			Hint("leave out the value %q or the flag --ignore-value", args[1])
+			Hint("omit either the value %q or --ignore-value", args[1])
 	}
 	if !f.ignoreValue {
 		if value, err = argOrStdin(args, stdin, 1); err != nil {
 			return "", "", nil, exit.Errorf(exit.BadArgs, usage).
-				Hint("no value was given and standard input is empty; to store an empty value, write \"\"")
+				Hint("no value was given and standard input is empty; to store an empty value, pass \"\"")
 		}
 	}
 	lease, err := strconv.ParseInt(f.lease, 16, 64)
 	if err != nil {
 		return "", "", nil, exit.Errorf(exit.BadArgs, "bad lease ID (%w), expecting ID in Hex", err).
-			Hint("--lease is %q; allowed: a hexadecimal id such as 694d8f1c0a2b3c01, or 0 for none", f.lease)
+			Hint("--lease is %q; allowed: a hexadecimal ID such as 694d8f1c0a2b3c01, or 0 for none", f.lease)
 	}
 	if lease != 0 {
 		opts = append(opts, clientv3.WithLease(clientv3.LeaseID(lease)))

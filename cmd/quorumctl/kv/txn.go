@@ -19,20 +19,20 @@ import (
 
 const txnHelp = `Read a transaction from standard input and execute it atomically.
 
-A transaction has three parts, and an empty line ends each of them:
-  1. compares, one per line; they all hold or the transaction takes the other branch
-  2. requests (put, get, del) if all compares hold
-  3. requests if one does not
+A transaction has three parts, each ended by an empty line:
+  1. comparisons, one per line
+  2. requests (put, get, del) to execute if all comparisons are true
+  3. requests to execute if any comparison is false
 
-A compare is  TARGET("KEY") OPERATOR "VALUE"  with the operators = != < > and the targets
-  value, val       the value
-  version, ver     the number of changes since the key was created (0: no such key)
-  create, c        the revision that created the key
-  mod, m           the revision that changed the key last
-  lease            the hexadecimal id of the key's lease
+A comparison has the form TARGET("KEY") OPERATOR "VALUE". The operators are =, !=, < and >. The targets are:
+  value, val       the key's value
+  version, ver     the number of writes to the key since it was created (0: the key does not exist)
+  create, c        the revision at which the key was created
+  mod, m           the revision at which the key was last modified
+  lease            the hexadecimal ID of the key's lease
 
-A request is a put, get or del command line with its flags. "Double" quotes understand Go's escapes such as \n and
-\x00, 'single' quotes take everything as it is.`
+A request is a put, get or del command line with its flags. Double-quoted strings support Go's escapes, such as \n
+and \x00. Single-quoted strings are taken literally.`
 
 func newTxn(run *program.Run) *cobra.Command {
 	var interactive bool
@@ -53,7 +53,7 @@ func newTxn(run *program.Run) *cobra.Command {
   quorumctl txn -i`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false, "say which part is expected next")
+	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false, "prompt for each part of the transaction")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 0 {
 			return exit.Errorf(exit.BadArgs, "txn command does not accept argument").
@@ -107,7 +107,7 @@ func readTxn(run *program.Run, ask func(part string)) (t txn, err error) {
 	ask("failure requests (get, put, del):")
 	t.failure, err = readPart(run, lines, "failure requests", parseRequest)
 	if err == nil && lines.More() {
-		run.Warnf("what follows the third empty line is ignored: a transaction has three parts, and an empty line ends each")
+		run.Warnf("ignoring the input after the third empty line: a transaction has three parts, each ended by an empty line")
 	}
 	return t, err
 }
@@ -123,7 +123,7 @@ func readPart[T any](run *program.Run, lines *script.Lines, part string, parse f
 			if cause := script.Unended(line); cause != "" {
 				f.Hint("%s", cause)
 			}
-			return nil, f.Hint("the input ends within the %s; an empty line must end each of the three parts, the last too", part)
+			return nil, f.Hint("the input ends in the %s; each of the three parts, including the last, must end with an empty line", part)
 		}
 		if err != nil {
 			return nil, exit.Errorf(exit.InvalidInput, "%w", err)

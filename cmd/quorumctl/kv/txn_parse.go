@@ -40,7 +40,8 @@ func parseCompare(run *program.Run, line string) (clientv3.Cmp, error) {
 	}
 	var more string
 	if n, _ := fmt.Sscanf(rest, "%q) %s %q %s", &key, &operator, &value, &more); n == 4 {
-		run.Warnf("a compare ends with its value; %q and what follows is ignored. Write one compare a line: all of them must hold", more)
+		run.Warnf("a comparison ends with its value; ignoring %q and the rest of the line. Write one comparison per line; "+
+			"all must be true", more)
 	}
 	long, ok := compareTargets[target]
 	if !ok {
@@ -56,7 +57,7 @@ func parseCompare(run *program.Run, line string) (clientv3.Cmp, error) {
 	}
 	base, allowed := 10, "a whole number"
 	if long == "lease" {
-		base, allowed = 16, "a hexadecimal lease id"
+		base, allowed = 16, "a hexadecimal lease ID"
 	}
 	number, err := strconv.ParseInt(value, base, 64)
 	if err != nil {
@@ -76,7 +77,7 @@ func parseCompare(run *program.Run, line string) (clientv3.Cmp, error) {
 }
 
 func malformed(format string, args ...any) *exit.Error {
-	return exit.Errorf(exit.InvalidInput, format, args...).Hint(`a compare looks like this: mod("key") > "0"`)
+	return exit.Errorf(exit.InvalidInput, format, args...).Hint(`a comparison looks like this: mod("key") > "0"`)
 }
 
 // parseRequest reads a line that is a put, get or del command. As on the command line, an abbreviation of the

@@ -52,11 +52,11 @@ func TestTxnFromAnyEditor(t *testing.T) {
 		}
 	}
 	for cause, text := range map[string]string{
-		"end in CR alone, as after \"a\"": "a\rb\r",
-		"CR alone, as after \"put a b\"":  "\rput a b\r\r",
-		"without a byte order mark":       encodeUTF16(transaction, binary.LittleEndian),
-		"no-break space (U+00A0) after":   "\nput\u00a0a b\n\n\n",
-		"escape sequences":                "\n\x1b[31mput a b\n\n\n",
+		"CR line endings, for example after \"a\"":       "a\rb\r",
+		"CR line endings, for example after \"put a b\"": "\rput a b\r\r",
+		"without a byte order mark":                      encodeUTF16(transaction, binary.LittleEndian),
+		"no-break space (U+00A0) after":                  "\nput\u00a0a b\n\n\n",
+		"escape sequences":                               "\n\x1b[31mput a b\n\n\n",
 	} {
 		_, _, err := read(text)
 		var f *exit.Error

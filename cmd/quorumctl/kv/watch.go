@@ -17,20 +17,21 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 )
 
-const watchHelp = `Print every change of a key or a range of keys as it happens.
+const watchHelp = `Watch a key or a range of keys, and print every change as it happens.
 
-With a range end, the keys from <key> up to but not including <range_end> are watched. QUORUMCTL_WATCH_KEY and
-QUORUMCTL_WATCH_RANGE_END (or ETCDCTL_...) take the place of the two arguments.
+With a range end, the keys from <key> up to but not including <range_end> are watched. The environment variables
+QUORUMCTL_WATCH_KEY and QUORUMCTL_WATCH_RANGE_END (or ETCDCTL_...) can replace the two arguments.
 
-A command after -- is run for each change, one after another, with
+A command after -- is run once for each change, in order, with these environment variables:
   ETCD_WATCH_REVISION     the revision of the store
   ETCD_WATCH_EVENT_TYPE   "PUT" or "DELETE"
   ETCD_WATCH_KEY          the key
   ETCD_WATCH_VALUE        the value
-in its environment, the last three in double quotes with Go's escapes. If the command fails, so does the watch.
+The last three are double-quoted, with Go's escapes. If the command fails, the watch fails too.
 
-With -i, standard input is read for lines "watch [options] <key> [range_end] [-- command]", each of which adds a watch,
-and "progress", which makes the servers say up to which revision the watches are complete.`
+With -i, requests are read from standard input. A line "watch [options] <key> [range_end] [-- command]" adds a
+watch. A line "progress" requests a progress notification, which reports the revision up to which all events were
+delivered.`
 
 // watchFlags are the flags of watch, on the command line and on a line of interactive input.
 type watchFlags struct {
@@ -42,19 +43,19 @@ type watchFlags struct {
 }
 
 func (f *watchFlags) register(fs *pflag.FlagSet) {
-	fs.BoolVar(&f.prefix, "prefix", false, "watch all keys that begin with <key>")
-	fs.Int64Var(&f.rev, "rev", 0, "start with the changes of this revision, which may be in the past (0: from now on)")
+	fs.BoolVar(&f.prefix, "prefix", false, "watch all keys with the prefix <key>")
+	fs.Int64Var(&f.rev, "rev", 0, "start watching at this revision, which may be in the past (0: only new changes)")
 	fs.BoolVar(&f.prevKV, "prev-kv", false, "also print the key and value before the change")
 	fs.BoolVar(&f.progressNotify, "progress-notify", false,
-		"also print now and then up to which revision the watch is complete")
-	fs.BoolVarP(&f.interactive, "interactive", "i", false, "read what to watch from standard input")
+		"also print periodic progress notifications with the revision that the watch has reached")
+	fs.BoolVarP(&f.interactive, "interactive", "i", false, "read watch requests from standard input")
 }
 
 func newWatch(run *program.Run) *cobra.Command {
 	var f watchFlags
 	cmd := &cobra.Command{
 		Use:   "watch [options] [key] [range_end] [-- command [argument...]]",
-		Short: "Print changes of keys as they happen",
+		Short: "Watch a key or a range of keys for changes",
 		Long:  watchHelp,
 		Example: `  quorumctl watch greeting
   quorumctl watch users/ --prefix --prev-kv
@@ -163,13 +164,13 @@ func (w *watcher) ended(last clientv3.WatchResponse) *exit.Error {
 	f := exit.Errorf(exit.Interrupted, "watch is canceled by the server")
 	switch err := last.Err(); {
 	case last.CompactRevision != 0:
-		f.Hint("older changes have been removed: start with --rev %d or later", last.CompactRevision)
+		f.Hint("older revisions have been compacted; start with --rev %d or later", last.CompactRevision)
 	case strings.Contains(last.CancelReason, "range is empty"):
-		f.Hint("no key can match: the range end must sort after the key, byte by byte")
+		f.Hint("no key can match: the range end must sort after the key in byte order")
 	case err != nil:
 		f.Hints = w.session.Explain(err).Hints
 	default: // etcd's client drops the reason when the server cancels a running watch
-		f.Hint("the member's log may have the reason, such as a revision that does not fit into its memory")
+		f.Hint("the server log may have the reason, such as a revision that exceeds the member's memory limit")
 	}
 	return f
 }

@@ -35,8 +35,8 @@ type watchRequest struct {
 
 func (r watchRequest) warnIgnored(w *watcher) {
 	if r.surplus {
-		w.complain("Warning: watch takes a key and a range end; with more arguments only %q is watched. A command needs -- "+
-			"before it", r.key)
+		w.complain("Warning: watch takes a key and a range end; with more arguments only %q is watched. To run a command, "+
+			"put -- before it", r.key)
 	}
 }
 
@@ -61,7 +61,7 @@ func (f *watchFlags) request(words watchWords, env watchEnviron) (watchRequest, 
 	if env.key != "" {
 		if len(keys) > 0 {
 			return r, exit.Errorf(exit.BadArgs, "bad number of arguments (found conflicting environment key)").
-				Hint("the environment says to watch %q; leave out %q, or unset the variable", env.key, keys[0])
+				Hint("an environment variable sets the key to %q; omit %q, or unset the environment variable", env.key, keys[0])
 		}
 		keys = []string{env.key}
 		if env.rangeEnd != "" {
@@ -76,7 +76,7 @@ func (f *watchFlags) request(words watchWords, env watchEnviron) (watchRequest, 
 	if len(keys) == 2 {
 		if f.prefix {
 			return r, exit.Errorf(exit.BadArgs, "%w", errRangeAndPrefix).
-				Hint("leave out %q: --prefix already says where the range ends", keys[1])
+				Hint("omit %q: --prefix already defines the end of the range", keys[1])
 		}
 		r.opts = append(r.opts, clientv3.WithRange(keys[1]))
 	}
@@ -108,7 +108,7 @@ func (w *watcher) interact(stdin io.Reader, env watchEnviron) error {
 				if cause := script.Unended(line); cause != "" {
 					f.Hint("%s", cause)
 				}
-				offer(failed, f.Hint("the watches last as long as standard input does"))
+				offer(failed, f.Hint("watches end when standard input is closed"))
 				return
 			}
 			select {

@@ -13,25 +13,25 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 )
 
-const electHelp = `Stand for election, or observe who is elected.
+const electHelp = `Campaign in a leader election, or observe one.
 
-With a proposal, the command waits until it is elected, prints its key and its proposal, and leads until it is
-interrupted. With -l it prints the key and the proposal of every leader, the present one first.
+With a proposal, the command waits until it is elected, prints its key and proposal, and remains the leader until it
+is interrupted. With -l, it prints the key and proposal of the current leader and of every later leader.
 
-Leadership belongs to a lease of 60 seconds that is renewed all the time. If no server can be reached for so long, the
-next candidate leads.`
+Leadership is tied to a lease with a TTL of 60 seconds, which the command keeps alive. If no server can be reached
+for that long, the next candidate becomes the leader.`
 
 func newElect(run *program.Run) *cobra.Command {
 	var listen bool
 	cmd := &cobra.Command{
 		Use:   "elect [options] <election-name> [proposal]",
-		Short: "Stand for election, or observe one",
+		Short: "Campaign in a leader election, or observe one",
 		Long:  electHelp,
 		Example: `  quorumctl elect scheduler host-17
   quorumctl elect -l scheduler`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().BoolVarP(&listen, "listen", "l", false, "observe the election, without a proposal")
+	cmd.Flags().BoolVarP(&listen, "listen", "l", false, "observe the election instead of campaigning")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		const example = "for example: quorumctl elect scheduler host-17; to observe: quorumctl elect -l scheduler"
 		switch {
@@ -74,7 +74,8 @@ func observe(run *program.Run, election *concurrency.Election, printer output.KV
 		}
 	}
 	if stop.Ctx.Err() == nil {
-		return exit.Errorf(exit.Failure, "elect: observer lost").Hint("the watch of the election ended; is the cluster healthy?")
+		return exit.Errorf(exit.Failure, "elect: observer lost").
+			Hint("the watch on the election ended; check the cluster with `quorumctl endpoint health`")
 	}
 	return nil
 }
@@ -92,12 +93,12 @@ func campaign(run *program.Run, s *connection.Session, election *concurrency.Ele
 	select {
 	case <-stop.Ctx.Done():
 	case <-lost:
-		return exit.Errorf(exit.Failure, expired).Hint("the leadership is lost: its lease could not be renewed")
+		return exit.Errorf(exit.Failure, expired).Hint("leadership was lost because its lease could not be renewed")
 	}
 	ctx, cancel := s.Context()
 	defer cancel()
 	if err := election.Resign(ctx); err != nil {
-		return s.Explain(err).Hint("the next candidate leads after 60s at the latest")
+		return s.Explain(err).Hint("the next candidate becomes the leader within 60s")
 	}
 	return nil
 }

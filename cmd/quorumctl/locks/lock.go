@@ -16,23 +16,23 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 )
 
-const lockHelp = `Acquire a named lock, waiting for it as long as it takes.
+const lockHelp = `Acquire a named distributed lock, waiting until it is available.
 
-With a command, the lock is held while the command runs; the exit code is the command's. It is told about the lock by
-  ETCD_LOCK_KEY    the key whose existence is the lock
-  ETCD_LOCK_REV    the revision at which it was acquired
-A command with flags of its own needs -- before it.
+With a command, the lock is held while the command runs, and quorumctl exits with the command's exit code. Put --
+before a command that has flags of its own. The command gets these environment variables:
+  ETCD_LOCK_KEY    the key that represents the lock
+  ETCD_LOCK_REV    the revision at which the lock was acquired
 
-Without a command, the key of the lock is printed, and the lock is held until the command is interrupted.
+Without a command, quorumctl prints the lock's key and holds the lock until it is interrupted.
 
-The lock belongs to a lease of --ttl seconds that is renewed all the time. If no server can be reached for so long, the
-lock is lost, and another may acquire it.`
+The lock is tied to a lease with a TTL of --ttl seconds, which quorumctl keeps alive. If no server can be reached
+for that long, the lock is lost and another client can acquire it.`
 
 func newLock(run *program.Run) *cobra.Command {
 	ttl := 10
 	cmd := &cobra.Command{
 		Use:   "lock [options] <lockname> [command [argument...]]",
-		Short: "Hold a lock, as long as a command runs",
+		Short: "Acquire a lock, and optionally run a command while holding it",
 		Long:  lockHelp,
 		Example: `  quorumctl lock nightly -- echo "nobody else does this now"
   quorumctl lock nightly --ttl 60`,
@@ -44,7 +44,7 @@ func newLock(run *program.Run) *cobra.Command {
 		},
 	}
 	cmd.SetFlagErrorFunc(lockFlagError)
-	cmd.Flags().IntVar(&ttl, "ttl", ttl, "seconds after which the lock is free when its holder cannot be reached")
+	cmd.Flags().IntVar(&ttl, "ttl", ttl, "TTL of the lock's lease in seconds; the lock is released if it is not renewed for that long")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return exit.Errorf(exit.BadArgs, "lock takes a lock name argument and an optional command to execute").
@@ -56,7 +56,7 @@ func newLock(run *program.Run) *cobra.Command {
 		}
 		defer s.Close()
 		if ttl <= 0 {
-			run.Warnf("--ttl is %d; allowed: a positive number of seconds. %d are used", ttl, defaultTTL)
+			run.Warnf("--ttl is %d; allowed: a positive number of seconds. Using %d", ttl, defaultTTL)
 			ttl = defaultTTL
 		}
 		stop := run.UntilSignal()
@@ -98,7 +98,7 @@ func hold(run *program.Run, s *connection.Session, claim *concurrency.Session, n
 	ctx, cancel := s.Context()
 	defer cancel()
 	if unlockErr := lock.Unlock(ctx); unlockErr != nil && err == nil {
-		return s.Explain(unlockErr).Hint("the lock is free when its lease has expired")
+		return s.Explain(unlockErr).Hint("the lock is released when its lease expires")
 	}
 	return err
 }
@@ -112,7 +112,7 @@ func waitLocked(run *program.Run, s *connection.Session, lock *concurrency.Mutex
 	case <-stop.Ctx.Done():
 		return nil
 	case <-claim.Done():
-		return exit.Errorf(exit.Failure, "session expired").Hint("the lock is lost: its lease could not be renewed")
+		return exit.Errorf(exit.Failure, "session expired").Hint("the lock was lost because its lease could not be renewed")
 	}
 }
 
@@ -136,7 +136,7 @@ func runLocked(run *program.Run, lock *concurrency.Mutex, claim *concurrency.Ses
 			}
 		case <-lost:
 			lost = nil
-			run.Warnf("the lock is lost while the command still runs: its lease could not be renewed")
+			run.Warnf("the lock was lost because its lease could not be renewed; the command is still running")
 		case err := <-ended:
 			return commandFailure(err)
 		}

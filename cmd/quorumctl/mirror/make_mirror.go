@@ -17,12 +17,14 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 )
 
-const makeMirrorHelp = `Copy all keys, or those with a prefix, to another cluster, and every change of them from then on.
+const makeMirrorHelp = `Mirror keys to another cluster: copy all keys, or the keys with a prefix, and then every change to them.
 
-Values are copied, leases and histories are not. The changes of one revision reach the destination in one transaction,
-unless there are more than --max-txn-ops of them. Every 30 seconds a line says how many keys were written or deleted.
+Values are copied; leases and history are not. The changes of one revision are written to the destination in one
+transaction, unless there are more than --max-txn-ops of them. Every 30 seconds, the command prints the number of
+keys that it has written or deleted.
 
-The command runs until it is stopped or fails. It then says from which --rev on it can go on, if it has mirrored a change.`
+The command runs until it is stopped or fails. If it has mirrored a change, it then prints the --rev value with
+which to resume.`
 
 type flags struct {
 	prefix       string
@@ -36,21 +38,21 @@ type flags struct {
 }
 
 func (f *flags) register(fs *pflag.FlagSet) {
-	fs.StringVar(&f.prefix, "prefix", "", "mirror only keys that begin with this")
-	fs.Int64Var(&f.rev, "rev", 0, "copy nothing, and mirror the changes from this revision on (0: copy everything first)")
-	fs.UintVar(&f.maxTxnOps, "max-txn-ops", 128, "at most this many changes in one transaction")
-	fs.StringVar(&f.destPrefix, "dest-prefix", "", "write keys with this in place of --prefix (empty: --prefix)")
-	fs.BoolVar(&f.noDestPrefix, "no-dest-prefix", false, "write keys without their --prefix")
+	fs.StringVar(&f.prefix, "prefix", "", "mirror only keys with this prefix")
+	fs.Int64Var(&f.rev, "rev", 0, "skip the initial copy and mirror changes from this revision on (0: copy all keys first)")
+	fs.UintVar(&f.maxTxnOps, "max-txn-ops", 128, "maximum number of changes in one transaction at the destination")
+	fs.StringVar(&f.destPrefix, "dest-prefix", "", "replace --prefix with this prefix at the destination (empty: keep --prefix)")
+	fs.BoolVar(&f.noDestPrefix, "no-dest-prefix", false, "strip --prefix from the keys at the destination")
 
-	fs.StringVar(&f.destination.Cert, "dest-cert", "", "present this certificate file (PEM) to the destination")
-	fs.StringVar(&f.destination.Key, "dest-key", "", "private key file (PEM) of --dest-cert")
+	fs.StringVar(&f.destination.Cert, "dest-cert", "", "client certificate file (PEM) for the destination")
+	fs.StringVar(&f.destination.Key, "dest-key", "", "private key file (PEM) for --dest-cert")
 	fs.StringVar(&f.destination.Cacert, "dest-cacert", "",
-		"trust a destination whose certificate these authorities (PEM) signed")
+		"CA certificate file (PEM) for verifying the destination's certificate")
 	fs.BoolVar(&f.destination.InsecureTransport, "dest-insecure-transport", true,
-		"talk without TLS to a destination without a scheme, unless another TLS flag for it is set")
+		"connect without TLS if the destination has no scheme and no other --dest TLS flag is set")
 	fs.StringVar(&f.user, "dest-user", "",
-		"log in to the destination as name or name:password (asks for a missing password)")
-	fs.StringVar(&f.password, "dest-password", "", "password of --dest-user, which then must not contain one")
+		"user for the destination, as name or name:password (prompts if no password is given)")
+	fs.StringVar(&f.password, "dest-password", "", "password for --dest-user, which then must be a name only")
 }
 
 // New returns the command make-mirror.
@@ -58,7 +60,7 @@ func New(run *program.Run) *cobra.Command {
 	var f flags
 	cmd := &cobra.Command{
 		Use:   "make-mirror [options] <destination>",
-		Short: "Copy keys and all their changes to another cluster",
+		Short: "Mirror keys and their changes to another cluster",
 		Long:  makeMirrorHelp,
 		Example: `  quorumctl make-mirror 10.0.0.2:2379
   quorumctl make-mirror 10.0.0.2:2379 --prefix users/ --dest-prefix eu/users/
@@ -69,7 +71,7 @@ func New(run *program.Run) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
 			return exit.Errorf(exit.BadArgs, "make-mirror takes one destination argument").
-				Hint("for example: quorumctl make-mirror 10.0.0.2:2379; --endpoints says where the keys come from")
+				Hint("for example: quorumctl make-mirror 10.0.0.2:2379; --endpoints specifies the source cluster")
 		}
 		if f.noDestPrefix && f.destPrefix != "" {
 			return exit.Errorf(exit.BadArgs, "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one")
@@ -103,8 +105,8 @@ func (f *flags) connect(run *program.Run, s connection.Settings, destination str
 		return d, nil
 	}
 	if failed.Code == exit.BadArgs {
-		failed.Hints = []string{"--dest-cert, --dest-key and --dest-cacert must name readable PEM files, and --dest-cert " +
-			"and --dest-key belong together"}
+		failed.Hints = []string{"--dest-cert, --dest-key and --dest-cacert must be readable PEM files, and --dest-key must " +
+			"match --dest-cert"}
 	}
 	return nil, failed
 }

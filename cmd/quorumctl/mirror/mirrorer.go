@@ -59,7 +59,7 @@ func (m *mirrorer) run(stop *program.StopSignal) error {
 		m.program.EndedBy = stop.Got                    // as etcdctl's, which knows no signals
 	}
 	if m.done > 0 && !errors.Is(f, rpctypes.ErrCompacted) {
-		f.Hint("to go on from there: --rev %d", m.done+1)
+		f.Hint("to resume: --rev %d", m.done+1)
 	}
 	return f
 }
@@ -122,8 +122,8 @@ func (m *mirrorer) follow(ctx context.Context, updates clientv3.WatchChan) *exit
 func (m *mirrorer) lost(err error) *exit.Error {
 	f := m.source.Explain(err)
 	if errors.Is(err, rpctypes.ErrCompacted) {
-		f.Hints = []string{"the source has removed changes that were not mirrored yet; start without --rev, which copies " +
-			"everything anew"}
+		f.Hints = []string{"the source has compacted revisions that were not mirrored yet; run the command without --rev to " +
+			"copy all keys again"}
 	}
 	return f
 }

@@ -45,7 +45,7 @@ func (f fields) Txn(r *clientv3.TxnResponse) error {
 		case *pb.ResponseOp_ResponseDeleteRange:
 			f.delete(&p, op.ResponseDeleteRange)
 		default:
-			return fmt.Errorf("print transaction: unexpected answer %T", op)
+			return fmt.Errorf("print transaction: unexpected response %T", op)
 		}
 	}
 	return f.flush(&p)

@@ -46,7 +46,7 @@ func (s simple) Txn(r *clientv3.TxnResponse) error {
 		case *pb.ResponseOp_ResponseDeleteRange:
 			err = s.delete(op.ResponseDeleteRange)
 		default:
-			err = fmt.Errorf("print transaction: unexpected answer %T", op)
+			err = fmt.Errorf("print transaction: unexpected response %T", op)
 		}
 		if err != nil {
 			return err

@@ -45,7 +45,7 @@ func (run *Run) ApplyEnviron(cmd *cobra.Command) error {
 			}
 			for _, weaker := range environPrefixes[i+1:] {
 				if hidden := weaker + environName(f.Name); set[hidden] != "" && set[hidden] != set[name] {
-					run.Warnf("%s has another value than %s, and counts", name, hidden)
+					run.Warnf("%s overrides %s, which has a different value", name, hidden)
 				}
 			}
 			if setErr := cmd.Flags().Set(f.Name, value); setErr != nil {

@@ -43,35 +43,35 @@ type Flags struct {
 func (g *Flags) register(root *cobra.Command) {
 	fs := root.PersistentFlags()
 	fs.StringSliceVar(&g.Endpoints, "endpoints", []string{DefaultEndpoint},
-		"servers to talk to: host:port, http://..., https://..., unix:///path; separated by commas")
+		"comma-separated server endpoints: host:port, http://..., https://... or unix:///path")
 
 	fs.StringVarP(&g.format, "write-out", "w", "simple", "output format: fields, json, protobuf, simple or table")
-	fs.BoolVar(&g.hex, "hex", false, "print keys, values and ids in hexadecimal")
+	fs.BoolVar(&g.hex, "hex", false, "print keys, values and IDs in hexadecimal")
 	fs.BoolVar(&g.Debug, "debug", false, "log the settings and all client activity to standard error")
 
-	fs.DurationVar(&g.DialTimeout, "dial-timeout", 2*time.Second, "time limit for logging in with --user")
+	fs.DurationVar(&g.DialTimeout, "dial-timeout", 2*time.Second, "timeout for connecting and logging in with --user")
 	fs.DurationVar(&g.CommandTimeout, "command-timeout", 5*time.Second,
-		"time limit for each request, including the time to connect")
+		"timeout for each request, including the time to connect")
 	fs.DurationVar(&g.KeepaliveTime, "keepalive-time", 2*time.Second,
-		"idle time after which the connection is tested (the client library raises it to 10s)")
+		"idle time after which a keepalive ping is sent (the client library raises it to at least 10s)")
 	fs.DurationVar(&g.KeepaliveTimeout, "keepalive-timeout", 6*time.Second,
-		"time after which a connection that fails its test is closed")
-	fs.IntVar(&g.MaxRequestBytes, "max-request-bytes", 0, "largest request to send, in bytes (0: 2 MiB)")
-	fs.IntVar(&g.MaxRecvBytes, "max-recv-bytes", 0, "largest response to accept, in bytes (0: 2 GiB)")
+		"time to wait for the response to a keepalive ping before the connection is closed")
+	fs.IntVar(&g.MaxRequestBytes, "max-request-bytes", 0, "maximum request size in bytes (0: 2 MiB)")
+	fs.IntVar(&g.MaxRecvBytes, "max-recv-bytes", 0, "maximum response size in bytes (0: 2 GiB)")
 
-	fs.StringVar(&g.Cert, "cert", "", "present this certificate file (PEM) to the server")
-	fs.StringVar(&g.Key, "key", "", "private key file (PEM) of --cert")
-	fs.StringVar(&g.Cacert, "cacert", "", "trust servers whose certificates these authorities (PEM) signed")
+	fs.StringVar(&g.Cert, "cert", "", "client certificate file (PEM) for mutual TLS")
+	fs.StringVar(&g.Key, "key", "", "private key file (PEM) for --cert")
+	fs.StringVar(&g.Cacert, "cacert", "", "CA certificate file (PEM) for verifying server certificates")
 	fs.BoolVar(&g.InsecureTransport, "insecure-transport", true,
-		"talk without TLS to endpoints without a scheme, unless another TLS flag is set")
+		"connect without TLS to endpoints that have no scheme, unless another TLS flag is set")
 	fs.BoolVar(&g.InsecureSkipVerify, "insecure-skip-tls-verify", false,
-		"use TLS but accept any server certificate (for tests only)")
+		"use TLS without verifying the server certificate (for tests only)")
 
-	fs.StringVar(&g.User, "user", "", "log in as name or name:password (asks for a missing password)")
-	fs.StringVar(&g.Password, "password", "", "password of --user, which then must not contain one")
-	fs.StringVar(&g.Token, "auth-jwt-token", "", "log in with this token, instead of --user and --password")
+	fs.StringVar(&g.User, "user", "", "user to log in as: name or name:password (prompts if no password is given)")
+	fs.StringVar(&g.Password, "password", "", "password for --user, which then must be a name only")
+	fs.StringVar(&g.Token, "auth-jwt-token", "", "authenticate with this JWT instead of --user and --password")
 
-	fs.StringVarP(&g.DiscoverySRV, "discovery-srv", "d", "", "find endpoints in the DNS SRV records of this domain")
+	fs.StringVarP(&g.DiscoverySRV, "discovery-srv", "d", "", "discover endpoints from the DNS SRV records of this domain")
 	fs.StringVar(&g.DiscoverySRVName, "discovery-srv-name", "", "suffix of the SRV service name to look up")
 	fs.BoolVar(&g.InsecureDiscovery, "insecure-discovery", true, "accept http:// endpoints from SRV records")
 

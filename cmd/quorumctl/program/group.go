@@ -28,7 +28,7 @@ func Group(cmd *cobra.Command, children ...*cobra.Command) *cobra.Command {
 			return f
 		}
 		return exit.Errorf(exit.Failure, "unknown command %q for %q", args[0], cmd.CommandPath()).
-			Hint("its commands are: %s", strings.Join(names, ", "))
+			Hint("available commands: %s", strings.Join(names, ", "))
 	}
 	return cmd
 }

@@ -9,8 +9,8 @@ import (
 // NotYet lists the commands of etcdutl that quorumctl lacks, and what to do instead. To add such a command, remove it here: no other
 // place names it.
 var NotYet = []struct{ Command, Instead string }{
-	{"hashkv", "ask the members while they run: quorumctl endpoint hashkv --cluster"},
-	{"migrate", "no directory needs it: a member opens what earlier versions wrote"},
+	{"hashkv", "hash the running members instead: quorumctl endpoint hashkv --cluster"},
+	{"migrate", "no migration is needed: a member opens data directories written by earlier versions"},
 }
 
 // missing explains that a command of NotYet is missing, or returns nil. above is the path of the command above it.
@@ -18,7 +18,7 @@ func missing(above, name string) *exit.Error {
 	wanted := strings.TrimSpace(strings.TrimPrefix(above, "quorumctl") + " " + name)
 	for _, m := range NotYet {
 		if m.Command == wanted {
-			return exit.Errorf(exit.Failure, "`%s %s` is not there yet", above, name).Hint("until then: %s", m.Instead)
+			return exit.Errorf(exit.Failure, "`%s %s` is not supported", above, name).Hint("%s", m.Instead)
 		}
 	}
 	return nil

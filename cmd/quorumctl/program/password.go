@@ -51,7 +51,7 @@ func (run *Run) readPassword() (string, error) {
 		_, err := io.ReadFull(run.Stdin, one)
 		if errors.Is(err, io.EOF) || err == nil && one[0] == '\n' {
 			if bytes.IndexByte(line, 0) >= 0 {
-				return "", errors.New("it has NUL bytes, as UTF-16 text has: save it as UTF-8")
+				return "", errors.New("the input contains NUL bytes and may be UTF-16; save it as UTF-8")
 			}
 			return strings.TrimSpace(strings.TrimPrefix(string(line), script.MarkUTF8)), nil
 		}

@@ -21,35 +21,37 @@ import (
 	"github.com/quorumkv/quorumkv/storage/wal"
 )
 
-const recoverHelp = `Start a new cluster from the data of one member, when a majority of the old one is lost for good.
+const recoverHelp = `Disaster recovery: create a new one-member cluster from the data directory of a stopped member, after quorum is
+permanently lost. If a majority of the members still have their data, do not use this command. Start those members
+instead; they have every acknowledged write.
 
-With --plan nothing is done: it says what is kept, what is lost or may be, and prints a token. With --accept-loss and that
-token the data goes to a new folder, as a cluster of one member. The old folder is only read. The new cluster has another
-id and the member another one, so what is left of the old cluster and the new one never talk to each other.
+With --plan, the command changes nothing. It shows what would be kept and what would or might be lost, and prints a
+token. With --accept-loss and that token, it writes the new cluster to a new data directory. The old directory is
+only read. The new cluster and its member get new IDs, so they never communicate with surviving members of the old
+cluster.
 
-Nothing is lost that this member had on its disk, up to the first entry that cannot be read, if there is one. What others
-have acknowledged that never reached it is lost, and nobody can say what that was: so take the member whose log goes
-furthest (the last index and term that the plans of all survivors name; the higher term wins, then the higher index).
+Everything on this member's disk is kept, up to the first unreadable WAL entry if there is one. Writes that the
+cluster acknowledged but that never reached this member are lost, and cannot be identified. So run --plan on every
+surviving member, and recover from the one with the most recent Raft log: the highest term, and then the highest
+index.
 
-While a majority lives, do not do this: start those members, they have everything.
-
-The exit code is 0 when it is done or planned, 2 when it is not.`
+The exit code is 0 if the plan or the recovery succeeded, and 2 otherwise.`
 
 // New returns the command recover.
 func New(run *program.Run) *cobra.Command {
 	var plan bool
 	var token, to string
 	cmd := &cobra.Command{
-		Use:   "recover <data directory> --plan | --accept-loss <token> [--to <folder>]",
-		Short: "Start a new cluster from one member's data, when a majority is lost",
+		Use:   "recover <data directory> --plan | --accept-loss <token> [--to <directory>]",
+		Short: "Create a new cluster from one member's data after quorum is lost",
 		Long:  recoverHelp,
 		Example: `  quorumctl recover n1.quorumkv --plan
   quorumctl recover n1.quorumkv --accept-loss 7a1a44797d --to n1.recovered`,
 		DisableFlagsInUseLine: true,
 	}
-	cmd.Flags().BoolVar(&plan, "plan", false, "say what would be kept and lost, and do nothing")
-	cmd.Flags().StringVar(&token, "accept-loss", "", "do what the plan says that printed this token")
-	cmd.Flags().StringVar(&to, "to", "", "folder to make (default: the data directory's name with .recovered behind it)")
+	cmd.Flags().BoolVar(&plan, "plan", false, "show what would be kept and lost, and print a token; change nothing")
+	cmd.Flags().StringVar(&token, "accept-loss", "", "run the recovery, accepting the losses of the plan that printed this token")
+	cmd.Flags().StringVar(&to, "to", "", "data directory to create (default: the old directory's name with the suffix .recovered)")
 	cmd.RunE = datadir.Command(func(cmd *cobra.Command, args []string) error {
 		dir, err := datadir.Argument(cmd, args)
 		if err != nil {
@@ -57,7 +59,7 @@ func New(run *program.Run) *cobra.Command {
 		}
 		if plan == (token != "") {
 			return exit.Errorf(datadir.ExitNotDone, "either --plan or --accept-loss must be given").
-				Hint("begin with: quorumctl recover %s --plan", dir)
+				Hint("show the plan first: quorumctl recover %s --plan", dir)
 		}
 		return recover(run, cmd, recoverRun{dir: dir, to: to, token: token})
 	})
@@ -113,8 +115,8 @@ func newFolder(dir, wish string) (string, error) {
 		return "", err
 	}
 	if below, err := filepath.Rel(old, made); err == nil && filepath.IsLocal(below) {
-		return "", exit.Errorf(datadir.ExitNotDone, "%s is inside %s, in which nothing is to be changed", wish, dir).
-			Hint("name a folder elsewhere with --to")
+		return "", exit.Errorf(datadir.ExitNotDone, "%s is inside %s, which must stay unchanged", wish, dir).
+			Hint("specify a directory elsewhere with --to")
 	}
 	return wish, nil
 }
@@ -139,35 +141,37 @@ func (r recoverRun) explain(err error) error {
 	case errors.Is(err, fs.ErrPermission):
 		return f.Hint("%s", datadir.AsServersUser)
 	case errors.Is(err, recovery.ErrStateUnusable):
-		f.Hint("take another member's folder; or start the member once, it may rebuild its state from its log, and stop it")
+		f.Hint("use another member's data directory; or start this member once, which may rebuild its state from the WAL, then stop " +
+			"it and try again")
 	case errors.Is(err, wal.ErrIdentityLost), errors.Is(err, fs.ErrNotExist):
-		f.Hint("it is no member's folder, or one whose identity is lost: without that its log cannot be read. Take another member's")
+		f.Hint("this is not a data directory, or its identity file, which is needed to read the WAL, is lost; use another " +
+			"member's data directory")
 	}
-	return f.Hint("what is wrong with this one: quorumctl check files %s", r.dir)
+	return f.Hint("to find the corruption: quorumctl check files %s", r.dir)
 }
 
 // carryOut makes the new folder under another name, so that it has its own only when it is complete.
 func carryOut(run *program.Run, r recoverRun, printer output.Report, source *recovery.Source) error {
 	if _, err := os.Lstat(r.to); !errors.Is(err, fs.ErrNotExist) {
-		return exit.Errorf(datadir.ExitNotDone, "%s exists", r.to).Hint("name another folder with --to")
+		return exit.Errorf(datadir.ExitNotDone, "%s already exists", r.to).Hint("specify another directory with --to")
 	}
 	unfinished := r.to + ".unfinished"
 	if _, err := os.Lstat(unfinished); !errors.Is(err, fs.ErrNotExist) {
-		return exit.Errorf(datadir.ExitNotDone, "%s is there: an earlier run was interrupted", unfinished).
-			Hint("nothing in it is needed: rm -r %s", unfinished)
+		return exit.Errorf(datadir.ExitNotDone, "%s is left over from an interrupted recovery", unfinished).
+			Hint("it is safe to delete: rm -r %s", unfinished)
 	}
 	target, err := env.NewOS(unfinished)
 	if err != nil {
 		return err
 	}
 	e := target.Env()
-	bar := run.Progress("bytes of the state", source.Bytes())
+	bar := run.Progress("bytes copied", source.Bytes())
 	founded, err := source.Run(e.FS, r.token, recovery.Options{Rand: e.Rand, Copied: func(bytes int) { bar.Add(bytes) }})
 	bar.Finish()
 	if err = errors.Join(err, target.Close()); err != nil {
 		err = errors.Join(err, os.RemoveAll(unfinished))
 		if errors.Is(err, recovery.ErrToken) {
-			return exit.Errorf(datadir.ExitNotDone, "%w", err).Hint("read what the plan says now: quorumctl recover %s --plan", r.dir)
+			return exit.Errorf(datadir.ExitNotDone, "%w", err).Hint("review the current plan: quorumctl recover %s --plan", r.dir)
 		}
 		return err
 	}

@@ -17,10 +17,10 @@ type planText struct {
 }
 
 func (t planText) write(w io.Writer) {
-	fmt.Fprintf(w, "Plan: a new cluster of one member from %s, member %s (%s) of cluster %s. Nothing is done yet.\n",
+	fmt.Fprintf(w, "Plan: a new cluster of one member from %s, member %s (%s) of cluster %s. Nothing has been changed yet.\n",
 		t.run.dir, t.Member.ID, nameOf(t.Member), t.ClusterID)
 	if t.Removed {
-		fmt.Fprintf(w, "This member was removed from that cluster, which may have gone on without it.\n")
+		fmt.Fprintf(w, "This member was removed from that cluster, which may have accepted more writes since.\n")
 	}
 	if t.Refused != "" {
 		fmt.Fprintf(w, "\nWarning: this is not the cluster's data. Other members refused this directory: %s\n"+
@@ -28,14 +28,14 @@ func (t planText) write(w io.Writer) {
 	}
 	fmt.Fprintf(w, "\nKept\n")
 	fmt.Fprintf(w, "  everything up to index %d of term %d\n", t.Index, t.Term)
-	fmt.Fprintf(w, "  revision %d, %s: %s with their history; %s, counting anew\n",
+	fmt.Fprintf(w, "  revision %d, %s: %s with their history; %s (TTLs restart)\n",
 		t.Revision, datadir.Compacted(t.CompactRevision), datadir.Counted(t.Keys, "key"), datadir.Counted(t.Leases, "lease"))
 	if t.Index > t.Applied {
-		fmt.Fprintf(w, "  of that, %s from the log, the rest from the state file\n", datadir.Indexes(t.Applied+1, t.Index))
+		fmt.Fprintf(w, "  %s from the WAL, the rest from the state file\n", datadir.Indexes(t.Applied+1, t.Index))
 	}
 	if u := t.Uncertain; u != nil {
-		fmt.Fprintf(w, "  not known to be committed here, and kept all the same: %s. Writes in them that were never\n"+
-			"  acknowledged may take effect, as after a request that timed out\n", datadir.Indexes(u.First, u.Last))
+		fmt.Fprintf(w, "  kept although this member does not know them to be committed: %s. Unacknowledged writes\n"+
+			"  among them may take effect, as after a request that timed out\n", datadir.Indexes(u.First, u.Last))
 	}
 	t.writeLoss(w)
 	fmt.Fprintf(w, "\nTo do it: quorumctl recover %s --accept-loss %s --to %s\n", t.run.dir, t.Token, t.run.to)
@@ -44,24 +44,26 @@ func (t planText) write(w io.Writer) {
 func (t planText) writeLoss(w io.Writer) {
 	fmt.Fprintf(w, "\nLost\n")
 	for _, m := range t.Dropped {
-		fmt.Fprintf(w, "  member %s (%s) at %s is no member any more\n", m.ID, m.Name, strings.Join(m.PeerURLs, ","))
+		fmt.Fprintf(w, "  member %s (%s) at %s is not part of the new cluster\n", m.ID, m.Name, strings.Join(m.PeerURLs, ","))
 	}
 	if d := t.Damaged; d != nil {
 		follows := ""
 		if d.Last > 0 {
-			follows = " and what follows"
+			follows = " and all later entries"
 		}
 		fmt.Fprintf(w, "  %s%s: %s\n", datadir.Indexes(d.First, d.Last), follows, t.Reason)
 	}
 	if t.CutOff != "" {
-		fmt.Fprintf(w, "  the write that the log ends in, which is damaged: %s.\n  If the member was killed or lost power then, it was "+
-			"never acknowledged; if not, the disk has lost it\n", t.CutOff)
+		fmt.Fprintf(w, "  the last write in the WAL, which is corrupt: %s.\n"+
+			"  If the member was killed or lost power during that write, it was never acknowledged; otherwise "+
+			"the disk lost it\n", t.CutOff)
 	}
 	if len(t.Dropped) > 0 {
-		fmt.Fprintf(w, "  what the others acknowledged beyond index %d, if they did: this folder cannot tell\n", t.Index)
+		fmt.Fprintf(w, "  any writes that the other members acknowledged after index %d; this data directory has no "+
+			"record of them\n", t.Index)
 	}
 	if t.Alarms > 0 {
-		fmt.Fprintf(w, "  %s, raised again if there is reason\n", datadir.Counted(t.Alarms, "alarm"))
+		fmt.Fprintf(w, "  %s (raised again if the cause persists)\n", datadir.Counted(t.Alarms, "alarm"))
 	}
 	if len(t.Dropped) == 0 && t.Damaged == nil && t.CutOff == "" && t.Alarms == 0 {
 		fmt.Fprintf(w, "  nothing\n")
@@ -81,7 +83,7 @@ func (r recoverRun) writeDone(w io.Writer, p recovery.Plan, founded recovery.Fou
 		fmt.Fprintf(w, "Start it with the member's former flags, including its --name, but without --initial-cluster:\n")
 		fmt.Fprintf(w, "  quorumkv --data-dir %s ...\n", r.to)
 	}
-	fmt.Fprintf(w, "%s is as it was. Start neither it nor any other member of the old cluster where clients find\n"+
-		"them: they would serve old data. Clients that cache, or watch from a revision above %d, must read everything\n"+
-		"anew.\n", r.dir, p.Revision)
+	fmt.Fprintf(w, "%s is unchanged. Do not start it, or any other member of the old cluster, where clients can reach it:\n"+
+		"it would serve stale data. Clients that cache keys, or watch from a revision above %d, must read "+
+		"all keys\nagain.\n", r.dir, p.Revision)
 }

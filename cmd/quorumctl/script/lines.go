@@ -98,10 +98,11 @@ func (l *Lines) More() bool {
 func Unended(line string) string {
 	if strings.Contains(line, "\r") {
 		first, _, _ := strings.Cut(strings.TrimLeft(line, "\r"), "\r")
-		return fmt.Sprintf("its lines end in CR alone, as after %q: make them end in LF, for example with tr '\\r' '\\n'", excerpt(first))
+		return fmt.Sprintf("the input has CR line endings, for example after %q; convert them to LF, for example "+
+			"with tr '\\r' '\\n'", excerpt(first))
 	}
 	if line != "" {
-		return fmt.Sprintf("no line break ends the last line, %q: it was not executed", excerpt(line))
+		return fmt.Sprintf("the last line, %q, does not end with a newline and was not executed", excerpt(line))
 	}
 	return ""
 }
@@ -112,13 +113,13 @@ func StrangeLetter(line string) string {
 	for _, c := range line {
 		switch c {
 		case '\u00a0', '\u202f':
-			return fmt.Sprintf("there is a no-break space (U+%04X) after %q: replace it by a space", c, excerpt(before(line, c)))
+			return fmt.Sprintf("the input has a no-break space (U+%04X) after %q; replace it with a space", c, excerpt(before(line, c)))
 		case '“', '”', '„', '‘', '’', '«', '»':
-			return fmt.Sprintf("%c is no quote here: write \" or '", c)
+			return fmt.Sprintf("%c is not a valid quote character; use \" or '", c)
 		case '\x00':
-			return "the text has NUL bytes, as UTF-16 without a byte order mark has: save it as UTF-8"
+			return "the input contains NUL bytes and may be UTF-16 without a byte order mark; save it as UTF-8"
 		case '\x1b':
-			return "the text has escape sequences, as colours in a terminal's output: copy it without them"
+			return "the input contains terminal escape sequences, such as colour codes; remove them"
 		}
 	}
 	return ""

@@ -24,7 +24,7 @@ func Words(line string) ([]string, error) {
 			word, err := strconv.Unquote(rest[:end])
 			if err != nil {
 				return nil, exit.Errorf(exit.InvalidInput, "%w", err).
-					Hint("%s is not a Go string literal; to take a backslash as it is, use single quotes", rest[:end])
+					Hint("%s is not a valid Go string literal; for a literal backslash, use single quotes", rest[:end])
 			}
 			words = append(words, word)
 			i += end

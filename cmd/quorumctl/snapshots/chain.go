@@ -29,7 +29,7 @@ func (c *chainSource) base() string { return filepath.Join(c.folder, c.Name, cha
 // later gives the revisions after the chain's snapshot.
 func (c *chainSource) later(snapshot int64) (convert.Changes, error) {
 	if c.limits.Revision != 0 && c.limits.Revision < snapshot {
-		return nil, exit.Errorf(exit.Failure, "%s begins with revision %d", c.Name, snapshot).Hint("take an earlier chain")
+		return nil, exit.Errorf(exit.Failure, "%s begins with revision %d", c.Name, snapshot).Hint("use an earlier chain")
 	}
 	h, err := c.History(os.DirFS(c.folder), snapshot)
 	if err != nil {
@@ -77,14 +77,15 @@ func (f *restoreFlags) findChain(name string) (*chainSource, error) {
 	all, err := chain.List(os.DirFS(full))
 	if err != nil || len(all) == 0 {
 		if f.revision != 0 || f.time != "" {
-			return nil, exit.Errorf(exit.BadArgs, "%s has no continuous backup, and --time and --revision are for those", name).
-				Hint("name the folder that `quorumctl backup run` writes to")
+			return nil, exit.Errorf(exit.BadArgs, "%s is not a continuous backup, which --time and --revision require", name).
+				Hint("specify the directory that `quorumctl backup run` writes to")
 		}
 		return nil, nil // a file, or something that others explain
 	}
 	if f.revision != 0 {
-		return nil, exit.Errorf(exit.BadArgs, "--revision needs the name of a chain, because others may have the same revision").
-			Hint("`quorumctl backup status %s` lists them; for example: %s", name, filepath.Join(name, all[len(all)-1].Name))
+		return nil, exit.Errorf(exit.BadArgs, "--revision requires the directory of one chain, because several chains may contain "+
+			"the same revision").
+			Hint("`quorumctl backup status %s` lists the chains; for example: %s", name, filepath.Join(name, all[len(all)-1].Name))
 	}
 	c, err := chooseChain(name, limits.Time)
 	if err != nil {
@@ -121,8 +122,8 @@ func (f *restoreFlags) limits() (l chain.Limits, err error) {
 			return l, nil
 		}
 	}
-	return l, exit.Errorf(exit.BadArgs, "--time %q is no time", f.time).
-		Hint("write it as 2026-12-18 16:30:00 (UTC) or 2026-12-18T16:30:00+01:00")
+	return l, exit.Errorf(exit.BadArgs, "--time %q is not a valid time", f.time).
+		Hint("use the form 2026-12-18 16:30:00 (UTC) or 2026-12-18T16:30:00+01:00")
 }
 
 // explainBroken says how far a chain can be restored.
@@ -131,7 +132,7 @@ func (c *chainSource) explainBroken(err error) error {
 	if !errors.As(err, &broken) {
 		return err
 	}
-	return exit.Errorf(exit.Failure, "%s is damaged %w", c.Name, err).
-		Hint("to restore what comes before: quorumctl snapshot restore %s --revision %d --data-dir DIR",
+	return exit.Errorf(exit.Failure, "%s is corrupt %w", c.Name, err).
+		Hint("to restore the revisions before the corruption: quorumctl snapshot restore %s --revision %d --data-dir DIR",
 			filepath.Join(c.folder, c.Name), broken.Last)
 }

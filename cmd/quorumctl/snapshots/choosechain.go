@@ -48,7 +48,7 @@ func chooseChain(folder string, at time.Time) (chain.Chain, error) {
 	case len(names) == 0:
 		what := "%s has no complete backup"
 		if !at.IsZero() {
-			what = "%s has no complete backup that began before then"
+			what = "%s has no complete backup that began before --time"
 		}
 		return chosen, exit.Errorf(exit.Failure, what, folder).Hint("see `quorumctl backup status %s`", folder)
 	case len(clusters) > 1:
@@ -57,7 +57,7 @@ func chooseChain(folder string, at time.Time) (chain.Chain, error) {
 		f = exit.Errorf(exit.Failure, "%s has %d histories of cluster %x: the source of the backup lost its data, or was restored", folder,
 			len(names), chosen.ClusterID)
 	}
-	return chosen, f.Hint("name the chain to restore; the newest of each are %s", strings.Join(names, ", "))
+	return chosen, f.Hint("specify the chain to restore; the newest chains are %s", strings.Join(names, ", "))
 }
 
 // startedAfter reports whether a chain began after a time that is within the second in the chain's name.

@@ -62,15 +62,15 @@ func (f interruptible) ReadAt(p []byte, offset int64) (int, error) {
 
 // explainFolder says what to do with a folder in place of a snapshot file.
 func explainFolder(name string) error {
-	f := exit.Errorf(exit.Failure, "%s is a folder, and no snapshot file", name)
+	f := exit.Errorf(exit.Failure, "%s is a directory, not a snapshot file", name)
 	if copied := filepath.Join(name, "member", "snap", "db"); exists(copied) {
-		return f.Because("%s is the data directory of an etcd, and no snapshot file", name).
-			Hint("while that etcd runs, take a snapshot: quorumctl --endpoints ETCD snapshot save FILE").
-			Hint("if it cannot be started any more, give %s, with --skip-hash-check; it may lack the newest writes", copied)
+		return f.Because("%s is an etcd data directory, not a snapshot file", name).
+			Hint("if that etcd is running, save a snapshot: quorumctl --endpoints ETCD snapshot save FILE").
+			Hint("if it cannot be started, use %s with --skip-hash-check; that file may lack the latest writes", copied)
 	}
 	if exists(filepath.Join(name, "identity")) {
-		return f.Because("%s is the data directory of a member, and no snapshot file", name).
-			Hint("to make a new cluster of it: quorumctl recover %s --plan", name)
+		return f.Because("%s is a member's data directory, not a snapshot file", name).
+			Hint("to create a new cluster from it: quorumctl recover %s --plan", name)
 	}
 	return f
 }
@@ -86,23 +86,24 @@ func explain(name string, err error) error {
 	switch {
 	case errors.Is(err, convert.ErrNoSnapshot):
 		if unpack := packer(name); unpack != "" {
-			return f.Because("%s is compressed", name).Hint("unpack it first: %s %s", unpack, name)
+			return f.Because("%s is compressed", name).Hint("decompress it first: %s %s", unpack, name)
 		}
-		return f.Hint("name a file that `quorumctl snapshot save` or `etcdctl snapshot save` has written")
+		return f.Hint("specify a file written by `quorumctl snapshot save` or `etcdctl snapshot save`")
 	case errors.Is(err, convert.ErrCutOff):
-		return f.Hint("copy it again from where it came from, or take another snapshot")
+		return f.Hint("copy the file again from its source, or use another snapshot")
 	case errors.Is(err, convert.ErrWrongSum):
-		return f.Hint("copy it again from where it came from, or take another snapshot").
-			Hint("`snapshot restore --skip-hash-check` takes it all the same, with whatever is wrong in it")
+		return f.Hint("copy the file again from its source, or use another snapshot").
+			Hint("`snapshot restore --skip-hash-check` skips this check, and may restore corrupt data")
 	case errors.Is(err, convert.ErrNoSum):
-		return f.Hint("if it is a copy of etcd's member/snap/db, `snapshot restore --skip-hash-check` takes it; it may lack the newest writes").
-			Hint("if it is a snapshot, its end is missing: copy it again from where it came from")
+		return f.Hint("if the file is a copy of etcd's member/snap/db, restore it with `snapshot restore --skip-hash-check`; it may " +
+			"lack the latest writes").
+			Hint("if the file is a snapshot, it is truncated; copy it again from its source")
 	case errors.Is(err, convert.ErrNewFormat):
-		return f.Hint("take the quorumctl of a newer version")
+		return f.Hint("use a newer version of quorumctl")
 	case errors.Is(err, backend.ErrBusy):
-		return f.Hint("a server runs on it: take a snapshot of that one, with `quorumctl snapshot save FILE`")
+		return f.Hint("a running server is using the file; save a snapshot from that server with `quorumctl snapshot save FILE`")
 	case errors.Is(err, backend.ErrDamaged):
-		return f.Hint("take another snapshot, and of another member: the one that it came from has the same damage")
+		return f.Hint("save a new snapshot from another member; the member that sent this one has the same corruption")
 	}
 	return f
 }

@@ -51,8 +51,8 @@ func makeFolders(dir string, members []apply.Member) (*folders, error) {
 		if len(members) == 1 && f.found {
 			one.work = one.name
 		} else if exists(one.work) {
-			return nil, exit.Errorf(exit.Failure, "%s is there: an earlier restore was interrupted", one.work).
-				Hint("nothing in it is needed: rm -r %s", one.work)
+			return nil, exit.Errorf(exit.Failure, "%s is left over from an interrupted restore", one.work).
+				Hint("it is safe to delete: rm -r %s", one.work)
 		}
 		f.each = append(f.each, one)
 	}
@@ -84,7 +84,8 @@ func vacant(dir string) (found bool, err error) {
 		return false, unusable(dir, err)
 	}
 	if !info.IsDir() {
-		return false, exit.Errorf(exit.Failure, "--data-dir %s is a file", dir).Hint("name a new folder; nothing was changed")
+		return false, exit.Errorf(exit.Failure, "--data-dir %s is a file", dir).
+			Hint("specify a new or empty directory; nothing was changed")
 	}
 	inside, err := content(dir)
 	if err != nil {
@@ -95,11 +96,11 @@ func vacant(dir string) (found bool, err error) {
 	}
 	if slices.Contains(inside, names.Restoring) && !slices.Contains(inside, names.Identity) || slices.ContainsFunc(inside, isPartial) {
 		return false, exit.Errorf(exit.Failure, "--data-dir %s is not empty: an earlier restore was interrupted, or is still running", dir).
-			Hint("once it has ended, delete what it left there (%s) and restore again", strings.Join(inside, ", "))
+			Hint("when no restore is running, delete the leftover files (%s) and restore again", strings.Join(inside, ", "))
 	}
 	if len(inside) > 0 {
-		return false, exit.Errorf(exit.Failure, "--data-dir %s is not empty: it has %s", dir, inside[0]).
-			Hint("name a new folder, or move this one away; nothing was changed")
+		return false, exit.Errorf(exit.Failure, "--data-dir %s is not empty: it contains %s", dir, inside[0]).
+			Hint("specify a new directory, or move this one away; nothing was changed")
 	}
 	return true, nil
 }
@@ -108,7 +109,7 @@ func vacant(dir string) (found bool, err error) {
 func unusable(dir string, err error) error {
 	f := exit.Errorf(exit.Failure, "--data-dir %s: %w", dir, err)
 	if errors.Is(err, fs.ErrPermission) {
-		f.Hint("run it as a user that may write there, or name another folder")
+		f.Hint("run the command as a user with write access, or specify another directory")
 	}
 	return f
 }

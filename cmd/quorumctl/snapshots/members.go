@@ -30,9 +30,9 @@ func (f *restoreFlags) members(name string) ([]apply.Member, error) {
 		own = append(own, u)
 	}
 	if len(cluster) > 1 && (f.name != "" || f.peerURLs != "") {
-		return nil, exit.Errorf(exit.BadArgs, "--name and --initial-advertise-peer-urls are for a cluster of one, and --initial-cluster has %d "+
-			"members: a run for each of them would make %d clusters", len(cluster), len(cluster)).
-			Hint("run it once, without these two flags, and copy the folders that it makes to the machines")
+		return nil, exit.Errorf(exit.BadArgs, "--name and --initial-advertise-peer-urls apply only to a one-member cluster, but "+
+			"--initial-cluster has %d members: restoring once per member would create %d separate clusters", len(cluster), len(cluster)).
+			Hint("run the restore once without these two flags, and copy the resulting directories to the members' machines")
 	}
 	if len(cluster) == 0 {
 		cluster = []values.Member{{Name: name, PeerURLs: own}}
@@ -46,8 +46,8 @@ func (f *restoreFlags) members(name string) ([]apply.Member, error) {
 	}
 	one := members[0]
 	if len(members) == 1 && (f.name != "" && f.name != one.Name || own != nil && !slices.Equal(texts(own), one.PeerURLs)) {
-		return nil, exit.Errorf(exit.BadArgs, "--initial-cluster is %s, and --name or --initial-advertise-peer-urls say something else", f.cluster).
-			Hint("leave these two out")
+		return nil, exit.Errorf(exit.BadArgs, "--name or --initial-advertise-peer-urls does not match --initial-cluster %s", f.cluster).
+			Hint("omit --name and --initial-advertise-peer-urls")
 	}
 	return members, nil
 }
@@ -57,14 +57,14 @@ func asMembers(cluster []values.Member) (members []apply.Member, err error) {
 	owner := map[string]string{}
 	for _, m := range cluster {
 		if len(cluster) > 1 && (!filepath.IsLocal(m.Name) || filepath.Base(m.Name) != m.Name || m.Name == ".") {
-			return nil, exit.Errorf(exit.BadArgs, "--initial-cluster: no folder can have the name %q", m.Name)
+			return nil, exit.Errorf(exit.BadArgs, "--initial-cluster: the member name %q is not a valid directory name", m.Name)
 		}
 		for _, u := range m.PeerURLs {
 			if err := checkPeerURL(u); err != nil {
 				return nil, exit.Errorf(exit.BadArgs, "the peer URL of %s: %w", m.Name, err)
 			}
 			if other, taken := owner[u.String()]; taken {
-				return nil, exit.Errorf(exit.BadArgs, "--initial-cluster gives %s to both %s and %s", u.String(), other, m.Name)
+				return nil, exit.Errorf(exit.BadArgs, "--initial-cluster assigns %s to both %s and %s", u.String(), other, m.Name)
 			}
 			owner[u.String()] = m.Name
 		}

@@ -21,26 +21,25 @@ import (
 	"github.com/quorumkv/quorumkv/storage/founding"
 )
 
-const restoreHelp = `Make the data directories of a new cluster from a snapshot file of QuorumKV, or of etcd 3.4 to 3.7.
-
-Without --initial-cluster it is a cluster of one member, in the folder of --data-dir. With several members there each gets a
-folder in that one, called like the member, all in one run. Copy them to the members' machines. Each has all of the data.
-A member's --data-dir is the copy of its own folder, not the folder that contains all of them.
-
-The new cluster has nothing to do with the old one, which may still run, and does not take part in it. Keys, leases and
-versions are those of the snapshot. Revisions go on far above all that were ever given out, and the history before is
-compacted: clients that watch notice it and read everything anew. --exact-revisions keeps revisions and history. That is only
-safe if nobody has written to the old cluster since the snapshot, or watched it.
-
-The default revision comes from this machine's clock, and has at most 14 digits. A cluster that an earlier quorumctl restored has
-16 digits and keeps them. A snapshot from before such a restore does not show that: add --bump-revision "$(date +%s)000000",
-or restart every client.
-
-The folder of a continuous backup can take the place of the file. Its newest chain is restored, with all revisions. --time
-stops before the first revision that came later, --revision behind that one, which needs the folder of a chain. Users, roles
-and the authentication setting are restored as they were at that point. A warning names whatever the backup lacks.
-
-Flags that are written for etcdutl work, unless an error says what to do instead.`
+const restoreHelp = "Create the data directories of a new cluster from a snapshot file of QuorumKV or etcd 3.4 to 3.7, or from a\n" +
+	"continuous backup.\n\n" +
+	"Without --initial-cluster, the new cluster has one member, and --data-dir is its data directory. If\n" +
+	"--initial-cluster lists several members, one run creates a subdirectory of --data-dir for each member, named after\n" +
+	"the member and containing all data. Copy each subdirectory to its member's machine. A member's --data-dir is the\n" +
+	"copy of its own subdirectory, not the parent directory.\n\n" +
+	"The new cluster is independent of the old one, which may still be running. Keys, leases and key versions are the\n" +
+	"same as in the snapshot. Revisions continue far above any that the old cluster issued, and the earlier history is\n" +
+	"compacted, so that watching clients notice the restore and read all keys again. --exact-revisions keeps the\n" +
+	"revisions and the history instead. That is safe only if no client has written to or watched the old cluster since\n" +
+	"the snapshot.\n\n" +
+	"The default starting revision is derived from this machine's clock, and has at most 14 digits. A cluster that an\n" +
+	"older quorumctl restored has 16-digit revisions, and keeps them. A snapshot taken before such a restore does not\n" +
+	"show this: in that case add --bump-revision \"$(date +%s)000000\", or restart every client.\n\n" +
+	"For a point-in-time restore, give the directory of a continuous backup instead of a file. By default, its newest\n" +
+	"chain is restored with all revisions. --time restores the revisions up to that time. --revision restores up to and\n" +
+	"including that revision, and requires the directory of one chain. Users, roles and the authentication setting are\n" +
+	"restored as they were at that point. The command warns about anything that the backup lacks.\n\n" +
+	"The flags of `etcdutl snapshot restore` are accepted. Where one is not supported, the error says what to do instead."
 
 // restoreFlags are those of `snapshot restore`. Most are etcdutl's.
 type restoreFlags struct {
@@ -56,16 +55,20 @@ type restoreFlags struct {
 }
 
 func (f *restoreFlags) register(flags *pflag.FlagSet) {
-	flags.StringVar(&f.dataDir, "data-dir", "", "folder to make, or an empty one")
+	flags.StringVar(&f.dataDir, "data-dir", "", "directory to restore into; it must be new or empty")
 	flags.StringVar(&f.cluster, "initial-cluster", "", "members of the new cluster, as NAME=PEER-URL,... (default: one member)")
-	flags.StringVar(&f.name, "name", "", "name of the member of a cluster of one")
-	flags.StringVar(&f.peerURLs, "initial-advertise-peer-urls", "", "where others will reach the member of a cluster of one")
-	flags.StringVar(&f.time, "time", "", "of a continuous backup, restore what was written until then, such as \"2026-12-18 16:30:00\" (UTC)")
-	flags.Uint64Var(&f.revision, "revision", 0, "of a chain of a continuous backup, restore what was written up to this revision")
-	flags.Uint64Var(&f.bump, "bump-revision", 0, "begin this far above the snapshot's revision, and not at the time of the restore")
-	flags.BoolVar(&f.exact, "exact-revisions", false, "keep the revision and the history of the snapshot")
-	flags.BoolVar(&f.skipHashCheck, "skip-hash-check", false, "take a file without SHA-256, such as a copy of etcd's member/snap/db")
-	flags.BoolVar(&f.withoutAuth, "without-auth", false, "leave out users and roles: whoever reaches the new cluster may do everything")
+	flags.StringVar(&f.name, "name", "", "member name, for a one-member cluster")
+	flags.StringVar(&f.peerURLs, "initial-advertise-peer-urls", "", "peer URLs of the member, for a one-member cluster")
+	flags.StringVar(&f.time, "time", "", "restore a continuous backup up to this time, such as \"2026-12-18 16:30:00\" (UTC)")
+	flags.Uint64Var(&f.revision, "revision", 0, "restore one chain of a continuous backup up to and including this revision")
+	flags.Uint64Var(&f.bump, "bump-revision", 0, "start this many revisions above the snapshot's revision, instead of at a revision "+
+		"derived from the clock")
+	flags.BoolVar(&f.exact, "exact-revisions", false, "keep the snapshot's revision and history; clients may miss changes made "+
+		"after the snapshot")
+	flags.BoolVar(&f.skipHashCheck, "skip-hash-check", false, "accept a file with a missing or wrong SHA-256 checksum, such as a copy "+
+		"of etcd's member/snap/db")
+	flags.BoolVar(&f.withoutAuth, "without-auth", false, "omit users and roles, so that any client can read and write all keys of "+
+		"the new cluster")
 
 	flags.BoolVar(&f.markCompacted, "mark-compacted", true, "")
 	flags.StringVar(&f.walDir, "wal-dir", "", "")
@@ -79,8 +82,8 @@ func (f *restoreFlags) register(flags *pflag.FlagSet) {
 func newRestore(run *program.Run) *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
-		Use:   "restore <file or folder> --data-dir <folder> [options]",
-		Short: "Make the data directories of a new cluster from a snapshot file",
+		Use:   "restore <file or directory> --data-dir <directory> [options]",
+		Short: "Restore a snapshot or a continuous backup as a new cluster",
 		Long:  restoreHelp,
 		Example: `  quorumctl snapshot restore backup.db --data-dir restored
   quorumctl snapshot restore backup.db --data-dir restored --initial-cluster n1=http://a:2380,n2=http://b:2380,n3=http://c:2380`,
@@ -128,7 +131,7 @@ type restoredMember struct {
 }
 
 func restore(run *program.Run, printer output.Report, f restoreFlags, file string, members []apply.Member) error {
-	late := run.WarnWhenLate("still waiting for the disk of %s or %s", file, f.dataDir)
+	late := run.WarnWhenLate("still waiting for disk I/O on %s or %s", file, f.dataDir)
 	defer late.Stop()
 	if _, err := vacant(f.dataDir); err != nil {
 		return err // before the whole file is read
@@ -228,7 +231,7 @@ func (f *restoreFlags) explain(file string, err error) error {
 		return err
 	case errors.Is(err, env.ErrNoSpace):
 		return exit.Errorf(exit.Failure, "no space left for --data-dir %s", f.dataDir).
-			Hint("free some, or name a folder on another volume; what was written is removed again")
+			Hint("free disk space, or use a directory on another volume; the partial restore was removed")
 	case errors.Is(err, convert.ErrTooHigh) && f.bump > 0:
 		return exit.Errorf(exit.BadArgs, "--bump-revision %d: %w", f.bump, err)
 	}
@@ -240,18 +243,19 @@ func (f *restoreFlags) check(given *pflag.FlagSet) ([]apply.Member, error) {
 	bad := func(format string, args ...any) *exit.Error { return exit.Errorf(exit.BadArgs, format, args...) }
 	switch {
 	case f.dataDir == "":
-		return nil, bad("--data-dir is missing").Hint("name the folder to make")
+		return nil, bad("--data-dir is missing").Hint("specify the directory to restore into")
 	case f.walDir != "":
-		return nil, bad("--wal-dir is not supported: the log is in the data directory").
-			Hint("to have it on another disk, move the folder wal there after the restore, and leave a symbolic link to it")
+		return nil, bad("--wal-dir is not supported: the WAL is in the data directory").
+			Hint("to put the WAL on another disk, move the wal directory there after the restore, and replace it with a symbolic link")
 	case f.exact && f.bump > 0:
-		return nil, bad("--exact-revisions and --bump-revision contradict each other").Hint("choose one, or none")
+		return nil, bad("--exact-revisions and --bump-revision are mutually exclusive").Hint("use at most one of them")
 	case f.exact && given.Changed("mark-compacted") && f.markCompacted:
-		return nil, bad("--exact-revisions and --mark-compacted contradict each other").Hint("choose one, or none")
+		return nil, bad("--exact-revisions and --mark-compacted are mutually exclusive").Hint("use at most one of them")
 	case given.Changed("bump-revision") && f.bump == 0:
-		return nil, bad("--bump-revision is 0").Hint("leave it out to begin above all revisions, or give --exact-revisions to keep them")
+		return nil, bad("--bump-revision is 0").
+			Hint("omit the flag to start above all earlier revisions, or use --exact-revisions to keep them")
 	case !f.markCompacted && !f.exact:
-		return nil, bad("--mark-compacted cannot be switched off: old watches would miss changes").Hint("leave it out")
+		return nil, bad("--mark-compacted cannot be disabled: existing watches would miss changes").Hint("omit the flag")
 	}
 	f.dataDir = filepath.Clean(f.dataDir)
 	return f.members(cmp.Or(f.name, "default"))

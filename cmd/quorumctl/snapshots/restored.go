@@ -54,25 +54,26 @@ func (r restored) notes() (notes []string) {
 		notes = append(notes, r.Chain.usersNote(r.Founded))
 	}
 	if r.unverified != nil {
-		notes = append(notes, fmt.Sprintf("the file was not verified: %v. It may lack the newest writes", r.unverified))
+		notes = append(notes, fmt.Sprintf("the file was not verified: %v. It may lack the latest writes", r.unverified))
 	}
 	if s.EmptyRows > 0 {
-		notes = append(notes, "a server of etcd with this data tells another HashKV: an earlier restore has left a row there that is no key")
+		notes = append(notes, "etcd reports a different HashKV for this data, because an earlier restore left a database row "+
+			"that is not a key")
 	}
 	if s.LostLeases > 0 {
-		notes = append(notes, fmt.Sprintf("there were keys of %s that did not exist any more. They have new leases now, which end in "+
-			"285 years", datadir.Counted(s.LostLeases, "lease")))
+		notes = append(notes, fmt.Sprintf("some keys were attached to %s that no longer existed. They now have new leases, which "+
+			"expire in 285 years", datadir.Counted(s.LostLeases, "lease")))
 	}
 	if s.Users+s.Roles > 0 {
-		notes = append(notes, fmt.Sprintf("%s and %s were left out. Whoever reaches the cluster may read and write everything",
+		notes = append(notes, fmt.Sprintf("%s and %s were omitted. Any client that can connect can read and write all keys",
 			datadir.Counted(s.Users, "user"), datadir.Counted(s.Roles, "role")))
 	}
 	if r.exact {
-		notes = append(notes, "clients may miss changes, unless nobody has written to the old cluster since the snapshot, or watched it")
+		notes = append(notes, "clients may miss changes if any client has written to or watched the old cluster since the snapshot")
 	}
 	if r.LiveBytes > defaultQuota {
-		notes = append(notes, fmt.Sprintf("the keys take %d bytes, which is above the default quota. Start the members with a higher "+
-			"--quota-backend-bytes, or they refuse to write", r.LiveBytes))
+		notes = append(notes, fmt.Sprintf("the keys use %d bytes, which exceeds the default quota. Start the members with a higher "+
+			"--quota-backend-bytes, or they reject writes", r.LiveBytes))
 	}
 	return notes
 }
@@ -93,11 +94,11 @@ func revisionWarnings(f convert.Founded, r convert.Revisions) (warnings []string
 
 // next is what to do, in order.
 func (r restored) next() []string {
-	steps := []string{"If this replaces a cluster that still runs, stop that one: clients could go on writing there. With Kubernetes, stop " +
-		"all API servers first."}
-	give := "Give %s to the user that the server runs as: chown -R USER %s"
+	steps := []string{"If the cluster that this one replaces is still running, stop it, so that clients cannot write to it. With " +
+		"Kubernetes, stop all API servers first."}
+	give := "Make the user that runs the server the owner of %s: chown -R USER %s"
 	if len(r.Members) == 1 {
-		return append(steps, fmt.Sprintf(give, "the folder", r.dir),
+		return append(steps, fmt.Sprintf(give, "the directory", r.dir),
 			"Start the member with its usual flags, without --initial-cluster:\nquorumkv --data-dir "+r.dir+" ...",
 			"Start the clients; with Kubernetes, the API servers.")
 	}
@@ -107,8 +108,8 @@ func (r restored) next() []string {
 	}
 	fmt.Fprintf(&copies, "\nThe copy itself must be the member's --data-dir, with the file identity directly in it; %s is not a data directory."+
 		"\nThe target of `scp -r` or `cp -r` must not exist yet. Do not repeat the restore on each machine: each run makes another cluster.", r.dir)
-	return append(steps, "Copy each folder to where its member keeps its data, and use it there only:"+copies.String(),
-		fmt.Sprintf(give, "each", "FOLDER"),
-		"Start all members with their usual flags, and --initial-cluster as it was given here.",
+	return append(steps, "Copy each directory to its member's machine, and use it for that member only:"+copies.String(),
+		fmt.Sprintf(give, "each directory", "DIR"),
+		"Start all members with their usual flags and the same --initial-cluster as in this restore.",
 		"Start the clients; with Kubernetes, the API servers.")
 }

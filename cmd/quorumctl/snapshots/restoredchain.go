@@ -52,12 +52,12 @@ func (c *chainSource) last() int64 {
 }
 
 func (r *restoredChain) note() string {
-	text := fmt.Sprintf("everything up to revision %d is there", r.LastRevision)
+	text := fmt.Sprintf("all revisions up to %d were restored", r.LastRevision)
 	if r.LastTime != nil {
-		text += ", which the backup received at " + backup.Moment(*r.LastTime)
+		text += "; the backup received the last one at " + backup.Moment(*r.LastTime)
 	}
 	if r.NextTime != nil {
-		text += fmt.Sprintf(". The next one, received at %s, and all that follow are left out", backup.Moment(*r.NextTime))
+		text += fmt.Sprintf(". The next revision, received at %s, and all later ones were not restored", backup.Moment(*r.NextTime))
 	}
 	return text
 }
@@ -70,7 +70,7 @@ func (r *restoredChain) usersNote(f convert.Founded) string {
 	text := fmt.Sprintf("users and roles are as of %s: %s, %s. Authentication is %s", backup.Moment(r.UsersTime),
 		datadir.Counted(f.Users, "user"), datadir.Counted(f.Roles, "role"), setting)
 	if r.laterUsers {
-		text += ". Later changes to users and roles are left out"
+		text += ". Later changes to users and roles were not restored"
 	}
 	return text
 }

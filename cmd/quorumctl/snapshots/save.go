@@ -23,20 +23,21 @@ import (
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
-const saveHelp = `Save all keys with their history, and the leases, in a file.
+const saveHelp = `Save a snapshot of the cluster to a file: all keys with their history, leases, users and roles.
 
-The servers go on working. Of several endpoints, one is asked that knows a leader, if possible a follower. The file gets its
-name when it is whole, verified and on the disk: until then it is FILE.part, and an older FILE stays as it is. A snapshot from a member
-without a leader is rejected if it is empty, or older than FILE.
+The cluster keeps serving requests. If there are several endpoints, the command picks one that has a leader,
+preferably a follower. The snapshot is written to <file>.part, verified, synced and then renamed, so a failed run
+never replaces an existing file. A snapshot from a member without a leader is rejected if it is empty or older than
+the existing file.
 
-The file has every value in clear, so only its owner may read it.
+The file contains all values unencrypted, and is readable only by its owner.
 
---command-timeout has no effect here, unless it is set.`
+--command-timeout applies only if it is set explicitly.`
 
 func newSave(run *program.Run) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "save <file>",
-		Short: "Save a snapshot of the cluster in a file",
+		Short: "Save a snapshot of the cluster to a file",
 		Long:  saveHelp,
 		Example: `  quorumctl snapshot save backup.db
   quorumctl snapshot save backup.db -w json`,
@@ -44,7 +45,7 @@ func newSave(run *program.Run) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 || args[0] == "" {
 			return exit.Errorf(exit.BadArgs, "snapshot save expects one argument <filename>").
-				Hint("name the file to write, for example: quorumctl snapshot save backup.db")
+				Hint("specify the file to write, for example: quorumctl snapshot save backup.db")
 		}
 		printer, set, err := connection.Prepare(run, cmd, output.NewSaves)
 		if err != nil {
@@ -93,7 +94,7 @@ func (s *save) do(ctx context.Context) (snapfile.Saved, error) {
 		if len(others.Spec.Endpoints) == 0 {
 			return saved, err
 		}
-		s.run.Warnf("%v. Another member is asked", err)
+		s.run.Warnf("%v. Trying another member", err)
 		s.set, s.from = others, nil
 	}
 }
@@ -140,7 +141,7 @@ const catchUpLimit = 5 * time.Second
 // catchUp makes sure that the member has all that was acknowledged before. Snapshots of etcd have what the member has.
 func (s *save) catchUp(ctx context.Context, from *source.Source, m connection.Member) {
 	s.unconfirmed = ""
-	why := "has no leader that a majority follows"
+	why := "has no leader with a quorum"
 	switch {
 	case m.Learns:
 		why = "is a learner"
@@ -153,7 +154,7 @@ func (s *save) catchUp(ctx context.Context, from *source.Source, m connection.Me
 		}
 	}
 	s.unconfirmed = why
-	s.run.Warnf("%s %s: the newest writes may be missing", m.Endpoint, why)
+	s.run.Warnf("%s %s: the latest writes may be missing", m.Endpoint, why)
 }
 
 // emptyRevision is the revision of a store that nobody has written to.
@@ -177,11 +178,11 @@ func (s *save) accept(got snapfile.Summary) error {
 		f = exit.Errorf(exit.Interrupted, "%s %s and has no data: its snapshot is empty, and was not saved", endpoint, s.unconfirmed)
 	case got.Revision < existing:
 		f = exit.Errorf(exit.Interrupted, "%s %s and is at revision %d, but %s has revision %d: the snapshot was not saved", endpoint,
-			s.unconfirmed, got.Revision, s.path, existing).Hint("to keep this member's state as well, name another file")
+			s.unconfirmed, got.Revision, s.path, existing).Hint("to keep this member's state as well, save it to another file")
 	default:
 		return nil
 	}
-	return f.Hint("name a member that follows a leader with --endpoints, or wait until the cluster has a quorum")
+	return f.Hint("specify a member that has a leader with --endpoints, or wait until the cluster has a quorum")
 }
 
 // explain says what failed, what to do, and that nothing is lost.
@@ -197,25 +198,26 @@ func (s *save) explain(err error) *exit.Error {
 		}
 	case errors.Is(err, context.DeadlineExceeded) && s.limited:
 		f = f.Because("the snapshot did not arrive within %v", s.set.CommandTimeout).
-			Hint("leave out --command-timeout: without it there is no limit")
+			Hint("omit --command-timeout to save without a time limit")
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		f.Hint("free some space, or name a file on another disk")
+		f.Hint("free disk space, or save to another disk")
 	case errors.Is(err, snapfile.ErrStuck):
-		return f.Because("%s: %w", s.path, err).Hint("is its disk or its network share all right? Name a file elsewhere meanwhile")
+		return f.Because("%s: %w", s.path, err).Hint("check the disk or network share, or save to another location")
 	case errors.Is(err, snapfile.ErrBusy):
-		f.Hint("wait for it, or name another file")
+		f.Hint("wait for the other run to finish, or save to another file")
 	case errors.As(err, &file) && errors.Is(err, fs.ErrNotExist):
-		f.Hint("make the folder first: mkdir -p %s", filepath.Dir(s.path))
+		f.Hint("create the directory first: mkdir -p %s", filepath.Dir(s.path))
 	case errors.As(err, &file):
-		f.Hint("name a file that can be written")
+		f.Hint("specify a writable file")
 	case errors.Is(err, snapfile.ErrSilent):
 		f = s.blame("%w", err).Hint("try another member with --endpoints")
 	case errors.Is(err, snapfile.ErrCutOff), errors.Is(err, snapfile.ErrChecksum):
-		f = s.blame("%w", err).Hint("try again, or another member with --endpoints")
+		f = s.blame("%w", err).Hint("try again, or try another member with --endpoints")
 	case source.IsDamage(err):
-		f = s.blame("%w", err).Hint("its state is damaged: ask another member with --endpoints")
+		f = s.blame("%w", err).Hint("the member's state is corrupt; try another member with --endpoints")
 	case source.Code(err) == codes.Unimplemented:
-		f = s.blame("it sends no snapshots: %w", err).Hint("until it does, `quorumctl make-mirror` keeps a copy of the keys in another cluster")
+		f = s.blame("the server does not support snapshots: %w", err).
+			Hint("as an alternative, `quorumctl make-mirror` keeps a copy of the keys in another cluster")
 	case s.from != nil:
 		f = s.from.Explain(err).WithCode(exit.Interrupted)
 		if source.Code(err) == codes.Unavailable {
@@ -226,7 +228,7 @@ func (s *save) explain(err error) *exit.Error {
 		f.Hint("%s", backup.NeedsRoot)
 	}
 	if info, err := os.Stat(s.path); err == nil && info.Mode().IsRegular() {
-		f.Hint("%s is as it was before", s.path)
+		f.Hint("%s is unchanged", s.path)
 	}
 	return f
 }

@@ -26,29 +26,30 @@ import (
 // exitChanged is the exit code of `snapshot since` when there are changes. Every error has datadir.ExitNotDone.
 const exitChanged = 1
 
-const sinceHelp = `List what a running server has changed since a snapshot was taken: QuorumKV or etcd.
+const sinceHelp = `List the changes on a running QuorumKV or etcd server since a snapshot was saved.
 
-This proves that a snapshot has every write, for example before the servers that it came from are stopped for good. Keys that
-went with their lease are counted only: that happens without clients. Changes to users, roles and the authentication setting
-count as one change; etcd 3.4 does not report them, and some servers report them only to the role root.
+Use it to confirm that a snapshot contains every write, for example before you shut down the old cluster in a
+migration. Keys that were deleted because their lease ended are counted separately and not listed, since that
+happens without any client. Changes to users, roles and the authentication setting count as one change; etcd 3.4
+does not report them, and some servers report them only to users with the root role.
 
-The exit code is 0 when nothing else has changed, 1 when something has, and 2 when that cannot be told: the server does not
-answer, has compacted its history since, or has another one than the file.`
+The exit code is 0 if nothing else has changed, and 1 if something has. It is 2 if the result is unknown: the server
+does not respond, has compacted the revisions since the snapshot, or has a different history than the file.`
 
 func newSince(run *program.Run) *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "since <file>",
-		Short: "List what a server has changed since a snapshot",
+		Short: "List the changes on a server since a snapshot was saved",
 		Long:  sinceHelp,
 		Example: `  quorumctl snapshot since backup.db
   quorumctl snapshot since backup.db -w json --limit 0`,
 	}
-	cmd.Flags().IntVar(&limit, "limit", 20, "list at most so many changes (0: all)")
+	cmd.Flags().IntVar(&limit, "limit", 20, "maximum number of changes to list (0: no limit)")
 	cmd.RunE = datadir.Command(func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
 			return exit.Errorf(datadir.ExitNotDone, "snapshot since expects one argument").
-				Hint("name a snapshot, for example: quorumctl snapshot since backup.db")
+				Hint("specify a snapshot file, for example: quorumctl snapshot since backup.db")
 		}
 		printer, set, err := connection.Prepare(run, cmd, output.NewReport)
 		if err != nil {
@@ -67,7 +68,7 @@ func newSince(run *program.Run) *cobra.Command {
 			return err
 		}
 		if found.authDenied {
-			run.Warnf("users and roles were not compared: the server reports changes to them only to a user with the role root")
+			run.Warnf("users and roles were not compared: the server reports changes to them only to a user with the root role")
 		}
 		if found.Changes > 0 {
 			return &exit.Error{Code: exitChanged}
@@ -126,7 +127,7 @@ func (c *changes) find(ctx context.Context, run *program.Run, set connection.Set
 			return explained
 		case errors.Is(err, source.ErrCompacted):
 			return exit.Errorf(datadir.ExitNotDone, "%s: %w", m.Endpoint, err).
-				Hint("save a new snapshot, and ask again before the next compaction")
+				Hint("save a new snapshot, and run this command again before the next compaction")
 		}
 		return session.Explain(err)
 	}
@@ -135,11 +136,11 @@ func (c *changes) find(ctx context.Context, run *program.Run, set connection.Set
 
 // readFile returns the newest changes in the snapshot.
 func (c *changes) readFile(ctx context.Context, run *program.Run) (newest []*mvccpb.Event, err error) {
-	late := run.WarnWhenLate("still waiting for the disk of %s", c.File)
+	late := run.WarnWhenLate("still waiting for disk I/O on %s", c.File)
 	defer late.Stop()
 	file, err := openFile(ctx, run, late, c.File, false)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, exit.Errorf(datadir.ExitNotDone, "%w", err).Hint("make one with `quorumctl snapshot save %s`", c.File)
+		return nil, exit.Errorf(datadir.ExitNotDone, "%w", err).Hint("create it with `quorumctl snapshot save %s`", c.File)
 	}
 	if err != nil {
 		return nil, err
@@ -165,7 +166,7 @@ func (c *changes) compare(ctx context.Context, s server, newest []*mvccpb.Event)
 		return err
 	}
 	if c.Newest = at; at < c.Revision {
-		return otherHistory("the server is at revision %d, and %s at %d already", at, c.File, c.Revision)
+		return otherHistory("the server is at revision %d, but %s is already at revision %d", at, c.File, c.Revision)
 	}
 	first := c.Revision
 	if len(newest) == 0 { // nothing to recognise it by: the store was empty, or had just been restored
@@ -184,7 +185,7 @@ func (c *changes) compare(ctx context.Context, s server, newest []*mvccpb.Event)
 		case err != nil:
 			return err
 		case r.Number != c.Revision, !slices.EqualFunc(r.Events, newest, sameChange):
-			return otherHistory("revision %d is another one on the server than in %s", c.Revision, c.File)
+			return otherHistory("revision %d differs between the server and %s", c.Revision, c.File)
 		}
 	}
 	for done := c.Revision; done < at; {
@@ -225,7 +226,7 @@ func (c *changes) compareAuth(ctx context.Context, s server) error {
 
 func otherHistory(format string, args ...any) *exit.Error {
 	return exit.Errorf(datadir.ExitNotDone, format, args...).
-		Hint("it is another cluster, or it was restored from an older state: check --endpoints")
+		Hint("the server belongs to another cluster, or was restored from an older state; check --endpoints")
 }
 
 // sameChange compares what a file and a watch tell of a change. A watch adds what was there before.

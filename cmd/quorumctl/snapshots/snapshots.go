@@ -13,7 +13,7 @@ import (
 func New(run *program.Run) *cobra.Command {
 	return program.Group(&cobra.Command{
 		Use:   "snapshot <subcommand>",
-		Short: "Save all keys with their history in a file, and make a new cluster of one",
+		Short: "Save, verify and restore snapshots",
 		Example: `  quorumctl snapshot save backup.db
   quorumctl snapshot since backup.db
   quorumctl snapshot restore backup.db --data-dir restored`,

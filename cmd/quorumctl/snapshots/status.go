@@ -11,15 +11,15 @@ import (
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
-const statusHelp = `Read a snapshot file, verify its SHA-256 and say what is in it.
+const statusHelp = `Verify the SHA-256 checksum of a snapshot file, and show a summary of its content.
 
-The columns of the simple format are: hash of the whole content, revision, number of keys, size, and the version of etcd
-whose format it has, which is empty for files of QuorumKV and of etcd before 3.6.`
+The columns of the simple format are: hash of the content, revision, number of keys, size, and etcd storage version.
+The version is empty for snapshots of QuorumKV and of etcd before 3.6.`
 
 func newStatus(run *program.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status <file>",
-		Short: "Verify a snapshot file, and say what is in it",
+		Short: "Verify a snapshot file and show a summary",
 		Long:  statusHelp,
 		Example: `  quorumctl snapshot status backup.db
   quorumctl snapshot status backup.db -w table`,
@@ -38,7 +38,7 @@ func newStatus(run *program.Run) *cobra.Command {
 }
 
 func showStatus(run *program.Run, printer output.Snapshots, name string) error {
-	late := run.WarnWhenLate("still waiting for the disk of %s", name)
+	late := run.WarnWhenLate("still waiting for disk I/O on %s", name)
 	defer late.Stop()
 	source, err := openFile(context.Background(), run, late, name, true)
 	if err != nil {
@@ -53,7 +53,7 @@ func showStatus(run *program.Run, printer output.Snapshots, name string) error {
 		return explain(name, err)
 	}
 	if source.Unverified != nil {
-		run.Warnf("%s: %v, so nothing proves that it is whole", name, source.Unverified)
+		run.Warnf("%s: %v, so its integrity cannot be verified", name, source.Unverified)
 	}
 	return printer.SnapshotStatus(output.SnapshotStatus(status))
 }

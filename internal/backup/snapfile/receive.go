@@ -162,7 +162,7 @@ func (t *trailing) write(p []byte) {
 func (t *trailing) check() error {
 	switch {
 	case !convert.HasSum(t.size):
-		return fmt.Errorf("%w: %d bytes came, and no SHA-256", ErrCutOff, t.size)
+		return fmt.Errorf("%w: received %d bytes and no SHA-256 checksum", ErrCutOff, t.size)
 	case !bytes.Equal(t.hash.Sum(nil), t.last):
 		return ErrChecksum
 	}

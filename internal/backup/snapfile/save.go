@@ -15,15 +15,15 @@ var (
 	// ErrCutOff means that the server ended the stream before the snapshot was complete.
 	ErrCutOff = errors.New("the server ended the stream before the end of the snapshot")
 	// ErrChecksum means that what arrived is not what the server read.
-	ErrChecksum = errors.New("what arrived does not have the SHA-256 that the server sent with it")
+	ErrChecksum = errors.New("the received data does not match the SHA-256 checksum that the server sent")
 	// ErrSilent means that the server sent nothing for too long.
 	ErrSilent = errors.New("the server has sent nothing")
 	// ErrStuck means that the file system took nothing for too long.
-	ErrStuck = errors.New("the file system has not answered")
+	ErrStuck = errors.New("the file system has not responded")
 	// ErrBusy means that another run is writing to the same target.
-	ErrBusy = errors.New("another run is writing it")
+	ErrBusy = errors.New("another run is writing this file")
 	// ErrDamaged means that the server has sent all that it has, and no restore would take it.
-	ErrDamaged = errors.New("the snapshot that it sent cannot be restored")
+	ErrDamaged = errors.New("the received snapshot cannot be restored")
 )
 
 // Patience is how long Save waits for one message or one write, unless it is told otherwise. A server may read all of its state

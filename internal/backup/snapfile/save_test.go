@@ -237,13 +237,13 @@ func TestTargets(t *testing.T) {
 		_, err := snapfile.Save(t.Context(), from(&messages{all, io.EOF}), path, snapfile.Options{})
 		return err
 	}
-	if err := fill(dir); err == nil || !strings.Contains(err.Error(), "it is a folder") {
+	if err := fill(dir); err == nil || !strings.Contains(err.Error(), "it is a directory") {
 		t.Errorf("a folder: %v", err)
 	}
 	if err := fill(filepath.Join(dir, "missing", "backup.db")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("in a missing folder: %v", err)
 	}
-	if err := fill(os.DevNull); err == nil || !strings.Contains(err.Error(), "no ordinary file") {
+	if err := fill(os.DevNull); err == nil || !strings.Contains(err.Error(), "not a regular file") {
 		t.Errorf("%s: %v", os.DevNull, err)
 	}
 	if info, err := os.Stat(os.DevNull); err != nil || info.Mode().IsRegular() {

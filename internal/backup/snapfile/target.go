@@ -55,9 +55,9 @@ func openTarget(path string) (*target, error) {
 // errNotFile says what is there instead of a file.
 func errNotFile(info fs.FileInfo) error {
 	if info.IsDir() {
-		return errors.New("it is a folder")
+		return errors.New("it is a directory")
 	}
-	return errors.New("it is no ordinary file")
+	return errors.New("it is not a regular file")
 }
 
 // lock opens and locks the unfinished file. It leaves t.file nil if the run that had the lock has just given the file its name:

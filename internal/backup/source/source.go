@@ -56,7 +56,7 @@ func (t told) Unwrap() error { return t.error }
 func (t told) Error() string {
 	text := status.Convert(t.error).Message()
 	if strings.Contains(text, "error reading from server") || strings.Contains(text, "closing transport") {
-		return "the connection broke off"
+		return "the connection was lost"
 	}
 	return text
 }

@@ -18,7 +18,7 @@ import (
 const wholeResponseBytes = 256 << 20
 
 // ErrCompacted means that the server does not have all changes any more that were asked for.
-var ErrCompacted = errors.New("the server has compacted its history beyond that revision")
+var ErrCompacted = errors.New("the server has already compacted that revision")
 
 // Next waits for the next revision that a watch tells of.
 type Next func() (Revision, error)

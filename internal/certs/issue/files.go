@@ -31,7 +31,7 @@ func readCertificate(name string) (*x509.Certificate, error) {
 		return nil, err
 	}
 	if len(c.Certificates) == 0 {
-		return nil, fmt.Errorf("%s has no certificate", name)
+		return nil, fmt.Errorf("%s contains no certificate", name)
 	}
 	return c.Certificates[0], nil
 }
@@ -43,7 +43,7 @@ func readKey(name string) (crypto.Signer, error) {
 		return nil, err
 	}
 	if len(c.Keys) == 0 {
-		return nil, fmt.Errorf("%s has no key", name)
+		return nil, fmt.Errorf("%s contains no private key", name)
 	}
 	return c.Keys[0], nil
 }

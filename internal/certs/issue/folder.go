@@ -42,10 +42,10 @@ const (
 
 // Errors of Folder. Others are about single files.
 var (
-	ErrNoCA      = errors.New("there is no authority yet")
-	ErrCAExpired = errors.New("the authority has expired")
+	ErrNoCA      = errors.New("the CA does not exist yet")
+	ErrCAExpired = errors.New("the CA has expired")
 	ErrNoHosts   = errors.New("a member's first certificate needs the host names or addresses at which the member is reached")
-	ErrName      = errors.New("that name is taken by other files of the folder")
+	ErrName      = errors.New("that name is reserved for other files in the directory")
 )
 
 // Folder is a folder with an authority and what it signed.
@@ -259,7 +259,7 @@ func (f Folder) authority() (authority, error) {
 	case key == nil:
 		return authority{}, &fs.PathError{Op: "open", Path: f.caKeyFile(), Err: fs.ErrNotExist}
 	case !pemfile.Belongs(key, cert.PublicKey):
-		return authority{}, fmt.Errorf("%s is not the key of %s", f.caKeyFile(), f.CAFile())
+		return authority{}, fmt.Errorf("%s is not the private key of %s", f.caKeyFile(), f.CAFile())
 	}
 	return authority{cert, key}, nil
 }

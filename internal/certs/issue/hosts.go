@@ -19,7 +19,9 @@ type HostError struct {
 	Advice string // what to give instead
 }
 
-func (e *HostError) Error() string { return fmt.Sprintf("a certificate cannot be for %q", e.Given) }
+func (e *HostError) Error() string {
+	return fmt.Sprintf("%q is not a valid host for a certificate", e.Given)
+}
 
 // hostName has what Go accepts, which is more than DNS allows: Docker makes names with an underscore.
 var hostName = regexp.MustCompile(`^(\*\.)?` + label + `(\.` + label + `)*$`)
@@ -41,7 +43,7 @@ func setHosts(cert *x509.Certificate, hosts []string) error {
 		ip := net.ParseIP(host)
 		switch {
 		case ip != nil && ip.IsUnspecified():
-			return &HostError{given, "that stands for all addresses of a machine; give those at which others reach the member"}
+			return &HostError{given, "that is a wildcard listen address; specify the addresses at which clients and peers reach the member"}
 		case ip != nil:
 			if !slices.ContainsFunc(cert.IPAddresses, ip.Equal) {
 				cert.IPAddresses = append(cert.IPAddresses, ip)
@@ -59,7 +61,7 @@ func setHosts(cert *x509.Certificate, hosts []string) error {
 
 func adviceFor(given string) string {
 	if strings.Contains(given, ",") {
-		return "put spaces between hosts, not commas"
+		return "separate hosts with spaces, not commas"
 	}
 	bare := strings.Trim(given, "[]")
 	if u, err := url.Parse(given); err == nil && u.Host != "" {
@@ -68,7 +70,7 @@ func adviceFor(given string) string {
 		bare = host
 	}
 	if bare != given && bare != "" {
-		return "write " + bare + " only"
+		return "specify " + bare + " only"
 	}
-	return "give it as clients write it in --endpoints, without the port: n1.example.org or 10.0.0.1"
+	return "specify the host as in --endpoints, without the port: n1.example.org or 10.0.0.1"
 }

@@ -306,11 +306,11 @@ func TestRevoke(t *testing.T) {
 func TestHosts(t *testing.T) {
 	for given, want := range map[string]string{
 		"n1": "", "n1.example.org.": "", "*.example.org": "", "my_service": "", "10.0.0.1": "", "fd00::1": "", "3com": "",
-		"https://10.0.0.1:2380": "write 10.0.0.1 only", "n1:2379": "write n1 only", "[::1]:2379": "write ::1 only",
-		"[::1]":   "write ::1 only",
-		"0.0.0.0": "that stands for all", "::": "that stands for all", "10.0.0.300": "as clients write it",
-		"a b": "as clients write it",
-		"":    "as clients write it", "n1,n2": "not commas", "-": "as clients write it",
+		"https://10.0.0.1:2380": "specify 10.0.0.1 only", "n1:2379": "specify n1 only", "[::1]:2379": "specify ::1 only",
+		"[::1]":   "specify ::1 only",
+		"0.0.0.0": "a wildcard listen address", "::": "a wildcard listen address", "10.0.0.300": "as in --endpoints",
+		"a b": "as in --endpoints",
+		"":    "as in --endpoints", "n1,n2": "not commas", "-": "as in --endpoints",
 	} {
 		err := setHosts(&x509.Certificate{}, []string{given})
 		var host *HostError

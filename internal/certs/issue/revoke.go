@@ -17,8 +17,8 @@ import (
 
 // Errors of Revoke.
 var (
-	ErrForeign = errors.New("it was not signed by the authority of this folder")
-	ErrItself  = errors.New("an authority cannot revoke itself")
+	ErrForeign = errors.New("the certificate was not issued by the CA in this directory")
+	ErrItself  = errors.New("a CA cannot revoke its own certificate")
 )
 
 // CRLFile lists what was revoked. It is DER, which etcd wants, too.
@@ -87,7 +87,7 @@ func (f Folder) revoked() (*x509.RevocationList, error) {
 		return &x509.RevocationList{Number: new(big.Int)}, nil
 	}
 	if len(c.Lists) == 0 {
-		return nil, fmt.Errorf("%s has no revocation list", f.CRLFile())
+		return nil, fmt.Errorf("%s contains no certificate revocation list (CRL)", f.CRLFile())
 	}
 	if list := c.Lists[0]; list.Number == nil { // as old versions of OpenSSL write it
 		list.Number = new(big.Int)

@@ -21,10 +21,10 @@ type Content struct {
 
 // Errors of Parse.
 var (
-	ErrNothing = errors.New("it has no certificate, key, revocation list or request")
-	ErrDamaged = errors.New("a part of it is damaged or cut off")     // the rest is returned
-	ErrLocked  = errors.New("its key is locked with a password")      // `openssl pkey` unlocks it
-	ErrArchive = errors.New("it is a PKCS#12 archive (.p12 or .pfx)") // `openssl pkcs12` takes it apart
+	ErrNothing = errors.New("the file contains no certificate, key, revocation list or certificate request")
+	ErrDamaged = errors.New("part of the file is corrupt or truncated")     // the rest is returned
+	ErrLocked  = errors.New("the key is password-protected")                // `openssl pkey` unlocks it
+	ErrArchive = errors.New("the file is a PKCS#12 archive (.p12 or .pfx)") // `openssl pkcs12` takes it apart
 )
 
 // Open reads a file and says what it has.
@@ -108,7 +108,7 @@ func parseKey(der []byte) (crypto.Signer, error) {
 	}
 	signer, ok := key.(crypto.Signer)
 	if !ok {
-		return nil, errors.New("it cannot sign, so no certificate has it")
+		return nil, errors.New("the key type cannot sign, so it cannot be used with a certificate")
 	}
 	return signer, nil
 }
