@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -195,7 +196,10 @@ func (b blocking) Recv() (*pb.SnapshotResponse, error) {
 	return b.messages.Recv()
 }
 
-func TestSilentServer(t *testing.T) {
+// On the real clock, a busy machine could make a file operation time out before the stream does.
+func TestSilentServer(t *testing.T) { synctest.Test(t, testSilentServer) }
+
+func testSilentServer(t *testing.T) {
 	path, all := leave(t), snapshot(t)
 	s := blocking{&messages{all[:2], io.EOF}, make(chan struct{})}
 	defer close(s.end)

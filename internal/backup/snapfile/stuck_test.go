@@ -4,7 +4,7 @@ import (
 	"errors"
 	"os"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -26,11 +26,14 @@ func (endless) Recv() (*pb.SnapshotResponse, error) {
 }
 
 func TestStuckTarget(t *testing.T) {
-	s := stuck{make(chan struct{})}
-	defer close(s.end)
-	if _, err := receive(t.Context(), endless{}, s, Options{Patience: 20 * time.Millisecond}.withDefaults()); !errors.Is(err, ErrStuck) {
-		t.Error(err)
-	}
+	// On the real clock, a busy machine could make the stream time out before the write does.
+	synctest.Test(t, func(t *testing.T) {
+		s := stuck{make(chan struct{})}
+		defer close(s.end)
+		if _, err := receive(t.Context(), endless{}, s, Options{}.withDefaults()); !errors.Is(err, ErrStuck) {
+			t.Error(err)
+		}
+	})
 }
 
 // TestUnsyncedIsNotDamaged: a snapshot that the disk did not take may read as anything. The server is not to blame for that.
