@@ -2,6 +2,7 @@
 package messages
 
 import (
+	"context"
 	"go/scanner"
 	"go/token"
 	"io/fs"
@@ -21,6 +22,7 @@ var repository = os.DirFS("../../../..")
 // external are the quoted errors whose text is defined outside the repository.
 var external = []error{
 	syscall.ENOSPC, rpctypes.ErrNoSpace, rpctypes.ErrNoLeader, rpctypes.ErrCompacted, rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied,
+	context.DeadlineExceeded,
 }
 
 func TestIndexQuotesTheSource(t *testing.T) {
