@@ -1,4 +1,4 @@
-// Package lifecycle tests the life of a cluster: a random sequence of the procedures in docs/operations.md, carried out with the real
+// Package lifecycle tests the life of a cluster: a random sequence of the procedures in the manual, carried out with the real
 // programs, under load, by an operator who makes mistakes.
 //
 // # Why

@@ -12,7 +12,7 @@ import (
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
-// The steps of "Backups" in docs/operations.md.
+// The steps of taking backups, as in docs/backup-restore.md.
 
 const (
 	snapshotFile = "snapshot.db"

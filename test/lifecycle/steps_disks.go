@@ -4,7 +4,7 @@ import (
 	"os"
 )
 
-// The steps in which a member starts without its own data: "A member does not start" in docs/operations.md.
+// The steps in which a member starts without its own data: see docs/troubleshooting.md.
 
 // pickVictim prefers the first member. Its flags describe a complete cluster, so it can elect itself without any peer.
 func pickVictim(m *model, c *choices) string {

@@ -9,7 +9,7 @@ import (
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
-// The steps of "More or other members" in docs/operations.md.
+// The steps of docs/membership.md.
 
 // grow adds two members.
 var grow = kind{

@@ -1,6 +1,6 @@
 package lifecycle
 
-// The step of "Loss of quorum" in docs/operations.md.
+// The step of docs/disaster-recovery.md.
 
 // recoverQuorum loses all members but one, and starts a new cluster from the survivor.
 //

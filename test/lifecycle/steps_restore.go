@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The steps of "Restore" in docs/operations.md.
+// The steps of restoring, as in docs/backup-restore.md.
 
 // restoreSnapshot goes back to the snapshot: later keys, users and passwords are gone, and deleted ones return.
 var restoreSnapshot = kind{

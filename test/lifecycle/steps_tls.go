@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// The steps of "Certificates" in docs/operations.md.
+// The steps of docs/tls.md.
 
 // revocationLimit is how long a member may take to apply a new CRL. It reads its files every second.
 const revocationLimit = 20 * time.Second

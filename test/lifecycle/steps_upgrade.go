@@ -1,6 +1,6 @@
 package lifecycle
 
-// The step of "Upgrade" in docs/operations.md.
+// The step of docs/upgrades.md.
 
 // upgrade is a rolling upgrade from the previous release. It may be left unfinished, so that later steps meet a cluster of two builds.
 var upgrade = kind{

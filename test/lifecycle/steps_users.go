@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The steps of "Users" in docs/operations.md.
+// The steps of docs/authentication.md.
 
 const (
 	rootUser          = "root" // also the name of its role
