@@ -58,7 +58,7 @@ func (r reign) against(other reign) string {
 // Lines of a member's log that say who leads, as text: what every member says of the leader that it has found, and, at
 // level debug, what raft says on the leader itself.
 var (
-	foundLeader  = regexp.MustCompile(`\] +\S*: leader: leader-id=([0-9a-f]+) term=([0-9]+)\s*$`)
+	foundLeader  = regexp.MustCompile(`\] +\S*: leader: (?:leader=\S+ )?leader-id=([0-9a-f]+) term=([0-9]+)\s*$`)
 	becameLeader = regexp.MustCompile(`(?:^|: )([0-9a-f]+) became leader at term ([0-9]+)\s*$`)
 )
 
