@@ -102,8 +102,8 @@ func TestReachMembers(t *testing.T) {
 		"unreachable": {[]string{"--endpoints", addresses[0] + "," + fakeserver.DeadAddress(t), "--command-timeout", "1s"},
 			"refused the connection"},
 		"nobody there": {[]string{"--endpoints", fakeserver.DeadAddress(t), "--command-timeout", "1s"}, "refused the connection"},
-		"no endpoint":  {[]string{"--endpoints", ""}, "name at least one server"},
-		"bad files":    {[]string{"--cacert", "nosuch.pem"}, "must name readable PEM files"},
+		"no endpoint":  {[]string{"--endpoints", ""}, "specify at least one server"},
+		"bad files":    {[]string{"--cacert", "nosuch.pem"}, "must be readable PEM files"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code, stderr := drillMembers(t, test.args, members)

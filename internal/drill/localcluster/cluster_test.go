@@ -171,7 +171,7 @@ func TestStartFails(t *testing.T) {
 	t.Setenv(fakenode.Broken, "n2")
 	cfg.Died = nil
 	_, err := Start(t.Context(), cfg)
-	if err == nil || !strings.HasPrefix(err.Error(), "n2 ended before it was healthy (exit status 3): the disk is on fire") {
+	if err == nil || !strings.HasPrefix(err.Error(), "n2 exited before it became healthy (exit status 3): the disk is on fire") {
 		t.Fatal(err)
 	}
 	_, path, _ := strings.Cut(err.Error(), "(its log is ")
