@@ -60,12 +60,13 @@ quick: format-check vet unit ## check formatting, and run go vet, the unit tests
 # .ci/run adds the tests that do not fit into 15 minutes.
 test: check unit sim-short e2e-main ## run the checks, the unit tests, 350 simulator seeds and the main end-to-end tests (15 min)
 
-check: format-check vet ## run the static checks: gofmt, go vet, staticcheck, determinism, API compatibility, type sizes, other platforms
+check: format-check vet ## run the static checks: gofmt, go vet, staticcheck, determinism, API compatibility, type sizes, links, other platforms
 	$(GO) tool staticcheck ./...
 	$(LINT_NEW) test
 	$(GO) run ./internal/dev/vet/cmd/vet ./...
 	$(GO) run ./internal/dev/vet/cmd/api
 	$(GO) run ./internal/dev/vet/cmd/methods
+	$(GO) run ./internal/dev/vet/cmd/links
 	$(GO) run ./internal/dev/vet/cmd/systems
 
 format-check:
@@ -160,6 +161,7 @@ drills-docker: build ## run the split-brain drill in containers; needs Docker (1
 
 machines: build ## run the commands of the operations pages in systemd containers; needs root and systemd-nspawn
 	test/machines/machines.sh
+	test/machines/production.sh
 
 packages: build dist ## install, upgrade and remove the packages in systemd containers; needs root and systemd-nspawn
 	test/machines/packages.sh
