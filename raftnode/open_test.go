@@ -94,7 +94,7 @@ func TestLoneMemberWithShortLog(t *testing.T) {
 	}
 	before := stateContent(t, n)
 	n.open()
-	if out := c.take(); n.raft != nil || !strings.Contains(out, "was not modified") {
+	if out := c.take(); n.raft != nil || !strings.Contains(out, "nothing was changed") {
 		t.Fatalf("opened: %v\n%s", n.raft != nil, out)
 	}
 	if !bytes.Equal(stateContent(t, n), before) {

@@ -127,7 +127,7 @@ func TestSlowReadersLeaveTheMemberItsMemory(t *testing.T) {
 	late := e.dial(t)
 	for range 3 {
 		err := rangeAll(hurried(t), late)
-		if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "etcdserver: too many requests: other clients") {
+		if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "etcdserver: too many requests: the memory budget") {
 			t.Errorf("a third large answer: %v", err)
 		}
 		if held := e.api.responses.Reserved(); held > e.api.responses.Size() {

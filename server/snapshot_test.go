@@ -159,11 +159,11 @@ func TestSnapshotRefused(t *testing.T) {
 		want error
 	}{
 		{raftnode.ErrTooManyExports, status.Error(codes.ResourceExhausted,
-			"no snapshot: 2 snapshots of this member are being read already; wait for one of them to end, or ask another member")},
-		{raftnode.ErrExportNoSpace, status.Error(codes.ResourceExhausted, "no snapshot: the disk of this member is nearly full, and a snapshot "+
-			"under way takes space on it; ask another member, or free space on that disk")},
+			"snapshot failed: this member is already sending 2 snapshots; wait for one of them to finish, or use another member")},
+		{raftnode.ErrExportNoSpace, status.Error(codes.ResourceExhausted, "snapshot failed: this member's disk is nearly full, and "+
+			"sending a snapshot needs additional space; use another member, or free space on that disk")},
 		{fmt.Errorf("%w: row 5 is damaged", raftnode.ErrExportState), status.Error(codes.FailedPrecondition,
-			"no snapshot: the state of this member is being replaced: row 5 is damaged; ask another member, or try again later")},
+			"snapshot failed: the state of this member is being replaced: row 5 is damaged; use another member, or try again later")},
 		{raftnode.ErrNotReady, rpctypes.ErrGRPCTimeoutWaitAppliedIndex},
 	} {
 		n.exportError = tc.err
@@ -220,15 +220,15 @@ func TestSnapshotEndsEarly(t *testing.T) {
 		t.Error("given back without an error by a client that did not read")
 	}
 	checkStatus(t, rest(idle), status.Error(codes.DeadlineExceeded,
-		"no snapshot: the client has taken nothing of its snapshot for too long; take it again, to a faster place"))
+		"snapshot failed: the client stopped reading the snapshot; try again with a faster destination"))
 
 	recalled := begin(testContext(t), e)
 	n.recalled(raftnode.ErrExportHoldsUp)
 	if err := <-n.givenBack; err == nil {
 		t.Error("given back without an error after it was recalled")
 	}
-	checkStatus(t, rest(recalled), status.Error(codes.Aborted, "no snapshot: the state file of this member has grown so much "+
-		"that others wait for the end of the snapshot; take it again, there is room for more now"))
+	checkStatus(t, rest(recalled), status.Error(codes.Aborted, "snapshot failed: this member's state file must be remapped to grow, "+
+		"and the snapshot was blocking that; try again, because the state file now has room to grow"))
 
 	ctx, leave := context.WithCancel(testContext(t))
 	begin(ctx, e)

@@ -146,7 +146,8 @@ func TestLastMemberStartsWithOldFlags(t *testing.T) {
 		begin := time.Now()
 		removeMember(t, c, last, memberID(t, c, removed))
 		exit := removed.AwaitExit(begin, exitPatience)
-		if line := exit.Output[len(exit.Output)-1]; exit.Code != 0 || !strings.Contains(line, "this member was removed from the cluster. To add it") {
+		line := exit.Output[len(exit.Output)-1]
+		if exit.Code != 0 || !strings.Contains(line, "this member was removed from the cluster. To add it") {
 			t.Errorf("%s ended with exit code %d and the line %s", removed.Name, exit.Code, line)
 		}
 		c.Nodes = c.Nodes[1:]

@@ -54,7 +54,8 @@ func TestLifeOfACluster(t *testing.T) {
 		}
 		removed, begin := c.Nodes[i], time.Now()
 		removeMember(t, c, removed, memberID(t, c, removed))
-		if exit := removed.AwaitExit(begin, exitPatience); exit.Code != 0 || !said(exit.Output, "this member was removed from the cluster. To add it") {
+		exit := removed.AwaitExit(begin, exitPatience)
+		if exit.Code != 0 || !said(exit.Output, "this member was removed from the cluster. To add it") {
 			t.Errorf("%s ended with %d, and does not say that it was removed:\n%s", what, exit.Code, lastLines(exit.Output))
 		}
 		c.Nodes = slices.Delete(c.Nodes, i, i+1)

@@ -133,7 +133,9 @@ func TestRepair(t *testing.T) {
 				overwrite(t, path, 0, make([]byte, 2*os.Getpagesize()))
 			}
 		}},
-		{"the state", "state file is corrupt and will be rebuilt", func(t *testing.T, n *cluster.Node) { removeFiles(t, n, "state", "*", "db") }},
+		{"the state", "state file is corrupt and will be rebuilt", func(t *testing.T, n *cluster.Node) {
+			removeFiles(t, n, "state", "*", "db")
+		}},
 	}
 	for i, d := range damages {
 		victim := c.Leader()
