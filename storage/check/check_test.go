@@ -285,7 +285,7 @@ func TestDamage(t *testing.T) {
 			if err := os.Remove(r.fs.MapPath(stateFile)); err != nil {
 				r.t.Fatal(err)
 			}
-		}, []string{"repairs state " + stateFile}, "is gone"},
+		}, []string{"repairs state " + stateFile}, "db is missing"},
 		{"state, file cut off", three, func(r *rig) {
 			if err := os.Truncate(r.fs.MapPath(stateFile), 4096); err != nil {
 				r.t.Fatal(err)
