@@ -283,7 +283,7 @@ func TestVersion(t *testing.T) {
 	for _, arg := range []string{"version", "--version"} {
 		var stdout, stderr bytes.Buffer
 		newApp(strings.NewReader(""), &stdout, &stderr, nil).run([]string{arg})
-		if want := "quorumctl version: 1.2.3\nAPI version: 3.7\netcd version: 3.7.4\n"; stdout.String() != want {
+		if want := "quorumctl version: 1.2.3\nAPI version: 3.7\n"; stdout.String() != want {
 			t.Errorf("%s: got %q, want %q", arg, stdout.String(), want)
 		}
 	}

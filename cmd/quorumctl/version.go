@@ -29,5 +29,5 @@ func (a *app) newVersion() *cobra.Command {
 func buildVersion() string { return buildinfo.Version(version) }
 
 func (a *app) versionText() string {
-	return fmt.Sprintf("quorumctl version: %s\nAPI version: %s\netcd version: %s\n", a.Version, etcdversion.APIVersion, etcdversion.Version)
+	return fmt.Sprintf("quorumctl version: %s\nAPI version: %s\n", a.Version, etcdversion.APIVersion)
 }

@@ -66,9 +66,6 @@ func TestReleasedScripts(t *testing.T) {
 		line = strings.TrimSpace(line)
 		want := run(old.Quorumctl, line)
 		got := run(quorumctl, line)
-		if line == "version" { // 0.1.0 added a third line, the etcd version
-			want = strings.Replace(want, "exit code", "$VOLATILE\nexit code", 1)
-		}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("quorumctl %s: -%s +now\n%s", line, firstRelease, diff)
 		}
