@@ -16,7 +16,6 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
 	"github.com/quorumkv/quorumkv/storage/apply"
-	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/transport"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -227,8 +226,8 @@ func (g *splitGuard) stop(r stopReason) {
 	defer g.mu.Unlock()
 	if !g.stopped {
 		if r.permanent && !g.holding() {
-			r.why = fmt.Errorf("%w. This member has been serving: writes that it acknowledged alone exist only in %s. To keep it as a separate "+
-				"cluster, stop the members that refuse it and delete the file %s there", r.why, g.cfg.DataDir, datadir.Refused)
+			r.why = fmt.Errorf("%w. If this member has acknowledged writes since it started, they may exist only in %s, so keep a copy "+
+				"of that directory before you replace the member", r.why, g.cfg.DataDir)
 		}
 		g.stopped = true
 		g.refused <- r

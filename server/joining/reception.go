@@ -61,7 +61,7 @@ func (r *Reception) Introduce(ctx context.Context, q *peerpb.IntroduceRequest) (
 	members := r.Reached(v.Members)
 	if v.Auth.Enabled && indexAt(ctx, members, q.GetPeerUrls()) < 0 {
 		// Before it has a data directory, which would not be the one of the member that root adds.
-		return nil, status.Errorf(codes.Unavailable, "%s: %s (add --learner for an observer)", onlyRootAdds,
+		return nil, status.Errorf(codes.Unavailable, "%s: %s (add --learner for an observer; omit --user with a root certificate)", onlyRootAdds,
 			addCommand(unknownName, q.GetPeerUrls()))
 	}
 	answer := &peerpb.IntroduceResponse{Cluster: r.ClusterID, Level: uint32(v.Roster.Level)}
@@ -98,7 +98,8 @@ func (r *Reception) replace(ctx context.Context, v *apply.View, urls []string) (
 	switch {
 	case v.Auth.Enabled: // the newcomer goes on to ask, until it finds a place of its own
 		return nil, status.Errorf(codes.Unavailable, "authentication is enabled, so only the root user can replace members: "+
-			"run `quorumctl --user root member remove %s` and %s", hexID(old.ID), addCommand(nameOf(old), urls))
+			"run `quorumctl --user root member remove %s` and %s (omit --user with a root certificate)",
+			hexID(old.ID), addCommand(nameOf(old), urls))
 	case !r.Leads():
 		return nil, status.Error(codes.Aborted, "only the leader can replace a member, and this member is not the leader")
 	case r.Connected(old.ID):

@@ -142,7 +142,7 @@ func TestLoneMemberWithOtherIDsStopsWhenPeersReturn(t *testing.T) {
 			begin := time.Now()
 			c.Nodes[1].Start()
 			c.Nodes[2].Start()
-			refusedIs(t, first, begin, "This member has been serving")
+			refusedIs(t, first, begin, "they may exist only in")
 			mustNeverServe(t, first, "in an earlier run")
 		})
 	}
