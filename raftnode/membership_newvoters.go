@@ -7,9 +7,10 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// A new voter is a member that was added as a voter and is still a learner, because the leader promotes it only after promoteAfter. Clients
-// see a healthy voter during that time, as they would in etcd, and act on it. So whatever depends on its vote promotes it at once: a
-// leadership transfer to it, the removal of the only voter (see check), and the shutdown of a voter.
+// A "new voter" does not vote yet. It is a member that was added without --learner, and that Raft still has as a learner, because the leader
+// promotes it only after promoteAfter. MemberList reports it as a voter during that time, as etcd would, and clients act on that. Every
+// operation that depends on its vote therefore promotes it at once: a leadership transfer to it, the removal of the only voter (see check),
+// and the shutdown of a voter.
 
 // newVoters returns the new voters that have started at least once.
 func (m *membership) newVoters() (ids []uint64) {

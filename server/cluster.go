@@ -115,8 +115,8 @@ func (c *clusterServer) members(v *apply.View) []*pb.Member {
 	return wireMembers(members, v.Roster)
 }
 
-// wireMembers says of each member whether it was added as a learner. One that was added to vote and is not ready to is none: tools wait for
-// that before they start it.
+// wireMembers converts members to etcd's API. A member that was added as a voter is reported as a voter even while Raft still has it as a
+// learner, because tools written for etcd wait to see it as a voter before they start its process.
 func wireMembers(members []apply.Member, roster *apply.Roster) []*pb.Member {
 	out := make([]*pb.Member, 0, len(members))
 	for _, m := range members {

@@ -27,7 +27,7 @@ func (c *Command) IsCheck() bool { return isOwn(c.Request) && LevelOf(c.Request)
 // The fields of an InternalRaftRequest that are about users and roles have numbers from firstAuthField on, and below endAuthField.
 const firstAuthField, endAuthField = 1000, 1300
 
-// LevelOf returns the level from which on the state knows a request. Most are known at level 0.
+// LevelOf returns the lowest cluster version (feature level) that can apply a request. It is 0 for most requests.
 func LevelOf(request []byte) int {
 	switch {
 	case len(request) < 2:
