@@ -33,7 +33,7 @@ func TestRollbackMemberByMember(t *testing.T) {
 	_, seed := newRand(t)
 
 	c := cluster.New(t, cluster.Config{Nodes: 1, Program: old.Server, User: "root", Password: fixturePassword,
-		Flags: []string{"--snapshot-count=50", "--snapshot-catchup-entries=300", "--corrupt-check-time=1s", "--bcrypt-cost=4"}})
+		Flags: []string{"--snapshot-count=25", "--snapshot-catchup-entries=50", "--corrupt-check-time=200ms", "--bcrypt-cost=4"}})
 	c.StartAll()
 	for range 2 {
 		c.Add("--join=" + c.Nodes[0].ClientURL())
@@ -62,14 +62,14 @@ func TestRollbackMemberByMember(t *testing.T) {
 	asRoot("user add root:"+fixturePassword, "user grant-role root root", "auth enable")
 	addUserAndLease("before")
 	load := startLoad(t, c, 4, 1, seed)
-	awaitAcks(t, load, 100)
+	awaitAcks(t, load, 50)
 
 	restart := func(i int, program cluster.Program) {
 		t.Helper()
 		c.Nodes[i].Use(program)
 		c.Nodes[i].Restart()
 		c.Revision(i)
-		awaitAcks(t, load, 100)
+		awaitAcks(t, load, 50)
 		expectNoRepair(t, c)
 	}
 	for _, i := range append(c.Followers(), c.Leader()) {
@@ -95,11 +95,18 @@ func TestRollbackMemberByMember(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// The first follower stays down until the leader has compacted the entries that it lacks.
+	// The first follower stays down until the leader has compacted the entries that it lacks. The leader does that after a flush, once
+	// the follower is unreachable.
 	followers, leader := c.Followers(), c.Leader()
+	awaitIncrease := func(metric string, by float64) {
+		t.Helper()
+		from, _ := c.Nodes[leader].Metric(metric)
+		c.Nodes[leader].AwaitMetric(metric, func(value float64) bool { return value >= from+by })
+	}
 	c.Nodes[followers[0]].Stop()
-	stoppedAt, _ := c.Nodes[leader].Metric("etcd_server_proposals_applied_total")
-	c.Nodes[leader].AwaitMetric("etcd_server_proposals_applied_total", func(applied float64) bool { return applied > stoppedAt+1000 })
+	c.Nodes[leader].AwaitMetric("quorumkv_voters_margin", func(margin float64) bool { return margin == 0 })
+	awaitIncrease("etcd_server_proposals_applied_total", 100)
+	awaitIncrease("etcd_disk_backend_commit_duration_seconds_count", 2)
 	restart(followers[0], old.Server)
 	if installed, _ := c.Nodes[followers[0]].Metric("quorumkv_snapshots_installed_total"); installed == 0 {
 		t.Error("the first member caught up without a snapshot")
