@@ -74,8 +74,8 @@ func TestVersions(t *testing.T) {
 		run(c.change)
 		got := run("bash deploy/package/version.sh " + c.args)
 		want := c.want
-		if strings.Contains(want, "COMMIT") {
-			want = strings.Replace(want, "COMMIT", run("git rev-parse HEAD")[:8], 1)
+		if before, after, found := strings.Cut(want, "COMMIT"); found { // some cases have no repository
+			want = before + run("git rev-parse HEAD")[:8] + after
 		}
 		if got != want {
 			t.Errorf("after %s: got %q, want %q", c.change, got, want)
