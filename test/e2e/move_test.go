@@ -21,7 +21,7 @@ import (
 // moveKeysEnv is how many keys TestMove moves, in three rounds then.
 const moveKeysEnv = "QUORUMKV_MOVE_KEYS"
 
-// TestMove moves the data of a running etcd with three members to QuorumKV, by the steps of docs/operations.md, and to a new etcd with
+// TestMove moves the data of a running etcd with three members to QuorumKV, by the steps of docs/migrate-from-etcd.md, and to a new etcd with
 // etcd's own tools. It prints how long the writers pause: from their last write to the old cluster to the first one that the new cluster
 // has acknowledged.
 //

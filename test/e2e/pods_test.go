@@ -307,7 +307,7 @@ func (p *pods) update() {
 	}
 }
 
-// removeDead does what docs/operations.md says after a set has shrunk.
+// removeDead does what docs/containers.md says after a set has shrunk.
 func (p *pods) removeDead(count int) {
 	p.t.Helper()
 	remove := func(args ...string) toolResult {
