@@ -29,7 +29,7 @@ var errLoginsWait = status.Error(codes.Unavailable, "etcdserver: "+login.ErrBusy
 
 // Authenticate gives a token to whoever knows a user's password.
 func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
-	users, err := s.node.ReadAuth(ctx) // clientv3 logs in before it opens any stream, including the keep-alive stream
+	users, err := s.usersForLogin(ctx)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -53,6 +53,22 @@ func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest
 		return nil, toStatus(err)
 	}
 	return &pb.AuthenticateResponse{Header: s.header.fill(nil), Token: t}, nil
+}
+
+// loginCatchUp is how long a login waits for this member to apply the writes that were acknowledged before it.
+const loginCatchUp = 250 * time.Millisecond
+
+// usersForLogin reads the users and roles linearizably.
+//
+// It first waits for the whole state, so that the response's header has the current revision, as in etcd. A slow apply must not block a
+// login, because clientv3 logs in before it opens a keep-alive stream. After loginCatchUp it therefore waits only for changes to users.
+func (s *authServer) usersForLogin(ctx context.Context) (*auth.State, error) {
+	brief, cancel := context.WithTimeout(ctx, loginCatchUp)
+	defer cancel()
+	if v, err := s.node.Read(brief); err == nil {
+		return v.Auth, nil
+	}
+	return s.node.ReadAuth(ctx)
 }
 
 // users are those of the newest view. A state that was lost has nobody.
