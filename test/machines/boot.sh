@@ -14,6 +14,13 @@ repository=$PWD work=$(mktemp -d) net=quorumkv-$$
 declare -A leader    # the first process of each machine
 declare -A container # its systemd-nspawn process
 
+# The cgroups of this script in the hierarchies that systemd uses. Each machine gets a child of them: machines in the same cgroup
+# would share the cgroups of their services, and the stop of one service could make the start of another fail.
+mapfile -t cgroups < <(
+	findmnt --noheadings --first-only --types cgroup2 --output TARGET | sed "s|\$|$(sed -n 's/^0:://p' /proc/self/cgroup)|"
+	sed -n 's|^[0-9]*:name=systemd:|/sys/fs/cgroup/systemd|p' /proc/self/cgroup
+)
+
 finish() {
 	status=$?
 	set +e # what is not there any more, or never was, does not keep the rest
@@ -33,6 +40,9 @@ finish() {
 		ip netns delete "$net-$(basename "$at")" 2>/dev/null
 	done
 	ip netns delete "$net" 2>/dev/null
+	for cgroup in "${cgroups[@]}"; do
+		find "$cgroup/$net" -depth -type d -delete 2>/dev/null
+	done
 	rm -r "$work"
 	exit $status
 }
@@ -62,8 +72,14 @@ boot() {
 	printf '[Unit]\nRequires=basic.target dbus.service\nAfter=basic.target dbus.service\nAllowIsolate=yes\n' >"$units/machine.target"
 	ln -sfn machine.target "$units/default.target"
 
-	systemd-nspawn --quiet --directory "$at/root" --machine "$net-$1" --network-namespace-path "/run/netns/$space" \
-		--register=no --keep-unit --boot </dev/null >"$at/console" 2>&1 &
+	(
+		for cgroup in "${cgroups[@]}"; do
+			mkdir -p "$cgroup/$net/$1"
+			echo $BASHPID >"$cgroup/$net/$1/cgroup.procs"
+		done
+		exec systemd-nspawn --quiet --directory "$at/root" --machine "$net-$1" --network-namespace-path "/run/netns/$space" \
+			--register=no --keep-unit --boot
+	) </dev/null >"$at/console" 2>&1 &
 	container[$1]=$!
 	for _ in $(seq 100); do
 		leader[$1]=$(pgrep --parent "${container[$1]}" || true)

@@ -61,6 +61,11 @@ backed_up() {
 	eventually backup_satisfies "any(.chains[]; .last_revision == $revision)"
 }
 
+# backed_up_after TIME waits until the continuous backup is complete beyond a Unix time.
+backed_up_after() {
+	eventually backup_satisfies ".clusters[0].complete_until | sub(\"[.][0-9]*\"; \"\") | fromdate > $1"
+}
+
 member_id() {
 	admin 'quorumctl member list' | awk -F ', ' -v name="$1" '$3 == name { print $1 }'
 }
@@ -131,8 +136,10 @@ echo "production: point-in-time restore"
 as billing put billing/invoice paid
 admin "$(page authentication.md#certificate-users "user add alice")"
 backed_up
+# The backup polls the users, and a restore leaves out a change that it has not yet seen at the restore point.
+backed_up_after $(($(date +%s) + 1))
 restore_point=$(($(date +%s) + 1))
-eventually backup_satisfies ".clusters[0].complete_until | sub(\"[.][0-9]*\"; \"\") | fromdate > $restore_point"
+backed_up_after $restore_point
 # The mistakes that the restore must undo.
 admin 'quorumctl del billing/ --prefix; quorumctl user delete alice; quorumctl put billing/mistake yes'
 last_revision=$(admin 'quorumctl get any -w json' | jq .header.revision)
