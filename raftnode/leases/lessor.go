@@ -202,6 +202,9 @@ func (l *Lessor) Applied(changes []apply.LeaseChange) {
 		}
 		l.stats.Revoked++
 		l.assumed.Delete(c.ID)
+		if l.lead != nil && l.lead.page != nil {
+			l.lead.page.revoked.Insert(c.ID)
+		}
 		if e, ok := l.table.Delete(c.ID); ok {
 			l.dequeue(e)
 			l.answerHeld(e)
