@@ -1,5 +1,5 @@
 // Command image turns the output of `docker save` into a reproducible file for `docker load`. It sets the architecture, because Docker's
-// classic builder labels every image with that of the host. It also sets all timestamps to UNIX-TIME and removes the IDs of the build.
+// classic builder labels every image with the host's architecture. It also sets all timestamps to UNIX-TIME and removes the IDs of the build.
 //
 //	docker save IMAGE | image ARCHITECTURE NAME UNIX-TIME FILE
 package main
