@@ -41,15 +41,15 @@ var migrate = kind{
 			r.succeed(since)
 			r.restore(file, r.read(etcd, "", r.snapshotRevision(file)), how)
 			r.succeed(since)
-			r.stop(etcd)
 
 			if c.mistake == wrongDirectory {
 				spare := r.machine(r.model.spare()[0])
 				own := spare.dataDir
 				spare.server, spare.dataDir = r.current.Server, etcd.dataDir
-				r.checkRefusesToStart(spare, "is started on etcd's directory")
+				r.checkRefusesToStart(spare, "is started on the directory of a running etcd")
 				spare.dataDir = own
 			}
+			r.stop(etcd)
 		}
 	},
 }
