@@ -179,24 +179,9 @@ func clearForCreation(f env.FS, dir string) error {
 		}
 	}
 	for _, name := range []string{datadir.HardState, datadir.Peers, walDir, stateDir, snapDir} {
-		if err := removeAll(f, name); err != nil {
+		if err := env.RemoveAll(f, name); err != nil {
 			return fmt.Errorf("clear an interrupted creation: %w", err)
 		}
-	}
-	return nil
-}
-
-func removeAll(f env.FS, name string) error {
-	children, err := f.List(name)
-	if err == nil {
-		for _, c := range children {
-			if err := removeAll(f, path.Join(name, c)); err != nil {
-				return err
-			}
-		}
-	}
-	if err := f.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
 	}
 	return nil
 }

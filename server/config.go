@@ -58,6 +58,14 @@ type Config struct {
 	// DataDir (--data-dir) holds everything the member must not lose; default NAME.quorumkv in the working directory.
 	// A member that loses it must be removed from the cluster and added again under a new id.
 	DataDir string
+	// WALDir (--wal-dir) holds the WAL instead of DataDir, usually on another disk; default none. It must be set from the first start.
+	WALDir string
+	// EtcdLayout makes a new data directory keep everything below member/, as etcd does, so that tools can remove or replace that folder.
+	// It has no flag: the program sets it when it runs under the name etcd. An existing directory keeps its layout.
+	EtcdLayout bool
+	// ForceNewCluster (--force-new-cluster) makes this member, with its data, the only member of a new cluster; default off. It acts only
+	// at the first of consecutive starts, and is refused while a quorum of the old cluster responds.
+	ForceNewCluster bool
 
 	// ListenClientURLs (--listen-client-urls) are the addresses that serve clients: gRPC, and HTTP unless
 	// ListenClientHTTPURLs is set. Default http://127.0.0.1:2379. http, https, unix or unixs; the host is an IP address or
