@@ -230,6 +230,11 @@ func (m *Machine) execute(c *Command, term uint64, want bool) (Response, error) 
 	if r == nil {
 		return Response{}, ErrMalformedRequest
 	}
+	return m.executeRequest(r, want)
+}
+
+// executeRequest checks the permissions for a request of etcd's API, and carries it out.
+func (m *Machine) executeRequest(r *pb.InternalRaftRequest, want bool) (Response, error) {
 	m.kind = kindOf(r)
 	if err := m.judge(r); err != nil {
 		return Response{}, err

@@ -36,6 +36,8 @@ type Options struct {
 	Later func(snapshot int64) (Changes, error)
 	// Auth returns the users for a restore that ends at that revision. If it is nil or returns nil, the snapshot's users are restored.
 	Auth func(revision int64) *chain.Auth
+	// Log is replayed on top of the file; nil if there is none.
+	Log Log
 	// WithoutAuth leaves out users and roles, also if authentication is on.
 	WithoutAuth bool
 	// Rand draws what is to be different in each directory.
@@ -98,10 +100,7 @@ func (s *Source) Found(to []env.FS, cluster founding.Cluster, o Options) (Founde
 }
 
 func (s *Source) found(to []env.FS, cluster founding.Cluster, o Options) (Founded, error) {
-	f := Founded{Snapshot: Snapshot{SHA256: s.SHA256()}}
-	if err := s.file.Read(func(tx *bbolt.Tx) error { return f.Snapshot.admit(tx, o) }); err != nil {
-		return f, err
-	}
+	var f Founded
 	base, err := s.makeStates(to, cluster, o, &f)
 	if err != nil {
 		return f, err
@@ -116,6 +115,10 @@ func (s *Source) found(to []env.FS, cluster founding.Cluster, o Options) (Founde
 
 // makeStates writes the state of the new cluster into each directory, and returns where the logs begin.
 func (s *Source) makeStates(to []env.FS, cluster founding.Cluster, o Options, f *Founded) (base founding.Base, err error) {
+	f.Snapshot.SHA256 = s.SHA256()
+	if err := s.file.Read(func(tx *bbolt.Tx) error { return f.Snapshot.admit(tx, o) }); err != nil {
+		return base, err
+	}
 	unsynced := o.Backend
 	unsynced.NoSync = true // until all is there
 	db, err := backend.Create(to[0], datadir.State, unsynced, nil)
@@ -226,6 +229,11 @@ func (s *Source) makeState(m *apply.Machine, cluster founding.Cluster, o Options
 	}
 	if err := s.copyUsers(m, o, f); err != nil {
 		return base, err
+	}
+	if o.Log != nil {
+		if err := s.replay(m, o); err != nil {
+			return base, err
+		}
 	}
 	begin, err := o.Revisions.after(m.Revision())
 	if err != nil {

@@ -59,11 +59,18 @@ func repeat(m *apply.Machine, o Options) (guessedLeases int, err error) {
 		if err != nil {
 			return 0, &BrokenError{last, err}
 		}
-		if b := m.Backlog(); b.Bytes >= batchBytes || b.Ops >= batchDeletes {
-			o.Copied(b.Bytes)
-			if err := cmp.Or(m.Flush(), o.interrupted()); err != nil {
-				return 0, err
-			}
+		if err := flushFullBatch(m, o); err != nil {
+			return 0, err
 		}
 	}
+}
+
+// flushFullBatch writes the changes in memory once they fill a batch.
+func flushFullBatch(m *apply.Machine, o Options) error {
+	b := m.Backlog()
+	if b.Bytes < batchBytes && b.Ops < batchDeletes {
+		return nil
+	}
+	o.Copied(b.Bytes)
+	return cmp.Or(m.Flush(), o.interrupted())
 }

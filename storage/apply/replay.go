@@ -1,0 +1,44 @@
+package apply
+
+import (
+	"errors"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/quorumkv/quorumkv/storage/mvcc"
+)
+
+// Replay applies a request from etcd's WAL to an adopted state. It does not advance the applied index: see [Machine.ContinueAt].
+//
+// A request that the data rejects, such as a put with a missing lease, changes nothing and returns nil, because etcd rejected it for the
+// same reason. A request that fails the permission check returns [ErrNoName], [ErrOldProof] or [ErrPermissionDenied]. After any other
+// error the machine must not be used.
+func (m *Machine) Replay(r *pb.InternalRaftRequest) error {
+	if m.err != nil {
+		return m.err
+	}
+	if r.LeaseRevoke != nil {
+		if keys, _ := m.leases.Held(r.LeaseRevoke.GetID()); keys.Len() == 0 { // etcd checks only the permissions for the lease's keys
+			r = &pb.InternalRaftRequest{Header: ByMember(), LeaseRevoke: r.LeaseRevoke}
+		}
+	}
+	_, err := m.executeRequest(r, false)
+	m.leaseChanges, m.work = nil, Work{}
+	if _, isOutcome := outcomeOf(err); isOutcome {
+		for _, rejection := range dataRejections {
+			if errors.Is(err, rejection) {
+				return nil
+			}
+		}
+	}
+	return err
+}
+
+// dataRejections are the outcomes that depend only on keys and leases.
+var dataRejections = []error{ErrLeaseNotFound, ErrLeaseExists, ErrKeyNotFound, mvcc.ErrCompacted, mvcc.ErrFutureRevision}
+
+// ContinueAt raises the applied index and the term of an adopted state to those of the last entry of the log that it replaces.
+func (m *Machine) ContinueAt(index, term uint64) {
+	m.index, m.term = max(m.index, index), max(m.term, term)
+	m.publish()
+}
