@@ -175,6 +175,9 @@ type Config struct {
 	// grow it, until three times as much is. Default 2 % of the volume, from 64 MiB to 1 GiB but at most a sixteenth, which
 	// 0 stands for; negative is no ballast, and a full disk is then noticed only when a write fails.
 	DiskBallastBytes int64
+	// UnsafeNoFsync (--unsafe-no-fsync) marks a member for tests; default off. It makes a DiskBallastBytes of 0 mean no ballast file.
+	// Unlike in etcd, writes are still synced.
+	UnsafeNoFsync bool
 	// CorruptCheckTime (--corrupt-check-time) is the time between two comparisons of the members' histories, which the leader
 	// asks for, if anything was written meanwhile; there is also one after 10,000 entries. For as long, a member that has
 	// diverged may serve what is wrong. Default 30 s, which 0 stands for. Below a second: log entries for nothing.
@@ -247,8 +250,13 @@ type Config struct {
 	// LogFormat (--log-format) is LogFormatJSON (default), LogFormatEtcdJSON or LogFormatText; etcd's "console" is taken as text.
 	LogFormat string
 	// LogOutputs (--log-outputs) are "stderr", "stdout" or files that are appended to; default stderr, also called
-	// "default". Files are not rotated.
+	// "default" and "systemd/journal".
 	LogOutputs []string
+	// EnableLogRotation (--enable-log-rotation) makes the quorumkv command rotate the files of LogOutputs; default off.
+	EnableLogRotation bool
+	// LogRotationConfigJSON (--log-rotation-config-json) has the limits of that rotation, in etcd's format. By default a file is rotated
+	// at 100 MiB, and no rotated file is deleted.
+	LogRotationConfigJSON string
 }
 
 // InitialMember is an entry of Config.InitialCluster.

@@ -110,8 +110,9 @@ func TestValidate(t *testing.T) {
 			"cors \"http://ui.example.com/\" must be * or an origin, such as https://ui.example.com:8080"},
 		{func(c *Config) { c.HostWhitelist = []string{"kv.example.com:2379"} },
 			`host-whitelist "kv.example.com:2379" must be * or a host name without a port, such as kv.example.com`},
-		{func(c *Config) { c.LogOutputs = []string{"systemd/journal"} },
-			`log-outputs "systemd/journal" is not supported: use stdout, a file or stderr, which systemd sends to its journal`},
+		{func(c *Config) { c.LogOutputs = []string{"systemd/journal"} }, ""},
+		{func(c *Config) { c.LogOutputs = []string{""} },
+			`log-outputs "" is not supported: use stdout, a file or stderr, which systemd sends to its journal`},
 		{func(c *Config) { c.ListenMetricsURLs = c.ListenPeerURLs },
 			"listen-metrics-urls http://127.0.0.1:2380 is already used by listen-peer-urls: use another port"},
 	} {

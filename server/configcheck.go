@@ -127,6 +127,9 @@ func (c *Config) resolve() {
 	if c.QuotaBackendBytes == 0 {
 		c.QuotaBackendBytes = defaultQuotaBytes
 	}
+	if c.UnsafeNoFsync && c.DiskBallastBytes == 0 {
+		c.DiskBallastBytes = -1
+	}
 	if c.MaxConcurrentStreams == 0 {
 		c.MaxConcurrentStreams = math.MaxUint32
 	}
@@ -141,6 +144,10 @@ func (c *Config) resolve() {
 	}
 	if len(c.LogOutputs) == 0 {
 		c.LogOutputs = []string{"stderr"}
+	}
+	if i := slices.Index(c.LogOutputs, "systemd/journal"); i >= 0 { // systemd sends stderr to its journal
+		c.LogOutputs = slices.Clone(c.LogOutputs)
+		c.LogOutputs[i] = "stderr"
 	}
 	if c.LogFormat == "console" {
 		c.LogFormat = LogFormatText
@@ -327,7 +334,7 @@ func (c *Config) checkLogs(found *problems) {
 		found.add("log-format", "%q must be %s, %s or %s", c.LogFormat, LogFormatJSON, LogFormatEtcdJSON, LogFormatText)
 	}
 	for _, o := range c.LogOutputs {
-		if o == "" || o == "systemd/journal" {
+		if o == "" {
 			found.add("log-outputs", "%q is not supported: use stdout, a file or stderr, which systemd sends to its journal", o)
 		}
 	}

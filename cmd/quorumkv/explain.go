@@ -47,7 +47,7 @@ func explain(err error, cfg server.Config) error {
 	return err
 }
 
-// failedSetting returns the flag, with its value, that names the file of an error: a log file, or else the data directory.
+// failedSetting returns the flag, with its value, that names the file of an error: a log file, the WAL directory, or else the data directory.
 func failedSetting(err error, cfg server.Config) string {
 	if failed, ok := errors.AsType[*fs.PathError](err); ok {
 		switch {
@@ -55,9 +55,18 @@ func failedSetting(err error, cfg server.Config) string {
 			return "--audit-log " + failed.Path
 		case slices.Contains(cfg.LogOutputs, failed.Path):
 			return "--log-outputs " + failed.Path
+		case cfg.WALDir != "" && isBelow(failed.Path, cfg.WALDir):
+			return "--wal-dir " + cfg.WALDir
 		}
 	}
 	return "--data-dir " + cfg.DataDir
+}
+
+// isBelow reports whether path is the directory dir or is inside it.
+func isBelow(path, dir string) bool {
+	path, errPath := filepath.Abs(path)
+	dir, errDir := filepath.Abs(dir)
+	return errPath == nil && errDir == nil && strings.HasPrefix(path+"/", dir+"/")
 }
 
 // foreignOwner explains a file that is not accessible because it, or the directory it would be in, is another user's.

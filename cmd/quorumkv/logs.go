@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"google.golang.org/grpc/grpclog"
 
+	"github.com/quorumkv/quorumkv/internal/cli/logrotation"
 	"github.com/quorumkv/quorumkv/server"
 )
 
@@ -17,14 +18,14 @@ import (
 type logs struct {
 	hclog.Logger
 	outputs []*output
-	files   []*os.File
+	files   []io.Closer
 	stderr  bool // stderr is among the outputs
 }
 
 func openLogs(cfg server.Config) (*logs, error) {
 	l := &logs{}
 	var all []io.Writer
-	add := func(f *os.File) {
+	add := func(f io.Writer) {
 		o := newOutput(f, func(missing int) []byte { return missingLine(cfg, missing) })
 		l.outputs = append(l.outputs, o)
 		all = append(all, o)
@@ -39,7 +40,7 @@ func openLogs(cfg server.Config) (*logs, error) {
 		case "stdout":
 			add(os.Stdout)
 		default:
-			f, err := openLogFile(name)
+			f, err := openLogOutput(name, cfg)
 			if err != nil {
 				return nil, errors.Join(fmt.Errorf("open log-outputs: %w", err), l.Close())
 			}
@@ -49,6 +50,18 @@ func openLogs(cfg server.Config) (*logs, error) {
 	}
 	l.Logger = newLogger(cfg, io.MultiWriter(all...))
 	return l, nil
+}
+
+// openLogOutput opens a file of --log-outputs, with rotation if that is enabled and possible.
+func openLogOutput(name string, cfg server.Config) (io.WriteCloser, error) {
+	if !cfg.EnableLogRotation || !logrotation.Applies(name) {
+		return openLogFile(name)
+	}
+	limits, _, err := logrotation.Parse(cfg.LogRotationConfigJSON)
+	if err != nil {
+		return nil, err
+	}
+	return logrotation.Open(name, limits)
 }
 
 // openLogFile opens a file to append to. A named pipe is opened for reading as well: it would be waited for until another

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -24,6 +25,10 @@ import (
 func init() { runtime.LockOSThread() }
 
 func main() {
+	// etcd's image has no entry point, so a container's command starts with "etcd". This image's entry point is quorumkv.
+	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") && filepath.Base(os.Args[1]) == etcdName {
+		os.Args = os.Args[1:]
+	}
 	args := slices.Clone(os.Args[1:])
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") { // a member, not another command
 		sysmon.Relax() // executes the program once more
@@ -32,6 +37,11 @@ func main() {
 	hideSecrets(os.Args)
 	os.Exit(run(args, os.Stdout, os.Stderr))
 }
+
+const etcdName = "etcd"
+
+// namedEtcd reports whether the program was started under the name etcd, as etcd's installers start it.
+func namedEtcd() bool { return filepath.Base(os.Args[0]) == etcdName }
 
 // run executes a command line and returns the exit status.
 func run(args []string, stdout, stderr io.Writer) int {

@@ -133,7 +133,7 @@ func TestAllMistakesAtOnce(t *testing.T) {
 		"--cors \"ui\" must be * or an origin, such as https://ui.example.com:8080",
 		`ETCD_LOG_LEVEL "loud" must be debug, info, warn or error`,
 		"ETCD_DISCOVERY: etcd has this setting, but QuorumKV does not support it: " +
-			"discovery is not supported yet; list the members in --initial-cluster",
+			"there is no discovery service; list the members in --initial-cluster, or use --discovery-srv",
 	}
 	got := strings.Split(strings.TrimSuffix(strings.ReplaceAll(errs.String(), file, "PATH"), "\n"), "\n")
 	for i := range want {

@@ -55,8 +55,7 @@ func setArgs(root *cobra.Command, args []string) {
 		if err := known.Parse(args); err != nil && !errors.Is(err, pflag.ErrHelp) {
 			problems = append(problems, err)
 		}
-		_, _, err = settings.Load(known, os.Environ())
-		return usageError{errors.Join(append(problems, err)...)}
+		return usageError{errors.Join(append(problems, settings.Check(known, os.Environ(), namedEtcd()))...)}
 	})
 }
 

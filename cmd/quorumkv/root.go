@@ -29,6 +29,8 @@ QUORUMKV_* variables, ETCD_* variables, the configuration file, and defaults set
 etcd settings that have no effect in QuorumKV are ignored with a warning. Other unsupported etcd settings are rejected
 with an error that says what to do instead.
 
+Under the name etcd, for example through a symbolic link, a new data directory keeps its files below member/, as etcd does.
+
 Exit status: 0 after SIGINT or SIGTERM, 2 if the configuration is invalid, 1 after any other failure.`,
 		Example: `  # Start a single member with its data in the current directory
   quorumkv
@@ -53,7 +55,7 @@ Exit status: 0 after SIGINT or SIGTERM, 2 if the configuration is invalid, 1 aft
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	root.SetVersionTemplate(versionText())
+	root.SetVersionTemplate(versionText(namedEtcd()))
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return flagError(cmd.Flags(), err) })
 	root.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -67,7 +69,7 @@ Exit status: 0 after SIGINT or SIGTERM, 2 if the configuration is invalid, 1 aft
 		if _, err := values.Switch(args[0]); err == nil {
 			hint = "; a boolean flag takes its value after =, as in --enable-pprof=false"
 		}
-		_, _, err := settings.Load(cmd.Flags(), os.Environ())
+		err := settings.Check(cmd.Flags(), os.Environ(), namedEtcd())
 		return usageError{errors.Join(fmt.Errorf("%q is neither a flag nor a command%s", args[0], hint), err)}
 	}
 	root.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -94,7 +96,8 @@ func addCompletions(root *cobra.Command) {
 		"log-format":            {server.LogFormatJSON, server.LogFormatEtcdJSON, server.LogFormatText},
 		"metrics":               {settings.MetricsBasic, settings.MetricsExtensive},
 	}
-	err := errors.Join(root.MarkFlagDirname("data-dir"), root.MarkFlagFilename("config-file", "yaml", "yml", "json"))
+	err := errors.Join(root.MarkFlagDirname("data-dir"), root.MarkFlagDirname("wal-dir"),
+		root.MarkFlagFilename("config-file", "yaml", "yml", "json"))
 	for name, choices := range words {
 		err = errors.Join(err, root.RegisterFlagCompletionFunc(name,
 			cobra.FixedCompletions(choices, cobra.ShellCompDirectiveNoFileComp)))

@@ -44,7 +44,10 @@ const (
 
 func runServer(flags *pflag.FlagSet, environ []string) error {
 	outliveReaders()
-	cfg, warnings, err := settings.Load(flags, environ)
+	cfg, warnings, err := settings.Load(flags, environ, namedEtcd())
+	if _, temporary := errors.AsType[settings.DiscoveryError](err); temporary {
+		return err // exit status 1, after which systemd starts the member again
+	}
 	if err != nil {
 		return usageError{err}
 	}

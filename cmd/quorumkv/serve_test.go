@@ -115,6 +115,7 @@ func TestServe(t *testing.T) {
 func TestExplain(t *testing.T) {
 	cfg := server.DefaultConfig()
 	cfg.AuditLog, cfg.LogOutputs = "/var/log/audit.log", []string{"stderr", "/var/log/kv.log"}
+	cfg.WALDir = "/mnt/wal/"
 	const writable = "must be on a writable file system; under systemd, add its directory, or the target of a symbolic link, " +
 		"to ReadWritePaths= with `systemctl edit quorumkv`)"
 	for _, c := range []struct {
@@ -129,6 +130,8 @@ func TestExplain(t *testing.T) {
 			"audit-log: open /var/log/audit.log: read-only file system (--audit-log /var/log/audit.log " + writable},
 		{&fs.PathError{Op: "open", Path: cfg.LogOutputs[1], Err: syscall.ENOSPC},
 			"open /var/log/kv.log: no space left on device (the disk of --log-outputs /var/log/kv.log is full)"},
+		{&fs.PathError{Op: "write", Path: "/mnt/wal/1/2.wal", Err: syscall.ENOSPC},
+			"write /mnt/wal/1/2.wal: no space left on device (the disk of --wal-dir /mnt/wal/ is full)"},
 		{fmt.Errorf("open state: %w", syscall.ENOMEM), "open state: cannot allocate memory (the member maps at least 16 GiB of address " +
 			"space for its state file, which does not use physical memory: remove the address space limit (ulimit -v, " +
 			"or LimitAS= under systemd))"},
@@ -186,6 +189,29 @@ func TestLogOutputs(t *testing.T) {
 	cfg.LogOutputs = []string{filepath.Join(path, "below-a-file")}
 	if _, err := openLogs(cfg); err == nil || !strings.HasPrefix(err.Error(), "open log-outputs: ") {
 		t.Errorf("error %v", err)
+	}
+}
+
+func TestLogRotation(t *testing.T) {
+	for enabled, want := range map[bool]int{false: 1, true: 2} {
+		dir := t.TempDir()
+		cfg := server.DefaultConfig()
+		cfg.LogOutputs, cfg.EnableLogRotation, cfg.LogRotationConfigJSON = []string{filepath.Join(dir, "kv.log")}, enabled, `{"maxsize": 1}`
+		file, err := openLogOutput(cfg.LogOutputs[0], cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, size := range []int{100, outputRoom} { // the largest batch of lines must fit into the smallest file
+			if _, err := file.Write(make([]byte, size)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := file.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if files, err := os.ReadDir(dir); err != nil || len(files) != want {
+			t.Errorf("rotation %t: %v, %v; want %d files", enabled, files, err, want)
+		}
 	}
 }
 

@@ -24,14 +24,16 @@ func newVersion() *cobra.Command {
 			}
 			return nil
 		},
-		Run: func(cmd *cobra.Command, _ []string) { fmt.Fprint(cmd.OutOrStdout(), versionText()) },
+		Run: func(cmd *cobra.Command, _ []string) { fmt.Fprint(cmd.OutOrStdout(), versionText(namedEtcd())) },
 	}
 }
 
 func buildVersion() string { return buildinfo.Version(version) }
 
-func versionText() string {
-	text := fmt.Sprintf("quorumkv Version: %s\netcd Version: %s\n", buildVersion(), etcdversion.Version)
+// versionText starts with etcd's own lines if etcdFirst is set, because scripts read etcd's version from the first line.
+func versionText(etcdFirst bool) string {
+	own := fmt.Sprintf("quorumkv Version: %s\n", buildVersion())
+	text := fmt.Sprintf("etcd Version: %s\n", etcdversion.Version)
 	sha := commit
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {
@@ -43,5 +45,9 @@ func versionText() string {
 	if sha != "" {
 		text += fmt.Sprintf("Git SHA: %s\n", sha)
 	}
-	return text + fmt.Sprintf("Go Version: %s\nGo OS/Arch: %s/%s\n", runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	text += fmt.Sprintf("Go Version: %s\nGo OS/Arch: %s/%s\n", runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	if etcdFirst {
+		return text + own
+	}
+	return own + text
 }

@@ -16,6 +16,8 @@ import (
 //
 // The warnings are the lines that the command would log, for example about etcd settings that have no effect. The error has one line for
 // each mistake in the file, with its line number.
+//
+// If the file sets discovery-srv and its data directory has no data yet, Load queries DNS for the initial cluster.
 func Load(path string) (cfg server.Config, warnings []string, err error) {
 	if values.Bare(path) == "" {
 		return server.Config{}, nil, errors.New("the path of the configuration file is empty: use server.DefaultConfig to run without a file")

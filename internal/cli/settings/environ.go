@@ -70,6 +70,18 @@ func (e environment) misspelt() []string {
 	return warnings
 }
 
+// rootPassword warns of the variables with which Bitnami's image enables authentication. Their user would believe the data to be protected.
+func (e environment) rootPassword() []string {
+	var warnings []string
+	for _, variable := range []string{"ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"} {
+		if _, set := e[variable]; set {
+			warnings = append(warnings, variable+" is ignored: it does not set a password or enable authentication. Check with "+
+				"`quorumctl auth status`; to enable authentication, run `quorumctl user add root` and `quorumctl auth enable`")
+		}
+	}
+	return warnings
+}
+
 // variableNames are the settings that a variable may give.
 func variableNames() []string { return append(fileNames(), "config-file") }
 

@@ -16,7 +16,12 @@ type configFile struct {
 	path     string
 	values   source
 	problems []error
+	// discovery has the keys of the section discovery-config that have a value. Whether they are a mistake depends on the data directory.
+	discovery []fileKey
 }
+
+// fileKey is a key with its section, and its place for messages.
+type fileKey struct{ name, where string }
 
 // readFile reads a configuration file: YAML (so JSON as well) with one key for each setting, named as the flag. As in etcd
 // a list may be one text with commas, and durations may be integers: nanoseconds, but milliseconds for heartbeat-interval
@@ -57,8 +62,8 @@ func (f *configFile) line(key *yaml.Node) string { return fmt.Sprintf("%s:%d", f
 
 // add takes the value of one key. written is what the key is called in the file, with the section that it stands in.
 func (f *configFile) add(key *yaml.Node, name, written string, node *yaml.Node) {
-	if advice, ok := foreignBlocks[name]; ok {
-		f.checkBlock(key, written, advice, node)
+	if name == discoverySection {
+		f.addDiscovery(key, written, node)
 		return
 	}
 	if _, ok := sections[name]; ok && node.Kind == yaml.MappingNode {
@@ -118,8 +123,8 @@ func nodeText(node *yaml.Node, kind string) (string, error) {
 	return "", errors.New("expected a single value or a list, not a nested section or an alias")
 }
 
-// checkBlock accepts a section whose values are all empty or false, as in etcd's sample file.
-func (f *configFile) checkBlock(key *yaml.Node, written, advice string, node *yaml.Node) {
+// addDiscovery records the values of a section that are neither empty nor false. etcd's sample file has only empty ones.
+func (f *configFile) addDiscovery(key *yaml.Node, written string, node *yaml.Node) {
 	empty := true
 	switch node.Kind {
 	case yaml.ScalarNode:
@@ -128,12 +133,12 @@ func (f *configFile) checkBlock(key *yaml.Node, written, advice string, node *ya
 	case yaml.MappingNode:
 		for i := 0; i < len(node.Content); i += 2 {
 			inner := node.Content[i]
-			f.checkBlock(inner, written+"."+inner.Value, advice, node.Content[i+1])
+			f.addDiscovery(inner, written+"."+inner.Value, node.Content[i+1])
 		}
 	case yaml.SequenceNode, yaml.AliasNode:
 		empty = len(node.Content) == 0 && node.Kind == yaml.SequenceNode
 	}
 	if !empty {
-		f.problems = append(f.problems, unsupported(f.line(key)+": "+written, advice))
+		f.discovery = append(f.discovery, fileKey{written, f.line(key) + ": " + written})
 	}
 }

@@ -5,18 +5,25 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+	"go.etcd.io/etcd/client/pkg/v3/srv"
 
 	"github.com/quorumkv/quorumkv/server"
 )
 
 // loadArgs loads a configuration as the command line does.
 func loadArgs(args, environ []string) (server.Config, []string, error) {
+	return loadWith(args, environ, false, noDNS)
+}
+
+func noDNS(_, domain, _ string) (*srv.SRVClients, error) { panic("unexpected DNS query for " + domain) }
+
+func loadWith(args, environ []string, namedEtcd bool, lookup lookupSRV) (server.Config, []string, error) {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	AddFlags(flags)
 	if err := flags.Parse(DoubleDash(flags, args)); err != nil {
 		return server.Config{}, nil, err
 	}
-	return Load(flags, environ)
+	return load(flags, environ, namedEtcd, lookup)
 }
 
 func TestOnlySupportedSettingsAreVisible(t *testing.T) {

@@ -23,8 +23,8 @@ type foreign struct {
 }
 
 const (
-	adviceDiscovery = "discovery is not supported yet; list the members in --initial-cluster"
-	idleDiscovery   = "discovery is not supported"
+	adviceDiscovery = "there is no discovery service; list the members in --initial-cluster, or use --discovery-srv"
+	idleDiscovery   = "there is no discovery service"
 	idleProxy       = "proxy mode is not supported"
 	adviceTracing   = "distributed tracing is not supported yet; remove it and use the metrics under /metrics"
 )
@@ -33,11 +33,9 @@ var foreignSettings = []foreign{
 	{name: "pre-vote", bool: true, same: []string{"true"}, ignore: true, advice: "elections always start with a pre-vote"},
 	{name: "strict-reconfig-check", bool: true, same: []string{"true"}, ignore: true,
 		advice: "membership changes that would lose quorum are always rejected"},
-	{name: "force-new-cluster", bool: true, same: []string{"false"},
-		advice: "remove it; to create a new cluster from one member's data, see quorumctl recover DATA-DIR --plan"},
-	{name: "discovery", advice: adviceDiscovery},
-	{name: "discovery-token", advice: adviceDiscovery},
-	{name: "discovery-endpoints", advice: adviceDiscovery},
+	discoveryService("discovery"),
+	discoveryService("discovery-token"),
+	discoveryService("discovery-endpoints"),
 	{name: "discovery-dial-timeout", same: []string{"2s"}, ignore: true, advice: idleDiscovery},
 	{name: "discovery-request-timeout", same: []string{"5s"}, ignore: true, advice: idleDiscovery},
 	{name: "discovery-keepalive-time", same: []string{"2s"}, ignore: true, advice: idleDiscovery},
@@ -51,10 +49,7 @@ var foreignSettings = []foreign{
 	{name: "discovery-password", ignore: true, advice: idleDiscovery},
 	{name: "discovery-fallback", same: []string{"exit"}, ignore: true, advice: idleDiscovery},
 	{name: "discovery-proxy", ignore: true, advice: idleDiscovery},
-	{name: "discovery-srv", advice: adviceDiscovery},
-	{name: "discovery-srv-name", ignore: true, advice: idleDiscovery},
 
-	{name: "wal-dir", judge: judgeLogPlace},
 	{name: "max-snapshots", ignore: true, advice: "files are deleted as soon as they are no longer needed"},
 	{name: "max-wals", ignore: true, advice: "files are deleted as soon as they are no longer needed"},
 	{name: "v2-deprecation", ignore: true, advice: "there is no v2 store; etcd ignores it too"},
@@ -63,8 +58,6 @@ var foreignSettings = []foreign{
 	{name: "backend-bbolt-freelist-type", ignore: true, advice: "it only affects the internal layout of the state file"},
 	{name: "backend-batch-interval", ignore: true, advice: "writes are durable in the WAL before they are acknowledged"},
 	{name: "backend-batch-limit", ignore: true, advice: "writes are durable in the WAL before they are acknowledged"},
-	{name: "unsafe-no-fsync", bool: true, same: []string{"false"}, ignore: true,
-		advice: "every write is always synced to disk"},
 	{name: "bootstrap-defrag-threshold-megabytes", same: []string{"0"}, ignore: true,
 		advice: "free pages do not count towards the quota"},
 	{name: "compaction-batch-limit", ignore: true, advice: "compaction always runs in small batches between other work"},
@@ -80,9 +73,6 @@ var foreignSettings = []foreign{
 	{name: "raft-write-timeout", ignore: true, advice: "peer connections use their own keepalives"},
 
 	{name: "logger", same: []string{"zap"}, ignore: true, advice: "there is only one logger"},
-	{name: "enable-log-rotation", bool: true, same: []string{"false"},
-		advice: "remove it, and rotate the --log-outputs files with logrotate, using copytruncate"},
-	{name: "log-rotation-config-json", ignore: true, advice: "it applies only with --enable-log-rotation"},
 	{name: "warning-apply-duration", ignore: true, advice: "it only sets the threshold of an etcd log message"},
 	{name: "warning-unary-request-duration", ignore: true, advice: "it only sets the threshold of an etcd log message"},
 	{name: "enable-distributed-tracing", bool: true, same: []string{"false"}, advice: adviceTracing},
@@ -98,7 +88,10 @@ var foreignSettings = []foreign{
 	{name: "proxy-dial-timeout", ignore: true, advice: idleProxy},
 	{name: "proxy-write-timeout", ignore: true, advice: idleProxy},
 	{name: "proxy-read-timeout", ignore: true, advice: idleProxy},
-	{name: "enable-v2", bool: true, same: []string{"false"}, advice: "there is no v2 API; remove it"},
+	// Installers set this one whether or not a client needs it.
+	{name: "enable-v2", bool: true, same: []string{"false"}, ignore: true,
+		advice: "there is no v2 API, so v2 clients fail, and keys that etcd stored through that API are not available"},
+	{name: "next-cluster-version-compatible", bool: true, same: []string{"true", "false"}},
 	{name: "experimental-enable-v2v3", advice: "there is no v2 API; remove it"},
 	{name: "log-package-levels", ignore: true, advice: "--log-level applies to all packages"},
 	{name: "debug", bool: true, same: []string{"false"}, ignore: true, advice: "use --log-level=debug instead"},
@@ -110,10 +103,13 @@ var foreignSettings = []foreign{
 	{name: "experimental-txn-mode-write-with-shared-buffer", bool: true, same: []string{"true", "false"}},
 }
 
-// foreignBlocks are the nested sections of etcd's configuration file. Sample files carry them empty.
-var foreignBlocks = map[string]string{
-	"discovery-config": adviceDiscovery,
+// discoveryService is a setting that makes etcd bootstrap through its discovery service.
+func discoveryService(name string) foreign {
+	return foreign{name: name, judge: func(l *loader, g given) { l.rejectDiscovery(name, g.where) }}
 }
+
+// discoverySection has the settings of the discovery service in etcd's configuration file.
+const discoverySection = "discovery-config"
 
 // sections are nested sections whose keys are settings without this beginning.
 var sections = map[string]string{"socket-options": "socket-", "client-transport-security": "", "peer-transport-security": "peer-"}

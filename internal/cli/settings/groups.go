@@ -9,19 +9,19 @@ type FlagGroup struct {
 // FlagGroups arranges the visible flags of AddFlags by topic, in the order of the help text. Each flag is in exactly one group.
 var FlagGroups = []FlagGroup{
 	{Title: "Member", Flags: []string{
-		"name", "data-dir", "config-file", "listen-client-urls", "advertise-client-urls", "listen-client-http-urls",
+		"name", "data-dir", "wal-dir", "config-file", "listen-client-urls", "advertise-client-urls", "listen-client-http-urls",
 		"listen-peer-urls", "initial-advertise-peer-urls",
 	}},
 	{Title: "Clustering", Flags: []string{
 		"initial-cluster", "initial-cluster-state", "initial-cluster-token", "join", "observer", "replace", "max-learners",
-		"exchange-dead-after",
+		"exchange-dead-after", "discovery-srv", "discovery-srv-name", "force-new-cluster",
 	}},
 	{Title: "Raft", Flags: []string{
 		"heartbeat-interval", "election-timeout", "initial-election-tick-advance", "snapshot-count", "snapshot-catchup-entries",
 	}},
 	{Title: "Storage", Flags: []string{
 		"quota-backend-bytes", "auto-compaction-mode", "auto-compaction-retention", "disk-ballast-bytes", "scrub-rate-bytes",
-		"scrub-interval", "corrupt-check-time",
+		"scrub-interval", "corrupt-check-time", "unsafe-no-fsync",
 	}},
 	{Title: "Client request", Flags: []string{
 		"max-request-bytes", "max-txn-ops", "max-concurrent-streams", "grpc-keepalive-min-time", "grpc-keepalive-interval",
@@ -49,7 +49,7 @@ var FlagGroups = []FlagGroup{
 		"listen-metrics-urls", "metrics", "enable-pprof",
 	}},
 	{Title: "Logging", Flags: []string{
-		"log-level", "log-format", "log-outputs",
+		"log-level", "log-format", "log-outputs", "enable-log-rotation", "log-rotation-config-json",
 	}},
 	{Title: "Drill", Flags: []string{
 		"enable-drills", "drills-token",

@@ -3,12 +3,12 @@ package settings
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
+	"go.etcd.io/etcd/client/pkg/v3/srv"
 
 	"github.com/quorumkv/quorumkv/server"
 )
@@ -18,6 +18,8 @@ import (
 type loader struct {
 	cfg      server.Config
 	sources  []source         // what an operator said, the strongest first
+	file     source           // the configuration file, if there is one; it is also the last of sources
+	service  []fileKey        // its keys for the discovery service
 	packaged source           // what counts when no operator said anything
 	taken    map[string]given // the settings that count
 	refused  []string         // the settings whose text means nothing
@@ -26,9 +28,33 @@ type loader struct {
 	idle     idleSettings
 }
 
-// Load returns the configuration with what should be logged as a warning, or everything that is wrong with it.
-func Load(flags *pflag.FlagSet, environ []string) (server.Config, []string, error) {
-	l := loader{cfg: server.DefaultConfig(), taken: map[string]given{}}
+// Load returns the configuration with what should be logged as a warning, or everything that is wrong with it. namedEtcd is set if the
+// program runs under the name etcd. For a new member with --discovery-srv, Load queries DNS, and may return a [DiscoveryError].
+func Load(flags *pflag.FlagSet, environ []string, namedEtcd bool) (server.Config, []string, error) {
+	return load(flags, environ, namedEtcd, srv.GetClient)
+}
+
+// Check returns the mistakes in a configuration, without querying DNS.
+func Check(flags *pflag.FlagSet, environ []string, namedEtcd bool) error {
+	return errors.Join(newLoader(flags, environ, namedEtcd).problems...)
+}
+
+func load(flags *pflag.FlagSet, environ []string, namedEtcd bool, lookup lookupSRV) (server.Config, []string, error) {
+	l := newLoader(flags, environ, namedEtcd)
+	err := errors.Join(l.problems...)
+	if err == nil {
+		err = l.discover(lookup)
+	}
+	if err != nil {
+		return server.Config{}, nil, err
+	}
+	return l.cfg, slices.Concat(l.warnings, l.idle.warnings()), nil
+}
+
+// newLoader reads and checks all sources.
+func newLoader(flags *pflag.FlagSet, environ []string, namedEtcd bool) *loader {
+	l := &loader{cfg: server.DefaultConfig(), taken: map[string]given{}}
+	l.cfg.EtcdLayout = namedEtcd
 	complete := l.read(flags, environ)
 	for _, s := range settings {
 		l.take(s)
@@ -37,14 +63,19 @@ func Load(flags *pflag.FlagSet, environ []string) (server.Config, []string, erro
 		l.derive()
 		l.judgeRetention()
 		l.validate()
+		l.checkHiddenEtcdData()
+		l.checkLogRotation()
+	}
+	if l.cfg.UnsafeNoFsync {
+		l.warn("%s does not disable fsync: every write is still synced to disk", l.taken["unsafe-no-fsync"].where)
 	}
 	for _, f := range foreignSettings {
 		l.judge(f)
 	}
-	if err := errors.Join(l.problems...); err != nil {
-		return server.Config{}, nil, err
+	for _, v := range l.service {
+		l.rejectDiscovery(v.name, v.where)
 	}
-	return l.cfg, slices.Concat(l.warnings, l.idle.warnings()), nil
+	return l
 }
 
 // LoadFile is Load for a command line that has only --config-file, in an empty environment.
@@ -54,7 +85,7 @@ func LoadFile(path string) (server.Config, []string, error) {
 	if err := flags.Set("config-file", path); err != nil {
 		return server.Config{}, nil, err
 	}
-	return Load(flags, nil)
+	return Load(flags, nil, false)
 }
 
 func (l *loader) wrong(format string, args ...any) {
@@ -75,6 +106,7 @@ func (l *loader) read(flags *pflag.FlagSet, environ []string) bool {
 	}
 	l.packaged = environment.source(packagedPrefix)
 	l.warnings = append(l.warnings, environment.misspelt()...)
+	l.warnings = append(l.warnings, environment.rootPassword()...)
 
 	path := l.strongest("config-file", func(a, b given) bool { return a.text == b.text })
 	if path.text == "" {
@@ -88,7 +120,7 @@ func (l *loader) read(flags *pflag.FlagSet, environ []string) bool {
 		l.problems = append(l.problems, err)
 		return false
 	}
-	l.sources = append(l.sources, file.values)
+	l.sources, l.file, l.service = append(l.sources, file.values), file.values, file.discovery
 	l.problems = append(l.problems, file.problems...)
 	return true
 }
@@ -187,27 +219,5 @@ func (l *loader) derive() {
 	}
 	if l.taken["initial-cluster"].by == nobody {
 		c.InitialCluster = []server.InitialMember{{Name: c.Name, PeerURLs: slices.Clone(c.AdvertisePeerURLs)}}
-	}
-}
-
-// placeData chooses the data directory. When quotes or spaces stand around its name, or the member's, and a directory is
-// called so, the data may be there: an empty store beside it would look like its loss.
-func (l *loader) placeData() {
-	g, ending := l.taken["data-dir"], ""
-	if g.by == nobody {
-		g, ending = l.taken["name"], ".quorumkv"
-		l.cfg.DataDir = l.cfg.Name + ending
-	}
-	if strings.HasPrefix(l.cfg.DataDir, "~") || strings.Contains(l.cfg.DataDir, "$") {
-		l.warn("the data directory is literally named %q: only a shell expands ~ and $", l.cfg.DataDir)
-	}
-	literal := g.literal + ending
-	if g.literal == g.text || literal == l.cfg.DataDir {
-		return
-	}
-	if info, err := os.Stat(literal); err == nil && info.IsDir() {
-		l.warn("using the existing data directory %q, whose name includes the quotes or spaces around the value of %s: to remove them, "+
-			"stop the member and rename the directory to %s", literal, g.where, l.cfg.DataDir)
-		l.cfg.DataDir = literal
 	}
 }

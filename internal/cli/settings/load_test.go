@@ -350,27 +350,6 @@ func TestAutoCompaction(t *testing.T) {
 	}
 }
 
-// --wal-dir may stay where the log is in that directory, be it through a link.
-func TestWALDir(t *testing.T) {
-	data, other := t.TempDir(), t.TempDir()
-	args := []string{"--data-dir", data, "--wal-dir"}
-	_, _, err := loadArgs(append(args, other), nil)
-	want := "--wal-dir: the WAL is always in D/wal. To put it on another disk, start the member once without this setting, stop it, " +
-		"and replace that directory with a symbolic link: mkdir -p O && mv D/wal/* O && rmdir D/wal && ln -s O D/wal"
-	if got := strings.NewReplacer(data, "D", other, "O").Replace(errorText(err)); got != want {
-		t.Errorf("got  %s\nwant %s", got, want)
-	}
-	if _, _, err := loadArgs(append(args, data+"/wal"), nil); err != nil {
-		t.Error(err)
-	}
-	if err := os.Symlink(other, filepath.Join(data, "wal")); err != nil {
-		t.Fatal(err)
-	}
-	if _, _, err := loadArgs(append(args, other), nil); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestForeignSettings(t *testing.T) {
 	block := writeConfig(t, "name: a\ndiscovery-config:\n  endpoints: x\n")
 	sample := writeConfig(t, `
@@ -404,14 +383,15 @@ tls-min-version: 'TLS1.2'
 		{args: "--pre-vote=false", warning: idle + "pre-vote (elections always start with a pre-vote)"},
 		{args: "--memory-mlock", err: "--memory-mlock: etcd has this setting, but QuorumKV does not support the value \"true\": " +
 			"locking memory is not supported yet; remove it and disable swap on this machine"},
-		{args: "-force-new-cluster",
-			err: "--force-new-cluster: etcd has this setting, but QuorumKV does not support the value \"true\": remove it; " +
-				"to create a new cluster from one member's data, see quorumctl recover DATA-DIR --plan"},
 		{args: "--cert-file=a.crt", environ: "ETCD_CLIENT_CERT_AUTH=true"}, // no URL asks for TLS
 		{args: "--discovery=x", err: "--discovery: etcd has this setting, but QuorumKV does not support it: " + adviceDiscovery},
 		{environ: "QUORUMKV_PRE_VOTE=2", err: "QUORUMKV_PRE_VOTE: \"2\": expected true or false"},
 		{args: "--unsafe-no-fsync",
-			warning: idle + "unsafe-no-fsync (every write is always synced to disk)"},
+			warning: "--unsafe-no-fsync does not disable fsync: every write is still synced to disk"},
+		{environ: "ETCD_ENABLE_V2=true", warning: idle + "enable-v2 (there is no v2 API, so v2 clients fail, and keys that etcd " +
+			"stored through that API are not available)"},
+		{args: "--discovery-srv-name=a --log-rotation-config-json={", warning: idle + "log-rotation-config-json (it applies only with " +
+			"--enable-log-rotation); discovery-srv-name (it applies only with --discovery-srv)"},
 		{environ: "ETCD_MAX_WALS=5", args: "--max-snapshots=7 --logger=x", warning: idle + "max-snapshots, " +
 			"max-wals (files are deleted as soon as they are no longer needed); logger (there is only one logger)"},
 		{args: "--config-file=" + block, err: block + ":3: discovery-config.endpoints: etcd has this setting, " +

@@ -2,8 +2,9 @@ package settings
 
 import "slices"
 
-// formerNames are settings that had another name in etcd 3.5, and kept their meaning. Files and manifests outlive versions.
+// formerNames are settings that had another name in etcd 3.4 to 3.6, and kept their meaning. Files and manifests outlive versions.
 var formerNames = []struct{ old, now string }{
+	{"experimental-backend-bbolt-freelist-type", "backend-bbolt-freelist-type"},
 	{"experimental-bootstrap-defrag-threshold-megabytes", "bootstrap-defrag-threshold-megabytes"},
 	{"experimental-compact-hash-check-time", "compact-hash-check-time"},
 	{"experimental-compaction-batch-limit", "compaction-batch-limit"},
@@ -18,10 +19,12 @@ var formerNames = []struct{ old, now string }{
 	{"experimental-max-learners", "max-learners"},
 	{"experimental-memory-mlock", "memory-mlock"},
 	{"experimental-peer-skip-client-san-verification", "peer-skip-client-san-verification"},
+	{"experimental-snapshot-catch-up-entries", "snapshot-catchup-entries"}, // its key in the configuration file
 	{"experimental-snapshot-catchup-entries", "snapshot-catchup-entries"},
 	{"experimental-warning-apply-duration", "warning-apply-duration"},
 	{"experimental-warning-unary-request-duration", "warning-unary-request-duration"},
 	{"experimental-watch-progress-notify-interval", "watch-progress-notify-interval"},
+	{"log-output", "log-outputs"},
 }
 
 // presentName returns the name that a setting has today.

@@ -40,13 +40,16 @@ func (s setting) same(a, b given) bool {
 }
 
 // settings lists every supported setting. FlagGroups determines their order in the help text.
-var settings = slices.Concat(generalSettings, securitySettings(), logSettings)
+var settings = slices.Concat(generalSettings, discoverySettings, securitySettings(), logSettings)
 
 var generalSettings = []setting{
 	{"name", "name", "name of this member; must be unique in the cluster",
 		func(c *server.Config) value { return textValue{&c.Name} }},
-	{"data-dir", "dir", "path to the data directory (default NAME.quorumkv)",
+	{"data-dir", "dir", "path to the data directory (default NAME.quorumkv, or NAME.etcd if only that exists; " +
+		"under the name etcd, a new directory is NAME.etcd)",
 		func(c *server.Config) value { return textValue{&c.DataDir} }},
+	{"wal-dir", "dir", "path to a separate directory for the WAL; set it from the member's first start (default: in the data directory)",
+		func(c *server.Config) value { return textValue{&c.WALDir} }},
 	{"listen-client-urls", "urls", "URLs to listen on for client traffic",
 		func(c *server.Config) value { return urlsValue{&c.ListenClientURLs} }},
 	{"advertise-client-urls", "urls", "client URLs to advertise to clients and other members; required with --listen-client-urls",
@@ -68,6 +71,9 @@ var generalSettings = []setting{
 		func(c *server.Config) value { return switchValue{&c.Replace} }},
 	{"initial-cluster-token", kindText, "token that makes the cluster and member IDs unique at bootstrap; must be the same on all members",
 		func(c *server.Config) value { return textValue{&c.InitialClusterToken} }},
+	{"force-new-cluster", kindSwitch, "after quorum is lost permanently: make this member, with its data, the only member of a new " +
+		"cluster; acts only at the first of consecutive starts with this flag",
+		func(c *server.Config) value { return switchValue{&c.ForceNewCluster} }},
 	{"auth-token", "token", "type of authentication token: simple, or jwt,sign-method=...,priv-key=... as in etcd",
 		func(c *server.Config) value { return textValue{&c.AuthToken} }},
 	{"auth-token-ttl", "seconds", "time in seconds after which an unused simple token expires",
@@ -109,6 +115,9 @@ var generalSettings = []setting{
 	{"disk-ballast-bytes", "bytes", "size of the ballast file, which is released when the disk is full; 0 means 2% of the volume, up to " +
 		"1 GiB; negative disables",
 		func(c *server.Config) value { return bytesValue[int64]{&c.DiskBallastBytes} }},
+	{"unsafe-no-fsync", kindSwitch, "for tests: create no ballast file unless --disk-ballast-bytes is set; unlike in etcd, " +
+		"writes are still synced",
+		func(c *server.Config) value { return switchValue{&c.UnsafeNoFsync} }},
 	{"scrub-rate-bytes", "bytes", "bytes per second that the scrubber reads to check the data files for corruption; 0 disables",
 		func(c *server.Config) value { return bytesValue[int64]{&c.ScrubRateBytes} }},
 	{"scrub-interval", kindDuration, "time between scrubber passes; the first pass starts within 10 minutes of startup",
@@ -162,4 +171,9 @@ var logSettings = []setting{
 		func(c *server.Config) value { return textValue{&c.LogFormat} }},
 	{"log-outputs", "outputs", "comma-separated log destinations: stderr, stdout or files to append to",
 		func(c *server.Config) value { return listValue{&c.LogOutputs} }},
+	{"enable-log-rotation", kindSwitch, "rotate the files of --log-outputs",
+		func(c *server.Config) value { return switchValue{&c.EnableLogRotation} }},
+	{"log-rotation-config-json", "json", "log rotation limits as a JSON object: maxsize (MiB, default 100), maxage (days), maxbackups, " +
+		"localtime and compress",
+		func(c *server.Config) value { return textValue{&c.LogRotationConfigJSON} }},
 }
