@@ -1,4 +1,5 @@
-# An image that contains only quorumkv and quorumctl, without a shell, libc or packages. See docs/containers.md.
+# An image that contains only quorumkv and quorumctl, without a shell, libc or packages. The links etcd, etcdctl and etcdutl point to
+# them. See docs/containers.md.
 #
 #   make build && docker build -t quorumkv -f deploy/Dockerfile bin        # or: make image
 #
@@ -19,6 +20,7 @@ ARG PERMIT=quorumctl
 COPY ${PERMIT} /permit
 COPY quorumctl /usr/local/bin/
 RUN ["/permit", "claim-volume", "--permit", "/usr/local/bin/quorumctl"]
+RUN ["/permit", "link-etcd-names", "/usr/local/bin"]
 
 FROM scratch
 COPY --from=empty --chown=65532:65532 /empty /var/lib/quorumkv

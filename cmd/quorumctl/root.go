@@ -60,7 +60,7 @@ environment variable, QUORUMCTL_<FLAG> or ETCDCTL_<FLAG>, for example QUORUMCTL_
 		}
 	}
 	root.SetHelpCommandGroupID("utility")
-	root.AddCommand(newClaimVolume())
+	root.AddCommand(newClaimVolume(), newLinkEtcdNames())
 
 	usage.Tidy(root)
 	help := root.HelpFunc()

@@ -1,4 +1,5 @@
-# An image that replaces etcd under kubeadm. The static pod runs `etcd` and administrators run `etcdctl`, so the programs have those names.
+# An image that replaces etcd under kubeadm. The static pod runs `etcd` and administrators run `etcdctl` and `etcdutl`, so the programs
+# have those names.
 #
 #   make image-kubeadm                   # builds quorumkv/etcd:TAG; see docs/kubernetes.md
 #
@@ -6,5 +7,6 @@
 FROM scratch
 COPY quorumkv /usr/local/bin/etcd
 COPY quorumctl /usr/local/bin/etcdctl
+COPY quorumctl /usr/local/bin/etcdutl
 ENV PATH=/usr/local/bin
 ENTRYPOINT ["etcd"]

@@ -5,7 +5,7 @@
 #
 #   quorumkv-VERSION-OS-CPU.tar.gz            both programs, manual pages, shell completion, the systemd unit
 #   quorumctl-VERSION-windows-amd64.exe
-#   .deb and .rpm packages for Linux
+#   .deb and .rpm packages for Linux          quorumkv, and quorumkv-etcd with the links etcd, etcdctl and etcdutl
 #   quorumkv-VERSION-linux-CPU-image.tar.gz   container images for docker load
 #   NAME.cdx.json                             the SBOM of a program (CycloneDX)
 #   RELEASE_NOTES.md                          with --release: this version's section of CHANGELOG.md
@@ -118,6 +118,12 @@ for platform in $platforms; do
   docker save "$tag-building" | "$work/tools/image" "$cpu" "$tag" "$SOURCE_DATE_EPOCH" "dist/quorumkv-$version-linux-$cpu-image.tar.gz"
   docker image rm "$tag-building" >/dev/null
 done
+
+if [[ $platforms == *linux/* ]]; then
+  for format in deb rpm; do
+    VERSION=$version "$work/tools/nfpm" package --config deploy/package/nfpm-etcd.yaml --packager $format --target dist/ >/dev/null
+  done
+fi
 
 [ -z "$notes" ] || echo "$notes" >dist/RELEASE_NOTES.md
 (cd dist && sha256sum -- * >"$work/sums" && mv "$work/sums" SHA256SUMS)

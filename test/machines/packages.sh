@@ -75,6 +75,11 @@ typed() {
 on page "$(typed install-a-deb-or-rpm-package "dpkg --install")
 	$(typed install-a-deb-or-rpm-package "put greeting hello")
 	quorumctl get greeting | grep -x hello
+	$(typed install-the-names-etcd-etcdctl-and-etcdutl "dpkg --install")
+	/usr/bin/etcd --version | grep '^quorumkv Version'
+	/usr/bin/etcdctl get greeting | grep -x hello
+	test /usr/bin/etcdutl -ef /usr/bin/quorumctl
+	dpkg --purge quorumkv-etcd
 	$(typed reuse-a-single-member-in-a-new-cluster "rm -r")
 	systemctl start quorumkv
 	test -z \"\$(quorumctl get greeting)\"
