@@ -1,5 +1,5 @@
-// Package etcdtests runs etcd's own tests of members, users and watch latency on QuorumKV, unchanged, as its authors have published them. They start quorumkv where they
-// look for etcd, and quorumctl for etcdctl.
+// Package etcdtests runs etcd's own tests of members, users, --force-new-cluster and watch latency on QuorumKV, unchanged, as its authors have
+// published them. They start quorumkv where they look for etcd, and quorumctl for etcdctl.
 //
 // Only some of etcd's tests start processes. Those that run etcd inside the test are told anew in package e2e: clusterapi_test.go and
 // reconfigure_test.go.

@@ -54,6 +54,11 @@ var differs = map[string]string{
 // TestMembers runs them, and lists each with its outcome.
 func TestMembers(t *testing.T) { run(t, memberTests, differs) }
 
+// TestForceNewCluster runs etcd's tests of --force-new-cluster, except two that open member/snap/db with bbolt.
+func TestForceNewCluster(t *testing.T) {
+	run(t, []selection{{"e2e", `^TestForceNewCluster(_AddLearner_MemberCount)?$`}}, nil)
+}
+
 // TestWatchDelay runs etcd's test of progress notifications beside heavy reads. That test measures time, so it needs a quiet machine.
 func TestWatchDelay(t *testing.T) {
 	run(t, []selection{{"e2e", `^TestWatchDelayForPeriodicProgressNotification$`}}, nil)
