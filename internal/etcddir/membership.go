@@ -1,6 +1,7 @@
 package etcddir
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -41,8 +42,13 @@ func readMembership(snapDir env.FS, log *raftLog, db *database, commit uint64) (
 		if changes[i], err = parseChange(e); err != nil {
 			return m, err
 		}
-		if c := changes[i]; e.Index <= base.Index && len(described[c.ID].PeerURLs) == 0 {
-			described[c.ID] = c.Member
+		if c := changes[i]; e.Index <= base.Index {
+			member := described[c.ID]
+			member.Name = cmp.Or(member.Name, c.Name)
+			if len(member.PeerURLs) == 0 {
+				member.PeerURLs = c.PeerURLs
+			}
+			described[c.ID] = member
 		}
 	}
 	if !log.onlyRestored() { // otherwise the bucket can be that of the snapshot's cluster
