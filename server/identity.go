@@ -27,6 +27,9 @@ type founding struct {
 	members             []apply.Member
 	joins               bool // the cluster runs already, and members are those that it has
 	restored            bool // this is the first start of a single-member cluster that quorumctl made
+	// inherited is set if a takeover or --force-new-cluster created the member. Its bootstrap flags describe the former cluster, and are
+	// ignored, as etcd ignores them.
+	inherited bool
 }
 
 func newFounding(cfg Config) founding {
@@ -80,7 +83,7 @@ func shortHash(parts ...string) uint64 {
 func (f founding) settle(ctx context.Context, cfg Config, files env.FS, others surveyor, logger hclog.Logger) (founding, error) {
 	id, err := wal.LoadIdentity(files)
 	if errors.Is(err, fs.ErrNotExist) {
-		return f, errors.Join(cfg.ValidateBootstrap(), nestedData(&cfg, files))
+		return f, errors.Join(cfg.ValidateBootstrap(), nestedData(&cfg))
 	}
 	if errors.Is(err, wal.ErrIdentityLost) {
 		return f, nil // the node refuses it, and says what is left to do
@@ -95,7 +98,12 @@ func (f founding) settle(ctx context.Context, cfg Config, files env.FS, others s
 	if err != nil {
 		return f, err
 	}
-	if err := (flagCheck{own, &cfg, others, logger}).run(ctx); err != nil {
+	check := flagCheck{own, &cfg, others, logger}
+	if f.inherited {
+		if len(own.urls()) > 0 {
+			check.warnMoved(ctx)
+		}
+	} else if err := check.run(ctx); err != nil {
 		return f, cmp.Or(ctx.Err(), err) // an interrupted survey proves nothing
 	}
 	f.clusterID, f.memberID, f.restored = id.ClusterID, id.MemberID, own.neverRan && len(own.members) == 1

@@ -40,7 +40,9 @@ func (c *Config) decides() bool {
 // whoStarts decides who starts here: the member that the data directory belongs to or, if that is empty, a new one.
 func (s *Server) whoStarts(ctx context.Context, files env.FS) (founding, error) {
 	if _, err := wal.LoadIdentity(files); !errors.Is(err, fs.ErrNotExist) || !s.cfg.joins() {
-		return newFounding(s.cfg).settle(ctx, s.cfg, files, s, s.logger)
+		f := newFounding(s.cfg)
+		f.inherited = s.dir.Decision != nil
+		return f.settle(ctx, s.cfg, files, s, s.logger)
 	}
 	// Before anybody hears of this process: it may be the wrong directory, or one that has lost its identity.
 	if err := errors.Join(s.cfg.ValidateBootstrap(), raftnode.Vacant(files, s.cfg.DataDir)); err != nil {
@@ -52,7 +54,7 @@ func (s *Server) whoStarts(ctx context.Context, files env.FS) (founding, error) 
 	}
 	n := s.newcomer()
 	if f := s.cfg.founding(); f != nil {
-		if err := nestedData(&s.cfg, files); err == nil {
+		if err := nestedData(&s.cfg); err == nil {
 			n.Founding, n.Peer.Founds = f, f.Cluster
 		} else if _, running := s.survey(ctx, nil, func(joining.Cluster) bool { return true }); !running { // joining loses nothing
 			return founding{}, cmp.Or(ctx.Err(), err)

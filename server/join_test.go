@@ -22,6 +22,7 @@ import (
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/joining"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -71,10 +72,10 @@ func TestInterruptedJoinGoesOn(t *testing.T) {
 
 // A newcomer looks at its directory before anybody hears of it: to take the place of a member whose data is there would lose it.
 func TestJoinWithAUsedDirectory(t *testing.T) {
-	for name, want := range map[string]error{"member": raftnode.ErrEtcdData, "hardstate": raftnode.ErrIdentityMissing} {
+	for name, want := range map[string]error{"member/wal/0-0.wal": datadir.ErrLayout, "hardstate": raftnode.ErrIdentityMissing} {
 		cfg := reachable(t, "b")
 		cfg.Join, cfg.Replace = []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}, true // nobody is there
-		if err := os.Mkdir(filepath.Join(cfg.DataDir, name), 0o700); err != nil {
+		if err := os.MkdirAll(filepath.Join(cfg.DataDir, name), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := Open(t.Context(), cfg, hclog.NewNullLogger()); !errors.Is(err, want) {

@@ -1,7 +1,9 @@
 package server
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"path/filepath"
 	"slices"
@@ -13,9 +15,10 @@ import (
 
 // nestedData refuses to bootstrap a cluster in a directory that has a data directory directly below it. That is where a restore for several
 // members, or a copy into an existing directory, puts the data, and an empty cluster in its place would look like data loss.
-func nestedData(cfg *Config, files env.FS) error {
+func nestedData(cfg *Config) error {
+	files := env.Dir(cfg.DataDir)
 	names, err := files.List("")
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("list data directory: %w", err)
 	}
 	found := slices.DeleteFunc(names, func(name string) bool { return !isDataDirectory(files, name) })

@@ -17,6 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/takeover"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/datadir"
@@ -245,12 +246,12 @@ func TestOpenRefuses(t *testing.T) {
 
 	cfg := anyPort(t)
 	etcds := filepath.Join(cfg.DataDir, "member")
-	if err := os.MkdirAll(filepath.Join(etcds, "snap"), 0o700); err != nil {
+	if err := errors.Join(os.MkdirAll(filepath.Join(etcds, "snap"), 0o700), os.WriteFile(filepath.Join(etcds, "snap/db"), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	_, err = Open(t.Context(), cfg, hclog.NewNullLogger())
-	if !errors.Is(err, raftnode.ErrEtcdData) || !strings.Contains(err.Error(), etcds) {
-		t.Errorf("directory of an etcd: %v", err)
+	if !errors.Is(err, takeover.ErrRefused) || !strings.Contains(err.Error(), etcds) {
+		t.Errorf("directory of an etcd without its WAL: %v", err)
 	}
 
 	taken, err := net.Listen("tcp", "127.0.0.1:0")

@@ -183,7 +183,8 @@ func (g *splitGuard) RefusedByCaller(c transport.Caller, why error) {
 
 // refusedByPeer is the transport's Disowned callback: a listed peer refuses this member.
 func (g *splitGuard) refusedByPeer(by uint64, why error) {
-	g.stop(stopReason{by: by, why: why, permanent: (g.onlyVoter() || g.bootstrapped) && !errors.As(why, new(peerpb.Removed))})
+	couldServe := g.onlyVoter() || g.bootstrapped || errors.Is(why, transport.ErrSuperseded)
+	g.stop(stopReason{by: by, why: why, permanent: couldServe && !errors.As(why, new(peerpb.Removed))})
 }
 
 // ForeignPeer implements transport.Conflicts.

@@ -31,9 +31,10 @@ const (
 	keyURLs        = "quorumkv-urls"
 	keyLevel       = "quorumkv-level"
 
-	// keyRefusal comes with a refusal for good that is a peerpb.Removed.
-	keyRefusal     = "quorumkv-refusal"
-	refusedRemoved = "removed"
+	// keyRefusal comes with a refusal for good that is a peerpb.Removed or ErrSuperseded.
+	keyRefusal        = "quorumkv-refusal"
+	refusedRemoved    = "removed"
+	refusedSuperseded = "superseded"
 )
 
 // disowned is the code of a refusal that is meant for good: it was not the call that was wrong, but who called. It is one
@@ -173,6 +174,10 @@ func (t *Transport) accept(in grpc.ServerStream) (hello, error) {
 	ctx := in.Context()
 	md, _ := metadata.FromIncomingContext(ctx)
 	h, err := parseHello(md)
+	if err == nil && h.cluster == t.cfg.FormerClusterID {
+		in.SetTrailer(metadata.Pairs(keyRefusal, refusedSuperseded))
+		return h, verdict(ErrSuperseded)
+	}
 	if err == nil {
 		h.caller = callerOf(h, md)
 		t.reportCaller(h.caller)
@@ -202,8 +207,11 @@ func verdict(err error) error {
 
 // refusalOf is what the peer's Config.Admit said, from the end of a refused stream.
 func refusalOf(err error, trailer metadata.MD) error {
-	if first(trailer, keyRefusal) == refusedRemoved {
+	switch first(trailer, keyRefusal) {
+	case refusedRemoved:
 		return peerpb.Removed(reasonOf(err))
+	case refusedSuperseded:
+		return ErrSuperseded
 	}
 	return peerpb.Refusal(reasonOf(err))
 }

@@ -21,6 +21,8 @@ const minToken = 16
 type Newcomer struct {
 	// Founds is the cluster that this process would found together with others; 0: none. It is set before Register.
 	Founds uint64
+	// Takeover, if it is set before Register, returns the document for peers that poll this process during a takeover.
+	Takeover func() []byte
 
 	token  []byte
 	dialer dialer
@@ -38,7 +40,7 @@ func (n *Newcomer) UseRevocations(c revocable.Checker) { n.dialer.revocations = 
 
 // Register adds what members look for when they call a newcomer back.
 func (n *Newcomer) Register(s *grpc.Server) {
-	peerpb.RegisterPeerServer(s, &newcomerService{token: n.token, founds: n.Founds})
+	peerpb.RegisterPeerServer(s, &newcomerService{token: n.token, founds: n.Founds, takeover: n.Takeover})
 }
 
 // Introduce asks the member at a URL who belongs to its cluster.
@@ -62,8 +64,9 @@ func (n *Newcomer) Found(ctx context.Context, url string, q *peerpb.FoundRequest
 // newcomerService is at the port for members as long as this process is none.
 type newcomerService struct {
 	peerpb.UnimplementedPeerServer
-	token  []byte
-	founds uint64
+	token    []byte
+	founds   uint64
+	takeover func() []byte
 }
 
 const notYet = "this process is not a member yet"

@@ -34,4 +34,8 @@ func (f *osFS) Link(oldName, newName string) error {
 	return noSpace(os.Link(from, to))
 }
 
+func (s subFS) Link(oldName, newName string) error {
+	return Link(s.parent, s.in(oldName), s.in(newName))
+}
+
 func (f *readOnlyFS) Link(_, newName string) error { return refuse("link", newName) }

@@ -264,6 +264,9 @@ func (s *Source) token(history uint64) (string, error) {
 // Plan returns the plan. It must not be changed.
 func (s *Source) Plan() Plan { return s.plan }
 
+// Members returns the members of the old cluster as of the last entry that is kept.
+func (s *Source) Members() []apply.Member { return s.machine.View().Members }
+
 // Close lets go of the files.
 func (s *Source) Close() error {
 	if s.db == nil {

@@ -26,6 +26,8 @@ type Options struct {
 	Backend backend.Options
 	// Rand draws the new ids.
 	Rand *rand.Rand
+	// Cluster, if it is not nil, is the new cluster, and no IDs are drawn. It must have one member.
+	Cluster *founding.Cluster
 	// Copied is called with the bytes of every part of the state that was copied, of [Source.Bytes] in all; it may be nil.
 	Copied func(bytes int)
 }
@@ -42,6 +44,9 @@ func (s *Source) Run(to env.FS, token string, o Options) (Founded, error) {
 	self := s.self
 	self.Learner = false
 	cluster := founding.Draw(o.Rand, []apply.Member{self})
+	if o.Cluster != nil {
+		cluster = *o.Cluster
+	}
 	base, err := s.makeState(to, o, cluster)
 	if err != nil {
 		return Founded{}, fmt.Errorf("create the state file: %w", err)

@@ -27,6 +27,7 @@ const (
 	Peer_Join_FullMethodName      = "/quorumkv.peer.v1.Peer/Join"
 	Peer_Found_FullMethodName     = "/quorumkv.peer.v1.Peer/Found"
 	Peer_Tell_FullMethodName      = "/quorumkv.peer.v1.Peer/Tell"
+	Peer_Takeover_FullMethodName  = "/quorumkv.peer.v1.Peer/Takeover"
 )
 
 // PeerClient is the client API for Peer service.
@@ -52,6 +53,8 @@ type PeerClient interface {
 	Found(ctx context.Context, in *FoundRequest, opts ...grpc.CallOption) (*FoundResponse, error)
 	// Tell says how a member is. Others show it to operators.
 	Tell(ctx context.Context, in *TellRequest, opts ...grpc.CallOption) (*Account, error)
+	// Takeover returns this process's offer while it waits to take over from etcd, or the decision that created its cluster.
+	Takeover(ctx context.Context, in *TakeoverRequest, opts ...grpc.CallOption) (*TakeoverResponse, error)
 }
 
 type peerClient struct {
@@ -125,6 +128,16 @@ func (c *peerClient) Tell(ctx context.Context, in *TellRequest, opts ...grpc.Cal
 	return out, nil
 }
 
+func (c *peerClient) Takeover(ctx context.Context, in *TakeoverRequest, opts ...grpc.CallOption) (*TakeoverResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(TakeoverResponse)
+	err := c.cc.Invoke(ctx, Peer_Takeover_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PeerServer is the server API for Peer service.
 // All implementations must embed UnimplementedPeerServer
 // for forward compatibility.
@@ -148,6 +161,8 @@ type PeerServer interface {
 	Found(context.Context, *FoundRequest) (*FoundResponse, error)
 	// Tell says how a member is. Others show it to operators.
 	Tell(context.Context, *TellRequest) (*Account, error)
+	// Takeover returns this process's offer while it waits to take over from etcd, or the decision that created its cluster.
+	Takeover(context.Context, *TakeoverRequest) (*TakeoverResponse, error)
 	mustEmbedUnimplementedPeerServer()
 }
 
@@ -175,6 +190,9 @@ func (UnimplementedPeerServer) Found(context.Context, *FoundRequest) (*FoundResp
 }
 func (UnimplementedPeerServer) Tell(context.Context, *TellRequest) (*Account, error) {
 	return nil, status.Error(codes.Unimplemented, "method Tell not implemented")
+}
+func (UnimplementedPeerServer) Takeover(context.Context, *TakeoverRequest) (*TakeoverResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Takeover not implemented")
 }
 func (UnimplementedPeerServer) mustEmbedUnimplementedPeerServer() {}
 func (UnimplementedPeerServer) testEmbeddedByValue()              {}
@@ -294,6 +312,24 @@ func _Peer_Tell_Handler(srv interface{}, ctx context.Context, dec func(interface
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Peer_Takeover_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(TakeoverRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).Takeover(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_Takeover_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).Takeover(ctx, req.(*TakeoverRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Peer_ServiceDesc is the grpc.ServiceDesc for Peer service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -320,6 +356,10 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Tell",
 			Handler:    _Peer_Tell_Handler,
+		},
+		{
+			MethodName: "Takeover",
+			Handler:    _Peer_Takeover_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

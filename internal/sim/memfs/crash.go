@@ -10,7 +10,7 @@ import (
 // can yield any number of crash images. Mapped files are copied as they are now to newMapRoot, an existing empty
 // directory; "" when there are none.
 func (m *FS) CrashClone(rng *rand.Rand, newMapRoot string) *FS {
-	c := &crash{rng: rng}
+	c := &crash{rng: rng, atomicRenames: m.atomicRenames}
 	out := New(rng.Uint64(), newMapRoot)
 	out.volume = m.volume
 	out.root = c.dir(m.root)
@@ -32,7 +32,8 @@ func (m *FS) ProcessCrash() *FS {
 
 // crash holds the choices for one image.
 type crash struct {
-	rng *rand.Rand
+	rng           *rand.Rand
+	atomicRenames bool
 }
 
 // share draws how eager the disk was: nothing unsynced survives, everything does, or anything in between. Drawing once
@@ -84,8 +85,12 @@ func (c *crash) dir(d *dir) *dir {
 // survivors picks the changes of names that reached the disk. A journaling file system keeps a prefix of them; others
 // keep, for each name on its own, the state after any of its changes.
 func (c *crash) survivors(pending []change) []change {
-	if c.chance(0.5) {
-		return pending[:c.rng.IntN(len(pending)+1)]
+	if c.atomicRenames || c.chance(0.5) {
+		n := c.rng.IntN(len(pending) + 1)
+		if c.atomicRenames && n > 0 && pending[n-1].renames {
+			n++
+		}
+		return pending[:n]
 	}
 	stop := map[string]bool{}
 	share := c.share()
@@ -218,7 +223,7 @@ func copyDir(d *dir, dirs map[*dir]*dir, files map[*inode]*inode) *dir {
 		out.disk[name] = clone(n)
 	}
 	for _, ch := range d.pending {
-		out.pending = append(out.pending, change{ch.name, clone(ch.to)})
+		out.pending = append(out.pending, change{ch.name, clone(ch.to), ch.renames})
 	}
 	return out
 }

@@ -25,6 +25,8 @@ type dir struct {
 type change struct {
 	name string
 	to   node
+	// renames is set if the next change removes the old name of the same node.
+	renames bool
 }
 
 func newDir() *dir {
@@ -32,7 +34,7 @@ func newDir() *dir {
 }
 
 func (d *dir) set(name string, to node) {
-	d.pending = append(d.pending, change{name, to})
+	d.pending = append(d.pending, change{name: name, to: to})
 	if to == nil {
 		delete(d.now, name)
 	} else {
@@ -172,7 +174,32 @@ func (m *FS) renameInMemory(oldName, newName string) error {
 		return errIsDir
 	}
 	to.set(newBase, n)
+	to.pending[len(to.pending)-1].renames = from == to
 	from.set(oldBase, nil)
+	if m.atomicRenames && from != to {
+		from.sync()
+		to.sync()
+	}
+	return nil
+}
+
+// Link gives a file that is not mapped a second name.
+func (m *FS) Link(oldName, newName string) error {
+	if err := m.step(Op{Kind: OpLink, Name: newName}); err != nil {
+		return err
+	}
+	n, err := m.walk(oldName)
+	if err != nil {
+		return pathError(OpLink, oldName, err)
+	}
+	to, base, err := m.parent(newName)
+	if err != nil {
+		return pathError(OpLink, newName, err)
+	}
+	if _, taken := to.now[base]; taken {
+		return pathError(OpLink, newName, iofs.ErrExist)
+	}
+	to.set(base, n)
 	return nil
 }
 

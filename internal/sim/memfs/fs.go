@@ -75,6 +75,7 @@ const (
 	OpOpen    Kind = "open"
 	OpCreate  Kind = "create"
 	OpRename  Kind = "rename"
+	OpLink    Kind = "link"
 	OpRemove  Kind = "remove"
 	OpList    Kind = "list"
 	OpMkdir   Kind = "mkdir"

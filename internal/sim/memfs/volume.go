@@ -9,11 +9,16 @@ import (
 
 // volume is how much space there is.
 type volume struct {
-	capacity  uint64
-	copies    bool
-	evenDir   string // see SetEvenSizes
-	evenBytes uint64
+	capacity      uint64
+	copies        bool
+	evenDir       string // see SetEvenSizes
+	evenBytes     uint64
+	atomicRenames bool
 }
+
+// SetAtomicRenames makes a power cut keep a prefix of each directory's changes, and exactly one name of a rename, as journaling file
+// systems do. Code that renames a directory depends on that. A rename between two directories syncs both.
+func (m *FS) SetAtomicRenames() { m.atomicRenames = true }
 
 // SetCapacity bounds the sum of all file sizes, mapped files excepted: growth beyond it is refused with env.ErrNoSpace.
 func (m *FS) SetCapacity(bytes uint64) { m.capacity = bytes }

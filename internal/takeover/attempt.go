@@ -1,0 +1,270 @@
+package takeover
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"path"
+	"slices"
+
+	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/datadir"
+	"github.com/quorumkv/quorumkv/storage/founding"
+)
+
+// Files in datadir.NewMember, and later in datadir.Member.
+const (
+	offerFile = "offer"
+	// convertedFile exists if the state is complete.
+	convertedFile = "converted"
+	// unusedState is the state of a member that follows another one's decision. It is deleted only after the switch, because it may be
+	// the member's only data.
+	unusedState  = datadir.State + ".unused"
+	decisionFile = "takeover"
+	// forcedFile exists if the last start had --force-new-cluster.
+	forcedFile = "forced"
+)
+
+// source is the data that a member offers.
+type source interface {
+	// offer returns everything but the incarnation.
+	offer() Offer
+	// term is the highest term that the member has seen.
+	term() uint64
+	// has reports whether the log has an entry with that checksum.
+	has(p Position, sum uint32) bool
+	// convert writes a durable state that belongs to no cluster yet.
+	convert(to env.FS) error
+}
+
+// disk is a member's data directory during a takeover.
+type disk struct {
+	data env.FS
+	// separateWAL is etcd's WAL directory if that may be on another file system, and otherwise nil.
+	separateWAL env.FS
+	// member returns the member's files below a directory of data.
+	member func(dir string) env.FS
+	// claim gives a converted state to a cluster. It may be repeated.
+	claim func(to env.FS, c founding.Cluster) (founding.Base, error)
+	rand  *rand.Rand
+}
+
+// undo returns the directory to where it was before an interrupted switch, and returns the stored offer, if any.
+func (d disk) undo() (*Offer, error) {
+	work := d.member(datadir.NewMember)
+	stored, err := load[Offer](work, offerFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !stored.Staged {
+		if err := newEtcdFiles(d.data, d.separateWAL, stored.Incarnation).putBack(); err != nil {
+			return nil, fmt.Errorf("undo an interrupted takeover: %w", err)
+		}
+	}
+	if err := rename(work, unusedState, datadir.State); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return &stored, nil
+}
+
+// attempt is one member's part in a takeover, from its offer to its switch. It is deterministic: its caller polls the peers.
+type attempt struct {
+	disk
+	source    source
+	work      env.FS // datadir.NewMember
+	offer     Offer
+	converted bool
+	// refusal is set while this member is the winner and does not accept the offers.
+	refusal string
+}
+
+// begin stores the member's offer. stored is the result of undo.
+func (d disk) begin(s source, stored *Offer) (*attempt, error) {
+	a := &attempt{disk: d, source: s, work: d.member(datadir.NewMember), offer: s.offer()}
+	if stored != nil && stored.sameData(a.offer) {
+		a.offer = *stored
+		return a, a.resume()
+	}
+	if err := d.discard(); err != nil {
+		return nil, err
+	}
+	if err := env.MakeDir(d.data, datadir.NewMember); err != nil {
+		return nil, err
+	}
+	a.offer.Incarnation = d.rand.Uint64()
+	return a, env.WriteFile(a.work, offerFile, encode(a.offer))
+}
+
+// discard removes datadir.NewMember. The offer goes first, because it vouches for the rest.
+func (d disk) discard() error {
+	if err := remove(d.data, path.Join(datadir.NewMember, offerFile)); err != nil {
+		return err
+	}
+	return env.RemoveAll(d.data, datadir.NewMember)
+}
+
+// resume deletes what an earlier process has written, except the offer and a finished conversion.
+func (a *attempt) resume() error {
+	names, err := a.work.List("")
+	if err != nil {
+		return err
+	}
+	a.converted = slices.Contains(names, convertedFile)
+	for _, name := range names {
+		if name == offerFile || a.converted && (name == convertedFile || name == datadir.State) {
+			continue
+		}
+		if err := env.RemoveAll(a.work, name); err != nil {
+			return err
+		}
+	}
+	return a.work.SyncDir("")
+}
+
+func (a *attempt) status() Status { return Status{Offer: &a.offer, Refusal: a.refusal} }
+
+// waiting is the error of a step that may succeed later, when the peers have changed.
+type waiting struct {
+	error
+	// conflict is set if an operator has to do more than start the other members.
+	conflict bool
+}
+
+// errPollAgain follows a conversion, which may have taken long enough for an offer to change.
+var errPollAgain = errors.New("the offers have to be polled again")
+
+// step acts on one poll of all other voters. It returns nil when the directory has been switched.
+func (a *attempt) step(replies []reply) error {
+	a.refusal = ""
+	decision, err := findDecision(a.offer, replies)
+	if err != nil {
+		return err
+	}
+	if decision != nil {
+		return a.follow(*decision)
+	}
+	offers, err := collectOffers(a.offer, replies)
+	if err != nil {
+		return waiting{error: err}
+	}
+	if err := checkOffers(a.offer, offers); err != nil {
+		return waiting{error: err, conflict: true}
+	}
+	if winner := winnerOf(offers).MemberID; winner != a.offer.MemberID {
+		return a.waitFor(winner, replies)
+	}
+	if err := checkHistory(a.offer, offers, a.source.has); err != nil {
+		a.refusal = err.Error()
+		return waiting{error: err, conflict: true}
+	}
+	if !a.converted {
+		if err := a.convert(); err != nil {
+			return err
+		}
+		return errPollAgain
+	}
+	return a.lead(newDecision(a.offer, a.offer.Voters, offers))
+}
+
+func (a *attempt) waitFor(winner uint64, replies []reply) error {
+	r := replies[slices.IndexFunc(replies, func(r reply) bool { return r.peer.ID == winner })]
+	if r.Refusal != "" {
+		return waiting{error: errors.New(r.Refusal), conflict: true}
+	}
+	return waiting{error: fmt.Errorf("all voters are ready, and %s is converting its data", nameOf(r.peer))}
+}
+
+// decideAlone switches to a cluster of this member only.
+func (a *attempt) decideAlone(self apply.Member, forced bool) error {
+	if !a.converted {
+		if err := a.convert(); err != nil {
+			return err
+		}
+	}
+	d := newDecision(a.offer, []apply.Member{self}, []Offer{a.offer})
+	d.Forced = forced
+	return a.lead(d)
+}
+
+func (a *attempt) convert() error {
+	if err := a.source.convert(a.work); err != nil {
+		return errors.Join(err, env.RemoveAll(a.work, datadir.State))
+	}
+	if err := a.work.SyncDir(""); err != nil {
+		return err
+	}
+	a.converted = true
+	return env.WriteFile(a.work, convertedFile, nil)
+}
+
+// lead switches the winner.
+func (a *attempt) lead(d Decision) error {
+	base, err := a.claim(a.work, d.cluster())
+	if err != nil {
+		return err
+	}
+	d.Base, d.Level = Position{Term: base.Term, Index: base.Index}, base.Level
+	return a.commit(d)
+}
+
+// follow switches a member that will fetch the winner's state.
+func (a *attempt) follow(d Decision) error {
+	if a.converted {
+		if err := rename(a.work, datadir.State, unusedState); err != nil {
+			return err
+		}
+	}
+	return a.commit(d)
+}
+
+// commit completes the member's files, sets etcd's aside, and then makes the former current with one rename.
+func (a *attempt) commit(d Decision) error {
+	if err := storeDecision(a.work, d); err != nil {
+		return err
+	}
+	if err := d.cluster().Complete(a.work, a.offer.MemberID, d.base(), a.source.term(), a.rand); err != nil {
+		return err
+	}
+	if !a.offer.Staged {
+		if err := newEtcdFiles(a.data, a.separateWAL, a.offer.Incarnation).setAside(); err != nil {
+			return fmt.Errorf("move etcd's files: %w", err)
+		}
+	}
+	return activate(a.data)
+}
+
+func storeDecision(member env.FS, d Decision) error {
+	if d.Forced {
+		if err := markForced(member); err != nil {
+			return err
+		}
+	}
+	return env.WriteFile(member, decisionFile, encode(d))
+}
+
+// activate commits a switch. The directory datadir.Member has no files, but a failed start may have left it.
+func activate(data env.FS) error {
+	if err := remove(data, datadir.Member); err != nil {
+		return err
+	}
+	return rename(data, datadir.NewMember, datadir.Member)
+}
+
+// tidy finishes a directory with the nested layout before each start.
+func (d disk) tidy() error {
+	// A killed process may have renamed the directory without the sync. A power cut must not undo that after the member has acted on it.
+	if err := errors.Join(d.data.SyncDir(""), d.data.SyncDir(datadir.Etcd)); err != nil {
+		return err
+	}
+	for _, name := range []string{offerFile, convertedFile, unusedState} {
+		if err := env.RemoveAll(d.data, path.Join(datadir.Member, name)); err != nil {
+			return err
+		}
+	}
+	return env.RemoveAll(d.data, datadir.NewMember)
+}

@@ -1,0 +1,117 @@
+package takeover
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/storage/datadir"
+)
+
+// --force-new-cluster replaces a QuorumKV member's files with new ones, and keeps the former files. The new ones are complete before the
+// former ones move, and one rename takes the former identity away. A start after a crash discards the new files if that rename has not
+// happened, and otherwise finishes the replacement.
+
+// formerMember has the files from before --force-new-cluster.
+const formerMember = "quorumkv.old"
+
+// flatFiles are the names of a flat directory that move to formerMember. The identity comes first.
+var flatFiles = []string{
+	datadir.Identity, datadir.HardState, datadir.Peers, datadir.Members, datadir.WAL, datadir.State, datadir.Snap, datadir.Refused,
+}
+
+func markForced(member env.FS) error {
+	return env.WriteFile(member, forcedFile, []byte("While this file exists, --force-new-cluster has no effect. A start without the flag removes it.\n"))
+}
+
+// replaceNested replaces the files in datadir.Member with those that build writes, identity last.
+func (d disk) replaceNested(build func(to env.FS) error) error {
+	if err := env.MakeDir(d.data, datadir.NewMember); err != nil {
+		return err
+	}
+	if err := build(d.member(datadir.NewMember)); err != nil {
+		return errors.Join(err, env.RemoveAll(d.data, datadir.NewMember))
+	}
+	former := path.Join(datadir.Etcd, formerMember)
+	for n := 2; ; n++ {
+		taken, err := env.Exists(d.data, former)
+		if err != nil {
+			return err
+		}
+		if !taken {
+			break
+		}
+		former = fmt.Sprintf("%s/%s.%d", datadir.Etcd, formerMember, n)
+	}
+	if err := d.data.Remove(path.Join(datadir.Member, datadir.Ballast)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := rename(d.data, datadir.Member, former); err != nil {
+		return err
+	}
+	return activate(d.data)
+}
+
+// replaceFlat gives a flat directory the nested layout, with the files that build writes. The name "member" is taken by a file, so the
+// whole folder is built as datadir.NewRoot.
+func (d disk) replaceFlat(build func(to env.FS) error) error {
+	member := path.Join(datadir.NewRoot, path.Base(datadir.Member))
+	if err := env.MakeDir(d.data, member); err != nil {
+		return err
+	}
+	for _, marker := range []string{"snap/db", "wal/" + datadir.WALMarker} {
+		if err := datadir.WriteMarker(d.data, path.Join(datadir.NewRoot, marker)); err != nil {
+			return err
+		}
+	}
+	if err := build(d.member(member)); err != nil {
+		return errors.Join(err, env.RemoveAll(d.data, datadir.NewRoot))
+	}
+	return d.finishFlat()
+}
+
+func (d disk) finishFlat() error {
+	former := path.Join(datadir.NewRoot, formerMember)
+	if err := env.MakeDir(d.data, former); err != nil {
+		return err
+	}
+	for _, name := range flatFiles {
+		if err := rename(d.data, name, path.Join(former, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		if err := d.data.SyncDir(""); err != nil {
+			return err
+		}
+	}
+	for _, name := range []string{datadir.Ballast, datadir.Creating, datadir.Restoring, datadir.AuthOff, datadir.Etcd} {
+		if err := env.RemoveAll(d.data, name); err != nil {
+			return err
+		}
+	}
+	return rename(d.data, datadir.NewRoot, datadir.Etcd)
+}
+
+// finishReplacement completes an interrupted replacement in a directory that is datadir.Switching. It reports false if the directory has a
+// takeover or a restore instead.
+func (d disk) finishReplacement() (bool, error) {
+	switch flat, err := env.Exists(d.data, datadir.NewRoot); {
+	case err != nil:
+		return false, err
+	case flat:
+		return true, d.finishFlat()
+	}
+	offered, err := env.Exists(d.data, path.Join(datadir.NewMember, offerFile))
+	if err != nil || offered {
+		return false, err
+	}
+	complete, err := env.Exists(d.data, path.Join(datadir.NewMember, datadir.Identity))
+	switch {
+	case err != nil:
+		return false, err
+	case !complete:
+		return false, errInterruptedRestore
+	}
+	return true, activate(d.data)
+}
