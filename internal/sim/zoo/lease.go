@@ -212,4 +212,14 @@ var leaseBugs = []Bug{
 		}},
 		Test: &mutant.Test{Package: "server/locks", Run: "^TestKeyMadeAgainIsAnotherPlace$"},
 	},
+	{
+		Name: "survey-of-a-reused-lease-id",
+		What: "A lease that reuses an ID during a new leader's survey inherits the old lease's deadline, and outlives its TTL.",
+		Edits: []mutant.Edit{{
+			File: "raftnode/leases/lessor.go",
+			Old:  "l.lead.page.revoked.Insert(c.ID)",
+			New:  "",
+		}},
+		Test: &mutant.Test{Package: "raftnode/leases", Run: "TestSurveyIgnoresAReusedID"},
+	},
 }
