@@ -166,6 +166,9 @@ func TestInstallInterrupted(t *testing.T) {
 			n.crash(power)
 			n.expectSound()
 			n.open()
+			if n.raft != nil && n.raft.Status().Restoring {
+				t.Error("node 3 has neither its old state nor the snapshot that its WAL begins with")
+			}
 		}
 		n.crashAt = 0
 		c.settle()

@@ -206,6 +206,8 @@ var raftBugs = []Bug{
 			New: "	_ = snap.Remove(s.env.FS, snapDir, m.Index, m.Term)\n" +
 				"	return &staged{meta: m, gen: gen, machine: machine}, nil\n",
 		}},
+		// The simulator accepts a member that fetches the snapshot again, since that is right after a requested one.
+		Test: &mutant.Test{Package: "raftnode", Run: "^TestInstallInterrupted$"},
 	},
 	{
 		Name: "reused-member-id",

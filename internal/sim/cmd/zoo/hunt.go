@@ -20,7 +20,6 @@ const seedLimit = 2 * time.Minute
 type hunt struct {
 	binary, healthy string
 	last            uint64
-	deadline        time.Time
 
 	mu     sync.Mutex
 	played uint64 // seeds given out
@@ -57,7 +56,7 @@ func (h *hunt) run(procs int) (*finding, error) {
 func (h *hunt) take() (seed uint64, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.best != nil || h.err != nil || h.played == h.last || time.Now().After(h.deadline) {
+	if h.best != nil || h.err != nil || h.played == h.last {
 		return 0, false
 	}
 	h.played++

@@ -3,8 +3,8 @@
 //	go run ./internal/sim/cmd/zoo                          all bugs
 //	go run ./internal/sim/cmd/zoo -bug ack-before-fsync    one
 //
-// Each bug gets seeds 1..2000 or five minutes, whichever is over first, and is found with the first violation or panic on
-// a seed that passes without it. A bug that names a test is found when that test fails. The exit code is 1 when one is not
+// Each bug gets seeds 1..2000, however busy the machine is, and is found with the first violation or panic on a seed that
+// passes without it. A bug that names a test is found when that test fails. The exit code is 1 when one is not
 // found.
 package main
 
@@ -20,10 +20,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/sim/zoo"
 )
 
-const (
-	lastSeed  = 2000
-	timeLimit = 5 * time.Minute
-)
+const lastSeed = 2000
 
 func main() {
 	name := flag.String("bug", "", "run this bug only")
@@ -81,7 +78,7 @@ func visit(b zoo.Bug, healthy string, procs int) (found bool, err error) {
 	}
 	defer os.RemoveAll(filepath.Dir(binary))
 	start := time.Now()
-	h := hunt{binary: binary, healthy: healthy, last: lastSeed, deadline: start.Add(timeLimit)}
+	h := hunt{binary: binary, healthy: healthy, last: lastSeed}
 	f, err := h.run(procs)
 	took := time.Since(start).Round(100 * time.Millisecond)
 	for _, sick := range h.sick {
