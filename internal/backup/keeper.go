@@ -294,7 +294,8 @@ func (k *keeper) finish(ctx context.Context, w *writer, j *journal, poll *poller
 		_ = k.mark(w, c)
 	}
 	if j.lacksAuth() {
-		k.Warn("users or roles have changed, and %s lacks that change until the backup runs again", k.chain.Name)
+		k.Warn("users or roles have changed, and %s lacks that change until the backup runs again: %v", k.chain.Name,
+			cmp.Or(err, errors.New("they changed again during the last download")))
 	}
 	return err
 }

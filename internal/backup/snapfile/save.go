@@ -71,7 +71,11 @@ type Saved struct {
 // ctx. After an error, path is as it was before.
 func Save(ctx context.Context, begin func() (Stream, error), path string, o Options) (saved Saved, err error) {
 	o = o.withDefaults()
-	t, err := await(ctx, o.Patience, ErrStuck, func() (*target, error) { return openTarget(path) })
+	// An open that nobody waits for would keep the file locked against the next Save. So only one that hangs is left behind.
+	opening, giveUp := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer giveUp(nil)
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(o.Patience/10, func() { giveUp(context.Cause(ctx)) }) })()
+	t, err := await(opening, o.Patience, ErrStuck, func() (*target, error) { return openTarget(path) })
 	if err != nil {
 		return saved, err
 	}

@@ -270,3 +270,19 @@ func TestTargets(t *testing.T) {
 		t.Errorf("the file behind the link: %v, %v", info, err)
 	}
 }
+
+// A continuous backup that is stopped cancels its download, and at once begins a last one.
+func TestCancelledSaveReleasesItsFile(t *testing.T) {
+	path, all := leave(t), snapshot(t)
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	for range 50 {
+		_, err := snapfile.Save(cancelled, func() (snapfile.Stream, error) { return nil, cancelled.Err() }, path, snapfile.Options{})
+		if !errors.Is(err, context.Canceled) {
+			t.Fatalf("a cancelled Save returned %v", err)
+		}
+	}
+	if _, err := snapfile.Save(t.Context(), from(&messages{all, io.EOF}), path, snapfile.Options{}); err != nil {
+		t.Fatal(err)
+	}
+}
