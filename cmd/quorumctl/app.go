@@ -20,4 +20,9 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer, environ []string) *app {
 }
 
 // run executes one command line and returns the process's exit code.
-func (a *app) run(args []string) int { return a.Execute(a.newRoot(), args) }
+func (a *app) run(args []string) int {
+	if a.Name == program.Etcdutl {
+		return a.Execute(a.newEtcdutlRoot(), args)
+	}
+	return a.Execute(a.newRoot(), args)
+}

@@ -25,7 +25,10 @@
 //	cert        cert
 //	drills      drill
 //
-// They are built from these packages:
+// Under the name etcdutl the program has that tool's commands instead (etcdutl.go). The name etcdctl changes one thing: `snapshot restore`
+// can restore one member of several.
+//
+// The commands are built from these packages:
 //
 //	program     streams, environment, signals, the flags that every command takes
 //	connection  clients of a cluster, and why a request failed
@@ -53,6 +56,7 @@ func init() { experimental.SetDefaultBufferPool(buffers.Pool) }
 
 func main() {
 	a := newApp(os.Stdin, os.Stdout, os.Stderr, os.Environ())
+	a.Name = program.NameOf(os.Args[0])
 	code := a.run(os.Args[1:])
 	if a.EndedBy != nil {
 		program.DieOf(a.EndedBy)

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,6 +22,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/sim/sample"
 	"github.com/quorumkv/quorumkv/internal/wire/refusedfile"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/datadir"
 )
 
 // TestMain lets the test binary stand in for the program where the program starts itself: see check/bbolt.go.
@@ -103,6 +105,10 @@ func makeMember(t *testing.T, d *datadriven.TestData, root string) {
 		}
 	}
 	if d.Cmd == "member" {
+		if d.HasArg("nested") {
+			writeMarkers(t, name)
+			name = filepath.Join(name, datadir.Member)
+		}
 		leaveMember(t, name, cfg, changes...)
 		if d.HasArg("refused") {
 			refuse(t, name)
@@ -114,6 +120,52 @@ func makeMember(t *testing.T, d *datadriven.TestData, root string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { o.Close() })
+}
+
+func writeMarkers(t *testing.T, dir string) {
+	t.Helper()
+	o, err := env.NewOS(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(datadir.WriteMarkers(o.Env().FS), o.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// writeFiles is the command write of scripts.
+func writeFiles(t *testing.T, d *datadriven.TestData, root string) {
+	t.Helper()
+	for line := range strings.Lines(d.Input) {
+		name, text, _ := strings.Cut(line, " ")
+		name = filepath.Join(root, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// listFiles is the command list of scripts.
+func listFiles(t *testing.T, dir string) string {
+	t.Helper()
+	var list strings.Builder
+	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
+		deepest := strings.Count(name, "/") == 2
+		if err == nil && (deepest || !d.IsDir()) {
+			list.WriteString(name + "\n")
+		}
+		if err == nil && deepest && d.IsDir() {
+			return fs.SkipDir
+		}
+		return err
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return "does not exist\n"
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return list.String()
 }
 
 // damageFiles is the command damage of scripts.

@@ -35,16 +35,18 @@ import (
 //
 // The commands of a script:
 //
-//	run [env=(NAME=value,...)] [differs=(why)] [interrupt]   executes the arguments on the first line; the lines that follow
+//	run [as=NAME] [env=(NAME=value,...)] [differs=(why)] [interrupt]   executes the arguments on the first line; the lines that follow
 //	                         are standard input: each after a |, or after a : when it has no line break. With interrupt,
-//	                         SIGINT comes with the first output.
+//	                         SIGINT comes with the first output. With as, the program has that name, and etcdctl is not compared.
 //	fail method=M [code=C]   that method answers with this error text from now on; with no text, normally again
 //	alarm [kind=(K,...)]     the server has these alarms
 //	leader id=ID [after-removal]   that member leads, 0: nobody; or it does once another one was removed
 //	silent [of=(ID,...)]     the server says that it has not heard these members for an hour and more; without any it says nothing of it
 //	drills [verdict=V]       drills end with this verdict from now on; with text, they cannot be run, and this is why
-//	member name=N [members=N] [removed] [refused]   makes the data directory $DIR/N of a member that was killed, in a cluster of three,
-//	                         or was removed from it, or refused by a peer
+//	member name=N [members=N] [removed] [refused] [nested]   makes the data directory $DIR/N of a member that was killed, in a cluster of three,
+//	                         or was removed from it, or refused by a peer; with nested, in the layout below member/
+//	write                    the lines name files to create: FILE TEXT
+//	list name=N              shows the files below $DIR/N, three levels deep
 //	hold name=N              a server runs on it, until the end of the script
 //	snapshot name=N [auth] [rotten]   makes the snapshot file $DIR/N of an etcd with three keys and a lease; with authentication on, or
 //	                         with a change that does not follow the one before
@@ -111,6 +113,11 @@ func TestScripts(t *testing.T) {
 			case "snapshot":
 				leaveEtcds(t, filepath.Join(places["$DIR"], d.CmdArgs[0].Vals[0]), d.HasArg("auth"), d.HasArg("rotten"))
 				return ""
+			case "write":
+				writeFiles(t, d, places["$DIR"])
+				return ""
+			case "list":
+				return listFiles(t, filepath.Join(places["$DIR"], d.CmdArgs[0].Vals[0]))
 			case "damage":
 				damageFiles(t, d, places["$DIR"])
 				return ""
@@ -164,10 +171,13 @@ func runScript(t *testing.T, f *fakeserver.Server, drills fakedrills.Drills, pla
 	}
 	var environ, differs []string
 	var interrupt bool
+	var as string
 	for _, arg := range d.CmdArgs {
 		switch arg.Key {
 		case "interrupt":
 			interrupt = true
+		case "as":
+			as = arg.Vals[0]
 		case "env":
 			environ = slices.Clone(arg.Vals)
 		case "differs":
@@ -182,7 +192,7 @@ func runScript(t *testing.T, f *fakeserver.Server, drills fakedrills.Drills, pla
 			environ[i] = strings.ReplaceAll(environ[i], name, address)
 		}
 	}
-	if !slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--endpoints") }) &&
+	if as == "" && !slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--endpoints") }) &&
 		!slices.ContainsFunc(environ, func(e string) bool { return strings.Contains(e, "_ENDPOINTS=") }) {
 		args = append([]string{"--endpoints", f.Address}, args...)
 	}
@@ -190,7 +200,7 @@ func runScript(t *testing.T, f *fakeserver.Server, drills fakedrills.Drills, pla
 	before := f.Remember()
 	var stdout, stderr bytes.Buffer
 	a := newApp(strings.NewReader(stdin), &stdout, &stderr, environ)
-	a.drills = drills.Engine(t, f.Note)
+	a.Name, a.drills = as, drills.Engine(t, f.Note)
 	if interrupt {
 		interruptOnOutput(a)
 	}
@@ -200,7 +210,7 @@ func runScript(t *testing.T, f *fakeserver.Server, drills fakedrills.Drills, pla
 	if slices.Contains(args, "backup") && slices.Contains(args, "run") { // it polls until it is stopped
 		got.requests = slices.Compact(got.requests)
 	}
-	if program := os.Getenv("REFERENCE_ETCDCTL"); program != "" {
+	if program := os.Getenv("REFERENCE_ETCDCTL"); program != "" && as == "" {
 		after := f.Remember()
 		before()
 		defer after()

@@ -33,6 +33,8 @@ import (
 type Options struct {
 	// Dir is what the operator calls the data directory, for the commands in findings.
 	Dir string
+	// Subdir is the subdirectory of Dir that has the member's files, or "". The paths in the report include it.
+	Subdir string
 	// Pages lets bbolt walk the pages of a file and returns what it found; see backend.CheckPages. The error says that it
 	// came to no end.
 	Pages func(file string) ([]string, error)
@@ -44,7 +46,7 @@ type Options struct {
 // ErrNoData says that a directory holds nothing of a member.
 var ErrNoData = errors.New("no member data")
 
-// Run checks the data directory below fsys. The error says that nothing could be checked: it matches ErrNoData, or
+// Run checks the member's files below fsys. The error says that nothing could be checked: it matches ErrNoData, or
 // fs.ErrPermission if some of it must not be read, which is no damage. Damage is in the report.
 func Run(fsys env.FS, o Options) (Report, error) {
 	c := &checker{fs: fsys, o: o}
@@ -59,7 +61,7 @@ func Run(fsys env.FS, o Options) (Report, error) {
 	case has(datadir.Creating) && !has(datadir.Identity):
 		c.note(Finding{Part: "identity", File: datadir.Creating, What: "the member's first start was interrupted before it voted or " +
 			"acknowledged anything; the next start initializes the directory again"})
-		return c.report, nil
+		return c.finish(), nil
 	}
 	total, err := c.size("")
 	if err != nil {
@@ -82,7 +84,19 @@ func Run(fsys env.FS, o Options) (Report, error) {
 		c.note(Finding{Part: "ballast", File: datadir.Ballast, What: "the file that reserves disk space is missing; the member creates " +
 			"it when there is enough space, unless the reserve is disabled"})
 	}
-	return c.report, nil
+	return c.finish(), nil
+}
+
+// finish returns the report, with paths relative to the data directory.
+func (c *checker) finish() Report {
+	for i := range c.report.Findings {
+		f := &c.report.Findings[i]
+		f.File = path.Join(c.o.Subdir, f.File)
+	}
+	if s := c.report.State; s != nil {
+		s.File = path.Join(c.o.Subdir, s.File)
+	}
+	return c.report
 }
 
 // checker is one check under way.

@@ -3,6 +3,7 @@ package auth
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/datadir"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
@@ -13,15 +14,18 @@ import (
 
 // disableInFiles leaves a mark in the data directory of a stopped member, which switches authentication off when it starts.
 func disableInFiles(run *program.Run, dir string) error {
-	files, err := datadir.OpenToWrite(dir)
+	root, err := datadir.OpenToWrite(dir)
 	if err != nil {
 		return err
 	}
-	err = leaveMark(files.Env().FS)
+	files, subdir, err := datadir.Member(dir, root.Env().FS)
 	if err == nil {
-		err = datadir.GiveToOwner(dir, names.AuthOff)
+		err = leaveMark(files)
 	}
-	if err = errors.Join(err, files.Close()); err != nil {
+	if err == nil {
+		err = datadir.GiveToOwner(filepath.Join(dir, subdir), names.AuthOff)
+	}
+	if err = errors.Join(err, root.Close()); err != nil {
 		return exit.Errorf(datadir.ExitNotDone, "%w", err)
 	}
 	fmt.Fprintf(run.Stdout, "Start the member that uses %s. It disables authentication for the whole cluster. Then set the root "+

@@ -43,6 +43,7 @@ func checkPages(run *program.Run, file string) ([]string, error) {
 	}
 	var stdout, stderr bytes.Buffer
 	cmd := exec.Command(self, "check", "bbolt", file)
+	cmd.Args[0] = "quorumctl" // the name of the file may select other commands
 	cmd.Env = run.Environ
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil {

@@ -57,14 +57,18 @@ func checkFiles(run *program.Run, cmd *cobra.Command, dir string) error {
 	if err != nil {
 		return err
 	}
-	files, err := datadir.Open(dir)
+	root, err := datadir.Open(dir)
 	if err != nil {
 		return err
 	}
-	defer files.Close()
+	defer root.Close()
+	files, subdir, err := datadir.Member(dir, root.FS)
+	if err != nil {
+		return err
+	}
 	var bar *pb.ProgressBar
-	report, err := datacheck.Run(files.FS, datacheck.Options{
-		Dir: dir, Pages: func(file string) ([]string, error) { return checkPages(run, file) },
+	report, err := datacheck.Run(files, datacheck.Options{
+		Dir: dir, Subdir: subdir, Pages: func(file string) ([]string, error) { return checkPages(run, file) },
 		Total: func(bytes int64) { bar = run.Progress("bytes", bytes) },
 		Read:  func(bytes int64) { bar.Add64(bytes) },
 	})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -22,13 +23,9 @@ func defragFiles(run *program.Run, cmd *cobra.Command, dir string) error {
 	if err != nil {
 		return err
 	}
-	files, err := datadir.OpenToWrite(dir)
+	made, err := defragDir(run, dir)
 	if err != nil {
 		return err
-	}
-	made, err := copyState(run, files.Env().FS, dir)
-	if err = errors.Join(err, files.Close()); err != nil {
-		return explainDefrag(dir, err)
 	}
 	return printer.Print(struct {
 		Before int64 `json:"sizeBefore"`
@@ -36,14 +33,30 @@ func defragFiles(run *program.Run, cmd *cobra.Command, dir string) error {
 	}{made.Before, made.After}, func(w io.Writer) { output.WriteDefragmented(w, dir, made.Before, made.After) })
 }
 
-func copyState(run *program.Run, files env.FS, dir string) (*backend.Defragmented, error) {
+func defragDir(run *program.Run, dir string) (*backend.Defragmented, error) {
+	root, err := datadir.OpenToWrite(dir)
+	if err != nil {
+		return nil, err
+	}
+	made, err := copyState(run, root.Env().FS, dir)
+	if err = errors.Join(err, root.Close()); err != nil {
+		return nil, explainDefrag(dir, err)
+	}
+	return made, nil
+}
+
+func copyState(run *program.Run, root env.FS, dir string) (*backend.Defragmented, error) {
+	files, subdir, err := datadir.Member(dir, root)
+	if err != nil {
+		return nil, err
+	}
 	bar := run.Progress("bytes copied", 0)
 	defer bar.Finish()
 	made, err := backend.Defragment(files, names.State, backend.Options{}, func(bytes int) { bar.Add(bytes) })
 	if err != nil {
 		return nil, err
 	}
-	if err := datadir.GiveToOwner(dir, names.State); err != nil {
+	if err := datadir.GiveToOwner(filepath.Join(dir, subdir), names.State); err != nil {
 		return nil, err
 	}
 	return made, made.Switch()

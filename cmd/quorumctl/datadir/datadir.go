@@ -56,7 +56,12 @@ func OpenToWrite(dir string) (*env.OS, error) {
 	if err != nil {
 		return nil, err
 	}
-	member, err := backend.Exists(r.FS, datadir.State)
+	files, _, err := Member(dir, r.FS)
+	if err != nil {
+		r.Close()
+		return nil, err
+	}
+	member, err := backend.Exists(files, datadir.State)
 	if err := errors.Join(err, r.Close()); err != nil {
 		return nil, explain(dir, err)
 	}
@@ -69,6 +74,20 @@ func OpenToWrite(dir string) (*env.OS, error) {
 		return nil, explain(dir, err)
 	}
 	return o, nil
+}
+
+// Member returns the member's files in the opened data directory dir, and the subdirectory that has them: "" or datadir.Member. It
+// refuses etcd's own directory, and a takeover or restore that has not finished.
+func Member(dir string, root env.FS) (files env.FS, subdir string, err error) {
+	files, subdir, err = datadir.Files(root)
+	if err == nil {
+		return files, subdir, nil
+	}
+	f := exit.Errorf(ExitNotDone, "%s: %w", dir, err)
+	if errors.Is(err, fs.ErrPermission) {
+		f.Hint("%s", AsServersUser)
+	}
+	return nil, "", f
 }
 
 func explain(dir string, err error) error {

@@ -12,9 +12,15 @@ import (
 
 // NewRoot returns the command that holds all others. It has the flags that every command takes.
 func (run *Run) NewRoot() *cobra.Command {
+	root := run.newRoot("quorumctl")
+	run.Flags.register(root)
+	return root
+}
+
+func (run *Run) newRoot(name string) *cobra.Command {
 	cobra.EnablePrefixMatching = true // `quorumctl comp 12` works, as with etcdctl
 	root := &cobra.Command{
-		Use:                "quorumctl",
+		Use:                name,
 		Version:            run.Version,
 		DisableSuggestions: true, // explainUsage adds them
 		SilenceErrors:      true, // exit.Report prints them, with hints
@@ -24,7 +30,6 @@ func (run *Run) NewRoot() *cobra.Command {
 	root.SetOut(run.Stdout)
 	root.SetErr(run.Stderr)
 	root.SetFlagErrorFunc(FlagError)
-	run.Flags.register(root)
 	return root
 }
 
@@ -55,5 +60,5 @@ func explainUsage(root *cobra.Command, err error) error {
 			f.Hint("did you mean `%s %s`?", root.Name(), strings.Join(commands, "` or `"+root.Name()+" "))
 		}
 	}
-	return f.Hint("see `quorumctl --help`")
+	return f.Hint("see `%s --help`", root.Name())
 }

@@ -9,7 +9,7 @@ var calledElsewhere = map[string]string{
 
 // meant returns the commands that a user may have meant by a name that no command below root has.
 func meant(root *cobra.Command, name string) []string {
-	if command, ok := calledElsewhere[name]; ok {
+	if command, ok := calledElsewhere[name]; ok && root.Name() != Etcdutl {
 		return []string{command}
 	}
 	var names, below []string

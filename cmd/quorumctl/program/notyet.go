@@ -15,7 +15,8 @@ var NotYet = []struct{ Command, Instead string }{
 
 // missing explains that a command of NotYet is missing, or returns nil. above is the path of the command above it.
 func missing(above, name string) *exit.Error {
-	wanted := strings.TrimSpace(strings.TrimPrefix(above, "quorumctl") + " " + name)
+	_, parents, _ := strings.Cut(above, " ") // without the name of the program
+	wanted := strings.TrimSpace(parents + " " + name)
 	for _, m := range NotYet {
 		if m.Command == wanted {
 			return exit.Errorf(exit.Failure, "`%s %s` is not supported", above, name).Hint("%s", m.Instead)

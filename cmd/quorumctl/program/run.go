@@ -23,6 +23,7 @@ type Run struct {
 	Stderr  io.Writer
 	Environ []string // NAME=value
 	Version string
+	Name    string   // under which the program was started: see NameOf
 	Words   []string // the command line, without the name of the program
 	Flags   Flags
 	EndedBy os.Signal // the signal that ended the run, if the process is to end by it as well

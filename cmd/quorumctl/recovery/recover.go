@@ -17,6 +17,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/env"
+	names "github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/recovery"
 	"github.com/quorumkv/quorumkv/storage/wal"
 )
@@ -67,22 +68,30 @@ func New(run *program.Run) *cobra.Command {
 }
 
 // recoverRun is one recovery, or the plan of one if it has no token.
-type recoverRun struct{ dir, to, token string }
+type recoverRun struct {
+	dir, to, token string
+	subdir         string // that has the member's files, in both directories
+}
 
 func recover(run *program.Run, cmd *cobra.Command, r recoverRun) error {
 	printer, err := program.OpenPrinter(run, cmd, output.NewReport)
 	if err != nil {
 		return err
 	}
-	files, err := datadir.Open(r.dir)
+	root, err := datadir.Open(r.dir)
 	if err != nil {
 		return err
 	}
-	defer files.Close()
+	defer root.Close()
+	files, subdir, err := datadir.Member(r.dir, root.FS)
+	if err != nil {
+		return err
+	}
+	r.subdir = subdir
 	if r.to, err = newFolder(r.dir, r.to); err != nil {
 		return err
 	}
-	source, err := recovery.Open(files.FS)
+	source, err := recovery.Open(files)
 	if err != nil {
 		return r.explain(err)
 	}
@@ -150,6 +159,21 @@ func (r recoverRun) explain(err error) error {
 	return f.Hint("to find the corruption: quorumctl check files %s", r.dir)
 }
 
+// write fills the new data directory, in the same layout as the old one.
+func (r recoverRun) write(source *recovery.Source, root env.FS, o recovery.Options) (recovery.Founded, error) {
+	if r.subdir == "" {
+		return source.Run(root, r.token, o)
+	}
+	if err := env.MakeDir(root, r.subdir); err != nil {
+		return recovery.Founded{}, err
+	}
+	founded, err := source.Run(env.Sub(root, r.subdir), r.token, o)
+	if err != nil {
+		return founded, err
+	}
+	return founded, names.WriteMarkers(root)
+}
+
 // carryOut makes the new folder under another name, so that it has its own only when it is complete.
 func carryOut(run *program.Run, r recoverRun, printer output.Report, source *recovery.Source) error {
 	if _, err := os.Lstat(r.to); !errors.Is(err, fs.ErrNotExist) {
@@ -166,7 +190,7 @@ func carryOut(run *program.Run, r recoverRun, printer output.Report, source *rec
 	}
 	e := target.Env()
 	bar := run.Progress("bytes copied", source.Bytes())
-	founded, err := source.Run(e.FS, r.token, recovery.Options{Rand: e.Rand, Copied: func(bytes int) { bar.Add(bytes) }})
+	founded, err := r.write(source, e.FS, recovery.Options{Rand: e.Rand, Copied: func(bytes int) { bar.Add(bytes) }})
 	bar.Finish()
 	if err = errors.Join(err, target.Close()); err != nil {
 		err = errors.Join(err, os.RemoveAll(unfinished))

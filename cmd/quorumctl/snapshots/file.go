@@ -3,6 +3,7 @@ package snapshots
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/convert"
+	names "github.com/quorumkv/quorumkv/storage/datadir"
 )
 
 // argument returns the only argument of a command, a snapshot file.
@@ -47,6 +49,16 @@ func openFile(ctx context.Context, run *program.Run, late program.Late, name str
 	return source, nil
 }
 
+// openIntact is openFile for a file that may lack its SHA-256, but must not have a wrong one.
+func openIntact(ctx context.Context, run *program.Run, late program.Late, name string) (*convert.Source, error) {
+	source, err := openFile(ctx, run, late, name, true)
+	if err == nil && errors.Is(source.Unverified, convert.ErrWrongSum) {
+		source.Close()
+		return nil, explain(name, source.Unverified)
+	}
+	return source, err
+}
+
 // interruptible is a file whose reads fail once a context has ended.
 type interruptible struct {
 	*os.File
@@ -63,14 +75,15 @@ func (f interruptible) ReadAt(p []byte, offset int64) (int, error) {
 // explainFolder says what to do with a folder in place of a snapshot file.
 func explainFolder(name string) error {
 	f := exit.Errorf(exit.Failure, "%s is a directory, not a snapshot file", name)
-	if copied := filepath.Join(name, "member", "snap", "db"); exists(copied) {
+	copied := filepath.Join(name, names.EtcdDatabase)
+	if exists(filepath.Join(name, names.Identity)) || exists(filepath.Join(name, names.Member)) {
+		return f.Because("%s is a member's data directory, not a snapshot file", name).
+			Hint("to create a new cluster from it: quorumctl recover %s --plan", name)
+	}
+	if exists(copied) && !isMarker(copied) {
 		return f.Because("%s is an etcd data directory, not a snapshot file", name).
 			Hint("if that etcd is running, save a snapshot: quorumctl --endpoints ETCD snapshot save FILE").
 			Hint("if it cannot be started, use %s with --skip-hash-check; that file may lack the latest writes", copied)
-	}
-	if exists(filepath.Join(name, "identity")) {
-		return f.Because("%s is a member's data directory, not a snapshot file", name).
-			Hint("to create a new cluster from it: quorumctl recover %s --plan", name)
 	}
 	return f
 }
@@ -85,6 +98,11 @@ func explain(name string, err error) error {
 	f := exit.Errorf(exit.Failure, "%s: %w", name, err)
 	switch {
 	case errors.Is(err, convert.ErrNoSnapshot):
+		if isMarker(name) {
+			return f.Because("%s is not a backup: it is the marker file that QuorumKV keeps at member/snap/db, and contains no data", name).
+				Hint("change jobs that copy member/snap/db to run `quorumctl snapshot save FILE` against a running member").
+				Hint("if you have the whole data directory, create a new cluster from it: quorumctl recover DIR --plan")
+		}
 		if unpack := packer(name); unpack != "" {
 			return f.Because("%s is compressed", name).Hint("decompress it first: %s %s", unpack, name)
 		}
@@ -108,19 +126,27 @@ func explain(name string, err error) error {
 	return f
 }
 
-// packer returns the command that unpacks a file, or "".
-func packer(name string) string {
+// beginsWith reports whether a file can be read and has the prefix.
+func beginsWith(name, prefix string) bool {
 	file, err := os.Open(name)
 	if err != nil {
-		return ""
+		return false
 	}
 	defer file.Close()
-	begin := make([]byte, 4)
-	n, _ := file.Read(begin)
+	begin := make([]byte, len(prefix))
+	_, err = io.ReadFull(file, begin)
+	return err == nil && string(begin) == prefix
+}
+
+// isMarker reports whether a file is the text that takes the place of etcd's database in a member's data directory.
+func isMarker(name string) bool { return beginsWith(name, "QuorumKV") }
+
+// packer returns the command that unpacks a file, or "".
+func packer(name string) string {
 	for magic, command := range map[string]string{
 		"\x1f\x8b": "gunzip", "\x28\xb5\x2f\xfd": "unzstd", "\xfd7zX": "unxz", "BZh": "bunzip2",
 	} {
-		if strings.HasPrefix(string(begin[:n]), magic) {
+		if beginsWith(name, magic) {
 			return command
 		}
 	}

@@ -23,6 +23,7 @@ import (
 type folders struct {
 	dir   string
 	found bool // dir was there
+	flat  bool // the nested layout shows by itself that a restore is unfinished, and must not have the file names.Restoring
 	each  []folder
 }
 
@@ -36,8 +37,8 @@ type folder struct {
 const partial = ".part"
 
 // makeFolders makes what a restore fills. Nothing is made if something is in the way.
-func makeFolders(dir string, members []apply.Member) (*folders, error) {
-	f := &folders{dir: dir}
+func makeFolders(dir string, members []apply.Member, flat bool) (*folders, error) {
+	f := &folders{dir: dir, flat: flat}
 	var err error
 	if f.found, err = vacant(dir); err != nil {
 		return nil, err
@@ -56,7 +57,7 @@ func makeFolders(dir string, members []apply.Member) (*folders, error) {
 		}
 		f.each = append(f.each, one)
 	}
-	if f.inPlace() {
+	if f.inPlace() && flat {
 		if err := os.WriteFile(filepath.Join(dir, names.Restoring), nil, 0o600); err != nil {
 			return nil, unusable(dir, err)
 		}
@@ -139,6 +140,9 @@ func (f *folders) publish() error {
 		return err
 	}
 	if f.inPlace() {
+		if !f.flat {
+			return nil
+		}
 		return os.Remove(filepath.Join(f.dir, names.Restoring))
 	}
 	for _, one := range f.each {

@@ -12,8 +12,12 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// defaultPeerURL is etcdutl's.
-const defaultPeerURL = "http://localhost:2380"
+// The defaults of etcd's etcdutl.
+const (
+	defaultName    = "default"
+	defaultPeerURL = "http://localhost:2380"
+	defaultToken   = "etcd-cluster"
+)
 
 // members returns the members that the flags name: those of --initial-cluster, or one.
 func (f *restoreFlags) members(name string) ([]apply.Member, error) {
@@ -40,7 +44,12 @@ func (f *restoreFlags) members(name string) ([]apply.Member, error) {
 			cluster[0].PeerURLs = []url.URL{{Scheme: "http", Host: strings.TrimPrefix(defaultPeerURL, "http://")}}
 		}
 	}
-	members, err := asMembers(cluster)
+	for _, m := range cluster {
+		if len(cluster) > 1 && (!filepath.IsLocal(m.Name) || filepath.Base(m.Name) != m.Name || m.Name == ".") {
+			return nil, exit.Errorf(exit.BadArgs, "--initial-cluster: the member name %q is not a valid directory name", m.Name)
+		}
+	}
+	members, err := asMembers(cluster, exit.BadArgs)
 	if err != nil {
 		return nil, err
 	}
@@ -52,19 +61,16 @@ func (f *restoreFlags) members(name string) ([]apply.Member, error) {
 	return members, nil
 }
 
-// asMembers checks what would only show when a member starts.
-func asMembers(cluster []values.Member) (members []apply.Member, err error) {
+// asMembers checks what would only show when a member starts. Its errors have the given exit code.
+func asMembers(cluster []values.Member, code int) (members []apply.Member, err error) {
 	owner := map[string]string{}
 	for _, m := range cluster {
-		if len(cluster) > 1 && (!filepath.IsLocal(m.Name) || filepath.Base(m.Name) != m.Name || m.Name == ".") {
-			return nil, exit.Errorf(exit.BadArgs, "--initial-cluster: the member name %q is not a valid directory name", m.Name)
-		}
 		for _, u := range m.PeerURLs {
 			if err := checkPeerURL(u); err != nil {
-				return nil, exit.Errorf(exit.BadArgs, "the peer URL of %s: %w", m.Name, err)
+				return nil, exit.Errorf(code, "the peer URL of %s: %w", m.Name, err)
 			}
 			if other, taken := owner[u.String()]; taken {
-				return nil, exit.Errorf(exit.BadArgs, "--initial-cluster assigns %s to both %s and %s", u.String(), other, m.Name)
+				return nil, exit.Errorf(code, "--initial-cluster assigns %s to both %s and %s", u.String(), other, m.Name)
 			}
 			owner[u.String()] = m.Name
 		}

@@ -41,6 +41,8 @@ const restoreHelp = "Create the data directories of a new cluster from a snapsho
 	"restored as they were at that point. The command warns about anything that the backup lacks.\n\n" +
 	"The flags of `etcdutl snapshot restore` are accepted. Where one is not supported, the error says what to do instead."
 
+const skipHashCheckUsage = "accept a file with a missing or wrong SHA-256 checksum, such as a copy of etcd's member/snap/db"
+
 // restoreFlags are those of `snapshot restore`. Most are etcdutl's.
 type restoreFlags struct {
 	dataDir, name, cluster, peerURLs string
@@ -48,10 +50,12 @@ type restoreFlags struct {
 	time     string
 	revision uint64
 
-	bump                                  uint64
-	exact, markCompacted                  bool
-	skipHashCheck, withoutAuth            bool
-	walDir, ignoredToken, ignoredMapBytes string
+	bump                           uint64
+	exact, markCompacted           bool
+	skipHashCheck, withoutAuth     bool
+	walDir, token, ignoredMapBytes string
+
+	nested bool // not a flag: the result has the layout below member/
 }
 
 func (f *restoreFlags) register(flags *pflag.FlagSet) {
@@ -65,14 +69,13 @@ func (f *restoreFlags) register(flags *pflag.FlagSet) {
 		"derived from the clock")
 	flags.BoolVar(&f.exact, "exact-revisions", false, "keep the snapshot's revision and history; clients may miss changes made "+
 		"after the snapshot")
-	flags.BoolVar(&f.skipHashCheck, "skip-hash-check", false, "accept a file with a missing or wrong SHA-256 checksum, such as a copy "+
-		"of etcd's member/snap/db")
+	flags.BoolVar(&f.skipHashCheck, "skip-hash-check", false, skipHashCheckUsage)
 	flags.BoolVar(&f.withoutAuth, "without-auth", false, "omit users and roles, so that any client can read and write all keys of "+
 		"the new cluster")
 
 	flags.BoolVar(&f.markCompacted, "mark-compacted", true, "")
 	flags.StringVar(&f.walDir, "wal-dir", "", "")
-	flags.StringVar(&f.ignoredToken, "initial-cluster-token", "", "")
+	flags.StringVar(&f.token, "initial-cluster-token", "", "")
 	flags.StringVar(&f.ignoredMapBytes, "initial-memory-map-size", "", "")
 	for _, etcds := range []string{"mark-compacted", "wal-dir", "initial-cluster-token", "initial-memory-map-size"} {
 		flags.Lookup(etcds).Hidden = true
@@ -94,6 +97,9 @@ func newRestore(run *program.Run) *cobra.Command {
 		file, err := argument(cmd, args)
 		if err != nil {
 			return err
+		}
+		if run.Name == program.Etcdctl && f.namesOneOfSeveral() {
+			return restoreMemberAsEtcdctl(run, f, cmd.Flags(), file)
 		}
 		members, err := f.check(cmd.Flags())
 		if err != nil {
@@ -148,6 +154,46 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 		opened, options.Later, options.Auth = chain.base(), chain.later, chain.auth
 		options.Revisions.Issued = chain.issued()
 	}
+	var cluster founding.Cluster
+	var founded convert.Founded
+	var each []folder
+	unverified, err := f.fill(run, late, opened, members, options, func(source *convert.Source, made *folders, o convert.Options) (err error) {
+		cluster, each = founding.Draw(o.Rand, members), made.each
+		if founded, err = source.Found(made.files(), cluster, o); err != nil && chain != nil {
+			return chain.explainBroken(err)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	result := restored{
+		ClusterID: hexID(cluster.ID), Founded: founded, dir: f.dataDir, unverified: unverified, exact: f.exact,
+		withoutAuth: f.withoutAuth, Warnings: revisionWarnings(founded, options.Revisions),
+	}
+	if chain != nil {
+		result.Chain = chain.restored()
+		file = result.Chain.Folder
+		result.Warnings = append(result.Warnings, chain.keyWarnings(founded)...)
+		if !f.withoutAuth {
+			result.Warnings = append(result.Warnings, chain.authWarnings(founded)...)
+		}
+	}
+	for i, m := range cluster.Members {
+		result.Members = append(result.Members, restoredMember{hexID(m.ID), m.Name, m.PeerURLs, each[i].name})
+	}
+	err = printer.Print(result, func(w io.Writer) { result.write(w, file) })
+	run.Stdout.Flush() // the warnings come last, where they are seen
+	for _, warning := range result.Warnings {
+		run.Warnf("%s", warning)
+	}
+	return err
+}
+
+// fill verifies a snapshot file, creates a data directory for each member, and calls write with the options completed. The directories
+// remain only if write succeeds and no signal arrives. unverified is the source's.
+func (f *restoreFlags) fill(run *program.Run, late program.Late, file string, members []apply.Member, options convert.Options,
+	write func(*convert.Source, *folders, convert.Options) error) (unverified, err error) {
 	stop := run.UntilSignal()
 	defer stop.Release()
 	options.Interrupted = stop.Ctx.Err
@@ -160,53 +206,28 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 		return exit.Errorf(stop.ExitCode(), "the restore was interrupted, and %s has no data", f.dataDir).
 			Hint("run the command again before you start a member there")
 	}
-	source, err := openFile(stop.Ctx, run, late, opened, f.skipHashCheck)
+	source, err := openFile(stop.Ctx, run, late, file, f.skipHashCheck)
 	if err != nil {
-		return orInterrupted(err)
+		return nil, orInterrupted(err)
 	}
 	defer source.Close()
-	made, err := makeFolders(f.dataDir, members)
+	made, err := makeFolders(f.dataDir, members, !f.nested)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	first := made.each[0].os.Env()
-	random := first.Rand
-	cluster := founding.Draw(random, members)
 	bar := run.Progress("bytes restored", 0)
-	options.Rand, options.Together = random, first.Together
+	options.Rand, options.Together = first.Rand, first.Together
 	options.Copied = func(bytes int) { bar.Add(bytes); late.Moves() }
-	founded, err := source.Found(made.files(), cluster, options)
+	err = write(source, made, options)
 	bar.Finish()
 	if err = cmp.Or(err, stop.Ctx.Err()); err != nil {
-		if chain != nil {
-			err = chain.explainBroken(err)
-		}
-		return errors.Join(orInterrupted(f.explain(opened, err)), made.discard())
+		return nil, errors.Join(orInterrupted(f.explain(file, err)), made.discard())
 	}
 	if err := made.publish(); err != nil {
-		return errors.Join(err, made.discard())
+		return nil, errors.Join(err, made.discard())
 	}
-	result := restored{
-		ClusterID: hexID(cluster.ID), Founded: founded, dir: f.dataDir, unverified: source.Unverified, exact: f.exact,
-		withoutAuth: f.withoutAuth, Warnings: revisionWarnings(founded, options.Revisions),
-	}
-	if chain != nil {
-		result.Chain = chain.restored()
-		file = result.Chain.Folder
-		result.Warnings = append(result.Warnings, chain.keyWarnings(founded)...)
-		if !f.withoutAuth {
-			result.Warnings = append(result.Warnings, chain.authWarnings(founded)...)
-		}
-	}
-	for i, m := range cluster.Members {
-		result.Members = append(result.Members, restoredMember{hexID(m.ID), m.Name, m.PeerURLs, made.each[i].name})
-	}
-	err = printer.Print(result, func(w io.Writer) { result.write(w, file) })
-	run.Stdout.Flush() // the warnings come last, where they are seen
-	for _, warning := range result.Warnings {
-		run.Warnf("%s", warning)
-	}
-	return err
+	return source.Unverified, nil
 }
 
 // announceInterrupt responds to a signal at once, because the restore may need a while to stop. The returned function ends the wait.
@@ -248,7 +269,7 @@ func (f *restoreFlags) check(given *pflag.FlagSet) ([]apply.Member, error) {
 		return nil, bad("--wal-dir is not supported: the WAL is in the data directory").
 			Hint("to put the WAL on another disk, move the wal directory there after the restore, and replace it with a symbolic link")
 	case f.exact && f.bump > 0:
-		return nil, bad("--exact-revisions and --bump-revision are mutually exclusive").Hint("use at most one of them")
+		return nil, errExactAndBump()
 	case f.exact && given.Changed("mark-compacted") && f.markCompacted:
 		return nil, bad("--exact-revisions and --mark-compacted are mutually exclusive").Hint("use at most one of them")
 	case given.Changed("bump-revision") && f.bump == 0:
@@ -258,5 +279,9 @@ func (f *restoreFlags) check(given *pflag.FlagSet) ([]apply.Member, error) {
 		return nil, bad("--mark-compacted cannot be disabled: existing watches would miss changes").Hint("omit the flag")
 	}
 	f.dataDir = filepath.Clean(f.dataDir)
-	return f.members(cmp.Or(f.name, "default"))
+	return f.members(cmp.Or(f.name, defaultName))
+}
+
+func errExactAndBump() error {
+	return exit.Errorf(exit.BadArgs, "--exact-revisions and --bump-revision are mutually exclusive").Hint("use at most one of them")
 }

@@ -14,6 +14,8 @@ import (
 // defaultQuota is that of a server whose --quota-backend-bytes is not set.
 const defaultQuota = 2 << 30
 
+const emptyRowsNote = "etcd reports a different HashKV for this data, because an earlier restore left a database row that is not a key"
+
 // write is the text of `snapshot restore`.
 func (r restored) write(w io.Writer, file string) {
 	fmt.Fprintf(w, "%s has what was in %s: %s, %s. It is a new cluster of %s.\n\n", r.dir, file,
@@ -57,8 +59,7 @@ func (r restored) notes() (notes []string) {
 		notes = append(notes, fmt.Sprintf("the file was not verified: %v. It may lack the latest writes", r.unverified))
 	}
 	if s.EmptyRows > 0 {
-		notes = append(notes, "etcd reports a different HashKV for this data, because an earlier restore left a database row "+
-			"that is not a key")
+		notes = append(notes, emptyRowsNote)
 	}
 	if s.LostLeases > 0 {
 		notes = append(notes, fmt.Sprintf("some keys were attached to %s that no longer existed. They now have new leases, which "+

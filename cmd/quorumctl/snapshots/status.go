@@ -2,13 +2,11 @@ package snapshots
 
 import (
 	"context"
-	"errors"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
-	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
 const statusHelp = `Verify the SHA-256 checksum of a snapshot file, and show a summary of its content.
@@ -40,14 +38,11 @@ func newStatus(run *program.Run) *cobra.Command {
 func showStatus(run *program.Run, printer output.Snapshots, name string) error {
 	late := run.WarnWhenLate("still waiting for disk I/O on %s", name)
 	defer late.Stop()
-	source, err := openFile(context.Background(), run, late, name, true)
+	source, err := openIntact(context.Background(), run, late, name)
 	if err != nil {
 		return err
 	}
 	defer source.Close()
-	if errors.Is(source.Unverified, convert.ErrWrongSum) {
-		return explain(name, source.Unverified)
-	}
 	status, err := source.Status()
 	if err != nil {
 		return explain(name, err)

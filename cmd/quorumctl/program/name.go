@@ -1,0 +1,29 @@
+package program
+
+import (
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// The names of etcd's tools, under which images and packages also install quorumctl.
+const (
+	Etcdctl = "etcdctl"
+	Etcdutl = "etcdutl"
+)
+
+// NameOf returns the name under which the program was started, given its first argument.
+func NameOf(arg0 string) string { return strings.TrimSuffix(filepath.Base(arg0), ".exe") }
+
+// NewEtcdutlRoot returns the root command for the name etcdutl. Like etcd's tool, it has no connection flags and reads no environment
+// variables.
+func (run *Run) NewEtcdutlRoot() *cobra.Command {
+	run.Environ = nil
+	root := run.newRoot(Etcdutl)
+	flags := root.PersistentFlags()
+	flags.StringVarP(&run.Flags.format, "write-out", "w", "simple", "output format: fields, json, simple or table")
+	flags.Duration("timeout", 10*time.Second, "ignored: a command fails at once if a server is using the files")
+	return root
+}

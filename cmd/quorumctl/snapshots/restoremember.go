@@ -1,0 +1,112 @@
+package snapshots
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/spf13/pflag"
+
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/datadir"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/cli/values"
+	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/takeover"
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/convert"
+)
+
+// restoreMember restores one member of a cluster, as etcd's tools do. The members agree on the cluster when they start: see package
+// takeover. As with etcd, nothing is printed on standard output.
+func restoreMember(run *program.Run, f restoreFlags, file string) error {
+	if (f.bump > 0) != f.markCompacted {
+		return exit.Errorf(exit.BadArgs, "--mark-compacted and a --bump-revision above 0 require each other").
+			Hint("use both flags, or neither")
+	}
+	f.dataDir, f.nested = filepath.Clean(cmp.Or(f.dataDir, f.name+".etcd")), true
+	member, err := f.etcdMember()
+	if err != nil {
+		return err
+	}
+	if _, err := vacant(f.dataDir); err != nil {
+		return err
+	}
+	if err := vacantWALDir(f.walDir); err != nil {
+		return err
+	}
+	late := run.WarnWhenLate("still waiting for disk I/O on %s or %s", file, f.dataDir)
+	defer late.Stop()
+	var staged convert.Founded
+	write := func(source *convert.Source, made *folders, o convert.Options) (err error) {
+		if member.SnapshotHash, err = source.RestoreHash(o.Revisions.Bump); err != nil {
+			return err
+		}
+		return takeover.Restore(made.files()[0], member, func(to env.FS) (err error) {
+			staged, err = source.Stage(to, o)
+			return err
+		})
+	}
+	options := convert.Options{Revisions: convert.Revisions{Bump: int64(f.bump), Exact: f.bump == 0}}
+	unverified, err := f.fill(run, late, file, []apply.Member{{Name: f.name}}, options, write)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(run.Stderr, "Restored member %s (%x) into %s: revision %d, %s, %s.\n", f.name, member.MemberID, f.dataDir, staged.Revision,
+		datadir.Counted(staged.Keys, "key"), datadir.Counted(staged.Leases, "lease"))
+	if n := len(member.Voters); n > 1 {
+		fmt.Fprintf(run.Stderr, "Restore each of the %d members from the same file. The cluster serves clients once all have started.\n", n)
+	}
+	for _, note := range (restored{Founded: staged, unverified: unverified}).notes() {
+		fmt.Fprintf(run.Stderr, "Note: %s.\n", note)
+	}
+	if f.bump == 0 && !f.exact {
+		run.Warnf("revisions after %d will be issued again, so clients that have seen them may miss changes. Restart all clients, or "+
+			"restore with --bump-revision 1000000000 --mark-compacted", staged.Revision)
+	}
+	return nil
+}
+
+// vacantWALDir refuses a --wal-dir with files, which would belong to the member's former data.
+func vacantWALDir(dir string) error {
+	if dir == "" {
+		return nil
+	}
+	inside, err := content(dir)
+	switch {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return exit.Errorf(exit.Failure, "--wal-dir %s: %w", dir, err)
+	case len(inside) > 0:
+		return exit.Errorf(exit.Failure, "--wal-dir %s is not empty: it contains %s", dir, inside[0]).
+			Hint("specify a new directory, or move this one away; nothing was changed")
+	}
+	return nil
+}
+
+// namesOneOfSeveral reports whether the flags select one member of a larger cluster, as scripts for etcdctl 3.5 and earlier do.
+func (f *restoreFlags) namesOneOfSeveral() bool {
+	cluster, err := values.Members(f.cluster)
+	return err == nil && len(cluster) > 1 && f.name != ""
+}
+
+// restoreMemberAsEtcdctl gives the flags of quorumctl's restore etcd's defaults, and restores one member.
+func restoreMemberAsEtcdctl(run *program.Run, f restoreFlags, given *pflag.FlagSet, file string) error {
+	for _, flag := range []string{"time", "revision", "without-auth"} {
+		if given.Changed(flag) {
+			return exit.Errorf(exit.BadArgs, "--%s is not supported when one member of several is restored", flag).
+				Hint("run the restore once without --name and --initial-advertise-peer-urls, and copy the resulting directories to " +
+					"the members' machines")
+		}
+	}
+	if f.exact && f.bump > 0 {
+		return errExactAndBump()
+	}
+	f.markCompacted = f.markCompacted && given.Changed("mark-compacted")
+	f.peerURLs = cmp.Or(f.peerURLs, defaultPeerURL)
+	if !given.Changed("initial-cluster-token") {
+		f.token = defaultToken
+	}
+	return restoreMember(run, f, file)
+}
