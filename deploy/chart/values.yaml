@@ -13,6 +13,29 @@ storage:
 # If empty, TLS is disabled, and anyone who can reach the pods can read and modify all data.
 tlsSecret: ""
 
+# Instead of tlsSecret: separate TLS settings for the client port and the peer port. Each is empty (no TLS), {auto: true} (a self-signed
+# certificate, which nobody verifies), or has these fields:
+#   secret: NAME
+#   certFilename: tls.crt   # keys in the Secret; these two are the defaults
+#   keyFilename: tls.key
+#   caFilename: ca.crt      # optional. If set, the port requires a certificate from this CA
+#   clientCertAuth: true    # optional; needs caFilename. On the client port, the certificate's common name is the user name
+clientTLS: {}
+peerTLS: {}
+
+# If authentication is enabled, the backup jobs need root's password: {secret: NAME, key: password}. quorumctl in the members' pods uses it
+# too. This value does not create the user or enable authentication.
+rootPassword: {}
+
+# The members' DNS names are POD.RELEASE-SUFFIX.NAMESPACE.svc, followed by the cluster domain if one is set. The cluster stores these names,
+# so do not change the two values after the installation.
+peerServiceSuffix: peers
+clusterDomain: ""
+
+# auto: pods with empty volumes bootstrap the cluster, join it or replace a member.
+# existing: the pods never bootstrap a cluster. Use it to take over etcd's volumes; see values-bitnami.yaml.
+initialClusterState: auto
+
 resources:
   requests:
     cpu: 500m
@@ -27,7 +50,9 @@ args: []
 nodeSelector: {}
 tolerations: []
 
-# If true, omit runAsUser, runAsGroup and fsGroup (65532), for platforms that assign them, such as OpenShift.
+# runAsUser, runAsGroup and fsGroup of all pods. Files on existing volumes must belong to this user.
+userID: 65532
+# If true, omit these three settings, for platforms that assign them, such as OpenShift.
 omitUserIDs: false
 
 # `helm upgrade` fails while so many members are down that restarting one more would lose quorum. true skips this check.

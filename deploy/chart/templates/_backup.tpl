@@ -11,9 +11,7 @@ spec:
   securityContext:
     runAsNonRoot: true
     {{- if not .Values.omitUserIDs }}
-    runAsUser: 65532
-    runAsGroup: 65532
-    fsGroup: 65532
+    {{- include "userIDs" . | nindent 4 }}
     {{- end }}
     seccompProfile:
       type: RuntimeDefault

@@ -1,4 +1,4 @@
-{{- define "scheme" }}{{ ternary "https" "http" (ne .Values.tlsSecret "") }}{{ end }}
+{{- /* Newer values have their defaults here too, because `helm upgrade --reuse-values` does not read values.yaml. */}}
 
 {{- define "labels" -}}
 app.kubernetes.io/name: quorumkv
@@ -10,26 +10,26 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/component: member
 {{- end }}
 
+{{- define "peerService" }}{{ .Release.Name }}-{{ .Values.peerServiceSuffix | default "peers" }}{{ end }}
+
+{{- define "serviceDomain" }}svc{{ with .Values.clusterDomain }}.{{ . }}{{ end }}{{ end }}
+
+{{- /* A member's DNS name is its pod name, followed by this domain. */}}
+{{- define "memberDomain" }}{{ include "peerService" . }}.$(POD_NAMESPACE).{{ include "serviceDomain" . }}{{ end }}
+
+{{- define "serviceHost" }}{{ .Release.Name }}.{{ .Release.Namespace }}.{{ include "serviceDomain" . }}{{ end }}
+
 {{- /* All members with which the cluster begins. */}}
 {{- define "members" }}
 {{- range $i := until (int .Values.replicas) }}
 {{- if $i }},{{ end }}
-{{- $.Release.Name }}-{{ $i }}={{ include "scheme" $ }}://{{ $.Release.Name }}-{{ $i }}.{{ $.Release.Name }}-peers.$(POD_NAMESPACE).svc:2380
+{{- $.Release.Name }}-{{ $i }}={{ include "peerScheme" $ }}://{{ $.Release.Name }}-{{ $i }}.{{ include "memberDomain" $ }}:2380
 {{- end }}
 {{- end }}
 
-{{- define "clientFiles" -}}
-- name: QUORUMCTL_CACERT
-  value: /tls/ca.crt
-- name: QUORUMCTL_CERT
-  value: /tls/tls.crt
-- name: QUORUMCTL_KEY
-  value: /tls/tls.key
-{{- end }}
-
-{{- define "tlsVolume" -}}
-- name: tls
-  secret:
-    secretName: {{ .Values.tlsSecret }}
-    defaultMode: 0440
+{{- define "userIDs" }}
+{{- $id := .Values.userID | default 65532 | int64 -}}
+runAsUser: {{ $id }}
+runAsGroup: {{ $id }}
+fsGroup: {{ $id }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- $tls := include "clientTLS" . | fromJson }}
 {{- if .Values.backup.schedules -}}
 # A separate volume for snapshots, with one file per schedule. A new snapshot replaces the previous file only after it is complete.
 apiVersion: v1
@@ -42,9 +43,12 @@ spec:
               command: [/usr/local/bin/quorumctl, snapshot, save, /backups/{{ $name }}.db]
               env:
                 - name: QUORUMCTL_ENDPOINTS
-                  value: {{ include "scheme" . }}://{{ .Release.Name }}:2379
-                {{- if .Values.tlsSecret }}
-                {{- include "clientFiles" . | nindent 16 }}
+                  value: {{ include "clientScheme" . }}://{{ if .Values.clusterDomain }}{{ include "serviceHost" . }}{{ else }}{{ .Release.Name }}{{ end }}:2379
+                {{- with $tls }}
+                {{- include "quorumctlTLS" . | nindent 16 }}
+                {{- end }}
+                {{- with .Values.rootPassword }}
+                {{- include "quorumctlLogin" . | nindent 16 }}
                 {{- end }}
               securityContext:
                 allowPrivilegeEscalation: false
@@ -54,17 +58,15 @@ spec:
               volumeMounts:
                 - name: backups
                   mountPath: /backups
-                {{- if .Values.tlsSecret }}
-                - name: tls
-                  mountPath: /tls
-                  readOnly: true
+                {{- if $tls.secret }}
+                {{- include "tlsMount" $tls | nindent 16 }}
                 {{- end }}
           volumes:
             - name: backups
               persistentVolumeClaim:
                 claimName: {{ .Release.Name }}-backups
-            {{- if .Values.tlsSecret }}
-            {{- include "tlsVolume" . | nindent 12 }}
+            {{- if $tls.secret }}
+            {{- include "tlsVolume" $tls | nindent 12 }}
             {{- end }}
 {{- end }}
 {{- end }}

@@ -17,7 +17,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-peers
+  name: {{ include "peerService" . }}
   labels:
     {{- include "labels" . | nindent 4 }}
 spec:

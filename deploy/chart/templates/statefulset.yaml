@@ -1,3 +1,7 @@
+{{- $clientTLS := include "clientTLS" . | fromJson }}
+{{- $peerTLS := include "peerTLS" . | fromJson }}
+{{- $secrets := dict }}
+{{- range list $clientTLS $peerTLS }}{{ if .secret }}{{ $_ := set $secrets .volume . }}{{ end }}{{ end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -5,7 +9,7 @@ metadata:
   labels:
     {{- include "labels" . | nindent 4 }}
 spec:
-  serviceName: {{ .Release.Name }}-peers
+  serviceName: {{ include "peerService" . }}
   replicas: {{ .Values.replicas }}
   # The members bootstrap the cluster together. An update restarts one pod at a time, from the highest number down. Before Kubernetes 1.37 it
   # does so even if a pod with a lower number is down, which loses quorum: update only while all members are ready and none is a learner.
@@ -27,9 +31,7 @@ spec:
       securityContext:
         runAsNonRoot: true
         {{- if not .Values.omitUserIDs }}
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
+        {{- include "userIDs" . | nindent 8 }}
         {{- end }}
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
@@ -67,24 +69,23 @@ spec:
           imagePullPolicy: IfNotPresent
           args:
             - --name=$(POD_NAME)
-            - --listen-client-urls={{ include "scheme" . }}://0.0.0.0:2379
-            - --advertise-client-urls={{ include "scheme" . }}://$(POD_NAME).{{ .Release.Name }}-peers.$(POD_NAMESPACE).svc:2379
-            - --listen-peer-urls={{ include "scheme" . }}://0.0.0.0:2380
-            - --initial-advertise-peer-urls={{ include "scheme" . }}://$(POD_NAME).{{ .Release.Name }}-peers.$(POD_NAMESPACE).svc:2380
+            - --listen-client-urls={{ include "clientScheme" . }}://0.0.0.0:2379
+            - --advertise-client-urls={{ include "clientScheme" . }}://$(POD_NAME).{{ include "memberDomain" . }}:2379
+            - --listen-peer-urls={{ include "peerScheme" . }}://0.0.0.0:2380
+            - --initial-advertise-peer-urls={{ include "peerScheme" . }}://$(POD_NAME).{{ include "memberDomain" . }}:2380
             - --listen-metrics-urls=http://0.0.0.0:2381
+            {{- if eq (.Values.initialClusterState | default "auto") "auto" }}
             # Bootstrap the cluster if all these members are empty, otherwise join it. A pod that lost its volume replaces its old member.
             - --initial-cluster={{ include "members" . }}
             - --initial-cluster-state=auto
             - --replace
-            {{- if .Values.tlsSecret }}
-            - --cert-file=/tls/tls.crt
-            - --key-file=/tls/tls.key
-            - --trusted-ca-file=/tls/ca.crt
-            - --client-cert-auth
-            - --peer-cert-file=/tls/tls.crt
-            - --peer-key-file=/tls/tls.key
-            - --peer-trusted-ca-file=/tls/ca.crt
-            - --peer-client-cert-auth
+            {{- else }}
+            # Never bootstrap a cluster: the volumes must already have data.
+            - --initial-cluster={{ include "members" . }}
+            - --initial-cluster-state=existing
+            {{- end }}
+            {{- range compact (list $clientTLS $peerTLS) }}
+            {{- include "tlsFlags" . | nindent 12 }}
             {{- end }}
             {{- range .Values.args }}
             - {{ . | quote }}
@@ -98,11 +99,14 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
-            {{- if .Values.tlsSecret }}
+            {{- if $clientTLS }}
             # For `kubectl exec {{ .Release.Name }}-0 -- quorumctl ...`
             - name: QUORUMCTL_ENDPOINTS
-              value: https://$(POD_NAME).{{ .Release.Name }}-peers.$(POD_NAMESPACE).svc:2379
-            {{- include "clientFiles" . | nindent 12 }}
+              value: https://$(POD_NAME).{{ include "memberDomain" . }}:2379
+            {{- include "quorumctlTLS" $clientTLS | nindent 12 }}
+            {{- end }}
+            {{- with .Values.rootPassword }}
+            {{- include "quorumctlLogin" . | nindent 12 }}
             {{- end }}
           ports:
             - name: client
@@ -144,14 +148,14 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/quorumkv
-            {{- if .Values.tlsSecret }}
-            - name: tls
-              mountPath: /tls
-              readOnly: true
+            {{- range $secrets }}
+            {{- include "tlsMount" . | nindent 12 }}
             {{- end }}
-      {{- if .Values.tlsSecret }}
+      {{- with $secrets }}
       volumes:
+        {{- range . }}
         {{- include "tlsVolume" . | nindent 8 }}
+        {{- end }}
       {{- end }}
   volumeClaimTemplates:
     - metadata:
