@@ -62,7 +62,7 @@ func (r *run) checkProcesses() {
 var alarming = regexp.MustCompile(`panic|quarantined|state is (damaged|corrupt)|history (hash )?differs`)
 
 func (r *run) checkLog(m *machine) {
-	if m.name == etcdMachine {
+	if r.runsEtcd(m) {
 		return
 	}
 	for _, line := range m.process.Lines() {

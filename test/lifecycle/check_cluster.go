@@ -34,6 +34,21 @@ func (r *run) writeProbe(m *machine) int64 {
 	return header.Revision
 }
 
+// checkNewClusterID requires that the cluster ID has changed, and expects the new ID from then on.
+func (r *run) checkNewClusterID(m *machine) {
+	old := r.clusterID
+	r.clusterID = 0
+	if r.writeProbe(m); r.clusterID == old {
+		r.failf(OneCluster, "%s still has the cluster ID %x", m, old)
+	}
+}
+
+func (r *run) checkMemberID(m *machine, want string) {
+	if got := r.memberID(m); got != want {
+		r.failf(Membership, "%s has the member ID %s, want its previous ID %s", m, got, want)
+	}
+}
+
 // checkOneCluster writes through each member and reads all those writes through each member. Equal cluster IDs would not be enough: a
 // wiped member derives the old ID from its flags.
 func (r *run) checkOneCluster(members []*machine) {

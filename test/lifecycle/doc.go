@@ -25,16 +25,17 @@
 //	steps_tls.go          enable-tls, renew-certificates, rotate-ca, revoke-client, revoke-member
 //	steps_backup.go       save-snapshot, start-backup
 //	steps_restore.go      restore-snapshot, restore-backup
-//	steps_recovery.go     recover
+//	steps_recovery.go     recover, force-new-cluster
 //	steps_migration.go    migrate
+//	steps_takeover.go     take-over
 //	steps_upgrade.go      upgrade
 //
 // About half of the steps include a mistake: a command or a start is repeated, a process is killed halfway, or a wrong directory is
 // used. The mistake must be refused or harmless, and the operator then completes the procedure.
 //
-// [Run] executes the plan. Procedures use only quorumkv, quorumctl, signals and file copies. The operator repeats a command after a
-// timeout or an election, and any other error fails the run. Members keep the flags of their first start, as they do under a service
-// manager.
+// [Run] executes the plan. Procedures use only quorumkv, quorumctl, etcd, etcdutl, signals and file copies. The operator repeats a
+// command after a timeout or an election, and any other error fails the run. Members keep the flags of their first start, as they do
+// under a service manager.
 //
 // # What is checked
 //
@@ -43,9 +44,9 @@
 // [Check] lists the properties. A wrong response fails at once, and only a missing response is awaited.
 //
 // Meanwhile the drills' workload (internal/drill/load) reads, writes, watches and renews leases on every machine. Its history spans
-// membership changes, upgrades, the introduction of TLS and authentication, and even a recovery from lost quorum. Only a restore or a
-// migration starts a new history. The drills' online checker sees every response, and the full checkers (internal/drill/check) verify
-// each history when it ends.
+// membership changes, upgrades, the introduction of TLS and authentication, a recovery from lost quorum, and a takeover from etcd.
+// Only a restore or a migration by snapshot starts a new history. The drills' online checker sees every response, and the full checkers
+// (internal/drill/check) verify each history when it ends.
 //
 // # Limits
 //

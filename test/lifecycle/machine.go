@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/sys/unix"
@@ -29,6 +30,8 @@ type machine struct {
 	dataDir   string
 	listen    listenMode
 	bootstrap bootstrap
+	// forcedDir is the data directory with which the machine is started with --force-new-cluster, if any.
+	forcedDir string
 
 	process     *cluster.Command
 	commandLine string
@@ -116,7 +119,18 @@ func (r *run) provision(m *machine, b bootstrap) {
 	m.inService.Store(true)
 }
 
-func (r *run) wipe(m *machine) { r.must(os.RemoveAll(m.dataDir)) }
+func (r *run) wipe(m *machine) {
+	r.must(os.RemoveAll(m.dataDir))
+	m.forcedDir = ""
+}
+
+// installEtcd makes etcd the program of a machine.
+func (r *run) installEtcd(m *machine) {
+	r.etcd = cluster.Etcd(r.t).Path
+	m.server = r.etcd
+}
+
+func (r *run) runsEtcd(m *machine) bool { return m.server == r.etcd }
 
 // initialCluster formats the value of --initial-cluster. URLs have the scheme of the machine whose configuration it is.
 func (m *machine) initialCluster(members []*machine) string {
@@ -133,8 +147,11 @@ func (r *run) flags(m *machine) []string {
 		"--listen-client-urls=" + m.listenURLs(m.clientAddr), "--advertise-client-urls=" + m.url(m.clientAddr),
 		"--listen-peer-urls=" + m.listenURLs(m.peerAddr), "--initial-advertise-peer-urls=" + m.peerURL(),
 	}
-	if m.name != etcdMachine {
+	if !r.runsEtcd(m) {
 		flags = append(flags, "--disk-ballast-bytes=-1", "--log-format=text")
+	}
+	if m.forcedDir == m.dataDir {
+		flags = append(flags, "--force-new-cluster")
 	}
 	b := m.bootstrap
 	if len(b.initialCluster) > 0 {
@@ -188,6 +205,15 @@ func (r *run) launch(m *machine) {
 	m.process = cluster.Background(r.t, m.server, flags)
 }
 
+// interruptStart starts a server and kills it after a number of log lines. A quiet process is killed after the limit, wherever it is.
+func (r *run) interruptStart(m *machine, lines int, limit time.Duration) {
+	r.launch(m)
+	for end := time.Now().Add(limit); len(m.process.Lines()) < lines && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
+	}
+	r.crash(m)
+}
+
 // start starts members, which must then keep running, and waits until each one serves linearizable reads.
 func (r *run) start(machines ...*machine) {
 	for _, m := range machines {
@@ -211,7 +237,7 @@ func (r *run) awaitServing(machines ...*machine) {
 // stop ends servers with SIGTERM, as systemctl stop does.
 func (r *run) stop(machines ...*machine) {
 	for _, m := range machines {
-		if code := r.end(m, unix.SIGTERM); code != 0 && m.name != etcdMachine {
+		if code := r.end(m, unix.SIGTERM); code != 0 && !r.runsEtcd(m) {
 			r.failf(Procedure, "%s exited with code %d after SIGTERM", m, code)
 		}
 	}

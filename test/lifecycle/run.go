@@ -48,6 +48,7 @@ type run struct {
 	// model is the state that must hold after the current step.
 	model             *model
 	current, previous Programs
+	etcd              string // the program, once a step has used it
 
 	machines map[string]*machine
 	operator operator

@@ -76,12 +76,7 @@ func (r *run) memberRemove(id string) command {
 // startNewMember starts a member on an empty disk. The mistakes are a crash during its first start, and a second process.
 func (r *run) startNewMember(m *machine, how joining) {
 	if how.mistake == interrupted {
-		r.launch(m)
-		// A quiet process is interrupted after a second, wherever it is.
-		for end := time.Now().Add(time.Second); len(m.process.Lines()) < how.crashAfter && time.Now().Before(end); {
-			time.Sleep(time.Millisecond)
-		}
-		r.crash(m)
+		r.interruptStart(m, how.crashAfter, time.Second)
 	}
 	r.start(m)
 	if how.mistake == twice {

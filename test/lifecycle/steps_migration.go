@@ -1,6 +1,6 @@
 package lifecycle
 
-// The step of docs/migrate-from-etcd.md.
+// The migration with a snapshot in docs/migrate-from-etcd.md.
 
 // migrate moves the keys and users of etcd to a new cluster. The interruption is a forgotten client, which changes a key and then
 // a role after the snapshot.

@@ -38,7 +38,7 @@ func (r *run) setUpEtcd() {
 	r.operator.quorumctl = r.current.Quorumctl
 	m := r.machine(etcdMachine)
 	r.provision(m, bootstrap{initialCluster: []*machine{m}})
-	m.server = cluster.Etcd(r.t).Path
+	r.installEtcd(m)
 	r.start(m)
 }
 
