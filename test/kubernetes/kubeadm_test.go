@@ -19,23 +19,46 @@ import (
 	"github.com/quorumkv/quorumkv/test/kubernetes/apiserver"
 )
 
-// TestMoveControlPlane moves three control planes that kubeadm has made from etcd to QuorumKV, by the steps of docs/kubernetes.md. Only
-// the image changes in kubeadm's manifest. Every object is the same afterwards.
+// TestMoveControlPlane moves three control planes that kubeadm has made from etcd to QuorumKV, by both procedures of docs/kubernetes.md.
+// Only the image changes in kubeadm's manifest. Every object is the same afterwards.
 func TestMoveControlPlane(t *testing.T) {
 	needDocker(t)
 	own, others := buildImages(t)
-	m := newMachines(t, strings.TrimSuffix(others, "/etcd:3.7.0-0"), "3.7.0-0")
-	m.found()
-	server := m.apiServer()
-	clients := kubernetes.NewForConfigOrDie(server.Client())
-	for i := range 200 {
-		if _, err := clients.CoreV1().ConfigMaps(namespace).Create(t.Context(), &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("object-%d", i)}, Data: map[string]string{valueKey: strings.Repeat("x", i)},
-		}, metav1.CreateOptions{}); err != nil {
-			t.Fatal(err)
+	t.Run("takeover", func(t *testing.T) { moveControlPlane(t, own, others, (*machines).takeOver) })
+	t.Run("snapshot", func(t *testing.T) { moveControlPlane(t, own, others, (*machines).restoreSnapshot) })
+}
+
+// migration replaces etcd by an image, and ends the API server that ran on etcd.
+type migration func(m *machines, image string, server *apiserver.Server)
+
+// takeOver changes the image on one node at a time, without waiting for the node to become ready. The API server must write
+// again without a restart.
+func (m *machines) takeOver(image string, server *apiserver.Server) {
+	m.quorumctl("snapshot", "save", filepath.Join(m.t.TempDir(), "etcd.db"))
+	for _, c := range m.all {
+		c.stop()
+		c.pod.Spec.Containers[0].Image = image
+		c.run()
+	}
+	for _, c := range m.all {
+		c.awaitStarted()
+		if _, err := os.Stat(filepath.Join(c.data(), "member/etcd/snap/db")); err != nil {
+			m.t.Errorf("%s has not kept etcd's files: %v", c.name, err)
 		}
 	}
-	before := objectsOf(t, clients)
+	secrets := kubernetes.NewForConfigOrDie(server.Client()).CoreV1().Secrets(namespace)
+	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	defer cancel()
+	retry(ctx, m.t, func() error {
+		_, err := secrets.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "after-"}}, metav1.CreateOptions{})
+		return err
+	})
+	server.Signal(unix.SIGKILL)
+	server.AwaitExit(patience)
+}
+
+func (m *machines) restoreSnapshot(image string, server *apiserver.Server) {
+	t := m.t
 	server.Signal(unix.SIGKILL)
 	server.AwaitExit(patience)
 
@@ -55,12 +78,27 @@ func TestMoveControlPlane(t *testing.T) {
 		if err := os.Rename(filepath.Join(restored, c.name), c.data()); err != nil {
 			t.Fatal(err)
 		}
-		c.pod.Spec.Containers[0].Image = own
+		c.pod.Spec.Containers[0].Image = image
 	}
 	m.startAll()
+}
 
-	server = m.apiServer()
-	clients = kubernetes.NewForConfigOrDie(server.Client())
+func moveControlPlane(t *testing.T, own, others string, migrate migration) {
+	m := newMachines(t, strings.TrimSuffix(others, "/etcd:3.7.0-0"), "3.7.0-0")
+	m.found()
+	server := m.apiServer()
+	clients := kubernetes.NewForConfigOrDie(server.Client())
+	for i := range 200 {
+		if _, err := clients.CoreV1().ConfigMaps(namespace).Create(t.Context(), &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("object-%d", i)}, Data: map[string]string{valueKey: strings.Repeat("x", i)},
+		}, metav1.CreateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	before := objectsOf(t, clients)
+
+	migrate(m, own, server)
+	clients = kubernetes.NewForConfigOrDie(m.apiServer().Client()) // a new API server has cached nothing from etcd
 	after := objectsOf(t, clients)
 	for name, want := range before {
 		if after[name] != want {
