@@ -119,8 +119,11 @@ time-limits: build ## run the tests that have time limits, one at a time, and en
 compare: build ## compare the responses to 52,000 random requests with those of etcd (1 min)
 	cd test && QUORUMKV_DIFFERENTIAL_REQUESTS=52000 $(GO) test -count=1 -run '^TestDifferential$$' ./differential
 
-etcd-tests: build ## run etcd's own membership and authentication tests against QuorumKV (15 min)
+etcd-tests: build ## run etcd's own tests of membership, authentication and --force-new-cluster against QuorumKV (15 min)
 	cd test && QUORUMKV_ETCD_TESTS=1 $(GO) test -count=1 -timeout 45m -v ./etcdtests
+
+takeover: build ## kill etcd under load 20 times for each cluster size, and take over its data; ETCD_BIN selects another etcd
+	cd test && QUORUMKV_TAKEOVER_KILLS=20 $(GO) test -count=1 -timeout 60m -v ./takeover
 
 chart: ## test the Helm chart, and check that deploy/kubernetes matches it
 	$(LINT_NEW) test/chart
@@ -136,6 +139,9 @@ kubernetes: build ## test a real kube-apiserver on QuorumKV (4 min; the first ru
 	@echo "The programs of Kubernetes are built first, unless they are there: that takes minutes without output."
 	$(LINT_NEW) test/kubernetes
 	cd test/kubernetes && $(GO) vet ./... && $(GO) test -count=1 -timeout 60m -v ./...
+
+envtest: build ## run controller-runtime's envtest with QuorumKV as its etcd (the first run also builds Kubernetes)
+	cd test/kubernetes && QUORUMKV_ENVTEST=1 $(GO) test -count=1 -timeout 60m -v ./envtest
 
 # Prometheus without its clients of clouds.
 alerts: export GOFLAGS := -tags=remove_all_sd $(GOFLAGS)
@@ -162,6 +168,7 @@ drills-docker: build ## run the split-brain drill in containers; needs Docker (1
 machines: build ## run the commands of the operations pages in systemd containers; needs root and systemd-nspawn
 	test/machines/machines.sh
 	test/machines/production.sh
+	test/machines/debian.sh
 
 packages: build dist ## install, upgrade and remove the packages in systemd containers; needs root and systemd-nspawn
 	test/machines/packages.sh
@@ -233,5 +240,5 @@ clean: ## remove bin/ and the data of make run
 	rm -rf bin cluster.quorumkv
 
 .PHONY: help build run image image-kubeadm dist release docs quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
-	time-limits compare etcd-tests chart manifests pods kubernetes alerts drills memory-limit drills-docker machines packages race race-quick \
-	fuzz fuzz-quick bench bench-quick bench-rows bench-growth bench-kubernetes bench-paths vulncheck lint-workflows clean
+	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest alerts drills memory-limit drills-docker machines packages \
+	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth bench-kubernetes bench-paths vulncheck lint-workflows clean
