@@ -175,3 +175,14 @@ func TestCrashDuringForceNewCluster(t *testing.T) {
 		})
 	}
 }
+
+// The remains of an early crash must not be mistaken for a finished replacement, which would delete the folder "member".
+func TestRestoreBesideAnAbandonedReplacement(t *testing.T) {
+	m := newMachine(t, rand.New(rand.NewPCG(1, 1)), 1, 1, false)
+	m.must(env.MakeDir(m.data(), newRootMember), Restore(m.data(), Restored{ClusterID: etcdClusterID, MemberID: 1, Voters: m.voters},
+		func(to env.FS) error { return writeLog(to, modelState, etcdLog{Terms: []uint64{1, 1}}) }))
+	m.must(runSwitch(m))
+	if m.decision == nil {
+		t.Error("the restored member did not start")
+	}
+}

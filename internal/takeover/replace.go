@@ -17,6 +17,9 @@ import (
 // formerMember has the files from before --force-new-cluster.
 const formerMember = "quorumkv.old"
 
+// newRootMember will be datadir.Member when datadir.NewRoot is renamed.
+const newRootMember = datadir.NewRoot + "/quorumkv"
+
 // flatFiles are the names of a flat directory that move to formerMember. The identity comes first.
 var flatFiles = []string{
 	datadir.Identity, datadir.HardState, datadir.Peers, datadir.Members, datadir.WAL, datadir.State, datadir.Snap, datadir.Refused,
@@ -57,8 +60,7 @@ func (d disk) replaceNested(build func(to env.FS) error) error {
 // replaceFlat gives a flat directory the nested layout, with the files that build writes. The name "member" is taken by a file, so the
 // whole folder is built as datadir.NewRoot.
 func (d disk) replaceFlat(build func(to env.FS) error) error {
-	member := path.Join(datadir.NewRoot, path.Base(datadir.Member))
-	if err := env.MakeDir(d.data, member); err != nil {
+	if err := env.MakeDir(d.data, newRootMember); err != nil {
 		return err
 	}
 	for _, marker := range []string{"snap/db", "wal/" + datadir.WALMarker} {
@@ -66,7 +68,7 @@ func (d disk) replaceFlat(build func(to env.FS) error) error {
 			return err
 		}
 	}
-	if err := build(d.member(member)); err != nil {
+	if err := build(d.member(newRootMember)); err != nil {
 		return errors.Join(err, env.RemoveAll(d.data, datadir.NewRoot))
 	}
 	return d.finishFlat()
@@ -96,7 +98,7 @@ func (d disk) finishFlat() error {
 // finishReplacement completes an interrupted replacement in a directory that is datadir.Switching. It reports false if the directory has a
 // takeover or a restore instead.
 func (d disk) finishReplacement() (bool, error) {
-	switch flat, err := env.Exists(d.data, datadir.NewRoot); {
+	switch flat, err := env.Exists(d.data, path.Join(newRootMember, datadir.Identity)); {
 	case err != nil:
 		return false, err
 	case flat:
