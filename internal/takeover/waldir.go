@@ -59,7 +59,7 @@ func (p *preparation) checkWALDir(dir string) error {
 	target, err := filepath.EvalSymlinks(place)
 	switch {
 	case err != nil && isLink(place):
-		return WALDirError(fmt.Sprintf("the link %s leads nowhere (%v). Mount the disk that has the WAL, or correct the link", place, err))
+		return WALDirError(fmt.Sprintf("%s: the link %s is broken (%v). Mount the disk that has the WAL, or correct the link", p.WALDir, place, err))
 	case sameFile(place, p.WALDir), isLink(place) && sameFile(filepath.Dir(target), p.WALDir):
 		return nil
 	}
@@ -71,8 +71,8 @@ func (p *preparation) checkWALDir(dir string) error {
 	if isLink(place) {
 		removal = "rm"
 	}
-	return WALDirError(fmt.Sprintf("this member's WAL is in %s. To move it, stop the member, and replace that directory with a symbolic "+
-		"link: mkdir -p %s && mv %s/* %s && %s %s && ln -s %s %s", place, to, from, to, removal, from, to, from))
+	return WALDirError(fmt.Sprintf("%s does not have this member's WAL, which is in %s. To move it, replace that directory with a symbolic "+
+		"link: mkdir -p %s && mv %s/* %s && %s %s && ln -s %s %s", p.WALDir, place, to, from, to, removal, from, to, from))
 }
 
 // walElsewhere is the directory of a member whose WAL will be created below parent.
