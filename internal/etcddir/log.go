@@ -17,7 +17,7 @@ import (
 type raftLog struct {
 	files               []*walFile
 	clusterID, memberID uint64
-	// term and commit are those of the last hard state.
+	// term and commit come from the last hard state.
 	term, commit uint64
 	// runs are sorted by index. There is a gap between two runs if the member received a snapshot in place of the entries.
 	runs []run

@@ -51,7 +51,7 @@ func readMembership(snapDir env.FS, log *raftLog, db *database, commit uint64) (
 			described[c.ID] = member
 		}
 	}
-	if !log.onlyRestored() { // otherwise the bucket can be that of the snapshot's cluster
+	if !log.onlyRestored() { // otherwise the bucket can still list the members of the snapshot's cluster
 		maps.Copy(described, db.members)
 	}
 	for _, id := range slices.Concat(base.conf.GetVoters(), base.conf.GetLearners()) {
@@ -176,16 +176,19 @@ func (d *Dir) CheckMembership() error {
 	_, isMember := m.members[self]
 	switch learners := m.list(true); {
 	case d.log == nil:
-		return refuse(ErrMembership, "Set --wal-dir if etcd's WAL is elsewhere. To start a new cluster from the database alone, use --force-new-cluster.",
+		return refuse(ErrMembership,
+			"Set --wal-dir if etcd's WAL is elsewhere. To start a new cluster from the database alone, use --force-new-cluster.",
 			"there is a database but no WAL")
 	case m.removed[self] || !isMember && d.db.removed[self]:
-		return refuse(ErrMembership, "Take over the remaining members. To use this machine again, move its data directory away and add it as a new member.",
+		return refuse(ErrMembership,
+			"Take over the remaining members. To use this machine again, move its data directory away and add it as a new member.",
 			"member %x was removed from its cluster", self)
 	case m.uncommitted != 0:
 		return refuse(ErrMembership, "Start etcd on all members, check `etcdctl member list`, "+adviceDrain,
 			"the membership change in entry %d is not known to be committed", m.uncommitted)
 	case len(learners) > 0:
-		return refuse(ErrMembership, "Start etcd, promote or remove the learner with `etcdctl member promote` or `etcdctl member remove`, "+adviceDrain,
+		return refuse(ErrMembership,
+			"Start etcd, promote or remove the learner with `etcdctl member promote` or `etcdctl member remove`, "+adviceDrain,
 			"member %x is a learner", learners[0].ID)
 	case !isMember:
 		return refuse(ErrMembership, "Start etcd on all members, wait until this member has caught up, "+adviceDrain,

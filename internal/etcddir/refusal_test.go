@@ -88,15 +88,24 @@ func TestRefusals(t *testing.T) {
 		{"unknown request", etcddir.ErrReplay, "entry 4 has an unknown", func(f *fake) { f.entry(raftpb.EntryNormal, appendBytes(nil, 77, nil)) }},
 		{"malformed request", etcddir.ErrReplay, "entry 4 has an unknown", func(f *fake) { f.entry(raftpb.EntryNormal, []byte{0xff}) }},
 		{"NOSPACE alarm", etcddir.ErrReplay, "NOSPACE", func(f *fake) { f.storeAlarm(pb.AlarmType_NOSPACE); f.put("a") }},
-		{"NOSPACE alarm to replay", etcddir.ErrReplay, "NOSPACE", func(f *fake) { f.alarm(pb.AlarmRequest_ACTIVATE, pb.AlarmType_NOSPACE); f.put("a") }},
-		{"disarmed NOSPACE alarm", etcddir.ErrReplay, "NOSPACE", func(f *fake) { f.put("a"); f.alarm(pb.AlarmRequest_DEACTIVATE, pb.AlarmType_NOSPACE) }},
+		{"NOSPACE alarm to replay", etcddir.ErrReplay, "NOSPACE", func(f *fake) {
+			f.alarm(pb.AlarmRequest_ACTIVATE, pb.AlarmType_NOSPACE)
+			f.put("a")
+		}},
+		{"disarmed NOSPACE alarm", etcddir.ErrReplay, "NOSPACE", func(f *fake) {
+			f.put("a")
+			f.alarm(pb.AlarmRequest_DEACTIVATE, pb.AlarmType_NOSPACE)
+		}},
 		{"change of users", etcddir.ErrReplay, "changes users", func(f *fake) {
 			f.request(&pb.InternalRaftRequest{AuthUserAdd: &pb.AuthUserAddRequest{Name: "new"}})
 		}},
 		{"authentication enabled", etcddir.ErrReplay, "changes users", func(f *fake) {
 			f.request(&pb.InternalRaftRequest{AuthEnable: &pb.AuthEnableRequest{}})
 		}},
-		{"denied write", etcddir.ErrReplay, "entry 4 is a write without permission", func(f *fake) { f.enableAuth(); f.putAs("app", authRevision, "other") }},
+		{"denied write", etcddir.ErrReplay, "entry 4 is a write without permission", func(f *fake) {
+			f.enableAuth()
+			f.putAs("app", authRevision, "other")
+		}},
 		{"anonymous write", etcddir.ErrReplay, "without permission", func(f *fake) { f.enableAuth(); f.put("mine") }},
 		{"old auth revision", etcddir.ErrReplay, "outdated auth token", func(f *fake) { f.enableAuth(); f.putAs("root", authRevision-1, "mine") }},
 		{"denied revocation", etcddir.ErrReplay, "without permission", func(f *fake) {

@@ -37,7 +37,7 @@ func (m *Machine) Replay(r *pb.InternalRaftRequest) error {
 // dataRejections are the outcomes that depend only on keys and leases.
 var dataRejections = []error{ErrLeaseNotFound, ErrLeaseExists, ErrKeyNotFound, mvcc.ErrCompacted, mvcc.ErrFutureRevision}
 
-// ContinueAt raises the applied index and the term of an adopted state to those of the last entry of the log that it replaces.
+// ContinueAt advances an adopted state to the last index and term of the log that it replaces. Neither value decreases.
 func (m *Machine) ContinueAt(index, term uint64) {
 	m.index, m.term = max(m.index, index), max(m.term, term)
 	m.publish()

@@ -188,7 +188,7 @@ type facts struct {
 	Access []string
 }
 
-// facts returns those of a member, and its current revision.
+// facts returns the facts of a member, and its current revision.
 func (s *site) facts(node int, revision int64) (f facts, current int64) {
 	s.t.Helper()
 	t, ctx, c := s.t, deadline(s.t), s.connect("root", node)

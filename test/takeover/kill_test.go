@@ -67,7 +67,7 @@ func killUnderLoad(t *testing.T, sh shape, seed uint64) {
 		}
 		// With several members, the unacknowledged writes that survive depend on who is elected.
 		if sh.nodes == 1 && revision != etcdRevision {
-			t.Errorf("the revision is %d, and that of the restarted etcd %d", revision, etcdRevision)
+			t.Errorf("the revision is %d, but the restarted etcd is at %d", revision, etcdRevision)
 		}
 	}
 	s.put(sh.nodes-1, "after")
