@@ -41,6 +41,7 @@ var takeOver = kind{
 			r.migrateBack(members)
 			r.startWorkload()
 			defer r.workload.recordFault(c.step.String())()
+			checkLeadersAgain := r.workload.ignoreLeaders()
 			r.checkWorkload(members)
 			ids := map[*machine]string{}
 			for _, m := range members {
@@ -66,6 +67,7 @@ var takeOver = kind{
 				r.launch(m)
 				m.mustRun = true
 			}
+			checkLeadersAgain()
 			r.awaitServing(members...)
 			r.checkNewClusterID(members[0])
 			for _, m := range members {

@@ -76,6 +76,20 @@ func (w *workload) recordStart(m *machine) {
 	})
 }
 
+// ignoreLeaders makes the checkers ignore which leader the members report, until resume is called. During an election, etcd's status can
+// name the new leader together with the old term.
+func (w *workload) ignoreLeaders() (resume func()) {
+	w.recorder.Edit(func(*history.History) { w.witness.ignoresLeaders = true })
+	return func() {
+		w.recorder.Edit(func(h *history.History) {
+			w.witness.ignoresLeaders = false
+			for i := range h.Polls {
+				h.Polls[i].Leader = 0
+			}
+		})
+	}
+}
+
 func (w *workload) close() {
 	w.load.Stop()
 	for _, client := range w.clients {
@@ -171,7 +185,9 @@ func (r *run) markEnd(m *machine) (revision int64) {
 
 // witness runs the drills' online checker, so that most violations fail the step that caused them.
 type witness struct {
-	live *check.Live // the recorder serializes the calls
+	// The recorder serializes the access to these two.
+	live           *check.Live
+	ignoresLeaders bool
 
 	mu        sync.Mutex
 	first     *history.Violation
@@ -179,8 +195,14 @@ type witness struct {
 }
 
 func (w *witness) Op(op *history.Op)        { w.note(w.live.Op(*op)) }
-func (w *witness) Poll(p history.Poll)      { w.note(w.live.Poll(p)) }
 func (w *witness) Closed(on *history.Watch) { w.live.Close(on) }
+
+func (w *witness) Poll(p history.Poll) {
+	if w.ignoresLeaders {
+		p.Leader = 0
+	}
+	w.note(w.live.Poll(p))
+}
 
 func (w *witness) Batch(on *history.Watch, b history.Batch) {
 	w.note(w.live.Batch(on, b))
