@@ -67,6 +67,19 @@ func TestRemovingTheMemberFolderWipesANestedMember(t *testing.T) {
 	expectKeys(t, run(t, cfg), "k", 0)
 }
 
+// An empty folder "member" would swallow the one that an operator moves there next.
+func TestFailedFirstStartLeavesNoMemberFolder(t *testing.T) {
+	cfg := anyPort(t)
+	cfg.EtcdLayout = true
+	if err := os.MkdirAll(filepath.Join(cfg.DataDir, "old", "member", "snap"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	expectRefusal(t, cfg, nil, "contains data directories")
+	if _, err := os.Stat(filepath.Join(cfg.DataDir, "member")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the folder exists, or: %v", err)
+	}
+}
+
 func TestWALDir(t *testing.T) {
 	for _, nested := range []bool{false, true} {
 		t.Run(fmt.Sprint("nested=", nested), func(t *testing.T) {
@@ -143,6 +156,7 @@ func TestForceNewCluster(t *testing.T) {
 			former.ended <- nil
 			mustStop(t, former)
 			expectRefusal(t, configs[1], raftnode.ErrDisowned, "--force-new-cluster")
+			expectRefusal(t, configs[1], raftnode.ErrDisowned, filepath.Join(former.dir.Path, datadir.Refused))
 
 			// The flag that is left in place does not shrink the cluster again.
 			joiner := configs[1]

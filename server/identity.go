@@ -91,7 +91,7 @@ func (f founding) settle(ctx context.Context, cfg Config, files env.FS, others s
 	if err != nil {
 		return f, err
 	}
-	if err := recordedRefusal(files, id, cfg.DataDir); err != nil {
+	if err := recordedRefusal(files, id); err != nil {
 		return f, err
 	}
 	own, err := ownerOf(id, files)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
@@ -36,13 +35,13 @@ func (s *Server) stopWhenRefused(ctx context.Context, files env.FS) {
 }
 
 // recordedRefusal returns the refusal of an earlier run, or nil.
-func recordedRefusal(files env.FS, id wal.Identity, dir string) error {
+func recordedRefusal(files env.FS, id wal.Identity) error {
 	reason, err := refusedfile.Load(files, id)
 	if reason == "" {
 		return err
 	}
 	return fmt.Errorf("%w in an earlier run: %s. To keep this directory as a separate cluster instead, stop the members that refuse it and "+
-		"delete the file %s", raftnode.ErrDisowned, reason, filepath.Join(dir, datadir.Refused))
+		"delete the file %s", raftnode.ErrDisowned, reason, files.MapPath(datadir.Refused))
 }
 
 // explainReplace starts the refusal of a data directory with the reason why --replace had no effect.

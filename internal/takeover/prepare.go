@@ -13,7 +13,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/backend"
@@ -221,7 +220,7 @@ func (p *preparation) finishNested() (*Decision, error) {
 	}
 	if exists(p.path(datadir.EtcdBackup)) {
 		p.Logger.Warn("etcd's files are kept for a rollback, which would drop all writes since the takeover. They hold old secrets: "+
-			"delete them when you no longer need them", "directory", p.path(datadir.EtcdBackup), "rollback", p.rollbackCommand(d))
+			"delete them when you no longer need them", "directory", p.path(datadir.EtcdBackup), "see", "docs/migrate-from-etcd.md#roll-back-a-takeover")
 	}
 	return &d, nil
 }
@@ -253,16 +252,11 @@ func (d Directory) Superseded() uint64 {
 	return d.Decision.FormerClusterID
 }
 
-// rollbackCommand returns the shell command that gives a stopped member's directory back to etcd.
-func (p *preparation) rollbackCommand(d Decision) string {
-	enter := "cd " + shellword.Quote(p.DataDir) + " && test -d member/etcd && "
-	for _, o := range d.Offers {
-		if backup := filepath.Join(p.walDir, separateWALBackup(o.Incarnation)); p.walDir != "" && exists(backup) {
-			return enter + fmt.Sprintf("mv member/quorumkv member.quorumkv && mv member/etcd/snap/* member/snap && rm -r member/etcd && "+
-				"mv %s/* %s && rm %[2]s/%s", shellword.Quote(backup), shellword.Quote(p.walDir), datadir.WALMarker)
-		}
+// Abandon removes the directories of a member that was not created after all. It leaves everything that has files.
+func (d Directory) Abandon(data env.FS) {
+	if d.Nested && data.Remove(datadir.Member) == nil {
+		_ = data.Remove(datadir.Etcd) // it may be a mount point
 	}
-	return enter + "mv member member.quorumkv && mv member.quorumkv/etcd member"
 }
 
 // spaceMargin is needed besides a copy of the state, for the first WAL segment.

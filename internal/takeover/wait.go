@@ -113,6 +113,9 @@ func (p *preparation) agree(ctx context.Context, a *attempt) error {
 		}
 		w, ok := errors.AsType[waiting](err)
 		if !ok {
+			if err != nil && !errors.Is(err, context.Canceled) {
+				p.announceFailure(ctx, a, err)
+			}
 			return err
 		}
 		if w.Error() != reason || time.Since(since) > reminderInterval {
@@ -127,6 +130,13 @@ func (p *preparation) agree(ctx context.Context, a *attempt) error {
 			return err
 		}
 	}
+}
+
+// announceFailure gives the other voters a few polls to learn why this member exits. They show the reason if this member is the winner.
+func (p *preparation) announceFailure(ctx context.Context, a *attempt, cause error) {
+	a.refusal = fmt.Sprintf("%s exits: %v", nameOf(a.offer.voter(a.offer.MemberID)), cause)
+	p.Publish(a.status())
+	_ = sleep(ctx, 4*pollInterval) // the cause matters more than an interruption
 }
 
 func (p *preparation) logOffer(own, o Offer) {

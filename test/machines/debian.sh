@@ -51,7 +51,7 @@ echo "debian: etcd refuses the directory until it is rolled back"
 step "$(page install.md#keep-debians-etcd-unit "--remove")
 	if systemctl start etcd; then exit 1; fi
 	systemctl stop etcd; systemctl reset-failed etcd || true
-	(cd /var/lib/etcd/default; mv member member.quorumkv; mv member.quorumkv/etcd member)
+	(cd /var/lib/etcd/default; mkdir member.quorumkv; mv member member.quorumkv/; mv member.quorumkv/member/etcd member)
 	systemctl start etcd
 	test \$($program) = etcd
 	$state | diff before -"

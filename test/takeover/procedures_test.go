@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -51,7 +52,36 @@ func TestEtcdStartedByMistake(t *testing.T) {
 	s.expectKeys("before", "after")
 }
 
-const rollback = `test -d member/etcd && mv member member.quorumkv && mv member.quorumkv/etcd member`
+// rollBack types one of the manual's rollback commands in a member's data directory. walDir selects the command for a separate WAL.
+func rollBack(t *testing.T, n *cluster.Node, walDir string) error {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/migrate-from-etcd.md")
+	must(t, err)
+	_, section, _ := strings.Cut(string(page), "## Roll back a takeover")
+	blocks := strings.Split(section, "```sh")
+	command, _, _ := strings.Cut(blocks[1], "```")
+	if walDir != "" {
+		command, _, _ = strings.Cut(blocks[2], "```")
+	}
+	shell := exec.CommandContext(deadline(t), "sh", "-c", command)
+	shell.Dir, shell.Env = n.Dir, append(os.Environ(), "WAL="+walDir)
+	if output, err := shell.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", command, err, output)
+	}
+	return nil
+}
+
+// expectNoRollback checks that a rollback command fails, and leaves the folder "member" as it was.
+func expectNoRollback(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	before := fingerprint(t, filepath.Join(n.Dir, "member"))
+	if rollBack(t, n, "") == nil {
+		t.Error("the rollback command succeeded")
+	}
+	if diff := cmp.Diff(before, fingerprint(t, filepath.Join(n.Dir, "member"))); diff != "" {
+		t.Errorf("the failed rollback changed files:\n%s", diff)
+	}
+}
 
 func TestRollback(t *testing.T) {
 	t.Parallel()
@@ -67,7 +97,7 @@ func TestRollback(t *testing.T) {
 	s.StopAll()
 
 	for i, n := range s.Nodes {
-		run(t, "sh", "-c", `cd "$0" && `+rollback, n.Dir)
+		must(t, rollBack(t, n, ""))
 		if diff := cmp.Diff(original[i], fingerprint(t, filepath.Join(n.Dir, "member"))); diff != "" {
 			t.Errorf("etcd's files of %s (-before the takeover +after the rollback):\n%s", n.Name, diff)
 		}
@@ -80,6 +110,8 @@ func TestRollback(t *testing.T) {
 	s.KillAll()
 	s.takeOver()
 	s.expectKeys("before", "with etcd")
+	s.StopAll()
+	expectNoRollback(t, s.Nodes[0]) // the files of the first rollback are in the way
 }
 
 func TestRestoredByEtcdutl(t *testing.T) {
@@ -145,7 +177,8 @@ func TestForceNewCluster(t *testing.T) {
 
 func TestWALDir(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, shape{nodes: 1}, "--backend-batch-interval=1h", "--wal-dir="+filepath.Join(t.TempDir(), "wal"))
+	walDir := filepath.Join(t.TempDir(), "wal")
+	s := newSite(t, shape{nodes: 1}, "--backend-batch-interval=1h", "--wal-dir="+walDir)
 	s.StartAll()
 	s.put(0, "first")
 	s.put(0, "second")
@@ -159,6 +192,13 @@ func TestWALDir(t *testing.T) {
 	expectRefusal(t, s.Nodes[0])
 	s.takeOver()
 	s.expectKeys("first", "second", "after")
+	s.StopAll()
+
+	expectNoRollback(t, s.Nodes[0])
+	must(t, rollBack(t, s.Nodes[0], walDir))
+	s.useEtcd()
+	s.StartAll()
+	s.expectKeys("first", "second")
 }
 
 // The replay cannot tell what etcd did with a denied write. The takeover is refused, and works after the operator has followed the advice.
