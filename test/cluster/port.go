@@ -2,6 +2,9 @@ package cluster
 
 import (
 	"math/rand/v2"
+	"runtime"
+	"slices"
+	"syscall"
 
 	"github.com/quorumkv/quorumkv/internal/local"
 )
@@ -11,6 +14,8 @@ import (
 const (
 	firstPort = 20000
 	lastPort  = 32000
+
+	firstEphemeralPort = 32768
 )
 
 // ReservePort returns a loopback port that nobody listens on, and that is the test's until it ends, also while the node that owns it is stopped.
@@ -25,12 +30,33 @@ func ReservePort(t T) int {
 	return 0
 }
 
-// ReservePorts is ReservePort for ports that the caller chooses: it reserves all of them or none. Other tests and drills on this
-// machine respect the reservation.
+// ReservePorts is ReservePort for ports that the caller chooses: it reports whether it got all of them. Other tests and drills on
+// this machine respect the reservation.
 func ReservePorts(t T, ports ...int) bool {
 	release, ok := local.Reserve(ports...)
-	if ok {
-		t.Cleanup(release)
+	if !ok {
+		return false
 	}
-	return ok
+	t.Cleanup(release)
+	return !slices.ContainsFunc(ports, func(port int) bool { return port >= firstEphemeralPort && !holdPort(t, port) })
+}
+
+// holdPort keeps Linux from giving a port to an outgoing connection until the test ends. It binds a socket and does not listen on it, so a
+// server that sets SO_REUSEADDR, as Go's do, can still have the port.
+func holdPort(t T, port int) bool {
+	if runtime.GOOS != "linux" {
+		return true
+	}
+	syscall.ForkLock.RLock()
+	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err == nil {
+		syscall.CloseOnExec(socket)
+	}
+	syscall.ForkLock.RUnlock()
+	if err != nil {
+		return false
+	}
+	t.Cleanup(func() { _ = syscall.Close(socket) })
+	return syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) == nil &&
+		syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port}) == nil
 }
