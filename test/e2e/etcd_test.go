@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -9,43 +8,33 @@ import (
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
-// TestComingFromEtcd starts a member on the directory of an etcd, by mistake: it leaves it as it is, and what it says to do
-// brings the keys over.
+// TestComingFromEtcd brings etcd's keys over with a snapshot, and then by starting on etcd's directory with other flags.
 func TestComingFromEtcd(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
 	etcd := cluster.Start(t, cluster.Config{Nodes: 1, Program: cluster.Etcd(t)})
 	put(t, etcd, "key", "from etcd")
-	etcd.StopAll()
-
-	own := cluster.New(t, cluster.Config{Nodes: 1})
-	n := own.Nodes[0]
-	empty := exchangeDir(t, n, etcd.Nodes[0].Dir)
-	r := cluster.Run(t, own.Program.Path, n.Args(), exitPatience)
-	for _, says := range []string{
-		"data directory contains etcd data",
-		n.Dir + "/member", "etcdctl snapshot save FILE; quorumctl snapshot restore FILE --data-dir NEW",
-	} {
-		if r.TimedOut || r.Code != 1 || !strings.Contains(r.Stderr, says) {
-			t.Errorf("exit code %d, still running: %v, without %q\n%s", r.Code, r.TimedOut, says, r.Stderr)
-		}
-	}
-	if err := os.Rename(exchangeDir(t, n, empty), etcd.Nodes[0].Dir); err != nil {
-		t.Fatal(err)
-	}
-
-	etcd.StartAll()
-	put(t, etcd, "key", "from etcd, later")
 	file := filepath.Join(t.TempDir(), "snapshot.db")
-	r = cluster.Run(t, cluster.Etcdctl(t), []string{"--endpoints", etcd.Nodes[0].ClientAddr, "snapshot", "save", file}, exitPatience)
+	r := cluster.Run(t, cluster.Etcdctl(t), []string{"--endpoints", etcd.Nodes[0].ClientAddr, "snapshot", "save", file}, exitPatience)
 	if r.Code != 0 {
 		t.Fatalf("etcdctl snapshot save: exit code %d\n%s", r.Code, r.Stderr)
 	}
-	offlineTool(t, 0, "snapshot", "restore", file, "--data-dir", n.Dir)
-	own.StartAll()
-	if got, err := own.Client().Get(t.Context(), "key"); err != nil || len(got.Kvs) != 1 || string(got.Kvs[0].Value) != "from etcd, later" {
-		t.Errorf("key: %v, %v", got, err)
+	put(t, etcd, "key", "from etcd, later")
+	etcd.StopAll()
+
+	own := cluster.New(t, cluster.Config{Nodes: 1})
+	expect := func(want string) {
+		t.Helper()
+		own.StartAll()
+		if got, err := own.Client().Get(t.Context(), "key"); err != nil || len(got.Kvs) != 1 || string(got.Kvs[0].Value) != want {
+			t.Errorf("key: %v, %v; want %q", got, err, want)
+		}
+		own.StopAll()
 	}
+	offlineTool(t, 0, "snapshot", "restore", file, "--data-dir", own.Nodes[0].Dir)
+	expect("from etcd")
+	exchangeDir(t, own.Nodes[0], etcd.Nodes[0].Dir)
+	expect("from etcd, later")
 }
 
 // TestEtcdOnOwnDirectory starts an etcd on the directory of a member, by mistake. It must not begin an empty store there, and the member
