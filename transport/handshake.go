@@ -31,7 +31,7 @@ const (
 	keyURLs        = "quorumkv-urls"
 	keyLevel       = "quorumkv-level"
 
-	// keyRefusal comes with a refusal for good that is a peerpb.Removed or ErrSuperseded.
+	// keyRefusal comes with a permanent refusal that is a peerpb.Removed or ErrSuperseded.
 	keyRefusal        = "quorumkv-refusal"
 	refusedRemoved    = "removed"
 	refusedSuperseded = "superseded"

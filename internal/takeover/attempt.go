@@ -100,7 +100,7 @@ func (d disk) begin(s source, stored *Offer) (*attempt, error) {
 	return a, env.WriteFile(a.work, offerFile, encode(a.offer))
 }
 
-// discard removes datadir.NewMember. The offer goes first, because it vouches for the rest.
+// discard removes datadir.NewMember. The offer goes first, because the other files are trusted while it exists.
 func (d disk) discard() error {
 	if err := remove(d.data, path.Join(datadir.NewMember, offerFile)); err != nil {
 		return err

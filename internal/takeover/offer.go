@@ -78,7 +78,7 @@ type Decision struct {
 	// Winner is the member that has the state.
 	Winner  uint64         `json:"winner"`
 	Members []apply.Member `json:"members"`
-	// Offers are sorted by member ID. There are none if the former cluster ran QuorumKV.
+	// Offers are sorted by member ID. The list is empty if the former cluster ran QuorumKV.
 	Offers []Offer `json:"offers,omitempty"`
 	// Base is the entry after which the new log begins, and Level is the cluster version of the state.
 	Base  Position `json:"base"`
@@ -149,7 +149,7 @@ func encode[T Offer | Decision | Status](v T) []byte {
 	return append(document, '\n')
 }
 
-// load reads a JSON file. The error matches fs.ErrNotExist if there is none.
+// load reads a JSON file. The error matches fs.ErrNotExist if the file is missing.
 func load[T Offer | Decision](files env.FS, name string) (v T, err error) {
 	document, err := env.ReadFile(files, name, maxDocumentBytes)
 	if err != nil {

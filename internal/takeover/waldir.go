@@ -15,7 +15,7 @@ import (
 )
 
 // With --wal-dir, the member's directory "wal" is a symbolic link to a new subdirectory there. Offline commands thus need no flag, and the
-// WAL of a wiped member is never mistaken for that of its successor.
+// successor of a wiped member never opens the old WAL.
 
 // WALDirError says that --wal-dir does not fit the data directory.
 type WALDirError string

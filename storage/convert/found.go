@@ -36,7 +36,7 @@ type Options struct {
 	Later func(snapshot int64) (Changes, error)
 	// Auth returns the users for a restore that ends at that revision. If it is nil or returns nil, the snapshot's users are restored.
 	Auth func(revision int64) *chain.Auth
-	// Log is replayed on top of the file; nil if there is none.
+	// Log is replayed on top of the file; it may be nil.
 	Log Log
 	// WithoutAuth leaves out users and roles, also if authentication is on.
 	WithoutAuth bool
