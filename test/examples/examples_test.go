@@ -98,6 +98,11 @@ func (s story) tell() {
 	holder, leader := s.start("lock", all...), s.start("leader", all...)
 	holder.AwaitLine("locked", patience)
 	holder.Signal(unix.SIGSTOP)
+	client := s.cluster.Client(all[1:]...)
+	held, err := client.Get(s.ctx, "locks/report/", clientv3.WithPrefix())
+	if err != nil || len(held.Kvs) != 1 {
+		t.Fatalf("the lock has %v, %v", held, err)
+	}
 	leader.AwaitLine("this process leads", patience)
 	leader.Signal(unix.SIGSTOP)
 	next, candidate := s.start("lock", all...), s.start("leader", all...)
@@ -108,7 +113,13 @@ func (s story) tell() {
 	if code, output := s.start("put", all...).AwaitExit(patience); code != 0 || output != "greeting = hello" {
 		t.Errorf("put: exit code %d\n%s", code, output)
 	}
-	s.changes(down, all)
+	// A member must not be killed while next writes: the outcome would be unknown, and the program would rightly exit. So next either
+	// waits for another TTL, or has already got the lock and finishes first.
+	s.changes(down, all, func() {
+		if _, err := client.KeepAliveOnce(s.ctx, clientv3.LeaseID(held.Kvs[0].Lease)); err != nil {
+			next.AwaitLine("unlocked", patience)
+		}
+	})
 
 	next.AwaitLine("locked", patience)
 	candidate.AwaitLine("this process leads", patience)
@@ -123,7 +134,7 @@ func (s story) tell() {
 }
 
 // changes has a watch outlive its member, and another one come back too late.
-func (s story) changes(down int, all []int) {
+func (s story) changes(down int, all []int, beforeKill func()) {
 	s.t.Helper()
 	client := s.cluster.Client(all[1:]...)
 	put := func(key, value string) int64 {
@@ -143,6 +154,7 @@ func (s story) changes(down int, all []int) {
 
 	watch.Signal(unix.SIGSTOP)
 	late.Signal(unix.SIGSTOP)
+	beforeKill()
 	s.cluster.Nodes[down].Kill()
 	put("greetings", "from two members")
 	if _, err := client.Delete(s.ctx, "greetings"); err != nil {
