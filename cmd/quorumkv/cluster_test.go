@@ -112,7 +112,8 @@ func (p *process) signal(s syscall.Signal) {
 func freePort(t *testing.T, nodes int) int {
 	t.Helper()
 	for range 100 {
-		l := founded(shape{Nodes: nodes, Port: 10_240 + rand.IntN(12_000)})
+		// The first four members stay below the ephemeral range, where an outgoing connection could take a port.
+		l := founded(shape{Nodes: nodes, Port: 1_100 + rand.IntN(1_600)})
 		var ports []int
 		for _, n := range l.nodes(nil) {
 			ports = append(ports, n.ClientPort, n.PeerPort)
