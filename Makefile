@@ -91,7 +91,7 @@ soak: build ## run the simulator, the comparison with etcd and the lifecycle tes
 	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -v -run TestDifferential ./differential
 	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -parallel 3 -v -run TestNewSeeds ./lifecycle
 
-zoo: build ## check that the simulator, the tests and the drills find every planted bug (40 min)
+zoo: build ## check that the simulator, the tests and the drills find every planted bug (about 1 h)
 	$(GO) run ./internal/sim/cmd/zoo
 	$(GO) run ./internal/drill/cmd/planted
 	cd test && QUORUMKV_PLANTED=1 $(GO) test -count=1 -timeout 20m -v -run TestPlantedBugsAreFound ./lifecycle
