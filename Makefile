@@ -143,6 +143,9 @@ kubernetes: build ## test a real kube-apiserver on QuorumKV (4 min; the first ru
 envtest: build ## run controller-runtime's envtest with QuorumKV as its etcd (the first run also builds Kubernetes)
 	cd test/kubernetes && QUORUMKV_ENVTEST=1 $(GO) test -count=1 -timeout 60m -v ./envtest
 
+kubeadm: build ## run kubeadm clusters and the Helm chart in systemd containers; needs root, systemd-nspawn and Docker; CASE=new or takeover
+	test/machines/kubeadm.sh $(CASE)
+
 # Prometheus without its clients of clouds.
 alerts: export GOFLAGS := -tags=remove_all_sd $(GOFLAGS)
 alerts: build ## test the alerts and the dashboard with Prometheus (1 min; the first run also builds Prometheus)
@@ -240,5 +243,5 @@ clean: ## remove bin/ and the data of make run
 	rm -rf bin cluster.quorumkv
 
 .PHONY: help build run image image-kubeadm dist release docs quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
-	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest alerts drills memory-limit drills-docker machines packages \
+	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth bench-kubernetes bench-paths vulncheck lint-workflows clean

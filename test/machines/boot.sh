@@ -21,13 +21,16 @@ mapfile -t cgroups < <(
 	sed -n 's|^[0-9]*:name=systemd:|/sys/fs/cgroup/systemd|p' /proc/self/cgroup
 )
 
+# The commands that each machine runs when the script fails.
+diagnose='journalctl --no-pager --unit "quorumkv*" --unit prometheus | tail -n 20'
+
 finish() {
 	status=$?
 	set +e # what is not there any more, or never was, does not keep the rest
 	trap '' INT TERM HUP
 	if [ $status -ne 0 ]; then
 		for m in "${!leader[@]}"; do
-			on "$m" 'journalctl --no-pager --unit "quorumkv*" --unit prometheus | tail -n 20' || true
+			on "$m" "$diagnose" || true
 		done
 	fi
 	for m in "${!leader[@]}"; do
@@ -50,7 +53,7 @@ trap finish EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
-# boot NAME ADDRESS starts a machine.
+# boot NAME ADDRESS [OPTION...] starts a machine. The options are passed to systemd-nspawn.
 boot() {
 	local at=$work/$1 space=$net-$1
 	ip netns add "$space"
@@ -78,7 +81,7 @@ boot() {
 			echo $BASHPID >"$cgroup/$net/$1/cgroup.procs"
 		done
 		exec systemd-nspawn --quiet --directory "$at/root" --machine "$net-$1" --network-namespace-path "/run/netns/$space" \
-			--register=no --keep-unit --boot
+			--register=no --keep-unit --boot "${@:3}"
 	) </dev/null >"$at/console" 2>&1 &
 	container[$1]=$!
 	for _ in $(seq 100); do

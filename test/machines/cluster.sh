@@ -37,7 +37,7 @@ workstation() {
 everywhere() {
 	local jobs=() n
 	for n in 1 2 3; do
-		on kv$n "$1" &
+		ssh root@10.0.0.$n "$1" &
 		jobs+=($!)
 	done
 	for n in "${jobs[@]}"; do wait "$n"; done

@@ -1,0 +1,123 @@
+#!/usr/bin/env bash
+# Runs the commands of docs/kubernetes.md and docs/containers.md on Kubernetes clusters with three control plane nodes. The arguments
+# select the cases: "new" creates a cluster on QuorumKV and tests the Helm chart there, and "takeover" migrates a cluster from etcd.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+. test/machines/boot.sh
+for program in containerd ctr runc nft openssl apt-get; do
+	command -v $program >/dev/null || skip "there is no $program"
+done
+docker version >/dev/null 2>&1 || skip "no Docker engine responds"
+. test/machines/cluster.sh
+. test/machines/images.sh
+. test/machines/nodes.sh
+. test/machines/chart.sh
+
+step() { echo "kubeadm: $1 (${SECONDS}s)"; }
+
+new=kubernetes.md#new-kubeadm-cluster
+health=$(page $new "endpoint health")
+etcdctl=${health% endpoint health*} # in the static pod on cp1
+
+# store_is PROGRAM checks that the static pod of each node runs this program, and that the cluster has three healthy voters.
+store_is() {
+	local n
+	for n in 1 2 3; do on cp$n 'cat /proc/$(pgrep -x etcd)/exe' | cmp - "$1" || return; done
+	expect 3 "$(admin "$health" 2>&1 | grep -c 'is healthy')" &&
+		expect 3 "$(admin "$etcdctl member list" | grep -c 'started.*false$')"
+}
+
+# deploy NAME creates a Deployment and waits for its pods, which needs the controller manager, the scheduler and the kubelets.
+deploy() {
+	eventually admin "kubectl create deployment $1 --image $pause --replicas 3 --dry-run=client -o yaml | kubectl apply -f -" >/dev/null
+	quietly admin "kubectl rollout status --timeout 5m deployment $1"
+}
+
+# remove_dead COMMAND runs a `member remove --dead` command, and confirms it with the token that it prints.
+remove_dead() {
+	local output token
+	output=$(admin "$1" 2>&1) || true
+	token=$(grep -o -- '--confirm .*' <<<"$output") || { echo "$output"; return 1; }
+	quietly admin "$1 $token"
+}
+
+# serial prints the serial number of the certificate with which the member on cp1 serves clients.
+serial() {
+	admin 'cd /etc/kubernetes/pki/etcd
+		openssl s_client -connect 127.0.0.1:2379 -cert server.crt -key server.key </dev/null 2>/dev/null | openssl x509 -noout -serial'
+}
+serves_new_certificate() { expect "$(admin 'openssl x509 -noout -serial -in /etc/kubernetes/pki/etcd/server.crt')" "$(serial)"; }
+
+operate() {
+	local before
+	step "kubeadm upgrade and certificate renewal do not restart the members"
+	before=$(everywhere 'pgrep -x etcd' | sort)
+	quietly admin "kubeadm upgrade apply $release --etcd-upgrade=false --yes $allow_cgroup_v1"
+	quietly on cp2 "kubeadm upgrade node --etcd-upgrade=false $allow_cgroup_v1"
+	quietly on cp3 "kubeadm upgrade node --etcd-upgrade=false $allow_cgroup_v1"
+	quietly everywhere "$(page kubernetes.md#certificate-renewal "certs renew")"
+	eventually serves_new_certificate
+	eventually store_is bin/quorumkv
+	expect "$before" "$(everywhere 'pgrep -x etcd' | sort)"
+
+	step "a control plane node is replaced"
+	destroy cp3
+	eventually remove_dead "$etcdctl member remove --dead"
+	eventually admin 'kubectl delete node cp3' >/dev/null
+	boot_node 3
+	join_node 3
+	await_nodes
+	eventually store_is bin/quorumkv
+}
+
+case_new() {
+	step "kubeadm init and join with QuorumKV's image"
+	create_cluster "$(page $new imageRepository)"
+	eventually store_is bin/quorumkv
+	deploy first
+	expect /registry/deployments/default/first "$(admin "$etcdctl get --prefix --keys-only /registry/deployments/default/")"
+	test_chart
+	operate
+}
+
+case_takeover() {
+	local steps=kubernetes.md#migrate-a-kubeadm-cluster-from-etcd before
+	local objects='kubectl get configmaps,deployments,pods -o custom-columns=:.metadata.name,:.metadata.uid,:.metadata.resourceVersion'
+	local members="$etcdctl member list" servers='pgrep -x kube-apiserver'
+
+	step "kubeadm init and join with etcd"
+	create_cluster "$(page $new imageRepository | sed '/^etcd:/,$d')"
+	eventually store_is "$cache/etcd"
+	deploy before
+	admin 'for n in $(seq 20); do kubectl create configmap object-$n --from-literal n=$n; done' >/dev/null
+	before=$(admin "$objects; $members"; everywhere "$servers" | sort)
+
+	step "takeover"
+	quietly admin "$etcdctl snapshot save /var/lib/etcd/before-takeover.db"
+	cat >"$work/cp1/root/root/editor" <<-'EOF'
+		sed -i -E 's|^( *)dataDir: /var/lib/etcd|&\n\1imageRepository: registry.example.com/quorumkv\n\1imageTag: 0.1.0|' "$1"
+	EOF
+	quietly admin "export KUBE_EDITOR='sh editor'; $(page $steps "edit configmap")"
+	everywhere "$(page $steps etcd.yaml.old | grep -v '^crictl pull')" # the nodes already have the image
+	workstation "$(page $steps "ssh root")"
+	eventually store_is bin/quorumkv
+	eventually everywhere 'kubectl --kubeconfig /etc/kubernetes/admin.conf --server https://$(hostname):6443 get --raw /readyz >/dev/null'
+	everywhere 'test -f /var/lib/etcd/member/etcd/snap/db'
+	expect "$before" "$(admin "$objects; $members"; everywhere "$servers" | sort)"
+	deploy after
+}
+
+settings=$(host_settings)
+step "building the programs, which takes long on the first run"
+compile_programs
+step "building the images"
+unpack_packages
+build_images
+[ $# -gt 0 ] || set -- new takeover
+for name; do
+	"case_$name"
+	destroy_cluster
+done
+expect "$settings" "$(host_settings)"
+step "everything works as it is written"
