@@ -5,6 +5,10 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: data-quorumkv-0
+  labels: # as on the claims that the StatefulSet creates
+    app.kubernetes.io/name: quorumkv
+    app.kubernetes.io/instance: quorumkv
+    app.kubernetes.io/component: member
 spec:
   accessModes: [ReadWriteOnce]
   resources:
