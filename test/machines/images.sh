@@ -1,5 +1,5 @@
 # Builds the programs and container images of kubeadm.sh into $shared, without a registry. The Kubernetes programs, CoreDNS, Helm and etcd
-# are compiled from their Go modules. The CNI plugins and the pause program come from Debian's packages.
+# are compiled from their Go modules. The CNI plugins come from Debian's package.
 
 shared=$work/shared
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/quorumkv-test # shared with the Go tests
@@ -19,16 +19,16 @@ compile_programs() {
 			"-ldflags=-s -w -X $version.gitVersion=$release -X $version.gitMajor=1 -X $version.gitMinor=$minor"
 	done
 	compile kubernetes coredns ./coredns '-ldflags=-s -w'
+	compile kubernetes pause ./pause '-ldflags=-s -w'
 	compile kubernetes helm helm.sh/helm/v4/cmd/helm '-ldflags=-s -w'
 	compile etcd etcd go.etcd.io/etcd/server/v3
 	compile etcd etcdctl go.etcd.io/etcd/etcdctl/v3
-	cp "$cache"/{kubelet,kubeadm,kubectl,helm,etcdctl} "$shared/bin/"
+	cp "$cache"/{kubelet,kubeadm,kubectl,helm} "$shared/bin/"
 }
 
-unpack_packages() {
-	local package
-	(cd "$work" && apt-get -qq -o APT::Sandbox::User=root download containernetworking-plugins catatonit)
-	for package in "$work"/*.deb; do dpkg --extract "$package" "$shared/debian"; done
+unpack_plugins() {
+	(cd "$work" && apt-get -qq -o APT::Sandbox::User=root download containernetworking-plugins)
+	dpkg --extract "$work"/*.deb "$shared/debian"
 }
 
 # save_image IMAGE moves an image from Docker to an archive. Its name in Docker has the prefix $net/, so that no existing tag is replaced.
@@ -58,9 +58,10 @@ build_images() {
 	local image name
 	for image in $("$cache/kubeadm" config images list --kubernetes-version "$release"); do
 		name=$(basename "${image%:*}")
+		[ "$name" != pause ] || pause=$image
 		case $name in
-		pause) pause=$image && program_image "$image" '["catatonit", "-P"]' "$shared/debian/usr/bin/catatonit" ;;
 		kube-proxy) program_image "$image" '["kube-proxy"]' "$cache/kube-proxy" "$(command -v nft)" ;;
+		etcd) program_image "$image" '["etcd"]' "$cache/etcd" "$cache/etcdctl" ;;
 		*) program_image "$image" "[\"$name\"]" "$cache/$name" ;;
 		esac
 	done

@@ -83,7 +83,9 @@ case_new() {
 
 case_takeover() {
 	local steps=kubernetes.md#migrate-a-kubeadm-cluster-from-etcd before
-	local objects='kubectl get configmaps,deployments,pods -o custom-columns=:.metadata.name,:.metadata.uid,:.metadata.resourceVersion'
+	# The kubelets update their pods at any time, so pods are compared by their containers instead of their revisions.
+	local objects='kubectl get configmaps -o custom-columns=:.metadata.name,:.metadata.uid,:.metadata.resourceVersion,:.data.n
+		kubectl get pods -o "custom-columns=:.metadata.uid,:.status.containerStatuses[0].containerID"'
 	local members="$etcdctl member list" servers='pgrep -x kube-apiserver'
 
 	step "kubeadm init and join with etcd"
@@ -112,7 +114,7 @@ settings=$(host_settings)
 step "building the programs, which takes long on the first run"
 compile_programs
 step "building the images"
-unpack_packages
+unpack_plugins
 build_images
 [ $# -gt 0 ] || set -- new takeover
 for name; do
