@@ -82,18 +82,18 @@ case_new() {
 }
 
 case_takeover() {
-	local steps=kubernetes.md#migrate-a-kubeadm-cluster-from-etcd before
+	local steps=kubernetes.md#migrate-a-kubeadm-cluster-from-etcd before after
 	# The kubelets update their pods at any time, so pods are compared by their containers instead of their revisions.
 	local objects='kubectl get configmaps -o custom-columns=:.metadata.name,:.metadata.uid,:.metadata.resourceVersion,:.data.n
 		kubectl get pods -o "custom-columns=:.metadata.uid,:.status.containerStatuses[0].containerID"'
-	local members="$etcdctl member list" servers='pgrep -x kube-apiserver'
+	local members="$etcdctl member list"
 
 	step "kubeadm init and join with etcd"
 	create_cluster "$(page $new imageRepository | sed '/^etcd:/,$d')"
 	eventually store_is "$cache/etcd"
 	deploy before
 	admin 'for n in $(seq 20); do kubectl create configmap object-$n --from-literal n=$n; done' >/dev/null
-	before=$(admin "$objects; $members"; everywhere "$servers" | sort)
+	before=$(admin "$objects; $members")
 
 	step "takeover"
 	quietly admin "$etcdctl snapshot save /var/lib/etcd/before-takeover.db"
@@ -104,9 +104,11 @@ case_takeover() {
 	everywhere "$(page $steps etcd.yaml.old | grep -v '^crictl pull')" # the nodes already have the image
 	workstation "$(page $steps "ssh root")"
 	eventually store_is bin/quorumkv
-	eventually everywhere 'kubectl --kubeconfig /etc/kubernetes/admin.conf --server https://$(hostname):6443 get --raw /readyz >/dev/null'
+	# On a slow machine, the outage is long enough for the kubelets to restart the API servers.
+	eventually everywhere 'kubectl --kubeconfig /etc/kubernetes/admin.conf --server https://$(hostname):6443 get --raw /readyz' >/dev/null
 	everywhere 'test -f /var/lib/etcd/member/etcd/snap/db'
-	expect "$before" "$(admin "$objects; $members"; everywhere "$servers" | sort)"
+	after=$(eventually admin "$objects; $members")
+	expect "$before" "$after"
 	deploy after
 }
 
