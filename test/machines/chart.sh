@@ -36,9 +36,10 @@ has_voters() {
 	expect "$1 $1" "$(wc -l <<<"$members") $(grep -c ', started.*false$' <<<"$members")"
 }
 
-# await_members N waits for the StatefulSet, and then until all members are voters.
+# await_members N waits until N pods are available and their members are voters. `rollout status` does not wait for minReadySeconds.
 await_members() {
-	quietly admin 'kubectl rollout status --timeout 10m statefulset quorumkv'
+	quietly admin "kubectl rollout status --timeout 10m statefulset quorumkv
+		kubectl wait --timeout 10m --for jsonpath={.status.availableReplicas}=$1 statefulset/quorumkv"
 	eventually has_voters "$1"
 }
 
