@@ -240,7 +240,7 @@ func (n *Node) appended(w appendWork) {
 }
 
 // sealIdle writes evidence behind the last frame once the log has been quiet for a moment: a damaged frame before a
-// valid one cannot be a torn write.
+// valid one cannot be a torn write. The seal is synced, because until the next flush nothing else proves that after a power loss.
 func (n *Node) sealIdle(now time.Duration) {
 	q := &n.appends
 	if q.busy || q.sealed || n.raw == nil || now-q.idleFrom < sealAfter {
@@ -248,7 +248,12 @@ func (n *Node) sealIdle(now time.Duration) {
 	}
 	q.busy, q.sealed = true, true
 	commit := n.mem.hard.GetCommit()
-	n.onWAL(func() error { return n.disk.log.Seal(commit) }, func(err error) {
+	n.onWAL(func() error {
+		if err := n.disk.log.Seal(commit); err != nil {
+			return err
+		}
+		return n.disk.log.Sync()
+	}, func(err error) {
 		q.busy = false
 		if err != nil && !errors.Is(err, env.ErrNoSpace) { // without space the last frame only stays without its evidence
 			n.fail(fmt.Errorf("seal the write-ahead log: %w", err))

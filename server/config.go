@@ -158,6 +158,9 @@ type Config struct {
 	// SnapshotCatchUpEntries (--snapshot-catchup-entries) is the number of entries kept behind each of these points for
 	// slow followers; default 5,000, which 0 stands for. A follower further behind needs a whole snapshot.
 	SnapshotCatchUpEntries uint64
+	// BackendBatchInterval (--backend-batch-interval) is the time between two commits of the state file while little is written; default
+	// 30 s, which 0 stands for. Writes are durable in the WAL before that.
+	BackendBatchInterval time.Duration
 	// QuotaBackendBytes (--quota-backend-bytes) bounds the live bytes of the store; above it the member takes no
 	// writes but deletions. Default 2 GiB, which 0 stands for; negative is no bound but the disk.
 	QuotaBackendBytes int64
@@ -288,6 +291,7 @@ func DefaultConfig() Config {
 		InitialElectionTickAdvance:  true,
 		SnapshotCount:               raftnode.DefaultSnapshotEntries,
 		SnapshotCatchUpEntries:      raftnode.DefaultCatchUpEntries,
+		BackendBatchInterval:        raftnode.DefaultFlushInterval,
 		QuotaBackendBytes:           defaultQuotaBytes,
 		AutoCompactionMode:          compactor.ModePeriodic,
 		AutoCompactionRetention:     "0",

@@ -58,5 +58,6 @@ func newFaults() []fault {
 		&newVoters{},
 		&slowApplies{},
 		&backpressure{},
+		&flushIntervals{},
 	}
 }

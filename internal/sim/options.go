@@ -32,6 +32,7 @@ type Options struct {
 	MaxPending         int           // bound of waiting writes on a node; 0: the default
 	LaneTime           time.Duration // mean time of one job on a lane
 	FlushOps           int           // changes after which a flush is due; 0: the default, and flushes come with time
+	FlushInterval      time.Duration // time between two flushes of fewer changes; 0: the default
 	HastenElection     bool
 	SnapshotEntries    uint64
 	CatchUpEntries     uint64

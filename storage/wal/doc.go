@@ -89,8 +89,8 @@
 //
 // The payload of an entries frame is its entries, one after the other. That of a reset frame is the length of a
 // ConfState plus one (4 bytes; 0 = none), the ConfState, then entries; the frame discards the log and starts it anew
-// after the snapshot at (First-1, PrevTerm). A seal has none: it is the proof for the frame before it, and is itself
-// never synced for.
+// after the snapshot at (First-1, PrevTerm). A seal has none: it is the proof for the frame before it, and the log
+// loses no entry without it.
 //
 //	offset  size  entry field
 //	     0     8  index

@@ -21,7 +21,7 @@ var FlagGroups = []FlagGroup{
 	}},
 	{Title: "Storage", Flags: []string{
 		"quota-backend-bytes", "auto-compaction-mode", "auto-compaction-retention", "disk-ballast-bytes", "scrub-rate-bytes",
-		"scrub-interval", "corrupt-check-time", "unsafe-no-fsync",
+		"scrub-interval", "corrupt-check-time", "backend-batch-interval", "unsafe-no-fsync",
 	}},
 	{Title: "Client request", Flags: []string{
 		"max-request-bytes", "max-txn-ops", "max-concurrent-streams", "grpc-keepalive-min-time", "grpc-keepalive-interval",

@@ -104,6 +104,9 @@ var generalSettings = []setting{
 		func(c *server.Config) value { return numberValue[uint64]{&c.SnapshotCount} }},
 	{"snapshot-catchup-entries", "entries", "number of Raft log entries kept for slow followers after a log compaction",
 		func(c *server.Config) value { return numberValue[uint64]{&c.SnapshotCatchUpEntries} }},
+	{"backend-batch-interval", kindDuration, "time between commits of the state file while little is written; writes are durable in the " +
+		"WAL before that",
+		func(c *server.Config) value { return durationValue{&c.BackendBatchInterval} }},
 	{"quota-backend-bytes", "bytes", "storage quota for live data; above it, writes that add data are rejected; negative disables",
 		func(c *server.Config) value { return bytesValue[int64]{&c.QuotaBackendBytes} }},
 	{"auto-compaction-mode", "mode", "how to interpret --auto-compaction-retention: periodic (a duration) or revision (a number of " +
