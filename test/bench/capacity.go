@@ -75,7 +75,7 @@ type capacityRun struct {
 	table        strings.Builder
 }
 
-// testCapacity runs the test and writes its figures to out, also those of a test that fails.
+// testCapacity runs the test and writes its figures to out, even if the test fails.
 func testCapacity(ctx context.Context, h *host, out io.Writer, plan capacityPlan) {
 	h.tempRoot = capacityDirectory(h)
 	if free, err := freeSpace(h.tempRoot); err != nil {

@@ -87,7 +87,7 @@ func listRow(t *turn) sample {
 	return sample{listCPU: (t.s.cpu() - cpu).Seconds() / lists, listTime: time.Since(begin).Seconds() / lists, wrongKeys: float64(wrong)}
 }
 
-// defragmentRow compacts away half of a store, and then defragments one member after the other under the request rates of the profile.
+// defragmentRow compacts away half of a store, and then defragments one member at a time under the request rates of the profile.
 func defragmentRow(t *turn) sample {
 	c := t.s.cluster
 	load := t.fillKubernetes(t.size.kubernetes.background(t.size.kubernetes.defragmented))

@@ -28,7 +28,7 @@ func digest(key []byte, deleted bool, sum, previous uint32) uint32 {
 	return crc32.Update(checksum(key), castagnoli, b[:]) | 1
 }
 
-// digests has one digest for each revision since the watches began, and 0 where there is none.
+// digests has one digest for each revision since the watches began, and 0 for a revision without an event.
 type digests []uint32
 
 func (d *digests) set(i int64, digest uint32) {
