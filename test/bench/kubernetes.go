@@ -112,6 +112,7 @@ func profileRow(v variant) func(*turn) sample {
 		p.Incompressible = v.incompressible
 		load := t.fillKubernetes(p)
 		term := t.term()
+		follower := t.s.cluster.Nodes[t.s.cluster.Followers()[0]].ClientAddr
 		t.wait(t.size.settle)
 		disk := t.meterDisk(v.throttled)
 		peaks := t.startMonitor(func(error) {}) // guarded reports a member that died
@@ -126,10 +127,9 @@ func profileRow(v variant) func(*turn) sample {
 		t.wait(length * 3 / 8) // between the second and the third compaction
 		relisted := make(chan error, 1)
 		var relist time.Duration
-		addr := t.s.cluster.Nodes[t.s.cluster.Followers()[0]].ClientAddr
 		go func() {
 			begin := time.Now()
-			_, err := kubeload.List(t.ctx, addr, kubeload.Watched...)
+			_, err := kubeload.List(t.ctx, follower, kubeload.Watched...)
 			relist = time.Since(begin)
 			relisted <- err
 		}()
