@@ -110,6 +110,9 @@ type Config struct {
 	// InitialClusterToken (--initial-cluster-token) makes the ids of otherwise equal clusters differ, so that they
 	// never mix; default "etcd-cluster". All members must be given the same one when the cluster is founded.
 	InitialClusterToken string
+	// InitialCompression (--initial-compression) enables the compression of large values when a new cluster is bootstrapped; default on.
+	// To bootstrap a cluster without compression, turn it off on all initial members. It has no effect on an existing cluster.
+	InitialCompression bool
 
 	// Join (--join) are URLs of members of a cluster that runs, for clients or for members. This one is added to it. Like the next two it
 	// is ignored once the data directory is filled. Default none.
@@ -282,6 +285,7 @@ func DefaultConfig() Config {
 		InitialCluster:              []InitialMember{{Name: "default", PeerURLs: slices.Clone(peer)}},
 		InitialClusterState:         ClusterStateNew,
 		InitialClusterToken:         "etcd-cluster",
+		InitialCompression:          true,
 		AuthToken:                   "simple",
 		AuthTokenTTL:                300,
 		BcryptCost:                  10,

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/internal/wire/peerstatus"
+	"github.com/quorumkv/quorumkv/internal/wire/quotause"
 	"github.com/quorumkv/quorumkv/internal/wire/warnings"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -54,6 +55,9 @@ func (m *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 	}
 	resp.Errors = m.problems(s)
 	warnings.Send(ctx, certificateWarnings(m.certs))
+	if v := m.node.View(); v != nil {
+		quotause.Send(ctx, quotaUsed(v))
+	}
 	return resp, nil
 }
 

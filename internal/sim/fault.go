@@ -59,5 +59,6 @@ func newFaults() []fault {
 		&slowApplies{},
 		&backpressure{},
 		&flushIntervals{},
+		&compressions{},
 	}
 }

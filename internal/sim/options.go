@@ -63,6 +63,8 @@ type Options struct {
 	ChangeTrouble      float64       // share of the steps of a change at which something fails
 	Users              bool          // there are users and roles, and they count now and then
 	Origin             Origin        // of the first state
+	LargeValues        float64       // share of the clients' values that are about 1 to 2 KB
+	Compression        Compression
 }
 
 // fewWatchers is above what most seeds have; those with a crowd have more.

@@ -13,8 +13,8 @@ var FlagGroups = []FlagGroup{
 		"listen-peer-urls", "initial-advertise-peer-urls",
 	}},
 	{Title: "Clustering", Flags: []string{
-		"initial-cluster", "initial-cluster-state", "initial-cluster-token", "join", "observer", "replace", "max-learners",
-		"exchange-dead-after", "discovery-srv", "discovery-srv-name", "force-new-cluster",
+		"initial-cluster", "initial-cluster-state", "initial-cluster-token", "initial-compression", "join", "observer", "replace",
+		"max-learners", "exchange-dead-after", "discovery-srv", "discovery-srv-name", "force-new-cluster",
 	}},
 	{Title: "Raft", Flags: []string{
 		"heartbeat-interval", "election-timeout", "initial-election-tick-advance", "snapshot-count", "snapshot-catchup-entries",

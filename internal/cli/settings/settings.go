@@ -71,6 +71,9 @@ var generalSettings = []setting{
 		func(c *server.Config) value { return switchValue{&c.Replace} }},
 	{"initial-cluster-token", kindText, "token that makes the cluster and member IDs unique at bootstrap; must be the same on all members",
 		func(c *server.Config) value { return textValue{&c.InitialClusterToken} }},
+	{"initial-compression", kindSwitch, "enable the compression of large values when a new cluster is bootstrapped; must be the same on " +
+		"all initial members",
+		func(c *server.Config) value { return switchValue{&c.InitialCompression} }},
 	{"force-new-cluster", kindSwitch, "after quorum is lost permanently: make this member, with its data, the only member of a new " +
 		"cluster; acts only at the first of consecutive starts with this flag",
 		func(c *server.Config) value { return switchValue{&c.ForceNewCluster} }},
