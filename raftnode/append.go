@@ -42,6 +42,7 @@ type appendQueue struct {
 	last       uint64        // index of the last entry handed over, written or not; 0: none yet
 	idleFrom   time.Duration // when the last write finished
 	sealed     bool          // the last frame has its evidence behind it
+	spares     bool          // the log may have spare segments
 	// blocked repeats the write that found no space; nil if none waits. busy is set while it does.
 	blocked func()
 	ahead   ahead // of the write that waits
@@ -189,9 +190,10 @@ func (n *Node) writeWAL(w appendWork) {
 	})
 }
 
-// prepareSegment makes the log's next file ahead of need, beside the wal lane. Without it an append only takes longer.
+// prepareSegment makes the log's next file ahead of need, beside the wal lane. Without it an append only takes longer. The snap lane
+// would be too late: it is busy for minutes while it copies a large state.
 func (n *Node) prepareSegment() {
-	n.snapLane.Do(func() error { return wal.PrepareSegment(n.env.FS, walDir, n.cfg.SegmentBytes) }, func(err error) {
+	n.verifier.lane.Do(func() error { return wal.PrepareSegment(n.env.FS, walDir, n.cfg.SegmentBytes) }, func(err error) {
 		if err != nil {
 			n.logger.Warn("failed to preallocate the next WAL segment", "error", err)
 		}
