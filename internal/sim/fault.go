@@ -60,5 +60,6 @@ func newFaults() []fault {
 		&backpressure{},
 		&flushIntervals{},
 		&compressions{},
+		&logLimits{},
 	}
 }

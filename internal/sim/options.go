@@ -36,6 +36,7 @@ type Options struct {
 	HastenElection     bool
 	SnapshotEntries    uint64
 	CatchUpEntries     uint64
+	LogBytes           uint64 // size at which the log is compacted; 0: the default, which no run reaches
 	Keys               int
 	OperationsInFlight int
 	Watchers           int           // clients that follow the store
