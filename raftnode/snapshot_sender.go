@@ -225,8 +225,8 @@ func (s *snapshotSender) offered(m *raftpb.Message) {
 	}
 }
 
-// awaited returns the index of the snapshot that a follower without a usable log is waiting for, fetching or staging. It returns 0 if there is
-// none, or if the follower has stalled. The offer cannot tell this: there is none while the copy is written, and it expires during staging.
+// awaited returns the index of the snapshot that a follower without a usable log is waiting for, fetching or staging. It returns 0 without
+// such a snapshot, or if the follower has stalled. The offer cannot tell this: it is not made while the copy is written, and it expires during staging.
 func (s *snapshotSender) awaited(follower uint64, now time.Duration) uint64 {
 	if s.file == nil {
 		return s.copying

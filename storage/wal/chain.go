@@ -16,7 +16,7 @@ type directory struct {
 	numbers []uint64
 	// litter is what an interrupted creation left, complete names.
 	litter []string
-	// spares are those of an earlier process, complete names.
+	// spares are the spare files of an earlier process, complete names.
 	spares []string
 }
 
