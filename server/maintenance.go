@@ -117,9 +117,3 @@ func (m *maintenanceServer) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequ
 	}
 	return &pb.MoveLeaderResponse{Header: m.header.fill(nil)}, nil
 }
-
-// Defragment has nothing to do: commits reuse free pages, which do not count towards the quota. A file gets smaller when
-// quorumctl defrag copies it while the member is stopped.
-func (m *maintenanceServer) Defragment(context.Context, *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	return &pb.DefragmentResponse{Header: m.header.fill(nil)}, nil
-}

@@ -61,5 +61,6 @@ func newFaults() []fault {
 		&flushIntervals{},
 		&compressions{},
 		&logLimits{},
+		&defragmentations{},
 	}
 }

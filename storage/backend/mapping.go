@@ -39,4 +39,4 @@ func (o Options) mapping(path string) Mapping {
 }
 
 // Mapping returns the mapping of the pinned file. Any goroutine may call it.
-func (p *Pin) Mapping() Mapping { return p.db.mapping }
+func (p *Pin) Mapping() Mapping { return p.h.mapping }
