@@ -41,8 +41,11 @@ type Server interface {
 }
 
 // Register adds the service to a gRPC server.
-func Register(to grpc.ServiceRegistrar, s Server) {
-	to.RegisterService(&grpc.ServiceDesc{
+func Register(to grpc.ServiceRegistrar, s Server) { to.RegisterService(ServiceDesc(s), s) }
+
+// ServiceDesc describes the service, with handlers that call s.
+func ServiceDesc(s Server) *grpc.ServiceDesc {
+	return &grpc.ServiceDesc{
 		ServiceName: service,
 		HandlerType: (*Server)(nil),
 		Methods: []grpc.MethodDesc{
@@ -52,7 +55,7 @@ func Register(to grpc.ServiceRegistrar, s Server) {
 			}),
 			method("Enable", func(ctx context.Context, _ any) (any, error) { return &emptypb.Empty{}, s.Enable(ctx) }),
 		},
-	}, s)
+	}
 }
 
 func method(name string, handler grpc.UnaryHandler) grpc.MethodDesc {
