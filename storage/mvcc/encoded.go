@@ -117,7 +117,7 @@ func (v *View) RangeSizes(key, end []byte, o RangeOptions, add func(size int)) e
 	return err
 }
 
-// fill reads the rows that wait. Like those of a Range they are looked at once bbolt's transaction has ended. A compressed row is
+// fill reads the rows that wait. Like the rows of a Range, they are looked at once bbolt's transaction has ended. A compressed row is
 // verified within the transaction, and expanded straight into its place.
 func (e *encoding) fill() {
 	if e.err != nil || len(e.rows) == 0 {

@@ -209,7 +209,7 @@ func (g *generator) value() []byte {
 	}
 }
 
-// largeValue returns 1 to 6 KiB of letters. Only those of an odd number repeat, and can be compressed.
+// largeValue returns 1 to 6 KiB of letters. Only the values of odd numbers repeat, and can be compressed.
 func largeValue(number uint64) []byte {
 	rng, value := rand.New(rand.NewPCG(number, 0)), make([]byte, (number+1)<<10)
 	for i := range value {
