@@ -55,10 +55,9 @@ type duplicateCheck struct {
 }
 
 // intercepts reports whether the leader must route a command through the changeQueue: a configuration change, or a command that needs a
-// higher cluster version. A compressed request never raises the version: its proposer has applied that version already, even if the
-// leader has not.
+// higher cluster version.
 func (m *membership) intercepts(request []byte) bool {
-	return apply.IsChange(request) || apply.LevelOf(request) > m.level() && !apply.IsCompressed(request)
+	return apply.IsChange(request) || apply.LevelOf(request) > m.level()
 }
 
 // enqueue takes a command that has left the leader's proposal queue, if it is intercepted.

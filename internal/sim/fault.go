@@ -58,9 +58,5 @@ func newFaults() []fault {
 		&newVoters{},
 		&slowApplies{},
 		&backpressure{},
-		&flushIntervals{},
-		&compressions{},
-		&logLimits{},
-		&defragmentations{},
 	}
 }

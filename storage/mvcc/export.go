@@ -2,7 +2,6 @@ package mvcc
 
 import (
 	"fmt"
-	"slices"
 
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -19,8 +18,6 @@ type Export struct {
 	view *View // of the same state as the file; nil after the first run
 	// leftOut has a bit for each row up to the compact revision, in order: set if it was given up. Empty if no such row is left.
 	leftOut []uint64
-	// blank stands in for compressed rows while only their sizes count.
-	blank []byte
 }
 
 // NewExport returns the rows of a file that holds the same state as v.
@@ -53,7 +50,7 @@ func (x *Export) Rows(tx *bbolt.Tx, verify bool, add func(key, value []byte) err
 				continue
 			}
 		}
-		value, err := x.pair(k, stored, verify)
+		value, err := exportValue(k, stored, verify)
 		if err != nil {
 			return err
 		}
@@ -67,24 +64,12 @@ func (x *Export) Rows(tx *bbolt.Tx, verify bool, add func(key, value []byte) err
 	return nil
 }
 
-// pair returns etcd's bytes of a stored row. Without verify only their length is right.
-func (x *Export) pair(k, stored []byte, verify bool) (_ []byte, err error) {
-	content := stored[:max(0, len(stored)-checksumBytes)]
+// exportValue returns etcd's bytes of a stored row.
+func exportValue(k, stored []byte, verify bool) ([]byte, error) {
 	if verify {
-		content, err = openRowValue(k, stored)
+		return openRowValue(k, stored)
 	}
-	switch {
-	case err != nil || !isCompressed(content):
-		return content, err
-	case verify:
-		return appendPair(nil, content) // the writer keeps it until its page is full
-	}
-	size, err := pairSize(content)
-	if err != nil {
-		return nil, err
-	}
-	x.blank = slices.Grow(x.blank, size)
-	return x.blank[:size], nil
+	return stored[:max(0, len(stored)-checksumBytes)], nil
 }
 
 // judge notes whether the row at a place was given up. Nobody looks at such a row again, and its key decides, so it is verified here.
@@ -98,7 +83,7 @@ func (x *Export) judge(at int, v *View, k, stored []byte) error {
 		return err
 	}
 	var kv mvccpb.KeyValue
-	if _, err := decodeFields(value, &kv); err != nil {
+	if err := decodeKeyValue(value, &kv); err != nil {
 		return err
 	}
 	it := v.index.get(alias(kv.Key)).it

@@ -23,12 +23,8 @@ type Sealed struct {
 	rowCount, rowBytes, deleteBytes int
 	metaDirty                       bool
 	// block is memory for the rows as they are stored, the store's from flush to flush while it is busy.
-	block    []byte
-	compress bool
+	block []byte
 }
-
-// Compress makes AddTo compress large values. Builds from before compression take such rows for corrupt.
-func (f *Sealed) Compress() { f.compress = true }
 
 // blockKept is the largest block that is kept for the next flush.
 const blockKept = 8 << 20
@@ -100,11 +96,7 @@ func (f *Sealed) AddTo(b *backend.Batch) {
 		block = appendRevisionKey(block, e.Rev, e.Delete)
 		key := cut(from)
 		from = len(block)
-		if f.compress {
-			block = appendCompressedRow(block, key, e)
-		} else {
-			block = appendRowValue(block, key, e)
-		}
+		block = appendRowValue(block, key, e)
 		b.Put(backend.Key, key, cut(from))
 	}
 	// Deletes come last: a row may be put and compacted within one flush.

@@ -127,9 +127,6 @@ func (l *Log) settle() error {
 
 // write puts the encoded frame on disk.
 func (l *Log) write(h frameHeader, sync bool, written func()) error {
-	if l.reused {
-		l.buf = appendEndMarker(l.buf, l.size-l.off)
-	}
 	if _, err := l.file.WriteAt(l.buf, l.off); err != nil {
 		err = fmt.Errorf("write log segment %d at offset %d (%s): %w", l.number, l.off, h, err)
 		if errors.Is(err, env.ErrNoSpace) {
@@ -184,7 +181,7 @@ func (l *Log) roll(h frameHeader, r Record) error {
 		snap:      l.snap,
 	}
 	first := &firstFrame{frameHeader: h, record: r}
-	born, err := l.nextSegment(next, first)
+	born, err := makeSegment(l.fs, l.dir, l.cfg, next, first)
 	if errors.Is(err, env.ErrNoSpace) {
 		return err
 	}
@@ -203,7 +200,7 @@ func (l *Log) roll(h frameHeader, r Record) error {
 // use makes a new segment the current one.
 func (l *Log) use(number uint64, born newborn) {
 	l.file, l.number, l.size, l.crc = born.file, number, born.size, born.crc
-	l.off, l.chain, l.reused = born.off, born.chain, born.reused
+	l.off, l.chain = born.off, born.chain
 	l.wanted = false
-	l.segments = append(l.segments, segmentInfo{number: number, reusable: born.size == l.cfg.SegmentBytes})
+	l.segments = append(l.segments, segmentInfo{number: number})
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -17,7 +18,7 @@ func resultsFile(document string) string { return filepath.Join(assetsDir(docume
 // was not selected.
 func (r *report) publish(document string, selected []string) error {
 	for _, s := range sections {
-		if !s.selectedBy(selected) {
+		if slices.ContainsFunc(s.rows, func(r row) bool { return !slices.Contains(selected, r.name) }) {
 			continue
 		}
 		var summary, raw strings.Builder

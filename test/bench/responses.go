@@ -2,9 +2,38 @@ package main
 
 import (
 	"google.golang.org/protobuf/encoding/protowire"
-
-	"github.com/quorumkv/quorumkv/test/bench/h2"
 )
+
+// fields calls f with each field of a message: its number, and its value as a number or as bytes. Fields of other kinds
+// are passed over.
+func fields(b []byte, f func(field protowire.Number, number uint64, bytes []byte)) error {
+	for len(b) > 0 {
+		field, kind, n := protowire.ConsumeTag(b)
+		if n < 0 {
+			return protowire.ParseError(n)
+		}
+		b = b[n:]
+		switch kind {
+		case protowire.VarintType:
+			var number uint64
+			if number, n = protowire.ConsumeVarint(b); n >= 0 {
+				f(field, number, nil)
+			}
+		case protowire.BytesType:
+			var bytes []byte
+			if bytes, n = protowire.ConsumeBytes(b); n >= 0 {
+				f(field, 0, bytes)
+			}
+		default:
+			n = protowire.ConsumeFieldValue(field, kind, b)
+		}
+		if n < 0 {
+			return protowire.ParseError(n)
+		}
+		b = b[n:]
+	}
+	return nil
+}
 
 // done is a response of which only counts that it came.
 type done struct{}
@@ -19,7 +48,7 @@ type ranged struct {
 
 func (r *ranged) Scan(b []byte) error {
 	*r = ranged{bytes: len(b)}
-	return h2.Fields(b, func(field protowire.Number, _ uint64, bytes []byte) {
+	return fields(b, func(field protowire.Number, _ uint64, bytes []byte) {
 		switch field {
 		case 1:
 			r.revision = revisionOf(bytes)
@@ -31,7 +60,7 @@ func (r *ranged) Scan(b []byte) error {
 
 // revisionOf reads a ResponseHeader; 0 when there is none.
 func revisionOf(header []byte) (revision int64) {
-	_ = h2.Fields(header, func(field protowire.Number, number uint64, _ []byte) { // what is broken has no revision
+	_ = fields(header, func(field protowire.Number, number uint64, _ []byte) { // what is broken has no revision
 		if field == 3 {
 			revision = int64(number)
 		}
@@ -48,7 +77,7 @@ type swapped struct {
 
 func (r *swapped) Scan(b []byte) error {
 	*r = swapped{}
-	return h2.Fields(b, func(field protowire.Number, number uint64, bytes []byte) {
+	return fields(b, func(field protowire.Number, number uint64, bytes []byte) {
 		switch field {
 		case 1:
 			r.revision = revisionOf(bytes)
@@ -62,15 +91,15 @@ func (r *swapped) Scan(b []byte) error {
 
 // foundIn reads the revision of the key in a ResponseOp with a RangeResponse; 0 when there is none.
 func foundIn(operation []byte) (revision int64) {
-	_ = h2.Fields(operation, func(field protowire.Number, _ uint64, ranged []byte) {
+	_ = fields(operation, func(field protowire.Number, _ uint64, ranged []byte) {
 		if field != 1 {
 			return
 		}
-		_ = h2.Fields(ranged, func(field protowire.Number, _ uint64, kv []byte) {
+		_ = fields(ranged, func(field protowire.Number, _ uint64, kv []byte) {
 			if field != 2 {
 				return
 			}
-			_ = h2.Fields(kv, func(field protowire.Number, number uint64, _ []byte) {
+			_ = fields(kv, func(field protowire.Number, number uint64, _ []byte) {
 				if field == 3 {
 					revision = int64(number)
 				}
@@ -91,7 +120,7 @@ type watched struct {
 
 func (r *watched) Scan(b []byte) error {
 	*r = watched{value: r.value}
-	return h2.Fields(b, func(field protowire.Number, _ uint64, bytes []byte) {
+	return fields(b, func(field protowire.Number, _ uint64, bytes []byte) {
 		switch field {
 		case 3:
 			r.watch = true
@@ -108,9 +137,9 @@ func (r *watched) Scan(b []byte) error {
 
 // valueOf reads the value of an Event's key; nil when there is none.
 func valueOf(event []byte) (value []byte) {
-	_ = h2.Fields(event, func(field protowire.Number, _ uint64, kv []byte) {
+	_ = fields(event, func(field protowire.Number, _ uint64, kv []byte) {
 		if field == 2 {
-			_ = h2.Fields(kv, func(field protowire.Number, _ uint64, bytes []byte) {
+			_ = fields(kv, func(field protowire.Number, _ uint64, bytes []byte) {
 				if field == 5 {
 					value = bytes
 				}
@@ -125,7 +154,7 @@ type keptAlive struct{ ttl int64 }
 
 func (r *keptAlive) Scan(b []byte) error {
 	*r = keptAlive{}
-	return h2.Fields(b, func(field protowire.Number, number uint64, _ []byte) {
+	return fields(b, func(field protowire.Number, number uint64, _ []byte) {
 		if field == 3 {
 			r.ttl = int64(number)
 		}
