@@ -87,3 +87,19 @@ func renewOnce(s pb.Lease_LeaseKeepAliveClient, lease int64) error {
 	_, err := s.Recv()
 	return err
 }
+
+// Run may restart the grace period after a request has begun to wait. The request must not be rejected while later ones are accepted.
+func TestWaitFollowsARestartedGracePeriod(t *testing.T) {
+	n := newSoloNode(t)
+	n.change(func(s *raftnode.Status) { s.Leader = 0 })
+	synctest.Test(t, func(t *testing.T) {
+		l := newLeadership(n, time.Second)
+		time.AfterFunc(time.Second, l.restartGrace)
+		if l.await(t.Context()) {
+			t.Fatal("await reported a leader, but there is none")
+		}
+		if l.hadLeaderWithin(electionGrace) {
+			t.Error("await gave up before the grace period ended")
+		}
+	})
+}

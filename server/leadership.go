@@ -104,17 +104,15 @@ func (l *leadership) await(ctx context.Context) bool {
 	if l.hasLeader() {
 		return true
 	}
-	l.mu.Lock()
-	wait := electionGrace*l.election - time.Since(l.lastLeader)
-	l.mu.Unlock()
 	if deadline, ok := ctx.Deadline(); ok {
-		wait = min(wait, time.Until(deadline)/10*9)
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/10*9)
+		defer cancel()
 	}
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	for ctx.Err() == nil {
+	for left := l.graceLeft(); left > 0 && ctx.Err() == nil; left = l.graceLeft() { // Run may restart the grace period meanwhile
 		select {
 		case <-l.nextLeader():
+		case <-time.After(left):
 		case <-ctx.Done():
 		}
 		if l.hasLeader() {
@@ -122,6 +120,13 @@ func (l *leadership) await(ctx context.Context) bool {
 		}
 	}
 	return false
+}
+
+// graceLeft returns the time until the grace period ends.
+func (l *leadership) graceLeft() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return electionGrace*l.election - time.Since(l.lastLeader)
 }
 
 // nextLeader returns a channel that is closed when Run next observes a leader.
