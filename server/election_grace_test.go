@@ -96,7 +96,7 @@ func TestWaitFollowsARestartedGracePeriod(t *testing.T) {
 		l := newLeadership(n, time.Second)
 		time.AfterFunc(time.Second, l.restartGrace)
 		if l.await(t.Context()) {
-			t.Fatal("await reported a leader, but there is none")
+			t.Fatal("await returned true although the member has no leader")
 		}
 		if l.hadLeaderWithin(electionGrace) {
 			t.Error("await gave up before the grace period ended")
