@@ -214,17 +214,22 @@ fuzz fuzz-quick:
 	    echo "ok   $$0 $$f $$(echo "$$out" | grep -Eo "execs: [0-9]+" | tail -n 1 | grep . || echo "seeds only")"; \
 	  done'
 
-bench: build ## benchmark QuorumKV and etcd, and update docs/benchmarks.md (100 min); options: BENCH='-rows put-1000', BENCH=-resume
-	cd test && $(GO) run ./bench -results ../bench-results -document ../docs/benchmarks.md $(BENCH)
+bench: build ## benchmark QuorumKV and etcd, and update docs/benchmarks.md (140 min); options: BENCH='-rows put-1000', BENCH=-resume
+	cd test && $(GO) run -exec '$(CGROUP_EXEC)' ./bench -results ../bench-results -document ../docs/benchmarks.md $(BENCH)
 
 bench-quick: build ## run the first few benchmarks on QuorumKV and etcd (2 min)
 	cd test && $(GO) run ./bench -quick $(BENCH)
 
-bench-rows: build ## run every benchmark at a tiny size, to check that it works (2 min)
-	cd test && QUORUMKV_BENCH_ROWS=1 $(GO) test -count=1 -timeout 20m -run '^TestRows$$' ./bench
+bench-rows: build ## run every benchmark and the capacity test at a tiny size, to check that they work (3 min)
+	cd test && QUORUMKV_BENCH_ROWS=1 $(GO) test -count=1 -timeout 20m -run '^Test(Rows|Capacity)$$' ./bench
 
 bench-growth: build ## measure how cost grows with keys, members, value size and clients, and update the charts in docs/ (10 min)
 	cd test && $(GO) run ./bench -growth -results ../bench-results -document ../docs/benchmarks.md $(BENCH)
+
+capacity: SIZE = 30
+capacity: MEMBERS = 3
+capacity: build ## test a store with SIZE=30 GB of values and MEMBERS=3 under the load of 5,000 nodes, and print figures for sizing
+	cd test && $(GO) run ./bench -capacity '$(SIZE)' -members '$(MEMBERS)'
 
 bench-kubernetes: build ## benchmark creating objects through a kube-apiserver on QuorumKV and etcd (10 min)
 	cd test/kubernetes && QUORUMKV_KUBERNETES_ROUNDS=4 $(GO) test -count=1 -timeout 60m -v -run '^TestCreates$$' .
@@ -244,4 +249,4 @@ clean: ## remove bin/ and the data of make run
 
 .PHONY: help build run image image-kubeadm dist release docs quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
-	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth bench-kubernetes bench-paths vulncheck lint-workflows clean
+	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean

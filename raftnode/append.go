@@ -42,6 +42,7 @@ type appendQueue struct {
 	last       uint64        // index of the last entry handed over, written or not; 0: none yet
 	idleFrom   time.Duration // when the last write finished
 	sealed     bool          // the last frame has its evidence behind it
+	spares     bool          // the log may have spare segments
 	// blocked repeats the write that found no space; nil if none waits. busy is set while it does.
 	blocked func()
 	ahead   ahead // of the write that waits
@@ -189,9 +190,10 @@ func (n *Node) writeWAL(w appendWork) {
 	})
 }
 
-// prepareSegment makes the log's next file ahead of need, beside the wal lane. Without it an append only takes longer.
+// prepareSegment makes the log's next file ahead of need, beside the wal lane. Without it an append only takes longer. The snap lane
+// would be too late: it is busy for minutes while it copies a large state.
 func (n *Node) prepareSegment() {
-	n.snapLane.Do(func() error { return wal.PrepareSegment(n.env.FS, walDir, n.cfg.SegmentBytes) }, func(err error) {
+	n.verifier.lane.Do(func() error { return wal.PrepareSegment(n.env.FS, walDir, n.cfg.SegmentBytes) }, func(err error) {
 		if err != nil {
 			n.logger.Warn("failed to preallocate the next WAL segment", "error", err)
 		}
@@ -240,7 +242,7 @@ func (n *Node) appended(w appendWork) {
 }
 
 // sealIdle writes evidence behind the last frame once the log has been quiet for a moment: a damaged frame before a
-// valid one cannot be a torn write.
+// valid one cannot be a torn write. The seal is synced, because until the next flush nothing else proves that after a power loss.
 func (n *Node) sealIdle(now time.Duration) {
 	q := &n.appends
 	if q.busy || q.sealed || n.raw == nil || now-q.idleFrom < sealAfter {
@@ -248,7 +250,12 @@ func (n *Node) sealIdle(now time.Duration) {
 	}
 	q.busy, q.sealed = true, true
 	commit := n.mem.hard.GetCommit()
-	n.onWAL(func() error { return n.disk.log.Seal(commit) }, func(err error) {
+	n.onWAL(func() error {
+		if err := n.disk.log.Seal(commit); err != nil {
+			return err
+		}
+		return n.disk.log.Sync()
+	}, func(err error) {
 		q.busy = false
 		if err != nil && !errors.Is(err, env.ErrNoSpace) { // without space the last frame only stays without its evidence
 			n.fail(fmt.Errorf("seal the write-ahead log: %w", err))

@@ -1,6 +1,10 @@
 package raftnode
 
-import "github.com/quorumkv/quorumkv/transport/peerpb"
+import (
+	"math"
+
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
 
 // budget is the size limit of a buffer: a fixed number of bytes, or a share of the process's memory if that is less.
 type budget struct {
@@ -27,6 +31,8 @@ var (
 	// logBudget and maxLogBudget are the defaults of Config.LogBytes and Config.MaxLogBytes.
 	logBudget    = budget{16 << 20, 32}
 	maxLogBudget = budget{256 << 20, 8}
+	// catchUpLogBudget is the default of Config.CatchUpLogBytes.
+	catchUpLogBudget = budget{math.MaxUint64, 4}
 )
 
 // of returns the limit for a process with the given memory, where 0 means unlimited.

@@ -176,7 +176,11 @@ func (n *Node) recallExports(why error) {
 
 // tickExports takes the exports back when they may be what the state file waits for.
 func (n *Node) tickExports(now time.Duration) {
-	if c := n.flush.committing; c > 0 && now-c >= exportsHoldUp && n.cfg.Backend.Outgrown(n.flush.size) {
+	if c := n.flush.committing; c == 0 || now-c < exportsHoldUp {
+		return
+	}
+	blocks := func(e *Export) bool { return e.given && e.state.Mapping().Outgrown(n.flush.size) }
+	if s := n.sender.stream; slices.ContainsFunc(n.exports, blocks) || s != nil && s.pin.Mapping().Outgrown(n.flush.size) {
 		n.recallExports(ErrExportHoldsUp)
 		n.sender.abortStream()
 	}

@@ -34,3 +34,6 @@ func Paces(left ...int) (paces []int) {
 	}
 	return paces
 }
+
+// Staging reports whether the node has all chunks of a snapshot, and is verifying them.
+func (n *Node) Staging() bool { return n.fetcher.current != nil && n.fetcher.current.staging }

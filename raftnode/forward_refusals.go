@@ -27,6 +27,7 @@ var refusals = []struct {
 	{peerpb.ForwardRefused_TOO_MANY_LEARNERS, ErrTooManyLearners},
 	{peerpb.ForwardRefused_OLD_MEMBERS, ErrOldMembers},
 	{peerpb.ForwardRefused_OLD_MEMBERS, ErrOldForUsers},
+	{peerpb.ForwardRefused_OLD_MEMBERS, ErrOldForCompression},
 }
 
 func reasonOf(err error) peerpb.ForwardRefused_Reason {

@@ -55,9 +55,10 @@ type duplicateCheck struct {
 }
 
 // intercepts reports whether the leader must route a command through the changeQueue: a configuration change, or a command that needs a
-// higher cluster version.
+// higher cluster version. A compressed request never raises the version: its proposer has applied that version already, even if the
+// leader has not.
 func (m *membership) intercepts(request []byte) bool {
-	return apply.IsChange(request) || apply.LevelOf(request) > m.level()
+	return apply.IsChange(request) || apply.LevelOf(request) > m.level() && !apply.IsCompressed(request)
 }
 
 // enqueue takes a command that has left the leader's proposal queue, if it is intercepted.

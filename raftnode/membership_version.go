@@ -11,18 +11,22 @@ import (
 // change and do not know users, so such a request must not enter the log while one of them is running.
 //
 // Otherwise ensureVersion proposes to raise the version, no further than the request needs, once every live member has announced that it
-// supports that version. A member that is down does not block this, because the request may be to remove it.
+// supports that version. A member that is down does not block this, because the request may be to remove it. Enabling compression is never
+// urgent, so it needs all members.
 func (m *membership) ensureVersion(request []byte) error {
 	level := apply.LevelOf(request)
 	if m.level() >= level {
 		return nil
 	}
-	var outdated []string
+	var outdated, down []string
 	var directories []apply.Seat
 	for _, member := range m.view.Members {
 		id := member.ID
 		if id != m.self.Member && m.live.alive(id) && m.peers.Level(id) < level {
 			outdated = append(outdated, m.nameOf(id))
+		}
+		if !m.live.alive(id) {
+			down = append(down, m.nameOf(id))
 		}
 		if directory, ok := m.directoryOf(id); ok {
 			directories = append(directories, apply.Seat{Member: id, Incarnation: directory})
@@ -33,6 +37,9 @@ func (m *membership) ensureVersion(request []byte) error {
 	}
 	if !m.live.conclusive() {
 		return errNotYet
+	}
+	if len(down) > 0 && apply.EnablesCompression(request) {
+		return fmt.Errorf("%w: %s", ErrOldForCompression, strings.Join(down, ", "))
 	}
 	if !m.mem.voters().Elect(m.live.alive) {
 		return ErrUnhealthy
@@ -45,8 +52,11 @@ func (m *membership) ensureVersion(request []byte) error {
 
 // tooNew returns the error for a request that some member does not support.
 func tooNew(request []byte) error {
-	if apply.IsAboutMembers(request) {
+	switch {
+	case apply.IsAboutMembers(request):
 		return ErrOldMembers
+	case apply.EnablesCompression(request):
+		return ErrOldForCompression
 	}
 	return ErrOldForUsers
 }

@@ -63,6 +63,8 @@ func (n *Node) followMembers(old *apply.View) {
 	if old != nil && old.Roster == v.Roster && sameMembers(old.Members, v.Members) {
 		return
 	}
+	// The checks before a start read the members from the state file, and a flush marks the directory with a new cluster version.
+	n.flush.soon = n.flush.soon || old != nil
 	n.door.Know(v.Roster)
 	if old != nil && old.Settled() && n.flush.durable >= old.Roster.Change {
 		n.door.Forget(old.Roster.Removed)

@@ -81,6 +81,7 @@ func (h scrubHost) Log(done func(x wal.Extent, ok bool)) {
 // LogDamaged has the log written anew as soon as may be.
 func (h scrubHost) LogDamaged(d scrub.LogDamage, tried func(gone bool)) {
 	h.n.renewal = &logRenewal{LogDamage: d, tried: tried}
+	h.n.reviewSpares()
 	h.n.startAppend()
 }
 

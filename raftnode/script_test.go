@@ -23,6 +23,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -55,6 +56,8 @@ import (
 //	earlier N [level=N]                  a node says that its version knows no changes of members, or only that level of the state
 //	add-user N NAME                      makes a user
 //	enable-auth N                        makes root, and switches authentication on; clients here have no names
+//	enable-compression N                 the operator's command
+//	put-large N KEY ...                  puts of 4,000 compressible bytes, compressed as the server would
 //	members NODES                        what the nodes know of the members
 //	hearing NODES                        whom the nodes hear, if they lead, and what they say of a change that is not settled
 //	warnings                             what the nodes have logged since the start, or the last time, at the level warn
@@ -151,6 +154,8 @@ func (s *script) start(t *testing.T, d *datadriven.TestData) {
 			cfg.CheckEntries = v
 		case "ballast-bytes":
 			cfg.BallastBytes = int64(v)
+		case "initial-compression":
+			cfg.InitialCompression = v > 0
 		case "batch-commands":
 			cfg.BatchCommands = int(v)
 		default:
@@ -211,6 +216,14 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) {
 		s.warnings.Reset()
 	case "join", "call", "earlier", "members", "add-user", "enable-auth", "hearing", "add-member", "promote", "demote", "remove-member", "update-member":
 		s.members(t, d)
+	case "enable-compression":
+		s.up(t, d).propose(d.Cmd, apply.EnableCompressionRequest())
+	case "put-large":
+		n := s.up(t, d)
+		for _, a := range d.CmdArgs[1:] {
+			request := n.view.Compress(putRequest(a.Key, strings.Repeat("x", 4000)))
+			n.propose(fmt.Sprintf("put %s (compressed: %t)", a.Key, apply.IsCompressed(request)), request)
+		}
 	case "look":
 		s.look(s.up(t, d), d.CmdArgs[1].Key)
 	case "transfer":

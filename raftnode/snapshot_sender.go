@@ -43,6 +43,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 //   - There is at most one copy and one stream, and at most one of them is being prepared.
 //   - The state file is not closed or replaced while the sender holds a pin; see postpone, closeStream and Node.afterReaders.
 //   - raft learns the outcome of every offer, because it sends the follower nothing else until then.
+//   - While a follower makes progress with a copy, the copy stays, and the log is kept from its index on (awaited).
 //   - A state that is known to have diverged is never served.
 type snapshotSender struct {
 	*replica
@@ -59,6 +60,7 @@ type snapshotSender struct {
 	needsCopy uint64
 
 	preparing bool                             // a source is being pinned or written
+	copying   uint64                           // the index of the copy that is being written, or 0
 	readyBy   time.Duration                    // when it should be ready, even on a slow disk
 	waiting   map[uint64]*peerpb.SnapshotFetch // the requests of peers that were told to wait for it
 	postponed func()                           // an installation that waits for it
@@ -132,6 +134,7 @@ func (s *snapshotSender) serve(from uint64, q *peerpb.SnapshotFetch) {
 		if o, ok := s.offers[from]; ok && q.GetOffset() > o.reached {
 			o.reached, o.activity = q.GetOffset(), s.env.Clock.Now()
 			s.offers[from] = o
+			f.progressed(from, o.reached+uint64(s.cfg.ChunkBytes), o.activity)
 		}
 		s.sendChunk(from, &f.snapshotSource, q.GetOffset(), func() bool { return s.lost.check == 0 }, func() { s.removeCopy(f) })
 	}
@@ -190,7 +193,7 @@ func (s *snapshotSender) tick(now time.Duration) {
 			s.endOffer(id, raft.SnapshotFailure)
 		}
 	}
-	if s.file != nil && !s.preparing && now-s.file.lastUse >= snapshotKeep {
+	if s.file != nil && !s.preparing && now-s.file.lastUse >= snapshotKeep && !s.file.needed(now) {
 		s.removeCopy(s.file)
 	}
 	if s.stream != nil && now-s.stream.lastUse >= s.cfg.questions(snapshotGiveUp) {
@@ -217,11 +220,36 @@ func (s *snapshotSender) probeFollowers() {
 // offered records a MsgSnap from raft.
 func (s *snapshotSender) offered(m *raftpb.Message) {
 	s.offers[m.GetTo()] = offer{index: m.GetSnapshot().GetMetadata().GetIndex(), activity: s.env.Clock.Now()}
+	if f := s.file; f != nil && f.deadlines[m.GetTo()] == 0 { // a repeated offer is no progress
+		f.progressed(m.GetTo(), 0, s.env.Clock.Now())
+	}
+}
+
+// awaited returns the index of the snapshot that a follower without a usable log is waiting for, fetching or staging. It returns 0 without
+// such a snapshot, or if the follower has stalled. The offer cannot tell this: it is not made while the copy is written, and it expires during staging.
+func (s *snapshotSender) awaited(follower uint64, now time.Duration) uint64 {
+	if s.file == nil {
+		return s.copying
+	}
+	if deadline, offered := s.file.deadlines[follower]; offered && now >= deadline {
+		return 0
+	}
+	return s.file.meta.Index
+}
+
+// forget drops a follower's claim to the copy.
+func (s *snapshotSender) forget(follower uint64) {
+	if s.file != nil {
+		delete(s.file.deadlines, follower)
+	}
 }
 
 // acknowledged ends an offer when the follower acknowledges its index. raft notices that by itself only while its log still continues from
 // that index.
 func (s *snapshotSender) acknowledged(follower, index uint64) {
+	if s.file != nil && index >= s.file.meta.Index {
+		s.forget(follower)
+	}
 	if o, ok := s.offers[follower]; ok && index >= o.index {
 		s.endOffer(follower, raft.SnapshotFinish)
 	}
@@ -244,7 +272,10 @@ func (s *snapshotSender) endOffer(follower uint64, status raft.SnapshotStatus) {
 }
 
 // peerRemoved forgets a member that has left the cluster.
-func (s *snapshotSender) peerRemoved(id uint64) { delete(s.offers, id) }
+func (s *snapshotSender) peerRemoved(id uint64) {
+	delete(s.offers, id)
+	s.forget(id)
+}
 
 func chunkMessage(c *peerpb.SnapshotChunk) *peerpb.Message {
 	return &peerpb.Message{Body: &peerpb.Message_SnapshotChunk{SnapshotChunk: c}}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/env"
@@ -30,6 +32,22 @@ type snapshotContent interface {
 type snapshotCopy struct {
 	snapshotSource
 	reader *snap.Reader
+	// deadlines has, for each follower that was offered this copy and has not installed it, the time by which it must make progress.
+	deadlines map[uint64]time.Duration
+}
+
+// needed reports whether a follower is still fetching or staging the copy.
+func (c *snapshotCopy) needed(now time.Duration) bool {
+	return slices.ContainsFunc(slices.Sorted(maps.Values(c.deadlines)), func(deadline time.Duration) bool { return now < deadline })
+}
+
+// progressed extends a follower's deadline after it has requested the chunk that ends at end. After the last chunk the follower is
+// silent while it verifies the whole state.
+func (c *snapshotCopy) progressed(follower, end uint64, now time.Duration) {
+	c.deadlines[follower] = now + snapshotKeep
+	if size := c.content.Size(); end >= uint64(size) {
+		c.deadlines[follower] += time.Duration(size/slowCopy) * time.Second
+	}
 }
 
 // snapshotStream is a source that reads the pinned state file. As with an [Export], bbolt cannot reuse pages meanwhile, but the file grows by
@@ -87,7 +105,7 @@ func (s *snapshotSender) prepare(forStream bool, pinned func(*backend.Pin, snap.
 
 // prepared ends the preparation of a source, whether or not it succeeded.
 func (s *snapshotSender) prepared() {
-	s.preparing = false
+	s.preparing, s.copying = false, 0
 	clear(s.waiting)
 	if f := s.postponed; f != nil {
 		s.postponed = nil
@@ -110,7 +128,7 @@ func (s *snapshotSender) makeCopy() {
 		start := s.env.Clock.Now()
 		s.readyBy = start + restorePatience + time.Duration(pin.Size()/slowCopy)*time.Second
 		old := s.file
-		s.file = nil
+		s.file, s.copying = nil, meta.Index
 		s.lane.Do(func() (err error) {
 			reader, err = s.writeCopy(old, meta, pin)
 			return err
@@ -121,7 +139,10 @@ func (s *snapshotSender) makeCopy() {
 				return
 			}
 			now := s.env.Clock.Now()
-			s.file = &snapshotCopy{snapshotSource: snapshotSource{meta: meta, content: reader, lastUse: now}, reader: reader}
+			s.file = &snapshotCopy{
+				snapshotSource: snapshotSource{meta: meta, content: reader, lastUse: now},
+				reader:         reader, deadlines: map[uint64]time.Duration{},
+			}
 			observe(s.cfg.Observe.Snapshot, now-start)
 			s.logger.Info("snapshot created", "index", meta.Index, "term", meta.Term, "bytes", reader.Size(), "elapsed", now-start)
 			if s.lost.check > 0 {

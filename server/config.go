@@ -110,6 +110,9 @@ type Config struct {
 	// InitialClusterToken (--initial-cluster-token) makes the ids of otherwise equal clusters differ, so that they
 	// never mix; default "etcd-cluster". All members must be given the same one when the cluster is founded.
 	InitialClusterToken string
+	// InitialCompression (--initial-compression) enables the compression of large values when a new cluster is bootstrapped; default on.
+	// To bootstrap a cluster without compression, turn it off on all initial members. It has no effect on an existing cluster.
+	InitialCompression bool
 
 	// Join (--join) are URLs of members of a cluster that runs, for clients or for members. This one is added to it. Like the next two it
 	// is ignored once the data directory is filled. Default none.
@@ -158,6 +161,9 @@ type Config struct {
 	// SnapshotCatchUpEntries (--snapshot-catchup-entries) is the number of entries kept behind each of these points for
 	// slow followers; default 5,000, which 0 stands for. A follower further behind needs a whole snapshot.
 	SnapshotCatchUpEntries uint64
+	// BackendBatchInterval (--backend-batch-interval) is the time between two commits of the state file while little is written; default
+	// 30 s, which 0 stands for. Writes are durable in the WAL before that.
+	BackendBatchInterval time.Duration
 	// QuotaBackendBytes (--quota-backend-bytes) bounds the live bytes of the store; above it the member takes no
 	// writes but deletions. Default 2 GiB, which 0 stands for; negative is no bound but the disk.
 	QuotaBackendBytes int64
@@ -279,6 +285,7 @@ func DefaultConfig() Config {
 		InitialCluster:              []InitialMember{{Name: "default", PeerURLs: slices.Clone(peer)}},
 		InitialClusterState:         ClusterStateNew,
 		InitialClusterToken:         "etcd-cluster",
+		InitialCompression:          true,
 		AuthToken:                   "simple",
 		AuthTokenTTL:                300,
 		BcryptCost:                  10,
@@ -288,6 +295,7 @@ func DefaultConfig() Config {
 		InitialElectionTickAdvance:  true,
 		SnapshotCount:               raftnode.DefaultSnapshotEntries,
 		SnapshotCatchUpEntries:      raftnode.DefaultCatchUpEntries,
+		BackendBatchInterval:        raftnode.DefaultFlushInterval,
 		QuotaBackendBytes:           defaultQuotaBytes,
 		AutoCompactionMode:          compactor.ModePeriodic,
 		AutoCompactionRetention:     "0",

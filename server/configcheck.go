@@ -124,6 +124,9 @@ func (c *Config) resolve() {
 	if c.SnapshotCatchUpEntries == 0 {
 		c.SnapshotCatchUpEntries = raftnode.DefaultCatchUpEntries
 	}
+	if c.BackendBatchInterval <= 0 {
+		c.BackendBatchInterval = raftnode.DefaultFlushInterval
+	}
 	if c.QuotaBackendBytes == 0 {
 		c.QuotaBackendBytes = defaultQuotaBytes
 	}

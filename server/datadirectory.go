@@ -17,7 +17,6 @@ import (
 	"github.com/quorumkv/quorumkv/internal/takeover"
 	"github.com/quorumkv/quorumkv/server/port"
 	"github.com/quorumkv/quorumkv/storage/apply"
-	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
 // prepareDirectory finds the member's files in the data directory. That may involve a takeover from etcd or --force-new-cluster, during
@@ -47,7 +46,7 @@ func (s *Server) prepareDirectory(ctx context.Context, e env.Env) (takeover.Dire
 				stops = append(stops, s.answerAs(peer), s.serveLiveness())
 			}
 		},
-		Backend: backend.Options{MapBytes: mapBytes}, Rand: e.Rand, Together: e.Together, Logger: s.logger.Named("takeover"),
+		Backend: backendOptions(s.cfg.QuotaBackendBytes), Rand: e.Rand, Together: e.Together, Logger: s.logger.Named("takeover"),
 	})
 	if misfit, ok := errors.AsType[takeover.WALDirError](err); ok {
 		return dir, wrong("wal-dir", "%v", misfit)

@@ -87,7 +87,8 @@ func toStatus(err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return status.FromContextError(err).Err()
 	}
-	if errors.Is(err, raftnode.ErrOldMembers) || errors.Is(err, raftnode.ErrOldForUsers) { // they name them, and have no counterpart in etcd
+	// These errors name the members, and have no counterpart in etcd.
+	if errors.Is(err, raftnode.ErrOldMembers) || errors.Is(err, raftnode.ErrOldForUsers) || errors.Is(err, raftnode.ErrOldForCompression) {
 		return status.Error(codes.FailedPrecondition, "etcdserver: "+err.Error())
 	}
 	for _, s := range statuses {

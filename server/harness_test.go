@@ -62,6 +62,7 @@ type soloNode struct {
 	behind                  atomic.Pointer[apply.View] // what View returns until the next Read: this member lags
 	reads                   atomic.Int64               // calls of Read
 	exportError             error
+	defragmentError         error
 	unused                  bool
 	met                     uint64          // whose data directory has spoken here
 	recalled                func(why error) // of the last Export
@@ -326,6 +327,8 @@ func (n *soloNode) View() *apply.View {
 func (n *soloNode) Status() raftnode.Status { return *n.status.Load() }
 
 func (n *soloNode) Damaged(error) {}
+
+func (n *soloNode) Defragment(context.Context) error { return n.defragmentError }
 
 // edge is a client port in front of a node, on loopback.
 type edge struct {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/internal/wire/peerstatus"
+	"github.com/quorumkv/quorumkv/internal/wire/quotause"
 	"github.com/quorumkv/quorumkv/internal/wire/warnings"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -54,6 +55,9 @@ func (m *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 	}
 	resp.Errors = m.problems(s)
 	warnings.Send(ctx, certificateWarnings(m.certs))
+	if v := m.node.View(); v != nil {
+		quotause.Send(ctx, quotaUsed(v))
+	}
 	return resp, nil
 }
 
@@ -112,10 +116,4 @@ func (m *maintenanceServer) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequ
 		return nil, toStatus(err)
 	}
 	return &pb.MoveLeaderResponse{Header: m.header.fill(nil)}, nil
-}
-
-// Defragment has nothing to do: commits reuse free pages, which do not count towards the quota. A file gets smaller when
-// quorumctl defrag copies it while the member is stopped.
-func (m *maintenanceServer) Defragment(context.Context, *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	return &pb.DefragmentResponse{Header: m.header.fill(nil)}, nil
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
 func TestStatus(t *testing.T) {
@@ -151,8 +153,20 @@ func TestMoveLeader(t *testing.T) {
 	checkStatus(t, err, status.Error(codes.FailedPrecondition, "etcdserver: not leader"))
 }
 
-// Scripts that defragment members one after the other find each done at once.
 func TestDefragment(t *testing.T) {
+	for failure, want := range map[error]codes.Code{
+		raftnode.ErrDefragmentNoSpace: codes.ResourceExhausted,
+		raftnode.ErrDefragmentState:   codes.FailedPrecondition,
+		backend.ErrBadCopy:            codes.Internal,
+	} {
+		n := newSoloNode(t)
+		n.defragmentError = failure
+		c := serve(t, n, testConfig()).client(t)
+		_, err := c.Defragment(testContext(t), c.Endpoints()[0])
+		if status.Code(err) != want || !strings.Contains(err.Error(), failure.Error()) {
+			t.Errorf("%v, want code %s and %q", err, want, failure)
+		}
+	}
 	c := serve(t, newSoloNode(t), testConfig()).client(t)
 	r, err := c.Defragment(testContext(t), c.Endpoints()[0])
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/wire/compressionrpc"
 	"github.com/quorumkv/quorumkv/server/drillpb"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/ui"
@@ -105,6 +106,9 @@ var methodRules = map[string]methodRule{
 	pb.Auth_RoleDelete_FullMethodName:           {ordinary, byRoot, "/v3/auth/role/delete"},
 	pb.Auth_RoleGrantPermission_FullMethodName:  {ordinary, byRoot, "/v3/auth/role/grant"},
 	pb.Auth_RoleRevokePermission_FullMethodName: {ordinary, byRoot, "/v3/auth/role/revoke"},
+
+	compressionrpc.StatusMethod: {forOperators, byUser, ""},
+	compressionrpc.EnableMethod: {forOperators, byRoot, ""},
 
 	drillpb.Drill_SetFaults_FullMethodName:       {forOperators, byRoot, ""},
 	drillpb.Drill_GetFaults_FullMethodName:       {forOperators, byRoot, ""},

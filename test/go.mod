@@ -9,6 +9,7 @@ require (
 	github.com/google/go-cmp v0.7.0
 	github.com/gorilla/websocket v1.5.3
 	github.com/hashicorp/go-hclog v1.6.3
+	github.com/klauspost/compress v1.20.1
 	github.com/prometheus/common v0.74.0
 	github.com/quorumkv/quorumkv v0.0.0-00010101000000-000000000000
 	go.etcd.io/bbolt v1.5.1

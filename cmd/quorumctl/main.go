@@ -13,7 +13,7 @@
 // The other commands are in packages below, each in a file of its own name with its flags, its checks and its request:
 //
 //	kv          put, get, del, txn, compaction, watch, lease
-//	cluster     endpoint, member, move-leader, alarm, defrag, downgrade
+//	cluster     endpoint, member, move-leader, alarm, defrag, compression, downgrade
 //	top         top
 //	auth        auth, user, role
 //	locks       lock, elect

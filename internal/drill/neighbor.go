@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/drill/heavy"
 	"github.com/quorumkv/quorumkv/internal/drill/report"
+	"github.com/quorumkv/quorumkv/internal/wire/quotause"
 )
 
 const (
@@ -147,13 +148,15 @@ func (r *run) admitHeavyClients(ctx context.Context) error {
 		needed += r.options.workload(n + 1).Bytes()
 	}
 	for i, m := range r.members {
-		s, err := r.status(ctx, i)
+		asking, cancel := context.WithTimeout(ctx, askLimit)
+		used, quota, err := quotause.Ask(asking, r.client(i).ActiveConnection())
+		cancel()
 		if err != nil {
 			return unhealthy(m, err)
 		}
-		if s.DbSizeQuota > 0 && s.DbSizeInUse+needed > s.DbSizeQuota/100*quotaPercent {
+		if quota > 0 && used+needed > quota/100*quotaPercent {
 			return fmt.Errorf("the drill would write about %d MiB and fill %s beyond %d %% of its quota (%d of %d MiB are in use): "+
-				"lower --keys or --rounds, or compact the store", needed>>20, m.Name, quotaPercent, s.DbSizeInUse>>20, s.DbSizeQuota>>20)
+				"lower --keys or --rounds, or compact the store", needed>>20, m.Name, quotaPercent, used>>20, quota>>20)
 		}
 	}
 	if r.cluster.Processes() == nil {

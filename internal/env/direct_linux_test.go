@@ -71,12 +71,15 @@ func TestDirectFile(t *testing.T) {
 	for _, n := range []int{512, 0, 3584, 1, 4095, 4096, 8192, 100, directChunk, directChunk + 1, 2*directChunk + 3000} {
 		write(n, end)
 		end += int64(n)
+		overlap := min(n, 56)
+		write(overlap, end-int64(overlap))
 		check()
 	}
 	for end < size-1<<20 {
-		n := rng.IntN(1 << rng.IntN(20))
-		write(n, end)
-		end += int64(n)
+		n, overlap := rng.IntN(1<<rng.IntN(20)), rng.IntN(2)*rng.IntN(directBlock)
+		write(n+overlap, end) // the next write replaces the overlap
+		write(overlap, end+int64(n))
+		end += int64(n + overlap)
 	}
 	check()
 	write(2*directIdle, end)

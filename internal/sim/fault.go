@@ -58,5 +58,9 @@ func newFaults() []fault {
 		&newVoters{},
 		&slowApplies{},
 		&backpressure{},
+		&flushIntervals{},
+		&compressions{},
+		&logLimits{},
+		&defragmentations{},
 	}
 }

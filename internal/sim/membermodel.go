@@ -195,6 +195,9 @@ func (s *membership) carryOut(c *apply.Change) {
 
 // ownCommand replays a command that etcd does not have.
 func (m *model) ownCommand(request []byte) error {
+	if apply.EnablesCompression(request) {
+		return nil
+	}
 	if len(request) < 10 || request[1] != claimRequest && request[1] != updateRequest {
 		return fmt.Errorf("command %x beside others: %w", request, errUnreadable)
 	}

@@ -165,6 +165,9 @@ func (m *model) replay(e *raftpb.Entry) error {
 		return err
 	}
 	for _, c := range commands {
+		if c.Request, err = m.expand(c.Request); err != nil {
+			return err
+		}
 		own := len(c.Request) > 0 && c.Request[0] == ownRequest
 		if c.IsCheck() || own && m.members().roster.Level == 0 || m.members().member(c.ID.Member) == nil ||
 			m.done[c.ID] || c.ID.Epoch < m.epochs[c.ID.Member] {

@@ -32,9 +32,11 @@ type Options struct {
 	MaxPending         int           // bound of waiting writes on a node; 0: the default
 	LaneTime           time.Duration // mean time of one job on a lane
 	FlushOps           int           // changes after which a flush is due; 0: the default, and flushes come with time
+	FlushInterval      time.Duration // time between two flushes of fewer changes; 0: the default
 	HastenElection     bool
 	SnapshotEntries    uint64
 	CatchUpEntries     uint64
+	LogBytes           uint64 // size at which the log is compacted; 0: the default, which no run reaches
 	Keys               int
 	OperationsInFlight int
 	Watchers           int           // clients that follow the store
@@ -62,6 +64,8 @@ type Options struct {
 	ChangeTrouble      float64       // share of the steps of a change at which something fails
 	Users              bool          // there are users and roles, and they count now and then
 	Origin             Origin        // of the first state
+	LargeValues        float64       // share of the clients' values that are about 1 to 2 KB
+	Compression        Compression
 }
 
 // fewWatchers is above what most seeds have; those with a crowd have more.

@@ -95,10 +95,14 @@ func (m *metas) close() {
 	}
 }
 
-// switches tells whether an operation of a node that runs puts another state in place. It comes once in a snapshot's
-// installation, when the log has begun anew already, and gets more than its share of crashes.
+// switches reports whether an operation of a node that runs puts another state in place. It comes once in a defragmentation and
+// once in a snapshot's installation, when the log has already been reset, and gets more than its share of crashes.
 func (n *node) switches(op memfs.Op) bool {
-	return !n.booting && op.Kind == memfs.OpRename && op.Name == "state/CURRENT.tmp"
+	return !n.booting && replacesCurrent(op)
+}
+
+func replacesCurrent(op memfs.Op) bool {
+	return op.Kind == memfs.OpRename && (op.Name == "state/CURRENT.tmp" || op.Name == defragmentedCurrent)
 }
 
 // ownerOf is the lane that alone may do an operation once the node runs; "" if several may.
@@ -113,7 +117,7 @@ func ownerOf(op memfs.Op) string {
 		return "apply"
 	case strings.HasPrefix(op.Name, "peers"), strings.HasPrefix(op.Name, "members"):
 		return "peers"
-	case op.Name == "state/CURRENT.tmp" && op.Kind == memfs.OpRename: // see switches
+	case replacesCurrent(op):
 		return "apply"
 	case strings.HasPrefix(op.Name, "snap/") && op.Kind != memfs.OpRemove:
 		return "snap"

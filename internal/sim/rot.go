@@ -139,9 +139,11 @@ func (rots) plan(w *world) {
 }
 
 // stateFile is the name of bbolt's file, "" if there is none.
-func (n *node) stateFile() string {
+func (n *node) stateFile() string { return n.fileNamedBy("state/CURRENT") }
+
+func (n *node) fileNamedBy(current string) string {
 	var generation string
-	fmt.Sscanf(string(n.fs.Peek("state/CURRENT")), "%16s", &generation)
+	fmt.Sscanf(string(n.fs.Peek(current)), "%16s", &generation)
 	if generation == "" {
 		return ""
 	}

@@ -195,6 +195,9 @@ const watchSlice = 2 << 10
 // are refused the memory. No batch may be larger than what was counted for it.
 func (f *follower) read(n *node, w *watch.Work) ([]watch.Response, error) {
 	limit := watchSlice
+	if f.l.w.opt.LargeValues > 0 {
+		limit *= 32 // or a slow watcher would get one large value at a time, and not catch up before the run ends
+	}
 	if f.l.rng.IntN(8) == 0 {
 		limit = 1 + f.l.rng.IntN(200)
 	}

@@ -37,6 +37,7 @@ type operation struct {
 	pastKey     string // txn at a past revision only: what it reads, and when
 	past        int64
 	by          *pb.RequestHeader // who asks; nil in worlds without users, and for reads
+	large       bool              // the value is large, and the request is compressed if the node would do so
 }
 
 type opKind string
@@ -151,6 +152,9 @@ func (l *workload) send(n *node, op *operation, then func()) {
 	if err != nil {
 		panic(err)
 	}
+	if op.large {
+		b = n.compress(b)
+	}
 	p := &raftnode.Proposal{Request: b, Done: func(r apply.Response, err error) {
 		if r.Deferred != nil { // as in the server, the client learns nothing if this fails
 			if failed := r.Deferred.Complete(); failed != nil {
@@ -187,6 +191,9 @@ func (l *workload) draw(client int) *operation {
 		op.kind = opPast
 	default:
 		op.kind = opGet
+	}
+	if share := l.w.opt.LargeValues; share > 0 && l.rng.Float64() < share {
+		op.value, op.large = enlarge(l.rng, op.value), true
 	}
 	return op
 }

@@ -141,6 +141,12 @@ func (d *Door) Forget(removed []uint64) {
 // that have not come yet.
 func (d *Door) Level(member uint64) int { return d.levels[member] }
 
+// Announced is Level, and also reports whether the member has connected since this process started.
+func (d *Door) Announced(member uint64) (level int, ok bool) {
+	level, ok = d.levels[member]
+	return level, ok
+}
+
 // Met returns the data directory that speaks for a member.
 func (d *Door) Met(member uint64) (incarnation [16]byte, ok bool) {
 	p, ok := d.known(member)
@@ -235,10 +241,13 @@ func (d *Door) refusal(err error) error {
 
 // newTo is what the state has, and a build does not know that only knows an earlier level of it.
 func newTo(level int) string {
-	if level == 0 {
+	switch level {
+	case 0:
 		return "membership changes, which this cluster has used"
+	case 1:
+		return "users and roles, which this cluster has used"
 	}
-	return "users and roles, which this cluster has used"
+	return "compression, which is enabled in this cluster"
 }
 
 // judge says why a run may not speak for a member.

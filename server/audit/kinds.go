@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/quorumkv/quorumkv/internal/wire/compressionrpc"
 	"github.com/quorumkv/quorumkv/server/drillpb"
 	"github.com/quorumkv/quorumkv/server/v3electionpb"
 	"github.com/quorumkv/quorumkv/server/v3lockpb"
@@ -21,7 +22,7 @@ type kind int
 const (
 	read   kind = iota
 	write       // of keys, leases, or the state of the cluster
-	change      // of users, roles or members
+	change      // of users, roles, members or the data format
 )
 
 var leastKinds = map[Events]kind{Changes: change, Writes: write, All: read}
@@ -84,6 +85,9 @@ var kinds = map[string]kind{
 	pb.Auth_RoleDelete_FullMethodName:           change,
 	pb.Auth_RoleGrantPermission_FullMethodName:  change,
 	pb.Auth_RoleRevokePermission_FullMethodName: change,
+
+	compressionrpc.StatusMethod: read,
+	compressionrpc.EnableMethod: change,
 
 	drillpb.Drill_SetFaults_FullMethodName:       write,
 	drillpb.Drill_GetFaults_FullMethodName:       read,

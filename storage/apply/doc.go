@@ -34,6 +34,8 @@
 //	                 0, 4, 8 bytes member, 16 bytes incarnation: a data directory claims to be the member's
 //	                 0, 5, 8 bytes member, peer URLs, header: where others reach it from now on
 //	                 0, 6, 32 bytes: the Ed25519 key with which the command's member signs tokens
+//	                 0, 7: nothing; it makes the leader raise the level to 3
+//	                 0, 8, a block of package compression: an InternalRaftRequest that is a put or a transaction
 //
 // Peer URLs are a uvarint, how many there are, and for each one the uvarint of its length and its text. A header is nothing, or the field
 // header of an InternalRaftRequest, which says who asks; see caller.go. It is there only while authentication is on.
@@ -52,6 +54,9 @@
 //
 // From level 2 on there may be users, roles, and keys for tokens. The first command about them raises the level in the same way, from 0 or 1.
 // Below that such commands are unknown, whatever the build knows. So all members come to the same outcome.
+//
+// From level 3 on, requests may be compressed, and each member compresses large values when it flushes. The history hash covers the expanded
+// values.
 //
 // A change of members is an entry of raft's type ConfChange. Its context is a batch of one command, whose request is
 //

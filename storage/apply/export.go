@@ -35,6 +35,9 @@ func (f *Flush) Export() (*Export, error) {
 	return &Export{Index: f.Index, Revision: f.view.KV.Revision(), pin: pin, content: f.content()}, nil
 }
 
+// Mapping returns the memory map of the pinned file. Any goroutine may call it.
+func (x *Export) Mapping() backend.Mapping { return x.pin.Mapping() }
+
 // content lists the buckets of etcd. Of ours it leaves out all that etcd does not know. Some are empty: etcd fills `members`,
 // `members_removed` and `cluster` when it restores the file, and an alarm of this cluster would lock the next one. There is no
 // `storageVersion` in `meta`: without it etcd 3.4 to 3.7 start with the file.

@@ -67,6 +67,9 @@ func (m *Machine) seal() *Flush {
 	m.hash = m.history.sum
 	m.save(&m.batch)
 	f.rows, f.batch = m.kv.Seal(), &m.batch
+	if m.roster.get().Level >= levelCompression {
+		f.rows.Compress()
+	}
 	m.sealed, m.removedBytes = m.index, 0
 	return f
 }

@@ -8,7 +8,7 @@ import (
 
 // Level is the highest level of the replicated state that this build understands. A cluster begins at level 0, with which builds from
 // before levels can deal: members do not change, and the state file is as those builds write it.
-const Level = levelUsers
+const Level = levelCompression
 
 // levelMembers is the level from which on members may change.
 const levelMembers = 1

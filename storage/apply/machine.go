@@ -119,8 +119,8 @@ func (m *Machine) Apply(entries []*raftpb.Entry, self RequestID) (Outcome, error
 	return m.ApplyWithin(entries, self, nil)
 }
 
-// ApplyWithin is Apply, but it stops before an entry that deletes several keys by range or by lease if the rows or the bytes that
-// are not flushed have reached limit. The outcome's view tells how far it came. A nil limit never stops it.
+// ApplyWithin is Apply, but it stops before an entry that deletes several keys by range or by lease, or that has a compressed request,
+// if the rows or the bytes that are not flushed have reached limit. The outcome's view tells how far it came. A nil limit never stops it.
 func (m *Machine) ApplyWithin(entries []*raftpb.Entry, self RequestID, limit *Backlog) (Outcome, error) {
 	if m.err != nil {
 		return Outcome{}, m.err
@@ -129,6 +129,9 @@ func (m *Machine) ApplyWithin(entries []*raftpb.Entry, self RequestID, limit *Ba
 	var results []Result
 	for _, e := range entries {
 		if limit != nil && m.reached(limit) && m.deletesSeveral(e) {
+			break
+		}
+		if limit != nil && m.reached(limit) && hasCompressed(e) {
 			break
 		}
 		var err error
@@ -223,6 +226,9 @@ func (m *Machine) execute(c *Command, term uint64, want bool) (Response, error) 
 	if c.Term != 0 && c.Term != term {
 		return Response{}, ErrStaleTerm
 	}
+	if IsCompressed(c.Request) {
+		return m.executeCompressed(c.Request, want)
+	}
 	if isOwn(c.Request) {
 		return m.executeOwn(c)
 	}
@@ -287,6 +293,8 @@ func (m *Machine) executeOwn(c *Command) (Response, error) {
 		return m.update(fields)
 	case kindTokenKey:
 		return m.addTokenKey(c.ID.Member, fields)
+	case kindEnableCompression:
+		return Response{Revision: m.kv.Revision()}, nil
 	}
 	return Response{}, ErrMalformedRequest // a change is an entry of its own
 }

@@ -14,9 +14,16 @@ const (
 	kindUpdate = 5
 
 	kindTokenKey = 6
+
+	kindEnableCompression = 7
+	kindCompressed        = 8
 )
 
 func isOwn(request []byte) bool { return len(request) > 0 && request[0] == ownRequest }
+
+func hasKind(request []byte, kind byte) bool {
+	return len(request) > 1 && request[0] == ownRequest && request[1] == kind
+}
 
 // IsAboutMembers tells whether a request of our own concerns members.
 func IsAboutMembers(request []byte) bool { return isOwn(request) && LevelOf(request) == levelMembers }
@@ -38,6 +45,8 @@ func LevelOf(request []byte) int {
 		return levelMembers
 	case request[1] == kindTokenKey:
 		return levelUsers
+	case request[1] == kindEnableCompression, request[1] == kindCompressed:
+		return levelCompression
 	}
 	return 0
 }

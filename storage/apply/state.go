@@ -50,11 +50,18 @@ func InitialBatch(clusterID uint64, members []Member) *backend.Batch {
 // reset begins a new cluster with these members.
 func (s *state) reset(members []Member) {
 	members = byID(members)
+	level := 0
+	if s.roster.now != nil && s.roster.get().Level >= levelCompression { // compressed rows stay, and need their level
+		level = s.roster.get().Level
+	}
 	for _, p := range s.parts() {
 		p.reset(members)
 	}
 	if !s.auth.get().IsNew() { // they stay, and need their level
-		s.roster.set(&Roster{Level: levelUsers, Seats: seatsOf(members, nil), Settled: true})
+		level = max(level, levelUsers)
+	}
+	if level > 0 {
+		s.roster.set(&Roster{Level: level, Seats: seatsOf(members, nil), Settled: true})
 	}
 }
 

@@ -3,6 +3,7 @@ package backend
 import (
 	"os" //determinism:ok it only tells the system what will be read
 
+	"go.etcd.io/bbolt"
 	"golang.org/x/sys/unix"
 )
 
@@ -16,4 +17,9 @@ func bringIn(file *os.File, at int64) {
 			return // whoever needs the pages reads them
 		}
 	}
+}
+
+// unmapPages removes the pages of a file from the page table, because the kernel does not evict mapped pages. They are read again on access.
+func unmapPages(tx *bbolt.Tx) {
+	_, _, _ = unix.Syscall(unix.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), unix.MADV_DONTNEED) // only a hint
 }

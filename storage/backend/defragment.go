@@ -1,220 +1,241 @@
 package backend
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 
 	"go.etcd.io/bbolt"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/invariant"
 )
 
 const (
-	// copyBatchBytes bounds the memory of a copy, and what one transaction of it writes.
-	copyBatchBytes = 16 << 20
-	// spareBytes is the space that a copy leaves to the other users of the disk.
-	spareBytes = 2 * copyBatchBytes
+	// defaultStepBytes is the size of an ordinary commit under load, so a step delays a WAL sync no more than a commit does.
+	defaultStepBytes = 1 << 20
+	// truncateBytes is how much of an unused file one call of Cleanup frees.
+	truncateBytes = 16 << 20
 )
 
-// Defragmented is a copy of the current generation without its free pages: complete, durable, and not current yet.
-type Defragmented struct {
-	Before, After int64 // sizes of both files
+// ErrSwitchUnknown says that a restart may find either the original or the copy current. Both are complete, and the DB refuses further
+// commits, which would reach only one of them.
+var ErrSwitchUnknown = errors.New("the switch to the defragmented state file may not be durable")
 
-	g generation
+// Defragmentation replaces the file of an open [DB] with a copy that has no free pages. It works in short steps, between which the DB
+// takes commits:
+//
+//  1. Step copies the rows into a new generation. From the first step on, Commit writes each batch to the original and then to the copy.
+//     A row that a batch has written is at worst copied again, with the same value.
+//  2. Step then compares both files, and reads the copy from the disk for that. When it reports ready, the copy is durable.
+//  3. Switch makes the copy current and exchanges the handle inside the DB. Readers and pins that began earlier keep the original.
+//  4. Cleanup deletes the original once it has no readers.
+//
+// The original is complete and current until the switch, so a crash loses only the copy. After any error, or to cancel, the caller goes on
+// to Cleanup, which then deletes the copy. An error in the copy never fails a Commit.
+//
+// Step, Switch and Cleanup belong to the owner of the DB, like Commit. Once the DB is closed they touch no file, and the next Open or
+// [Staged.Switch] sweeps what is left.
+type Defragmentation struct {
+	db             *DB
+	o              Options
+	original, made generation
+
+	phase defragPhase
+	pass  pass
+	// spare is the file that is not current: the copy before the switch, and the original after it.
+	spare  *handle
+	copied int   // bytes of keys and values
+	err    error // ends the copy
 }
 
-// Defragment makes such a copy. Nobody may have the state open until after Switch, and the original stays as it is until then.
-// ErrNoSpace says that there is no room for a copy. copied is called with the bytes of each part; it may be nil.
-func Defragment(fsys env.FS, dir string, o Options, copied func(bytes int)) (*Defragmented, error) {
-	old, err := currentGeneration(fsys, dir)
-	if err != nil {
-		return nil, fmt.Errorf("defragment state: %w", err)
-	}
-	g, err := old.copy(o, copied)
-	if err != nil {
-		return nil, fmt.Errorf("defragment state %s: %w", old, err)
-	}
-	d := &Defragmented{g: g}
-	if d.Before, err = old.size(); err == nil {
-		d.After, err = g.size()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("defragment state %s: %w", old, err)
-	}
-	return d, nil
-}
+type defragPhase int
 
-// Switch makes the copy current and deletes the original. After an error or a crash one of the two is current and whole, and the
-// next Open removes the other.
-func (d *Defragmented) Switch() error {
-	if err := d.g.makeCurrent(); err != nil {
-		return fmt.Errorf("switch to the defragmented state: %w", err)
-	}
-	d.g.sweep()
-	return nil
-}
+const (
+	defragStarting defragPhase = iota
+	defragCopying
+	defragComparing
+	defragReady // both files are equal and durable
+	defragSwitched
+)
 
-// copy makes a new generation with everything that this one has, ready to become current.
-func (g generation) copy(o Options, copied func(bytes int)) (made generation, err error) {
-	source, err := g.openToCopy()
+// Defragment creates the directory for a defragmentation of d, whose generations are in dir. It does not access d, so it may run beside
+// d's owner, but not beside [Fill]. An earlier defragmentation must have been cleaned up.
+func (d *DB) Defragment(fsys env.FS, dir string, o Options) (*Defragmentation, error) {
+	original, err := currentGeneration(fsys, dir)
 	if err != nil {
-		return made, err
-	}
-	defer source.abandon()
-	if made, err = newGeneration(g.fs, g.dir); err != nil {
-		return made, err
-	}
-	if err = made.fillFrom(source, o, copied); err == nil {
-		err = made.compareWith(source)
-	}
-	if err == nil {
-		err = g.fs.SyncDir(made.path())
-	}
-	if err == nil {
-		err = made.nominate()
-	}
-	if err != nil {
-		made.remove() // best effort; the next sweep tries again
-	}
-	return made, err
-}
-
-// openToCopy opens the current generation for reading, and removes all others to make room. What two attempts to open it did not
-// survive is not copied, because the copy would have a clean record.
-func (g generation) openToCopy() (*DB, error) {
-	if err := g.refuseCondemned(nil); err != nil {
 		return nil, err
 	}
-	if suspect, err := g.has(reopeningName); err != nil {
-		return nil, err
-	} else if suspect {
-		return nil, ErrSuspect
-	}
-	if err := checkFile(g.osPath()); err != nil {
+	made, err := newGeneration(fsys, dir)
+	if err != nil {
 		return nil, err
 	}
-	if err := g.fs.SyncDir(g.dir); err != nil { // as in Open: no power cut may bring back another CURRENT
-		return nil, err
+	return &Defragmentation{db: d, o: o, original: original, made: made}, nil
+}
+
+// Step copies or compares about Options.StepBytes, and syncs the copy. When it reports ready, Switch may follow before the next Commit.
+// The error matches ErrDamaged if one of the files is corrupt, ErrBadCopy, ErrClosed or env.ErrNoSpace.
+func (f *Defragmentation) Step() (ready bool, err error) {
+	if f.db.closed {
+		return false, ErrClosed
 	}
-	g.sweep()
-	d, err := g.openInMemory()
-	if err == nil {
-		err = d.requireBuckets()
+	if f.err = cmp.Or(f.err, f.db.failed); f.err == nil {
+		f.fail(f.step())
 	}
+	return f.err == nil && f.phase == defragReady, f.err
+}
+
+func (f *Defragmentation) fail(err error) {
 	if err != nil {
-		d.abandon()
-		return nil, classify(err)
+		f.err = noSpace(classify(err))
 	}
-	return d, nil
 }
 
-// openInMemory opens the file for reading, once the system has read all of it.
-func (g generation) openInMemory() (*DB, error) {
-	d, err := openReadOnly(g.osPath())
-	if err == nil {
-		readAhead(d.file)
+func (f *Defragmentation) step() error {
+	budget := cmp.Or(f.o.StepBytes, defaultStepBytes)
+	switch f.phase {
+	case defragStarting:
+		return f.createCopy()
+	case defragCopying:
+		return f.copyRows(budget)
 	}
-	return d, err
+	if err := f.pass.compareRows(f.db.handle, f.spare, budget); err != nil {
+		return err
+	}
+	if err := f.syncCopy(false); err != nil || !f.pass.done() {
+		return err
+	}
+	if err := f.made.fs.SyncDir(f.made.path()); err != nil {
+		return err
+	}
+	f.phase = defragReady
+	return f.made.nominateAs(defragmentedName)
 }
 
-func (g generation) size() (int64, error) {
-	f, err := g.fs.Open(g.file(dbName))
-	if err != nil {
-		return 0, err
+func (f *Defragmentation) createCopy() (err error) {
+	if f.pass, err = newPass(f.db.handle); err != nil {
+		return err
 	}
-	size, err := f.Size()
-	return size, errors.Join(err, f.Close())
-}
-
-// fillFrom makes the file of a new generation with all that source has.
-func (g generation) fillFrom(source *DB, o Options, copied func(bytes int)) error {
-	d, err := openBolt(g.osPath(), o, true, nil)
+	o := f.o
+	o.NoSync, o.ExpectedBytes = true, max(o.ExpectedBytes, f.db.InUse())
+	created, err := openBolt(f.made.osPath(), o, true, nil)
 	if err != nil {
 		return err
 	}
-	err = source.Read(func(tx *bbolt.Tx) error {
-		return tx.ForEach(func(name []byte, bucket *bbolt.Bucket) error { return g.fillBucket(d, name, bucket, copied) })
-	})
-	if err != nil {
-		d.abandon()
-		return classify(err)
-	}
-	return d.Close()
-}
-
-func (g generation) fillBucket(d *DB, name []byte, from *bbolt.Bucket, copied func(bytes int)) error {
-	err := d.update(func(tx *bbolt.Tx) error {
-		_, err := tx.CreateBucketIfNotExists(name) // a later build may have more than this one
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	var b Batch
-	c := from.Cursor()
-	k, v := c.First()
-	for k != nil {
-		for ; k != nil && b.Bytes() < copyBatchBytes; k, v = c.Next() {
-			b.Put(name, k, v)
-		}
-		free, err := g.fs.Free(g.dir)
-		if err == nil && free < spareBytes {
-			err = env.ErrNoSpace
-		}
-		if err == nil {
-			err = d.Commit(&b)
-		}
-		if err != nil {
-			return err
-		}
-		if copied != nil {
-			copied(b.Bytes())
-		}
-		b.Reset()
-	}
-	return nil
-}
-
-// compareWith reads the file of a new generation back from the disk, because the original will be deleted.
-func (g generation) compareWith(source *DB) error {
-	f, err := g.fs.Open(g.file(dbName))
-	if err != nil {
-		return err
-	}
-	size, err := f.Size()
-	f.Forget(0, size)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	d, err := g.openInMemory()
-	if err == nil {
-		err = source.Read(func(want *bbolt.Tx) error {
-			return d.Read(func(got *bbolt.Tx) error { return sameRows(want, got) })
-		})
-	}
-	d.abandon()
-	return classify(err)
-}
-
-func sameRows(want, got *bbolt.Tx) error {
-	return want.ForEach(func(name []byte, bucket *bbolt.Bucket) error {
-		other := got.Bucket(name)
-		if other == nil {
-			return missingBucket(name)
-		}
-		a, b := bucket.Cursor(), other.Cursor()
-		k, v := a.First()
-		l, w := b.First()
-		for k != nil && bytes.Equal(k, l) && bytes.Equal(v, w) {
-			k, v = a.Next()
-			l, w = b.Next()
-		}
-		if k != nil || l != nil {
-			return fmt.Errorf("the copy differs from the original in bucket %s: %w", name, errBadCopy)
+	f.spare, f.db.defragmentation, f.phase = created.handle, f, defragCopying
+	return f.spare.update(func(tx *bbolt.Tx) error {
+		for _, s := range f.pass.spans {
+			if _, err := tx.CreateBucketIfNotExists(s.bucket); err != nil {
+				return err
+			}
 		}
 		return nil
 	})
 }
 
-var errBadCopy = errors.New("this machine's disk or memory is faulty")
+func (f *Defragmentation) copyRows(budget int) error {
+	n, err := f.pass.copyRows(f.db.handle, f.spare, budget)
+	f.copied += n
+	if err == nil && f.pass.done() {
+		f.phase = defragComparing
+		if f.pass, err = newPass(f.db.handle); err == nil {
+			err = f.spare.read(func(tx *bbolt.Tx) error { unmapPages(tx); return nil })
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return f.syncCopy(true)
+}
+
+// syncCopy makes the copy durable. Syncing in every step bounds the dirty pages that a sync of the WAL can be queued behind. evict drops the
+// copy from the page cache, so that the comparison reads the disk.
+func (f *Defragmentation) syncCopy(evict bool) error {
+	file, err := f.made.fs.Open(f.made.file(dbName))
+	if err != nil {
+		return err
+	}
+	if err = file.Sync(); err == nil && evict {
+		var size int64
+		size, err = file.Size()
+		file.Forget(0, size)
+	}
+	return errors.Join(err, file.Close())
+}
+
+// mirror writes to the copy a batch that the original has committed.
+func (f *Defragmentation) mirror(b *Batch) {
+	if f.err != nil || f.phase == defragSwitched {
+		return
+	}
+	f.phase = min(f.phase, defragComparing) // the copy needs another sync
+	f.fail(f.spare.update(b.apply))
+}
+
+// Switch makes the copy current. It must not run beside [Condemn]. After an error the original is still current, unless the error matches
+// ErrSwitchUnknown.
+func (f *Defragmentation) Switch() error {
+	if f.db.closed {
+		return ErrClosed
+	}
+	invariant.Check(f.phase == defragReady && f.err == nil, "switch to a copy in phase %d, after error %v", f.phase, f.err)
+	if err := f.original.refuseCondemned(nil); err != nil { // the copy would escape the quarantine
+		return err
+	}
+	if err := f.made.makeCurrentFrom(defragmentedName); err != nil {
+		f.db.failed = fmt.Errorf("%w: %w", ErrSwitchUnknown, err)
+		return f.db.failed
+	}
+	copied := f.spare
+	if !f.o.NoSync {
+		copied.bolt.NoSync, copied.bolt.NoGrowSync = false, false
+		copied.newest.disk = diskFile{copied.file}
+		copied.noteNewest()
+	}
+	f.spare, f.phase = f.db.handle, defragSwitched
+	f.db.exchange(copied)
+	return nil
+}
+
+// CleanupStatus is the result of one call of Cleanup.
+type CleanupStatus int
+
+const (
+	// CleanupDone means that the defragmentation is over.
+	CleanupDone CleanupStatus = iota
+	// CleanupPartial means that a part of the file is left.
+	CleanupPartial
+	// CleanupPinned means that readers or pins still use the original.
+	CleanupPinned
+)
+
+var errCanceled = errors.New("the defragmentation was canceled")
+
+// Cleanup deletes a part of the file that is not current. Deleting a large file at once would stall the file system's journal, and with it
+// the WAL. After an error the status is CleanupDone, and the next sweep deletes the rest.
+func (f *Defragmentation) Cleanup() (CleanupStatus, error) {
+	if f.db.closed || errors.Is(f.db.failed, ErrSwitchUnknown) {
+		return CleanupDone, nil
+	}
+	f.err = cmp.Or(f.err, errCanceled)
+	if !f.db.dropRetired() {
+		return CleanupPinned, nil
+	}
+	if f.spare != nil {
+		if !f.o.NoSync && f.spare.truncatePart() { // a RAM disk needs no pacing
+			return CleanupPartial, nil
+		}
+		f.spare.abandon()
+		f.spare, f.db.defragmentation = nil, nil
+	}
+	if f.phase == defragSwitched {
+		return CleanupDone, f.original.remove()
+	}
+	return CleanupDone, f.made.remove()
+}
+
+// truncatePart frees the end of a file that nobody reads any more. It reports whether to call it again.
+func (h *handle) truncatePart() bool {
+	info, err := h.file.Stat()
+	return err == nil && info.Size() > truncateBytes && h.file.Truncate(info.Size()-truncateBytes) == nil && h.file.Sync() == nil
+}

@@ -214,32 +214,3 @@ func TestDefragmentRefusesDamage(t *testing.T) {
 		}
 	}
 }
-
-// The original goes only if the copy reads the same.
-func TestCopyIsCompared(t *testing.T) {
-	for name, change := range map[string]*Batch{
-		"another value": put(Key, "a", "2"), "a row more": put(Lease, "1", "60"), "a row less": func() *Batch {
-			b := new(Batch)
-			b.Delete(Key, []byte("b"))
-			return b
-		}(),
-	} {
-		original, copied := mustCreate(t, newFS(t), put(Key, "a", "1", "b", "1")), mustCreate(t, newFS(t), put(Key, "a", "1", "b", "1"))
-		compare := func() error {
-			return original.Read(func(want *bbolt.Tx) error {
-				return copied.Read(func(got *bbolt.Tx) error { return sameRows(want, got) })
-			})
-		}
-		if err := compare(); err != nil {
-			t.Errorf("the same: %v", err)
-		}
-		if err := copied.Commit(change); err != nil {
-			t.Fatal(err)
-		}
-		if err := compare(); !errors.Is(err, errBadCopy) {
-			t.Errorf("%s: %v", name, err)
-		}
-		mustClose(t, original)
-		mustClose(t, copied)
-	}
-}

@@ -34,7 +34,8 @@
 //	    17      8  CRC32C of the first 16 bytes, hex digits
 //	    25      1  newline
 //
-// A generation that CURRENT does not name is not used and is swept by the next Open or Switch.
+// A generation that CURRENT does not name is not used and is swept by the next Open or [Staged.Switch]. Both come after the DB is
+// closed, so a sweep never meets the copy of a running defragmentation.
 //
 // # Opening
 //
@@ -48,9 +49,14 @@
 //
 // # Concurrency
 //
-// Commit, Switch and Close belong to one owner, who may be another goroutine for each but does one at a time. Read, Pin, Size and InUse may be called from any goroutine at any
-// time; bbolt's snapshot isolation makes that safe. A Read that lasts keeps pages from being reused and holds up a
-// growing mapping, so long scans are cut into slices by their callers.
+// Commit, Switch, Close and the steps of a [Defragmentation] belong to one owner, which may use another goroutine for each but does one at
+// a time. Read, Pin, Size and InUse may be called from any goroutine at any time; bbolt's snapshot isolation makes that safe. A Read that
+// lasts keeps pages from being reused and holds up a growing [Mapping], so long scans are cut into slices by their callers.
+//
+// # Defragmentation
+//
+// A bbolt file never shrinks. A [Defragmentation] copies its rows into a new generation between commits, and then exchanges the file inside
+// the open [DB]. [Defragment] runs the same steps for a stopped member.
 //
 // # Exports
 //
@@ -60,7 +66,7 @@
 // # Determinism
 //
 // What the buckets hold is a function of the batches; how the file holds it is not, because bbolt walks Go maps when it
-// merges and writes out nodes. The array free list, which hands out the lowest pages first, removes one more source of
-// chance at little cost, but Size, InUse and the length and bytes of a copy still differ a little from run to run, and
-// from replica to replica. No decision may rest on them.
+// merges and writes out nodes, and when it takes pages from its hash map free list. (The array free list has a fixed order, but
+// its cost per commit grows with the file.) So Size, InUse and the length and bytes of a copy differ from run to run, and from
+// replica to replica. No replicated or simulated decision may depend on them.
 package backend

@@ -41,7 +41,7 @@ func OpenForeign(path string) (*Foreign, error) {
 //
 // Deprecated: Use [OpenForeign]. TakeForeign does not validate the pages, so a corrupt file can make bbolt exhaust the memory.
 func TakeForeign(file *os.File) (*Foreign, error) {
-	d := &DB{file: file}
+	d := &DB{handle: &handle{file: file}}
 	if err := d.open(file.Name(), os.O_RDONLY, bbolt.Options{ReadOnly: true}); err != nil {
 		d.abandon()
 		return nil, err

@@ -71,11 +71,15 @@ func (g *gate) isLost() bool {
 
 // Lost reports whether bbolt has panicked where it may have kept a lock. Every transaction of a lost handle fails, whatever the file
 // holds.
-func (d *DB) Lost() bool { return d.gate.isLost() }
+func (d *DB) Lost() bool {
+	h := d.acquire()
+	defer d.release(h)
+	return h.gate.isLost()
+}
 
-func (d *DB) begin(writable bool) (tx *bbolt.Tx, err error) {
-	err = d.gate.pass(func() (err error) {
-		tx, err = d.bolt.Begin(writable)
+func (h *handle) begin(writable bool) (tx *bbolt.Tx, err error) {
+	err = h.gate.pass(func() (err error) {
+		tx, err = h.bolt.Begin(writable)
 		return err
 	})
 	if errors.Is(err, berrors.ErrDatabaseNotOpen) {
@@ -85,4 +89,4 @@ func (d *DB) begin(writable bool) (tx *bbolt.Tx, err error) {
 }
 
 // end gives back the pages of a read transaction.
-func (d *DB) end(tx *bbolt.Tx) { _ = d.gate.pass(tx.Rollback) }
+func (h *handle) end(tx *bbolt.Tx) { _ = h.gate.pass(tx.Rollback) }

@@ -99,7 +99,7 @@ func (o Options) OpenReadOnly(fsys env.FS, dir string) (*DB, error) {
 }
 
 func openReadOnly(path string) (*DB, error) {
-	d := new(DB)
+	d := newDB(Options{})
 	err := d.open(path, os.O_RDONLY, bbolt.Options{ReadOnly: true})
 	if err == nil {
 		err = boltfile.CheckStructure(d.file)
@@ -110,12 +110,14 @@ func openReadOnly(path string) (*DB, error) {
 // CheckTree reads every page of the open file without bbolt, and checks the structure and the order of keys. It also works on a lost
 // handle. The error matches ErrDamaged or ErrClosed.
 func (d *DB) CheckTree() error {
-	if d.Lost() { // no commit can reuse pages any more
-		return ReadRows(d.file, func([]byte) Row { return func(_, _ []byte) error { return nil } })
+	h := d.acquire()
+	defer d.release(h)
+	if h.gate.isLost() { // no commit can reuse pages any more
+		return ReadRows(h.file, func([]byte) Row { return func(_, _ []byte) error { return nil } })
 	}
-	return d.Read(func(tx *bbolt.Tx) error {
+	return h.read(func(tx *bbolt.Tx) error {
 		// The walk starts at the transaction's root: commits may reuse the pages of any newer state.
-		return boltfile.CheckTree(d.tree(tx, tx.Cursor().Bucket()))
+		return boltfile.CheckTree(h.tree(tx, tx.Cursor().Bucket()))
 	})
 }
 

@@ -38,15 +38,15 @@ func (f diskFile) ReadAt(p []byte, off int64) (int, error) { return env.ReadPast
 
 // noteNewest takes note of the newest meta page while memory has it as it was written. The mapping is no place to compare
 // with later: the system may drop a page from memory and read it again from the disk.
-func (d *DB) noteNewest() {
-	s := &d.newest
+func (h *handle) noteNewest() {
+	s := &h.newest
 	if s.content = nil; s.disk == nil {
 		return
 	}
-	at, err := d.newestMeta()
-	page := make([]byte, d.pageSize)
+	at, err := h.newestMeta()
+	page := make([]byte, h.pageSize)
 	if err == nil {
-		_, err = d.file.ReadAt(page, at)
+		_, err = h.file.ReadAt(page, at)
 	}
 	if err == nil { // else the next commit goes without the check
 		s.at, s.content = at, page
@@ -54,8 +54,8 @@ func (d *DB) noteNewest() {
 }
 
 // secureNewest returns once the disk has the newest meta page. Its errors are those of Commit.
-func (d *DB) secureNewest() error {
-	s := &d.newest
+func (h *handle) secureNewest() error {
+	s := &h.newest
 	if s.content == nil || !s.lost() {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (d *DB) secureNewest() error {
 	if refusedForSpace(err) {
 		return fmt.Errorf("%w: %w", env.ErrNoSpace, err)
 	}
-	d.failed = err
+	h.failed = err
 	return err
 }
 

@@ -14,17 +14,20 @@ import (
 // file grows under writes: a Pin must be closed soon. One goroutine uses it at a time.
 type Pin struct {
 	db   *DB
+	h    *handle
 	tx   *bbolt.Tx
 	head []byte // the first pages of a copy, once they are wanted
 }
 
 // Pin holds the state as of the last Commit.
 func (d *DB) Pin() (*Pin, error) {
-	tx, err := d.begin(false)
+	h := d.acquire()
+	tx, err := h.begin(false)
 	if err != nil {
+		d.release(h)
 		return nil, fmt.Errorf("pin state: %w", classify(err))
 	}
-	return &Pin{db: d, tx: tx}, nil
+	return &Pin{db: d, h: h, tx: tx}, nil
 }
 
 // Size is the number of bytes that WriteTo writes.
@@ -63,7 +66,7 @@ func (p *Pin) ReadAt(b []byte, off int64) (n int, err error) {
 		n = copy(b, p.head[off:])
 	}
 	rest := b[n:min(int64(len(b)), max(p.Size()-off, 0))]
-	read, err := p.db.file.ReadAt(rest, off+int64(n))
+	read, err := p.h.file.ReadAt(rest, off+int64(n))
 	if read < len(rest) {
 		return n + read, fmt.Errorf("read state for a copy: %w: %w", ErrDamaged, err)
 	}
@@ -75,7 +78,7 @@ func (p *Pin) ReadAt(b []byte, off int64) (n int, err error) {
 
 // readHead has bbolt make the meta pages, which tell where the others begin. They come first, and no more of the copy is wanted.
 func (p *Pin) readHead() error {
-	head := &prefix{most: boltfile.MetaPages * p.db.pageSize}
+	head := &prefix{most: boltfile.MetaPages * p.h.pageSize}
 	if _, err := p.WriteTo(head); !errors.Is(err, errEnough) {
 		return fmt.Errorf("read meta pages of state: %w", errors.Join(err, ErrDamaged))
 	}
@@ -103,7 +106,8 @@ func (f *prefix) Write(p []byte) (int, error) {
 // Close lets the state go. A second call does nothing.
 func (p *Pin) Close() {
 	if p.tx != nil {
-		p.db.end(p.tx)
+		p.h.end(p.tx)
+		p.db.release(p.h)
 		p.tx = nil
 	}
 }

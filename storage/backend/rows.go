@@ -8,7 +8,7 @@ import (
 
 // Rows iterates over a bucket in key order. It reads the file instead of the memory map, where each first access costs a page fault.
 type Rows struct {
-	db     *DB
+	usage  *boltfile.Usage // nil except in a survey
 	cursor *boltfile.Cursor
 	// An inline bucket has no page of its own, and is read through bbolt instead.
 	inline  *bbolt.Cursor
@@ -21,13 +21,14 @@ func (d *DB) Rows(tx *bbolt.Tx, bucket []byte) *Rows {
 	if b.Root() == 0 {
 		return &Rows{inline: b.Cursor()}
 	}
-	return &Rows{db: d, cursor: boltfile.NewCursor(d.tree(tx, b))}
+	h := d.handleOf(tx)
+	return &Rows{usage: h.usage, cursor: boltfile.NewCursor(h.tree(tx, b))}
 }
 
 // tree locates the pages of a bucket.
-func (d *DB) tree(tx *bbolt.Tx, b *bbolt.Bucket) boltfile.Tree {
-	pageSize := int64(d.pageSize)
-	return boltfile.Tree{File: d.file, PageSize: pageSize, Pages: tx.Size() / pageSize, Root: int64(b.Root())}
+func (h *handle) tree(tx *bbolt.Tx, b *bbolt.Bucket) boltfile.Tree {
+	pageSize := int64(h.pageSize)
+	return boltfile.Tree{File: h.file, PageSize: pageSize, Pages: tx.Size() / pageSize, Root: int64(b.Root())}
 }
 
 // Next returns the next row, or a nil key after the last row. Both slices are valid until the next call.
@@ -35,8 +36,8 @@ func (r *Rows) Next() (key, value []byte, err error) {
 	switch {
 	case r.inline == nil:
 		key, value, err = r.cursor.Next()
-		if key == nil && err == nil && r.db.usage != nil {
-			err = r.db.usage.Add(r.cursor)
+		if key == nil && err == nil && r.usage != nil {
+			err = r.usage.Add(r.cursor)
 		}
 	case r.started:
 		key, value = r.inline.Next()

@@ -35,11 +35,14 @@ type Scan struct {
 
 // Scan returns a cursor for a read transaction of this file. Its methods are those of bbolt's.
 func (d *DB) Scan(tx *bbolt.Tx, bucket []byte) *Scan {
+	return d.handleOf(tx).resumeScan(tx, bucket, new([]bool))
+}
+
+// resumeScan returns a Scan that skips the blocks in read, and adds to them.
+func (h *handle) resumeScan(tx *bbolt.Tx, bucket []byte, read *[]bool) *Scan {
 	size := tx.Size()
-	return &Scan{
-		cursor: tx.Bucket(bucket).Cursor(), file: d.file, mapped: d.bolt.Info().Data, size: size,
-		read: make([]bool, size/blockBytes+1),
-	}
+	*read = append(*read, make([]bool, max(0, int(size/blockBytes)+1-len(*read)))...)
+	return &Scan{cursor: tx.Bucket(bucket).Cursor(), file: h.file, mapped: h.bolt.Info().Data, size: size, read: *read}
 }
 
 func (s *Scan) First() (key, value []byte)           { return s.reach(s.cursor.First()) }

@@ -57,9 +57,9 @@ func (g generation) settle(d *DB, free boltfile.Freelist) error {
 
 // newestMeta is the offset of the meta page that the next commit does not write. After a snapshot was installed both are of
 // the same state.
-func (d *DB) newestMeta() (at int64, err error) {
-	err = d.Read(func(tx *bbolt.Tx) error {
-		at = boltfile.MetaOffset(uint64(tx.ID()), int64(d.pageSize))
+func (h *handle) newestMeta() (at int64, err error) {
+	err = h.read(func(tx *bbolt.Tx) error {
+		at = boltfile.MetaOffset(uint64(tx.ID()), int64(h.pageSize))
 		return nil
 	})
 	return at, err

@@ -21,7 +21,7 @@ import (
 
 // openSurveyed opens a file read-only and starts its survey.
 func openSurveyed(path string, o Options) (*DB, error) {
-	d := &DB{together: o.Together}
+	d := newDB(o)
 	err := d.open(path, os.O_RDWR, bbolt.Options{ReadOnly: true})
 	if err == nil {
 		d.usage, err = boltfile.ScanUsage(d.file, Key)
@@ -36,16 +36,16 @@ func openSurveyed(path string, o Options) (*DB, error) {
 	return d, nil
 }
 
-// openAgain reopens a surveyed file for writing. After an error the caller must abandon d.
-func (d *DB) openAgain(path string, o Options) error {
-	err := d.closeBolt()
+// openAgain reopens a surveyed file for writing. After an error the caller must abandon h.
+func (h *handle) openAgain(path string, o Options) error {
+	err := h.closeBolt()
 	if err == nil {
-		d.bolt, d.file, d.usage = nil, nil, nil
-		err = d.openToWrite(path, os.O_RDWR, o)
+		h.bolt, h.file, h.usage = nil, nil, nil
+		err = h.openToWrite(path, os.O_RDWR, o)
 	}
 	if err != nil {
 		return noSpace(classify(err))
 	}
-	d.noteNewest()
+	h.noteNewest()
 	return nil
 }

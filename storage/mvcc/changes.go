@@ -163,8 +163,8 @@ func (v *View) fillOne(tx *bbolt.Tx, c *rowChunk, r Revision) error {
 		return missingRow(tx, r, v.compact)
 	}
 	value, err := openRowValue(k, stored)
-	if err == nil {
-		c.add(r, len(k) == tombstoneBytes, value)
+	if err != nil {
+		return err
 	}
-	return err
+	return c.add(r, len(k) == tombstoneBytes, value)
 }

@@ -35,14 +35,20 @@ func (r *rig) xor(offset int, mask byte) {
 
 // TestFlippedByteOfARow changes every byte of a row, its key, its pair and its checksum, one at a time.
 func TestFlippedByteOfARow(t *testing.T) {
+	t.Run("plain", func(t *testing.T) { flipEachByte(t, "the value to be damaged") })
+	t.Run("compressed", func(t *testing.T) { flipEachByte(t, string(bytes.Repeat([]byte("to be damaged "), 100))) })
+}
+
+func flipEachByte(t *testing.T, value string) {
 	r := newRig(t)
+	r.compress = true
 	r.put("other", "untouched")
-	r.put("key", "the value to be damaged")
+	r.put("key", value)
 	r.flush()
 	v := r.store.View()
 	rowKey := appendRevisionKey(nil, Revision{Main: 3}, false)
 	e := Event{Rev: Revision{Main: 3}, KV: mustGet(t, v, "key")}
-	pattern := appendRowValue(bytes.Clone(rowKey), rowKey, &e) // bbolt lays the value right behind the key
+	pattern := appendCompressedRow(bytes.Clone(rowKey), rowKey, &e) // bbolt lays the value right behind the key
 	content, err := os.ReadFile(r.file())
 	if err != nil {
 		t.Fatal(err)

@@ -81,6 +81,16 @@
 //	   n        1  0x7d: protobuf field 15, fixed32, which etcd skips as unknown
 //	 n+1        4  CRC32C of the row's key and the first n bytes, little endian
 //
+// After [Sealed.Compress], a pair whose value is large and shrinks enough has another form in place of the first n bytes. Rows of both
+// forms can be in one file.
+//
+//	bytes    content
+//	1        0
+//	uvarint  m
+//	uvarint  the offset in the next m bytes at which the field value belongs
+//	m        mvccpb.KeyValue without the field value
+//	rest     the value, as a block of package compression
+//
 // Bucket meta:
 //
 //	scheduledCompactRev  revision as above, 17 bytes: the compact revision; absent before the first compaction

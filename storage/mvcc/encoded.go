@@ -13,7 +13,7 @@ var ErrNoPlace = errors.New("no room for the pairs of a range")
 const encodedRows = 512
 
 // RangeEncoded is Range for an answer that only goes to a client. Each pair is given as proto.Marshal encodes it, which is how
-// bbolt holds it. place returns the room for the next one, of that size, in the order of the keys; all of it is filled when
+// bbolt holds it unless it is compressed. place returns the room for the next one, of that size, in the order of the keys; all of it is filled when
 // RangeEncoded returns. After an error there is no saying what is in it. When place returns nil the range ends with ErrNoPlace.
 // The options Filter and SortBy are not supported.
 func (v *View) RangeEncoded(key, end []byte, o RangeOptions, place func(size int) []byte) (count int, err error) {
@@ -117,14 +117,24 @@ func (v *View) RangeSizes(key, end []byte, o RangeOptions, add func(size int)) e
 	return err
 }
 
-// fill reads the rows that wait. Like those of a Range they are looked at once bbolt's transaction has ended.
+// fill reads the rows that wait. Like the rows of a Range, they are looked at once bbolt's transaction has ended. A compressed row is
+// verified within the transaction, and expanded straight into its place.
 func (e *encoding) fill() {
 	if e.err != nil || len(e.rows) == 0 {
 		return
 	}
-	e.err = e.r.stored(e.rows, func(w *coldRow, _, v []byte) {
+	e.err = e.r.stored(e.rows, func(w *coldRow, k, v []byte) error {
 		p := &e.places[w.to]
-		copy(p.checksum[:], v[copy(p.value, v):])
+		if !isCompressed(v) {
+			copy(p.checksum[:], v[copy(p.value, v):])
+			return nil
+		}
+		pair, err := w.openCompressed(k, v)
+		if err == nil {
+			w.verified = len(p.value)
+			_, err = pair.appendTo(p.value[:0])
+		}
+		return err
 	})
 	var rowKey []byte
 	var kv mvccpb.KeyValue
@@ -133,8 +143,11 @@ func (e *encoding) fill() {
 			return
 		}
 		w, p := &e.rows[i], &e.places[i]
-		rowKey = appendRevisionKey(rowKey[:0], w.revision(), false)
-		if e.err = verifyRow(rowKey, p.value, p.checksum[:]); e.err == nil {
+		if w.verified == 0 {
+			rowKey = appendRevisionKey(rowKey[:0], w.revision(), false)
+			e.err = verifyRow(rowKey, p.value, p.checksum[:])
+		}
+		if e.err == nil {
 			kv.Reset()
 			e.err = w.decode(p.value, &kv)
 		}

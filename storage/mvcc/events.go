@@ -125,8 +125,7 @@ func (v *View) fill(c *rowChunk, first, last Revision) (next Revision, done bool
 			return errEnough
 		}
 		expected = Revision{Main: r.Main, Sub: r.Sub + 1}
-		c.add(r, tombstone, value)
-		return nil
+		return c.add(r, tombstone, value)
 	})
 	switch {
 	case errors.Is(err, errEnough):
@@ -140,7 +139,7 @@ func (v *View) fill(c *rowChunk, first, last Revision) (next Revision, done bool
 // chunkBytes is how much of the file a scan copies in one bbolt transaction.
 const chunkBytes = 64 << 10
 
-// rowChunk holds verified rows outside of the bbolt transaction that read them. Its memory is reused.
+// rowChunk holds verified and expanded rows outside of the bbolt transaction that read them. Its memory is reused.
 type rowChunk struct {
 	rows   []row // with the size of the value alone
 	values []byte
@@ -148,9 +147,12 @@ type rowChunk struct {
 	event  Event
 }
 
-func (c *rowChunk) add(r Revision, tombstone bool, value []byte) {
-	c.rows = append(c.rows, newRow(r, len(value), tombstone))
-	c.values = append(c.values, value...)
+func (c *rowChunk) add(r Revision, tombstone bool, content []byte) error {
+	values, err := appendPair(c.values, content)
+	if err == nil {
+		c.rows, c.values = append(c.rows, newRow(r, len(values)-len(c.values), tombstone)), values
+	}
+	return err
 }
 
 // drain empties the chunk into f, and reports whether f wants more.
@@ -175,7 +177,10 @@ func (c *rowChunk) drain(f func(*Event) bool) (more bool, err error) {
 // storedEvent is the change that a row holds. It does not alias value.
 func storedEvent(value []byte, r Revision, tombstone bool) (Event, error) {
 	e := Event{Rev: r, KV: &mvccpb.KeyValue{}, Delete: tombstone}
-	err := decodeKeyValue(append([]byte(nil), value...), e.KV)
+	pair, err := appendPair(nil, value)
+	if err == nil {
+		err = decodeKeyValue(pair, e.KV)
+	}
 	e.KV.ModRevision = r.Main // not stored in a tombstone
 	return e, err
 }

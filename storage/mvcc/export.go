@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"fmt"
+	"slices"
 
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -18,6 +19,8 @@ type Export struct {
 	view *View // of the same state as the file; nil after the first run
 	// leftOut has a bit for each row up to the compact revision, in order: set if it was given up. Empty if no such row is left.
 	leftOut []uint64
+	// blank stands in for compressed rows while only their sizes count.
+	blank []byte
 }
 
 // NewExport returns the rows of a file that holds the same state as v.
@@ -50,7 +53,7 @@ func (x *Export) Rows(tx *bbolt.Tx, verify bool, add func(key, value []byte) err
 				continue
 			}
 		}
-		value, err := exportValue(k, stored, verify)
+		value, err := x.pair(k, stored, verify)
 		if err != nil {
 			return err
 		}
@@ -64,12 +67,24 @@ func (x *Export) Rows(tx *bbolt.Tx, verify bool, add func(key, value []byte) err
 	return nil
 }
 
-// exportValue returns etcd's bytes of a stored row.
-func exportValue(k, stored []byte, verify bool) ([]byte, error) {
+// pair returns etcd's bytes of a stored row. Without verify only their length is right.
+func (x *Export) pair(k, stored []byte, verify bool) (_ []byte, err error) {
+	content := stored[:max(0, len(stored)-checksumBytes)]
 	if verify {
-		return openRowValue(k, stored)
+		content, err = openRowValue(k, stored)
 	}
-	return stored[:max(0, len(stored)-checksumBytes)], nil
+	switch {
+	case err != nil || !isCompressed(content):
+		return content, err
+	case verify:
+		return appendPair(nil, content) // the writer keeps it until its page is full
+	}
+	size, err := pairSize(content)
+	if err != nil {
+		return nil, err
+	}
+	x.blank = slices.Grow(x.blank, size)
+	return x.blank[:size], nil
 }
 
 // judge notes whether the row at a place was given up. Nobody looks at such a row again, and its key decides, so it is verified here.
@@ -83,7 +98,7 @@ func (x *Export) judge(at int, v *View, k, stored []byte) error {
 		return err
 	}
 	var kv mvccpb.KeyValue
-	if err := decodeKeyValue(value, &kv); err != nil {
+	if _, err := decodeFields(value, &kv); err != nil {
 		return err
 	}
 	it := v.index.get(alias(kv.Key)).it

@@ -23,8 +23,12 @@ type Sealed struct {
 	rowCount, rowBytes, deleteBytes int
 	metaDirty                       bool
 	// block is memory for the rows as they are stored, the store's from flush to flush while it is busy.
-	block []byte
+	block    []byte
+	compress bool
 }
+
+// Compress makes AddTo compress large values. Builds from before compression take such rows for corrupt.
+func (f *Sealed) Compress() { f.compress = true }
 
 // blockKept is the largest block that is kept for the next flush.
 const blockKept = 8 << 20
@@ -96,7 +100,11 @@ func (f *Sealed) AddTo(b *backend.Batch) {
 		block = appendRevisionKey(block, e.Rev, e.Delete)
 		key := cut(from)
 		from = len(block)
-		block = appendRowValue(block, key, e)
+		if f.compress {
+			block = appendCompressedRow(block, key, e)
+		} else {
+			block = appendRowValue(block, key, e)
+		}
 		b.Put(backend.Key, key, cut(from))
 	}
 	// Deletes come last: a row may be put and compacted within one flush.

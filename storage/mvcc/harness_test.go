@@ -36,6 +36,8 @@ type rig struct {
 	// recent is how much of the history stays in memory. Nothing at first: then what is flushed is read from the file.
 	recent Recent
 	batch  backend.Batch
+	// compress says whether flushes compress large values.
+	compress bool
 	// sealed is the flush under way, nil if there is none; committed that it is in the file.
 	sealed    *Sealed
 	committed bool
@@ -84,6 +86,9 @@ func (r *rig) flushStep() {
 	case r.sealed == nil:
 		fresh := r.store.FreshOps()
 		r.sealed = r.store.Seal()
+		if r.compress {
+			r.sealed.Compress()
+		}
 		r.batch.Reset()
 		r.sealed.AddTo(&r.batch)
 		if r.batch.Len() < fresh {

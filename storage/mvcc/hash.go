@@ -64,9 +64,9 @@ func (v *View) HashImported(from *bbolt.Tx) (HashKV, error) {
 		if len(value) == 0 {
 			continue // as in Import
 		}
-		n, err := unchecked(k, value)
+		content, err := unchecked(k, value)
 		if err == nil {
-			err = h.add(k, value[:n], r, tombstone)
+			err = h.add(k, content, r, tombstone)
 		}
 		if err != nil {
 			return HashKV{}, err
@@ -115,16 +115,17 @@ func (h *kvHash) add(rowKey, value []byte, r Revision, tombstone bool) error {
 			return nil
 		}
 		var kv mvccpb.KeyValue
-		if err := decodeKeyValue(value, &kv); err != nil {
+		if _, err := decodeFields(value, &kv); err != nil {
 			return err
 		}
 		if !h.shows(kv.Key, r) {
 			return nil
 		}
 	}
+	pair, err := expandPair(value, &h.buf)
 	h.crc.Write(rowKey)
-	h.crc.Write(value)
-	return nil
+	h.crc.Write(pair)
+	return err
 }
 
 func (h *kvHash) addEvent(e *Event) {
@@ -151,8 +152,8 @@ func (h *kvHash) shows(key []byte, r Revision) bool {
 	return ok && w.revision() == r
 }
 
-// scan calls f for the stored rows from a revision up to a main one, in order and in slices. The bytes given to f are
-// valid only until it returns. When a compaction above the view's has begun to remove rows, scan returns its revision
+// scan calls f for the stored rows from a revision up to a main one, in order and in slices. The bytes given to f may
+// be compressed, and are valid only until it returns. When a compaction above the view's has begun to remove rows, scan returns its revision
 // and ErrStaleView.
 func (v *View) scan(from Revision, to int64, f func(rowKey, value []byte, r Revision, tombstone bool) error) (
 	overtaken int64, err error,
@@ -184,11 +185,15 @@ func (v *View) scan(from Revision, to int64, f func(rowKey, value []byte, r Revi
 				if err != nil {
 					return err
 				}
+				n, err := pairSize(value)
+				if err != nil {
+					return err
+				}
 				if err := f(k, value, r, tombstone); err != nil {
 					return err
 				}
 				rows++
-				size += len(k) + len(stored)
+				size += len(k) + n + checksumBytes
 			}
 			start = append(start[:0], k...)
 			more = k != nil

@@ -261,6 +261,7 @@ func (r *run) hash(v *View) string {
 // upkeep does what the schedule says, none of which may change an answer.
 func (r *run) upkeep(rng *rand.Rand, s schedule) {
 	r.t.Helper()
+	r.compress = rng.IntN(2) == 0
 	if rng.IntN(100) < s.flush {
 		r.flush()
 	}

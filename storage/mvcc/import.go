@@ -1,7 +1,6 @@
 package mvcc
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"go.etcd.io/bbolt"
@@ -23,7 +22,8 @@ type Import struct {
 	newest int64
 }
 
-// Add adds a row to b, with our checksum behind it. What it adds does not alias key and value.
+// Add adds a row to b, with our checksum behind it. It expands a compressed row, because the new cluster begins without compression.
+// What it adds does not alias key and value.
 func (i *Import) Add(b *backend.Batch, key, value []byte) error {
 	rev, _, err := parseRevisionKey(key)
 	if err != nil {
@@ -34,32 +34,40 @@ func (i *Import) Add(b *backend.Batch, key, value []byte) error {
 		i.Empty++
 		return nil
 	}
-	n, err := unchecked(key, value)
+	content, err := unchecked(key, value)
 	if err != nil {
 		return err
 	}
-	row := make([]byte, 0, len(key)+n+checksumBytes)
-	row = append(append(row, key...), value[:n]...)
-	row = append(row, tagChecksum)
-	row = binary.LittleEndian.AppendUint32(row, rowChecksum(key, value[:n]))
+	size, err := pairSize(content)
+	if err != nil {
+		return err
+	}
+	row, err := appendPair(append(make([]byte, 0, len(key)+size+checksumBytes), key...), content)
+	if err != nil {
+		return err
+	}
+	row = appendChecksum(row, key, len(key))
 	b.Put(backend.Key, row[:len(key):len(key)], row[len(key):])
 	i.Rows++
 	return nil
 }
 
-// unchecked returns how much of a value is etcd's. The rest is our checksum, which is verified, if the row has one.
-func unchecked(key, value []byte) (int, error) {
+// unchecked returns the content of a row from another file, without our checksum. It verifies the checksum if the row has one.
+func unchecked(key, value []byte) ([]byte, error) {
+	if isCompressed(value) {
+		return openRowValue(key, value)
+	}
 	for at := 0; at < len(value); {
 		number, kind, n := protowire.ConsumeField(value[at:])
 		if n < 0 {
-			return 0, fmt.Errorf("row %x, %d bytes: no key-value pair: %w", key, len(value), backend.ErrDamaged)
+			return nil, fmt.Errorf("row %x, %d bytes: no key-value pair: %w", key, len(value), backend.ErrDamaged)
 		}
 		if number == tagChecksum>>3 && kind == typeFixed32 {
-			return at, verifyRow(key, value[:at], value[at:])
+			return value[:at], verifyRow(key, value[:at], value[at:])
 		}
 		at += n
 	}
-	return len(value), nil
+	return value, nil
 }
 
 // End adds the records of the bucket meta. from is the file that the rows came from.
@@ -107,6 +115,11 @@ func StoredEvents(tx *bbolt.Tx, from int64) (events []Event, err error) {
 		}
 		if len(v) == 0 {
 			continue
+		}
+		if isCompressed(v) {
+			if v, err = openRowValue(k, v); err != nil {
+				return nil, err
+			}
 		}
 		e, err := storedEvent(v, r, tombstone)
 		if err != nil {

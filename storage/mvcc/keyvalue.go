@@ -128,7 +128,7 @@ func rowChecksum(rowKey, value []byte) uint32 {
 	return crc32.Update(crc32.Update(0, castagnoli, rowKey), castagnoli, value)
 }
 
-// openRowValue verifies a stored row and returns etcd's bytes.
+// openRowValue verifies a stored row and returns its content, which may be compressed.
 func openRowValue(rowKey, stored []byte) ([]byte, error) {
 	n := max(0, len(stored)-checksumBytes)
 	return stored[:n:n], verifyRow(rowKey, stored[:n], stored[n:])

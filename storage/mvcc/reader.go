@@ -121,6 +121,9 @@ type coldRow struct {
 	row
 	key string
 	to  int // position in kvs, or among the places
+	// verified is 0 for a row that was copied as it is stored. For a compressed row it is the length of the encoded pair that was copied
+	// in its place, after the row's checksum was verified.
+	verified int
 }
 
 // add appends the pair of a row of a key.
@@ -163,7 +166,7 @@ func (r *reader) fetch(p *pick) error {
 
 // fetchSlice reads rows of the given total size into their places in kvs.
 func (r *reader) fetchSlice(kvs []*mvccpb.KeyValue, rows []coldRow, size int) error {
-	block, err := r.copyRows(nil, rows, size)
+	block, err := r.copyRows(nil, rows, size, true)
 	if err != nil {
 		return err
 	}
@@ -178,17 +181,34 @@ func (r *reader) fetchSlice(kvs []*mvccpb.KeyValue, rows []coldRow, size int) er
 }
 
 // copyRows appends rows of the given total size to block. They are verified and decoded later, outside the bbolt transaction.
-func (r *reader) copyRows(block []byte, rows []coldRow, size int) ([]byte, error) {
+// A compressed row is verified at once, to save a copy, and its value is expanded only if values is set.
+func (r *reader) copyRows(block []byte, rows []coldRow, size int, values bool) ([]byte, error) {
 	block = slices.Grow(block, size)
-	err := r.stored(rows, func(_ *coldRow, k, v []byte) {
-		block = append(block, k...)
-		block = append(block, v...)
+	err := r.stored(rows, func(w *coldRow, k, v []byte) error {
+		if !isCompressed(v) {
+			block = append(append(block, k...), v...)
+			return nil
+		}
+		pair, err := w.openCompressed(k, v)
+		switch {
+		case err != nil:
+		case values:
+			w.verified = pair.size()
+			block, err = pair.appendTo(block)
+		default:
+			w.verified = len(pair.fields)
+			block = append(block, pair.fields...)
+		}
+		return err
 	})
 	return block, err
 }
 
 // open verifies and decodes the row at the start of a block from copyRows, and returns the rest of the block. kv must be zero.
 func (w *coldRow) open(block []byte, kv *mvccpb.KeyValue) (rest []byte, err error) {
+	if w.verified > 0 {
+		return block[w.verified:], w.decode(block[:w.verified], kv)
+	}
 	value, err := openRowValue(block[:revisionBytes], block[revisionBytes:w.bytes()])
 	if err == nil {
 		err = w.decode(value, kv)
@@ -196,9 +216,9 @@ func (w *coldRow) open(block []byte, kv *mvccpb.KeyValue) (rest []byte, err erro
 	return block[w.bytes():], err
 }
 
-// stored calls f with the key and the value of rows as they are in bbolt, of the size that the index says. Both are valid
-// only until f returns.
-func (r *reader) stored(rows []coldRow, f func(w *coldRow, k, v []byte)) error {
+// stored calls f with the key and the value of rows as they are in bbolt, of the size that the index says unless they are
+// compressed. Both are valid only until f returns.
+func (r *reader) stored(rows []coldRow, f func(w *coldRow, k, v []byte) error) error {
 	err := r.db.Read(func(tx *bbolt.Tx) error {
 		cursor := tx.Bucket(backend.Key).Cursor()
 		var key []byte
@@ -215,11 +235,13 @@ func (r *reader) stored(rows []coldRow, f func(w *coldRow, k, v []byte)) error {
 			if !bytes.Equal(k, key) {
 				return missingRow(tx, w.revision(), r.compact)
 			}
-			if len(k)+len(v) != w.bytes() {
+			if len(k)+len(v) != w.bytes() && !isCompressed(v) {
 				return fmt.Errorf("row %v has %d bytes instead of %d: %w", w.revision(), len(k)+len(v), w.bytes(),
 					backend.ErrDamaged)
 			}
-			f(w, k, v)
+			if err := f(w, k, v); err != nil {
+				return err
+			}
 		}
 		return nil
 	})

@@ -146,6 +146,9 @@ type rowReader struct {
 	last     Revision
 	rows     int64
 	kv       mvccpb.KeyValue // one for all rows: there may be millions
+	// expand also checks that compressed values can be expanded, into buffer.
+	expand bool
+	buffer []byte
 }
 
 // read reads the next rows, and reports whether there are more.
@@ -165,16 +168,20 @@ func (r *rowReader) read(into *rowBatch) (more bool, err error) {
 		r.last = rev
 		r.rows++
 		value, err := openRowValue(k, v)
+		if err == nil && r.expand {
+			value, err = expandPair(value, &r.buffer)
+		}
 		if err != nil {
 			return false, err
 		}
 		r.kv.Reset()
-		if err := decodeKeyValue(value, &r.kv); err != nil {
+		size, err := decodeFields(value, &r.kv)
+		if err != nil {
 			return false, err
 		}
 		into.names = append(into.names, r.kv.Key...)
 		into.rows = append(into.rows, readRow{
-			row: newRow(rev, len(k)+len(v), tombstone), nameEnd: len(into.names), modified: r.kv.ModRevision,
+			row: newRow(rev, len(k)+size+checksumBytes, tombstone), nameEnd: len(into.names), modified: r.kv.ModRevision,
 			created: r.kv.CreateRevision, version: r.kv.Version, lease: r.kv.Lease, hash: r.hash(r.kv.Key),
 		})
 	}

@@ -73,7 +73,7 @@ func (s *scanner) flush() (err error) {
 		return nil
 	}
 	s.queue, s.cold, s.size = queue[:0], cold[:0], 0
-	if s.block, err = s.r.copyRows(s.block[:0], cold, size); err != nil {
+	if s.block, err = s.r.copyRows(s.block[:0], cold, size, s.values); err != nil {
 		return err
 	}
 	var kv mvccpb.KeyValue

@@ -66,12 +66,12 @@ func (s *Succession) Row(key, value []byte) error {
 	if len(value) == 0 {
 		return nil // as in Import
 	}
-	n, err := unchecked(key, value)
+	content, err := unchecked(key, value)
 	if err != nil {
 		return err
 	}
 	s.kv.Reset()
-	if err := decodeKeyValue(value[:n], &s.kv); err != nil {
+	if _, err := decodeFields(content, &s.kv); err != nil {
 		return err
 	}
 	s.add(newRow(rev, len(key)+len(value), tombstone), &s.kv, true)

@@ -21,6 +21,8 @@ type Verifier struct {
 	rows int64  // read so far, of those that were there at the start
 	// What the store said of itself at the start.
 	revision, compact, finished, stated int64
+
+	buffer []byte // for an expanded row
 }
 
 // NewVerifier makes a Verifier that starts with the first row.
@@ -34,7 +36,7 @@ func Verify(db *backend.DB) error {
 		if err := meta.readMeta(tx); err != nil {
 			return err
 		}
-		r := rowReader{from: db.Rows(tx, backend.Key), revision: meta.revision, hash: func([]byte) uint32 { return 0 }}
+		r := rowReader{from: db.Rows(tx, backend.Key), revision: meta.revision, hash: func([]byte) uint32 { return 0 }, expand: true}
 		var batch rowBatch
 		for more := true; more; batch.clear() {
 			var err error
@@ -103,6 +105,9 @@ func (v *Verifier) row(k, stored []byte, revision int64) error {
 		v.rows++
 	}
 	value, err := openRowValue(k, stored)
+	if err == nil {
+		value, err = expandPair(value, &v.buffer)
+	}
 	if err != nil {
 		return err
 	}

@@ -127,6 +127,9 @@ func (l *Log) settle() error {
 
 // write puts the encoded frame on disk.
 func (l *Log) write(h frameHeader, sync bool, written func()) error {
+	if l.reused {
+		l.buf = appendEndMarker(l.buf, l.size-l.off)
+	}
 	if _, err := l.file.WriteAt(l.buf, l.off); err != nil {
 		err = fmt.Errorf("write log segment %d at offset %d (%s): %w", l.number, l.off, h, err)
 		if errors.Is(err, env.ErrNoSpace) {
@@ -181,7 +184,7 @@ func (l *Log) roll(h frameHeader, r Record) error {
 		snap:      l.snap,
 	}
 	first := &firstFrame{frameHeader: h, record: r}
-	born, err := makeSegment(l.fs, l.dir, l.cfg, next, first)
+	born, err := l.nextSegment(next, first)
 	if errors.Is(err, env.ErrNoSpace) {
 		return err
 	}
@@ -200,7 +203,7 @@ func (l *Log) roll(h frameHeader, r Record) error {
 // use makes a new segment the current one.
 func (l *Log) use(number uint64, born newborn) {
 	l.file, l.number, l.size, l.crc = born.file, number, born.size, born.crc
-	l.off, l.chain = born.off, born.chain
+	l.off, l.chain, l.reused = born.off, born.chain, born.reused
 	l.wanted = false
-	l.segments = append(l.segments, segmentInfo{number: number})
+	l.segments = append(l.segments, segmentInfo{number: number, reusable: born.size == l.cfg.SegmentBytes})
 }

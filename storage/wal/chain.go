@@ -16,6 +16,8 @@ type directory struct {
 	numbers []uint64
 	// litter is what an interrupted creation left, complete names.
 	litter []string
+	// spares are the spare files of an earlier process, complete names.
+	spares []string
 }
 
 func readDirectory(f env.FS, dir string) (directory, error) {
@@ -27,6 +29,8 @@ func readDirectory(f env.FS, dir string) (directory, error) {
 	for _, name := range names {
 		if n, ok := parseSegmentName(name); ok {
 			d.numbers = append(d.numbers, n)
+		} else if strings.HasSuffix(name, spareSuffix) {
+			d.spares = append(d.spares, dir+"/"+name)
 		} else if strings.HasSuffix(name, tmpSuffix) && name != nextName {
 			d.litter = append(d.litter, dir+"/"+name)
 		}

@@ -3,7 +3,8 @@ package wal
 import "fmt"
 
 // Compact removes the segments that hold only entries up to index, which must be durable elsewhere. It never removes
-// the current segment, so some of those entries usually stay. Each removal is durable before the next (W5).
+// the current segment, so some of those entries usually stay. Each removal is durable before the next (W5). Some of the files
+// are kept as spares.
 func (l *Log) Compact(index uint64) error {
 	if err := l.usable(); err != nil {
 		return err
@@ -13,7 +14,7 @@ func (l *Log) Compact(index uint64) error {
 	}
 	for len(l.segments) > 1 && l.segments[0].last <= index {
 		name := segmentName(l.dir, l.segments[0].number)
-		if err := l.fs.Remove(name); err != nil {
+		if err := l.retire(name, l.segments[0].reusable); err != nil {
 			return l.fail(fmt.Errorf("remove log segment: %w", err))
 		}
 		if err := l.fs.SyncDir(l.dir); err != nil {
@@ -27,9 +28,10 @@ func (l *Log) Compact(index uint64) error {
 	return nil
 }
 
-// WantsNext says, once for each segment, that half of it is used, or that it is a short one: time for PrepareSegment.
+// WantsNext says, once for each segment, that half of it is used, or that it is a short one: time for PrepareSegment. It does
+// not while there is a spare.
 func (l *Log) WantsNext() bool {
-	if l.wanted || l.size >= l.cfg.SegmentBytes && l.off < l.size/2 {
+	if l.wanted || len(l.spares) > 0 || l.size >= l.cfg.SegmentBytes && l.off < l.size/2 {
 		return false
 	}
 	l.wanted = true

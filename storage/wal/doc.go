@@ -23,6 +23,9 @@
 //
 // W5: segments are removed oldest first, each removal durable before the next. So those that exist form one chain.
 //
+// W6: a file is reused only by the process that compacted it, after its old name is durably gone, and under a higher
+// number. So its old frames fail their checksums.
+//
 // # The rule that classifies
 //
 // Every frame says where it attaches: the index before its first entry, and the term of the entry there. If the log
@@ -42,13 +45,24 @@
 // it. One case stays open: damage to the very last synced frame before its seal is written looks like a torn write. The
 // seal comes after 50 ms of quiet, or with the next frame.
 //
+// # Reused segments
+//
+// Filling every segment with zeros would double the bytes that the log writes. Compact therefore keeps up to two files as
+// spares, wal/<number>.log.spare.tmp, and the next segments overwrite them. Every write to such a segment ends with an end
+// marker of 56 zeros, which the next write overwrites. The log ends cleanly at a marker only if the rest of the segment is
+// readable and has no valid frame. The marker decides only whether a torn write is reported: no proof of corruption depends
+// on zeros. A build that does not know reused segments takes the old content for a torn write, and loses nothing.
+//
+// The segments that Create, Open, Renew and Rebuild make are never reused files, because Salvage needs to know whether
+// anything was written behind their first frame.
+//
 // # Files
 //
 // Numbers are little endian, checksums CRC-32C. The log's checksums start from a seed made of the node's incarnation,
 // the segment's number and, for a frame, its offset, so that what belongs to another place, segment or node never passes
 // for a frame.
 //
-// A segment, wal/<number>.log (16 hex digits), preallocated and zero-filled:
+// A segment, wal/<number>.log (16 hex digits), preallocated and, unless it is reused, zero-filled:
 //
 //	+----------------+---------+---------+-- ... --+-------+
 //	| segment header |  frame  |  frame  |         | zeros |
@@ -62,7 +76,7 @@
 //	    16     8  Prev: number of the segment before it, 0 for the first
 //	    24     8  LastSeq: sequence number of the last frame before this segment
 //	    32     4  Chain: header checksum of that frame
-//	    36     4  flags: 1 = the first frame is the boot's copy of the last one
+//	    36     4  flags: 1 = the first frame is the boot's copy of the last one; 2 = the file is reused
 //	    40     8  LastIndex: index of the last entry before this segment
 //	    48     8  LastTerm: term of that entry
 //	    56     8  index of the snapshot that the log last started from
@@ -89,8 +103,8 @@
 //
 // The payload of an entries frame is its entries, one after the other. That of a reset frame is the length of a
 // ConfState plus one (4 bytes; 0 = none), the ConfState, then entries; the frame discards the log and starts it anew
-// after the snapshot at (First-1, PrevTerm). A seal has none: it is the proof for the frame before it, and is itself
-// never synced for.
+// after the snapshot at (First-1, PrevTerm). A seal has none: it is the proof for the frame before it, and the log
+// loses no entry without it.
 //
 //	offset  size  entry field
 //	     0     8  index

@@ -30,7 +30,7 @@ const (
 	identityName      = datadir.Identity
 	identityMagic     = "QKVIDN\x00" // before the version
 	identityVersion   = 1            // of level 0; each level adds 1
-	identityVersions  = 3            // how many there are
+	identityVersions  = 4            // how many there are
 	identityFixedSize = 48
 	// maxIdentityBytes bounds what is read: far more than any membership needs.
 	maxIdentityBytes = 16 << 20

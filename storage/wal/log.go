@@ -56,6 +56,7 @@ type Log struct {
 	file   env.File
 	number uint64
 	size   int64
+	reused bool
 	crc    segmentCRC
 	off    int64
 
@@ -74,6 +75,8 @@ type Log struct {
 
 	// segments lists the files, oldest first, the current one last.
 	segments []segmentInfo
+	// spares are the names of compacted segments that wait for reuse; see spare.go.
+	spares []string
 
 	buf []byte
 	err error // sticky
@@ -89,6 +92,8 @@ type segmentInfo struct {
 	number uint64
 	// last is the highest index of any entry in the segment, overwritten ones included; 0 if it holds nothing of worth.
 	last uint64
+	// reusable is set if this Log created the segment with the configured size.
+	reusable bool
 }
 
 // fail makes err the log's last word.

@@ -132,6 +132,7 @@ func TestReset(t *testing.T) {
 	must(t, s.log.Append(Record{Reset: &reset}, true))
 	s.put("c", 61, 140, 4)
 	must(t, s.log.Compact(60))
+	must(t, s.log.RemoveSpares())
 	if n := s.files(); len(n) > 1 {
 		t.Fatalf("files %v", n)
 	}

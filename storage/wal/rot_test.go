@@ -18,7 +18,8 @@ type span struct {
 	first, last uint64
 }
 
-// sealedLog writes a random log of synced frames and proves the last one: by a seal, or by opening it again.
+// sealedLog writes a random log of synced frames and proves the last one: by a seal, or by opening it again. With
+// an even seed the log begins in a reused segment, and has a spare for the next.
 func sealedLog(seed uint64, steps int) (*writer, []span, error) {
 	rng := newRand(seed)
 	cfg := testConfig
@@ -26,6 +27,11 @@ func sealedLog(seed uint64, steps int) (*writer, []span, error) {
 	w, err := newWriter(memfs.New(seed, ""), cfg, rng)
 	if err != nil {
 		return nil, nil, err
+	}
+	if seed%2 == 0 {
+		if err := w.reuseSegments(); err != nil {
+			return nil, nil, err
+		}
 	}
 	var spans []span
 	for range steps {

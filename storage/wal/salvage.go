@@ -175,6 +175,9 @@ func Rebuild(f env.FS, dir string, cfg Config, base Snapshot, entries []*raftpb.
 	if err := f.Remove(path.Join(dir, nextName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("rebuild log: %w", err)
 	}
+	if err := sweep(f, dir, d.spares, nil); err != nil {
+		return fmt.Errorf("rebuild log: %w", err)
+	}
 	h, first := rebirth(number, base, entries, commit)
 	born, err := makeSegment(f, dir, cfg, h, first)
 	if err != nil {

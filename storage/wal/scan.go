@@ -62,7 +62,9 @@ func (s *scanner) frame() (more bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		s.unreadable(s.off, g)
+		if !s.endsAt(s.off, g) {
+			s.unreadable(s.off, g)
+		}
 		if !g.found {
 			s.off = s.w.size
 			return false, nil
@@ -158,6 +160,14 @@ func (s *scanner) proof(from, to int64) string {
 	return ""
 }
 
+// endsAt reports whether off, where a frame should be, is the clean end of a log whose newest segment is reused. g is the result of
+// searching the rest of the segment: zeros alone are no evidence, because a disk can lose a sector.
+func (s *scanner) endsAt(off int64, g gap) bool {
+	h := &s.seg.header
+	marked := g.dirty && g.dirtyFrom >= off+endMarkerSize
+	return h.reused && marked && !g.found && !s.end.ok && s.r.damage == nil && s.proof(off, s.w.size) == ""
+}
+
 // unreadable records what lies between off, where a frame should be, and the next intact header or the end of the file.
 func (s *scanner) unreadable(off int64, g gap) {
 	what := fmt.Sprintf("frame %d should be at offset %d", s.r.seq+1, off)
@@ -201,9 +211,9 @@ type gap struct {
 	found bool // the frame with this intact header starts at offset at
 	frameHeader
 	at int64
-	// dirty is set if anything but zeros was passed, the last of it at dirtyTo.
-	dirty   bool
-	dirtyTo int64
+	// dirty is set if anything but zeros was passed, the first of it at dirtyFrom and the last at dirtyTo.
+	dirty              bool
+	dirtyFrom, dirtyTo int64
 }
 
 // search looks from off on for the next intact header of a frame that may follow. Neither bytes that
@@ -222,6 +232,9 @@ func (s *scanner) search(off int64) (gap, error) {
 			word := le.Uint64(b[i:])
 			if word == 0 {
 				continue
+			}
+			if !g.dirty {
+				g.dirtyFrom = off + int64(i)
 			}
 			g.dirty, g.dirtyTo = true, off+int64(i)
 			if !frameMagic(uint32(word)) {

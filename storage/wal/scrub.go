@@ -109,6 +109,10 @@ func (s *Scrub) segment(bytes int64) (read int64, err error) {
 		return 0, fmt.Errorf("open log segment: %w", err)
 	}
 	read, err = s.frames(l, file, bytes)
+	// A segment is renamed before it is reused. If it still has its name, what was read is its own content.
+	if ok, openErr := exists(s.fs, l.name); !ok && openErr == nil {
+		err = &CorruptError{Segment: l.name, Reason: "the file is missing"}
+	}
 	return read, errors.Join(err, file.Close())
 }
 
@@ -179,6 +183,9 @@ func (l *Log) Renew(base Snapshot, entries []*raftpb.Entry) error {
 	if !ok || last != l.terms.last || lastTerm != l.terms.lastTerm() {
 		return l.fail(fmt.Errorf("renew the log from index %d, term %d to %d, %d: it ends at %d, %d", base.Index, base.Term,
 			last, lastTerm, l.terms.last, l.terms.lastTerm()))
+	}
+	if err := l.RemoveSpares(); err != nil {
+		return err
 	}
 	h, first := rebirth(l.number+1, base, entries, l.hint)
 	born, err := makeSegment(l.fs, l.dir, l.cfg, h, first)

@@ -20,6 +20,15 @@ func (l *Log) Seal(commit uint64) error {
 	return l.appendHint(h, false)
 }
 
+// Sync makes everything durable that was written, including a seal.
+func (l *Log) Sync() error {
+	if err := l.usable(); err != nil {
+		return err
+	}
+	l.unsynced = true
+	return l.settle()
+}
+
 // appendHint writes a seal, which carries the commit index, if there is room and a use for it. A hint is no reason to
 // sync: sync only asks for what was written before.
 func (l *Log) appendHint(h frameHeader, sync bool) error {

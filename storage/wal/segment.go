@@ -13,6 +13,8 @@ const (
 	tmpSuffix     = ".tmp"
 	// nextName is a segment file prepared ahead: all zeros, synced, without a header.
 	nextName = "next" + tmpSuffix
+	// spareSuffix follows the former name of a spare. Builds that do not know spares remove them as temporary files.
+	spareSuffix = ".spare" + tmpSuffix
 
 	segmentMagic      = "QKVWAL\x00\x02"
 	segmentFixedSize  = 88
@@ -21,6 +23,7 @@ const (
 	maxConfBytes = 64 << 10
 
 	flagBootCopy = 1 << 0
+	flagReused   = 1 << 1
 )
 
 // segmentName is the file of a segment. Names sort like numbers.
@@ -45,6 +48,7 @@ type segmentHeader struct {
 	lastSeq   uint64
 	chain     uint32
 	bootCopy  bool
+	reused    bool
 	lastIndex uint64
 	lastTerm  uint64
 	snap      Snapshot
@@ -64,6 +68,9 @@ func encodeSegmentHeader(b []byte, crc segmentCRC, h *segmentHeader, conf []byte
 	var flags uint32
 	if h.bootCopy {
 		flags |= flagBootCopy
+	}
+	if h.reused {
+		flags |= flagReused
 	}
 	b = append(b, segmentMagic...)
 	b = le.AppendUint64(b, h.number)
@@ -108,6 +115,7 @@ func decodeSegmentHeader(b []byte, crc segmentCRC) (segmentHeader, int64, error)
 		lastSeq:   le.Uint64(b[24:]),
 		chain:     le.Uint32(b[32:]),
 		bootCopy:  le.Uint32(b[36:])&flagBootCopy != 0,
+		reused:    le.Uint32(b[36:])&flagReused != 0,
 		lastIndex: le.Uint64(b[40:]),
 		lastTerm:  le.Uint64(b[48:]),
 		snap:      Snapshot{Index: le.Uint64(b[56:]), Term: le.Uint64(b[64:])},

@@ -101,9 +101,11 @@ func (t *turn) underBaseLoad(f func()) sample {
 }
 
 // p99WithErrors ranks a failed request behind all others, with a latency of at least requestTimeout.
-func (y *tally) p99WithErrors() time.Duration {
+func (y *tally) p99WithErrors() time.Duration { return y.percentileWithErrors(99) }
+
+func (y *tally) percentileWithErrors(percent int) time.Duration {
 	slices.Sort(y.latencies)
-	if rank := (len(y.latencies) + y.errors) * 99 / 100; rank < len(y.latencies) {
+	if rank := (len(y.latencies) + y.errors) * percent / 100; rank < len(y.latencies) {
 		return y.latencies[rank]
 	}
 	return slices.Max(append(y.latencies, requestTimeout))

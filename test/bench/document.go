@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -18,7 +17,7 @@ func resultsFile(document string) string { return filepath.Join(assetsDir(docume
 // was not selected.
 func (r *report) publish(document string, selected []string) error {
 	for _, s := range sections {
-		if slices.ContainsFunc(s.rows, func(r row) bool { return !slices.Contains(selected, r.name) }) {
+		if !s.selectedBy(selected) {
 			continue
 		}
 		var summary, raw strings.Builder

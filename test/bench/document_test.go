@@ -111,6 +111,7 @@ func TestStore(t *testing.T) {
 		func(v *saved) { v.Rounds = 4 },
 		func(v *saved) { v.Seconds = 2 },
 		func(v *saved) { v.Large = 8 },
+		func(v *saved) { v.Profile = 60 },
 	} {
 		other := like
 		change(&other)

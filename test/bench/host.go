@@ -9,6 +9,7 @@ import (
 // host stands in for testing.T: it carries a command that uses the cluster harness and cleans up behind it.
 type host struct {
 	out      io.Writer
+	tempRoot string // parent of the temporary directories; default os.TempDir()
 	failed   bool
 	stopped  bool     // by the user: no failure to explain
 	cleanups []func() // run last first
@@ -66,7 +67,7 @@ func (h *host) Failed() bool { return h.failed && !h.stopped }
 func (h *host) Cleanup(f func()) { h.cleanups = append(h.cleanups, f) }
 
 func (h *host) TempDir() string {
-	dir, err := os.MkdirTemp("", "quorumkv-bench-")
+	dir, err := os.MkdirTemp(h.tempRoot, "quorumkv-bench-")
 	if err != nil {
 		h.Fatalf("make a temporary directory: %v", err)
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -43,12 +44,20 @@ const listPhase = 5
 
 func (z size) sustained() time.Duration { return time.Duration(z.isolation.sustained) * z.duration }
 
-// isolated prepares a system for an isolation row. If the system dies or times out, the sample records the failure, and the
-// measurements of the other system and of the other rows are kept.
+// isolated prepares a system for an isolation row.
 func isolated(measure func(*turn) sample) func(*turn) sample {
+	return guarded(size.sustained, func(t *turn) sample {
+		t.fillBase()
+		return measure(t)
+	})
+}
+
+// guarded runs a row that may overwhelm a system, for at most largeTimeout more than its expected length. If the system dies or times out,
+// the sample records the failure, and the measurements of the other system and of the other rows are kept.
+func guarded(length func(size) time.Duration, measure func(*turn) sample) func(*turn) sample {
 	return func(outer *turn) sample {
 		t, found := *outer, sample{failedRuns: 1}
-		ctx, cancel := context.WithTimeout(t.ctx, largeTimeout+t.size.sustained())
+		ctx, cancel := context.WithTimeout(t.ctx, largeTimeout+length(t.size))
 		defer cancel()
 		newHost(outer.h.out).run(func(h *host) {
 			t.ctx, t.h = ctx, h
@@ -58,7 +67,6 @@ func isolated(measure func(*turn) sample) func(*turn) sample {
 				}
 			}
 			t.term() // waits until they serve reads
-			t.fillBase()
 			found = measure(&t)
 		})
 		if outer.ctx.Err() != nil {
@@ -74,8 +82,12 @@ func isolated(measure func(*turn) sample) func(*turn) sample {
 	}
 }
 
-// broken reports whether a round failed or a member died.
-func broken(rounds []sample) bool { return total(rounds, failedRuns)+total(rounds, membersDown) > 0 }
+// broken reports whether a round failed, a member died, or a check of the Kubernetes load failed.
+func broken(rounds []sample) bool {
+	return slices.ContainsFunc([]string{failedRuns, membersDown, failedWrites, wrongEvents, wrongKeys}, func(figure string) bool {
+		return total(rounds, figure) > 0
+	})
+}
 
 // beside runs the base load alone, then beside the heavy clients of a job, and then for a while longer: servers may still work after the
 // clients have gone. The last two are measured together.

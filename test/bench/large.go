@@ -77,7 +77,7 @@ func (t *turn) awaitLog(node *cluster.Node) {
 func (t *turn) awaitRevision(node *cluster.Node, revision int64) {
 	conn := t.s.dial(t.h, node)
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(t.ctx, largeTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, largeTimeout+t.extraTime)
 	defer cancel()
 	request := encode(&pb.RangeRequest{Key: t.s.key(0)})
 	for {
@@ -89,6 +89,9 @@ func (t *turn) awaitRevision(node *cluster.Node, revision int64) {
 		if err == nil {
 			err = fmt.Errorf("a linearizable read has revision %d, want %d", r.revision, revision)
 			t.h.Fatalf("%s of %s: %v", node.Name, t.s.name, err)
+		}
+		if t.ctx.Err() != nil {
+			t.h.stop()
 		}
 		if ctx.Err() != nil {
 			t.h.Fatalf("%s of %s answers no read: %v", node.Name, t.s.name, err)

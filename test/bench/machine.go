@@ -62,6 +62,9 @@ func (b *bench) version(name, prefix string, args ...string) string {
 
 // origin is the text above a table of results.
 func (m machine) origin(date string) string {
-	return fmt.Sprintf("Measured on %s with QuorumKV %s (%s) and etcd %s.\nMachine: %d CPUs (%s), %d GB of memory, %s.", date, m.QuorumKV, m.Go,
-		m.Etcd, m.CPUs, m.CPU, m.MemoryGB, m.Kernel)
+	return fmt.Sprintf("Measured on %s with QuorumKV %s (%s) and etcd %s.\n%s", date, m.QuorumKV, m.Go, m.Etcd, m.hardware())
+}
+
+func (m machine) hardware() string {
+	return fmt.Sprintf("Machine: %d CPUs (%s), %d GB of memory, %s.", m.CPUs, m.CPU, m.MemoryGB, m.Kernel)
 }

@@ -1,12 +1,14 @@
 // Command bench compares QuorumKV with etcd: the same load on three nodes of each, on this machine, in one run. Absolute
 // numbers say as much about the machine as about the servers; what counts is the ratio, measured side by side.
 //
-//	go run ./bench                                   # the tables, about 100 minutes
+//	go run ./bench                                   # the tables, about 140 minutes
 //	go run ./bench -list                             # its rows
 //	go run ./bench -rows put-1000,range-1000 -rounds 3
 //	go run ./bench -quick                            # the first rows, two minutes
 //	go run ./bench -rows put-1000 -rounds 1 -duration 10s -systems quorumkv -profiles ../profiles
 //	go run ./bench -isolation -rounds 1              # a base load beside heavy clients
+//	go run ./bench -rows k8s -profile-duration 20m   # the load of 5,000 Kubernetes nodes, at full size
+//	go run ./bench -capacity 30                      # the capacity test with 30 GB of values
 //	go run ./bench -growth                           # cost by keys, nodes, size of values and clients, as pictures
 //
 // The systems take turns in short rounds, in an order that changes, so that whatever else happens on the machine meets all
@@ -38,9 +40,11 @@ type options struct {
 	growth   bool
 	list     bool
 	resume   bool
-	results  string // directory
-	document string // file
-	profiles string // directory
+	results  string  // directory
+	document string  // file
+	profiles string  // directory
+	capacity float64 // GB
+	members  int     // of the capacity test
 }
 
 func main() {
@@ -51,14 +55,17 @@ func main() {
 		os.Exit(2)
 	}
 	debug.SetGCPercent(400) // there is memory to spare here, and no processor
-	ctx, restore := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	ctx, restore := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer restore()
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // Ctrl-C also ends a tee behind this process, which must still clean up
 	os.Exit(newHost(os.Stderr).run(func(h *host) {
 		switch {
 		case o.list:
 			for _, r := range rows {
 				fmt.Printf("%-24s %s\n", r.name, r.what)
 			}
+		case o.capacity > 0:
+			testCapacity(ctx, h, os.Stdout, capacityOf(o.capacity, o.members))
 		case o.growth:
 			measureGrowth(ctx, h, o)
 		default:
@@ -79,6 +86,10 @@ func parse(args []string) (options, error) {
 	rounds := flags.Int("rounds", 0, "measurements of each system (5; -quick and -growth: 3; at most 3 with large stores)")
 	duration := flags.Duration("duration", 0, "length of one measurement (3s; -quick: 1.5s, -growth: 2s)")
 	large := flags.Int("large", 0, "keys of large stores (1000000); a follower misses half as many writes")
+	profile := flags.Duration("profile-duration", fullSize.kubernetes.duration,
+		"length of the k8s rows; below 20m, the stored data and the compaction interval are scaled down")
+	flags.Float64Var(&o.capacity, "capacity", 0, "run the capacity test with this many GB of values, instead of the benchmarks")
+	flags.IntVar(&o.members, "members", 3, "members of the capacity test, including the member that joins")
 	flags.StringVar(&o.results, "results", "", "directory that keeps the measurements of each row, for -resume")
 	flags.BoolVar(&o.resume, "resume", false, "take rows from -results that have the same programs and settings")
 	flags.StringVar(&o.document, "document", "",
@@ -99,7 +110,6 @@ func parse(args []string) (options, error) {
 	case *isolation:
 		o.rows = namesOf(isolationRows)
 	}
-	all := o.rows
 	if *names != "" {
 		o.rows = strings.Split(*names, ",")
 	}
@@ -122,11 +132,24 @@ func parse(args []string) (options, error) {
 			}
 		}
 	}
-	if o.document != "" && (o.quick || slices.ContainsFunc(all, func(name string) bool { return !slices.Contains(o.rows, name) })) {
+	complete := slices.ContainsFunc(sections, func(s section) bool { return s.selectedBy(o.rows) })
+	if o.growth {
+		complete = !slices.ContainsFunc(growthNames(), func(name string) bool { return !slices.Contains(o.rows, name) })
+	}
+	if o.quick || !complete {
 		o.document = "" // a part of a table in place of all of it would be taken for all of it
 	}
 	if *rounds < 0 || *duration < 0 || *large < 0 {
 		return o, fmt.Errorf("-rounds %d, -duration %v, -large %d: must be positive", *rounds, *duration, *large)
+	}
+	if *profile < time.Second {
+		return o, fmt.Errorf("-profile-duration %v: must be at least 1s", *profile)
+	}
+	o.size.kubernetes.duration = *profile
+	capacity := false
+	flags.Visit(func(f *flag.Flag) { capacity = capacity || f.Name == "capacity" || f.Name == "members" })
+	if capacity && (!(o.capacity > 0 && o.capacity <= 1e6) || o.members < 2) {
+		return o, fmt.Errorf("-capacity %v, -members %d: the capacity test needs a size in GB and at least 2 members", o.capacity, o.members)
 	}
 	if *rounds > 0 {
 		o.size.rounds = *rounds
@@ -157,6 +180,11 @@ func compare(ctx context.Context, h *host, o options) {
 	for i, group := range all {
 		rest := keep.take(h, group, report)
 		if len(rest) == 0 {
+			continue
+		}
+		if err := b.prepare(rest[0]); err != nil {
+			h.Logf("%s is skipped: %v", rest[0].name, err)
+			o.rows = slices.DeleteFunc(slices.Clone(o.rows), func(name string) bool { return name == rest[0].name }) // keeps its table
 			continue
 		}
 		progress := fmt.Sprintf("[%d/%d %s]", i+1, len(all), elapsed(begin))

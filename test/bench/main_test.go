@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/quorumkv/quorumkv/test/internal/kubeload"
 )
 
 func TestMain(m *testing.M) {
@@ -27,6 +29,10 @@ func TestParse(t *testing.T) {
 	if o, err = parse([]string{"-isolation", "-document=x"}); err != nil || !slices.Equal(o.rows, namesOf(isolationRows)) || o.document != "x" {
 		t.Errorf("isolation: %+v, %v", o, err)
 	}
+	o, err = parse([]string{"-rows=k8s", "-profile-duration=20m", "-document=x"})
+	if err != nil || o.document != "x" || o.size.kubernetes.scaled() != kubeload.FiveThousandNodes {
+		t.Errorf("one section at full size: %+v, %v", o, err)
+	}
 	if o, err = parse([]string{"-growth", "-rows=keys"}); err != nil || !slices.Equal(o.rows, []string{"keys"}) {
 		t.Errorf("growth: %+v, %v", o, err)
 	}
@@ -37,6 +43,7 @@ func TestParseRefuses(t *testing.T) {
 		{"-rows=get"}, {"-rows=put-1,"}, {"-rows=keys"}, {"-growth", "-rows=put-1"},
 		{"-rounds=-1"}, {"-duration=-1s"}, {"-large=-1"},
 		{"-systems=zookeeper"}, {"-systems=etcd", "-results=x"}, {"-systems=etcd", "-document=x"}, {"-systems=etcd", "-growth"},
+		{"-profile-duration=0s"}, {"-capacity=0"}, {"-capacity=-1"}, {"-capacity=NaN"}, {"-capacity=2", "-members=1"}, {"-members=3"},
 		{"-resume"}, {"put-1"}, {"-no-such-flag"},
 	} {
 		if _, err := parse(args); err == nil {

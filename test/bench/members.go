@@ -108,9 +108,20 @@ func (t *turn) joinBeside(pace time.Duration, started func(*cluster.Node)) sampl
 // join adds a learner, starts it and promotes it as soon as it can be, by the calls that tools for etcd make. It returns how long that took
 // from its start.
 func (t *turn) join(started func(*cluster.Node)) time.Duration {
+	n, promote := t.addLearner()
+	begin := time.Now()
+	n.Start()
+	started(n)
+	promote()
+	t.awaitRevision(n, 0)
+	return time.Since(begin)
+}
+
+// addLearner adds a learner without starting it. promote waits until the learner has been promoted.
+func (t *turn) addLearner() (n *cluster.Node, promote func()) {
 	c := t.s.cluster
 	client := c.Client()
-	n := c.Add("--initial-cluster-state=existing")
+	n = c.Add("--initial-cluster-state=existing")
 	var all []string
 	for _, member := range c.Nodes {
 		all = append(all, member.Name+"="+member.PeerURL())
@@ -121,15 +132,12 @@ func (t *turn) join(started func(*cluster.Node)) time.Duration {
 		return unless(err, rpctypes.ErrPeerURLExist)
 	})
 	id := t.memberID(client, n)
-	begin := time.Now()
-	n.Start()
-	started(n)
-	t.persist("promote "+n.Name, func(ctx context.Context) error {
-		_, err := client.MemberPromote(ctx, id)
-		return unless(err, rpctypes.ErrMemberNotLearner)
-	})
-	t.awaitRevision(n, 0)
-	return time.Since(begin)
+	return n, func() {
+		t.persist("promote "+n.Name, func(ctx context.Context) error {
+			_, err := client.MemberPromote(ctx, id)
+			return unless(err, rpctypes.ErrMemberNotLearner)
+		})
+	}
 }
 
 // leave removes a member through the others, and waits for the end of its process. The last node takes its place among the nodes and
@@ -164,7 +172,7 @@ func (t *turn) leave(i int) {
 
 // persist makes a call until it succeeds: a learner is not ready at once, and etcd refuses changes in the first five seconds.
 func (t *turn) persist(what string, call func(context.Context) error) {
-	ctx, cancel := context.WithTimeout(t.ctx, largeTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, largeTimeout+t.extraTime)
 	defer cancel()
 	for {
 		attempt, end := context.WithTimeout(ctx, requestTimeout)

@@ -16,21 +16,20 @@ import (
 // profiling gathers the profiles of one turn.
 type profiling struct {
 	t    *turn
-	dir  string
 	stop context.CancelFunc
 	cpu  sync.WaitGroup
 }
 
 // profile starts to take CPU profiles of the leader and of one follower; end adds what they have gathered since they
 // began: allocations, blocking, locks.
-func (t *turn) profile(dir string) *profiling {
-	p := &profiling{t: t, dir: dir}
-	if err := os.MkdirAll(dir, 0o777); err != nil {
+func (t *turn) profile(length time.Duration) *profiling {
+	p := &profiling{t: t}
+	if err := os.MkdirAll(t.profiles, 0o777); err != nil {
 		t.h.Fatalf("make a directory for profiles: %v", err)
 	}
 	ctx, stop := context.WithCancel(t.ctx)
 	p.stop = stop
-	seconds := max(1, int(t.size.duration.Seconds()))
+	seconds := max(1, int(length.Seconds()))
 	for role, n := range p.nodes() {
 		p.cpu.Go(func() {
 			// The warm-up belongs to it; filling the store, which a first round begins with, does as well.
@@ -86,5 +85,5 @@ func (p *profiling) fetch(ctx context.Context, n *cluster.Node, role, kind, path
 		return err
 	}
 	name := fmt.Sprintf("%s-%d-%s-%s.pb.gz", p.t.row, p.t.round+1, role, kind)
-	return os.WriteFile(filepath.Join(p.dir, name), body, 0o666)
+	return os.WriteFile(filepath.Join(p.t.profiles, name), body, 0o666)
 }

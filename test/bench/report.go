@@ -34,7 +34,16 @@ var sections = []section{
 		"watch-idle"), explainSpeed},
 	{"large", rowsOf("memory", "restart", "catch-up", "compaction", "many-keys", "snapshot"), explainSpeed},
 	{"membership", rowsOf("failover", "members", "join", "join-busy", "join-idle", "join-apart"), explainSpeed},
+	{"k8s", rowsOf("k8s"), explainProfile},
+	{"k8s-random", rowsOf("k8s-random"), explainProfile},
+	{"k8s-throttled", rowsOf("k8s-throttled"), explainProfile},
+	{"storage", storageRows, explainStorage},
 	{"isolation", isolationRows, explainIsolation},
+}
+
+// selectedBy reports whether all rows of the section are among the names.
+func (s section) selectedBy(names []string) bool {
+	return !slices.ContainsFunc(s.rows, func(r row) bool { return !slices.Contains(names, r.name) })
 }
 
 func rowsOf(names ...string) (found []row) {

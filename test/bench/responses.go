@@ -2,38 +2,9 @@ package main
 
 import (
 	"google.golang.org/protobuf/encoding/protowire"
-)
 
-// fields calls f with each field of a message: its number, and its value as a number or as bytes. Fields of other kinds
-// are passed over.
-func fields(b []byte, f func(field protowire.Number, number uint64, bytes []byte)) error {
-	for len(b) > 0 {
-		field, kind, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return protowire.ParseError(n)
-		}
-		b = b[n:]
-		switch kind {
-		case protowire.VarintType:
-			var number uint64
-			if number, n = protowire.ConsumeVarint(b); n >= 0 {
-				f(field, number, nil)
-			}
-		case protowire.BytesType:
-			var bytes []byte
-			if bytes, n = protowire.ConsumeBytes(b); n >= 0 {
-				f(field, 0, bytes)
-			}
-		default:
-			n = protowire.ConsumeFieldValue(field, kind, b)
-		}
-		if n < 0 {
-			return protowire.ParseError(n)
-		}
-		b = b[n:]
-	}
-	return nil
-}
+	"github.com/quorumkv/quorumkv/test/bench/h2"
+)
 
 // done is a response of which only counts that it came.
 type done struct{}
@@ -48,7 +19,7 @@ type ranged struct {
 
 func (r *ranged) Scan(b []byte) error {
 	*r = ranged{bytes: len(b)}
-	return fields(b, func(field protowire.Number, _ uint64, bytes []byte) {
+	return h2.Fields(b, func(field protowire.Number, _ uint64, bytes []byte) {
 		switch field {
 		case 1:
 			r.revision = revisionOf(bytes)
@@ -60,7 +31,7 @@ func (r *ranged) Scan(b []byte) error {
 
 // revisionOf reads a ResponseHeader; 0 when there is none.
 func revisionOf(header []byte) (revision int64) {
-	_ = fields(header, func(field protowire.Number, number uint64, _ []byte) { // what is broken has no revision
+	_ = h2.Fields(header, func(field protowire.Number, number uint64, _ []byte) { // what is broken has no revision
 		if field == 3 {
 			revision = int64(number)
 		}
@@ -77,7 +48,7 @@ type swapped struct {
 
 func (r *swapped) Scan(b []byte) error {
 	*r = swapped{}
-	return fields(b, func(field protowire.Number, number uint64, bytes []byte) {
+	return h2.Fields(b, func(field protowire.Number, number uint64, bytes []byte) {
 		switch field {
 		case 1:
 			r.revision = revisionOf(bytes)
@@ -91,15 +62,15 @@ func (r *swapped) Scan(b []byte) error {
 
 // foundIn reads the revision of the key in a ResponseOp with a RangeResponse; 0 when there is none.
 func foundIn(operation []byte) (revision int64) {
-	_ = fields(operation, func(field protowire.Number, _ uint64, ranged []byte) {
+	_ = h2.Fields(operation, func(field protowire.Number, _ uint64, ranged []byte) {
 		if field != 1 {
 			return
 		}
-		_ = fields(ranged, func(field protowire.Number, _ uint64, kv []byte) {
+		_ = h2.Fields(ranged, func(field protowire.Number, _ uint64, kv []byte) {
 			if field != 2 {
 				return
 			}
-			_ = fields(kv, func(field protowire.Number, number uint64, _ []byte) {
+			_ = h2.Fields(kv, func(field protowire.Number, number uint64, _ []byte) {
 				if field == 3 {
 					revision = int64(number)
 				}
@@ -120,7 +91,7 @@ type watched struct {
 
 func (r *watched) Scan(b []byte) error {
 	*r = watched{value: r.value}
-	return fields(b, func(field protowire.Number, _ uint64, bytes []byte) {
+	return h2.Fields(b, func(field protowire.Number, _ uint64, bytes []byte) {
 		switch field {
 		case 3:
 			r.watch = true
@@ -137,9 +108,9 @@ func (r *watched) Scan(b []byte) error {
 
 // valueOf reads the value of an Event's key; nil when there is none.
 func valueOf(event []byte) (value []byte) {
-	_ = fields(event, func(field protowire.Number, _ uint64, kv []byte) {
+	_ = h2.Fields(event, func(field protowire.Number, _ uint64, kv []byte) {
 		if field == 2 {
-			_ = fields(kv, func(field protowire.Number, _ uint64, bytes []byte) {
+			_ = h2.Fields(kv, func(field protowire.Number, _ uint64, bytes []byte) {
 				if field == 5 {
 					value = bytes
 				}
@@ -154,7 +125,7 @@ type keptAlive struct{ ttl int64 }
 
 func (r *keptAlive) Scan(b []byte) error {
 	*r = keptAlive{}
-	return fields(b, func(field protowire.Number, number uint64, _ []byte) {
+	return h2.Fields(b, func(field protowire.Number, number uint64, _ []byte) {
 		if field == 3 {
 			r.ttl = int64(number)
 		}

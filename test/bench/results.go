@@ -23,6 +23,7 @@ type saved struct {
 	Rounds   int       `json:"rounds"`
 	Seconds  float64   `json:"seconds"` // of one measurement
 	Large    int       `json:"large"`   // keys of a large store
+	Profile  float64   `json:"profile"` // seconds of the Kubernetes profile
 	Results  results   `json:"results"`
 }
 
@@ -58,7 +59,7 @@ func (s store) load(like saved) (found saved, ok bool, err error) {
 		return found, false, fmt.Errorf("load results of %s: %w (remove the file, or run without -resume)", like.Row, err)
 	}
 	same := found.Machine == like.Machine && found.Build == like.Build && found.Rounds == like.Rounds && found.Seconds == like.Seconds &&
-		found.Large == like.Large
+		found.Large == like.Large && found.Profile == like.Profile
 	return found, same, nil
 }
 
@@ -116,5 +117,5 @@ func (k keeper) put(h *host, r row, found results, to *report) {
 // likeness is what all measurements of a run have in common.
 func (b *bench) likeness() saved {
 	return saved{Machine: b.describe(), Build: build(b.h, b.program(quorumKV).Path), Rounds: b.size.rounds,
-		Seconds: b.size.duration.Seconds(), Large: b.size.large}
+		Seconds: b.size.duration.Seconds(), Large: b.size.large, Profile: b.size.kubernetes.duration.Seconds()}
 }

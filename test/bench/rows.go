@@ -4,6 +4,9 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/kubeload"
 )
 
 // turn is one measurement of one system: what a row is given.
@@ -14,6 +17,10 @@ type turn struct {
 	size  size
 	row   string
 	round int
+
+	profiles  string             // directory for profiles of this system; none when empty
+	throttles *cluster.Throttles // for rows with a throttled disk
+	extraTime time.Duration      // added to largeTimeout while members start and join
 }
 
 // wait lets time pass where a server does not say when it is done.
@@ -38,7 +45,8 @@ type size struct {
 	errors float64
 	once   bool // rows that have more rounds than others have as many
 
-	isolation isolationSize
+	isolation  isolationSize
+	kubernetes kubernetesSize
 }
 
 func (z size) clients(n int) int { return min(n, z.most) }
@@ -50,6 +58,9 @@ var fullSize = size{
 	isolation: isolationSize{
 		values: 50_000, smallWrites: 650, largeWrites: 300, reads: 200, listers: 20, listed: 10_000,
 		watches: 100_000, resumers: 100, behind: 200_000, deleted: 1_000_000, sustained: 100, compactEvery: 5 * time.Second,
+	},
+	kubernetes: kubernetesSize{
+		profile: kubeload.FiveThousandNodes, duration: 3 * time.Minute, listed: 20_000, defragmented: 1e9, trickle: 2 * time.Minute,
 	},
 }
 
@@ -74,6 +85,10 @@ type row struct {
 	with  string
 	nodes int // default 3
 	tls   bool
+	// flags are added to the command lines of the members. A row with flags never shares its systems.
+	flags []string
+	// throttled rows need cgroups that limit the disk, and are skipped without them.
+	throttled bool
 	// distance is how long a message takes from member to member.
 	distance time.Duration
 	times    int // rounds for each of the size's; default 1
@@ -116,9 +131,9 @@ func never(work, figure string) line {
 const largeRounds = 3
 
 // rows are all rows, in the order in which they run.
-var rows = slices.Concat(speedRows, isolationRows)
+var rows = slices.Concat(speedRows, profileRows, storageRows, isolationRows)
 
-// speedRows are all rows except the isolation rows. Each must be in one of the sections in report.go.
+// speedRows are the rows with simple requests. Each row must be in one of the sections in report.go.
 var speedRows = []row{
 	{name: "put-1000", what: "Put, 1,000 clients", echo: true, measure: putRow(1000, 256), lines: []line{
 		faster(2.0, 0),

@@ -11,6 +11,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/kubeload"
 )
 
 // testOutput passes what a bench says on to the test's log.
@@ -32,6 +35,13 @@ func tinySize() size {
 			values: 200, smallWrites: 65, largeWrites: 30, reads: 20, listers: 3, listed: 40,
 			watches: 100, resumers: 4, behind: 200, deleted: 500, sustained: 4, compactEvery: 200 * time.Millisecond,
 		},
+		kubernetes: kubernetesSize{
+			// The duration scales the pods, the events and the compaction interval by 1/1000.
+			profile: kubeload.Profile{
+				Nodes: 200, Pods: 50_000, PodsPerSecond: 5, Events: 20_000, EventsPerLease: 5, APIServers: 3, CompactEvery: 5 * time.Minute,
+			},
+			duration: fullProfile / 1000, listed: 100, defragmented: 4e6, trickle: 500 * time.Millisecond,
+		},
 	}
 }
 
@@ -48,6 +58,10 @@ func TestRows(t *testing.T) {
 		b.profiles = t.TempDir() // of the first row
 		for _, r := range rows {
 			if !strings.HasPrefix(r.name, os.Getenv("QUORUMKV_BENCH_PREFIX")) {
+				continue
+			}
+			if err := b.prepare(r); err != nil {
+				t.Logf("%s is skipped: %v", r.name, err)
 				continue
 			}
 			begin := time.Now()
@@ -78,9 +92,16 @@ func TestRows(t *testing.T) {
 
 func checkSample(t *testing.T, where string, r row, s sample) {
 	t.Helper()
+	// Memory may shrink while idle watchers come: they are few here. CPU time is counted in ticks of 10 ms.
+	mayBeZero := []string{bytesEach, serverCPU, totalCPU, extraCPU, serverCores, listCPU}
+	if _, err := cluster.DiskOf(os.TempDir()); err != nil {
+		mayBeZero = append(mayBeZero, deviceWrites) // tmpfs
+	}
+	if s[wrongEvents]+s[wrongKeys] > 0 {
+		t.Errorf("%s: %v wrong watch events, %v wrong keys", where, s[wrongEvents], s[wrongKeys])
+	}
 	for _, l := range r.lines {
-		// Memory may shrink while idle watchers come: they are few here. So may what the clock of processors sees.
-		if v, ok := s[l.figure]; !ok || v <= 0 && !l.total && !slices.Contains([]string{bytesEach, serverCPU, totalCPU, extraCPU}, l.figure) {
+		if v, ok := s[l.figure]; !ok || v <= 0 && !l.total && !slices.Contains(mayBeZero, l.figure) {
 			t.Errorf("%s: %s is %v, there: %v", where, l.figure, v, ok)
 		}
 	}

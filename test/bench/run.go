@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -22,9 +23,10 @@ type bench struct {
 	shared   bool   // one set of systems serves all rows: small sizes only
 	profiles string // directory for profiles of QuorumKV; none when empty
 
-	programs map[string]cluster.Program
-	security *security          // made when it is needed first
-	running  map[string]*system // when they are shared
+	programs  map[string]cluster.Program
+	security  *security          // made when it is needed first
+	running   map[string]*system // when they are shared
+	throttles *cluster.Throttles // set by prepare
 }
 
 func newBench(ctx context.Context, h *host, z size) *bench {
@@ -57,17 +59,25 @@ func (b *bench) open(h *host, name string, r row) *system {
 		shared += " far apart"
 	}
 	program := b.program(name)
-	var flags []string
+	flags := slices.Clone(r.flags)
 	if b.profiles != "" && name == quorumKV {
 		flags = append(flags, "--enable-pprof")
 	}
-	if !b.shared {
+	if !b.shared || r.flags != nil {
 		return start(b.ctx, h, program, nodes, secure, r.distance, b.size, flags...)
 	}
 	if b.running[shared] == nil {
 		b.running[shared] = start(b.ctx, b.h, program, 3, secure, r.distance, b.size, flags...)
 	}
 	return b.running[shared]
+}
+
+// prepare sets up what a row needs from the machine, before its members start. An error means that the row cannot run here.
+func (b *bench) prepare(r row) (err error) {
+	if r.throttled && b.throttles == nil {
+		b.throttles, err = cluster.OwnThrottles(b.h, os.TempDir(), cloudDisk)
+	}
+	return err
 }
 
 // systemsOf are the systems that a row is measured on.
@@ -151,11 +161,14 @@ func (b *bench) measure(h *host, r row, s *system, round int) sample {
 	// What one system left to be written must not meet the other's syncs.
 	unix.Sync()
 	runtime.GC()
-	t := &turn{ctx: b.ctx, h: h, s: s, size: b.size, row: r.name, round: round}
-	if b.profiles == "" || s.name != quorumKV || r.fresh {
+	t := &turn{ctx: b.ctx, h: h, s: s, size: b.size, row: r.name, round: round, throttles: b.throttles}
+	if s.name == quorumKV {
+		t.profiles = b.profiles
+	}
+	if t.profiles == "" || r.fresh {
 		return r.measure(t)
 	}
-	p := t.profile(b.profiles)
+	p := t.profile(t.size.duration)
 	defer p.end()
 	return r.measure(t)
 }

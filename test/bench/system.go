@@ -121,13 +121,8 @@ func (s *system) dial(h *host, n *cluster.Node) *h2.Conn {
 	return conn
 }
 
-// resize changes the size of the values that are written from now on.
-func (s *system) resize(bytes int) {
-	s.value = make([]byte, bytes)
-	for i := range s.value {
-		s.value[i] = 'a' + byte(i%26)
-	}
-}
+// resize changes the size of the values that are written from now on. They are random, so that compression does not favor a system.
+func (s *system) resize(bytes int) { s.value = randomValue(bytes) }
 
 // key has 8 bytes.
 func (s *system) key(i int) []byte { return fmt.Appendf(nil, "%08d", i) }

@@ -78,4 +78,8 @@ var unitOf = map[string]unit{
 	writeSlowdown: times, readSlowdown: times, totalCPU: cpuSeconds, heavyTime: seconds,
 	elections: whole, membersDown: whole, failedRuns: whole, heavyErrors: whole, leasesLost: whole, compactions: whole,
 	extraCPU: cpuSeconds, fileAtHalf: inBytes, fileAtEnd: inBytes, fileBound: inBytes, fileGrowth: times, fileByBound: times,
+	leaseP50: seconds, leaseP99: seconds, podP50: seconds, podP99: seconds, relistTime: seconds, serverCores: plain, clientCores: plain,
+	deviceWrites: inBytes, processWrites: inBytes, throttledShare: quotient, directorySize: inBytes,
+	failedWrites: whole, wrongEvents: whole, wrongKeys: whole,
+	listCPU: seconds, listTime: seconds, defragmentP99: seconds, defragmentSlowdown: times, defragmentTime: seconds, fileShrink: times,
 }

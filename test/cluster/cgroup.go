@@ -12,9 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cgroupVersion has the names that differ between cgroup v1 and v2.
+// cgroupVersion has the names of one controller that differ between cgroup v1 and v2.
 type cgroupVersion struct {
-	mount     string
+	controller string
+	unified    bool // cgroup v2
+	mount      string
+
+	// Only for the memory controller.
 	limit     string // file
 	swap      string // file; missing if the kernel does not account for swap
 	events    string // file with the counter oom_kill
@@ -22,14 +26,14 @@ type cgroupVersion struct {
 }
 
 var (
-	cgroupV1 = &cgroupVersion{"/sys/fs/cgroup/memory", "memory.limit_in_bytes", "memory.swappiness", "memory.oom_control", "rss"}
-	cgroupV2 = &cgroupVersion{"/sys/fs/cgroup", "memory.max", "memory.swap.max", "memory.events", "anon"}
+	cgroupV1 = &cgroupVersion{"memory", false, "/sys/fs/cgroup/memory", "memory.limit_in_bytes", "memory.swappiness", "memory.oom_control", "rss"}
+	cgroupV2 = &cgroupVersion{"memory", true, "/sys/fs/cgroup", "memory.max", "memory.swap.max", "memory.events", "anon"}
 )
 
 // memberPattern begins the name of a node's cgroup, with the ID of the test process.
 const memberPattern = "quorumkv-member-%d-"
 
-// Cgroups creates memory cgroups as children of the test's own cgroup.
+// Cgroups creates cgroups of one controller as children of the test's own cgroup.
 type Cgroups struct {
 	version *cgroupVersion
 	parent  string
@@ -39,13 +43,26 @@ type Cgroups struct {
 // user cannot have them.
 func OwnCgroups(t T) (*Cgroups, error) {
 	t.Helper()
+	c, err := ownCgroups(t, cgroupV1, cgroupV2)
+	if err != nil {
+		return nil, err
+	}
+	probe, err := c.create(1 << 30)
+	if err != nil {
+		return nil, err
+	}
+	return c, os.Remove(probe.dir)
+}
+
+// ownCgroups prepares the test's own cgroup for children with a controller, in the version that this machine uses.
+func ownCgroups(t T, v1, v2 *cgroupVersion) (*Cgroups, error) {
 	text, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return nil, err
 	}
-	c := findMemoryCgroup(string(text))
+	c := findCgroup(string(text), v1, v2)
 	if c == nil {
-		return nil, errors.New("/proc/self/cgroup lists no cgroup with a memory controller")
+		return nil, fmt.Errorf("/proc/self/cgroup lists no cgroup with the %s controller", v1.controller)
 	}
 	if _, err := os.Stat(c.parent); err != nil { // a container has its own cgroup at the mount point, whatever /proc says
 		c.parent = c.version.mount
@@ -57,38 +74,35 @@ func OwnCgroups(t T) (*Cgroups, error) {
 	if !slices.Contains(strings.Fields(string(procs)), strconv.Itoa(os.Getpid())) {
 		return nil, fmt.Errorf("%s is not the cgroup of this process", c.parent)
 	}
-	if c.version == cgroupV2 {
+	if c.version.unified {
 		if err := c.enableController(t); err != nil {
-			return nil, fmt.Errorf("enable the memory controller below %s, which must be delegated to the test process alone: %w", c.parent, err)
+			return nil, fmt.Errorf("enable the %s controller below %s, which must be delegated to the test process alone: %w",
+				v2.controller, c.parent, err)
 		}
 	}
 	c.removeAbandoned()
-	probe, err := c.create(1 << 30)
-	if err != nil {
-		return nil, err
-	}
-	return c, os.Remove(probe.dir)
+	return c, nil
 }
 
-// findMemoryCgroup parses /proc/self/cgroup. If both versions are mounted and v1 has the memory controller, v2 does not.
-func findMemoryCgroup(text string) (found *Cgroups) {
+// findCgroup parses /proc/self/cgroup. If both versions are mounted and v1 has the controller, v2 does not.
+func findCgroup(text string, v1, v2 *cgroupVersion) (found *Cgroups) {
 	for line := range strings.Lines(text) {
 		switch fields := strings.SplitN(strings.TrimSpace(line), ":", 3); {
 		case len(fields) < 3:
-		case fields[1] == "memory":
-			return &Cgroups{cgroupV1, filepath.Join(cgroupV1.mount, fields[2])}
+		case fields[1] == v1.controller:
+			return &Cgroups{v1, filepath.Join(v1.mount, fields[2])}
 		case fields[1] == "":
-			found = &Cgroups{cgroupV2, filepath.Join(cgroupV2.mount, fields[2])}
+			found = &Cgroups{v2, filepath.Join(v2.mount, fields[2])}
 		}
 	}
 	return found
 }
 
-// enableController makes the memory controller of cgroup v2 available to children. The kernel allows that only in a cgroup without
+// enableController makes the controller of cgroup v2 available to children. The kernel allows that only in a cgroup without
 // processes, so the test process moves into a child until t ends.
 func (c *Cgroups) enableController(t T) error {
 	enabled, err := os.ReadFile(filepath.Join(c.parent, "cgroup.subtree_control"))
-	if err != nil || slices.Contains(strings.Fields(string(enabled)), "memory") {
+	if err != nil || slices.Contains(strings.Fields(string(enabled)), c.version.controller) {
 		return err
 	}
 	leaf, err := os.MkdirTemp(c.parent, "quorumkv-test-")
@@ -104,12 +118,12 @@ func (c *Cgroups) enableController(t T) error {
 	if err := writeControl(leaf, "cgroup.procs", self); err != nil {
 		return err
 	}
-	if err := writeControl(c.parent, "cgroup.subtree_control", "+memory"); err != nil {
+	if err := writeControl(c.parent, "cgroup.subtree_control", "+"+c.version.controller); err != nil {
 		return err
 	}
 	t.Cleanup(func() {
-		if err := writeControl(c.parent, "cgroup.subtree_control", "-memory"); err != nil {
-			t.Errorf("disable the memory controller: %v", err)
+		if err := writeControl(c.parent, "cgroup.subtree_control", "-"+c.version.controller); err != nil {
+			t.Errorf("disable the %s controller: %v", c.version.controller, err)
 		}
 	})
 	return nil
@@ -196,7 +210,11 @@ func (g *Cgroup) Anonymous() (int64, error) { return g.counter("memory.stat", g.
 func (g *Cgroup) OOMKills() (int64, error) { return g.counter(g.version.events, "oom_kill") }
 
 func (g *Cgroup) counter(file, name string) (int64, error) {
-	path := filepath.Join(g.dir, file)
+	return readCounter(filepath.Join(g.dir, file), name)
+}
+
+// readCounter reads the line "NAME NUMBER" of a file.
+func readCounter(path, name string) (int64, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return 0, err

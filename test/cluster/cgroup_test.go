@@ -12,7 +12,7 @@ func TestFindMemoryCgroup(t *testing.T) {
 		"0::/\n4:memory:/a:b\n":         {cgroupV1, "/sys/fs/cgroup/memory/a:b"},
 		"5:cpu:/c\n":                    nil,
 	} {
-		if got := findMemoryCgroup(text); !reflect.DeepEqual(got, want) {
+		if got := findCgroup(text, cgroupV1, cgroupV2); !reflect.DeepEqual(got, want) {
 			t.Errorf("%q: got %+v, want %+v", text, got, want)
 		}
 	}

@@ -202,9 +202,23 @@ func (g *generator) value() []byte {
 		return nil
 	case 1:
 		return bytes.Repeat([]byte{'x'}, g.rng.IntN(2000))
+	case 2: // large, and from a small set, so that compares can hold
+		return largeValue(g.rng.Uint64N(6))
 	default:
 		return fmt.Append(nil, g.rng.IntN(20))
 	}
+}
+
+// largeValue returns 1 to 6 KiB of letters. Only the values of odd numbers repeat, and can be compressed.
+func largeValue(number uint64) []byte {
+	rng, value := rand.New(rand.NewPCG(number, 0)), make([]byte, (number+1)<<10)
+	for i := range value {
+		value[i] = byte('a' + rng.IntN(26))
+	}
+	if number%2 == 1 {
+		copy(value[len(value)/2:], value)
+	}
+	return value
 }
 
 // anyRevision is mostly one that exists. Of those before the history only the first is asked for: it stands for all that

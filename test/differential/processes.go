@@ -27,6 +27,7 @@ func start(t cluster.T, cfg cluster.Config) *processes {
 	t.Helper()
 	cfg.InMemory = true
 	p := &processes{Cluster: cluster.Start(t, cfg)}
+	p.awaitCompression()
 	for _, n := range p.Nodes {
 		var connections [clients]script.Node
 		for i := range connections {
@@ -47,6 +48,15 @@ func start(t cluster.T, cfg cluster.Config) *processes {
 		p.endpoints = append(p.endpoints, connections)
 	}
 	return p
+}
+
+// awaitCompression makes sure that what is compared with etcd is a cluster that compresses.
+func (p *processes) awaitCompression() {
+	for _, n := range p.Nodes {
+		if !p.Program.IsEtcd() {
+			n.AwaitMetric("quorumkv_compression_enabled", func(enabled float64) bool { return enabled == 1 })
+		}
+	}
 }
 
 func (p *processes) nodes() int { return len(p.Nodes) }
@@ -82,6 +92,7 @@ func (p *processes) renew() {
 func (p *processes) up() {
 	p.clients.Forget() // decision "tokens"
 	p.StartAll()
+	p.awaitCompression()
 	for i := range p.Nodes {
 		p.Revision(i)
 		for client := range clients {

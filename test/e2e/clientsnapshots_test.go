@@ -231,7 +231,7 @@ func TestSlowSnapshot(t *testing.T) {
 func TestSnapshotWithoutAMajority(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
-	c := cluster.Start(t, cluster.Config{})
+	c := cluster.Start(t, frequentCommits)
 	put(t, c, "key", "of a lost cluster")
 	revision := c.AwaitEqual()
 	// Alone, a member cannot know that the newest write in its log was committed, only that those in its state file were. One is

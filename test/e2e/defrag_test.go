@@ -72,7 +72,7 @@ func TestDefragmentMembers(t *testing.T) {
 func TestDefragmentOnFullVolume(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
-	c := cluster.New(t, cluster.Config{Nodes: 1, Flags: []string{"--disk-ballast-bytes=-1"}})
+	c := cluster.New(t, cluster.Config{Nodes: 1, Flags: []string{"--disk-ballast-bytes=-1", "--initial-compression=false"}})
 	n := c.Nodes[0]
 	mountVolume(t, n.Dir)
 	c.StartAll()

@@ -23,7 +23,7 @@ func TestDiverged(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
 	rng, seed := newRand(t)
-	c := cluster.Start(t, cluster.Config{Flags: []string{"--corrupt-check-time", "2s"}})
+	c := cluster.Start(t, cluster.Config{Flags: append([]string{"--corrupt-check-time", "2s"}, frequentCommits.Flags...)})
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	const right, wrong = "the value of the others", "the value of one member"

@@ -25,7 +25,7 @@ import (
 func TestCheckAndRecover(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
-	c := cluster.Start(t, cluster.Config{})
+	c := cluster.Start(t, frequentCommits)
 	acked := putMany(t, c, 300)
 	awaitInState(t, c.Nodes[2], recoverKey(20))
 	c.KillAll()
@@ -86,7 +86,10 @@ func putMany(t *testing.T, c *cluster.Cluster, keys int) int64 {
 	return revision
 }
 
-// awaitInState waits until a key is in the node's state file, which gets what is applied a moment later.
+// frequentCommits is for tests that corrupt recent writes in the state file.
+var frequentCommits = cluster.Config{Flags: []string{"--backend-batch-interval=100ms"}}
+
+// awaitInState waits until a key is in the state file of a node with frequentCommits.
 func awaitInState(t *testing.T, n *cluster.Node, key string) {
 	t.Helper()
 	deadline := time.Now().Add(10 * time.Second)

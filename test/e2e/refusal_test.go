@@ -17,7 +17,7 @@ import (
 func TestRefusalNamesTheWayOut(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
-	c := cluster.Start(t, cluster.Config{Nodes: 1})
+	c := cluster.Start(t, cluster.Config{Nodes: 1, Flags: frequentCommits.Flags})
 	node := c.Nodes[0]
 	putMany(t, c, 50)
 	awaitInState(t, node, recoverKey(49))

@@ -78,6 +78,7 @@ func TestRollbackMemberByMember(t *testing.T) {
 	}
 
 	addUserAndLease("after")
+	putCompressible(t, c, "after") // an upgrade does not enable compression
 	addUserAndLease("gone")
 	if _, err := c.Client().Revoke(ctx, leases["gone"]); err != nil {
 		t.Fatal(err)
@@ -118,6 +119,7 @@ func TestRollbackMemberByMember(t *testing.T) {
 
 	settle(t, c, load)
 	expectNoRepair(t, c)
+	expectCompressible(t, c, 1)
 	if members, err := c.Client().MemberList(ctx); err != nil || len(members.Members) != 3 {
 		t.Errorf("members after the rollback: %v, %v", members, err)
 	}

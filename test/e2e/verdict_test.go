@@ -17,7 +17,7 @@ import (
 func TestVerdictsAreTrue(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
-	c := cluster.Start(t, cluster.Config{})
+	c := cluster.Start(t, frequentCommits)
 	putMany(t, c, 200)
 	victim := c.Followers()[0]
 	node := c.Nodes[victim]

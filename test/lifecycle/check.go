@@ -19,6 +19,8 @@ const (
 	OneCluster Check = "only one cluster accepts writes"
 	// Data: every member has the keys of the model, and a restored cluster has every key of its backup.
 	Data Check = "the data matches the model"
+	// Compression: a new cluster compresses, and an upgraded one only after the operator's command.
+	Compression Check = "compression is enabled as the model says"
 	// Revisions: a restored cluster starts above every earlier revision, and below 10^14.
 	Revisions Check = "revisions are never reused"
 	// Watchable: on every member, a watch from the oldest available revision replays the store.
@@ -44,6 +46,7 @@ func (r *run) check() {
 		r.checkAccess(m)
 		r.checkWatchable(m)
 	}
+	r.checkCompression()
 	r.checkWorkload(members)
 	r.checkHealth(members)
 }

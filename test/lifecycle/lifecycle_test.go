@@ -21,7 +21,7 @@ const (
 )
 
 // ciSeeds run in "make test". TestCISeedsCoverEverything says what they must cover, and proposes others when they no longer do.
-var ciSeeds = []uint64{180, 1031, 1046}
+var ciSeeds = []uint64{211, 240, 1254}
 
 // TestLifecycle runs the seeds of CI, or the seed in QUORUMKV_TEST_SEED.
 func TestLifecycle(t *testing.T) {

@@ -25,6 +25,9 @@ type model struct {
 	// wideRevisions is set once the previous release has restored the cluster, which starts at a revision of 16 digits.
 	wideRevisions bool
 
+	// compression is set once the cluster compresses large values. A recovery keeps the setting.
+	compression bool
+
 	// logins are all passwords that were ever set. Each one must work exactly while contents has it.
 	logins []login
 

@@ -47,7 +47,7 @@ var kinds = []kind{
 	enableAuth, disableAuth, changeUsers,
 	enableTLS, renewCertificates, rotateCA, revokeClient, revokeMember,
 	saveSnapshot, restoreSnapshot, startBackup, restoreBackup,
-	recoverQuorum, forceNewCluster, migrate, takeOver, upgrade,
+	recoverQuorum, forceNewCluster, migrate, takeOver, upgrade, enableCompression,
 }
 
 // mistake is an operator's error during a procedure. The operator notices it and then completes the procedure.
@@ -137,6 +137,9 @@ func planWrite(m *model, c *choices) {
 		return
 	}
 	c.value = fmt.Sprintf("written before step %d", c.number)
+	if c.number%2 == 0 { // large enough for compression
+		c.value += strings.Repeat(".", 1500)
+	}
 	m.keys[c.key] = c.value
 }
 

@@ -105,6 +105,9 @@ func (r *run) execute(s step) {
 		defer w.recordFault(s.String())()
 	}
 	s.do(r)
+	if s.mistake == interrupted && r.model.compression && r.model.upToDate() {
+		r.enableCompression(noMistake) // an interrupted bootstrap may have left it disabled
+	}
 	r.reconfigureBackup()
 	if r.workload == nil {
 		r.startWorkload()

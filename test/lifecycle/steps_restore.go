@@ -69,6 +69,7 @@ func planRestore(m *model, c *choices, restored contents) restoring {
 	members := slices.Sorted(slices.Values(append(without(m.members, etcdMachine), m.spare()...)[:size]))
 	outdated := len(m.outdated) > 0
 	m.derive(members, restored)
+	m.compression = !outdated
 	if outdated {
 		m.outdated, m.wideRevisions = slices.Clone(members), true
 	} else {

@@ -26,6 +26,7 @@ var setUp = kind{
 			m.outdated = slices.Clone(m.members)
 			c.describe(" with release %s", PreviousRelease)
 		}
+		m.compression = m.upToDate()
 		if c.oneIn(3) {
 			m.issueCertificates()
 			c.describe(" with mTLS")

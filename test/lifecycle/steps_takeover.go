@@ -31,6 +31,7 @@ var takeOver = kind{
 		order, how, crashAfter := pickSome(c, len(m.members), m.members), pick(c, stopAll, killAll, oneAtATime), 1+c.IntN(8)
 		c.describe("from etcd on %v, %s", order, how)
 		m.derive(m.members, m.contents)
+		m.compression = true
 		return func(r *run) {
 			members := r.machinesNamed(order)
 			r.stopWorkload()

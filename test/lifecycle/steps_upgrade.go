@@ -1,6 +1,12 @@
 package lifecycle
 
-// The step of docs/upgrades.md.
+import (
+	"context"
+	"errors"
+	"strings"
+)
+
+// The steps of docs/upgrades.md.
 
 // upgrade is a rolling upgrade from the previous release. It may be left unfinished, so that later steps meet a cluster of two builds.
 var upgrade = kind{
@@ -21,4 +27,42 @@ var upgrade = kind{
 			r.operator.quorumctl = r.current.Quorumctl
 		}
 	},
+}
+
+// enableCompression ends the time in which an upgraded cluster can be rolled back.
+var enableCompression = kind{
+	name:     "enable-compression",
+	mistakes: []mistake{twice},
+	weight:   func(m *model) int { return weightIf(m.upToDate() && !m.compression, 12) },
+	plan: func(m *model, c *choices) func(*run) {
+		m.compression = true
+		c.describe("on %v", m.members)
+		return func(r *run) { r.enableCompression(c.mistake) }
+	},
+}
+
+func (r *run) enableCompression(m mistake) {
+	enable := r.online("compression", "enable")
+	r.eventually(Procedure, enable.String()+" succeeds", func(context.Context) error {
+		if result := r.try(enable); result.Code != 0 { // the leader may not have heard from a member that has just started
+			return errors.New(result.Stderr)
+		}
+		return nil
+	})
+	if m == twice {
+		r.succeed(enable)
+	}
+}
+
+func (r *run) checkCompression() {
+	if !r.model.upToDate() {
+		return
+	}
+	want := map[bool]string{false: "is disabled", true: "is enabled"}[r.model.compression]
+	r.eventually(Compression, "compression "+want, func(context.Context) error {
+		if status := r.ctl("compression", "status"); !strings.Contains(status, want) {
+			return errors.New(status)
+		}
+		return nil
+	})
 }

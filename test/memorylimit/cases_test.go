@@ -43,7 +43,8 @@ var cases = []testCase{
 	{name: "list-leases", data: empty, load: listLeases(100, 100_000)},
 
 	{name: "large-lists", data: objectsOf3, load: list(20, 10_000)},
-	{name: "large-puts", data: emptyOf3, load: putLargeValues(4, 150)},
+	{name: "large-puts", data: emptyOf3, load: putLargeValues(4, 150, false)},
+	{name: "compressible-puts", data: emptyOf3, load: putLargeValues(4, 150, true)},
 	{name: "ignore-value", data: values128MB, flags: quota512MiB, load: putIgnoringValues(4, 2), want: resultOrLimit},
 	{name: "churn", data: empty, load: churn(3, 100_000)},
 	{name: "sustained-writes", data: empty, flags: quota256MiB, load: sustainWrites(16, 256, 15)},

@@ -2,6 +2,7 @@ package memorylimit
 
 import (
 	"context"
+	"crypto/rand"
 	"slices"
 	"time"
 
@@ -51,9 +52,13 @@ func repeat(clients, times int, txn func(client int) *pb.TxnRequest) func(*sessi
 	}
 }
 
-// putLargeValues writes more than a member's memory to the Raft log.
-func putLargeValues(clients, times int) func(*session) {
-	return repeat(clients, times, func(i int) *pb.TxnRequest { return puts(i, i+1, &pb.PutRequest{Value: make([]byte, maxTxnBytes)}) })
+// putLargeValues writes more than a member's memory to the Raft log, or values that take next to nothing there and expand to as much.
+func putLargeValues(clients, times int, compressible bool) func(*session) {
+	value := make([]byte, maxTxnBytes)
+	if !compressible {
+		rand.Read(value)
+	}
+	return repeat(clients, times, func(i int) *pb.TxnRequest { return puts(i, i+1, &pb.PutRequest{Value: value}) })
 }
 
 // putIgnoringValues sends small transactions that each store many large values again.

@@ -12,5 +12,5 @@ import (
 // Commands returns the commands of this package.
 func Commands(run *program.Run) []*cobra.Command {
 	return []*cobra.Command{newEndpoint(run), newMember(run), newMoveLeader(run), newAlarm(run),
-		newDefrag(run), newDowngrade(run)}
+		newDefrag(run), newCompression(run), newDowngrade(run)}
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/connectivity"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/datadir"
@@ -15,12 +17,15 @@ import (
 
 const defragHelp = `Defragment a member's database, to return the space freed by deletion and compaction to the file system.
 
-On a running QuorumKV member the command does nothing and returns immediately: the member reuses free space, and
-only live data counts towards its quota. A running etcd member blocks until its database file is rewritten.
+A running QuorumKV member keeps serving while it rewrites its state file, and the command returns when the old file
+is deleted. The member also does this by itself when half of the file has been free for an hour. A running etcd
+member blocks until its database file is rewritten. Unless --command-timeout is set explicitly, the command waits
+for as long as it is connected to the member. The member continues if the command ends early.
 
-With --data-dir, the command shrinks the state file of a stopped QuorumKV member by rewriting it. The member keeps
-its identity. Stop, defragment and start one member at a time, so that the cluster stays available. The disk needs
-space for a second copy of the data. An interrupted run loses nothing and can be repeated.
+With --data-dir, the command rewrites the state file of a stopped QuorumKV member. The member keeps its identity.
+
+In both cases the disk needs space for a second copy of the live data. An interrupted run loses nothing and can be
+repeated.
 
 The exit code is 0 on success, 1 if a running member was not defragmented, and 2 if a data directory was not
 defragmented.`
@@ -80,6 +85,9 @@ func defragMembers(run *program.Run, cmd *cobra.Command, cluster bool) error {
 	for _, ep := range targets {
 		start := time.Now()
 		f := ask(set, ep, func(ctx context.Context, c *connection.Session) error {
+			if !cmd.Flags().Changed("command-timeout") {
+				return defragWhileConnected(ctx, c, ep)
+			}
 			_, err := c.Defragment(ctx, ep)
 			return err
 		})
@@ -101,4 +109,21 @@ func defragMembers(run *program.Run, cmd *cobra.Command, cluster bool) error {
 		return failed
 	}
 	return nil
+}
+
+// defragWhileConnected waits beyond the end of timeout for as long as the connection lasts, because the duration grows with the data.
+func defragWhileConnected(timeout context.Context, c *connection.Session, endpoint string) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	conn := c.ActiveConnection()
+	defer context.AfterFunc(timeout, func() {
+		conn.WaitForStateChange(ctx, connectivity.Ready) // returns at once in any other state
+		cancel()
+	})()
+	member := clientv3.NewMaintenanceFromMaintenanceClient(clientv3.RetryMaintenanceClient(c.Client, conn), c.Client)
+	_, err := member.Defragment(ctx, endpoint)
+	if err != nil && ctx.Err() != nil {
+		return timeout.Err()
+	}
+	return err
 }

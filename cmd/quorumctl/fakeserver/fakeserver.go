@@ -23,6 +23,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/quorumkv/quorumkv/internal/dev/fakesnapshot"
+	"github.com/quorumkv/quorumkv/internal/wire/compressionrpc"
 	"github.com/quorumkv/quorumkv/internal/wire/peerstatus"
 )
 
@@ -74,6 +75,7 @@ func Start(t *testing.T, options ...grpc.ServerOption) *Server {
 	pb.RegisterClusterServer(server, f)
 	pb.RegisterMaintenanceServer(server, f)
 	pb.RegisterAuthServer(server, f)
+	compressionrpc.Register(server, &compression{})
 	served := make(chan struct{})
 	go func() {
 		defer close(served)

@@ -56,7 +56,6 @@ var foreignSettings = []foreign{
 	{name: "memory-mlock", bool: true, same: []string{"false"},
 		advice: "locking memory is not supported yet; remove it and disable swap on this machine"},
 	{name: "backend-bbolt-freelist-type", ignore: true, advice: "it only affects the internal layout of the state file"},
-	{name: "backend-batch-interval", ignore: true, advice: "writes are durable in the WAL before they are acknowledged"},
 	{name: "backend-batch-limit", ignore: true, advice: "writes are durable in the WAL before they are acknowledged"},
 	{name: "bootstrap-defrag-threshold-megabytes", same: []string{"0"}, ignore: true,
 		advice: "free pages do not count towards the quota"},

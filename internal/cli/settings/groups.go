@@ -13,15 +13,15 @@ var FlagGroups = []FlagGroup{
 		"listen-peer-urls", "initial-advertise-peer-urls",
 	}},
 	{Title: "Clustering", Flags: []string{
-		"initial-cluster", "initial-cluster-state", "initial-cluster-token", "join", "observer", "replace", "max-learners",
-		"exchange-dead-after", "discovery-srv", "discovery-srv-name", "force-new-cluster",
+		"initial-cluster", "initial-cluster-state", "initial-cluster-token", "initial-compression", "join", "observer", "replace",
+		"max-learners", "exchange-dead-after", "discovery-srv", "discovery-srv-name", "force-new-cluster",
 	}},
 	{Title: "Raft", Flags: []string{
 		"heartbeat-interval", "election-timeout", "initial-election-tick-advance", "snapshot-count", "snapshot-catchup-entries",
 	}},
 	{Title: "Storage", Flags: []string{
 		"quota-backend-bytes", "auto-compaction-mode", "auto-compaction-retention", "disk-ballast-bytes", "scrub-rate-bytes",
-		"scrub-interval", "corrupt-check-time", "unsafe-no-fsync",
+		"scrub-interval", "corrupt-check-time", "backend-batch-interval", "unsafe-no-fsync",
 	}},
 	{Title: "Client request", Flags: []string{
 		"max-request-bytes", "max-txn-ops", "max-concurrent-streams", "grpc-keepalive-min-time", "grpc-keepalive-interval",

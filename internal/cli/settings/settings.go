@@ -71,6 +71,9 @@ var generalSettings = []setting{
 		func(c *server.Config) value { return switchValue{&c.Replace} }},
 	{"initial-cluster-token", kindText, "token that makes the cluster and member IDs unique at bootstrap; must be the same on all members",
 		func(c *server.Config) value { return textValue{&c.InitialClusterToken} }},
+	{"initial-compression", kindSwitch, "enable the compression of large values when a new cluster is bootstrapped; must be the same on " +
+		"all initial members",
+		func(c *server.Config) value { return switchValue{&c.InitialCompression} }},
 	{"force-new-cluster", kindSwitch, "after quorum is lost permanently: make this member, with its data, the only member of a new " +
 		"cluster; acts only at the first of consecutive starts with this flag",
 		func(c *server.Config) value { return switchValue{&c.ForceNewCluster} }},
@@ -104,6 +107,9 @@ var generalSettings = []setting{
 		func(c *server.Config) value { return numberValue[uint64]{&c.SnapshotCount} }},
 	{"snapshot-catchup-entries", "entries", "number of Raft log entries kept for slow followers after a log compaction",
 		func(c *server.Config) value { return numberValue[uint64]{&c.SnapshotCatchUpEntries} }},
+	{"backend-batch-interval", kindDuration, "time between commits of the state file while little is written; writes are durable in the " +
+		"WAL before that",
+		func(c *server.Config) value { return durationValue{&c.BackendBatchInterval} }},
 	{"quota-backend-bytes", "bytes", "storage quota for live data; above it, writes that add data are rejected; negative disables",
 		func(c *server.Config) value { return bytesValue[int64]{&c.QuotaBackendBytes} }},
 	{"auto-compaction-mode", "mode", "how to interpret --auto-compaction-retention: periodic (a duration) or revision (a number of " +

@@ -94,8 +94,7 @@ var unrelatedState = dimension{
 		})},
 		{"maintenance", constant, run(func(m *member) {
 			self := m.call(&pb.StatusRequest{}).(*pb.StatusResponse).Leader
-			m.call(&pb.AlarmRequest{}, &pb.DefragmentRequest{}, &pb.DowngradeRequest{Action: pb.DowngradeRequest_CANCEL},
-				&pb.MoveLeaderRequest{TargetID: self})
+			m.call(&pb.AlarmRequest{}, &pb.DowngradeRequest{Action: pb.DowngradeRequest_CANCEL}, &pb.MoveLeaderRequest{TargetID: self})
 		})},
 		{"membership change", constant, run(func(m *member) {
 			id := m.call(&pb.MemberAddRequest{PeerURLs: m.peerURL(), IsLearner: true}).(*pb.MemberAddResponse).Member.ID
@@ -114,6 +113,7 @@ var keysInRange = dimension{
 		{"range", linear, send(overData(&pb.RangeRequest{}))},
 		{"range stream", linear, download(pb.KV_RangeStream_FullMethodName, overData(&pb.RangeRequest{}), &pb.RangeStreamResponse{})},
 		{"range in a transaction", linear, send(txn(putOther, overData(&pb.RangeRequest{})))},
+		{"defragment", linear, send(&pb.DefragmentRequest{})},
 		{"keys only", linear, send(overData(&pb.RangeRequest{KeysOnly: true}))},
 		{"sorted by value", linear, send(overData(&pb.RangeRequest{SortTarget: pb.RangeRequest_VALUE, SortOrder: pb.RangeRequest_DESCEND}))},
 		{"count", constant, send(overData(&pb.RangeRequest{CountOnly: true}))},

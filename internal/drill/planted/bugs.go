@@ -21,8 +21,8 @@ var bugs = []Bug{
 			},
 			{
 				File: "raftnode/pending.go",
-				Old:  "	bytes     int         // of the requests that wait\n",
-				New:  "	bytes     int         // of the requests that wait\n	early     int64\n",
+				Old:  "	bytes     int         // of the requests that wait, before compression\n",
+				New:  "	bytes     int         // of the requests that wait, before compression\n	early     int64\n",
 			},
 			{
 				File: "raftnode/space.go",

@@ -16,6 +16,10 @@ func NewNodeObserver(r prometheus.Registerer, errorText func(error) string) raft
 	applied, members, space := newApplyMetrics(r), newMemberMetrics(r, errorText), newSpaceMetrics(r)
 	snapshot := inSeconds(histogram(r, "etcd_disk_backend_snapshot_duration_seconds",
 		"Time to create a snapshot for a follower or a client.", 0.01, 17))
+	defragmenting := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "etcd_disk_defrag_inflight", Help: "1 while this member is defragmenting its state file (backend), otherwise 0.",
+	})
+	r.MustRegister(defragmenting)
 	return raftnode.Observer{
 		WALSync: inSeconds(histogram(r, "etcd_disk_wal_fsync_duration_seconds",
 			"Duration of a WAL append, including the fsync.", 0.001, 14)),
@@ -25,12 +29,15 @@ func NewNodeObserver(r prometheus.Registerer, errorText func(error) string) raft
 			"Duration of disk stalls (WAL writes that exceeded the stall timeout), recorded when the stall ends.", 1, 12)),
 		BackendCommit: inSeconds(histogram(r, "etcd_disk_backend_commit_duration_seconds",
 			"Duration of a commit of the state file (backend).", 0.001, 14)),
+		Defragmentation: inSeconds(histogram(r, "etcd_disk_backend_defrag_duration_seconds",
+			"Duration of a defragmentation of the state file (backend), during which the member keeps serving.", 0.1, 13)),
 		CompactionStep: inMilliseconds(histogram(r, "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
 			"Time for which one compaction batch paused the applying of entries.", 1, 13)),
 		Compaction: inMilliseconds(histogram(r, "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
 			"Time from the first to the last batch of a compaction that removed revisions.", 100, 14)),
 
 		Apply:            func(d time.Duration, _ []*raftpb.Entry, work *apply.Work) { applied.observe(d, work) },
+		Defragmenting:    func(running bool) { defragmenting.Set(boolValue(running)) },
 		Snapshot:         snapshot,
 		Export:           snapshot,
 		Changed:          members.changed,

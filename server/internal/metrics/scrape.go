@@ -44,10 +44,12 @@ var (
 
 	descSize     = desc("etcd_mvcc_db_total_size_in_bytes", "Size of the state file (backend) in bytes.")
 	descInUse    = desc("etcd_mvcc_db_total_size_in_use_in_bytes", "Bytes of the state file (backend) that are in use.")
-	descLive     = desc("quorumkv_live_bytes", "Size in bytes of the live data, to which the quota applies. The same on all members.")
+	descLive     = desc("quorumkv_live_bytes", "Size in bytes of the live data before compression, to which the quota applies. The same on all members.")
 	descKeys     = desc("etcd_debugging_mvcc_keys_total", "Keys in the store.")
 	descRevision = desc("etcd_debugging_mvcc_current_revision", "Revision of the store.")
 	descCompact  = desc("etcd_debugging_mvcc_compact_revision", "Revision of the last compaction.")
+
+	descCompression = desc("quorumkv_compression_enabled", "Whether the cluster compresses large values: 1 or 0.")
 
 	descCompacted      = desc("etcd_debugging_mvcc_db_compaction_keys_total", "Total number of key revisions removed by compaction.")
 	descBacklogRows    = desc("quorumkv_compaction_backlog_revisions", "Number of compacted key revisions that are not yet removed.")
@@ -121,7 +123,7 @@ func (s statusCollector) Describe(ch chan<- *prometheus.Desc) {
 		descLeasesGranted, descLeasesRevoked, descLeasesExpired, descDiskStalls, descDiskStall, descAlarms,
 		descDamaged, descRepairs, descInstalled, descChecks, descUndecided, descDiverged, descDisputed,
 		descScrubPasses, descScrubLast, descScrubBytes, descScrubPass, descScrubDamage,
-		descVoters, descMargin, descSilent, descSpares, descUnsettled, descLive,
+		descVoters, descMargin, descSilent, descSpares, descUnsettled, descLive, descCompression,
 	} {
 		ch <- d
 	}
@@ -204,6 +206,7 @@ func (s statusCollector) Collect(ch chan<- prometheus.Metric) {
 		gauge(descOpenReads, float64(v.KV.OpenReads()))
 		gauge(descAuthRevision, float64(v.Auth.Revision))
 		gauge(descLive, float64(v.KV.LiveBytes()))
+		gauge(descCompression, boolValue(v.Compresses()))
 		gauge(descKeys, float64(v.KV.Keys()))
 		gauge(descRevision, float64(v.KV.Revision()))
 		gauge(descCompact, float64(v.KV.CompactRevision()))

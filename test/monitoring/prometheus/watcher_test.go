@@ -20,7 +20,7 @@ const root = "../../.."
 func begin(t *testing.T) (*cluster.Cluster, *Watcher) {
 	t.Helper()
 	// The clock of the disk is not the test's. In memory, it is as good as still.
-	c := cluster.Start(t, cluster.Config{InMemory: true, Flags: []string{"--metrics=extensive"}})
+	c := cluster.Start(t, cluster.Config{InMemory: true, Flags: []string{"--metrics=extensive", "--backend-batch-interval=100ms"}})
 	w := New(t, root+"/"+monitoring.RulesFile)
 	w.Watch(c.Nodes, "quorumkv-etcd", "one")
 	client, ctx := c.Client(), t.Context()

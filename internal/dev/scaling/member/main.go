@@ -31,10 +31,11 @@ import (
 )
 
 const (
-	tick = 50 * time.Millisecond
-	// flushDelay is when an idle member has started its last flush: at the first tick that is 100 ms after the previous flush. The
+	tick          = 50 * time.Millisecond
+	flushInterval = 100 * time.Millisecond
+	// flushDelay is when an idle member has started its last flush: at the first tick that is flushInterval after the previous flush. The
 	// member's timers and this one fire in order, however busy the machine is.
-	flushDelay = 100*time.Millisecond + tick + tick/10
+	flushDelay = flushInterval + tick + tick/10
 )
 
 // cost is the response to stop.
@@ -65,6 +66,7 @@ func config(socket string) server.Config {
 	cfg.InitialCluster = []server.InitialMember{{Name: cfg.Name, PeerURLs: peers}}
 	cfg.HeartbeatInterval = tick
 	cfg.ElectionTimeout = 50 * time.Second // request timeouts are derived from it
+	cfg.BackendBatchInterval = flushInterval
 	cfg.ScrubRateBytes = 0
 	cfg.CorruptCheckTime = time.Hour
 	cfg.DiskBallastBytes = -1

@@ -49,8 +49,8 @@ const (
 
 	// minPages counts the meta pages, a freelist page and the root page of an empty file.
 	minPages = MetaPages + 2
-	// maxPages bounds what a corrupt meta page can make a reader allocate. With 4 KiB pages it allows 4 TiB.
-	maxPages = 1 << 30
+	// trustedPages bounds what a corrupt meta page can make a reader allocate. A higher page count is accepted only if the file is that long.
+	trustedPages = 1 << 30
 
 	magic   = 0xED0CDAED
 	version = 2

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"math"
 )
 
 // Offsets of the fields of a meta page, counted from the end of the page header.
@@ -69,10 +70,15 @@ func plausibleMeta(file io.ReaderAt) (meta, error) {
 	if err != nil {
 		return m, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	if m.pageSize() < MinPageSize || m.pageSize() > maxPageSize || m.pages() < minPages || m.pages() > maxPages {
+	if m.pageSize() < MinPageSize || m.pageSize() > maxPageSize || m.pages() < minPages || m.pages() > trustedPages && !m.fits(file) {
 		return m, fmt.Errorf("%d pages of %d bytes: %w", m.pages(), m.pageSize(), ErrCorrupt)
 	}
 	return m, nil
+}
+
+// fits reports whether the file has the last page that m counts.
+func (m *meta) fits(file io.ReaderAt) bool {
+	return m.pages() <= math.MaxInt64/m.pageSize() && readFull(file, make([]byte, 1), m.pages()*m.pageSize()-1)
 }
 
 // currentMeta returns the meta page that bbolt would choose.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -139,5 +140,35 @@ func TestReadRows(t *testing.T) {
 	})
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%d rows, %v; bbolt reads %d", len(got), err, len(want))
+	}
+}
+
+// endless is a file of any length that begins with head and continues with zeros.
+type endless struct {
+	head []byte
+	size int64
+}
+
+func (f endless) ReadAt(p []byte, at int64) (int, error) {
+	if at+int64(len(p)) > f.size {
+		return 0, io.EOF
+	}
+	clear(p)
+	copy(p, f.head[min(at, int64(len(f.head))):])
+	return len(p), nil
+}
+
+// A huge page count is corruption in a small file, and valid in a file of that size.
+func TestPageCountIsBoundedByTheFile(t *testing.T) {
+	const pages = 2 * trustedPages
+	var head bytes.Buffer
+	if err := NewWriter(&head).WriteHeader(pages, nil); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := plausibleMeta(endless{head.Bytes(), pages * WriterPageSize}); err != nil {
+		t.Errorf("a complete file: %v", err)
+	}
+	if _, err := plausibleMeta(endless{head.Bytes(), pages*WriterPageSize - 1}); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("a short file: %v", err)
 	}
 }
