@@ -210,14 +210,17 @@ func (t *turn) verify(load *kubeload.Load, found sample) sample {
 }
 
 // databaseSize returns the largest dbSize that a member reports.
-func (t *turn) databaseSize() float64 {
-	var sizes []int64
-	for i, n := range t.s.cluster.Nodes {
-		status, err := t.s.cluster.Status(i)
-		t.check("read the status of "+n.Name, err)
-		sizes = append(sizes, status.DbSize)
+func (t *turn) databaseSize() (largest float64) {
+	for i := range t.s.cluster.Nodes {
+		largest = max(largest, t.databaseSizeOf(i))
 	}
-	return float64(slices.Max(sizes))
+	return largest
+}
+
+func (t *turn) databaseSizeOf(member int) float64 {
+	status, err := t.s.cluster.Status(member)
+	t.check("read the status of "+t.s.cluster.Nodes[member].Name, err)
+	return float64(status.DbSize)
 }
 
 // directorySize returns the disk usage of the largest data directory.

@@ -46,7 +46,7 @@ func (p *profiling) nodes() map[string]*cluster.Node {
 	leader := p.t.s.leader()
 	nodes := map[string]*cluster.Node{"leader": p.t.s.cluster.Nodes[leader]}
 	if len(p.t.s.cluster.Nodes) > 1 {
-		nodes["follower"] = p.t.s.cluster.Nodes[(leader+1)%len(p.t.s.cluster.Nodes)]
+		nodes["follower"] = p.t.s.cluster.Nodes[p.t.s.cluster.Followers()[0]] // the one that serves lists
 	}
 	return nodes
 }

@@ -32,7 +32,7 @@ var storageRows = []row{
 		lower("Server CPU per list", listCPU, seconds, 0.6),
 		lower("Time per list", listTime, seconds, 0),
 	}},
-	{name: "defragment", what: "Defragmentation under the load of 5,000 nodes", fresh: true, most: largeRounds, flags: largeQuota,
+	{name: "defragment", what: "Defragmentation under the load of 5,000 nodes", fresh: true, most: 1, flags: largeQuota,
 		measure: guarded(func(size) time.Duration { return 0 }, defragmentRow), lines: append([]line{
 			lower("p99 write latency before", idleP99, seconds, 0),
 			lower("p99 write latency during defragmentation", defragmentP99, seconds, 0),
@@ -79,6 +79,9 @@ func listRow(t *turn) sample {
 	wrong, err := load.CheckKeys(t.ctx, addr)
 	t.check("verify the keys", err)
 	t.wait(t.size.settle)
+	if t.profiles != "" {
+		defer t.profile(listPhase * t.size.duration).end()
+	}
 	begin, cpu, lists := time.Now(), t.s.cpu(), 0.0
 	for ; lists == 0 || time.Since(begin) < listPhase*t.size.duration; lists++ {
 		_, err := kubeload.List(t.ctx, addr, kubeload.Pod)
@@ -98,17 +101,20 @@ func defragmentRow(t *turn) sample {
 	calm := time.Now()
 	t.wait(listPhase * t.size.duration)
 
-	before, begin := t.databaseSize(), time.Now()
+	var before, after float64 // measured around each member's turn, because the load keeps adding history
+	begin := time.Now()
 	for i, n := range c.Nodes {
+		before += t.databaseSizeOf(i)
 		_, err := c.Client(i).Defragment(t.ctx, n.ClientURL())
 		t.check("defragment "+n.Name, err)
+		after += t.databaseSizeOf(i)
 	}
 	took := time.Since(begin)
 	t.wait(t.size.duration/2 - took) // enough writes for a percentile
 	end := time.Now()
 	t.check("stop the load", load.Stop(t.ctx))
 
-	found := sample{defragmentTime: took.Seconds(), fileShrink: t.databaseSize() / before}
+	found := sample{defragmentTime: took.Seconds(), fileShrink: after / before}
 	_, found[idleP99] = writesOf(load, calm, begin, kubeload.Watched...).percentiles()
 	_, found[defragmentP99] = writesOf(load, begin, end, kubeload.Watched...).percentiles()
 	found[defragmentSlowdown] = found[defragmentP99] / found[idleP99]
