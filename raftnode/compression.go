@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 const (
@@ -16,49 +17,46 @@ const (
 // initialCompression enables compression in a new cluster (Config.InitialCompression).
 //
 // The first state cannot have the level of compression, because every initial member creates that state by itself, and some may run an older
-// build. So a member proposes the operator's command, once it knows that
-//
-//   - the cluster is new: this process started with the cluster's empty log, and found the first leader still in office. An initial member
-//     that starts for the first time after its cluster has been upgraded finds a later leader, because an upgrade restarts the first one.
-//   - all members support compression. One that does not ends the attempt, so that upgrading it later enables nothing.
+// build. So a member proposes the operator's command, once it has seen every member, including itself, start with the cluster's empty log
+// and a build that supports compression. That proves that no older build has taken part, so nobody can expect a rollback to work. A member
+// that already has entries when it is first seen may have written them with an older build.
 //
 // None of this is durable. If all members restart before the last initial member has started, compression stays disabled.
 type initialCompression struct {
 	*replica
 	host  interface{ Propose(*Proposal) }
 	peers interface {
-		Announced(member uint64) (level int, ok bool)
+		Announced(member uint64) (peerpb.Hello, bool)
 	}
 
-	first     uint64 // the index of the cluster's first entry; 0 if there is nothing to do
-	isNew     bool   // the leader that wrote that entry was seen in office
+	base      uint64          // the index after which the cluster's log begins; 0 if there is nothing to do
+	sawEmpty  map[uint64]bool // the members that were seen to start with an empty log
 	proposing bool
 	retryAt   time.Duration
 }
 
 // newInitialCompression must be called after the log has been opened.
 func newInitialCompression(n *Node) *initialCompression {
-	c := &initialCompression{replica: &n.replica, host: n, peers: n.door}
+	c := &initialCompression{replica: &n.replica, host: n, peers: n.door, sawEmpty: map[uint64]bool{}}
 	base := n.mem.baseIndex
 	// A recovered cluster also begins with an empty log, at a later index. It continues an existing cluster, and keeps that one's setting.
 	isFirst := base == initialIndex || base == restoredIndex || base == n.cfg.TakeoverIndex
-	if n.cfg.InitialCompression && isFirst && base > 0 && base == n.mem.last() && n.repair == nil {
-		c.first = base + 1
+	if n.cfg.InitialCompression && isFirst && base == n.mem.last() && n.repair == nil {
+		c.base = base
 	}
 	return c
 }
 
 // advance proposes the command as soon as it may. It is called in every turn.
 func (c *initialCompression) advance() {
-	if c.first == 0 || c.view == nil {
+	if c.base == 0 || c.view == nil {
 		return
 	}
-	c.isNew = c.isNew || c.leader != 0 && c.mem.has(c.first, c.term)
-	if c.view.Compresses() || !c.isNew && c.applied >= c.first {
-		c.first = 0
+	if c.view.Compresses() {
+		c.base = 0
 		return
 	}
-	if !c.isNew || !c.allSupport() || c.proposing || c.env.Clock.Now() < c.retryAt {
+	if !c.allNew() || c.leader == 0 || c.proposing || c.env.Clock.Now() < c.retryAt {
 		return
 	}
 	c.proposing = true
@@ -70,21 +68,34 @@ func (c *initialCompression) advance() {
 	}})
 }
 
-// allSupport reports whether every member has announced that it supports compression. It gives up at a member that does not.
-func (c *initialCompression) allSupport() bool {
+// allNew reports whether every member was seen to start with an empty log, and supports compression. It gives up when that can no longer
+// become true.
+func (c *initialCompression) allNew() bool {
+	if len(c.view.Roster.Removed) > 0 {
+		c.giveUp("a member was removed before all initial members had connected")
+		return false
+	}
 	needed, all := apply.LevelOf(apply.EnableCompressionRequest()), true
 	for _, m := range c.view.Members {
-		level, announced := c.peers.Announced(m.ID)
+		hello, announced := c.peers.Announced(m.ID)
 		switch {
 		case m.ID == c.self.Member:
 		case !announced:
 			all = false
-		case level < needed:
-			c.logger.Info("compression stays disabled, because a member runs a version without it; after upgrading that member, run: "+
-				"quorumctl compression enable", "member", c.nameOf(m.ID))
-			c.first = 0
+		case hello.Level < needed:
+			c.giveUp("member " + c.nameOf(m.ID) + " runs a version without compression")
+			return false
+		case hello.Last <= c.base && !hello.Repairing:
+			c.sawEmpty[m.ID] = true
+		case !c.sawEmpty[m.ID]:
+			c.giveUp("member " + c.nameOf(m.ID) + " has restarted since the bootstrap, and may have run a version without compression")
 			return false
 		}
 	}
 	return all
+}
+
+func (c *initialCompression) giveUp(reason string) {
+	c.base = 0
+	c.logger.Info("this member does not enable compression; check with: quorumctl compression status", "reason", reason)
 }

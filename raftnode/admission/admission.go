@@ -48,9 +48,9 @@ type Door struct {
 	file    *wal.PeersFile // owned by the lane
 	met     map[uint64]wal.Peer
 	told    map[uint64]told
-	levels  map[uint64]int // that members said they understand
-	roster  *apply.Roster  // who belongs to the cluster, as far as the state says it
-	gone    []uint64       // members whose removal is settled, in order of ids: nobody needs their votes any more
+	hellos  map[uint64]peerpb.Hello // the latest that was accepted from each member
+	roster  *apply.Roster           // who belongs to the cluster, as far as the state says it
+	gone    []uint64                // members whose removal is settled, in order of ids: nobody needs their votes any more
 	saving  bool
 	waiting []func() // for the end of a save, oldest first
 	stopped error    // why no more is admitted
@@ -65,7 +65,9 @@ type told struct {
 
 // Open reads which runs this member has met, and enters its own, which says hello to the others with all but its Runs.
 func Open(c Config, hello peerpb.Hello) (*Door, error) {
-	d := &Door{cfg: c, hello: hello, met: map[uint64]wal.Peer{}, told: map[uint64]told{}, levels: map[uint64]int{}, roster: &apply.Roster{}}
+	d := &Door{
+		cfg: c, hello: hello, met: map[uint64]wal.Peer{}, told: map[uint64]told{}, hellos: map[uint64]peerpb.Hello{}, roster: &apply.Roster{},
+	}
 	var peers wal.Peers
 	lost := false
 	err := ballast.Spend(c.FS, func() (err error) {
@@ -126,7 +128,7 @@ func (d *Door) Know(r *apply.Roster) {
 	}
 	for _, id := range d.gone {
 		delete(d.told, id)
-		delete(d.levels, id)
+		delete(d.hellos, id)
 	}
 }
 
@@ -139,12 +141,12 @@ func (d *Door) Forget(removed []uint64) {
 
 // Level is the highest level of the replicated state that a member understands, as far as it has said so: 0 for earlier builds, and for those
 // that have not come yet.
-func (d *Door) Level(member uint64) int { return d.levels[member] }
+func (d *Door) Level(member uint64) int { return d.hellos[member].Level }
 
-// Announced is Level, and also reports whether the member has connected since this process started.
-func (d *Door) Announced(member uint64) (level int, ok bool) {
-	level, ok = d.levels[member]
-	return level, ok
+// Announced returns a member's latest hello, and whether the member has connected since this process started.
+func (d *Door) Announced(member uint64) (h peerpb.Hello, ok bool) {
+	h, ok = d.hellos[member]
+	return h, ok
 }
 
 // Met returns the data directory that speaks for a member.
@@ -179,7 +181,7 @@ func (d *Door) Admit(member uint64, h peerpb.Hello, done func(error)) {
 		p, _ := d.known(member)
 		err := d.judge(member, h)
 		if err == nil {
-			d.levels[member] = h.Level
+			d.hellos[member] = h
 		}
 		switch {
 		case errors.Is(err, errForgetful) && p.Refused != h.Nonce:

@@ -40,7 +40,7 @@ func TestNewcomer(t *testing.T) {
 	own, other := [16]byte{1}, [16]byte{2}
 	d := &Door{
 		cfg: Config{Newcomer: true}, met: map[uint64]wal.Peer{2: {Member: 2, Incarnation: other, Epoch: 1, Nonce: 9}},
-		told: map[uint64]told{}, levels: map[uint64]int{}, roster: &apply.Roster{},
+		told: map[uint64]told{}, hellos: map[uint64]peerpb.Hello{}, roster: &apply.Roster{},
 	}
 	admit := func(incarnation [16]byte) (err error) {
 		h := peerpb.Hello{Boot: peerpb.Boot{Incarnation: incarnation, Epoch: 1, Nonce: 9}, Runs: []uint64{9}, Level: apply.Level}

@@ -69,7 +69,7 @@ var compressionBugs = []Bug{
 		Name: "compression-enabled-by-late-member",
 		What: "An initial member that first starts after its cluster has been upgraded enables compression, which prevents a rollback.",
 		Edits: []mutant.Edit{{File: "raftnode/compression.go",
-			Old: "c.leader != 0 && c.mem.has(c.first, c.term)", New: "c.leader != 0"}},
+			Old: "case hello.Last <= c.base && ", New: "case "}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/compression_late"},
 	},
 }
