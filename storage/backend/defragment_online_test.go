@@ -151,6 +151,7 @@ func TestCrashImagesOfTheSwitch(t *testing.T) {
 			r.commit() // so the copy is not ready any more
 			r.stepUntil(defragReady, r.commit)
 			r.must(r.f.Switch())
+			generations(t, r.fs) // a crash point at which the switch is durable, and no later commit has synced the copy
 			r.commit()
 			if !r.db.bolt.NoSync {
 				synced = r.fs.Peek(copyFile)

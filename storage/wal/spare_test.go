@@ -223,24 +223,26 @@ func (f *interruptedFS) OpenDirect(name string) (env.File, error) {
 
 // A scrub has a segment open while the log compacts and reuses it. It must blame that segment, which its caller knows to be gone.
 func TestScrubOfSegmentThatIsReused(t *testing.T) {
-	s := newScripted(t)
-	s.fill(1)
-	must(t, s.log.Compact(s.log.terms.last))
-	must(t, s.log.RemoveSpares())
-	s.fill(1)
-	victim := s.log.segments[0].number
-	disk := &interruptedFS{FS: s.fs, afterOpen: func() {}}
-	scrub := NewScrub(disk, testDir, s.cfg, s.log.Extent())
-	_, _, err := scrub.Next(0) // the headers
-	must(t, err)
-	disk.afterOpen = func() {
-		disk.afterOpen = func() {}
-		must(t, s.log.Compact(s.log.terms.last))
+	for rolls := uint64(1); rolls <= 2; rolls++ { // overwrite the beginning of the file, or all of it
+		s := newScripted(t)
 		s.fill(1)
-	}
-	_, _, err = scrub.Next(math.MaxInt64)
-	if _, ok := errors.AsType[*CorruptError](err); !ok || !s.log.reused || scrub.Reading != victim {
-		t.Errorf("reading segment %d, want %d: %v", scrub.Reading, victim, err)
+		must(t, s.log.Compact(s.log.terms.last))
+		must(t, s.log.RemoveSpares())
+		s.fill(1)
+		victim := s.log.segments[0].number
+		disk := &interruptedFS{FS: s.fs, afterOpen: func() {}}
+		scrub := NewScrub(disk, testDir, s.cfg, s.log.Extent())
+		_, _, err := scrub.Next(0) // the headers
+		must(t, err)
+		disk.afterOpen = func() {
+			disk.afterOpen = func() {}
+			must(t, s.log.Compact(s.log.terms.last))
+			s.fill(rolls)
+		}
+		_, _, err = scrub.Next(math.MaxInt64)
+		if _, ok := errors.AsType[*CorruptError](err); !ok || len(s.log.spares) > 0 || scrub.Reading != victim {
+			t.Errorf("after %d rolls: reading segment %d, want %d: %v", rolls, scrub.Reading, victim, err)
+		}
 	}
 }
 
@@ -303,4 +305,26 @@ func (w *writer) reuseSegments() error {
 		}
 	}
 	return errors.New("no segment was reused")
+}
+
+// An unreadable sector behind the end of the log may hide frames that follow a lost sector. So it is corruption whether the file is reused
+// or zero-filled, and all entries before it can be salvaged.
+func TestUnreadableSectorBehindTheEnd(t *testing.T) {
+	for _, reused := range []bool{false, true} {
+		s := newScripted(t)
+		s.cfg.SegmentBytes = 3 * blockBytes
+		s.reopen(0)
+		s.fill(1)
+		if reused {
+			must(t, s.log.Compact(s.log.terms.last))
+		}
+		s.fill(1)
+		must(t, s.log.Seal(s.log.terms.last))
+		s.fs.Spoil(segmentName(testDir, s.log.number), s.log.size-1, 1)
+		in, err := Inspect(s.fs, testDir, s.cfg, 0, nil)
+		must(t, err)
+		if last := in.Base.Index + uint64(len(in.Entries)); s.log.reused != reused || in.Corrupt == nil || last != s.log.terms.last {
+			t.Errorf("reused: %t, want %t; corrupt: %v; entries up to %d, want %d", s.log.reused, reused, in.Corrupt, last, s.log.terms.last)
+		}
+	}
 }
