@@ -42,6 +42,7 @@ type appendQueue struct {
 	last       uint64        // index of the last entry handed over, written or not; 0: none yet
 	idleFrom   time.Duration // when the last write finished
 	sealed     bool          // the last frame has its evidence behind it
+	sealCommit uint64        // the commit index of that seal
 	spares     bool          // the log may have spare segments
 	// blocked repeats the write that found no space; nil if none waits. busy is set while it does.
 	blocked func()
@@ -243,20 +244,25 @@ func (n *Node) appended(w appendWork) {
 
 // sealIdle writes evidence behind the last frame once the log has been quiet for a moment: a damaged frame before a
 // valid one cannot be a torn write. The seal is synced, because until the next flush nothing else proves that after a power loss.
+//
+// The seal also records the commit index, up to which a restart without a quorum applies the log. So it is repeated if that index
+// advances later.
 func (n *Node) sealIdle(now time.Duration) {
-	q := &n.appends
-	if q.busy || q.sealed || n.raw == nil || now-q.idleFrom < sealAfter {
+	q, commit := &n.appends, n.mem.hard.GetCommit()
+	if q.busy || q.sealed && commit <= q.sealCommit || n.raw == nil || now-q.idleFrom < sealAfter {
 		return
 	}
-	q.busy, q.sealed = true, true
-	commit := n.mem.hard.GetCommit()
+	q.busy, q.sealed, q.sealCommit = true, true, commit
+	recorded := false
 	n.onWAL(func() error {
 		if err := n.disk.log.Seal(commit); err != nil {
 			return err
 		}
+		recorded = n.disk.log.CommitHint() >= commit
 		return n.disk.log.Sync()
 	}, func(err error) {
 		q.busy = false
+		n.flush.soon = n.flush.soon || !recorded           // the state file has to record the index instead
 		if err != nil && !errors.Is(err, env.ErrNoSpace) { // without space the last frame only stays without its evidence
 			n.fail(fmt.Errorf("seal the write-ahead log: %w", err))
 			return

@@ -166,3 +166,43 @@ func TestCorruptLastWriteIsDetectedBeforeTheFlush(t *testing.T) {
 		t.Errorf("open the WAL: %v, want a CorruptError", err)
 	}
 }
+
+// A member that restarts without a quorum applies its log up to the commit index that it has recorded. That must cover a write whose
+// commit was slower than the seal. The sizes move the write across the end of a segment, where a second seal has no room.
+func TestLoneSurvivorHasAllCommittedWrites(t *testing.T) {
+	const segmentBytes = 4 << 10
+	flushed := 0
+	for size := segmentBytes - 1000; size < segmentBytes-750; size += 48 {
+		commits := 0
+		c := newCluster(t, 3, raftnode.Config{
+			FlushInterval: raftnode.DefaultFlushInterval, CheckInterval: never, SegmentBytes: segmentBytes, BallastBytes: -1,
+			Observe: raftnode.Observer{BackendCommit: func(time.Duration) { commits++ }},
+		})
+		c.tick(15, c.nodes...)
+		commits = 0
+		c.holds = []filter{{kind: "MsgAppResp"}, {kind: "MsgHeartbeatResp"}}
+		c.node(1).propose("put", putRequest("k", strings.Repeat("v", size)))
+		c.tick(2, c.nodes...)
+		c.holds = nil
+		for _, e := range c.network {
+			e.held = false
+		}
+		c.tick(4, c.nodes...)
+		c.expect("put: done at revision 2")
+		flushed += min(commits, 1)
+		for _, n := range c.nodes {
+			n.crash(true)
+		}
+		for _, n := range c.nodes {
+			n.open()
+			b := n.export("snapshot")
+			c.tick(30, n)
+			c.expect("snapshot: revision 2")
+			b.read()
+			n.crash(false)
+		}
+	}
+	if flushed == 0 || flushed > 2 {
+		t.Errorf("the state file was committed for %d sizes, want only the one or two that fill the segment", flushed)
+	}
+}

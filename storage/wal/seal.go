@@ -2,12 +2,12 @@ package wal
 
 // Seal writes a frame without content behind the last one. It needs no sync: if it survives, it proves that the frame
 // before it was synced once, and tells where the log ended; if not, nothing is lost. It does nothing if the last frame
-// is a seal, or was not synced and so has nothing to be proven.
+// is a seal with that commit index, or was not synced and so has nothing to be proven, or if the segment has no room for a second seal.
 func (l *Log) Seal(commit uint64) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	if l.sealed {
+	if l.sealed && commit <= l.hint {
 		return nil
 	}
 	if cap(l.buf) > maxSealedBuffer {
@@ -19,6 +19,9 @@ func (l *Log) Seal(commit uint64) error {
 	}
 	return l.appendHint(h, false)
 }
+
+// CommitHint is the highest commit index that was written.
+func (l *Log) CommitHint() uint64 { return l.hint }
 
 // Sync makes everything durable that was written, including a seal.
 func (l *Log) Sync() error {

@@ -52,6 +52,16 @@ var wearBugs = []Bug{
 		Test: &mutant.Test{Package: "raftnode", Run: "^TestCorruptLastWriteIsDetectedBeforeTheFlush$"},
 	},
 	{
+		Name: "late-commit-not-recorded",
+		What: "A commit index that arrives after the seal is not written: a snapshot from a restarted member without a quorum lacks those writes.",
+		Edits: []mutant.Edit{{
+			File: "raftnode/append.go",
+			Old:  "q.sealed && commit <= q.sealCommit",
+			New:  "q.sealed",
+		}},
+		Test: &mutant.Test{Package: "raftnode", Run: "^TestLoneSurvivorHasAllCommittedWrites$"},
+	},
+	{
 		Name: "end-marker-trusted",
 		What: "Zeros in a reused segment end the log although intact frames follow: a lost sector silently drops acknowledged entries.",
 		Edits: []mutant.Edit{{
