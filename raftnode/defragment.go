@@ -113,7 +113,7 @@ func (d *defragmenter) tick(now time.Duration) {
 		return
 	}
 	switch free := d.flush.size - d.flush.inUse; {
-	case free < max(minFreeBytes, d.flush.size/2):
+	case d.cfg.ManualDefragment, free < max(minFreeBytes, d.flush.size/2):
 		d.dueAt = 0
 	case d.dueAt == 0:
 		d.dueAt = now + sparseFor + time.Duration(d.env.Rand.Int64N(int64(sparseFor/4)))

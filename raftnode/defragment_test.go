@@ -186,3 +186,17 @@ func TestAutomaticDefragmentation(t *testing.T) {
 	c.tick(200, n)
 	n.expectStateFile(2)
 }
+
+func TestAutomaticDefragmentationCanBeDisabled(t *testing.T) {
+	c, n := alone(t, raftnode.Config{ManualDefragment: true, BallastBytes: -1, ScrubRate: -1, Tick: time.Minute, SegmentBytes: 4 << 20})
+	n.overwrite(150, 500_000)
+	c.tick(150, n)
+	if free := n.stat.FileBytes - n.stat.FileBytesInUse; free < 64<<20 {
+		t.Fatalf("only %d bytes are free", free)
+	}
+	n.expectStateFile(1)
+	n.defragment("defrag")
+	c.tick(5, n)
+	c.expect("defrag: done")
+	n.expectStateFile(2)
+}

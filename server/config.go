@@ -164,6 +164,8 @@ type Config struct {
 	// BackendBatchInterval (--backend-batch-interval) is the time between two commits of the state file while little is written; default
 	// 30 s, which 0 stands for. Writes are durable in the WAL before that.
 	BackendBatchInterval time.Duration
+	// AutoDefrag (--auto-defrag) shrinks the state file when half of it has been free for an hour; default on.
+	AutoDefrag bool
 	// QuotaBackendBytes (--quota-backend-bytes) bounds the live bytes of the store; above it the member takes no
 	// writes but deletions. Default 2 GiB, which 0 stands for; negative is no bound but the disk.
 	QuotaBackendBytes int64
@@ -296,6 +298,7 @@ func DefaultConfig() Config {
 		SnapshotCount:               raftnode.DefaultSnapshotEntries,
 		SnapshotCatchUpEntries:      raftnode.DefaultCatchUpEntries,
 		BackendBatchInterval:        raftnode.DefaultFlushInterval,
+		AutoDefrag:                  true,
 		QuotaBackendBytes:           defaultQuotaBytes,
 		AutoCompactionMode:          compactor.ModePeriodic,
 		AutoCompactionRetention:     "0",

@@ -20,8 +20,8 @@ var FlagGroups = []FlagGroup{
 		"heartbeat-interval", "election-timeout", "initial-election-tick-advance", "snapshot-count", "snapshot-catchup-entries",
 	}},
 	{Title: "Storage", Flags: []string{
-		"quota-backend-bytes", "auto-compaction-mode", "auto-compaction-retention", "disk-ballast-bytes", "scrub-rate-bytes",
-		"scrub-interval", "corrupt-check-time", "backend-batch-interval", "unsafe-no-fsync",
+		"quota-backend-bytes", "auto-compaction-mode", "auto-compaction-retention", "auto-defrag", "disk-ballast-bytes",
+		"scrub-rate-bytes", "scrub-interval", "corrupt-check-time", "backend-batch-interval", "unsafe-no-fsync",
 	}},
 	{Title: "Client request", Flags: []string{
 		"max-request-bytes", "max-txn-ops", "max-concurrent-streams", "grpc-keepalive-min-time", "grpc-keepalive-interval",

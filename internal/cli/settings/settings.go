@@ -110,6 +110,8 @@ var generalSettings = []setting{
 	{"backend-batch-interval", kindDuration, "time between commits of the state file while little is written; writes are durable in the " +
 		"WAL before that",
 		func(c *server.Config) value { return durationValue{&c.BackendBatchInterval} }},
+	{"auto-defrag", kindSwitch, "shrink the state file when half of it has been free for an hour; quorumctl defrag works either way",
+		func(c *server.Config) value { return switchValue{&c.AutoDefrag} }},
 	{"quota-backend-bytes", "bytes", "storage quota for live data; above it, writes that add data are rejected; negative disables",
 		func(c *server.Config) value { return bytesValue[int64]{&c.QuotaBackendBytes} }},
 	{"auto-compaction-mode", "mode", "how to interpret --auto-compaction-retention: periodic (a duration) or revision (a number of " +
