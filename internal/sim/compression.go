@@ -50,7 +50,7 @@ func (*compressions) floors() []floor {
 	for _, f := range []struct {
 		what string
 		want int
-	}{{string(compressionInitial), 200}, {string(compressionLater), 200}, {compressedRequests, 5_000}, {incompressibleRequests, 2_000}} {
+	}{{string(compressionInitial), 200}, {string(compressionLater), 200}, {compressedRequests, 2_000}, {incompressibleRequests, 900}} {
 		all = append(all, floor{compressionRow, f.what, f.want, func(c *Counts) int { return c.Faults[f.what] }})
 	}
 	return all

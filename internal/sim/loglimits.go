@@ -18,7 +18,9 @@ func (logLimits) floors() []floor {
 }
 
 func (logLimits) draw(rng *rand.Rand, o *Options) {
-	// The trials of backpressure and overload need followers that catch up without a snapshot.
+	// The trials of backpressure and overload need followers that catch up without a snapshot. The overload's 1 MiB values exceed these
+	// limits many times: a follower would skip its own writes by a snapshot and report an unknown outcome, and wait up to 10 s for an
+	// offer that replaced the one it was fetching.
 	if limit := uint64(1<<10) << rng.IntN(4); rng.IntN(4) == 0 && o.Memory == 0 && !o.Overload {
 		o.LogBytes = limit
 	}

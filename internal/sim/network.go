@@ -67,6 +67,7 @@ func (n *network) send(sender *node, to uint64, m *peerpb.Message) {
 		copies++
 		n.w.count.Duplicates++
 	}
+	n.clogCandidate(l, m.GetRaft())
 	clog := n.clogged[l]
 	for range copies {
 		n.w.queue.at(max(clog, n.w.queue.now+n.delay()), deliver)

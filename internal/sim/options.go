@@ -155,7 +155,7 @@ func draw(rng *rand.Rand, faults []fault) Options {
 		}
 	}
 	if rng.IntN(3) == 0 {
-		o.LieEvery = between(3*time.Second, 15*time.Second)
+		o.LieEvery = between(time.Second, 8*time.Second)
 	}
 	if rng.IntN(20) == 0 {
 		o.Overload, o.MaxPending, o.MaxPendingBytes = true, 1+rng.IntN(overloadPending), overloadBytes
