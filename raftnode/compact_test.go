@@ -86,6 +86,36 @@ func TestWritesRemoveCompactedRows(t *testing.T) {
 	}
 }
 
+// Removing a row rewrites its neighbors, so a small write must not pay for whole large rows.
+func TestSmallWritesRemoveFewLargeRows(t *testing.T) {
+	const writes, size = 80, 64 << 10
+	_, n := compactedCluster(t, 200, size)
+	before := n.stat.CompactionRows
+	n.fill(writes, 16)
+	if removed, want := before-n.stat.CompactionRows, writes*(8<<10)/size; removed != want {
+		t.Errorf("%d small writes removed %d rows of %d bytes, want %d", writes, removed, size, want)
+	}
+}
+
+// However long a commit takes, the background removal does not fill the backlog at which applying pauses.
+func TestCompactionYieldsToWritesOnASlowDisk(t *testing.T) {
+	c := newCluster(t, 1, raftnode.Config{Memory: 256 << 20}) // applying pauses at 16 MiB of removed rows
+	n := c.nodes[0]
+	n.fill(110, 256<<10)
+	n.propose("", compactRequest(n.view.KV.Revision()))
+	c.settle()
+	n.held["flush"] = true
+	c.tick(30, n) // enough to remove all rows
+	if acked := n.fill(5, 16); acked != 5 {
+		t.Fatalf("%d of 5 writes were acknowledged during the commit, with %d rows left to remove", acked, n.stat.CompactionRows)
+	}
+	n.held["flush"] = false
+	c.tick(30, n)
+	if left := n.raft.Status().CompactionRows; left != 0 {
+		t.Errorf("%d rows are left after the disk has recovered", left)
+	}
+}
+
 // Moderate writes do not speed up a large compaction, and a tick removes fewer rows if they are large.
 func TestCompactionPace(t *testing.T) {
 	for _, tc := range []struct{ rows, size, writes, want int }{

@@ -10,15 +10,17 @@ import (
 //
 //   - Every apply job removes rows in proportion to its writes (apply.Machine.CompactAfter). Removal cannot fall behind, and it
 //     slows down the writes that make it necessary.
-//   - Every tick removes a few slices, at a pace that clients hardly notice. This finishes the work when little is written.
+//   - Every tick removes a few slices, at a pace that clients hardly notice. This finishes the work when little is written. It
+//     pauses while the flushes do not keep up.
 
 // compaction follows the removal of compacted rows.
 type compaction struct {
-	stepping bool     // a slice is on the apply lane
-	done     bool     // nothing is left to delete
-	pace     int      // slices in a tick
-	credit   int      // slices that apply jobs have removed since the last tick
-	waiters  []func() // clients that asked for a physical compaction
+	stepping  bool     // a slice is on the apply lane
+	done      bool     // nothing is left to delete
+	pace      int      // slices in a tick
+	credit    int      // slices that apply jobs have removed since the last tick
+	postponed int      // slices of this tick that wait for the end of a flush
+	waiters   []func() // clients that asked for a physical compaction
 
 	rows  int   // that wait for removal
 	bytes int64 // size of these rows
@@ -82,7 +84,12 @@ func (c *compaction) tick() (slices int) {
 // came during the one before, so that those never wait for long.
 func (n *Node) compactPhysically(slices int) {
 	c := &n.compaction
-	if n.phase() != running || c.stepping || n.flush.holdsUpApplies() || (c.done && len(c.waiters) == 0) {
+	c.postponed = 0
+	if n.phase() != running || c.stepping || (c.done && len(c.waiters) == 0) {
+		return
+	}
+	if n.flush.holdsUpCompaction() {
+		c.postponed = slices
 		return
 	}
 	c.stepping = true

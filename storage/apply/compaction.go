@@ -13,6 +13,9 @@ const (
 	// compactRatio is how much [Machine.CompactAfter] removes for each row and byte written. A put leaves at most two rows to remove: its
 	// own, and the tombstone of its key.
 	compactRatio = 2
+	// compactRowBytes bounds the average size of the rows that a small write removes. Otherwise, after a history of large values, each small
+	// write would cause hundreds of times its size in disk I/O.
+	compactRowBytes = 4 << 10
 )
 
 // compaction forgets history before a revision. Readers see it at once; the revisions themselves go in slices, by
@@ -36,11 +39,17 @@ func (m *Machine) CompactStep() (done bool) {
 }
 
 // CompactAfter removes compacted rows in proportion to the writes that were just applied, by number and by size. The store therefore does not
-// grow while compacted rows wait, whatever the write rate: the writes pay for the removal.
+// grow while compacted rows wait, whatever the write rate: the writes pay for the removal. A row that is larger than their share
+// counts towards the share of the next writes.
 func (m *Machine) CompactAfter(applied Operations) {
+	wantRows, leastBytes := compactRatio*(applied.Puts+applied.Deletes), compactRatio*applied.PutBytes
+	mostBytes := max(leastBytes, wantRows*compactRowBytes)
+	before, ahead := m.kv.CompactableBytes(), m.removedAhead
 	m.removeWhile(func(rows, bytes uint64) bool {
-		return rows < compactRatio*(applied.Puts+applied.Deletes) || bytes < compactRatio*applied.PutBytes
+		return ahead+bytes < leastBytes || rows < wantRows && ahead+bytes < mostBytes
 	})
+	ahead += uint64(before - m.kv.CompactableBytes())
+	m.removedAhead = ahead - min(ahead, mostBytes)
 }
 
 // removeWhile removes compacted rows as long as more, which is given the amount removed so far, returns true. It reports whether no row is left.

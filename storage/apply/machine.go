@@ -23,6 +23,8 @@ type Machine struct {
 	durable, sealed uint64
 	// removedBytes is the size of the compacted rows that were removed since the last Seal.
 	removedBytes int
+	// removedAhead is the bytes that CompactAfter has removed beyond the share of the writes so far.
+	removedAhead uint64
 	// err is the first failure. From then on memory and peers may disagree, so nothing is applied or flushed any more.
 	err error
 

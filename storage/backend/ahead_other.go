@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// bringIn reads a block of a file, so that the system has it in memory. What cannot be read is found by those who need it.
-func bringIn(file *os.File, at int64) { _, _ = file.ReadAt(make([]byte, blockBytes), at) }
+// bringIn reads a part of a file, so that the system has it in memory. What cannot be read is found by those who need it.
+func bringIn(file *os.File, at, size int64) { _, _ = file.ReadAt(make([]byte, size), at) }
 
 func unmapPages(*bbolt.Tx) {}

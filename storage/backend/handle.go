@@ -10,6 +10,10 @@ import (
 
 // handle is one open bbolt file. A defragmentation exchanges the handle of a [DB] while readers use it.
 type handle struct {
+	// justWritten turns readAhead off. What the page cache has not kept of such a file does not fit into it, and requesting all of that at
+	// once would stall the disk.
+	justWritten bool
+
 	bolt     *bbolt.DB
 	file     *os.File // bbolt's; ours to close only when bbolt can no longer be asked to
 	pageSize int

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"bytes"
 	"os" //determinism:ok bbolt maps a real file and takes an *os.File
 	"unsafe"
 
@@ -13,14 +14,43 @@ import (
 // blockBytes is the size of one read.
 const blockBytes = 1 << 20
 
-// readAhead brings a whole file in: bbolt goes over all pages when it opens one for writing.
+// readAhead brings a whole file in. Opening it for writing reads all pages in key order, which is not their order in the file.
 func readAhead(file *os.File) {
 	info, err := file.Stat()
 	if err != nil {
 		return // whoever opens it finds out
 	}
 	for at := int64(0); at < info.Size(); at += blockBytes {
-		bringIn(file, at)
+		bringIn(file, at, blockBytes)
+	}
+}
+
+// prefetchBytes is the size from which a value is worth a system call instead of a page fault for each page.
+const prefetchBytes = 16 << 10
+
+// prefetchNeighbors has the system read the large values next to the large rows that b deletes from the bucket Key. A leaf has at least two
+// rows, so the commit copies those values. tx must not have changed anything yet.
+func (h *handle) prefetchNeighbors(tx *bbolt.Tx, b *Batch) {
+	bucket := tx.Bucket(Key)
+	if bucket == nil {
+		return
+	}
+	cursor, mapped := bucket.Cursor(), h.bolt.Info().Data
+	prefetch := func(_, value []byte) {
+		if len(value) >= prefetchBytes {
+			bringIn(h.file, int64(uintptr(unsafe.Pointer(&value[0]))-mapped), int64(len(value)))
+		}
+	}
+	for _, o := range b.ops {
+		if !o.delete || !bytes.Equal(o.bucket, Key) {
+			continue
+		}
+		if _, value := cursor.Seek(o.key); len(value) < h.pageSize {
+			continue
+		}
+		prefetch(cursor.Prev())
+		cursor.Seek(o.key)
+		prefetch(cursor.Next())
 	}
 }
 
@@ -56,6 +86,6 @@ func (s *Scan) reach(key, value []byte) ([]byte, []byte) {
 		return key, value
 	}
 	s.read[at/blockBytes] = true
-	bringIn(s.file, int64(at/blockBytes*blockBytes))
+	bringIn(s.file, int64(at/blockBytes*blockBytes), blockBytes)
 	return key, value
 }

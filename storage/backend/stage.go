@@ -59,7 +59,7 @@ func (f *Filling) Stage(size int64) (*Staged, error) {
 		err = checkFile(f.g.osPath())
 	}
 	if err == nil {
-		s.db, err = openSurveyed(f.g.osPath(), f.o)
+		s.db, err = openSurveyed(f.g.osPath(), f.o, true)
 	}
 	if err == nil {
 		if err = f.g.nominate(); err != nil {

@@ -20,8 +20,9 @@ import (
 //  4. openAgain lets bbolt open the file for writing. bbolt loads the freelist, and its first commit frees the pages of the list.
 
 // openSurveyed opens a file read-only and starts its survey.
-func openSurveyed(path string, o Options) (*DB, error) {
+func openSurveyed(path string, o Options, justWritten bool) (*DB, error) {
 	d := newDB(o)
+	d.justWritten = justWritten
 	err := d.open(path, os.O_RDWR, bbolt.Options{ReadOnly: true})
 	if err == nil {
 		d.usage, err = boltfile.ScanUsage(d.file, Key)

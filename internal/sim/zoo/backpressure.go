@@ -18,10 +18,30 @@ var backpressureBugs = []Bug{
 		What: "A large write removes only two small rows. The file grows for as long as small rows are ahead in the backlog.",
 		Edits: []mutant.Edit{{
 			File: "storage/apply/compaction.go",
-			Old:  " || bytes < compactRatio*applied.PutBytes\n",
-			New:  "\n",
+			Old:  "ahead+bytes < leastBytes || ",
+			New:  "",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "^TestWritesRemoveCompactedRows$"},
+	},
+	{
+		Name: "small-writes-remove-large-rows",
+		What: "Each small write removes two compacted rows, however large. Their commits saturate the disk, and writes time out.",
+		Edits: []mutant.Edit{{
+			File: "storage/apply/compaction.go",
+			Old:  " && ahead+bytes < mostBytes\n",
+			New:  "\n",
+		}},
+		Test: &mutant.Test{Package: "raftnode", Run: "^TestSmallWritesRemoveFewLargeRows$"},
+	},
+	{
+		Name: "compaction-starves-writes",
+		What: "The background removal continues until applying pauses too. On a slow disk, writes then wait for every commit.",
+		Edits: []mutant.Edit{{
+			File: "raftnode/flush.go",
+			Old:  "(f.farBehind || f.removalsFull)",
+			New:  "f.farBehind",
+		}},
+		Test: &mutant.Test{Package: "raftnode", Run: "^TestCompactionYieldsToWritesOnASlowDisk$"},
 	},
 	{
 		Name: "idle-member-keeps-view",
