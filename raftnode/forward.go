@@ -87,7 +87,7 @@ func (n *Node) reject(q queued, why error) {
 // refuseTooNew fails this node's queued commands that the leader's build does not support.
 func (n *Node) refuseTooNew() {
 	supported := max(n.door.Level(n.leader), n.level())
-	if supported >= apply.Level {
+	if supported >= apply.MaxLevel {
 		return
 	}
 	for _, q := range slices.Clone(n.queue) {

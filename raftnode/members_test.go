@@ -18,7 +18,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		add := &apply.Change{Kind: apply.AddMember, Member: id, PeerURLs: []string{peerURL(id)}}
 		n.propose("add", add.Request())
 		c.settle()
-		h := peerpb.Hello{Boot: peerpb.Boot{Incarnation: [16]byte{byte(id)}, Epoch: 1, Nonce: id}, Runs: []uint64{id}, Term: 1, Level: apply.Level}
+		h := peerpb.Hello{Boot: peerpb.Boot{Incarnation: [16]byte{byte(id)}, Epoch: 1, Nonce: id}, Runs: []uint64{id}, Term: 1, Level: apply.MaxLevel}
 		n.raft.Admit(id, h, func(err error) {
 			if err != nil {
 				t.Errorf("member %d is not admitted: %v", id, err)

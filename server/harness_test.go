@@ -170,7 +170,7 @@ func (n *soloNode) ProposeOwn(_ context.Context, request []byte) error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if _, err := n.apply(raftpb.EntryNormal, apply.LevelEntry(apply.Level, nil)); err != nil {
+	if _, err := n.apply(raftpb.EntryNormal, apply.LevelEntry(apply.MaxLevel, nil)); err != nil {
 		return err
 	}
 	c, ok := apply.DecodeChange(request)
@@ -217,7 +217,7 @@ func (n *soloNode) raiseLevel(t testing.TB) {
 	t.Helper()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if _, err := n.apply(raftpb.EntryNormal, apply.LevelEntry(apply.Level, nil)); err != nil {
+	if _, err := n.apply(raftpb.EntryNormal, apply.LevelEntry(apply.MaxLevel, nil)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -43,7 +43,7 @@ func TestNewcomer(t *testing.T) {
 		told: map[uint64]told{}, hellos: map[uint64]peerpb.Hello{}, roster: &apply.Roster{},
 	}
 	admit := func(incarnation [16]byte) (err error) {
-		h := peerpb.Hello{Boot: peerpb.Boot{Incarnation: incarnation, Epoch: 1, Nonce: 9}, Runs: []uint64{9}, Level: apply.Level}
+		h := peerpb.Hello{Boot: peerpb.Boot{Incarnation: incarnation, Epoch: 1, Nonce: 9}, Runs: []uint64{9}, Level: apply.MaxLevel}
 		d.Admit(2, h, func(result error) { err = result })
 		return err
 	}
@@ -51,7 +51,7 @@ func TestNewcomer(t *testing.T) {
 	if err := admit(own); err == nil || errors.As(err, &final) {
 		t.Errorf("without a state: %v", err)
 	}
-	d.Know(&apply.Roster{Level: apply.Level, Seats: []apply.Seat{{Member: 2, Incarnation: own}}})
+	d.Know(&apply.Roster{Level: apply.MaxLevel, Seats: []apply.Seat{{Member: 2, Incarnation: own}}})
 	if err := admit(other); !errors.As(err, &final) {
 		t.Errorf("another directory than the one in the state: %v", err)
 	}

@@ -104,9 +104,9 @@ func (n *Newcomer) find(ctx context.Context) (Cluster, error) {
 		own = n.place(ctx, known)
 	}
 	switch {
-	case known.GetLevel() > apply.Level:
+	case known.GetLevel() > apply.MaxLevel:
 		return Cluster{}, &Refused{fmt.Sprintf("the cluster runs a newer version with a data format that this version does not support "+
-			"(level %d, supported %d): upgrade this member", known.GetLevel(), apply.Level)}
+			"(level %d, supported %d): upgrade this member", known.GetLevel(), apply.MaxLevel)}
 	case own == nil && n.Invited:
 		return Cluster{}, fmt.Errorf("the cluster has no member at %s yet: add it with `quorumctl member add %s --peer-urls=%s`",
 			n.URLs[0], n.Name,

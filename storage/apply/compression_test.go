@@ -58,7 +58,7 @@ func (r *rig) newestRowIsPlain() (plain bool) {
 // TestCompressionNeedsItsLevel: below it, older builds take part, which read neither compressed requests nor compressed rows.
 func TestCompressionNeedsItsLevel(t *testing.T) {
 	r, put := newRig(t, RequestID{Member: 1, Epoch: 1}), putOf("k", largeValue)
-	for level := range Level + 1 {
+	for level := range MaxLevel + 1 {
 		r.raise(level)
 		enabled, want := level >= levelCompression, ErrMalformedRequest
 		if enabled {

@@ -222,7 +222,7 @@ func TestApplyStopsAt(t *testing.T) {
 		{"a membership entry", confChange, ErrConfChange},
 		{"a change at level 0", changeEntry(2, 1, RequestID{1, 1, 1}, add), ErrConfChange},
 		{"a settling entry at level 0", changeEntry(2, 1, RequestID{}, nil), ErrConfChange},
-		{"a level of a later version", entry(2, 1, LevelEntry(Level+1, nil)), ErrLevel},
+		{"a level of a later version", entry(2, 1, LevelEntry(MaxLevel+1, nil)), ErrLevel},
 		{"a torn raise of the level", entry(2, 1, raise[:len(raise)-1]), ErrMalformedEnvelope},
 		{"another envelope", entry(2, 1, []byte{9}), ErrEnvelopeVersion},
 		{"a torn envelope", entry(2, 1, put[:len(put)-1]), ErrMalformedEnvelope},

@@ -59,7 +59,7 @@ var (
 	ErrOutOfOrder = errors.New("entry out of order")
 	// ErrClusterMismatch means that the state belongs to another cluster.
 	ErrClusterMismatch = errors.New("state of another cluster")
-	// ErrLevel means that a later version of the software has raised the level of the state beyond [Level].
+	// ErrLevel means that a later version of the software has raised the level of the state beyond [MaxLevel].
 	ErrLevel = errors.New("unsupported data format level")
 )
 

@@ -22,8 +22,8 @@ func FuzzApply(f *testing.F) {
 	}
 	f.Add(ClaimRequest(2, [16]byte{1}), UpdateRequest(2, []string{"http://b:2480"}))
 	a, b := newRig(f, RequestID{Member: 1, Epoch: 1}), newRig(f, RequestID{Member: 2})
-	a.raise(Level)
-	b.raise(Level)
+	a.raise(MaxLevel)
+	b.raise(MaxLevel)
 	next := uint64(0)
 	f.Fuzz(func(t *testing.T, first, second []byte) {
 		batch := []Command{{Request: mustMarshal(putOf("k1", "v"))}, {Request: first}, {Request: second}, {Request: first}}

@@ -6,9 +6,14 @@ import (
 	"slices"
 )
 
-// Level is the highest level of the replicated state that this build understands. A cluster begins at level 0, with which builds from
+// MaxLevel is the highest level of the replicated state that this build understands. A cluster begins at level 0, with which builds from
 // before levels can deal: members do not change, and the state file is as those builds write it.
-const Level = levelCompression
+const MaxLevel = levelCompression
+
+// Level is the highest level without compression.
+//
+// Deprecated: Use [MaxLevel], which grows with each release that adds a level.
+const Level = 2
 
 // levelMembers is the level from which on members may change.
 const levelMembers = 1
@@ -46,7 +51,7 @@ func (m *Machine) raise(data []byte) error {
 	if err != nil {
 		return err
 	}
-	if level > Level {
+	if level > MaxLevel {
 		return fmt.Errorf("raise the level to %d: %w", level, ErrLevel)
 	}
 	next := *m.roster.get()

@@ -11,7 +11,7 @@ import (
 // The state of a later version is not damaged: it must not be thrown away.
 func TestOpenRefusesLaterLevels(t *testing.T) {
 	r := newRig(t, RequestID{Member: 1, Epoch: 1})
-	r.m.roster.set(&Roster{Level: Level + 1})
+	r.m.roster.set(&Roster{Level: MaxLevel + 1})
 	r.commit(putOf("k", "v"))
 	r.flush()
 	if _, err := Open(r.db, testCluster, mvcc.Recent{}); !errors.Is(err, ErrLevel) || errors.Is(err, backend.ErrDamaged) {

@@ -22,7 +22,8 @@ func newCompression(run *program.Run) *cobra.Command {
 		Long: `Show or enable the compression of large values.
 
 With compression, members write values of 1 KiB or more to disk, and send them to each other, in compressed form. Clients
-see no difference. A new cluster enables compression by itself; an upgraded cluster does not.`,
+see no difference. A new cluster enables compression by itself; an upgraded cluster does not. Only a restore from a
+snapshot disables it again; see docs/maintenance.md#compression.`,
 		Example: `  quorumctl compression status
   quorumctl compression enable`,
 	}, newCompressionStatus(run), newCompressionEnable(run))
@@ -84,8 +85,6 @@ func runCompression(run *program.Run, cmd *cobra.Command, args []string, call fu
 			Hint("it is etcd or an older QuorumKV: upgrade all members first")
 	case err != nil:
 		return s.Explain(rpctypes.Error(err))
-	case enabled:
-		return printer.Line("Compression is enabled")
 	}
-	return printer.Line("Compression is disabled")
+	return printer.Compression(enabled)
 }

@@ -141,6 +141,17 @@ func (t Text) Compaction(revision int64) error {
 	return t.Line(fmt.Sprint("compacted revision ", revision))
 }
 
+// Compression reports whether compression is enabled. etcdctl has no such command, so this response also has a JSON form.
+func (t Text) Compression(enabled bool) error {
+	switch {
+	case t.c.Format == "json":
+		return t.Line(fmt.Sprintf(`{"enabled":%t}`, enabled))
+	case enabled:
+		return t.Line("Compression is enabled")
+	}
+	return t.Line("Compression is disabled")
+}
+
 func (c Config) check(allowed ...string) error {
 	switch {
 	case slices.Contains(allowed, c.Format):
