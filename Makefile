@@ -228,7 +228,7 @@ bench-growth: build ## measure how cost grows with keys, members, value size and
 
 capacity: SIZE = 30
 capacity: MEMBERS = 3
-capacity: build ## test a store with SIZE=30 GB of values and MEMBERS=3 under the load of 5,000 nodes, and print figures for sizing
+capacity: build ## test a store with SIZE=30 GB of values and MEMBERS=3 under the load of 5,000 nodes, and print figures for sizing (27 min)
 	cd test && $(GO) run ./bench -capacity '$(SIZE)' -members '$(MEMBERS)'
 
 bench-kubernetes: build ## benchmark creating objects through a kube-apiserver on QuorumKV and etcd (10 min)
