@@ -138,7 +138,7 @@ func decodeRoster(b []byte) (*Roster, error) {
 	switch {
 	case f.short || version != rosterVersion || settled > 1:
 		return nil, fmt.Errorf("read %s, %d bytes: %w", keyRoster, len(b), backend.ErrDamaged)
-	case r.Level > Level:
+	case r.Level > MaxLevel:
 		return nil, fmt.Errorf("read state of level %d: %w", r.Level, ErrLevel)
 	}
 	return r, nil
