@@ -81,12 +81,16 @@ func (u *UI) gatherClients(ctx context.Context) (event []byte, pause time.Durati
 	deciding, cancel := context.WithTimeout(ctx, roundLimit) // a refusal needs a majority
 	defer cancel()
 	err := u.PermitAll(deciding)
-	if err == nil {
+	root := err == nil
+	if root {
 		busiest, watches = u.busiest(ctx), u.Watches()
 	}
 	c.Busiest, c.Watches = c.part("busiest", busiest, err), c.part("watches", watches, err)
 
 	l, err := u.leasesInTime(ctx)
+	if root {
+		u.nameHolders(ctx, l.Queues)
+	}
 	c.Leases = c.part("leases", l, err)
 
 	event = encode(c)

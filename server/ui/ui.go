@@ -64,6 +64,10 @@ type Config struct {
 	PermitAll func(ctx context.Context) error
 	// Watches lists the open watches.
 	Watches func() []Watch
+	// Connected reports whether the connection to a peer is up; may be nil.
+	Connected func(member uint64) bool
+	// Renewals returns the last keep-alive that this member has served for each of the leases; may be nil.
+	Renewals func(leases []int64) []*peerpb.Renewal
 	// Writes lets the page change keys and revoke leases.
 	Writes bool
 	// Drills is nil if this member allows none. AdmitDrill decides by the token that comes with a request.
@@ -88,6 +92,7 @@ type UI struct {
 // New returns a page for a member.
 func New(c Config) *UI {
 	chronicle := newChronicle(c.Member)
+	chronicle.connected = c.Connected
 	return &UI{Config: c, chronicle: chronicle, survey: newSurvey(c.Member, chronicle), rehearsal: newRehearsal()}
 }
 
@@ -105,6 +110,9 @@ func (u *UI) Account(q *peerpb.TellRequest) *peerpb.Account {
 	a := u.chronicle.complete(u.Member.Account(), q.GetPast())
 	if q.GetBusiest() {
 		a.Busiest = u.Member.Busiest()
+	}
+	if u.Renewals != nil {
+		a.Renewals = u.Renewals(q.GetLeases())
 	}
 	return a
 }

@@ -60,4 +60,7 @@ type Waiter struct {
 	Left  int64  `json:"left"`
 	Since int64  `json:"since"` // the create revision of its key
 	Value []byte `json:"value"` // the value of a candidate in an election
+	// The address and the user of the client that last renewed the lease. They are sent only to users with the root role.
+	Client string `json:"client,omitempty"`
+	User   string `json:"user,omitempty"`
 }

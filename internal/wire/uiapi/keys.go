@@ -11,6 +11,8 @@ type ListRequest struct {
 	Folder []byte `json:"folder"` // the prefix
 	Within Range  `json:"within"`
 	From   []byte `json:"from"` // Next of the previous page
+	// Contains selects the keys at any depth whose name after Folder contains these bytes. A page may be empty and yet not the last.
+	Contains []byte `json:"contains,omitempty"`
 }
 
 // Listing is one page of a folder.
