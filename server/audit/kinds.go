@@ -11,6 +11,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/quorumkv/quorumkv/internal/wire/compressionrpc"
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/server/drillpb"
 	"github.com/quorumkv/quorumkv/server/v3electionpb"
 	"github.com/quorumkv/quorumkv/server/v3lockpb"
@@ -88,6 +89,8 @@ var kinds = map[string]kind{
 
 	compressionrpc.StatusMethod: read,
 	compressionrpc.EnableMethod: change,
+
+	diagrpc.UsageMethod: read,
 
 	drillpb.Drill_SetFaults_FullMethodName:       write,
 	drillpb.Drill_GetFaults_FullMethodName:       read,
