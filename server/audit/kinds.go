@@ -113,8 +113,8 @@ func isRefusal(err error) bool {
 		errors.Is(known, rpctypes.ErrUserEmpty) || errors.Is(known, rpctypes.ErrAuthFailed)
 }
 
-// resultText is the text of an error of etcd, which is constant, or the name of a code: any other text may repeat what a client sent.
-func resultText(err error) string {
+// ResultText is the text of an error of etcd, which is constant, or the name of a code: any other text may repeat what a client sent.
+func ResultText(err error) string {
 	if err == nil {
 		return "ok"
 	}

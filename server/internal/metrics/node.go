@@ -27,9 +27,9 @@ func walSyncs(r prometheus.Registerer) prometheus.Observer {
 }
 
 // NewNodeObserver registers the metrics that only the node can measure, and returns the callbacks that update them. errorText returns the
-// text that a client receives for an error.
-func NewNodeObserver(r prometheus.Registerer, errorText func(error) string) raftnode.Observer {
-	applied, members, space := newApplyMetrics(r), newMemberMetrics(r, errorText), newSpaceMetrics(r)
+// text that a client receives for an error, and slowApply is --warning-apply-duration.
+func NewNodeObserver(r prometheus.Registerer, errorText func(error) string, slowApply time.Duration) raftnode.Observer {
+	applied, members, space := newApplyMetrics(r, slowApply), newMemberMetrics(r, errorText), newSpaceMetrics(r)
 	snapshot := inSeconds(histogram(r, "etcd_disk_backend_snapshot_duration_seconds",
 		"Time to create a snapshot for a follower or a client.", 0.01, 17))
 	defragmenting := prometheus.NewGauge(prometheus.GaugeOpts{
