@@ -93,7 +93,7 @@ func (o *observed) Account() *peerpb.Account {
 	account := &peerpb.Account{
 		Member: o.header.memberID, Version: o.around.Version, Leader: s.Leader, Term: s.Term, Commit: s.Commit, Applied: s.Applied,
 		Learner: s.Learner, Ready: s.Ready, FileBytes: total, Load: o.Load(),
-		Problems: append(o.ownProblems(s), certificateWarnings(o.certs)...),
+		Problems: append(o.ownProblems(s), certificateWarnings(o.certs)...), Vitals: o.vitals(s),
 	}
 	if v := o.node.View(); v != nil {
 		account.QuotaUsed, account.Quota = quotaUsed(v), max(0, o.limits.QuotaBytes)

@@ -2,13 +2,17 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/server/internal/usage"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/auth"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 // diagnosticsServer is quorumkv.v1.Diagnostics.
@@ -31,6 +35,41 @@ func (d diagnosticsServer) Usage(ctx context.Context, r *diagrpc.UsageRequest) (
 		return resp, err
 	})
 	return resp, toStatus(err)
+}
+
+// Diagnose reads only local state and the status of peers, so it works without a quorum.
+func (d diagnosticsServer) Diagnose(ctx context.Context, r *diagrpc.DiagnoseRequest) (*diagrpc.Report, error) {
+	var largest func() *diagrpc.Entry
+	if v := d.node.View(); v != nil {
+		if _, err := d.allows(v, callOf(ctx), auth.Needs{Root: true}); err == nil {
+			largest = func() *diagrpc.Entry {
+				e, _ := d.largestPrefix(ctx, v) // on an error, the finding goes without it
+				return e
+			}
+		}
+	}
+	report, accounts := d.ui.Examine(ctx, largest)
+	if !r.Details || report.Restricted {
+		return report, nil
+	}
+	var err error
+	report.Details, err = d.details(ctx, accounts)
+	return report, toStatus(err)
+}
+
+// details are for the bundle of `quorumctl doctor`.
+func (d diagnosticsServer) details(ctx context.Context, accounts map[string]*peerpb.Account) (data json.RawMessage, err error) {
+	members := map[string]json.RawMessage{}
+	for name, account := range accounts {
+		if members[name], err = protojson.Marshal(account); err != nil {
+			return nil, err
+		}
+	}
+	details := map[string]any{"members": members}
+	if details["usage"], err = d.Usage(ctx, &diagrpc.UsageRequest{Depth: 2, Limit: 50, Serializable: true}); err != nil {
+		details["usage"] = errorText(err)
+	}
+	return json.Marshal(details)
 }
 
 // largestPrefix runs usage.Largest on the whole store as an expensive read. The caller must be allowed to read every key.

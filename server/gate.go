@@ -53,7 +53,7 @@ func readView[T any](
 	for err == nil {
 		began := time.Now()
 		timing.Of(ctx).Lap(timing.Queue, began)
-		resp, err = scheduled(ctx, a, v, costOf(v.KV, request), read)
+		resp, err = scheduled(ctx, a, v, a.chargeRead(ctx, v.KV, request), read)
 		if m.Read != nil {
 			m.Read.Observe(began, err)
 		}

@@ -111,7 +111,8 @@ var methodRules = map[string]methodRule{
 	compressionrpc.StatusMethod: {forOperators, byUser, ""},
 	compressionrpc.EnableMethod: {forOperators, byRoot, ""},
 
-	diagrpc.UsageMethod: {ordinary, byRequest, ""},
+	diagrpc.UsageMethod:    {ordinary, byRequest, ""},
+	diagrpc.DiagnoseMethod: {forOperators, byUser, ""},
 
 	drillpb.Drill_SetFaults_FullMethodName:       {forOperators, byRoot, ""},
 	drillpb.Drill_GetFaults_FullMethodName:       {forOperators, byRoot, ""},

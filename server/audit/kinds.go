@@ -90,7 +90,8 @@ var kinds = map[string]kind{
 	compressionrpc.StatusMethod: read,
 	compressionrpc.EnableMethod: change,
 
-	diagrpc.UsageMethod: read,
+	diagrpc.UsageMethod:    read,
+	diagrpc.DiagnoseMethod: read,
 
 	drillpb.Drill_SetFaults_FullMethodName:       write,
 	drillpb.Drill_GetFaults_FullMethodName:       read,

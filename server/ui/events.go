@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -63,7 +64,7 @@ func (s *survey) events() []uiapi.Event {
 	var shown []uiapi.Event
 	for _, m := range slices.Backward(events[max(0, len(events)-mostEvents):]) {
 		slices.Sort(m.observers)
-		m.Text += list(m.observers)
+		m.Text += display.List(m.observers)
 		shown = append(shown, m.Event)
 	}
 	return shown

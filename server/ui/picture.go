@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/cli/buildinfo"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+	"github.com/quorumkv/quorumkv/server/internal/diagnosis"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -49,11 +50,7 @@ func (s *survey) picture(members []apply.Member, self uint64, now time.Time) uia
 	}
 	p.Reads, p.Writes, p.Failed = s.rates()
 	p.Events = s.events()
-	var alarms []apply.Alarm
-	if v := s.member.View(); v != nil {
-		alarms = v.Alarms
-	}
-	p.Health = judge(p.Self, p.Members, alarmsOf(alarms, names))
+	p.Health = diagnosis.Verdict(s.cluster(p, members, now))
 	if p.QuorumLost { // a leader notices that a moment later
 		p.Leader = nil
 		for i := range p.Members {

@@ -1,4 +1,4 @@
-// Package display formats keys and sizes for people. Its results contain no control characters, so they are safe in a terminal and in a log.
+// Package display formats keys, sizes and lists for people. Key and Text return no control characters, so they are safe in a terminal.
 package display
 
 import (
@@ -42,4 +42,12 @@ func Bytes(bytes int64) string {
 // Percent returns part as a percentage of whole, rounded down.
 func Percent(part, whole int64) string {
 	return strconv.Itoa(int(100*float64(part)/float64(max(whole, 1)))) + "%"
+}
+
+// List joins names: a, b and c.
+func List(names []string) string {
+	if len(names) < 2 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
 }

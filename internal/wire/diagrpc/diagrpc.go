@@ -18,12 +18,14 @@ const service = "quorumkv.v1.Diagnostics"
 
 // The full names of the methods.
 const (
-	UsageMethod = "/" + service + "/Usage"
+	UsageMethod    = "/" + service + "/Usage"
+	DiagnoseMethod = "/" + service + "/Diagnose"
 )
 
 // Server implements the service.
 type Server interface {
 	Usage(context.Context, *UsageRequest) (*UsageResponse, error)
+	Diagnose(context.Context, *DiagnoseRequest) (*Report, error)
 }
 
 // Register adds the service to a gRPC server.
@@ -34,7 +36,7 @@ func ServiceDesc() *grpc.ServiceDesc {
 	return &grpc.ServiceDesc{
 		ServiceName: service,
 		HandlerType: (*Server)(nil),
-		Methods:     []grpc.MethodDesc{method("Usage", Server.Usage)},
+		Methods:     []grpc.MethodDesc{method("Usage", Server.Usage), method("Diagnose", Server.Diagnose)},
 	}
 }
 

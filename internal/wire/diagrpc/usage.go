@@ -75,7 +75,7 @@ func (r *UsageRequest) Range() (key, end []byte) {
 type UsageResponse struct {
 	Revision        int64 `json:"revision"`
 	CompactRevision int64 `json:"compactRevision"` // 0 before the first compaction
-	// QuotaUsed is the total of the whole store plus LeaseBytes. Quota is 0 if there is none.
+	// QuotaUsed is the total of the whole store plus LeaseBytes. Quota is 0 if it is disabled.
 	Quota      int64 `json:"quota"`
 	QuotaUsed  int64 `json:"quotaUsed"`
 	LeaseBytes int64 `json:"leaseBytes"`

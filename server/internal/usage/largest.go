@@ -12,7 +12,7 @@ import (
 const largestDepth = 6
 
 // Largest returns the prefix or key that best explains the size of the store: the longest one that holds more than half of it, or else the
-// largest at the top level. It returns nil if there is none that holds a hundredth.
+// largest at the top level. It returns nil if no prefix or key holds a hundredth.
 func Largest(v *mvcc.View) (*diagrpc.Entry, error) {
 	var best *diagrpc.Entry
 	for _, separators := range []string{"/", "/:._-"} { // the second pass is for keys such as session:1234
