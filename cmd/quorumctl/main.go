@@ -14,6 +14,7 @@
 //
 //	kv          put, get, del, txn, compaction, watch, lease
 //	cluster     endpoint, member, move-leader, alarm, defrag, compression, downgrade
+//	diagnose    usage, doctor
 //	top         top
 //	auth        auth, user, role
 //	locks       lock, elect
