@@ -78,14 +78,16 @@ func (u *UI) gatherClients(ctx context.Context) (event []byte, pause time.Durati
 	c := clients{Problems: make(map[string]string)}
 	var busiest []uiapi.BusyPrefix
 	var watches []Watch
+	var slow []uiapi.SlowRequest
 	deciding, cancel := context.WithTimeout(ctx, roundLimit) // a refusal needs a majority
 	defer cancel()
 	err := u.PermitAll(deciding)
 	root := err == nil
 	if root {
-		busiest, watches = u.busiest(ctx), u.Watches()
+		busiest, watches, slow = u.busiest(ctx), u.Watches(), u.slowRequests()
 	}
 	c.Busiest, c.Watches = c.part("busiest", busiest, err), c.part("watches", watches, err)
+	c.Slow = c.part("slow", slow, err)
 
 	l, err := u.leasesInTime(ctx)
 	if root {

@@ -40,6 +40,9 @@ func (u *UI) serveKeys(w http.ResponseWriter, r *http.Request) {
 		list = u.search
 	}
 	l, err := list(ctx, q)
+	if err == nil && q.Sizes && len(q.Contains) == 0 {
+		u.measure(ctx, q, l)
+	}
 	if status.Code(err) == codes.PermissionDenied && len(q.Folder)+len(q.Within.First) == 0 {
 		if len(q.Contains) > 0 {
 			err = status.Error(codes.PermissionDenied, "This user may not read all keys. Open a folder, and search there.")
