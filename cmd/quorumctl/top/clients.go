@@ -19,6 +19,8 @@ const (
 	pausePerLease = 100 * time.Millisecond
 	// namesInCell is how many keys or waiting clients a row names.
 	namesInCell = 3
+	// shownSlowRequests leaves room for the other sections. The JSON output has all.
+	shownSlowRequests = 5
 )
 
 // pollClients calls show with what clients do, again and again, until that fails or the member does.
@@ -81,7 +83,7 @@ func writeClients(s *sheet, c *uiapi.Clients) {
 	}
 	for _, l := range held.Leases {
 		keys := firstFew(l.Keys, l.MoreKeys, func(key []byte) string { return string(key) })
-		granted = append(granted, []string{l.ID, fmt.Sprintf("%ds of %ds", l.Left, l.Granted), keys})
+		granted = append(granted, []string{l.ID, span(l.Left) + " of " + span(l.Granted), keys})
 	}
 	section := func(title, part string, allowed bool, rows [][]string, columns ...string) {
 		switch {
@@ -100,12 +102,30 @@ func writeClients(s *sheet, c *uiapi.Clients) {
 		}
 	}
 	section("Busiest keys, per second", "busiest", c.Busiest != nil, busiest, "PREFIX", "READS", "WRITES", "READ", "WRITTEN")
-	section("Locks and elections", "leases", c.Leases != nil, locks, "NAME", "HELD BY", "WAITING")
+	if len(c.Slow) > 0 { // older members report none
+		s.sayIn(strong, "Slow requests on this member (latest %d):", min(len(c.Slow), shownSlowRequests))
+		s.table(slowRows(c.Slow), "TIME", "TOOK", "MOSTLY IN", "CLIENT", "USER", "REQUEST")
+	}
+	section("Locks and elections", "leases", c.Leases != nil, locks, "NAME", "HOLDER", "WAITING")
 	section("Watches on this member", "watches", c.Watches != nil, watches, "CLIENT", "USER", "KEYS")
 	section("Leases", "leases", c.Leases != nil, granted, "LEASE", "LEFT", "KEYS")
 	if held.More > 0 {
 		s.say("There are %d more leases: quorumctl lease list", held.More)
 	}
+}
+
+func slowRows(requests []uiapi.SlowRequest) (rows [][]string) {
+	for _, r := range requests[:min(len(requests), shownSlowRequests)] {
+		phase, request := "", r.Method
+		if len(r.Phases) > 0 {
+			phase = r.Phases[0].Name
+		}
+		if len(r.Keys.First) > 0 {
+			request += " " + spelled(rangeText(r.Keys))
+		}
+		rows = append(rows, []string{time.UnixMilli(r.Time).Format(time.TimeOnly), milliseconds(r.Took), phase, r.Client, r.User, request})
+	}
+	return rows
 }
 
 func firstFew[T any](list []T, omitted int, text func(T) string) string {
@@ -119,8 +139,14 @@ func firstFew[T any](list []T, omitted int, text func(T) string) string {
 	return strings.Join(names, ", ")
 }
 
-// waiterText is the name of a candidate. A client that waits for a lock has only a lease.
-func waiterText(p uiapi.Waiter) string { return cmp.Or(string(p.Value), "lease "+p.Lease) }
+// waiterText is the name of a candidate, or else the client that renews the lease, or else the lease.
+func waiterText(p uiapi.Waiter) string {
+	client := p.Client
+	if p.User != "" {
+		client = p.User + " at " + client
+	}
+	return cmp.Or(string(p.Value), client, "lease "+p.Lease)
+}
 
 func rangeText(r uiapi.Range) string {
 	switch first, end := string(r.First), string(r.End); {

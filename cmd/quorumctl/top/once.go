@@ -42,7 +42,7 @@ func overviewOnce(ctx context.Context, m *member, s *sheet) (data any, err error
 		if n.picture == nil || n.picture.Reads == nil || n.hour.Reads == nil { // the first picture lacks the numbers of requests
 			return nil
 		}
-		writeStatus(s, n.picture, n.hour, time.Now())
+		writeStatus(s, n.picture, n.hour, time.Now(), 0)
 		return errEnough
 	})
 	return data, err

@@ -2,6 +2,7 @@ package top
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -9,7 +10,26 @@ import (
 	"unicode/utf8"
 )
 
-func decimal(n float64) string { return strconv.FormatFloat(n, 'f', -1, 64) }
+// decimal formats a rate as the web UI does. Members have rounded it to three digits.
+func decimal(n float64) string {
+	if n > 0 && n < 1 {
+		return "<1"
+	}
+	return strconv.FormatFloat(n, 'f', -1, 64)
+}
+
+// span formats a duration in its largest unit, as the web UI does.
+func span(seconds int64) string {
+	switch {
+	case seconds < 60:
+		return fmt.Sprintf("%d s", max(0, seconds))
+	case seconds < 3600:
+		return fmt.Sprintf("%d min", seconds/60)
+	case seconds < 24*3600:
+		return fmt.Sprintf("%d h", seconds/3600)
+	}
+	return counted(seconds/(24*3600), "day")
+}
 
 func milliseconds(ms float64) string {
 	return time.Duration(ms * float64(time.Millisecond)).Round(10 * time.Microsecond).String()
@@ -20,6 +40,10 @@ func since(now time.Time, ms int64) string {
 }
 
 func inBytes(n float64) string {
+	if n > 0 && n < 1 { // a rate
+		return "<1 B"
+	}
+	n = math.Round(n)
 	units := []string{"B", "kB", "MB", "GB", "TB", "PB"}
 	i := 0
 	for ; n >= 999.5 && i < len(units)-1; i++ {
