@@ -277,7 +277,7 @@ func (p *patient) bundleHasNoSecrets() {
 	file := filepath.Join(p.t.TempDir(), "bundle.json")
 	prefix := base64.StdEncoding.EncodeToString([]byte(doctorPrefix))
 	for user, want := range map[string]map[string]bool{
-		"root":  {prefix: true, "/jobs": true, "quota-backend-bytes": true, "etcd_disk_wal_fsync": true},
+		"root":  {prefix: true, "/jobs": true, "quota-backend-bytes": true, "etcd_disk_wal_fsync": true, "slowRequests": true},
 		"guest": {prefix: false, "/jobs": false, `"rule": "quota"`: true},
 	} {
 		r := p.ctl(user, "doctor", "--bundle", file)
