@@ -136,7 +136,7 @@ func testSaveWithoutQuorum(t *testing.T, server cluster.Program) {
 // TestSaveToFullDisk has space for one snapshot, but not for the next beside it.
 func TestSaveToFullDisk(t *testing.T) {
 	dir := t.TempDir()
-	mount(t, dir, "size=40m")
+	mount(t, dir, "size=128m")
 	c := cluster.Start(t, cluster.Config{Nodes: 1, Program: cluster.Etcd(t)})
 	for i := range 16 {
 		put(t, c, fmt.Sprint("k", i), strings.Repeat("v", 1<<20))
@@ -145,6 +145,10 @@ func TestSaveToFullDisk(t *testing.T) {
 	ctl(t, c, 0, "snapshot", "save", file)
 	before, err := os.ReadFile(file)
 	if err != nil {
+		t.Fatal(err)
+	}
+	// The size of etcd's snapshot depends on how it has batched the puts.
+	if err := unix.Mount("tmpfs", dir, "tmpfs", unix.MS_REMOUNT, fmt.Sprint("size=", len(before)*3/2)); err != nil {
 		t.Fatal(err)
 	}
 	r := ctl(t, c, 5, "snapshot", "save", file)
