@@ -172,8 +172,8 @@ func (f *Defragmentation) mirror(b *Batch) {
 	f.fail(f.spare.update(b.apply))
 }
 
-// Switch makes the copy current. It must not run beside [Condemn]. After an error the original is still current, unless the error matches
-// ErrSwitchUnknown.
+// Switch makes the copy current. The caller must not quarantine the state file at the same time. After an error the original is still
+// current, unless the error matches ErrSwitchUnknown.
 func (f *Defragmentation) Switch() error {
 	if f.db.closed {
 		return ErrClosed
