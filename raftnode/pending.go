@@ -19,7 +19,12 @@ type Proposal struct {
 	sent     bool // proposed here or forwarded: from now on only the log knows the outcome
 	again    bool // it was sent before, and may be in a log
 	finished bool
+	timeline *timeline // nil until the node has accepted it
+	timing   Timing
 }
+
+// Timing says where the time of the write went. It is zero until Done is called, and for a write that the node has rejected at once.
+func (p *Proposal) Timing() Timing { return p.timing }
 
 // pendingTable maps request ids of this boot to the clients that wait for them. All have the same timeout, so the order
 // of arrival is the order of deadlines.
@@ -50,6 +55,9 @@ func (t *pendingTable) finish(counter uint64, r apply.Response, err error) {
 	p.finished = true
 	t.bytes -= apply.ExpandedSize(p.Request)
 	p.Request = nil // p may stay in order for as long as an older one waits: without its weight
+	if p.timeline != nil {
+		p.timing = p.timeline.ofWrite(p.started)
+	}
 	p.Done(r, err)
 	t.trim()
 }

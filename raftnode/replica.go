@@ -42,7 +42,8 @@ type replica struct {
 	view     *apply.View // the read snapshot at applied; nil while there is no state
 	caughtUp uint64      // the commit index known at boot: nothing is served before it is applied
 
-	stats Stats
+	stats    Stats
+	timeline timeline
 
 	runTurn func() // Node.turn
 	turning bool   // a turn is queued

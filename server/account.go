@@ -25,6 +25,8 @@ type surroundings struct {
 	Ask func(ctx context.Context, member uint64, q *peerpb.TellRequest) (*peerpb.Account, error)
 	// Disk returns the space on the volume that has the data. Default: unknown.
 	Disk func() (free, size uint64)
+	// Connected reports whether the connection to a peer is up. Default: no events about peers are recorded.
+	Connected func(member uint64) bool
 }
 
 // newUI makes the page about this member.
@@ -32,7 +34,8 @@ func newUI(a *api, cfg apiConfig) *ui.UI {
 	c := ui.Config{
 		Member: &observed{a, cfg.Surroundings}, Calls: a.self.conn, Caller: callerOf, Permit: a.permitUser, PermitAll: a.permitRoot,
 		Watches: a.listWatches, Writes: cfg.PageWrites, TLS: cfg.DialTLS, Revocations: cfg.DialRevocations,
-		Hosts: slices.DeleteFunc(slices.Clone(cfg.Hosts), func(h string) bool { return h == "*" }),
+		Hosts:     slices.DeleteFunc(slices.Clone(cfg.Hosts), func(h string) bool { return h == "*" }),
+		Connected: cfg.Surroundings.Connected, Renewals: a.renewals.lookUp,
 	}
 	if a.drills != nil {
 		c.Drills, c.AdmitDrill = cfg.Rehearsals, func(r *http.Request, token string) bool { return a.drills.admits(token, r.RemoteAddr) }
@@ -90,7 +93,11 @@ func (o *observed) Account() *peerpb.Account {
 	account := &peerpb.Account{
 		Member: o.header.memberID, Version: o.around.Version, Leader: s.Leader, Term: s.Term, Commit: s.Commit, Applied: s.Applied,
 		Learner: s.Learner, Ready: s.Ready, FileBytes: total, Load: o.Load(),
-		Problems: append(o.ownProblems(s), certificateWarnings(o.certs)...),
+		Problems: append(o.ownProblems(s), certificateWarnings(o.certs)...), Vitals: o.vitals(s),
+	}
+	if v := o.node.View(); v != nil {
+		account.QuotaUsed, account.Quota = quotaUsed(v), max(0, o.limits.QuotaBytes)
+		account.Keys, account.Revision = int64(v.KV.Keys()), v.KV.Revision()
 	}
 	if o.around.Disk != nil {
 		account.DiskFree, account.DiskSize = o.around.Disk()

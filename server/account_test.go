@@ -11,8 +11,6 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
-	"github.com/quorumkv/quorumkv/raftnode"
 )
 
 func pageConfig() apiConfig {
@@ -107,7 +105,6 @@ func openStream(t *testing.T, e *edge, token string) (code int, next func(kind s
 func TestPageWithUsers(t *testing.T) {
 	n := newSoloNode(t)
 	n.raiseLevel(t)
-	n.change(func(s *raftnode.Status) { s.MemberID = testMember })
 	cfg := pageConfig()
 	cfg.BcryptCost, cfg.Tokens = 4, simpleTokens(t, n, testMember)
 	e := serve(t, n, cfg)

@@ -17,16 +17,19 @@ func (a *api) record(ctx context.Context, method string, req, resp any, err erro
 	if a.audit == nil {
 		return
 	}
-	e := audit.Entry{Time: time.Now(), Address: causeOf(ctx), Method: method, Keys: subjectsOf(req), Result: err}
-	if c := callOf(ctx); c != nil {
-		e.Caller = c.proof.User
-	} else { // authentication is off: a name in a certificate says something all the same
-		e.Caller = commonNameOf(ctx)
-	}
+	e := audit.Entry{Time: time.Now(), Caller: userOf(ctx), Address: causeOf(ctx), Method: method, Keys: subjectsOf(req), Result: err}
 	if r, ok := resp.(interface{ GetHeader() *pb.ResponseHeader }); ok && err == nil {
 		e.Revision = r.GetHeader().GetRevision()
 	}
 	a.audit.Record(e)
+}
+
+// userOf returns the name of the caller. While authentication is off, that is the common name of its certificate, if it has one.
+func userOf(ctx context.Context) string {
+	if c := callOf(ctx); c != nil {
+		return c.proof.User
+	}
+	return commonNameOf(ctx)
 }
 
 // causeOf is the address of the client that has caused a call.

@@ -10,6 +10,8 @@ import (
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/audit"
 	"github.com/quorumkv/quorumkv/server/compactor"
+	"github.com/quorumkv/quorumkv/server/internal/slowlog"
+	"github.com/quorumkv/quorumkv/server/internal/tracing"
 	"github.com/quorumkv/quorumkv/server/ui"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -252,6 +254,26 @@ type Config struct {
 	// Default: one is drawn at each start and logged. It travels in the clear.
 	DrillsToken string
 
+	// WarningUnaryRequestDuration (--warning-unary-request-duration) is the duration above which a request is logged as slow; default
+	// 300 ms, which 0 stands for.
+	WarningUnaryRequestDuration time.Duration
+	// WarningApplyDuration (--warning-apply-duration) is the same for the time that a request spends on applying a write or reading keys;
+	// default 100 ms, which 0 stands for.
+	WarningApplyDuration time.Duration
+
+	// EnableDistributedTracing (--enable-distributed-tracing) exports OpenTelemetry spans of client requests; default off. The next four
+	// fields apply only with it.
+	EnableDistributedTracing bool
+	// DistributedTracingAddress (--distributed-tracing-address) is the host:port of an OTLP/gRPC collector; default localhost:4317.
+	DistributedTracingAddress string
+	// DistributedTracingServiceName (--distributed-tracing-service-name) is the service.name of the spans; default "etcd".
+	DistributedTracingServiceName string
+	// DistributedTracingInstanceID (--distributed-tracing-instance-id) is the service.instance.id of the spans; default none.
+	DistributedTracingInstanceID string
+	// DistributedTracingSamplingRate (--distributed-tracing-sampling-rate) is how many of a million requests without a trace context are
+	// traced; default 0. A request with a trace context is traced if its caller has sampled it.
+	DistributedTracingSamplingRate int64
+
 	// LogLevel (--log-level) is the least severe level that is logged: debug, info, warn or error; default info. Etcd's
 	// panic and fatal are taken as error, the most severe there is here.
 	LogLevel string
@@ -321,5 +343,10 @@ func DefaultConfig() Config {
 		LogLevel:                    "info",
 		LogFormat:                   LogFormatJSON,
 		LogOutputs:                  []string{"stderr"},
+
+		WarningUnaryRequestDuration:   slowlog.DefaultRequest,
+		WarningApplyDuration:          slowlog.DefaultApply,
+		DistributedTracingAddress:     tracing.DefaultAddress,
+		DistributedTracingServiceName: tracing.DefaultServiceName,
 	}
 }

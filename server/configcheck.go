@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/audit"
 	"github.com/quorumkv/quorumkv/server/compactor"
+	"github.com/quorumkv/quorumkv/server/internal/slowlog"
 	"github.com/quorumkv/quorumkv/server/port"
 	"github.com/quorumkv/quorumkv/server/token"
 )
@@ -53,6 +55,7 @@ func (c *Config) Validate() error {
 	var found problems
 	for _, check := range []func(*problems){
 		c.checkNames, c.checkURLs, c.checkTLS, c.checkTimes, c.checkLimits, c.checkCompaction, c.checkBrowsers, c.checkDrills, c.checkLogs,
+		c.checkTracing,
 	} {
 		check(&found)
 	}
@@ -109,6 +112,8 @@ func (c *Config) ValidateBootstrap() error {
 }
 
 func (c *Config) resolve() {
+	c.WarningUnaryRequestDuration = cmp.Or(c.WarningUnaryRequestDuration, slowlog.DefaultRequest)
+	c.WarningApplyDuration = cmp.Or(c.WarningApplyDuration, slowlog.DefaultApply)
 	switch d := &c.WatchProgressNotifyInterval; {
 	case *d == 0:
 		*d = raftnode.DefaultProgressInterval

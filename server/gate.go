@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/metrics"
+	"github.com/quorumkv/quorumkv/server/internal/timing"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/storage/backend"
@@ -51,7 +52,8 @@ func readView[T any](
 	v, err := a.view(ctx, serializable)
 	for err == nil {
 		began := time.Now()
-		resp, err = scheduled(ctx, a, v, costOf(v.KV, request), read)
+		timing.Of(ctx).Lap(timing.Queue, began)
+		resp, err = scheduled(ctx, a, v, a.chargeRead(ctx, v.KV, request), read)
 		if m.Read != nil {
 			m.Read.Observe(began, err)
 		}

@@ -99,7 +99,7 @@ func newSoloNode(t testing.TB, members ...apply.Member) *soloNode {
 	n.index, _ = machine.Applied()
 	n.view.Store(machine.View())
 	n.status.Store(&raftnode.Status{
-		Leader: testMember, Role: raft.StateLeader, Term: testTerm, Commit: n.index, Applied: n.index,
+		MemberID: testMember, Leader: testMember, Role: raft.StateLeader, Term: testTerm, Commit: n.index, Applied: n.index,
 	})
 	return n
 }

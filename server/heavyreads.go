@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/server/internal/admission"
+	"github.com/quorumkv/quorumkv/server/internal/timing"
 	"github.com/quorumkv/quorumkv/server/port"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
@@ -99,12 +100,15 @@ func workOf(c mvcc.Cost) int64 { return int64(c.Keys)*keyWork + c.Bytes }
 func scheduled[T any](
 	ctx context.Context, a *api, v *apply.View, cost mvcc.Cost, read func(context.Context, *apply.View) (T, error),
 ) (resp T, err error) {
-	work := workOf(cost)
+	work, timer := workOf(cost), timing.Of(ctx)
+	timer.Enter(timing.Apply)
 	if work <= smallWork {
 		a.heavyReads.NoteSmallRequest()
 		return read(ctx, v)
 	}
+	queued := time.Now()
 	turn, err := a.heavyReads.start(ctx, a.heavyReads.Scheduler, a.callers.Connection(ctx), work)
+	timer.Waited(timing.Queue, queued)
 	if err != nil {
 		return resp, err
 	}
@@ -114,6 +118,7 @@ func scheduled[T any](
 	}
 	paced := *v
 	paced.KV = v.KV.Paced(func(keys, bytes int) error {
+		defer timer.Waited(timing.Queue, time.Now())
 		return turn.Pause(workOf(mvcc.Cost{Keys: keys, Bytes: int64(bytes)}))
 	})
 	return read(admission.WithRead(ctx, turn), &paced)

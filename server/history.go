@@ -8,7 +8,9 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/server/compactor"
+	"github.com/quorumkv/quorumkv/server/internal/usage"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
@@ -53,12 +55,13 @@ const (
 	fullnessWarning = time.Hour // between two warnings
 )
 
-// warnOfFullness says in the log, every hour, that the quota will be reached, while there is time to do something about it. It is
-// no problem of this member, so Status does not have it.
+// warnOfFullness logs a warning every hour while the quota is nearly reached, and one more when it is reached. Status does not have this
+// warning: it is no problem of this member, and it names keys that not every user may see.
 func (a *api) warnOfFullness(ctx context.Context) {
 	ticker := time.NewTicker(fullnessCheck)
 	defer ticker.Stop()
 	var last time.Time
+	wasFull := false // at the last warning
 	for {
 		select {
 		case <-ctx.Done():
@@ -66,22 +69,33 @@ func (a *api) warnOfFullness(ctx context.Context) {
 		case <-ticker.C:
 		}
 		v := a.node.View()
-		if v == nil || !a.leads() || !a.limits.fillingUp(v.KV.LiveBytes()) || !last.IsZero() && time.Since(last) < fullnessWarning {
+		if v == nil || !a.leads() || !a.limits.fillingUp(quotaUsed(v)) {
 			continue
 		}
-		last = time.Now()
-		a.logger.Warn("the store is approaching its quota, above which writes are rejected: "+a.limits.roomAdvice(v), "live-bytes",
-			v.KV.LiveBytes(), "of-these-old-revisions", v.KV.HistoryBytes(), "quota-backend-bytes", a.limits.QuotaBytes)
+		if full := a.limits.nearlyFull(quotaUsed(v)); last.IsZero() || time.Since(last) >= fullnessWarning || full && !wasFull {
+			last, wasFull = time.Now(), full
+			a.logFullness(ctx, v)
+		}
 	}
+}
+
+func (a *api) logFullness(ctx context.Context, v *apply.View) {
+	message := "the store is approaching its quota, above which writes are rejected: "
+	if largest, err := a.largestPrefix(asMember(ctx), v); err == nil && largest != nil { // otherwise the warning goes without it
+		message += usage.Describe(largest, v.KV.LiveBytes()) + "; "
+	}
+	a.logger.Warn(message+a.limits.roomAdvice(v), "live-bytes", v.KV.LiveBytes(), "of-these-old-revisions", v.KV.HistoryBytes(),
+		"quota-backend-bytes", a.limits.QuotaBytes)
 }
 
 // fillingUp reports whether four fifths of the quota are taken.
 func (l Limits) fillingUp(live int64) bool { return l.QuotaBytes > 0 && live >= l.QuotaBytes/5*4 }
 
-// roomAdvice says how to get room. To compact only helps where much of the store is history.
+// roomAdvice says how to free space. A compaction helps only if much of the store is history.
 func (l Limits) roomAdvice(v *apply.View) string {
-	if l.fillingUp(v.KV.LiveBytes() - v.KV.HistoryBytes()) {
-		return "delete keys and compact, or raise --quota-backend-bytes on all members"
+	if l.fillingUp(quotaUsed(v) - v.KV.HistoryBytes()) {
+		return "delete keys and compact, or raise --quota-backend-bytes on all members; `quorumctl usage` has the details"
 	}
-	return fmt.Sprintf("remove old revisions with `quorumctl compaction %d`, or regularly with --auto-compaction-retention", v.KV.Revision())
+	return fmt.Sprintf("free %s by removing old revisions with `quorumctl compaction %d`, or regularly with --auto-compaction-retention",
+		display.Bytes(v.KV.HistoryBytes()), v.KV.Revision())
 }

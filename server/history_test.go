@@ -52,6 +52,7 @@ func TestFullnessIsWarnedOf(t *testing.T) {
 		return n.View().KV.LiveBytes()
 	}
 	one, many := func(int) string { return "k" }, func(i int) string { return fmt.Sprint(i) }
+	below := func(i int) string { return fmt.Sprint("/\x1b[2J/", i) }
 	for name, c := range map[string]struct {
 		key      func(i int) string
 		quota    func(live int64) int64
@@ -61,6 +62,7 @@ func TestFullnessIsWarnedOf(t *testing.T) {
 	}{
 		"old revisions":         {one, func(live int64) int64 { return live * 5 / 4 }, testMember, 3, "`quorumctl compaction 101`"},
 		"many keys":             {many, func(live int64) int64 { return live * 5 / 4 }, testMember, 3, "delete keys and compact"},
+		"one prefix":            {below, func(live int64) int64 { return live * 5 / 4 }, testMember, 3, `the largest prefix is "/\x1b[2J/" with`},
 		"room enough":           {one, func(live int64) int64 { return live * 3 / 2 }, testMember, 0, ""},
 		"no quota":              {one, func(int64) int64 { return -1 }, testMember, 0, ""},
 		"another member leads":  {one, func(live int64) int64 { return live * 5 / 4 }, 0x20, 0, ""},

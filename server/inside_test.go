@@ -141,6 +141,7 @@ func TestTreeOfAUser(t *testing.T) {
 	var refused struct{ Message string }
 	for path, q := range map[string]any{
 		"keys": map[string]any{"folder": []byte("/other/")}, "history": map[string]any{"key": []byte("/other/5")}, "watches": struct{}{},
+		"slow": struct{}{},
 	} {
 		if code := askPage(t, e, ann, path, q, &refused); code != http.StatusForbidden {
 			t.Errorf("%s for ann: %d %s", path, code, refused.Message)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -131,6 +132,10 @@ func (k *keepAliveStream) waitsForApply(a keepAlive) bool {
 // answer sends the answers until the stream ends.
 func (k *keepAliveStream) answer() error {
 	received := k.received
+	client := &renewer{address: causeOf(k.Context())}
+	if c := callOf(k.Context()); c != nil {
+		client.user = c.proof.User
+	}
 	for done := false; !done || len(k.flying) > 0; {
 		select {
 		case a := <-k.answers:
@@ -151,6 +156,9 @@ func (k *keepAliveStream) answer() error {
 			<-k.flying
 			if a.resp.TTL > 0 {
 				k.metrics.LeaseRenewed.Inc()
+				if v := k.node.View(); v != nil {
+					k.renewals.record(a.resp.ID, client, time.Now(), v.Leases)
+				}
 			}
 		case err := <-received:
 			if !errors.Is(err, io.EOF) {

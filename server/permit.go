@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/token"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -72,6 +73,9 @@ func needsOf(req any) auth.Needs {
 		return apply.NeedsOfDeleteRange(r)
 	case *pb.TxnRequest:
 		return apply.NeedsOfTxn(r)
+	case *diagrpc.UsageRequest:
+		key, end := r.Range()
+		return auth.Needs{Read: []auth.Range{{Key: key, End: end}}}
 	case *pb.AlarmRequest:
 		return auth.Needs{Root: r.GetAction() != pb.AlarmRequest_GET}
 	case nil:

@@ -69,7 +69,7 @@ func (l Limits) quotaNotice(v *apply.View) string {
 		return ""
 	}
 	return fmt.Sprintf("quota: %d of %d bytes are in use, and writes that exceed it are rejected: delete keys and compact, "+
-		"or raise --quota-backend-bytes",
+		"or raise --quota-backend-bytes; `quorumctl usage` shows the largest prefixes",
 		quotaUsed(v), l.QuotaBytes)
 }
 

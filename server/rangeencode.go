@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"encoding/binary"
+	"time"
 	"unsafe"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/wire/buffers"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
+	"github.com/quorumkv/quorumkv/server/internal/timing"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -145,5 +147,6 @@ func (c *rangeEncoder) reserve() (*limits.ResponseReservation, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer timing.Of(c.ctx).Waited(timing.Queue, time.Now())
 	return c.api.responses.ReserveResponse(c.ctx, bytes)
 }

@@ -82,7 +82,7 @@ func (s *rangeStream) run(r *pb.RangeRequest) error {
 // read reads the next piece. The first one fixes the revision of all others.
 func (s *rangeStream) read(view *apply.View) (*pb.RangeResponse, error) {
 	for {
-		chunk, err := scheduled(s.ctx, s.api, view, costOf(view.KV, s.rest), s.readFrom)
+		chunk, err := scheduled(s.ctx, s.api, view, s.chargeRead(s.ctx, view.KV, s.rest), s.readFrom)
 		if err == nil {
 			if s.revision == 0 {
 				s.revision = chunk.Header.Revision

@@ -2,11 +2,13 @@ package server
 
 import (
 	"context"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumkv/quorumkv/server/internal/limits"
+	"github.com/quorumkv/quorumkv/server/internal/timing"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
@@ -28,6 +30,7 @@ func (r *responseMemory) cover(ctx context.Context, bytes int64) (err error) {
 		return nil
 	}
 	r.release()
+	defer timing.Of(ctx).Waited(timing.Queue, time.Now())
 	if r.reservation, err = r.budget.ReserveResponse(ctx, bytes); err == nil {
 		r.bytes = bytes
 	}

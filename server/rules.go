@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/wire/compressionrpc"
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/server/drillpb"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/ui"
@@ -109,6 +110,9 @@ var methodRules = map[string]methodRule{
 
 	compressionrpc.StatusMethod: {forOperators, byUser, ""},
 	compressionrpc.EnableMethod: {forOperators, byRoot, ""},
+
+	diagrpc.UsageMethod:    {ordinary, byRequest, ""},
+	diagrpc.DiagnoseMethod: {forOperators, byUser, ""},
 
 	drillpb.Drill_SetFaults_FullMethodName:       {forOperators, byRoot, ""},
 	drillpb.Drill_GetFaults_FullMethodName:       {forOperators, byRoot, ""},

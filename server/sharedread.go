@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/timing"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -26,6 +27,7 @@ type sharedReads struct {
 	node    readNode
 	post    func(func())
 	stopped <-chan struct{}
+	timing  nodeTiming
 	// crowd tells the loop how many clients wait: it sees one function for many of them.
 	crowd   func(clients int)
 	waiting int // callers of the reads that the node has; only the loop uses it
@@ -49,18 +51,25 @@ func (s *sharedReads) read(ctx context.Context) (*apply.View, error) {
 	<-r.woken
 	select {
 	case <-r.answered:
-		return r.value, r.err
+		return s.resultOf(ctx, r)
 	default:
 	}
 	select {
 	case <-r.answered:
-		return r.value, r.err
+		return s.resultOf(ctx, r)
 	case <-ctx.Done():
 		s.leave(r)
+		s.timing.lapCanceled(timing.Of(ctx), r.request.Timing)
 		return nil, ctx.Err()
 	case <-s.stopped:
 		return nil, raftnode.ErrStopped
 	}
+}
+
+// resultOf returns the result of an answered read to one of its callers.
+func (s *sharedReads) resultOf(ctx context.Context, r *sharedRead) (*apply.View, error) {
+	s.timing.lap(timing.Of(ctx), r.request.Timing())
+	return r.value, r.err
 }
 
 func (s *sharedReads) join() *sharedRead {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/internal/metrics"
+	"github.com/quorumkv/quorumkv/server/internal/timing"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
@@ -112,5 +113,6 @@ func completeResponse(ctx context.Context, resp apply.Response, mem *responseMem
 	if resp.Deferred == nil {
 		return nil
 	}
+	timing.Of(ctx).Enter(timing.Apply)
 	return resp.Deferred.Complete()
 }

@@ -28,7 +28,9 @@ func (t *Transport) AskAccount(ctx context.Context, id uint64, q *peerpb.TellReq
 	if err := t.awaitFaults(ctx, id, fault.Out); err != nil {
 		return nil, err
 	}
-	return peerpb.NewPeerClient(conn).Tell(ctx, &peerpb.TellRequest{From: t.cfg.MemberID, Past: q.GetPast(), Busiest: q.GetBusiest()})
+	return peerpb.NewPeerClient(conn).Tell(ctx, &peerpb.TellRequest{
+		From: t.cfg.MemberID, Past: q.GetPast(), Busiest: q.GetBusiest(), Leases: q.GetLeases(),
+	})
 }
 
 // Tell answers another member. Like a ping, it proves nothing about who asks.

@@ -25,7 +25,11 @@ func (s *sender) ping(ctx context.Context, conn *grpc.ClientConn) error {
 		cancel()
 		switch {
 		case err == nil:
-			s.peer.metrics.roundTrip.Observe(time.Since(start).Seconds())
+			took := time.Since(start)
+			s.peer.metrics.roundTrip.Observe(took.Seconds())
+			if s.t.cfg.RoundTrip != nil {
+				s.t.cfg.RoundTrip(s.peer.id, took)
+			}
 		case status.Code(err) == codes.DeadlineExceeded:
 			err = fmt.Errorf("no response to a ping for %s", s.t.timing.pingTimeout)
 			s.peer.cut(err)

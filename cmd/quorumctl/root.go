@@ -10,6 +10,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/cert"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/check"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/cluster"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/diagnose"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/drills"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/kv"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/locks"
@@ -30,8 +31,8 @@ type section struct {
 func (a *app) sections() []section {
 	return []section{
 		{"kv", "Keys and values:", kv.Commands(a.Run)},
-		{"cluster", "Cluster:", append(cluster.Commands(a.Run), top.New(a.Run), snapshots.New(a.Run), backups.New(a.Run),
-			drills.New(a.Run, a.drills), recovery.New(a.Run), cert.New(a.Run))},
+		{"cluster", "Cluster:", append(append(cluster.Commands(a.Run), diagnose.Commands(a.Run)...), top.New(a.Run),
+			snapshots.New(a.Run), backups.New(a.Run), drills.New(a.Run, a.drills), recovery.New(a.Run), cert.New(a.Run))},
 		{"auth", "Users and permissions:", auth.Commands(a.Run)},
 		{"concurrency", "Locks and elections:", locks.Commands(a.Run)},
 		{"utility", "Utilities:", []*cobra.Command{

@@ -39,3 +39,6 @@ func (t *timer) stop() {
 	t.f = nil
 	t.runtime.Stop()
 }
+
+// ClockOrigin returns the time at which the Now of this OS's clock was zero.
+func (o *OS) ClockOrigin() time.Time { return o.clock.boot }

@@ -76,6 +76,8 @@ func (d Disk) String() string {
 		return "WAL syncs failing"
 	case DiskFull:
 		return "disk full"
+	case DiskSlow:
+		return "WAL syncs slow"
 	}
 	return fmt.Sprintf("disk fault %d", int(d))
 }

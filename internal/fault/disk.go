@@ -140,6 +140,9 @@ func (f faultFile) Sync() error {
 	if f.i.disk() == DiskFail && ofLog(f.name) {
 		return syncFailed(f.name)
 	}
+	if f.i.disk() == DiskSlow && ofLog(f.name) {
+		time.Sleep(slowSync)
+	}
 	return f.File.Sync()
 }
 

@@ -45,7 +45,10 @@ const (
 	DiskStall      // writes do not return until the rule is gone
 	DiskFail       // syncs fail with EIO
 	DiskFull       // no space is left: no file can be made or grow
+	DiskSlow       // each sync takes slowSync longer
 )
+
+const slowSync = 150 * time.Millisecond
 
 // Empty reports whether the rules are without a fault.
 func (r Rules) Empty() bool {

@@ -39,9 +39,9 @@ func (r Rules) Validate(peer func(id uint64) error) error {
 			return fmt.Errorf("link rule %d: %w", i+1, err)
 		}
 	}
-	if r.Disk < DiskWell || r.Disk > DiskFull {
-		return fmt.Errorf("disk fault %d is unknown: use one of %d (none), %d (stall), %d (fail), %d (full)",
-			r.Disk, DiskWell, DiskStall, DiskFail, DiskFull)
+	if r.Disk < DiskWell || r.Disk > DiskSlow {
+		return fmt.Errorf("disk fault %d is unknown: use one of %d (none), %d (stall), %d (fail), %d (full), %d (slow)",
+			r.Disk, DiskWell, DiskStall, DiskFail, DiskFull, DiskSlow)
 	}
 	if r.Wall < -MaxWall || r.Wall > MaxWall {
 		return fmt.Errorf("wall clock off by %v: at most %v either way", r.Wall, MaxWall)

@@ -135,6 +135,9 @@ func (c *checker) published(n *node, s raftnode.Status, v *apply.View) {
 		c.w.violation("node %d holds %d bytes at index %d, another node held %d", n.id, size, s.Applied, other)
 	}
 	c.sizes[s.Applied] = size
+	if s.Applied%usageInterval == 0 {
+		c.usage(n, v.KV)
+	}
 }
 
 // wrote takes an acknowledged write.
@@ -260,6 +263,7 @@ func (c *checker) final() {
 	var dumps [][]byte
 	for _, n := range c.w.nodes {
 		c.survived(n)
+		c.usage(n, n.view.KV)
 		c.members.final(n)
 		dumps = append(dumps, c.dump(n))
 	}

@@ -20,6 +20,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/quorumkv/quorumkv/internal/wire/compressionrpc"
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/server/drillpb"
 	"github.com/quorumkv/quorumkv/server/v3electionpb"
 	"github.com/quorumkv/quorumkv/server/v3lockpb"
@@ -174,7 +175,7 @@ func TestEveryMethodHasAKind(t *testing.T) {
 	count := 0
 	for _, s := range []grpc.ServiceDesc{pb.KV_ServiceDesc, pb.Watch_ServiceDesc, pb.Lease_ServiceDesc, pb.Cluster_ServiceDesc,
 		pb.Maintenance_ServiceDesc, pb.Auth_ServiceDesc, v3lockpb.Lock_ServiceDesc, v3electionpb.Election_ServiceDesc,
-		drillpb.Drill_ServiceDesc, healthpb.Health_ServiceDesc, *compressionrpc.ServiceDesc(nil)} {
+		drillpb.Drill_ServiceDesc, healthpb.Health_ServiceDesc, *compressionrpc.ServiceDesc(nil), *diagrpc.ServiceDesc()} {
 		var names []string
 		for _, m := range s.Methods {
 			names = append(names, m.MethodName)

@@ -25,7 +25,7 @@ func format(e *Entry, refused bool) (text []byte, same string) {
 	text = appendField(text, "caller", e.Caller)
 	text = appendField(text, "method", e.Method)
 	text = appendKeys(text, e.Keys)
-	text = appendField(text, "result", resultText(e.Result))
+	text = appendField(text, "result", ResultText(e.Result))
 	if refused {
 		same = host(e.Address) + string(text[what:])
 	}

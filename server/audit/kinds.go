@@ -11,6 +11,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/quorumkv/quorumkv/internal/wire/compressionrpc"
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/server/drillpb"
 	"github.com/quorumkv/quorumkv/server/v3electionpb"
 	"github.com/quorumkv/quorumkv/server/v3lockpb"
@@ -89,6 +90,9 @@ var kinds = map[string]kind{
 	compressionrpc.StatusMethod: read,
 	compressionrpc.EnableMethod: change,
 
+	diagrpc.UsageMethod:    read,
+	diagrpc.DiagnoseMethod: read,
+
 	drillpb.Drill_SetFaults_FullMethodName:       write,
 	drillpb.Drill_GetFaults_FullMethodName:       read,
 	drillpb.Drill_GetComingChange_FullMethodName: read,
@@ -110,8 +114,8 @@ func isRefusal(err error) bool {
 		errors.Is(known, rpctypes.ErrUserEmpty) || errors.Is(known, rpctypes.ErrAuthFailed)
 }
 
-// resultText is the text of an error of etcd, which is constant, or the name of a code: any other text may repeat what a client sent.
-func resultText(err error) string {
+// ResultText is the text of an error of etcd, which is constant, or the name of a code: any other text may repeat what a client sent.
+func ResultText(err error) string {
 	if err == nil {
 		return "ok"
 	}

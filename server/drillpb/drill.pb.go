@@ -31,6 +31,7 @@ const (
 	Disk_STALL Disk = 1 // writes do not return until the rule is gone
 	Disk_FAIL  Disk = 2 // syncs fail
 	Disk_FULL  Disk = 3 // no file can be made or grow
+	Disk_SLOW  Disk = 4 // each sync takes 150 ms longer
 )
 
 // Enum value maps for Disk.
@@ -40,12 +41,14 @@ var (
 		1: "STALL",
 		2: "FAIL",
 		3: "FULL",
+		4: "SLOW",
 	}
 	Disk_value = map[string]int32{
 		"WELL":  0,
 		"STALL": 1,
 		"FAIL":  2,
 		"FULL":  3,
+		"SLOW":  4,
 	}
 )
 
@@ -522,12 +525,13 @@ const file_drill_proto_rawDesc = "" +
 	"\x04drop\x18\x04 \x01(\x01R\x04drop\x12\x1c\n" +
 	"\tduplicate\x18\x05 \x01(\x01R\tduplicate\x12\x19\n" +
 	"\bdelay_ns\x18\x06 \x01(\x03R\adelayNs\x12\x1b\n" +
-	"\tjitter_ns\x18\a \x01(\x03R\bjitterNs*/\n" +
+	"\tjitter_ns\x18\a \x01(\x03R\bjitterNs*9\n" +
 	"\x04Disk\x12\b\n" +
 	"\x04WELL\x10\x00\x12\t\n" +
 	"\x05STALL\x10\x01\x12\b\n" +
 	"\x04FAIL\x10\x02\x12\b\n" +
-	"\x04FULL\x10\x032\xfd\x01\n" +
+	"\x04FULL\x10\x03\x12\b\n" +
+	"\x04SLOW\x10\x042\xfd\x01\n" +
 	"\x05Drill\x12J\n" +
 	"\tSetFaults\x12\x1d.quorumkv.v1.SetFaultsRequest\x1a\x1e.quorumkv.v1.SetFaultsResponse\x12J\n" +
 	"\tGetFaults\x12\x1d.quorumkv.v1.GetFaultsRequest\x1a\x1e.quorumkv.v1.GetFaultsResponse\x12\\\n" +

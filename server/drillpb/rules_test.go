@@ -27,7 +27,7 @@ func TestRulesTravelWhole(t *testing.T) {
 		t.Error("no rules are not empty")
 	}
 	// Numbers are the wire format, and those of package fault follow them.
-	for number, d := range map[int32]fault.Disk{0: fault.DiskWell, 1: fault.DiskStall, 2: fault.DiskFail, 3: fault.DiskFull} {
+	for number, d := range map[int32]fault.Disk{0: fault.DiskWell, 1: fault.DiskStall, 2: fault.DiskFail, 3: fault.DiskFull, 4: fault.DiskSlow} {
 		if int32(d) != number || Disk_name[number] == "" {
 			t.Errorf("disk fault %v is %d on the wire, want %d", d, d, number)
 		}

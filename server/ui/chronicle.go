@@ -16,7 +16,8 @@ import (
 // chronicle remembers what pages show of the past. It is the only part that works while none is open: a look at what the node has
 // published, ten times a second, and at the counters of requests every 20 s.
 type chronicle struct {
-	member Member
+	member    Member
+	connected func(member uint64) bool // may be nil
 
 	mu     sync.Mutex
 	events []*peerpb.Event
@@ -50,11 +51,19 @@ func newChronicle(m Member) *chronicle {
 
 // run observes until ctx ends.
 func (c *chronicle) run(ctx context.Context) {
+	peers := make(links)
 	ticker := time.NewTicker(glance)
 	defer ticker.Stop()
 	for {
 		now := time.Now()
-		c.observe(now, c.member.Status(), c.member.View())
+		status := c.member.Status()
+		c.observe(now, status, c.member.View())
+		if c.connected != nil {
+			events := peers.observe(now, status.MemberID, c.member.Members(), c.connected)
+			c.mu.Lock()
+			c.record(events...)
+			c.mu.Unlock()
+		}
 		if slotOf(now) != c.slot {
 			c.count(now, c.member.Load())
 		}
@@ -81,13 +90,18 @@ func (c *chronicle) count(now time.Time, load *peerpb.Load) {
 	c.hour = slices.DeleteFunc(c.hour, func(l *peerpb.Load) bool { return l.GetSlot() < c.slot-hourSlots })
 }
 
+// record adds events and drops the oldest. The caller holds c.mu.
+func (c *chronicle) record(events ...*peerpb.Event) {
+	c.events = append(c.events, events...)
+	c.events = c.events[max(0, len(c.events)-mostEvents):]
+}
+
 // observe notes what has changed. v is nil while the member has no state to serve.
 func (c *chronicle) observe(now time.Time, s raftnode.Status, v *apply.View) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	note := func(text string, members ...uint64) {
-		c.events = append(c.events, &peerpb.Event{Time: now.UnixMilli(), Text: text, Members: members})
-		c.events = c.events[max(0, len(c.events)-mostEvents):]
+		c.record(&peerpb.Event{Time: now.UnixMilli(), Text: text, Members: members})
 	}
 	if v != nil && v != c.view {
 		c.compareMembers(v, note)
@@ -125,13 +139,13 @@ func (c *chronicle) compareLeader(now time.Time, s raftnode.Status, note func(st
 		}
 		return
 	case s.Leader != 0 && c.last == 0:
-		note("# leads", s.Leader)
+		note(firstLeader, s.Leader)
 	case s.Leader != 0 && s.Leader == c.last && s.Term == c.lastTerm: // nobody was elected: this member was cut off
 		note("# reconnected to the leader", s.MemberID)
 	case s.Leader != 0 && s.Leader == c.last:
-		note("# was elected again", s.Leader)
+		note(sameLeader, s.Leader)
 	case s.Leader != 0:
-		note("# leads in place of #", s.Leader, c.last)
+		note(newLeader, s.Leader, c.last)
 	}
 	c.leader, c.term, c.since, c.vacancy = s.Leader, s.Term, now, false
 	if s.Leader != 0 {
@@ -184,8 +198,8 @@ func noteAlarm(note func(string, ...uint64), a apply.Alarm, end string) {
 // eventWording rewords the events that every member records. Duplicates are recognized by their text, so members of all versions must
 // send these events in the same words.
 var eventWording = strings.NewReplacer(
-	"# leads in place of #", "# replaced # as the leader",
-	"# leads", "# became the leader",
+	newLeader, "# replaced # as the leader",
+	firstLeader, "# became the leader",
 	" is over", " was cleared",
 )
 

@@ -78,15 +78,21 @@ func (u *UI) gatherClients(ctx context.Context) (event []byte, pause time.Durati
 	c := clients{Problems: make(map[string]string)}
 	var busiest []uiapi.BusyPrefix
 	var watches []Watch
+	var slow []uiapi.SlowRequest
 	deciding, cancel := context.WithTimeout(ctx, roundLimit) // a refusal needs a majority
 	defer cancel()
 	err := u.PermitAll(deciding)
-	if err == nil {
-		busiest, watches = u.busiest(ctx), u.Watches()
+	root := err == nil
+	if root {
+		busiest, watches, slow = u.busiest(ctx), u.Watches(), u.slowRequests()
 	}
 	c.Busiest, c.Watches = c.part("busiest", busiest, err), c.part("watches", watches, err)
+	c.Slow = c.part("slow", slow, err)
 
 	l, err := u.leasesInTime(ctx)
+	if root {
+		u.nameHolders(ctx, l.Queues)
+	}
 	c.Leases = c.part("leases", l, err)
 
 	event = encode(c)

@@ -20,8 +20,9 @@ import (
 // next. Reads are this member's own, which work without a majority.
 
 const (
-	listedKeys    = 1000 // in one answer
-	listedFolders = 200  // for each, the store is asked for the next, and how many keys are in it
+	listedKeys    = 1000   // in one answer
+	listedFolders = 200    // for each, the store is asked for the next, and how many keys are in it
+	searchedKeys  = 50_000 // for one response to a search
 	shownVersions = 20
 )
 
@@ -34,9 +35,20 @@ func (u *UI) serveKeys(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	ctx := u.Caller(r)
-	l, err := u.list(ctx, q)
+	list := u.list
+	if len(q.Contains) > 0 {
+		list = u.search
+	}
+	l, err := list(ctx, q)
+	if err == nil && q.Sizes && len(q.Contains) == 0 {
+		u.measure(ctx, q, l)
+	}
 	if status.Code(err) == codes.PermissionDenied && len(q.Folder)+len(q.Within.First) == 0 {
-		l, err = u.places(ctx)
+		if len(q.Contains) > 0 {
+			err = status.Error(codes.PermissionDenied, "This user may not read all keys. Open a folder, and search there.")
+		} else {
+			l, err = u.places(ctx)
+		}
 	}
 	if err != nil {
 		refuse(w, err)
@@ -45,9 +57,38 @@ func (u *UI) serveKeys(w http.ResponseWriter, r *http.Request) {
 	reply(w, l)
 }
 
+// bounds returns the key range that remains for a request. An empty end is the end of the key space.
+func bounds(q uiapi.ListRequest) (from, end []byte) {
+	return slices.MaxFunc([][]byte{q.Folder, q.Within.First, q.From, {0}}, bytes.Compare), earlier(endOf(q.Folder), q.Within.End)
+}
+
+// search reads names only, and a bounded number of them for each request.
+func (u *UI) search(ctx context.Context, q uiapi.ListRequest) (l uiapi.Listing, err error) {
+	kv := pb.NewKVClient(u.Calls)
+	from, end := bounds(q)
+	l.Entries = []uiapi.Entry{}
+	for read := 0; read < searchedKeys && len(l.Entries) < listedKeys; read += listedKeys {
+		r, err := kv.Range(ctx, &pb.RangeRequest{Key: from, RangeEnd: orAll(end), Limit: listedKeys, KeysOnly: true, Serializable: true})
+		if err != nil {
+			return l, err
+		}
+		for _, k := range r.GetKvs() {
+			if bytes.Contains(k.GetKey()[len(q.Folder):], q.Contains) {
+				l.Entries = append(l.Entries, uiapi.Entry{Key: k.GetKey()})
+			}
+		}
+		if !r.GetMore() {
+			return l, nil
+		}
+		from = append(slices.Clone(r.GetKvs()[len(r.GetKvs())-1].GetKey()), 0)
+	}
+	l.Next = from
+	return l, nil
+}
+
 func (u *UI) list(ctx context.Context, q uiapi.ListRequest) (l uiapi.Listing, err error) {
 	kv := pb.NewKVClient(u.Calls)
-	from, end := slices.MaxFunc([][]byte{q.Folder, q.Within.First, q.From, {0}}, bytes.Compare), earlier(endOf(q.Folder), q.Within.End)
+	from, end := bounds(q)
 	l.Entries = []uiapi.Entry{}
 	folders := 0
 	for {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/cli/buildinfo"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+	"github.com/quorumkv/quorumkv/server/internal/diagnosis"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -34,6 +35,10 @@ func (s *survey) picture(members []apply.Member, self uint64, now time.Time) uia
 		}
 	}
 	p.Self = names[self]
+	if own := s.answers[self]; own != nil && own.account.GetRevision() > 0 {
+		a := own.account
+		p.Store = &uiapi.Store{QuotaUsed: a.GetQuotaUsed(), Quota: a.GetQuota(), Keys: a.GetKeys(), Revision: a.GetRevision()}
+	}
 	led := s.answers[status.Leader]
 	for _, m := range members {
 		p.Members = append(p.Members, s.row(m, status.Leader, led, now))
@@ -45,11 +50,7 @@ func (s *survey) picture(members []apply.Member, self uint64, now time.Time) uia
 	}
 	p.Reads, p.Writes, p.Failed = s.rates()
 	p.Events = s.events()
-	var alarms []apply.Alarm
-	if v := s.member.View(); v != nil {
-		alarms = v.Alarms
-	}
-	p.Health = judge(p.Self, p.Members, alarmsOf(alarms, names))
+	p.Health = diagnosis.Verdict(s.cluster(p, members, now))
 	if p.QuorumLost { // a leader notices that a moment later
 		p.Leader = nil
 		for i := range p.Members {
@@ -63,6 +64,9 @@ func (s *survey) row(m apply.Member, leads uint64, led *answer, now time.Time) u
 	a := s.answers[m.ID]
 	r := uiapi.Member{
 		ID: fmt.Sprintf("%x", m.ID), Name: nameOf(m), URL: pageOf(m), Leads: m.ID == leads, Votes: !m.Learner, Answers: !a.gone, Earlier: a.earlier,
+	}
+	if urls := slices.Concat(m.ClientURLs, m.PeerURLs); len(urls) > 0 {
+		r.Address = urls[0]
 	}
 	if a.gone {
 		r.Silent = a.lost.UnixMilli()
@@ -80,6 +84,9 @@ func (s *survey) row(m apply.Member, leads uint64, led *answer, now time.Time) u
 	// Members are not asked at one moment. So a member is behind if it lacks what another had a round ago.
 	r.Behind = s.commit - min(s.commit, t.GetApplied())
 	r.Problems = t.GetProblems()
+	if n := len(a.loads); n > 1 {
+		r.Fsync = brief(quantile(since(a.loads[n-1].load.GetWalSyncs(), a.loads[0].load.GetWalSyncs()), 0.99))
+	}
 	for _, c := range t.GetCertificates() {
 		warnFrom := cmp.Or(c.GetWarnFrom(), c.GetEnd()-olderBuildsNotice.Milliseconds())
 		r.Ends = append(r.Ends, uiapi.Certificate{Side: c.GetSide(), What: c.GetWhat(), End: c.GetEnd(), Warn: now.UnixMilli() > warnFrom})
@@ -147,15 +154,22 @@ func brief(x float64) float64 {
 }
 
 func (s *survey) lastHour(now time.Time) uiapi.Hour {
-	first := slotOf(now) - hourSlots
+	first := slotOf(now)
+	for _, a := range s.answers { // no member has data from before its start
+		if started := a.account.GetStarted(); started != 0 {
+			first = min(first, slotOf(time.UnixMilli(started)))
+		}
+	}
+	first = max(first, slotOf(now)-hourSlots)
+	slots := slotOf(now) - first
 	h := uiapi.Hour{
 		Start: first * slotLength.Milliseconds(), Step: slotLength.Milliseconds(),
-		Reads: make([]float64, hourSlots), Writes: make([]float64, hourSlots), Slow: make([]float64, hourSlots),
+		Reads: make([]float64, slots), Writes: make([]float64, slots), Slow: make([]float64, slots),
 	}
-	all := make([]Counts, hourSlots)
+	all := make([]Counts, slots)
 	for _, a := range s.answers {
 		for _, l := range a.hour {
-			if i := l.GetSlot() - first; i >= 0 && i < hourSlots {
+			if i := l.GetSlot() - first; i >= 0 && i < slots {
 				h.Reads[i] += float64(total(l.GetReads())) / slotLength.Seconds()
 				h.Writes[i] += float64(total(l.GetWrites())) / slotLength.Seconds()
 				all[i] = add(add(all[i], l.GetReads()), l.GetWrites())
@@ -166,29 +180,4 @@ func (s *survey) lastHour(now time.Time) uiapi.Hour {
 		h.Reads[i], h.Writes[i], h.Slow[i] = brief(h.Reads[i]), brief(h.Writes[i]), brief(quantile(all[i], 0.99))
 	}
 	return h
-}
-
-// sameEvent is within which time two members tell of one event.
-const sameEvent = 20 * time.Second
-
-// events puts together what the members have noted. Elections and alarms are noted by all of them.
-func (s *survey) events() []uiapi.Event {
-	var all []uiapi.Event
-	for _, a := range s.answers {
-		for _, e := range a.account.GetEvents() {
-			all = append(all, uiapi.Event{Time: e.GetTime(), Text: s.chronicle.tell(e)})
-		}
-	}
-	slices.SortFunc(all, func(a, b uiapi.Event) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.Text, b.Text)) })
-	told := make(map[string]int64)
-	all = slices.DeleteFunc(all, func(e uiapi.Event) bool {
-		before, known := told[e.Text]
-		if known && e.Time-before < sameEvent.Milliseconds() {
-			return true
-		}
-		told[e.Text] = e.Time
-		return false
-	})
-	slices.Reverse(all)
-	return all[:min(len(all), mostEvents)]
 }

@@ -54,3 +54,25 @@ func TestVersions(t *testing.T) {
 		}
 	}
 }
+
+func TestHourBeginsWithOldestMember(t *testing.T) {
+	now := time.Unix(1_000_000, 0).Truncate(slotLength)
+	for age, want := range map[time.Duration]int{0: 0, 5 * time.Minute: 15, 48 * time.Hour: int(hourSlots)} {
+		s := &survey{answers: map[uint64]*answer{
+			1: {account: &peerpb.Account{Started: now.UnixMilli()}}, 2: {account: &peerpb.Account{Started: now.Add(-age).UnixMilli()}}, 3: {gone: true},
+		}}
+		h := s.lastHour(now)
+		if len(h.Writes) != want || h.Writes == nil || h.Start+int64(want)*h.Step != now.UnixMilli() {
+			t.Errorf("after %s: %d values from %d, want %d that end at %d", age, len(h.Writes), h.Start, want, now.UnixMilli())
+		}
+	}
+}
+
+// The fsync latency covers the last seconds, not the time since the start.
+func TestRecentFsync(t *testing.T) {
+	a := &answer{loads: []reading{{load: &peerpb.Load{WalSyncs: Counts{0, 0, 500}}}, {load: &peerpb.Load{WalSyncs: Counts{100, 0, 500}}}}}
+	s := &survey{answers: map[uint64]*answer{1: a}}
+	if got := s.row(apply.Member{ID: 1}, 0, nil, time.Now()).Fsync; got != 0.99 {
+		t.Errorf("p99 is %v ms, want 0.99", got)
+	}
+}

@@ -25,6 +25,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/certs/revocable"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/timing"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -64,6 +65,12 @@ type Config struct {
 	PermitAll func(ctx context.Context) error
 	// Watches lists the open watches.
 	Watches func() []Watch
+	// SlowRequests lists the recent slow requests, newest first; may be nil.
+	SlowRequests func() []timing.Request
+	// Connected reports whether the connection to a peer is up; may be nil.
+	Connected func(member uint64) bool
+	// Renewals returns the last keep-alive that this member has served for each of the leases; may be nil.
+	Renewals func(leases []int64) []*peerpb.Renewal
 	// Writes lets the page change keys and revoke leases.
 	Writes bool
 	// Drills is nil if this member allows none. AdmitDrill decides by the token that comes with a request.
@@ -88,6 +95,7 @@ type UI struct {
 // New returns a page for a member.
 func New(c Config) *UI {
 	chronicle := newChronicle(c.Member)
+	chronicle.connected = c.Connected
 	return &UI{Config: c, chronicle: chronicle, survey: newSurvey(c.Member, chronicle), rehearsal: newRehearsal()}
 }
 
@@ -105,6 +113,9 @@ func (u *UI) Account(q *peerpb.TellRequest) *peerpb.Account {
 	a := u.chronicle.complete(u.Member.Account(), q.GetPast())
 	if q.GetBusiest() {
 		a.Busiest = u.Member.Busiest()
+	}
+	if u.Renewals != nil {
+		a.Renewals = u.Renewals(q.GetLeases())
 	}
 	return a
 }
@@ -129,6 +140,7 @@ func (u *UI) Handler(inside bool) http.Handler {
 		mux.HandleFunc("POST "+Path+"drill/end", u.forAll(u.endDrill))
 		mux.HandleFunc("POST "+Path+"drill/report", u.forAll(u.drillReport))
 		mux.HandleFunc("POST "+Path+"watches", u.forAll(func(context.Context) any { return u.Watches() }))
+		mux.HandleFunc("POST "+Path+"slow", u.forAll(func(context.Context) any { return u.slowRequests() }))
 		mux.HandleFunc("POST "+Path+"busiest", u.forAll(func(ctx context.Context) any { return u.busiest(ctx) }))
 	}
 	return u.guarded(mux)

@@ -3,6 +3,7 @@ package browser
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -89,4 +90,39 @@ func TestOneStream(t *testing.T) {
 	if got, want := evaluate[string](t, p, `asked.join(" ")`), `stream{"clients":true} stream{"clients":false}`; got != want {
 		t.Errorf("the page asked for %s, want %s", got, want)
 	}
+}
+
+// TestLockHolder: a lock names the client that holds it, also through another member. Keys are links, and leases are folded.
+func TestLockHolder(t *testing.T) {
+	c, n, p := startPage(t, 3)
+	client, ctx := c.Client(c.Leader()), t.Context() // the page is from a follower
+	var lease *clientv3.LeaseGrantResponse
+	for i := range 12 {
+		var err error
+		if lease, err = client.Grant(ctx, 600-int64(i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := client.KeepAliveOnce(ctx, lease.ID); err != nil {
+		t.Fatal(err)
+	}
+	lock := clientv3.OpPut(fmt.Sprintf("locks/%s/%x", hostileKey, lease.ID), "", clientv3.WithLease(lease.ID))
+	for _, op := range []clientv3.Op{lock, clientv3.OpGet("locks/other/key")} {
+		if _, err := client.Do(ctx, op); err != nil {
+			t.Fatal(err)
+		}
+	}
+	<-c.Client(slices.Index(c.Nodes, n)).Watch(ctx, hostileKey, clientv3.WithCreatedNotify())
+
+	evaluate[any](t, p, `location.hash = "clients"`)
+	p.await(t, says("locks", "locks/"+hostileKeyShown+"127.0.0.1:")+" && "+says("watches", hostileKeyShown))
+	p.await(t, `document.querySelector("#busiest .depth-0")?.textContent === "locks/" && document.querySelectorAll("#busiest .depth-1").length === 2`)
+	top(t, n, "--clients", 0, `HELD BY.*\nlocks/<img.*\\x1b\[2J +lease \w+ \(127\.0\.0\.1:\d+\)`)
+	p.await(t, `document.querySelectorAll("#leases tbody tr").length === 10`)
+	p.press(t, "#leases", "Show 2 more")
+	p.await(t, `document.querySelectorAll("#leases tbody tr").length === 12`)
+	p.staysText(t)
+	evaluate[any](t, p, `document.querySelector("#leases a").click()`)
+	p.await(t, displayed("key", fmt.Sprintf("attached to lease %x", lease.ID))+" && "+says("keys-path", hostileKeyShown))
+	p.staysText(t)
 }

@@ -173,14 +173,17 @@ func TestWhatClientsStoreIsText(t *testing.T) {
 	evaluate[any](t, p, `document.querySelector(".history details").open = true`)
 	p.await(t, `document.querySelector("#key del")?.textContent.includes('"size": 1')`)
 
-	evaluate[any](t, p, `document.querySelector("#keys-path button").click()`)
+	p.press(t, "#keys-path", "All keys")
+	p.find(t, "99998", "Search") // takes several requests, and the first ones find nothing
+	p.await(t, listed("many/099998")+" && "+says("keys-note", "1 key found."))
+	p.press(t, "#keys-path", "All keys")
 	p.openEntry(t, "many/")
 	p.openEntry(t, "000000")
 	// The list goes on as somebody scrolls.
 	p.await(t, fmt.Sprintf(`(() => {
 		const list = document.getElementById("keys-list");
 		list.scrollTop = list.scrollHeight;
-		return [...list.querySelectorAll(".row")].some((row) => row.textContent === "%06d");
+		return [...list.querySelectorAll(".row")].some((row) => row.firstChild.textContent === "%06d");
 	})()`, many-1))
 	if rows := evaluate[int](t, p, `document.querySelectorAll("#keys-list .row").length`); rows > 100 {
 		t.Errorf("%d rows are in the page", rows)
@@ -265,11 +268,17 @@ func TestUserSeesHisPrefix(t *testing.T) {
 	p.await(t, says("key", "7"))
 	evaluate[any](t, p, `document.querySelector("#keys-path button").click()`)
 	p.await(t, `document.querySelectorAll("#keys-list .row").length === 1`)
+	p.find(t, "secret", "Search")
+	p.await(t, says("keys-note", "may not read all keys"))
+	evaluate[any](t, p, `location.hash = "keys?prefix=billing/&search=s"`)
+	p.await(t, says("keys-note", "permission denied")+" && "+listed(""))
+	p.press(t, "#keys-path", "All keys")
+	p.await(t, listed("shop/"))
 	if text := p.text(t); strings.Contains(text, "billing") {
 		t.Errorf("the page shows keys of others:\n%s", text)
 	}
 	evaluate[any](t, p, `location.hash = "clients"`)
-	p.await(t, says("watches", "permission denied"))
+	p.await(t, says("watches", "permission denied")+" && "+says("slow-requests", "permission denied"))
 	top(t, n, "", 1, "--user")
 	top(t, n, "--clients", 1, "--user")
 	top(t, n, "--clients --user=ann:secret", 0, "second: permission denied", "member: permission denied")
@@ -291,7 +300,23 @@ func TestUserSeesHisPrefix(t *testing.T) {
 	p.openEntry(t, "billing/")
 	p.openEntry(t, "secret")
 	p.await(t, says("key", "hidden")+" && "+says("keys-path", "a up to c"))
+	p.reload(t)
+	p.await(t, says("key", "hidden")+" && "+says("keys-path", "a up to c")+" && "+listed("secret"))
 	top(t, n, "--keys --user=ann:secret", 0, "a up to c")
+
+	// Only root learns who holds a lock.
+	lease, err := root.Grant(ctx, 600)
+	if err == nil {
+		_, err = root.KeepAliveOnce(ctx, lease.ID)
+	}
+	if err == nil {
+		_, err = root.Put(ctx, fmt.Sprintf("shop/lock/%x", lease.ID), "", clientv3.WithLease(lease.ID))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	top(t, n, "--clients --user=ann:secret", 0, `shop/lock +lease \w+ +-`)
+	top(t, n, "--clients --user=root:root", 0, `shop/lock +lease \w+ \(root at 127\.0\.0\.1:`)
 }
 
 // screenshots are of one page in all views, if somebody wants to see them.

@@ -9,7 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// TestFailedRequests: the web UI and top show the rate of failed requests, and only while requests fail.
+// TestFailedRequests: the web UI and top show the rate of failed requests, which returns to zero.
 func TestFailedRequests(t *testing.T) {
 	c, n, p := startPage(t, 1)
 	client := c.Client()
@@ -24,8 +24,8 @@ func TestFailedRequests(t *testing.T) {
 			}
 		}
 	})
-	p.await(t, displayed("failed", "Failed requests: "))
+	p.await(t, `/^[1-9][0-9.]*\/s$/.test(document.querySelector("#failed .warn")?.textContent)`)
 	top(t, n, "", 0, `0 writes/s, .* [0-9.]+ failed requests/s`)
 	stop()
-	p.await(t, "!"+displayed("failed", ""))
+	p.await(t, displayed("failed", "Errors0/s")+` && !document.querySelector("#failed .warn")`)
 }

@@ -136,7 +136,7 @@ func TestReaderChangesKeys(t *testing.T) {
 	p.listen(t)
 	evaluate[any](t, p, `location.hash = "keys"`)
 	p.await(t, says("keys-list", "shop/"))
-	p.hears(t, `option "shop/ folder with 1 key" selected`)
+	p.hears(t, `option "shop/ folder with 1 key `+evaluate[string](t, p, `document.querySelector("#keys-list .size").textContent`)+`" selected`)
 	evaluate[any](t, p, `window.row = document.querySelector("#keys-list .row"); document.getElementById("keys-list").focus()`)
 	if !evaluate[bool](t, p, `document.getElementById("keys-list").dispatchEvent(new Event("scroll")) && row.isConnected`) {
 		t.Error("the list makes its rows anew, and a screen reader tells them again")

@@ -24,7 +24,7 @@ func TestLostQuorumInEveryView(t *testing.T) {
 		p.await(t, displayed("view-"+view, ""))
 	}
 	open("keys")
-	p.await(t, "!"+displayed("banner", "")+" && !"+displayed("keys-stale", ""))
+	p.await(t, "!"+displayed("banner", "")+" && !"+displayed("keys-stale", "")+" && "+displayed("health", "Healthy"))
 
 	for _, n := range c.Nodes {
 		if n != own {
@@ -33,14 +33,22 @@ func TestLostQuorumInEveryView(t *testing.T) {
 	}
 	for _, view := range []string{"clients", "drills", "keys"} {
 		open(view)
-		p.await(t, displayed("banner", "Quorum lost"))
+		p.await(t, displayed("banner", "Quorum lost")+" && "+displayed("health", "Quorum lost"))
 	}
 	p.await(t, displayed("keys-stale", "may be stale"))
 	p.screenshots(t, "keys-no-quorum")
 	c.AwaitNoLeader(slices.Index(c.Nodes, own))
 	top(t, own, "", 0, own.Name+` +- +waiting for a leader`)
 
+	for _, n := range c.Nodes {
+		if n != own {
+			p.await(t, says("events", n.Name+" became unreachable from "))
+		}
+	}
+	p.await(t, `!document.querySelector("#members a")`) // the web UI of an unreachable member is no link
+
 	c.StartAll()
+	p.await(t, says("events", " is reachable again from "+own.Name))
 	p.await(t, says("headline", "The cluster is healthy")+" && !"+displayed("banner", ""))
 	p.await(t, displayed("keys-stale", "")) // the list is still the old one
 	open("overview")

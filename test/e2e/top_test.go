@@ -121,11 +121,11 @@ func TestTop(t *testing.T) {
 
 	p := startTop(t, true, endpoint)
 	p.press("", "MEMBER +ROLE")
-	p.press("2", `> shop/ +1 key\n  vault/`)
+	p.press("2", `> shop/ +1 key +\d+ B\n  vault/`)
 	p.press("\r", `> \\x1b]0;x\\a`)
 	p.press("\r", `version 2.*\n\nnew`)
 	p.press("h", `- old\n\+ new`)
-	p.press("3", `of 600s`)
+	p.press("3", `of 10 min`)
 	p.press("4", `> Failover`)
 	p.press("\r\rthe-token-of-this-test\ryes\r", `Failover is running`)
 	ctl("top --drills", 0, `(?s)failover .*Failover is running`)

@@ -147,7 +147,7 @@ func (x ForwardRefused_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ForwardRefused_Reason.Descriptor instead.
 func (ForwardRefused_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{22, 0}
+	return file_peer_proto_rawDescGZIP(), []int{26, 0}
 }
 
 type LogPiece_Source int32
@@ -199,7 +199,7 @@ func (x LogPiece_Source) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LogPiece_Source.Descriptor instead.
 func (LogPiece_Source) EnumDescriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{27, 0}
+	return file_peer_proto_rawDescGZIP(), []int{31, 0}
 }
 
 type TakeoverRequest struct {
@@ -791,8 +791,9 @@ func (*FoundResponse) Descriptor() ([]byte, []int) {
 type TellRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	From          uint64                 `protobuf:"fixed64,1,opt,name=from,proto3" json:"from,omitempty"`
-	Past          bool                   `protobuf:"varint,2,opt,name=past,proto3" json:"past,omitempty"`       // the last hour is asked for too
-	Busiest       bool                   `protobuf:"varint,3,opt,name=busiest,proto3" json:"busiest,omitempty"` // so are the busiest prefixes of keys
+	Past          bool                   `protobuf:"varint,2,opt,name=past,proto3" json:"past,omitempty"`             // the last hour is asked for too
+	Busiest       bool                   `protobuf:"varint,3,opt,name=busiest,proto3" json:"busiest,omitempty"`       // so are the busiest prefixes of keys
+	Leases        []int64                `protobuf:"varint,10,rep,packed,name=leases,proto3" json:"leases,omitempty"` // the leases whose last renewal is requested
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -848,6 +849,13 @@ func (x *TellRequest) GetBusiest() bool {
 	return false
 }
 
+func (x *TellRequest) GetLeases() []int64 {
+	if x != nil {
+		return x.Leases
+	}
+	return nil
+}
+
 // Account is what a member says of itself. Times are in milliseconds since 1970.
 type Account struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -871,6 +879,12 @@ type Account struct {
 	Events        []*Event               `protobuf:"bytes,18,rep,name=events,proto3" json:"events,omitempty"`                      // in order of time
 	Silent        []*Silence             `protobuf:"bytes,19,rep,name=silent,proto3" json:"silent,omitempty"`                      // whom it does not hear, if it leads
 	Busiest       []*Busy                `protobuf:"bytes,20,rep,name=busiest,proto3" json:"busiest,omitempty"`
+	QuotaUsed     int64                  `protobuf:"varint,21,opt,name=quota_used,json=quotaUsed,proto3" json:"quota_used,omitempty"` // bytes that count towards the quota
+	Quota         int64                  `protobuf:"varint,22,opt,name=quota,proto3" json:"quota,omitempty"`                          // 0: no limit, or an older build
+	Keys          int64                  `protobuf:"varint,23,opt,name=keys,proto3" json:"keys,omitempty"`
+	Revision      int64                  `protobuf:"varint,24,opt,name=revision,proto3" json:"revision,omitempty"` // 0: the member has no state to serve, or is an older build
+	Vitals        *Vitals                `protobuf:"bytes,30,opt,name=vitals,proto3" json:"vitals,omitempty"`      // absent in older builds
+	Renewals      []*Renewal             `protobuf:"bytes,40,rep,name=renewals,proto3" json:"renewals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1045,6 +1059,389 @@ func (x *Account) GetBusiest() []*Busy {
 	return nil
 }
 
+func (x *Account) GetQuotaUsed() int64 {
+	if x != nil {
+		return x.QuotaUsed
+	}
+	return 0
+}
+
+func (x *Account) GetQuota() int64 {
+	if x != nil {
+		return x.Quota
+	}
+	return 0
+}
+
+func (x *Account) GetKeys() int64 {
+	if x != nil {
+		return x.Keys
+	}
+	return 0
+}
+
+func (x *Account) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Account) GetVitals() *Vitals {
+	if x != nil {
+		return x.Vitals
+	}
+	return nil
+}
+
+func (x *Account) GetRenewals() []*Renewal {
+	if x != nil {
+		return x.Renewals
+	}
+	return nil
+}
+
+// Vitals are a member's recent measurements, and the other facts that the diagnosis of a cluster needs.
+type Vitals struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	WalSync         *Latency               `protobuf:"bytes,1,opt,name=wal_sync,json=walSync,proto3" json:"wal_sync,omitempty"`
+	RoundTrips      map[uint64]*Latency    `protobuf:"bytes,2,rep,name=round_trips,json=roundTrips,proto3" json:"round_trips,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by peer
+	Readers         []*Reader              `protobuf:"bytes,3,rep,name=readers,proto3" json:"readers,omitempty"`                                                                                                     // heaviest first
+	Settings        map[string]string      `protobuf:"bytes,4,rep,name=settings,proto3" json:"settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                         // that should be the same on all members, by flag name
+	HistoryBytes    int64                  `protobuf:"varint,5,opt,name=history_bytes,json=historyBytes,proto3" json:"history_bytes,omitempty"`                                                                      // the part of Account.quota_used that a compaction frees
+	AutoCompaction  bool                   `protobuf:"varint,6,opt,name=auto_compaction,json=autoCompaction,proto3" json:"auto_compaction,omitempty"`
+	CompactRevision int64                  `protobuf:"varint,7,opt,name=compact_revision,json=compactRevision,proto3" json:"compact_revision,omitempty"` // not positive before the first compaction
+	LastCompaction  int64                  `protobuf:"varint,8,opt,name=last_compaction,json=lastCompaction,proto3" json:"last_compaction,omitempty"`    // 0: none since the start
+	// These lists classify texts of Account.problems.
+	CertificateProblems []string `protobuf:"bytes,9,rep,name=certificate_problems,json=certificateProblems,proto3" json:"certificate_problems,omitempty"`
+	CertificateWarnings []string `protobuf:"bytes,10,rep,name=certificate_warnings,json=certificateWarnings,proto3" json:"certificate_warnings,omitempty"`
+	Corruption          []string `protobuf:"bytes,11,rep,name=corruption,proto3" json:"corruption,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
+}
+
+func (x *Vitals) Reset() {
+	*x = Vitals{}
+	mi := &file_peer_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Vitals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Vitals) ProtoMessage() {}
+
+func (x *Vitals) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Vitals.ProtoReflect.Descriptor instead.
+func (*Vitals) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Vitals) GetWalSync() *Latency {
+	if x != nil {
+		return x.WalSync
+	}
+	return nil
+}
+
+func (x *Vitals) GetRoundTrips() map[uint64]*Latency {
+	if x != nil {
+		return x.RoundTrips
+	}
+	return nil
+}
+
+func (x *Vitals) GetReaders() []*Reader {
+	if x != nil {
+		return x.Readers
+	}
+	return nil
+}
+
+func (x *Vitals) GetSettings() map[string]string {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *Vitals) GetHistoryBytes() int64 {
+	if x != nil {
+		return x.HistoryBytes
+	}
+	return 0
+}
+
+func (x *Vitals) GetAutoCompaction() bool {
+	if x != nil {
+		return x.AutoCompaction
+	}
+	return false
+}
+
+func (x *Vitals) GetCompactRevision() int64 {
+	if x != nil {
+		return x.CompactRevision
+	}
+	return 0
+}
+
+func (x *Vitals) GetLastCompaction() int64 {
+	if x != nil {
+		return x.LastCompaction
+	}
+	return 0
+}
+
+func (x *Vitals) GetCertificateProblems() []string {
+	if x != nil {
+		return x.CertificateProblems
+	}
+	return nil
+}
+
+func (x *Vitals) GetCertificateWarnings() []string {
+	if x != nil {
+		return x.CertificateWarnings
+	}
+	return nil
+}
+
+func (x *Vitals) GetCorruption() []string {
+	if x != nil {
+		return x.Corruption
+	}
+	return nil
+}
+
+// Latency summarizes samples of a duration.
+type Latency struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Samples       int64                  `protobuf:"varint,1,opt,name=samples,proto3" json:"samples,omitempty"`
+	MedianNs      int64                  `protobuf:"varint,2,opt,name=median_ns,json=medianNs,proto3" json:"median_ns,omitempty"`
+	P90Ns         int64                  `protobuf:"varint,3,opt,name=p90_ns,json=p90Ns,proto3" json:"p90_ns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Latency) Reset() {
+	*x = Latency{}
+	mi := &file_peer_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Latency) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Latency) ProtoMessage() {}
+
+func (x *Latency) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Latency.ProtoReflect.Descriptor instead.
+func (*Latency) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Latency) GetSamples() int64 {
+	if x != nil {
+		return x.Samples
+	}
+	return 0
+}
+
+func (x *Latency) GetMedianNs() int64 {
+	if x != nil {
+		return x.MedianNs
+	}
+	return 0
+}
+
+func (x *Latency) GetP90Ns() int64 {
+	if x != nil {
+		return x.P90Ns
+	}
+	return 0
+}
+
+// Reader is a host and user with its expensive reads of the last one or two minutes. The port and the range are those of a recent read.
+type Reader struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Address       []byte                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	User          []byte                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	Reads         int64                  `protobuf:"varint,3,opt,name=reads,proto3" json:"reads,omitempty"`
+	WorkBytes     int64                  `protobuf:"varint,4,opt,name=work_bytes,json=workBytes,proto3" json:"work_bytes,omitempty"` // estimated
+	Key           []byte                 `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`                               // empty for a transaction
+	RangeEnd      []byte                 `protobuf:"bytes,6,opt,name=range_end,json=rangeEnd,proto3" json:"range_end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Reader) Reset() {
+	*x = Reader{}
+	mi := &file_peer_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reader) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reader) ProtoMessage() {}
+
+func (x *Reader) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reader.ProtoReflect.Descriptor instead.
+func (*Reader) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Reader) GetAddress() []byte {
+	if x != nil {
+		return x.Address
+	}
+	return nil
+}
+
+func (x *Reader) GetUser() []byte {
+	if x != nil {
+		return x.User
+	}
+	return nil
+}
+
+func (x *Reader) GetReads() int64 {
+	if x != nil {
+		return x.Reads
+	}
+	return 0
+}
+
+func (x *Reader) GetWorkBytes() int64 {
+	if x != nil {
+		return x.WorkBytes
+	}
+	return 0
+}
+
+func (x *Reader) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *Reader) GetRangeEnd() []byte {
+	if x != nil {
+		return x.RangeEnd
+	}
+	return nil
+}
+
+// Renewal is the last keep-alive of a lease that a member has served.
+type Renewal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lease         int64                  `protobuf:"varint,1,opt,name=lease,proto3" json:"lease,omitempty"`
+	Time          int64                  `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"`
+	Client        string                 `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"` // its address
+	User          string                 `protobuf:"bytes,4,opt,name=user,proto3" json:"user,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Renewal) Reset() {
+	*x = Renewal{}
+	mi := &file_peer_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Renewal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Renewal) ProtoMessage() {}
+
+func (x *Renewal) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Renewal.ProtoReflect.Descriptor instead.
+func (*Renewal) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Renewal) GetLease() int64 {
+	if x != nil {
+		return x.Lease
+	}
+	return 0
+}
+
+func (x *Renewal) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *Renewal) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *Renewal) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
 // Busy is a prefix of keys with what happened below it through one member: requests and their bytes, per second.
 type Busy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1059,7 +1456,7 @@ type Busy struct {
 
 func (x *Busy) Reset() {
 	*x = Busy{}
-	mi := &file_peer_proto_msgTypes[14]
+	mi := &file_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1071,7 +1468,7 @@ func (x *Busy) String() string {
 func (*Busy) ProtoMessage() {}
 
 func (x *Busy) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[14]
+	mi := &file_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1084,7 +1481,7 @@ func (x *Busy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Busy.ProtoReflect.Descriptor instead.
 func (*Busy) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{14}
+	return file_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Busy) GetPrefix() []byte {
@@ -1134,7 +1531,7 @@ type Silence struct {
 
 func (x *Silence) Reset() {
 	*x = Silence{}
-	mi := &file_peer_proto_msgTypes[15]
+	mi := &file_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1146,7 +1543,7 @@ func (x *Silence) String() string {
 func (*Silence) ProtoMessage() {}
 
 func (x *Silence) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[15]
+	mi := &file_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1159,7 +1556,7 @@ func (x *Silence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Silence.ProtoReflect.Descriptor instead.
 func (*Silence) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{15}
+	return file_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Silence) GetMember() uint64 {
@@ -1196,7 +1593,7 @@ type CertificateEnd struct {
 
 func (x *CertificateEnd) Reset() {
 	*x = CertificateEnd{}
-	mi := &file_peer_proto_msgTypes[16]
+	mi := &file_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1208,7 +1605,7 @@ func (x *CertificateEnd) String() string {
 func (*CertificateEnd) ProtoMessage() {}
 
 func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[16]
+	mi := &file_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1221,7 +1618,7 @@ func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateEnd.ProtoReflect.Descriptor instead.
 func (*CertificateEnd) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{16}
+	return file_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CertificateEnd) GetSide() string {
@@ -1259,14 +1656,15 @@ type Load struct {
 	Slot          int64                  `protobuf:"varint,1,opt,name=slot,proto3" json:"slot,omitempty"` // number of the slot of time, since 1970; 0: not of a slot
 	Reads         []uint64               `protobuf:"varint,2,rep,packed,name=reads,proto3" json:"reads,omitempty"`
 	Writes        []uint64               `protobuf:"varint,3,rep,packed,name=writes,proto3" json:"writes,omitempty"`
-	Failed        uint64                 `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"` // reads and writes that returned an error; older builds count them in reads and writes instead
+	Failed        uint64                 `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"`                            // reads and writes that returned an error; older builds count them in reads and writes instead
+	WalSyncs      []uint64               `protobuf:"varint,5,rep,packed,name=wal_syncs,json=walSyncs,proto3" json:"wal_syncs,omitempty"` // WAL appends including the fsync; not in the slots of the last hour
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Load) Reset() {
 	*x = Load{}
-	mi := &file_peer_proto_msgTypes[17]
+	mi := &file_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1278,7 +1676,7 @@ func (x *Load) String() string {
 func (*Load) ProtoMessage() {}
 
 func (x *Load) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[17]
+	mi := &file_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1291,7 +1689,7 @@ func (x *Load) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Load.ProtoReflect.Descriptor instead.
 func (*Load) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{17}
+	return file_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Load) GetSlot() int64 {
@@ -1322,6 +1720,13 @@ func (x *Load) GetFailed() uint64 {
 	return 0
 }
 
+func (x *Load) GetWalSyncs() []uint64 {
+	if x != nil {
+		return x.WalSyncs
+	}
+	return nil
+}
+
 // Event is something that an operator wants to know.
 type Event struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1334,7 +1739,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_peer_proto_msgTypes[18]
+	mi := &file_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1751,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[18]
+	mi := &file_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1764,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{18}
+	return file_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Event) GetTime() int64 {
@@ -1412,7 +1817,7 @@ type Message struct {
 
 func (x *Message) Reset() {
 	*x = Message{}
-	mi := &file_peer_proto_msgTypes[19]
+	mi := &file_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1424,7 +1829,7 @@ func (x *Message) String() string {
 func (*Message) ProtoMessage() {}
 
 func (x *Message) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[19]
+	mi := &file_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1437,7 +1842,7 @@ func (x *Message) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Message.ProtoReflect.Descriptor instead.
 func (*Message) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{19}
+	return file_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Message) GetFrom() uint64 {
@@ -1702,7 +2107,7 @@ type RequestID struct {
 
 func (x *RequestID) Reset() {
 	*x = RequestID{}
-	mi := &file_peer_proto_msgTypes[20]
+	mi := &file_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1714,7 +2119,7 @@ func (x *RequestID) String() string {
 func (*RequestID) ProtoMessage() {}
 
 func (x *RequestID) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[20]
+	mi := &file_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1727,7 +2132,7 @@ func (x *RequestID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestID.ProtoReflect.Descriptor instead.
 func (*RequestID) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{20}
+	return file_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RequestID) GetMember() uint64 {
@@ -1763,7 +2168,7 @@ type Forward struct {
 
 func (x *Forward) Reset() {
 	*x = Forward{}
-	mi := &file_peer_proto_msgTypes[21]
+	mi := &file_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1775,7 +2180,7 @@ func (x *Forward) String() string {
 func (*Forward) ProtoMessage() {}
 
 func (x *Forward) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[21]
+	mi := &file_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1788,7 +2193,7 @@ func (x *Forward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forward.ProtoReflect.Descriptor instead.
 func (*Forward) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{21}
+	return file_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Forward) GetEpoch() uint64 {
@@ -1823,7 +2228,7 @@ type ForwardRefused struct {
 
 func (x *ForwardRefused) Reset() {
 	*x = ForwardRefused{}
-	mi := &file_peer_proto_msgTypes[22]
+	mi := &file_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1835,7 +2240,7 @@ func (x *ForwardRefused) String() string {
 func (*ForwardRefused) ProtoMessage() {}
 
 func (x *ForwardRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[22]
+	mi := &file_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1848,7 +2253,7 @@ func (x *ForwardRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRefused.ProtoReflect.Descriptor instead.
 func (*ForwardRefused) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{22}
+	return file_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ForwardRefused) GetIds() []*RequestID {
@@ -1878,7 +2283,7 @@ type SnapshotFetch struct {
 
 func (x *SnapshotFetch) Reset() {
 	*x = SnapshotFetch{}
-	mi := &file_peer_proto_msgTypes[23]
+	mi := &file_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +2295,7 @@ func (x *SnapshotFetch) String() string {
 func (*SnapshotFetch) ProtoMessage() {}
 
 func (x *SnapshotFetch) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[23]
+	mi := &file_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +2308,7 @@ func (x *SnapshotFetch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFetch.ProtoReflect.Descriptor instead.
 func (*SnapshotFetch) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{23}
+	return file_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SnapshotFetch) GetIndex() uint64 {
@@ -1943,7 +2348,7 @@ type SnapshotChunk struct {
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_peer_proto_msgTypes[24]
+	mi := &file_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1955,7 +2360,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[24]
+	mi := &file_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1968,7 +2373,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{24}
+	return file_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SnapshotChunk) GetIndex() uint64 {
@@ -2034,7 +2439,7 @@ type SnapshotFailed struct {
 
 func (x *SnapshotFailed) Reset() {
 	*x = SnapshotFailed{}
-	mi := &file_peer_proto_msgTypes[25]
+	mi := &file_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2046,7 +2451,7 @@ func (x *SnapshotFailed) String() string {
 func (*SnapshotFailed) ProtoMessage() {}
 
 func (x *SnapshotFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[25]
+	mi := &file_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2059,7 +2464,7 @@ func (x *SnapshotFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFailed.ProtoReflect.Descriptor instead.
 func (*SnapshotFailed) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{25}
+	return file_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SnapshotFailed) GetIndex() uint64 {
@@ -2104,7 +2509,7 @@ type LogFetch struct {
 
 func (x *LogFetch) Reset() {
 	*x = LogFetch{}
-	mi := &file_peer_proto_msgTypes[26]
+	mi := &file_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2116,7 +2521,7 @@ func (x *LogFetch) String() string {
 func (*LogFetch) ProtoMessage() {}
 
 func (x *LogFetch) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[26]
+	mi := &file_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2129,7 +2534,7 @@ func (x *LogFetch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFetch.ProtoReflect.Descriptor instead.
 func (*LogFetch) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{26}
+	return file_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LogFetch) GetId() *RequestID {
@@ -2177,7 +2582,7 @@ type LogPiece struct {
 
 func (x *LogPiece) Reset() {
 	*x = LogPiece{}
-	mi := &file_peer_proto_msgTypes[27]
+	mi := &file_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2189,7 +2594,7 @@ func (x *LogPiece) String() string {
 func (*LogPiece) ProtoMessage() {}
 
 func (x *LogPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[27]
+	mi := &file_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2202,7 +2607,7 @@ func (x *LogPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPiece.ProtoReflect.Descriptor instead.
 func (*LogPiece) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{27}
+	return file_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LogPiece) GetId() *RequestID {
@@ -2275,7 +2680,7 @@ type LeaseRenew struct {
 
 func (x *LeaseRenew) Reset() {
 	*x = LeaseRenew{}
-	mi := &file_peer_proto_msgTypes[28]
+	mi := &file_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2692,7 @@ func (x *LeaseRenew) String() string {
 func (*LeaseRenew) ProtoMessage() {}
 
 func (x *LeaseRenew) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[28]
+	mi := &file_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2705,7 @@ func (x *LeaseRenew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenew.ProtoReflect.Descriptor instead.
 func (*LeaseRenew) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{28}
+	return file_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LeaseRenew) GetId() *RequestID {
@@ -2346,7 +2751,7 @@ type LeaseRenewed struct {
 
 func (x *LeaseRenewed) Reset() {
 	*x = LeaseRenewed{}
-	mi := &file_peer_proto_msgTypes[29]
+	mi := &file_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2358,7 +2763,7 @@ func (x *LeaseRenewed) String() string {
 func (*LeaseRenewed) ProtoMessage() {}
 
 func (x *LeaseRenewed) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[29]
+	mi := &file_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2371,7 +2776,7 @@ func (x *LeaseRenewed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenewed.ProtoReflect.Descriptor instead.
 func (*LeaseRenewed) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{29}
+	return file_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LeaseRenewed) GetId() *RequestID {
@@ -2415,7 +2820,7 @@ type LeaseRound struct {
 
 func (x *LeaseRound) Reset() {
 	*x = LeaseRound{}
-	mi := &file_peer_proto_msgTypes[30]
+	mi := &file_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2427,7 +2832,7 @@ func (x *LeaseRound) String() string {
 func (*LeaseRound) ProtoMessage() {}
 
 func (x *LeaseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[30]
+	mi := &file_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2440,7 +2845,7 @@ func (x *LeaseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRound.ProtoReflect.Descriptor instead.
 func (*LeaseRound) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{30}
+	return file_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LeaseRound) GetTerm() uint64 {
@@ -2475,7 +2880,7 @@ type LeaseRoundAck struct {
 
 func (x *LeaseRoundAck) Reset() {
 	*x = LeaseRoundAck{}
-	mi := &file_peer_proto_msgTypes[31]
+	mi := &file_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2487,7 +2892,7 @@ func (x *LeaseRoundAck) String() string {
 func (*LeaseRoundAck) ProtoMessage() {}
 
 func (x *LeaseRoundAck) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[31]
+	mi := &file_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2500,7 +2905,7 @@ func (x *LeaseRoundAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRoundAck.ProtoReflect.Descriptor instead.
 func (*LeaseRoundAck) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{31}
+	return file_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LeaseRoundAck) GetTerm() uint64 {
@@ -2531,7 +2936,7 @@ type LeaseSurvey struct {
 
 func (x *LeaseSurvey) Reset() {
 	*x = LeaseSurvey{}
-	mi := &file_peer_proto_msgTypes[32]
+	mi := &file_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2543,7 +2948,7 @@ func (x *LeaseSurvey) String() string {
 func (*LeaseSurvey) ProtoMessage() {}
 
 func (x *LeaseSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[32]
+	mi := &file_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2556,7 +2961,7 @@ func (x *LeaseSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseSurvey.ProtoReflect.Descriptor instead.
 func (*LeaseSurvey) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{32}
+	return file_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LeaseSurvey) GetId() *RequestID {
@@ -2601,7 +3006,7 @@ type LeaseTable struct {
 
 func (x *LeaseTable) Reset() {
 	*x = LeaseTable{}
-	mi := &file_peer_proto_msgTypes[33]
+	mi := &file_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2613,7 +3018,7 @@ func (x *LeaseTable) String() string {
 func (*LeaseTable) ProtoMessage() {}
 
 func (x *LeaseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[33]
+	mi := &file_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2626,7 +3031,7 @@ func (x *LeaseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTable.ProtoReflect.Descriptor instead.
 func (*LeaseTable) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{33}
+	return file_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *LeaseTable) GetId() *RequestID {
@@ -2669,7 +3074,7 @@ type Committed struct {
 
 func (x *Committed) Reset() {
 	*x = Committed{}
-	mi := &file_peer_proto_msgTypes[34]
+	mi := &file_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2681,7 +3086,7 @@ func (x *Committed) String() string {
 func (*Committed) ProtoMessage() {}
 
 func (x *Committed) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[34]
+	mi := &file_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2694,7 +3099,7 @@ func (x *Committed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Committed.ProtoReflect.Descriptor instead.
 func (*Committed) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{34}
+	return file_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Committed) GetIndex() uint64 {
@@ -2753,11 +3158,13 @@ const file_peer_proto_rawDesc = "" +
 	"\fFoundRequest\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x06R\acluster\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\x06R\x06member\"\x0f\n" +
-	"\rFoundResponse\"O\n" +
+	"\rFoundResponse\"g\n" +
 	"\vTellRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x06R\x04from\x12\x12\n" +
 	"\x04past\x18\x02 \x01(\bR\x04past\x12\x18\n" +
-	"\abusiest\x18\x03 \x01(\bR\abusiest\"\xaf\x05\n" +
+	"\abusiest\x18\x03 \x01(\bR\abusiest\x12\x16\n" +
+	"\x06leases\x18\n" +
+	" \x03(\x03R\x06leases\"\xfd\x06\n" +
 	"\aAccount\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
@@ -2780,7 +3187,53 @@ const file_peer_proto_rawDesc = "" +
 	"\x04hour\x18\x11 \x03(\v2\x16.quorumkv.peer.v1.LoadR\x04hour\x12/\n" +
 	"\x06events\x18\x12 \x03(\v2\x17.quorumkv.peer.v1.EventR\x06events\x121\n" +
 	"\x06silent\x18\x13 \x03(\v2\x19.quorumkv.peer.v1.SilenceR\x06silent\x120\n" +
-	"\abusiest\x18\x14 \x03(\v2\x16.quorumkv.peer.v1.BusyR\abusiest\"\x90\x01\n" +
+	"\abusiest\x18\x14 \x03(\v2\x16.quorumkv.peer.v1.BusyR\abusiest\x12\x1d\n" +
+	"\n" +
+	"quota_used\x18\x15 \x01(\x03R\tquotaUsed\x12\x14\n" +
+	"\x05quota\x18\x16 \x01(\x03R\x05quota\x12\x12\n" +
+	"\x04keys\x18\x17 \x01(\x03R\x04keys\x12\x1a\n" +
+	"\brevision\x18\x18 \x01(\x03R\brevision\x120\n" +
+	"\x06vitals\x18\x1e \x01(\v2\x18.quorumkv.peer.v1.VitalsR\x06vitals\x125\n" +
+	"\brenewals\x18( \x03(\v2\x19.quorumkv.peer.v1.RenewalR\brenewals\"\xc0\x05\n" +
+	"\x06Vitals\x124\n" +
+	"\bwal_sync\x18\x01 \x01(\v2\x19.quorumkv.peer.v1.LatencyR\awalSync\x12I\n" +
+	"\vround_trips\x18\x02 \x03(\v2(.quorumkv.peer.v1.Vitals.RoundTripsEntryR\n" +
+	"roundTrips\x122\n" +
+	"\areaders\x18\x03 \x03(\v2\x18.quorumkv.peer.v1.ReaderR\areaders\x12B\n" +
+	"\bsettings\x18\x04 \x03(\v2&.quorumkv.peer.v1.Vitals.SettingsEntryR\bsettings\x12#\n" +
+	"\rhistory_bytes\x18\x05 \x01(\x03R\fhistoryBytes\x12'\n" +
+	"\x0fauto_compaction\x18\x06 \x01(\bR\x0eautoCompaction\x12)\n" +
+	"\x10compact_revision\x18\a \x01(\x03R\x0fcompactRevision\x12'\n" +
+	"\x0flast_compaction\x18\b \x01(\x03R\x0elastCompaction\x121\n" +
+	"\x14certificate_problems\x18\t \x03(\tR\x13certificateProblems\x121\n" +
+	"\x14certificate_warnings\x18\n" +
+	" \x03(\tR\x13certificateWarnings\x12\x1e\n" +
+	"\n" +
+	"corruption\x18\v \x03(\tR\n" +
+	"corruption\x1aX\n" +
+	"\x0fRoundTripsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12/\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.quorumkv.peer.v1.LatencyR\x05value:\x028\x01\x1a;\n" +
+	"\rSettingsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
+	"\aLatency\x12\x18\n" +
+	"\asamples\x18\x01 \x01(\x03R\asamples\x12\x1b\n" +
+	"\tmedian_ns\x18\x02 \x01(\x03R\bmedianNs\x12\x15\n" +
+	"\x06p90_ns\x18\x03 \x01(\x03R\x05p90Ns\"\x9a\x01\n" +
+	"\x06Reader\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\fR\aaddress\x12\x12\n" +
+	"\x04user\x18\x02 \x01(\fR\x04user\x12\x14\n" +
+	"\x05reads\x18\x03 \x01(\x03R\x05reads\x12\x1d\n" +
+	"\n" +
+	"work_bytes\x18\x04 \x01(\x03R\tworkBytes\x12\x10\n" +
+	"\x03key\x18\x05 \x01(\fR\x03key\x12\x1b\n" +
+	"\trange_end\x18\x06 \x01(\fR\brangeEnd\"_\n" +
+	"\aRenewal\x12\x14\n" +
+	"\x05lease\x18\x01 \x01(\x03R\x05lease\x12\x12\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x16\n" +
+	"\x06client\x18\x03 \x01(\tR\x06client\x12\x12\n" +
+	"\x04user\x18\x04 \x01(\tR\x04user\"\x90\x01\n" +
 	"\x04Busy\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x14\n" +
 	"\x05reads\x18\x02 \x01(\x01R\x05reads\x12\x16\n" +
@@ -2796,12 +3249,13 @@ const file_peer_proto_rawDesc = "" +
 	"\x04side\x18\x01 \x01(\tR\x04side\x12\x12\n" +
 	"\x04what\x18\x02 \x01(\tR\x04what\x12\x10\n" +
 	"\x03end\x18\x03 \x01(\x03R\x03end\x12\x1b\n" +
-	"\twarn_from\x18\x04 \x01(\x03R\bwarnFrom\"`\n" +
+	"\twarn_from\x18\x04 \x01(\x03R\bwarnFrom\"}\n" +
 	"\x04Load\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\x03R\x04slot\x12\x14\n" +
 	"\x05reads\x18\x02 \x03(\x04R\x05reads\x12\x16\n" +
 	"\x06writes\x18\x03 \x03(\x04R\x06writes\x12\x16\n" +
-	"\x06failed\x18\x04 \x01(\x04R\x06failed\"I\n" +
+	"\x06failed\x18\x04 \x01(\x04R\x06failed\x12\x1b\n" +
+	"\twal_syncs\x18\x05 \x03(\x04R\bwalSyncs\"I\n" +
 	"\x05Event\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
@@ -2952,7 +3406,7 @@ func file_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_peer_proto_goTypes = []any{
 	(JoinRequest_Aim)(0),       // 0: quorumkv.peer.v1.JoinRequest.Aim
 	(ForwardRefused_Reason)(0), // 1: quorumkv.peer.v1.ForwardRefused.Reason
@@ -2971,85 +3425,98 @@ var file_peer_proto_goTypes = []any{
 	(*FoundResponse)(nil),      // 14: quorumkv.peer.v1.FoundResponse
 	(*TellRequest)(nil),        // 15: quorumkv.peer.v1.TellRequest
 	(*Account)(nil),            // 16: quorumkv.peer.v1.Account
-	(*Busy)(nil),               // 17: quorumkv.peer.v1.Busy
-	(*Silence)(nil),            // 18: quorumkv.peer.v1.Silence
-	(*CertificateEnd)(nil),     // 19: quorumkv.peer.v1.CertificateEnd
-	(*Load)(nil),               // 20: quorumkv.peer.v1.Load
-	(*Event)(nil),              // 21: quorumkv.peer.v1.Event
-	(*Message)(nil),            // 22: quorumkv.peer.v1.Message
-	(*RequestID)(nil),          // 23: quorumkv.peer.v1.RequestID
-	(*Forward)(nil),            // 24: quorumkv.peer.v1.Forward
-	(*ForwardRefused)(nil),     // 25: quorumkv.peer.v1.ForwardRefused
-	(*SnapshotFetch)(nil),      // 26: quorumkv.peer.v1.SnapshotFetch
-	(*SnapshotChunk)(nil),      // 27: quorumkv.peer.v1.SnapshotChunk
-	(*SnapshotFailed)(nil),     // 28: quorumkv.peer.v1.SnapshotFailed
-	(*LogFetch)(nil),           // 29: quorumkv.peer.v1.LogFetch
-	(*LogPiece)(nil),           // 30: quorumkv.peer.v1.LogPiece
-	(*LeaseRenew)(nil),         // 31: quorumkv.peer.v1.LeaseRenew
-	(*LeaseRenewed)(nil),       // 32: quorumkv.peer.v1.LeaseRenewed
-	(*LeaseRound)(nil),         // 33: quorumkv.peer.v1.LeaseRound
-	(*LeaseRoundAck)(nil),      // 34: quorumkv.peer.v1.LeaseRoundAck
-	(*LeaseSurvey)(nil),        // 35: quorumkv.peer.v1.LeaseSurvey
-	(*LeaseTable)(nil),         // 36: quorumkv.peer.v1.LeaseTable
-	(*Committed)(nil),          // 37: quorumkv.peer.v1.Committed
-	(*raftpb.Message)(nil),     // 38: raftpb.Message
-	(*raftpb.ConfState)(nil),   // 39: raftpb.ConfState
-	(*raftpb.Entry)(nil),       // 40: raftpb.Entry
+	(*Vitals)(nil),             // 17: quorumkv.peer.v1.Vitals
+	(*Latency)(nil),            // 18: quorumkv.peer.v1.Latency
+	(*Reader)(nil),             // 19: quorumkv.peer.v1.Reader
+	(*Renewal)(nil),            // 20: quorumkv.peer.v1.Renewal
+	(*Busy)(nil),               // 21: quorumkv.peer.v1.Busy
+	(*Silence)(nil),            // 22: quorumkv.peer.v1.Silence
+	(*CertificateEnd)(nil),     // 23: quorumkv.peer.v1.CertificateEnd
+	(*Load)(nil),               // 24: quorumkv.peer.v1.Load
+	(*Event)(nil),              // 25: quorumkv.peer.v1.Event
+	(*Message)(nil),            // 26: quorumkv.peer.v1.Message
+	(*RequestID)(nil),          // 27: quorumkv.peer.v1.RequestID
+	(*Forward)(nil),            // 28: quorumkv.peer.v1.Forward
+	(*ForwardRefused)(nil),     // 29: quorumkv.peer.v1.ForwardRefused
+	(*SnapshotFetch)(nil),      // 30: quorumkv.peer.v1.SnapshotFetch
+	(*SnapshotChunk)(nil),      // 31: quorumkv.peer.v1.SnapshotChunk
+	(*SnapshotFailed)(nil),     // 32: quorumkv.peer.v1.SnapshotFailed
+	(*LogFetch)(nil),           // 33: quorumkv.peer.v1.LogFetch
+	(*LogPiece)(nil),           // 34: quorumkv.peer.v1.LogPiece
+	(*LeaseRenew)(nil),         // 35: quorumkv.peer.v1.LeaseRenew
+	(*LeaseRenewed)(nil),       // 36: quorumkv.peer.v1.LeaseRenewed
+	(*LeaseRound)(nil),         // 37: quorumkv.peer.v1.LeaseRound
+	(*LeaseRoundAck)(nil),      // 38: quorumkv.peer.v1.LeaseRoundAck
+	(*LeaseSurvey)(nil),        // 39: quorumkv.peer.v1.LeaseSurvey
+	(*LeaseTable)(nil),         // 40: quorumkv.peer.v1.LeaseTable
+	(*Committed)(nil),          // 41: quorumkv.peer.v1.Committed
+	nil,                        // 42: quorumkv.peer.v1.Vitals.RoundTripsEntry
+	nil,                        // 43: quorumkv.peer.v1.Vitals.SettingsEntry
+	(*raftpb.Message)(nil),     // 44: raftpb.Message
+	(*raftpb.ConfState)(nil),   // 45: raftpb.ConfState
+	(*raftpb.Entry)(nil),       // 46: raftpb.Entry
 }
 var file_peer_proto_depIdxs = []int32{
 	10, // 0: quorumkv.peer.v1.IntroduceResponse.members:type_name -> quorumkv.peer.v1.Listed
 	0,  // 1: quorumkv.peer.v1.JoinRequest.aim:type_name -> quorumkv.peer.v1.JoinRequest.Aim
-	19, // 2: quorumkv.peer.v1.Account.certificates:type_name -> quorumkv.peer.v1.CertificateEnd
-	20, // 3: quorumkv.peer.v1.Account.load:type_name -> quorumkv.peer.v1.Load
-	20, // 4: quorumkv.peer.v1.Account.hour:type_name -> quorumkv.peer.v1.Load
-	21, // 5: quorumkv.peer.v1.Account.events:type_name -> quorumkv.peer.v1.Event
-	18, // 6: quorumkv.peer.v1.Account.silent:type_name -> quorumkv.peer.v1.Silence
-	17, // 7: quorumkv.peer.v1.Account.busiest:type_name -> quorumkv.peer.v1.Busy
-	38, // 8: quorumkv.peer.v1.Message.raft:type_name -> raftpb.Message
-	24, // 9: quorumkv.peer.v1.Message.forward:type_name -> quorumkv.peer.v1.Forward
-	25, // 10: quorumkv.peer.v1.Message.forward_refused:type_name -> quorumkv.peer.v1.ForwardRefused
-	26, // 11: quorumkv.peer.v1.Message.snapshot_fetch:type_name -> quorumkv.peer.v1.SnapshotFetch
-	27, // 12: quorumkv.peer.v1.Message.snapshot_chunk:type_name -> quorumkv.peer.v1.SnapshotChunk
-	28, // 13: quorumkv.peer.v1.Message.snapshot_failed:type_name -> quorumkv.peer.v1.SnapshotFailed
-	31, // 14: quorumkv.peer.v1.Message.lease_renew:type_name -> quorumkv.peer.v1.LeaseRenew
-	32, // 15: quorumkv.peer.v1.Message.lease_renewed:type_name -> quorumkv.peer.v1.LeaseRenewed
-	33, // 16: quorumkv.peer.v1.Message.lease_round:type_name -> quorumkv.peer.v1.LeaseRound
-	34, // 17: quorumkv.peer.v1.Message.lease_round_ack:type_name -> quorumkv.peer.v1.LeaseRoundAck
-	35, // 18: quorumkv.peer.v1.Message.lease_survey:type_name -> quorumkv.peer.v1.LeaseSurvey
-	36, // 19: quorumkv.peer.v1.Message.lease_table:type_name -> quorumkv.peer.v1.LeaseTable
-	29, // 20: quorumkv.peer.v1.Message.log_fetch:type_name -> quorumkv.peer.v1.LogFetch
-	30, // 21: quorumkv.peer.v1.Message.log_piece:type_name -> quorumkv.peer.v1.LogPiece
-	37, // 22: quorumkv.peer.v1.Message.committed:type_name -> quorumkv.peer.v1.Committed
-	23, // 23: quorumkv.peer.v1.ForwardRefused.ids:type_name -> quorumkv.peer.v1.RequestID
-	1,  // 24: quorumkv.peer.v1.ForwardRefused.reason:type_name -> quorumkv.peer.v1.ForwardRefused.Reason
-	39, // 25: quorumkv.peer.v1.SnapshotChunk.conf_state:type_name -> raftpb.ConfState
-	23, // 26: quorumkv.peer.v1.LogFetch.id:type_name -> quorumkv.peer.v1.RequestID
-	23, // 27: quorumkv.peer.v1.LogPiece.id:type_name -> quorumkv.peer.v1.RequestID
-	2,  // 28: quorumkv.peer.v1.LogPiece.source:type_name -> quorumkv.peer.v1.LogPiece.Source
-	40, // 29: quorumkv.peer.v1.LogPiece.entries:type_name -> raftpb.Entry
-	23, // 30: quorumkv.peer.v1.LeaseRenew.id:type_name -> quorumkv.peer.v1.RequestID
-	23, // 31: quorumkv.peer.v1.LeaseRenewed.id:type_name -> quorumkv.peer.v1.RequestID
-	23, // 32: quorumkv.peer.v1.LeaseSurvey.id:type_name -> quorumkv.peer.v1.RequestID
-	23, // 33: quorumkv.peer.v1.LeaseTable.id:type_name -> quorumkv.peer.v1.RequestID
-	22, // 34: quorumkv.peer.v1.Peer.Messages:input_type -> quorumkv.peer.v1.Message
-	6,  // 35: quorumkv.peer.v1.Peer.Ping:input_type -> quorumkv.peer.v1.PingRequest
-	8,  // 36: quorumkv.peer.v1.Peer.Introduce:input_type -> quorumkv.peer.v1.IntroduceRequest
-	11, // 37: quorumkv.peer.v1.Peer.Join:input_type -> quorumkv.peer.v1.JoinRequest
-	13, // 38: quorumkv.peer.v1.Peer.Found:input_type -> quorumkv.peer.v1.FoundRequest
-	15, // 39: quorumkv.peer.v1.Peer.Tell:input_type -> quorumkv.peer.v1.TellRequest
-	3,  // 40: quorumkv.peer.v1.Peer.Takeover:input_type -> quorumkv.peer.v1.TakeoverRequest
-	5,  // 41: quorumkv.peer.v1.Peer.Messages:output_type -> quorumkv.peer.v1.MessagesClosed
-	7,  // 42: quorumkv.peer.v1.Peer.Ping:output_type -> quorumkv.peer.v1.PingResponse
-	9,  // 43: quorumkv.peer.v1.Peer.Introduce:output_type -> quorumkv.peer.v1.IntroduceResponse
-	12, // 44: quorumkv.peer.v1.Peer.Join:output_type -> quorumkv.peer.v1.JoinResponse
-	14, // 45: quorumkv.peer.v1.Peer.Found:output_type -> quorumkv.peer.v1.FoundResponse
-	16, // 46: quorumkv.peer.v1.Peer.Tell:output_type -> quorumkv.peer.v1.Account
-	4,  // 47: quorumkv.peer.v1.Peer.Takeover:output_type -> quorumkv.peer.v1.TakeoverResponse
-	41, // [41:48] is the sub-list for method output_type
-	34, // [34:41] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	23, // 2: quorumkv.peer.v1.Account.certificates:type_name -> quorumkv.peer.v1.CertificateEnd
+	24, // 3: quorumkv.peer.v1.Account.load:type_name -> quorumkv.peer.v1.Load
+	24, // 4: quorumkv.peer.v1.Account.hour:type_name -> quorumkv.peer.v1.Load
+	25, // 5: quorumkv.peer.v1.Account.events:type_name -> quorumkv.peer.v1.Event
+	22, // 6: quorumkv.peer.v1.Account.silent:type_name -> quorumkv.peer.v1.Silence
+	21, // 7: quorumkv.peer.v1.Account.busiest:type_name -> quorumkv.peer.v1.Busy
+	17, // 8: quorumkv.peer.v1.Account.vitals:type_name -> quorumkv.peer.v1.Vitals
+	20, // 9: quorumkv.peer.v1.Account.renewals:type_name -> quorumkv.peer.v1.Renewal
+	18, // 10: quorumkv.peer.v1.Vitals.wal_sync:type_name -> quorumkv.peer.v1.Latency
+	42, // 11: quorumkv.peer.v1.Vitals.round_trips:type_name -> quorumkv.peer.v1.Vitals.RoundTripsEntry
+	19, // 12: quorumkv.peer.v1.Vitals.readers:type_name -> quorumkv.peer.v1.Reader
+	43, // 13: quorumkv.peer.v1.Vitals.settings:type_name -> quorumkv.peer.v1.Vitals.SettingsEntry
+	44, // 14: quorumkv.peer.v1.Message.raft:type_name -> raftpb.Message
+	28, // 15: quorumkv.peer.v1.Message.forward:type_name -> quorumkv.peer.v1.Forward
+	29, // 16: quorumkv.peer.v1.Message.forward_refused:type_name -> quorumkv.peer.v1.ForwardRefused
+	30, // 17: quorumkv.peer.v1.Message.snapshot_fetch:type_name -> quorumkv.peer.v1.SnapshotFetch
+	31, // 18: quorumkv.peer.v1.Message.snapshot_chunk:type_name -> quorumkv.peer.v1.SnapshotChunk
+	32, // 19: quorumkv.peer.v1.Message.snapshot_failed:type_name -> quorumkv.peer.v1.SnapshotFailed
+	35, // 20: quorumkv.peer.v1.Message.lease_renew:type_name -> quorumkv.peer.v1.LeaseRenew
+	36, // 21: quorumkv.peer.v1.Message.lease_renewed:type_name -> quorumkv.peer.v1.LeaseRenewed
+	37, // 22: quorumkv.peer.v1.Message.lease_round:type_name -> quorumkv.peer.v1.LeaseRound
+	38, // 23: quorumkv.peer.v1.Message.lease_round_ack:type_name -> quorumkv.peer.v1.LeaseRoundAck
+	39, // 24: quorumkv.peer.v1.Message.lease_survey:type_name -> quorumkv.peer.v1.LeaseSurvey
+	40, // 25: quorumkv.peer.v1.Message.lease_table:type_name -> quorumkv.peer.v1.LeaseTable
+	33, // 26: quorumkv.peer.v1.Message.log_fetch:type_name -> quorumkv.peer.v1.LogFetch
+	34, // 27: quorumkv.peer.v1.Message.log_piece:type_name -> quorumkv.peer.v1.LogPiece
+	41, // 28: quorumkv.peer.v1.Message.committed:type_name -> quorumkv.peer.v1.Committed
+	27, // 29: quorumkv.peer.v1.ForwardRefused.ids:type_name -> quorumkv.peer.v1.RequestID
+	1,  // 30: quorumkv.peer.v1.ForwardRefused.reason:type_name -> quorumkv.peer.v1.ForwardRefused.Reason
+	45, // 31: quorumkv.peer.v1.SnapshotChunk.conf_state:type_name -> raftpb.ConfState
+	27, // 32: quorumkv.peer.v1.LogFetch.id:type_name -> quorumkv.peer.v1.RequestID
+	27, // 33: quorumkv.peer.v1.LogPiece.id:type_name -> quorumkv.peer.v1.RequestID
+	2,  // 34: quorumkv.peer.v1.LogPiece.source:type_name -> quorumkv.peer.v1.LogPiece.Source
+	46, // 35: quorumkv.peer.v1.LogPiece.entries:type_name -> raftpb.Entry
+	27, // 36: quorumkv.peer.v1.LeaseRenew.id:type_name -> quorumkv.peer.v1.RequestID
+	27, // 37: quorumkv.peer.v1.LeaseRenewed.id:type_name -> quorumkv.peer.v1.RequestID
+	27, // 38: quorumkv.peer.v1.LeaseSurvey.id:type_name -> quorumkv.peer.v1.RequestID
+	27, // 39: quorumkv.peer.v1.LeaseTable.id:type_name -> quorumkv.peer.v1.RequestID
+	18, // 40: quorumkv.peer.v1.Vitals.RoundTripsEntry.value:type_name -> quorumkv.peer.v1.Latency
+	26, // 41: quorumkv.peer.v1.Peer.Messages:input_type -> quorumkv.peer.v1.Message
+	6,  // 42: quorumkv.peer.v1.Peer.Ping:input_type -> quorumkv.peer.v1.PingRequest
+	8,  // 43: quorumkv.peer.v1.Peer.Introduce:input_type -> quorumkv.peer.v1.IntroduceRequest
+	11, // 44: quorumkv.peer.v1.Peer.Join:input_type -> quorumkv.peer.v1.JoinRequest
+	13, // 45: quorumkv.peer.v1.Peer.Found:input_type -> quorumkv.peer.v1.FoundRequest
+	15, // 46: quorumkv.peer.v1.Peer.Tell:input_type -> quorumkv.peer.v1.TellRequest
+	3,  // 47: quorumkv.peer.v1.Peer.Takeover:input_type -> quorumkv.peer.v1.TakeoverRequest
+	5,  // 48: quorumkv.peer.v1.Peer.Messages:output_type -> quorumkv.peer.v1.MessagesClosed
+	7,  // 49: quorumkv.peer.v1.Peer.Ping:output_type -> quorumkv.peer.v1.PingResponse
+	9,  // 50: quorumkv.peer.v1.Peer.Introduce:output_type -> quorumkv.peer.v1.IntroduceResponse
+	12, // 51: quorumkv.peer.v1.Peer.Join:output_type -> quorumkv.peer.v1.JoinResponse
+	14, // 52: quorumkv.peer.v1.Peer.Found:output_type -> quorumkv.peer.v1.FoundResponse
+	16, // 53: quorumkv.peer.v1.Peer.Tell:output_type -> quorumkv.peer.v1.Account
+	4,  // 54: quorumkv.peer.v1.Peer.Takeover:output_type -> quorumkv.peer.v1.TakeoverResponse
+	48, // [48:55] is the sub-list for method output_type
+	41, // [41:48] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_peer_proto_init() }
@@ -3057,7 +3524,7 @@ func file_peer_proto_init() {
 	if File_peer_proto != nil {
 		return
 	}
-	file_peer_proto_msgTypes[19].OneofWrappers = []any{
+	file_peer_proto_msgTypes[23].OneofWrappers = []any{
 		(*Message_Raft)(nil),
 		(*Message_Forward)(nil),
 		(*Message_ForwardRefused)(nil),
@@ -3080,7 +3547,7 @@ func file_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_peer_proto_rawDesc), len(file_peer_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   35,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

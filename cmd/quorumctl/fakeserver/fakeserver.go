@@ -24,6 +24,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/dev/fakesnapshot"
 	"github.com/quorumkv/quorumkv/internal/wire/compressionrpc"
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/internal/wire/peerstatus"
 )
 
@@ -76,6 +77,7 @@ func Start(t *testing.T, options ...grpc.ServerOption) *Server {
 	pb.RegisterMaintenanceServer(server, f)
 	pb.RegisterAuthServer(server, f)
 	compressionrpc.Register(server, &compression{})
+	diagrpc.Register(server, diagnostics{f})
 	served := make(chan struct{})
 	go func() {
 		defer close(served)

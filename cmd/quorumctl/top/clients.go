@@ -19,6 +19,8 @@ const (
 	pausePerLease = 100 * time.Millisecond
 	// namesInCell is how many keys or waiting clients a row names.
 	namesInCell = 3
+	// shownSlowRequests leaves room for the other sections. The JSON output has all.
+	shownSlowRequests = 5
 )
 
 // pollClients calls show with what clients do, again and again, until that fails or the member does.
@@ -64,11 +66,11 @@ func (m *member) clients(ctx context.Context) (json.RawMessage, *uiapi.Clients, 
 }
 
 // writeClients begins with what is short: a screen may have no room for all leases.
-func writeClients(s *sheet, c *uiapi.Clients) {
+func writeClients(s *sheet, c *uiapi.Clients, n notation) {
 	var busiest, locks, watches, granted [][]string
 	for _, b := range c.Busiest {
 		busiest = append(busiest, []string{
-			cmp.Or(string(b.Prefix), "(no slash)"), decimal(b.Reads), decimal(b.Writes), inBytes(b.BytesRead), inBytes(b.BytesWritten),
+			cmp.Or(string(b.Prefix), "(no slash)"), n.decimal(b.Reads), n.decimal(b.Writes), n.byteRate(b.BytesRead), n.byteRate(b.BytesWritten),
 		})
 	}
 	for _, x := range c.Watches {
@@ -77,11 +79,11 @@ func writeClients(s *sheet, c *uiapi.Clients) {
 	held := cmp.Or(c.Leases, &uiapi.Leases{})
 	for _, q := range held.Queues {
 		turn := min(1, len(q.Waiting))
-		locks = append(locks, []string{string(q.Name), firstFew(q.Waiting[:turn], 0, waiterText), firstFew(q.Waiting[turn:], 0, waiterText)})
+		locks = append(locks, []string{string(q.Name), firstFew(q.Waiting[:turn], 0, n.waiter), firstFew(q.Waiting[turn:], 0, n.waiter)})
 	}
 	for _, l := range held.Leases {
 		keys := firstFew(l.Keys, l.MoreKeys, func(key []byte) string { return string(key) })
-		granted = append(granted, []string{l.ID, fmt.Sprintf("%ds of %ds", l.Left, l.Granted), keys})
+		granted = append(granted, []string{l.ID, n.duration(l.Left) + " of " + n.duration(l.Granted), keys})
 	}
 	section := func(title, part string, allowed bool, rows [][]string, columns ...string) {
 		switch {
@@ -100,12 +102,30 @@ func writeClients(s *sheet, c *uiapi.Clients) {
 		}
 	}
 	section("Busiest keys, per second", "busiest", c.Busiest != nil, busiest, "PREFIX", "READS", "WRITES", "READ", "WRITTEN")
-	section("Locks and elections", "leases", c.Leases != nil, locks, "NAME", "HELD BY", "WAITING")
+	if len(c.Slow) > 0 { // older members report none
+		s.sayIn(strong, "Slow requests on this member (latest %d):", min(len(c.Slow), shownSlowRequests))
+		s.table(slowRows(c.Slow), "TIME", "TOOK", "MOSTLY IN", "CLIENT", "USER", "REQUEST")
+	}
+	section("Locks and elections", "leases", c.Leases != nil, locks, "NAME", n.holderTitle(), "WAITING")
 	section("Watches on this member", "watches", c.Watches != nil, watches, "CLIENT", "USER", "KEYS")
 	section("Leases", "leases", c.Leases != nil, granted, "LEASE", "LEFT", "KEYS")
 	if held.More > 0 {
 		s.say("There are %d more leases: quorumctl lease list", held.More)
 	}
+}
+
+func slowRows(requests []uiapi.SlowRequest) (rows [][]string) {
+	for _, r := range requests[:min(len(requests), shownSlowRequests)] {
+		phase, request := "", r.Method
+		if len(r.Phases) > 0 {
+			phase = r.Phases[0].Name
+		}
+		if len(r.Keys.First) > 0 {
+			request += " " + rangeText(r.Keys)
+		}
+		rows = append(rows, []string{time.UnixMilli(r.Time).Format(time.TimeOnly), milliseconds(r.Took), phase, r.Client, r.User, request})
+	}
+	return rows
 }
 
 func firstFew[T any](list []T, omitted int, text func(T) string) string {
@@ -118,9 +138,6 @@ func firstFew[T any](list []T, omitted int, text func(T) string) string {
 	}
 	return strings.Join(names, ", ")
 }
-
-// waiterText is the name of a candidate. A client that waits for a lock has only a lease.
-func waiterText(p uiapi.Waiter) string { return cmp.Or(string(p.Value), "lease "+p.Lease) }
 
 func rangeText(r uiapi.Range) string {
 	switch first, end := string(r.First), string(r.End); {

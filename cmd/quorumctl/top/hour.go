@@ -10,15 +10,15 @@ import (
 // hourBars leaves room for the other columns on a screen of 80.
 const hourBars = 36
 
-func writeHour(s *sheet, h *uiapi.Hour) {
+func writeHour(s *sheet, h *uiapi.Hour, n notation) {
 	var rows [][]string
 	add := func(what string, values []float64, text func(float64) string) {
 		if len(values) > 0 && slices.Max(values) > 0 {
 			rows = append(rows, []string{what, text(slices.Max(values)), bars(values)})
 		}
 	}
-	add("writes/s", h.Writes, decimal)
-	add("reads/s", h.Reads, decimal)
+	add("writes/s", h.Writes, n.decimal)
+	add("reads/s", h.Reads, n.decimal)
 	add("p99 latency", h.Slow, milliseconds)
 	if rows != nil {
 		s.gap()

@@ -18,8 +18,6 @@ const (
 	lastApplied = "kubectl.kubernetes.io/last-applied-configuration"
 )
 
-type object = map[string]any
-
 // identify returns the version and kind of one of Kubernetes' objects, and empty texts for other values.
 func identify(value []byte) (apiVersion, kind string) {
 	if envelope, ok := bytes.CutPrefix(value, protobufMagic); ok {
@@ -45,7 +43,9 @@ func (n *fieldNames) describe(value []byte, conceal bool) (string, bool) {
 	if apiVersion == "" || kind == "" {
 		return "", false
 	}
-	var o object
+	o := newOrderedMap()
+	o.set("apiVersion", apiVersion)
+	o.set("kind", kind)
 	if envelope, ok := bytes.CutPrefix(value, protobufMagic); ok {
 		n = cmp.Or(n, &fieldNames{})
 		typeName, known := n.Kinds[apiVersion+" "+kind]
@@ -53,62 +53,40 @@ func (n *fieldNames) describe(value []byte, conceal bool) (string, bool) {
 		if !body.whole || conceal && !known { // without names, nobody knows which fields to hide
 			return "", false
 		}
-		o = n.object(body, cmp.Or(typeName, anyObject), 0)
-		o["apiVersion"], o["kind"] = apiVersion, kind
+		o.merge(n.object(body, cmp.Or(typeName, anyObject), 0))
 	} else {
 		decoder := json.NewDecoder(bytes.NewReader(value))
 		decoder.UseNumber()
-		if !shallowJSON(value) || decoder.Decode(&o) != nil {
+		if !shallowJSON(value) {
 			return "", false
 		}
+		fields, _ := decodeOrdered(decoder).(*orderedMap)
+		o.merge(fields)
 	}
-	metadata, _ := o["metadata"].(object)
-	replace(metadata, "managedFields", "(left out)")
+	metadata := o.child("metadata")
+	metadata.replace("managedFields", "(left out)")
 	if conceal {
 		hideValues(o, "data")
 		hideValues(o, "stringData")
-		annotations, _ := metadata["annotations"].(object)
-		replace(annotations, lastApplied, hidden)
+		metadata.child("annotations").replace(lastApplied, hidden)
 	}
 	var out strings.Builder
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
 	encoder.CompactSeqIndent()
-	if encoder.Encode(withNumbers(o)) != nil || encoder.Close() != nil {
+	if encoder.Encode(yamlNode(o)) != nil || encoder.Close() != nil {
 		return "", false
 	}
 	return out.String(), true
 }
 
-func replace(o object, name, text string) {
-	if _, ok := o[name]; ok {
-		o[name] = text
+func hideValues(o *orderedMap, field string) {
+	values := o.child(field)
+	if values == nil {
+		o.replace(field, hidden)
+		return
 	}
-}
-
-func hideValues(o object, field string) {
-	values, ok := o[field].(object)
-	if !ok {
-		replace(o, field, hidden)
+	for _, name := range values.names {
+		values.set(name, hidden)
 	}
-	for name := range values {
-		values[name] = hidden
-	}
-}
-
-// withNumbers keeps the numbers of JSON as they are written. YAML would take them for texts.
-func withNumbers(value any) any {
-	switch v := value.(type) {
-	case json.Number:
-		return &yaml.Node{Kind: yaml.ScalarNode, Value: string(v)}
-	case []any:
-		for i := range v {
-			v[i] = withNumbers(v[i])
-		}
-	case object:
-		for name := range v {
-			v[name] = withNumbers(v[name])
-		}
-	}
-	return value
 }

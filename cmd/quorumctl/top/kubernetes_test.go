@@ -47,24 +47,25 @@ func TestKubernetes(t *testing.T) {
 			`apiVersion: v1
 kind: Pod
 metadata:
+  name: web
   creationTimestamp: 2027-01-15T08:00:00Z
   labels:
     "on": "true"
   managedFields: (left out)
-  name: web
 spec:
-  "999": 7
   containers:
   - ports:
     - containerPort: 80
     resources:
       limits:
         cpu: 100m
-  hostNetwork: true
   terminationGracePeriodSeconds: 0
+  hostNetwork: true
+  "999": 7
 `},
 		{string(stored("x/v1", "New", part(1, part(1, "n")), part(2, "one"), part(2, "two"))),
-			"\"2\":\n- one\n- two\napiVersion: x/v1\nkind: New\nmetadata:\n  name: \"n\"\n"},
+			"apiVersion: x/v1\nkind: New\nmetadata:\n  name: \"n\"\n\"2\":\n- one\n- two\n"},
+		{`{"z":[{"b":null,"a":"1234"},[]],"kind":"Cake","y":{},"apiVersion":"x/v1"}`, "apiVersion: x/v1\nkind: Cake\nz:\n- b: null\n  a: \"1234\"\n- []\n\"y\": {}\n"},
 		{`{"kind":"Cake","apiVersion":"x/v1","size":9007199254740993}`, "apiVersion: x/v1\nkind: Cake\nsize: 9007199254740993\n"},
 	} {
 		if got := r.render([]byte(c.value)); got != c.want {

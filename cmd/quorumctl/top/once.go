@@ -42,7 +42,7 @@ func overviewOnce(ctx context.Context, m *member, s *sheet) (data any, err error
 		if n.picture == nil || n.picture.Reads == nil || n.hour.Reads == nil { // the first picture lacks the numbers of requests
 			return nil
 		}
-		writeStatus(s, n.picture, n.hour, time.Now())
+		writeStatus(s, n.picture, n.hour, time.Now(), 0)
 		return errEnough
 	})
 	return data, err
@@ -61,7 +61,7 @@ func clientsOnce(ctx context.Context, m *member, s *sheet) (data any, err error)
 			return nil
 		}
 		data = n.data
-		writeClients(s, n.clients)
+		writeClients(s, n.clients, exact)
 		return errEnough
 	})
 	if !errors.Is(err, errNoClients) {
@@ -69,7 +69,7 @@ func clientsOnce(ctx context.Context, m *member, s *sheet) (data any, err error)
 	}
 	data, c, err := m.clients(ctx)
 	if err == nil {
-		writeClients(s, c)
+		writeClients(s, c, exact)
 	}
 	return data, err
 }

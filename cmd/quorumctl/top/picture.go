@@ -3,6 +3,7 @@ package top
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -11,10 +12,15 @@ import (
 
 const shownEvents = 10
 
-func writeStatus(s *sheet, p *uiapi.ClusterStatus, last *uiapi.Hour, now time.Time) {
+// writeStatus writes the overview for a screen of that width, or with 0 for a pipe.
+func writeStatus(s *sheet, p *uiapi.ClusterStatus, last *uiapi.Hour, now time.Time, width int) {
+	n := rounded
+	if width == 0 {
+		n = exact
+	}
 	s.sayIn(stateStyle(p.State), "%s. %s", p.Headline, p.Meaning)
 	for _, t := range p.Tasks {
-		s.say("- %s", strings.Join(strings.Fields(t.Who+" "+t.What+" "+t.Do), " "))
+		s.say("- %s", strings.Join(strings.Fields(t.Who+" "+t.What+" "+t.Do+" "+t.Link), " "))
 	}
 	s.gap()
 	switch {
@@ -29,20 +35,58 @@ func writeStatus(s *sheet, p *uiapi.ClusterStatus, last *uiapi.Hour, now time.Ti
 	if p.Reads != nil && p.Writes != nil {
 		failed := ""
 		if p.Failed > 0 {
-			failed = " " + decimal(p.Failed) + " failed requests/s."
+			failed = " " + n.decimal(p.Failed) + " failed requests/s."
 		}
-		s.say("%s, %s.%s", rateText(p.Writes, "writes"), rateText(p.Reads, "reads"), failed)
+		s.say("%s, %s.%s", rateText(p.Writes, "writes", n), rateText(p.Reads, "reads", n), failed)
+	}
+	if n == rounded {
+		writeStore(s, p.Store)
 	}
 	s.gap()
 	var members [][]string
 	for _, m := range p.Members {
+		if width > 0 {
+			m.Version = shortVersion(m.Version)
+			m.Address = strings.TrimPrefix(strings.TrimPrefix(m.Address, "http://"), "https://")
+		}
 		members = append(members, memberCells(m, p.Leader != nil, now))
 	}
-	s.table(members, "MEMBER", "ROLE", "STATE", "DISK FREE", "DATA", "CERTIFICATES", "VERSION")
+	s.splitTable(width, 3, members, "MEMBER", "ROLE", "STATE", "DISK FREE", "DATA", "CERTIFICATES", "VERSION", "ADDRESS", "ID", "FSYNC P99")
 	for _, e := range p.Events[:min(len(p.Events), shownEvents)] {
 		s.say("%s  %s", time.UnixMilli(e.Time).Format(time.DateTime), e.Text)
 	}
-	writeHour(s, last) // last, so that scripts find all other lines in the same place with and without it
+	// Optional lines come last, so that scripts find all other lines in the same place with and without them.
+	if n == exact {
+		writeStore(s, p.Store)
+	}
+	writeHour(s, last, n)
+}
+
+// writeStore writes nothing for older members, which do not report on their store.
+func writeStore(s *sheet, store *uiapi.Store) {
+	if store != nil {
+		s.say("%s, %s, revision %d.", quotaText(store), counted(store.Keys, "key"), store.Revision)
+	}
+}
+
+func quotaText(s *uiapi.Store) string {
+	if s.Quota == 0 {
+		return inBytes(float64(s.QuotaUsed)) + " stored (no quota)"
+	}
+	share := 100 * float64(s.QuotaUsed) / float64(s.Quota)
+	if share >= 1 {
+		share = math.Floor(share)
+	}
+	return fmt.Sprintf("Quota used: %s%% (%s of %s)", rounded.decimal(share), inBytes(float64(s.QuotaUsed)), inBytes(float64(s.Quota)))
+}
+
+// shortVersion cuts at the front, because development builds differ only at the end.
+func shortVersion(version string) string {
+	const most = 16
+	if runes := []rune(version); len(runes) > most {
+		return "…" + string(runes[len(runes)-most+1:])
+	}
+	return version
 }
 
 // connectedTo names the reporting member with its versions. Older members do not report them.
@@ -58,7 +102,10 @@ func stateStyle(state uiapi.State) style {
 }
 
 func memberCells(m uiapi.Member, hasLeader bool, now time.Time) []string {
-	cells := []string{m.Name, memberRole(m, hasLeader), memberState(m, hasLeader, now), "", "", "", ""}
+	cells := []string{m.Name, memberRole(m, hasLeader), memberState(m, hasLeader, now), "", "", "", "", m.Address, m.ID, ""}
+	if m.Fsync > 0 {
+		cells[9] = milliseconds(m.Fsync)
+	}
 	if m.Answers && !m.Earlier {
 		if m.Disk > 0 {
 			cells[3] = inBytes(float64(m.Free))
@@ -107,8 +154,8 @@ func memberState(m uiapi.Member, hasLeader bool, now time.Time) string {
 	return "up to date"
 }
 
-func rateText(r *uiapi.Rate, what string) string {
-	text := decimal(r.PerSecond) + " " + what + "/s"
+func rateText(r *uiapi.Rate, what string, n notation) string {
+	text := n.decimal(r.PerSecond) + " " + what + "/s"
 	if r.Slow > 0 {
 		text += fmt.Sprintf(" (p99 %s)", milliseconds(r.Slow))
 	}

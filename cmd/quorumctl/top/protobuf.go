@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -104,36 +103,37 @@ func (m message) at(number protowire.Number) field {
 	return field{}
 }
 
-func (n *fieldNames) object(m message, typeName string, depth int) object {
-	names, o := n.of(typeName), object{}
+func (n *fieldNames) object(m message, typeName string, depth int) *orderedMap {
+	names, o := n.of(typeName), newOrderedMap()
 	for _, f := range m.fields {
 		known, ok := names[f.number]
 		if !ok {
 			known = fieldName{strconv.Itoa(int(f.number)), "*", anyField}
 		}
-		before, repeated := o[known.name]
+		before, repeated := o.get(known.name)
 		if known.shape == "{}" {
-			entries, ok := before.(object)
+			entries, ok := before.(*orderedMap)
 			if !ok {
-				entries = object{}
+				entries = newOrderedMap()
 			}
 			pair := split(f.data)
-			entries[spelled(string(pair.at(1).data))], o[known.name] = n.read(pair.at(2), known.typeName, depth), entries
+			entries.set(spelled(string(pair.at(1).data)), n.read(pair.at(2), known.typeName, depth))
+			o.set(known.name, entries)
 			continue
 		}
 		value := n.read(f, known.typeName, depth)
-		inner, isObject := value.(object)
+		inner, isObject := value.(*orderedMap)
 		switch {
 		case known.shape == "[]" || !ok && repeated:
 			list, isList := before.([]any)
 			if repeated && !isList {
 				list = []any{before}
 			}
-			o[known.name] = append(list, value)
+			o.set(known.name, append(list, value))
 		case known.name == "":
-			maps.Copy(o, inner)
-		case known.shape == "*" || len(inner) > 0 || !isObject && value != "" && value != int64(0) && value != false:
-			o[known.name] = value
+			o.merge(inner)
+		case known.shape == "*" || isObject && len(inner.names) > 0 || !isObject && value != "" && value != int64(0) && value != false:
+			o.set(known.name, value)
 		}
 	}
 	return o

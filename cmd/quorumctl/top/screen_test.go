@@ -128,9 +128,9 @@ func TestOverview(t *testing.T) {
 		if err := u.s.take("picture", []byte(p)); err != nil {
 			t.Fatal(err)
 		}
-		u.sees("[1 Overview]", tamed, "q quit", "!the oldest", "1-10/17", "\nnnn")
+		u.sees("[1 Overview]", tamed, "q quit", "!the oldest", "1-10/20", "\nnnn")
 		u.press(keyRight).sees("!\nMEMBER", "\nThere is no leader")
-		u.press(keyEnd).sees("the oldest", "8-17/17")
+		u.press(keyEnd).sees("the oldest", "11-20/20")
 		u.press(keyBackTab).sees("[4 Drills]")
 		u.press(keyTab).sees("[1 Overview]", "the oldest")
 
@@ -181,11 +181,14 @@ func TestClientsOfEarlierBuilds(t *testing.T) {
 		left--
 		return object{"leases": []object{{"id": "abc", "granted": 60, "left": left}}}
 	}, func(u *user) {
-		u.sees("59s of 60s")
+		u.sees("59 s of 1 min")
 		time.Sleep(clientsEvery) // of the test's clock
-		u.sees("58s of 60s")
+		u.sees("58 s of 1 min")
 	})
 }
+
+// object is a JSON object of a fake member.
+type object = map[string]any
 
 func TestEndedTokenIsRenewed(t *testing.T) {
 	logins, valid := 0, 1

@@ -3,6 +3,7 @@ package top
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/mattn/go-runewidth"
@@ -60,7 +61,7 @@ func (s *sheet) table(rows [][]string, names ...string) {
 	for _, row := range rows {
 		var cells []string
 		for _, cell := range row {
-			cells = append(cells, cmp.Or(printable(cell), "-"))
+			cells = append(cells, cmp.Or(printable(spelled(cell)), "-"))
 		}
 		all = append(all, cells)
 	}
@@ -79,6 +80,29 @@ func (s *sheet) table(rows [][]string, names ...string) {
 		st = plain
 	}
 	s.gap()
+}
+
+// splitTable adds a table that is split in two if it is wider than the screen. The first part has as many columns as fit, and at least
+// keep. The second part repeats the first column. A width of 0 has no limit.
+func (s *sheet) splitTable(width, keep int, rows [][]string, names ...string) {
+	columns := func(from, to int) (part sheet) {
+		pick := func(row []string) []string { return slices.Concat(row[:1], row[from:to]) }
+		var picked [][]string
+		for _, row := range rows {
+			picked = append(picked, pick(row))
+		}
+		part.table(picked, pick(names)...)
+		return part
+	}
+	tooWide := func(l line) bool { return width > 0 && runewidth.StringWidth(l.text) > width }
+	split := len(names)
+	for split > keep && slices.ContainsFunc(columns(1, split), tooWide) {
+		split--
+	}
+	*s = append(*s, columns(1, split)...)
+	if split < len(names) {
+		*s = append(*s, columns(split, len(names))...)
+	}
 }
 
 func (s sheet) String() string {

@@ -9,8 +9,6 @@ import (
 	"unicode/utf8"
 )
 
-func decimal(n float64) string { return strconv.FormatFloat(n, 'f', -1, 64) }
-
 func milliseconds(ms float64) string {
 	return time.Duration(ms * float64(time.Millisecond)).Round(10 * time.Microsecond).String()
 }

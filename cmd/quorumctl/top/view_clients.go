@@ -32,7 +32,7 @@ func (v *clientsView) follow() {
 	v.cancel = v.s.start(func(ctx context.Context, apply func(func())) {
 		show := func(c *uiapi.Clients) {
 			var text sheet
-			writeClients(&text, c)
+			writeClients(&text, c, rounded)
 			apply(func() { v.show(text) })
 		}
 		for ctx.Err() == nil {

@@ -81,6 +81,7 @@ func (v *keysView) goTo(w *wanted) {
 func (v *keysView) load(f *folderView) {
 	f.loading = true
 	q := f.request()
+	q.Sizes = true
 	request(v.s, func(ctx context.Context, m *member) (uiapi.Listing, error) { return m.list(ctx, q) }, func(l uiapi.Listing, err error) {
 		if f.loading, f.failed = false, err; err != nil {
 			if forbidden(err) && f.passed && len(v.path) > 1 && v.innermost() == f && v.key == nil {
@@ -163,7 +164,7 @@ func (v *keysView) draw(width, height int) (rows sheet, where string) {
 	return f.draw(width, height)
 }
 
-// countColumn is where the numbers of keys end: on a wide screen the eye would lose the row.
+// countColumn is where the figures end: on a wide screen the eye would lose the row.
 const countColumn = 80
 
 func (f *folderView) draw(width, height int) (rows sheet, where string) {
@@ -185,8 +186,15 @@ func (f *folderView) draw(width, height int) (rows sheet, where string) {
 		if i == f.cursor {
 			st, text = selected, ">"+strings.TrimPrefix(text, " ")
 		}
+		figures := ""
 		if e.Folder {
-			text = ends(text, counted(e.Count, "key"), min(width, max(countColumn, len(text)+16)))
+			figures = counted(e.Count, "key")
+		}
+		if e.Bytes > 0 {
+			figures += fmt.Sprintf("%10s", inBytes(float64(e.Bytes)))
+		}
+		if figures != "" {
+			text = ends(text, figures, min(width, max(countColumn, len(text)+len(figures)+2)))
 		}
 		rows.add(st, cutOff, text)
 	}

@@ -13,7 +13,7 @@ func (v *overview) draw(width, height int) (sheet, string) {
 	if v.s.lost != "" {
 		now = v.s.heard // nobody knows that the leader still leads
 	}
-	writeStatus(&text, v.s.picture, v.s.hour, now)
+	writeStatus(&text, v.s.picture, v.s.hour, now, width)
 	v.show(text)
 	return v.pager.draw(width, height)
 }

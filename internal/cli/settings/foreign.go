@@ -26,7 +26,6 @@ const (
 	adviceDiscovery = "there is no discovery service; list the members in --initial-cluster, or use --discovery-srv"
 	idleDiscovery   = "there is no discovery service"
 	idleProxy       = "proxy mode is not supported"
-	adviceTracing   = "distributed tracing is not supported yet; remove it and use the metrics under /metrics"
 )
 
 var foreignSettings = []foreign{
@@ -72,13 +71,6 @@ var foreignSettings = []foreign{
 	{name: "raft-write-timeout", ignore: true, advice: "peer connections use their own keepalives"},
 
 	{name: "logger", same: []string{"zap"}, ignore: true, advice: "there is only one logger"},
-	{name: "warning-apply-duration", ignore: true, advice: "it only sets the threshold of an etcd log message"},
-	{name: "warning-unary-request-duration", ignore: true, advice: "it only sets the threshold of an etcd log message"},
-	{name: "enable-distributed-tracing", bool: true, same: []string{"false"}, advice: adviceTracing},
-	{name: "distributed-tracing-address", ignore: true, advice: "it applies only with --enable-distributed-tracing"},
-	{name: "distributed-tracing-service-name", ignore: true, advice: "it applies only with --enable-distributed-tracing"},
-	{name: "distributed-tracing-instance-id", ignore: true, advice: "it applies only with --enable-distributed-tracing"},
-	{name: "distributed-tracing-sampling-rate", ignore: true, advice: "it applies only with --enable-distributed-tracing"},
 
 	// Those below are gone from etcd 3.7, but not from people's files.
 	{name: "proxy", same: []string{"off"}, advice: "proxy mode is not supported; remove it and point clients at the members"},

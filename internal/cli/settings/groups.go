@@ -46,7 +46,11 @@ var FlagGroups = []FlagGroup{
 		"enable-grpc-gateway", "enable-ui", "ui-writes", "cors", "host-whitelist",
 	}},
 	{Title: "Monitoring and profiling", Flags: []string{
-		"listen-metrics-urls", "metrics", "enable-pprof",
+		"listen-metrics-urls", "metrics", "enable-pprof", "warning-unary-request-duration", "warning-apply-duration",
+	}},
+	{Title: "Tracing", Flags: []string{
+		"enable-distributed-tracing", "distributed-tracing-address", "distributed-tracing-service-name", "distributed-tracing-instance-id",
+		"distributed-tracing-sampling-rate",
 	}},
 	{Title: "Logging", Flags: []string{
 		"log-level", "log-format", "log-outputs", "enable-log-rotation", "log-rotation-config-json",

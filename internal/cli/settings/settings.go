@@ -40,7 +40,7 @@ func (s setting) same(a, b given) bool {
 }
 
 // settings lists every supported setting. FlagGroups determines their order in the help text.
-var settings = slices.Concat(generalSettings, discoverySettings, securitySettings(), logSettings)
+var settings = slices.Concat(generalSettings, discoverySettings, securitySettings(), diagnosticSettings, logSettings)
 
 var generalSettings = []setting{
 	{"name", "name", "name of this member; must be unique in the cluster",

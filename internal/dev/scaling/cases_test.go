@@ -18,6 +18,8 @@ var exempt = map[string]string{
 	pb.Cluster_MemberPromote_FullMethodName: "needs a second member, and reads only the member list and the Raft progress",
 	"quorumkv.v1.Drill":                     "exists only with --enable-drills, and reads no stored state",
 	"quorumkv.peer.v1.Peer":                 "is not served to clients",
+
+	"opentelemetry.proto.collector.trace.v1.TraceService": "is not served: the member is its client",
 }
 
 var dimensions = []dimension{

@@ -4,15 +4,16 @@ import "encoding/json"
 
 // Clients describes what clients do and hold. A part that the user may not see is absent. A part that is unavailable is null, and
 // Problems has the reason.
-type Clients = clients[[]BusyPrefix, *Leases, []Watch]
+type Clients = clients[[]BusyPrefix, *Leases, []Watch, []SlowRequest]
 
 // RawClients is Clients with parts that are already encoded, which lets a member distinguish absent, null and empty.
-type RawClients = clients[json.RawMessage, json.RawMessage, json.RawMessage]
+type RawClients = clients[json.RawMessage, json.RawMessage, json.RawMessage, json.RawMessage]
 
-type clients[B, L, W any] struct {
+type clients[B, L, W, S any] struct {
 	Busiest  B                 `json:"busiest,omitempty"`
 	Leases   L                 `json:"leases,omitempty"`
 	Watches  W                 `json:"watches,omitempty"`
+	Slow     S                 `json:"slow,omitempty"`
 	Problems map[string]string `json:"problems,omitempty"` // by the name of the part
 }
 
@@ -23,6 +24,27 @@ type BusyPrefix struct {
 	Writes       float64 `json:"writes"`
 	BytesRead    float64 `json:"bytesRead"`
 	BytesWritten float64 `json:"bytesWritten"`
+}
+
+// SlowRequest is a request that the reporting member has recorded as slow. Durations are in ms.
+type SlowRequest struct {
+	Time          int64   `json:"time"` // of its start
+	Took          float64 `json:"took"`
+	Phases        []Phase `json:"phases"` // longest first, without those below 1% of Took
+	Client        string  `json:"client"` // its address; "" for the member's own requests
+	User          string  `json:"user"`
+	Method        string  `json:"method"`    // such as "Range"
+	Keys          Range   `json:"keys"`      // End is etcd's range_end; First is empty for a request without keys
+	Truncated     bool    `json:"truncated"` // Keys may have been cut off
+	ResponseBytes int     `json:"responseBytes"`
+	Error         string  `json:"error"`
+	TraceID       string  `json:"traceId"`
+}
+
+// Phase is the time that a [SlowRequest] spent in one stage.
+type Phase struct {
+	Name string  `json:"name"`
+	Took float64 `json:"took"`
 }
 
 // Watch is a client that watches keys through the reporting member.
@@ -60,4 +82,7 @@ type Waiter struct {
 	Left  int64  `json:"left"`
 	Since int64  `json:"since"` // the create revision of its key
 	Value []byte `json:"value"` // the value of a candidate in an election
+	// The address and the user of the client that last renewed the lease. They are sent only to users with the root role.
+	Client string `json:"client,omitempty"`
+	User   string `json:"user,omitempty"`
 }

@@ -11,6 +11,10 @@ type ListRequest struct {
 	Folder []byte `json:"folder"` // the prefix
 	Within Range  `json:"within"`
 	From   []byte `json:"from"` // Next of the previous page
+	// Contains selects the keys at any depth whose name after Folder contains these bytes. A page may be empty and yet not the last.
+	Contains []byte `json:"contains,omitempty"`
+	// Sizes asks for the sizes of the entries, which costs a scan of the index. A search ignores it.
+	Sizes bool `json:"sizes,omitempty"`
 }
 
 // Listing is one page of a folder.
@@ -25,6 +29,9 @@ type Entry struct {
 	Folder bool   `json:"folder"`
 	Count  int64  `json:"count"`  // of keys in the folder
 	Within *Range `json:"within"` // the range that a restricted user may read; nil means the range of the request
+	// Bytes is the share of the quota, and HistoryBytes the part of it that compaction frees. Both are 0 if unknown.
+	Bytes        int64 `json:"bytes,omitempty"`
+	HistoryBytes int64 `json:"historyBytes,omitempty"`
 }
 
 // HistoryRequest asks for the versions of a key, from a revision backwards.

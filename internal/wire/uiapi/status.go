@@ -11,10 +11,19 @@ type ClusterStatus struct {
 	Writes  *Rate    `json:"writes"`
 	Failed  float64  `json:"failed"` // reads and writes per second that return an error
 	Events  []Event  `json:"events"` // newest first
+	Store   *Store   `json:"store"`  // nil if the member has no state to serve, or is an older build
 
 	// The QuorumKV version of the reporting member, and the version of the etcd API that it implements. Older members send neither.
 	Version     string `json:"version"`
 	EtcdVersion string `json:"etcdVersion"`
+}
+
+// Store is the size of the reporting member's store.
+type Store struct {
+	QuotaUsed int64 `json:"quotaUsed"` // in bytes
+	Quota     int64 `json:"quota"`     // 0 means no limit
+	Keys      int64 `json:"keys"`
+	Revision  int64 `json:"revision"`
 }
 
 // Health summarizes the state of the cluster, and what an operator should do about it.
@@ -40,7 +49,8 @@ const (
 type Task struct {
 	Who  string `json:"who"` // the name of a member, or ""
 	What string `json:"what"`
-	Do   string `json:"do"` // "" if What includes the remedy
+	Do   string `json:"do"`             // "" if What includes the remedy
+	Link string `json:"link,omitempty"` // the https URL of a page in the manual
 }
 
 // Leader is the current leader.
@@ -54,7 +64,8 @@ type Leader struct {
 type Member struct {
 	ID       string        `json:"id"`
 	Name     string        `json:"name"`
-	URL      string        `json:"url"` // of its web UI; "" if unknown
+	URL      string        `json:"url"`     // of its web UI; "" if unknown
+	Address  string        `json:"address"` // its first client URL, or its first peer URL if it has never started
 	Leads    bool          `json:"leads"`
 	Votes    bool          `json:"votes"`
 	Answers  bool          `json:"answers"`
@@ -65,9 +76,10 @@ type Member struct {
 	Behind   uint64        `json:"behind"` // apply lag in entries
 	Started  int64         `json:"started"`
 	Version  string        `json:"version"`
-	File     int64         `json:"file"` // size of the backend in bytes
-	Free     uint64        `json:"free"` // free disk space in bytes
-	Disk     uint64        `json:"disk"` // disk size in bytes; 0 if unknown
+	File     int64         `json:"file"`  // size of the backend in bytes
+	Free     uint64        `json:"free"`  // free disk space in bytes
+	Disk     uint64        `json:"disk"`  // disk size in bytes; 0 if unknown
+	Fsync    float64       `json:"fsync"` // 99th percentile of its recent WAL syncs in ms; 0 if there were none
 	Ends     []Certificate `json:"ends"`
 	Problems []string      `json:"problems"`
 
@@ -92,11 +104,12 @@ type Rate struct {
 
 // Event is an entry of the event history.
 type Event struct {
-	Time int64  `json:"time"`
-	Text string `json:"text"`
+	Time     int64  `json:"time"`
+	Text     string `json:"text"`
+	Election bool   `json:"election,omitempty"` // a leader was elected
 }
 
-// Hour holds the time series of the last hour, oldest value first.
+// Hour holds the time series of the last hour, oldest value first. They are shorter if all members started less than an hour ago.
 type Hour struct {
 	Start  int64     `json:"start"`
 	Step   int64     `json:"step"`  // in ms

@@ -16,7 +16,7 @@
 //	keys     ListRequest, Listing
 //	history  HistoryRequest, History
 //	drill    DrillRequest
-//	busiest, leases, watches  the parts of Clients, one each
+//	busiest, leases, watches, slow  the parts of Clients, one each
 //
 // Points in time are in Unix milliseconds, and 0 if unknown.
 package uiapi

@@ -9,26 +9,25 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// slowApply is etcd's default of --warning-apply-duration.
-const slowApply = 100 * time.Millisecond
-
 // applyMetrics measure how long commands take to apply. Commands are applied in batches, and reading the clock would cost more than most
 // commands do, so each command counts with an equal share of its batch's time.
 type applyMetrics struct {
-	slow prometheus.Counter
-	took applyDurations
+	slowApply time.Duration
+	slow      prometheus.Counter
+	took      applyDurations
 }
 
-func newApplyMetrics(r prometheus.Registerer) *applyMetrics {
+func newApplyMetrics(r prometheus.Registerer, slowApply time.Duration) *applyMetrics {
 	m := &applyMetrics{
-		slow: counter(r, "etcd_server_slow_apply_total", "Total number of command batches that took more than 100 ms to apply."),
+		slowApply: slowApply,
+		slow:      counter(r, "etcd_server_slow_apply_total", "Total number of command batches that took longer than --warning-apply-duration to apply."),
 	}
 	r.MustRegister(&m.took)
 	return m
 }
 
 func (m *applyMetrics) observe(d time.Duration, work *apply.Work) {
-	if d > slowApply {
+	if d > m.slowApply {
 		m.slow.Inc()
 	}
 	m.took.observe(d, work)

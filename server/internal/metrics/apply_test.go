@@ -13,7 +13,7 @@ import (
 // Each command counts with its share of its batch.
 func TestApplyDurations(t *testing.T) {
 	registry := prometheus.NewRegistry()
-	m := newApplyMetrics(registry)
+	m := newApplyMetrics(registry, 100*time.Millisecond)
 	var work apply.Work
 	work.Succeeded[apply.KindPut], work.Failed[apply.KindTxn] = 3, 1
 	m.observe(800*time.Millisecond, &work)

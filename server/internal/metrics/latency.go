@@ -31,8 +31,9 @@ func (l *Latency) Observe(start time.Time, err error) {
 // on a cluster that serves nothing.
 func (m *Metrics) Load() *peerpb.Load {
 	load := &peerpb.Load{
-		Reads:  countsOf(m.Range.ok, m.ReadOnlyTxn.ok),
-		Writes: countsOf(m.Put.ok, m.DeleteRange.ok, m.Txn.ok),
+		Reads:    countsOf(m.Range.ok, m.ReadOnlyTxn.ok),
+		Writes:   countsOf(m.Put.ok, m.DeleteRange.ok, m.Txn.ok),
+		WalSyncs: countsOf(m.walSyncs),
 	}
 	for _, n := range countsOf(m.Range.failed, m.ReadOnlyTxn.failed, m.Put.failed, m.DeleteRange.failed, m.Txn.failed) {
 		load.Failed += n

@@ -85,6 +85,8 @@ type Metrics struct {
 	calls  *callMetrics
 	probe  *prometheus.GaugeVec
 	probes *prometheus.CounterVec
+
+	walSyncs prometheus.Observer
 }
 
 // New registers the metrics of the client services, the collector of the node's status, and the collectors of the Go runtime
@@ -92,6 +94,7 @@ type Metrics struct {
 func New(r *prometheus.Registry, cfg Config) *Metrics {
 	m := &Metrics{
 		Ranges:        new(atomic.Uint64),
+		walSyncs:      walSyncs(r),
 		Handler:       promhttp.InstrumentMetricHandler(r, promhttp.HandlerFor(r, promhttp.HandlerOpts{})),
 		SentBytes:     counter(r, "etcd_network_client_grpc_sent_bytes_total", "Bytes sent to gRPC clients."),
 		ReceivedBytes: counter(r, "etcd_network_client_grpc_received_bytes_total", "Bytes received from gRPC clients."),

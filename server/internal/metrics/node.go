@@ -1,19 +1,35 @@
 package metrics
 
 import (
+	"errors"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/ui"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
+// walSyncs returns the registry's histogram of WAL syncs, and registers it on the first call. The node updates it, and [Metrics.Load] reads it.
+func walSyncs(r prometheus.Registerer) prometheus.Observer {
+	h := prometheus.NewHistogram(prometheus.HistogramOpts{
+		Name: "etcd_disk_wal_fsync_duration_seconds", Help: "Duration of a WAL append, including the fsync.", Buckets: ui.LatencyBounds,
+	})
+	var registered prometheus.AlreadyRegisteredError
+	if err := r.Register(h); errors.As(err, &registered) {
+		return registered.ExistingCollector.(prometheus.Histogram)
+	} else if err != nil {
+		panic(err)
+	}
+	return h
+}
+
 // NewNodeObserver registers the metrics that only the node can measure, and returns the callbacks that update them. errorText returns the
-// text that a client receives for an error.
-func NewNodeObserver(r prometheus.Registerer, errorText func(error) string) raftnode.Observer {
-	applied, members, space := newApplyMetrics(r), newMemberMetrics(r, errorText), newSpaceMetrics(r)
+// text that a client receives for an error, and slowApply is --warning-apply-duration.
+func NewNodeObserver(r prometheus.Registerer, errorText func(error) string, slowApply time.Duration) raftnode.Observer {
+	applied, members, space := newApplyMetrics(r, slowApply), newMemberMetrics(r, errorText), newSpaceMetrics(r)
 	snapshot := inSeconds(histogram(r, "etcd_disk_backend_snapshot_duration_seconds",
 		"Time to create a snapshot for a follower or a client.", 0.01, 17))
 	defragmenting := prometheus.NewGauge(prometheus.GaugeOpts{
@@ -21,8 +37,7 @@ func NewNodeObserver(r prometheus.Registerer, errorText func(error) string) raft
 	})
 	r.MustRegister(defragmenting)
 	return raftnode.Observer{
-		WALSync: inSeconds(histogram(r, "etcd_disk_wal_fsync_duration_seconds",
-			"Duration of a WAL append, including the fsync.", 0.001, 14)),
+		WALSync: inSeconds(walSyncs(r)),
 		WALWrite: inSeconds(histogram(r, "etcd_disk_wal_write_duration_seconds",
 			"Duration of a WAL append, excluding the fsync.", 0.001, 14)),
 		DiskStall: inSeconds(histogram(r, "quorumkv_disk_stall_duration_seconds",

@@ -9,7 +9,7 @@ import (
 // TestSpaceMetrics: the series are absent before the first sample, because a value of zero would fire an alert.
 func TestSpaceMetrics(t *testing.T) {
 	r := prometheus.NewRegistry()
-	observer := NewNodeObserver(r, error.Error)
+	observer := NewNodeObserver(r, error.Error, 0)
 	gather := func() (free, reserve float64) {
 		t.Helper()
 		families, err := r.Gather()

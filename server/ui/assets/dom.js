@@ -1,6 +1,6 @@
 // Elements are made of text and other elements, never of markup: what clients have stored stays text.
 
-const svgTags = new Set(["svg", "path", "line"]);
+const svgTags = new Set(["svg", "path", "line", "text", "title"]);
 
 const handlers = new WeakMap(); // of an element, by the names of their attributes
 

@@ -5,6 +5,11 @@ const whole = new Intl.NumberFormat("en", {maximumFractionDigits: 0});
 
 export const number = (n) => n >= 1000 ? whole.format(n) : digits.format(n);
 
+const compact = new Intl.NumberFormat("en", {notation: "compact"});
+
+// perSecond is a rate. The short form is for a scale.
+export const perSecond = (n, short) => `${n > 0 && n < 1 ? "< 1" : short ? compact.format(n) : number(n)}/s`;
+
 export function bytes(n) {
   let unit = 0;
   for (; n >= 1000 && unit < 5; unit++) {

@@ -18,15 +18,22 @@ let deleted = () => {};
 
 // openKey shows a key. whenDeleted(key) is called if somebody deletes it here.
 export async function openKey(key, whenDeleted) {
+  if (key !== opened) { // a draft survives a visit to another view
+    draft = null;
+  }
   opened = key;
   secrets = false;
-  draft = null;
   deleted = whenDeleted;
   await reload();
   byID("key").scrollIntoView({block: "nearest"});
   if (key === opened && versions[0]) {
     announce(`${nameOf(decode(key))} is shown after the list: ${size(decode(versions[0].value).length)}.`);
   }
+}
+
+export function closeKey() {
+  opened = "";
+  byID("key").hidden = true;
 }
 
 async function reload() {
@@ -49,7 +56,9 @@ async function loadVersions() {
     ({more, lost} = h);
     showKey(versions[0] ? "" : "This key does not exist.");
   } catch (error) {
-    showKey(error.message);
+    if (key === opened) {
+      showKey(error.message);
+    }
   }
 }
 

@@ -29,6 +29,7 @@ export class List {
     this.#next = undefined;
     this.#active = 0;
     this.#loading = false;
+    this.#rows.replaceChildren(); // the rows of the previous list must not be opened while this one loads
     this.#box.scrollTop = 0;
     await this.#more(run);
   }

@@ -12,20 +12,23 @@ import {ask, follow, may, Refused, renew, token} from "./server.js";
 let last; // the newest picture
 let heard = 0; // when it came
 
-const views = {overview: () => {}, keys: showKeys, clients: () => {}, drills: showDrills};
+const views = {overview: () => {}, keys: () => showKeys({list: true, key: true}), clients: () => {}, drills: showDrills};
 let view = ""; // that is shown; "": none
+
+function namedView() {
+  const [name] = location.hash.slice(1).split("?");
+  return Object.hasOwn(views, name) ? name : "overview";
+}
 
 // showView shows what the address names.
 function showView() {
-  const named = location.hash.slice(1);
-  const next = named in views ? named : "overview";
-  if (next === view) {
+  if (namedView() === view) {
     return;
   }
-  view = next;
+  view = namedView();
   for (const name in views) {
     byID(`view-${name}`).hidden = name !== view;
-    document.querySelector(`#views a[href="#${name}"]`).ariaCurrent = name === view ? "page" : null;
+    document.querySelector(`#views a[href^="#${name}"]`).ariaCurrent = name === view ? "page" : null;
   }
   byID("banner").hidden = view === "overview"; // which has the whole verdict
   views[view]();
@@ -33,7 +36,7 @@ function showView() {
 }
 
 // The member gathers what clients hold only while somebody looks at it.
-const looksAtClients = () => location.hash === "#clients" && !document.hidden;
+const looksAtClients = () => namedView() === "clients" && !document.hidden;
 let withClients = false; // of the stream that is open
 
 function adjustStream() {
@@ -48,9 +51,11 @@ document.addEventListener("visibilitychange", adjustStream);
 const enterView = () => focusOn(document.querySelector(`#view-${view} h1`));
 
 window.addEventListener("hashchange", () => {
-  if (view) {
+  if (view && view !== namedView()) {
     showView();
     enterView();
+  } else if (view === "keys") {
+    showKeys();
   }
 });
 
@@ -115,6 +120,7 @@ async function loggedIn() {
   byID("views").hidden = true;
   byID("logout").hidden = true;
   byID("banner").hidden = true;
+  byID("health").hidden = true;
   view = "";
   document.querySelectorAll(".view").forEach((v) => {
     v.hidden = true;

@@ -1,4 +1,4 @@
-package ui
+package diagnosis
 
 import (
 	"strings"
@@ -31,7 +31,7 @@ func TestVerdict(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		members  []uiapi.Member
-		alarms   []alarm
+		alarms   []apply.Alarm
 		state    uiapi.State
 		headline string
 		says     string // in what it means and what to do
@@ -60,16 +60,20 @@ func TestVerdict(t *testing.T) {
 		{"alone with a problem", []uiapi.Member{member("n1", leadsWith("a certificate expires"))}, nil, uiapi.Attention, "n1 needs attention", "one voter"},
 		{"in a drill", []uiapi.Member{member("n1", drilled), member("n2", silent), member("n3", silent)}, nil, uiapi.Down, "Quorum lost",
 			"expire automatically"},
-		{"alarm", []uiapi.Member{member("n1", leads)}, alarmsOf([]apply.Alarm{{Member: 1, Type: pb.AlarmType_NOSPACE}}, nil), uiapi.Down,
+		{"alarm", []uiapi.Member{member("n1", leads)}, []apply.Alarm{{Member: 1, Type: pb.AlarmType_NOSPACE}}, uiapi.Down,
 			"Out of space", hints.Alarm(pb.AlarmType_NOSPACE)},
-		{"another alarm", []uiapi.Member{member("n1", leads)}, alarmsOf([]apply.Alarm{{Member: 1, Type: pb.AlarmType_CORRUPT}}, nil),
+		{"another alarm", []uiapi.Member{member("n1", leads)}, []apply.Alarm{{Member: 1, Type: pb.AlarmType_CORRUPT}},
 			uiapi.Attention, "An alarm is active", hints.Alarm(pb.AlarmType_CORRUPT)},
 		{"a leader that has not noticed yet", []uiapi.Member{member("n1", leads), member("n2", silent), member("n3", silent)}, nil,
 			uiapi.Down, "Quorum lost", "Start n2 and n3"},
 		{"cut off from all but the leader", []uiapi.Member{member("n1", nil), member("n2", silent), member("n3", silent), member("n4", silent), member("n5", leads)}, nil,
 			uiapi.Attention, "n2, n3 and n4 are unreachable", "Requests are being served"},
 	} {
-		v := judge("n1", c.members, c.alarms)
+		cluster := &Cluster{Self: "n1", Alarms: c.alarms}
+		for _, m := range c.members {
+			cluster.Members = append(cluster.Members, Member{Member: m})
+		}
+		v := Verdict(cluster)
 		said := v.Meaning
 		for _, task := range v.Tasks {
 			said += " " + task.Who + " " + task.What + " " + task.Do

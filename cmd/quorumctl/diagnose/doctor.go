@@ -1,0 +1,121 @@
+package diagnose
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
+)
+
+// checkTime is added to --command-timeout for the check itself, which waits for hung members and may scan the key index.
+const checkTime = 30 * time.Second
+
+func newDoctor(run *program.Run) *cobra.Command {
+	var (
+		bundle string
+		quiet  bool
+	)
+	cmd := &cobra.Command{
+		Use:   "doctor",
+		Short: "Check the cluster, and explain its problems",
+		Long: `Check the cluster once, and print its problems, most urgent first, each with a next step and a link to the manual.
+
+The check covers quorum, disks, links, the quota, compaction, certificates, settings, versions and heavy clients. One
+reachable member is enough, and nothing is changed. Findings name keys and clients only if you have the root role.
+
+The exit code is 0 without findings, 3 with findings, and 1 or 2 if the check could not be run.`,
+		Example: `  quorumctl doctor
+  quorumctl doctor -w json
+  quorumctl doctor --bundle report.json`,
+		ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	cmd.Flags().StringVar(&bundle, "bundle", "", "also save a JSON file for a bug report; it has key names, but no values or credentials")
+	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print nothing if there are no findings, as for cron")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return exit.Errorf(exit.BadArgs, "doctor command accepts no arguments").Hint("select the cluster with --endpoints")
+		}
+		if info, err := os.Stat(bundle); err == nil && info.IsDir() || bundle == "" && cmd.Flags().Changed("bundle") {
+			return exit.Errorf(exit.BadArgs, "--bundle %q is not a file name", bundle).Hint("for example: quorumctl doctor --bundle report.json")
+		}
+		printer, s, err := connection.Open(run, cmd, newPrinter)
+		if err != nil {
+			return err
+		}
+		defer s.Close()
+		if err := reach(s); err != nil {
+			return s.Explain(rpctypes.Error(err))
+		}
+		report, err := check(s, bundle != "")
+		if err != nil {
+			return explain(s, cmd, err)
+		}
+		printed := *report
+		printed.Details = nil
+		if !quiet || len(report.Findings) > 0 {
+			if err := printer.Print(printed, func(w io.Writer) { writeReport(w, report) }); err != nil {
+				return err
+			}
+		}
+		if bundle != "" {
+			if err := saveBundle(s, bundle, report); err != nil {
+				return exit.Errorf(exit.IO, "cannot save the bundle: %w", err)
+			}
+			if !quiet {
+				fmt.Fprintf(run.Stderr, "Saved %s. It contains key names, user names and addresses: review it before you share it.\n", bundle)
+			}
+		}
+		if len(report.Findings) > 0 {
+			return &exit.Error{Code: exit.InvalidInput}
+		}
+		return nil
+	}
+	return cmd
+}
+
+// reach makes an unreachable cluster fail after --command-timeout, as with other commands.
+func reach(s *connection.Session) error {
+	ctx, cancel := s.Context()
+	defer cancel()
+	_, err := pb.NewMaintenanceClient(s.ActiveConnection()).Status(ctx, &pb.StatusRequest{}, grpc.WaitForReady(true))
+	return cmp.Or(ctx.Err(), err)
+}
+
+func check(s *connection.Session, details bool) (*diagrpc.Report, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), s.Settings.CommandTimeout+checkTime)
+	defer cancel()
+	return diagrpc.Diagnose(ctx, s.ActiveConnection(), &diagrpc.DiagnoseRequest{Details: details}, grpc.WaitForReady(true))
+}
+
+// writeReport escapes every text, because members pass on what their peers and clients have sent.
+func writeReport(w io.Writer, r *diagrpc.Report) {
+	line := func(format string, args ...any) { fmt.Fprintln(w, display.Text(fmt.Sprintf(format, args...))) }
+	for _, f := range r.Findings {
+		line("%s [%s] %s", strings.ToUpper(string(f.Severity)), f.Rule, strings.TrimSpace(f.Member+" "+f.Problem))
+		line("  Next:   %s", f.Next)
+		line("  Manual: %s", f.Link)
+		line("")
+	}
+	if len(r.Findings) == 0 {
+		line("No problems found. %s", r.Status.Meaning)
+		return
+	}
+	line("%s. %s", r.Status.Headline, r.Status.Meaning)
+	if r.Restricted {
+		line("Keys and clients are not named, because that needs the root role.")
+	}
+}

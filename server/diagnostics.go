@@ -1,0 +1,79 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
+	"github.com/quorumkv/quorumkv/server/internal/usage"
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/auth"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+// diagnosticsServer is quorumkv.v1.Diagnostics.
+type diagnosticsServer struct{ *api }
+
+// Usage is scheduled like any other expensive read.
+func (d diagnosticsServer) Usage(ctx context.Context, r *diagrpc.UsageRequest) (*diagrpc.UsageResponse, error) {
+	if err := r.Validate(); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	v, err := d.view(ctx, r.Serializable)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	resp, err := scheduled(ctx, d.api, v, v.KV.UsageCost(r.Range()), func(_ context.Context, v *apply.View) (*diagrpc.UsageResponse, error) {
+		resp, err := usage.Summarize(v.KV, r)
+		if err == nil {
+			resp.Quota, resp.QuotaUsed, resp.LeaseBytes = max(d.limits.QuotaBytes, 0), quotaUsed(v), quotaUsed(v)-v.KV.LiveBytes()
+		}
+		return resp, err
+	})
+	return resp, toStatus(err)
+}
+
+// Diagnose reads only local state and the status of peers, so it works without a quorum.
+func (d diagnosticsServer) Diagnose(ctx context.Context, r *diagrpc.DiagnoseRequest) (*diagrpc.Report, error) {
+	var largest func() *diagrpc.Entry
+	if v := d.node.View(); v != nil {
+		if _, err := d.allows(v, callOf(ctx), auth.Needs{Root: true}); err == nil {
+			largest = func() *diagrpc.Entry {
+				e, _ := d.largestPrefix(ctx, v) // on an error, the finding goes without it
+				return e
+			}
+		}
+	}
+	report, accounts := d.ui.Examine(ctx, largest)
+	if !r.Details || report.Restricted {
+		return report, nil
+	}
+	var err error
+	report.Details, err = d.details(ctx, accounts)
+	return report, toStatus(err)
+}
+
+// details are for the bundle of `quorumctl doctor`.
+func (d diagnosticsServer) details(ctx context.Context, accounts map[string]*peerpb.Account) (data json.RawMessage, err error) {
+	members := map[string]json.RawMessage{}
+	for name, account := range accounts {
+		if members[name], err = protojson.Marshal(account); err != nil {
+			return nil, err
+		}
+	}
+	details := map[string]any{"members": members}
+	if details["usage"], err = d.Usage(ctx, &diagrpc.UsageRequest{Depth: 2, Limit: 50, Serializable: true}); err != nil {
+		details["usage"] = errorText(err)
+	}
+	return json.Marshal(details)
+}
+
+// largestPrefix runs usage.Largest on the whole store as an expensive read. The caller must be allowed to read every key.
+func (a *api) largestPrefix(ctx context.Context, v *apply.View) (*diagrpc.Entry, error) {
+	cost := v.KV.UsageCost(new(diagrpc.UsageRequest).Range())
+	return scheduled(ctx, a, v, cost, func(_ context.Context, v *apply.View) (*diagrpc.Entry, error) { return usage.Largest(v.KV) })
+}

@@ -1,0 +1,109 @@
+// Package diagnosis has the rules that turn the status of the members into findings. `quorumctl doctor` prints the findings, and the verdict
+// of the web UI and of `quorumctl top` summarizes them. The rules are pure functions of a [Cluster].
+//
+// A rule must stay silent on a healthy cluster, however busy. So rules use medians and amounts of work, never the latency of requests.
+// docs/doctor.md lists the thresholds.
+package diagnosis
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+// Cluster is what one member knows about all members.
+type Cluster struct {
+	Self    string // the name of that member
+	Now     time.Time
+	Members []Member
+	Alarms  []apply.Alarm
+
+	// Privileged allows findings to name keys and clients.
+	Privileged bool
+	// Largest returns the largest prefix, or nil. It is expensive, and is called only if Privileged is set.
+	Largest func() *diagrpc.Entry
+}
+
+// Member is the status of one member.
+type Member struct {
+	uiapi.Member
+	RaftID uint64
+	// Account is nil if the member is unreachable. An older build sends no vitals.
+	Account *peerpb.Account
+}
+
+func (m Member) vitals() *peerpb.Vitals { return m.Account.GetVitals() }
+
+func (c *Cluster) nameOf(id uint64) string {
+	if i := slices.IndexFunc(c.Members, func(m Member) bool { return m.RaftID == id }); i >= 0 {
+		return c.Members[i].Name
+	}
+	return ""
+}
+
+// rules are in the order of their findings within one severity: causes come before the symptoms that they may have.
+var rules = []func(*Cluster) []finding{
+	unreachableMembers, noLeader, alarms, reportedProblems, store, heavyClients, slowDisks, slowLinks, twoVoters, differences,
+}
+
+type finding = diagrpc.Finding
+
+// Findings returns the problems of a cluster, most urgent first.
+func Findings(c *Cluster) []diagrpc.Finding {
+	critical, warnings := []finding{}, []finding{}
+	for _, rule := range rules {
+		for _, f := range rule(c) {
+			if f.Severity == diagrpc.Critical {
+				critical = append(critical, f)
+			} else {
+				warnings = append(warnings, f)
+			}
+		}
+	}
+	return append(critical, warnings...)
+}
+
+const manualURL = "https://github.com/quorumkv/quorumkv/blob/main/docs/"
+
+// manual has the section of the manual for each rule. The names of the rules are part of the JSON output, so they must not change.
+var manual = map[string]string{
+	"quorum-lost":       "troubleshooting.md#the-cluster-has-no-leader",
+	"no-leader":         "troubleshooting.md#the-cluster-has-no-leader",
+	"member-down":       "alerts.md#quorumkvmemberdown",
+	"partition":         "production.md#ports-and-firewall",
+	"two-voters":        "membership.md#cluster-size",
+	"membership-change": "alerts.md#quorumkvmemberchangestuck",
+	"split-cluster":     "troubleshooting.md#split-cluster",
+	"disk-full":         "troubleshooting.md#a-disk-is-full",
+	"disk-stall":        "troubleshooting.md#a-disk-hangs",
+	"corruption":        "troubleshooting.md#corruption",
+	"certificate":       "tls.md#renew-a-certificate",
+	"drill":             "drills.md#on-a-running-cluster",
+	"member-problem":    "troubleshooting.md#index-of-messages",
+	"quota":             "maintenance.md#free-space-when-the-quota-is-exceeded",
+	"compaction":        "maintenance.md#automatic-compaction",
+	"heavy-client":      "limits.md#expensive-reads",
+	"slow-disk":         "troubleshooting.md#high-write-latency",
+	"slow-link":         "production.md#network",
+	"settings":          "doctor.md#settings-that-must-match",
+	"versions":          "upgrades.md#rolling-upgrade",
+}
+
+func newFinding(critical bool, rule, member, problem, next string) finding {
+	f := finding{Severity: diagrpc.Warning, Rule: rule, Member: member, Problem: problem, Next: next, Link: manualURL + manual[rule]}
+	if critical {
+		f.Severity = diagrpc.Critical
+	}
+	return f
+}
+
+func plural(n int, one, many string) string {
+	if n == 1 {
+		return one
+	}
+	return many
+}

@@ -1,0 +1,169 @@
+package diagnosis
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+const mb = 1_000_000
+
+func latency(median time.Duration) *peerpb.Latency {
+	return &peerpb.Latency{Samples: 600, MedianNs: int64(median), P90Ns: int64(2 * median)}
+}
+
+// healthy returns three members with 100 MB of data and a quota of 1,000 MB. n1 is the leader.
+func healthy() *Cluster {
+	c := &Cluster{Self: "n1", Now: time.UnixMilli(0).Add(24 * time.Hour), Privileged: true, Largest: func() *diagrpc.Entry {
+		return &diagrpc.Entry{Name: []byte("/secret\x1b/"), Size: diagrpc.Size{Keys: 7, LiveBytes: 600 * mb}}
+	}}
+	for id := range uint64(3) {
+		c.Members = append(c.Members, Member{
+			RaftID: id,
+			Member: uiapi.Member{ID: fmt.Sprint("a", id), Name: fmt.Sprint("n", id+1), Votes: true, Answers: true, Leads: id == 0, Version: "v1"},
+			Account: &peerpb.Account{Quota: 1000 * mb, QuotaUsed: 100 * mb, Revision: 42, Vitals: &peerpb.Vitals{
+				WalSync: latency(time.Millisecond), RoundTrips: map[uint64]*peerpb.Latency{}, Settings: map[string]string{"heartbeat-interval": "100ms"},
+			}},
+		})
+	}
+	return c
+}
+
+func TestRules(t *testing.T) {
+	type change = func(c *Cluster)
+	each := func(f func(m *Member)) change {
+		return func(c *Cluster) {
+			for i := range c.Members {
+				f(&c.Members[i])
+			}
+		}
+	}
+	on := func(i int, f func(m *Member)) change { return func(c *Cluster) { f(&c.Members[i]) } }
+	sync := func(d time.Duration) func(*Member) { return func(m *Member) { m.vitals().WalSync = latency(d) } }
+	ping := func(from int, to uint64) change {
+		return on(from, func(m *Member) { m.vitals().RoundTrips[to] = latency(150 * time.Millisecond) })
+	}
+	holds := func(current, history int64) change {
+		return each(func(m *Member) { m.Account.QuotaUsed, m.vitals().HistoryBytes = (current+history)*mb, history*mb })
+	}
+	compacted := func(ago time.Duration) change {
+		return each(func(m *Member) {
+			m.vitals().CompactRevision, m.vitals().LastCompaction = 5, (24*time.Hour - ago).Milliseconds()
+		})
+	}
+	lists := func(reads, megabytes int64) change {
+		return each(func(m *Member) {
+			m.vitals().Readers = []*peerpb.Reader{{
+				Address: fmt.Append(nil, "192.0.2.1:", m.RaftID), User: []byte("secret\n"), Key: []byte("/secret/"), RangeEnd: []byte("/secret0"),
+				Reads: reads, WorkBytes: megabytes * mb,
+			}}
+		})
+	}
+	down := func(m *Member) { m.Answers, m.Account, m.Version, m.Address = false, nil, "", "http://"+m.Name }
+	full := each(func(m *Member) { m.Problems = []string{"quota: full"} })
+	retention := on(0, func(m *Member) { m.vitals().AutoCompaction = true })
+	expiring := on(1, func(m *Member) {
+		m.Problems, m.vitals().CertificateWarnings = []string{"x expires"}, []string{"x expires"}
+	})
+
+	for name, c := range map[string]struct {
+		changes []change
+		rules   string // with ! if critical
+		says    string
+	}{
+		"healthy":                {},
+		"an older build's data":  {changes: []change{each(func(m *Member) { m.Account.Vitals = nil })}},
+		"a slow follower":        {[]change{on(2, sync(30*time.Millisecond))}, "slow-disk", "n3 has a slow disk: the median WAL sync takes 30 ms, compared with 1 ms"},
+		"a slow leader":          {[]change{on(0, sync(30*time.Millisecond))}, "slow-disk", "move-leader a2"},
+		"equally busy disks":     {changes: []change{each(sync(40 * time.Millisecond)), on(1, sync(90*time.Millisecond))}},
+		"a slower fast disk":     {changes: []change{on(1, sync(15*time.Millisecond))}},
+		"all disks slow":         {[]change{each(sync(time.Second))}, "slow-disk slow-disk slow-disk", "1000 ms"},
+		"few slow syncs":         {changes: []change{on(1, sync(time.Second)), on(1, func(m *Member) { m.vitals().WalSync.Samples = 3 })}},
+		"a throttled disk":       {[]change{on(1, func(m *Member) { m.vitals().WalSync.P90Ns = 4e8 })}, "slow-disk", "one in ten takes 400 ms"},
+		"a slow link":            {[]change{ping(0, 2), ping(2, 0)}, "slow-link", "between n1 and n3"},
+		"one member's pings":     {changes: []change{ping(0, 1), ping(0, 2)}},
+		"an expected delay":      {changes: []change{ping(0, 2), ping(2, 0), each(func(m *Member) { m.vitals().Settings["heartbeat-interval"] = "200ms" })}},
+		"a runaway prefix":       {[]change{holds(800, 50)}, "quota", `the largest prefix is "/secret\x1b/" with 600 MB`},
+		"a full store":           {[]change{holds(990, 0), full}, "quota!", "99% of its quota"},
+		"a large store":          {changes: []change{holds(500, 290)}},
+		"no compaction":          {[]change{holds(10, 300)}, "compaction", "`quorumctl compaction 42` to free 300 MB"},
+		"no quota":               {[]change{holds(10, 600), each(func(m *Member) { m.Account.Quota = 0 })}, "compaction", "holds 610 MB"},
+		"little history":         {changes: []change{holds(10, 200)}},
+		"a client compacts":      {changes: []change{holds(10, 300), compacted(10 * time.Minute)}},
+		"compaction stopped":     {[]change{holds(10, 300), compacted(2 * time.Hour)}, "compaction", "compaction is off"},
+		"the leader compacts":    {changes: []change{holds(10, 300), retention}},
+		"a long retention":       {[]change{holds(10, 900), retention}, "compaction", "shorten --auto-compaction-retention"},
+		"a list in a loop":       {[]change{lists(2, 200)}, "heavy-client", `(user "secret\n") repeatedly lists the prefix /secret/: 6 expensive reads scanned 600 MB`},
+		"lists at a start":       {changes: []change{holds(700, 0), lists(100, 700)}},
+		"lists of a small store": {changes: []change{holds(1, 0), lists(100, 100)}},
+		"a certificate":          {[]change{expiring}, "certificate", "n2 x expires"},
+		"a setting":              {[]change{on(1, func(m *Member) { m.vitals().Settings["heartbeat-interval"] = "1s" })}, "settings", "100ms on n1 and n3; 1s on n2"},
+		"a version":              {[]change{on(1, func(m *Member) { m.Version = "v2" })}, "versions", "v1 on n1 and n3; v2 on n2"},
+		"two voters":             {[]change{on(2, func(m *Member) { m.Votes = false })}, "two-voters", "third voter"},
+		"a member down":          {[]change{on(1, down)}, "member-down!", "Start n2 (http://n2)"},
+		"quorum lost":            {[]change{on(1, down), on(2, down)}, "quorum-lost!", "quorumctl recover"},
+		"no leader":              {[]change{on(0, func(m *Member) { m.Leads = false })}, "no-leader!", "majority"},
+		"urgent first": {
+			[]change{expiring, on(2, sync(time.Second)), lists(9, 9000), holds(990, 0), func(c *Cluster) { c.Members[0].Problems = []string{"quota: full"} }},
+			"quota! certificate heavy-client slow-disk", "",
+		},
+	} {
+		cluster := healthy()
+		for _, change := range c.changes {
+			change(cluster)
+		}
+		var rules []string
+		said := ""
+		for _, f := range Findings(cluster) {
+			rules = append(rules, f.Rule+map[bool]string{true: "!"}[f.Severity == diagrpc.Critical])
+			said += fmt.Sprintln(f.Member, f.Problem, f.Next)
+			if f.Next == "" || manual[f.Rule] == "" {
+				t.Errorf("%s: no next step or no link in %+v", name, f)
+			}
+		}
+		if strings.Join(rules, " ") != c.rules || !strings.Contains(said, c.says) {
+			t.Errorf("%s: got %q, want %q with %q:\n%s", name, rules, c.rules, c.says, said)
+		}
+
+		cluster.Privileged = false
+		v := Verdict(cluster)
+		if len(v.Tasks) != len(rules) || (v.State == uiapi.Well) != (len(rules) == 0) {
+			t.Errorf("%s: the verdict disagrees with the findings %q: %+v", name, rules, v)
+		}
+		if text := fmt.Sprint(v); strings.Contains(text, "secret") || strings.Contains(text, "192.0.2.1") {
+			t.Errorf("%s: the verdict, which every user sees, names a key or a client: %s", name, text)
+		}
+	}
+}
+
+// Every link leads to a heading, and the manual lists every rule.
+func TestManual(t *testing.T) {
+	read := func(page string) string {
+		text, err := os.ReadFile("../../../docs/" + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	punctuation := regexp.MustCompile(`[^a-z0-9 _-]`)
+	for rule, link := range manual {
+		page, anchor, _ := strings.Cut(link, "#")
+		found := false
+		for _, heading := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(read(page), -1) {
+			found = found || strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(heading[1]), ""), " ", "-") == anchor
+		}
+		if !found {
+			t.Errorf("rule %s links to %s, which is not a heading", rule, link)
+		}
+		if !strings.Contains(read("doctor.md"), "`"+rule+"`") {
+			t.Errorf("docs/doctor.md does not list the rule %s", rule)
+		}
+	}
+}

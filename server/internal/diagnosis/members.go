@@ -1,0 +1,184 @@
+package diagnosis
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/cli/hints"
+)
+
+// quorum is the availability of the voters, as far as the reporting member can tell.
+type quorum struct {
+	voters int
+	spare  int // reachable voters beyond a majority
+	lost   bool
+	leader bool
+}
+
+func (c *Cluster) quorum() (q quorum) {
+	reachable, ledElsewhere := 0, false
+	for _, m := range c.Members {
+		if m.Votes {
+			q.voters++
+		}
+		if m.Votes && m.Answers {
+			reachable++
+		}
+		q.leader = q.leader || m.Leads
+		// Another member that is the leader has a quorum, whichever members this one reaches.
+		ledElsewhere = ledElsewhere || m.Leads && m.Answers && m.Name != c.Self
+	}
+	q.spare = reachable - (q.voters/2 + 1)
+	q.lost = q.spare < 0 && !ledElsewhere
+	return q
+}
+
+func unreachableMembers(c *Cluster) (found []finding) {
+	var names, located []string
+	voter := false
+	for _, m := range c.Members {
+		switch {
+		case m.ReachesLeader:
+			found = append(found, newFinding(false, "partition", m.Name, "is reachable from the leader, but not from "+c.Self+":",
+				"check the network between the two members"))
+		case !m.Answers:
+			names, voter = append(names, m.Name), voter || m.Votes
+			if m.Address != "" && m.Address != m.Name {
+				m.Name += " (" + m.Address + ")"
+			}
+			located = append(located, m.Name)
+		}
+	}
+	if len(names) == 0 {
+		return found
+	}
+	q, their := c.quorum(), plural(len(names), "its", "their")
+	rule, problem := "member-down", display.List(names)+plural(len(names), " is", " are")+" unreachable."
+	remedy := fmt.Sprintf("add a new member and remove %s with `quorumctl member remove --dead`", display.List(names))
+	if q.lost {
+		rule, remedy = "quorum-lost", "`quorumctl recover DIR --plan` shows what can be recovered from "+c.Self
+	}
+	next := fmt.Sprintf("Start %s, or check %s network. If %s data is permanently lost, %s.", display.List(located), their, their, remedy)
+	return append([]finding{newFinding(voter && q.spare <= 0, rule, "", problem, next)}, found...)
+}
+
+func noLeader(c *Cluster) []finding {
+	if q := c.quorum(); q.leader || q.lost {
+		return nil
+	}
+	return []finding{newFinding(true, "no-leader", "", c.Self+" knows no leader.", "If this lasts for more than a few seconds, check the "+
+		"network and the server logs: "+hints.Majority+".")}
+}
+
+func twoVoters(c *Cluster) []finding {
+	if c.quorum().voters != 2 {
+		return nil
+	}
+	return []finding{newFinding(false, "two-voters", "", "The cluster has two voters, so it loses quorum if either of them fails.",
+		"Add a third voter.")}
+}
+
+func alarms(c *Cluster) (found []finding) {
+	for _, a := range c.Alarms {
+		rule := "corruption"
+		if a.Type == pb.AlarmType_NOSPACE {
+			rule = "disk-full"
+		}
+		found = append(found, newFinding(true, rule, c.nameOf(a.Member), "Alarm "+a.Type.String()+":", hints.Alarm(a.Type)))
+	}
+	return found
+}
+
+// Prefixes of the problems that members report. Members of all builds send them, so they must not change.
+const (
+	drillProblem = "drill: "
+	quotaProblem = "quota: "
+	stallProblem = "disk stalled "
+)
+
+func (m Member) reports(prefix string) bool {
+	return slices.ContainsFunc(m.Problems, func(p string) bool { return strings.HasPrefix(p, prefix) })
+}
+
+func (c *Cluster) anyReports(prefix string) bool {
+	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.reports(prefix) })
+}
+
+// reportedProblems passes on what members have found themselves.
+func reportedProblems(c *Cluster) (found []finding) {
+	for _, m := range c.Members {
+		v := m.vitals()
+		for _, p := range m.Problems {
+			add := func(critical bool, rule, next string) {
+				found = append(found, newFinding(critical, rule, m.Name, strings.TrimSuffix(p, ".")+".", next))
+			}
+			switch {
+			case strings.HasPrefix(p, quotaProblem) && v != nil: // the rule store reports it once, with its cause
+			case strings.HasPrefix(p, quotaProblem):
+				add(true, "quota", "Free space in the store.")
+			case strings.HasPrefix(p, stallProblem):
+				add(true, "disk-stall", "Check the kernel log and the storage system. If the disk does not recover, stop the member.")
+			case strings.HasPrefix(p, drillProblem):
+				add(false, "drill", "Wait for the drill to end.")
+			case strings.HasPrefix(p, "a membership change "):
+				add(true, "membership-change", "Start the members that the change is waiting for.")
+			case strings.HasPrefix(p, "cluster id differs"):
+				add(true, "split-cluster", "Compare the cluster IDs with `quorumctl endpoint status --cluster -w fields`.")
+			case slices.Contains(v.GetCorruption(), p):
+				add(true, "corruption", "Follow the repair in the member's server log.")
+			case slices.Contains(v.GetCertificateProblems(), p):
+				add(true, "certificate", "Correct the TLS files. The member reloads them without a restart.")
+			case slices.Contains(v.GetCertificateWarnings(), p):
+				add(false, "certificate", "Renew the file and copy it to the member, which reloads it without a restart.")
+			default:
+				add(false, "member-problem", "See the member's server log.")
+			}
+		}
+	}
+	return found
+}
+
+// differences finds settings and versions that are not the same on all members. A member that does not report one is left out.
+func differences(c *Cluster) (found []finding) {
+	differ := func(value func(Member) string) string {
+		members := map[string][]string{}
+		for _, m := range c.Members {
+			if v := value(m); v != "" {
+				members[v] = append(members[v], m.Name)
+			}
+		}
+		if len(members) < 2 {
+			return ""
+		}
+		var groups []string
+		for _, v := range slices.Sorted(maps.Keys(members)) {
+			groups = append(groups, v+" on "+display.List(members[v]))
+		}
+		return strings.Join(groups, "; ") + "."
+	}
+	names := map[string]string{}
+	for _, m := range c.Members {
+		maps.Copy(names, m.vitals().GetSettings())
+	}
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		if how := differ(func(m Member) string { return m.vitals().GetSettings()[name] }); how != "" {
+			found = append(found, newFinding(false, "settings", "", "--"+name+" differs between members: "+how,
+				"Set the same value on all members, and restart the changed ones one at a time."))
+		}
+	}
+	version := func(m Member) string {
+		if m.Earlier {
+			return "an older build"
+		}
+		return m.Version
+	}
+	if how := differ(version); how != "" {
+		found = append(found, newFinding(false, "versions", "", "Members run different versions: "+how, "Finish the rolling upgrade."))
+	}
+	return found
+}

@@ -1,0 +1,78 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/cli/hints"
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+)
+
+// Verdict summarizes the findings by their effect on clients. The cluster is healthy only if there are no findings.
+func Verdict(c *Cluster) uiapi.Health {
+	q, findings := c.quorum(), Findings(c)
+	v := uiapi.Health{State: uiapi.Attention, Meaning: "Requests are being served. " + q.margin(), Tasks: []uiapi.Task{}, QuorumLost: q.lost}
+	for _, f := range findings {
+		v.Tasks = append(v.Tasks, uiapi.Task{Who: f.Member, What: f.Problem, Do: f.Next, Link: f.Link})
+	}
+	var silent, ill []string
+	stalled := 0
+	for _, m := range c.Members {
+		if !m.Answers {
+			silent = append(silent, m.Name)
+		} else if slices.ContainsFunc(findings, func(f finding) bool { return f.Member == m.Name }) {
+			ill = append(ill, m.Name)
+		}
+		if m.Answers && m.Votes && m.reports(stallProblem) {
+			stalled++
+		}
+	}
+	unreachable := display.List(silent) + plural(len(silent), " is", " are") + " unreachable"
+	switch {
+	case q.lost:
+		v.State, v.Headline = uiapi.Down, "Quorum lost: "+unreachable
+		v.Meaning = c.Self + " accepts no writes and serves only serializable reads, which may be stale: " + hints.Majority + "."
+	case !q.leader:
+		v.State, v.Headline = uiapi.Down, "The cluster has no leader"
+		v.Meaning = "An election takes a second or two. Writes wait until it finishes."
+	case slices.ContainsFunc(findings, func(f finding) bool { return f.Rule == "disk-full" }):
+		v.State, v.Headline = uiapi.Down, "Out of space: writes that need more space are rejected"
+		v.Meaning = "Reads, deletes and compactions work."
+	case c.anyReports(quotaProblem):
+		v.State, v.Headline = uiapi.Down, "Quota reached: writes that do not fit are rejected"
+		v.Meaning = "Reads, deletes and compactions work."
+	case q.spare >= 0 && stalled > q.spare:
+		v.State, v.Headline = uiapi.Down, "Disk stalled: writes are blocked"
+		v.Meaning = "Too few voters can write to their WAL to form a quorum."
+	case len(silent) > 0:
+		v.Headline = unreachable
+	case len(c.Alarms) > 0:
+		v.Headline = "An alarm is active"
+	case len(ill) > 0:
+		v.Headline = fmt.Sprintf("%s %s attention", display.List(ill), plural(len(ill), "needs", "need"))
+	case len(findings) > 0:
+		v.Headline = "The cluster needs attention"
+	case len(c.Members) == 1:
+		v.State, v.Headline, v.Meaning = uiapi.Well, "The cluster is healthy", "It has one member, so it is unavailable whenever that member is down."
+	default:
+		v.State, v.Headline = uiapi.Well, "The cluster is healthy"
+		v.Meaning = fmt.Sprintf("All %d members are reachable. %s", len(c.Members), q.margin())
+	}
+	if c.anyReports(drillProblem) {
+		v.Meaning += " A drill is running: its faults are intentional and expire automatically."
+	}
+	return v
+}
+
+func (q quorum) margin() string {
+	switch {
+	case q.voters == 1:
+		return "There is one voter, and writes stop if it fails."
+	case q.spare <= 0:
+		return "If another voter fails, quorum is lost and writes stop."
+	case q.spare == 1:
+		return "The cluster can tolerate 1 member failure."
+	}
+	return fmt.Sprintf("The cluster can tolerate %d member failures.", q.spare)
+}

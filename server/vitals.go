@@ -1,0 +1,81 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/compactor"
+	"github.com/quorumkv/quorumkv/server/internal/vitals"
+	"github.com/quorumkv/quorumkv/storage/mvcc"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+// monitor is the source of a member's vitals, which the diagnosis uses. The zero value reports no settings.
+type monitor struct {
+	vitals.Recorder
+	settings       map[string]string
+	autoCompaction bool
+}
+
+// newMonitor takes a valid configuration. Every user may see the settings, so they must not include a secret or a path.
+func newMonitor(cfg *Config, limits Limits) *monitor {
+	keep, _ := compactor.ParseRetention(cfg.AutoCompactionMode, cfg.AutoCompactionRetention)
+	retention := keep.String()
+	if keep.None() {
+		retention = "0"
+	}
+	tokens, _, _ := strings.Cut(cfg.AuthToken, ",")
+	return &monitor{autoCompaction: !keep.None(), settings: map[string]string{
+		"auth-token":                cmp.Or(tokens, "none"),
+		"auto-compaction-retention": retention,
+		"election-timeout":          cfg.ElectionTimeout.String(),
+		"exchange-dead-after":       cfg.ExchangeDeadAfter.String(),
+		"heartbeat-interval":        cfg.HeartbeatInterval.String(),
+		"max-request-bytes":         fmt.Sprint(limits.RequestBytes),
+		"max-txn-ops":               fmt.Sprint(limits.TxnOps),
+		"quota-backend-bytes":       fmt.Sprint(max(limits.QuotaBytes, -1)),
+	}}
+}
+
+// observing adds the monitor to the node's callbacks.
+func (m *monitor) observing(o raftnode.Observer) raftnode.Observer {
+	metric := o.WALSync
+	o.WALSync = func(took time.Duration) {
+		metric(took)
+		m.WALSync(took)
+	}
+	return o
+}
+
+func (a *api) vitals(s raftnode.Status) *peerpb.Vitals {
+	v := a.monitor.Vitals()
+	v.Settings, v.AutoCompaction, v.LastCompaction = a.monitor.settings, a.monitor.autoCompaction, 1000*s.LastCompaction
+	v.CertificateProblems, v.CertificateWarnings = a.fileProblems("certificates"), certificateWarnings(a.certs)
+	v.Corruption = slices.DeleteFunc([]string{s.Damage, s.Dispute}, func(text string) bool { return text == "" })
+	if view := a.node.View(); view != nil {
+		v.HistoryBytes, v.CompactRevision = view.KV.HistoryBytes(), view.KV.CompactRevision()
+	}
+	return v
+}
+
+// chargeRead returns the cost of a read, and records an expensive range or transaction under its client.
+func (a *api) chargeRead(ctx context.Context, v *mvcc.View, request any) mvcc.Cost {
+	cost := costOf(v, request)
+	if _, hash := request.(*pb.HashKVRequest); hash || workOf(cost) <= smallWork {
+		return cost
+	}
+	client := vitals.Client{Address: causeOf(ctx), User: commonNameOf(ctx)}
+	if c := callOf(ctx); c != nil {
+		client.User = c.proof.User
+	}
+	r, _ := request.(*pb.RangeRequest)
+	a.monitor.ExpensiveRead(client, r.GetKey(), r.GetRangeEnd(), workOf(cost))
+	return cost
+}
