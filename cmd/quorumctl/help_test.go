@@ -222,13 +222,16 @@ func TestFlags(t *testing.T) {
 		"quorumctl cert client":            "dir=tls",
 		"quorumctl cert show":              "dir=tls",
 		"quorumctl cert revoke":            "dir=tls",
-		"quorumctl snapshot since":         "limit=20",
+		"quorumctl snapshot since":         "identity=[] limit=20 s3-instance-role=false temp-dir=",
+		"quorumctl snapshot save":          "recipient=[] recipients-file= s3-instance-role=false temp-dir=",
+		"quorumctl snapshot status":        "identity=[] s3-instance-role=false temp-dir=",
 		"quorumctl auth disable":           "data-dir=",
-		"quorumctl backup run":             "keep=7d to=",
-		"quorumctl backup status":          "quick=false",
+		"quorumctl backup run":             "interval=10s keep=7d listen-metrics= recipient=[] recipients-file= s3-instance-role=false temp-dir= to=",
+		"quorumctl backup status":          "identity=[] quick=false s3-instance-role=false temp-dir=",
 		"quorumctl recover":                "accept-loss= plan=false to=",
-		"quorumctl snapshot restore": "bump-revision=0 data-dir= exact-revisions=false initial-advertise-peer-urls= initial-cluster-token= " +
-			"initial-cluster= initial-memory-map-size= mark-compacted=true name= revision=0 skip-hash-check=false time= wal-dir= without-auth=false",
+		"quorumctl snapshot restore": "bump-revision=0 data-dir= exact-revisions=false identity=[] initial-advertise-peer-urls= " +
+			"initial-cluster-token= initial-cluster= initial-memory-map-size= mark-compacted=true name= revision=0 s3-instance-role=false " +
+			"skip-hash-check=false temp-dir= time= wal-dir= without-auth=false",
 		"quorumctl drill check": "json=false",
 		"quorumctl drill run": "clients=0 drills-token= duration=0s json=false keep=false local=0 report= rounds=0 seed=0 " +
 			"server= tls=false",

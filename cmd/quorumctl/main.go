@@ -14,6 +14,7 @@
 //
 //	kv          put, get, del, txn, compaction, watch, lease
 //	cluster     endpoint, member, move-leader, alarm, defrag, compression, downgrade
+//	diagnose    usage, doctor
 //	top         top
 //	auth        auth, user, role
 //	locks       lock, elect
@@ -33,6 +34,7 @@
 //	program     streams, environment, signals, the flags that every command takes
 //	connection  clients of a cluster, and why a request failed
 //	datadir     the files of a member that does not run
+//	location    buckets and encryption keys, for snapshot and backup (below internal)
 //	output      the formats of --write-out
 //	script      commands as people type them or keep them in files
 //	exit        exit codes, and errors with advice

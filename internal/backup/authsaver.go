@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
@@ -14,7 +13,7 @@ import (
 )
 
 const (
-	// authSnapshotName is the temporary snapshot in the folder of a chain.
+	// authSnapshotName is the temporary snapshot.
 	authSnapshotName = "auth.tmp"
 	// restFactor is the pause after a download, as a multiple of the download's duration. It bounds the load that a burst of changes
 	// causes on a large store.
@@ -72,7 +71,7 @@ func (s *authSaver) run(ctx context.Context) error {
 // save brings the users in the journal up to the newest check.
 func (s *authSaver) save(ctx context.Context) error {
 	if !s.journal.hasSnapshotAuth() {
-		users, revision, err := convert.ReadAuth(s.k.folder.base(s.k.chain))
+		users, revision, err := s.k.out.baseAuth()
 		if err != nil {
 			return err
 		}
@@ -97,7 +96,7 @@ func (s *authSaver) save(ctx context.Context) error {
 	return s.journal.addAuth(s.k.now(), users, 0)
 }
 
-func (s *authSaver) path() string { return filepath.Join(s.k.folder.of(s.k.chain), authSnapshotName) }
+func (s *authSaver) path() string { return s.k.out.tempFile(authSnapshotName) }
 
 // clean removes the temporary snapshot. The next download overwrites what cannot be removed.
 func (s *authSaver) clean() { _ = errors.Join(os.Remove(s.path()), os.Remove(s.path()+".part")) }

@@ -5,6 +5,9 @@
 // again at what is on the disk, as after a crash: there is one way to go on. It compares the newest revision of the chain with the
 // source's. If they are not the same, or the source has it no more, a new chain begins.
 //
+// A destination decides the format. Plain chains are appended to in a directory. Archived chains (package archive) consist of
+// immutable objects, in a bucket or encrypted in a directory; a run continues such a chain from memory, and only if it began it.
+//
 // A keeper writes one chain. There are two while a new chain begins: the old one goes on until the new one has all that was
 // written.
 //

@@ -57,7 +57,7 @@ func TestSourceLosesHistory(t *testing.T) {
 				for range writes {
 					f.Put("other", "1", 0)
 				}
-				r := start(t, f.Cluster, Config{Folder: f.folder, Keep: time.Minute, chainAge: time.Minute})
+				r := start(t, f.Cluster, Config{To: Directory(f.folder), Keep: time.Minute, chainAge: time.Minute})
 				time.Sleep(6*time.Minute + 30*time.Second)
 				r.end(t)
 				lineages, err := chain.Lineages(os.DirFS(f.folder))

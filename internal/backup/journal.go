@@ -1,88 +1,53 @@
 package backup
 
 import (
-	"errors"
-	"math"
-	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
-	"github.com/quorumkv/quorumkv/internal/sys/atomicfile"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
-// journal appends to the journal file of one keeper.
+// journalState is what a keeper needs to know of a chain's journal.
+type journalState struct {
+	last         chain.Check // the newest check that the source answered
+	snapshotAuth bool        // whether the users of the snapshot are saved
+	savedAuth    uint64      // the highest auth revision whose users are saved
+}
+
+func (s *journalState) noteAuth(a chain.Auth, snapshot int64) {
+	s.savedAuth, s.snapshotAuth = max(s.savedAuth, a.Revision), s.snapshotAuth || snapshot != 0
+}
+
+// journal writes the journal of one keeper, and tracks whether the saved users are current.
 type journal struct {
+	journalWriter
+
 	mu    sync.Mutex // guards all below
-	file  *os.File
-	dirty bool
-	err   error // of a failed write; a reader would not get past the partial record
-
-	previous chain.Auth // the last one in this file
-	snapshot bool       // whether the chain's journal has the users of its snapshot
-	saved    uint64     // the highest auth revision whose users are on the disk
-	seen     uint64     // the highest auth revision of a check
-}
-
-// newJournal creates a journal file. earlier is what the chain's other journal files have, or nil.
-func newJournal(dir string, number int, earlier *chain.Journal) (*journal, error) {
-	file, err := os.OpenFile(filepath.Join(dir, chain.JournalName(number)), os.O_WRONLY|os.O_CREATE|os.O_APPEND|os.O_TRUNC, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	j := &journal{file: file}
-	if earlier != nil {
-		j.snapshot, j.saved = earlier.HasSnapshotAuth(), earlier.SavedAuthRevision(math.MaxUint64)
-	}
-	if err := errors.Join(j.write([]byte(chain.JournalMagic), nil), atomicfile.SyncDir(dir)); err != nil {
-		return nil, errors.Join(err, file.Close())
-	}
-	return j, nil
-}
-
-func (j *journal) write(record []byte, err error) error {
-	if err != nil {
-		return err
-	}
-	if j.err == nil {
-		j.dirty = true
-		_, j.err = j.file.Write(record)
-	}
-	return j.err
+	state journalState
+	seen  uint64 // the highest auth revision of a check
 }
 
 func (j *journal) addCheck(c chain.Check) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.seen = max(j.seen, c.Auth.Revision)
-	return j.write(c.Append(nil))
+	return j.journalWriter.addCheck(c)
 }
 
-func (j *journal) addLockout(at time.Time) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.write(chain.AppendLockout(nil, at))
-}
-
-// addAuth saves users durably. snapshot is the revision of the chain's snapshot if the users are from that snapshot, and 0 otherwise.
 func (j *journal) addAuth(at time.Time, a chain.Auth, snapshot int64) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if err := j.write(chain.AppendAuth(nil, at, j.previous, a, snapshot)); err != nil {
-		return err
+	err := j.journalWriter.addAuth(at, a, snapshot)
+	if err == nil {
+		j.state.noteAuth(a, snapshot)
 	}
-	if err := j.flush(); err != nil {
-		return err
-	}
-	j.previous, j.saved, j.snapshot = a, max(j.saved, a.Revision), j.snapshot || snapshot != 0
-	return nil
+	return err
 }
 
 func (j *journal) hasSnapshotAuth() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.snapshot
+	return j.state.snapshotAuth
 }
 
 // hasAuth reports whether the users of a version, or later ones, are saved. Enabling authentication changes no user, so the check
@@ -90,27 +55,12 @@ func (j *journal) hasSnapshotAuth() bool {
 func (j *journal) hasAuth(v chain.AuthVersion) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.snapshot && j.saved >= v.Revision
+	return j.state.snapshotAuth && j.state.savedAuth >= v.Revision
 }
 
 // lacksAuth reports whether a check has seen users that are not saved yet.
 func (j *journal) lacksAuth() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.snapshot && j.seen > j.saved
+	return j.state.snapshotAuth && j.seen > j.state.savedAuth
 }
-
-func (j *journal) sync() error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.flush()
-}
-
-func (j *journal) flush() error {
-	if j.dirty && j.err == nil {
-		j.dirty, j.err = false, j.file.Sync()
-	}
-	return j.err
-}
-
-func (j *journal) close() error { return errors.Join(j.sync(), j.file.Close()) }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,7 +19,6 @@ import (
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
 	"github.com/quorumkv/quorumkv/storage/chain"
-	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
 const (
@@ -50,9 +48,9 @@ type keeper struct {
 	*run
 	src   Source
 	chain chain.Chain
-	first int64                  // the first revision of the chain, or near it
-	base  atomic.Int64           // revision of the snapshot, once that is whole
-	out   atomic.Pointer[writer] // nil until there is something to write
+	first int64        // the first revision of the chain, or near it
+	base  atomic.Int64 // revision of the snapshot, once that is whole
+	out   output       // nil until there is something to write
 
 	events chan<- event  // to the session
 	stop   func()        // called by the session
@@ -62,87 +60,63 @@ type keeper struct {
 func (k *keeper) tell(what happening, err error) { k.events <- event{k, what, err} }
 
 // resume goes on with a chain.
-func (k *keeper) resume(ctx context.Context, c chain.Chain) error {
-	k.chain = c
-	journal, err := k.compare(ctx)
+func (k *keeper) resume(ctx context.Context, h Head) error {
+	k.chain = h.Chain
+	existing, err := k.dest.reopen(h)
 	if err != nil {
 		return err
 	}
-	before, known := k.left[c.Name]
-	if !known { // by another run, and who knows what has become of it since
-		state, err := k.folder.examine(ctx, c, nil)
-		if err != nil {
-			return err
-		}
-		if state.Damage != nil {
-			return fmt.Errorf("%w: %w", errUnfit, state.Damage)
-		}
-		before.synced = math.MaxInt64
+	earlier := existing.recorded()
+	if err := k.compare(ctx, h.Mark, earlier.last); err != nil {
+		return err
 	}
-	newest, err := k.folder.settle(c)
+	end, err := existing.end(ctx)
 	if err != nil {
 		return err
 	}
-	if known && newest != before.file {
-		return ErrTakenOver
-	}
-	last, first, err := k.folder.end(c, before.synced)
-	if errors.Is(err, errNoEnd) || convert.IsContent(err) || errors.Is(err, chain.ErrNewer) {
-		return fmt.Errorf("%w: %w", errUnfit, err)
-	}
-	if err != nil {
-		return err
-	}
-	k.first = first
 	at, err := k.src.Newest(ctx)
 	if err != nil {
 		return err
 	}
-	if at.Revision < last.Number {
-		return diverged(wentBack, at.Revision, last.Number)
+	if at.Revision < end.last.Number {
+		return diverged(wentBack, at.Revision, end.last.Number)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	next, err := k.recognise(ctx, cancel, last)
+	next, err := k.recognise(ctx, cancel, end.last)
 	if err != nil {
 		return err
 	}
-	w, err := newWriter(k.folder.of(c), newest+1, last.Number)
-	if err != nil {
+	if err := end.out.start(end.last.Number); err != nil {
 		return err
 	}
-	k.base.Store(last.Number)
-	return k.keep(ctx, cancel, w, journal, next)
+	k.out, k.first = end.out, end.first
+	k.base.Store(end.last.Number)
+	return k.keep(ctx, cancel, &earlier, next)
 }
 
 const wentBack = "the source is at revision %d, but had already reached revision %d"
 
-// compare reads the chain's journal, and verifies that the source is not behind what the chain has seen of it. That works even if the
-// snapshot or the revisions of the chain are corrupt.
-func (k *keeper) compare(ctx context.Context) (*chain.Journal, error) {
-	mark, _, _ := k.chain.Complete(k.folder.fs()) // resume reports a mark that is corrupt
-	journal, err := k.chain.Journal(k.folder.fs())
-	if errors.Is(err, chain.ErrNewer) {
-		return nil, fmt.Errorf("%w: %w", errUnfit, err)
-	}
-	if err != nil {
-		return nil, err
-	}
+// compare verifies that the source is not behind the chain's mark, if it has one, and its last check. That works even if the snapshot
+// or the revisions of the chain are corrupt or encrypted.
+func (k *keeper) compare(ctx context.Context, mark *chain.Mark, last chain.Check) error {
 	at, err := k.src.Newest(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	auth, err := k.src.AuthVersion(ctx)
-	last := journal.Last()
-	switch seen := max(mark.Revision, last.Revision); {
+	seen := last.Revision
+	if mark != nil {
+		seen = max(seen, mark.Revision)
+	}
+	switch auth, err := k.src.AuthVersion(ctx); {
 	case err != nil:
-		return nil, err
+		return err
 	case at.Revision < seen:
-		return nil, diverged(wentBack, at.Revision, seen)
+		return diverged(wentBack, at.Revision, seen)
 	case auth.Revision != 0 && auth.Compare(last.Auth) < 0:
-		return nil, diverged("the source has older users than the backup")
+		return diverged("the source has older users than the backup")
 	}
-	return journal, nil
+	return nil
 }
 
 // recognise begins to watch at the newest revision of the chain, which must be the same in the source.
@@ -176,7 +150,7 @@ func sameEvent(a, b *mvccpb.Event) bool { return proto.Equal(a, b) }
 // begin begins a chain. The watch comes before the snapshot: what lies between them could be compacted.
 func (k *keeper) begin(ctx context.Context, diverged bool) error {
 	if r := k.room.Load(); r != nil && time.Since(r.at) < beginAgain {
-		if err := k.folder.probe(r.bytes); err != nil { // before the server reads all that it has
+		if err := k.dest.probe(ctx, r.bytes); err != nil { // before the server reads all that it has
 			return err
 		}
 	}
@@ -198,22 +172,15 @@ func (k *keeper) begin(ctx context.Context, diverged bool) error {
 	if begun.first, err = stream.Recv(); err != nil {
 		return err
 	}
-	if k.chain, err = k.folder.create(at.ClusterID, k.now()); err != nil {
+	if k.chain, k.out, err = k.dest.create(ctx, at, diverged); err != nil {
 		return err
 	}
-	k.own.Store(k.chain.Name, true)
-	var w *writer
-	if err = k.folder.recordLineage(k.chain, diverged); err == nil {
-		w, err = newWriter(k.folder.of(k.chain), 1, at.Revision)
-	}
-	if err == nil {
+	k.Stats.Chains.Add(1)
+	if err = k.out.start(at.Revision); err == nil {
 		k.first = at.Revision
-		err = k.keep(ctx, cancel, w, nil, next, func() error { return k.fetch(ctx, begun, at.ClusterID) })
+		err = k.keep(ctx, cancel, nil, next, func() error { return k.fetch(ctx, begun, at.ClusterID) })
 	}
-	if !k.folder.hasBase(k.chain) { // nothing can be restored from it
-		err = errors.Join(err, k.folder.remove(k.chain))
-	}
-	return err
+	return errors.Join(err, k.out.discardUnfinished(ctx))
 }
 
 // begunStream gives back the first message, which was read already.
@@ -233,24 +200,31 @@ func (s *begunStream) Recv() (*pb.SnapshotResponse, error) {
 // fetch saves the snapshot.
 func (k *keeper) fetch(ctx context.Context, stream snapfile.Stream, cluster uint64) error {
 	var begins sync.Once // when there is room for it
-	saved, err := snapfile.Save(ctx, func() (snapfile.Stream, error) { return stream, nil }, k.folder.base(k.chain), snapfile.Options{
-		Began:    func(total int64) { k.room.Store(&room{total, time.Now()}) },
-		Received: func(int) { begins.Do(func() { k.Begins(cluster, k.chain.Name) }) },
+	var size, stored int64
+	revision, err := k.out.saveBase(ctx, stream, snapfile.Options{
+		Began: func(total int64) {
+			size = total
+			k.room.Store(&room{total, time.Now()})
+		},
+		Received: func(bytes int) {
+			begins.Do(func() { k.Begins(cluster, k.chain.Name) })
+			stored += int64(bytes)
+			k.Progress(k.chain.Name, stored, size)
+		},
 	})
 	if err == nil {
-		k.base.Store(saved.Revision)
+		k.base.Store(revision)
 	}
 	return err
 }
 
 // keep writes what the watch gives, until something fails or ctx ends. That also ends the watch, whose context it must be. earlier is
 // the journal of a chain that is resumed. fetch saves the snapshot of a new chain.
-func (k *keeper) keep(ctx context.Context, cancel func(), w *writer, earlier *chain.Journal, next source.Next, fetch ...func() error) error {
-	k.out.Store(w)
+func (k *keeper) keep(ctx context.Context, cancel func(), earlier *journalState, next source.Next, fetch ...func() error) error {
 	k.writes.Store(true)
-	j, err := newJournal(k.folder.of(k.chain), w.number, earlier)
-	if err != nil {
-		return errors.Join(err, w.close())
+	j := &journal{journalWriter: k.out}
+	if earlier != nil {
+		j.state = *earlier
 	}
 	users := newAuthSaver(k, j)
 	poll := newPoller(k, j, earlier, users.wake)
@@ -259,9 +233,9 @@ func (k *keeper) keep(ctx context.Context, cancel func(), w *writer, earlier *ch
 	prepared := make(chan prepared, readAhead) // from follow to write, never closed
 	marks := make(chan chain.Check, 1)         // from the poller to tend, never closed
 	g.Go(func() error { return k.follow(ctx, next, prepared, poll.wake) })
-	g.Go(func() error { return write(ctx, w, prepared) })
+	g.Go(func() error { return write(ctx, k.out, prepared) })
 	g.Go(func() error { return poll.run(ctx, marks) })
-	g.Go(func() error { return k.tend(ctx, w, j, marks) })
+	g.Go(func() error { return k.tend(ctx, j, marks) })
 	g.Go(func() error {
 		for _, f := range fetch {
 			if err := f(); err != nil {
@@ -270,28 +244,27 @@ func (k *keeper) keep(ctx context.Context, cancel func(), w *writer, earlier *ch
 		}
 		return users.run(ctx)
 	})
-	err = g.Wait()
-	closed := w.close()
-	if closed == nil && k.base.Load() != 0 && !errors.Is(err, ErrTakenOver) {
-		if last := k.finish(ctx, w, j, poll, users); source.IsDenied(errors.Join(err, last)) {
-			closed = j.addLockout(k.now())
+	err := g.Wait()
+	if k.base.Load() != 0 && !errors.Is(err, ErrTakenOver) {
+		if last := k.finish(ctx, j, poll, users); source.IsDenied(errors.Join(err, last)) {
+			err = errors.Join(err, j.addLockout(k.now()))
 		}
 	}
-	return errors.Join(err, closed, j.close())
+	return errors.Join(err, k.out.close(ctx))
 }
 
 // finish checks the source once more, so that a change of users just before a stop is saved, or at least recorded as missing. A change
 // that locks the backup out ends the keeper, too. The error is not a failure of the keeper: the connection is often the reason for
 // the end.
-func (k *keeper) finish(ctx context.Context, w *writer, j *journal, poll *poller, users *authSaver) error {
+func (k *keeper) finish(ctx context.Context, j *journal, poll *poller, users *authSaver) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishLimit)
 	defer cancel()
 	c, err := poll.check(ctx, true)
 	if err == nil {
 		err = users.save(ctx)
 	}
-	if err == nil && k.has(w, j, c) && j.sync() == nil {
-		_ = k.mark(w, c)
+	if err == nil && k.out.sync(ctx) == nil && k.has(j, c) {
+		_ = k.mark(ctx, c)
 	}
 	if j.lacksAuth() {
 		k.Warn("users or roles have changed, and %s lacks that change until the backup runs again: %v", k.chain.Name,
@@ -300,11 +273,11 @@ func (k *keeper) finish(ctx context.Context, w *writer, j *journal, poll *poller
 	return err
 }
 
-// has reports whether the chain has everything on the disk that the source had at a check.
-func (k *keeper) has(w *writer, j *journal, c chain.Check) bool {
-	_, synced := w.revisions()
+// has reports whether the chain has everything that the source had at a check.
+func (k *keeper) has(j *journal, c chain.Check) bool {
+	_, markable := k.out.revisions()
 	base := k.base.Load()
-	return base != 0 && max(base, synced) >= c.Revision && j.hasAuth(c.Auth)
+	return base != 0 && max(base, markable) >= c.Revision && j.hasAuth(c.Auth)
 }
 
 // prepared is a revision with the leases that it needs. Their answers may still be on the way.
@@ -360,7 +333,7 @@ func (k *keeper) lookUp(ctx context.Context, id int64) <-chan lookup {
 	return answer
 }
 
-func write(ctx context.Context, w *writer, in <-chan prepared) error {
+func write(ctx context.Context, out output, in <-chan prepared) error {
 	var records []chain.Record
 	for {
 		select {
@@ -375,7 +348,7 @@ func write(ctx context.Context, w *writer, in <-chan prepared) error {
 				}
 				records = append(records, chain.Record{Time: p.Time, Lease: l.lease, GuessedTTL: l.guessed})
 			}
-			if err := w.append(append(records, p.Record)...); err != nil {
+			if err := out.append(ctx, append(records, p.Record)...); err != nil {
 				return err
 			}
 		}
@@ -383,7 +356,7 @@ func write(ctx context.Context, w *writer, in <-chan prepared) error {
 }
 
 // tend syncs, and marks the chain as complete.
-func (k *keeper) tend(ctx context.Context, w *writer, j *journal, marks <-chan chain.Check) error {
+func (k *keeper) tend(ctx context.Context, j *journal, marks <-chan chain.Check) error {
 	ticks := time.NewTicker(syncInterval)
 	defer ticks.Stop()
 	begun := time.Now()
@@ -399,12 +372,12 @@ func (k *keeper) tend(ctx context.Context, w *writer, j *journal, marks <-chan c
 		case m = <-waiting:
 		case <-ticks.C:
 		}
-		if err := errors.Join(w.sync(), j.sync()); err != nil {
+		if err := k.out.sync(ctx); err != nil {
 			return err
 		}
-		last, _ := w.revisions()
-		if m.Revision != 0 && k.has(w, j, m) {
-			if err := k.mark(w, m); err != nil {
+		last, _ := k.out.revisions()
+		if m.Revision != 0 && k.has(j, m) {
+			if err := k.mark(ctx, m); err != nil {
 				return err
 			}
 			if m = (chain.Check{}); !isComplete {
@@ -419,16 +392,10 @@ func (k *keeper) tend(ctx context.Context, w *writer, j *journal, marks <-chan c
 	}
 }
 
-func (k *keeper) mark(w *writer, c chain.Check) error {
-	if w.superseded() {
-		return ErrTakenOver
+func (k *keeper) mark(ctx context.Context, c chain.Check) error {
+	err := k.out.mark(ctx, c)
+	if err == nil {
+		k.Stats.noteMark(chain.Mark{Revision: c.Revision, Time: c.Asked})
 	}
-	newest, ok, err := k.folder.newest(k.chain.ClusterID)
-	if err != nil {
-		return err
-	}
-	if _, own := k.own.Load(newest.Name); ok && !own && newest.Began.After(k.chain.Began) {
-		return fmt.Errorf("%w: there is a newer chain, %s", ErrTakenOver, newest.Name)
-	}
-	return k.folder.mark(k.chain, chain.Mark{Revision: c.Revision, Time: c.Asked})
+	return err
 }

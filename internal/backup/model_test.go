@@ -82,7 +82,7 @@ func (m *model) note(format string, args ...any) {
 
 func (m *model) start(t *testing.T) {
 	m.runs = append(m.runs, start(t, m.cluster, Config{
-		Folder: m.folder, Keep: time.Hour, chainAge: 20 * time.Minute, now: func() time.Time { return time.Now().Add(time.Duration(m.skew.Load())) },
+		To: Directory(m.folder), Keep: time.Hour, chainAge: 20 * time.Minute, now: func() time.Time { return time.Now().Add(time.Duration(m.skew.Load())) },
 	}))
 }
 
@@ -242,7 +242,7 @@ func (m *model) check(t *testing.T, all bool) {
 		m.note("%s has all up to revision %d", s.Name, s.Last)
 	}
 	synctest.Wait()
-	states, err := Examine(t.Context(), m.folder, nil)
+	states, err := examine(t.Context(), Directory(m.folder))
 	if err != nil {
 		t.Error(err)
 		return

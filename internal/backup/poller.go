@@ -55,10 +55,10 @@ type poller struct {
 	last, recorded chain.Check // the newest check, and the newest in the journal
 }
 
-func newPoller(k *keeper, j *journal, earlier *chain.Journal, authChanged func()) *poller {
+func newPoller(k *keeper, j *journal, earlier *journalState, authChanged func()) *poller {
 	p := &poller{signal: newSignal(), k: k, journal: j, authChanged: authChanged}
 	if earlier != nil {
-		p.resumed, p.last = true, earlier.Last()
+		p.resumed, p.last = true, earlier.last
 		p.recorded = p.last
 	}
 	return p

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,9 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/quorumkv/quorumkv/internal/backup/encryption"
+	"github.com/quorumkv/quorumkv/internal/backup/objstore"
+	"github.com/quorumkv/quorumkv/internal/backup/scratch"
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
 	"github.com/quorumkv/quorumkv/storage/chain"
@@ -46,8 +50,16 @@ type Member struct {
 
 // Config of a run.
 type Config struct {
-	Folder string
-	Keep   time.Duration // a chain that ended longer ago may be deleted
+	To   Repository
+	Keep time.Duration // a chain that ended longer ago may be deleted
+
+	// These apply to archived chains, which a run writes to a bucket or if it has recipients.
+	Recipients encryption.Recipients
+	Interval   time.Duration // between uploads; 0 for MaxInterval
+	TempDir    string        // for clear-text snapshots; "" for the system's
+
+	Stats *Stats // may be nil
+
 	// Connect finds a member that answers. One that is damaged is for when there is no other.
 	Connect func(ctx context.Context, damaged func(member string) bool) (Member, error)
 	// Begins is told that a snapshot of a cluster begins to arrive. Report is told what has happened; Trouble what is in the way, once
@@ -55,6 +67,8 @@ type Config struct {
 	Begins  func(cluster uint64, chain string)
 	Report  func(format string, args ...any)
 	Trouble func(error)
+	// Progress is called while the snapshot of a chain is stored. It may be nil.
+	Progress func(chain string, stored, total int64)
 	// Warn is told what the backup lacks while it continues. It defaults to Report.
 	Warn func(format string, args ...any)
 
@@ -76,17 +90,15 @@ func isHopeless(err error) bool {
 	case codes.Unimplemented, codes.PermissionDenied, codes.Unauthenticated, codes.InvalidArgument:
 		return true
 	}
-	return errors.As(err, &marked) || errors.Is(err, ErrTakenOver)
+	return errors.As(err, &marked)
 }
 
 // run is the state of Run.
 type run struct {
 	Config
-	folder       folder
-	left         map[string]left      // by the name of a chain
+	dest         destination
 	failures     int                  // since a chain was last complete
 	trouble      string               // the newest that was reported
-	own          sync.Map             // names of the chains that this run has begun
 	writes       atomic.Bool          // whether it has begun to write
 	noAuthStatus sync.Once            // warns of a source that does not report changes of users
 	room         atomic.Pointer[room] // that the newest snapshot needs; nil until one has begun
@@ -107,14 +119,8 @@ func (r *run) wait(member string) time.Duration {
 	return 0
 }
 
-// left is how this run has left a chain, when it could not go on.
-type left struct {
-	file   int   // the newest
-	synced int64 // the newest revision that is known to be on the disk. What a disk that fails has taken later may be gone
-}
-
 // errLost says that an end was not clean.
-var errLost = errors.New("the backup directory does not respond: the latest revisions may be missing")
+var errLost = errors.New("the backup destination does not respond: the latest revisions may be missing")
 
 // Run writes a backup until ctx ends, for which it returns nil, or until it can never go on.
 func Run(ctx context.Context, c Config) error {
@@ -124,15 +130,34 @@ func Run(ctx context.Context, c Config) error {
 	if c.Warn == nil {
 		c.Warn = c.Report
 	}
+	if c.Progress == nil {
+		c.Progress = func(string, int64, int64) {}
+	}
 	if c.chainAge == 0 {
 		c.chainAge = chainAge
 	}
-	r := &run{Config: c, folder: folder{c.Folder}, left: map[string]left{}, damaged: map[string]time.Time{}}
+	c.Interval, c.Stats = cmp.Or(c.Interval, MaxInterval), cmp.Or(c.Stats, new(Stats))
+	r := &run{Config: c, damaged: map[string]time.Time{}}
 	watched, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go r.watch(watched)
+	if c.To.Dir != "" {
+		go r.watch(watched)
+	}
+	if c.To.Dir != "" && len(c.Recipients.Names) == 0 {
+		r.dest = newPlainDestination(&r.Config)
+	} else {
+		temp, err := scratch.New(c.TempDir)
+		if err != nil {
+			return err
+		}
+		defer temp.Remove()
+		r.dest = &archiveDestination{Config: &r.Config, tempDir: temp.Path, spare: spare{Config: &r.Config}}
+	}
 	done := make(chan error, 1) // nobody may wait for it any more
-	go func() { done <- r.loop(ctx) }()
+	go func() {
+		err := r.loop(ctx)
+		done <- cmp.Or(err, r.dest.close(ctx))
+	}()
 	select {
 	case err := <-done:
 		return err
@@ -144,7 +169,7 @@ func Run(ctx context.Context, c Config) error {
 	select { // a folder on a share that hangs must not keep the process
 	case err := <-done:
 		return err
-	case <-time.After(goodbye):
+	case <-time.After(r.dest.stopLimit()):
 		return errLost
 	}
 }
@@ -158,7 +183,7 @@ func (r *run) watch(ctx context.Context) {
 		answer := make(chan struct{})
 		go func() {
 			defer close(answer)
-			_ = r.folder.touch() // who needs the folder tells what is wrong
+			_ = folder{r.To.Dir}.touch() // who needs the folder tells what is wrong
 		}()
 		select {
 		case <-answer:
@@ -181,23 +206,29 @@ func (r *run) watch(ctx context.Context) {
 }
 
 func (r *run) noAnswer() {
-	r.Trouble(fmt.Errorf("%s does not respond: check its disk or network share", r.Folder))
+	r.Trouble(fmt.Errorf("%s does not respond: check its disk or network share", r.To.Dir))
 }
 
 func (r *run) loop(ctx context.Context) error {
-	late := time.AfterFunc(checkInterval, r.noAnswer) // there may be nothing yet that watch could ask
-	err := r.folder.open()
-	if late.Stop(); err != nil {
-		return err
+	if r.To.Dir != "" {
+		late := time.AfterFunc(checkInterval, r.noAnswer) // there may be nothing yet that watch could ask
+		err := folder{r.To.Dir}.open()
+		if late.Stop(); err != nil {
+			return err
+		}
 	}
 	for {
 		err := r.once(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return r.unclean(err)
-		case isHopeless(err):
+		case isHopeless(err), r.dest.isFatal(err):
 			return err
+		case errors.Is(err, ErrTakenOver):
+			r.Report("%v", err)
+			continue // as a spare
 		}
+		r.Stats.Failures.Add(1)
 		pause := time.Second // the next member may do, and nobody need know
 		if r.failures++; r.failures > 1 {
 			pause = retryInterval
@@ -223,20 +254,27 @@ func (r *run) unclean(err error) error {
 }
 
 func (r *run) report(err error) {
-	text := err.Error()
-	if file := new(fs.PathError); errors.As(err, &file) {
-		text = file.Err.Error() // each attempt has another file
-	}
-	if text != r.trouble {
-		r.trouble = text
+	if cause := causeOf(err); cause != r.trouble {
+		r.trouble = cause
 		r.Trouble(err)
 	}
+}
+
+// causeOf returns the text of an error without the name of a file or object, which differs between attempts.
+func causeOf(err error) string {
+	if object, ok := errors.AsType[*objstore.Error](err); ok {
+		return object.Err.Error()
+	}
+	if file, ok := errors.AsType[*fs.PathError](err); ok {
+		return file.Err.Error()
+	}
+	return err.Error()
 }
 
 // once finds a member and follows it until something fails.
 func (r *run) once(ctx context.Context) error {
 	if r.failures > 1 {
-		if err := r.folder.probe(0); err != nil {
+		if err := r.dest.probe(ctx, 0); err != nil {
 			return err
 		}
 	}

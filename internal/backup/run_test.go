@@ -141,7 +141,7 @@ func isPart(part, history []source.Revision) bool {
 func expectAll(t *testing.T, folder string, c *sample.Cluster) State {
 	t.Helper()
 	synctest.Wait() // until nobody writes at this moment
-	all, err := Examine(t.Context(), folder, nil)
+	all, err := examine(t.Context(), Directory(folder))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func TestRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := sample.NewCluster(t, 7)
 		c.Put("a", "1", 0)
-		r := start(t, c, Config{Folder: folder, Keep: time.Hour})
+		r := start(t, c, Config{To: Directory(folder), Keep: time.Hour})
 		time.Sleep(settled)
 		for i := range 100 {
 			c.Put("b", strconv.Itoa(i), int64(i%3))
@@ -190,7 +190,7 @@ func TestRun(t *testing.T) {
 
 		// Nor is a new run.
 		c.Put("d", "1", 0)
-		r = start(t, c, Config{Folder: folder, Keep: time.Hour})
+		r = start(t, c, Config{To: Directory(folder), Keep: time.Hour})
 		time.Sleep(settled)
 		if s := expectAll(t, folder, c); s.Name != first.Name {
 			t.Errorf("a new chain: %s\n%s", s.Name, r.text())
@@ -203,7 +203,7 @@ func TestRun(t *testing.T) {
 func expectLast(t *testing.T, folder string, c *sample.Cluster) State {
 	t.Helper()
 	synctest.Wait()
-	all, err := Examine(t.Context(), folder, nil)
+	all, err := examine(t.Context(), Directory(folder))
 	if err != nil || len(all) != 1 || all[0].Last != int64(len(c.History()))+1 {
 		t.Fatalf("%+v, %v", all, err)
 	}
@@ -245,7 +245,7 @@ func TestNewChain(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cluster := sample.NewCluster(t, 7)
 				cluster.Put("a", "1", 0)
-				r := start(t, cluster, Config{Folder: folder, Keep: time.Hour})
+				r := start(t, cluster, Config{To: Directory(folder), Keep: time.Hour})
 				time.Sleep(settled)
 				for range 19 {
 					cluster.Put("a", "2", 0)
@@ -254,12 +254,12 @@ func TestNewChain(t *testing.T) {
 				first := expectAll(t, folder, cluster)
 				r.end(t)
 				// A second run, so that there are two files.
-				r = start(t, cluster, Config{Folder: folder, Keep: time.Hour})
+				r = start(t, cluster, Config{To: Directory(folder), Keep: time.Hour})
 				time.Sleep(settled)
 				r.end(t)
 
 				c.happen(t, cluster, filepath.Join(folder, first.Name))
-				r = start(t, cluster, Config{Folder: folder, Keep: time.Hour})
+				r = start(t, cluster, Config{To: Directory(folder), Keep: time.Hour})
 				time.Sleep(settled)
 				if s := expectAll(t, folder, cluster); s.Name == first.Name {
 					t.Error("the same chain goes on")
@@ -279,7 +279,7 @@ func TestOutrun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := sample.NewCluster(t, 7)
 		c.Put("a", "1", 0)
-		r := start(t, c, Config{Folder: folder, Keep: time.Hour})
+		r := start(t, c, Config{To: Directory(folder), Keep: time.Hour})
 		time.Sleep(settled)
 		c.Outrun()
 		time.Sleep(time.Second / 2)
@@ -314,14 +314,14 @@ func TestSnapshotCutOff(t *testing.T) {
 		}
 		for n := range 6 {
 			c.CutSnapshot(n)
-			r := start(t, c, Config{Folder: folder, Keep: time.Hour})
+			r := start(t, c, Config{To: Directory(folder), Keep: time.Hour})
 			time.Sleep(time.Second / 2)
-			if all, err := Examine(t.Context(), folder, nil); err != nil || len(all) != 0 {
+			if all, err := examine(t.Context(), Directory(folder)); err != nil || len(all) != 0 {
 				t.Errorf("after %d messages: %+v, %v", n, all, err)
 			}
 			r.end(t)
 		}
-		r := start(t, c, Config{Folder: folder, Keep: time.Hour})
+		r := start(t, c, Config{To: Directory(folder), Keep: time.Hour})
 		time.Sleep(settled)
 		expectAll(t, folder, c)
 		r.end(t)
@@ -334,11 +334,11 @@ func TestTakenOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := sample.NewCluster(t, 7)
 		c.Put("a", "1", 0)
-		first := start(t, c, Config{Folder: folder, Keep: time.Hour})
+		first := start(t, c, Config{To: Directory(folder), Keep: time.Hour})
 		time.Sleep(settled)
 		c.Put("a", "2", 0)
 		time.Sleep(settled)
-		second := start(t, c, Config{Folder: folder, Keep: time.Hour})
+		second := start(t, c, Config{To: Directory(folder), Keep: time.Hour})
 		for range 30 {
 			c.Put("b", "1", 0) // both write it
 			time.Sleep(time.Second)
@@ -364,7 +364,7 @@ func TestOldChainGoesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := sample.NewCluster(t, 7)
 		c.Put("a", "1", 0)
-		r := start(t, c, Config{Folder: folder, Keep: time.Hour, chainAge: 20 * time.Minute})
+		r := start(t, c, Config{To: Directory(folder), Keep: time.Hour, chainAge: 20 * time.Minute})
 		time.Sleep(settled)
 		first := expectAll(t, folder, c)
 		for range 3 {
@@ -392,7 +392,7 @@ func TestDamagedMember(t *testing.T) {
 		c := sample.NewCluster(t, 7)
 		c.Put("a", "1", 0)
 		c.RotSnapshot()
-		r := start(t, c, Config{Folder: folder, Keep: time.Hour, chainAge: 20 * time.Minute})
+		r := start(t, c, Config{To: Directory(folder), Keep: time.Hour, chainAge: 20 * time.Minute})
 		time.Sleep(settled)
 		first := expectAll(t, folder, c)
 		c.RotSnapshot()
@@ -403,7 +403,7 @@ func TestDamagedMember(t *testing.T) {
 			t.Error("no new chain")
 		}
 		r.end(t)
-		if all, err := Examine(t.Context(), folder, nil); err != nil || len(all) != 2 || strings.Count(r.text(), "m: "+snapfile.ErrDamaged.Error()) != 2 {
+		if all, err := examine(t.Context(), Directory(folder)); err != nil || len(all) != 2 || strings.Count(r.text(), "m: "+snapfile.ErrDamaged.Error()) != 2 {
 			t.Errorf("%d chains, %v\n%s", len(all), err, r.text())
 		}
 	})
@@ -417,7 +417,7 @@ func TestDamagedMember(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() {
 			ended <- Run(ctx, Config{
-				Folder: alone, Keep: time.Hour, Trouble: func(error) {}, Report: func(string, ...any) {},
+				To: Directory(alone), Keep: time.Hour, Trouble: func(error) {}, Report: func(string, ...any) {},
 				Begins: func(uint64, string) { asked++ },
 				Connect: func(context.Context, func(string) bool) (Member, error) {
 					c.RotSnapshot()
@@ -440,11 +440,11 @@ func TestRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := sample.NewCluster(t, 7)
 		c.Put("a", "1", 0)
-		r := start(t, c, Config{Folder: folder, Keep: 3 * time.Hour, chainAge: time.Hour})
+		r := start(t, c, Config{To: Directory(folder), Keep: 3 * time.Hour, chainAge: time.Hour})
 		time.Sleep(10*time.Hour + settled)
 		c.Put("a", "2", 0)
 		time.Sleep(settled)
-		all, err := Examine(t.Context(), folder, nil)
+		all, err := examine(t.Context(), Directory(folder))
 		if err != nil || len(all) < 4 || len(all) > 6 {
 			t.Errorf("%d chains, %v\n%s", len(all), err, r.text())
 		}
@@ -459,7 +459,7 @@ func TestFolderIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := sample.NewCluster(t, 7)
 		c.Put("a", "1", 0)
-		r := start(t, c, Config{Folder: folder, Keep: time.Hour})
+		r := start(t, c, Config{To: Directory(folder), Keep: time.Hour})
 		time.Sleep(settled)
 		c.Put("a", "2", 0)
 		time.Sleep(settled)
@@ -498,7 +498,7 @@ func TestHangingEnd(t *testing.T) {
 			ended := make(chan error, 1)
 			go func() {
 				ended <- Run(ctx, Config{
-					Folder: folder, Keep: time.Hour, Trouble: func(error) {},
+					To: Directory(folder), Keep: time.Hour, Trouble: func(error) {},
 					Begins: func(uint64, string) {}, Report: func(string, ...any) {},
 					Connect: func(context.Context, func(string) bool) (Member, error) {
 						if connected || !wrote {
@@ -526,13 +526,21 @@ func TestHangingEnd(t *testing.T) {
 func TestHopeless(t *testing.T) {
 	wrong := errors.New("no certificate")
 	err := Run(t.Context(), Config{
-		Folder:  backups(t),
+		To:      Directory(backups(t)),
 		Connect: func(context.Context, func(string) bool) (Member, error) { return Member{}, Hopeless(wrong) },
 	})
 	if !errors.Is(err, wrong) {
 		t.Error(err)
 	}
-	if err := Run(t.Context(), Config{Folder: filepath.Join(t.TempDir(), "not", "there")}); !errors.Is(err, os.ErrNotExist) {
+	if err := Run(t.Context(), Config{To: Directory(filepath.Join(t.TempDir(), "not", "there"))}); !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
+}
+
+func examine(ctx context.Context, r Repository) ([]State, error) {
+	heads, err := r.Heads(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.Examine(ctx, heads, ExamineOptions{})
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/backup/source"
-	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
 // beginAgain is the time between two attempts to begin a chain while the old one goes on. Each may fetch a whole snapshot.
@@ -44,12 +43,10 @@ func (s *session) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	newest, ok, err := s.folder.newest(at.ClusterID)
+	newest, ok, err := s.dest.claim(ctx, at.ClusterID)
 	switch {
 	case err != nil:
 		return err
-	case ok && s.isOthers(newest):
-		return fmt.Errorf("%w: there is a newer chain, %s", ErrTakenOver, newest.Name)
 	case ok:
 		s.current = s.start(ctx, func(ctx context.Context, k *keeper) error { return k.resume(ctx, newest) })
 	default:
@@ -69,20 +66,6 @@ func (s *session) follow(ctx context.Context) error {
 			}
 		}
 	}
-}
-
-// isOthers tells whether another run has begun a chain after this one had written to the cluster's backup.
-func (s *session) isOthers(newest chain.Chain) bool {
-	wrote := false
-	for name := range s.left {
-		if c, _ := chain.Parse(name); c.ClusterID == newest.ClusterID {
-			if !newest.Began.After(c.Began) {
-				return false
-			}
-			wrote = true
-		}
-	}
-	return wrote
 }
 
 func (s *session) start(ctx context.Context, work func(context.Context, *keeper) error) *keeper {
@@ -127,6 +110,7 @@ func (s *session) handle(ctx context.Context, e event) error {
 		return fmt.Errorf("%s: %w", s.member, e.err)
 	case e.what == ended && e.from == s.next && s.current != nil:
 		s.next, s.again = nil, time.After(beginAgain)
+		s.Stats.Failures.Add(1)
 		s.report(fmt.Errorf("start a new chain: %w", e.err))
 	case e.what == ended:
 		return e.err
@@ -134,32 +118,28 @@ func (s *session) handle(ctx context.Context, e event) error {
 		s.failures, s.trouble = 0, ""
 		s.Report("%s is up to date, and follows every write", e.from.chain.Name)
 		if e.from == s.next {
-			return s.replace()
+			return s.replace(ctx)
 		}
 	}
 	return nil
 }
 
 // replace ends the old chain, as the new one has all that was written, and deletes what is too old.
-func (s *session) replace() error {
+func (s *session) replace(ctx context.Context) error {
 	s.leave(s.current)
 	s.current, s.next, s.diverged = s.next, nil, false
-	retired, err := s.folder.retire(s.current.chain, s.Keep, s.now())
-	if retired != "" {
-		s.Report("%s is deleted: it ended before the retention period (--keep)", retired)
+	retired, err := s.dest.retire(ctx, s.current.chain)
+	for _, name := range retired {
+		s.Report("%s is deleted: it ended before the retention period (--keep)", name)
 	}
 	return err
 }
 
-// leave ends a keeper, if there is one, and notes how it leaves its chain.
+// leave ends a keeper, if there is one.
 func (s *session) leave(k *keeper) {
 	if k == nil {
 		return
 	}
 	k.stop()
 	<-k.done
-	if w := k.out.Load(); w != nil {
-		_, synced := w.revisions()
-		s.left[k.chain.Name] = left{w.number, synced}
-	}
 }

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/backup/archive"
+	"github.com/quorumkv/quorumkv/internal/backup/encryption"
 	"github.com/quorumkv/quorumkv/storage/chain"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
@@ -23,52 +25,72 @@ type State struct {
 	LastTime time.Time      // when it came; zero if it is the snapshot's
 	Mark     *chain.Mark    // up to where the chain was complete, if that is known
 	Damage   error          // why there is no snapshot, or why what Mark promises is not there
-	Journal  *chain.Journal // never nil
+	Journal  *chain.Journal // never nil; empty for an archived chain that was not extracted
 	Unread   bool           // only Bytes, Mark and Journal are known
+
+	Archived bool
+	Manifest *archive.Manifest // of an archived chain that has a mark
+	Untried  bool              // the objects are intact, but no restore was tried, because the secret key is missing
+}
+
+// Gaps returns the gaps within the chain.
+func (s State) Gaps() (gaps []chain.Gap) {
+	if s.Manifest == nil || !s.Journal.IsEmpty() {
+		return s.Journal.Gaps()
+	}
+	for _, g := range s.Manifest.Gaps {
+		gaps = append(gaps, chain.Gap{From: g.From, To: g.To, First: g.First, Last: g.Last})
+	}
+	return gaps
+}
+
+// LockedOut reports whether the backup ended because the source rejected its user.
+func (s State) LockedOut() bool {
+	_, ok := s.Journal.Lockout()
+	return ok || s.Manifest != nil && !s.Manifest.Lockout.IsZero()
 }
 
 // Current is the time up to which all that was written can be restored, if that is known.
 func (s State) Current() (time.Time, bool) {
-	if s.Mark == nil || !s.Unread && (s.Snapshot == 0 || s.Last < s.Mark.Revision) {
+	if s.Mark == nil || !s.Unread && (s.Snapshot == 0 || s.Last < s.Mark.Revision || s.Archived && s.Damage != nil) {
 		return time.Time{}, false
 	}
 	return s.Mark.Time, true
 }
 
-// Examine tries to restore a backup, without writing, the oldest chain first. moves, if it is not nil, is called with every part that was
-// read.
-func Examine(ctx context.Context, path string, moves func()) ([]State, error) {
-	f := folder{path}
-	return f.each(func(c chain.Chain) (State, error) { return f.examine(ctx, c, moves) })
+// ExamineOptions are the options of [Repository.Examine]. All may be left out.
+type ExamineOptions struct {
+	Quick      bool // only read up to where each chain was complete
+	Identities encryption.Identities
+	TempDir    string // where an archived chain is extracted
+	// Moves is called whenever a part of the backup was read, and Downloaded with the size of each part of an archived chain.
+	Moves      func()
+	Downloaded func(bytes int)
 }
 
-// Glance reads no more than up to where each chain was complete.
-func Glance(path string) ([]State, error) {
-	f := folder{path}
-	return f.each(f.glance)
-}
-
-func (f folder) each(look func(chain.Chain) (State, error)) ([]State, error) {
-	path := f.path
-	if info, err := os.Stat(path); err != nil {
-		return nil, err
-	} else if !info.IsDir() {
-		return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("not a directory")}
+// Examine tries to restore each of the chains, and returns what can be restored. It writes nothing to the repository.
+func (r Repository) Examine(ctx context.Context, heads []Head, o ExamineOptions) (all []State, err error) {
+	if o.Moves == nil {
+		o.Moves = func() {}
 	}
-	chains, err := chain.List(f.fs())
-	if err != nil {
-		return nil, err
-	}
-	var all []State
-	for _, c := range chains {
-		s, err := look(c)
-		if !exists(f.of(c)) {
-			continue // a run has just deleted it
+	f := folder{r.Dir}
+	for _, h := range heads {
+		var s State
+		switch {
+		case h.Archived:
+			s, err = r.examineArchived(ctx, h, o)
+		case o.Quick:
+			s, err = f.glance(h.Chain)
+		default:
+			s, err = f.examine(ctx, h.Chain, o.Moves)
 		}
-		if err != nil {
+		switch {
+		case !h.Archived && !exists(f.of(h.Chain)), errors.Is(err, errDeleted): // a run has just deleted it
+		case err != nil:
 			return nil, err
+		default:
+			all = append(all, s)
 		}
-		all = append(all, s)
 	}
 	return all, nil
 }

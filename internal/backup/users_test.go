@@ -39,7 +39,7 @@ func withBackup(t *testing.T, test func(*testing.T, *followed)) {
 }
 
 func (f *followed) start() {
-	f.run = start(f.t, f.Cluster, Config{Folder: f.folder, Keep: time.Hour})
+	f.run = start(f.t, f.Cluster, Config{To: Directory(f.folder), Keep: time.Hour})
 	time.Sleep(settled + 50*time.Millisecond) // not at the moment of a check
 }
 
@@ -47,7 +47,7 @@ func (f *followed) start() {
 func (f *followed) chain() State {
 	f.t.Helper()
 	synctest.Wait()
-	all, err := Examine(f.t.Context(), f.folder, nil)
+	all, err := examine(f.t.Context(), Directory(f.folder))
 	if err != nil || len(all) != 1 || all[0].Mark == nil {
 		f.t.Fatalf("%+v, %v\n%s", all, err, f.run.text())
 	}

@@ -18,40 +18,65 @@ func (c Chain) Lineage(fsys fs.FS) (lineage string, recorded bool, err error) {
 	return string(text), err == nil, err
 }
 
-// Lineages groups the complete chains of a folder by the history that they belong to, oldest first. A cluster ID has several
-// lineages if its source lost history: a member that was wiped keeps the ID, and so does a restored etcd.
+// Head is what the small files of a chain say about it.
+type Head struct {
+	Chain
+	Mark       *Mark // nil if the chain was never complete
+	Lineage    string
+	HasLineage bool // false for chains from builds that recorded none
+}
+
+// Head reads the mark and the lineage of a chain.
+func (c Chain) Head(fsys fs.FS) (Head, error) {
+	h := Head{Chain: c}
+	mark, complete, err := c.Complete(fsys)
+	if complete {
+		h.Mark = &mark
+		h.Lineage, h.HasLineage, err = c.Lineage(fsys)
+	}
+	return h, err
+}
+
+// Lineages returns [GroupLineages] of the chains in a folder. It skips a chain whose mark cannot be read.
 func Lineages(fsys fs.FS) ([][]Chain, error) {
 	all, err := List(fsys)
 	if err != nil {
 		return nil, err
 	}
-	type end struct {
-		group   int
-		mark    Mark
-		lineage string
-	}
-	var groups [][]Chain
-	ends := map[uint64]end{} // by cluster ID
+	var heads []Head
 	for _, c := range all {
-		mark, complete, err := c.Complete(fsys)
-		if err != nil || !complete {
-			continue
-		}
-		lineage, recorded, err := c.Lineage(fsys)
-		if err != nil {
+		h, err := c.Head(fsys)
+		if err != nil && h.Mark != nil {
 			return nil, err
 		}
-		before, ok := ends[c.ClusterID]
-		continues := ok && lineage == before.lineage
-		if ok && !recorded { // only a lower revision shows the loss
-			continues = mark.Revision >= before.mark.Revision || !before.mark.Time.Before(c.Began)
+		heads = append(heads, h)
+	}
+	return GroupLineages(heads), nil
+}
+
+// GroupLineages groups the complete chains by the history that they belong to, oldest first. A cluster ID has several lineages if its
+// source lost history: a member that was wiped keeps the ID, and so does a restored etcd.
+func GroupLineages(heads []Head) (groups [][]Chain) {
+	type end struct {
+		Head
+		group int
+	}
+	ends := map[uint64]end{} // by cluster ID
+	for _, h := range heads {
+		if h.Mark == nil {
+			continue
+		}
+		before, ok := ends[h.ClusterID]
+		continues := ok && h.Lineage == before.Lineage
+		if ok && !h.HasLineage { // only a lower revision shows the loss
+			continues = h.Mark.Revision >= before.Mark.Revision || !before.Mark.Time.Before(h.Began)
 		}
 		group := before.group
 		if !continues {
 			group, groups = len(groups), append(groups, nil)
 		}
-		groups[group] = append(groups[group], c)
-		ends[c.ClusterID] = end{group, mark, lineage}
+		groups[group] = append(groups[group], h.Chain)
+		ends[h.ClusterID] = end{h, group}
 	}
-	return groups, nil
+	return groups
 }

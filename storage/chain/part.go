@@ -15,6 +15,9 @@ type Limits struct {
 	Written int64
 }
 
+// ErrEnded means that an intact chain ends before the requested revision.
+var ErrEnded = errors.New("the chain ends")
+
 // Part is a history up to a limit.
 type Part struct {
 	*History
@@ -38,10 +41,10 @@ func (p *Part) Read() (Record, error) {
 	}
 	r, err := p.History.Next()
 	switch {
-	case errors.Is(err, io.EOF) && p.limits.Revision != 0:
-		return r, fmt.Errorf("the chain ends with revision %d", p.Last())
 	case errors.Is(err, io.EOF) && p.Last() < p.complete:
 		return r, &GapError{Last: p.Last(), Before: p.Damage()}
+	case errors.Is(err, io.EOF) && p.limits.Revision != 0:
+		return r, fmt.Errorf("%w with revision %d", ErrEnded, p.Last())
 	case err != nil:
 		return r, err
 	case r.Revision != nil && !p.limits.Time.IsZero() && r.Time.After(p.limits.Time) && r.Number() > p.limits.Written:

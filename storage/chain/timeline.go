@@ -58,14 +58,19 @@ type Gap struct {
 func (j *Journal) Gaps() (gaps []Gap) {
 	checks := j.timeline()
 	for i := 1; i < len(checks); i++ {
-		before, c := checks[i-1], checks[i]
-		changed := c.Revision != before.Revision || authChanged(before, c)
-		if changed && (c.Resumed || c.Answered.Sub(before.Asked) > MaxPause) {
-			unrecorded := before == j.base && j.Started().IsZero()
-			gaps = append(gaps, Gap{before.Asked, c.Answered, before.Revision + 1, c.Revision, unrecorded})
+		if g, ok := GapBetween(checks[i-1], checks[i]); ok {
+			g.Unrecorded = checks[i-1] == j.base && j.Started().IsZero()
+			gaps = append(gaps, g)
 		}
 	}
 	return gaps
+}
+
+// GapBetween returns the gap between two consecutive checks, if there is one.
+func GapBetween(before, c Check) (g Gap, ok bool) {
+	changed := c.Revision != before.Revision || authChanged(before, c)
+	interrupted := c.Resumed || c.Answered.Sub(before.Asked) > MaxPause
+	return Gap{From: before.Asked, To: c.Answered, First: before.Revision + 1, Last: c.Revision}, changed && interrupted
 }
 
 func authChanged(before, c Check) bool {

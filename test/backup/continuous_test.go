@@ -85,7 +85,12 @@ func testContinuous(t *testing.T, server cluster.Program) {
 	revision := c.Revision(0)
 	var newest backup.State
 	for late := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		all, err := backup.Examine(t.Context(), folder, nil)
+		repo := backup.Directory(folder)
+		heads, err := repo.Heads(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		all, err := repo.Examine(t.Context(), heads, backup.ExamineOptions{})
 		if err != nil || len(all) != 1 {
 			t.Fatalf("%d chains, %v\n%v", len(all), err, run.Lines())
 		}

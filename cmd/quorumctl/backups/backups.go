@@ -1,4 +1,4 @@
-// Package backups has the command backup, which keeps a continuous backup: every revision, a second or two after it was written.
+// Package backups has the command backup, which keeps a continuous backup: every revision, shortly after it was written.
 //
 // This package is an implementation detail of QuorumKV and is not meant for users.
 package backups

@@ -3,8 +3,6 @@ package backups
 import (
 	"fmt"
 	"io"
-	"path/filepath"
-	"strings"
 
 	"github.com/quorumkv/quorumkv/internal/backup"
 	"github.com/quorumkv/quorumkv/storage/chain"
@@ -33,17 +31,9 @@ func findConflicts(lineages [][]chain.Chain) (conflicts []conflictReport) {
 	return conflicts
 }
 
-func (c conflictReport) write(out io.Writer, folder string) {
-	move := func(names []string) string {
-		old := filepath.Join(folder, backup.OldFolder)
-		var paths []string
-		for _, name := range names {
-			paths = append(paths, filepath.Join(folder, name))
-		}
-		return fmt.Sprintf("mkdir -p %s && mv %s %s", old, strings.Join(paths, " "), old)
-	}
+func (c conflictReport) write(out io.Writer, repo backup.Repository) {
 	fmt.Fprintf(out, "CONFLICT: %s lacks history that %s has: the source lost its data, or was restored.\n", c.Later[0],
 		c.Earlier[len(c.Earlier)-1])
-	fmt.Fprintf(out, "      If that was intended, move the earlier chains away: %s\n", move(c.Earlier))
-	fmt.Fprintf(out, "      If not, stop the backup, repair the cluster, and move the later chains away: %s\n", move(c.Later))
+	fmt.Fprintf(out, "      If that was intended, move the earlier chains away: %s\n", moveCommand(repo, c.Earlier))
+	fmt.Fprintf(out, "      If not, stop the backup, repair the cluster, and move the later chains away: %s\n", moveCommand(repo, c.Later))
 }

@@ -34,7 +34,7 @@ func findGaps(all []backup.State) (gaps []gapReport) {
 			gaps = append(gaps, gapBetween(before, s)...)
 		}
 		previous[s.ClusterID] = s
-		for _, g := range s.Journal.Gaps() {
+		for _, g := range s.Gaps() {
 			gaps = append(gaps, newGapReport(s.Name, g))
 		}
 	}
@@ -52,7 +52,7 @@ func gapBetween(before, after backup.State) []gapReport {
 		}
 	case !gap.From.Before(gap.To):
 		return nil
-	case before.Last != 0 && before.Journal.IsEmpty(): // earlier builds did not mark a chain when they left it
+	case before.Last != 0 && !before.Archived && before.Journal.IsEmpty(): // earlier builds did not mark a chain when they left it
 		return nil
 	}
 	return []gapReport{gap}

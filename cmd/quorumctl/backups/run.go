@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -19,27 +21,39 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/location"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/backup"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
 )
 
-const runHelp = "Run a continuous backup: save a snapshot in a directory, then append every revision a second or two after it is\n" +
-	"written. A snapshot and the revisions that follow it form a chain.\n\n" +
-	"The command runs until it is stopped. If it loses the connection or cannot write to the directory, it retries every\n" +
-	"10 seconds and resumes where it left off. It starts a new chain with a new snapshot once a day, and whenever the\n" +
-	"current chain cannot be continued. It then deletes the oldest chain if that chain ended more than --keep ago.\n\n" +
-	"Changes to users, roles and the authentication setting are also saved. When the source is etcd, each such change\n" +
-	"requires a temporary snapshot, so the directory needs space for one more snapshot. If authentication is enabled, the\n" +
-	"command needs a user with the root role.\n\n" +
-	"The files contain every value that was written, unencrypted, and are readable only by their owner. If a second\n" +
-	"`backup run` is started on the same directory, it takes over and the first one exits with code 5."
+const runHelp = `Run a continuous backup: save a snapshot in a directory or an S3 bucket, then every revision shortly after it is
+written. A snapshot and the revisions that follow it form a chain.
+
+The command runs until it is stopped. If it loses the connection or cannot write the backup, it retries every
+10 seconds and resumes where it left off. It starts a new chain with a new snapshot once a day, and whenever the
+current chain cannot be continued. It then deletes the oldest chain if that chain ended more than --keep ago.
+
+Changes to users, roles and the authentication setting are also saved. When the source is etcd, each such change
+requires a temporary snapshot, so the directory or --temp-dir needs space for one more snapshot. If authentication is
+enabled, the command needs a user with the root role.
+
+Without --recipient, the backup contains every value in clear text. A directory is then at most two seconds behind,
+and if a second command is started on it, the second takes over and the first exits with code 5.
+
+With --recipient or a bucket, revisions are stored every --interval, and every start begins a new chain. A second
+command waits as a spare while the first one works.
+
+` + location.BucketHelp
 
 // days is a duration that may be written as 7d.
 type days time.Duration
 
 func (d *days) String() string {
+	if time.Duration(*d) == backup.Forever {
+		return "forever"
+	}
 	if h := time.Duration(*d).Hours(); h >= 24 && h == float64(int(h/24)*24) {
 		return strconv.Itoa(int(h/24)) + "d"
 	}
@@ -47,6 +61,10 @@ func (d *days) String() string {
 }
 
 func (d *days) Set(text string) error {
+	if text == "forever" {
+		*d = days(backup.Forever)
+		return nil
+	}
 	if n, ok := strings.CutSuffix(text, "d"); ok {
 		if count, err := strconv.ParseUint(n, 10, 16); err == nil {
 			*d = days(time.Duration(count) * 24 * time.Hour)
@@ -55,30 +73,41 @@ func (d *days) Set(text string) error {
 	}
 	parsed, err := time.ParseDuration(text)
 	if err != nil || parsed < 0 {
-		return errors.New("must be a duration such as 7d or 36h")
+		return errors.New("must be a duration such as 7d or 36h, or forever")
 	}
 	*d = days(parsed)
 	return nil
 }
 
 // Type is what a message says is allowed, after "a".
-func (d *days) Type() string { return "number of days or hours, such as 7d or 36h" }
+func (d *days) Type() string { return "number of days or hours, such as 7d or 36h, or forever" }
+
+// runFlags are the flags of `backup run`.
+type runFlags struct {
+	to, metrics string
+	keep        days
+	interval    time.Duration
+	location    *location.Flags
+}
 
 func newRun(run *program.Run) *cobra.Command {
-	var to string
-	keep := days(7 * 24 * time.Hour)
+	f := runFlags{keep: days(7 * 24 * time.Hour)}
 	cmd := &cobra.Command{
-		Use:   "run --to <directory>",
-		Short: "Back up every revision to a directory until stopped",
+		Use:   "run --to <directory or bucket>",
+		Short: "Back up every revision to a directory or a bucket until stopped",
 		Long:  runHelp,
 		Example: `  quorumctl backup run --to backups
   quorumctl backup run --to backups --keep 30d`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().StringVar(&to, "to", "", "backup directory; it is created if it does not exist, but its parent must exist")
-	cmd.Flags().Var(&keep, "keep", "retention period: keep chains that ended within this `time`")
+	cmd.Flags().StringVar(&f.to, "to", "", "s3://bucket/prefix, or a directory; it is created if it does not exist, but its parent must exist")
+	cmd.Flags().Var(&f.keep, "keep", "retention period: keep chains that ended within this `time`, or \"forever\"")
+	cmd.Flags().DurationVar(&f.interval, "interval", backup.MaxInterval, "time between uploads to a bucket or an encrypted directory, 1s to 10s")
+	cmd.Flags().StringVar(&f.metrics, "listen-metrics", "", "serve Prometheus metrics at this `host:port`")
+	program.FromEnviron(cmd, "keep", "interval", "listen-metrics")
+	f.location = location.WriteFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if to == "" || len(args) > 0 {
+		if f.to == "" || len(args) > 0 {
 			return exit.Errorf(exit.BadArgs, "backup run requires --to and takes no arguments").
 				Hint("for example: quorumctl backup run --to backups")
 		}
@@ -86,39 +115,80 @@ func newRun(run *program.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		stop := run.UntilSignal()
-		defer stop.Release()
-		say := func(format string, args ...any) {
-			fmt.Fprintf(run.Stdout, format+"\n", args...)
-			run.Stdout.Flush()
-		}
-		var member atomic.Value // that was asked last
-		member.Store("")
-		err = backup.Run(stop.Ctx, backup.Config{
-			Folder: to, Keep: time.Duration(keep), Report: say, Warn: run.Warnf,
-			Begins: func(cluster uint64, chain string) {
-				fmt.Fprintf(run.Stderr, "Saving a snapshot of cluster %x in %s\n", cluster, filepath.Join(to, chain))
-			},
-			Connect: func(ctx context.Context, damaged func(string) bool) (backup.Member, error) {
-				m, err := connect(ctx, set, damaged)
-				member.Store(m.Name)
-				return m, err
-			},
-			Trouble: func(err error) {
-				if source.IsDamage(err) {
-					run.Warnf("%v. Trying another member if there is one; this member is retried after 10 minutes", err)
-					return
-				}
-				run.Warnf("the backup is paused and retries every 10 seconds: %s", inWords(member.Load().(string), err))
-			},
-		})
+		config, err := f.config(run)
 		if err != nil {
-			return explain(err, to)
+			return err
 		}
-		say("Stopped. To resume: quorumctl backup run --to %s", to)
-		return nil
+		if f.metrics != "" {
+			address, stop, err := serveMetrics(f.metrics, config.Stats)
+			if err != nil {
+				return err
+			}
+			defer stop()
+			fmt.Fprintf(run.Stderr, "Serving metrics at http://%s/metrics\n", address)
+		}
+		return follow(run, set, config, f.to)
 	}
 	return cmd
+}
+
+func (f runFlags) config(run *program.Run) (c backup.Config, err error) {
+	if f.interval < backup.MinInterval || f.interval > backup.MaxInterval {
+		return c, exit.Errorf(exit.BadArgs, "--interval %v is out of range", f.interval).
+			Hint("specify a duration from %v to %v", backup.MinInterval, backup.MaxInterval)
+	}
+	access, err := f.location.Load(run)
+	if err != nil {
+		return c, err
+	}
+	repo, err := access.Repository(f.to)
+	if err != nil {
+		return c, explain(err, f.to)
+	}
+	return backup.Config{
+		To: repo, Keep: time.Duration(f.keep), Recipients: access.Recipients, Interval: f.interval, TempDir: access.TempDir,
+		Stats: new(backup.Stats),
+	}, nil
+}
+
+// follow runs the backup until a signal arrives.
+func follow(run *program.Run, set connection.Settings, c backup.Config, to string) error {
+	stop := run.UntilSignal()
+	defer stop.Release()
+	var printing sync.Mutex
+	c.Report = func(format string, args ...any) {
+		printing.Lock()
+		defer printing.Unlock()
+		fmt.Fprintf(run.Stdout, format+"\n", args...)
+		run.Stdout.Flush()
+	}
+	c.Warn = run.Warnf
+	c.Begins = func(cluster uint64, chain string) {
+		fmt.Fprintf(run.Stderr, "Saving a snapshot of cluster %x in %s\n", cluster, c.To.Path(chain))
+	}
+	c.Progress = logProgress(run.Stderr)
+	var member atomic.Value // that was asked last
+	member.Store("")
+	c.Connect = func(ctx context.Context, damaged func(string) bool) (backup.Member, error) {
+		m, err := connect(ctx, set, damaged)
+		member.Store(m.Name)
+		return m, err
+	}
+	c.Trouble = func(err error) {
+		if source.IsDamage(err) {
+			run.Warnf("%v. Trying another member if there is one; this member is retried after 10 minutes", err)
+			return
+		}
+		run.Warnf("the backup is paused and retries every 10 seconds: %s", cmp.Or(location.Line(err), inWords(member.Load().(string), err)))
+	}
+	if err := backup.Run(stop.Ctx, c); err != nil {
+		return explain(err, to)
+	}
+	if len(c.Recipients.Names) > 0 {
+		to += " --recipient ..."
+	}
+	c.Report("Stopped. To resume: quorumctl backup run --to %s", to)
+	return nil
 }
 
 // connect finds a member that knows a leader, one that is not damaged if possible.
@@ -161,6 +231,9 @@ func explain(err error, folder string) error {
 		if source.IsDenied(err) {
 			f.Hint("%s", backup.NeedsRoot)
 		}
+		return f
+	}
+	if f = location.Explain(folder, err, exit.Failure); f != nil {
 		return f
 	}
 	f = exit.Errorf(exit.Failure, "%w", err)

@@ -17,6 +17,8 @@ type Saved struct {
 	Keys     int64  `json:"keys"` // that exist at this revision
 	Size     int64  `json:"size"`
 	Version  string `json:"version,omitempty"` // of the server's storage
+	// Encrypted is set if the snapshot is encrypted with age.
+	Encrypted bool `json:"encrypted,omitempty"`
 }
 
 // NewSaves returns a printer for saved snapshots: every format except protobuf.
@@ -38,6 +40,9 @@ func (s simple) Saved(v Saved) error {
 		keys = "key"
 	}
 	fmt.Fprintf(&p.text, "Revision %d, %d %s, %s\n", v.Revision, v.Keys, keys, SizeText(v.Size))
+	if v.Encrypted {
+		p.text.WriteString("The snapshot is encrypted\n")
+	}
 	_, err := s.c.Out.Write(p.text.Bytes())
 	return err
 }

@@ -17,11 +17,23 @@ import (
 var environPrefixes = []string{"QUORUMCTL_", "ETCDCTL_"}
 
 // notFlags are variables with those prefixes that are not flags of every command: the version switch that etcdctl 3.3
-// needed, flags of `endpoint` and `drill`, and the arguments of `watch`.
-var notFlags = []string{"API", "CLUSTER", "DRILLS_TOKEN", "WATCH_KEY", "WATCH_RANGE_END"}
+// needed, flags of `endpoint`, `drill`, `snapshot` and `backup`, and the arguments of `watch`.
+var notFlags = []string{
+	"API", "CLUSTER", "DRILLS_TOKEN", "WATCH_KEY", "WATCH_RANGE_END",
+	"IDENTITY", "INTERVAL", "KEEP", "LISTEN_METRICS", "RECIPIENT", "RECIPIENTS_FILE", "S3_INSTANCE_ROLE", "TEMP_DIR",
+}
 
-// ApplyEnviron sets every flag that cmd inherits and the command line does not give from its variable. An empty
-// variable counts as absent.
+const fromEnviron = "from-environ"
+
+// FromEnviron lets [Run.ApplyEnviron] set flags of one command. Their variables belong in notFlags.
+func FromEnviron(cmd *cobra.Command, flags ...string) {
+	for _, name := range flags {
+		cmd.Flags().Lookup(name).Annotations = map[string][]string{fromEnviron: nil}
+	}
+}
+
+// ApplyEnviron sets the flags that cmd inherits, and the flags of [FromEnviron], from their environment variables, unless the command line
+// gives them. An empty variable counts as absent.
 func (run *Run) ApplyEnviron(cmd *cobra.Command) error {
 	set := make(map[string]string)
 	for _, kv := range run.Environ {
@@ -32,7 +44,7 @@ func (run *Run) ApplyEnviron(cmd *cobra.Command) error {
 
 	var err error
 	var known []string
-	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
+	apply := func(f *pflag.Flag) {
 		known = append(known, environName(f.Name))
 		if f.Changed || err != nil {
 			return
@@ -53,6 +65,12 @@ func (run *Run) ApplyEnviron(cmd *cobra.Command) error {
 					Hint("%s is %q; allowed: %s", name, value, allowedText(f.Value.Type()))
 			}
 			return
+		}
+	}
+	cmd.InheritedFlags().VisitAll(apply)
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if _, ok := f.Annotations[fromEnviron]; ok {
+			apply(f)
 		}
 	})
 	if err != nil {

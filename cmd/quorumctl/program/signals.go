@@ -30,11 +30,19 @@ func (run *Run) UntilSignal() *StopSignal { return run.watchSignals(nil) }
 // UntilSignals is for commands that also want to know of a second signal, see StopSignal.Again.
 func (run *Run) UntilSignals() *StopSignal { return run.watchSignals(make(chan struct{})) }
 
-func (run *Run) watchSignals(again chan struct{}) *StopSignal {
+// UntilSignalOrHangup also ends with SIGHUP, unless nohup(1) ignores it. It is for commands that must delete clear-text files.
+func (run *Run) UntilSignalOrHangup() *StopSignal {
+	if signal.Ignored(syscall.SIGHUP) {
+		return run.UntilSignal()
+	}
+	return run.watchSignals(nil, syscall.SIGHUP)
+}
+
+func (run *Run) watchSignals(again chan struct{}, more ...os.Signal) *StopSignal {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &StopSignal{Ctx: ctx, cancel: cancel, Again: again, released: make(chan struct{}), watched: make(chan struct{})}
 	signals := make(chan os.Signal, 1) // sent by the runtime, which drops what nobody takes
-	run.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	run.Notify(signals, append(more, os.Interrupt, syscall.SIGTERM)...)
 	go func() { // ends with Release
 		defer close(s.watched)
 		defer signal.Stop(signals)

@@ -1,10 +1,11 @@
 package snapshots
 
 import (
+	"context"
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
@@ -15,16 +16,32 @@ import (
 
 // chainSource is a chain of a continuous backup that is to be restored.
 type chainSource struct {
-	chain.Chain
-	folder  string // in which it is
-	mark    chain.Mark
-	limits  chain.Limits
-	journal *chain.Journal
-	part    *chain.Part      // set by later
-	users   chain.AuthChoice // set by auth
+	backup.Head
+	repo     backup.Repository
+	heads    []backup.Head // of all chains in repo
+	folder   string        // has the chain's files: repo, or a temporary directory
+	warnings []string
+	mark     chain.Mark
+	limits   chain.Limits
+	journal  *chain.Journal
+	part     *chain.Part      // set by later
+	users    chain.AuthChoice // set by auth
 }
 
-func (c *chainSource) base() string { return filepath.Join(c.folder, c.Name, chain.BaseName) }
+// path returns where the chain is stored, for messages.
+func (c *chainSource) path() string { return c.pathOf(c.Name) }
+
+func (c *chainSource) pathOf(name string) string {
+	path := c.repo.Path(name)
+	if full, err := filepath.Abs(path); err == nil && c.repo.Dir != "" {
+		return full
+	}
+	return path
+}
+
+func (c *chainSource) base() input {
+	return input{c.pathOf(c.Name + "/" + chain.BaseName), filepath.Join(c.folder, c.Name, chain.BaseName)}
+}
 
 // later gives the revisions after the chain's snapshot.
 func (c *chainSource) later(snapshot int64) (convert.Changes, error) {
@@ -47,66 +64,21 @@ func (c *chainSource) auth(revision int64) *chain.Auth {
 
 // issued returns the highest revision in the folder. Chains of other cluster IDs count, because the backup follows a cluster through
 // its restores. So do the chains that moving some to a subfolder has separated from this one.
-func (c *chainSource) issued() int64 {
+func (c *chainSource) issued(ctx context.Context) int64 {
+	heads := c.heads
+	if dir := c.repo.Dir; dir != "" {
+		for _, other := range []string{filepath.Dir(c.pathOf("")), filepath.Join(dir, backup.OldFolder)} {
+			more, _ := backup.Directory(other).Heads(ctx) // a chain that cannot be read tells nothing
+			heads = slices.Concat(heads, more)
+		}
+	}
 	highest := c.journal.Last().Revision
-	for _, folder := range []string{c.folder, filepath.Dir(c.folder), filepath.Join(c.folder, backup.OldFolder)} {
-		fsys := os.DirFS(folder)
-		all, _ := chain.List(fsys) // a chain that cannot be read tells nothing
-		for _, other := range all {
-			if mark, ok, _ := other.Complete(fsys); ok {
-				highest = max(highest, mark.Revision)
-			}
+	for _, h := range heads {
+		if h.Mark != nil {
+			highest = max(highest, h.Mark.Revision)
 		}
 	}
 	return highest
-}
-
-// findChain returns the chain to restore, or nil if name is no folder of a continuous backup.
-func (f *restoreFlags) findChain(name string) (*chainSource, error) {
-	limits, err := f.limits()
-	if err != nil {
-		return nil, err
-	}
-	full, err := filepath.Abs(name)
-	if err != nil {
-		return nil, err
-	}
-	if c, ok := chain.Parse(filepath.Base(full)); ok && exists(filepath.Join(full, chain.BaseName)) {
-		return newChainSource(filepath.Dir(full), c, limits)
-	}
-	all, err := chain.List(os.DirFS(full))
-	if err != nil || len(all) == 0 {
-		if f.revision != 0 || f.time != "" {
-			return nil, exit.Errorf(exit.BadArgs, "%s is not a continuous backup, which --time and --revision require", name).
-				Hint("specify the directory that `quorumctl backup run` writes to")
-		}
-		return nil, nil // a file, or something that others explain
-	}
-	if f.revision != 0 {
-		return nil, exit.Errorf(exit.BadArgs, "--revision requires the directory of one chain, because several chains may contain "+
-			"the same revision").
-			Hint("`quorumctl backup status %s` lists the chains; for example: %s", name, filepath.Join(name, all[len(all)-1].Name))
-	}
-	c, err := chooseChain(name, limits.Time)
-	if err != nil {
-		return nil, err
-	}
-	return newChainSource(full, c, limits)
-}
-
-func newChainSource(folder string, c chain.Chain, limits chain.Limits) (*chainSource, error) {
-	mark, _, err := c.Complete(os.DirFS(folder))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && limits == (chain.Limits{}) {
-		return nil, exit.Errorf(exit.Failure, "%w", err).Hint("see `quorumctl backup status %s`", folder)
-	}
-	journal, err := c.Journal(os.DirFS(folder))
-	if err != nil {
-		return nil, explain(folder, err)
-	}
-	if !limits.Time.IsZero() {
-		limits.Written = journal.WrittenBy(limits.Time)
-	}
-	return &chainSource{Chain: c, folder: folder, mark: mark, journal: journal, limits: limits}, nil
 }
 
 // timeLayouts are how --time may be written. Without a zone it is UTC, as `backup status` prints it.
@@ -132,7 +104,14 @@ func (c *chainSource) explainBroken(err error) error {
 	if !errors.As(err, &broken) {
 		return err
 	}
-	return exit.Errorf(exit.Failure, "%s is corrupt %w", c.Name, err).
-		Hint("to restore the revisions before the corruption: quorumctl snapshot restore %s --revision %d --data-dir DIR",
-			filepath.Join(c.folder, c.Name), broken.Last)
+	if errors.Is(err, chain.ErrEnded) {
+		return exit.Errorf(exit.Failure, "%s does not have revision %d: %w", c.Name, c.limits.Revision, broken.Err).
+			Hint("`quorumctl backup status %s` lists the revisions of each chain", c.repo.Path(""))
+	}
+	return c.adviseIntactPart(exit.Errorf(exit.Failure, "%s is corrupt %w", c.Name, err), broken.Last)
+}
+
+func (c *chainSource) adviseIntactPart(f *exit.Error, last int64) error {
+	return f.Hint("to restore the revisions before the corruption: quorumctl snapshot restore %s --revision %d --data-dir DIR", c.path(), last).
+		Hint("repeat your other flags in that command, except --time")
 }

@@ -2,43 +2,36 @@ package snapshots
 
 import (
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
-	"github.com/quorumkv/quorumkv/storage/chain"
+	"github.com/quorumkv/quorumkv/internal/backup"
 )
 
 // chooseChain returns the chain of a folder that covers a time, or the newest if the time is zero. It refuses to choose between
 // clusters, or between histories of one cluster ID.
-func chooseChain(folder string, at time.Time) (chain.Chain, error) {
-	fsys := os.DirFS(folder)
-	lineages, err := chain.Lineages(fsys)
-	if err != nil {
-		return chain.Chain{}, exit.Errorf(exit.Failure, "%w", err)
-	}
-	var chosen chain.Chain
+func chooseChain(repo backup.Repository, heads []backup.Head, at time.Time) (backup.Head, error) {
+	folder := repo.Path("")
+	var chosen backup.Head
 	var names []string
 	clusters := map[uint64]bool{}
-	for _, lineage := range lineages {
-		var mark chain.Mark
+	for _, lineage := range backup.Lineages(heads) {
 		found := false
 		for _, c := range lineage {
+			h := heads[slices.IndexFunc(heads, func(h backup.Head) bool { return h.Name == c.Name })]
 			// Chains overlap. The snapshot of the later one may already have writes from after that time.
-			if !at.IsZero() && (c.Began.After(at) || found && (!mark.Time.Before(at) || startedAfter(fsys, c, at))) {
+			if !at.IsZero() && (h.Began.After(at) || found && (!chosen.Mark.Time.Before(at) || startedAfter(repo, h, at))) {
 				break
 			}
-			if m, ok, _ := c.Complete(fsys); ok {
-				chosen, mark, found = c, m, true
-			}
+			chosen, found = h, true
 		}
 		if found {
 			clusters[chosen.ClusterID] = true
-			names = append(names, fmt.Sprintf("%s (up to %s UTC, revision %d)", filepath.Join(folder, chosen.Name),
-				mark.Time.UTC().Format(time.DateTime), mark.Revision))
+			names = append(names, fmt.Sprintf("%s (up to %s UTC, revision %d)", repo.Path(chosen.Name),
+				chosen.Mark.Time.UTC().Format(time.DateTime), chosen.Mark.Revision))
 		}
 	}
 	var f *exit.Error
@@ -61,10 +54,13 @@ func chooseChain(folder string, at time.Time) (chain.Chain, error) {
 }
 
 // startedAfter reports whether a chain began after a time that is within the second in the chain's name.
-func startedAfter(fsys fs.FS, c chain.Chain, at time.Time) bool {
-	if at.Sub(c.Began) >= time.Second {
+func startedAfter(repo backup.Repository, h backup.Head, at time.Time) bool {
+	switch {
+	case at.Sub(h.Began) >= time.Second:
 		return false
+	case h.Archived:
+		return h.Manifest.Started.After(at)
 	}
-	journal, err := c.Journal(fsys)
+	journal, err := h.Journal(os.DirFS(repo.Dir))
 	return err == nil && journal.Started().After(at)
 }

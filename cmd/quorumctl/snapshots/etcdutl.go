@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/location"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 )
 
@@ -53,5 +54,6 @@ func newEtcdutlRestore(run *program.Run) *cobra.Command {
 	flags.BoolVar(&f.markCompacted, "mark-compacted", false, "compact the history up to the new revision; requires --bump-revision")
 	flags.StringVar(&f.walDir, "wal-dir", "", "the server's --wal-dir; it must be new or empty, and is filled at the first start")
 	flags.Uint64("initial-memory-map-size", 0, "ignored")
+	f.location = location.ReadFlags(cmd, besideDataDir)
 	return cmd
 }

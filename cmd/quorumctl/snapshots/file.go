@@ -27,8 +27,8 @@ func argument(cmd *cobra.Command, args []string) (string, error) {
 }
 
 // openFile reads and verifies a snapshot file. With anyway it may lack its SHA-256, or have another one. late is told of each part.
-func openFile(ctx context.Context, run *program.Run, late program.Late, name string, anyway bool) (*convert.Source, error) {
-	file, err := os.Open(name)
+func openFile(ctx context.Context, run *program.Run, late program.Late, in input, anyway bool) (*convert.Source, error) {
+	file, err := os.Open(in.path)
 	if err != nil {
 		return nil, exit.Errorf(exit.Failure, "%w", err)
 	}
@@ -38,23 +38,23 @@ func openFile(ctx context.Context, run *program.Run, late program.Late, name str
 		return nil, exit.Errorf(exit.Failure, "%w", err)
 	}
 	if info.IsDir() {
-		return nil, explainFolder(name)
+		return nil, explainFolder(in.name)
 	}
 	bar := run.Progress("bytes verified", info.Size())
 	defer bar.Finish()
 	source, err := convert.Open(interruptible{file, ctx}, info.Size(), anyway, func(bytes int) { bar.Add(bytes); late.Moves() })
 	if err != nil {
-		return nil, explain(name, err)
+		return nil, explain(in, err)
 	}
 	return source, nil
 }
 
 // openIntact is openFile for a file that may lack its SHA-256, but must not have a wrong one.
-func openIntact(ctx context.Context, run *program.Run, late program.Late, name string) (*convert.Source, error) {
-	source, err := openFile(ctx, run, late, name, true)
+func openIntact(ctx context.Context, run *program.Run, late program.Late, in input) (*convert.Source, error) {
+	source, err := openFile(ctx, run, late, in, true)
 	if err == nil && errors.Is(source.Unverified, convert.ErrWrongSum) {
 		source.Close()
-		return nil, explain(name, source.Unverified)
+		return nil, explain(in, source.Unverified)
 	}
 	return source, err
 }
@@ -94,17 +94,21 @@ func exists(name string) bool {
 }
 
 // explain says what to do about a file that is refused.
-func explain(name string, err error) error {
+func explain(in input, err error) error {
+	name := in.name
 	f := exit.Errorf(exit.Failure, "%s: %w", name, err)
 	switch {
 	case errors.Is(err, convert.ErrNoSnapshot):
-		if isMarker(name) {
+		if isMarker(in.path) {
 			return f.Because("%s is not a backup: it is the marker file that QuorumKV keeps at member/snap/db, and contains no data", name).
 				Hint("change jobs that copy member/snap/db to run `quorumctl snapshot save FILE` against a running member").
 				Hint("if you have the whole data directory, create a new cluster from it: quorumctl recover DIR --plan")
 		}
-		if unpack := packer(name); unpack != "" {
+		if unpack := packer(in.path); unpack != "" {
 			return f.Because("%s is compressed", name).Hint("decompress it first: %s %s", unpack, name)
+		}
+		if isEncryptedFile(in.path) {
+			return f.Because("%s is encrypted", name).Hint("decrypt it first: age -d -i key.txt -o backup.db %s", name)
 		}
 		return f.Hint("specify a file written by `quorumctl snapshot save` or `etcdctl snapshot save`")
 	case errors.Is(err, convert.ErrCutOff):

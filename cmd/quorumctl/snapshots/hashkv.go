@@ -63,7 +63,7 @@ func hashFile(run *program.Run, name string, revision int64) (hash mvcc.HashKV, 
 			run.EndedBy, err = stop.Got, &exit.Error{Code: stop.ExitCode()}
 		}
 	}()
-	source, err := openIntact(stop.Ctx, run, late, name)
+	source, err := openIntact(stop.Ctx, run, late, localFile(name))
 	if err != nil {
 		return hash, err
 	}
@@ -88,7 +88,7 @@ func hashFile(run *program.Run, name string, revision int64) (hash mvcc.HashKV, 
 		return hash, exit.Errorf(exit.Failure, "no space left in %s", os.TempDir()).Hint(needsSpace)
 	}
 	if err != nil {
-		return hash, explain(name, err)
+		return hash, explain(localFile(name), err)
 	}
 	if staged.Snapshot.EmptyRows > 0 {
 		run.Warnf("%s", emptyRowsNote)

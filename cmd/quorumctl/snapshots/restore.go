@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/location"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/env"
@@ -39,6 +41,9 @@ const restoreHelp = "Create the data directories of a new cluster from a snapsho
 	"chain is restored with all revisions. --time restores the revisions up to that time. --revision restores up to and\n" +
 	"including that revision, and requires the directory of one chain. Users, roles and the authentication setting are\n" +
 	"restored as they were at that point. The command warns about anything that the backup lacks.\n\n" +
+	"A backup that is encrypted or in a bucket is first verified and copied to --temp-dir. If an object is missing or\n" +
+	"changed, nothing is restored, and the error names the last intact revision.\n\n" +
+	location.BucketHelp + "\n\n" +
 	"The flags of `etcdutl snapshot restore` are accepted. Where one is not supported, the error says what to do instead."
 
 const skipHashCheckUsage = "accept a file with a missing or wrong SHA-256 checksum, such as a copy of etcd's member/snap/db"
@@ -54,6 +59,8 @@ type restoreFlags struct {
 	exact, markCompacted           bool
 	skipHashCheck, withoutAuth     bool
 	walDir, token, ignoredMapBytes string
+
+	location *location.Flags
 
 	nested bool // not a flag: the result has the layout below member/
 }
@@ -82,10 +89,17 @@ func (f *restoreFlags) register(flags *pflag.FlagSet) {
 	}
 }
 
+// besideDataDir describes where a restore keeps its temporary copy. That file system is meant for data of this size.
+const besideDataDir = "the parent of --data-dir if it is writable, otherwise TMPDIR"
+
+func (f *restoreFlags) newFetcher(run *program.Run) (*fetcher, error) {
+	return newFetcher(run, f.location, filepath.Dir(f.dataDir))
+}
+
 func newRestore(run *program.Run) *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
-		Use:   "restore <file or directory> --data-dir <directory> [options]",
+		Use:   "restore <file, directory or bucket> --data-dir <directory> [options]",
 		Short: "Restore a snapshot or a continuous backup as a new cluster",
 		Long:  restoreHelp,
 		Example: `  quorumctl snapshot restore backup.db --data-dir restored
@@ -93,6 +107,7 @@ func newRestore(run *program.Run) *cobra.Command {
 		DisableFlagsInUseLine: true,
 	}
 	f.register(cmd.Flags())
+	f.location = location.ReadFlags(cmd, besideDataDir)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		file, err := argument(cmd, args)
 		if err != nil {
@@ -136,23 +151,34 @@ type restoredMember struct {
 	Folder   string   `json:"folder"`
 }
 
-func restore(run *program.Run, printer output.Report, f restoreFlags, file string, members []apply.Member) error {
+func restore(run *program.Run, printer output.Report, f restoreFlags, file string, members []apply.Member) (err error) {
 	late := run.WarnWhenLate("still waiting for disk I/O on %s or %s", file, f.dataDir)
 	defer late.Stop()
 	if _, err := vacant(f.dataDir); err != nil {
 		return err // before the whole file is read
 	}
-	chain, err := f.findChain(file)
+	fetch, err := f.newFetcher(run)
 	if err != nil {
 		return err
 	}
-	opened := file
+	fetch.moves = late.Moves
+	defer fetch.close(&err)
+	chain, err := f.findChain(fetch, file)
+	if err != nil {
+		return explainFetch(file, err)
+	}
+	var opened input
+	if chain == nil {
+		if opened, err = fetch.snapshot(file); err != nil {
+			return err
+		}
+	}
 	options := convert.Options{
 		Revisions: convert.Revisions{Now: time.Now(), Bump: int64(f.bump), Exact: f.exact}, WithoutAuth: f.withoutAuth,
 	}
 	if chain != nil {
 		opened, options.Later, options.Auth = chain.base(), chain.later, chain.auth
-		options.Revisions.Issued = chain.issued()
+		options.Revisions.Issued = chain.issued(fetch.context())
 	}
 	var cluster founding.Cluster
 	var founded convert.Founded
@@ -174,7 +200,7 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 	if chain != nil {
 		result.Chain = chain.restored()
 		file = result.Chain.Folder
-		result.Warnings = append(result.Warnings, chain.keyWarnings(founded)...)
+		result.Warnings = slices.Concat(result.Warnings, chain.warnings, chain.keyWarnings(founded))
 		if !f.withoutAuth {
 			result.Warnings = append(result.Warnings, chain.authWarnings(founded)...)
 		}
@@ -192,9 +218,9 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 
 // fill verifies a snapshot file, creates a data directory for each member, and calls write with the options completed. The directories
 // remain only if write succeeds and no signal arrives. unverified is the source's.
-func (f *restoreFlags) fill(run *program.Run, late program.Late, file string, members []apply.Member, options convert.Options,
+func (f *restoreFlags) fill(run *program.Run, late program.Late, file input, members []apply.Member, options convert.Options,
 	write func(*convert.Source, *folders, convert.Options) error) (unverified, err error) {
-	stop := run.UntilSignal()
+	stop := run.UntilSignalOrHangup()
 	defer stop.Release()
 	options.Interrupted = stop.Ctx.Err
 	defer announceInterrupt(run, stop)()
@@ -245,7 +271,7 @@ func announceInterrupt(run *program.Run, stop *program.StopSignal) (end func()) 
 }
 
 // explain says why nothing was restored.
-func (f *restoreFlags) explain(file string, err error) error {
+func (f *restoreFlags) explain(file input, err error) error {
 	var explained *exit.Error
 	switch {
 	case errors.As(err, &explained):

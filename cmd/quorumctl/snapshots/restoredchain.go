@@ -3,8 +3,6 @@ package snapshots
 import (
 	"cmp"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/datadir"
@@ -29,7 +27,7 @@ type restoredChain struct {
 
 func (c *chainSource) restored() *restoredChain {
 	r := &restoredChain{
-		Folder: filepath.Join(c.folder, c.Name), LastRevision: c.last(), UsersTime: cmp.Or(c.users.AsOf, c.Began), laterUsers: c.users.Later,
+		Folder: c.path(), LastRevision: c.last(), UsersTime: cmp.Or(c.users.AsOf, c.Began), laterUsers: c.users.Later,
 	}
 	if at := c.limits.Time; at.Before(r.UsersTime) && !at.Before(c.Began) && !c.users.UnorderedIncluded {
 		r.UsersTime = at.UTC()
@@ -120,7 +118,7 @@ func (c *chainSource) gapWarning() string {
 		return ""
 	}
 	at, next := c.limits.Time, c.last()+1
-	remedy := fmt.Sprintf("To include such revisions: quorumctl snapshot restore %s --revision N --data-dir DIR", filepath.Join(c.folder, c.Name))
+	remedy := fmt.Sprintf("To include such revisions: quorumctl snapshot restore %s --revision N --data-dir DIR", c.path())
 	unrecorded := c.journal.Last().Answered.Before(at) && !c.journal.Confirms(c.mark)
 	for _, gap := range c.journal.Gaps() {
 		if at.After(gap.From) && at.Before(gap.To) && next <= gap.Last {
@@ -159,11 +157,10 @@ func (c *chainSource) endWarning() string {
 	}
 	text := fmt.Sprintf("--time is after the end of %s, which is complete until %s. Changes between then and %s may be missing",
 		c.Name, backup.Moment(until), backup.Moment(c.limits.Time))
-	all, _ := chain.List(os.DirFS(c.folder)) // only for the advice
-	for _, next := range all {
+	for _, next := range c.heads {
 		if next.ClusterID == c.ClusterID && next.Began.After(c.Began) {
 			return fmt.Sprintf("%s. The backup has a gap until %s; for the state at the end of the gap, restore %s with --revision and the "+
-				"first revision that `quorumctl backup status` lists for it", text, backup.Moment(next.Began), filepath.Join(c.folder, next.Name))
+				"first revision that `quorumctl backup status` lists for it", text, backup.Moment(next.Began), c.pathOf(next.Name))
 		}
 	}
 	return text

@@ -20,7 +20,7 @@ import (
 
 // restoreMember restores one member of a cluster, as etcd's tools do. The members agree on the cluster when they start: see package
 // takeover. As with etcd, nothing is printed on standard output.
-func restoreMember(run *program.Run, f restoreFlags, file string) error {
+func restoreMember(run *program.Run, f restoreFlags, file string) (err error) {
 	if (f.bump > 0) != f.markCompacted {
 		return exit.Errorf(exit.BadArgs, "--mark-compacted and a --bump-revision above 0 require each other").
 			Hint("use both flags, or neither")
@@ -36,6 +36,15 @@ func restoreMember(run *program.Run, f restoreFlags, file string) error {
 	if err := vacantWALDir(f.walDir); err != nil {
 		return err
 	}
+	fetch, err := f.newFetcher(run)
+	if err != nil {
+		return err
+	}
+	defer fetch.close(&err)
+	in, err := fetch.snapshot(file)
+	if err != nil {
+		return err
+	}
 	late := run.WarnWhenLate("still waiting for disk I/O on %s or %s", file, f.dataDir)
 	defer late.Stop()
 	var staged convert.Founded
@@ -49,7 +58,7 @@ func restoreMember(run *program.Run, f restoreFlags, file string) error {
 		})
 	}
 	options := convert.Options{Revisions: convert.Revisions{Bump: int64(f.bump), Exact: f.bump == 0}}
-	unverified, err := f.fill(run, late, file, []apply.Member{{Name: f.name}}, options, write)
+	unverified, err := f.fill(run, late, in, []apply.Member{{Name: f.name}}, options, write)
 	if err != nil {
 		return err
 	}

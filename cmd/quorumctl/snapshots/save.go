@@ -15,24 +15,29 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/location"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
-const saveHelp = `Save a snapshot of the cluster to a file: all keys with their history, leases, users and roles.
+const saveHelp = `Save a snapshot of the cluster to a file or an S3 bucket: all keys with their history, leases, users and roles.
 
 The cluster keeps serving requests. If there are several endpoints, the command picks one that has a leader,
 preferably a follower. The snapshot is written to <file>.part, verified, synced and then renamed, so a failed run
 never replaces an existing file. A snapshot from a member without a leader is rejected if it is empty or older than
 the existing file.
 
-The file contains all values unencrypted, and is readable only by its owner.
+Without --recipient, the snapshot contains all values in clear text. With --recipient or a bucket, it is verified in
+--temp-dir, and replaces an existing file or object only when it is complete. The age tool can decrypt it.
 
---command-timeout applies only if it is set explicitly.`
+--command-timeout applies only if it is set explicitly.
+
+` + location.BucketHelp
 
 func newSave(run *program.Run) *cobra.Command {
 	cmd := &cobra.Command{
@@ -42,6 +47,7 @@ func newSave(run *program.Run) *cobra.Command {
 		Example: `  quorumctl snapshot save backup.db
   quorumctl snapshot save backup.db -w json`,
 	}
+	flags := location.WriteFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 || args[0] == "" {
 			return exit.Errorf(exit.BadArgs, "snapshot save expects one argument <filename>").
@@ -51,9 +57,13 @@ func newSave(run *program.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		stop := run.UntilSignal()
+		access, err := flags.Load(run)
+		if err != nil {
+			return err
+		}
+		stop := run.UntilSignalOrHangup()
 		defer stop.Release()
-		s := save{run: run, set: set, path: args[0], limited: cmd.Flags().Changed("command-timeout")}
+		s := save{run: run, set: set, path: args[0], access: access, limited: cmd.Flags().Changed("command-timeout")}
 		saved, err := s.do(stop.Ctx)
 		if err != nil && stop.Ctx.Err() != nil {
 			run.EndedBy = stop.Got // as etcdctl's, which knows no signals
@@ -64,6 +74,7 @@ func newSave(run *program.Run) *cobra.Command {
 		}
 		return printer.Saved(output.Saved{
 			File: args[0], Revision: saved.Revision, Keys: saved.Keys, Size: saved.Size, Version: saved.Version,
+			Encrypted: len(access.Recipients.Names) > 0,
 		})
 	}
 	return cmd
@@ -74,6 +85,8 @@ type save struct {
 	run         *program.Run
 	set         connection.Settings
 	path        string
+	access      location.Access
+	upload      *upload             // nil for an unencrypted file
 	limited     bool                // by --command-timeout
 	from        *connection.Session // nil until a server is chosen
 	unconfirmed string              // why the member may lack acknowledged writes; empty if it has all
@@ -84,6 +97,12 @@ func (s *save) do(ctx context.Context) (snapfile.Saved, error) {
 		limited, cancel := context.WithTimeout(ctx, s.set.CommandTimeout)
 		defer cancel()
 		ctx = limited
+	}
+	if objstore.IsURL(s.path) || len(s.access.Recipients.Names) > 0 {
+		var err error
+		if s.upload, err = newUpload(ctx, s.run, s.access, s.path); err != nil {
+			return snapfile.Saved{}, s.explain(err)
+		}
 	}
 	for {
 		saved, err := s.fetch(ctx)
@@ -104,11 +123,19 @@ func (s *save) fetch(ctx context.Context) (snapfile.Saved, error) {
 	ctx, cancel := context.WithCancel(ctx) // ends the stream, too
 	defer cancel()
 	var bar *pb.ProgressBar
-	saved, err := snapfile.Save(ctx, func() (snapfile.Stream, error) { return s.begin(ctx) }, s.path, snapfile.Options{
+	begin := func() (snapfile.Stream, error) { return s.begin(ctx) }
+	options := snapfile.Options{
 		Began:    func(total int64) { bar = s.run.Progress("bytes", total) },
-		Received: func(bytes int) { bar.Add(bytes) },
+		Received: func(bytes int) { bar.SetCurrent(min(bar.Current()+int64(bytes), bar.Total())) }, // encryption adds a little
 		Accept:   s.accept,
-	})
+	}
+	var saved snapfile.Saved
+	var err error
+	if s.upload != nil {
+		saved, err = s.upload.save(ctx, begin, options)
+	} else {
+		saved, err = snapfile.Save(ctx, begin, s.path, options)
+	}
 	if bar != nil {
 		bar.Finish()
 	}
@@ -179,6 +206,9 @@ func (s *save) accept(got snapfile.Summary) error {
 	case got.Revision < existing:
 		f = exit.Errorf(exit.Interrupted, "%s %s and is at revision %d, but %s has revision %d: the snapshot was not saved", endpoint,
 			s.unconfirmed, got.Revision, s.path, existing).Hint("to keep this member's state as well, save it to another file")
+	case s.upload != nil && !s.upload.vacant && existing == 0:
+		f = exit.Errorf(exit.Interrupted, "%s %s, and %s may be newer: the snapshot was not saved", endpoint, s.unconfirmed, s.path).
+			Hint("to keep this member's state as well, save it under another name")
 	default:
 		return nil
 	}
@@ -190,7 +220,7 @@ func (s *save) explain(err error) *exit.Error {
 	f := exit.Errorf(exit.Interrupted, "%w", err)
 	var explained *exit.Error
 	var file *fs.PathError
-	switch {
+	switch remote := location.Explain(s.path, err, exit.Interrupted); {
 	case errors.As(err, &explained):
 		f = explained
 		if f.Code == exit.Failure {
@@ -199,8 +229,12 @@ func (s *save) explain(err error) *exit.Error {
 	case errors.Is(err, context.DeadlineExceeded) && s.limited:
 		f = f.Because("the snapshot did not arrive within %v", s.set.CommandTimeout).
 			Hint("omit --command-timeout to save without a time limit")
+	case remote != nil:
+		f = remote
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		f.Hint("free disk space, or save to another disk")
+		if f.Hint("free disk space, or save to another disk"); s.upload != nil {
+			f.Hint("--temp-dir needs room for a copy of the snapshot")
+		}
 	case errors.Is(err, snapfile.ErrStuck):
 		return f.Because("%s: %w", s.path, err).Hint("check the disk or network share, or save to another location")
 	case errors.Is(err, snapfile.ErrBusy):

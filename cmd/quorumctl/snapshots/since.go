@@ -17,6 +17,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/datadir"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/location"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
@@ -46,7 +47,8 @@ func newSince(run *program.Run) *cobra.Command {
   quorumctl snapshot since backup.db -w json --limit 0`,
 	}
 	cmd.Flags().IntVar(&limit, "limit", 20, "maximum number of changes to list (0: no limit)")
-	cmd.RunE = datadir.Command(func(cmd *cobra.Command, args []string) error {
+	flags := location.ReadFlags(cmd, "TMPDIR")
+	cmd.RunE = datadir.Command(func(cmd *cobra.Command, args []string) (err error) {
 		if len(args) != 1 {
 			return exit.Errorf(datadir.ExitNotDone, "snapshot since expects one argument").
 				Hint("specify a snapshot file, for example: quorumctl snapshot since backup.db")
@@ -55,9 +57,18 @@ func newSince(run *program.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		stop := run.UntilSignal()
+		fetch, err := newFetcher(run, flags, "")
+		if err != nil {
+			return err
+		}
+		defer fetch.close(&err)
+		in, err := fetch.snapshot(args[0])
+		if err != nil {
+			return err
+		}
+		stop := run.UntilSignalOrHangup()
 		defer stop.Release()
-		found := changes{File: args[0], limit: limit, Listed: []change{}}
+		found := changes{File: args[0], input: in, limit: limit, Listed: []change{}}
 		if err := found.find(stop.Ctx, run, set); err != nil {
 			if stop.Ctx.Err() != nil {
 				return exit.Errorf(datadir.ExitNotDone, "interrupted")
@@ -93,6 +104,7 @@ type changes struct {
 
 	auth       chain.AuthVersion // of the snapshot
 	authDenied bool
+	input      input
 	limit      int
 }
 
@@ -138,7 +150,7 @@ func (c *changes) find(ctx context.Context, run *program.Run, set connection.Set
 func (c *changes) readFile(ctx context.Context, run *program.Run) (newest []*mvccpb.Event, err error) {
 	late := run.WarnWhenLate("still waiting for disk I/O on %s", c.File)
 	defer late.Stop()
-	file, err := openFile(ctx, run, late, c.File, false)
+	file, err := openFile(ctx, run, late, c.input, false)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, exit.Errorf(datadir.ExitNotDone, "%w", err).Hint("create it with `quorumctl snapshot save %s`", c.File)
 	}
@@ -152,7 +164,7 @@ func (c *changes) readFile(ctx context.Context, run *program.Run) (newest []*mvc
 		c.auth = users.AuthVersion
 	}
 	if err = errors.Join(err, file.Close()); err != nil {
-		return nil, explain(c.File, err)
+		return nil, explain(c.input, err)
 	}
 	return newest, nil
 }

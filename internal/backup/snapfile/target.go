@@ -136,17 +136,23 @@ func (t *target) sync() (s Summary, err error) {
 	defer t.mu.Unlock()
 	synced := make(chan error, 1)
 	go func() { synced <- t.file.Sync() }()
-	tried, err := convert.Try(t.file, together)
-	unsynced := <-synced // whoever closes the file comes after both
+	s, err = verify(t.file, t.bytes.Load())
+	if unsynced := <-synced; unsynced != nil { // what the disk did not take may read as anything
+		return Summary{}, unsynced
+	}
+	return s, err
+}
+
+// verify runs a trial restore of a snapshot.
+func verify(file *os.File, size int64) (s Summary, err error) {
+	tried, err := convert.Try(file, together)
 	switch {
-	case unsynced != nil: // what the disk did not take may read as anything
-		return s, unsynced
 	case convert.IsContent(err):
 		return s, fmt.Errorf("%w: %w", ErrDamaged, err)
 	case err != nil:
 		return s, err
 	}
-	return Summary{Revision: tried.Revision(), Keys: int64(tried.Keys()), Size: t.bytes.Load()}, nil
+	return Summary{Revision: tried.Revision(), Keys: int64(tried.Keys()), Size: size}, nil
 }
 
 func together(jobs ...func()) {

@@ -54,4 +54,52 @@ var backupBugs = []Bug{
 		}},
 		Test: &mutant.Test{Package: "storage/convert", Run: "TestLaterDoesNotFollow"},
 	},
+	{
+		Name: "backup-manifest-before-upload",
+		What: "The manifest is uploaded before the segment that it covers: after a crash, the status promises revisions that are not stored.",
+		Edits: []mutant.Edit{{
+			File: "internal/backup/archive/writer.go",
+			Old:  "	if err := w.flush(ctx); err != nil {\n		return err\n	}\n	w.mu.Lock()\n",
+			New:  "	if err := errors.Join(w.send(ctx), w.seal()); err != nil {\n		return err\n	}\n	defer w.send(ctx)\n	w.mu.Lock()\n",
+		}, {
+			File: "internal/backup/archive/writer.go",
+			Old:  "	\"path\"\n",
+			New:  "	\"errors\"\n	\"path\"\n",
+		}},
+		Test: &mutant.Test{Package: "internal/backup", Run: "TestEveryStateOfABucket"},
+	},
+	{
+		Name: "backup-commits-half-an-upload",
+		What: "An upload ends with its input, as one of unknown size does: half of a snapshot replaces a good object.",
+		Edits: []mutant.Edit{{
+			File: "internal/backup/snapfile/upload.go",
+			Old:  "	defer upload.Abort()\n",
+			New:  "	defer upload.Commit()\n",
+		}, {
+			File: "internal/backup/snapfile/upload.go",
+			Old:  "to.Store.Create(ctx, ",
+			New:  "to.Store.Create(context.WithoutCancel(ctx), ",
+		}},
+		Test: &mutant.Test{Package: "internal/backup/snapfile", Run: "TestFailedUploadKeepsTheObject"},
+	},
+	{
+		Name: "backup-retention-deletes-one",
+		What: "Retention deletes one expired chain for each new one: the chains that restarts have added are never deleted.",
+		Edits: []mutant.Edit{{
+			File: "internal/backup/archivedestination.go",
+			Old:  "	retiredPerChain = 2\n",
+			New:  "	retiredPerChain = 1\n",
+		}},
+		Test: &mutant.Test{Package: "internal/backup", Run: "TestRetentionKeepsUpWithRestarts"},
+	},
+	{
+		Name: "backup-instance-role-by-default",
+		What: "Without other credentials, the metadata service is contacted although --s3-instance-role is not set.",
+		Edits: []mutant.Edit{{
+			File: "internal/backup/objstore/credentials.go",
+			Old:  "	case instanceRole && p.settings",
+			New:  "	case p.settings",
+		}},
+		Test: &mutant.Test{Package: "internal/backup/objstore", Run: "TestNoDefaultContactsAMetadataService"},
+	},
 }

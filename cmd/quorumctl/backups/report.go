@@ -1,0 +1,204 @@
+package backups
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/datadir"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
+	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/storage/chain"
+)
+
+// lateAfter is how old the newest mark of a backup that works can be: it is made every ten seconds.
+const lateAfter = time.Minute
+
+// report is what `backup status` prints.
+type report struct {
+	Current   bool             `json:"current"`
+	Clusters  []clusterReport  `json:"clusters"`
+	Chains    []chainReport    `json:"chains"`
+	Gaps      []gapReport      `json:"gaps,omitempty"`
+	Conflicts []conflictReport `json:"conflicts,omitempty"`
+
+	repo backup.Repository
+}
+
+// clusterReport is about the newest chain of a cluster that was ever complete.
+type clusterReport struct {
+	ID       string     `json:"id"`
+	Chain    string     `json:"chain"`
+	Complete *time.Time `json:"complete_until,omitempty"` // missing if the chain is damaged
+	Current  bool       `json:"current"`
+
+	age       time.Duration
+	unread    bool
+	lacks     bool // changes to users
+	lockedOut bool
+}
+
+// chainReport leaves out what is not known.
+type chainReport struct {
+	Name     string     `json:"name"`
+	Snapshot int64      `json:"snapshot_revision,omitempty"`
+	Last     int64      `json:"last_revision,omitempty"`
+	LastTime *time.Time `json:"last_time,omitempty"`
+	Bytes    int64      `json:"bytes"`
+	Damage   string     `json:"damage,omitempty"`
+	Lacks    string     `json:"lacks,omitempty"` // changes that a restore of the whole chain would not have
+	// Encrypted chains are Untried without their secret key: the objects were verified, but no restore was tried.
+	Encrypted bool `json:"encrypted,omitempty"`
+	Untried   bool `json:"untried,omitempty"`
+
+	cluster    string
+	unread     bool
+	archived   bool
+	unfinished bool
+}
+
+func newReport(repo backup.Repository, all []backup.State, lineages [][]chain.Chain, now time.Time) report {
+	r := report{repo: repo, Clusters: []clusterReport{}, Chains: []chainReport{}}
+	r.Gaps, r.Conflicts = findGaps(all), findConflicts(lineages)
+	for _, s := range all {
+		c := chainReport{Name: s.Name, Snapshot: s.Snapshot, Last: s.Last, Bytes: s.Bytes, Lacks: lacks(s), unread: s.Unread}
+		c.Encrypted, c.Untried = s.Manifest != nil && s.Manifest.Encrypted(), s.Untried
+		c.cluster, c.archived, c.unfinished = fmt.Sprintf("%x", s.ClusterID), s.Archived, s.Archived && s.Mark == nil && s.Damage == nil
+		if s.Unread && s.Mark != nil {
+			c.Last = s.Mark.Revision
+		}
+		if !s.LastTime.IsZero() {
+			c.LastTime = &s.LastTime
+		}
+		if s.Damage != nil {
+			c.Damage = s.Damage.Error()
+		}
+		r.Chains = append(r.Chains, c)
+	}
+	newest := backup.Newest(all)
+	r.Current = len(newest) > 0 && len(r.Conflicts) == 0
+	for _, s := range newest {
+		c := clusterReport{ID: fmt.Sprintf("%x", s.ClusterID), Chain: s.Name, unread: s.Unread, lacks: lacks(s) != ""}
+		c.lockedOut = s.LockedOut()
+		if until, ok := s.Current(); ok {
+			c.Complete, c.age = &until, now.Sub(until)
+			c.Current = c.age <= lateAfter && !c.lockedOut && (s.Journal.IsEmpty() || s.Journal.Confirms(*s.Mark))
+		}
+		r.Current = r.Current && c.Current
+		r.Clusters = append(r.Clusters, c)
+	}
+	return r
+}
+
+func lacks(s backup.State) string {
+	if s.Mark == nil || s.Archived && (s.Journal.IsEmpty() || s.Damage != nil) { // the damage has cut off the journal
+		return ""
+	}
+	last := max(s.Last, s.Mark.Revision)
+	texts := []string{
+		backup.AuthLacks(s.Chain, s.Journal, *s.Mark, s.Journal.ChooseAuth(last, chain.Limits{})), backup.LockoutLacks(s.Journal, *s.Mark, last),
+	}
+	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), "; ")
+}
+
+const timeLayout = "2006-01-02 15:04:05"
+
+func (r report) write(out io.Writer) {
+	if len(r.Chains) > 0 {
+		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+		fmt.Fprintln(w, "CHAIN\tREVISIONS\tLAST WRITE (UTC)\tSIZE")
+		for _, c := range r.Chains {
+			revisions, last := "none", "-"
+			switch {
+			case c.unread && c.Last > 0:
+				revisions = fmt.Sprintf("up to %d", c.Last)
+			case c.Snapshot > 0:
+				revisions = fmt.Sprintf("%d to %d", c.Snapshot, c.Last)
+			}
+			if c.LastTime != nil {
+				last = c.LastTime.UTC().Format(timeLayout)
+			}
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", c.Name, revisions, last, output.SizeText(c.Bytes))
+		}
+		w.Flush()
+		fmt.Fprintln(out)
+	}
+	for _, c := range r.Chains {
+		if c.Damage != "" {
+			fmt.Fprintf(out, "DAMAGED: %s: %s\n", c.Name, c.Damage)
+		}
+		if c.unfinished {
+			fmt.Fprintf(out, "UNFINISHED: %s is still being uploaded, was interrupted, or has lost its object complete\n", c.Name)
+		}
+		if c.Lacks != "" {
+			fmt.Fprintf(out, "INCOMPLETE: %s: %s\n", c.Name, c.Lacks)
+		}
+	}
+	for _, gap := range r.Gaps {
+		gap.write(out)
+	}
+	for _, conflict := range r.Conflicts {
+		conflict.write(out, r.repo)
+	}
+	for _, c := range r.Clusters {
+		except := ""
+		if c.lacks {
+			except = ", except for the changes to users named above"
+		}
+		switch {
+		case c.Complete == nil:
+			fmt.Fprintf(out, "LATE: cluster %s: the newest chain, %s, is damaged. Restart `quorumctl backup run` to start a new chain\n",
+				c.ID, c.Chain)
+		case c.lockedOut:
+			fmt.Fprintf(out, "LATE: cluster %s: the backup lost its permission. Start `quorumctl backup run` again; %s\n", c.ID, backup.NeedsRoot)
+			r.adviseMove(out, c)
+		case !c.Current && c.age <= lateAfter:
+			fmt.Fprintf(out, "LATE: cluster %s: the journal of %s ends too early. Restart `quorumctl backup run` to save "+
+				"the users again\n",
+				c.ID, c.Chain)
+		case c.Current && c.unread:
+			fmt.Fprintf(out, "Cluster %s: everything written until %s is there%s, if the files are intact: --quick does "+
+				"not verify them\n", c.ID,
+				c.Complete.UTC().Format(timeLayout), except)
+		case c.Current:
+			fmt.Fprintf(out, "Cluster %s: everything written until %s is there%s\n", c.ID, c.Complete.UTC().Format(timeLayout), except)
+		default:
+			missing := "nothing was backed up"
+			if c.lacks { // keys may still arrive
+				missing = "the backup has not been complete"
+			}
+			fmt.Fprintf(out, "LATE: cluster %s: %s in the last %v. Is `quorumctl backup run` running?\n", c.ID, missing, c.age.Round(time.Second))
+			r.adviseMove(out, c)
+		}
+	}
+	if len(r.Clusters) == 0 {
+		fmt.Fprintf(out, "LATE: %s has no complete backup. Is `quorumctl backup run` running?\n", r.repo.Path(""))
+	}
+	if untried := r.names(func(c chainReport) bool { return c.Untried }); len(untried) > 0 {
+		fmt.Fprintf(out, "No restore was tried for %s (the newest is %s). To check that you have the secret key, add it with --identity\n",
+			datadir.Counted(len(untried), "encrypted chain"), untried[len(untried)-1])
+	}
+}
+
+func (r report) names(match func(chainReport) bool) (names []string) {
+	for _, c := range r.Chains {
+		if match(c) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// adviseMove is for a late cluster in a folder that also has a current one.
+func (r report) adviseMove(out io.Writer, late clusterReport) {
+	if slices.ContainsFunc(r.Clusters, func(other clusterReport) bool { return other.Current }) {
+		names := []string{"*-" + late.ID}
+		if slices.ContainsFunc(r.Chains, func(c chainReport) bool { return c.archived }) {
+			names = r.names(func(c chainReport) bool { return c.cluster == late.ID })
+		}
+		fmt.Fprintf(out, "      If a restore replaced this cluster, move its chains away: %s\n", moveCommand(r.repo, names))
+	}
+}

@@ -1,0 +1,48 @@
+package location
+
+import (
+	"errors"
+
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/internal/backup/encryption"
+	"github.com/quorumkv/quorumkv/internal/backup/objstore"
+	"github.com/quorumkv/quorumkv/internal/backup/scratch"
+)
+
+// Explain returns the message for an error of a bucket, a key or the temporary directory, and nil for any other error. name is the
+// backup that the command was working on.
+func Explain(name string, err error, code int) *exit.Error {
+	if s3, ok := errors.AsType[*objstore.Error](err); ok {
+		f := exit.Errorf(code, "%w", s3) // without the errors that it has caused
+		if s3.Hint != "" {
+			f.Hint("%s", s3.Hint)
+		}
+		return f
+	}
+	named := exit.Errorf(code, "%s: %w", name, err)
+	switch {
+	case errors.Is(err, objstore.ErrBadURL):
+		return exit.Errorf(exit.BadArgs, "%w", err)
+	case errors.Is(err, scratch.ErrUnusable):
+		return exit.Errorf(code, "%w", err).Hint("set --temp-dir to a writable directory with room for a snapshot")
+	case errors.Is(err, encryption.ErrNoIdentity):
+		return named.Hint("specify the file with the secret key: --identity key.txt")
+	case errors.Is(err, encryption.ErrWrongKey):
+		return named.Hint("use the secret key of a --recipient that wrote the backup; `age-keygen -y FILE` prints the public key of a key file")
+	case errors.Is(err, encryption.ErrCorrupt):
+		return named.Hint("use another backup, or an earlier version of the object if the bucket keeps versions")
+	}
+	return nil
+}
+
+// Line returns the one-line form of an error of a bucket, and "" for any other error.
+func Line(err error) string {
+	s3, ok := errors.AsType[*objstore.Error](err)
+	switch {
+	case !ok:
+		return ""
+	case s3.Hint == "":
+		return s3.Error()
+	}
+	return s3.Error() + "; " + s3.Hint
+}

@@ -1,0 +1,164 @@
+package snapshots
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/location"
+	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/internal/backup/archive"
+	"github.com/quorumkv/quorumkv/internal/backup/objstore"
+	"github.com/quorumkv/quorumkv/storage/chain"
+)
+
+// findChain returns the chain to restore, or nil if name is not a continuous backup.
+func (f *restoreFlags) findChain(fetch *fetcher, name string) (*chainSource, error) {
+	limits, err := f.limits()
+	if err != nil {
+		return nil, err
+	}
+	parent, named, err := splitChain(name)
+	if err != nil {
+		return nil, err
+	}
+	repo, err := fetch.Repository(parent)
+	if err != nil {
+		return nil, err
+	}
+	heads, err := repo.Heads(fetch.context())
+	source := &chainSource{repo: repo, heads: heads, limits: limits}
+	mayBeSnapshot := repo.Dir != "" || errors.Is(err, objstore.ErrDenied) && location.HasKey(name) && limits == (chain.Limits{})
+	switch {
+	case named != nil:
+		if source.Head, err = repo.Head(fetch.context(), *named); err != nil {
+			return nil, err
+		}
+	case err != nil && (!mayBeSnapshot || len(heads) > 0):
+		return nil, err
+	case len(heads) == 0 && limits != (chain.Limits{}):
+		return nil, exit.Errorf(exit.BadArgs, "%s is not a continuous backup, which --time and --revision require", name).
+			Hint("specify the directory that `quorumctl backup run` writes to")
+	case len(heads) == 0 && repo.Dir == "" && !location.HasKey(name):
+		return nil, exit.Errorf(exit.Failure, "%s has no continuous backup", name).
+			Hint("specify what was passed to `quorumctl backup run --to` or to `quorumctl snapshot save`")
+	case len(heads) == 0:
+		return nil, nil // a snapshot, or something that others explain
+	case limits.Revision != 0:
+		return nil, exit.Errorf(exit.BadArgs, "--revision requires the directory of one chain, because several chains may contain "+
+			"the same revision").
+			Hint("`quorumctl backup status %s` lists the chains; for example: %s", name, repo.Path(heads[len(heads)-1].Name))
+	default:
+		if source.Head, err = chooseChain(repo, heads, limits.Time); err != nil {
+			return nil, err
+		}
+		if err := source.checkSkipped(); err != nil {
+			return nil, err
+		}
+	}
+	return source, source.open(fetch)
+}
+
+// splitChain returns the repository and the chain if name is the directory of one chain, and otherwise name and nil.
+func splitChain(name string) (repository string, named *chain.Chain, err error) {
+	if objstore.IsURL(name) {
+		url := strings.TrimRight(name, "/")
+		slash := strings.LastIndex(url, "/")
+		if c, ok := archive.ParseChain(url[slash+1:]); ok && location.HasKey(url) {
+			return url[:slash], &c, nil
+		}
+		return name, nil, nil
+	}
+	full, err := filepath.Abs(name)
+	if c, ok := archive.ParseChain(filepath.Base(full)); ok && exists(full) {
+		return filepath.Dir(full), &c, err
+	}
+	if c, ok := chain.Parse(filepath.Base(full)); ok && exists(filepath.Join(full, chain.BaseName)) {
+		return filepath.Dir(full), &c, err
+	}
+	return name, nil, err
+}
+
+// checkSkipped looks for a chain that would have been chosen if it had a readable mark.
+func (c *chainSource) checkSkipped() error {
+	at := c.limits.Time
+	if !at.IsZero() && !c.Mark.Time.Before(at) {
+		return nil
+	}
+	for _, h := range slices.Backward(c.heads) {
+		switch {
+		case h.Mark != nil, h.ClusterID != c.ClusterID, !h.Began.After(c.Began), !at.IsZero() && h.Began.After(at):
+		case h.Archived && h.Damage != nil:
+			return exit.Errorf(exit.Failure, "%s is corrupt: %w", c.repo.Path(h.Name), h.Damage).
+				Hint("to restore the older state of the chain before it: quorumctl snapshot restore %s --data-dir DIR", c.repo.Path(c.Name))
+		case h.Archived || h.Damage != nil:
+			c.warnings = append(c.warnings, "the newer chain "+h.Name+" was not used: it is unfinished, or its file complete is missing or "+
+				"corrupt. Changes after "+backup.Moment(c.Mark.Time)+" may be missing")
+		}
+	}
+	return nil
+}
+
+// open makes the files of the chosen chain readable, and reads its journal.
+func (c *chainSource) open(fetch *fetcher) (err error) {
+	if c.Mark != nil && !c.Encrypted() {
+		fetch.noteClearText(c.path())
+	}
+	var damage archive.Result
+	if c.folder = c.repo.Dir; c.Archived {
+		if damage, err = c.extract(fetch); err != nil {
+			return err
+		}
+	} else if c.Damage != nil && c.limits == (chain.Limits{}) {
+		return exit.Errorf(exit.Failure, "%w", c.Damage).Hint("see `quorumctl backup status %s`", c.repo.Path(""))
+	}
+	if c.Mark != nil {
+		c.mark = *c.Mark
+	}
+	if c.journal, err = c.Journal(os.DirFS(c.folder)); err != nil {
+		return explain(localFile(c.repo.Path("")), err)
+	}
+	if !c.limits.Time.IsZero() {
+		c.limits.Written = c.journal.WrittenBy(c.limits.Time)
+	}
+	return c.checkDamage(damage)
+}
+
+func (c *chainSource) extract(fetch *fetcher) (result archive.Result, err error) {
+	if c.Manifest == nil {
+		f := exit.Errorf(exit.Failure, "%s cannot be restored: it is unfinished, or its object complete is missing", c.path())
+		if c.Damage != nil {
+			f.Because("%s cannot be restored: %w", c.path(), c.Damage)
+		}
+		return result, f.Hint("see `quorumctl backup status %s`", c.repo.Path(""))
+	}
+	if c.folder, err = fetch.tempDir(); err != nil {
+		return result, err
+	}
+	bar := fetch.run.Progress("bytes read", c.Manifest.Bytes)
+	defer bar.Finish()
+	reader := archive.Reader{
+		Store: c.repo.Store, Chain: c.Chain, Manifest: c.Manifest, Identities: fetch.Identities,
+		Progress: func(bytes int) { bar.Add(bytes); fetch.moves() },
+	}
+	return reader.Extract(fetch.context(), c.folder)
+}
+
+// checkDamage refuses a chain with a missing or changed object, unless the restore ends before that object.
+func (c *chainSource) checkDamage(r archive.Result) error {
+	if r.Damage == nil {
+		return nil
+	}
+	f := exit.Errorf(exit.Failure, "%s is corrupt: %w", c.path(), r.Damage)
+	switch l := c.limits; {
+	case r.Last == 0:
+		return f.Hint("restore another chain; `quorumctl backup status %s` lists them", c.repo.Path(""))
+	case l.Revision != 0 && l.Revision <= r.Last, !l.Time.IsZero() && !c.journal.NewestUntil(r.Last).Before(l.Time):
+		c.warnings = append(c.warnings, f.Error()+". The restored revisions precede that object")
+		return nil
+	}
+	return c.adviseIntactPart(f, r.Last)
+}

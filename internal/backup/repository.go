@@ -1,0 +1,157 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/quorumkv/quorumkv/internal/backup/archive"
+	"github.com/quorumkv/quorumkv/internal/backup/objstore"
+	"github.com/quorumkv/quorumkv/storage/chain"
+)
+
+// Repository is a bucket or a directory with chains. A bucket has archived chains (package archive). A directory may have both
+// archived and plain chains (package chain), because encryption can be switched on and off.
+type Repository struct {
+	Store objstore.Store
+	Dir   string // "" for a bucket
+}
+
+// Directory returns the repository in a local directory.
+func Directory(path string) Repository { return Repository{objstore.NewDir(path), path} }
+
+// Path returns the URL or file name of a chain, or of the repository for "".
+func (r Repository) Path(name string) string { return r.Store.Path(name) }
+
+// Head is what is known about a chain without reading its data.
+type Head struct {
+	chain.Head
+	Archived bool
+	Manifest *archive.Manifest // of an archived chain that has a mark
+	Damage   error             // why the mark cannot be read
+}
+
+func (h Head) hasMark() bool { return h.Mark != nil }
+
+// wasComplete also holds for a chain whose mark is corrupt.
+func (h Head) wasComplete() bool { return h.Mark != nil || h.Damage != nil }
+
+// Encrypted reports whether a restore needs a secret key.
+func (h Head) Encrypted() bool { return h.Manifest != nil && h.Manifest.Encrypted() }
+
+// List returns the chains, oldest first. Their names begin with the time, so that is the order of the listing.
+func (r Repository) List(ctx context.Context) (all []chain.Chain, err error) {
+	entries, err := r.Store.List(ctx, "")
+	for _, e := range entries {
+		c, ok := archive.ParseChain(e.Name)
+		if !ok && r.Dir != "" {
+			c, ok = chain.Parse(e.Name)
+		}
+		if ok && e.IsDir {
+			all = append(all, c)
+		}
+	}
+	return all, err
+}
+
+// Head reads the head of a chain.
+func (r Repository) Head(ctx context.Context, c chain.Chain) (Head, error) {
+	if _, archived := archive.ParseChain(c.Name); !archived {
+		return plainHead(os.DirFS(r.Dir), c)
+	}
+	h := Head{Head: chain.Head{Chain: c}, Archived: true}
+	m, err := archive.ReadManifest(ctx, r.Store, c)
+	if errors.Is(err, chain.ErrDamaged) || errors.Is(err, chain.ErrNewer) {
+		h.Damage, err = err, nil
+	}
+	if m != nil {
+		h.Manifest, h.Mark, h.Lineage, h.HasLineage = m, new(m.Mark()), m.Lineage, true
+	}
+	return h, err
+}
+
+func plainHead(fsys fs.FS, c chain.Chain) (h Head, err error) {
+	if h.Head, err = c.Head(fsys); err != nil && h.Mark == nil {
+		h.Damage = err
+		h.Lineage, h.HasLineage, _ = c.Lineage(fsys) // Damage already reports a chain that cannot be read
+		return h, nil
+	}
+	return h, err
+}
+
+// Heads returns the heads of all chains, oldest first.
+func (r Repository) Heads(ctx context.Context) ([]Head, error) {
+	chains, err := r.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	heads := make([]Head, len(chains))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(8)
+	for i, c := range chains {
+		g.Go(func() (err error) {
+			heads[i], err = r.Head(ctx, c)
+			return err
+		})
+	}
+	return heads, g.Wait()
+}
+
+// Lineages is [chain.GroupLineages].
+func Lineages(heads []Head) [][]chain.Chain {
+	var inner []chain.Head
+	for _, h := range heads {
+		inner = append(inner, h.Head)
+	}
+	return chain.GroupLineages(inner)
+}
+
+// newest returns the newest chain of a cluster that accept accepts.
+func (r Repository) newest(ctx context.Context, cluster uint64, accept func(Head) bool) (h Head, ok bool, err error) {
+	chains, err := r.List(ctx)
+	if err != nil {
+		return h, false, err
+	}
+	for _, c := range slices.Backward(chains) {
+		if c.ClusterID != cluster {
+			continue
+		}
+		if h, err = r.Head(ctx, c); err != nil || accept(h) {
+			return h, err == nil, err
+		}
+	}
+	return Head{}, false, nil
+}
+
+// startTime returns the time for the name of a new chain. It is later than the start of the cluster's other chains, even if the clock was
+// set back.
+func (r Repository) startTime(ctx context.Context, cluster uint64, now time.Time) (time.Time, error) {
+	chains, err := r.List(ctx)
+	for _, c := range chains {
+		if earliest := c.Began.Add(time.Second); c.ClusterID == cluster && now.Before(earliest) {
+			now = earliest
+		}
+	}
+	return now, err
+}
+
+// lineageOf returns the lineage of a new chain: its own name if the source has diverged, and otherwise the lineage of the newest chain
+// that has a readable one.
+func (r Repository) lineageOf(ctx context.Context, c chain.Chain, diverged bool) (string, error) {
+	if diverged {
+		return c.Name, nil
+	}
+	before, _, err := r.newest(ctx, c.ClusterID, func(h Head) bool { return h.hasMark() || h.HasLineage })
+	return before.Lineage, err
+}
+
+// isRestorable reports whether a restore can use a chain, at least if it is named.
+func (r Repository) isRestorable(h Head) bool {
+	return h.hasMark() || !h.Archived && exists(filepath.Join(r.Dir, h.Name, chain.BaseName))
+}
