@@ -68,3 +68,23 @@ backup:
   size: 10Gi # must hold one snapshot per schedule, plus one
   className: "" # if empty, storage.className. An existing volume keeps its class
   # nodeSelector: {} # replaces the nodeSelector above for the backup jobs
+
+  # age public keys (age1...). If set, backups are encrypted, in the volume or in the bucket. A restore needs one of the private keys.
+  recipients: []
+
+  # An S3 bucket in place of the volume. See docs/containers.md, "Back up to an S3 bucket".
+  s3:
+    url: "" # s3://BUCKET/PREFIX. Snapshots are stored as PREFIX/snapshots/SCHEDULE.db
+    endpoint: "" # such as https://s3.example.com. If empty, Amazon S3
+    region: ""
+    caConfigMap: "" # for an endpoint with a private CA: a ConfigMap with the key ca.crt
+    # For the credentials, set one of these three values.
+    existingSecret: "" # a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+    serviceAccountAnnotations: {} # for web identity, such as {eks.amazonaws.com/role-arn: ARN}. The account is RELEASE-backup
+    instanceRole: false # get the role of the node or the container from the metadata service
+
+  # A continuous backup in PREFIX/continuous, for point-in-time restore. It needs s3.url, and serves Prometheus metrics on port 2382.
+  continuous:
+    enabled: false
+    interval: 10s # time between uploads, from 1s to 10s
+    keep: 7d # retention period, or forever

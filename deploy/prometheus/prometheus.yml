@@ -22,3 +22,10 @@ scrape_configs:
     static_configs:
       - targets: ['10.0.0.1:2379', '10.0.0.2:2379', '10.0.0.3:2379']
         labels: {cluster: production}
+
+  # To monitor a continuous backup, start it with --listen-metrics 127.0.0.1:2382 and enable this job. Its name must end in
+  # quorumkv-backup. If the backup runs on another host, use that host's address in both places. List a spare as a second target.
+  # - job_name: quorumkv-backup
+  #   static_configs:
+  #     - targets: ['127.0.0.1:2382']
+  #       labels: {cluster: production}

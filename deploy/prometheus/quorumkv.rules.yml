@@ -1,7 +1,8 @@
 # Prometheus alert rules for QuorumKV. docs/alerts.md is their runbook.
 #
 # The rules group members into clusters by the labels job, namespace and cluster, of which the last two are optional. The name of the
-# scrape job must contain quorumkv, because nothing else distinguishes up and the etcd_* metrics from another system's.
+# scrape job must contain quorumkv, because nothing else distinguishes up and the etcd_* metrics from another system's. The name of
+# a job that scrapes a continuous backup must end in quorumkv-backup, and the name of a job that scrapes members must not.
 #
 # critical: clients are affected, or will be soon. warning: can wait until the next working day.
 
@@ -10,7 +11,7 @@ groups:
   - name: quorumkv-members
     rules:
       - alert: QuorumKVNoMetrics
-        expr: absent(up{job=~".*quorumkv.*"})
+        expr: absent(up{job=~".*quorumkv.*", job!~".*quorumkv-backup"})
         for: 10m
         labels:
           severity: warning
@@ -24,7 +25,7 @@ groups:
       - alert: QuorumKVNoLeader
         expr: |
           max by (job, namespace, cluster) (etcd_server_has_leader{job=~".*quorumkv.*"}) == 0
-            or sum by (job, namespace, cluster) (up{job=~".*quorumkv.*"}) == 0
+            or sum by (job, namespace, cluster) (up{job=~".*quorumkv.*", job!~".*quorumkv-backup"}) == 0
         for: 1m
         labels:
           severity: critical
@@ -35,7 +36,7 @@ groups:
           runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvnoleader
 
       - alert: QuorumKVMemberDown
-        expr: up{job=~".*quorumkv.*"} == 0
+        expr: up{job=~".*quorumkv.*", job!~".*quorumkv-backup"} == 0
         for: 10m
         labels:
           severity: warning
@@ -99,7 +100,7 @@ groups:
           runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvmemberchangestuck
 
       - alert: QuorumKVMemberRestarts
-        expr: changes(process_start_time_seconds{job=~".*quorumkv.*"}[30m]) > 3
+        expr: changes(process_start_time_seconds{job=~".*quorumkv.*", job!~".*quorumkv-backup"}[30m]) > 3
         labels:
           severity: warning
         annotations:
@@ -300,6 +301,46 @@ groups:
           description: >-
             No snapshot of {{ or $labels.cluster $labels.job }} has been taken for 26 hours.
           runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvnobackup
+
+  # Continuous backups, from the metrics of quorumctl backup run --listen-metrics.
+  - name: quorumkv-backup
+    rules:
+      - alert: QuorumKVBackupDown
+        expr: up{job=~".*quorumkv-backup"} == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A backup process is down.
+          description: >-
+            The backup process {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} could not be scraped for 10 minutes.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvbackupdown
+
+      # A restarted process reports 0 until its first chain is complete, so the rule uses the highest recent value. The range is long
+      # enough for QuorumKVBackupIncomplete to fire before this alert ends.
+      - alert: QuorumKVBackupBehind
+        expr: |
+          time() - (max by (job, namespace, cluster) (max_over_time(quorumkv_backup_complete_timestamp_seconds[2h])) > 0) > 600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The continuous backup has fallen behind.
+          description: >-
+            The continuous backup of {{ or $labels.cluster $labels.job }} may lack the writes of the last {{ $value | humanizeDuration }}.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvbackupbehind
+
+      # The range bridges the failed scrapes of a process that restarts repeatedly.
+      - alert: QuorumKVBackupIncomplete
+        expr: max by (job, namespace, cluster) (max_over_time(quorumkv_backup_complete_timestamp_seconds[10m])) == 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The continuous backup has not completed its first snapshot.
+          description: >-
+            The continuous backup of {{ or $labels.cluster $labels.job }} has been trying to store its first snapshot for over an hour.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvbackupincomplete
 
   # Limits and certificates.
   - name: quorumkv-limits

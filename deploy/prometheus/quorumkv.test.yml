@@ -442,6 +442,110 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVNoBackup", cluster="bad"}', value: 1}
 
+  # The alerts for members ignore a backup process that is down or restarts.
+  - name: QuorumKVBackupDown
+    interval: 1m
+    input_series:
+      - series: up{job="quorumkv-backup", cluster="bad", instance="a"}
+        values: 0x20
+      - series: up{job="monitoring/quorumkv-backup", cluster="operator", instance="a"}
+        values: 0x20
+      - series: up{job="quorumkv-backup", cluster="good", instance="a"}
+        values: 1 0x4 1x20
+      - series: process_start_time_seconds{job="quorumkv-backup", cluster="good", instance="a"}
+        values: 0+60x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+      - expr: *firing
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="QuorumKVBackupDown", cluster="bad"}', value: 1}
+          - {labels: '{alertname="QuorumKVBackupDown", cluster="operator"}', value: 1}
+
+  # A backup job is no substitute for the members' job.
+  - name: QuorumKVNoMetrics with a backup job
+    interval: 1m
+    input_series:
+      - series: up{job="quorumkv-backup", cluster="good", instance="a"}
+        values: 1x20
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="QuorumKVNoMetrics"}', value: 1}
+
+  # At minute 10, one backup stalls, one restarts and never recovers, and one loses its target.
+  - name: QuorumKVBackupBehind
+    interval: 1m
+    input_series:
+      - series: quorumkv_backup_complete_timestamp_seconds{job="quorumkv-backup", cluster="stalled", instance="a"}
+        values: 0+60x10 600x180
+      - series: quorumkv_backup_complete_timestamp_seconds{job="quorumkv-backup", cluster="restarted", instance="a"}
+        values: 0+60x10 0x180
+      - series: quorumkv_backup_complete_timestamp_seconds{job="quorumkv-backup", cluster="gone", instance="a"}
+        values: 0+60x10 stale
+      - series: quorumkv_backup_complete_timestamp_seconds{job="quorumkv-backup", cluster="good", instance="a"}
+        values: 0+60x190
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 24m
+      - expr: *firing
+        eval_time: 27m
+        exp_samples:
+          - {labels: '{alertname="QuorumKVBackupBehind", cluster="stalled"}', value: 1}
+          - {labels: '{alertname="QuorumKVBackupBehind", cluster="restarted"}', value: 1}
+          - {labels: '{alertname="QuorumKVBackupBehind", cluster="gone"}', value: 1}
+      - expr: *firing
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="QuorumKVBackupBehind", cluster="stalled"}', value: 1}
+          - {labels: '{alertname="QuorumKVBackupBehind", cluster="restarted"}', value: 1}
+          - {labels: '{alertname="QuorumKVBackupBehind", cluster="gone"}', value: 1}
+          - {labels: '{alertname="QuorumKVBackupIncomplete", cluster="restarted"}', value: 1}
+      - expr: *firing
+        eval_time: 3h
+        exp_samples:
+          - {labels: '{alertname="QuorumKVBackupBehind", cluster="stalled"}', value: 1}
+          - {labels: '{alertname="QuorumKVBackupIncomplete", cluster="restarted"}', value: 1}
+
+  # The process of "crashing" gets a new instance label, and cannot be scraped in between.
+  - name: QuorumKVBackupIncomplete
+    interval: 1m
+    input_series:
+      - series: quorumkv_backup_complete_timestamp_seconds{job="quorumkv-backup", cluster="bad", instance="a"}
+        values: 0x70
+      - series: quorumkv_backup_complete_timestamp_seconds{job="quorumkv-backup", cluster="crashing", instance="a"}
+        values: 0x30 stale
+      - series: quorumkv_backup_complete_timestamp_seconds{job="quorumkv-backup", cluster="crashing", instance="b"}
+        values: _x37 0x40
+      - series: quorumkv_backup_complete_timestamp_seconds{job="quorumkv-backup", cluster="good", instance="a"}
+        values: 0x49 3000+60x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 59m
+      - expr: *firing
+        eval_time: 61m
+        exp_samples:
+          - {labels: '{alertname="QuorumKVBackupIncomplete", cluster="bad"}', value: 1}
+          - {labels: '{alertname="QuorumKVBackupIncomplete", cluster="crashing"}', value: 1}
+
+  # The first snapshot takes 40 minutes. At minute 60 the active process restarts as a spare, and the spare takes over within 12 minutes.
+  - name: A backup with a spare
+    interval: 1m
+    input_series:
+      - series: up{job="quorumkv-backup", cluster="good", instance="a"}
+        values: 1x59 0x2 1x120
+      - series: quorumkv_backup_complete_timestamp_seconds{job="quorumkv-backup", cluster="good", instance="a"}
+        values: 0x39 2400+60x19 stale _x2 0x8 4320+60x110
+      - series: up{job="quorumkv-backup", cluster="good", instance="b"}
+        values: 1x180
+      - series: quorumkv_backup_complete_timestamp_seconds{job="quorumkv-backup", cluster="good", instance="b"}
+        values: 0x40 2400+60x18 0x11 4320+60x110
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing", alertname!="QuorumKVNoMetrics"}[3h])
+        eval_time: 3h
+
   - name: QuorumKVQuota
     interval: 1m
     input_series:

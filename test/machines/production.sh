@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Takes one cluster through the production checklist of docs/production.md, with the commands of the linked pages: mTLS, RBAC, backups,
-# Prometheus, the replacement of a machine, and a point-in-time restore. Needs jq, and Prometheus installed as a systemd service.
+# Prometheus, the replacement of a machine, a point-in-time restore, and encrypted backups in a bucket. Needs jq, age, and Prometheus
+# installed as a systemd service.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 . test/machines/boot.sh
-for program in jq prometheus promtool; do
+for program in jq age-keygen prometheus promtool; do
 	command -v $program >/dev/null || skip "there is no $program"
 done
 . test/machines/cluster.sh
@@ -168,4 +169,21 @@ on other "$cleanup
 	quorumctl snapshot restore /var/lib/quorumkv-backup --data-dir again
 	! systemctl --quiet is-failed 'quorumkv-*'"
 eventually metric_is 0 'count(ALERTS{severity="critical"} or ALERTS{alertname="QuorumKVMemberDown"}) or vector(0)'
+
+echo "production: encrypted backups in a bucket"
+go build -C test/s3server -o "$work/s3server" .
+on other 'install -m 755 /dev/stdin /usr/local/bin/s3server' <"$work/s3server"
+rm "$work/s3server"
+on other "mkdir -p /srv/s3/backups
+	systemd-run --quiet sh -c 'sleep infinity | s3server 127.0.0.1:9000 /srv/s3 eu-central-1 ACCESS_KEY SECRET_KEY'
+	echo AWS_ENDPOINT_URL=http://127.0.0.1:9000 >>/etc/quorumkv/backup.env
+	$(page backup-s3.md#back-up-and-verify-a-restore age-keygen)"
+eventually on other 'curl --silent --output /dev/null http://127.0.0.1:9000'
+on other "$(page backup-s3.md#run-the-backups-with-systemd BACKUP_TO | sed 's/BUCKET/backups/; s/age1\.\.\./$(cat recipients.txt)/')"
+on other "$(page backup-s3.md#run-the-backups-with-systemd systemctl)
+	systemctl start quorumkv-snapshot"
+with_key='export $(grep ^AWS /etc/quorumkv/backup.env) QUORUMCTL_IDENTITY=key.txt;'
+eventually on other "$with_key quorumctl backup status s3://backups/production/continuous"
+on other "$with_key quorumctl snapshot status s3://backups/production/snapshots/\$(ls /srv/s3/backups/production/snapshots | head -n 1)"
+expect "" "$(on other 'grep -rl billing /srv/s3 /var/cache/quorumkv-* || true')"
 echo "production: the checklist works as it is written"

@@ -66,8 +66,11 @@ var sometimes = map[string]string{
 
 var metric = regexp.MustCompile(`\b(?:quorumkv|etcd|grpc_server|process|go|os)_[a-z_]+\b`)
 
-// TestMetricsExist: alerts and dashboard ask for nothing that members do not have. That each query finds something is a test of its own,
-// with Prometheus: make alerts.
+// backupMetricsFile declares the metrics of quorumctl backup run.
+const backupMetricsFile = "cmd/quorumctl/backups/metrics.go"
+
+// TestMetricsExist: the alerts and the dashboard use only metrics of the members or of the continuous backup. `make alerts` checks with
+// Prometheus that each query finds something.
 func TestMetricsExist(t *testing.T) {
 	n := cluster.Start(t, cluster.Config{Nodes: 1, InMemory: true}).Nodes[0]
 	n.AwaitMetric("quorumkv_disk_free_bytes", func(free float64) bool { return free > 0 }) // it is there after the first look
@@ -90,7 +93,11 @@ func TestMetricsExist(t *testing.T) {
 	}
 	for _, query := range queries {
 		for _, name := range metric.FindAllString(query, -1) {
-			if sometimes[name] == "" && !strings.Contains(text, "\n"+name+" ") && !strings.Contains(text, "\n"+name+"{") {
+			if strings.HasPrefix(name, "quorumkv_backup_") {
+				if !strings.Contains(read(t, backupMetricsFile), `"`+name+`"`) {
+					t.Errorf("%s does not declare the metric %s; asked for by %s", backupMetricsFile, name, query)
+				}
+			} else if sometimes[name] == "" && !strings.Contains(text, "\n"+name+" ") && !strings.Contains(text, "\n"+name+"{") {
 				t.Errorf("members have no metric %s; asked for by %s", name, query)
 			}
 		}

@@ -1,4 +1,4 @@
-// Package packaging checks the systemd unit and the package versions without installing anything. test/machines runs the unit.
+// Package packaging checks the systemd units and the package versions without installing anything. test/machines runs the units.
 package packaging
 
 import (

@@ -1,5 +1,17 @@
-{{- $tls := include "clientTLS" . | fromJson }}
-{{- if .Values.backup.schedules -}}
+{{- $bucket := include "bucket" . }}
+{{- if $bucket -}}
+# The identity of the backup pods for web identity and container roles. It has no permissions in Kubernetes.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ .Release.Name }}-backup
+  labels:
+    {{- include "labels" . | nindent 4 }}
+  {{- with .Values.backup.s3.serviceAccountAnnotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+{{- else if .Values.backup.schedules -}}
 # A separate volume for snapshots, with one file per schedule. A new snapshot replaces the previous file only after it is complete.
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -20,6 +32,7 @@ spec:
   resources:
     requests:
       storage: {{ .Values.backup.size }}
+{{- end }}
 {{- range $name, $schedule := .Values.backup.schedules }}
 {{- with $ }}
 ---
@@ -40,34 +53,7 @@ spec:
             - name: save
               image: {{ .Values.image }}
               imagePullPolicy: IfNotPresent
-              command: [/usr/local/bin/quorumctl, snapshot, save, /backups/{{ $name }}.db]
-              env:
-                - name: QUORUMCTL_ENDPOINTS
-                  value: {{ include "clientScheme" . }}://{{ if .Values.clusterDomain }}{{ include "serviceHost" . }}{{ else }}{{ .Release.Name }}{{ end }}:2379
-                {{- with $tls }}
-                {{- include "quorumctlTLS" . | nindent 16 }}
-                {{- end }}
-                {{- with .Values.rootPassword }}
-                {{- include "quorumctlLogin" . | nindent 16 }}
-                {{- end }}
-              securityContext:
-                allowPrivilegeEscalation: false
-                readOnlyRootFilesystem: true
-                capabilities:
-                  drop: [ALL]
-              volumeMounts:
-                - name: backups
-                  mountPath: /backups
-                {{- if $tls.secret }}
-                {{- include "tlsMount" $tls | nindent 16 }}
-                {{- end }}
-          volumes:
-            - name: backups
-              persistentVolumeClaim:
-                claimName: {{ .Release.Name }}-backups
-            {{- if $tls.secret }}
-            {{- include "tlsVolume" $tls | nindent 12 }}
-            {{- end }}
-{{- end }}
+              command: [/usr/local/bin/quorumctl, snapshot, save, {{ if $bucket }}{{ printf "%s/snapshots/%s.db" $bucket $name | quote }}{{ else }}/backups/{{ $name }}.db{{ end }}]
+          {{- include "backupContainer" . | nindent 10 }}
 {{- end }}
 {{- end }}

@@ -19,7 +19,7 @@
         claimName: {{ .Release.Name }}-backups
 {{- end }}
 
-{{- if .Values.backup.schedules -}}
+{{- if and .Values.backup.schedules (not (include "bucket" .)) -}}
 # `helm install --wait` waits until every claim is bound, and most storage classes bind a claim only when a pod uses it. This job mounts the
 # backup volume once. It saves no snapshot, because the volume may hold the backups of an earlier installation.
 apiVersion: batch/v1

@@ -40,7 +40,7 @@ spec:
             - /usr/local/bin/quorumctl
             - snapshot
             - restore
-            - /backups/hourly.db # or daily.db, or weekly.db
+            - /backups/hourly.db # or daily.db, weekly.db, or an s3:// URL
             - --data-dir=/var/lib/quorumkv/data
             - --name=quorumkv-0
             # With TLS, use https:// in both URLs.
@@ -51,6 +51,12 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            - name: TMPDIR
+              value: /tmp
+          envFrom:
+            - secretRef:
+                name: quorumkv-restore-env # for a bucket or an encrypted backup
+                optional: true
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -59,13 +65,25 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/quorumkv
-            - name: backups
+            - name: tmp
+              mountPath: /tmp
+            - name: files
+              mountPath: /restore
+              readOnly: true
+            - name: backups # remove this mount to restore from a bucket
               mountPath: /backups
               readOnly: true
       volumes:
         - name: data
           persistentVolumeClaim:
             claimName: data-quorumkv-0
-        - name: backups
+        - name: tmp
+          emptyDir: {}
+        - name: files
+          secret:
+            secretName: quorumkv-restore-files # the age identity, and the CA certificate if the bucket has a private CA
+            defaultMode: 0440
+            optional: true
+        - name: backups # remove this volume to restore from a bucket
           persistentVolumeClaim:
             claimName: quorumkv-backups

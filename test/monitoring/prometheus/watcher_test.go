@@ -112,7 +112,12 @@ func TestAlerts(t *testing.T) {
 	}
 	for _, a := range alerts {
 		for _, s := range selectors(t, a.Expr) {
-			if quiet[s.Name] == "" && len(w.Query(s.String())) == 0 {
+			switch found := len(w.Query(s.String())) > 0; {
+			case strings.HasPrefix(a.Name, "QuorumKVBackup"): // this Prometheus scrapes no continuous backup
+				if found {
+					t.Errorf("%s: %s selects members", a.Name, s)
+				}
+			case !found && quiet[s.Name] == "":
 				t.Errorf("%s: no member has %s", a.Name, s)
 			}
 		}
