@@ -25,7 +25,11 @@ func TestReleasedBackups(t *testing.T) {
 			unpack(t, archive, folder)
 			c := cluster.New(t, cluster.Config{Nodes: 1})
 			c.Nodes[0].Wipe()
-			r := offlineTool(t, 0, "snapshot", "restore", folder, "--data-dir", c.Nodes[0].Dir, initialCluster(t, c), "--exact-revisions")
+			args := []string{"snapshot", "restore", folder, "--data-dir", c.Nodes[0].Dir, initialCluster(t, c), "--exact-revisions"}
+			if filepath.Base(archive) == "50b973ac.tar.gz" {
+				args = append(args, "--identity", filepath.Join(folder, "key.txt"))
+			}
+			r := offlineTool(t, 0, args...)
 			c.StartAll()
 			if filepath.Base(archive) == "c997e27.tar.gz" {
 				if !strings.Contains(r.Stderr, "changes to users, roles and the authentication setting after the snapshot") {
