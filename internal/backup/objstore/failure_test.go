@@ -2,11 +2,14 @@ package objstore
 
 import (
 	"context"
+	"encoding/pem"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -126,5 +129,43 @@ func TestCancellation(t *testing.T) {
 				t.Errorf("%s, canceled %s the request: %v", name, when, err)
 			}
 		}
+	}
+}
+
+// A server may accept the headers of an upload, reject it during the body and close the connection. The client then gets both a response
+// and a write error, in either order.
+func TestRejectionDuringTheBody(t *testing.T) {
+	for name, start := range map[string]func(http.Handler) *httptest.Server{"http": httptest.NewServer, "https": httptest.NewTLSServer} {
+		t.Run(name, func(t *testing.T) {
+			var requests atomic.Int32
+			server := start(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				requests.Add(1)
+				io.CopyN(io.Discard, r.Body, 1)
+				conn, _, err := http.NewResponseController(w).Hijack()
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				defer conn.Close() // with unread data, which resets the connection
+				const body = "<Error><Code>AccessDenied</Code></Error>"
+				fmt.Fprintf(conn, "HTTP/1.1 403 Forbidden\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+			}))
+			defer server.Close()
+			env := mockEnv(t, nil).withKey().with("AWS_ENDPOINT_URL", server.URL)
+			if server.TLS != nil {
+				ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+				env["AWS_CA_BUNDLE"] = writeFile(t, filepath.Join(t.TempDir(), "ca.pem"), string(ca))
+			}
+			s := openMock(t, env, false)
+			s.minPartSize = minPartSize
+			const uploads = 20
+			for range uploads / 2 {
+				wantError(t, Put(t.Context(), s, "a", make([]byte, 1<<20)), ErrDenied, "s3:PutObject")
+				wantError(t, Put(t.Context(), s, "a", make([]byte, 4<<20)), ErrDenied, "s3:PutObject")
+			}
+			if lost := requests.Load() - uploads; lost != 0 {
+				t.Errorf("%d responses to %d uploads were lost", lost, uploads)
+			}
+		})
 	}
 }

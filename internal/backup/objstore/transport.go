@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -17,10 +16,7 @@ import (
 	"golang.org/x/net/http/httpproxy"
 )
 
-const (
-	connectTimeout = 8 * time.Second // longer than the 5 s after which a resolver tries its second name server
-	stallTimeout   = 30 * time.Second
-)
+const stallTimeout = 30 * time.Second
 
 // transport ends requests that make no progress, and turns every network error into a *failure.
 type transport struct {
@@ -31,7 +27,7 @@ type transport struct {
 func newTransport(roots *x509.CertPool, proxy func(*http.Request) (*url.URL, error)) *transport {
 	return &transport{stall: stallTimeout, base: &http.Transport{
 		Proxy:                 proxy,
-		DialContext:           (&net.Dialer{Timeout: connectTimeout}).DialContext,
+		DialContext:           dial,
 		TLSClientConfig:       &tls.Config{RootCAs: roots},
 		TLSHandshakeTimeout:   connectTimeout,
 		ExpectContinueTimeout: time.Second,
@@ -93,7 +89,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Body = &requestBody{r.Body, w}
 	}
 	if r.ContentLength > 1<<20 {
-		// Otherwise a server that rejects the request closes the connection during the body, and its response is lost.
+		// Lets the server reject a large request before its body is sent.
 		r.Header.Set("Expect", "100-continue")
 	}
 	response, err := t.base.RoundTrip(r)
