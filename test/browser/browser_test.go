@@ -60,6 +60,12 @@ var views = []view{
 	{"tablet", 768, 1024, "light", true},
 }
 
+// These timeouts end a test that hangs. A tab lives through all steps of a test, including those that fill the cluster.
+const (
+	awaitTimeout = time.Minute
+	tabTimeout   = 5 * time.Minute
+)
+
 // page is a report in a tab, with whatever the browser complained about or asked others for.
 type page struct {
 	ctx      context.Context
@@ -83,7 +89,7 @@ func visit(t *testing.T, browser context.Context, address, own string, v view) *
 	t.Helper()
 	ctx, cancel := chromedp.NewContext(browser)
 	t.Cleanup(cancel)
-	ctx, cancel = context.WithTimeout(ctx, time.Minute)
+	ctx, cancel = context.WithTimeout(ctx, tabTimeout)
 	t.Cleanup(cancel)
 	p := &page{ctx: ctx}
 	if err := chromedp.Do(ctx); err != nil {

@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -23,8 +24,9 @@ import (
 // await waits until an expression is true in the page, which is asked whenever something changes there.
 func (p *page) await(t *testing.T, condition string) {
 	t.Helper()
-
-	_, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](`new Promise((done) => {
+	ctx, cancel := context.WithTimeout(p.ctx, awaitTimeout)
+	defer cancel()
+	_, err := chromedp.Run(ctx, chromedp.Evaluate[bool](`new Promise((done) => {
 		const look = () => { if (`+condition+`) { watcher.disconnect(); done(true); } };
 		const watcher = new MutationObserver(look);
 		watcher.observe(document, {subtree: true, childList: true, characterData: true, attributes: true});
