@@ -32,7 +32,7 @@ func TestValidateNamesWhatIsWrong(t *testing.T) {
 		{"a negative delay", Rules{Links: []Link{{In: true, Delay: -1}}}, anyPeer, "delay -1ns"},
 		{"a long jitter", Rules{Links: []Link{{In: true, Jitter: MaxDelay + 1}}}, anyPeer, "jitter 10.000000001s"},
 		{"no direction", Rules{Links: []Link{{Drop: 1}}}, anyPeer, "no direction"},
-		{"a disk that is none", Rules{Disk: 5}, anyPeer, "disk fault 5"},
+		{"an unknown disk fault", Rules{Disk: 5}, anyPeer, "disk fault 5"},
 		{"a wall clock centuries off", Rules{Wall: math.MinInt64}, anyPeer, "wall clock off by"},
 		{"too many", Rules{Links: make([]Link, maxLinks+1)}, anyPeer, "257 link rules"},
 	} {

@@ -95,7 +95,7 @@ func TestOneStream(t *testing.T) {
 // TestLockHolder: a lock names the client that holds it, also through another member. Keys are links, and leases are folded.
 func TestLockHolder(t *testing.T) {
 	c, n, p := startPage(t, 3)
-	client, ctx := c.Client(c.Leader()), t.Context() // the page is from a follower
+	client, ctx := c.Client(c.Leader()), t.Context() // a follower serves the web UI
 	var lease *clientv3.LeaseGrantResponse
 	for i := range 12 {
 		var err error

@@ -34,7 +34,7 @@ func (p *page) reload(t *testing.T) {
 func (p *page) staysText(t *testing.T) {
 	t.Helper()
 	if evaluate[bool](t, p, `document.title.includes("taken") || document.querySelector("body img") !== null || /[\x1b\x07]/.test(document.body.textContent)`) {
-		t.Errorf("a client's text became a part of the page:\n%s", p.text(t))
+		t.Errorf("the web UI interpreted a client's text as markup, or left a terminal escape in it:\n%s", p.text(t))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -103,7 +103,7 @@ func TestKeysInAddressBar(t *testing.T) {
 	evaluate[any](t, p, `location.hash = "keys?key=wide"`)
 	p.await(t, displayed("key", "long long"))
 	if !evaluate[bool](t, p, `document.querySelector("#key pre").scrollWidth > 1000 && document.documentElement.scrollWidth <= 390`) {
-		t.Error("the value is wrapped, or widens the page")
+		t.Error("the long value must scroll in its own box, without wrapping or widening the web UI")
 	}
 }
 

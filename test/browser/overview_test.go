@@ -44,7 +44,7 @@ func TestOverviewFigures(t *testing.T) {
 		t.Errorf("on a phone a member is %v pixels high, which is more than one line", height)
 	}
 	if width := evaluate[int](t, p, `document.documentElement.scrollWidth`); width > 390 {
-		t.Errorf("on a phone the page is %d pixels wide", width)
+		t.Errorf("the web UI is %d pixels wide on a screen of 390 pixels", width)
 	}
 	p.staysText(t)
 }

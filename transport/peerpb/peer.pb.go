@@ -1288,7 +1288,7 @@ func (x *Latency) GetP90Ns() int64 {
 	return 0
 }
 
-// Reader is a host and user with its expensive reads of the last one or two minutes. The port and the range are those of a recent read.
+// Reader sums the expensive reads of one host and user over the last one or two minutes. A recent read supplies the port and the range.
 type Reader struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Address       []byte                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`

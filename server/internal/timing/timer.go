@@ -119,7 +119,7 @@ func (t *Timer) Enter(p Phase) {
 	}
 }
 
-// Waited assigns the time from since until now to p. It interrupts the phase that was entered last.
+// Waited counts time.Since(since) as phase p instead of the current phase.
 func (t *Timer) Waited(p Phase, since time.Time) {
 	if t != nil {
 		t.Lap(t.current, since)
