@@ -1,0 +1,77 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os/exec"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// result is the outcome of one target.
+type result struct {
+	target    string
+	err       error
+	took, cpu time.Duration
+	notable   []string // lines that the summary repeats
+}
+
+const maxNotable = 12
+
+// notable matches the lines that name a failed test or package, or something that was skipped.
+var notable = regexp.MustCompile(`^(--- (FAIL|SKIP): |FAIL\s+\S|panic: |\S+: skipped)`)
+
+// runStep runs a command and copies its output. Whenever the command has been silent for the given time, it prints a progress line.
+func runStep(out io.Writer, target string, command []string, silence time.Duration) result {
+	res, start := result{target: target}, time.Now()
+	cmd := exec.Command(command[0], command[1:]...)
+	output, input := io.Pipe()
+	cmd.Stdout, cmd.Stderr = input, input
+	cmd.WaitDelay = 10 * time.Second // a leaked process that holds the pipe must not block the other steps
+	go func() {
+		if res.err = cmd.Run(); res.err != nil {
+			fmt.Fprintf(input, "make %s: %v\n", target, res.err)
+		}
+		input.Close()
+	}()
+	for lines := readLines(output); ; {
+		select {
+		case <-time.After(silence):
+			fmt.Fprintf(out, "... make %s is still running (%v)\n", target, time.Since(start).Round(time.Second))
+		case line, open := <-lines:
+			if !open {
+				res.took = time.Since(start)
+				if state := cmd.ProcessState; state != nil {
+					res.cpu = state.UserTime() + state.SystemTime()
+				}
+				return res
+			}
+			if !strings.HasSuffix(line, "[no test files]") {
+				fmt.Fprintln(out, line)
+			}
+			if notable.MatchString(line) && len(res.notable) < maxNotable {
+				res.notable = append(res.notable, line)
+			}
+		}
+	}
+}
+
+// readLines sends the lines of r, which may have any length, and then closes the channel.
+func readLines(r io.Reader) <-chan string {
+	lines := make(chan string)
+	go func() {
+		defer close(lines)
+		for buffered := bufio.NewReader(r); ; {
+			line, err := buffered.ReadString('\n')
+			if line != "" {
+				lines <- strings.TrimSuffix(line, "\n")
+			}
+			if err != nil {
+				return
+			}
+		}
+	}()
+	return lines
+}
