@@ -10,6 +10,9 @@ FUZZTIME ?= 10s
 
 SIM      = $(GO) run ./internal/sim/cmd/sim -quiet
 LINT_NEW = $(GO) run ./internal/dev/vet/cmd/lintnew
+RUN_STEPS = $(GO) run ./internal/dev/steps
+# Builds external programs and earlier releases. A target calls it before its tests, whose timeouts would otherwise include the builds.
+PROGRAMS = $(GO) run -C test ./internal/programs
 
 # One way to build for programs, tests and tools, so that each package is compiled once. The race detector needs C.
 export CGO_ENABLED := 0
@@ -20,7 +23,7 @@ export GOFLAGS     := -trimpath $(GOFLAGS)
 # One step at a time, also with -j: other work on the machine disturbs the end-to-end tests.
 .NOTPARALLEL:
 
-MAIN_TARGETS := build run quick test check sim bench dist
+MAIN_TARGETS := build run test test-full check sim bench dist
 
 help: ## list the targets
 	@awk -F ':.*## ' -v main='$(MAIN_TARGETS)' ' \
@@ -47,18 +50,31 @@ image-kubeadm: build ## build the container image quorumkv/etcd:TAG, which repla
 dist: ## build archives, packages, images, SBOMs and checksums in dist/; options: PLATFORMS=linux/amd64, IMAGES=no
 	GO='$(GO)' deploy/package/dist.sh '$(VERSION)'
 
-release: ## build the files of make dist as a release, with release notes; see docs/releasing.md
-	cd deploy/package && $(GO) test ./image
+release: package-tests ## build the files of make dist as a release, with release notes; see docs/releasing.md
 	GO='$(GO)' deploy/package/dist.sh --release
+
+package-tests: ## test the image builder of make dist
+	cd deploy/package && $(GO) vet ./... && $(GO) test -count=1 ./...
 
 docs: ## regenerate docs/reference from the code
 	UPDATE_DOCS=1 $(GO) test -count=1 -run 'ReferenceIsCurrent$$' ./cmd/quorumkv ./cmd/quorumctl ./server
 
-quick: format-check vet unit ## check formatting, and run go vet, the unit tests and 30 simulator seeds (2 min)
-	$(SIM) -seeds 1..30
+TEST_STEPS := format-check unit-short sim-short e2e-short
+FULL_STEPS := check programs unit race-quick sim e2e-main e2e-drills compare bench-rows fuzz-quick chart package-tests memory-limit drills-docker
+STEPS      := $(FULL_STEPS)
 
-# .ci/run adds the tests that do not fit into 15 minutes.
-test: check unit sim-short e2e-main ## run the checks, the unit tests, 350 simulator seeds and the main end-to-end tests (15 min)
+test: export QUORUMKV_SEED_BASE :=
+test: build ## run the unit tests, simulator seeds, and clusters and drills with real processes; needs only Go (5 min)
+	@$(RUN_STEPS) $(TEST_STEPS)
+
+# The simulator does not read the real clock, so it can use the CPU time that the other steps leave idle.
+test-full: ## run the static checks and all tests that gate a change, at full size; STEPS='unit sim' selects steps (50 min)
+	@$(RUN_STEPS) -background sim -budget 1h $(STEPS)
+
+quick: format-check vet unit-short sim-short ## run go vet, and make test without the tests with real processes (3 min)
+
+programs: ## build etcd, an S3 server and earlier releases for the end-to-end tests
+	$(PROGRAMS) etcd etcdctl etcdutl s3server 80772fc c4c9b72 e3aa914e
 
 check: format-check vet ## run the static checks: gofmt, go vet, staticcheck, determinism, API compatibility, type sizes, links, other platforms
 	$(GO) tool staticcheck ./...
@@ -78,33 +94,48 @@ vet:
 	cd test && $(GO) vet ./...
 	cd test/s3server && $(GO) vet ./...
 
-unit: ## run the unit tests
-	$(GO) test ./...
+# Many tests wait for timers, so more of them run at a time than a small machine has cores. make check runs go vet.
+UNIT = $(GO) test -count=1 -vet=off -p 4 -parallel 8 -timeout 30m
 
-sim: ## run the simulator on the regression seeds and on SEEDS=1..3000, and check their coverage (9 min)
+unit: ## run the unit tests at full size
+	$(UNIT) ./...
+
+# The tests of the development tools compile other programs. Package server starts first, because it takes longest.
+unit-short:
+	$(UNIT) -short ./server $$($(GO) list ./... | grep -v /internal/dev/)
+
+sim: ## run the simulator on the regression seeds and on SEEDS=1..3000, and check their coverage (12 min)
 	$(SIM) -corpus -seeds $(SEEDS) -floor
 
-# .ci/run continues with seed 351.
 sim-short:
-	$(MAKE) sim SEEDS=1..350
+	$(SIM) -corpus -seeds 1..30 -counts=false
 
-soak: build ## run the simulator, the comparison with etcd and the lifecycle test on new seeds, for SOAK=30m each
+soak: export QUORUMKV_SEED_BASE := $(shell date +%s)
+soak: build programs ## run the simulator, the comparison with etcd and the lifecycle test on new seeds, for SOAK=30m each
 	$(SIM) -for $(SOAK) -seeds $$(date +%s)000.. -coverage
 	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -v -run TestDifferential ./differential
 	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -parallel 3 -v -run TestNewSeeds ./lifecycle
 
-zoo: build ## check that the simulator, the tests and the drills find every planted bug (about 1 h)
+zoo: build programs ## check that the simulator, the tests and the drills find every planted bug (about 1 h)
 	$(GO) run ./internal/sim/cmd/zoo
 	$(GO) run ./internal/drill/cmd/planted
 	cd test && QUORUMKV_PLANTED=1 $(GO) test -count=1 -timeout 20m -v -run TestPlantedBugsAreFound ./lifecycle
 
 # Three packages run at a time, because each spends much of its time waiting for processes. The longest start first, so that none
 # runs alone at the end.
-E2E = cd test && $(GO) test -count=1 -p 3 -parallel 4 -timeout 20m
+E2E = cd test && $(GO) test -count=1 -p 3 -parallel 4 -timeout 45m
+
+# These tests need no other server: golden files hold etcd's responses.
+SHORT_E2E    := HealthAndStatus|LocalClusterIsResized|KVScripts|Quorumctl|Gateway|KillUnderLoad|SnapshotCatchUp
+SHORT_DRILLS := ^TestScenarios$$/^failover$$|^TestFiveMembers$$/^split-brain$$
+
+e2e-short: build
+	$(E2E) -vet=off -short -run '^Test($(SHORT_E2E))$$' ./e2e
+	$(E2E) -vet=off -short -run '$(SHORT_DRILLS)' ./drills
 
 e2e: e2e-main e2e-drills ## run all end-to-end tests, with real processes and etcd's own clients
 
-e2e-main: build ## run the end-to-end tests except those of e2e-drills
+e2e-main: build programs ## run the end-to-end tests except those of e2e-drills
 	$(E2E) ./e2e ./differential ./tls ./backup ./lifecycle $$($(GO) list ./... | grep -vE '/test/(drills|browser)$$')
 
 e2e-drills: build ## run the end-to-end tests of the drills and the web UI
@@ -114,17 +145,21 @@ e2e-drills: build ## run the end-to-end tests of the drills and the web UI
 TIMED = $$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | grep '\[.*/timelimit' | cut -d ' ' -f 1)
 
 time-limits: export QUORUMKV_TIME_LIMITS := 1
-time-limits: build ## run the tests that have time limits, one at a time, and enforce the limits; needs an idle machine
+time-limits: export QUORUMKV_DEFRAG_MB := 500
+time-limits: build programs ## run the tests that have time limits, one at a time, and enforce the limits; needs an idle machine
 	$(GO) test -count=1 -p 1 -parallel 1 $(TIMED)
 	cd test && $(GO) test -count=1 -p 1 -parallel 1 -timeout 90m $(TIMED)
 
-compare: build ## compare the responses to 52,000 random requests with those of etcd (1 min)
+compare: build programs ## compare the responses to 52,000 random requests with etcd's, and quorumctl with etcdctl (2 min)
+	etcd=$$($(PROGRAMS) etcd) && etcdctl=$$($(PROGRAMS) etcdctl) && \
+	REFERENCE_ETCD=$$etcd REFERENCE_ETCDCTL=$$etcdctl $(GO) test -count=1 -run '^Test(AgainstEtcdctl|Scripts)$$' ./cmd/quorumctl
 	cd test && QUORUMKV_DIFFERENTIAL_REQUESTS=52000 $(GO) test -count=1 -run '^TestDifferential$$' ./differential
 
-etcd-tests: build ## run etcd's own tests of membership, authentication and --force-new-cluster against QuorumKV (15 min)
+etcd-tests: build programs ## run etcd's own tests of membership, authentication and --force-new-cluster against QuorumKV (15 min)
+	cd test/etcdtests/own && $(GO) test -c -tags=e2e -o /dev/null go.etcd.io/etcd/tests/v3/common go.etcd.io/etcd/tests/v3/e2e
 	cd test && QUORUMKV_ETCD_TESTS=1 $(GO) test -count=1 -timeout 45m -v ./etcdtests
 
-takeover: build ## kill etcd under load 20 times for each cluster size, and take over its data; ETCD_BIN selects another etcd
+takeover: build programs ## kill etcd under load 20 times for each cluster size, and take over its data; ETCD_BIN selects another etcd
 	cd test && QUORUMKV_TAKEOVER_KILLS=20 $(GO) test -count=1 -timeout 60m -v ./takeover
 
 chart: ## test the Helm chart, and check that deploy/kubernetes matches it
@@ -139,10 +174,12 @@ pods: build ## test the StatefulSet of deploy/kubernetes, with processes in plac
 
 kubernetes: build ## test a real kube-apiserver on QuorumKV (4 min; the first run also builds Kubernetes)
 	@echo "The programs of Kubernetes are built first, unless they are there: that takes minutes without output."
+	$(PROGRAMS) kube-apiserver kubectl kubeadm etcd etcdctl etcdutl 3f7baac
 	$(LINT_NEW) test/kubernetes
 	cd test/kubernetes && $(GO) vet ./... && $(GO) test -count=1 -timeout 60m -v ./...
 
 envtest: build ## run controller-runtime's envtest with QuorumKV as its etcd (the first run also builds Kubernetes)
+	$(PROGRAMS) kube-apiserver kubectl
 	cd test/kubernetes && QUORUMKV_ENVTEST=1 $(GO) test -count=1 -timeout 60m -v ./envtest
 
 kubeadm: build ## run kubeadm clusters and the Helm chart in systemd containers; needs root, systemd-nspawn and Docker; CASE=new or takeover
@@ -167,6 +204,13 @@ drills: build ## run every drill at full length, and write the reports to drills
 memory-limit: build ## test heavy clients against members limited to 512 MiB; CASE=NAME selects cases; needs cgroups (6 min)
 	cd test && QUORUMKV_MEMORY_LIMIT=1 $(GO) test -count=1 -timeout 40m -v -exec '$(CGROUP_EXEC)' -run '^TestMemoryLimit$$/($(CASE))' ./memorylimit
 
+# The test runs as root, so it is given the paths of the programs and builds nothing itself.
+conditions: PARALLEL = 2
+conditions: build ## run one workload on QuorumKV and etcd with poor links, memory and disks; options: SEEDS, PARALLEL, COMMIT; needs root (25 min)
+	etcd=$$($(PROGRAMS) etcd) && server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
+	ETCD_BIN=$$etcd QUORUMKV_BIN=$$server QUORUMKV_CONDITIONS=1 QUORUMKV_CONDITIONS_SEEDS='$(if $(filter file,$(origin SEEDS)),,$(SEEDS))' \
+	$(GO) test -count=1 -timeout 0 -p 1 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./hosts ./conditions
+
 drills-docker: build ## run the split-brain drill in containers; needs Docker (1 min)
 	test/drills/docker.sh
 
@@ -181,7 +225,7 @@ packages: build dist ## install, upgrade and remove the packages in systemd cont
 race race-quick: export CGO_ENABLED := 1
 
 race: ## run all unit tests with the race detector (5 min)
-	$(GO) test -race ./...
+	$(GO) test -race -count=1 -timeout 30m ./...
 
 RACING := ./server/... ./transport ./internal/env ./internal/fault ./internal/local ./internal/drill ./internal/drill/load \
 	./internal/drill/localcluster ./cmd/quorumctl/drills/live
@@ -223,6 +267,7 @@ bench-quick: build ## run the first few benchmarks on QuorumKV and etcd (2 min)
 	cd test && $(GO) run ./bench -quick $(BENCH)
 
 bench-rows: build ## run every benchmark and the capacity test at a tiny size, to check that they work (3 min)
+	$(PROGRAMS) etcd etcdctl etcdutl benchmark
 	cd test && QUORUMKV_BENCH_ROWS=1 $(GO) test -count=1 -timeout 20m -run '^Test(Rows|Capacity)$$' ./bench
 
 bench-growth: build ## measure how cost grows with keys, members, value size and clients, and update the charts in docs/ (10 min)
@@ -234,6 +279,7 @@ capacity: build ## test a store with SIZE=30 GB of values and MEMBERS=3 under th
 	cd test && $(GO) run ./bench -capacity '$(SIZE)' -members '$(MEMBERS)'
 
 bench-kubernetes: build ## benchmark creating objects through a kube-apiserver on QuorumKV and etcd (10 min)
+	$(PROGRAMS) kube-apiserver kubeadm etcd
 	cd test/kubernetes && QUORUMKV_KUBERNETES_ROUNDS=4 $(GO) test -count=1 -timeout 60m -v -run '^TestCreates$$' .
 
 bench-paths: ## run the Go microbenchmarks of the hot paths
@@ -251,4 +297,5 @@ clean: ## remove bin/ and the data of make run
 
 .PHONY: help build run image image-kubeadm dist release docs quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
-	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean
+	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
+	test-full programs unit-short e2e-short package-tests conditions

@@ -41,7 +41,7 @@ VOLUME /var/lib/quorumkv
 # 2379: clients, metrics and health checks. 2380: peers.
 EXPOSE 2379 2380
 
-# A linearizable read through this member. The check fails while there is no quorum, which a restart does not fix.
-HEALTHCHECK --interval=5s --timeout=6s --start-period=30s --retries=3 CMD ["quorumctl", "endpoint", "health"]
+# The check needs no user. It fails while there is no quorum, which a restart does not fix.
+HEALTHCHECK --interval=5s --timeout=6s --start-period=30s --retries=3 CMD ["quorumctl", "container-health"]
 
 ENTRYPOINT ["quorumkv"]

@@ -40,6 +40,8 @@ x-settings: &settings
   # Listen on all interfaces, because the container's addresses may change. The networks control access.
   QUORUMKV_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
   QUORUMKV_LISTEN_PEER_URLS: http://0.0.0.0:2380
+  # Reserve 64 MiB in each volume for recovering from a full disk. The default of up to 1 GiB is for production.
+  QUORUMKV_DISK_BALLAST_BYTES: "67108864"
   # Whether `quorumctl drill` may inject faults, and the token that it must present.
   QUORUMKV_ENABLE_DRILLS: ${QUORUMKV_ENABLE_DRILLS:-false}
   QUORUMKV_DRILLS_TOKEN: ${QUORUMKV_DRILLS_TOKEN:-}

@@ -37,13 +37,14 @@ func (d *disk) close() error {
 // as one frame under one fsync.
 type appendQueue struct {
 	msgs       []*raftpb.Message
-	busy       bool          // a write is on the lane
-	installing bool          // that write is a snapshot's
-	last       uint64        // index of the last entry handed over, written or not; 0: none yet
-	idleFrom   time.Duration // when the last write finished
-	sealed     bool          // the last frame has its evidence behind it
-	sealCommit uint64        // the commit index of that seal
-	spares     bool          // the log may have spare segments
+	writing    []*raftpb.Entry // of the write that is on the lane or waits for space
+	busy       bool            // a write is on the lane
+	installing bool            // that write is a snapshot's
+	last       uint64          // index of the last entry handed over, written or not; 0: none yet
+	idleFrom   time.Duration   // when the last write finished
+	sealed     bool            // the last frame has its evidence behind it
+	sealCommit uint64          // the commit index of that seal
+	spares     bool            // the log may have spare segments
 	// blocked repeats the write that found no space; nil if none waits. busy is set while it does.
 	blocked func()
 	ahead   ahead // of the write that waits
@@ -53,6 +54,20 @@ func (q *appendQueue) push(m *raftpb.Message) {
 	q.msgs = append(q.msgs, m)
 	if es := m.GetEntries(); len(es) > 0 {
 		q.last = es[len(es)-1].GetIndex()
+	}
+}
+
+// unwritten returns a leader's entry that is not durable yet, or nil. A follower's queue can have several entries with one index.
+func (q *appendQueue) unwritten(index uint64) *raftpb.Entry {
+	entries := q.writing
+	for i := 0; ; i++ {
+		if len(entries) > 0 && entries[0].GetIndex() <= index && index <= entries[len(entries)-1].GetIndex() {
+			return entries[index-entries[0].GetIndex()]
+		}
+		if i == len(q.msgs) {
+			return nil
+		}
+		entries = q.msgs[i].GetEntries()
 	}
 }
 
@@ -145,6 +160,7 @@ func (n *Node) hardChanged(w appendWork) bool {
 
 // writeWAL writes and syncs one frame on the wal lane, and then delivers the messages that waited for it.
 func (n *Node) writeWAL(w appendWork) {
+	n.appends.writing = w.entries
 	n.appends.busy = true
 	w.commit = max(w.commit, n.mem.hard.GetCommit()) // what was passed over without a write since the last one
 	var took, tookToWrite time.Duration
@@ -169,7 +185,7 @@ func (n *Node) writeWAL(w appendWork) {
 			return
 		}
 		n.appends.busy, n.appends.blocked, n.appends.ahead = false, nil, ahead{}
-		n.appends.idleFrom = n.env.Clock.Now()
+		n.appends.writing, n.appends.idleFrom = nil, n.env.Clock.Now()
 		if err != nil {
 			n.fail(fmt.Errorf("write-ahead log: %w", err))
 			return

@@ -1,7 +1,11 @@
 package raftnode_test
 
 import (
+	"fmt"
+	"os"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -12,7 +16,7 @@ import (
 type catchUp struct {
 	*cluster
 	leader, follower *node
-	copies           int // that were made
+	streams          int // that were opened
 }
 
 const (
@@ -27,7 +31,7 @@ func newCatchUp(t *testing.T, stateBytes int, logBytes uint64) *catchUp {
 	c.cluster = newCluster(t, 3, raftnode.Config{
 		LogBytes: catchUpMaxLogBytes / 2, MaxLogBytes: catchUpMaxLogBytes, CatchUpLogBytes: logBytes, ChunkBytes: 64 << 10,
 		SegmentBytes: 1 << 20, BallastBytes: -1, CheckInterval: never, FlushInterval: time.Second, ScrubRate: -1,
-		Observe: raftnode.Observer{Snapshot: func(time.Duration) { c.copies++ }},
+		Observe: raftnode.Observer{Snapshot: func(time.Duration) { c.streams++ }},
 	})
 	c.leader, c.follower = c.node(1), c.node(3)
 	c.tick(10, c.nodes...)
@@ -66,9 +70,9 @@ func (c *catchUp) deliverChunk() bool {
 func (c *catchUp) expectCaughtUp() {
 	c.t.Helper()
 	c.write(2)
-	if f := c.follower.stat; f.Applied != c.leader.stat.Applied || f.SnapshotsInstalled != 1 || c.copies > 1 {
-		c.t.Errorf("the follower has applied %d of %d entries, after %d snapshots from %d copies", f.Applied, c.leader.stat.Applied,
-			f.SnapshotsInstalled, c.copies)
+	if f := c.follower.stat; f.Applied != c.leader.stat.Applied || f.SnapshotsInstalled != 1 || c.streams > 1 {
+		c.t.Errorf("the follower has applied %d of %d entries, after %d snapshots from %d streams", f.Applied, c.leader.stat.Applied,
+			f.SnapshotsInstalled, c.streams)
 	}
 }
 
@@ -76,7 +80,7 @@ func (c *catchUp) expectCaughtUp() {
 func TestCatchUpUnderLoad(t *testing.T) {
 	const seconds = 25
 	for name, slowly := range map[string]func(*catchUp){
-		"copy": func(c *catchUp) {
+		"read": func(c *catchUp) {
 			c.leader.held["snap"] = true
 			c.write(seconds)
 			c.leader.held["snap"] = false
@@ -128,6 +132,63 @@ func TestCatchUpUnderLoad(t *testing.T) {
 	}
 }
 
+// A link that carries one chunk in several seconds is slow, and not broken. One stream is enough, and few chunks are sent twice.
+func TestCatchUpOverNarrowLink(t *testing.T) {
+	const mostDuplicates = 24 // three windows
+	for _, secondsPerChunk := range []int{2, 12} {
+		for _, hasState := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%d s per chunk, has a state: %t", secondsPerChunk, hasState), func(t *testing.T) {
+				c := newCatchUp(t, 2<<20, 2<<20)
+				if !hasState {
+					if err := c.follower.fs.Remove("state/CURRENT"); err != nil {
+						t.Fatal(err)
+					}
+				}
+				c.holds = []filter{{kind: "SnapshotChunk"}}
+				c.follower.open()
+				for second, sent := 1, 0; c.follower.stat.SnapshotsInstalled == 0; second++ {
+					c.write(1)
+					for c.nextChunkIsEmpty() {
+						c.deliverChunk()
+					}
+					if second%secondsPerChunk == 0 && c.deliverChunk() {
+						sent++
+					}
+					if chunks := int(c.leader.stat.FileBytes>>16) + 1; sent > chunks+mostDuplicates || second > 3*chunks*secondsPerChunk {
+						t.Fatalf("no snapshot after %d s and %d chunks from %d streams", second, sent, c.streams)
+					}
+				}
+				for c.holds = nil; c.deliverChunk(); {
+				}
+				c.expectCaughtUp()
+			})
+		}
+	}
+}
+
+// nextChunkIsEmpty reports whether the oldest chunk that is held back has no data.
+func (c *catchUp) nextChunkIsEmpty() bool {
+	i := slices.IndexFunc(c.network, func(e *envelope) bool { return e.held })
+	return i >= 0 && strings.HasSuffix(c.network[i].text, "of 0")
+}
+
+// A commit that finds the disk full aborts a stream, because the pin keeps pages from being reused.
+func TestFullDiskAbortsStream(t *testing.T) {
+	c := newCatchUp(t, 2<<20, 512<<10)
+	c.cuts = []filter{{kind: "SnapshotChunk"}}
+	c.follower.open()
+	c.write(2)
+	if !c.leader.raft.PinsState() {
+		t.Fatal("no stream is open")
+	}
+	c.leader.raft.OnStateWrite(func() error { return &os.PathError{Op: "write", Path: "db", Err: syscall.ENOSPC} })
+	c.leader.fill(1, catchUpValueBytes)
+	c.tick(15, c.nodes...)
+	if c.leader.raft.PinsState() {
+		t.Error("the stream still pins the state file")
+	}
+}
+
 func TestStalledReceiverReleasesTheLog(t *testing.T) {
 	c := newCatchUp(t, 2<<20, 512<<10)
 	c.cuts = []filter{{kind: "SnapshotChunk"}}
@@ -135,11 +196,11 @@ func TestStalledReceiverReleasesTheLog(t *testing.T) {
 	c.write(2)
 	first := c.leader.stat.Last
 	c.write(40)
-	if c.copies == 0 || c.leader.stat.First <= first {
-		t.Errorf("the log still starts at %d, after %d copies", c.leader.stat.First, c.copies)
+	if c.streams == 0 || c.leader.stat.First <= first {
+		t.Errorf("the log still starts at %d, after %d streams", c.leader.stat.First, c.streams)
 	}
-	c.cuts, c.copies = nil, 0
-	c.write(15)
+	c.cuts, c.streams = nil, 0
+	c.write(30)
 	c.expectCaughtUp()
 }
 

@@ -11,7 +11,7 @@ import (
 //   - Every apply job removes rows in proportion to its writes (apply.Machine.CompactAfter). Removal cannot fall behind, and it
 //     slows down the writes that make it necessary.
 //   - Every tick removes a few slices, at a pace that clients hardly notice. This finishes the work when little is written. It
-//     pauses while the flushes do not keep up.
+//     pauses while the flushes do not keep up. While a client waits for the end, the slices follow each other without a pause.
 
 // compaction follows the removal of compacted rows.
 type compaction struct {
@@ -116,8 +116,8 @@ func (n *Node) compactPhysically(slices int) {
 			n.startFlush(nil, func(err error) { n.compacted(waiters, err) })
 		}
 		n.fellBehind(backlog) // nobody else sees to it while nothing is applied
-		if !c.done && slices > 1 {
-			n.compactPhysically(slices - 1)
+		if !c.done && (slices > 1 || len(c.waiters) > 0) {
+			n.compactPhysically(max(slices-1, 1))
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/datadir"
@@ -173,8 +174,8 @@ func TestInstallInterrupted(t *testing.T) {
 		n.crashAt = 0
 		c.settle()
 		converge(t, c)
-		if left := n.files("snap"); len(left) > 0 {
-			t.Errorf("node 3 keeps %v", left)
+		if files := slices.DeleteFunc(n.files(""), func(s string) bool { return !strings.HasSuffix(s, "db") }); len(files) != 1 {
+			t.Errorf("node 3 keeps %v", files)
 		}
 		c.take()
 		acked := n.fill(1, 10)
@@ -190,48 +191,47 @@ func TestInstallInterrupted(t *testing.T) {
 	})
 }
 
-// TestInterruptedInstallOfRottenState finds a snapshot to finish an installation from whose checksum is right, because what
-// it was copied from was rotten. The node fetches another one.
-func TestInterruptedInstallOfRottenState(t *testing.T) {
-	c := behind(t, raftnode.Config{})
-	n := c.node(3)
-	n.fault = func(op memfs.Op) error {
-		if op.Kind == memfs.OpRename && op.Name == "state/CURRENT.tmp" {
-			panic(memfs.Crash{Op: op})
+// TestInstallInterruptedInOlderBuild starts on the files that older builds leave when they crash during an installation: the snapshot is
+// in snap/, and the staged generation may be gone. The node needs a peer only if the snapshot is corrupt.
+func TestInstallInterruptedInOlderBuild(t *testing.T) {
+	for _, corrupt := range []bool{false, true} {
+		c := behind(t, raftnode.Config{})
+		n := c.node(3)
+		n.fault = func(op memfs.Op) error {
+			if op.Kind == memfs.OpRename && op.Name == "state/CURRENT.tmp" {
+				panic(memfs.Crash{Op: op})
+			}
+			return nil
 		}
-		return nil
+		n.open()
+		for range 10 {
+			c.tick(1, c.up()...)
+		}
+		if n.raft != nil {
+			t.Fatalf("node 3 did not die while it installed a snapshot:\n%s", c.take())
+		}
+		n.fault = nil
+		n.crash(false)
+		content := n.fs.Peek("state/0000000000000002/db")
+		if corrupt { // with a correct checksum, as if the sender's file had been corrupt
+			clear(content)
+		}
+		leader := c.node(1).view
+		file, err := snap.Create(n.fs, datadir.Snap, snap.Meta{Index: leader.Index, Term: leader.Term}, int64(len(content)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = file.Write(content)
+		if err = errors.Join(err, file.Finish(), n.fs.Remove("state/CURRENT.tmp")); err != nil {
+			t.Fatal(err)
+		}
+		c.take()
+		n.open()
+		if n.raft == nil || n.raft.Status().Restoring != corrupt {
+			t.Fatalf("corrupt: %t; the node is down, or is wrong about fetching a snapshot:\n%s", corrupt, c.take())
+		}
+		converge(t, c)
 	}
-	n.open()
-	for range 10 {
-		c.tick(1, c.up()...)
-	}
-	files := n.files("snap")
-	if n.raft != nil || len(files) != 1 {
-		t.Fatalf("node 3 did not die while it installed a snapshot: up %v, files %v\n%s", n.raft != nil, files, c.take())
-	}
-	n.fault = nil
-	n.crash(false)
-	found, err := snap.List(n.fs, datadir.Snap)
-	if err != nil {
-		t.Fatal(err)
-	}
-	rotten, err := snap.Create(n.fs, datadir.Snap, found[0], 64<<10)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := rotten.Write(make([]byte, 64<<10)); err != nil {
-		t.Fatal(err)
-	}
-	if err := rotten.Finish(); err != nil {
-		t.Fatal(err)
-	}
-	c.take()
-	n.open()
-	c.settle()
-	if n.raft == nil {
-		t.Fatal(c.take())
-	}
-	converge(t, c)
 }
 
 // TestRepairInterrupted crashes a node with a hole in its log at every file operation between its start and the end of the
@@ -298,4 +298,32 @@ func TestLifeInterrupted(t *testing.T) {
 		}
 		return crashed
 	})
+}
+
+// A member that has repaired its WAL creates its lost state again. If its disk is full then, it waits for space.
+func TestRebuildAfterRepairOnAFullDisk(t *testing.T) {
+	c := newCluster(t, 3, raftnode.Config{SegmentBytes: 8 << 10})
+	c.tick(10, c.nodes...)
+	c.node(1).fill(20, 200)
+	n := c.node(3)
+	n.crash(false)
+	n.fs.Rot("wal/0000000000000002.log", 2500, 20, func(p []byte) { clear(p) })
+	if err := n.fs.Remove("state/CURRENT"); err != nil {
+		t.Fatal(err)
+	}
+	refused := 0
+	n.fault = func(op memfs.Op) error {
+		if op.Kind != memfs.OpCreate || op.Name != "state/CURRENT.tmp" {
+			return nil
+		}
+		refused++
+		return env.ErrNoSpace
+	}
+	n.open()
+	c.tick(30, c.nodes...)
+	if refused < 2 {
+		t.Fatalf("%d attempts to create the state:\n%s", refused, c.take())
+	}
+	n.fault = nil
+	converge(t, c)
 }

@@ -162,7 +162,7 @@ func (d *defragmenter) prepare(db *backend.DB) {
 		return
 	}
 	r := d.run
-	r.budget = newSpaceBudget(d.space)
+	r.budget = newSpaceBudget(d.space, d.flush.reusable(false))
 	// Half-empty pages count as in use, and the live bytes ignore compression. The steps notice if this estimate is too low.
 	need := uint64(min(d.flush.inUse, d.view.KV.LiveBytes()))
 	d.do(d.lane, func() (err error) {
@@ -317,13 +317,13 @@ type spaceBudget struct {
 	ballast uint64 // may be released to make room
 }
 
-// newSpaceBudget keeps a member above the threshold of the NOSPACE alarm. A member that is already below it may use nearly everything,
-// including the ballast, because the defragmentation is what can end the alarm.
-func newSpaceBudget(s *space) spaceBudget {
-	if s.low {
+// newSpaceBudget keeps a member above the threshold of the NOSPACE alarm, towards which up to one ballast of free pages counts. If the volume is
+// already below the threshold, the copy may use nearly everything, including the ballast, because the defragmentation is what frees space.
+func newSpaceBudget(s *space, freePages uint64) spaceBudget {
+	if s.low || s.free < alarmBelow*s.ballast {
 		return spaceBudget{reserve: defragSpareBytes, ballast: s.ballast}
 	}
-	return spaceBudget{reserve: defragSpareBytes + alarmBelow*s.ballast}
+	return spaceBudget{reserve: defragSpareBytes + alarmBelow*s.ballast - min(freePages, s.ballast)}
 }
 
 // check returns an error unless another need bytes may be written. It runs on a lane.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 )
 
@@ -83,6 +84,58 @@ func TestDefragmentAfterCompaction(t *testing.T) {
 	if got, err := n.view.KV.HashKV(0); err != nil || got != want {
 		t.Errorf("hash %v after a restart, want %v: %v", got, want, err)
 	}
+}
+
+// Compacted rows are removed at a slow pace, unless a client waits for that.
+func TestAwaitedCompactionDoesNotPause(t *testing.T) {
+	c, n := alone(t, raftnode.Config{BallastBytes: -1})
+	for range 30 {
+		for range 100 {
+			n.raft.Propose(&raftnode.Proposal{Request: putRequest("k", "v"), Done: func(apply.Response, error) {}})
+		}
+		c.settle()
+	}
+	n.propose("compact", compactRequest(n.view.KV.Revision()))
+	c.settle()
+	done := false
+	n.raft.AwaitCompaction(func() { done = true })
+	if c.tick(1, n); !done {
+		t.Error("the compaction takes more than one tick")
+	}
+}
+
+// The free pages of the state file count as free space, so deleting and compacting ends the alarm without a defragmentation.
+func TestFreePagesEndTheAlarm(t *testing.T) {
+	const ballast = 2 << 20
+	c, n := alone(t, raftnode.Config{BallastBytes: ballast, ManualDefragment: true})
+	n.overwrite(30, 300_000)
+	n.held["apply"] = true
+	n.fs.SetCapacity(n.fs.Used() + 3*ballast/2)
+	n.raft.CheckSpace()
+	n.held["apply"] = false
+	c.settle()
+	if !n.view.NoSpace() {
+		t.Fatal("no alarm")
+	}
+	c.tick(30, n)
+	if n.view.NoSpace() {
+		t.Errorf("the alarm stays although only %d of the file's %d bytes are in use", n.stat.FileBytesInUse, n.stat.FileBytes)
+	}
+}
+
+// The free pages that end the alarm must not make the member refuse the defragmentation that returns them to the volume.
+func TestDefragmentAfterFreePagesEndedTheAlarm(t *testing.T) {
+	const ballast = 6 << 20
+	c, n := alone(t, raftnode.Config{BallastBytes: ballast, ManualDefragment: true, SegmentBytes: 1 << 20})
+	n.overwrite(40, 300_000)
+	c.tick(30, n)
+	n.fs.SetCapacity(n.fs.Used() + 4*ballast/3)
+	if c.tick(30, n); n.view.NoSpace() {
+		t.Fatal("the free pages do not count")
+	}
+	n.defragment("defrag")
+	c.tick(5, n)
+	c.expect("defrag: done")
 }
 
 // An export keeps the old file, and delays only its deletion. A request after another compaction gets a run of its own.

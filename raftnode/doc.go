@@ -11,7 +11,7 @@
 //	lane wal     the WAL and the hard state
 //	lane apply   the state machine and its bbolt file, including the switch to an installed snapshot
 //	lane flush   commits to that file, one at a time, while the apply lane continues
-//	lane snap    snapshot files: writing, reading, receiving, staging
+//	lane snap    snapshots: reading, receiving, staging
 //	lane scrub   background reads of all files, to find corruption
 //	lane peers   the record of known peers, and the member list
 //
@@ -29,6 +29,7 @@
 //	commitHints       commit_hints.go      breaks election deadlocks after a configuration change
 //	historyChecker    histories.go         compares state hashes between members
 //	walWatchdog       stall.go             reacts to a stalled disk
+//	spaceQuorum       space_quorum.go      decides whether this member's full disk stops writes
 //
 // Package internal/raftmsg has every Raft message that is made by hand.
 //

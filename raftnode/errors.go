@@ -25,9 +25,10 @@ var (
 	ErrOldMembers = errors.New("membership changes require all members to run this version: upgrade the other members first")
 	// ErrOldForUsers is ErrOldMembers for what is about users and roles.
 	ErrOldForUsers = errors.New("users and roles require all members to run this version: upgrade the other members first")
-	// ErrOldForCompression: refused, because a member is down or does not support compression.
-	ErrOldForCompression = errors.New("compression requires all members to be running a version that supports it: start or upgrade the " +
-		"other members first")
+	// ErrOldForCompression is ErrOldMembers for enabling compression.
+	ErrOldForCompression = errors.New("compression requires all members to run a version that supports it: upgrade the outdated members first")
+	// ErrDownForCompression: refused, because a member is down and might return with a version that does not support compression.
+	ErrDownForCompression = errors.New("compression requires all members to be running: start the unreachable members first")
 	// ErrLearnerNotReady: refused, the learner does not have yet what the others have.
 	ErrLearnerNotReady = errors.New("can only promote a learner member which is in sync with leader")
 	// ErrTooManyLearners: refused, there are as many as may be.

@@ -48,7 +48,7 @@ const (
 var (
 	// ErrTooManyExports: as many as may be are under way.
 	ErrTooManyExports = fmt.Errorf("this member is already sending %d snapshots", maxExports)
-	// ErrExportNoSpace: the disk is nearly full, and the state file grows while an export is read.
+	// ErrExportNoSpace: a commit has found the disk full, and the state file cannot reuse pages while an export is read.
 	ErrExportNoSpace = errors.New("this member's disk is nearly full, and sending a snapshot needs additional space")
 	// ErrExportState: the state is lost or has diverged, or another one takes its place.
 	ErrExportState = errors.New("the state of this member is being replaced")
@@ -90,8 +90,6 @@ func (n *Node) refusesExport() error {
 		return fmt.Errorf("%w: %s", ErrExportState, n.damage())
 	case n.phase() != running:
 		return ErrExportState
-	case n.space.low:
-		return ErrExportNoSpace
 	}
 	return nil
 }
@@ -180,8 +178,8 @@ func (n *Node) tickExports(now time.Duration) {
 		return
 	}
 	blocks := func(e *Export) bool { return e.given && e.state.Mapping().Outgrown(n.flush.size) }
-	if s := n.sender.stream; slices.ContainsFunc(n.exports, blocks) || s != nil && s.pin.Mapping().Outgrown(n.flush.size) {
+	if slices.ContainsFunc(n.exports, blocks) || n.sender.blocksRemap(n.flush.size) {
 		n.recallExports(ErrExportHoldsUp)
-		n.sender.abortStream()
+		n.sender.abortStreams()
 	}
 }

@@ -37,3 +37,15 @@ func Paces(left ...int) (paces []int) {
 
 // Staging reports whether the node has all chunks of a snapshot, and is verifying them.
 func (n *Node) Staging() bool { return n.fetcher.current != nil && n.fetcher.current.staging }
+
+// UnpinStreams makes the reads of the open snapshot streams fail.
+func (n *Node) UnpinStreams() { n.sender.abandon() }
+
+// PinsState reports whether a snapshot stream may pin the state file.
+func (n *Node) PinsState() bool { return n.sender.pinsState() }
+
+// CheckSpace acts on the free disk space without waiting for a tick.
+func (n *Node) CheckSpace() {
+	free, _ := n.env.FS.Free("")
+	n.spaceLeft(free)
+}

@@ -8,12 +8,13 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
+	"time"
 
 	"go.etcd.io/bbolt"
 
 	"github.com/quorumkv/quorumkv/internal/env"
-	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/backend"
@@ -188,21 +189,21 @@ func TestExportsAreRecalled(t *testing.T) {
 		b.read()
 	})
 	t.Run("the disk is full", func(t *testing.T) {
-		c := newCluster(t, 1, raftnode.Config{BallastBytes: -1})
+		c := newCluster(t, 1, raftnode.Config{BallastBytes: 10_000, FlushInterval: time.Second})
 		n := c.node(1)
+		n.fs.SetCapacity(n.fs.Used() + 15_000)
+		c.tick(20, n)
 		n.export("backup")
 		c.settle()
-		c.take()
-		n.fault = func(op memfs.Op) error {
-			if op.Kind == memfs.OpWrite {
-				return env.ErrNoSpace
-			}
-			return nil
+		if said := c.take(); !n.view.NoSpace() || !strings.Contains(said, "backup: revision 1") {
+			t.Fatalf("want a snapshot under the alarm: %s", said)
 		}
-		n.propose("put", putRequest("k", "v"))
-		c.settle()
+		n.raft.OnStateWrite(func() error { return &os.PathError{Op: "write", Path: "db", Err: syscall.ENOSPC} })
+		n.propose("compact", compactRequest(1))
+		c.tick(15, n)
 		c.expect("backup recalled: this member's disk is nearly full")
 		n.export("late")
+		c.settle()
 		c.expect("late: this member's disk is nearly full")
 	})
 	t.Run("a commit waits", func(t *testing.T) {

@@ -18,6 +18,7 @@ var refusals = []struct {
 	{peerpb.ForwardRefused_OVERLOADED, ErrTooManyRequests},
 	{peerpb.ForwardRefused_NO_SPACE, ErrNoSpace},
 	{peerpb.ForwardRefused_UNHEALTHY, ErrUnhealthy},
+	{peerpb.ForwardRefused_UNHEALTHY, ErrDownForCompression},
 	{peerpb.ForwardRefused_NOT_STARTED, apply.ErrLastVoter},
 	{peerpb.ForwardRefused_LEARNER_NOT_READY, ErrLearnerNotReady},
 	{peerpb.ForwardRefused_MEMBER_NOT_FOUND, apply.ErrMemberNotFound},
@@ -43,6 +44,9 @@ func reasonOf(err error) peerpb.ForwardRefused_Reason {
 func refusalOf(reason peerpb.ForwardRefused_Reason, request []byte) error {
 	if reason == peerpb.ForwardRefused_OLD_MEMBERS {
 		return tooNew(request)
+	}
+	if reason == peerpb.ForwardRefused_UNHEALTHY && apply.EnablesCompression(request) {
+		return ErrDownForCompression
 	}
 	for _, r := range refusals {
 		if r.reason == reason {

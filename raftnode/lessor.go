@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/raftnode/leases"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -16,8 +17,10 @@ type lessorHost struct{ n *Node }
 
 func (n *Node) newLessor() *leases.Lessor {
 	return leases.New(lessorHost{n}, leases.Config{
-		Clock: n.env.Clock, Self: n.self, Tick: n.cfg.Tick, Patience: n.cfg.electionTimeout(),
-		MaxCalls: n.cfg.MaxLeaseCalls, Overloaded: ErrTooManyRequests, Logger: n.logger, State: lessorState{committedLog{&n.replica}},
+		Clock: n.env.Clock, Self: n.self, Tick: n.cfg.Tick, Election: n.cfg.electionTimeout(), Patience: n.cfg.requestTimeout(),
+		Contact:  lessorHost{n},
+		MaxCalls: n.cfg.MaxLeaseCalls, Overloaded: ErrTooManyRequests, Logger: n.logger,
+		State: lessorState{committedLog{&n.replica}, &n.appends},
 	})
 }
 
@@ -31,6 +34,7 @@ func (h lessorHost) Standing() leases.Standing {
 
 func (h lessorHost) Answered() uint64                  { return h.n.reads.visibleIndex() }
 func (h lessorHost) Send(to uint64, m *peerpb.Message) { h.n.send(to, m) }
+func (h lessorHost) HasQuorum() bool                   { return h.n.live.hasQuorum() }
 func (h lessorHost) Schedule()                         { h.n.schedule() }
 func (h lessorHost) NextID() apply.RequestID           { return h.n.nextID() }
 
@@ -46,7 +50,17 @@ func (h lessorHost) Timeout(started time.Duration) error {
 }
 
 // lessorState is the node's log and applied state as its leases see them.
-type lessorState struct{ committedLog }
+type lessorState struct {
+	committedLog
+	appends *appendQueue
+}
+
+func (s lessorState) Entry(index uint64) *raftpb.Entry {
+	if index > s.mem.last() {
+		return s.appends.unwritten(index)
+	}
+	return s.committedLog.Entry(index)
+}
 
 func (s lessorState) Keys(id int64) int {
 	keys, _ := s.view.Leases.Held(id)
@@ -79,22 +93,33 @@ func (n *Node) CallLease(c *leases.Call) {
 }
 
 // QueryLease answers from a state that holds everything acknowledged before the call. The leader says what remains of the lease.
+//
+// The granted and the remaining TTL come from different members, and the lease's ID may be reused meanwhile. They describe the same lease if
+// this node has the same grant before it asks the leader and after a linearizable read that follows. Otherwise the query starts again.
 func (n *Node) QueryLease(q *LeaseQuery) {
-	n.ReadIndex(&Read{Done: func(_ *apply.View, err error) {
-		ttl, ok := n.leases.TTL(q.ID)
-		if err != nil || !ok {
+	grant := n.leases.GrantOf(q.ID)
+	verify := func(remaining time.Duration) {
+		n.ReadIndex(&Read{Done: func(_ *apply.View, err error) {
+			switch ttl, found := n.leases.TTL(q.ID); {
+			case err != nil || !found:
+				q.Done(LeaseStatus{}, false, err)
+			case n.leases.GrantOf(q.ID) != grant:
+				n.QueryLease(q)
+			default:
+				n.listKeys(q, LeaseStatus{ID: q.ID, Granted: ttl, Remaining: remaining})
+			}
+		}})
+	}
+	if grant == (leases.Grant{}) { // this node may be behind
+		verify(0)
+		return
+	}
+	n.CallLease(&leases.Call{ID: q.ID, Look: true, Done: func(ms int64, err error) {
+		if err != nil || ms == leases.NoLease {
 			q.Done(LeaseStatus{}, false, err)
 			return
 		}
-		s := LeaseStatus{ID: q.ID, Granted: ttl}
-		n.CallLease(&leases.Call{ID: q.ID, Look: true, Done: func(ms int64, err error) {
-			if err != nil || ms == leases.NoLease {
-				q.Done(LeaseStatus{}, false, err)
-				return
-			}
-			s.Remaining = time.Duration(ms) * time.Millisecond
-			n.listKeys(q, s)
-		}})
+		verify(time.Duration(ms) * time.Millisecond)
 	}})
 }
 

@@ -125,6 +125,16 @@ func (l *liveness) starting(id uint64, now time.Duration) bool {
 // leaderActive reports whether a leader has sent a message within the last election timeout.
 func (l *liveness) leaderActive() bool { return l.now()-l.lastLeader < l.cfg.electionTimeout() }
 
+// hasQuorum reports whether a leader has heard from a quorum, or a follower from its leader, within a third of an election timeout. Raft
+// itself takes up to two election timeouts to notice the loss of quorum.
+func (l *liveness) hasQuorum() bool {
+	since := l.now() - max(l.cfg.electionTimeout()/3, 2*l.cfg.Tick)
+	if !l.leads() {
+		return l.leader != 0 && l.lastLeader >= since
+	}
+	return l.mem.voters().Elect(func(id uint64) bool { return id == l.self.Member || l.lastRaft[id] >= since })
+}
+
 // alive reports whether a member has taken part in Raft within the last election timeout.
 func (l *liveness) alive(id uint64) bool {
 	at, ok := l.lastRaft[id]

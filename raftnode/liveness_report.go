@@ -1,16 +1,21 @@
 package raftnode
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"time"
 )
 
 // Hearing is the leader's report on peer liveness. It is immutable.
 type Hearing struct {
-	// Margin is the failure tolerance: how many more voters may fail before quorum is lost. It is negative if quorum is already lost.
+	// Margin is the failure tolerance: how many more voters may fail before quorum is lost. It counts only the voters that keep
+	// up, and is negative if they are not a quorum.
 	Margin int
 	// Silent lists the unreachable members, ordered by ID. A member that is repairing its WAL is not listed.
 	Silent []Silence
+	// Lagging has the members that do not keep up, including the silent ones, and for how long, in whole seconds.
+	Lagging map[uint64]time.Duration
 }
 
 // Silence describes an unreachable member.
@@ -24,9 +29,10 @@ type Silence struct {
 
 // livenessReport is what a leader tracks in order to publish a [Hearing]. Its times are on the pause-safe clock.
 type livenessReport struct {
-	term        uint64        // in which this node leads; 0 if it does not
-	leaderSince time.Duration // the first tick as the leader of that term
-	silent      []silentPeer  // ordered by ID
+	term        uint64                   // in which this node leads; 0 if it does not
+	leaderSince time.Duration            // the first tick as the leader of that term
+	silent      []silentPeer             // ordered by ID
+	keptUp      map[uint64]time.Duration // when each member last kept up, or was first seen
 	published   *Hearing
 }
 
@@ -37,17 +43,24 @@ type silentPeer struct {
 }
 
 // tick updates the report.
-func (l *liveness) tick() {
+func (l *liveness) tick(keepsUp func(id uint64) bool) {
 	r, now := &l.report, l.now()
 	switch {
 	case !l.leads():
 		*r = livenessReport{}
 		return
 	case r.term != l.term:
-		*r = livenessReport{term: l.term, leaderSince: now}
+		*r = livenessReport{term: l.term, leaderSince: now, keptUp: map[uint64]time.Duration{}}
 	}
 	var silent []silentPeer
+	lagging := map[uint64]time.Duration{}
 	for _, m := range l.Members() {
+		if keepsUp(m.ID) {
+			r.keptUp[m.ID] = now
+		} else {
+			r.keptUp[m.ID] = cmp.Or(r.keptUp[m.ID], now)
+			lagging[m.ID] = (now - r.keptUp[m.ID]).Truncate(time.Second)
+		}
 		last, ever := l.lastMessage[m.ID]
 		if m.ID != l.self.Member && !(ever && now-last.steady < l.cfg.electionTimeout()) {
 			silent = append(silent, silentPeer{member: m.ID, since: r.silentSince(m.ID, last.steady, now)})
@@ -57,7 +70,7 @@ func (l *liveness) tick() {
 	voters := l.mem.voters()
 	// A member that repairs its WAL polls its peers in turn, so allow one retry interval for each of them.
 	threshold := l.cfg.electionTimeout() + time.Duration(len(l.Members()))*max(snapshotRetry, l.cfg.Tick)
-	r.publish(voters.Count(l.alive)-voters.Quorum(), now, threshold)
+	r.publish(&Hearing{Margin: voters.Count(keepsUp) - voters.Quorum(), Lagging: lagging}, now, threshold)
 }
 
 // onlySilentVoter returns the silent voter if this node leads and exactly one voter is silent, and 0 otherwise.
@@ -87,14 +100,14 @@ func (r *livenessReport) silentSince(member uint64, last, now time.Duration) tim
 
 // publish replaces the published report if its content has changed. [Status] values are compared with ==, so an unchanged report has to
 // keep its address.
-func (r *livenessReport) publish(margin int, now, threshold time.Duration) {
-	next := &Hearing{Margin: margin}
+func (r *livenessReport) publish(next *Hearing, now, threshold time.Duration) {
 	for _, p := range r.silent {
 		if d := now - p.since; d >= threshold {
 			next.Silent = append(next.Silent, Silence{Member: p.member, For: d.Truncate(time.Second), Longer: p.since <= r.leaderSince})
 		}
 	}
-	if r.published == nil || r.published.Margin != next.Margin || !slices.Equal(r.published.Silent, next.Silent) {
+	if r.published == nil || r.published.Margin != next.Margin || !slices.Equal(r.published.Silent, next.Silent) ||
+		!maps.Equal(r.published.Lagging, next.Lagging) {
 		r.published = next
 	}
 }

@@ -26,9 +26,6 @@ type memoryLog struct {
 	// offsets has, for each entry, the total size of all entries before it. end is the same for the next entry.
 	offsets []uint64
 	end     uint64
-
-	// snapshot answers raft's request for one; see snapshotSender.raftSnapshot.
-	snapshot func() (*raftpb.Snapshot, error)
 }
 
 var _ raft.Storage = (*memoryLog)(nil)
@@ -42,9 +39,13 @@ func (l *memoryLog) voters() apply.Voters { return l.conf.GetVoters() }
 func (l *memoryLog) first() uint64 { return l.baseIndex + 1 }
 func (l *memoryLog) last() uint64  { return l.baseIndex + uint64(len(l.entries)) }
 
-func (l *memoryLog) FirstIndex() (uint64, error)         { return l.first(), nil }
-func (l *memoryLog) LastIndex() (uint64, error)          { return l.last(), nil }
-func (l *memoryLog) Snapshot() (*raftpb.Snapshot, error) { return l.snapshot() }
+func (l *memoryLog) FirstIndex() (uint64, error) { return l.first(), nil }
+func (l *memoryLog) LastIndex() (uint64, error)  { return l.last(), nil }
+
+// Snapshot describes the oldest state that the log continues. A follower gets a newer one; see snapshotSender.offer.
+func (l *memoryLog) Snapshot() (*raftpb.Snapshot, error) {
+	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(l.baseIndex), Term: new(l.baseTerm)}}, nil
+}
 
 func (l *memoryLog) Term(i uint64) (uint64, error) {
 	switch {

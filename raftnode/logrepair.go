@@ -62,6 +62,9 @@ type logRepair struct {
 	requests    uint64            // how many requests were sent
 	outstanding uint64            // the number of the request that awaits a response, or 0
 	lastRequest time.Duration     // or the last failure, from which the retry interval counts
+	slowdown    int               // how often the retry interval was doubled
+	slowedAt    uint64            // the number of the last request before that
+	answered    map[uint64]uint64 // by peer: the number of the last request whose response came in time
 	fetched     []*raftpb.Entry   // the entries after committed that have arrived
 	source      leaderLog         // where fetched comes from; zero if it comes from a peer that has the anchor
 	responses   map[uint64]string // by peer: why it could not help
@@ -84,6 +87,7 @@ type leaderLog struct{ peer, term, last uint64 }
 // plan locates the gap. state is nil if the node has no usable state.
 func (p *logRepair) plan(salvaged wal.Remains, state *apply.Machine) {
 	p.cause, p.salvaged, p.responses = salvaged.Damage, salvaged, map[uint64]string{}
+	p.answered = map[uint64]uint64{}
 	switch {
 	case state != nil:
 		index, term := state.Applied()

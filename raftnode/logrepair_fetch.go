@@ -26,7 +26,7 @@ func (p *logRepair) lastFetched() uint64 { return p.committed.Index + uint64(len
 // tick retries after the retry interval, with the next peer if the last request got no response.
 func (p *logRepair) tick(now time.Duration) {
 	switch {
-	case p.rewriting || !p.fetcher.idle() || now-p.lastRequest < snapshotRetry:
+	case p.rewriting || !p.fetcher.idle() || now-p.lastRequest < snapshotRetry<<p.slowdown:
 	case p.retryRewrite != nil:
 		p.retryRewrite()
 	default:
@@ -63,14 +63,21 @@ func (p *logRepair) peerCannotHelp(reason string) {
 	}
 }
 
+// maxRepairSlowdown bounds the retry interval to about a minute, which is what a piece takes at 64 kbit/s.
+const maxRepairSlowdown = 6
+
 // receive handles the response to the outstanding request. It drops any other response: an old one might report an outdated end of the log.
+// But a late response shows that the link is slow rather than broken, so it doubles the retry interval.
 func (p *logRepair) receive(from uint64, m *peerpb.LogPiece) {
 	id := m.GetId()
+	if id.GetEpoch() == p.self.Epoch && id.GetCounter() != p.outstanding && id.GetCounter() > max(p.slowedAt, p.answered[from]) {
+		p.slowdown, p.slowedAt = min(p.slowdown+1, maxRepairSlowdown), p.requests
+	}
 	if p.rewriting || from != p.peer || id.GetEpoch() != p.self.Epoch || id.GetCounter() != p.outstanding ||
 		m.GetIndex() != p.lastFetched() || entriesCRC(m.GetEntries()) != m.GetCrc() {
 		return
 	}
-	p.outstanding = 0
+	p.answered[from], p.outstanding = p.outstanding, 0
 	switch m.GetSource() {
 	case peerpb.LogPiece_HOLDS:
 		p.receiveAnchored(m)

@@ -32,7 +32,8 @@ type changeQueue struct {
 	// transferredFor is the request for which this node has tried to transfer leadership.
 	transferredFor apply.RequestID
 
-	drainingSince time.Duration // since when other proposals are held back; 0 if they are not
+	drainingSince time.Duration // the start of the drain, or its last progress; 0 if no proposals are held back
+	drainedTo     uint64        // the applied index at that time
 	backoffUntil  time.Duration // no drain starts before this time
 
 	duplicate duplicateCheck // the most recent one
@@ -153,11 +154,12 @@ func (m *membership) checkDuplicate(id apply.RequestID) (done bool) {
 	return false
 }
 
-// drain holds other proposals back so that the leader can apply its whole log. It gives way to them after an election timeout.
+// drain holds other proposals back so that the leader can apply its whole log. It gives way to them after an election timeout
+// without progress.
 func (m *membership) drain(now time.Duration) (mayPropose bool) {
 	c := &m.changes
-	if c.drainingSince == 0 {
-		c.drainingSince = now
+	if c.drainingSince == 0 || m.applied > c.drainedTo {
+		c.drainingSince, c.drainedTo = now, m.applied
 	}
 	if now-c.drainingSince < m.cfg.electionTimeout() {
 		return false

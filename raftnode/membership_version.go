@@ -39,7 +39,7 @@ func (m *membership) ensureVersion(request []byte) error {
 		return errNotYet
 	}
 	if len(down) > 0 && apply.EnablesCompression(request) {
-		return fmt.Errorf("%w: %s", ErrOldForCompression, strings.Join(down, ", "))
+		return fmt.Errorf("%w: %s", ErrDownForCompression, strings.Join(down, ", "))
 	}
 	if !m.mem.voters().Elect(m.live.alive) {
 		return ErrUnhealthy

@@ -91,11 +91,14 @@ func (n *Node) logRepaired(rec wal.Recovered, hard wal.HardState) {
 		n.adopt()
 	case rec.Base.Index == initialIndex:
 		n.do(n.applyLane, n.rebuildFirst, func(err error) {
-			if err != nil {
+			switch {
+			case errors.Is(err, env.ErrNoSpace): // a fetch waits for space
+				n.fetcher.requestLater(n.donors.first())
+			case err != nil:
 				n.fail(err)
-				return
+			default:
+				n.adopt()
 			}
-			n.adopt()
 		})
 	default:
 		n.fetcher.request(n.donors.first())

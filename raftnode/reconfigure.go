@@ -72,7 +72,7 @@ func (n *Node) followMembers(old *apply.View) {
 	for _, id := range v.Roster.Removed {
 		n.live.peerRemoved(id)
 		delete(n.taken, id)
-		n.sender.peerRemoved(id)
+		n.sender.forget(id)
 	}
 	n.listMembers()
 	n.tellPeers()

@@ -89,6 +89,7 @@ import (
 //	remove N NAME, rot N NAME at=N [n=N], files N [DIR]
 //	spoil N NAME at=N [n=N]              the disk cannot read these bytes any more
 //	rot-value N VALUE                    damages that value wherever it is in the state file
+//	unreadable-stream N                  reads from the node's open snapshot streams fail
 //	scrub N                              a pass over all files of the node, and what all passes have found
 //	status NODES
 //	trace on|off                         tells also what is sent, synced and renamed
@@ -128,6 +129,8 @@ func (s *script) start(t *testing.T, d *datadriven.TestData) {
 		case "nodes":
 		case "max-pending":
 			cfg.MaxPending = int(v)
+		case "election-ticks":
+			cfg.ElectionTicks = int(v)
 		case "max-reads":
 			cfg.MaxReads = int(v)
 		case "max-lease-calls":
@@ -520,6 +523,8 @@ func (s *script) disks(t *testing.T, d *datadriven.TestData) {
 		})
 	case "spoil":
 		n.fs.Spoil(d.CmdArgs[1].Key, int64(number(t, d, "at", 0)), number(t, d, "n", 1))
+	case "unreadable-stream":
+		n.raft.UnpinStreams()
 	case "rot-value":
 		n.rotValue(d.CmdArgs[1].Key)
 	case "files":

@@ -17,6 +17,9 @@ import (
 // fetchWindow is how many chunks may be requested and not yet stored.
 const fetchWindow = 8
 
+// maxFetchBackoff keeps the retry interval below chunkTimeout.
+const maxFetchBackoff = 4
+
 // snapshotFetcher pulls a snapshot from a peer's snapshotSender, and builds a complete state beside the current one.
 //
 // A fetch has one of two causes. Either the leader has sent an offer, a MsgSnap without data, because the follower needs compacted entries.
@@ -25,7 +28,7 @@ const fetchWindow = 8
 // A fetch goes through these steps:
 //
 //  1. Request chunks in a sliding window, so that neither the network nor the disks wait for each other. The receiver sets the pace, and
-//     requests a lost chunk again.
+//     requests a lost chunk again. A chunk that is only slow looks the same, and duplicates would fill its link, so the retries back off.
 //  2. On the snap lane, verify each chunk and write it to a new version of the state file (snapshot_stage.go).
 //  3. Open that file and read all of its rows. The snapshot is now staged: complete and verified, but not in use.
 //  4. Hand it to the node, which installs it (install.go). For an offer, raft only now gets the MsgSnap, and may still ignore it.
@@ -68,13 +71,19 @@ type fetch struct {
 	// How many bytes of the snapshot are on disk, have arrived, and have been requested, and how many it has.
 	stored, received, requested, total uint64
 
-	writing      int  // chunks that are queued on the snap lane
-	staging      bool // all chunks are stored, and the snap lane is opening the state
-	lastRequest  time.Duration
-	lastProgress time.Duration
+	stream  uint64 // the sender's stream, from the first chunk on
+	writing int    // chunks that are queued on the snap lane
+	staging bool   // all chunks are stored, and the snap lane is opening the state
+
+	accepted    bool // the sender has offered the snapshot or has responded, and no message to it was lost since
+	backoff     int  // the retry interval is doubled that many times
+	lastRequest time.Duration
+	lastHeard   time.Duration // when a chunk last arrived or was stored, even a duplicate
 
 	sink snapshotSink // belongs to the snap lane
 }
+
+func (f *fetch) retryInterval() time.Duration { return snapshotRetry << f.backoff }
 
 // idle reports whether no snapshot is being fetched or is staged.
 func (s *snapshotFetcher) idle() bool { return s.current == nil && s.staged == nil }
@@ -92,12 +101,14 @@ func (s *snapshotFetcher) offered(m *raftpb.Message) {
 		s.cancel("superseded by a snapshot offered by the leader")
 	case f.offer.GetTerm() < m.GetTerm(): // raft would reject the old offer, and its sender may be gone
 		s.cancel("superseded by a snapshot offered in a later term")
+	case f.offer.GetTerm() == m.GetTerm() && f.meta.Index < meta.GetIndex(): // the leader has closed the old stream
+		s.cancel("superseded by a newer snapshot")
 	}
 	if !s.idle() {
 		return // raft repeats the offer
 	}
 	s.start(&fetch{
-		from: m.GetFrom(), offer: m,
+		from: m.GetFrom(), offer: m, accepted: true,
 		meta: snap.Meta{Index: meta.GetIndex(), Term: meta.GetTerm(), ConfState: meta.GetConfState()},
 	})
 }
@@ -115,11 +126,11 @@ func (s *snapshotFetcher) request(peer uint64) { s.start(&fetch{from: peer}) }
 // requestLater is like request, but waits for the retry interval. Peers that cannot help, or a full disk here, must not cause a busy loop.
 func (s *snapshotFetcher) requestLater(peer uint64) {
 	now := s.env.Clock.Now()
-	s.current = &fetch{from: peer, lastRequest: now, lastProgress: now}
+	s.current = &fetch{from: peer, lastRequest: now, lastHeard: now}
 }
 
 func (s *snapshotFetcher) start(f *fetch) {
-	f.lastProgress = s.env.Clock.Now()
+	f.lastHeard = s.env.Clock.Now()
 	s.current = f
 	s.logger.Info("fetching a snapshot", "from", s.nameOf(f.from), "from-id", hex(f.from), "index", f.meta.Index)
 	s.restartWindow(f)
@@ -140,21 +151,24 @@ func (s *snapshotFetcher) fillWindow(f *fetch, size uint64) {
 
 func (s *snapshotFetcher) requestChunk(f *fetch, offset uint64) {
 	f.lastRequest = s.env.Clock.Now()
-	q := &peerpb.SnapshotFetch{Index: f.meta.Index, Term: f.meta.Term, Offset: offset}
+	q := &peerpb.SnapshotFetch{Index: f.meta.Index, Term: f.meta.Term, Stream: f.stream, Offset: offset}
 	if f.meta.Index == 0 {
 		q.Index = s.host.minSnapshotIndex()
 	}
 	s.send(f.from, &peerpb.Message{Body: &peerpb.Message_SnapshotFetch{SnapshotFetch: q}})
 }
 
-// receiveChunk passes the next chunk to the snap lane. It drops chunks that are late, duplicated, out of order or corrupt.
+// receiveChunk passes the next chunk to the snap lane. It drops chunks that are late, duplicated, out of order, corrupt or empty.
 func (s *snapshotFetcher) receiveChunk(from uint64, c *peerpb.SnapshotChunk) {
 	f := s.current
-	switch {
-	case f != nil && from == f.from && f.offer == nil && f.received == 0 && c.GetTotal() == 0: // the sender is preparing the snapshot
-		f.lastProgress = s.env.Clock.Now()
+	if f == nil || from != f.from {
 		return
-	case f == nil || from != f.from || f.staging || c.GetOffset() != f.received,
+	}
+	now := s.env.Clock.Now()
+	silence := now - f.lastHeard
+	f.accepted, f.lastHeard = true, now
+	switch {
+	case f.staging || c.GetOffset() != f.received || f.received > 0 && c.GetStream() != f.stream,
 		f.meta.Index != 0 && (c.GetIndex() != f.meta.Index || c.GetTerm() != f.meta.Term),
 		len(c.GetData()) == 0 || crc32.Checksum(c.GetData(), castagnoli) != c.GetCrc():
 		return
@@ -162,7 +176,10 @@ func (s *snapshotFetcher) receiveChunk(from uint64, c *peerpb.SnapshotChunk) {
 		f.meta = snap.Meta{Index: c.GetIndex(), Term: c.GetTerm(), ConfState: c.GetConfState()}
 	}
 	size := uint64(len(c.GetData()))
-	f.total = c.GetTotal()
+	if f.backoff > 0 && silence < f.retryInterval()/fetchWindow {
+		f.backoff--
+	}
+	f.stream, f.total = c.GetStream(), c.GetTotal()
 	f.received += size
 	f.writing++
 	s.fillWindow(f, size)
@@ -175,7 +192,7 @@ func (s *snapshotFetcher) receiveChunk(from uint64, c *peerpb.SnapshotChunk) {
 			s.fail(fmt.Sprintf("write chunk at offset %d: %v", c.GetOffset(), err))
 			return
 		}
-		f.lastProgress = s.env.Clock.Now()
+		f.lastHeard = s.env.Clock.Now()
 		f.stored += size
 		s.fillWindow(f, size)
 		if f.received == f.total && f.writing == 0 {
@@ -225,12 +242,31 @@ func (s *snapshotFetcher) tick(now time.Duration) {
 	case f.offer != nil && f.meta.Index <= s.applied:
 		s.cancel("already caught up from the leader's log")
 	case f.writing > 0:
-	case now-f.lastProgress >= s.cfg.questions(snapshotGiveUp):
+	case now-f.lastHeard >= s.cfg.questions(f.timeout()):
 		s.fail("no response")
-	case f.offer == nil && f.received == 0 && now-f.lastProgress >= s.cfg.questions(restorePatience):
-		s.fail("no response yet") // any other peer will do
-	case now-f.lastRequest >= snapshotRetry:
+	case now-max(f.lastRequest, f.lastHeard) >= f.retryInterval():
+		if f.accepted {
+			f.backoff = min(f.backoff+1, maxFetchBackoff)
+		}
 		s.restartWindow(f)
+	}
+}
+
+// timeout returns how long the sender may be silent.
+func (f *fetch) timeout() time.Duration {
+	switch {
+	case f.accepted:
+		return chunkTimeout
+	case f.offer == nil && f.received == 0:
+		return restorePatience // any other peer will do
+	}
+	return snapshotGiveUp
+}
+
+// peerUnreachable notes that messages to a peer are lost. If it is the sender, its silence is no longer explained by a slow link.
+func (s *snapshotFetcher) peerUnreachable(id uint64) {
+	if f := s.current; f != nil && f.from == id {
+		f.accepted, f.backoff = false, 0
 	}
 }
 

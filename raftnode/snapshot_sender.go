@@ -2,48 +2,37 @@ package raftnode
 
 import (
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/raftnode/internal/raftmsg"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/backend"
-	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/snap"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
-const snapDir = datadir.Snap
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // snapshotSender serves this node's state to peers.
 //
-// Snapshots are pulled (docs/decisions/0002-snapshots-are-pulled.md). raft's MsgSnap carries no data and is only an offer. The receiver
-// requests the content chunk by chunk (snapshotFetcher), so the sender keeps no position and repeats nothing. A member without a usable
-// state does not wait for an offer, but asks any peer for any snapshot from a minimum index on.
+// Snapshots are pulled (docs/decisions/0002-snapshots-are-pulled.md). A MsgSnap carries no data and is only an offer. The receiver
+// requests the content chunk by chunk (snapshotFetcher), so the sender repeats nothing by itself. A member without a usable state does
+// not wait for an offer, but asks any peer for any snapshot from a minimum index on.
 //
-// No snapshot exists until a peer needs one, because the state file itself is the newest snapshot. The sender flushes and pins the state
-// file, and reads the chunks from one of two sources (snapshot_source.go):
-//
-//   - A copy in snap/. Writing it takes time and space, but it releases the pin early, serves any number of peers, and lets a slow transfer
-//     resume. Every offer is served from a copy.
-//   - A stream from the pinned state file, which needs no copy. It serves one member without a state. A second such member gets a copy,
-//     and so does a member whose stream was aborted.
+// The state file itself is the snapshot, so sending one needs no disk space. For each receiver, the sender flushes and pins the file, and
+// reads the chunks from that pin (snapshot_stream.go). raft's MsgSnap only names the follower: the offer describes the follower's stream.
 //
 // Invariants:
 //
-//   - There is at most one copy and one stream, and at most one of them is being prepared.
-//   - The state file is not closed or replaced while the sender holds a pin; see postpone, closeStream and Node.afterReaders.
-//   - raft learns the outcome of every offer, because it sends the follower nothing else until then.
-//   - While a follower makes progress with a copy, the copy stays, and the log is kept from its index on (awaited).
+//   - Each peer has at most one stream.
+//   - The state file is not closed or replaced while a stream pins it; see Node.afterReaders.
+//   - raft learns the outcome of every MsgSnap, because it sends the follower nothing else until then. An offer expires whatever the
+//     follower does, and raft then repeats it. The repetition describes the same stream, so it does not disturb a slow transfer.
+//   - While a follower makes progress, its stream stays open, and the log is kept from the stream's index on (awaited).
 //   - A state that is known to have diverged is never served.
 type snapshotSender struct {
 	*replica
@@ -52,212 +41,190 @@ type snapshotSender struct {
 	lost  *stateLoss
 	stall *walWatchdog
 
-	file   *snapshotCopy   // nil unless a copy exists
-	stream *snapshotStream // nil unless a stream is open
-	// closing holds the pins of earlier streams until the snap lane has released them.
-	closing []*backend.Pin
-	// needsCopy is the member whose stream was aborted last.
-	needsCopy uint64
-
-	preparing bool                             // a source is being pinned or written
-	copying   uint64                           // the index of the copy that is being written, or 0
-	readyBy   time.Duration                    // when it should be ready, even on a slow disk
-	waiting   map[uint64]*peerpb.SnapshotFetch // the requests of peers that were told to wait for it
-	postponed func()                           // an installation that waits for it
+	streams map[uint64]*snapshotStream // by receiver
+	pinning []*snapshotStream          // those, and the closed streams whose pins are not released yet
+	opened  uint64                     // the number of streams so far
 
 	offers map[uint64]offer // by follower
-	wanted bool             // raft has asked since the last tick for a snapshot that did not exist
+	failed map[uint64]bool  // the followers whose last fetch has failed
 }
 
 // senderHost is what the snapshotSender needs from the node.
 type senderHost interface {
 	canPinState() bool
-	pinState(forStream bool, done func(*backend.Pin, snap.Meta, error))
+	pinState(pinned func(*backend.Pin, snap.Meta) error, done func(error))
 }
 
 // offer is a MsgSnap whose outcome raft is waiting for.
 type offer struct {
-	index    uint64
-	reached  uint64        // the highest offset that the follower has requested
-	activity time.Duration // when the offer was sent, or when reached last grew
+	term    uint64
+	index   uint64 // a follower that has this entry needs no snapshot
+	expires time.Duration
 }
 
 func newSnapshotSender(r *replica, host senderHost, lane env.Lane, lost *stateLoss, stall *walWatchdog) *snapshotSender {
 	return &snapshotSender{
 		replica: r, host: host, lane: lane, lost: lost, stall: stall,
-		waiting: map[uint64]*peerpb.SnapshotFetch{}, offers: map[uint64]offer{},
+		streams: map[uint64]*snapshotStream{}, offers: map[uint64]offer{}, failed: map[uint64]bool{},
 	}
 }
 
-// raftSnapshot implements raft's Storage.Snapshot. It describes the copy if the log continues from there, and otherwise starts a new copy.
-func (s *snapshotSender) raftSnapshot() (*raftpb.Snapshot, error) {
+// offer takes a MsgSnap from raft, and offers the follower a stream from which the log continues.
+func (s *snapshotSender) offer(m *raftpb.Message) {
+	to := m.GetTo()
+	s.offers[to] = offer{
+		term: m.GetTerm(), index: m.GetSnapshot().GetMetadata().GetIndex(), expires: s.env.Clock.Now() + snapshotRetry,
+	}
+	st := s.streams[to]
 	// A follower's raft ignores a snapshot in which the follower is not a member yet.
-	if f := s.file; f != nil && f.meta.Index >= max(s.mem.baseIndex, lastAdded(s.view.Roster)) {
-		m := f.meta
-		return &raftpb.Snapshot{
-			Data:     []byte{},
-			Metadata: &raftpb.SnapshotMetadata{Index: &m.Index, Term: &m.Term, ConfState: m.ConfState},
-		}, nil
+	if st != nil && st.ready && st.meta.Index >= max(s.mem.baseIndex, addedAt(s.view.Roster, to)) {
+		s.sendOffer(st)
+		return
 	}
-	s.wanted = true
-	s.makeCopy()
-	return nil, raft.ErrSnapshotTemporarilyUnavailable
+	// Other peers may have repaired the follower's log since raft last heard from it. This probe makes it report its commit index, even if
+	// the flush for the stream finds the disk full.
+	s.sendUnlessStalled(raftmsg.EmptySnapshot(s.self.Member, to, m.GetTerm()))
+	if st == nil || st.ready {
+		s.openStream(to)
+	}
 }
 
-// lastAdded returns the index at which the newest member was added, or 0.
-func lastAdded(r *apply.Roster) (index uint64) {
-	for _, s := range r.Seats {
-		index = max(index, s.Since)
+// addedAt returns the index at which a member was added, or 0.
+func addedAt(r *apply.Roster, member uint64) uint64 {
+	seat, _ := r.Seat(member)
+	return seat.Since
+}
+
+// sendOffer describes a stream to its receiver, if raft has asked for that.
+func (s *snapshotSender) sendOffer(st *snapshotStream) {
+	o, ok := s.offers[st.to]
+	if !ok || o.term != s.term {
+		return
 	}
-	return index
+	o.expires = s.env.Clock.Now() + s.cfg.questions(snapshotGiveUp)
+	s.offers[st.to] = o
+	m := raftmsg.EmptySnapshot(s.self.Member, st.to, o.term)
+	m.Snapshot = &raftpb.Snapshot{
+		Data:     []byte{},
+		Metadata: &raftpb.SnapshotMetadata{Index: &st.meta.Index, Term: &st.meta.Term, ConfState: st.meta.ConfState},
+	}
+	s.sendUnlessStalled(m)
+}
+
+func (s *snapshotSender) sendUnlessStalled(m *raftpb.Message) {
+	if !s.stall.withheld(m) {
+		s.transmit(m)
+	}
 }
 
 // serve responds to a request for one chunk. A request with term 0 accepts any snapshot from its index on.
 func (s *snapshotSender) serve(from uint64, q *peerpb.SnapshotFetch) {
-	f, anySnapshot := s.file, q.GetTerm() == 0
+	st, anySnapshot := s.streams[from], q.GetTerm() == 0
 	switch {
 	case s.raw == nil:
 	case s.lost.check > 0:
 		s.send(from, snapshotFailedMessage(q.GetIndex(), q.GetTerm(), "the history of this member has diverged"))
 	case anySnapshot && s.applied < q.GetIndex():
 		s.send(from, snapshotFailedMessage(0, 0, fmt.Sprintf("the peer has applied entries only up to index %d", s.applied)))
-	case s.stream != nil && s.stream.to == from && s.stream.satisfies(q):
-		stream := s.stream
-		s.sendChunk(from, &stream.snapshotSource, q.GetOffset(), func() bool { return s.stream == stream }, s.abortStream)
-	case anySnapshot && (f == nil || f.meta.Index < max(q.GetIndex(), s.mem.baseIndex)):
-		s.prepareFor(from, q)
-	case f == nil || !f.satisfies(q):
+	case anySnapshot:
+		s.serveAny(from, q.GetIndex())
+	case st == nil || !st.continues(q):
 		s.send(from, snapshotFailedMessage(q.GetIndex(), q.GetTerm(), "the snapshot is no longer available"))
 	default:
-		// A follower that missed the offer may fetch the same copy repeatedly, for a state that it has lost. That does not count as progress:
-		// the offer has to time out, so that raft repeats it.
-		if o, ok := s.offers[from]; ok && q.GetOffset() > o.reached {
-			o.reached, o.activity = q.GetOffset(), s.env.Clock.Now()
-			s.offers[from] = o
-			f.progressed(from, o.reached+uint64(s.cfg.ChunkBytes), o.activity)
+		s.sendChunk(st, q.GetOffset())
+	}
+}
+
+// serveAny starts the transfer to a member without a state.
+func (s *snapshotSender) serveAny(member, minIndex uint64) {
+	st := s.streams[member]
+	if st == nil || st.ready && st.meta.Index < minIndex {
+		if st = s.openStream(member); st == nil {
+			return
 		}
-		s.sendChunk(from, &f.snapshotSource, q.GetOffset(), func() bool { return s.lost.check == 0 }, func() { s.removeCopy(f) })
+	}
+	st.requested = true
+	// An empty chunk tells the member to wait for this sender: the flush, or the first chunk on a slow link, may take long. If the flush
+	// hangs, the member had better ask another peer.
+	if st.ready || s.env.Clock.Now()-st.progressAt < restorePatience {
+		s.send(member, chunkMessage(&peerpb.SnapshotChunk{}))
+	}
+	if st.ready {
+		s.sendChunk(st, 0)
 	}
 }
 
-// prepareFor prepares a source for a member without a state. It tells the member to wait, which is faster than asking another peer.
-func (s *snapshotSender) prepareFor(member uint64, q *peerpb.SnapshotFetch) {
-	if s.stream == nil && s.needsCopy != member {
-		s.openStream(member)
-	} else {
-		s.makeCopy()
-	}
-	if s.preparing && s.env.Clock.Now() < s.readyBy {
-		s.send(member, chunkMessage(&peerpb.SnapshotChunk{})) // an empty chunk means "wait"; older builds ignore it
-		s.waiting[member] = q
-	}
-}
-
-func (s *snapshotSender) serveWaiting() {
-	for _, id := range slices.Sorted(maps.Keys(s.waiting)) {
-		s.serve(id, s.waiting[id])
-	}
-}
-
-// sendChunk reads a chunk on the snap lane, and sends it if the source is still valid then. It calls drop if the source is unreadable.
-func (s *snapshotSender) sendChunk(to uint64, src *snapshotSource, offset uint64, valid func() bool, drop func()) {
-	src.lastUse = s.env.Clock.Now()
+// sendChunk reads a chunk on the snap lane, and sends it if the stream is still open then.
+func (s *snapshotSender) sendChunk(st *snapshotStream, offset uint64) {
+	st.progressed(offset+uint64(s.cfg.ChunkBytes), s.env.Clock.Now())
 	var chunk *peerpb.SnapshotChunk
 	s.do(s.lane, func() (err error) {
-		chunk, err = src.readChunk(int64(offset), s.cfg.ChunkBytes)
+		chunk, err = st.readChunk(int64(offset), s.cfg.ChunkBytes)
 		return err
 	}, func(err error) {
 		switch {
-		case !valid(): // the peer repeats its request, and gets the reason then
+		case s.streams[st.to] != st: // the peer repeats its request, and gets the reason then
 		case err != nil:
-			s.logger.Warn("failed to read a snapshot", "index", src.meta.Index, "offset", offset, "error", err)
-			s.send(to, snapshotFailedMessage(src.meta.Index, src.meta.Term, err.Error()))
-			drop()
+			s.logger.Warn("failed to read a snapshot", "index", st.meta.Index, "offset", offset, "error", err)
+			s.send(st.to, snapshotFailedMessage(st.meta.Index, st.meta.Term, err.Error()))
+			s.closeStream(st.to)
 		default:
-			s.send(to, chunkMessage(chunk))
+			s.send(st.to, chunkMessage(chunk))
 		}
 	})
 }
 
-// tick fails the offers of followers that make no progress, and releases idle sources.
+// tick lets raft repeat old offers, and closes the streams of receivers that make no progress.
 func (s *snapshotSender) tick(now time.Duration) {
-	if s.raw == nil {
-		return
-	}
-	if s.wanted {
-		s.wanted = false
-		s.probeFollowers()
-	}
 	for _, id := range slices.Sorted(maps.Keys(s.offers)) {
-		if now-s.offers[id].activity >= s.cfg.questions(snapshotGiveUp) {
+		if now >= s.offers[id].expires {
 			s.endOffer(id, raft.SnapshotFailure)
 		}
 	}
-	if s.file != nil && !s.preparing && now-s.file.lastUse >= snapshotKeep && !s.file.needed(now) {
-		s.removeCopy(s.file)
-	}
-	if s.stream != nil && now-s.stream.lastUse >= s.cfg.questions(snapshotGiveUp) {
-		s.closeStream(func() {})
-	}
+	s.closeStreams(func(st *snapshotStream) bool { return st.ready && now-st.progressAt >= s.cfg.questions(st.timeout()) })
 }
 
-// probeFollowers asks each follower for which raft wants a snapshot to report its commit index. Other peers may have repaired the follower's
-// log since raft last heard from it. The probe needs no snapshot, for which there may be no disk space.
-func (s *snapshotSender) probeFollowers() {
-	if !s.leads() {
-		return
-	}
-	s.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id == s.self.Member || p.Next > s.mem.baseIndex {
-			return
-		}
-		if m := raftmsg.EmptySnapshot(s.self.Member, id, s.term); !s.stall.withheld(m) {
-			s.transmit(m)
-		}
-	})
-}
-
-// offered records a MsgSnap from raft.
-func (s *snapshotSender) offered(m *raftpb.Message) {
-	s.offers[m.GetTo()] = offer{index: m.GetSnapshot().GetMetadata().GetIndex(), activity: s.env.Clock.Now()}
-	if f := s.file; f != nil && f.deadlines[m.GetTo()] == 0 { // a repeated offer is no progress
-		f.progressed(m.GetTo(), 0, s.env.Clock.Now())
-	}
-}
-
-// awaited returns the index of the snapshot that a follower without a usable log is waiting for, fetching or staging. It returns 0 without
-// such a snapshot, or if the follower has stalled. The offer cannot tell this: it is not made while the copy is written, and it expires during staging.
-func (s *snapshotSender) awaited(follower uint64, now time.Duration) uint64 {
-	if s.file == nil {
-		return s.copying
-	}
-	if deadline, offered := s.file.deadlines[follower]; offered && now >= deadline {
+// awaited returns the index of the snapshot that a follower without a usable log is waiting for, fetching or staging, or 0.
+func (s *snapshotSender) awaited(follower uint64) uint64 {
+	switch st := s.streams[follower]; {
+	case st == nil:
 		return 0
-	}
-	return s.file.meta.Index
-}
-
-// forget drops a follower's claim to the copy.
-func (s *snapshotSender) forget(follower uint64) {
-	if s.file != nil {
-		delete(s.file.deadlines, follower)
+	case !st.ready:
+		return s.mem.baseIndex
+	default:
+		return st.meta.Index
 	}
 }
 
-// acknowledged ends an offer when the follower acknowledges its index. raft notices that by itself only while its log still continues from
-// that index.
+// acknowledged ends an offer and its stream when the follower no longer needs them.
 func (s *snapshotSender) acknowledged(follower, index uint64) {
-	if s.file != nil && index >= s.file.meta.Index {
-		s.forget(follower)
+	if st := s.streams[follower]; st != nil && st.ready && !st.requested && index >= st.meta.Index {
+		s.closeStream(follower)
 	}
 	if o, ok := s.offers[follower]; ok && index >= o.index {
+		delete(s.failed, follower)
 		s.endOffer(follower, raft.SnapshotFinish)
 	}
 }
 
-// fetchFailed ends an offer when the follower reports that it could not fetch the snapshot at index.
+// fetchFailed handles a follower's report that it could not fetch the snapshot at index. After one failure the next offer follows at once.
+// A repeated failure, such as a full disk, has to wait for the offer to expire.
 func (s *snapshotSender) fetchFailed(follower, index uint64) {
-	if o, ok := s.offers[follower]; ok && o.index == index {
+	if st := s.streams[follower]; st != nil {
+		if !st.ready || st.meta.Index != index {
+			return // the report is about an earlier stream
+		}
+		s.closeStream(follower)
+	}
+	if !s.failed[follower] {
+		s.endOffer(follower, raft.SnapshotFailure)
+	}
+	s.failed[follower] = true
+}
+
+// retryFailed ends the wait after a follower's repeated failure, because its disk has space again.
+func (s *snapshotSender) retryFailed(follower uint64) {
+	if s.failed[follower] && s.streams[follower] == nil {
 		s.endOffer(follower, raft.SnapshotFailure)
 	}
 }
@@ -271,10 +238,11 @@ func (s *snapshotSender) endOffer(follower uint64, status raft.SnapshotStatus) {
 	}
 }
 
-// peerRemoved forgets a member that has left the cluster.
-func (s *snapshotSender) peerRemoved(id uint64) {
-	delete(s.offers, id)
-	s.forget(id)
+// forget ends the transfer to a member that has restarted or has left the cluster.
+func (s *snapshotSender) forget(member uint64) {
+	delete(s.failed, member)
+	s.closeStream(member)
+	s.endOffer(member, raft.SnapshotFailure)
 }
 
 func chunkMessage(c *peerpb.SnapshotChunk) *peerpb.Message {

@@ -4,12 +4,19 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/wire/buffers"
+	"github.com/quorumkv/quorumkv/raftnode/ballast"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/backend"
+	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/snap"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+const (
+	snapDir = datadir.Snap
+	// installBytes is the disk space that staging and installing a snapshot need beside its content.
+	installBytes = 1 << 20
 )
 
 // staged is a snapshot that has become a complete, verified version of the state file, which is not in use yet.
@@ -17,32 +24,20 @@ type staged struct {
 	meta    snap.Meta
 	gen     *backend.Staged
 	machine *apply.Machine // on gen
-	// requested is set if this node asked for the snapshot without an offer. raft never sees it, and there is no file in snap/.
+	// requested is set if this node asked for the snapshot without an offer. raft never sees it.
 	requested bool
 }
 
 // snapshotSink receives the chunks of a fetch. It belongs to the snap lane.
 type snapshotSink struct {
-	verifier chunkVerifier
+	verifier *snap.Arrival
 	state    *backend.Filling // the new version of the state file
-}
-
-// chunkVerifier checks the snapshot's format and checksums. For an offer it is a [snap.Receiver], which also keeps the snapshot in snap/:
-// installing it resets the WAL, and after a crash at that point the node needs the file to recover. A node that has requested a snapshot
-// simply requests another one after a crash.
-type chunkVerifier interface {
-	Chunk(offset int64, data []byte) error
-	Finish() (content int64, err error)
-	Abort() error
 }
 
 // discard deletes what was received, unless it has been staged.
 func (k *snapshotSink) discard() (err error) {
 	if k.state != nil {
 		err = k.state.Discard()
-	}
-	if k.verifier != nil {
-		err = errors.Join(err, k.verifier.Abort())
 	}
 	*k = snapshotSink{}
 	return err
@@ -52,51 +47,55 @@ func (k *snapshotSink) discard() (err error) {
 func (s *snapshotFetcher) storeChunk(f *fetch, c *peerpb.SnapshotChunk) error {
 	data, total, k := c.GetData(), int64(c.GetTotal()), &f.sink
 	defer buffers.Pool.Put(&data) // see transport.Decode
-	if k.verifier == nil {
-		v, err := s.newChunkVerifier(f, total)
-		if err != nil {
-			return err
-		}
-		k.verifier = v
-	}
-	var err error
 	if k.state == nil {
-		if k.state, err = backend.Fill(s.env.FS, stateDir, s.cfg.Backend, total); err != nil {
+		if err := s.openSink(k, f.meta, total); err != nil {
 			return err
 		}
 	}
 	if err := k.verifier.Chunk(int64(c.GetOffset()), data); err != nil {
 		return err
 	}
-	_, err = k.state.Write(data)
+	_, err := k.state.Write(data)
 	return err
 }
 
-func (s *snapshotFetcher) newChunkVerifier(f *fetch, total int64) (chunkVerifier, error) {
-	if f.offer == nil {
-		return snap.Expect(f.meta, total)
+// openSink creates the new state file if the disk has room for it. It releases the ballast if that makes the difference.
+func (s *snapshotFetcher) openSink(k *snapshotSink, m snap.Meta, total int64) (err error) {
+	if k.verifier, err = snap.Expect(m, total); err != nil {
+		return err
 	}
-	return snap.Receive(s.env.FS, snapDir, f.meta, total)
+	needed := total + installBytes
+	if err := ballast.MakeRoom(s.env.FS, uint64(needed)); err != nil {
+		return err
+	}
+	k.state, err = backend.Fill(s.env.FS, stateDir, s.cfg.Backend, needed)
+	return err
 }
 
 // stageFetched finishes the verification of a fetch and opens the new state. It runs on the snap lane.
-func (s *snapshotFetcher) stageFetched(f *fetch) (st *staged, err error) {
+func (s *snapshotFetcher) stageFetched(f *fetch) (*staged, error) {
 	content, err := f.sink.verifier.Finish()
 	if err != nil {
 		return nil, errors.Join(err, f.sink.discard())
 	}
 	gen, err := f.sink.state.Stage(content)
 	f.sink = snapshotSink{}
-	if err = asCorruptSnapshot(err); err == nil {
-		st, err = s.openStaged(f.meta, gen)
+	if err != nil {
+		return nil, asCorruptSnapshot(err)
 	}
-	if err != nil && f.offer != nil {
-		err = errors.Join(err, snap.Remove(s.env.FS, snapDir, f.meta.Index, f.meta.Term))
-	}
-	return st, err
+	return s.openStaged(f.meta, gen)
 }
 
-// stageFile stages a snapshot from its file in snap/, to complete an installation that a crash interrupted. It runs at boot.
+// restage opens the generation that was staged before a crash, if it holds the snapshot m. It runs at boot.
+func (s *snapshotFetcher) restage(m snap.Meta) (*staged, error) {
+	gen, err := backend.Restage(s.env.FS, stateDir, s.cfg.Backend)
+	if err != nil {
+		return nil, asCorruptSnapshot(err)
+	}
+	return s.openStaged(m, gen)
+}
+
+// stageFile stages a snapshot that an older build has left in snap/. It runs at boot.
 func (s *snapshotFetcher) stageFile(m snap.Meta) (*staged, error) {
 	r, err := snap.Open(s.env.FS, snapDir, m.Index, m.Term)
 	if err != nil {
@@ -143,20 +142,10 @@ func (s *snapshotFetcher) takeStaged() *staged {
 // discardStaged deletes the staged snapshot, and then calls done.
 func (s *snapshotFetcher) discardStaged(done func()) {
 	st := s.takeStaged()
-	s.do(s.lane, func() error {
-		return errors.Join(st.gen.Discard(), st.removeFile(s.env.FS))
-	}, func(err error) {
+	s.do(s.lane, st.gen.Discard, func(err error) {
 		if err != nil {
 			s.logger.Warn("failed to remove an unused snapshot", "index", st.meta.Index, "error", err)
 		}
 		done()
 	})
-}
-
-// removeFile deletes the snapshot's file in snap/, if it has one. It runs on the snap lane.
-func (st *staged) removeFile(f env.FS) error {
-	if st.requested {
-		return nil
-	}
-	return snap.Remove(f, snapDir, st.meta.Index, st.meta.Term)
 }

@@ -126,8 +126,8 @@ func (v *verifier) quarantine(view *apply.View, why error, confirmed bool) {
 	})
 }
 
-// examine reads the whole state file as a start does, because a peer found the snapshot at index corrupt. If the file is sound, the copy
-// was corrupt, and the next request makes a new one.
+// examine reads the whole state file as a start does, because a peer found the snapshot at index corrupt. If the file is sound, the
+// stream was corrupt, and the next request opens a new one.
 func (v *verifier) examine(index uint64) {
 	n := v.n
 	if v.examining || n.view == nil || !n.sender.discard(index) {

@@ -90,10 +90,11 @@ func (o *observed) Ask(ctx context.Context, member uint64, q *peerpb.TellRequest
 func (o *observed) Account() *peerpb.Account {
 	s := o.node.Status()
 	total, _ := o.sizes()
+	problems := append(o.ownProblems(s), problemsOf(peerpb.Problem_EXPIRY, certificateWarnings(o.certs)...)...)
 	account := &peerpb.Account{
 		Member: o.header.memberID, Version: o.around.Version, Leader: s.Leader, Term: s.Term, Commit: s.Commit, Applied: s.Applied,
 		Learner: s.Learner, Ready: s.Ready, FileBytes: total, Load: o.Load(),
-		Problems: append(o.ownProblems(s), certificateWarnings(o.certs)...), Vitals: o.vitals(s),
+		Problems: problemTexts(problems), TypedProblems: problems, Obstacle: s.Obstacle, Vitals: o.vitals(s), Time: time.Now().UnixMilli(),
 	}
 	if v := o.node.View(); v != nil {
 		account.QuotaUsed, account.Quota = quotaUsed(v), max(0, o.limits.QuotaBytes)
@@ -110,6 +111,10 @@ func (o *observed) Account() *peerpb.Account {
 		}
 	}
 	if s.Hearing != nil {
+		account.Lagging = map[uint64]int64{}
+		for id, lag := range s.Hearing.Lagging {
+			account.Lagging[id] = int64(lag.Seconds())
+		}
 		for _, silent := range s.Hearing.Silent {
 			account.Silent = append(account.Silent, &peerpb.Silence{
 				Member: silent.Member, Since: time.Now().Add(-silent.For).UnixMilli(), Longer: silent.Longer,

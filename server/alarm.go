@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -13,13 +14,21 @@ import (
 // hand one may be cleared that nobody takes back, or writes be stopped, with an alarm that is no member's.
 func (m *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if r.Action == pb.AlarmRequest_GET {
+		// etcd sends this request through the Raft log, so it is how `endpoint health` finds out whether writes work.
+		if err := stuck(m.node); err != nil {
+			return nil, err
+		}
 		v, err := m.view(ctx, false)
 		if err != nil {
 			return nil, toStatus(err)
 		}
+		alarms := v.AlarmsOf(r.Alarm)
+		if r.Alarm == pb.AlarmType_NONE || r.Alarm == pb.AlarmType_NOSPACE {
+			alarms = m.withQuotaAlarm(alarms)
+		}
 		return &pb.AlarmResponse{
 			Header: m.header.fill(&pb.ResponseHeader{Revision: v.KV.Revision()}),
-			Alarms: apply.AlarmMembers(v.AlarmsOf(r.Alarm)),
+			Alarms: apply.AlarmMembers(alarms),
 		}, nil
 	}
 	resp, err := m.propose(ctx, &pb.InternalRaftRequest{Alarm: r}, nil)
@@ -36,6 +45,15 @@ func (a *api) alarms() []apply.Alarm {
 		return v.Alarms
 	}
 	return nil
+}
+
+// withQuotaAlarm adds NOSPACE while the quota rejects writes, as monitoring for etcd expects. That alarm is not replicated, and ends by itself.
+func (a *api) withQuotaAlarm(alarms []apply.Alarm) []apply.Alarm {
+	own := apply.Alarm{Member: a.header.memberID, Type: pb.AlarmType_NOSPACE}
+	if a.quota == nil || !a.quota.exhausted(a.node.View()) || slices.Contains(alarms, own) {
+		return alarms
+	}
+	return append(slices.Clip(alarms), own)
 }
 
 // alarmText is an alarm as Status lists it: without a member if it is nobody's.

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/wire/warnings"
 	"github.com/quorumkv/quorumkv/server/login"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/auth"
@@ -175,6 +176,11 @@ func (s *authServer) UserChangePassword(
 	h, err := s.change(ctx, &pb.InternalRaftRequest{
 		AuthUserChangePassword: &pb.AuthUserChangePasswordRequest{Name: r.GetName(), HashedPassword: hashed},
 	})
+	if u := s.users().User(r.GetName()); err == nil && u != nil && u.NoPassword { // the call succeeds, as in etcd
+		const warning = "the password was not stored, because the user was created with --no-password: delete the user and add it again"
+		s.logger.Warn(warning, "user", r.GetName())
+		warnings.Send(ctx, []string{warning})
+	}
 	return &pb.AuthUserChangePasswordResponse{Header: h}, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"github.com/quorumkv/quorumkv/internal/wire/standby"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -37,6 +38,9 @@ func (c *clusterServer) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) (
 	change := &apply.Change{Kind: apply.AddMember, Member: max(1, rand.Uint64()), PeerURLs: urls}
 	if r.IsLearner {
 		change.Aim = apply.AimLearner
+		if standby.Accept(ctx) {
+			change.Aim = apply.AimSpare
+		}
 	}
 	members, err := c.change(ctx, change.Member, change.Request())
 	if err != nil {

@@ -27,13 +27,16 @@ func watchOn(ctx context.Context, conn *grpc.ClientConn) (pb.Watch_WatchClient, 
 // With too many calls open, those that last are refused first, then all but an operator's.
 func TestConcurrencyLimit(t *testing.T) {
 	for name, c := range map[string]struct {
-		spare      int // goroutines that there may be beside those there are
+		spare      int  // goroutines that there may be beside those there are
+		memory     bool // is there to spare
 		put, watch codes.Code
 		refused    string
 	}{
-		"normal":   {1000, codes.OK, codes.OK, "0"},
-		"high":     {-100, codes.OK, codes.Unavailable, "2"},
-		"critical": {-1000, codes.ResourceExhausted, codes.Unavailable, "3"},
+		"normal":                      {1000, false, codes.OK, codes.OK, "0"},
+		"high":                        {-100, false, codes.OK, codes.Unavailable, "2"},
+		"critical":                    {-1000, false, codes.ResourceExhausted, codes.Unavailable, "3"},
+		"high, with spare memory":     {-100, true, codes.OK, codes.OK, "0"},
+		"critical, with spare memory": {-1400, true, codes.ResourceExhausted, codes.Unavailable, "3"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			// Those of the test itself come and go.
@@ -43,7 +46,9 @@ func TestConcurrencyLimit(t *testing.T) {
 				go func() { <-end }()
 			}
 			e := serve(t, newSoloNode(t), testConfig())
-			e.api.concurrency.MaxGoroutines = runtime.NumGoroutine() + c.spare
+			guaranteed := runtime.NumGoroutine() + c.spare
+			e.api.concurrency.Guaranteed = func() int { return guaranteed }
+			e.api.concurrency.SpareMemory = func() bool { return c.memory }
 			for range 1000 { // the limit counts the goroutines only after a number of calls
 				if err := e.api.concurrency.Admit("/health"); err != nil {
 					t.Fatal(err)

@@ -2,10 +2,17 @@ package server
 
 import (
 	"fmt"
+	"slices"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/diagnosis"
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 // problems says what is wrong with this member, in the words that operators read.
@@ -16,27 +23,63 @@ func (a *api) problems(s raftnode.Status) (found []string) {
 	for _, alarm := range a.alarms() {
 		found = append(found, alarmText(alarm))
 	}
-	return append(found, a.ownProblems(s)...)
+	if s.Obstacle.Stuck() && s.DiskStall == 0 {
+		found = append(found, diagnosis.Describe(s.Obstacle))
+	}
+	return append(found, problemTexts(a.ownProblems(s))...)
 }
 
-// ownProblems leaves out what all members know: that there is no leader, and alarms.
-func (a *api) ownProblems(s raftnode.Status) (found []string) {
-	stall := ""
+// ownProblems leaves out the obstacle and the alarms. Older builds classify these problems by the beginning of their texts.
+func (a *api) ownProblems(s raftnode.Status) []*peerpb.Problem {
+	stall, space := "", ""
+	if v := a.node.View(); s.LowOnSpace && (v == nil || !v.HasAlarm(apply.Alarm{Member: s.MemberID, Type: pb.AlarmType_NOSPACE})) {
+		space = "disk is nearly full"
+	}
 	if s.DiskStall > 0 {
 		stall = fmt.Sprintf("disk stalled for %.1f s", s.DiskStall.Seconds())
 	}
-	for _, notice := range []string{
-		a.limits.quotaNotice(a.node.View()), stall, s.Damage, s.Dispute, unsettledNotice(s), a.drills.notice(),
-	} {
-		if notice != "" {
-			found = append(found, notice)
+	return slices.Concat(
+		problemsOf(peerpb.Problem_QUOTA, a.limits.quotaNotice(a.node.View())),
+		problemsOf(peerpb.Problem_DISK_STALL, stall),
+		problemsOf(peerpb.Problem_LOW_SPACE, space),
+		problemsOf(peerpb.Problem_CORRUPTION, s.Damage, s.Dispute),
+		problemsOf(peerpb.Problem_MEMBERSHIP_CHANGE, unsettledNotice(s)),
+		problemsOf(peerpb.Problem_DRILL, a.drills.notice()),
+		problemsOf(peerpb.Problem_SPLIT_CLUSTER, a.splitGuard.problems()...),
+		problemsOf(peerpb.Problem_CERTIFICATE, a.fileProblems("certificates")...),
+		problemsOf(peerpb.Problem_OTHER, a.fileProblems("audit-log")...),
+		problemsOf(peerpb.Problem_OTHER, a.fileProblems("token-keys")...),
+	)
+}
+
+// problemsOf skips empty texts.
+func problemsOf(kind peerpb.Problem_Kind, texts ...string) (problems []*peerpb.Problem) {
+	for _, text := range texts {
+		if text != "" {
+			problems = append(problems, &peerpb.Problem{Kind: kind, Text: text})
 		}
 	}
-	found = append(found, a.splitGuard.problems()...)
-	for _, kind := range fileKinds {
-		found = append(found, a.fileProblems(kind)...)
+	return problems
+}
+
+func problemTexts(problems []*peerpb.Problem) (texts []string) {
+	for _, p := range problems {
+		texts = append(texts, p.Text)
 	}
-	return found
+	return texts
+}
+
+// stuck returns an error if writes through a member make no progress. A full disk is no reason, because it has the NOSPACE alarm, and
+// operators must still reach the cluster to free space.
+func stuck(n node) error {
+	o := n.Status().Obstacle
+	if !o.Stuck() {
+		return nil
+	}
+	if v := n.View(); v != nil && len(v.AlarmsOf(pb.AlarmType_NOSPACE)) > 0 {
+		return nil
+	}
+	return status.Error(codes.Unavailable, "writes time out: "+diagnosis.Describe(o))
 }
 
 // fileKinds are the files that operators look after, as the metric of their problems calls them.

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"syscall"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
@@ -23,6 +24,9 @@ func (m *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequ
 		return nil, status.Errorf(codes.FailedPrecondition, "defragmentation failed: %v; try again later", err)
 	case errors.Is(err, raftnode.ErrStopped), errors.Is(err, ctx.Err()):
 		return nil, toStatus(err)
+	case errors.Is(err, syscall.ENOMEM):
+		return nil, status.Errorf(codes.ResourceExhausted, "defragmentation failed: %v; the member needs address space to map a second "+
+			"state file: raise or remove its limit (ulimit -v, or LimitAS= under systemd)", err)
 	default:
 		return nil, status.Errorf(codes.Internal, "defragmentation failed: %v; check the member's disk and server log", err)
 	}

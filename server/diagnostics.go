@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -14,6 +15,9 @@ import (
 	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
+
+// quickTimeout is how long `quorumctl status` waits for a peer, unless 70 % of the election timeout is longer.
+const quickTimeout = 700 * time.Millisecond
 
 // diagnosticsServer is quorumkv.v1.Diagnostics.
 type diagnosticsServer struct{ *api }
@@ -40,7 +44,11 @@ func (d diagnosticsServer) Usage(ctx context.Context, r *diagrpc.UsageRequest) (
 // Diagnose reads only local state and the status of peers, so it works without a quorum.
 func (d diagnosticsServer) Diagnose(ctx context.Context, r *diagrpc.DiagnoseRequest) (*diagrpc.Report, error) {
 	var largest func() *diagrpc.Entry
-	if v := d.node.View(); v != nil {
+	if r.Quick {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, max(quickTimeout, d.leadership.election*7/10))
+		defer cancel()
+	} else if v := d.node.View(); v != nil {
 		if _, err := d.allows(v, callOf(ctx), auth.Needs{Root: true}); err == nil {
 			largest = func() *diagrpc.Entry {
 				e, _ := d.largestPrefix(ctx, v) // on an error, the finding goes without it
@@ -49,6 +57,7 @@ func (d diagnosticsServer) Diagnose(ctx context.Context, r *diagrpc.DiagnoseRequ
 		}
 	}
 	report, accounts := d.ui.Examine(ctx, largest)
+	report.ElectionTimeout = d.leadership.election.Milliseconds()
 	if !r.Details || report.Restricted {
 		return report, nil
 	}

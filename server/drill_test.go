@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/internal/drill/admin"
 	"github.com/quorumkv/quorumkv/internal/fault"
@@ -366,7 +367,7 @@ func TestStalledDiskHoldsWritesAndNoStop(t *testing.T) {
 		_, err := client.Put(call, "k", "w")
 		put <- err
 	}()
-	waitFor(t, "the put waits for the log", func() bool { return r.member.Status().Pending > 0 })
+	testkit.Eventually(t, "the put waits for the log", func() bool { return r.member.Status().Pending > 0 })
 	start := time.Now()
 	if err := r.stop(); err != nil {
 		t.Error(err)
@@ -406,7 +407,7 @@ func TestLeaderThatIsCutOff(t *testing.T) {
 	if _, err := next.client(t).Put(testContext(t), "k", "v"); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the old leader steps down", func() bool { return leader.member.Status().Leader != leader.self })
+	testkit.Eventually(t, "the old leader steps down", func() bool { return leader.member.Status().Leader != leader.self })
 	code, body := get(t, leader.clients[0], "/health")
 	if code != http.StatusServiceUnavailable || !strings.Contains(body, "RAFT NO LEADER; drill: messages from and to") {
 		t.Errorf("/health of the member that is cut off: %d %s", code, body)
@@ -457,7 +458,7 @@ func runThree(t *testing.T, change ...func(*Config)) []*running {
 // leaderOf waits until one of the members leads, other than except.
 func leaderOf(t *testing.T, members []*running, except *running) (leader *running) {
 	t.Helper()
-	waitFor(t, "there is a leader", func() bool {
+	testkit.Eventually(t, "there is a leader", func() bool {
 		leader = nil
 		for _, m := range members {
 			if m != except && m.member.Status().Leader == m.self {
@@ -467,15 +468,4 @@ func leaderOf(t *testing.T, members []*running, except *running) (leader *runnin
 		return leader != nil
 	})
 	return leader
-}
-
-func waitFor(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(30 * time.Second); !cond(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain until %s", what)
-		}
-	}
 }

@@ -21,6 +21,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/raft/v3"
 	"google.golang.org/grpc/encoding"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // processSettings reads the process-wide settings that Go lets a program read back.
@@ -87,6 +89,7 @@ func TestEmbeddedMemberLeavesTheProcessAlone(t *testing.T) {
 func TestEmbeddingImportsNothingThatChangesTheProcess(t *testing.T) {
 	const module = "github.com/quorumkv/quorumkv/"
 	forbidden := []string{"os/signal", "flag", "net/http/pprof", "google.golang.org/grpc/grpclog", module + "internal/sys/gctuner"}
+	testkit.DependOnTree(t, "..")
 	list := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, ".", "./...")
 	checked := 0
 	for line := range strings.Lines(string(must(list.Output())(t))) {

@@ -88,7 +88,8 @@ func toStatus(err error) error {
 		return status.FromContextError(err).Err()
 	}
 	// These errors name the members, and have no counterpart in etcd.
-	if errors.Is(err, raftnode.ErrOldMembers) || errors.Is(err, raftnode.ErrOldForUsers) || errors.Is(err, raftnode.ErrOldForCompression) {
+	if errors.Is(err, raftnode.ErrOldMembers) || errors.Is(err, raftnode.ErrOldForUsers) || errors.Is(err, raftnode.ErrOldForCompression) ||
+		errors.Is(err, raftnode.ErrDownForCompression) {
 		return status.Error(codes.FailedPrecondition, "etcdserver: "+err.Error())
 	}
 	for _, s := range statuses {

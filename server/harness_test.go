@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"os"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -20,6 +18,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/raftnode/leases"
@@ -239,7 +238,7 @@ func (n *soloNode) Watch(ctx context.Context) (*watchFeed, error) {
 
 // The node has no clock: what remains of a lease is always its whole time to live.
 
-func (n *soloNode) RenewLease(id int64, done func(ttl int64, err error)) {
+func (n *soloNode) RenewLease(id int64, _ bool, done func(ttl int64, err error)) {
 	if n.renewError != nil {
 		done(0, n.renewError)
 		return
@@ -411,15 +410,9 @@ func (e *edge) client(t testing.TB) *clientv3.Client {
 // testContext bounds a test that would otherwise hang.
 func testContext(t testing.TB) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Timeout)
 	t.Cleanup(cancel)
 	return ctx
-}
-
-// testSeed returns the seed that repeats a randomised test, from the environment, or 0.
-func testSeed() uint64 {
-	seed, _ := strconv.ParseUint(os.Getenv("SEED"), 10, 64)
-	return seed
 }
 
 func putOp(r *pb.PutRequest) *pb.RequestOp {

@@ -7,7 +7,7 @@ import (
 )
 
 // registerHealth adds grpc.health.v1 to s: the member as a whole (service ""), and each service that is registered
-// already under its name. All serve, or none does: as long as there is a leader, see leadership.
+// already under its name. All serve, or none does: as long as there is a leader and writes make progress; see leadership.
 func registerHealth(s *grpc.Server, l *leadership) {
 	services := []string{""}
 	for name := range s.GetServiceInfo() {

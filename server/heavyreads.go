@@ -95,9 +95,33 @@ func costOf(v *mvcc.View, request any) mvcc.Cost {
 
 func workOf(c mvcc.Cost) int64 { return int64(c.Keys)*keyWork + c.Bytes }
 
-// scheduled runs a small read at once on v. An expensive read waits for its turn, and then runs in slices on the newest view, which holds
-// everything that v does. Keeping v would pin old revisions in memory for as long as the read waits.
+// scheduled runs a read as inTurn does. If the read finds no memory for its response, scheduled waits for the memory without a view or a
+// slot, and runs the read again on the newest view.
 func scheduled[T any](
+	ctx context.Context, a *api, v *apply.View, cost mvcc.Cost, read func(context.Context, *apply.View) (T, error),
+) (resp T, err error) {
+	resp, err = inTurn(ctx, a, v, cost, read)
+	shortage, short := errors.AsType[memoryShortage](err)
+	if !short {
+		return resp, err
+	}
+	awaited := &responseMemory{budget: a.responses}
+	defer awaited.release()
+	for ; short; shortage, short = errors.AsType[memoryShortage](err) {
+		if err = awaited.await(ctx, shortage.bytes); err != nil {
+			return resp, err
+		}
+		if v, err = a.view(ctx, true); err != nil {
+			return resp, err
+		}
+		resp, err = inTurn(context.WithValue(ctx, awaitedKey{}, awaited), a, v, cost, read)
+	}
+	return resp, err
+}
+
+// inTurn runs a small read at once on v. An expensive read waits for its turn, and then runs in slices on the newest view, which holds
+// everything that v does. Keeping v would pin old revisions in memory for as long as the read waits.
+func inTurn[T any](
 	ctx context.Context, a *api, v *apply.View, cost mvcc.Cost, read func(context.Context, *apply.View) (T, error),
 ) (resp T, err error) {
 	work, timer := workOf(cost), timing.Of(ctx)
@@ -121,5 +145,5 @@ func scheduled[T any](
 		defer timer.Waited(timing.Queue, time.Now())
 		return turn.Pause(workOf(mvcc.Cost{Keys: keys, Bytes: int64(bytes)}))
 	})
-	return read(admission.WithRead(ctx, turn), &paced)
+	return read(ctx, &paced)
 }

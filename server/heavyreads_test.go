@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
@@ -17,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/server/internal/admission"
 )
 
@@ -35,7 +35,7 @@ func (e *edge) occupySlot(t *testing.T, queue int) (release func()) {
 
 func (e *edge) awaitQueuedReads(t *testing.T, reads int) {
 	t.Helper()
-	eventually(t, "expensive reads wait", func() bool {
+	testkit.Eventually(t, "expensive reads wait", func() bool {
 		_, waiting := e.api.heavyReads.Reads()
 		return waiting == reads
 	})
@@ -151,7 +151,7 @@ func TestEtcdClientRetriesAfterOverload(t *testing.T) {
 	ctx, c := testContext(t), e.client(t)
 	result := make(chan error, 1)
 	go func() { result <- errorOf(c.Get(ctx, "large/", clientv3.WithPrefix())) }()
-	eventually(t, "the client is rejected twice", func() bool { return counted(t, e.api.heavyReads.refused) >= 2 })
+	testkit.Eventually(t, "the client is rejected twice", func() bool { return counted(t, e.api.heavyReads.refused) >= 2 })
 	release()
 	if err := <-result; err != nil {
 		t.Error(err)
@@ -161,12 +161,11 @@ func TestEtcdClientRetriesAfterOverload(t *testing.T) {
 // A read that waits for memory which a slow client holds must not keep the slot from reads that need less.
 func TestReadThatWaitsForMemoryFreesItsSlot(t *testing.T) {
 	e := scarceMemory(t, 2.5)
-	e.api.responses.Timeout = time.Minute
 	e.occupySlot(t, 100)()
 	slow := []*slowReader{e.slowReader(t, rangeAll), e.slowReader(t, rangeAll)}
 	ctx, blocked := testContext(t), make(chan error, 1)
 	go func() { blocked <- rangeAll(ctx, e.dial(t)) }()
-	eventually(t, "a third read waits for memory", func() bool { return e.api.responses.Queued() > 0 })
+	testkit.Eventually(t, "a third read waits for memory", func() bool { return e.api.responses.Queued() > 0 })
 
 	page := &pb.RangeRequest{Key: everything.Key, RangeEnd: everything.RangeEnd, Limit: 8}
 	if _, err := pb.NewKVClient(e.dial(t)).Range(ctx, page); err != nil || len(blocked) > 0 {

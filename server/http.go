@@ -180,13 +180,16 @@ func (a *api) serveHealth(w http.ResponseWriter, r *http.Request) {
 
 // unhealthy returns why the member is not healthy, or "".
 func (a *api) unhealthy(ctx context.Context, serializable bool, excluded []string) string {
-	for _, alarm := range a.alarms() {
+	for _, alarm := range a.withQuotaAlarm(a.alarms()) {
 		if !slices.Contains(excluded, alarm.Type.String()) {
 			return alarmReason(alarm)
 		}
 	}
 	if !serializable && !a.leadership.hasLeader() {
 		return strings.Join(append([]string{"RAFT NO LEADER"}, a.splitGuard.problems()...), "; ")
+	}
+	if err := stuck(a.node); !serializable && err != nil {
+		return errorText(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.readLimit)
 	defer cancel()

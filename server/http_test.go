@@ -98,7 +98,7 @@ func TestHTTPWhenThingsFail(t *testing.T) {
 	check("/debug/pprof/", 404, "404 page not found\n")
 
 	n.change(func(s *raftnode.Status) { s.Learner = true })
-	check("/readyz/non_learner", 200, "ok\n")
+	check("/readyz/non_learner", 503, "[-]non_learner failed: this member does not vote\n\n")
 	check("/readyz?exclude=data_corruption&exclude=linearizable_read&verbose", 200,
 		"[+]serializable_read ok\n[+]non_learner ok\nok\n")
 	n.readError = raftnode.ErrTimeoutConnectionLost

@@ -3,13 +3,14 @@ package server
 import (
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // treeEntry is an entry of /ui/keys.
@@ -79,12 +80,7 @@ func walk(t *testing.T, e *edge, token string, folder []byte, within any) (keys 
 
 // The tree has each key once, whatever slashes are in it.
 func TestTreeHasAllKeys(t *testing.T) {
-	seed := testSeed()
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("repeat with SEED=%d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := testkit.Rand(t)
 	e := serve(t, newSoloNode(t), pageConfig())
 	client, ctx := e.client(t), testContext(t)
 	var want []string

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/raftnode/leases"
@@ -25,6 +27,7 @@ const maxStreamKeepAlives = 256
 type keepAliveStream struct {
 	*api
 	pb.Lease_LeaseKeepAliveServer
+	failFast bool // see reopensStream
 
 	// answers come from the node's loop, which never waits for room: there is as much as there may be keep-alives on
 	// their way. Never closed.
@@ -46,16 +49,23 @@ type keepAlive struct {
 }
 
 // LeaseKeepAlive renews leases for as long as the stream lasts. A lease that does not exist is answered with a time to live
-// of 0. When the leader cannot confirm a renewal in time the stream ends, so that the client turns to another member.
+// of 0. A keep-alive that no quorum confirms within the request timeout ends the stream, as in etcd.
 func (l *leaseServer) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	k := &keepAliveStream{
-		api: l.api, Lease_LeaseKeepAliveServer: stream,
+		api: l.api, Lease_LeaseKeepAliveServer: stream, failFast: reopensStream(stream.Context()),
 		answers:  make(chan keepAlive, maxStreamKeepAlives),
 		flying:   make(chan struct{}, maxStreamKeepAlives),
 		received: make(chan error, 1),
 	}
 	go func() { k.received <- l.recovering(pb.Lease_LeaseKeepAlive_FullMethodName, k.receive) }()
 	return toStatus(k.answer())
+}
+
+// reopensStream recognizes the keep-alive loop of etcd's Go client, which reopens a failed stream on another member. It keeps short leases
+// alive if an isolated member ends its stream early. The C++ and .NET clients never reopen a stream, and KeepAliveOnce returns the error.
+func reopensStream(ctx context.Context) bool {
+	return len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) > 0 &&
+		len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey)) > 0
 }
 
 // receive passes on what the client sends. It returns io.EOF when the client is done.
@@ -110,7 +120,7 @@ func (k *keepAliveStream) renew(id int64) {
 	// The header comes first: a lease must not be seen alive at a revision at which it was revoked already.
 	resp := &pb.LeaseKeepAliveResponse{Header: k.header.fill(nil), ID: id}
 	applied := k.node.Status().Applied
-	k.node.RenewLease(id, func(ttl int64, err error) {
+	k.node.RenewLease(id, k.failFast, func(ttl int64, err error) {
 		if resp.TTL = ttl; ttl == leases.NoLease {
 			resp.TTL = 0
 		}

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -72,6 +73,7 @@ func largestValue(t *testing.T, key string) string {
 
 // A cluster goes on after the largest request, and after one beyond it, whether the leader or a follower gets them.
 func TestRequestsAtTheLimit(t *testing.T) {
+	testkit.SkipIfShort(t, "copies gigabytes")
 	members := runThree(t, func(cfg *Config) { cfg.MaxRequestBytes, cfg.ElectionTimeout = maxRequestBytes, time.Second })
 	leader := leaderOf(t, members, nil)
 	follower := members[0]

@@ -63,7 +63,7 @@ func (l *leadership) Run(ctx context.Context) {
 			l.restartGrace()
 		}
 		now, abandoned := tenure.observe(time.Since(start), leader)
-		if now != serving {
+		if now = now && stuck(l.node) == nil; now != serving {
 			serving = now
 			l.serving(serving)
 		}

@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/raftnode/leases"
@@ -100,7 +101,7 @@ type lateNode struct {
 	renewals chan func(ttl int64, err error)
 }
 
-func (n *lateNode) RenewLease(_ int64, done func(int64, error)) { n.renewals <- done }
+func (n *lateNode) RenewLease(_ int64, _ bool, done func(int64, error)) { n.renewals <- done }
 
 func keepAliveStreamOf(t *testing.T, n node) pb.Lease_LeaseKeepAliveClient {
 	t.Helper()
@@ -175,6 +176,33 @@ func TestUnconfirmedKeepAliveEndsTheStream(t *testing.T) {
 		}
 		_, err := s.Recv()
 		checkStatus(t, err, tc.want)
+	}
+}
+
+// hurriedNode responds to a keep-alive with the TTL 1 if it is to fail fast, and otherwise with 2.
+type hurriedNode struct{ *soloNode }
+
+func (hurriedNode) RenewLease(_ int64, failFast bool, done func(int64, error)) {
+	done(map[bool]int64{true: 1, false: 2}[failFast], nil)
+}
+
+// Only the Go client's keep-alive loop is known to reopen its stream.
+func TestOnlyTheGoClientsKeepAliveLoopFailsFast(t *testing.T) {
+	version := []string{rpctypes.MetadataClientAPIVersionKey, "3.7.0"}
+	leader := []string{rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader}
+	conn := serve(t, hurriedNode{newSoloNode(t)}, testConfig()).dial(t)
+	for _, tc := range []struct {
+		metadata []string
+		failFast bool
+	}{{nil, false}, {version, false}, {leader, false}, {append(version, leader...), true}} {
+		s, err := pb.NewLeaseClient(conn).LeaseKeepAlive(metadata.AppendToOutgoingContext(testContext(t), tc.metadata...))
+		noErrors(t, err)
+		noErrors(t, s.Send(&pb.LeaseKeepAliveRequest{ID: 1}))
+		r, err := s.Recv()
+		noErrors(t, err)
+		if got := r.TTL == 1; got != tc.failFast {
+			t.Errorf("metadata %q: fails fast: %t, want %t", tc.metadata, got, tc.failFast)
+		}
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -50,7 +51,7 @@ func TestKeepAliveDuringSlowApply(t *testing.T) {
 		errorOf(c.RoleGrantPermission(ctx, "writer", "k", "", clientv3.PermissionType(clientv3.PermWrite))),
 		errorOf(c.AuthEnable(ctx)),
 	)
-	eventually(t, "the token key is published", func() bool { return len(r.member.View().TokenKeys(r.self)) > 0 })
+	testkit.Eventually(t, "the token key is published", func() bool { return len(r.member.View().TokenKeys(r.self)) > 0 })
 
 	blocked := make(chan struct{})
 	unblock := sync.OnceFunc(func() { close(blocked) })
@@ -61,7 +62,7 @@ func TestKeepAliveDuringSlowApply(t *testing.T) {
 	})
 	noErrors(t, err)
 	go r.member.Propose(ctx, &pb.InternalRaftRequest{Header: apply.ByMember(), LeaseRevoke: &pb.LeaseRevokeRequest{ID: revoked}})
-	eventually(t, "the revocation is committed", func() bool { return r.member.Status().Commit > before })
+	testkit.Eventually(t, "the revocation is committed", func() bool { return r.member.Status().Commit > before })
 
 	stream, err := leases.LeaseKeepAlive(tokenFor(t, c.ActiveConnection(), "ann"))
 	noErrors(t, err)
@@ -159,7 +160,7 @@ func TestLeaseListingsReserveMemory(t *testing.T) {
 	if r, err := leases.LeaseTimeToLive(ctx, withKeys); !slices.EqualFunc(r.GetKeys(), keys, func(a []byte, b string) bool { return string(a) == b }) {
 		t.Errorf("%d keys, %v", len(r.GetKeys()), err)
 	}
-	eventually(t, "the memory is released", func() bool { return e.api.responses.Reserved() == 0 })
+	testkit.Eventually(t, "the memory is released", func() bool { return e.api.responses.Reserved() == 0 })
 
 	cfg := testConfig()
 	cfg.ResponseMemory = limits.SmallBytes

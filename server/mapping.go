@@ -1,10 +1,13 @@
 package server
 
-import "github.com/quorumkv/quorumkv/storage/backend"
+import (
+	"github.com/quorumkv/quorumkv/internal/sys/resources"
+	"github.com/quorumkv/quorumkv/storage/backend"
+)
 
 const (
-	// minMapBytes is the smallest memory map of the state file.
-	minMapBytes = 16 << 30
+	// minMappedQuota keeps remaps rare under a small quota, which counts neither free pages nor compacted rows.
+	minMappedQuota = 512 << 20
 	// maxMappedQuota bounds the address space that a member reserves because of its quota alone. A larger file still gets a larger map.
 	maxMappedQuota = 512 << 30
 )
@@ -14,5 +17,7 @@ func backendOptions(quota int64) backend.Options {
 	if quota < 0 {
 		quota = maxMappedQuota
 	}
-	return backend.Options{MapBytes: minMapBytes, ExpectedBytes: min(quota, maxMappedQuota)}
+	return backend.Options{
+		MapBytes: backend.LeastMapBytes, ExpectedBytes: min(max(quota, minMappedQuota), maxMappedQuota), Memory: resources.Memory(),
+	}
 }

@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -18,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 )
@@ -90,7 +89,7 @@ func (e *edge) slowReader(t *testing.T, ask func(context.Context, *grpc.ClientCo
 	r.pause()
 	t.Cleanup(r.resume) // or its connection could not be closed
 	go func() { r.answer <- ask(testContext(t), r.conn) }()
-	eventually(t, "the answer holds memory", func() bool { return e.api.responses.Reserved() > held })
+	testkit.Eventually(t, "the answer holds memory", func() bool { return e.api.responses.Reserved() > held })
 	return r
 }
 
@@ -102,33 +101,31 @@ func rangeAll(ctx context.Context, conn *grpc.ClientConn) error {
 	return err
 }
 
-func eventually(t *testing.T, what string, holds func() bool) {
+// allowOneWaiter lets only the first call wait for a budget.
+func allowOneWaiter(b *limits.Budget) { b.QueueLimit = func() (int, int64) { return 1, 0 } }
+
+// waitingFor starts a call, and returns once it waits for a budget.
+func waitingFor(t *testing.T, b *limits.Budget, call func() error) <-chan error {
 	t.Helper()
-	for ctx := testContext(t); !holds(); runtime.Gosched() {
-		if ctx.Err() != nil {
-			t.Fatalf("it never came to this: %s", what)
-		}
-	}
+	before, done := b.Queued(), make(chan error, 1)
+	go func() { done <- call() }()
+	testkit.Eventually(t, "the call waits for memory", func() bool { return b.Queued() > before })
+	return done
 }
 
-// hurried bounds how long a client waits for room.
-func hurried(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-// Clients that ask for much and read slowly get no more memory than there is for them. Others hear why they get nothing, or are
-// served as ever. What was held is given back, also by a client that vanishes in the middle.
+// Clients that ask for much and read slowly get no more memory than there is for them. Others wait, hear that too many are waiting,
+// or are served as ever. What was held is given back, also by a client that vanishes in the middle.
 func TestSlowReadersLeaveTheMemberItsMemory(t *testing.T) {
 	e := scarceMemory(t, 2.5)
+	allowOneWaiter(e.api.responses)
 	patient, vanishing := e.slowReader(t, rangeAll), e.slowReader(t, rangeAll)
 
 	late := e.dial(t)
+	third := waitingFor(t, e.api.responses, func() error { return rangeAll(testContext(t), late) })
 	for range 3 {
-		err := rangeAll(hurried(t), late)
-		if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "etcdserver: too many requests: the memory budget") {
-			t.Errorf("a third large answer: %v", err)
+		err := rangeAll(testContext(t), late)
+		if status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "etcdserver: too many requests: the memory budget") {
+			t.Errorf("a fourth large answer: %v", err)
 		}
 		if held := e.api.responses.Reserved(); held > e.api.responses.Size() {
 			t.Errorf("answers hold %d bytes of %d", held, e.api.responses.Size())
@@ -146,35 +143,31 @@ func TestSlowReadersLeaveTheMemberItsMemory(t *testing.T) {
 	}
 
 	vanishing.socket.Close()
-	if err := rangeAll(testContext(t), late); err != nil {
+	if err := <-third; err != nil {
 		t.Errorf("once a slow client is gone: %v", err)
 	}
 	patient.resume()
 	if err := <-patient.answer; err != nil {
 		t.Errorf("the slow client: %v", err)
 	}
-	eventually(t, "all is given back", func() bool { return e.api.responses.Reserved() == 0 })
+	testkit.Eventually(t, "all is given back", func() bool { return e.api.responses.Reserved() == 0 })
 }
 
 // An answer that is larger than all the room passes, also beside others, but only one such at a time.
 func TestOneAnswerIsNeverTooLarge(t *testing.T) {
 	e := scarceMemory(t, 0.1)
 	slow := e.slowReader(t, rangeAll)
-	if err := rangeAll(hurried(t), e.dial(t)); status.Code(err) != codes.ResourceExhausted {
-		t.Errorf("a second one: %v", err)
-	}
-	next := make(chan error, 1)
-	go func() { next <- rangeAll(testContext(t), e.dial(t)) }()
+	next := waitingFor(t, e.api.responses, func() error { return rangeAll(testContext(t), e.dial(t)) })
 	slow.resume()
-	for _, answer := range []chan error{slow.answer, next} {
+	for _, answer := range []<-chan error{slow.answer, next} {
 		if err := <-answer; err != nil {
 			t.Error(err)
 		}
 	}
-	eventually(t, "all is given back", func() bool { return e.api.responses.Reserved() == 0 })
+	testkit.Eventually(t, "all is given back", func() bool { return e.api.responses.Reserved() == 0 })
 }
 
-// Every call with a large answer asks for room.
+// Every call with a large response waits for its memory, and holds it until the client has read the response.
 func TestEveryLargeAnswerIsCounted(t *testing.T) {
 	descending := &pb.RangeRequest{Key: everything.Key, RangeEnd: everything.RangeEnd, SortOrder: pb.RangeRequest_DESCEND}
 	txn := func(ops ...*pb.RequestOp) func(context.Context, *grpc.ClientConn) error {
@@ -198,6 +191,18 @@ func TestEveryLargeAnswerIsCounted(t *testing.T) {
 		},
 		"stream": drainRangeStream,
 	} {
+		t.Run(name+" waits", func(t *testing.T) {
+			e := scarceMemory(t, 16)
+			taken := reserveAll(t, e)
+			done := waitingFor(t, e.api.responses, func() error { return ask(testContext(t), e.dial(t)) })
+			for _, r := range taken {
+				r.Release()
+			}
+			if err := <-done; err != nil {
+				t.Error(err)
+			}
+			testkit.Eventually(t, "all is given back", func() bool { return e.api.responses.Reserved() == 0 })
+		})
 		t.Run(name, func(t *testing.T) {
 			e := scarceMemory(t, 4)
 			slow := e.slowReader(t, ask)
@@ -205,7 +210,7 @@ func TestEveryLargeAnswerIsCounted(t *testing.T) {
 			if err := <-slow.answer; err != nil {
 				t.Error(err)
 			}
-			eventually(t, "all is given back", func() bool { return e.api.responses.Reserved() == 0 })
+			testkit.Eventually(t, "all is given back", func() bool { return e.api.responses.Reserved() == 0 })
 		})
 	}
 }
@@ -214,7 +219,6 @@ func TestEveryLargeAnswerIsCounted(t *testing.T) {
 func TestLargeAnswersThroughTheGateway(t *testing.T) {
 	const times = 6 // more than the system takes for a client that does not read
 	e := scarceMemory(t, 2*times*responseCopies*limits.InProcessCopies)
-	e.api.responses.Timeout = 10 * time.Millisecond
 	const clients = 5
 	var slow []net.Conn
 	for range clients {
@@ -222,23 +226,46 @@ func TestLargeAnswersThroughTheGateway(t *testing.T) {
 			`{"request_range":{"key":"bGFyZ2Uv","range_end":"bGFyZ2Uw"}}]}`
 		slow = append(slow, e.connect(t, fmt.Sprintf("POST /v3/kv/txn HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s", len(body), body)))
 	}
-	served := 0
+	testkit.Eventually(t, "some clients wait", func() bool { return e.api.responses.Queued() > 0 })
+	served := make(chan net.Conn, clients)
 	for _, conn := range slow {
-		status := make([]byte, len("HTTP/1.1 200"))
-		if _, err := io.ReadFull(conn, status); err != nil {
-			t.Fatal(err)
-		}
-		if string(status) == "HTTP/1.1 200" {
-			served++
-		}
+		go func() {
+			status := make([]byte, len("HTTP/1.1 200"))
+			if _, err := io.ReadFull(conn, status); err != nil || string(status) != "HTTP/1.1 200" {
+				t.Errorf("%s, %v", status, err)
+			}
+			served <- conn
+		}()
 	}
-	if held := e.api.responses.Reserved(); served == 0 || served == clients || held > e.api.responses.Size() {
-		t.Errorf("%d of %d clients are served at once, with %d bytes of %d", served, clients, held, e.api.responses.Size())
-	}
-	for _, conn := range slow {
+	for range clients {
+		conn := <-served
+		if held := e.api.responses.Reserved(); held == 0 || held > e.api.responses.Size() {
+			t.Errorf("responses hold %d bytes of %d", held, e.api.responses.Size())
+		}
 		conn.Close()
 	}
-	eventually(t, "all is given back", func() bool { return e.api.responses.Reserved() == 0 })
+	testkit.Eventually(t, "all is given back", func() bool { return e.api.responses.Reserved() == 0 })
+}
+
+// A read that waits holds no view of the store, which would pin old revisions. It returns the state after the wait, however much that has grown.
+func TestReadStartsAgainAfterItsWait(t *testing.T) {
+	e := scarceMemory(t, 8)
+	taken, kv := reserveAll(t, e), pb.NewKVClient(e.dial(t))
+	var resp *pb.RangeResponse
+	done := waitingFor(t, e.api.responses, func() (err error) {
+		resp, err = kv.Range(testContext(t), everything)
+		return err
+	})
+	if _, err := kv.Put(testContext(t), &pb.PutRequest{Key: []byte("large/new"), Value: make([]byte, largeBytes/4)}); err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range taken {
+		r.Release()
+	}
+	if err := <-done; err != nil || len(resp.Kvs) != largePairs+1 {
+		t.Errorf("%d pairs, %v", len(resp.GetKvs()), err)
+	}
+	testkit.Eventually(t, "all is given back", func() bool { return e.api.responses.Reserved() == 0 })
 }
 
 func TestResponseThatCannotFitIsRefused(t *testing.T) {

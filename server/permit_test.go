@@ -198,14 +198,16 @@ func TestEveryMethodAsksWhoCalls(t *testing.T) {
 	})
 	nobody, bob := e.client(t).ActiveConnection(), e.as(t, "bob").ActiveConnection()
 	for method, rule := range methodRules {
-		if rule.access == byAll {
+		if rule.access == byAll || method == pb.Watch_Watch_FullMethodName { // see TestWatchWithoutValidCredentials
 			continue
 		}
 		if err := callEmpty(t, nobody, method); rpctypes.ErrorDesc(err) != rpctypes.ErrorDesc(rpctypes.ErrGRPCUserEmpty) {
 			t.Errorf("%s without a name: %v", method, err)
 		}
-		err := callEmpty(t, bob, method)
-		if denied := status.Code(err) == codes.PermissionDenied; (rule.access == byRoot || rule.access == byName) && !denied {
+		if rule.access != byRoot && rule.access != byName {
+			continue
+		}
+		if err := callEmpty(t, bob, method); status.Code(err) != codes.PermissionDenied {
 			t.Errorf("%s as a user without roles: %v", method, err)
 		}
 	}
@@ -215,7 +217,7 @@ func TestEveryMethodAsksWhoCalls(t *testing.T) {
 // of those that are refused without one, whoever asks.
 func callEmpty(t *testing.T, conn *grpc.ClientConn, method string) error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(testContext(t), time.Second)
+	ctx, cancel := context.WithCancel(testContext(t))
 	defer cancel()
 	s, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, method)
 	if err != nil {

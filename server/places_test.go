@@ -1,14 +1,12 @@
 package server
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -178,9 +176,7 @@ func TestRefusedClientTriesAnotherMember(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "too many connections") {
 		t.Errorf("put: %v", err)
 	}
-	ctx, cancel := context.WithTimeout(testContext(t), 5*time.Second)
-	defer cancel()
-	if _, err := full.client(t).Get(ctx, "k"); err == nil || !strings.Contains(err.Error(), "too many connections") {
+	if _, err := full.client(t).Get(testContext(t), "k"); err == nil || !strings.Contains(err.Error(), "too many connections") {
 		t.Errorf("get: %v", err)
 	}
 	both, err := clientv3.New(clientv3.Config{Endpoints: []string{full.addr, free.addr}, Logger: zap.NewNop()})

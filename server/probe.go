@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -25,10 +26,31 @@ func (a *api) addProbes(r routes) {
 		// A member that finds its data damaged stops serving; one that answers at all has nothing to report.
 		{"data_corruption", func(context.Context) error { return nil }},
 		serializable,
-		{"linearizable_read", func(ctx context.Context) error { return a.tryRead(ctx, false) }},
+		{"linearizable_read", a.checkQuorum},
 		// A learner serves what others serve, once it is ready to.
 		{"non_learner", func(context.Context) error { return nil }},
 	})
+	// Scripts wait on this path for a promotion.
+	r["/readyz/non_learner"] = getOnly(func(w http.ResponseWriter, r *http.Request) {
+		a.serveProbe(w, r, "readyz", []check{{"non_learner", a.checkVoter}})
+	})
+}
+
+// checkQuorum fails if writes are stuck, or if no quorum confirms that this member has all committed entries. It does not wait until they
+// are applied, because a long apply would then fail the probes of all members at once.
+func (a *api) checkQuorum(ctx context.Context) error {
+	if err := stuck(a.node); err != nil {
+		return err
+	}
+	_, err := a.node.ReadAuth(ctx)
+	return toStatus(err)
+}
+
+func (a *api) checkVoter(context.Context) error {
+	if s := a.node.Status(); s.Learner || s.Restoring {
+		return errors.New("this member does not vote")
+	}
+	return nil
 }
 
 func (a *api) addProbe(to routes, kind string, checks []check) {

@@ -57,6 +57,15 @@ func (q *quota) check(v *apply.View, r *pb.InternalRaftRequest) error {
 	return nil
 }
 
+// exhausted reports whether no put fits, or the store has stayed nearly full since this member rejected a write.
+func (q *quota) exhausted(v *apply.View) bool {
+	if q.QuotaBytes <= 0 || v == nil {
+		return false
+	}
+	used := quotaUsed(v)
+	return used+putOverheadBytes >= q.QuotaBytes || q.refusing.Load() && q.nearlyFull(used)
+}
+
 // nearlyFull reports whether so little is left of the quota that an ordinary write may not fit.
 func (l Limits) nearlyFull(live int64) bool {
 	room := min(l.QuotaBytes/10, max(l.QuotaBytes/100, int64(l.RequestBytes)))

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"encoding/binary"
-	"time"
 	"unsafe"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/wire/buffers"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
-	"github.com/quorumkv/quorumkv/server/internal/timing"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -147,6 +145,5 @@ func (c *rangeEncoder) reserve() (*limits.ResponseReservation, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer timing.Of(c.ctx).Waited(timing.Queue, time.Now())
-	return c.api.responses.ReserveResponse(c.ctx, bytes)
+	return reserveNow(c.ctx, c.api.responses, bytes)
 }

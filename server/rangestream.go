@@ -107,7 +107,7 @@ func (s *rangeStream) readFrom(ctx context.Context, v *apply.View) (*pb.RangeRes
 		size, err = apply.RangeSize(v.KV, s.rest)
 	}
 	if err == nil {
-		err = s.mem.cover(ctx, responseBytes(size))
+		err = s.mem.coverNow(ctx, responseBytes(size))
 	}
 	if err != nil {
 		return nil, err

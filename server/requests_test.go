@@ -2,18 +2,20 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
@@ -32,15 +34,15 @@ func (n stuckNode) Propose(ctx context.Context, r *pb.InternalRaftRequest) (appl
 	return n.soloNode.Propose(ctx, r)
 }
 
-// Large requests that are not answered yet get no more memory than there is for them. Others hear why theirs is refused, through gRPC
-// and HTTP, and small ones and an operator's pass.
+// Large requests that are not answered yet get no more memory than there is for them. Others wait. If too many do, they hear why
+// theirs is refused, through gRPC and HTTP, and small ones and an operator's pass.
 func TestLargeRequestsLeaveTheMemberItsMemory(t *testing.T) {
 	const size = 1 << 20
 	n := stuckNode{newSoloNode(t), make(chan struct{}, 10), make(chan struct{})}
 	cfg := testConfig()
 	cfg.RequestMemory = 5 * size
 	e := serve(t, n, cfg)
-	e.api.requests.Timeout = time.Millisecond
+	allowOneWaiter(e.api.requests)
 	answer := sync.OnceFunc(func() { close(n.answer) })
 	t.Cleanup(answer) // or the server would not stop
 	conn := e.dial(t)
@@ -57,6 +59,7 @@ func TestLargeRequestsLeaveTheMemberItsMemory(t *testing.T) {
 		<-n.began
 	}
 
+	waiting := waitingFor(t, e.api.requests, put)
 	if err := put(); status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "large requests") {
 		t.Errorf("one more: %v", err)
 	}
@@ -75,12 +78,49 @@ func TestLargeRequestsLeaveTheMemberItsMemory(t *testing.T) {
 	}
 
 	answer()
+	if err := <-waiting; err != nil {
+		t.Errorf("the put that waited: %v", err)
+	}
 	for range cap(answers) {
 		if err := <-answers; err != nil {
 			t.Error(err)
 		}
 	}
-	eventually(t, "all is given back", func() bool { return e.api.requests.Reserved() == 0 })
+	testkit.Eventually(t, "all is given back", func() bool { return e.api.requests.Reserved() == 0 })
+}
+
+// A burst of writes that exceeds the node's queue of proposals waits for it.
+func TestBurstOfLargePuts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("writes 150 MB")
+	}
+	c, ctx, value := run(t, anyPort(t)).client(t), testContext(t), strings.Repeat("v", 1_000_000)
+	var puts sync.WaitGroup
+	for i := range 150 {
+		puts.Go(func() {
+			// A proposal may time out on a busy machine.
+			if _, err := c.Put(ctx, fmt.Sprint(i), value); err != nil && !errors.Is(err, rpctypes.ErrTimeout) {
+				t.Error(err)
+			}
+		})
+	}
+	puts.Wait()
+}
+
+// A transaction that holds part of the request budget does not wait for that budget again, which would be a deadlock.
+func TestKeptValuesDoNotWaitForTheRequestBudget(t *testing.T) {
+	const size = 256 << 10
+	cfg := testConfig()
+	cfg.RequestMemory = 2 * size
+	n := newSoloNode(t)
+	n.fill(t, "kept", 1, size)
+	kv := pb.NewKVClient(serve(t, n, cfg).dial(t))
+	_, err := kv.Txn(testContext(t), &pb.TxnRequest{Success: []*pb.RequestOp{
+		putOp(&pb.PutRequest{Key: []byte("kept00000"), IgnoreValue: true}), putOp(&pb.PutRequest{Key: []byte("k"), Value: make([]byte, size)}),
+	}})
+	if err != nil {
+		t.Error(err)
+	}
 }
 
 // post puts something through the gateway.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -24,11 +25,21 @@ type responseMemory struct {
 	bytes       int64
 }
 
-// cover makes the reservation at least that large. It releases what it holds before it waits for more.
-func (r *responseMemory) cover(ctx context.Context, bytes int64) (err error) {
-	if bytes <= max(r.bytes, responseCopies*limits.SmallBytes) {
+// covers reports whether a response of that size needs no further reservation.
+func (r *responseMemory) covers(bytes int64) bool {
+	return bytes <= max(r.bytes, responseCopies*limits.SmallBytes)
+}
+
+// cover makes the reservation at least that large.
+func (r *responseMemory) cover(ctx context.Context, bytes int64) error {
+	if r.covers(bytes) {
 		return nil
 	}
+	return r.await(ctx, bytes)
+}
+
+// await releases the reservation, and waits for one of that size.
+func (r *responseMemory) await(ctx context.Context, bytes int64) (err error) {
 	r.release()
 	defer timing.Of(ctx).Waited(timing.Queue, time.Now())
 	if r.reservation, err = r.budget.ReserveResponse(ctx, bytes); err == nil {
@@ -37,7 +48,45 @@ func (r *responseMemory) cover(ctx context.Context, bytes int64) (err error) {
 	return err
 }
 
-// coverRead covers the response to a range or a transaction on a view.
+// coverNow is cover for a read that runs under scheduled.
+func (r *responseMemory) coverNow(ctx context.Context, bytes int64) (err error) {
+	if r.covers(bytes) {
+		return nil
+	}
+	r.release()
+	if r.reservation, err = reserveNow(ctx, r.budget, bytes); err == nil {
+		r.bytes = bytes
+	}
+	return err
+}
+
+// memoryShortage ends a read that would have to wait for the memory of its response. scheduled waits in its place.
+type memoryShortage struct{ bytes int64 }
+
+func (memoryShortage) Error() string { return limits.ErrWouldWait.Error() }
+
+// awaitedKey is the context key of the *responseMemory that scheduled has waited for.
+type awaitedKey struct{}
+
+// reserveNow reserves memory for a read that runs under scheduled, or fails with a memoryShortage. A response may have grown a little
+// during the wait, or a read of a range that grows steadily would never get its turn.
+func reserveNow(ctx context.Context, budget *limits.Budget, bytes int64) (*limits.ResponseReservation, error) {
+	const growthDivisor = 16
+	if awaited, ok := ctx.Value(awaitedKey{}).(*responseMemory); ok {
+		if reservation := awaited.reservation; bytes <= awaited.bytes+awaited.bytes/growthDivisor {
+			awaited.reservation, awaited.bytes = nil, 0
+			return reservation, nil
+		}
+		awaited.release()
+	}
+	reservation, err := budget.ReserveResponseNow(ctx, bytes)
+	if errors.Is(err, limits.ErrWouldWait) {
+		err = memoryShortage{bytes}
+	}
+	return reservation, err
+}
+
+// coverRead covers the response to a range or a transaction on a view, as coverNow does.
 func (r *responseMemory) coverRead(ctx context.Context, v *mvcc.View, request any) (err error) {
 	var size mvcc.Size
 	switch request := request.(type) {
@@ -49,7 +98,7 @@ func (r *responseMemory) coverRead(ctx context.Context, v *mvcc.View, request an
 	if err != nil {
 		return err
 	}
-	return r.cover(ctx, responseBytes(size))
+	return r.coverNow(ctx, responseBytes(size))
 }
 
 // responseBytes is the memory for building a result and then encoding it. Each pair has a tag and a length in front of it.

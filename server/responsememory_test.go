@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 )
 
@@ -106,7 +107,7 @@ func TestRequestsReserveWhatTheyHold(t *testing.T) {
 		t.Errorf("small keys through the gateway: %q, %v", line, err)
 	}
 	conn.Close()
-	eventually(t, "all memory is released", func() bool { return e.api.responses.Reserved() == 0 && e.api.requests.Reserved() == 0 })
+	testkit.Eventually(t, "all memory is released", func() bool { return e.api.responses.Reserved() == 0 && e.api.requests.Reserved() == 0 })
 }
 
 // A stream that has learned to send many small keys in one piece does not take as many large values.
@@ -127,7 +128,7 @@ func TestRangeStreamBoundsPieces(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
-	eventually(t, "all memory is released", func() bool { return e.api.responses.Reserved() == 0 })
+	testkit.Eventually(t, "all memory is released", func() bool { return e.api.responses.Reserved() == 0 })
 }
 
 // The range of a write transaction may grow between its reservation and its apply.

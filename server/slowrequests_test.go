@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/fault"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/slowlog"
@@ -28,7 +29,7 @@ var everyRequest = slowlog.Thresholds{Request: time.Nanosecond, Apply: time.Hour
 // awaitSlow returns the newest slow request for a method and a key, once there is one.
 func awaitSlow(t *testing.T, a *api, method, key string) (r timing.Request) {
 	t.Helper()
-	waitFor(t, fmt.Sprintf("%s of %q is reported", method, key), func() bool {
+	testkit.Eventually(t, fmt.Sprintf("%s of %q is reported", method, key), func() bool {
 		recent := a.slow.Recent()
 		i := slices.IndexFunc(recent, func(r timing.Request) bool { return r.Method == method && string(r.Key) == key })
 		if i >= 0 {
@@ -234,7 +235,7 @@ func TestSlowRequestsOfARealCluster(t *testing.T) {
 	defer cancel()
 	revision, done := leader.member.View().KV.Revision(), make(chan error, 1)
 	go func() { done <- put(ctx, "disk") }()
-	waitFor(t, "the follower knows that the write is committed", func() bool {
+	testkit.Eventually(t, "the follower knows that the write is committed", func() bool {
 		return leader.member.View().KV.Revision() > revision && follower.member.Status().Commit >= leader.member.Status().Applied
 	})
 	held := elapse()

@@ -19,6 +19,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/wire/authonly"
 	"github.com/quorumkv/quorumkv/internal/wire/buffers"
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -28,6 +29,8 @@ const (
 	blobBytes = 256 << 10
 	// snapshotPatience is how long a client may take nothing of its snapshot. Meanwhile the state file grows under writes.
 	snapshotPatience = 30 * time.Second
+	// snapshotRetryDelay is how often a client asks for its turn while the node sends as many snapshots as it may.
+	snapshotRetryDelay = 200 * time.Millisecond
 )
 
 var errIdleClient = errors.New("the client stopped reading the snapshot")
@@ -39,7 +42,6 @@ var snapshotEnds = []struct {
 	code codes.Code
 	next string
 }{
-	{raftnode.ErrTooManyExports, codes.ResourceExhausted, "wait for one of them to finish, or use another member"},
 	{raftnode.ErrExportNoSpace, codes.ResourceExhausted, "use another member, or free space on that disk"},
 	{raftnode.ErrExportState, codes.FailedPrecondition, "use another member, or try again later"},
 	{raftnode.ErrExportHoldsUp, codes.Aborted, "try again, because the state file now has room to grow"},
@@ -69,6 +71,11 @@ func (m *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 	defer end(nil)
 	began := time.Now()
 	state, err := m.node.Export(ctx, end)
+	for errors.Is(err, raftnode.ErrTooManyExports) {
+		if err = limits.Backoff(ctx, snapshotRetryDelay); err == nil {
+			state, err = m.node.Export(ctx, end)
+		}
+	}
 	if err != nil {
 		return snapshotStatus(err)
 	}

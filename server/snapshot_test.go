@@ -151,6 +151,26 @@ func TestSnapshotThroughTheGateway(t *testing.T) {
 	checkFile(t, file[:len(file)-sha256.Size], 1)
 }
 
+// exportingNode has no turn for the first calls of Export.
+type exportingNode struct {
+	*soloNode
+	busy int
+}
+
+func (n *exportingNode) Export(ctx context.Context, recalled func(why error)) (*lentState, error) {
+	if n.busy--; n.busy >= 0 {
+		return nil, raftnode.ErrTooManyExports
+	}
+	return n.soloNode.Export(ctx, recalled)
+}
+
+func TestSnapshotWaitsForOtherSnapshots(t *testing.T) {
+	e := serve(t, &exportingNode{newSoloNode(t), 2}, testConfig())
+	if _, err := takeSnapshot(t, e.dial(t), 1); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestSnapshotRefused(t *testing.T) {
 	n := newSoloNode(t)
 	conn := serve(t, n, testConfig()).dial(t)
@@ -158,8 +178,6 @@ func TestSnapshotRefused(t *testing.T) {
 		err  error
 		want error
 	}{
-		{raftnode.ErrTooManyExports, status.Error(codes.ResourceExhausted,
-			"snapshot failed: this member is already sending 2 snapshots; wait for one of them to finish, or use another member")},
 		{raftnode.ErrExportNoSpace, status.Error(codes.ResourceExhausted, "snapshot failed: this member's disk is nearly full, and "+
 			"sending a snapshot needs additional space; use another member, or free space on that disk")},
 		{fmt.Errorf("%w: row 5 is damaged", raftnode.ErrExportState), status.Error(codes.FailedPrecondition,

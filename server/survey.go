@@ -9,8 +9,8 @@ import (
 	"github.com/quorumkv/quorumkv/server/joining"
 )
 
-// identifyTimeout bounds the look at one peer URL.
-const identifyTimeout = 2 * time.Second
+// identifyTimeout bounds the look at one peer URL. A call on a new TLS connection takes four round trips.
+const identifyTimeout = 5 * time.Second
 
 // surveyor asks other processes before this member starts. It is used only where flags and data directory disagree.
 type surveyor interface {

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/prototext"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/server/internal/timing"
 	"github.com/quorumkv/quorumkv/server/internal/tracing"
 )
@@ -91,7 +92,7 @@ func (c *collector) spans() (spans []*tracepb.Span, resource map[string]string, 
 // await returns the span of a method with a key, once it has arrived. Its children have arrived before it.
 func (c *collector) await(t *testing.T, method, key string) (span *tracepb.Span) {
 	t.Helper()
-	waitFor(t, "the span of "+method+" "+key+" arrives", func() bool {
+	testkit.Eventually(t, "the span of "+method+" "+key+" arrives", func() bool {
 		span = c.find(method, key)
 		return span != nil
 	})
@@ -265,11 +266,11 @@ func TestHangingCollectorBlocksNeitherRequestsNorTheStop(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	waitFor(t, "an export hangs", func() bool { return collector.connections.Load() > 0 && hanging.Load() > 0 })
+	testkit.Eventually(t, "an export hangs", func() bool { return collector.connections.Load() > 0 && hanging.Load() > 0 })
 	if err := r.stop(); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the export is canceled", func() bool { return hanging.Load() == 0 })
+	testkit.Eventually(t, "the export is canceled", func() bool { return hanging.Load() == 0 })
 }
 
 func TestTracingSettingsAreChecked(t *testing.T) {

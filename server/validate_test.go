@@ -10,6 +10,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 func parse[M proto.Message](t *testing.T, m M, text string) M {
@@ -243,18 +245,14 @@ func overlapModel(ops []*pb.RequestOp) (puts []string, deletes []span, ok bool) 
 }
 
 func TestOverlapAgainstModel(t *testing.T) {
-	seed := rand.Uint64()
-	if s := testSeed(); s != 0 {
-		seed = s
-	}
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testkit.Rand(t)
 	counts := map[bool]int{}
 	for range 20_000 {
 		ops := randomOps(r, 3)
 		_, _, fine := overlapModel(ops)
 		counts[fine]++
 		if got := overlapping(ops); got == fine {
-			t.Fatalf("overlapping = %t for %v\nrepeat: SEED=%d go test ./server -run TestOverlapAgainstModel", got, ops, seed)
+			t.Fatalf("overlapping = %t for %v", got, ops)
 		}
 	}
 	if counts[true] < 1000 || counts[false] < 1000 {

@@ -45,7 +45,12 @@ func newMonitor(cfg *Config, limits Limits) *monitor {
 }
 
 // observing adds the monitor to the node's callbacks.
-func (m *monitor) observing(o raftnode.Observer) raftnode.Observer {
+func (m *monitor) observing(o raftnode.Observer, drills *drills) raftnode.Observer {
+	o.Elected = func() {
+		if !drills.injector().Active() { // a drill causes elections on purpose
+			m.Elected()
+		}
+	}
 	metric := o.WALSync
 	o.WALSync = func(took time.Duration) {
 		metric(took)
@@ -57,6 +62,9 @@ func (m *monitor) observing(o raftnode.Observer) raftnode.Observer {
 func (a *api) vitals(s raftnode.Status) *peerpb.Vitals {
 	v := a.monitor.Vitals()
 	v.Settings, v.AutoCompaction, v.LastCompaction = a.monitor.settings, a.monitor.autoCompaction, 1000*s.LastCompaction
+	if a.drills.injector().ActiveWithin(2 * vitals.InterruptionWindow) { // a drill interrupts links on purpose
+		v.Interruptions = nil
+	}
 	v.CertificateProblems, v.CertificateWarnings = a.fileProblems("certificates"), certificateWarnings(a.certs)
 	v.Corruption = slices.DeleteFunc([]string{s.Damage, s.Dispute}, func(text string) bool { return text == "" })
 	if view := a.node.View(); view != nil {

@@ -35,7 +35,7 @@ type watchServer struct {
 }
 
 func newWatchServer(a *api) *watchServer {
-	return &watchServer{api: a, watcherMemory: resources.Memory() / watcherShare}
+	return &watchServer{api: a, watcherMemory: resources.Limit() / watcherShare}
 }
 
 // Watch serves one stream with two goroutines: this one sends, the other receives. The other one ends with the stream,
@@ -224,20 +224,26 @@ func refusal(err error) string {
 
 var compactedReason = rpctypes.ErrorDesc(rpctypes.ErrGRPCCompacted)
 
-// send sends the responses of a batch.
+// send sends the responses of a batch. Watchers with the same events all get one revision before any gets the next.
 func (s *watchStream) send(b *encodedBatch) error {
-	if len(b.responses) == 0 {
-		return nil
-	}
-	header := s.header.identify(&pb.ResponseHeader{Revision: b.revision})
-	framer := newResponseFramer(header, len(b.responses))
 	start, events := time.Now(), 0
-	for i := range b.responses {
-		r := &b.responses[i]
-		events += r.events.count
-		if err := s.sendOne(b, r, header, framer); err != nil {
-			return err
+	for rest := b.responses; len(rest) > 0; {
+		r, n := &rest[0], 1
+		if len(r.messages) == 0 {
+			if err := s.sendWithoutEvents(r, b.revision); err != nil {
+				return err
+			}
 		}
+		for len(r.messages) > 0 && n < len(rest) && len(rest[n].messages) > 0 && &rest[n].messages[0] == &r.messages[0] {
+			n++
+		}
+		for _, m := range r.messages {
+			events += n * m.count
+			if err := s.sendEvents(rest[:n], &b.events, m); err != nil {
+				return err
+			}
+		}
+		rest = rest[n:]
 	}
 	if events > 0 {
 		took := time.Since(start).Seconds()
@@ -247,24 +253,31 @@ func (s *watchStream) send(b *encodedBatch) error {
 	return nil
 }
 
-// sendOne sends the events of one watcher, or its end, or a notice of progress.
-func (s *watchStream) sendOne(b *encodedBatch, r *encodedResponse, header *pb.ResponseHeader, framer *responseFramer) error {
-	if r.events.count == 0 {
-		return s.sendMsg(&pb.WatchResponse{
-			Header: header, WatchId: r.id, Canceled: r.cancelReason != "", CompactRevision: r.compacted, CancelReason: r.cancelReason,
-		})
-	}
-	s.metrics.WatchEvents.Add(float64(r.events.count))
-	for from, to := r.events.from, r.events.to; from < to; {
-		end := to
-		if r.fragment {
-			limit := s.limits.RequestBytes + messageOverheadBytes - framer.overhead(r.id)
-			end = fragmentEnd(&b.events, from, to, limit)
+// sendWithoutEvents sends the end of a watcher, or a progress notification.
+func (s *watchStream) sendWithoutEvents(r *encodedResponse, revision int64) error {
+	return s.sendMsg(&pb.WatchResponse{
+		Header:  s.header.identify(&pb.ResponseHeader{Revision: revision}),
+		WatchId: r.id, Canceled: r.cancelReason != "", CompactRevision: r.compacted, CancelReason: r.cancelReason,
+	})
+}
+
+// sendEvents sends the same message to several watchers.
+func (s *watchStream) sendEvents(watchers []encodedResponse, events *eventBuffer, m encodedEvents) error {
+	framer := newResponseFramer(s.header.identify(&pb.ResponseHeader{Revision: m.revision}), len(watchers))
+	s.metrics.WatchEvents.Add(float64(len(watchers) * m.count))
+	for i := range watchers {
+		r := &watchers[i]
+		for from := m.from; from < m.to; {
+			end := m.to
+			if r.fragment {
+				limit := s.limits.RequestBytes + messageOverheadBytes - framer.overhead(r.id)
+				end = fragmentEnd(events, from, m.to, limit)
+			}
+			if err := s.sendMsg(framer.response(r.id, events, from, end, end < m.to)); err != nil {
+				return err
+			}
+			from = end
 		}
-		if err := s.sendMsg(framer.response(r.id, &b.events, from, end, end < to)); err != nil {
-			return err
-		}
-		from = end
 	}
 	return nil
 }

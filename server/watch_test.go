@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -169,6 +170,86 @@ func TestWatchClient(t *testing.T) {
 		}
 	}
 	t.Fatalf("the watch ended at revision %d", next)
+}
+
+// A client that resumes after the header revision of any response misses no event, also when the history takes several responses.
+func TestWatchHeaderRevision(t *testing.T) {
+	e := serve(t, newSoloNode(t), testConfig())
+	c, ctx := e.client(t), testContext(t)
+	const last = 101
+	for range last - 1 {
+		if _, err := c.Put(ctx, "k", string(make([]byte, 10_000))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stream := watcherOf(t, e)
+	request(t, stream, create(&pb.WatchCreateRequest{Key: []byte("k"), StartRevision: 1}))
+	nextResponse(t, stream)
+	responses := 0
+	for revision := int64(0); revision < last; responses++ {
+		m := nextResponse(t, stream)
+		if revision = m.Events[len(m.Events)-1].Kv.ModRevision; m.Header.Revision != revision {
+			t.Fatalf("the events end at revision %d, and the header has %d", revision, m.Header.Revision)
+		}
+	}
+	if responses < 2 {
+		t.Fatal("the history fitted into one response")
+	}
+}
+
+// Revisions that are applied together reach a watcher in separate responses, unless the watcher is behind.
+func TestWatchResponsePerRevision(t *testing.T) {
+	n := newSoloNode(t)
+	e := serve(t, n, testConfig())
+	put := func(key string) *pb.InternalRaftRequest {
+		return &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key)}}
+	}
+	puts := func(count int, key string) (requests []*pb.InternalRaftRequest) {
+		for range count {
+			requests = append(requests, put(key))
+		}
+		return requests
+	}
+	n.together(t, put("a"), put("b"))
+	stream := watcherOf(t, e)
+	request(t, stream, create(&pb.WatchCreateRequest{Key: []byte("a"), RangeEnd: []byte("c"), StartRevision: 2}))
+	expect(t, stream, "watch 0 at 3 created", "watch 0 at 3; PUT a=@2; PUT b=@3")
+	request(t, stream, create(&pb.WatchCreateRequest{Key: []byte("a"), RangeEnd: []byte("c")}))
+	expect(t, stream, "watch 1 at 3 created")
+
+	n.together(t, put("a"), &pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte("a"), RangeEnd: []byte("c")}}, put("x"))
+	got := map[int64][]string{}
+	for range 4 {
+		m := nextResponse(t, stream)
+		got[m.WatchId] = append(got[m.WatchId], told(m))
+	}
+	for id := range int64(2) {
+		want := []string{fmt.Sprintf("watch %d at 4; PUT a=@4", id), fmt.Sprintf("watch %d at 5; DELETE a=@5; DELETE b=@5", id)}
+		if !slices.Equal(got[id], want) {
+			t.Fatalf("got  %q\nwant %q", got[id], want)
+		}
+	}
+	request(t, stream, cancelWatch(1))
+	expect(t, stream, `watch 1 at 6 canceled (0, "")`)
+
+	for _, tc := range []struct {
+		name           string
+		events, others int
+		merged         bool
+	}{
+		{"a large group commit", 500, 0, false},
+		{"few events among many revisions", 3, 1500, false},
+		{"far behind", 500, 1000, true},
+	} {
+		n.together(t, append(puts(tc.events, "a"), puts(tc.others, "x")...)...)
+		responses := 0
+		for events := 0; events < tc.events; responses++ {
+			events += len(nextResponse(t, stream).Events)
+		}
+		if merged := responses < tc.events; merged != tc.merged {
+			t.Errorf("%s: %d events in %d responses", tc.name, tc.events, responses)
+		}
+	}
 }
 
 // TestWatchUnread opens watchers whose client reads nothing. Others do not notice, and what waits for it is bounded.

@@ -83,13 +83,13 @@ func (r *batchReader) fill(ctx context.Context, b *encodedBatch, work *watch.Wor
 	return r.addLarge(ctx, b, found.Large)
 }
 
-// addLarge adds a revision that needs a reservation of its own. If the memory does not become available soon, the revision is left
+// addLarge adds a revision that needs a reservation of its own. If the memory is not available at once, the revision is left
 // for a later batch, so that the stream does not hold an old view while it waits.
 func (r *batchReader) addLarge(ctx context.Context, b *encodedBatch, large *watch.Large) error {
 	if need := (demand{large.Revision, large.Events, chunked(large.Bytes)}); r.reserved.bytes < need.bytes {
 		r.turn.release()
 		var tooLarge *limits.TooLargeError
-		switch err := r.reserve(ctx, need); {
+		switch err := r.reserve(ctx, need, r.responses.ReserveResponseNow); {
 		case errors.As(err, &tooLarge):
 			r.cancel(b, large, tooLarge)
 			return nil
@@ -104,7 +104,9 @@ func (r *batchReader) addLarge(ctx context.Context, b *encodedBatch, large *watc
 // errFlushFirst delays a huge revision on a member that lacks the memory to flush it and to send it at the same time.
 var errFlushFirst = errors.New("the revision has to be flushed first")
 
-func (r *batchReader) reserve(ctx context.Context, d demand) error {
+func (r *batchReader) reserve(
+	ctx context.Context, d demand, reserve func(context.Context, int64) (*limits.ResponseReservation, error),
+) error {
 	r.reserved.release()
 	if v := r.node.View(); d.events >= hugeEvents && v != nil && v.KV.Recent(d.revision) &&
 		r.responses.Available(0) < max(r.responses.Size(), int64(d.bytes))+int64(d.events)*flushBytes {
@@ -112,9 +114,13 @@ func (r *batchReader) reserve(ctx context.Context, d demand) error {
 	}
 	total := int64(d.bytes)
 	if r.relay != nil {
-		ctx, total = r.relay, limits.InProcessCopies*total
+		// The reservation belongs to the relay's connection, and the wait still ends with ctx.
+		relay, cancel := context.WithCancel(r.relay)
+		defer cancel()
+		defer context.AfterFunc(ctx, cancel)()
+		ctx, total = relay, limits.InProcessCopies*total
 	}
-	p, err := r.responses.ReserveResponse(ctx, total)
+	p, err := reserve(ctx, total)
 	if err == nil {
 		r.reserved = reservation{memory: p, bytes: d.bytes, relayed: r.relay != nil}
 	}
@@ -136,20 +142,28 @@ func (r *batchReader) cancel(b *encodedBatch, large *watch.Large, why *limits.To
 
 // awaitMemory waits, without a time limit, for the memory that the last batch did not get, and keeps it for the next batch.
 func (r *batchReader) awaitMemory(ctx context.Context, stopped <-chan struct{}) error {
-	for r.wanted.bytes > 0 {
+	if r.wanted.bytes == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
 		select {
-		case <-time.After(watchRetryDelay):
-		case <-ctx.Done():
-			return ctx.Err()
 		case <-stopped:
-			return raftnode.ErrStopped
+			cancel(raftnode.ErrStopped)
+		case <-ctx.Done():
 		}
+	}()
+	for {
 		var tooLarge *limits.TooLargeError
-		if err := r.reserve(ctx, r.wanted); err == nil || errors.As(err, &tooLarge) {
+		if err := r.reserve(ctx, r.wanted, r.responses.ReserveResponse); err == nil || errors.As(err, &tooLarge) {
 			r.wanted = demand{}
+			return nil
+		}
+		if limits.Backoff(ctx, watchRetryDelay) != nil {
+			return context.Cause(ctx)
 		}
 	}
-	return nil
 }
 
 // readerTurn is a stream's place among the watches that catch up. A batch that is short and in memory takes none.
@@ -208,19 +222,40 @@ type encodedBatch struct {
 // encodedResponse has events, or a reason why the watcher ends, or is a progress notification.
 type encodedResponse struct {
 	id           int64
-	fragment     bool // allowed
-	events       encodedEvents
+	fragment     bool            // allowed
+	messages     []encodedEvents // adjacent responses with the same events share the slice
 	compacted    int64
 	cancelReason string
 }
 
-// encodedEvents is a part of encodedBatch.events.
-type encodedEvents struct{ count, from, to int }
+// encodedEvents is the part of encodedBatch.events that goes into one WatchResponse, unless that is fragmented.
+type encodedEvents struct {
+	revision        int64 // for the header
+	count, from, to int
+}
+
+// messagesOf lays out the events of a response from an offset on: in a message for each revision if the watcher is live, else in one.
+func messagesOf(r *watch.Response, offset int) (messages []encodedEvents) {
+	for events := r.Events; len(events) > 0; {
+		m := encodedEvents{revision: r.Revision, count: len(events), from: offset}
+		if r.Live {
+			m.revision, m.count = events[0].Rev.Main, 1
+			for m.count < len(events) && events[m.count].Rev.Main == m.revision {
+				m.count++
+			}
+		}
+		offset += eventsSize(events[:m.count])
+		m.to, events = offset, events[m.count:]
+		messages = append(messages, m)
+	}
+	return messages
+}
 
 // add encodes responses. Adjacent responses with the same slice of events share its encoding.
 func (b *encodedBatch) add(responses []watch.Response, reserved *reservation) {
 	var distinct [][]watch.Event
-	var last encodedEvents
+	var last []encodedEvents
+	size := 0
 	b.responses = make([]encodedResponse, len(responses))
 	for i, r := range responses {
 		e := &b.responses[i]
@@ -233,14 +268,15 @@ func (b *encodedBatch) add(responses []watch.Response, reserved *reservation) {
 		}
 		if n := len(distinct); n == 0 || &distinct[n-1][0] != &r.Events[0] {
 			distinct = append(distinct, r.Events)
-			last = encodedEvents{count: len(r.Events), from: last.to, to: last.to + eventsSize(r.Events)}
+			last = messagesOf(&r, size)
+			size = last[len(last)-1].to
 		}
-		e.events = last
+		e.messages = last
 	}
 	if len(distinct) == 0 {
 		return
 	}
-	b.allocate(reserved, last.to)
+	b.allocate(reserved, size)
 	defer b.events.finish()
 	for _, events := range distinct {
 		for i := range events {
@@ -258,8 +294,9 @@ func (b *encodedBatch) addLarge(large *watch.Large, reserved *reservation) error
 		b.events.writeEvent(e)
 		count++
 	})
+	messages := []encodedEvents{{revision: large.Revision, count: count, to: b.events.len}}
 	for _, r := range responses {
-		b.responses = append(b.responses, encodedResponse{id: r.ID, fragment: r.Fragment, events: encodedEvents{count: count, to: b.events.len}})
+		b.responses = append(b.responses, encodedResponse{id: r.ID, fragment: r.Fragment, messages: messages})
 	}
 	return err
 }

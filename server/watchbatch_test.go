@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 )
 
@@ -77,11 +78,10 @@ func reserveAll(t *testing.T, e *edge) []*limits.ResponseReservation {
 	return all
 }
 
-// TestWatchWaitsForMemory: a large revision waits for the budget beyond the timeout of other responses, delays no other stream,
+// TestWatchWaitsForMemory: a large revision waits for the budget, delays no other stream,
 // arrives in one response, and returns its memory.
 func TestWatchWaitsForMemory(t *testing.T) {
 	e := serveLargeDeletion(t, 8<<20)
-	e.api.responses.Timeout = time.Millisecond
 	taken := reserveAll(t, e)
 	large, small := watcherOf(t, e), watcherOf(t, e)
 	request(t, large, watchDeletion(true))
@@ -89,9 +89,7 @@ func TestWatchWaitsForMemory(t *testing.T) {
 	request(t, small, watchDeletion(false))
 	nextResponse(t, small)
 	expectDeletion(t, small, 0)
-	if _, body := fetch(t, httpClient(t, false), "http://"+e.addr+"/metrics"); strings.Contains(body, "quorumkv_answers_refused_total 0\n") {
-		t.Fatal("the large revision did not ask for memory")
-	}
+	testkit.Eventually(t, "the large revision waits for memory", func() bool { return e.api.responses.Queued() > 0 })
 	for _, p := range taken {
 		p.Release()
 	}
@@ -134,16 +132,17 @@ func TestHugeRevisionWaitsForFlush(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stream, r := watcherOf(t, e), watchDeletion(false)
+	// With these windows, encoded events would keep their reservation until they are read.
+	stream, r := watcherOf(t, e, grpc.WithInitialWindowSize(64<<10), grpc.WithInitialConnWindowSize(64<<10)), watchDeletion(false)
 	r.GetCreateRequest().StartRevision = deleted.Header.Revision
 	request(t, stream, r)
-	nextResponse(t, stream) // created, which is sent once the revision has been put off
-	if _, err := c.Put(ctx, "other", ""); err != nil {
-		t.Fatal(err)
+	nextResponse(t, stream)              // created, which is sent once the revision has been put off
+	for _, p := range reserveAll(t, e) { // fails if the revision was encoded before the flush
+		p.Release()
 	}
 	n.flush(t)
-	if m := nextResponse(t, stream); len(m.Events) != hugeEvents || m.Header.Revision == deleted.Header.Revision {
-		t.Errorf("%d events, read at revision %d, which was before the flush", len(m.Events), m.Header.Revision)
+	if m := nextResponse(t, stream); len(m.Events) != hugeEvents || m.Header.Revision != deleted.Header.Revision {
+		t.Errorf("%d events at revision %d", len(m.Events), m.Header.Revision)
 	}
 }
 

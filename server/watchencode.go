@@ -30,7 +30,7 @@ const (
 	fieldPrevKV = protowire.Number(3)
 )
 
-// responseFramer puts encoded events into the responses of one batch, which share the header.
+// responseFramer puts encoded events into responses that share a header.
 type responseFramer struct {
 	header mem.Buffer
 	// Memory for what differs, allocated in one piece.

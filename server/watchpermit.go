@@ -40,7 +40,11 @@ func (s *watchStream) stillPermitted(ctx context.Context, specs func() []watch.S
 	for _, spec := range specs() {
 		needs.Read = append(needs.Read, rangeOf(&spec))
 	}
-	if _, err := s.allows(v, callOf(ctx), needs); err != nil {
+	c := callOf(ctx)
+	if c != nil && c.proof.User == "" && len(needs.Read) == 0 { // the stream was opened without valid credentials, and receives nothing
+		return nil
+	}
+	if _, err := s.allows(v, c, needs); err != nil {
 		return errWithdrawn
 	}
 	return nil

@@ -1,15 +1,21 @@
 package server
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/server/audit"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -51,6 +57,49 @@ func TestWatchNeedsItsWholeRange(t *testing.T) {
 		} else if refused := r.CancelReason == rpctypes.ErrGRPCPermissionDenied.Error(); r.Canceled == tc.permitted || refused == tc.permitted {
 			t.Errorf("%s, %q to %q: %v, want permitted %t", tc.name, tc.key, tc.end, r, tc.permitted)
 		}
+	}
+}
+
+// Without valid credentials a stream opens, rejects each watch in etcd's form, and stays open. jetcd logs in again only after that form.
+func TestWatchWithoutValidCredentials(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "audit.log")
+	log, err := audit.Open(file, audit.Writes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n, e := serveUsers(t, func(c *apiConfig) { c.Audit = log })
+	conn := e.dial(t)
+	expired := tokenFor(t, conn, "ann")
+	n.late.Store(int64(time.Hour))
+	root := e.as(t, "root")
+	for name, tc := range map[string]struct {
+		ctx  context.Context
+		want error
+	}{
+		"expired":   {expired, rpctypes.ErrGRPCInvalidAuthToken},
+		"malformed": {metadata.AppendToOutgoingContext(testContext(t), rpctypes.TokenFieldNameGRPC, "x"), rpctypes.ErrGRPCInvalidAuthToken},
+		"missing":   {testContext(t), rpctypes.ErrGRPCUserEmpty},
+	} {
+		stream, err := pb.NewWatchClient(conn).Watch(tc.ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range 2 {
+			_ = stream.Send(create(&pb.WatchCreateRequest{Key: []byte("/ann/x"), StartRevision: 1})) // Recv returns the reason of a failure
+			if r, err := stream.Recv(); err != nil || !r.Created || !r.Canceled || r.WatchId != -1 || r.CancelReason != tc.want.Error() {
+				t.Fatalf("%s token, request %d: %v, %v", name, i, r, err)
+			}
+			if _, err := root.Put(testContext(t), "/ann/x", "v"); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := root.RoleAdd(testContext(t), fmt.Sprint(name, i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	log.Close()
+	if b, err := os.ReadFile(file); err != nil || !hasLine(string(b), []string{"Watch", "invalid auth token"}) {
+		t.Errorf("the audit log lacks the rejected watch: %v\n%s", err, b)
 	}
 }
 

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/internal/metrics"
 	"github.com/quorumkv/quorumkv/server/internal/timing"
@@ -19,6 +21,9 @@ import (
 
 // responseReadBytes is how much one apply reads for the responses of writes. Their callers read the rest.
 const responseReadBytes = 16 << 20
+
+// memoryRetryDelay is the pause after the queue for the response budget has overflowed.
+const memoryRetryDelay = 100 * time.Millisecond
 
 // storedCopies is how often a new value is in memory until it is flushed: in the overlay, in the flush, and in bbolt's dirty pages.
 const storedCopies = 3
@@ -39,11 +44,14 @@ func (a *api) writeWithReads(
 	}
 	if v := a.node.View(); v != nil {
 		if bytes := storedCopies * keptValueBytes(v.KV, r.Txn); bytes > limits.SmallBytes {
-			kept, err := a.requests.Reserve(ctx, bytes)
+			kept, err := a.keptValues.Reserve(ctx, bytes)
 			if err != nil {
 				return apply.Response{}, err
 			}
 			defer kept.Release()
+			if v = a.node.View(); v == nil { // the first view must not stay in memory during the wait
+				return apply.Response{}, raftnode.ErrNotReady
+			}
 		}
 		var measuring mvcc.Cost
 		if r.Txn == nil || hasKeyRange(r.Txn) {
@@ -106,7 +114,7 @@ func completeResponse(ctx context.Context, resp apply.Response, mem *responseMem
 		if err == nil {
 			break
 		}
-		if _, never := errors.AsType[*limits.TooLargeError](err); never || ctx.Err() != nil {
+		if _, never := errors.AsType[*limits.TooLargeError](err); never || limits.Backoff(ctx, memoryRetryDelay) != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/fault"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -137,11 +138,11 @@ func settle(from, to *drilled, messages []*peerpb.Message) {
 		bytes += float64(proto.Size(m) + crcBytes)
 		from.Send(to.id, m)
 	}
-	eventually(from, "the messages are there", func() bool {
+	testkit.Eventually(from, "the messages are there", func() bool {
 		return to.metric("etcd_network_peer_received_bytes_total", label(from.id)) == bytes
 	})
 	from.stop()
-	eventually(from, "the streams are over", func() bool {
+	testkit.Eventually(from, "the streams are over", func() bool {
 		to.mu.Lock()
 		defer to.mu.Unlock()
 		for c := range classes {

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -175,7 +176,7 @@ func TestMemberWithoutItsMemoryStaysOut(t *testing.T) {
 	a.logs.wait(t, "peer stream refused", "2")
 	a.Send(2, heartbeat(1, 2, 3))
 	failures := a.metric("etcd_network_peer_received_failures_total", "2")
-	eventually(t, "ten more refusals", func() bool {
+	testkit.Eventually(t, "ten more refusals", func() bool {
 		return a.metric("etcd_network_peer_received_failures_total", "2") > failures+10
 	})
 	a.logs.mu.Lock()

@@ -162,18 +162,6 @@ func (n *node) metric(name, value string) float64 {
 	return sum
 }
 
-// eventually waits for something that has no event to wait for.
-func eventually(t testing.TB, what string, cond func() bool) {
-	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(patience); !cond(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited %s for: %s", patience, what)
-		}
-	}
-}
-
 // logTap turns a node's log into events that a test can wait for and count.
 type logTap struct {
 	mu      sync.Mutex

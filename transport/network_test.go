@@ -16,6 +16,8 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // wire is a TCP proxy that can go dead without closing anything, as a pulled cable does.
@@ -122,7 +124,7 @@ func TestDeadConnectionIsNoticedByPing(t *testing.T) {
 			t.Errorf("%s stream lost: %s", line.class, line.reason)
 		}
 	}
-	eventually(t, "attempts to connect over the dead wire", func() bool {
+	testkit.Eventually(t, "attempts to connect over the dead wire", func() bool {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		return w.accepted > 2*int(classes)
@@ -134,7 +136,7 @@ func TestDeadConnectionIsNoticedByPing(t *testing.T) {
 	a.connectedTo(2)
 	a.Send(2, heartbeat(1, 2, 5))
 	b.receive()
-	eventually(t, "a round trip to be measured", func() bool {
+	testkit.Eventually(t, "a round trip to be measured", func() bool {
 		return a.metric("etcd_network_peer_round_trip_time_seconds", "2") > 0
 	})
 }

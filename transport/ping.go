@@ -47,7 +47,11 @@ func (s *sender) pingOnce(ctx context.Context, client peerpb.PeerClient) error {
 	if err := s.t.awaitFaults(ctx, s.peer.id, fault.Out); err != nil {
 		return err
 	}
-	_, err := client.Ping(metadata.AppendToOutgoingContext(ctx, keyFrom, label(s.t.cfg.MemberID)), &peerpb.PingRequest{})
+	var trailer metadata.MD
+	_, err := client.Ping(metadata.AppendToOutgoingContext(ctx, keyFrom, label(s.t.cfg.MemberID)), &peerpb.PingRequest{}, grpc.Trailer(&trailer))
+	if err == nil {
+		s.peer.clock.Store(parseClock(trailer))
+	}
 	return err
 }
 
@@ -61,5 +65,5 @@ func (s *service) Ping(ctx context.Context, _ *peerpb.PingRequest) (*peerpb.Ping
 			return nil, err
 		}
 	}
-	return &peerpb.PingResponse{}, nil
+	return &peerpb.PingResponse{}, s.t.sendClock(ctx)
 }

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -45,12 +46,12 @@ func TestCallerIsForgottenWhenItCallsNoMore(t *testing.T) {
 	b.SetPeers([]Peer{a.peer()})
 	a.connectedTo(2)
 	since, _ := a.Active(2)
-	eventually(t, "its time has passed several times", func() bool { return time.Since(since) > 4*stay })
+	testkit.Eventually(t, "its time has passed several times", func() bool { return time.Since(since) > 4*stay })
 	if now, up := a.Active(2); !up || now != since {
 		t.Error("a caller was forgotten while its streams stood")
 	}
 	b.stop()
-	eventually(t, "the caller is forgotten", func() bool { return !a.knows(2) })
+	testkit.Eventually(t, "the caller is forgotten", func() bool { return !a.knows(2) })
 	if n := a.metric("etcd_network_known_peers", "2"); n != 0 {
 		t.Errorf("known_peers is %v", n)
 	}

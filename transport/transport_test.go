@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -33,7 +34,7 @@ func TestDeliversInOrderWithinAClass(t *testing.T) {
 			for n := range uint64(each) {
 				a.Send(2, message(n))
 				if c == snapshot { // its queue is short: be as patient as the one who fetches
-					eventually(t, "room in the snapshot queue", func() bool {
+					testkit.Eventually(t, "room in the snapshot queue", func() bool {
 						q := (*a.peers.Load())[2].senders[snapshot].queue
 						q.mu.Lock()
 						defer q.mu.Unlock()
@@ -57,7 +58,7 @@ func TestDeliversInOrderWithinAClass(t *testing.T) {
 		t.Errorf("%v messages dropped on a quiet network", failures)
 	}
 	sent := a.metric("etcd_network_peer_sent_bytes_total", "2")
-	eventually(t, "all sent bytes to be counted", func() bool {
+	testkit.Eventually(t, "all sent bytes to be counted", func() bool {
 		sent = a.metric("etcd_network_peer_sent_bytes_total", "2")
 		return sent == b.metric("etcd_network_peer_received_bytes_total", "1")
 	})
@@ -356,6 +357,16 @@ func TestQueueBounds(t *testing.T) {
 	q.release(q.take(nil)[0].weight)
 	if q.push(chunk(1, 2, 0, make([]byte, maxMessageBytes))) {
 		t.Fatal("took a message that gRPC refuses")
+	}
+}
+
+func TestTimeoutsFollowTheElectionTimeout(t *testing.T) {
+	if w := defaultTiming.slowedTo(time.Second); w != defaultTiming {
+		t.Errorf("the default election timeout changes the timing to %+v", w)
+	}
+	const election, roundTrip = 5 * time.Second, 2500 * time.Millisecond
+	if w := defaultTiming.slowedTo(election); w.handshake <= 4*roundTrip || w.pingTimeout <= roundTrip {
+		t.Errorf("%+v leaves no time for round trips of %s", w, roundTrip)
 	}
 }
 

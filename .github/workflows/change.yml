@@ -22,7 +22,9 @@ jobs:
       fail-fast: false
       matrix:
         target:
+          - test
           - check
+          - programs
           - unit
           - race-quick
           - sim
@@ -32,10 +34,12 @@ jobs:
           - bench-rows
           - fuzz-quick
           - chart
+          - package-tests
           - memory-limit
           - drills-docker
           - lint-workflows
     env:
+      QUORUMKV_SEED_BASE: ${{ github.sha }}
       QUORUMKV_NO_SKIP: "1"
       CGROUP_EXEC: sudo --preserve-env systemd-run --scope --property Delegate=yes # for memory-limit
     steps:

@@ -1,4 +1,4 @@
-# The tests that take too long for every change, or that need an idle machine.
+# The tests that take too long for every change, or that need an idle machine. Each run has new seeds.
 name: Nightly
 
 on:
@@ -18,6 +18,7 @@ jobs:
       fail-fast: false
       matrix:
         target:
+          - test-full
           - time-limits
           - soak
           - zoo
@@ -28,6 +29,12 @@ jobs:
           - kubernetes
           - pods
           - alerts
+          - takeover
+          - envtest
+          - conditions
+    env:
+      QUORUMKV_SEED_BASE: nightly-${{ github.run_id }}
+      CGROUP_EXEC: sudo --preserve-env systemd-run --scope --property Delegate=yes # for memory-limit and conditions
     steps:
       - uses: actions/checkout@v5
         with:

@@ -23,9 +23,7 @@ import (
 
 // TestAgainstEtcdctl runs every command line below with etcdctl against one etcd and with quorumctl against another
 // that has seen the same commands, and compares standard output, the exit code and the Error: line. It needs the two
-// real programs:
-//
-//	REFERENCE_ETCD=/path/etcd REFERENCE_ETCDCTL=/path/etcdctl go test -run TestAgainstEtcdctl ./cmd/quorumctl
+// real programs, which "make compare" builds and names in REFERENCE_ETCD and REFERENCE_ETCDCTL.
 //
 // What it established is kept in golden files, so the other tests of this package need neither.
 func TestAgainstEtcdctl(t *testing.T) {
@@ -198,8 +196,8 @@ func (r *reference) quorumctl(c comparison) outcome {
 }
 
 var (
-	took   = regexp.MustCompile(`[0-9]+\.[0-9]+(ms|µs|s)\b`) // measured, so with a fraction
-	size   = regexp.MustCompile(`\([0-9]+ vs`)               // messages differ in length, because ids do
+	took   = regexp.MustCompile(`[0-9]+(\.[0-9]+(ms|µs|s)|µs)\b`) // measured: with a fraction, or whole microseconds
+	size   = regexp.MustCompile(`\([0-9]+ vs`)                    // messages differ in length, because ids do
 	layout = regexp.MustCompile(`(─| )+`)
 )
 

@@ -31,7 +31,7 @@ type section struct {
 func (a *app) sections() []section {
 	return []section{
 		{"kv", "Keys and values:", kv.Commands(a.Run)},
-		{"cluster", "Cluster:", append(append(cluster.Commands(a.Run), diagnose.Commands(a.Run)...), top.New(a.Run),
+		{"cluster", "Cluster:", append(append(cluster.Commands(a.Run), diagnose.Commands(a.Run)...), top.NewStatus(a.Run), top.New(a.Run),
 			snapshots.New(a.Run), backups.New(a.Run), drills.New(a.Run, a.drills), recovery.New(a.Run), cert.New(a.Run))},
 		{"auth", "Users and permissions:", auth.Commands(a.Run)},
 		{"concurrency", "Locks and elections:", locks.Commands(a.Run)},
@@ -61,7 +61,7 @@ environment variable, QUORUMCTL_<FLAG> or ETCDCTL_<FLAG>, for example QUORUMCTL_
 		}
 	}
 	root.SetHelpCommandGroupID("utility")
-	root.AddCommand(newClaimVolume(), newLinkEtcdNames())
+	root.AddCommand(newClaimVolume(), newLinkEtcdNames(), newContainerHealth(a.Run))
 
 	usage.Tidy(root)
 	help := root.HelpFunc()

@@ -38,6 +38,7 @@ import (
 //	run [as=NAME] [env=(NAME=value,...)] [differs=(why)] [interrupt]   executes the arguments on the first line; the lines that follow
 //	                         are standard input: each after a |, or after a : when it has no line break. With interrupt,
 //	                         SIGINT comes with the first output. With as, the program has that name, and etcdctl is not compared.
+//	not-in-etcdctl           etcdctl lacks the commands of this script, and is not compared
 //	fail method=M [code=C]   that method answers with this error text from now on; with no text, normally again
 //	alarm [kind=(K,...)]     the server has these alarms
 //	leader id=ID [after-removal]   that member leads, 0: nobody; or it does once another one was removed
@@ -56,15 +57,20 @@ import (
 // says nothing; $TLS and $MUTUAL are fake servers that speak TLS, the second with client certificates only; $CA, $CERT, $KEY
 // and $OTHER are files for them.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		f, drills := fakeserver.Start(t), fakedrills.Drills{}
 		places := map[string]string{"$SERVER": f.Address, "$DEAD": fakeserver.DeadAddress(t), "$MUTE": fakeserver.MuteAddress(t),
 			"$DIR": t.TempDir()}
 		secureServers(t, places)
+		etcdctl := os.Getenv("REFERENCE_ETCDCTL")
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			switch d.Cmd {
 			case "run":
-				return runScript(t, f, drills, places, d)
+				return runScript(t, f, drills, places, etcdctl, d)
+			case "not-in-etcdctl":
+				etcdctl = ""
+				return ""
 			case "fail":
 				var method string
 				var c codes.Code
@@ -151,7 +157,7 @@ func secureServers(t *testing.T, places map[string]string) {
 	places["$MUTUAL"] = fakeserver.Start(t, grpc.Creds(credentials.NewTLS(config))).Address
 }
 
-func runScript(t *testing.T, f *fakeserver.Server, drills fakedrills.Drills, places map[string]string,
+func runScript(t *testing.T, f *fakeserver.Server, drills fakedrills.Drills, places map[string]string, etcdctl string,
 	d *datadriven.TestData) string {
 	line, rest, _ := strings.Cut(d.Input, "\n")
 	var stdin string
@@ -210,11 +216,11 @@ func runScript(t *testing.T, f *fakeserver.Server, drills fakedrills.Drills, pla
 	if slices.Contains(args, "backup") && slices.Contains(args, "run") { // it polls until it is stopped
 		got.requests = slices.Compact(got.requests)
 	}
-	if program := os.Getenv("REFERENCE_ETCDCTL"); program != "" && as == "" {
+	if etcdctl != "" && as == "" {
 		after := f.Remember()
 		before()
 		defer after()
-		compareWith(t, program, f, places, d, args, stdin, environ, got, differs != nil, interrupt)
+		compareWith(t, etcdctl, f, places, d, args, stdin, environ, got, differs != nil, interrupt)
 	}
 	return got.String()
 }
@@ -232,6 +238,8 @@ func compareWith(t *testing.T, program string, f *fakeserver.Server, places map[
 	cmd.Run()
 	timeout.Stop()
 	want := transcript{f.Take(), stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}.normal(places)
+	// In some builds of a program, protobuf's text format deliberately puts two spaces between fields.
+	want.stdout = strings.ReplaceAll(want.stdout, "  alarm:", " alarm:")
 	for _, x := range []*transcript{&want, &got} {
 		lines := strings.SplitAfter(x.stderr, "\n")
 		lines = slices.DeleteFunc(lines, func(l string) bool { return !strings.HasPrefix(l, "Error:") })

@@ -143,6 +143,7 @@ func blamed(t *testing.T, command string, members []*stubMember) (ids []uint64, 
 }
 
 func TestSplitClusterIsAnError(t *testing.T) {
+	t.Parallel()
 	member := func(cluster, id, leader, term uint64) *stubMember {
 		return &stubMember{cluster: cluster, id: id, leader: leader, term: term}
 	}
@@ -170,6 +171,7 @@ func TestSplitClusterIsAnError(t *testing.T) {
 			{"candidate", []*stubMember{cutOff(member(7, 1, 0, 9)), member(7, 2, 2, 3)}, "", nil},
 		} {
 			t.Run(command+"/"+c.name, func(t *testing.T) {
+				t.Parallel()
 				startStubs(t, c.members...)
 				ids, stderr, code := blamed(t, command, c.members)
 				wantCode := 0
@@ -212,6 +214,7 @@ func TestDeadEndpointThatIsNoMemberIsIgnored(t *testing.T) {
 }
 
 func TestClusterFlagWithoutQuorum(t *testing.T) {
+	t.Parallel()
 	members := []*stubMember{{cluster: 7, id: 1, noQuorum: true}, {cluster: 7, id: 2, noQuorum: true}}
 	startStubs(t, members...)
 	for command, wantCode := range map[string]int{"status": 0, "hashkv": 0, "health": 1} {

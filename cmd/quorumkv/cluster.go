@@ -102,7 +102,7 @@ func runCluster(dir string, want shape, given func(flag string) bool, token stri
 	}
 	settings := drillSettings(token)
 	nodes := l.nodes(settings)
-	err = local.CheckPorts(nodes)
+	err = local.AwaitPorts(nodes)
 	if errors.Is(err, local.ErrPortTaken) {
 		return fmt.Errorf("%w: stop the process that uses it, or choose another --port%s", err, otherPort(dir))
 	}

@@ -37,8 +37,8 @@ func explain(err error, cfg server.Config) error {
 		{syscall.ENOSPC, "the disk of " + data + " is full"},
 		{syscall.EDQUOT, "the disk quota for " + data + " is used up"},
 		{syscall.EMFILE, "raise the open file limit (ulimit -n)"},
-		{syscall.ENOMEM, "the member maps at least 16 GiB of address space for its state file, which does not use physical memory: " +
-			"remove the address space limit (ulimit -v, or LimitAS= under systemd)"},
+		{syscall.ENOMEM, "the member needs address space to map its state file, which does not use physical memory: " +
+			"raise or remove the address space limit (ulimit -v, or LimitAS= under systemd)"},
 	} {
 		if errors.Is(err, e.errno) {
 			return fmt.Errorf("%w (%s)", err, e.hint)

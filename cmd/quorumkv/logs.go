@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
 	"google.golang.org/grpc/grpclog"
@@ -45,11 +46,35 @@ func openLogs(cfg server.Config) (*logs, error) {
 				return nil, errors.Join(fmt.Errorf("open log-outputs: %w", err), l.Close())
 			}
 			l.files = append(l.files, f)
-			add(f)
+			add(&logFile{Writer: f, failed: func(err error) { sayLast(os.Stderr, failureLine(cfg, name, err)) }})
 		}
 	}
 	l.Logger = newLogger(cfg, io.MultiWriter(all...))
 	return l, nil
+}
+
+// logFile reports the first write error of a file, for example of a rotation that cannot rename it. The notice about dropped lines goes
+// to the same file, so nobody would see that.
+type logFile struct {
+	io.Writer
+	failed func(error) // nil once it has been called
+}
+
+func (f *logFile) Write(lines []byte) (int, error) {
+	n, err := f.Writer.Write(lines)
+	if err != nil && f.failed != nil {
+		f.failed(err)
+		f.failed = nil
+	}
+	return n, err
+}
+
+// failureLine reports a log file that cannot be written, in the form of the log and whatever its level.
+func failureLine(cfg server.Config, name string, err error) string {
+	var line strings.Builder
+	cfg.LogLevel = "error"
+	newLogger(cfg, &line).Error("failed to write to a log file: its lines are dropped until a write succeeds", "file", name, "error", err)
+	return strings.TrimSuffix(line.String(), "\n")
 }
 
 // openLogOutput opens a file of --log-outputs, with rotation if that is enabled and possible.

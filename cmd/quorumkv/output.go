@@ -126,7 +126,7 @@ func (o *output) put(lines []byte) int {
 		}
 		o.torn = false
 	}
-	// Why a write fails is told nowhere: this is where it would be told.
+	// A logFile reports its own errors. For stdout and stderr there is no other place to report them.
 	n, _ := o.to.Write(lines)
 	o.torn = 0 < n && n < len(lines) && lines[n-1] != '\n'
 	return n

@@ -15,6 +15,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/cli/settings"
 	"github.com/quorumkv/quorumkv/internal/sys/gctuner"
+	"github.com/quorumkv/quorumkv/internal/sys/resources"
 	"github.com/quorumkv/quorumkv/internal/sys/volume"
 	"github.com/quorumkv/quorumkv/server"
 )
@@ -98,7 +99,9 @@ func runServer(flags *pflag.FlagSet, environ []string) error {
 // serve carries one member through its life: open, run, tell when it is ready, close.
 func serve(ctx context.Context, cfg server.Config, logger hclog.Logger, manager serviceManager,
 	open func(context.Context, server.Config, hclog.Logger) (member, error)) error {
-	logger.Info("starting", "version", buildVersion(), "name", cfg.Name, "data-dir", cfg.DataDir)
+	memory, source := resources.LimitAndSource()
+	logger.Info("starting", "version", buildVersion(), "name", cfg.Name, "data-dir", cfg.DataDir,
+		"memory-limit-bytes", memory, "memory-limit-source", source)
 	starting, started := context.WithCancel(ctx)
 	defer started()
 	go manager.extendStart(starting)

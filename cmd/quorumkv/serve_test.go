@@ -132,8 +132,8 @@ func TestExplain(t *testing.T) {
 			"open /var/log/kv.log: no space left on device (the disk of --log-outputs /var/log/kv.log is full)"},
 		{&fs.PathError{Op: "write", Path: "/mnt/wal/1/2.wal", Err: syscall.ENOSPC},
 			"write /mnt/wal/1/2.wal: no space left on device (the disk of --wal-dir /mnt/wal/ is full)"},
-		{fmt.Errorf("open state: %w", syscall.ENOMEM), "open state: cannot allocate memory (the member maps at least 16 GiB of address " +
-			"space for its state file, which does not use physical memory: remove the address space limit (ulimit -v, " +
+		{fmt.Errorf("open state: %w", syscall.ENOMEM), "open state: cannot allocate memory (the member needs address " +
+			"space to map its state file, which does not use physical memory: raise or remove the address space limit (ulimit -v, " +
 			"or LimitAS= under systemd))"},
 		{errors.Join(errors.New("a"), errors.New("b")), "a; b"},
 	} {

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -20,6 +19,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/backup/encryption"
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/internal/backup/sample"
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
@@ -336,13 +336,8 @@ func TestSwitchingEncryptionInADirectory(t *testing.T) {
 
 // TestRandomBucket mixes failures of the bucket, the source and the runs.
 func TestRandomBucket(t *testing.T) {
-	seeds := []uint64{1, 2, 3, 4}
-	if seed, err := strconv.ParseUint(os.Getenv("QUORUMKV_SEED"), 10, 64); err == nil {
-		seeds = []uint64{seed}
-	}
-	for _, seed := range seeds {
+	for seed := range testkit.FixedSeeds(t, 4) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			t.Logf("repeat with: QUORUMKV_SEED=%d go test ./internal/backup -run '^TestRandomBucket$'", seed)
 			inBucket(t, func(a *archiveTest) { runRandomBucket(a, rand.New(rand.NewPCG(seed, 0))) })
 		})
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/backup/sample"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
 	"github.com/quorumkv/quorumkv/internal/dev/fakesnapshot"
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
@@ -23,16 +24,8 @@ import (
 // has had: every chain is part of one of them, as far as Examine says that it can be restored; and whenever a run has had the time,
 // the newest chain has all of the newest history.
 func TestRandom(t *testing.T) {
-	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8}
-	if s := os.Getenv("QUORUMKV_SEED"); s != "" {
-		seed, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		seeds = []uint64{seed}
-	}
-	retired := 0
-	for _, seed := range seeds {
+	seeds, retired := testkit.Size(2, 8), 0
+	for seed := range testkit.FixedSeeds(t, seeds) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			folder := backups(t)
 			synctest.Test(t, func(t *testing.T) {
@@ -46,8 +39,7 @@ func TestRandom(t *testing.T) {
 							<-r.ended
 							m.note("the log of a run, which ended with %v:\n%s", r.err, r.text())
 						}
-						t.Logf("%s\nrepeat with: QUORUMKV_SEED=%d go test ./internal/backup -run '^TestRandom$'",
-							strings.Join(m.story, "\n"), seed)
+						t.Log(strings.Join(m.story, "\n"))
 					}
 				}()
 				m.cluster.Put("first", "", 0)
@@ -60,7 +52,7 @@ func TestRandom(t *testing.T) {
 			})
 		})
 	}
-	if len(seeds) > 1 && retired < len(seeds) {
+	if !testkit.Replaying() && retired < seeds {
 		t.Errorf("only %d chains were ever deleted for their age", retired)
 	}
 }

@@ -30,6 +30,7 @@ var diskStall = Scenario{
 		if r.number%2 == 0 {
 			whom, r.kind = r.voters(leader)[0], "follower"
 		}
+		r.disabled = []int{whom}
 		r.begin("WAL disk stalled", whom)
 		if err := r.rule(ctx, whom, fault.Rules{Disk: fault.DiskStall}); err != nil {
 			return err
@@ -41,7 +42,7 @@ var diskStall = Scenario{
 		for _, s := range m.rounds {
 			others := m.others(s.whom...)
 			if s.kind == "leader" {
-				marks = append(marks, atMost(fmt.Sprintf("another leader (round %d)", s.number), m.newLeader(s), 2500*time.Millisecond,
+				marks = append(marks, atMost(fmt.Sprintf("another leader (round %d)", s.number), m.newLeader(s), m.scaled(2500*time.Millisecond),
 					"A leader that cannot write its WAL still sends heartbeats, so it has to step down."))
 				continue
 			}
@@ -68,11 +69,12 @@ var diskFull = Scenario{
 		if err != nil {
 			return err
 		}
+		before := r.rec.Totals().Refused
 		r.begin("disk full", leader)
 		if err := r.rule(ctx, leader, fault.Rules{Disk: fault.DiskFull}); err != nil {
 			return err
 		}
-		refused := func() bool { return r.rec.Totals().Refused > 0 }
+		refused := func() bool { return r.rec.Totals().Refused > before }
 		if err := until(ctx, 10*time.Second, "a write to be rejected for lack of space", refused); err != nil {
 			return err
 		}
@@ -99,7 +101,7 @@ var diskFull = Scenario{
 				Name: "deletes taken while the disk is full", Value: fmt.Sprint(deletes), Bound: ">= 1", Kept: deletes > 0,
 				Why: "Applications need deletes to free space.",
 			},
-			atMost("until writes are back", back, 5*time.Second, "Writes must resume without an operator disarming an alarm."),
+			atMost("until writes are back", back, m.scaled(5*time.Second), "Writes must resume without an operator disarming an alarm."),
 		}
 	},
 }

@@ -41,15 +41,17 @@ var failover = Scenario{
 		gaps := m.gaps("")
 		const why = "How long clients of the other members wait after the leader fails. Most of it is the election timeout."
 		return []report.Mark{
-			atMost("write gap, p50", percentile(gaps, 50), 2*time.Second, why),
-			atMost("write gap, p99", percentile(gaps, 99), 3500*time.Millisecond, "The longest gaps occur when an election needs a "+
-				"second attempt."),
+			atMost("write gap, p50", percentile(gaps, 50), m.scaled(2*time.Second), why),
+			atMost("write gap, p99", percentile(gaps, 99), m.scaled(3500*time.Millisecond),
+				"The longest gaps occur when an election needs a "+
+					"second attempt."),
 		}
 	},
 }
 
 // fell kills members where that is possible and wanted, else cuts them off.
 func (r *round) fell(ctx context.Context, kill bool, members ...int) error {
+	r.disabled = members
 	if kill && r.cluster.Processes() != nil {
 		r.begin("killed with SIGKILL", members...)
 		for _, i := range members {
@@ -92,8 +94,9 @@ var handover = Scenario{
 		gaps := m.gaps("")
 		return []report.Mark{
 			atMost("write gap, p50", percentile(gaps, 50), 100*time.Millisecond, "How long writes pause during a leadership transfer."),
-			atMost("write gap, p99", percentile(gaps, 99), 1500*time.Millisecond, "In the worst case, one lost message costs an "+
-				"election timeout."),
+			atMost("write gap, p99", percentile(gaps, 99), m.scaled(1500*time.Millisecond),
+				"In the worst case, one lost message costs an "+
+					"election timeout."),
 		}
 	},
 }

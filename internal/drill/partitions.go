@@ -49,10 +49,12 @@ var splitBrain = Scenario{
 				"partition ends."),
 			none("linearizable reads that the minority answered", reads, "Such a read could miss writes that the majority has "+
 				"acknowledged."),
-			atMost("write gap on the majority's side", gap, 3500*time.Millisecond, "The majority resumes once it has elected a leader. "+
-				"Measured only while a minority is cut off; the longest pause covers all rounds and the recovery."),
-			atMost("until all members serve after the heal", heal, 5*time.Second, "How long the isolated members take to catch up after "+
-				"the partition ends."),
+			atMost("write gap on the majority's side", gap, m.scaled(3500*time.Millisecond),
+				"The majority resumes once it has elected a leader. "+
+					"Measured only while a minority is cut off; the longest pause covers all rounds and the recovery."),
+			atMost("until all members serve after the heal", heal, m.scaled(5*time.Second),
+				"How long the isolated members take to catch up after "+
+					"the partition ends."),
 		}
 	},
 }
@@ -68,10 +70,11 @@ func (m *measured) healed(s struck) time.Duration {
 // split cuts the network in the way of the round.
 func (r *round) split(ctx context.Context, leader int) error {
 	rest, voters := r.others(leader), r.voters(leader)
+	r.disabled = []int{leader}
 	switch r.number % 4 {
 	case 1:
 		minority := append([]int{leader}, voters[:len(voters)/2-1]...)
-		r.kind = "minority"
+		r.kind, r.disabled = "minority", minority
 		r.begin("cut off from the majority", minority...)
 		return r.cut(ctx, minority)
 	case 2:
@@ -82,7 +85,7 @@ func (r *round) split(ctx context.Context, leader int) error {
 		half := append([]int{leader}, voters[1:1+(len(voters)-1)/2]...)
 		far := r.others(append([]int{bridge}, half...)...)
 		r.begin("connected only through "+r.members[bridge].Name, append(half, far...)...)
-		r.whom = nil
+		r.whom, r.disabled = nil, far
 		return r.links(ctx, half, far, fault.Link{In: true, Out: true, Drop: 1})
 	default:
 		r.begin("outgoing peer messages dropped", leader)
@@ -109,10 +112,13 @@ var slowNetwork = Scenario{
 			}
 		}
 		r.full()
+		if err := r.expectDelay(ctx, 0, 20*time.Millisecond); err != nil {
+			return err
+		}
 		return r.lastAndHeal(ctx)
 	},
 	marks: func(m *measured) []report.Mark {
-		return []report.Mark{m.steady(), atMost("write gap", percentile(m.gaps(""), 100), 2*time.Second, "Dropped messages are "+
+		return []report.Mark{m.steady(), atMost("write gap", percentile(m.gaps(""), 100), m.scaled(2*time.Second), "Dropped messages are "+
 			"retransmitted with the next heartbeat.")}
 	},
 }
@@ -144,7 +150,7 @@ var flappingLink = Scenario{
 			if err := r.links(ctx, []int{follower}, []int{leader}, fault.Link{In: true, Out: true, Drop: 1}); err != nil {
 				return err
 			}
-			if err := pass(ctx, r.moment()); err != nil {
+			if err := r.expectDelay(ctx, follower, r.moment()); err != nil {
 				return err
 			}
 			for _, i := range []int{follower, leader} {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/internal/drill/report"
@@ -55,6 +56,7 @@ func (r *run) preflight(ctx context.Context) (revision int64, err error) {
 			return 0, err
 		}
 	}
+	r.readElectionTimeout(ctx)
 	return r.ask(ctx, 0)
 }
 
@@ -134,6 +136,9 @@ func (r *run) healthy(ctx context.Context) error {
 }
 
 func unhealthy(m Member, err error) error {
+	if errors.Is(err, rpctypes.ErrPermissionDenied) {
+		return fmt.Errorf("%s (%s): %w; a drill needs a user with the root role", m.Name, m.Endpoint, err)
+	}
 	return fmt.Errorf("the cluster is not healthy: %s (%s): %w; a drill requires a healthy cluster", m.Name, m.Endpoint, err)
 }
 

@@ -43,8 +43,8 @@ var pause = Scenario{
 	Name: "pause", Title: "Pause", Short: "freeze the leader, then a follower, then step the wall clocks",
 	Does: "The rounds cycle through three faults: the leader's process is paused and resumed, as during a virtual machine migration; a " +
 		"follower's process is paused and resumed; the wall clocks of all members jump by an hour and back.",
-	Proves: "A leader that was paused serves no stale data and expires no lease that was renewed during the pause. No decision depends " +
-		"on the wall clock.",
+	Proves: "A leader that was paused serves no stale data and expires no lease that was renewed during the pause. Replication, " +
+		"elections and leases do not depend on the wall clock.",
 	NotProved:      "That the cluster tolerates clock drift. The simulator covers clocks that run fast or slow.",
 	Marks:          []string{"0 stale reads", "0 leases lost while being renewed", "write gap at most 3.5 s"},
 	NeedsProcesses: true, Rounds: 3, Hold: 10 * time.Second,
@@ -70,7 +70,7 @@ var pause = Scenario{
 		return r.lastAndHeal(ctx)
 	},
 	marks: func(m *measured) []report.Mark {
-		return []report.Mark{atMost("write gap of the others", percentile(m.gaps(""), 100), 3500*time.Millisecond,
+		return []report.Mark{atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(3500*time.Millisecond),
 			"A paused leader is replaced in the same way as a failed leader.")}
 	},
 }
@@ -105,9 +105,11 @@ var minorityDown = Scenario{
 	},
 	marks: func(m *measured) []report.Mark {
 		return []report.Mark{
-			atMost("write gap of the others", percentile(m.gaps(""), 100), 3500*time.Millisecond, "The majority only has to elect a new "+
-				"leader."),
-			atMost("until all members serve again", m.slowestHeal(), 10*time.Second, "The failed members have to start and catch up."),
+			atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(3500*time.Millisecond),
+				"The majority only has to elect a new "+
+					"leader."),
+			atMost("until all members serve again", m.slowestHeal(), m.scaled(10*time.Second),
+				"The failed members have to start and catch up."),
 		}
 	},
 }
@@ -139,8 +141,9 @@ var majorityDown = Scenario{
 			none("linearizable reads answered without a quorum", reads, "Such a read could be stale."),
 			share("serializable reads answered", float64(answered)/float64(max(1, stale)), stale, 0.99, "Serializable reads must stay "+
 				"available until quorum is restored."),
-			atMost("until all members serve again", m.slowestHeal(), 10*time.Second, "Measured from the moment the failed members are "+
-				"brought back."),
+			atMost("until all members serve again", m.slowestHeal(), m.scaled(10*time.Second),
+				"Measured from the moment the failed members are "+
+					"brought back."),
 		}
 	},
 }

@@ -37,10 +37,13 @@ var replaceMember = Scenario{
 	},
 	marks: func(m *measured) []report.Mark {
 		return []report.Mark{
-			atMost("write gap of the others", percentile(m.gaps(""), 100), 3500*time.Millisecond, "A joining member must not block the "+
-				"other members. If the leader was lost, they first elect a new one."),
-			atMost("until all members serve again", m.slowestHeal(), 15*time.Second, "The new member copies all data first."),
-			atMost("until the new member votes", m.slowestVote(), 25*time.Second, "Until then the cluster has a reduced fault tolerance."),
+			atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(3500*time.Millisecond),
+				"A joining member must not block the "+
+					"other members. If the leader was lost, they first elect a new one."),
+			atMost("until all members serve again", m.slowestHeal(), m.scaled(15*time.Second),
+				"The new member copies all data first."),
+			atMost("until the new member votes", m.slowestVote(), m.scaled(25*time.Second),
+				"Until then the cluster has a reduced fault tolerance."),
 		}
 	},
 }

@@ -37,9 +37,10 @@ type struck struct {
 type round struct {
 	*run
 	struck
-	number int
-	hold   time.Duration
-	faults []int // places in the history of the faults that are not over
+	number   int
+	hold     time.Duration
+	disabled []int // the members that the fault must keep from serving; see awaitEffect
+	faults   []int // places in the history of the faults that are not over
 }
 
 // leader waits for a leader that answers for itself.
@@ -48,7 +49,7 @@ func (r *round) leader(ctx context.Context) (int, error) { return r.awaitLeader(
 // awaitLeader waits until a member says that it leads and is not the one to leave out, in a term not older than any other
 // that leads.
 func (r *run) awaitLeader(ctx context.Context, not int) (leader int, err error) {
-	err = until(ctx, 20*time.Second, "a leader", func() bool {
+	err = until(ctx, r.scaled(20*time.Second), "a leader", func() bool {
 		leader = r.leads(not)
 		return leader >= 0
 	})
@@ -130,7 +131,7 @@ func (r *round) rule(ctx context.Context, i int, rules fault.Rules) error {
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
 	r.done.set(i, func(c *condition) { c.ruled = true })
-	if err := r.setFaults(ctx, i, rules, max(r.hold+10*time.Second, 15*time.Second)); err != nil {
+	if err := r.setFaults(ctx, i, rules, r.ruleTTL()); err != nil {
 		return fmt.Errorf("set faults on %s: %w", r.members[i].Name, err)
 	}
 	return nil
@@ -191,6 +192,7 @@ func (r *round) kill(i int) error {
 
 // lose kills a member and deletes its data.
 func (r *round) lose(i int) error {
+	r.disabled = []int{i}
 	if err := r.kill(i); err != nil {
 		return err
 	}
@@ -199,14 +201,18 @@ func (r *round) lose(i int) error {
 }
 
 func (r *round) pause(i int) error {
+	r.disabled = []int{i}
 	r.done.set(i, func(c *condition) { c.paused = true })
 	defer r.full()
 	return r.cluster.Processes().Pause(i)
 }
 
-// lastAndHeal lets the fault last for as long as it should, and heals it.
+// lastAndHeal lets the fault last for its planned time and until it has had its effect, and heals it.
 func (r *round) lastAndHeal(ctx context.Context) error {
 	if err := pass(ctx, r.hold); err != nil {
+		return err
+	}
+	if err := r.awaitEffect(ctx); err != nil {
 		return err
 	}
 	return r.heal(ctx)
@@ -214,7 +220,7 @@ func (r *round) lastAndHeal(ctx context.Context) error {
 
 // awaitWrite waits until a write has been acknowledged after a time, on any member.
 func (r *round) awaitWrite(ctx context.Context, after time.Duration) error {
-	return until(ctx, 20*time.Second, "an acknowledged write", func() bool { return r.rec.Totals().LastWrite > after })
+	return until(ctx, r.scaled(20*time.Second), "an acknowledged write", func() bool { return r.rec.Totals().LastWrite > after })
 }
 
 // heal undoes everything and waits until all members serve.
@@ -298,7 +304,7 @@ func (r *run) start(i int, lost bool) error {
 // awaitWell waits until every member has answered a linearizable read that began after a time, and all follow one leader.
 func (r *run) awaitWell(ctx context.Context, since time.Duration) error {
 	for i, m := range r.members {
-		err := until(ctx, 30*time.Second, m.Name+" to recover", func() bool {
+		err := until(ctx, r.scaled(30*time.Second), m.Name+" to recover", func() bool {
 			p := r.rec.Look()[m.Name]
 			if p.At <= since || p.Error != "" || p.Leader == 0 {
 				return false

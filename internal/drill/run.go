@@ -54,9 +54,10 @@ type run struct {
 	load     *load.Load
 	live     *witness
 	show     *show
-	versions []string // of the members' programs
-	learners []int    // members that do not vote: no majority counts them
-	crashed  []int    // members whose connection broke beside a heavy client
+	versions []string      // of the members' programs
+	election time.Duration // the members' election timeout; 0 if unknown
+	learners []int         // members that do not vote: no majority counts them
+	crashed  []int         // members whose connection broke beside a heavy client
 	done     conditions
 	rounds   []struck
 	stuck    error // why not all rounds came to their end
@@ -85,7 +86,7 @@ func Run(ctx context.Context, c Cluster, s Scenario, o Options, obs Observer) (*
 	r.show.begin()
 	r.load = load.Start(load.Config{
 		Targets: r.targets(), Prefix: r.prefix, Clients: o.Clients, Interval: interval, Timeout: requestTimeout,
-		Leases: leaseCount, LeaseTTL: leaseTTL, Seed: o.Seed,
+		Leases: leaseCount, LeaseTTL: r.scaled(leaseTTL), Seed: o.Seed,
 	}, r.rec)
 
 	err = r.strikes(strikes)
@@ -160,7 +161,9 @@ func (r *run) strikes(ctx context.Context) error {
 
 func (r *run) strike(ctx context.Context, n int) error {
 	r.show.round(n)
-	round := &round{run: r, number: n, hold: r.options.hold(r.scenario)}
+	scenario := r.scenario
+	scenario.Hold = r.scaled(scenario.Hold)
+	round := &round{run: r, number: n, hold: r.options.hold(scenario)}
 	err := r.scenario.strike(ctx, round)
 	if round.healing == 0 { // cut short: the run heals next, and what clients get from then on is not of the fault
 		round.healing = r.rec.Now()

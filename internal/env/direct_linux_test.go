@@ -3,12 +3,13 @@ package env
 import (
 	"bytes"
 	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // TestDirectFile holds what a file has that is written past the page cache against the same writes in memory: any
@@ -31,9 +32,7 @@ func TestDirectFile(t *testing.T) {
 	if !ok {
 		t.Skipf("the file system of %s takes no direct writes", root)
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := testkit.Rand(t)
 	want := make([]byte, size)
 	check := func() {
 		t.Helper()

@@ -124,7 +124,7 @@ func TestStoppedTimerDoesNotRunEvenWhenItHasFired(t *testing.T) {
 	ran := false
 	onLoop(e, func() {
 		fired := make(chan struct{})
-		c := &osClock{boot: time.Now(), post: func(f func()) { e.Post(f); close(fired) }}
+		c := &osClock{boot: time.Now(), post: func(f func()) { e.Post(f); close(fired) }, pending: map[*timer]func(){}}
 		stop := c.After(0, func() { ran = true })
 		<-fired // the loop is busy here, so the timer's function waits in the queue
 		stop()

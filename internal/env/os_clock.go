@@ -1,11 +1,17 @@
 package env
 
-import "time"
+import (
+	"sync"
+	"time"
+)
 
 // osClock is the machine's clock. Its zero is the moment the OS was made.
 type osClock struct {
 	boot time.Time // carries the monotonic reading that Now subtracts
 	post func(func())
+
+	mu      sync.Mutex
+	pending map[*timer]func()
 }
 
 // Now is the time since boot; setting the wall clock does not move it.
@@ -14,30 +20,44 @@ func (c *osClock) Now() time.Duration { return time.Since(c.boot) }
 // Wall is the wall clock.
 func (c *osClock) Wall() time.Time { return time.Now() }
 
-// timer is one pending After. The runtime's timer only posts fire; whether f still runs is decided on the loop, by the
-// field below. That is why a stop on the loop always wins, even against a fire that already sits in the queue.
-type timer struct {
-	f       func() // nil once run or stopped; read and written on the loop only, after After returned
-	runtime *time.Timer
-}
-
-// After runs f on the loop once d has passed, unless stop is called before, on the loop.
+// After runs f on the loop once d has passed, unless stop is called before, on the loop. The runtime's timer only posts a function
+// that looks f up, so stop takes effect even if the timer has fired and that function is already queued.
 func (c *osClock) After(d time.Duration, f func()) (stop func()) {
-	t := &timer{f: f}
-	t.runtime = time.AfterFunc(d, func() { c.post(t.fire) })
-	return t.stop
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t := new(timer)
+	t.runtime = time.AfterFunc(d, func() {
+		c.post(func() {
+			if f := c.take(t); f != nil {
+				f()
+			}
+		})
+	})
+	c.pending[t] = f
+	return func() { c.take(t) }
 }
 
-func (t *timer) fire() {
-	if f := t.f; f != nil {
-		t.f = nil
-		f()
-	}
-}
+// timer identifies one call of After.
+type timer struct{ runtime *time.Timer }
 
-func (t *timer) stop() {
-	t.f = nil
+// take cancels a timer and returns its function, or nil if the timer is no longer pending.
+func (c *osClock) take(t *timer) func() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f := c.pending[t]
+	delete(c.pending, t)
 	t.runtime.Stop()
+	return f
+}
+
+// close cancels all timers. Their functions would otherwise keep a closed member's memory reachable until they are due.
+func (c *osClock) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for t := range c.pending {
+		t.runtime.Stop()
+	}
+	clear(c.pending)
 }
 
 // ClockOrigin returns the time at which the Now of this OS's clock was zero.

@@ -25,8 +25,12 @@ func reserve(file *os.File, size int64) error {
 	return err
 }
 
-// forget asks for the pages to be dropped that are not dirty. Whether they are is of no consequence.
+// forget asks for the pages to be dropped that are not dirty. Whether they are is of no consequence. The kernel would keep a page
+// that the range covers only in part, so the range is extended to whole pages.
 func forget(file *os.File, off, length int64) {
+	if page := int64(os.Getpagesize()); length > 0 {
+		off, length = off-off%page, (off%page+length+page-1)/page*page
+	}
 	_ = control(file, func(fd int) error { return unix.Fadvise(fd, off, length, unix.FADV_DONTNEED) })
 }
 

@@ -31,5 +31,6 @@ func (s subFS) List(dir string) ([]string, error)   { return s.parent.List(s.in(
 func (s subFS) MkdirAll(dir string) error           { return s.parent.MkdirAll(s.in(dir)) }
 func (s subFS) SyncDir(dir string) error            { return s.parent.SyncDir(s.in(dir)) }
 func (s subFS) Free(dir string) (uint64, error)     { return s.parent.Free(s.in(dir)) }
+func (s subFS) InMemory(dir string) bool            { return s.parent.InMemory(s.in(dir)) }
 func (s subFS) Capacity(dir string) (uint64, error) { return s.parent.Capacity(s.in(dir)) }
 func (s subFS) MapPath(name string) string          { return s.parent.MapPath(s.in(name)) }

@@ -18,6 +18,7 @@ type Injector struct {
 
 	// active is what holds now; nil when nothing does.
 	active atomic.Pointer[active]
+	ended  atomic.Pointer[time.Time] // when rules were last replaced
 	lines  lines
 
 	// leaving is closed by Leave.
@@ -61,6 +62,15 @@ func NewInjector(changed func(Change)) *Injector {
 
 // Active reports whether any rules hold.
 func (i *Injector) Active() bool { return i != nil && i.active.Load() != nil }
+
+// ActiveWithin reports whether any rules have held during the last d.
+func (i *Injector) ActiveWithin(d time.Duration) bool {
+	if i == nil {
+		return false
+	}
+	ended := i.ended.Load()
+	return i.Active() || ended != nil && time.Since(*ended) < d
+}
 
 // Rules returns the rules that hold and when they end; no rules and the zero time when none do.
 func (i *Injector) Rules() (Rules, time.Time) {
@@ -157,6 +167,7 @@ func (i *Injector) replace(next *active) {
 	}
 	i.active.Store(stage)
 	if old != nil {
+		i.ended.Store(new(time.Now()))
 		close(old.over)
 	}
 	i.lines.release(stage.rules)

@@ -87,6 +87,10 @@ func TestRulesEndByThemselves(t *testing.T) {
 		if got := said.take(); len(got) != 2 || got[0].Event != Began || got[1].Event != Ended || got[1].Why != "expired" {
 			t.Errorf("said %+v", got)
 		}
+		time.Sleep(time.Minute)
+		if i.ActiveWithin(time.Minute) || !i.ActiveWithin(time.Minute+1) {
+			t.Error("ActiveWithin is wrong about rules that ended a minute ago")
+		}
 	})
 }
 

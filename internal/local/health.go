@@ -124,7 +124,7 @@ func (n *Node) followHealth(ctx context.Context, changes chan<- health) {
 func (n *Node) askHealth(ctx context.Context, client *http.Client) string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, n.ClientURL()+"/health", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, n.ClientURL()+"/health?exclude=NOSPACE", nil)
 	if err != nil {
 		return err.Error()
 	}

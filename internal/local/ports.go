@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 	"syscall"
+	"time"
 )
 
 // Free ports are looked for below those that Linux and others give to outgoing connections: one of these would otherwise
@@ -97,6 +98,16 @@ func CheckPorts(nodes []NodeConfig) error {
 		}
 	}
 	return nil
+}
+
+// AwaitPorts is like CheckPorts, but waits briefly for a port that is in use. The ports of the fourth and fifth member are in Linux's
+// ephemeral range, where an unrelated outgoing connection can hold them.
+func AwaitPorts(nodes []NodeConfig) error {
+	for deadline := time.Now().Add(2 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+		if err := CheckPorts(nodes); !errors.Is(err, ErrPortTaken) || time.Now().After(deadline) {
+			return err
+		}
+	}
 }
 
 // host is where all nodes are.

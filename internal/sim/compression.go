@@ -82,7 +82,8 @@ func (*compressions) enable(n *node, then func()) {
 	n.guard(func() {
 		n.raft.Propose(&raftnode.Proposal{Request: apply.EnableCompressionRequest(), Done: func(_ apply.Response, err error) {
 			expected := slices.ContainsFunc(rightAnswers, func(right error) bool { return errors.Is(err, right) })
-			if !expected && !errors.Is(err, raftnode.ErrOldForCompression) || err == nil && !w.check.model.compresses() {
+			refused := errors.Is(err, raftnode.ErrOldForCompression) || errors.Is(err, raftnode.ErrDownForCompression)
+			if !expected && !refused || err == nil && !w.check.model.compresses() {
 				w.violation("node %d responds to enabling compression with %v, and the log has level %d", n.id, err,
 					w.check.model.members().roster.Level)
 			}

@@ -140,6 +140,9 @@ func allFloors() []floor {
 		{5, "messages damaged or forged", 100_000, func(c *Counts) int { return c.Garbled }},
 		{29, "entries applied while a commit was under way", 60_000, func(c *Counts) int { return c.AppliedBesideCommits }},
 		{29, "crashes while a commit was under way", 300, func(c *Counts) int { return c.CrashesBesideCommits }},
+		{38, healthyVerdicts, 200, func(c *Counts) int { return c.Faults[healthyVerdicts] }},
+		{38, stuckVerdicts, 100, func(c *Counts) int { return c.Faults[stuckVerdicts] }},
+		{39, forksFound, 80, func(c *Counts) int { return c.Faults[forksFound] }},
 	}
 	for _, f := range newFaults() {
 		all = append(all, f.floors()...)

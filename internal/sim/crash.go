@@ -2,7 +2,6 @@ package sim
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -55,10 +54,6 @@ func (n *node) crashAt(k int) {
 	}
 	n.crashing = func(op memfs.Op) {
 		if class < pointClasses && xxhash.Sum64String(faultPoint(op))%pointClasses != class {
-			return
-		}
-		// The number of these operations depends on the length of bbolt's file, which the seed does not determine.
-		if strings.HasPrefix(op.Name, "snap/") && (op.Kind == memfs.OpRead || op.Kind == memfs.OpWrite) {
 			return
 		}
 		if k--; k == 0 {

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
@@ -58,9 +57,8 @@ func (n *node) diskError(op memfs.Op) error {
 		n.failing = nil
 		return nil
 	}
-	// How much of a snapshot there is depends on how long bbolt's file happens to be: no part of the seed.
 	sync := op.Kind == memfs.OpSync || op.Kind == memfs.OpSyncDir
-	if strings.HasPrefix(op.Name, "snap") || op.Kind != e.kind && !(sync && e.kind == memfs.OpSync) {
+	if op.Kind != e.kind && !(sync && e.kind == memfs.OpSync) {
 		return nil
 	}
 	if e.until == 0 {

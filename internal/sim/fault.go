@@ -62,5 +62,7 @@ func newFaults() []fault {
 		&compressions{},
 		&logLimits{},
 		&defragmentations{},
+		&slowness{},
+		&outages{},
 	}
 }

@@ -21,6 +21,7 @@ type fullDisks struct{ noFault }
 func (fullDisks) floors() []floor {
 	return []floor{
 		{13, "full disks", 500, func(c *Counts) int { return c.Fulls }},
+		{13, writesBesideFullDisks, 30, func(c *Counts) int { return c.Faults[writesBesideFullDisks] }},
 		{13, "votes of nodes without space", 100, func(c *Counts) int { return c.VotesAhead }},
 	}
 }
@@ -92,16 +93,25 @@ func (fullDisks) trial(w *world) {
 }
 
 // fullTrial fills the disk of one node, or of all, whatever they free. The little that is left is for the note that the disk is
-// full. Writes are refused with the right error, reads and deletes are not. Once there is space again, writes are accepted.
+// full. If the cluster needs that disk, writes are refused with the right error, reads and deletes are not. Once there is space again,
+// writes are accepted.
 func (w *world) fullTrial() {
-	all, one := w.rng.IntN(3) == 0, w.rng.IntN(len(w.nodes))
-	w.left = ballastBytes
-	for i, n := range w.nodes {
-		if all || i == one {
-			w.count.Fulls++
-			w.trace.event(w.queue.now, n.id, "trial: disk full")
-			w.squeezed = append(w.squeezed, n)
-		}
+	w.within(fullLimit, func() bool { return w.leaderNode() != nil && w.settled() }, "no leader that all follow")
+	if w.failure != "" {
+		return
+	}
+	lead, full := w.leaderNode(), w.nodes[w.rng.IntN(len(w.nodes))]
+	w.left, w.squeezed = ballastBytes, []*node{full}
+	if w.rng.IntN(3) == 0 || lead.stat.Voters < 3 {
+		w.squeezed = slices.Clone(w.nodes)
+	}
+	for _, n := range w.squeezed {
+		w.count.Fulls++
+		w.trace.event(w.queue.now, n.id, "trial: disk full")
+	}
+	if !slices.Contains(w.squeezed, lead) {
+		w.expectWritesBesideFullFollower(lead, full)
+		w.squeezed = append(w.squeezed, lead)
 	}
 	w.within(fullLimit, func() bool { return w.everyNode(func(n *node) bool { return n.view.NoSpace() }) },
 		"a disk is full, and not all nodes knew")
@@ -119,6 +129,23 @@ func (w *world) fullTrial() {
 	}
 	w.squeezed = nil
 	w.within(fullLimit, w.writes(1, nil), "disks have space again, and no write was accepted")
+}
+
+const writesBesideFullDisks = "writes accepted while a follower's disk was full"
+
+// expectWritesBesideFullFollower checks that the quorum's writes continue after the follower has noticed its full disk.
+func (w *world) expectWritesBesideFullFollower(lead, full *node) {
+	term := lead.stat.Term
+	w.within(fullLimit, func() bool { return full.stat.LowOnSpace }, "a follower did not notice its full disk")
+	alarmBy := w.queue.now + w.onSlowClock(2*time.Second)
+	w.within(fullLimit, func() bool { return w.queue.now >= alarmBy }, "time stood still") // unlike wait, this keeps the disk full
+	switch put := w.answered(lead, opUnique); {
+	case w.failure != "" || lead.stat.Term != term:
+	case errors.Is(put.err, raftnode.ErrNoSpace):
+		w.violation("the full disk of one follower has stopped the writes of the quorum")
+	case put.acked:
+		w.count.Faults[writesBesideFullDisks]++
+	}
 }
 
 // voteLimit is how soon another node must lead. It allows for some election timeouts, and for the time in which the node without space

@@ -2,8 +2,8 @@ package sim
 
 import "time"
 
-// idleness remembers when no process of the cluster got any time: all were paused, or down. No lease may live out its time
-// meanwhile, for nobody could have renewed it.
+// idleness remembers when no process of the cluster got any time: all were paused, or down. A trial adds its cut of all links.
+// No lease may live out its time meanwhile, for nobody could have renewed it.
 type idleness struct {
 	since   time.Duration // of the stretch under way, below 0 when somebody runs
 	periods []period

@@ -69,7 +69,7 @@ func (n *node) exchange() {
 	switch {
 	case kind == "wiped" && n.knownAs(0):
 		w.count.Faults[wipedDisks]++
-		n.put(newDisk(n.rng.Uint64(), n.mapRootFor("wiped")), kind)
+		n.put(memfs.New(n.rng.Uint64(), n.mapRootFor("wiped")), kind)
 	case kind == "older" && n.disks.copied != nil && n.knownAs(n.disks.epoch+1):
 		w.count.Faults[olderDisks]++
 		n.put(n.disks.copied, kind)
@@ -235,6 +235,7 @@ func (impostors) trial(w *world) {
 	old, lead := n.copyDisk("old"), w.leaderNode()
 	w.within(fullLimit, w.writes(trialWrites, n), "writes were not accepted")
 	w.within(fullLimit, w.settled, "the nodes did not catch up")
+	w.wait(trialHops * w.opt.DelayMean) // an acknowledgement that the leader has not received binds nobody
 	if w.failure != "" {
 		return
 	}

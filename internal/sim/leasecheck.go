@@ -11,12 +11,13 @@ import (
 //
 //   - no lease expires before its time to live has passed since the beginning of the newest request that was confirmed,
 //     whatever the clocks of the nodes do within their drift, and whoever led in between; a time in which no
-//     process ran, all of them paused or down, does not count
+//     process ran, all of them paused or down, does not count, nor does a cut of all links (outage.go)
 //   - a lease is said not to exist only when the log has ended it, and never said to live at a revision at which its keys
 //     were gone
 //   - no renewal is confirmed that began when any node knew the revocation to be committed, applied or not
 //   - what remains of it is never more than its time to live, nor less than what was promised
 //   - on a healthy cluster, a lease that is renewed in time outlives a slow apply, and its renewals are confirmed (slowapply.go)
+//   - over slow links and disks, renewals are confirmed and abandoned leases expire (slowness.go); they also expire under repeated elections
 //   - in the end every lease is gone, within its time to live and what elections take
 //
 // That its keys go with it, in one revision, is for the model; that writes under a lock come from its owner, too. How long
@@ -151,7 +152,7 @@ func (c *leaseChecker) inTime(h *heldLease) {
 	idle -= time.Duration(pieces) * idleStep
 	if h.expired && h.sure > 0 && idle > 0 && h.goneAt < h.sure+c.least(h.ttl)+idle {
 		c.w.violation("lease %d of %v was gone at %v, %v after the beginning of a request that was confirmed; for %v of that "+
-			"no process ran", h.id, h.ttl, h.goneAt, h.goneAt-h.sure, idle)
+			"no process ran, or there was no quorum", h.id, h.ttl, h.goneAt, h.goneAt-h.sure, idle)
 	}
 }
 

@@ -22,6 +22,10 @@ type network struct {
 	noticed map[link]bool // links of which a node is about to hear that messages get lost
 	// lose tells which messages get lost in a trial, nil if none do.
 	lose func(link, *peerpb.Message) bool
+	// narrow makes the chunks of snapshots queue for a slow link in a trial.
+	narrow narrowLink
+	// constant replaces the random delay of messages in a trial, unless it is 0.
+	constant time.Duration
 }
 
 // link is one direction between two nodes, by their ids.
@@ -53,7 +57,7 @@ func (n *network) send(sender *node, to uint64, m *peerpb.Message) {
 	e.reached = sender.met[to]
 	deliver := func() { n.deliver(e) }
 	if !n.w.faulty {
-		n.w.queue.after(n.delay(), deliver)
+		n.w.queue.after(n.delay()+n.narrow.transit(m, n.w.queue.now), deliver)
 		return
 	}
 	copies := 1
@@ -79,6 +83,9 @@ func (n *network) send(sender *node, to uint64, m *peerpb.Message) {
 }
 
 func (n *network) delay() time.Duration {
+	if n.constant > 0 {
+		return n.constant
+	}
 	return exponential(n.rng, n.w.opt.DelayMean) + 50*time.Microsecond
 }
 
@@ -261,6 +268,15 @@ func (n *network) isolateCore() {
 			if a != b && !(a.core && b.core) {
 				n.cut[link{a.id, b.id}] = true
 			}
+		}
+	}
+}
+
+// isolate cuts every link of a node.
+func (n *network) isolate(a *node) {
+	for _, b := range n.w.nodes {
+		if a != b {
+			n.cut[link{a.id, b.id}], n.cut[link{b.id, a.id}] = true, true
 		}
 	}
 }

@@ -36,6 +36,8 @@ func (overloads) trial(w *world) {
 		return
 	}
 	w.within(fullLimit, func() bool { return w.leaderNode() != nil && w.settled() }, "no leader that all follow")
+	w.within(fullLimit, func() bool { return w.everyNode(func(n *node) bool { return !n.stat.LowOnSpace && !n.view.NoSpace() }) },
+		"disks have space again, and a node has not noticed")
 	if w.failure != "" {
 		return
 	}

@@ -119,8 +119,6 @@ func ownerOf(op memfs.Op) string {
 		return "peers"
 	case replacesCurrent(op):
 		return "apply"
-	case strings.HasPrefix(op.Name, "snap/") && op.Kind != memfs.OpRemove:
-		return "snap"
 	}
 	return ""
 }

@@ -28,7 +28,7 @@ func (n *network) cutPiece(m *peerpb.Message) *peerpb.Message {
 	return &peerpb.Message{From: m.GetFrom(), To: m.GetTo(), Body: &peerpb.Message_SnapshotChunk{
 		SnapshotChunk: &peerpb.SnapshotChunk{
 			Index: c.GetIndex(), Term: c.GetTerm(), ConfState: c.GetConfState(), Offset: c.GetOffset(), Total: c.GetTotal(),
-			Data: data, Crc: crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)),
+			Stream: c.GetStream(), Data: data, Crc: crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)),
 		},
 	}}
 }
@@ -44,6 +44,7 @@ func (brokenTransfers) floors() []floor {
 			}
 			return n
 		}},
+		{20, narrowCatchUps, 30, func(c *Counts) int { return c.Faults[narrowCatchUps] }},
 		{20, "snapshots within 1 s of another", 30, func(c *Counts) int { return c.QuickSnapshots }},
 	}
 }
@@ -128,6 +129,10 @@ func (brokenTransfers) trial(w *world) {
 			break
 		}
 		w.within(fullLimit, w.writes(1, n), "a follower is down, and a write through the others was not accepted")
+	}
+	if w.rng.IntN(3) == 0 {
+		w.catchUpOverNarrowLink(lead, n)
+		return
 	}
 	what := []pieceTrouble{pieceLost, receiverDies}[w.rng.IntN(2)]
 	w.trouble = plannedTrouble{what: what, piece: 1 + w.rng.IntN(w.opt.Pieces)}

@@ -208,16 +208,15 @@ func (c *checker) tellsOn(n *node, m *peerpb.Message) bool {
 	return true
 }
 
-// loseState ends the process, and its state with it, also the copy that was made to be given away: with a log that begins
-// where the copy ends, the next start would make the state of it.
+// loseState ends the process and deletes its state. It also withdraws a staged snapshot, which the next start could install.
 func (n *node) loseState() {
 	n.w.count.Withdrawn++
 	n.crash(false)
 	if db := n.stateFile(); db != "" && n.sizeOf(db) > 0 {
 		n.remove(db)
 	}
-	for _, copied := range n.fs.PeekDir("snap") {
-		n.remove("snap/" + copied)
+	if slices.Contains(n.fs.PeekDir("state"), "CURRENT.tmp") {
+		n.remove("state/CURRENT.tmp")
 	}
 }
 

@@ -250,9 +250,10 @@ func (f *follower) see(n *node, r *watch.Response) {
 	f.l.w.count.WatchEvents += len(r.Events)
 	if len(r.Events) > 0 {
 		f.whole(n)
-		return
+	} else {
+		f.l.w.count.WatchNotices++
 	}
-	f.l.w.count.WatchNotices++
+	// With events or without, the client may resume after the response's revision.
 	if r.Revision < f.next-1 {
 		f.l.w.violation("%s, at revision %d, is told by node %d of progress up to %d", f.name, f.next, n.id, r.Revision)
 	}

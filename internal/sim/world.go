@@ -42,6 +42,7 @@ type world struct {
 	squeezed []*node
 	left     uint64 // on those
 	trouble  plannedTrouble
+	diskTime time.Duration // is added to each job on the wal and flush lanes in a trial
 }
 
 func newWorld(seed uint64, opt Options, faults []fault, out io.Writer) (*world, error) {
@@ -149,6 +150,8 @@ func (w *world) run() {
 	}
 	w.check.final()
 	w.lossTrial()
+	w.healthTrial()
+	w.revertTrial()
 }
 
 // progressLimit is how long a connected, healthy quorum may take to accept a write: ten election timeouts, and the time

@@ -27,21 +27,26 @@ func For(volume uint64) uint64 {
 
 // Keep tells whether there is a ballast, and removes one of another size.
 func Keep(f env.FS, bytes uint64) (found bool, err error) {
+	size, found, err := sizeOf(f)
+	if found && size != bytes {
+		return true, Remove(f)
+	}
+	return found, err
+}
+
+func sizeOf(f env.FS) (bytes uint64, found bool, err error) {
 	file, err := f.Open(datadir.Ballast)
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
+		return 0, false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("check the ballast file: %w", err)
+		return 0, false, fmt.Errorf("check the ballast file: %w", err)
 	}
 	size, err := file.Size()
 	if err = errors.Join(err, file.Close()); err != nil {
-		return false, fmt.Errorf("check the ballast file: %w", err)
+		return 0, false, fmt.Errorf("check the ballast file: %w", err)
 	}
-	if uint64(size) != bytes {
-		return true, Remove(f)
-	}
-	return true, nil
+	return uint64(size), true, nil
 }
 
 // Remove releases the ballast, if there is one.
@@ -50,6 +55,19 @@ func Remove(f env.FS) error {
 		return fmt.Errorf("release the ballast: %w", err)
 	}
 	return nil
+}
+
+// MakeRoom releases the ballast if the volume has that many free bytes only without it.
+func MakeRoom(f env.FS, bytes uint64) error {
+	free, err := f.Free("")
+	if err != nil || free >= bytes {
+		return err
+	}
+	size, _, err := sizeOf(f)
+	if err != nil || free+size < bytes {
+		return err
+	}
+	return Remove(f)
 }
 
 // Spend does work that may find the disk full, and once more if there is a ballast to release.

@@ -14,6 +14,9 @@ type Call struct {
 	ID int64
 	// Look leaves the lease as it is.
 	Look bool
+	// FailFast ends the call after an election timeout if this member has no contact with a quorum. It is for a client that then tries
+	// another member.
+	FailFast bool
 	// Done gets the time to live in seconds, or what remains of it in milliseconds for a look; NoLease when there is no
 	// such lease. With an error the lease may have been renewed or not.
 	Done func(value int64, err error)
@@ -144,13 +147,12 @@ func (q *callQueue) finish(c *Call, value int64, err error) {
 // again lets every call that was sent wait for the next leader.
 func (q *callQueue) again() { q.resend(func(*batch) bool { return true }) }
 
-// retryCalls sends again what has no answer, and forgets messages whose answers nobody waits for any more.
+// retryCalls repeats the calls that have had no response for half an election timeout, and forgets the messages whose calls have timed out.
+// A repeated call gets a new round, so this also makes up for lost rounds. The leader repeats its own calls too.
 func (l *Lessor) retryCalls(now time.Duration) {
 	q := &l.calls
 	q.batches = slices.DeleteFunc(q.batches, func(b *batch) bool { return now-b.sent > l.cfg.Patience })
-	q.resend(func(b *batch) bool {
-		return b.to != l.cfg.Self.Member && now-b.sent >= askTicks*l.cfg.Tick
-	})
+	q.resend(func(b *batch) bool { return now-b.sent >= l.cfg.Election/2 })
 }
 
 func (q *callQueue) resend(which func(*batch) bool) {
@@ -170,6 +172,15 @@ func (q *callQueue) resend(which func(*batch) bool) {
 func (q *callQueue) expire(now time.Duration, why func(started time.Duration) error) {
 	for q.trim(); len(q.order) > 0 && q.order[0].deadline <= now; {
 		q.finish(q.order[0], 0, why(q.order[0].started))
+	}
+}
+
+// failFast ends the calls with [Call.FailFast] that started no later than a moment.
+func (q *callQueue) failFast(started time.Duration, why func(started time.Duration) error) {
+	for _, c := range q.order {
+		if c != nil && c.FailFast && !c.finished && c.started <= started { // finish clears finished calls in q.order
+			q.finish(c, 0, why(c.started))
+		}
 	}
 }
 

@@ -12,6 +12,7 @@
 //     took part in every confirmed renewal.
 //   - A member that may have forgotten renewals, because it was restarted, says so. Its deadlines, counted from the
 //     restart, are too late rather than too early, and it corrects them by the leader's.
+//   - Time without contact with a quorum does not count against a lease (clock.go).
 //   - Only the leader lets leases expire, by a command that counts in no term but its own (expiry.go).
 //
 // docs/decisions/0005-lease-deadlines.md argues why this loses no confirmed renewal.

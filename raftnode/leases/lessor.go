@@ -1,6 +1,7 @@
 package leases
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -51,8 +52,12 @@ type Config struct {
 	// Self names the member and its boot.
 	Self apply.RequestID
 	Tick time.Duration
-	// Patience is how long a call waits here. A client that hears in time that nobody answers has another member renew its lease.
+	// Election is the election timeout. Default: ten ticks.
+	Election time.Duration
+	// Patience is how long a call waits for its response.
 	Patience time.Duration
+	// Contact reports whether the member is in contact with a quorum. If it is nil, the member always is.
+	Contact interface{ HasQuorum() bool }
 	// MaxCalls may wait here at once. More end with the error Overloaded.
 	MaxCalls   int
 	Overloaded error
@@ -62,9 +67,10 @@ type Config struct {
 }
 
 const (
-	askTicks   = 5 // until the leader is asked again for a client
-	roundTicks = 3 // until a round, or a survey, is sent again
-	pageTicks  = 6 // for voters without which too few are certain
+	defaultElectionTicks = 10
+
+	surveyTicks = 3 // until a survey is sent again
+	pageTicks   = 6 // for voters without which too few are certain
 
 	maxAsked        = 4096 // leases in one message, round or page: the bound on the work of one turn
 	maxItemsPerCall = 2
@@ -83,7 +89,8 @@ type Lessor struct {
 	host  Host
 	stats Stats
 
-	steady steady.Clock
+	clock         leaseClock
+	skippedAtSync time.Duration // clock.skipped when the deadlines were last checked against the leader's
 	// table is read through get and page, which apply restart.
 	table   btree.Map[int64, *leased]
 	restart restart
@@ -108,7 +115,7 @@ type Lessor struct {
 type leased struct {
 	id       int64
 	ttl      time.Duration
-	deadline time.Duration // on the steady clock
+	deadline time.Duration // on the lease clock
 	// assumed is 0 when deadline is not before any that this member ever agreed to. Otherwise the member may have forgotten
 	// renewals, counts from a later moment to be on the safe side, and lets the leader correct it: by the answer to a
 	// survey of this number or a later one.
@@ -134,9 +141,9 @@ type leading struct {
 	deferred   []item
 	deferredAt progress
 	unapplied  unapplied
-	round      *round
-	number     uint64 // of the last round
-	items      int    // questions in any place, for the bound
+	rounds     []*round // in flight, oldest first
+	number     uint64   // of the last round
+	items      int      // questions in any place, for the bound
 
 	expiry   *btree.BTreeG[due]
 	proposed map[uint64]*leased // counter of the revoking command -> its lease
@@ -145,14 +152,15 @@ type leading struct {
 
 // New returns a Lessor without leases.
 func New(host Host, c Config) *Lessor {
+	c.Election = cmp.Or(c.Election, defaultElectionTicks*c.Tick)
 	return &Lessor{
 		cfg: c, host: host, newest: map[uint64]questionID{},
-		steady: steady.New(c.Clock, c.Tick),
+		clock: leaseClock{steady: steady.New(c.Clock, c.Tick)},
 	}
 }
 
-// Now is the time that leases live by. It makes only small steps, however long the process was paused.
-func (l *Lessor) Now() time.Duration { return l.steady.Now() }
+// Now is the time that leases live by. It leaves out pauses of the process, and time without a quorum.
+func (l *Lessor) Now() time.Duration { return l.clock.now() }
 
 // Stats counts since boot.
 func (l *Lessor) Stats() Stats { return l.stats }
@@ -175,14 +183,14 @@ func (l *Lessor) Receive(from uint64, m *peerpb.Message) {
 	}
 }
 
-// MembersChanged lets what a majority confirms be known to a majority of the new members, too. A round under way starts anew. Other members
+// MembersChanged lets what a majority confirms be known to a majority of the new members, too. Rounds in flight start again. Other members
 // count from a later moment, as after a restart, until the leader has told them what remains.
 func (l *Lessor) MembersChanged() {
 	if l.lead != nil {
-		if r := l.lead.round; r != nil {
+		for _, r := range slices.Backward(l.lead.rounds) {
 			l.lead.waiting = append(r.items, l.lead.waiting...)
-			l.lead.round = nil
 		}
+		l.lead.rounds = nil
 		return
 	}
 	l.restartAll()
@@ -236,6 +244,7 @@ func (l *Lessor) LeaderChanged() {
 		}
 	}
 	l.asking = nil
+	l.stepClock(l.cfg.Clock.Now())
 	l.askAssumed(l.cfg.Clock.Now()) // before this leader is lost as well
 	l.calls.again()
 }
@@ -257,11 +266,14 @@ func (l *Lessor) Turn() {
 
 // Tick looks at whatever is bound in time.
 func (l *Lessor) Tick(now time.Duration) {
-	l.steady.Step(now)
+	l.stepClock(now)
 	l.calls.expire(now, l.host.Timeout)
+	if l.clock.stopped {
+		l.calls.failFast(now-l.cfg.Election, l.host.Timeout)
+	}
 	l.retryCalls(now)
 	if l.lead != nil {
-		l.retryRound(now)
+		l.dropOldItems(now)
 		l.retrySurvey(now)
 		return
 	}
@@ -321,6 +333,15 @@ func (l *Lessor) TTL(id int64) (seconds int64, found bool) {
 		return 0, false
 	}
 	return int64(e.ttl / time.Second), true
+}
+
+// Grant identifies one grant of a lease. Two values differ if the lease's ID was reused between them.
+type Grant struct{ lease *leased }
+
+// GrantOf returns the grant of a lease as this member has applied it, or the zero Grant if there is no such lease.
+func (l *Lessor) GrantOf(id int64) Grant {
+	e, _ := l.table.Get(id)
+	return Grant{e}
 }
 
 // later is t + d, without overflow.

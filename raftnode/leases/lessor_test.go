@@ -167,3 +167,81 @@ func TestCallsAreBounded(t *testing.T) {
 		t.Errorf("stopped: %v", err)
 	}
 }
+
+// step delivers the messages in flight once, after a delay. What they cause stays in flight.
+func (c *cluster) step(delay time.Duration) {
+	sent := c.network
+	c.network = nil
+	for end := c.now + delay; c.now < end; {
+		c.now += tick
+		for _, m := range c.members[1:] {
+			m.Tick(c.now)
+			m.Turn()
+		}
+	}
+	for _, m := range sent {
+		c.members[m.GetTo()].Receive(m.GetFrom(), m)
+	}
+	for _, m := range c.members[1:] {
+		m.Turn()
+	}
+}
+
+func TestLateAcknowledgementConfirms(t *testing.T) {
+	c := newCluster()
+	response := c.members[1].renew()
+	c.members[1].Turn()
+	c.step(4 * tick)
+	c.step(4 * tick)
+	if value, err := response(); value != ttl || err != nil {
+		t.Errorf("after one round trip: %d, %v", value, err)
+	}
+}
+
+func TestLateSurveyResponsesCount(t *testing.T) {
+	c := newCluster()
+	for _, m := range c.members[1:] {
+		m.standing.Term, m.standing.DurableTerm = 3, 3
+		m.LeaderChanged()
+	}
+	leader, follower := c.members[1], c.members[2]
+	leader.Turn()
+	c.step(4 * tick)
+	c.step(4 * tick)
+	if !leader.Settled() {
+		t.Fatal("the leader has not finished its survey after one round trip")
+	}
+	follower.MembersChanged()
+	c.step(tick)
+	c.step(4 * tick)
+	c.step(4 * tick)
+	if follower.assumed.Len() > 0 {
+		t.Error("the follower's deadline is still assumed after one round trip")
+	}
+}
+
+type contact bool
+
+func (c *contact) HasQuorum() bool { return bool(*c) }
+
+func TestFailFastOnlyWithoutAQuorum(t *testing.T) {
+	c := newCluster()
+	c.cut = 2
+	m, quorum := c.members[2], contact(true)
+	m.cfg.Patience, m.cfg.Contact = 70*tick, &quorum
+	var fast error
+	m.Call(&Call{ID: 7, FailFast: true, Done: func(_ int64, err error) { fast = err }})
+	held := m.renew()
+	if c.pass(20 * tick); fast != nil {
+		t.Fatalf("a slow call fails although the member has a quorum: %v", fast)
+	}
+	quorum = false
+	if c.pass(tick); !errors.Is(fast, errTimeout) {
+		t.Errorf("without a quorum: %v", fast)
+	}
+	c.cut, quorum = 0, true
+	c.pass(5 * tick)
+	if value, err := held(); value != ttl || err != nil {
+		t.Errorf("the other call: %d, %v", value, err)
+	}
+}

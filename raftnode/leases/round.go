@@ -25,9 +25,13 @@ type item struct {
 	lease int64
 }
 
-// leaseRound confirms renewals: the voters begin to count the time of its leases anew, in this term, and so does this
-// node. One round is on its way at a time and serves every question that came before it started.
+// round confirms renewals: the voters and this member reset the deadlines of its leases, in this term. It serves the questions that came
+// before it started.
+//
+// The next round starts when this one ends, or after a tick. So a fast network batches renewals without a timer, and a slow one has
+// several rounds in flight. An acknowledgement counts for as long as a call can wait for it.
 type round struct {
+	number  uint64
 	started time.Duration
 	leases  []int64
 	items   []item
@@ -54,6 +58,7 @@ func (l *Lessor) takeQuestion(from uint64, m *peerpb.LeaseRenew) {
 		d.waiting = append(d.waiting, item{question: q, place: uint32(place), lease: id})
 	}
 	d.items += len(m.GetLeases())
+	d.unapplied.wanted = max(d.unapplied.wanted, q.after)
 	l.host.Schedule()
 }
 
@@ -116,10 +121,13 @@ func (l *Lessor) nextRound(s Standing) *round {
 	return r
 }
 
-// startRound starts the next round, if there is something to confirm and none is on its way.
+// startRound starts the next round, if there is something to confirm and no recent round is in flight.
 func (l *Lessor) startRound(s Standing) {
 	d := l.lead
-	if d.round != nil || len(d.waiting)+len(d.deferred) == 0 {
+	if len(d.waiting)+len(d.deferred) == 0 {
+		return
+	}
+	if last := d.inFlight(d.number); last != nil && l.cfg.Clock.Now()-last.started < l.cfg.Tick {
 		return
 	}
 	l.lookAhead(s)
@@ -131,7 +139,7 @@ func (l *Lessor) startRound(s Standing) {
 		return
 	}
 	d.number++
-	d.round = r
+	r.number, d.rounds = d.number, append(d.rounds, r)
 	for _, id := range s.Voters {
 		if id != l.cfg.Self.Member {
 			l.host.Send(id, &peerpb.Message{Body: &peerpb.Message_LeaseRound{
@@ -139,7 +147,17 @@ func (l *Lessor) startRound(s Standing) {
 			}})
 		}
 	}
-	l.endRound(l.cfg.Self.Member)
+	l.endRound(r, l.cfg.Self.Member)
+}
+
+// inFlight returns the round with that number, or nil if it has ended.
+func (d *leading) inFlight(number uint64) *round {
+	for _, r := range d.rounds {
+		if r.number == number {
+			return r
+		}
+	}
+	return nil
 }
 
 // joinRound takes part in the leader's round: in this member's own, durable term only, which is what makes a deposed leader
@@ -163,15 +181,17 @@ func (l *Lessor) joinRound(from uint64, m *peerpb.LeaseRound) {
 
 func (l *Lessor) roundJoined(from uint64, m *peerpb.LeaseRoundAck) {
 	d := l.lead
-	if d != nil && d.round != nil && m.GetTerm() == d.term && m.GetNumber() == d.number {
-		l.endRound(from)
+	if d == nil || m.GetTerm() != d.term {
+		return
+	}
+	if r := d.inFlight(m.GetNumber()); r != nil {
+		l.endRound(r, from)
 	}
 }
 
 // endRound counts one voter's part in the round. A majority's confirms it, and everybody is answered.
-func (l *Lessor) endRound(voter uint64) {
-	d := l.lead
-	r, voters := d.round, l.host.Standing().Voters
+func (l *Lessor) endRound(r *round, voter uint64) {
+	d, voters := l.lead, l.host.Standing().Voters
 	if slices.Contains(r.acks, voter) || !voters.Has(voter) {
 		return
 	}
@@ -179,7 +199,7 @@ func (l *Lessor) endRound(voter uint64) {
 	if len(r.acks) < voters.Quorum() {
 		return
 	}
-	d.round = nil
+	d.rounds = slices.DeleteFunc(d.rounds, func(other *round) bool { return other == r })
 	l.answerItems(r.items)
 	l.host.Schedule() // the next round may start
 }
@@ -244,15 +264,15 @@ func (l *Lessor) answerHeld(e *leased) {
 	e.held = nil
 }
 
-// retryRound gives up a round that takes too long and lets its questions wait for the next, but for those whose asker
-// waits no more.
-func (l *Lessor) retryRound(now time.Duration) {
+// dropOldItems forgets the rounds whose calls have timed out. It also forgets the items that have not got into a round for an election
+// timeout: a call that still waits has been repeated by then.
+func (l *Lessor) dropOldItems(now time.Duration) {
 	d := l.lead
-	if r := d.round; r != nil && now-r.started >= roundTicks*l.cfg.Tick {
-		d.waiting = append(r.items, d.waiting...)
-		d.round = nil
+	for len(d.rounds) > 0 && now-d.rounds[0].started > l.cfg.Patience {
+		d.items -= len(d.rounds[0].items)
+		d.rounds = slices.Delete(d.rounds, 0, 1)
 	}
-	abandoned := func(it item) bool { return now-it.came > l.cfg.Patience }
+	abandoned := func(it item) bool { return now-it.came > l.cfg.Election }
 	before := len(d.waiting) + len(d.deferred)
 	d.waiting, d.deferred = slices.DeleteFunc(d.waiting, abandoned), slices.DeleteFunc(d.deferred, abandoned)
 	d.items -= before - len(d.waiting) - len(d.deferred)

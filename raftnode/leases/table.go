@@ -30,10 +30,12 @@ func newLeased(g lease.Lease) *leased {
 	return &leased{id: g.ID, ttl: time.Duration(g.TTL) * time.Second}
 }
 
-// restart is the last time that all leases began their full time to live again, with assumed deadlines. It takes effect lazily: on a
-// lease when it is next read, and on the others in a sweep of one page per turn.
+// restart is the last time that all deadlines became assumed. It takes effect lazily: on a lease when it is next read, and on the others
+// in a sweep of one page per turn.
 type restart struct {
-	epoch   uint64 // a lease with another epoch has not been restarted yet
+	epoch uint64 // a lease with another epoch has not been restarted yet
+	// full is the last epoch in which all leases also got their full time to live again, counted from at.
+	full    uint64
 	at      time.Duration
 	assumed uint64 // see leased
 	// sweeping is set until the sweep is complete. next is the id at which it continues.
@@ -63,7 +65,14 @@ func (l *Lessor) AdoptTable(t *Table) {
 }
 
 func (l *Lessor) restartAll() {
-	l.restart = restart{epoch: l.restart.epoch + 1, at: l.Now(), assumed: l.surveys + 1, sweeping: true, next: math.MinInt64}
+	l.restart.full, l.restart.at = l.restart.epoch+1, l.Now()
+	l.assumeAll()
+}
+
+// assumeAll marks all deadlines as assumed, so that the leader corrects them.
+func (l *Lessor) assumeAll() {
+	r := &l.restart
+	r.epoch, r.assumed, r.sweeping, r.next = r.epoch+1, l.surveys+1, true, math.MinInt64
 	l.sweep()
 }
 
@@ -81,7 +90,10 @@ func (l *Lessor) sweep() {
 // refresh applies the last restart to a lease, once.
 func (l *Lessor) refresh(e *leased) {
 	if r := &l.restart; e.epoch != r.epoch {
-		e.epoch, e.deadline, e.assumed = r.epoch, later(r.at, e.ttl), r.assumed
+		if e.epoch < r.full {
+			e.deadline = later(r.at, e.ttl)
+		}
+		e.epoch, e.assumed = r.epoch, r.assumed
 		l.assumed.Insert(e.id)
 		l.enqueue(e)
 	}

@@ -70,7 +70,7 @@ func soleLeader() *member {
 func (m *member) advanceClock(d time.Duration) {
 	for range d / tick {
 		m.c.now += tick
-		m.steady.Step(m.c.now)
+		m.stepClock(m.c.now)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 type State interface {
 	// Committed returns the last entry of the member's log that is known to be committed.
 	Committed() (index, term uint64)
-	// Entry returns nil if the log does not have that entry.
+	// Entry returns nil if the log does not have that entry. The entry need not be committed or durable.
 	Entry(index uint64) *raftpb.Entry
 	// Keys is the number of keys attached to a lease.
 	Keys(id int64) int
@@ -22,9 +22,23 @@ type unapplied struct {
 	// base is a committed index in the leader's own term, or 0 while none is known. A revocation that an earlier leader proposed is either
 	// before base or will never be committed.
 	base uint64
+	// wanted is the highest index that a question has to be covered to. It exceeds the commit index while a follower may commit first.
+	wanted uint64
 }
 
-// lookAhead reads more of the committed entries that are not applied.
+// scanRange extends the scan beyond the entries that are committed and durable here, so that a keep-alive waits for no disk. After base, the
+// leader's log only grows during its term. An entry that is never committed defers a keep-alive needlessly, which is safe.
+type scanRange struct {
+	State
+	wanted uint64
+}
+
+func (r scanRange) Committed() (index, term uint64) {
+	index, term = r.State.Committed()
+	return max(index, r.wanted), term
+}
+
+// lookAhead reads more of the entries that are not applied.
 func (l *Lessor) lookAhead(s Standing) {
 	u, state := &l.lead.unapplied, l.cfg.State
 	if state == nil {
@@ -37,7 +51,7 @@ func (l *Lessor) lookAhead(s Standing) {
 		}
 		u.base = index
 	}
-	if u.Advance(state, s.Applied) {
+	if u.Advance(scanRange{state, u.wanted}, s.Applied) {
 		l.host.Schedule()
 	}
 }

@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 func TestParseRetention(t *testing.T) {
@@ -151,12 +150,7 @@ func TestKeepEverything(t *testing.T) {
 // TestNothingYoungGoes lets ticks come late at random, as on a machine that is busy or was asleep, and expects that no revision is
 // compacted that was the newest less than a period ago.
 func TestNothingYoungGoes(t *testing.T) {
-	seed := rand.Uint64()
-	if text := os.Getenv("SEED"); text != "" {
-		seed, _ = strconv.ParseUint(text, 10, 64)
-	}
-	t.Logf("repeat with: SEED=%d go test ./server/compactor -run TestNothingYoungGoes", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := testkit.Rand(t)
 	compactions := 0
 	for range 200 {
 		period := time.Duration(1 + rng.Int64N(int64(30*time.Hour)))

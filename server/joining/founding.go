@@ -24,8 +24,8 @@ type Founding struct {
 	Others          [][]string // the URLs of each other founder
 }
 
-// founderTime is how long the founders may take: they answer from memory.
-const founderTime = 2 * time.Second
+// founderTime is how long the founders may take. They respond from memory, but a call on a new TLS connection takes four round trips.
+const founderTime = 5 * time.Second
 
 // mayFound returns nil if all others agree that there is no cluster yet. begun says that there is one to join.
 func (n *Newcomer) mayFound(ctx context.Context) (begun bool, why error) {

@@ -61,8 +61,8 @@ func (r *Reception) Introduce(ctx context.Context, q *peerpb.IntroduceRequest) (
 	members := r.Reached(v.Members)
 	if v.Auth.Enabled && indexAt(ctx, members, q.GetPeerUrls()) < 0 {
 		// Before it has a data directory, which would not be the one of the member that root adds.
-		return nil, status.Errorf(codes.Unavailable, "%s: %s (add --learner for an observer; omit --user with a root certificate)", onlyRootAdds,
-			addCommand(unknownName, q.GetPeerUrls()))
+		return nil, status.Errorf(codes.Unavailable, "%s: %s (add --learner for an observer or --standby for a standby learner; omit --user "+
+			"with a root certificate)", onlyRootAdds, addCommand(unknownName, q.GetPeerUrls()))
 	}
 	answer := &peerpb.IntroduceResponse{Cluster: r.ClusterID, Level: uint32(v.Roster.Level)}
 	for _, m := range members {

@@ -3,10 +3,7 @@ package port
 import (
 	"bytes"
 	"io"
-	"math/rand/v2"
 	"net"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -15,6 +12,7 @@ import (
 
 	"golang.org/x/net/http2"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/server/port/porttest"
 )
 
@@ -120,11 +118,7 @@ type readerConn struct {
 func (c readerConn) Read(p []byte) (int, error) { return c.r.Read(p) }
 
 func TestAckFilter(t *testing.T) {
-	seed := rand.Uint64()
-	if s, err := strconv.ParseUint(os.Getenv("SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testkit.Rand(t)
 	for range 500 {
 		var sent, want bytes.Buffer
 		for _, b := range []*bytes.Buffer{&sent, &want} {
@@ -161,7 +155,7 @@ func TestAckFilter(t *testing.T) {
 			out = iotest.HalfReader(filter)
 		}
 		if got, err := io.ReadAll(out); err != nil || !bytes.Equal(got, want.Bytes()) {
-			t.Fatalf("%d bytes, %v, want %d\nrepeat: SEED=%d go test ./server -run TestAckFilter", len(got), err, want.Len(), seed)
+			t.Fatalf("%d bytes, %v, want %d", len(got), err, want.Len())
 		}
 	}
 	cut := &ackFilter{replayConn: replayConn{Conn: readerConn{r: strings.NewReader("")}, replay: []byte{0, 0, 0}}}

@@ -21,6 +21,8 @@ const (
 	// pollInterval is the time between two looks at the members' leaders.
 	pollInterval = 2 * time.Millisecond
 	maxMembers   = 9
+	// segmentBytes is small because each WAL segment is filled with zeros before its first use.
+	segmentBytes = 1 << 20
 )
 
 // TB is the part of [testing.TB] that this package uses. *testing.T, *testing.B and *testing.F implement it.
@@ -54,8 +56,8 @@ func Start(t TB, configure ...func(*server.Config)) *Member {
 // StartCluster starts a cluster of 1 to 9 members, and returns once all of them serve clients and follow one leader.
 //
 // The configuration differs from [server.DefaultConfig] in a heartbeat interval of 25 ms, an election timeout of 500 ms, the lowest bcrypt
-// cost, and no disk ballast. The configure functions are called once for each member, and may change any field except the name, the data
-// directory, the client and peer URLs, and the fields that bootstrap or join a cluster.
+// cost, WAL segments of 1 MiB, and no disk ballast. The configure functions are called once for each member, and may change any field
+// except the name, the data directory, the client and peer URLs, and the fields that bootstrap or join a cluster.
 func StartCluster(t TB, size int, configure ...func(*server.Config)) *Cluster {
 	t.Helper()
 	if size < 1 || size > maxMembers {

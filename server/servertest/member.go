@@ -98,9 +98,10 @@ func (m *Member) start() (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	defer cancel()
 	ctx = testhook.With(ctx, testhook.Hooks{
-		Listeners:  map[string][]*port.Listener{"listen-client-urls": {m.clients.lend()}, "listen-peer-urls": {m.peers.lend()}},
-		Faults:     m.faults,
-		NoHandover: true,
+		Listeners:    map[string][]*port.Listener{"listen-client-urls": {m.clients.lend()}, "listen-peer-urls": {m.peers.lend()}},
+		Faults:       m.faults,
+		NoHandover:   true,
+		SegmentBytes: segmentBytes,
 	})
 	if m.server, err = server.Start(ctx, m.cfg, m.cluster.logger(m.Name)); err != nil {
 		return fmt.Errorf("start member %s: %w", m.Name, err)

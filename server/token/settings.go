@@ -123,8 +123,10 @@ type Member struct {
 	// TTL (--auth-token-ttl) is that of simple tokens; 0 stands for 5 minutes, as in etcd.
 	TTL time.Duration
 	// Keys returns the public keys of a member, from the newest replicated state that this member has.
-	Keys   func(member uint64) []ed25519.PublicKey
-	Logger hclog.Logger
+	Keys func(member uint64) []ed25519.PublicKey
+	// PeerWall, unless nil, returns the present time on another member's wall clock, if it is known.
+	PeerWall func(member uint64) (time.Time, bool)
+	Logger   hclog.Logger
 }
 
 // Open makes the tokens that the settings ask for.

@@ -13,8 +13,8 @@ import (
 
 // simple are tokens that a member signs with a key of this run. The other members know its public half from the replicated state.
 //
-// A token ends when this member has not seen it for ttl. One that this member does not remember counts for ttl from its issue, and as long
-// before, because the clocks of members differ: it comes from another member, or from the time before a restart.
+// A token ends when this member has not seen it for ttl. One that this member does not remember comes from another member, or from
+// the time before a restart. It is valid for ttl from its issue, measured on the issuer's clock.
 //
 //	bytes  content, in base64 for URLs without padding
 //	1      1, the version
@@ -30,6 +30,7 @@ type simple struct {
 	ttl    time.Duration
 	clock  Clock
 	keys   func(member uint64) []ed25519.PublicKey
+	wallOf func(member uint64) (time.Time, bool) // may be nil
 	public ed25519.PublicKey
 	sign   func(message []byte) []byte // keeps the key out of whatever prints this
 
@@ -62,7 +63,7 @@ func newSimple(m Member) (*simple, error) {
 		ttl = defaultTTL
 	}
 	return &simple{
-		member: m.ID, ttl: ttl, clock: m.Clock, keys: m.Keys, public: public, seen: newMemory[claim](m.Clock, ttl),
+		member: m.ID, ttl: ttl, clock: m.Clock, keys: m.Keys, wallOf: m.PeerWall, public: public, seen: newMemory[claim](m.Clock, ttl),
 		sign: func(message []byte) []byte { return ed25519.Sign(private, message) },
 	}, nil
 }
@@ -104,9 +105,19 @@ func (t *simple) Check(text string) (Statement, error) {
 	return Statement{}, err
 }
 
-// issuedWithin reports whether a token was issued at most d before or after the present time of this member's wall clock.
+// issuedWithin reports whether a token was issued at most d before or after the present time on its issuer's wall clock.
 func (t *simple) issuedWithin(d time.Duration, c claim) bool {
-	return t.clock.Wall().Sub(time.Unix(c.issued, 0)).Abs() <= d
+	return t.issuerTime(c.member).Sub(time.Unix(c.issued, 0)).Abs() <= d
+}
+
+// issuerTime falls back on this member's clock if the issuer runs an earlier build, or has not responded since this member started.
+func (t *simple) issuerTime(member uint64) time.Time {
+	if t.wallOf != nil {
+		if wall, ok := t.wallOf(member); ok {
+			return wall
+		}
+	}
+	return t.clock.Wall()
 }
 
 func (c *claim) encode() []byte {

@@ -18,7 +18,7 @@ func wantError(t testing.TB, by Tokens, text string, want error) {
 	}
 }
 
-// TestAnotherMember: a token counts on all members, also if their clocks differ by less than ttl, and whether they are ahead or behind.
+// TestAnotherMember: a member that does not know the issuer's clock accepts a token if the clocks differ by at most ttl.
 func TestAnotherMember(t *testing.T) {
 	c, users := cluster{}, newStore(t, "ann")
 	clock := newClock()
@@ -34,6 +34,29 @@ func TestAnotherMember(t *testing.T) {
 		other := newClock()
 		other.set(ahead)
 		wantError(t, c.run(t, 2, other), text, ErrInvalid)
+	}
+}
+
+// A token's age is measured on its issuer's clock: a wrong clock on the checking member neither rejects it early nor accepts it late.
+func TestIssuersClockDecides(t *testing.T) {
+	for _, ahead := range []time.Duration{ttl + time.Minute, -ttl - time.Minute, -60 * 365 * 24 * time.Hour} {
+		c, users, issuers, own := cluster{}, newStore(t, "ann"), newClock(), newClock()
+		own.set(ahead)
+		checker := func() Tokens {
+			return open(t, "simple", Member{
+				ID: 2, Clock: own, TTL: ttl, Keys: func(id uint64) []ed25519.PublicKey { return c[id] },
+				PeerWall: func(id uint64) (time.Time, bool) { return issuers.Wall(), id == 1 },
+			})
+		}
+		text := issue(t, c.run(t, 1, issuers), users.statement("ann"), users.State)
+		for _, step := range []time.Duration{0, ttl} {
+			issuers.pass(step)
+			own.pass(step)
+			wantValid(t, checker(), text, users.statement("ann"))
+		}
+		issuers.pass(time.Second)
+		own.pass(time.Second)
+		wantError(t, checker(), text, ErrInvalid)
 	}
 }
 

@@ -56,7 +56,7 @@ var (
 var (
 	errMalformed = fmt.Errorf("%w: it is malformed", ErrInvalid)
 	errSignature = fmt.Errorf("%w: its signature is invalid", ErrInvalid)
-	errTime      = fmt.Errorf("%w: it has expired, or the clocks of members differ", ErrInvalid)
+	errTime      = fmt.Errorf("%w: it has expired, or a wall clock is wrong", ErrInvalid)
 )
 
 // Clock tells the time. That of package env is one.

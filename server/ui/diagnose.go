@@ -18,9 +18,10 @@ import (
 const examineLimit = 3 * time.Second
 
 // Examine checks the cluster once, for `quorumctl doctor`. It also returns the status that each reachable member has sent, by name. If largest
-// is not nil, the findings may name keys and clients.
+// is not nil, the findings may name keys and clients. When ctx ends, the members that have not responded count as unreachable.
 func (u *UI) Examine(ctx context.Context, largest func() *diagrpc.Entry) (*diagrpc.Report, map[string]*peerpb.Account) {
 	s, members, self := newSurvey(u.Member, u.chronicle), u.Member.Members(), u.Member.Status().MemberID
+	s.commit = u.Member.Status().Commit
 	missing := func(m apply.Member) bool { a := s.answers[m.ID]; return a.account == nil && !a.earlier }
 	for start := time.Now(); ; {
 		round := time.Now()
@@ -55,7 +56,7 @@ func (s *survey) cluster(status uiapi.ClusterStatus, members []apply.Member, now
 		id := members[slices.IndexFunc(members, func(m apply.Member) bool { return fmt.Sprintf("%x", m.ID) == row.ID })].ID
 		m := diagnosis.Member{Member: row, RaftID: id}
 		if row.Answers {
-			m.Account = s.answers[id].account
+			m.Account, m.ClockSkew = s.answers[id].account, s.answers[id].skew
 		}
 		c.Members = append(c.Members, m)
 	}

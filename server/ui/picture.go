@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/version"
@@ -50,7 +51,11 @@ func (s *survey) picture(members []apply.Member, self uint64, now time.Time) uia
 	}
 	p.Reads, p.Writes, p.Failed = s.rates()
 	p.Events = s.events()
-	p.Health = diagnosis.Verdict(s.cluster(p, members, now))
+	c := s.cluster(p, members, now)
+	p.Health = diagnosis.Verdict(c)
+	for i, m := range c.Members {
+		p.Members[i].KeepsUp = c.KeepsUp(m)
+	}
 	if p.QuorumLost { // a leader notices that a moment later
 		p.Leader = nil
 		for i := range p.Members {
@@ -84,6 +89,9 @@ func (s *survey) row(m apply.Member, leads uint64, led *answer, now time.Time) u
 	// Members are not asked at one moment. So a member is behind if it lacks what another had a round ago.
 	r.Behind = s.commit - min(s.commit, t.GetApplied())
 	r.Problems = t.GetProblems()
+	if o := t.GetObstacle(); o != peerpb.Obstacle_NONE {
+		r.Obstacle = strings.ToLower(strings.ReplaceAll(o.String(), "_", " "))
+	}
 	if n := len(a.loads); n > 1 {
 		r.Fsync = brief(quantile(since(a.loads[n-1].load.GetWalSyncs(), a.loads[0].load.GetWalSyncs()), 0.99))
 	}

@@ -43,7 +43,8 @@ type answer struct {
 	gone    bool      // there is no connection to it, or a whole round went by in silence
 	earlier bool      // its build does not say how it is
 	hour    []*peerpb.Load
-	loads   []reading // of the last seconds
+	skew    time.Duration // how far the time in its account is outside the round that asked for it
+	loads   []reading     // of the last seconds
 }
 
 type reading struct {
@@ -164,6 +165,7 @@ func (s *survey) ask(ctx context.Context, members []apply.Member, self uint64, p
 	defer cancel()
 	accounts, errs := make([]*peerpb.Account, len(members)), make([]error, len(members))
 	var asking sync.WaitGroup
+	start := time.Now()
 	for i, m := range members {
 		if m.ID == self {
 			accounts[i] = s.chronicle.complete(s.member.Account(), past)
@@ -181,6 +183,9 @@ func (s *survey) ask(ctx context.Context, members []apply.Member, self uint64, p
 		}
 		known[m.ID] = a
 		a.take(now, accounts[i], errs[i], past)
+		if at := accounts[i].GetTime(); at != 0 {
+			a.skew = max(0, start.Sub(time.UnixMilli(at)), time.UnixMilli(at).Sub(now))
+		}
 	}
 	s.answers = known
 }

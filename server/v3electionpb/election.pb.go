@@ -9,6 +9,7 @@
 package v3electionpb
 
 import (
+	privateproto "github.com/quorumkv/quorumkv/server/internal/privateproto"
 	etcdserverpb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	mvccpb "go.etcd.io/etcd/api/v3/mvccpb"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -584,7 +585,9 @@ func file_v3electionpb_election_proto_init() {
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
+		TypeRegistry: privateproto.Registry{},
 		File: protoimpl.DescBuilder{
+			FileRegistry:  privateproto.Registry{},
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_v3electionpb_election_proto_rawDesc), len(file_v3electionpb_election_proto_rawDesc)),
 			NumEnums:      0,

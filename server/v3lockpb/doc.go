@@ -3,8 +3,8 @@
 //
 // This package is meant for users, and later releases keep it compatible.
 //
-// A program that links this package and etcd's own copy panics when it starts, because both register the same names. The
-// test module, where etcd's server lives, talks to this one over the network only.
+// The descriptors are not in protobuf's global registries, so that a program can also link etcd's copy, which has the same names.
 package v3lockpb
 
 //go:generate sh -c "cd .. && protoc -I . -I v3lockpb --go_out=. --go_opt=paths=source_relative --go-grpc_out=. --go-grpc_opt=paths=source_relative v3lockpb/lock.proto"
+//go:generate sh ../internal/privateproto/patch.sh lock.pb.go

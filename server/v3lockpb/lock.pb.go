@@ -9,6 +9,7 @@
 package v3lockpb
 
 import (
+	privateproto "github.com/quorumkv/quorumkv/server/internal/privateproto"
 	etcdserverpb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -278,7 +279,9 @@ func file_v3lockpb_lock_proto_init() {
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
+		TypeRegistry: privateproto.Registry{},
 		File: protoimpl.DescBuilder{
+			FileRegistry:  privateproto.Registry{},
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_v3lockpb_lock_proto_rawDesc), len(file_v3lockpb_lock_proto_rawDesc)),
 			NumEnums:      0,

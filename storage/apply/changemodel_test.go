@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/env"
 )
 
@@ -140,7 +141,7 @@ func randomChange(rng *rand.Rand) *Change {
 // Random changes that fit lead to the members of a naive model, and to the configuration that raft makes of them. Of those that do not
 // fit the state says why. Restarts and full disks make no difference.
 func TestChangesAgainstModel(t *testing.T) {
-	rng := random(t)
+	rng := testkit.Rand(t)
 	for range 20 {
 		r := newRig(t, RequestID{Member: 1, Epoch: 1})
 		own := newRaftsOwn(t, r.m.ConfState())
@@ -193,7 +194,7 @@ func TestChangesAgainstModel(t *testing.T) {
 
 // Whatever is in the log, raft can follow: the configuration in the state is what it makes of the changes that it is told to make.
 func TestRaftFollowsMisfits(t *testing.T) {
-	rng := random(t)
+	rng := testkit.Rand(t)
 	for range 20 {
 		r := newRig(t, RequestID{})
 		own := newRaftsOwn(t, r.m.ConfState())

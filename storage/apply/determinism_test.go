@@ -2,35 +2,18 @@ package apply
 
 import (
 	"errors"
-	"flag"
-	"math/rand/v2"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/env"
 )
-
-var seedFlag = flag.Uint64("seed", 0, "seed of the randomised tests; 0 draws one")
-
-// random returns a source of randomness and says how to repeat the test.
-func random(t *testing.T) *rand.Rand {
-	seed := *seedFlag
-	for seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("repeat: go test ./storage/apply -run '^%s$' -seed %d", t.Name(), seed)
-		}
-	})
-	return rand.New(rand.NewPCG(seed, 0))
-}
 
 // Replicas that are asked by different clients, flush, compact and restart at different times, and get their entries in
 // different portions, end in the same state.
 func TestReplicasAgree(t *testing.T) {
-	rng := random(t)
+	rng := testkit.Rand(t)
 	for range 20 {
 		entries := (&generator{Rand: rng}).history(400)
 		lazy := newRig(t, RequestID{})
@@ -77,7 +60,7 @@ func TestReplicasAgree(t *testing.T) {
 
 // Whoever answers a command gives the same answer, wherever the flushes were.
 func TestAnswersDoNotDependOnFlushes(t *testing.T) {
-	rng := random(t)
+	rng := testkit.Rand(t)
 	entries := (&generator{Rand: rng}).history(2000)
 	self := RequestID{Member: 1}
 	calm, busy := newRig(t, self), newRig(t, self)
@@ -102,7 +85,7 @@ func TestAnswersDoNotDependOnFlushes(t *testing.T) {
 
 // After a crash the log is replayed from the last flush, wherever that was.
 func TestReplayFromEveryFlush(t *testing.T) {
-	entries := (&generator{Rand: random(t)}).history(150)
+	entries := (&generator{Rand: testkit.Rand(t)}).history(150)
 	whole := newRig(t, RequestID{})
 	whole.replay(entries)
 	for at := range entries {
@@ -124,7 +107,7 @@ func TestReplayFromEveryFlush(t *testing.T) {
 // What a flush makes durable is the state when it was sealed, whatever was applied before it was committed, and whether or
 // not an earlier one came to nothing.
 func TestFlushHoldsWhatWasSealed(t *testing.T) {
-	rng := random(t)
+	rng := testkit.Rand(t)
 	entries := (&generator{Rand: rng}).history(150)
 	for at := range entries {
 		r := newRig(t, RequestID{})

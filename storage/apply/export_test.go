@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/etcd/api/v3/authpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
@@ -122,7 +123,7 @@ func (r *rig) expected() map[string][]string {
 // An export holds the state of the flush, whatever was applied since, and nothing of what a compaction has given up, however much of
 // it is still in the file.
 func TestExportHoldsWhatIsLeft(t *testing.T) {
-	rng := random(t)
+	rng := testkit.Rand(t)
 	for range 40 {
 		entries := (&generator{Rand: rng}).history(1 + rng.IntN(200))
 		at := rng.IntN(len(entries) + 1)

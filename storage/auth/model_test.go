@@ -6,15 +6,15 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // TestModel leads a State and a model through the same random requests. After each one they must agree on its error, on all users and
@@ -23,7 +23,7 @@ import (
 // The model is ours. Whether etcd agrees is a question for test/differential.
 func TestModel(t *testing.T) {
 	seen := map[error]bool{}
-	forSeeds(t, 30, func(t *testing.T, rng *rand.Rand) {
+	testkit.RunSeeds(t, 30, func(t *testing.T, rng *rand.Rand) {
 		g := generator{rng}
 		f := newFile(t)
 		s, m := New(), newModel()
@@ -72,7 +72,7 @@ func TestModel(t *testing.T) {
 		}
 	})
 	for _, e := range wireErrors {
-		if os.Getenv("QUORUMKV_SEED") == "" && !seen[e.ours] {
+		if !testkit.Replaying() && !seen[e.ours] {
 			t.Errorf("no request was answered with %q", e.ours)
 		}
 	}
@@ -81,7 +81,7 @@ func TestModel(t *testing.T) {
 // TestRanges asks a lot about the ranges of one user, whose roles have many permissions.
 func TestRanges(t *testing.T) {
 	together, refused := 0, 0
-	forSeeds(t, 300, func(t *testing.T, rng *rand.Rand) {
+	testkit.RunSeeds(t, 300, func(t *testing.T, rng *rand.Rand) {
 		g := generator{rng}
 		s, m := New(), newModel()
 		send := func(request proto.Message) {
@@ -110,7 +110,7 @@ func TestRanges(t *testing.T) {
 			}
 		}
 	})
-	if os.Getenv("QUORUMKV_SEED") == "" && (together < 100 || refused < 1000) {
+	if !testkit.Replaying() && (together < 100 || refused < 1000) {
 		t.Errorf("%d ranges allowed by several roles together, %d refused", together, refused)
 	}
 }
@@ -422,24 +422,4 @@ func (g generator) ranges() (list []Range) {
 		list = append(list, Range{g.place(), g.place()})
 	}
 	return list
-}
-
-// forSeeds runs a random test n times, or once with QUORUMKV_SEED, and says how to repeat what fails.
-func forSeeds(t *testing.T, n int, f func(t *testing.T, rng *rand.Rand)) {
-	t.Helper()
-	for range n {
-		seed, only := rand.Uint64(), os.Getenv("QUORUMKV_SEED")
-		if only != "" {
-			var err error
-			if seed, err = strconv.ParseUint(only, 10, 64); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if !t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { f(t, rand.New(rand.NewPCG(seed, 0))) }) {
-			t.Fatalf("repeat with: QUORUMKV_SEED=%d go test ./storage/auth -run '^%s$'", seed, t.Name())
-		}
-		if only != "" {
-			return
-		}
-	}
 }

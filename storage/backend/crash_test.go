@@ -9,13 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"reflect"
-	"strconv"
 	"strings"
 	"testing"
 	"unsafe"
 
 	"go.etcd.io/bbolt"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/storage/backend/internal/boltfile"
 )
@@ -399,35 +399,17 @@ func crashSeed(t *testing.T, seed uint64, skipSync bool) (*crashRun, error) {
 	return r, nil
 }
 
-// crashSeeds are the seeds from 1 to n, or the one that is to be repeated.
-func crashSeeds(t *testing.T, n int) (seeds []uint64, repeat bool) {
-	t.Helper()
-	if one, repeat := os.LookupEnv("QUORUMKV_SEED"); repeat {
-		seed, err := strconv.ParseUint(one, 0, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return []uint64{seed}, true
-	}
-	for i := range n {
-		seeds = append(seeds, uint64(i)+1)
-	}
-	return seeds, false
-}
-
 // TestCrashImages cuts the power in the middle of commits, thousands of times. Every image must open, pass bbolt's
 // check, and hold the state before the commit or the one after it; the latter once Commit has returned.
 func TestCrashImages(t *testing.T) {
 	const least = 4000
 	var images [cuts]int
 	newState := 0
-	seeds, repeat := crashSeeds(t, 20)
-	for _, seed := range seeds {
+	for seed := range testkit.FixedSeeds(t, 20) {
 		r, err := crashSeed(t, seed, false)
 		if err != nil {
 			// bbolt lays its pages out in the order of a map: a seed repeats the history, not every image.
-			t.Fatalf("seed %d: %v\nthe image: %s\nrepeat with: QUORUMKV_SEED=%d go test ./storage/backend -count=20 "+
-				"-run '^TestCrashImages$'", seed, err, r.keep(), seed)
+			t.Fatalf("seed %d: %v\nthe image: %s\nrepeat the seed with -count=20, because the page layout varies", seed, err, r.keep())
 		}
 		for c := range cuts {
 			images[c] += r.images[c]
@@ -436,12 +418,12 @@ func TestCrashImages(t *testing.T) {
 	}
 	for c := range cuts {
 		t.Logf("%5d crash images of a commit cut while %s", images[c], c)
-		if !repeat && images[c] < 100 {
+		if !testkit.Replaying() && images[c] < 100 {
 			t.Errorf("only %d images of a commit cut while %s", images[c], c)
 		}
 	}
 	t.Logf("%d crash images; %d had the new state before Commit returned", sum(images), newState)
-	if !repeat && (sum(images) < least || newState < 100 || newState > images[cutMeta]-100) {
+	if !testkit.Replaying() && (sum(images) < least || newState < 100 || newState > images[cutMeta]-100) {
 		t.Errorf("want %d images, and both outcomes of a cut before the last sync", least)
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 )
@@ -98,10 +99,8 @@ func (r *online) cleanUp(generation uint64) {
 }
 
 func TestDefragmentBesideCommits(t *testing.T) {
-	seeds, _ := crashSeeds(t, 10)
-	for _, seed := range seeds {
+	for seed := range testkit.FixedSeeds(t, 10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Logf("repeat with: QUORUMKV_SEED=%d go test ./storage/backend -run '^TestDefragmentBesideCommits$'", seed)
 			r := newOnline(t, seed, 20)
 			r.begin()
 			r.stepUntil(defragReady, r.commit)

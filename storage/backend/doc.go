@@ -20,6 +20,7 @@
 // # Files
 //
 //	state/CURRENT          names the live generation; replaced by rename, so it always names a complete one
+//	state/CURRENT.tmp      names the staged generation, in the same format; see [Restage]
 //	state/<gen>/db         the bbolt file of a generation, numbered with 16 hex digits, growing
 //	state/<gen>/opening    there is an attempt to open db under way, or it died
 //	state/<gen>/reopening  the same, and the attempt before it died as well

@@ -12,6 +12,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/storage/backend/internal/boltfile"
 )
 
@@ -82,10 +83,9 @@ func randomRows(rng *rand.Rand, b *Batch, rows map[string]string) {
 // TestExport writes random states anew: bbolt's own check finds nothing wrong with the files, they have the same rows, and can be
 // written on.
 func TestExport(t *testing.T) {
-	seeds, _ := crashSeeds(t, 30)
-	for _, seed := range seeds {
+	for seed := range testkit.FixedSeeds(t, 30) {
 		if err := exportSeed(t, seed); err != nil {
-			t.Fatalf("%v; repeat with: QUORUMKV_SEED=%d go test ./storage/backend -run '^TestExport$'", err, seed)
+			t.Fatal(err)
 		}
 	}
 }

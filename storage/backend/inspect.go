@@ -87,6 +87,10 @@ func (o Options) OpenReadOnly(fsys env.FS, dir string) (*DB, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open state: %w", err)
 	}
+	return g.openReadOnly()
+}
+
+func (g generation) openReadOnly() (*DB, error) {
 	d, err := openReadOnly(g.osPath())
 	if err == nil {
 		err = d.requireBuckets()
@@ -96,6 +100,15 @@ func (o Options) OpenReadOnly(fsys env.FS, dir string) (*DB, error) {
 		return nil, fmt.Errorf("open state %s: %w", g, classify(err))
 	}
 	return d, nil
+}
+
+// OpenStagedReadOnly is like [OpenReadOnly], for the generation that [Restage] opens.
+func OpenStagedReadOnly(fsys env.FS, dir string) (*DB, error) {
+	g, err := nominatedGeneration(fsys, dir)
+	if err != nil {
+		return nil, fmt.Errorf("open staged state: %w", err)
+	}
+	return g.openReadOnly()
 }
 
 func openReadOnly(path string) (*DB, error) {

@@ -19,6 +19,9 @@ func (m Mapping) Outgrown(size int64) bool { return size+4*growBytes >= int64(m)
 // Deprecated: Use [Mapping.Outgrown]. A file's mapping can be larger than MapBytes.
 func (o Options) Outgrown(size int64) bool { return o.minMapping().Outgrown(size) }
 
+// LeastMapBytes is a mapping for a process whose address space is limited.
+const LeastMapBytes = 64 << 20
+
 // maxMapping leaves address space for the heap and for a second state file where addresses have 32 bits.
 const maxMapping = math.MaxInt / 4
 

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/env"
 )
 
@@ -92,17 +93,16 @@ func TestLostMetaPageIsWrittenFirst(t *testing.T) {
 // TestPowerCutAfterRot cuts the power in a commit when the disk has lost the newest meta page. The state before the commit or
 // the one after it is left.
 func TestPowerCutAfterRot(t *testing.T) {
-	seeds, repeat := crashSeeds(t, 15)
+	const seeds = 15
 	images := 0
-	for _, seed := range seeds {
+	for seed := range testkit.FixedSeeds(t, seeds) {
 		n, err := rotThenCut(t, seed)
 		images += n
 		if err != nil {
-			t.Errorf("seed %d: %v\nrepeat with: QUORUMKV_SEED=%d go test ./storage/backend -count=20 -run '^TestPowerCutAfterRot$'",
-				seed, err, seed)
+			t.Errorf("seed %d: %v\nrepeat the seed with -count=20, because the page layout varies", seed, err)
 		}
 	}
-	if t.Logf("%d images", images); !repeat && images < 5*len(seeds) && !t.Failed() {
+	if t.Logf("%d images", images); !testkit.Replaying() && images < 5*seeds && !t.Failed() {
 		t.Errorf("only %d images", images)
 	}
 }

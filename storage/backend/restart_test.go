@@ -8,6 +8,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 )
 
@@ -131,21 +132,20 @@ func (r *crashRun) survives(img []byte, before, after map[string]string) error {
 
 // TestPowerCutAfterRestart: what a start has read is on the disk before the next commit writes over what was free in it.
 func TestPowerCutAfterRestart(t *testing.T) {
-	seeds, repeat := crashSeeds(t, 15)
+	const seeds = 15
 	for name, failed := range map[string]bool{"killed": false, "sync failed": true} {
 		t.Run(name, func(t *testing.T) {
 			images, damaged := 0, 0
-			for _, seed := range seeds {
+			for seed := range testkit.FixedSeeds(t, seeds) {
 				n, err := restartInCommit(t, seed, failed)
 				images += n
 				if err != nil {
 					damaged++
-					t.Errorf("seed %d: %v\nrepeat with: QUORUMKV_SEED=%d go test ./storage/backend -count=20 "+
-						"-run '^TestPowerCutAfterRestart$'", seed, err, seed)
+					t.Errorf("seed %d: %v\nrepeat the seed with -count=20, because the page layout varies", seed, err)
 				}
 			}
-			t.Logf("%d images of %d runs; %d runs left a damaged state", images, len(seeds), damaged)
-			if !repeat && images < 5*len(seeds)/2 {
+			t.Logf("%d images of %d runs; %d runs left a damaged state", images, seeds, damaged)
+			if !testkit.Replaying() && images < 5*seeds/2 {
 				t.Errorf("only %d images", images)
 			}
 		})
@@ -154,10 +154,9 @@ func TestPowerCutAfterRestart(t *testing.T) {
 
 // TestPowerCutInRestart cuts the power while a start writes the list of free pages, before each sync, and lets the next start commit.
 func TestPowerCutInRestart(t *testing.T) {
-	seeds, _ := crashSeeds(t, 15)
-	for _, seed := range seeds {
+	for seed := range testkit.FixedSeeds(t, 15) {
 		if err := cutRestart(t, seed); err != nil {
-			t.Errorf("seed %d: %v\nrepeat with: QUORUMKV_SEED=%d go test ./storage/backend -run '^TestPowerCutInRestart$'", seed, err, seed)
+			t.Errorf("seed %d: %v", seed, err)
 		}
 	}
 }

@@ -116,6 +116,20 @@ func Stage(fsys env.FS, dir string, o Options, content io.Reader) (*Staged, erro
 	return f.Stage(f.size)
 }
 
+// Restage opens the generation that was staged last, after a crash has kept it from becoming current. The caller must verify its content,
+// because the crash may have come before [Staged.Finish]. The error matches fs.ErrNotExist if there is no such generation.
+func Restage(fsys env.FS, dir string, o Options) (*Staged, error) {
+	g, err := nominatedGeneration(fsys, dir)
+	if err != nil {
+		return nil, fmt.Errorf("open staged state: %w", err)
+	}
+	db, err := openSurveyed(g.osPath(), o, false)
+	if err != nil {
+		return nil, fmt.Errorf("open staged state %s: %w", g, err)
+	}
+	return &Staged{g: g, o: o, db: db}, nil
+}
+
 // Staged is a generation that is complete and not current.
 type Staged struct {
 	g        generation
@@ -146,6 +160,9 @@ func (s *Staged) Finish() error {
 	}
 	if err == nil {
 		err = s.g.fs.SyncDir(s.g.path())
+	}
+	if err == nil {
+		err = s.g.fs.SyncDir(s.g.dir) // the nomination, for Restage
 	}
 	if err == nil {
 		err = s.db.openAgain(s.g.osPath(), s.o)

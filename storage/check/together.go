@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/datadir"
+	"github.com/quorumkv/quorumkv/storage/mvcc"
 	"github.com/quorumkv/quorumkv/storage/snap"
 )
 
@@ -32,7 +35,7 @@ func (c *checker) stateInLog() {
 	f := Finding{Part: "state", File: c.report.State.File}
 	switch {
 	case a.index < base.Index:
-		if _, err := c.snapshot(base.Index, base.Term); err == nil {
+		if _, err := c.snapshot(base.Index, base.Term); err == nil || c.staged(base.Index, base.Term) {
 			f.What = fmt.Sprintf("the state ends at index %d and the WAL begins after index %d because a snapshot installation was "+
 				"interrupted; the snapshot file is present, and the next start installs it", a.index, base.Index)
 			c.note(f)
@@ -51,6 +54,21 @@ func (c *checker) stateInLog() {
 		f.First, f.Last = a.index, a.index
 		c.damage(f, c.togetherNot("the state file does not match the WAL"))
 	}
+}
+
+// staged reports whether the state directory holds an intact snapshot that a start would install.
+func (c *checker) staged(index, term uint64) bool {
+	db, err := backend.OpenStagedReadOnly(c.fs, datadir.State)
+	if err != nil {
+		return false
+	}
+	defer db.Close()
+	s, err := apply.Inspect(db)
+	if err != nil || s.Index != index || s.Term != term {
+		return false
+	}
+	_, err = apply.Open(db, s.ClusterID, mvcc.Recent{Rows: -1})
+	return err == nil
 }
 
 // snapshot opens and verifies one snapshot file.

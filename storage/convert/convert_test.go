@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/quorumkv/quorumkv/internal/dev/fakesnapshot"
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -198,24 +199,8 @@ func asSnapshot(t *testing.T, db *backend.DB, checksums bool) fakesnapshot.Conte
 
 // TestHistories converts random histories and compares keys, history and HashKV with those that they came from, then goes on.
 func TestHistories(t *testing.T) {
-	seeds := make([]uint64, 30)
-	for i := range seeds {
-		seeds[i] = uint64(i + 1)
-	}
-	if text := os.Getenv("QUORUMKV_SEED"); text != "" {
-		seed, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		seeds = []uint64{seed}
-	}
-	for _, seed := range seeds {
+	for seed := range testkit.FixedSeeds(t, testkit.Size(10, 30)) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			defer func() {
-				if t.Failed() {
-					t.Logf("repeat with: QUORUMKV_SEED=%d go test ./storage/convert -run '^TestHistories$'", seed)
-				}
-			}()
 			random := rand.New(rand.NewPCG(seed, 0))
 			was, db, leases := history(t, random)
 			snapshot := asSnapshot(t, db, random.IntN(3) == 0)

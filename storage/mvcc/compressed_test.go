@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
@@ -116,7 +117,7 @@ func (r *rig) readings() string {
 
 // TestCompressedRows gives two stores the same history, of which one compresses. No reader may notice a difference.
 func TestCompressedRows(t *testing.T) {
-	forSeeds(t, 3, func(t *testing.T, rng *rand.Rand) {
+	testkit.RunSeeds(t, 3, func(t *testing.T, rng *rand.Rand) {
 		plain, compressed := newRig(t), newRig(t)
 		const changes = 80
 		want := 0

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
@@ -88,7 +89,7 @@ func flipEachByte(t *testing.T, value string) {
 
 // TestBitRot flips bits anywhere in the leaf pages of a store in use. Answers are right or ErrDamaged, never wrong.
 func TestBitRot(t *testing.T) {
-	forSeeds(t, 3, func(t *testing.T, rng *rand.Rand) {
+	testkit.RunSeeds(t, 3, func(t *testing.T, rng *rand.Rand) {
 		r := newRig(t)
 		for i := range 400 {
 			r.put(fmt.Sprint("key", i%150), strings.Repeat(fmt.Sprint(i, " "), 1+rng.IntN(30)))

@@ -3,7 +3,6 @@ package mvcc
 import (
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"runtime"
 	"slices"
 	"strings"
@@ -12,17 +11,13 @@ import (
 	"go.etcd.io/bbolt"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
 // TestMoveRuns moves ranges between two trees one leaf at a time, and compares the trees and their copies with maps.
 func TestMoveRuns(t *testing.T) {
-	seed := *treeSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("again: go test -run TestMoveRuns ./storage/mvcc -tree.seed=%d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := testkit.Rand(t)
 	const keys = 5000
 	key := func(n int) string { return fmt.Sprintf("%06d", n) + strings.Repeat("/", n%20) }
 	trees, models := [2]tree{}, [2]map[string]item{{}, {}}

@@ -3,21 +3,20 @@ package mvcc
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // TestRangeEncoded compares encoded ranges with those of the same store, part of which is in bbolt: more rows than are read
 // at a time, at old revisions too, and with limits.
 func TestRangeEncoded(t *testing.T) {
 	r := newRig(t)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := testkit.Rand(t)
 	key := func(i int) []byte { return fmt.Appendf(nil, "%04d", i) }
 	const keys = 3 * encodedRows
 	change := func(n int) {

@@ -1,12 +1,8 @@
 package mvcc
 
 import (
-	"fmt"
-	"math/rand/v2"
 	"os"
-	"strconv"
 	"testing"
-	"time"
 
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
@@ -41,6 +37,7 @@ type rig struct {
 	// sealed is the flush under way, nil if there is none; committed that it is in the file.
 	sealed    *Sealed
 	committed bool
+	reopened  int // times
 }
 
 func newRig(t testing.TB) *rig {
@@ -111,14 +108,18 @@ func (r *rig) giveUp() {
 	r.sealed = nil
 }
 
-// reopen closes the files and starts from them, without what was not flushed.
+// reopen closes the files and starts from them, without what was not flushed. It takes turns between loading a few keys, one key
+// and all keys in bulk.
 func (r *rig) reopen() {
 	r.t.Helper()
 	if err := r.db.Close(); err != nil {
 		r.t.Fatal(err)
 	}
+	o := options()
+	o.Memory = []int64{5, 1, 0}[r.reopened%3] * loadedKeyBytes * loadingShare
+	r.reopened++
 	var err error
-	if r.db, err = backend.Open(r.fs, stateDir, options()); err != nil {
+	if r.db, err = backend.Open(r.fs, stateDir, o); err != nil {
 		r.t.Fatal(err)
 	}
 	r.load()
@@ -140,34 +141,5 @@ func (r *rig) compact(rev int64) {
 	r.t.Helper()
 	if err := r.store.Compact(rev); err != nil {
 		r.t.Fatalf("compact at %d: %v", rev, err)
-	}
-}
-
-// seeds returns the seeds to run: QUORUMKV_SEED alone when it is set, else n new ones.
-func seeds(t testing.TB, n int) []uint64 {
-	t.Helper()
-	if s := os.Getenv("QUORUMKV_SEED"); s != "" {
-		seed, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return []uint64{seed}
-	}
-	base := uint64(time.Now().UnixNano())
-	list := make([]uint64, n)
-	for i := range list {
-		list[i] = base + uint64(i)
-	}
-	return list
-}
-
-// forSeeds runs f for n seeds and says how to repeat a failed one.
-func forSeeds(t *testing.T, n int, f func(t *testing.T, rng *rand.Rand)) {
-	t.Helper()
-	for _, seed := range seeds(t, n) {
-		ok := t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { f(t, rand.New(rand.NewPCG(seed, 0))) })
-		if !ok {
-			t.Fatalf("repeat with: QUORUMKV_SEED=%d go test ./storage/mvcc -run '^%s$'", seed, t.Name())
-		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // A history is a list of steps; the same history can be run with any schedule of flushes, compaction steps and
@@ -385,7 +387,7 @@ func replay(t testing.TB, history []step, questions uint64, upkeep *rand.Rand, s
 }
 
 func TestAgainstModel(t *testing.T) {
-	forSeeds(t, 30, func(t *testing.T, rng *rand.Rand) {
+	testkit.RunSeeds(t, testkit.Size(8, 30), func(t *testing.T, rng *rand.Rand) {
 		s := schedule{flush: rng.IntN(100), step: rng.IntN(100), reopen: rng.IntN(20), part: rng.IntN(100),
 			recent: Recent{Rows: rng.IntN(20) - 1, Bytes: rng.IntN(1000) - 1}}
 		replay(t, anyHistory(rng, 150), rng.Uint64(), rng, s)
@@ -407,7 +409,7 @@ func TestScheduleDoesNotMatter(t *testing.T) {
 		{part: 30, recent: Recent{-1, -1}}, // changes beside every flush
 		{part: 70, step: 50, reopen: 5, recent: Recent{Rows: 5, Bytes: 1 << 20}},
 	}
-	forSeeds(t, 6, func(t *testing.T, rng *rand.Rand) {
+	testkit.RunSeeds(t, testkit.Size(1, 6), func(t *testing.T, rng *rand.Rand) {
 		history := anyHistory(rng, 120)
 		questions, upkeep := rng.Uint64(), rng.Uint64()
 		var want uint64
@@ -424,7 +426,7 @@ func TestScheduleDoesNotMatter(t *testing.T) {
 
 // TestLostFlush restarts without the last changes, as after a crash: the log replays them.
 func TestLostFlush(t *testing.T) {
-	forSeeds(t, 5, func(t *testing.T, rng *rand.Rand) {
+	testkit.RunSeeds(t, 5, func(t *testing.T, rng *rand.Rand) {
 		r := &run{rig: newRig(t), m: newModel(), rng: rng}
 		history := anyHistory(rng, 100)
 		flushed, sealed := 0, 0

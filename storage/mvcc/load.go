@@ -9,7 +9,8 @@ import (
 )
 
 // loading gathers the histories of all keys in a hash table while the rows of a file are read. At the end it sorts the keys, and makes trees
-// of them. That takes half the time of trees that grow key by key.
+// of them. That takes half the time of trees that grow key by key, but more than twice their memory. So it stops when it is full, and the
+// remaining rows go into the trees one by one.
 type loading struct {
 	seed  maphash.Seed
 	table []uint64 // hash and number of a key, by hash; 0 where there is none
@@ -18,6 +19,7 @@ type loading struct {
 	count int
 	most  int // keys that are expected
 	text  [][]byte
+	bytes int64 // about what the keys take
 	// common is how many first bytes all keys share.
 	common int
 }
@@ -33,6 +35,10 @@ const (
 	firstBytes   = 1 << 20 // of text in the first block, unless one key is longer; each further one has twice as many
 	mostDoubled  = 4       // times
 	firstTable   = 1 << 10
+	// loadedKeyBytes is the memory for a key beside its text: a loadedKey, a sortedKey and its part of the table.
+	loadedKeyBytes = 64 + 16 + 16
+	// loadingShare is the divisor of the process's memory at which a loading is full.
+	loadingShare = 8
 )
 
 // newLoading makes room for so many keys. There may be more.
@@ -107,6 +113,7 @@ func (l *loading) findOrAdd(name []byte, hash uint32) (k *loadedKey, found bool)
 	}
 	l.common = shared(l.name(l.key(0))[:l.common], name)
 	l.count++
+	l.bytes += loadedKeyBytes + int64(len(name))
 	l.table[at] = uint64(hash)<<32 | uint64(uint32(l.count))
 	return k, false
 }
@@ -139,9 +146,10 @@ func (l *loading) grow() {
 	}
 }
 
-// index makes trees of the keys that have a pair, and of the others.
+// index makes trees of the keys that have a pair, and of the others. It releases the memory of l, of which only hash works afterwards.
 func (l *loading) index(together func(...func())) (live, dead tree) {
 	l.table = nil
+	defer func() { l.keys, l.spare, l.text = nil, nil, nil }()
 	sorted := [2][]sortedKey{hugepages.Make[sortedKey](l.count)[:0], nil}
 	for i := range l.count {
 		which := 0

@@ -2,20 +2,16 @@ package mvcc
 
 import (
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // TestLoadedKeysAreInOrder: keys of any bytes, which share starts of any length, and more of them than one block of text takes.
 func TestLoadedKeysAreInOrder(t *testing.T) {
-	seed := *treeSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("again: go test -run TestLoadedKeysAreInOrder ./storage/mvcc -tree.seed=%d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := testkit.Rand(t)
 	model := map[string]item{}
 	for size := 0; size < 4*firstBytes; {
 		key := []byte(strings.Repeat("/", 1+20*rng.IntN(4)))

@@ -5,10 +5,12 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"math"
 
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
@@ -91,7 +93,8 @@ func parseCompactRevision(key, v []byte) (int64, error) {
 // readRows builds the index by repeating history: what a WriteTxn does for each change, without making views possible. While some rows go into
 // the index, the next ones are read.
 func (s *Store) readRows(rows *backend.Rows, count int64) error {
-	x := indexing{s: s, keys: newLoading(count)}
+	limit := cmp.Or(s.db.Memory(), math.MaxInt64) / loadingShare
+	x := indexing{s: s, keys: newLoading(min(count, limit/loadedKeyBytes+1)), limit: limit}
 	r := rowReader{from: rows, revision: s.revision, hash: x.keys.hash}
 	var next, read rowBatch
 	for more := true; more || len(next.rows) > 0; {
@@ -111,15 +114,18 @@ func (s *Store) readRows(rows *backend.Rows, count int64) error {
 		}
 	}
 	x.bury()
-	s.index.live, s.index.dead = x.keys.index(s.db.Together)
+	x.buildTrees(s.db.Together)
 	if r.rows != s.rows {
 		return fmt.Errorf("%d rows instead of %d: %w", r.rows, s.rows, backend.ErrDamaged)
 	}
 	return nil
 }
 
-// rowsAtOnce is how many rows go into the index at a time.
-const rowsAtOnce = 4096
+// How many rows, and about how many bytes of their keys, go into the index at a time.
+const (
+	rowsAtOnce     = 4096
+	keyBytesAtOnce = 1 << 20
+)
 
 // rowBatch is what was read of some rows.
 type rowBatch struct {
@@ -153,7 +159,7 @@ type rowReader struct {
 
 // read reads the next rows, and reports whether there are more.
 func (r *rowReader) read(into *rowBatch) (more bool, err error) {
-	for len(into.rows) < rowsAtOnce {
+	for len(into.rows) < rowsAtOnce && len(into.names) < keyBytesAtOnce {
 		k, v, err := r.from.Next()
 		if k == nil || err != nil {
 			return false, err
@@ -191,9 +197,18 @@ func (r *rowReader) read(into *rowBatch) (more bool, err error) {
 // indexing is the index on its way.
 type indexing struct {
 	s          *Store
-	keys       *loading
+	keys       *loading     // nil once the trees are built
+	limit      int64        // of keys.bytes
 	last       int64        // main revision of the last row
 	tombstones []deletedKey // of that revision
+}
+
+// buildTrees ends the loading, unless it has ended already.
+func (x *indexing) buildTrees(together func(...func())) {
+	if x.keys != nil {
+		x.s.index.live, x.s.index.dead = x.keys.index(together)
+		x.keys = nil
+	}
 }
 
 // bury lists the deletions of a revision, which comes after all that the revision has superseded.
@@ -207,7 +222,9 @@ func (x *indexing) bury() {
 func (x *indexing) take(b *rowBatch) error {
 	var kv mvccpb.KeyValue
 	name := 0
-	x.keys.fetch(b.rows)
+	if x.keys != nil {
+		x.keys.fetch(b.rows)
+	}
 	for i := range b.rows {
 		r := &b.rows[i]
 		if r.main != x.last {
@@ -228,14 +245,42 @@ func (x *indexing) take(b *rowBatch) error {
 }
 
 // row adds one row to the history of its key.
-func (x *indexing) row(w row, kv *mvccpb.KeyValue, hash uint32) error {
+func (x *indexing) row(w row, kv *mvccpb.KeyValue, hash uint32) (err error) {
+	if x.keys == nil {
+		return x.rowInTrees(w, kv)
+	}
 	k, known := x.keys.findOrAdd(kv.Key, hash)
 	var was *item
 	if known {
 		was = &k.item
 	}
+	if k.item, err = x.next(was, w, kv); x.keys.bytes > x.limit {
+		x.buildTrees(env.OneByOne) // this job runs beside the reader already
+	}
+	return err
+}
+
+// rowInTrees is row after the trees have been built.
+func (x *indexing) rowInTrees(w row, kv *mvccpb.KeyValue) (err error) {
+	index, key := &x.s.index, alias(kv.Key)
+	var it item
+	if !w.tombstone() {
+		index.put(key, func(was *item) item {
+			it, err = x.next(was, w, kv)
+			return it
+		})
+		return err
+	}
+	it, err = x.next(index.get(key).it, w, kv)
+	index.live.remove(key)
+	index.dead.put(key, func(*item) item { return it })
+	return err
+}
+
+// next returns the history of a key after a row. was is its history so far, or nil.
+func (x *indexing) next(was *item, w row, kv *mvccpb.KeyValue) (item, error) {
 	if !continues(was, w, kv) {
-		return outOfOrder(w, kv)
+		return item{}, outOfOrder(w, kv)
 	}
 	it := item{newest: w, created: kv.CreateRevision, version: kv.Version, lease: kv.Lease}
 	if was == nil || w.tombstone() || was.version == 0 {
@@ -247,8 +292,7 @@ func (x *indexing) row(w row, kv *mvccpb.KeyValue, hash uint32) error {
 			it.older = x.s.index.supersede(was, w.revision())
 		}
 	}
-	k.item = it
-	return nil
+	return it, nil
 }
 
 func outOfOrder(w row, kv *mvccpb.KeyValue) error {

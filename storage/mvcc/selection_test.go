@@ -12,6 +12,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 func numbered(i int) []byte { return fmt.Appendf(nil, "%05d", i) }
@@ -72,7 +74,7 @@ func anyOptions(rng *rand.Rand, revision int64) RangeOptions {
 // has rows in bbolt, in the overlay and in an open transaction.
 func TestSelection(t *testing.T) {
 	const keys = 3 * scanRows
-	forSeeds(t, 2, func(t *testing.T, rng *rand.Rand) {
+	testkit.RunSeeds(t, 2, func(t *testing.T, rng *rand.Rand) {
 		r := newRig(t)
 		change := func(w *WriteTxn) {
 			for range 1 + rng.IntN(20) {

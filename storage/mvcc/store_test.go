@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
@@ -395,7 +396,7 @@ func TestViewOfAClosedGeneration(t *testing.T) {
 
 // TestSnapshot moves a store to another disk through a copy of its file.
 func TestSnapshot(t *testing.T) {
-	forSeeds(t, 3, func(t *testing.T, rng *rand.Rand) {
+	testkit.RunSeeds(t, 3, func(t *testing.T, rng *rand.Rand) {
 		from := &run{rig: newRig(t), m: newModel(), rng: rng}
 		for _, s := range anyHistory(rng, 80) {
 			from.carryOut(s)

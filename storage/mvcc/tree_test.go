@@ -1,7 +1,6 @@
 package mvcc
 
 import (
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -10,27 +9,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/env"
 )
-
-var treeSeed = flag.Uint64("tree.seed", 0, "the one seed that tests of the tree run with; 0: some at random")
 
 // TestTree compares a tree with a map after every few changes, and the copies taken on the way once it has gone on. Runs of
 // keys in order, forwards and backwards, and of removals make it split, join and share in every place.
 func TestTree(t *testing.T) {
-	seeds := []uint64{*treeSeed}
-	if *treeSeed == 0 {
-		seeds = nil
-		for range 20 {
-			seeds = append(seeds, rand.Uint64())
-		}
-	}
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Logf("again: go test -run TestTree ./storage/mvcc -tree.seed=%d", seed)
-			testTree(t, rand.New(rand.NewPCG(seed, 0)))
-		})
-	}
+	testkit.RunSeeds(t, testkit.Size(5, 20), testTree)
 }
 
 func testTree(t *testing.T, rng *rand.Rand) {

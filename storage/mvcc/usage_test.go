@@ -7,11 +7,13 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // Each key's usage is the size of its rows in the model, through compactions, compressed flushes and restarts.
 func TestUsageMatchesModel(t *testing.T) {
-	forSeeds(t, 10, func(t *testing.T, rng *rand.Rand) {
+	testkit.RunSeeds(t, 10, func(t *testing.T, rng *rand.Rand) {
 		r, m := newRig(t), newModel()
 		r.compress = true
 		for step := range 400 {

@@ -10,6 +10,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
@@ -93,7 +94,7 @@ func TestVerifierKnowsTheRevision(t *testing.T) {
 // TestVerifierBesideWrites puts, deletes, compacts and flushes between the slices: nothing is found, and no transaction of
 // an earlier slice is still open.
 func TestVerifierBesideWrites(t *testing.T) {
-	forSeeds(t, 20, func(t *testing.T, rng *rand.Rand) {
+	testkit.RunSeeds(t, 20, func(t *testing.T, rng *rand.Rand) {
 		r := newRig(t)
 		compactions, slices := 0, 0
 		something := func() {

@@ -1,5 +1,5 @@
-// Package snap keeps whole copies of the state in files, to be sent to followers whose entries are gone, and received
-// from leaders. It knows nothing of what the content means.
+// Package snap defines the format in which members transfer their state, and does not interpret the content. A running member sends and
+// verifies the format as a stream ([Send], [Expect]). Files are written only by disaster recovery and by older builds.
 //
 // This package is an implementation detail of QuorumKV and is not meant for users.
 //

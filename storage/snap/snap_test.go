@@ -7,9 +7,7 @@ import (
 	"io"
 	iofs "io/fs"
 	"math/rand/v2"
-	"os"
 	"path"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -17,6 +15,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 )
@@ -25,27 +24,11 @@ const testDir = "snap"
 
 var testMeta = Meta{Index: 300, Term: 7, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}}
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
-// eachSeed runs f for a fixed list of seeds, or for QUORUMKV_SEED alone.
-func eachSeed(t *testing.T, n uint64, f func(t *testing.T, seed uint64)) {
-	t.Helper()
-	first, last := uint64(1), n
-	if s := os.Getenv("QUORUMKV_SEED"); s != "" {
-		seed, err := strconv.ParseUint(s, 0, 64)
-		must(t, err)
-		first, last = seed, seed
-	}
-	for seed := first; seed <= last; seed++ {
+func eachSeed(t *testing.T, n int, f func(t *testing.T, seed uint64)) {
+	for seed := range testkit.FixedSeeds(t, n) {
 		f(t, seed)
-		if t.Failed() {
-			t.Fatalf("seed %d; repeat with: QUORUMKV_SEED=%d go test ./storage/snap -run '^%s$'", seed, seed, t.Name())
-		}
 	}
 }
 

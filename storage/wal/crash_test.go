@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 )
@@ -41,7 +41,7 @@ func TestCrashImages(t *testing.T) {
 		}
 	})
 	t.Logf("%d crash images, %d with a torn tail", images, torn)
-	if os.Getenv("QUORUMKV_SEED") == "" && (images < least || torn < least/20) {
+	if !testkit.Replaying() && (images < least || torn < least/20) {
 		t.Errorf("only %d images (%d torn), want %d", images, torn, least)
 	}
 }

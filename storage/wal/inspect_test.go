@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 )
 
@@ -49,7 +49,7 @@ func TestInspectIsOpen(t *testing.T) {
 	})
 	t.Log(seen)
 	for _, outcome := range []string{"opens", "corrupt", "corrupt and whole"} {
-		if seen[outcome] == 0 && os.Getenv("QUORUMKV_SEED") == "" {
+		if seen[outcome] == 0 && !testkit.Replaying() {
 			t.Errorf("no log was ever %s", outcome)
 		}
 	}

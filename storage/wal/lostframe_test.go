@@ -3,13 +3,13 @@ package wal
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 )
@@ -59,7 +59,7 @@ func TestLostFrames(t *testing.T) {
 		}
 	})
 	t.Logf("%d logs with lost entries of which the end was known, %d headers of lost frames", whole, checked)
-	if os.Getenv("QUORUMKV_SEED") == "" && checked < least {
+	if !testkit.Replaying() && checked < least {
 		t.Errorf("only %d headers, want %d", checked, least)
 	}
 }

@@ -5,35 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 )
 
-// eachSeed runs f for a fixed list of seeds, or for QUORUMKV_SEED alone.
-func eachSeed(t *testing.T, n uint64, f func(t *testing.T, seed uint64)) {
-	t.Helper()
-	seeds := make([]uint64, n)
-	for i := range seeds {
-		seeds[i] = uint64(i) + 1
-	}
-	if s := os.Getenv("QUORUMKV_SEED"); s != "" {
-		seed, err := strconv.ParseUint(s, 0, 64)
-		if err != nil {
-			t.Fatalf("QUORUMKV_SEED: %v", err)
-		}
-		seeds = []uint64{seed}
-	}
-	for _, seed := range seeds {
+func eachSeed(t *testing.T, n int, f func(t *testing.T, seed uint64)) {
+	for seed := range testkit.FixedSeeds(t, n) {
 		f(t, seed)
-		if t.Failed() {
-			t.Fatalf("seed %d; repeat with: QUORUMKV_SEED=%d go test ./storage/wal -run '^%s$'", seed, seed, t.Name())
-		}
 	}
 }
 

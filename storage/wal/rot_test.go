@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 )
 
@@ -92,7 +92,7 @@ func TestRotIsNeverSilent(t *testing.T) {
 		}
 	})
 	t.Logf("%d refused as corrupt, %d harmless", corrupt, harmless)
-	if n := corrupt + harmless; os.Getenv("QUORUMKV_SEED") == "" && (n < least || corrupt < n/2) {
+	if n := corrupt + harmless; !testkit.Replaying() && (n < least || corrupt < n/2) {
 		t.Errorf("only %d injuries, %d of them refused: want %d", n, corrupt, least)
 	}
 }

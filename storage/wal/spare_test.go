@@ -3,11 +3,11 @@ package wal
 import (
 	"errors"
 	"math"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 )
@@ -287,7 +287,7 @@ func TestCrashImagesOfReusedSegments(t *testing.T) {
 		}
 	})
 	t.Logf("%d crash images, %d with a reused segment", images, reused)
-	if os.Getenv("QUORUMKV_SEED") == "" && reused < images/3 {
+	if !testkit.Replaying() && reused < images/3 {
 		t.Errorf("only %d of %d images have a reused segment", reused, images)
 	}
 }

@@ -77,7 +77,7 @@ func (t *twin) write(i int, content [twinBytes]byte) error {
 // holds reads a copy from the disk, not from the system's memory, and compares.
 func (t *twin) holds(i int, content [twinBytes]byte) error {
 	off := int64(i) * twinBytes
-	t.file.Forget(off, twinBytes)
+	t.file.Forget(0, 2*twinBytes) // both copies may share a page, and the kernel keeps a page that the range covers only in part
 	var b [twinBytes]byte
 	if err := readAt(t.file, b[:], off); err != nil {
 		return err

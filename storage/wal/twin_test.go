@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 )
 
@@ -94,5 +95,32 @@ func TestLostCopyIsWrittenAgain(t *testing.T) {
 				t.Fatalf("%d writes lost: found version %d, want 3: %v", lost, n, err)
 			}
 		})
+	}
+}
+
+// onePage is a twin's file on a machine whose pages are larger than the file.
+type onePage struct{ env.File }
+
+func (f onePage) Forget(off, length int64) {
+	if off == 0 && length >= 2*twinBytes {
+		f.File.Forget(off, length)
+	}
+}
+
+func TestLostCopyIsNoticedWithLargePages(t *testing.T) {
+	for i := range 2 {
+		f := memfs.New(1, "")
+		copies, err := createTwin(f, "twin", [twinBytes]byte{1})
+		must(t, err)
+		copies.file = onePage{copies.file}
+		f.SetHook(func(op memfs.Op) error {
+			if op.Kind == memfs.OpWrite {
+				return memfs.ErrLost
+			}
+			return nil
+		})
+		if err := copies.write(i, [twinBytes]byte{2}); !errors.Is(err, errNotKept) {
+			t.Errorf("copy %d was lost: %v", i+1, err)
+		}
 	}
 }

@@ -16,11 +16,13 @@ type class struct {
 type filter struct {
 	spec Spec // with the first revision that was not given as Start
 	// oldest is the lowest revision whose state may appear as a previous value.
-	oldest int64
+	oldest    int64
+	replaying bool
 }
 
 func filterOf(d *Due) filter {
 	f := filter{spec: Spec{Key: d.Spec.Key, End: d.Spec.End, Start: d.Next, Options: d.Spec.Options & (NoPut | NoDelete | PrevKV)}}
+	f.replaying = d.replaying
 	if d.Spec.Has(PrevKV) && d.oldest >= d.Next {
 		f.oldest = d.oldest
 	}
@@ -46,17 +48,25 @@ func (f *filter) encodedBytes(v *mvcc.View, e *mvcc.Event) int {
 	return size
 }
 
+// A watcher that had caught up is behind again when it lags by more than behindRevisions, and a batch has more than behindEvents for it.
+// The first condition alone would hold for any watcher after a pause of a busy member, and the second after a large group commit.
+const (
+	behindRevisions = 1000
+	behindEvents    = 128
+)
+
 // deliver moves the members on to a revision. If they get events, it appends a response for each.
 func (k *class) deliver(w *Work, next int64, hasEvents bool, responses []Response) []Response {
 	if next <= k.spec.Start {
 		return responses
 	}
+	behind := k.replaying || w.revision-k.spec.Start > behindRevisions && len(k.events) > behindEvents
 	k.spec.Start, w.advanced = next, true
 	for _, d := range k.members {
 		d.Next = next
 		if hasEvents {
 			d.spoke = true
-			responses = append(responses, Response{ID: d.ID, Fragment: d.Spec.Has(Fragment), Events: k.events, Revision: w.revision})
+			responses = append(responses, Response{ID: d.ID, Fragment: d.Spec.Has(Fragment), Events: k.events, Revision: next - 1, Live: !behind})
 		}
 	}
 	return responses

@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
@@ -18,30 +17,17 @@ import (
 // TestHub lets many watchers on several streams follow a store that changes, is flushed, compacted and replaced by a
 // snapshot, with clients that are slow, and checks each watcher against the full history.
 func TestHub(t *testing.T) {
-	for i := range 40 {
-		seed := rand.Uint64()
-		if i == 0 {
-			seed = 4575627933508620417 // a notice was due to a watcher whose id another one had taken
+	run := func(t *testing.T, seed uint64) {
+		w := newWorld(t, rand.New(rand.NewPCG(seed, 1)))
+		w.hub.step = []budget{1, 2, 5, stepOperations}[w.rng.IntN(4)]
+		for range 800 {
+			w.step()
 		}
-		if s := os.Getenv("QUORUMKV_SEED"); s != "" {
-			var err error
-			if seed, err = strconv.ParseUint(s, 10, 64); err != nil {
-				t.Fatal(err)
-			}
-		}
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			defer func() {
-				if t.Failed() {
-					t.Logf("repeat with: QUORUMKV_SEED=%d go test ./storage/watch -run '^TestHub$'", seed)
-				}
-			}()
-			w := newWorld(t, rand.New(rand.NewPCG(seed, 1)))
-			w.hub.step = []budget{1, 2, 5, stepOperations}[w.rng.IntN(4)]
-			for range 800 {
-				w.step()
-			}
-			w.settle()
-		})
+		w.settle()
+	}
+	t.Run("notification for a reused watcher ID", func(t *testing.T) { run(t, 4575627933508620417) })
+	for seed := range testkit.Seeds(t, 39) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { run(t, seed) })
 	}
 }
 
@@ -347,6 +333,10 @@ func (c *client) receive(r Response) {
 			if more := f.find(c); more != nil && more.Rev.Main == e.Rev.Main {
 				t.Fatalf("revision %d is split", e.Rev.Main)
 			}
+			if r.Revision < e.Rev.Main {
+				t.Fatalf("a response of revision %d has an event of revision %d", r.Revision, e.Rev.Main)
+			}
+			f.upTo(c, r.Revision)
 		}
 	}
 }

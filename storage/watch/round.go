@@ -2,13 +2,12 @@ package watch
 
 import "time"
 
-// An event that very many watchers wait for costs a response for each of them, and so does the next one. When events come
-// faster than responses can be made, each response had better carry several. So after a round of responses the streams
-// that took part in it rest, for a time that grows with their number, and meanwhile their events gather. The first event
-// after a quiet time always goes at once.
+// An event that very many watchers wait for costs a read, a wake-up and a network write for each of their streams, and so does the next
+// one. After a round of responses, the streams that took part in it therefore rest for a time that grows with their number, and the
+// events that arrive meanwhile share that cost. The first event after a quiet time always goes at once.
 const (
-	// restPerResponse bounds a node to 50,000 responses a second to those who wait for the same events, more or less what
-	// one core of a server does.
+	// restPerResponse bounds a node to 50,000 batches a second for watchers of the same events, which is about what one core
+	// of a server does.
 	restPerResponse = 20 * time.Microsecond
 	// shortestRest is what is worth a timer: streams do not rest for less.
 	shortestRest = 10 * restPerResponse

@@ -61,7 +61,7 @@ func (s *Stream) Create(id int64, spec Spec) {
 	revision := h.newest.Revision()
 	w := &watcher{
 		id: id, stream: s, group: h.ranges.at(keys), start: spec.Start, options: spec.Options,
-		compacted: h.newest.CompactRevision(),
+		compacted: h.newest.CompactRevision(), replaying: spec.Start != 0 && spec.Start <= revision,
 	}
 	if w.start == 0 {
 		w.start = revision + 1
@@ -157,6 +157,7 @@ func (s *Stream) took(w *watcher, d *Due, revision int64) {
 		invariant.Check(false, "watcher %d goes back from revision %d to %d", w.id, w.next, d.Next)
 	}
 	w.spoke = w.spoke || d.spoke
+	w.replaying = w.replaying && d.Next <= revision
 	switch {
 	case d.Compacted > 0 || d.canceled:
 		s.remove(w)
@@ -286,7 +287,7 @@ func (s *Stream) takeDue(most int) []Due {
 	list := make([]Due, len(s.out))
 	for i, w := range s.out {
 		w.become(out)
-		list[i] = Due{ID: w.id, Spec: w.spec(), Next: w.next, oldest: w.compacted}
+		list[i] = Due{ID: w.id, Spec: w.spec(), Next: w.next, oldest: w.compacted, replaying: w.replaying}
 		if w.lost() {
 			list[i].Compacted = s.hub.newest.CompactRevision()
 		}

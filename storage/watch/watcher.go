@@ -31,6 +31,7 @@ type watcher struct {
 	options   Options
 	state     state
 	spoke     bool // it was given events since the last round of notices
+	replaying bool // it started in the past, and has not caught up yet
 }
 
 // lost reports whether its start was compacted when it was created.

@@ -69,9 +69,10 @@ type Due struct {
 	// created in time may get compacted revisions as long as they are in memory.
 	Compacted int64
 	// oldest is the lowest revision whose state the watcher may see.
-	oldest   int64
-	spoke    bool
-	canceled bool // by Large.Cancel
+	oldest    int64
+	replaying bool
+	spoke     bool
+	canceled  bool // by Large.Cancel
 }
 
 // Event is a change, with what the key had before if the watcher wants to know.
@@ -87,8 +88,12 @@ type Response struct {
 	Fragment  bool // allowed
 	Events    []Event
 	Compacted int64
-	// Revision is the store's, the same in all that one Read returns; in a notice everything up to it has been given.
+	// Revision is the one up to which the watcher has been given everything, so that a client can resume after it. When the watcher
+	// ends, it is the store's.
 	Revision int64
+	// Live says that the watcher is not behind. As in etcd, its client then gets each revision in a message of its own: some clients read
+	// only the first event of a message.
+	Live bool
 }
 
 func (s *Spec) wants(e *mvcc.Event) bool {

@@ -3,13 +3,13 @@ package backup
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 	"github.com/quorumkv/quorumkv/test/s3test"
 )
@@ -18,18 +18,14 @@ import (
 func TestBucketDocument(t *testing.T) {
 	t.Parallel()
 	needAge(t)
-	page, err := os.ReadFile("../../docs/backup-s3.md")
-	must(t, err)
 	bucket, c, dir := s3test.Start(t), single(t, cluster.QuorumKV(t)), t.TempDir()
 	placeholders := strings.NewReplacer(
 		"s3://BUCKET", bucket.URL(""), "=ACCESS_KEY", "="+s3test.AccessKey, "=SECRET_KEY", "="+s3test.SecretKey, "eu-central-1", s3test.Region,
 		":32379", ":"+strconv.Itoa(cluster.ReservePort(t)), ":32380", ":"+strconv.Itoa(cluster.ReservePort(t)))
 	var blocks []string
 	for _, heading := range []string{"Back up and verify a restore", "Encryption"} {
-		_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
-		section, _, _ = strings.Cut(section, "\n## ")
-		for _, match := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
-			blocks = append(blocks, strings.TrimSpace(placeholders.Replace(match[1])))
+		for _, block := range testkit.ShellBlocks(t, "../../docs/backup-s3.md", heading) {
+			blocks = append(blocks, strings.TrimSpace(placeholders.Replace(block)))
 		}
 	}
 

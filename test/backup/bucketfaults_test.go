@@ -80,7 +80,9 @@ func (s site) backUp(t *testing.T, h host, prefix string, segments int) string {
 	t.Helper()
 	run := h.start("backup", "run", "--to", s.bucket.URL(prefix))
 	for start := time.Now(); time.Since(start) < bucketTimeout; time.Sleep(100 * time.Millisecond) {
-		if found, _ := filepath.Glob(filepath.Join(s.bucket.Dir, prefix, "*", "*.revs.age")); len(found) >= segments {
+		// Segments are uploaded while the snapshot is still being saved, and a stop deletes a chain that has no manifest yet.
+		manifests, _ := filepath.Glob(filepath.Join(s.bucket.Dir, prefix, "*", "complete"))
+		if found, _ := filepath.Glob(filepath.Join(s.bucket.Dir, prefix, "*", "*.revs.age")); len(found) >= segments && len(manifests) > 0 {
 			stop(t, run, unix.SIGTERM)
 			return filepath.Dir(found[0])
 		}

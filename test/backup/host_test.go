@@ -4,19 +4,18 @@ import (
 	"bytes"
 	"encoding/json"
 	"io/fs"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"filippo.io/age"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 	"github.com/quorumkv/quorumkv/test/s3test"
 )
@@ -132,12 +131,7 @@ func newKey(t *testing.T) (recipient, identity string) {
 	return key.Recipient().String(), identity
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 func needAge(t *testing.T) {
 	t.Helper()
@@ -149,14 +143,7 @@ func needAge(t *testing.T) {
 // flakyProxy fails or delays every fourth request on average. It never fails three in a row, so retries succeed.
 func flakyProxy(t *testing.T, s *s3test.Server) *s3test.Proxy {
 	t.Helper()
-	seed := rand.Uint64()
-	if text := os.Getenv("QUORUMKV_TEST_SEED"); text != "" {
-		var err error
-		seed, err = strconv.ParseUint(text, 10, 64)
-		must(t, err)
-	}
-	t.Logf("repeat with: cd test && QUORUMKV_TEST_SEED=%d go test -count=1 ./backup -run '^%s$'", seed, t.Name())
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := testkit.Rand(t)
 	faults := []s3test.Fault{s3test.DropRequest, s3test.CutRequest, s3test.DropResponse, s3test.CutResponse, s3test.Delay(700 * time.Millisecond)}
 	inARow := map[string]int{}
 	return s.Proxy(t, func(_ int, r *http.Request) s3test.Fault {

@@ -22,10 +22,11 @@ const (
 
 // Names of the figures of the base load.
 const (
-	smallWriteP99 = "small writes p99"
-	largeWriteP99 = "6 KB writes p99"
-	readP99       = "reads p99"
-	leasesLost    = "leases lost"
+	smallWriteP99   = "small writes p99"
+	largeWriteP99   = "6 KB writes p99"
+	readP99         = "reads p99"
+	leasesLost      = "leases lost"
+	usualLeasesLost = "leases of 10 s lost"
 )
 
 // keysUnder numbers the keys under a prefix.
@@ -114,6 +115,9 @@ func (y *tally) percentileWithErrors(percent int) time.Duration {
 // shortTTL is the shortest TTL that etcd grants with its default election timeout, in seconds.
 const shortTTL = 2
 
+// usualTTL is a common TTL of locks and registrations, in seconds.
+const usualTTL = 10
+
 // grantLease grants a lease through one member.
 func (t *turn) grantLease(node int, ttl int64) (id clientv3.LeaseID) {
 	err := retry(t.ctx, func(ctx context.Context) error {
@@ -129,12 +133,12 @@ func (t *turn) grantLease(node int, ttl int64) (id clientv3.LeaseID) {
 	return id
 }
 
-// holdLeases keeps one short lease alive through each member until the row ends. A lease is lost when etcd's client gives it up: the
+// holdLeases keeps one lease alive through each member until the row ends. A lease is lost when etcd's client gives it up: the
 // server has reported its expiry, or has confirmed no renewal for a whole TTL.
-func (t *turn) holdLeases() (lost func() int64) {
+func (t *turn) holdLeases(ttl int64) (lost func() int64) {
 	var count atomic.Int64
 	for i := range t.s.cluster.Nodes {
-		renewals, err := t.s.cluster.Client(i).KeepAlive(t.ctx, t.grantLease(i, shortTTL))
+		renewals, err := t.s.cluster.Client(i).KeepAlive(t.ctx, t.grantLease(i, ttl))
 		if err != nil {
 			t.h.Fatalf("renew a lease on %s: %v", t.s.name, err)
 		}

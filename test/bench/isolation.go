@@ -98,7 +98,7 @@ func (t *turn) beside(aloneFor time.Duration, j job, longer time.Duration) sampl
 	alone := t.underBaseLoad(func() { t.wait(aloneFor) })
 	baseCores := (t.s.cpu() - cpu).Seconds() / time.Since(begin).Seconds()
 
-	term, lostLeases := t.term(), t.holdLeases()
+	term, lostShort, lostUsual := t.term(), t.holdLeases(shortTTL), t.holdLeases(usualTTL)
 	begin, cpu = time.Now(), t.s.cpu()
 	var heavy, found sample
 	// A member that has died has no memory to read; isolated reports it.
@@ -112,7 +112,7 @@ func (t *turn) beside(aloneFor time.Duration, j job, longer time.Duration) sampl
 	found[elections] = float64(t.term() - term)
 	found[totalCPU] = (t.s.cpu() - cpu).Seconds()
 	found[extraCPU] = max(0, found[totalCPU]-baseCores*time.Since(begin).Seconds())
-	found[leasesLost] = float64(lostLeases())
+	found[leasesLost], found[usualLeasesLost] = float64(lostShort()), float64(lostUsual())
 	found[memoryPeak] = float64(memory)
 	found[errorCount] += alone[errorCount]
 	found[aloneWriteP99], found[writeSlowdown] = alone[smallWriteP99], found[smallWriteP99]/alone[smallWriteP99]

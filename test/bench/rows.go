@@ -334,7 +334,8 @@ var isolationRows = []row{
 				unit: times, own: 1, small: true},
 			counted("Failed heavy client requests", heavyErrors),
 			baseErrors,
-			counted("Other leases lost", leasesLost),
+			never("Leases of 10 s lost", usualLeasesLost),
+			counted("Leases of 2 s lost", leasesLost),
 		}},
 }
 

@@ -26,7 +26,7 @@ func toolRow(clients, requests int, args ...string) func(*turn) sample {
 		for _, n := range t.s.cluster.Nodes {
 			endpoints = append(endpoints, n.ClientAddr)
 		}
-		path := cluster.Compiled(t.h, "benchmark", "ETCD_BENCHMARK_BIN", "benchmark", "go.etcd.io/etcd/v3/tools/benchmark")
+		path := cluster.EtcdBenchmark(t.h)
 		cmd := exec.CommandContext(t.ctx, path, append([]string{
 			"--endpoints=" + strings.Join(endpoints, ","), "--clients=" + strconv.Itoa(clients), "--conns=" + strconv.Itoa(min(clients, toolConns)),
 			"--total=" + strconv.Itoa(total), "--precise",

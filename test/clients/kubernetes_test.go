@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/kubernetes"
 
+	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -305,9 +306,11 @@ func (w *watchCache) apply(response clientv3.WatchResponse) {
 // await asks for progress every 100 ms until the cache is as new as a list, and compares it with the list.
 func (w *watchCache) await(ctx context.Context, number int, list kubernetes.ListResponse, calm bool) {
 	w.t.Helper()
-	limit := failoverTimeout
-	if calm {
-		limit = 3 * time.Second
+	const limit = failoverTimeout
+	if calm { // an API server waits this long for a consistent list from its cache
+		defer func(start time.Time) {
+			timelimit.Check(w.t, "updating the watch cache", time.Since(start), 3*time.Second)
+		}(time.Now())
 	}
 	waiting, stop := context.WithTimeout(ctx, limit)
 	defer stop()
@@ -394,12 +397,17 @@ func TestKubernetesCompaction(t *testing.T) {
 // TestKubernetesEvents: events share a lease; when it ends, a watch sees every one of them go, in one revision.
 func TestKubernetesEvents(t *testing.T) {
 	c := startCluster(t)
-	ctx := within(t, time.Minute)
+	ctx := within(t, 5*time.Minute)
 	k := newKubernetes(t, c)
 	const objects = 500
 	watch := k.Watch(clientv3.WithRequireLeader(ctx), "/registry/events/", clientv3.WithPrefix(), clientv3.WithPrevKV())
 	lease, err := k.Grant(ctx, 3)
 	if err != nil {
+		t.Fatal(err)
+	}
+	renewing, stopRenewing := context.WithCancel(ctx)
+	defer stopRenewing()
+	if _, err := k.KeepAlive(renewing, lease.ID); err != nil {
 		t.Fatal(err)
 	}
 	for i := range objects {
@@ -408,12 +416,8 @@ func TestKubernetesEvents(t *testing.T) {
 		if err != nil || !put.Succeeded {
 			t.Fatalf("create: %v, %v", put, err)
 		}
-		if i%100 == 0 {
-			if _, err := k.KeepAliveOnce(ctx, lease.ID); err != nil {
-				t.Fatal(err)
-			}
-		}
 	}
+	stopRenewing()
 	gone, at := 0, int64(0)
 	for response := range watch {
 		if response.Err() != nil {

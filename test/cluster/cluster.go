@@ -35,6 +35,14 @@ type Config struct {
 	// InMemory: data directories are in memory, where the machine has room there. This is for tests of answers alone: they wait for no
 	// disk, and leave it to the tests that are about one.
 	InMemory bool
+	// Host places a node on a host of its own, for example one from package hosts. By default all nodes share loopback.
+	Host func(name string) Host
+}
+
+// Host is a network namespace in which a node runs, on etcd's default ports.
+type Host struct {
+	IP    string
+	Enter []string // a command that executes its further arguments in the namespace, without forking
 }
 
 // Cluster is a set of nodes that know each other.
@@ -103,13 +111,18 @@ func (c *Cluster) layOut() *Node {
 	}
 	c.names++
 	n := &Node{
-		Name:       "n" + strconv.Itoa(c.names),
-		ClientAddr: fmt.Sprintf("127.0.0.1:%d", ReservePort(c.t)),
-		PeerAddr:   fmt.Sprintf("127.0.0.1:%d", ReservePort(c.t)),
-		t:          c.t,
-		tls:        c.cfg.TLS,
-		program:    c.cfg.Program,
-		work:       c.root,
+		Name:    "n" + strconv.Itoa(c.names),
+		t:       c.t,
+		tls:     c.cfg.TLS,
+		program: c.cfg.Program,
+		work:    c.root,
+	}
+	if c.cfg.Host != nil {
+		host := c.cfg.Host(n.Name)
+		n.ClientAddr, n.PeerAddr, n.enter = host.IP+":2379", host.IP+":2380", host.Enter
+	} else {
+		n.ClientAddr = fmt.Sprintf("127.0.0.1:%d", ReservePort(c.t))
+		n.PeerAddr = fmt.Sprintf("127.0.0.1:%d", ReservePort(c.t))
 	}
 	n.peerURL = scheme + n.PeerAddr
 	listen := n.peerURL

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // TestLife walks one cluster through everything the harness can do to it.
@@ -71,7 +73,7 @@ func TestLife(t *testing.T) {
 
 func put(t *testing.T, c *Cluster, key, value string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Timeout)
 	defer cancel()
 	if _, err := c.Client(c.Leader()).Put(ctx, key, value); err != nil {
 		t.Fatalf("put %s: %v", key, err)

@@ -35,6 +35,7 @@ type Node struct {
 	peerURL    string
 	program    Program
 	args       []string
+	enter      []string // see Host
 	cgroup     *Cgroup  // nil: the test's own
 	proc       *process // nil before the first start
 	earlier    []string // what earlier processes printed last
@@ -103,6 +104,9 @@ func (n *Node) Start() {
 		n.earlier = n.earlier[max(0, len(n.earlier)-200):]
 	}
 	path, args := n.program.Path, n.args
+	if len(n.enter) > 0 {
+		path, args = n.enter[0], slices.Concat(n.enter[1:], []string{path}, args)
+	}
 	if n.cgroup != nil {
 		path, args = n.cgroup.wrap(path, args)
 	}

@@ -77,6 +77,31 @@ func Etcdutl(t T) string {
 	return compiled(t, "ETCDUTL_BIN", "etcdutl", "go.etcd.io/etcd/etcdutl/v3")
 }
 
+// EtcdBenchmark returns the path of etcd's benchmark tool, built on first use.
+func EtcdBenchmark(t T) string {
+	t.Helper()
+	return Compiled(t, "benchmark", "ETCD_BENCHMARK_BIN", "benchmark", "go.etcd.io/etcd/v3/tools/benchmark")
+}
+
+// S3Server returns the path of the S3 server, built on first use.
+func S3Server(t T) string {
+	t.Helper()
+	return Compiled(t, "s3server", "S3SERVER_BIN", "s3server", ".")
+}
+
+// KubernetesRelease is the version of k8s.io/kubernetes in kubernetes/programs/go.mod.
+const KubernetesRelease = "v1.37.3"
+
+// Kubernetes returns the path of a Kubernetes program such as kubectl, built on first use. That takes several minutes.
+func Kubernetes(t T, name string) string {
+	t.Helper()
+	// The programs compare their versions with each other, and get them from the linker.
+	const version = "k8s.io/component-base/version."
+	variable := strings.ToUpper(strings.ReplaceAll(name, "-", "_")) + "_BIN"
+	return Compiled(t, "kubernetes/programs", variable, name, "k8s.io/kubernetes/cmd/"+name,
+		"-ldflags=-s -w -X "+version+"gitVersion="+KubernetesRelease+" -X "+version+"gitMajor=1 -X "+version+"gitMinor=37")
+}
+
 // built finds a binary that the repository's Makefile made.
 func built(t T, variable, name string) string {
 	t.Helper()

@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.uber.org/zap"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/server/compactor"
 )
 
@@ -86,8 +87,7 @@ func (h ours) Compact(_ context.Context, revision int64) error {
 // that come and go, and compactions that fail. Both have to try the same compactions at the same times, so that the same history
 // is left over. No time passes: the clock is the test's.
 func TestAutoCompaction(t *testing.T) {
-	seed := setting(t, seedEnv, rand.Uint64())
-	t.Logf("repeat with: cd test && %s=%d go test -count=1 -run TestAutoCompaction ./differential", seedEnv, seed)
+	seed := testkit.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	attempts := 0
 	for _, c := range []struct {

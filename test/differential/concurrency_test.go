@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/testing/protocmp"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -34,14 +35,13 @@ var contestKinds = []string{"lock: at once", "lock: after waiting", "lock: again
 	"leader", "leader: none", "unlock", "unlock: nothing", "observed"}
 
 // contestTimeout ends a wait for what must happen now.
-const contestTimeout = 10 * time.Second
+const contestTimeout = testkit.Timeout
 
 // TestLocksAndElections plays the same contests for locks and offices on etcd and the server under test, through their
 // services. A model knows who waits for whom, and so which calls have to be answered now; every answer is compared, with
 // its key and its revision. Nobody else writes, so revisions are the same.
 func TestLocksAndElections(t *testing.T) {
-	seed := setting(t, seedEnv, rand.Uint64())
-	t.Logf("repeat with: cd test && %s=%d go test -count=1 -run TestLocksAndElections ./differential", seedEnv, seed)
+	seed := testkit.Seed(t)
 	a := newArena(t, seed)
 	missing := func() []string {
 		return slices.DeleteFunc(slices.Clone(contestKinds), func(kind string) bool { return a.counts[kind] > 0 })

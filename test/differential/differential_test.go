@@ -11,11 +11,11 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
 const (
-	seedEnv     = "QUORUMKV_TEST_SEED"
 	requestsEnv = "QUORUMKV_DIFFERENTIAL_REQUESTS"
 	soakEnv     = "QUORUMKV_SOAK"
 
@@ -51,7 +51,7 @@ func (r *runner) campaign(t *testing.T, c campaign) {
 	if testing.Short() {
 		requests = min(requests, shortRequests)
 	}
-	seed := setting(t, seedEnv, rand.Uint64())
+	seed := testkit.Seed(t)
 	var soak time.Duration
 	if text := os.Getenv(soakEnv); text != "" {
 		var err error
@@ -60,7 +60,7 @@ func (r *runner) campaign(t *testing.T, c campaign) {
 		}
 	}
 	repeat := func(seed, requests uint64) string {
-		return fmt.Sprintf("%s=%d %s=%d go test -count=1 -run '^%s$' ./differential", seedEnv, seed, requestsEnv, requests, t.Name())
+		return fmt.Sprintf("%s=%d %s=%d go test -count=1 -run '^%s$' ./differential", testkit.SeedEnv, seed, requestsEnv, requests, t.Name())
 	}
 	begin := time.Now()
 	unfinished := func() bool {

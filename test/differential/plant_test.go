@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 	"github.com/quorumkv/quorumkv/test/script"
 )
@@ -73,8 +74,7 @@ func TestPlanted(t *testing.T) {
 			}
 		}},
 	}
-	seed := setting(t, seedEnv, rand.Uint64())
-	t.Logf("repeat with: cd test && %s=%d go test -count=1 -run TestPlanted ./differential", seedEnv, seed)
+	seed := testkit.Seed(t)
 	truth := start(t, cluster.Config{Nodes: 1, Program: cluster.Etcd(t), Flags: etcdFlags})
 	other := start(t, cluster.Config{Nodes: 1, Program: cluster.Etcd(t), Flags: etcdFlags})
 	for _, plant := range plants {
@@ -111,8 +111,7 @@ func (r *runner) findPlanted(t *testing.T, seed uint64, budget time.Duration) *s
 
 // TestScript prints generated requests as a script and reads them back.
 func TestScript(t *testing.T) {
-	seed := setting(t, seedEnv, rand.Uint64())
-	t.Logf("repeat with: cd test && %s=%d go test -count=1 -run TestScript ./differential", seedEnv, seed)
+	seed := testkit.Seed(t)
 	s := &state{revision: 1000, base: 900, compacted: 950, asked: map[int64]bool{}}
 	g := &generator{state: s, rng: rand.New(rand.NewPCG(seed, 0)), skipped: func(any) bool { return false }}
 	for i := range 10_000 {

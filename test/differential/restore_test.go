@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -126,7 +126,7 @@ func saveSnapshot(t *testing.T, from *processes, name string) {
 // restore` makes of a snapshot of etcd; or both are replaced, each by what its own tool makes of a snapshot of QuorumKV. All answers before
 // and after, and HashKV, have to be equal.
 func TestRestore(t *testing.T) {
-	seed := setting(t, seedEnv, rand.Uint64())
+	seed := testkit.Seed(t)
 	length, histories := 600, uint64(4)
 	if testing.Short() {
 		histories = 2
@@ -143,7 +143,6 @@ func TestRestore(t *testing.T) {
 		h, found := r.history(seed+n, length, true)
 		if found != nil {
 			t.Errorf("history %d is answered differently\n%s", n, found)
-			t.Errorf("repeat with: cd test && %s=%d go test -count=1 -run TestRestore ./differential", seedEnv, seed)
 			report(t, shrink(r.pair, h, shrinkBudget), fmt.Sprintf("failed-restore-%d.txt", seed+n))
 			return
 		}
@@ -155,5 +154,4 @@ func TestRestore(t *testing.T) {
 		t.Errorf("etcd was restored %d times from our snapshots, and we %d times", oracle.n, ours.times[1])
 	}
 	t.Logf("%d requests, %d restores of etcd's snapshots and %d of our own, by both", r.requests, ours.times[0], ours.times[1])
-	t.Logf("repeat with: cd test && %s=%d go test -count=1 -run TestRestore ./differential", seedEnv, seed)
 }

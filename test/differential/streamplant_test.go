@@ -1,7 +1,6 @@
 package differential
 
 import (
-	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -9,6 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -94,8 +94,7 @@ func TestPlantedStreams(t *testing.T) {
 			}
 		})},
 	}
-	seed := setting(t, seedEnv, rand.Uint64())
-	t.Logf("repeat with: cd test && %s=%d go test -count=1 -run TestPlantedStreams ./differential", seedEnv, seed)
+	seed := testkit.Seed(t)
 	cfg := cluster.Config{Nodes: 1, Program: cluster.Etcd(t), Flags: etcdFlags}
 	want, got := start(t, cfg), start(t, cfg)
 	for _, plant := range plants {

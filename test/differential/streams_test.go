@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -33,7 +34,7 @@ func TestStreams(t *testing.T) {
 	if testing.Short() {
 		acts = min(acts, shortActs)
 	}
-	seed := setting(t, seedEnv, rand.Uint64())
+	seed := testkit.Seed(t)
 	var soak time.Duration
 	if text := os.Getenv(soakEnv); text != "" {
 		var err error
@@ -41,7 +42,7 @@ func TestStreams(t *testing.T) {
 			t.Fatalf("%s: %v", soakEnv, err)
 		}
 	}
-	t.Logf("repeat with: cd test && %s=%d %s=%d go test -count=1 -run '^TestStreams$' ./differential", seedEnv, seed, actsEnv, acts)
+	t.Logf("repeat with: cd test && %s=%d %s=%d go test -count=1 -run '^TestStreams$' ./differential", testkit.SeedEnv, seed, actsEnv, acts)
 	stage := newStage(t)
 	begin := time.Now()
 	done := 0
@@ -57,7 +58,7 @@ func TestStreams(t *testing.T) {
 			continue
 		}
 		t.Errorf("history %d: %v", n, err)
-		t.Errorf("as it was: %s=%d %s=%d go test -count=1 -run '^TestStreams$' ./differential", seedEnv, seed+n, actsEnv, length)
+		t.Errorf("as it was: %s=%d %s=%d go test -count=1 -run '^TestStreams$' ./differential", testkit.SeedEnv, seed+n, actsEnv, length)
 		shorter, base, err := stage.shrink(played, base, shrinkBudget)
 		if err == nil {
 			t.Errorf("it did not come back when it was repeated: it depends on timing. The history was:\n%s",
@@ -218,8 +219,7 @@ func (s *stage) shrink(acts []act, base int64, budget time.Duration) (shortest [
 
 // TestActScript prints generated acts and reads them back.
 func TestActScript(t *testing.T) {
-	seed := setting(t, seedEnv, rand.Uint64())
-	t.Logf("repeat with: cd test && %s=%d go test -count=1 -run TestActScript ./differential", seedEnv, seed)
+	seed := testkit.Seed(t)
 	s := &state{revision: 1000, base: 900, compacted: 950, asked: map[int64]bool{}}
 	g := &generator{state: s, rng: rand.New(rand.NewPCG(seed, 0)), leases: true, skipped: func(any) bool { return false }}
 	for range 2000 {

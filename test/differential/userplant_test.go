@@ -1,7 +1,6 @@
 package differential
 
 import (
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -36,8 +36,7 @@ func (n nestedUnchecked) ask(_, client int, request any) answer {
 
 // TestPlantedUsers plants a missing check between two real etcds: it has to be found, and shrunk.
 func TestPlantedUsers(t *testing.T) {
-	seed := setting(t, seedEnv, rand.Uint64())
-	t.Logf("repeat with: cd test && %s=%d go test -count=1 -run TestPlantedUsers ./differential", seedEnv, seed)
+	seed := testkit.Seed(t)
 	config := cluster.Config{User: root, Password: rootPassword, Nodes: 1, Program: cluster.Etcd(t), Flags: append(userFlags, etcdFlags...)}
 	r := newRunner(newPair(start(t, config), nestedUnchecked{start(t, config)}))
 	r.pair.users, r.pair.leases = true, true

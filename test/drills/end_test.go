@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/internal/drill"
 	"github.com/quorumkv/quorumkv/internal/drill/report"
@@ -24,7 +25,7 @@ func begin(t *testing.T, c *cluster.Cluster, dir string) *cluster.Command {
 	d := cluster.Background(t, cluster.Quorumctl(t), []string{"drill", "split-brain", "--drills-token", token, "--report", dir,
 		"--endpoints", strings.Join(c.Endpoints(), ",")})
 	d.AwaitLine("cut off from the majority", limit)
-	await(t, "rules hold", 10*time.Second, func() bool { return active(t, c) > 0 }) // the line comes first
+	testkit.Eventually(t, "rules hold", func() bool { return active(t, c) > 0 }) // the line comes first
 	return d
 }
 
@@ -104,7 +105,7 @@ func TestInterruptedDrill(t *testing.T) {
 	if err := json.Unmarshal(text, &r); err != nil || r.Verdict != report.Interrupted || len(r.Violations) > 0 {
 		t.Errorf("%v, verdict %q: %s", err, r.Verdict, r.Summary)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Timeout)
 	defer cancel()
 	left, err := c.Client().Get(ctx, drill.Prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if err != nil || left.Count != 0 {

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/server/drillpb"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
@@ -32,7 +33,7 @@ func drillable(t *testing.T) *cluster.Cluster {
 // faults asks a member which rules it has, and until when.
 func faults(t *testing.T, c *cluster.Cluster, node int) *drillpb.GetFaultsResponse {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Timeout)
 	defer cancel()
 	ctx = metadata.AppendToOutgoingContext(ctx, drillpb.TokenKey, token)
 	r, err := drillpb.NewDrillClient(c.Client(node).ActiveConnection()).GetFaults(ctx, &drillpb.GetFaultsRequest{})

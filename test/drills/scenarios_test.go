@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/drill"
 	"github.com/quorumkv/quorumkv/internal/drill/report"
 )
@@ -81,9 +82,10 @@ func passes(t *testing.T, scenario, members string, short []string, always ...st
 	} else {
 		short = nil
 	}
+	seed := fmt.Sprint(testkit.Seed(t))
 	for n := 1; ; n++ {
 		dir := filepath.Join(reports, fmt.Sprintf("%s-%s%s-%d", scenario, members, strings.Join(always, ""), n))
-		args := append([]string{"drill", scenario, "--local", members, "--report", dir}, slices.Concat(always, short)...)
+		args := append([]string{"drill", scenario, "--local", members, "--report", dir, "--seed", seed}, slices.Concat(always, short)...)
 		got := quorumctl(t, args...)
 		if got.code == 0 || got.code == 1 && acceptable(readReport(t, dir)) {
 			r := readReport(t, dir)

@@ -2,17 +2,14 @@ package drills
 
 import (
 	"context"
-	"math/rand/v2"
-	"os"
 	"strconv"
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/drill"
 	"github.com/quorumkv/quorumkv/internal/drill/history"
 )
-
-const seedEnv = "QUORUMKV_TEST_SEED"
 
 // The split-brain drill passes when it is the engine that takes the leader off the network.
 func TestSplitBrainDocker(t *testing.T) {
@@ -21,7 +18,7 @@ func TestSplitBrainDocker(t *testing.T) {
 	if !ok {
 		t.Fatal("there is no scenario split-brain")
 	}
-	seed := testSeed(t)
+	seed := testkit.Seed(t)
 	watching, stop := context.WithCancel(t.Context())
 	defer stop()
 	isolated := make(chan map[string]bool, 1) // from the watch below, once
@@ -29,7 +26,7 @@ func TestSplitBrainDocker(t *testing.T) {
 
 	rep, h, err := drill.Run(t.Context(), c, scenario, drill.Options{
 		// Round 1 is the one that cuts a minority off; the others need messages to be lost in one direction, or by pair.
-		Rounds: 1, Seed: seed, Command: seedEnv + "=" + strconv.FormatUint(seed, 10) + " make drills-docker",
+		Rounds: 1, Seed: seed, Command: testkit.SeedEnv + "=" + strconv.FormatUint(seed, 10) + " make drills-docker",
 	}, newsOf{t})
 	if err != nil {
 		t.Fatal(err)
@@ -105,17 +102,4 @@ func (n newsOf) Observe(p drill.Progress) {
 	if p.Line != "" {
 		n.Logf("%5.1f s  %s", p.Elapsed.Seconds(), p.Line)
 	}
-}
-
-func testSeed(t *testing.T) uint64 {
-	t.Helper()
-	text := os.Getenv(seedEnv)
-	if text == "" {
-		return rand.Uint64()
-	}
-	seed, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatalf("%s: %v", seedEnv, err)
-	}
-	return seed
 }

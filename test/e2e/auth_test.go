@@ -337,8 +337,10 @@ func startBackups(t *testing.T, c *cluster.Cluster) (finish func()) {
 	run.AwaitLine("is up to date", time.Minute)
 	return func() {
 		t.Helper()
-		run.Signal(unix.SIGTERM)
-		if code, output := run.AwaitExit(time.Minute); code != 0 {
+		if !run.Running() {
+			t.Error("the backup has ended by itself")
+		}
+		if code, output := run.End(unix.SIGTERM); code != 0 {
 			t.Errorf("the end of the backup: exit code %d\n%s", code, output)
 		}
 		snapshot := filepath.Join(t.TempDir(), "snapshot.db")

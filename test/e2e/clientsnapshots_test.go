@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -13,8 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -277,7 +280,7 @@ func TestSnapshotThatBreaksOff(t *testing.T) {
 	}
 }
 
-// TestSnapshotOnAFullVolume: a snapshot under way makes the state file grow, so it ends when the volume is nearly full, and says so.
+// An operator needs a backup most before deleting keys to free a full volume.
 func TestSnapshotOnAFullVolume(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
@@ -286,28 +289,13 @@ func TestSnapshotOnAFullVolume(t *testing.T) {
 	mountVolume(t, n.Dir)
 	c.StartAll()
 	putLarge(t, c, 24)
-	stream, _ := beginSnapshot(t.Context(), t, c, 0)
-	filler := fillVolume(t, n.Dir)
-	if _, ok := n.AwaitLog("failed to send a snapshot to a client", restoreLimit); !ok {
-		t.Fatal("the snapshot goes on")
-	}
-	const why = "this member's disk is nearly full"
-	if _, err := io.Copy(io.Discard, stream); err == nil || !strings.Contains(err.Error(), why) {
-		t.Errorf("its client hears %v", err)
-	}
-	if _, err := c.Client().SnapshotWithVersion(t.Context()); err == nil || !strings.Contains(err.Error(), why) {
-		t.Errorf("the next one hears %v", err)
-	}
-	if err := os.Remove(filler); err != nil {
-		t.Fatal(err)
-	}
-	await(t, "snapshots are there when the volume has space again", func() bool {
-		r, err := c.Client().SnapshotWithVersion(t.Context())
-		if err != nil {
-			return false
+	before, _ := beginSnapshot(t.Context(), t, c, 0)
+	fillVolume(t, n.Dir)
+	testkit.Eventually(t, "writes are refused", func() bool { return errors.Is(tryPut(c), rpctypes.ErrNoSpace) })
+	after, _ := beginSnapshot(t.Context(), t, c, 0)
+	for began, stream := range map[string]io.Reader{"before": before, "after": after} {
+		if _, err := io.Copy(io.Discard, stream); err != nil {
+			t.Errorf("a snapshot that began %s the volume was full: %v", began, err)
 		}
-		defer r.Snapshot.Close()
-		_, err = io.Copy(io.Discard, r.Snapshot)
-		return err == nil
-	})
+	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -125,7 +126,7 @@ type tool struct {
 func newTool(t *testing.T, path string) *tool {
 	t.Helper()
 	c := cluster.Start(t, cluster.Config{})
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	members, err := c.Client(0).MemberList(ctx)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -29,7 +30,7 @@ func TestRemoveTheDead(t *testing.T) {
 		Silent []struct{ ID, Name string }
 		Token  string
 	}
-	await(t, "the leader takes "+dead.Name+" for silent", func() bool {
+	testkit.Eventually(t, "the leader takes "+dead.Name+" for silent", func() bool {
 		r := remove("-w", "json")
 		if err := json.Unmarshal([]byte(r.stdout), &plan); err != nil || r.code != 0 {
 			t.Fatalf("exit code %d, %v\n%s%s", r.code, err, r.stdout, r.stderr)

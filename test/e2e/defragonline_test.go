@@ -19,6 +19,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
@@ -163,7 +164,7 @@ func TestDefragmentEndsNoSpaceAlarm(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	await(t, "writes are refused", func() bool { return errors.Is(tryPut(c), rpctypes.ErrNoSpace) })
+	testkit.Eventually(t, "writes are refused", func() bool { return errors.Is(tryPut(c), rpctypes.ErrNoSpace) })
 	defrag := []string{"defrag", "--endpoints", c.Endpoints()[0]}
 	if r := offlineTool(t, 1, defrag...); !strings.Contains(r.Stderr, "not enough free disk space") {
 		t.Errorf("with too much live data: %s", r.Stderr)
@@ -173,7 +174,7 @@ func TestDefragmentEndsNoSpaceAlarm(t *testing.T) {
 	if size := stateBytes(t, n); size > 10<<20 {
 		t.Errorf("the file has %d bytes", size)
 	}
-	await(t, "writes are accepted", func() bool { return tryPut(c) == nil })
+	testkit.Eventually(t, "writes are accepted", func() bool { return tryPut(c) == nil })
 	if count, _ := n.Metric("etcd_disk_backend_defrag_duration_seconds_count"); count != 1 {
 		t.Errorf("the metric counts %v defragmentations", count)
 	}

@@ -5,10 +5,10 @@ import (
 	"flag"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 	"github.com/quorumkv/quorumkv/test/script"
 )
@@ -54,7 +54,7 @@ func newSession(t *testing.T, c *cluster.Cluster, under int) *script.Session {
 		node.MemberID = ids[n]
 		nodes = append(nodes, node)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	members, err := c.Client(under).MemberList(ctx)
 	if err != nil {

@@ -3,11 +3,10 @@ package e2e
 import (
 	"context"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 	"github.com/quorumkv/quorumkv/test/workload"
 )
@@ -19,19 +18,10 @@ const ackTimeout = 20 * time.Second
 // requestTimeout of the load is shorter than the server's own: a writer whose request went down with a node moves on.
 const requestTimeout = 2 * time.Second
 
-const seedEnv = "QUORUMKV_TEST_SEED"
-
 // newRand returns the test's source of choices and says how to repeat them.
 func newRand(t *testing.T) (*rand.Rand, uint64) {
 	t.Helper()
-	seed := rand.Uint64()
-	if text := os.Getenv(seedEnv); text != "" {
-		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatalf("%s: %v", seedEnv, err)
-		}
-	}
-	t.Logf("repeat with: cd test && %s=%d go test ./e2e -run '^%s$'", seedEnv, seed, t.Name())
+	seed := testkit.Seed(t)
 	return rand.New(rand.NewPCG(seed, 0)), seed
 }
 

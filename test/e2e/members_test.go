@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 	"testing"
-	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -16,7 +16,7 @@ func TestMembers(t *testing.T) {
 	ids := c.MemberIDs()
 	leader := c.Leader()
 	for i := range c.Nodes {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 		list, err := c.Client(i).MemberList(ctx)
 		cancel()
 		if err != nil {

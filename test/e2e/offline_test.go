@@ -16,6 +16,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -92,13 +93,7 @@ var frequentCommits = cluster.Config{Flags: []string{"--backend-batch-interval=1
 // awaitInState waits until a key is in the state file of a node with frequentCommits.
 func awaitInState(t *testing.T, n *cluster.Node, key string) {
 	t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
-	for !bytes.Contains(readState(t, n), []byte(key)) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s is not in the state file of %s", key, n.Name)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	testkit.Eventually(t, key+" is in the state file of "+n.Name, func() bool { return bytes.Contains(readState(t, n), []byte(key)) })
 }
 
 // stateFile is the file of the node's only state generation, relative to its directory.

@@ -17,6 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -152,7 +153,7 @@ func (p *pods) awaitReady() {
 	p.t.Helper()
 	container := p.set.Spec.Template.Spec.Containers[0]
 	for i, n := range p.Nodes {
-		await(p.t, n.Name+" is ready", func() bool { return p.passes(i, container.Readiness) })
+		testkit.Eventually(p.t, n.Name+" is ready", func() bool { return p.passes(i, container.Readiness) })
 		if !p.passes(i, container.Liveness) {
 			p.t.Errorf("%s is ready, and would be restarted", n.Name)
 		}
@@ -317,7 +318,7 @@ func (p *pods) removeDead(count int) {
 		Silent []struct{ Name string }
 		Token  string
 	}
-	await(p.t, "the leader takes them for silent", func() bool {
+	testkit.Eventually(p.t, "the leader takes them for silent", func() bool {
 		r := remove("-w", "json")
 		return r.code == 0 && json.Unmarshal([]byte(r.stdout), &plan) == nil && len(plan.Silent) == count
 	})

@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -49,7 +50,7 @@ func TestQuarantinedByRelease(t *testing.T) {
 		n.Continue()
 		watching, stop := context.WithCancel(ctx)
 		go c.Client(i).Watch(watching, "new", clientv3.WithRev(first))
-		await(t, "the quarantine of "+n.Name, func() bool { return len(markers(n)) > 0 })
+		testkit.Eventually(t, "the quarantine of "+n.Name, func() bool { return len(markers(n)) > 0 })
 		stop()
 		n.Kill()
 	}

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -214,7 +215,7 @@ func keepQuorum(t *testing.T, c *cluster.Cluster) {
 	for living == leader || living < 2 {
 		living = living%4 + 1
 	}
-	await(t, "the removal of a live member is refused", func() bool {
+	testkit.Eventually(t, "the removal of a live member is refused", func() bool {
 		_, err := c.Client(leader).MemberRemove(t.Context(), ids[living])
 		if err == nil {
 			t.Fatal("a live member was removed, and two of four are no quorum")

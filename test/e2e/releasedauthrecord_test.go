@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -65,7 +66,7 @@ func TestRecordAuthFixtures(t *testing.T) {
 	backup := cluster.Background(t, old.Quorumctl, append(asFixtureRoot(c), "backup", "run", "--to", continuous))
 	awaitBackup := func() {
 		newest := fmt.Sprintf(" to %d ", c.Revision(0))
-		await(t, "the backup has the newest revision", func() bool {
+		testkit.Eventually(t, "the backup has the newest revision", func() bool {
 			r := cluster.Run(t, old.Quorumctl, []string{"backup", "status", continuous}, time.Minute)
 			return r.Code == 0 && strings.Contains(r.Stdout, newest)
 		})

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -69,9 +70,5 @@ func TestLocalClusterIsResized(t *testing.T) {
 // awaitFreePorts waits until the nodes of a command that was killed are gone.
 func awaitFreePorts(t *testing.T, port, nodes int) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !portsFree(port, nodes); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("nodes go on after the command was killed")
-		}
-	}
+	testkit.Eventually(t, "the members of the killed command exit", func() bool { return portsFree(port, nodes) })
 }

@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -71,7 +72,7 @@ func fill(t *testing.T, c *cluster.Cluster, keys int) {
 func countKeys(t *testing.T, c *cluster.Cluster) (counts []int64) {
 	t.Helper()
 	for i, n := range c.Nodes {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 		response, err := c.Client(i).Get(ctx, "fill/", clientv3.WithPrefix(), clientv3.WithCountOnly(),
 			clientv3.WithSerializable())
 		cancel()

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -18,16 +19,18 @@ import (
 const rollbackTarget = "c4c9b72"
 
 // TestRollbackMemberByMember upgrades a cluster with users, leases and a changed membership under load, changes all of those on the
-// current build, and rolls the members back. The old build must accept a snapshot, a WAL and a state file that the current build wrote.
+// current build, and rolls the members back. Each build must accept a snapshot, a WAL and a state file that the other build wrote.
 func TestRollbackMemberByMember(t *testing.T) {
-	onlyQuorumKV(t)
 	t.Parallel()
-	old, err := cluster.Released(rollbackTarget)
-	if errors.Is(err, cluster.ErrNoHistory) {
-		t.Skip(err)
-	} else if err != nil {
-		t.Fatal(err)
+	for _, commit := range []string{rollbackTarget, latestRelease} {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			testRollback(t, releasedAt(t, commit))
+		})
 	}
+}
+
+func testRollback(t *testing.T, old cluster.Release) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	_, seed := newRand(t)
@@ -72,7 +75,17 @@ func TestRollbackMemberByMember(t *testing.T) {
 		awaitAcks(t, load, 50)
 		expectNoRepair(t, c)
 	}
-	for _, i := range append(c.Followers(), c.Leader()) {
+	restartFromSnapshot := func(i int, program cluster.Program) {
+		t.Helper()
+		leaveBehind(t, c, i)
+		restart(i, program)
+		if installed, _ := c.Nodes[i].Metric("quorumkv_snapshots_installed_total"); installed == 0 {
+			t.Errorf("%s caught up without a snapshot", c.Nodes[i].Name)
+		}
+	}
+	order := append(c.Followers(), c.Leader())
+	restartFromSnapshot(order[0], cluster.QuorumKV(t))
+	for _, i := range order[1:] {
 		c.Nodes[i].Stop()
 		restart(i, cluster.QuorumKV(t))
 	}
@@ -96,22 +109,8 @@ func TestRollbackMemberByMember(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// The first follower stays down until the leader has compacted the entries that it lacks. The leader does that after a flush, once
-	// the follower is unreachable.
 	followers, leader := c.Followers(), c.Leader()
-	awaitIncrease := func(metric string, by float64) {
-		t.Helper()
-		from, _ := c.Nodes[leader].Metric(metric)
-		c.Nodes[leader].AwaitMetric(metric, func(value float64) bool { return value >= from+by })
-	}
-	c.Nodes[followers[0]].Stop()
-	c.Nodes[leader].AwaitMetric("quorumkv_voters_margin", func(margin float64) bool { return margin == 0 })
-	awaitIncrease("etcd_server_proposals_applied_total", 100)
-	awaitIncrease("etcd_disk_backend_commit_duration_seconds_count", 2)
-	restart(followers[0], old.Server)
-	if installed, _ := c.Nodes[followers[0]].Metric("quorumkv_snapshots_installed_total"); installed == 0 {
-		t.Error("the first member caught up without a snapshot")
-	}
+	restartFromSnapshot(followers[0], old.Server)
 	c.Nodes[followers[1]].Kill() // the old build replays the WAL
 	restart(followers[1], old.Server)
 	c.Nodes[leader].Stop()
@@ -140,6 +139,29 @@ func TestRollbackMemberByMember(t *testing.T) {
 			t.Errorf("user %s wrote outside its prefix: %v", name, err)
 		}
 	}
+}
+
+// leaveBehind stops a follower, and writes until the leader has compacted the entries that it lacks. The leader does that after a flush,
+// once the follower is unreachable. The cluster must keep fewer than 100 entries.
+func leaveBehind(t *testing.T, c *cluster.Cluster, follower int) {
+	t.Helper()
+	c.Nodes[follower].Stop()
+	i := c.Leader()
+	leader, client := c.Nodes[i], c.Client(i)
+	leader.AwaitMetric("quorumkv_voters_margin", func(margin float64) bool { return margin == 0 })
+	write := func() {
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
+		defer cancel()
+		if _, err := client.Put(ctx, "left-behind", ""); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range 100 {
+		write()
+	}
+	const flushes = "etcd_disk_backend_commit_duration_seconds_count"
+	from, _ := leader.Metric(flushes)
+	leader.AwaitMetric(flushes, func(count float64) bool { write(); return count >= from+2 })
 }
 
 // expectNoRepair waits until every member has seen a corruption check since its start, and fails if one has diverged or repaired a file.

@@ -12,6 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -79,7 +80,7 @@ func TestScrub(t *testing.T) {
 			t.Fatalf("%s of %s is damaged, and its log does not say %q", d.name, node.Name, d.says)
 		}
 		t.Logf("%s of %s: %s", d.name, node.Name, line)
-		await(t, d.name+" is whole again", mended)
+		testkit.Eventually(t, d.name+" is whole again", mended)
 		awaitAcks(t, load, 100)
 	}
 	c.KillAll()
@@ -135,21 +136,11 @@ func TestScrubFindsAValue(t *testing.T) {
 	if _, ok := node.AwaitLog("scrubber found corruption in the state file", scrubTimeout); !ok {
 		t.Fatalf("%s did not find the damaged value", node.Name)
 	}
-	await(t, "the value is served again", func() bool { return read() == nil })
+	testkit.Eventually(t, "the value is served again", func() bool { return read() == nil })
 	line, ok := node.AwaitLog("state rebuilt from a snapshot", scrubTimeout)
 	if !ok {
 		t.Fatalf("%s serves the value and has not rebuilt its state", node.Name)
 	}
 	t.Logf("%d copies damaged: %s", found, line)
 	c.AwaitEqual()
-}
-
-// await looks again and again until a condition holds.
-func await(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(scrubTimeout); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within %v", what, scrubTimeout)
-		}
-	}
 }

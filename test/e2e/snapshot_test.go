@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
@@ -15,17 +16,27 @@ const catchUpLimit = 30 * time.Second
 // TestSnapshotCatchUp keeps a follower down for 50,000 writes, so that the leader no longer has the log it lacks, and
 // expects it to catch up by snapshot while the cluster goes on serving.
 func TestSnapshotCatchUp(t *testing.T) {
-	missed := int64(50_000)
-	if testing.Short() {
-		missed = 3_000
-	}
+	missed := testkit.Size[int64](3_000, 50_000)
 	_, seed := newRand(t)
 	// Many writes may share one log entry, so the log must be short in entries to be short in writes.
 	c := cluster.Start(t, cluster.Config{Flags: []string{"--snapshot-count=50", "--snapshot-catchup-entries=25"}})
 	follower := c.Followers()[0]
-	load := startLoad(t, c, 200, 4, seed)
-	awaitAcks(t, load, 500)
+	appendEntries := func(count int) {
+		for range count {
+			_, err := c.Client((follower+1)%len(c.Nodes)).Put(t.Context(), "entry", "")
+			testkit.Must(t, err)
+		}
+	}
+	appendEntries(20)
 	c.Nodes[follower].Kill()
+	// The leader keeps its log for a follower that has just responded, and for minutes once the log is large. So the log has to be
+	// compacted after the follower has become silent, and before the load starts.
+	testkit.Eventually(t, "the leader reports the follower as silent", func() bool {
+		silent, _ := c.Nodes[c.Leader()].Metric("quorumkv_members_silent")
+		return silent == 1 || c.Program.IsEtcd()
+	})
+	appendEntries(200)
+	load := startLoad(t, c, 200, 4, seed)
 	begin := time.Now()
 	for load.Ledger.Acked() < missed {
 		awaitAcks(t, load, 1000)

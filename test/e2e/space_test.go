@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
@@ -24,8 +25,8 @@ const (
 	writesBack = 5 * time.Second
 )
 
-// TestFullVolume gives every node a small file system of its own and fills, under load, first the leader's, then a
-// follower's, then all of them. Writes are refused with etcd's error, reads and deletes go on, no process ends, and writes are
+// TestFullVolume gives every node a small file system of its own and fills, under load, first the leader's, then both
+// followers', then all of them. Writes are refused with etcd's error, reads and deletes go on, no process ends, and writes are
 // back soon after there is space, without anybody's help.
 func TestFullVolume(t *testing.T) {
 	onlyQuorumKV(t)
@@ -42,20 +43,34 @@ func TestFullVolume(t *testing.T) {
 		generations = append(generations, n.Generation())
 	}
 
+	follower := c.Nodes[c.Followers()[0]]
+	filler := fillVolume(t, follower.Dir)
+	if _, ok := follower.AwaitLog("disk is nearly full", ackTimeout); !ok {
+		t.Fatal("the follower does not notice its full volume")
+	}
+	awaitAcks(t, load, 500) // the other members are a quorum
+	testkit.Eventually(t, "the follower reports its full volume", func() bool {
+		status, err := c.Client().Status(t.Context(), follower.ClientAddr)
+		return err == nil && slices.Contains(status.Errors, "disk is nearly full")
+	})
+	if err := os.Remove(filler); err != nil {
+		t.Fatal(err)
+	}
+
 	var took []time.Duration
 	for _, round := range []struct {
 		whose string
 		nodes func() []int
 	}{
 		{"the leader's", func() []int { return []int{c.Leader()} }},
-		{"a follower's", func() []int { return c.Followers()[:1] }},
+		{"each follower's", c.Followers},
 		{"every", func() []int { return []int{0, 1, 2} }},
 	} {
 		var fillers []string
 		for _, i := range round.nodes() {
 			fillers = append(fillers, fillVolume(t, c.Nodes[i].Dir))
 		}
-		await(t, "writes are refused when "+round.whose+" volume is full", func() bool {
+		testkit.Eventually(t, "writes are refused when "+round.whose+" volume is full", func() bool {
 			return errors.Is(tryPut(c), rpctypes.ErrNoSpace)
 		})
 		readAndDelete(t, c)
@@ -65,7 +80,7 @@ func TestFullVolume(t *testing.T) {
 			}
 		}
 		begin := time.Now()
-		await(t, "writes are accepted when "+round.whose+" volume has space again", func() bool { return tryPut(c) == nil })
+		testkit.Eventually(t, "writes are accepted when "+round.whose+" volume has space again", func() bool { return tryPut(c) == nil })
 		took = append(took, time.Since(begin))
 		t.Logf("%s volume: writes were back after %v", round.whose, took[len(took)-1].Round(time.Millisecond))
 		awaitAcks(t, load, 100)
@@ -77,6 +92,20 @@ func TestFullVolume(t *testing.T) {
 		}
 	}
 	settle(t, c, load)
+}
+
+// The pages of a tmpfs count towards the member's memory limit, which a ballast of 2% of the volume can exceed.
+func TestNoBallastOnTmpfs(t *testing.T) {
+	t.Parallel()
+	onlyQuorumKV(t)
+	c := cluster.New(t, cluster.Config{Nodes: 1, Flags: []string{"--disk-ballast-bytes=0"}})
+	n := c.Nodes[0]
+	mountVolume(t, n.Dir)
+	c.StartAll()
+	n.AwaitMetric("quorumkv_disk_free_bytes", func(free float64) bool { return free > 0 })
+	if _, err := os.Stat(filepath.Join(n.Dir, "ballast")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the ballast file: %v", err)
+	}
 }
 
 // mountVolume mounts a small file system in memory, or skips the test where that is not allowed.

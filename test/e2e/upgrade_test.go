@@ -5,23 +5,32 @@ import (
 	"errors"
 	"sync"
 	"testing"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 	"github.com/quorumkv/quorumkv/test/workload"
 )
 
-// firstRelease is the commit from which on programs and data directories go on working.
-const firstRelease = "80772fc"
+const (
+	// firstRelease is the commit from which on programs and data directories go on working.
+	firstRelease = "80772fc"
+	// latestRelease is the newest of the earlier builds.
+	latestRelease = "e3aa914e"
+)
 
 func released(t *testing.T) cluster.Release {
 	t.Helper()
+	return releasedAt(t, firstRelease)
+}
+
+func releasedAt(t *testing.T, commit string) cluster.Release {
+	t.Helper()
 	onlyQuorumKV(t)
-	r, err := cluster.Released(firstRelease)
+	r, err := cluster.Released(commit)
 	if errors.Is(err, cluster.ErrNoHistory) {
-		t.Skipf("%v: the first release cannot be built", err)
+		t.Skipf("%v: that release cannot be built", err)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -32,7 +41,12 @@ func released(t *testing.T) cluster.Release {
 // TestUpgradeMemberByMember exchanges the program of one member after the other, the leader's last, under load. No write is
 // lost, no request fails while all members run, watchers miss nothing, and a lease that is kept alive lives on.
 func TestUpgradeMemberByMember(t *testing.T) {
-	old := released(t)
+	for _, commit := range []string{firstRelease, latestRelease} {
+		t.Run(commit, func(t *testing.T) { testUpgrade(t, releasedAt(t, commit)) })
+	}
+}
+
+func testUpgrade(t *testing.T, old cluster.Release) {
 	_, seed := newRand(t)
 	c := cluster.Start(t, cluster.Config{Program: old.Server})
 	order := append(c.Followers(), c.Leader())
@@ -95,7 +109,7 @@ const leaseKeptKey = "lease-kept"
 // keepLease puts a key on a lease of a few seconds and keeps it alive until ctx ends.
 func keepLease(ctx context.Context, t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	begin, cancel := context.WithTimeout(ctx, 10*time.Second)
+	begin, cancel := context.WithTimeout(ctx, testkit.Timeout)
 	defer cancel()
 	lease, err := c.Client().Grant(begin, 5)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -83,7 +84,7 @@ func TestMembersWithUsers(t *testing.T) {
 		Silent []struct{ ID string }
 		Token  string
 	}
-	await(t, "the leader takes "+joined.Name+" for silent", func() bool {
+	testkit.Eventually(t, "the leader takes "+joined.Name+" for silent", func() bool {
 		if err := json.Unmarshal([]byte(quorumctl("--user", "root", "member", "remove", "--dead", "-w", "json")), &plan); err != nil {
 			t.Fatal(err)
 		}

@@ -2,14 +2,13 @@ package e2e
 
 import (
 	"context"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -18,15 +17,7 @@ import (
 func TestUsersDocument(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
-	page, err := os.ReadFile("../../docs/authentication.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(page), "\n## Password authentication\n")
-	commands := regexp.MustCompile("(?s)```sh\n(.*?)```").FindStringSubmatch(section)
-	if commands == nil {
-		t.Fatal("the section has no commands")
-	}
+	commands := testkit.ShellBlocks(t, "../../docs/authentication.md", "Password authentication")
 	c := cluster.Start(t, cluster.Config{})
 	shell := func(commands, stdin string) (output string, err error) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -40,7 +31,7 @@ func TestUsersDocument(t *testing.T) {
 		return string(all), err
 	}
 	// Each new password is asked for twice, and that of billing once more at its first write.
-	if output, err := shell(commands[1], "r\nr\nb\nb\ns\ns\nb\n"); err != nil {
+	if output, err := shell(commands[0], "r\nr\nb\nb\ns\ns\nb\n"); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
 	for _, try := range []struct {

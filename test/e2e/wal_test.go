@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -92,7 +93,7 @@ func onlyQuorumKV(t *testing.T) {
 // awaitSeal waits until the node's log ends in a seal, which it writes when nothing happens for a moment.
 func awaitSeal(t *testing.T, n *cluster.Node) {
 	t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(testkit.Timeout)
 	for {
 		files := readWAL(t, n)
 		last := files[len(files)-1]

@@ -3,9 +3,6 @@ package kubernetes
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
-	"os"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -15,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -39,13 +37,7 @@ func TestMembersExchanged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seed := rand.Uint64()
-	if text := os.Getenv("QUORUMKV_TEST_SEED"); text != "" {
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Logf("repeat the load with QUORUMKV_TEST_SEED=%d", seed)
+	seed := testkit.Seed(t)
 
 	keys := newPKI(t)
 	c := cluster.Start(t, keys.cluster(old.Server))

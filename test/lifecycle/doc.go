@@ -58,7 +58,7 @@
 //
 //	make build && cd test
 //	go test -count=1 ./lifecycle                                                      # the seeds of CI
-//	QUORUMKV_TEST_SEED=17 go test -count=1 -v -run '^TestLifecycle$' ./lifecycle      # one seed
+//	QUORUMKV_SEED=17 go test -count=1 -v -run '^TestLifecycle$' ./lifecycle      # one seed
 //	QUORUMKV_LIFECYCLE_SEEDS=30 go test -count=1 -v -timeout 0 -parallel 3 -run TestNewSeeds ./lifecycle
 //	QUORUMKV_PLANTED=1 go test -count=1 -v -run TestPlantedBugsAreFound ./lifecycle
 //

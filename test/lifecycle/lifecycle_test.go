@@ -11,23 +11,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
 const (
-	seedEnv  = "QUORUMKV_TEST_SEED"
 	countEnv = "QUORUMKV_LIFECYCLE_SEEDS"
 	soakEnv  = "QUORUMKV_SOAK"
 )
 
-// ciSeeds run in "make test". TestCISeedsCoverEverything says what they must cover, and proposes others when they no longer do.
+// ciSeeds run in "make test-full". TestCISeedsCoverEverything says what they must cover, and proposes others when they no longer do.
 var ciSeeds = []uint64{211, 240, 1254}
 
-// TestLifecycle runs the seeds of CI, or the seed in QUORUMKV_TEST_SEED.
+// TestLifecycle runs the seeds of CI, or the seed in QUORUMKV_SEED.
 func TestLifecycle(t *testing.T) {
 	seeds := ciSeeds
-	if seed, ok := numberFromEnv(t, seedEnv); ok {
-		seeds = []uint64{seed}
+	if testkit.Replaying() {
+		seeds = []uint64{testkit.Seed(t)}
 	}
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -38,7 +38,7 @@ func TestLifecycle(t *testing.T) {
 }
 
 // TestNewSeeds runs consecutive seeds until one fails: as many as QUORUMKV_LIFECYCLE_SEEDS says, or for the duration in QUORUMKV_SOAK.
-// The first seed is random, or the one in QUORUMKV_TEST_SEED. The flag -parallel sets how many run at a time.
+// The first seed is random, or the one in QUORUMKV_SEED. The flag -parallel sets how many run at a time.
 func TestNewSeeds(t *testing.T) {
 	count, counted := numberFromEnv(t, countEnv)
 	more := func(started uint64) bool { return started < count }
@@ -52,9 +52,9 @@ func TestNewSeeds(t *testing.T) {
 	} else if !counted {
 		t.Skipf("set %s or %s", countEnv, soakEnv)
 	}
-	first, ok := numberFromEnv(t, seedEnv)
-	if !ok {
-		first = rand.Uint64N(1e9)
+	first := rand.Uint64N(1e9)
+	if testkit.Replaying() {
+		first = testkit.Seed(t)
 	}
 	var started atomic.Uint64
 	var workers sync.WaitGroup
@@ -69,7 +69,8 @@ func TestNewSeeds(t *testing.T) {
 }
 
 func runSeed(t *testing.T, seed uint64) {
-	repeat := fmt.Sprintf("repeat with: make build && cd test && %s=%d go test -count=1 -v -run '^TestLifecycle$' ./lifecycle", seedEnv, seed)
+	repeat := fmt.Sprintf("repeat with: make build && cd test && %s=%d go test -count=1 -v -run '^TestLifecycle$' ./lifecycle",
+		testkit.SeedEnv, seed)
 	t.Log(repeat)
 	if failure := Run(t, NewPlan(seed), programsUnderTest(t)); failure != nil {
 		t.Errorf("%s\n%v\n%s", failure.Logs, failure, repeat)

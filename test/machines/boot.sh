@@ -1,8 +1,10 @@
 # Machines with a systemd of their own, for the scripts beside this one. Each is a container with this machine's files below its own, in a
-# network that nothing else is in. Needs root and systemd-nspawn; where they cannot run, the script says so and passes.
+# network that nothing else is in. Needs root and systemd-nspawn; where they cannot run, the script says so and passes,
+# unless QUORUMKV_NO_SKIP is set.
 
 skip() {
 	echo "$(basename "$0" .sh): skipped: $1"
+	[ -z "${QUORUMKV_NO_SKIP:-}" ] || exit 1
 	exit 0
 }
 [ "$(id -u)" = 0 ] || skip "only root can start containers"

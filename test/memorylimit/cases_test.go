@@ -1,15 +1,16 @@
 package memorylimit
 
 var (
-	empty       = dataSet{members: 1}
-	emptyOf3    = dataSet{members: 3}
-	small       = dataSet{members: 1, keys: 200_000, valueSize: 16}
-	smallOf3    = dataSet{members: 3, keys: 1_000_000, valueSize: 16}
-	smallLeased = dataSet{members: 1, keys: 800_000, valueSize: 16, leased: true} // 512 MiB allow about 990,000 on one lease
-	objectsOf3  = dataSet{members: 3, keys: 50_000, valueSize: 6000}
-	values30MB  = dataSet{members: 1, keys: 300, valueSize: 100_000}
-	values128MB = dataSet{members: 1, keys: maxTxnOps, valueSize: 1_000_000}
-	values600MB = dataSet{members: 1, keys: 6000, valueSize: 100_000}
+	empty         = dataSet{members: 1}
+	emptyOf3      = dataSet{members: 3}
+	small         = dataSet{members: 1, keys: 200_000, valueSize: 16}
+	smallOf3      = dataSet{members: 3, keys: 1_000_000, valueSize: 16}
+	smallLeased   = dataSet{members: 1, keys: 800_000, valueSize: 16, leased: true} // 512 MiB allow about 990,000 on one lease
+	smallIn128MiB = dataSet{members: 1, keys: 750_000, valueSize: 16}
+	objectsOf3    = dataSet{members: 3, keys: 50_000, valueSize: 6000}
+	values30MB    = dataSet{members: 1, keys: 300, valueSize: 100_000}
+	values128MB   = dataSet{members: 1, keys: maxTxnOps, valueSize: 1_000_000}
+	values600MB   = dataSet{members: 1, keys: 6000, valueSize: 100_000}
 
 	quota256MiB = []string{"--quota-backend-bytes=268435456"}
 	quota512MiB = []string{"--quota-backend-bytes=536870912"}
@@ -40,10 +41,13 @@ var cases = []testCase{
 	{name: "large-delete", data: smallOf3, load: besideLease(deleteKeys(1_000_000)), want: resultOrLimit},
 	{name: "lease-keys", data: smallLeased, load: listLeaseKeys(20), keepsData: true},
 	{name: "large-lease-revoke", data: smallLeased, load: besideLease(revokeDataLease)},
+	{name: "restart-large-index", data: smallIn128MiB, limit: 128 << 20, load: lastKey(1000)},
 	{name: "list-leases", data: empty, load: listLeases(100, 100_000)},
 
 	{name: "large-lists", data: objectsOf3, load: list(20, 10_000)},
 	{name: "large-puts", data: emptyOf3, load: putLargeValues(4, 150, false)},
+	{name: "burst-of-puts", data: empty, load: putLargeValues(100, 1, false)},
+	{name: "flood-of-puts", data: empty, load: putLargeValues(250, 2, false), want: someResults},
 	{name: "compressible-puts", data: emptyOf3, load: putLargeValues(4, 150, true)},
 	{name: "ignore-value", data: values128MB, flags: quota512MiB, load: putIgnoringValues(4, 2), want: resultOrLimit},
 	{name: "churn", data: empty, load: churn(3, 100_000)},

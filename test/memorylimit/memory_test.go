@@ -28,10 +28,10 @@ type phase struct {
 }
 
 // limitMemory gives each member a cgroup and monitors it until the test ends. An OOM kill fails the test.
-func limitMemory(t *testing.T, cgroups *cluster.Cgroups, c *cluster.Cluster) *memoryMonitor {
+func limitMemory(t *testing.T, cgroups *cluster.Cgroups, c *cluster.Cluster, limit int64) *memoryMonitor {
 	m := &memoryMonitor{}
 	for _, n := range c.Nodes {
-		m.groups = append(m.groups, cgroups.Limit(n, memoryLimit))
+		m.groups = append(m.groups, cgroups.Limit(n, limit))
 	}
 	var sampler sync.WaitGroup
 	sampler.Go(func() {

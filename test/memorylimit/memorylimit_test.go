@@ -1,6 +1,7 @@
 package memorylimit
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"testing"
@@ -20,6 +21,7 @@ type testCase struct {
 	name  string
 	data  dataSet
 	flags []string
+	limit int64 // of each member; default: memoryLimit
 	load  func(*session)
 	want  expectation
 	// keepsData says that the load leaves the keys of the data set unchanged, so that the next case can use the same files.
@@ -48,7 +50,7 @@ func (tc testCase) run(t *testing.T, cgroups *cluster.Cgroups, cache *dataCache)
 		Nodes: tc.data.members, Program: cluster.QuorumKV(t), Movable: true,
 		Flags: append([]string{"--disk-ballast-bytes=-1"}, tc.flags...),
 	})
-	memory := limitMemory(t, cgroups, c)
+	memory := limitMemory(t, cgroups, c, cmp.Or(tc.limit, memoryLimit))
 	var outcome outcomes
 	defer func() { t.Logf("%v; %v", &outcome, memory) }()
 

@@ -16,7 +16,8 @@ import (
 type expectation int
 
 const (
-	someResults   expectation = iota // the member may shed load, but each request fits on its own
+	onlyResults   expectation = iota // each request fits on its own, and so does the queue in which they wait
+	someResults                      // the member may shed load, but each request fits on its own
 	resultOrLimit                    // whether a request fits depends on the member's limits
 	onlyRefusals                     // no request can ever fit
 )
@@ -30,7 +31,8 @@ type outcomes struct {
 
 // isRefusal reports whether the server rejected a request at a limit. A timeout or a lost connection is no refusal.
 func isRefusal(err error) bool {
-	return status.Code(err) == codes.ResourceExhausted || errors.Is(err, rpctypes.ErrGRPCRequestTooLarge)
+	overloaded := strings.HasPrefix(status.Convert(err).Message(), rpctypes.ErrTooManyRequests.Error())
+	return overloaded || status.Code(err) == codes.ResourceExhausted || errors.Is(err, rpctypes.ErrGRPCRequestTooLarge)
 }
 
 // isServerTimeout reports whether the server's request timeout has passed, for whichever reason.
@@ -63,6 +65,8 @@ func (o *outcomes) check(want expectation) error {
 		return fmt.Errorf("a request ended with neither a result nor a refusal: %w", o.failure)
 	case o.results+o.refusals == 0:
 		return errors.New("no request was sent")
+	case want == onlyResults && o.refusals > 0:
+		return fmt.Errorf("a request was refused, although it could wait: %w", o.refusal)
 	case want == someResults && o.results == 0:
 		return fmt.Errorf("every request was refused, although one fits into memory: %w", o.refusal)
 	case want == onlyRefusals && o.results > 0:
@@ -91,6 +95,8 @@ func TestOutcomes(t *testing.T) {
 		want   expectation
 		passes bool
 	}{
+		{[]error{nil}, onlyResults, true},
+		{[]error{nil, refused}, onlyResults, false},
 		{[]error{nil, refused}, someResults, true},
 		{[]error{refused}, someResults, false},
 		{[]error{refused}, resultOrLimit, true},

@@ -50,7 +50,7 @@ type Server struct {
 // The server needs a temporary directory that supports extended attributes.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	program := cluster.Compiled(t, "s3server", "S3SERVER_BIN", "s3server", ".")
+	program := cluster.S3Server(t)
 	root := t.TempDir()
 	address := net.JoinHostPort("127.0.0.1", strconv.Itoa(cluster.ReservePort(t)))
 	s := &Server{Dir: filepath.Join(root, Bucket), Endpoint: "http://" + address, home: t.TempDir(), trap: startTrap(t)}

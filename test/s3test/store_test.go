@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/s3test"
 )
 
@@ -28,12 +29,7 @@ func content(size int) []byte {
 	return b
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 func wantObject(t *testing.T, s objstore.Store, name string, want []byte) {
 	t.Helper()

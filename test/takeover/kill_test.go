@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 func setting(t *testing.T, name string, otherwise uint64) uint64 {
@@ -27,7 +29,7 @@ func setting(t *testing.T, name string, otherwise uint64) uint64 {
 
 func TestKilledUnderLoad(t *testing.T) {
 	t.Parallel()
-	kills, first := setting(t, "QUORUMKV_TAKEOVER_KILLS", 1), setting(t, "QUORUMKV_TAKEOVER_SEED", uint64(rand.Uint32()))
+	kills, first := setting(t, "QUORUMKV_TAKEOVER_KILLS", 1), setting(t, "QUORUMKV_TAKEOVER_SEED", testkit.Seed(t))
 	for name, sh := range map[string]shape{
 		"one":        {nodes: 1},
 		"one-auth":   {nodes: 1, auth: true},

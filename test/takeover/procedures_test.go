@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -55,13 +56,10 @@ func TestEtcdStartedByMistake(t *testing.T) {
 // rollBack types one of the manual's rollback commands in a member's data directory. walDir selects the command for a separate WAL.
 func rollBack(t *testing.T, n *cluster.Node, walDir string) error {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/migrate-from-etcd.md")
-	must(t, err)
-	_, section, _ := strings.Cut(string(page), "## Roll back a takeover")
-	blocks := strings.Split(section, "```sh")
-	command, _, _ := strings.Cut(blocks[1], "```")
+	blocks := testkit.ShellBlocks(t, "../../docs/migrate-from-etcd.md", "Roll back a takeover")
+	command := blocks[0]
 	if walDir != "" {
-		command, _, _ = strings.Cut(blocks[2], "```")
+		command = blocks[1]
 	}
 	shell := exec.CommandContext(deadline(t), "sh", "-c", command)
 	shell.Dir, shell.Env = n.Dir, append(os.Environ(), "WAL="+walDir)

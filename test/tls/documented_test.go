@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -70,16 +71,8 @@ func TestDocumentedCertificateUsers(t *testing.T) {
 	if err := os.Symlink(cluster.Quorumctl(t), filepath.Join(checkout, "bin", "quorumctl")); err != nil {
 		t.Fatal(err)
 	}
-	page := readDocument(t, "docs/authentication.md")
-	commandsOf := func(heading string) (commands string) {
-		_, section, _ := strings.Cut(page, "\n## "+heading+"\n")
-		section, _, _ = strings.Cut(section, "\n## ")
-		for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
-			commands += block[1]
-		}
-		if commands == "" {
-			t.Fatalf("the section %q has no commands", heading)
-		}
+	commandsOf := func(heading string) string {
+		commands := strings.Join(testkit.ShellBlocks(t, "../../docs/authentication.md", heading), "")
 		return regexp.MustCompile(`https://\S+`).ReplaceAllString(commands, c.Nodes[0].ClientURL())
 	}
 	adminShell := commandsOf("Set up the administrator certificate")

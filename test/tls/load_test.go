@@ -3,7 +3,6 @@ package tls
 import (
 	"context"
 	"crypto/tls"
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -11,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 	"github.com/quorumkv/quorumkv/test/workload"
 )
@@ -77,7 +77,7 @@ func startLoad(t *testing.T, c *cluster.Cluster, h holder) *load {
 	t.Helper()
 	l := &load{config: h.config()}
 	l.use(c)
-	cfg := workload.Config{Any: newcomer{l}, Writers: 4, Readers: 3, Timeout: 5 * time.Second, Pace: pace, Seed: rand.Uint64()}
+	cfg := workload.Config{Any: newcomer{l}, Writers: 4, Readers: 3, Timeout: 5 * time.Second, Pace: pace, Seed: testkit.Seed(t)}
 	for i, n := range c.Nodes {
 		cfg.Targets = append(cfg.Targets, workload.Target{Client: settled{l, i}, Generation: n.Generation})
 	}

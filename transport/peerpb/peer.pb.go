@@ -24,6 +24,71 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Obstacle is the reason why a member cannot complete a write.
+type Obstacle int32
+
+const (
+	Obstacle_NONE            Obstacle = 0
+	Obstacle_NOT_READY       Obstacle = 1 // it is starting, or repairing its files
+	Obstacle_NO_LEADER       Obstacle = 2
+	Obstacle_DISK_STALLED    Obstacle = 3 // a write to its WAL does not finish
+	Obstacle_NOT_COMMITTING  Obstacle = 4 // no quorum stores the leader's entries
+	Obstacle_NOT_REPLICATING Obstacle = 5 // it does not store committed entries
+	Obstacle_NOT_APPLYING    Obstacle = 6 // it does not apply committed entries
+	Obstacle_FORKED          Obstacle = 7 // it has committed entries that the leader lacks
+)
+
+// Enum value maps for Obstacle.
+var (
+	Obstacle_name = map[int32]string{
+		0: "NONE",
+		1: "NOT_READY",
+		2: "NO_LEADER",
+		3: "DISK_STALLED",
+		4: "NOT_COMMITTING",
+		5: "NOT_REPLICATING",
+		6: "NOT_APPLYING",
+		7: "FORKED",
+	}
+	Obstacle_value = map[string]int32{
+		"NONE":            0,
+		"NOT_READY":       1,
+		"NO_LEADER":       2,
+		"DISK_STALLED":    3,
+		"NOT_COMMITTING":  4,
+		"NOT_REPLICATING": 5,
+		"NOT_APPLYING":    6,
+		"FORKED":          7,
+	}
+)
+
+func (x Obstacle) Enum() *Obstacle {
+	p := new(Obstacle)
+	*p = x
+	return p
+}
+
+func (x Obstacle) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Obstacle) Descriptor() protoreflect.EnumDescriptor {
+	return file_peer_proto_enumTypes[0].Descriptor()
+}
+
+func (Obstacle) Type() protoreflect.EnumType {
+	return &file_peer_proto_enumTypes[0]
+}
+
+func (x Obstacle) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Obstacle.Descriptor instead.
+func (Obstacle) EnumDescriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{0}
+}
+
 type JoinRequest_Aim int32
 
 const (
@@ -57,11 +122,11 @@ func (x JoinRequest_Aim) String() string {
 }
 
 func (JoinRequest_Aim) Descriptor() protoreflect.EnumDescriptor {
-	return file_peer_proto_enumTypes[0].Descriptor()
+	return file_peer_proto_enumTypes[1].Descriptor()
 }
 
 func (JoinRequest_Aim) Type() protoreflect.EnumType {
-	return &file_peer_proto_enumTypes[0]
+	return &file_peer_proto_enumTypes[1]
 }
 
 func (x JoinRequest_Aim) Number() protoreflect.EnumNumber {
@@ -71,6 +136,76 @@ func (x JoinRequest_Aim) Number() protoreflect.EnumNumber {
 // Deprecated: Use JoinRequest_Aim.Descriptor instead.
 func (JoinRequest_Aim) EnumDescriptor() ([]byte, []int) {
 	return file_peer_proto_rawDescGZIP(), []int{8, 0}
+}
+
+type Problem_Kind int32
+
+const (
+	Problem_OTHER             Problem_Kind = 0
+	Problem_QUOTA             Problem_Kind = 1
+	Problem_DISK_STALL        Problem_Kind = 2
+	Problem_DRILL             Problem_Kind = 3
+	Problem_MEMBERSHIP_CHANGE Problem_Kind = 4
+	Problem_SPLIT_CLUSTER     Problem_Kind = 5
+	Problem_CORRUPTION        Problem_Kind = 6
+	Problem_CERTIFICATE       Problem_Kind = 7 // a TLS file cannot be used
+	Problem_EXPIRY            Problem_Kind = 8 // a TLS file expires soon
+	Problem_LOW_SPACE         Problem_Kind = 9 // the disk is nearly full, and the member has raised no alarm
+)
+
+// Enum value maps for Problem_Kind.
+var (
+	Problem_Kind_name = map[int32]string{
+		0: "OTHER",
+		1: "QUOTA",
+		2: "DISK_STALL",
+		3: "DRILL",
+		4: "MEMBERSHIP_CHANGE",
+		5: "SPLIT_CLUSTER",
+		6: "CORRUPTION",
+		7: "CERTIFICATE",
+		8: "EXPIRY",
+		9: "LOW_SPACE",
+	}
+	Problem_Kind_value = map[string]int32{
+		"OTHER":             0,
+		"QUOTA":             1,
+		"DISK_STALL":        2,
+		"DRILL":             3,
+		"MEMBERSHIP_CHANGE": 4,
+		"SPLIT_CLUSTER":     5,
+		"CORRUPTION":        6,
+		"CERTIFICATE":       7,
+		"EXPIRY":            8,
+		"LOW_SPACE":         9,
+	}
+)
+
+func (x Problem_Kind) Enum() *Problem_Kind {
+	p := new(Problem_Kind)
+	*p = x
+	return p
+}
+
+func (x Problem_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Problem_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_peer_proto_enumTypes[2].Descriptor()
+}
+
+func (Problem_Kind) Type() protoreflect.EnumType {
+	return &file_peer_proto_enumTypes[2]
+}
+
+func (x Problem_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Problem_Kind.Descriptor instead.
+func (Problem_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{14, 0}
 }
 
 type ForwardRefused_Reason int32
@@ -134,11 +269,11 @@ func (x ForwardRefused_Reason) String() string {
 }
 
 func (ForwardRefused_Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_peer_proto_enumTypes[1].Descriptor()
+	return file_peer_proto_enumTypes[3].Descriptor()
 }
 
 func (ForwardRefused_Reason) Type() protoreflect.EnumType {
-	return &file_peer_proto_enumTypes[1]
+	return &file_peer_proto_enumTypes[3]
 }
 
 func (x ForwardRefused_Reason) Number() protoreflect.EnumNumber {
@@ -147,7 +282,7 @@ func (x ForwardRefused_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ForwardRefused_Reason.Descriptor instead.
 func (ForwardRefused_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{26, 0}
+	return file_peer_proto_rawDescGZIP(), []int{27, 0}
 }
 
 type LogPiece_Source int32
@@ -186,11 +321,11 @@ func (x LogPiece_Source) String() string {
 }
 
 func (LogPiece_Source) Descriptor() protoreflect.EnumDescriptor {
-	return file_peer_proto_enumTypes[2].Descriptor()
+	return file_peer_proto_enumTypes[4].Descriptor()
 }
 
 func (LogPiece_Source) Type() protoreflect.EnumType {
-	return &file_peer_proto_enumTypes[2]
+	return &file_peer_proto_enumTypes[4]
 }
 
 func (x LogPiece_Source) Number() protoreflect.EnumNumber {
@@ -199,7 +334,7 @@ func (x LogPiece_Source) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LogPiece_Source.Descriptor instead.
 func (LogPiece_Source) EnumDescriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{31, 0}
+	return file_peer_proto_rawDescGZIP(), []int{32, 0}
 }
 
 type TakeoverRequest struct {
@@ -858,33 +993,38 @@ func (x *TellRequest) GetLeases() []int64 {
 
 // Account is what a member says of itself. Times are in milliseconds since 1970.
 type Account struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Member        uint64                 `protobuf:"fixed64,1,opt,name=member,proto3" json:"member,omitempty"`
-	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"` // of the build
-	Started       int64                  `protobuf:"varint,3,opt,name=started,proto3" json:"started,omitempty"`
-	Leader        uint64                 `protobuf:"fixed64,4,opt,name=leader,proto3" json:"leader,omitempty"` // 0: none is known
-	Term          uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
-	LeaderSince   int64                  `protobuf:"varint,6,opt,name=leader_since,json=leaderSince,proto3" json:"leader_since,omitempty"` // when this member first knew that leader in that term
-	Commit        uint64                 `protobuf:"varint,7,opt,name=commit,proto3" json:"commit,omitempty"`
-	Applied       uint64                 `protobuf:"varint,8,opt,name=applied,proto3" json:"applied,omitempty"`
-	Learner       bool                   `protobuf:"varint,9,opt,name=learner,proto3" json:"learner,omitempty"`
-	Ready         bool                   `protobuf:"varint,10,opt,name=ready,proto3" json:"ready,omitempty"` // it serves reads
-	Problems      []string               `protobuf:"bytes,11,rep,name=problems,proto3" json:"problems,omitempty"`
-	Certificates  []*CertificateEnd      `protobuf:"bytes,12,rep,name=certificates,proto3" json:"certificates,omitempty"`
-	FileBytes     int64                  `protobuf:"varint,13,opt,name=file_bytes,json=fileBytes,proto3" json:"file_bytes,omitempty"` // of the state file
-	DiskFree      uint64                 `protobuf:"varint,14,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`
-	DiskSize      uint64                 `protobuf:"varint,15,opt,name=disk_size,json=diskSize,proto3" json:"disk_size,omitempty"` // 0: unknown
-	Load          *Load                  `protobuf:"bytes,16,opt,name=load,proto3" json:"load,omitempty"`                          // since the start
-	Hour          []*Load                `protobuf:"bytes,17,rep,name=hour,proto3" json:"hour,omitempty"`                          // in order of time, without the present slot
-	Events        []*Event               `protobuf:"bytes,18,rep,name=events,proto3" json:"events,omitempty"`                      // in order of time
-	Silent        []*Silence             `protobuf:"bytes,19,rep,name=silent,proto3" json:"silent,omitempty"`                      // whom it does not hear, if it leads
-	Busiest       []*Busy                `protobuf:"bytes,20,rep,name=busiest,proto3" json:"busiest,omitempty"`
-	QuotaUsed     int64                  `protobuf:"varint,21,opt,name=quota_used,json=quotaUsed,proto3" json:"quota_used,omitempty"` // bytes that count towards the quota
-	Quota         int64                  `protobuf:"varint,22,opt,name=quota,proto3" json:"quota,omitempty"`                          // 0: no limit, or an older build
-	Keys          int64                  `protobuf:"varint,23,opt,name=keys,proto3" json:"keys,omitempty"`
-	Revision      int64                  `protobuf:"varint,24,opt,name=revision,proto3" json:"revision,omitempty"` // 0: the member has no state to serve, or is an older build
-	Vitals        *Vitals                `protobuf:"bytes,30,opt,name=vitals,proto3" json:"vitals,omitempty"`      // absent in older builds
-	Renewals      []*Renewal             `protobuf:"bytes,40,rep,name=renewals,proto3" json:"renewals,omitempty"`
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Member       uint64                 `protobuf:"fixed64,1,opt,name=member,proto3" json:"member,omitempty"`
+	Version      string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"` // of the build
+	Started      int64                  `protobuf:"varint,3,opt,name=started,proto3" json:"started,omitempty"`
+	Leader       uint64                 `protobuf:"fixed64,4,opt,name=leader,proto3" json:"leader,omitempty"` // 0: none is known
+	Term         uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
+	LeaderSince  int64                  `protobuf:"varint,6,opt,name=leader_since,json=leaderSince,proto3" json:"leader_since,omitempty"` // when this member first knew that leader in that term
+	Commit       uint64                 `protobuf:"varint,7,opt,name=commit,proto3" json:"commit,omitempty"`
+	Applied      uint64                 `protobuf:"varint,8,opt,name=applied,proto3" json:"applied,omitempty"`
+	Learner      bool                   `protobuf:"varint,9,opt,name=learner,proto3" json:"learner,omitempty"`
+	Ready        bool                   `protobuf:"varint,10,opt,name=ready,proto3" json:"ready,omitempty"` // it serves reads
+	Problems     []string               `protobuf:"bytes,11,rep,name=problems,proto3" json:"problems,omitempty"`
+	Certificates []*CertificateEnd      `protobuf:"bytes,12,rep,name=certificates,proto3" json:"certificates,omitempty"`
+	FileBytes    int64                  `protobuf:"varint,13,opt,name=file_bytes,json=fileBytes,proto3" json:"file_bytes,omitempty"` // of the state file
+	DiskFree     uint64                 `protobuf:"varint,14,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`
+	DiskSize     uint64                 `protobuf:"varint,15,opt,name=disk_size,json=diskSize,proto3" json:"disk_size,omitempty"` // 0: unknown
+	Load         *Load                  `protobuf:"bytes,16,opt,name=load,proto3" json:"load,omitempty"`                          // since the start
+	Hour         []*Load                `protobuf:"bytes,17,rep,name=hour,proto3" json:"hour,omitempty"`                          // in order of time, without the present slot
+	Events       []*Event               `protobuf:"bytes,18,rep,name=events,proto3" json:"events,omitempty"`                      // in order of time
+	Silent       []*Silence             `protobuf:"bytes,19,rep,name=silent,proto3" json:"silent,omitempty"`                      // whom it does not hear, if it leads
+	Busiest      []*Busy                `protobuf:"bytes,20,rep,name=busiest,proto3" json:"busiest,omitempty"`
+	QuotaUsed    int64                  `protobuf:"varint,21,opt,name=quota_used,json=quotaUsed,proto3" json:"quota_used,omitempty"` // bytes that count towards the quota
+	Quota        int64                  `protobuf:"varint,22,opt,name=quota,proto3" json:"quota,omitempty"`                          // 0: no limit, or an older build
+	Keys         int64                  `protobuf:"varint,23,opt,name=keys,proto3" json:"keys,omitempty"`
+	Revision     int64                  `protobuf:"varint,24,opt,name=revision,proto3" json:"revision,omitempty"` // 0: the member has no state to serve, or is an older build
+	Vitals       *Vitals                `protobuf:"bytes,30,opt,name=vitals,proto3" json:"vitals,omitempty"`      // absent in older builds
+	Renewals     []*Renewal             `protobuf:"bytes,40,rep,name=renewals,proto3" json:"renewals,omitempty"`
+	// Older builds send none of the following fields.
+	TypedProblems []*Problem       `protobuf:"bytes,41,rep,name=typed_problems,json=typedProblems,proto3" json:"typed_problems,omitempty"` // the same as problems
+	Obstacle      Obstacle         `protobuf:"varint,42,opt,name=obstacle,proto3,enum=quorumkv.peer.v1.Obstacle" json:"obstacle,omitempty"`
+	Lagging       map[uint64]int64 `protobuf:"bytes,43,rep,name=lagging,proto3" json:"lagging,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // from a leader: the members that do not keep up, and for how many seconds
+	Time          int64            `protobuf:"varint,44,opt,name=time,proto3" json:"time,omitempty"`                                                                                   // when this message was made
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1101,6 +1241,87 @@ func (x *Account) GetRenewals() []*Renewal {
 	return nil
 }
 
+func (x *Account) GetTypedProblems() []*Problem {
+	if x != nil {
+		return x.TypedProblems
+	}
+	return nil
+}
+
+func (x *Account) GetObstacle() Obstacle {
+	if x != nil {
+		return x.Obstacle
+	}
+	return Obstacle_NONE
+}
+
+func (x *Account) GetLagging() map[uint64]int64 {
+	if x != nil {
+		return x.Lagging
+	}
+	return nil
+}
+
+func (x *Account) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+// Problem is something that a member has found for an operator to correct.
+type Problem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          Problem_Kind           `protobuf:"varint,1,opt,name=kind,proto3,enum=quorumkv.peer.v1.Problem_Kind" json:"kind,omitempty"`
+	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Problem) Reset() {
+	*x = Problem{}
+	mi := &file_peer_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Problem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Problem) ProtoMessage() {}
+
+func (x *Problem) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Problem.ProtoReflect.Descriptor instead.
+func (*Problem) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Problem) GetKind() Problem_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return Problem_OTHER
+}
+
+func (x *Problem) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 // Vitals are a member's recent measurements, and the other facts that the diagnosis of a cluster needs.
 type Vitals struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -1112,17 +1333,21 @@ type Vitals struct {
 	AutoCompaction  bool                   `protobuf:"varint,6,opt,name=auto_compaction,json=autoCompaction,proto3" json:"auto_compaction,omitempty"`
 	CompactRevision int64                  `protobuf:"varint,7,opt,name=compact_revision,json=compactRevision,proto3" json:"compact_revision,omitempty"` // not positive before the first compaction
 	LastCompaction  int64                  `protobuf:"varint,8,opt,name=last_compaction,json=lastCompaction,proto3" json:"last_compaction,omitempty"`    // 0: none since the start
-	// These lists classify texts of Account.problems.
-	CertificateProblems []string `protobuf:"bytes,9,rep,name=certificate_problems,json=certificateProblems,proto3" json:"certificate_problems,omitempty"`
-	CertificateWarnings []string `protobuf:"bytes,10,rep,name=certificate_warnings,json=certificateWarnings,proto3" json:"certificate_warnings,omitempty"`
-	Corruption          []string `protobuf:"bytes,11,rep,name=corruption,proto3" json:"corruption,omitempty"`
+	// These lists classify texts of Account.problems for older builds.
+	CertificateProblems []string         `protobuf:"bytes,9,rep,name=certificate_problems,json=certificateProblems,proto3" json:"certificate_problems,omitempty"`
+	CertificateWarnings []string         `protobuf:"bytes,10,rep,name=certificate_warnings,json=certificateWarnings,proto3" json:"certificate_warnings,omitempty"`
+	Corruption          []string         `protobuf:"bytes,11,rep,name=corruption,proto3" json:"corruption,omitempty"`
+	LastPings           map[uint64]int64 `protobuf:"bytes,12,rep,name=last_pings,json=lastPings,proto3" json:"last_pings,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by peer: when a ping last returned, if recently
+	ElectionsWon        int64            `protobuf:"varint,13,opt,name=elections_won,json=electionsWon,proto3" json:"elections_won,omitempty"`                                                                    // recently, without leadership transfers
+	Restarts            map[uint64]int64 `protobuf:"bytes,14,rep,name=restarts,proto3" json:"restarts,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                    // by peer, recently
+	Interruptions       map[uint64]int64 `protobuf:"bytes,15,rep,name=interruptions,proto3" json:"interruptions,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`          // by peer: how often its pings have recently stalled and resumed without a restart
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Vitals) Reset() {
 	*x = Vitals{}
-	mi := &file_peer_proto_msgTypes[14]
+	mi := &file_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1359,7 @@ func (x *Vitals) String() string {
 func (*Vitals) ProtoMessage() {}
 
 func (x *Vitals) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[14]
+	mi := &file_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1372,7 @@ func (x *Vitals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vitals.ProtoReflect.Descriptor instead.
 func (*Vitals) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{14}
+	return file_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Vitals) GetWalSync() *Latency {
@@ -1227,6 +1452,34 @@ func (x *Vitals) GetCorruption() []string {
 	return nil
 }
 
+func (x *Vitals) GetLastPings() map[uint64]int64 {
+	if x != nil {
+		return x.LastPings
+	}
+	return nil
+}
+
+func (x *Vitals) GetElectionsWon() int64 {
+	if x != nil {
+		return x.ElectionsWon
+	}
+	return 0
+}
+
+func (x *Vitals) GetRestarts() map[uint64]int64 {
+	if x != nil {
+		return x.Restarts
+	}
+	return nil
+}
+
+func (x *Vitals) GetInterruptions() map[uint64]int64 {
+	if x != nil {
+		return x.Interruptions
+	}
+	return nil
+}
+
 // Latency summarizes samples of a duration.
 type Latency struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1239,7 +1492,7 @@ type Latency struct {
 
 func (x *Latency) Reset() {
 	*x = Latency{}
-	mi := &file_peer_proto_msgTypes[15]
+	mi := &file_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1251,7 +1504,7 @@ func (x *Latency) String() string {
 func (*Latency) ProtoMessage() {}
 
 func (x *Latency) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[15]
+	mi := &file_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1264,7 +1517,7 @@ func (x *Latency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Latency.ProtoReflect.Descriptor instead.
 func (*Latency) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{15}
+	return file_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Latency) GetSamples() int64 {
@@ -1303,7 +1556,7 @@ type Reader struct {
 
 func (x *Reader) Reset() {
 	*x = Reader{}
-	mi := &file_peer_proto_msgTypes[16]
+	mi := &file_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1568,7 @@ func (x *Reader) String() string {
 func (*Reader) ProtoMessage() {}
 
 func (x *Reader) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[16]
+	mi := &file_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1581,7 @@ func (x *Reader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reader.ProtoReflect.Descriptor instead.
 func (*Reader) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{16}
+	return file_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Reader) GetAddress() []byte {
@@ -1386,7 +1639,7 @@ type Renewal struct {
 
 func (x *Renewal) Reset() {
 	*x = Renewal{}
-	mi := &file_peer_proto_msgTypes[17]
+	mi := &file_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1398,7 +1651,7 @@ func (x *Renewal) String() string {
 func (*Renewal) ProtoMessage() {}
 
 func (x *Renewal) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[17]
+	mi := &file_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1411,7 +1664,7 @@ func (x *Renewal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renewal.ProtoReflect.Descriptor instead.
 func (*Renewal) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{17}
+	return file_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Renewal) GetLease() int64 {
@@ -1456,7 +1709,7 @@ type Busy struct {
 
 func (x *Busy) Reset() {
 	*x = Busy{}
-	mi := &file_peer_proto_msgTypes[18]
+	mi := &file_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +1721,7 @@ func (x *Busy) String() string {
 func (*Busy) ProtoMessage() {}
 
 func (x *Busy) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[18]
+	mi := &file_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +1734,7 @@ func (x *Busy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Busy.ProtoReflect.Descriptor instead.
 func (*Busy) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{18}
+	return file_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Busy) GetPrefix() []byte {
@@ -1531,7 +1784,7 @@ type Silence struct {
 
 func (x *Silence) Reset() {
 	*x = Silence{}
-	mi := &file_peer_proto_msgTypes[19]
+	mi := &file_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1543,7 +1796,7 @@ func (x *Silence) String() string {
 func (*Silence) ProtoMessage() {}
 
 func (x *Silence) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[19]
+	mi := &file_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1556,7 +1809,7 @@ func (x *Silence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Silence.ProtoReflect.Descriptor instead.
 func (*Silence) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{19}
+	return file_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Silence) GetMember() uint64 {
@@ -1593,7 +1846,7 @@ type CertificateEnd struct {
 
 func (x *CertificateEnd) Reset() {
 	*x = CertificateEnd{}
-	mi := &file_peer_proto_msgTypes[20]
+	mi := &file_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1605,7 +1858,7 @@ func (x *CertificateEnd) String() string {
 func (*CertificateEnd) ProtoMessage() {}
 
 func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[20]
+	mi := &file_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1618,7 +1871,7 @@ func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateEnd.ProtoReflect.Descriptor instead.
 func (*CertificateEnd) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{20}
+	return file_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CertificateEnd) GetSide() string {
@@ -1664,7 +1917,7 @@ type Load struct {
 
 func (x *Load) Reset() {
 	*x = Load{}
-	mi := &file_peer_proto_msgTypes[21]
+	mi := &file_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1676,7 +1929,7 @@ func (x *Load) String() string {
 func (*Load) ProtoMessage() {}
 
 func (x *Load) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[21]
+	mi := &file_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +1942,7 @@ func (x *Load) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Load.ProtoReflect.Descriptor instead.
 func (*Load) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{21}
+	return file_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Load) GetSlot() int64 {
@@ -1739,7 +1992,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_peer_proto_msgTypes[22]
+	mi := &file_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1751,7 +2004,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[22]
+	mi := &file_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1764,7 +2017,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{22}
+	return file_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Event) GetTime() int64 {
@@ -1811,13 +2064,16 @@ type Message struct {
 	//	*Message_LogPiece
 	//	*Message_Committed
 	Body          isMessage_Body `protobuf_oneof:"body"`
+	Obstacle      Obstacle       `protobuf:"varint,18,opt,name=obstacle,proto3,enum=quorumkv.peer.v1.Obstacle" json:"obstacle,omitempty"` // with a heartbeat: what the leader knows to block the receiver's writes; older builds ignore it
+	Dispensable   bool           `protobuf:"varint,19,opt,name=dispensable,proto3" json:"dispensable,omitempty"`                          // with a heartbeat: the other voters have a quorum that keeps up and has disk space
+	LowOnSpace    bool           `protobuf:"varint,20,opt,name=low_on_space,json=lowOnSpace,proto3" json:"low_on_space,omitempty"`        // with a heartbeat response
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Message) Reset() {
 	*x = Message{}
-	mi := &file_peer_proto_msgTypes[23]
+	mi := &file_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1829,7 +2085,7 @@ func (x *Message) String() string {
 func (*Message) ProtoMessage() {}
 
 func (x *Message) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[23]
+	mi := &file_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1842,7 +2098,7 @@ func (x *Message) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Message.ProtoReflect.Descriptor instead.
 func (*Message) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{23}
+	return file_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Message) GetFrom() uint64 {
@@ -2001,6 +2257,27 @@ func (x *Message) GetCommitted() *Committed {
 	return nil
 }
 
+func (x *Message) GetObstacle() Obstacle {
+	if x != nil {
+		return x.Obstacle
+	}
+	return Obstacle_NONE
+}
+
+func (x *Message) GetDispensable() bool {
+	if x != nil {
+		return x.Dispensable
+	}
+	return false
+}
+
+func (x *Message) GetLowOnSpace() bool {
+	if x != nil {
+		return x.LowOnSpace
+	}
+	return false
+}
+
 type isMessage_Body interface {
 	isMessage_Body()
 }
@@ -2107,7 +2384,7 @@ type RequestID struct {
 
 func (x *RequestID) Reset() {
 	*x = RequestID{}
-	mi := &file_peer_proto_msgTypes[24]
+	mi := &file_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2119,7 +2396,7 @@ func (x *RequestID) String() string {
 func (*RequestID) ProtoMessage() {}
 
 func (x *RequestID) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[24]
+	mi := &file_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2132,7 +2409,7 @@ func (x *RequestID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestID.ProtoReflect.Descriptor instead.
 func (*RequestID) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{24}
+	return file_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RequestID) GetMember() uint64 {
@@ -2168,7 +2445,7 @@ type Forward struct {
 
 func (x *Forward) Reset() {
 	*x = Forward{}
-	mi := &file_peer_proto_msgTypes[25]
+	mi := &file_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2180,7 +2457,7 @@ func (x *Forward) String() string {
 func (*Forward) ProtoMessage() {}
 
 func (x *Forward) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[25]
+	mi := &file_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2193,7 +2470,7 @@ func (x *Forward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forward.ProtoReflect.Descriptor instead.
 func (*Forward) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{25}
+	return file_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Forward) GetEpoch() uint64 {
@@ -2228,7 +2505,7 @@ type ForwardRefused struct {
 
 func (x *ForwardRefused) Reset() {
 	*x = ForwardRefused{}
-	mi := &file_peer_proto_msgTypes[26]
+	mi := &file_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2240,7 +2517,7 @@ func (x *ForwardRefused) String() string {
 func (*ForwardRefused) ProtoMessage() {}
 
 func (x *ForwardRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[26]
+	mi := &file_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2253,7 +2530,7 @@ func (x *ForwardRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRefused.ProtoReflect.Descriptor instead.
 func (*ForwardRefused) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{26}
+	return file_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ForwardRefused) GetIds() []*RequestID {
@@ -2277,13 +2554,14 @@ type SnapshotFetch struct {
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	Offset        uint64                 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
+	Stream        uint64                 `protobuf:"fixed64,4,opt,name=stream,proto3" json:"stream,omitempty"` // as in the chunks so far; 0 before the first chunk, and from older builds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SnapshotFetch) Reset() {
 	*x = SnapshotFetch{}
-	mi := &file_peer_proto_msgTypes[27]
+	mi := &file_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2295,7 +2573,7 @@ func (x *SnapshotFetch) String() string {
 func (*SnapshotFetch) ProtoMessage() {}
 
 func (x *SnapshotFetch) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[27]
+	mi := &file_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2308,7 +2586,7 @@ func (x *SnapshotFetch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFetch.ProtoReflect.Descriptor instead.
 func (*SnapshotFetch) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{27}
+	return file_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SnapshotFetch) GetIndex() uint64 {
@@ -2332,6 +2610,13 @@ func (x *SnapshotFetch) GetOffset() uint64 {
 	return 0
 }
 
+func (x *SnapshotFetch) GetStream() uint64 {
+	if x != nil {
+		return x.Stream
+	}
+	return 0
+}
+
 // SnapshotChunk answers a SnapshotFetch.
 type SnapshotChunk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2341,14 +2626,15 @@ type SnapshotChunk struct {
 	Offset        uint64                 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
 	Total         uint64                 `protobuf:"varint,5,opt,name=total,proto3" json:"total,omitempty"` // bytes of the whole snapshot file
 	Data          []byte                 `protobuf:"bytes,6,opt,name=data,proto3" json:"data,omitempty"`
-	Crc           uint32                 `protobuf:"fixed32,7,opt,name=crc,proto3" json:"crc,omitempty"` // CRC-32C of data
+	Crc           uint32                 `protobuf:"fixed32,7,opt,name=crc,proto3" json:"crc,omitempty"`       // CRC-32C of data
+	Stream        uint64                 `protobuf:"fixed64,8,opt,name=stream,proto3" json:"stream,omitempty"` // tells two transfers of the same index apart, whose bytes can differ; 0 from older builds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_peer_proto_msgTypes[28]
+	mi := &file_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2360,7 +2646,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[28]
+	mi := &file_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2373,7 +2659,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{28}
+	return file_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SnapshotChunk) GetIndex() uint64 {
@@ -2425,6 +2711,13 @@ func (x *SnapshotChunk) GetCrc() uint32 {
 	return 0
 }
 
+func (x *SnapshotChunk) GetStream() uint64 {
+	if x != nil {
+		return x.Stream
+	}
+	return 0
+}
+
 // SnapshotFailed ends a transfer. From the sender of chunks: the snapshot is not to be had. From the fetcher: give up
 // on index (the leader then tells raft to try again).
 type SnapshotFailed struct {
@@ -2439,7 +2732,7 @@ type SnapshotFailed struct {
 
 func (x *SnapshotFailed) Reset() {
 	*x = SnapshotFailed{}
-	mi := &file_peer_proto_msgTypes[29]
+	mi := &file_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2451,7 +2744,7 @@ func (x *SnapshotFailed) String() string {
 func (*SnapshotFailed) ProtoMessage() {}
 
 func (x *SnapshotFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[29]
+	mi := &file_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2464,7 +2757,7 @@ func (x *SnapshotFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFailed.ProtoReflect.Descriptor instead.
 func (*SnapshotFailed) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{29}
+	return file_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SnapshotFailed) GetIndex() uint64 {
@@ -2509,7 +2802,7 @@ type LogFetch struct {
 
 func (x *LogFetch) Reset() {
 	*x = LogFetch{}
-	mi := &file_peer_proto_msgTypes[30]
+	mi := &file_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2521,7 +2814,7 @@ func (x *LogFetch) String() string {
 func (*LogFetch) ProtoMessage() {}
 
 func (x *LogFetch) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[30]
+	mi := &file_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2534,7 +2827,7 @@ func (x *LogFetch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFetch.ProtoReflect.Descriptor instead.
 func (*LogFetch) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{30}
+	return file_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LogFetch) GetId() *RequestID {
@@ -2582,7 +2875,7 @@ type LogPiece struct {
 
 func (x *LogPiece) Reset() {
 	*x = LogPiece{}
-	mi := &file_peer_proto_msgTypes[31]
+	mi := &file_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2594,7 +2887,7 @@ func (x *LogPiece) String() string {
 func (*LogPiece) ProtoMessage() {}
 
 func (x *LogPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[31]
+	mi := &file_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2607,7 +2900,7 @@ func (x *LogPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPiece.ProtoReflect.Descriptor instead.
 func (*LogPiece) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{31}
+	return file_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LogPiece) GetId() *RequestID {
@@ -2680,7 +2973,7 @@ type LeaseRenew struct {
 
 func (x *LeaseRenew) Reset() {
 	*x = LeaseRenew{}
-	mi := &file_peer_proto_msgTypes[32]
+	mi := &file_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2692,7 +2985,7 @@ func (x *LeaseRenew) String() string {
 func (*LeaseRenew) ProtoMessage() {}
 
 func (x *LeaseRenew) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[32]
+	mi := &file_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2705,7 +2998,7 @@ func (x *LeaseRenew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenew.ProtoReflect.Descriptor instead.
 func (*LeaseRenew) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{32}
+	return file_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LeaseRenew) GetId() *RequestID {
@@ -2751,7 +3044,7 @@ type LeaseRenewed struct {
 
 func (x *LeaseRenewed) Reset() {
 	*x = LeaseRenewed{}
-	mi := &file_peer_proto_msgTypes[33]
+	mi := &file_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2763,7 +3056,7 @@ func (x *LeaseRenewed) String() string {
 func (*LeaseRenewed) ProtoMessage() {}
 
 func (x *LeaseRenewed) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[33]
+	mi := &file_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2776,7 +3069,7 @@ func (x *LeaseRenewed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenewed.ProtoReflect.Descriptor instead.
 func (*LeaseRenewed) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{33}
+	return file_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LeaseRenewed) GetId() *RequestID {
@@ -2820,7 +3113,7 @@ type LeaseRound struct {
 
 func (x *LeaseRound) Reset() {
 	*x = LeaseRound{}
-	mi := &file_peer_proto_msgTypes[34]
+	mi := &file_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2832,7 +3125,7 @@ func (x *LeaseRound) String() string {
 func (*LeaseRound) ProtoMessage() {}
 
 func (x *LeaseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[34]
+	mi := &file_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2845,7 +3138,7 @@ func (x *LeaseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRound.ProtoReflect.Descriptor instead.
 func (*LeaseRound) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{34}
+	return file_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LeaseRound) GetTerm() uint64 {
@@ -2880,7 +3173,7 @@ type LeaseRoundAck struct {
 
 func (x *LeaseRoundAck) Reset() {
 	*x = LeaseRoundAck{}
-	mi := &file_peer_proto_msgTypes[35]
+	mi := &file_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2892,7 +3185,7 @@ func (x *LeaseRoundAck) String() string {
 func (*LeaseRoundAck) ProtoMessage() {}
 
 func (x *LeaseRoundAck) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[35]
+	mi := &file_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2905,7 +3198,7 @@ func (x *LeaseRoundAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRoundAck.ProtoReflect.Descriptor instead.
 func (*LeaseRoundAck) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{35}
+	return file_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LeaseRoundAck) GetTerm() uint64 {
@@ -2936,7 +3229,7 @@ type LeaseSurvey struct {
 
 func (x *LeaseSurvey) Reset() {
 	*x = LeaseSurvey{}
-	mi := &file_peer_proto_msgTypes[36]
+	mi := &file_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2948,7 +3241,7 @@ func (x *LeaseSurvey) String() string {
 func (*LeaseSurvey) ProtoMessage() {}
 
 func (x *LeaseSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[36]
+	mi := &file_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2961,7 +3254,7 @@ func (x *LeaseSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseSurvey.ProtoReflect.Descriptor instead.
 func (*LeaseSurvey) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{36}
+	return file_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *LeaseSurvey) GetId() *RequestID {
@@ -3006,7 +3299,7 @@ type LeaseTable struct {
 
 func (x *LeaseTable) Reset() {
 	*x = LeaseTable{}
-	mi := &file_peer_proto_msgTypes[37]
+	mi := &file_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3018,7 +3311,7 @@ func (x *LeaseTable) String() string {
 func (*LeaseTable) ProtoMessage() {}
 
 func (x *LeaseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[37]
+	mi := &file_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3031,7 +3324,7 @@ func (x *LeaseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTable.ProtoReflect.Descriptor instead.
 func (*LeaseTable) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{37}
+	return file_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LeaseTable) GetId() *RequestID {
@@ -3074,7 +3367,7 @@ type Committed struct {
 
 func (x *Committed) Reset() {
 	*x = Committed{}
-	mi := &file_peer_proto_msgTypes[38]
+	mi := &file_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3086,7 +3379,7 @@ func (x *Committed) String() string {
 func (*Committed) ProtoMessage() {}
 
 func (x *Committed) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[38]
+	mi := &file_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3099,7 +3392,7 @@ func (x *Committed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Committed.ProtoReflect.Descriptor instead.
 func (*Committed) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{38}
+	return file_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Committed) GetIndex() uint64 {
@@ -3164,7 +3457,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x04past\x18\x02 \x01(\bR\x04past\x12\x18\n" +
 	"\abusiest\x18\x03 \x01(\bR\abusiest\x12\x16\n" +
 	"\x06leases\x18\n" +
-	" \x03(\x03R\x06leases\"\xfd\x06\n" +
+	" \x03(\x03R\x06leases\"\x89\t\n" +
 	"\aAccount\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
@@ -3194,7 +3487,31 @@ const file_peer_proto_rawDesc = "" +
 	"\x04keys\x18\x17 \x01(\x03R\x04keys\x12\x1a\n" +
 	"\brevision\x18\x18 \x01(\x03R\brevision\x120\n" +
 	"\x06vitals\x18\x1e \x01(\v2\x18.quorumkv.peer.v1.VitalsR\x06vitals\x125\n" +
-	"\brenewals\x18( \x03(\v2\x19.quorumkv.peer.v1.RenewalR\brenewals\"\xc0\x05\n" +
+	"\brenewals\x18( \x03(\v2\x19.quorumkv.peer.v1.RenewalR\brenewals\x12@\n" +
+	"\x0etyped_problems\x18) \x03(\v2\x19.quorumkv.peer.v1.ProblemR\rtypedProblems\x126\n" +
+	"\bobstacle\x18* \x01(\x0e2\x1a.quorumkv.peer.v1.ObstacleR\bobstacle\x12@\n" +
+	"\alagging\x18+ \x03(\v2&.quorumkv.peer.v1.Account.LaggingEntryR\alagging\x12\x12\n" +
+	"\x04time\x18, \x01(\x03R\x04time\x1a:\n" +
+	"\fLaggingEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf1\x01\n" +
+	"\aProblem\x122\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1e.quorumkv.peer.v1.Problem.KindR\x04kind\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\x9d\x01\n" +
+	"\x04Kind\x12\t\n" +
+	"\x05OTHER\x10\x00\x12\t\n" +
+	"\x05QUOTA\x10\x01\x12\x0e\n" +
+	"\n" +
+	"DISK_STALL\x10\x02\x12\t\n" +
+	"\x05DRILL\x10\x03\x12\x15\n" +
+	"\x11MEMBERSHIP_CHANGE\x10\x04\x12\x11\n" +
+	"\rSPLIT_CLUSTER\x10\x05\x12\x0e\n" +
+	"\n" +
+	"CORRUPTION\x10\x06\x12\x0f\n" +
+	"\vCERTIFICATE\x10\a\x12\n" +
+	"\n" +
+	"\x06EXPIRY\x10\b\x12\r\n" +
+	"\tLOW_SPACE\x10\t\"\x81\t\n" +
 	"\x06Vitals\x124\n" +
 	"\bwal_sync\x18\x01 \x01(\v2\x19.quorumkv.peer.v1.LatencyR\awalSync\x12I\n" +
 	"\vround_trips\x18\x02 \x03(\v2(.quorumkv.peer.v1.Vitals.RoundTripsEntryR\n" +
@@ -3210,13 +3527,27 @@ const file_peer_proto_rawDesc = "" +
 	" \x03(\tR\x13certificateWarnings\x12\x1e\n" +
 	"\n" +
 	"corruption\x18\v \x03(\tR\n" +
-	"corruption\x1aX\n" +
+	"corruption\x12F\n" +
+	"\n" +
+	"last_pings\x18\f \x03(\v2'.quorumkv.peer.v1.Vitals.LastPingsEntryR\tlastPings\x12#\n" +
+	"\relections_won\x18\r \x01(\x03R\felectionsWon\x12B\n" +
+	"\brestarts\x18\x0e \x03(\v2&.quorumkv.peer.v1.Vitals.RestartsEntryR\brestarts\x12Q\n" +
+	"\rinterruptions\x18\x0f \x03(\v2+.quorumkv.peer.v1.Vitals.InterruptionsEntryR\rinterruptions\x1aX\n" +
 	"\x0fRoundTripsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12/\n" +
 	"\x05value\x18\x02 \x01(\v2\x19.quorumkv.peer.v1.LatencyR\x05value:\x028\x01\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
+	"\x0eLastPingsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a;\n" +
+	"\rRestartsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a@\n" +
+	"\x12InterruptionsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"W\n" +
 	"\aLatency\x12\x18\n" +
 	"\asamples\x18\x01 \x01(\x03R\asamples\x12\x1b\n" +
 	"\tmedian_ns\x18\x02 \x01(\x03R\bmedianNs\x12\x15\n" +
@@ -3259,7 +3590,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x05Event\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
-	"\amembers\x18\x03 \x03(\x06R\amembers\"\x8d\b\n" +
+	"\amembers\x18\x03 \x03(\x06R\amembers\"\x89\t\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x06R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x06R\x02to\x12%\n" +
@@ -3281,7 +3612,11 @@ const file_peer_proto_rawDesc = "" +
 	"leaseTable\x129\n" +
 	"\tlog_fetch\x18\x0f \x01(\v2\x1a.quorumkv.peer.v1.LogFetchH\x00R\blogFetch\x129\n" +
 	"\tlog_piece\x18\x10 \x01(\v2\x1a.quorumkv.peer.v1.LogPieceH\x00R\blogPiece\x12;\n" +
-	"\tcommitted\x18\x11 \x01(\v2\x1b.quorumkv.peer.v1.CommittedH\x00R\tcommittedB\x06\n" +
+	"\tcommitted\x18\x11 \x01(\v2\x1b.quorumkv.peer.v1.CommittedH\x00R\tcommitted\x126\n" +
+	"\bobstacle\x18\x12 \x01(\x0e2\x1a.quorumkv.peer.v1.ObstacleR\bobstacle\x12 \n" +
+	"\vdispensable\x18\x13 \x01(\bR\vdispensable\x12 \n" +
+	"\flow_on_space\x18\x14 \x01(\bR\n" +
+	"lowOnSpaceB\x06\n" +
 	"\x04body\"S\n" +
 	"\tRequestID\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x14\n" +
@@ -3309,11 +3644,12 @@ const file_peer_proto_rawDesc = "" +
 	"\vNOT_LEARNER\x10\t\x12\x15\n" +
 	"\x11TOO_MANY_LEARNERS\x10\n" +
 	"\x12\x0f\n" +
-	"\vOLD_MEMBERS\x10\v\"Q\n" +
+	"\vOLD_MEMBERS\x10\v\"i\n" +
 	"\rSnapshotFetch\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
-	"\x06offset\x18\x03 \x01(\x04R\x06offset\"\xbf\x01\n" +
+	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x16\n" +
+	"\x06stream\x18\x04 \x01(\x06R\x06stream\"\xd7\x01\n" +
 	"\rSnapshotChunk\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x120\n" +
@@ -3322,7 +3658,8 @@ const file_peer_proto_rawDesc = "" +
 	"\x06offset\x18\x04 \x01(\x04R\x06offset\x12\x14\n" +
 	"\x05total\x18\x05 \x01(\x04R\x05total\x12\x12\n" +
 	"\x04data\x18\x06 \x01(\fR\x04data\x12\x10\n" +
-	"\x03crc\x18\a \x01(\aR\x03crc\"l\n" +
+	"\x03crc\x18\a \x01(\aR\x03crc\x12\x16\n" +
+	"\x06stream\x18\b \x01(\x06R\x06stream\"l\n" +
 	"\x0eSnapshotFailed\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
@@ -3383,7 +3720,17 @@ const file_peer_proto_rawDesc = "" +
 	"\aassumed\x18\x04 \x03(\rR\aassumed\"5\n" +
 	"\tCommitted\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term2\x94\x04\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term*\x8b\x01\n" +
+	"\bObstacle\x12\b\n" +
+	"\x04NONE\x10\x00\x12\r\n" +
+	"\tNOT_READY\x10\x01\x12\r\n" +
+	"\tNO_LEADER\x10\x02\x12\x10\n" +
+	"\fDISK_STALLED\x10\x03\x12\x12\n" +
+	"\x0eNOT_COMMITTING\x10\x04\x12\x13\n" +
+	"\x0fNOT_REPLICATING\x10\x05\x12\x10\n" +
+	"\fNOT_APPLYING\x10\x06\x12\n" +
+	"\n" +
+	"\x06FORKED\x10\a2\x94\x04\n" +
 	"\x04Peer\x12I\n" +
 	"\bMessages\x12\x19.quorumkv.peer.v1.Message\x1a .quorumkv.peer.v1.MessagesClosed(\x01\x12E\n" +
 	"\x04Ping\x12\x1d.quorumkv.peer.v1.PingRequest\x1a\x1e.quorumkv.peer.v1.PingResponse\x12T\n" +
@@ -3405,118 +3752,133 @@ func file_peer_proto_rawDescGZIP() []byte {
 	return file_peer_proto_rawDescData
 }
 
-var file_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_peer_proto_goTypes = []any{
-	(JoinRequest_Aim)(0),       // 0: quorumkv.peer.v1.JoinRequest.Aim
-	(ForwardRefused_Reason)(0), // 1: quorumkv.peer.v1.ForwardRefused.Reason
-	(LogPiece_Source)(0),       // 2: quorumkv.peer.v1.LogPiece.Source
-	(*TakeoverRequest)(nil),    // 3: quorumkv.peer.v1.TakeoverRequest
-	(*TakeoverResponse)(nil),   // 4: quorumkv.peer.v1.TakeoverResponse
-	(*MessagesClosed)(nil),     // 5: quorumkv.peer.v1.MessagesClosed
-	(*PingRequest)(nil),        // 6: quorumkv.peer.v1.PingRequest
-	(*PingResponse)(nil),       // 7: quorumkv.peer.v1.PingResponse
-	(*IntroduceRequest)(nil),   // 8: quorumkv.peer.v1.IntroduceRequest
-	(*IntroduceResponse)(nil),  // 9: quorumkv.peer.v1.IntroduceResponse
-	(*Listed)(nil),             // 10: quorumkv.peer.v1.Listed
-	(*JoinRequest)(nil),        // 11: quorumkv.peer.v1.JoinRequest
-	(*JoinResponse)(nil),       // 12: quorumkv.peer.v1.JoinResponse
-	(*FoundRequest)(nil),       // 13: quorumkv.peer.v1.FoundRequest
-	(*FoundResponse)(nil),      // 14: quorumkv.peer.v1.FoundResponse
-	(*TellRequest)(nil),        // 15: quorumkv.peer.v1.TellRequest
-	(*Account)(nil),            // 16: quorumkv.peer.v1.Account
-	(*Vitals)(nil),             // 17: quorumkv.peer.v1.Vitals
-	(*Latency)(nil),            // 18: quorumkv.peer.v1.Latency
-	(*Reader)(nil),             // 19: quorumkv.peer.v1.Reader
-	(*Renewal)(nil),            // 20: quorumkv.peer.v1.Renewal
-	(*Busy)(nil),               // 21: quorumkv.peer.v1.Busy
-	(*Silence)(nil),            // 22: quorumkv.peer.v1.Silence
-	(*CertificateEnd)(nil),     // 23: quorumkv.peer.v1.CertificateEnd
-	(*Load)(nil),               // 24: quorumkv.peer.v1.Load
-	(*Event)(nil),              // 25: quorumkv.peer.v1.Event
-	(*Message)(nil),            // 26: quorumkv.peer.v1.Message
-	(*RequestID)(nil),          // 27: quorumkv.peer.v1.RequestID
-	(*Forward)(nil),            // 28: quorumkv.peer.v1.Forward
-	(*ForwardRefused)(nil),     // 29: quorumkv.peer.v1.ForwardRefused
-	(*SnapshotFetch)(nil),      // 30: quorumkv.peer.v1.SnapshotFetch
-	(*SnapshotChunk)(nil),      // 31: quorumkv.peer.v1.SnapshotChunk
-	(*SnapshotFailed)(nil),     // 32: quorumkv.peer.v1.SnapshotFailed
-	(*LogFetch)(nil),           // 33: quorumkv.peer.v1.LogFetch
-	(*LogPiece)(nil),           // 34: quorumkv.peer.v1.LogPiece
-	(*LeaseRenew)(nil),         // 35: quorumkv.peer.v1.LeaseRenew
-	(*LeaseRenewed)(nil),       // 36: quorumkv.peer.v1.LeaseRenewed
-	(*LeaseRound)(nil),         // 37: quorumkv.peer.v1.LeaseRound
-	(*LeaseRoundAck)(nil),      // 38: quorumkv.peer.v1.LeaseRoundAck
-	(*LeaseSurvey)(nil),        // 39: quorumkv.peer.v1.LeaseSurvey
-	(*LeaseTable)(nil),         // 40: quorumkv.peer.v1.LeaseTable
-	(*Committed)(nil),          // 41: quorumkv.peer.v1.Committed
-	nil,                        // 42: quorumkv.peer.v1.Vitals.RoundTripsEntry
-	nil,                        // 43: quorumkv.peer.v1.Vitals.SettingsEntry
-	(*raftpb.Message)(nil),     // 44: raftpb.Message
-	(*raftpb.ConfState)(nil),   // 45: raftpb.ConfState
-	(*raftpb.Entry)(nil),       // 46: raftpb.Entry
+	(Obstacle)(0),              // 0: quorumkv.peer.v1.Obstacle
+	(JoinRequest_Aim)(0),       // 1: quorumkv.peer.v1.JoinRequest.Aim
+	(Problem_Kind)(0),          // 2: quorumkv.peer.v1.Problem.Kind
+	(ForwardRefused_Reason)(0), // 3: quorumkv.peer.v1.ForwardRefused.Reason
+	(LogPiece_Source)(0),       // 4: quorumkv.peer.v1.LogPiece.Source
+	(*TakeoverRequest)(nil),    // 5: quorumkv.peer.v1.TakeoverRequest
+	(*TakeoverResponse)(nil),   // 6: quorumkv.peer.v1.TakeoverResponse
+	(*MessagesClosed)(nil),     // 7: quorumkv.peer.v1.MessagesClosed
+	(*PingRequest)(nil),        // 8: quorumkv.peer.v1.PingRequest
+	(*PingResponse)(nil),       // 9: quorumkv.peer.v1.PingResponse
+	(*IntroduceRequest)(nil),   // 10: quorumkv.peer.v1.IntroduceRequest
+	(*IntroduceResponse)(nil),  // 11: quorumkv.peer.v1.IntroduceResponse
+	(*Listed)(nil),             // 12: quorumkv.peer.v1.Listed
+	(*JoinRequest)(nil),        // 13: quorumkv.peer.v1.JoinRequest
+	(*JoinResponse)(nil),       // 14: quorumkv.peer.v1.JoinResponse
+	(*FoundRequest)(nil),       // 15: quorumkv.peer.v1.FoundRequest
+	(*FoundResponse)(nil),      // 16: quorumkv.peer.v1.FoundResponse
+	(*TellRequest)(nil),        // 17: quorumkv.peer.v1.TellRequest
+	(*Account)(nil),            // 18: quorumkv.peer.v1.Account
+	(*Problem)(nil),            // 19: quorumkv.peer.v1.Problem
+	(*Vitals)(nil),             // 20: quorumkv.peer.v1.Vitals
+	(*Latency)(nil),            // 21: quorumkv.peer.v1.Latency
+	(*Reader)(nil),             // 22: quorumkv.peer.v1.Reader
+	(*Renewal)(nil),            // 23: quorumkv.peer.v1.Renewal
+	(*Busy)(nil),               // 24: quorumkv.peer.v1.Busy
+	(*Silence)(nil),            // 25: quorumkv.peer.v1.Silence
+	(*CertificateEnd)(nil),     // 26: quorumkv.peer.v1.CertificateEnd
+	(*Load)(nil),               // 27: quorumkv.peer.v1.Load
+	(*Event)(nil),              // 28: quorumkv.peer.v1.Event
+	(*Message)(nil),            // 29: quorumkv.peer.v1.Message
+	(*RequestID)(nil),          // 30: quorumkv.peer.v1.RequestID
+	(*Forward)(nil),            // 31: quorumkv.peer.v1.Forward
+	(*ForwardRefused)(nil),     // 32: quorumkv.peer.v1.ForwardRefused
+	(*SnapshotFetch)(nil),      // 33: quorumkv.peer.v1.SnapshotFetch
+	(*SnapshotChunk)(nil),      // 34: quorumkv.peer.v1.SnapshotChunk
+	(*SnapshotFailed)(nil),     // 35: quorumkv.peer.v1.SnapshotFailed
+	(*LogFetch)(nil),           // 36: quorumkv.peer.v1.LogFetch
+	(*LogPiece)(nil),           // 37: quorumkv.peer.v1.LogPiece
+	(*LeaseRenew)(nil),         // 38: quorumkv.peer.v1.LeaseRenew
+	(*LeaseRenewed)(nil),       // 39: quorumkv.peer.v1.LeaseRenewed
+	(*LeaseRound)(nil),         // 40: quorumkv.peer.v1.LeaseRound
+	(*LeaseRoundAck)(nil),      // 41: quorumkv.peer.v1.LeaseRoundAck
+	(*LeaseSurvey)(nil),        // 42: quorumkv.peer.v1.LeaseSurvey
+	(*LeaseTable)(nil),         // 43: quorumkv.peer.v1.LeaseTable
+	(*Committed)(nil),          // 44: quorumkv.peer.v1.Committed
+	nil,                        // 45: quorumkv.peer.v1.Account.LaggingEntry
+	nil,                        // 46: quorumkv.peer.v1.Vitals.RoundTripsEntry
+	nil,                        // 47: quorumkv.peer.v1.Vitals.SettingsEntry
+	nil,                        // 48: quorumkv.peer.v1.Vitals.LastPingsEntry
+	nil,                        // 49: quorumkv.peer.v1.Vitals.RestartsEntry
+	nil,                        // 50: quorumkv.peer.v1.Vitals.InterruptionsEntry
+	(*raftpb.Message)(nil),     // 51: raftpb.Message
+	(*raftpb.ConfState)(nil),   // 52: raftpb.ConfState
+	(*raftpb.Entry)(nil),       // 53: raftpb.Entry
 }
 var file_peer_proto_depIdxs = []int32{
-	10, // 0: quorumkv.peer.v1.IntroduceResponse.members:type_name -> quorumkv.peer.v1.Listed
-	0,  // 1: quorumkv.peer.v1.JoinRequest.aim:type_name -> quorumkv.peer.v1.JoinRequest.Aim
-	23, // 2: quorumkv.peer.v1.Account.certificates:type_name -> quorumkv.peer.v1.CertificateEnd
-	24, // 3: quorumkv.peer.v1.Account.load:type_name -> quorumkv.peer.v1.Load
-	24, // 4: quorumkv.peer.v1.Account.hour:type_name -> quorumkv.peer.v1.Load
-	25, // 5: quorumkv.peer.v1.Account.events:type_name -> quorumkv.peer.v1.Event
-	22, // 6: quorumkv.peer.v1.Account.silent:type_name -> quorumkv.peer.v1.Silence
-	21, // 7: quorumkv.peer.v1.Account.busiest:type_name -> quorumkv.peer.v1.Busy
-	17, // 8: quorumkv.peer.v1.Account.vitals:type_name -> quorumkv.peer.v1.Vitals
-	20, // 9: quorumkv.peer.v1.Account.renewals:type_name -> quorumkv.peer.v1.Renewal
-	18, // 10: quorumkv.peer.v1.Vitals.wal_sync:type_name -> quorumkv.peer.v1.Latency
-	42, // 11: quorumkv.peer.v1.Vitals.round_trips:type_name -> quorumkv.peer.v1.Vitals.RoundTripsEntry
-	19, // 12: quorumkv.peer.v1.Vitals.readers:type_name -> quorumkv.peer.v1.Reader
-	43, // 13: quorumkv.peer.v1.Vitals.settings:type_name -> quorumkv.peer.v1.Vitals.SettingsEntry
-	44, // 14: quorumkv.peer.v1.Message.raft:type_name -> raftpb.Message
-	28, // 15: quorumkv.peer.v1.Message.forward:type_name -> quorumkv.peer.v1.Forward
-	29, // 16: quorumkv.peer.v1.Message.forward_refused:type_name -> quorumkv.peer.v1.ForwardRefused
-	30, // 17: quorumkv.peer.v1.Message.snapshot_fetch:type_name -> quorumkv.peer.v1.SnapshotFetch
-	31, // 18: quorumkv.peer.v1.Message.snapshot_chunk:type_name -> quorumkv.peer.v1.SnapshotChunk
-	32, // 19: quorumkv.peer.v1.Message.snapshot_failed:type_name -> quorumkv.peer.v1.SnapshotFailed
-	35, // 20: quorumkv.peer.v1.Message.lease_renew:type_name -> quorumkv.peer.v1.LeaseRenew
-	36, // 21: quorumkv.peer.v1.Message.lease_renewed:type_name -> quorumkv.peer.v1.LeaseRenewed
-	37, // 22: quorumkv.peer.v1.Message.lease_round:type_name -> quorumkv.peer.v1.LeaseRound
-	38, // 23: quorumkv.peer.v1.Message.lease_round_ack:type_name -> quorumkv.peer.v1.LeaseRoundAck
-	39, // 24: quorumkv.peer.v1.Message.lease_survey:type_name -> quorumkv.peer.v1.LeaseSurvey
-	40, // 25: quorumkv.peer.v1.Message.lease_table:type_name -> quorumkv.peer.v1.LeaseTable
-	33, // 26: quorumkv.peer.v1.Message.log_fetch:type_name -> quorumkv.peer.v1.LogFetch
-	34, // 27: quorumkv.peer.v1.Message.log_piece:type_name -> quorumkv.peer.v1.LogPiece
-	41, // 28: quorumkv.peer.v1.Message.committed:type_name -> quorumkv.peer.v1.Committed
-	27, // 29: quorumkv.peer.v1.ForwardRefused.ids:type_name -> quorumkv.peer.v1.RequestID
-	1,  // 30: quorumkv.peer.v1.ForwardRefused.reason:type_name -> quorumkv.peer.v1.ForwardRefused.Reason
-	45, // 31: quorumkv.peer.v1.SnapshotChunk.conf_state:type_name -> raftpb.ConfState
-	27, // 32: quorumkv.peer.v1.LogFetch.id:type_name -> quorumkv.peer.v1.RequestID
-	27, // 33: quorumkv.peer.v1.LogPiece.id:type_name -> quorumkv.peer.v1.RequestID
-	2,  // 34: quorumkv.peer.v1.LogPiece.source:type_name -> quorumkv.peer.v1.LogPiece.Source
-	46, // 35: quorumkv.peer.v1.LogPiece.entries:type_name -> raftpb.Entry
-	27, // 36: quorumkv.peer.v1.LeaseRenew.id:type_name -> quorumkv.peer.v1.RequestID
-	27, // 37: quorumkv.peer.v1.LeaseRenewed.id:type_name -> quorumkv.peer.v1.RequestID
-	27, // 38: quorumkv.peer.v1.LeaseSurvey.id:type_name -> quorumkv.peer.v1.RequestID
-	27, // 39: quorumkv.peer.v1.LeaseTable.id:type_name -> quorumkv.peer.v1.RequestID
-	18, // 40: quorumkv.peer.v1.Vitals.RoundTripsEntry.value:type_name -> quorumkv.peer.v1.Latency
-	26, // 41: quorumkv.peer.v1.Peer.Messages:input_type -> quorumkv.peer.v1.Message
-	6,  // 42: quorumkv.peer.v1.Peer.Ping:input_type -> quorumkv.peer.v1.PingRequest
-	8,  // 43: quorumkv.peer.v1.Peer.Introduce:input_type -> quorumkv.peer.v1.IntroduceRequest
-	11, // 44: quorumkv.peer.v1.Peer.Join:input_type -> quorumkv.peer.v1.JoinRequest
-	13, // 45: quorumkv.peer.v1.Peer.Found:input_type -> quorumkv.peer.v1.FoundRequest
-	15, // 46: quorumkv.peer.v1.Peer.Tell:input_type -> quorumkv.peer.v1.TellRequest
-	3,  // 47: quorumkv.peer.v1.Peer.Takeover:input_type -> quorumkv.peer.v1.TakeoverRequest
-	5,  // 48: quorumkv.peer.v1.Peer.Messages:output_type -> quorumkv.peer.v1.MessagesClosed
-	7,  // 49: quorumkv.peer.v1.Peer.Ping:output_type -> quorumkv.peer.v1.PingResponse
-	9,  // 50: quorumkv.peer.v1.Peer.Introduce:output_type -> quorumkv.peer.v1.IntroduceResponse
-	12, // 51: quorumkv.peer.v1.Peer.Join:output_type -> quorumkv.peer.v1.JoinResponse
-	14, // 52: quorumkv.peer.v1.Peer.Found:output_type -> quorumkv.peer.v1.FoundResponse
-	16, // 53: quorumkv.peer.v1.Peer.Tell:output_type -> quorumkv.peer.v1.Account
-	4,  // 54: quorumkv.peer.v1.Peer.Takeover:output_type -> quorumkv.peer.v1.TakeoverResponse
-	48, // [48:55] is the sub-list for method output_type
-	41, // [41:48] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	12, // 0: quorumkv.peer.v1.IntroduceResponse.members:type_name -> quorumkv.peer.v1.Listed
+	1,  // 1: quorumkv.peer.v1.JoinRequest.aim:type_name -> quorumkv.peer.v1.JoinRequest.Aim
+	26, // 2: quorumkv.peer.v1.Account.certificates:type_name -> quorumkv.peer.v1.CertificateEnd
+	27, // 3: quorumkv.peer.v1.Account.load:type_name -> quorumkv.peer.v1.Load
+	27, // 4: quorumkv.peer.v1.Account.hour:type_name -> quorumkv.peer.v1.Load
+	28, // 5: quorumkv.peer.v1.Account.events:type_name -> quorumkv.peer.v1.Event
+	25, // 6: quorumkv.peer.v1.Account.silent:type_name -> quorumkv.peer.v1.Silence
+	24, // 7: quorumkv.peer.v1.Account.busiest:type_name -> quorumkv.peer.v1.Busy
+	20, // 8: quorumkv.peer.v1.Account.vitals:type_name -> quorumkv.peer.v1.Vitals
+	23, // 9: quorumkv.peer.v1.Account.renewals:type_name -> quorumkv.peer.v1.Renewal
+	19, // 10: quorumkv.peer.v1.Account.typed_problems:type_name -> quorumkv.peer.v1.Problem
+	0,  // 11: quorumkv.peer.v1.Account.obstacle:type_name -> quorumkv.peer.v1.Obstacle
+	45, // 12: quorumkv.peer.v1.Account.lagging:type_name -> quorumkv.peer.v1.Account.LaggingEntry
+	2,  // 13: quorumkv.peer.v1.Problem.kind:type_name -> quorumkv.peer.v1.Problem.Kind
+	21, // 14: quorumkv.peer.v1.Vitals.wal_sync:type_name -> quorumkv.peer.v1.Latency
+	46, // 15: quorumkv.peer.v1.Vitals.round_trips:type_name -> quorumkv.peer.v1.Vitals.RoundTripsEntry
+	22, // 16: quorumkv.peer.v1.Vitals.readers:type_name -> quorumkv.peer.v1.Reader
+	47, // 17: quorumkv.peer.v1.Vitals.settings:type_name -> quorumkv.peer.v1.Vitals.SettingsEntry
+	48, // 18: quorumkv.peer.v1.Vitals.last_pings:type_name -> quorumkv.peer.v1.Vitals.LastPingsEntry
+	49, // 19: quorumkv.peer.v1.Vitals.restarts:type_name -> quorumkv.peer.v1.Vitals.RestartsEntry
+	50, // 20: quorumkv.peer.v1.Vitals.interruptions:type_name -> quorumkv.peer.v1.Vitals.InterruptionsEntry
+	51, // 21: quorumkv.peer.v1.Message.raft:type_name -> raftpb.Message
+	31, // 22: quorumkv.peer.v1.Message.forward:type_name -> quorumkv.peer.v1.Forward
+	32, // 23: quorumkv.peer.v1.Message.forward_refused:type_name -> quorumkv.peer.v1.ForwardRefused
+	33, // 24: quorumkv.peer.v1.Message.snapshot_fetch:type_name -> quorumkv.peer.v1.SnapshotFetch
+	34, // 25: quorumkv.peer.v1.Message.snapshot_chunk:type_name -> quorumkv.peer.v1.SnapshotChunk
+	35, // 26: quorumkv.peer.v1.Message.snapshot_failed:type_name -> quorumkv.peer.v1.SnapshotFailed
+	38, // 27: quorumkv.peer.v1.Message.lease_renew:type_name -> quorumkv.peer.v1.LeaseRenew
+	39, // 28: quorumkv.peer.v1.Message.lease_renewed:type_name -> quorumkv.peer.v1.LeaseRenewed
+	40, // 29: quorumkv.peer.v1.Message.lease_round:type_name -> quorumkv.peer.v1.LeaseRound
+	41, // 30: quorumkv.peer.v1.Message.lease_round_ack:type_name -> quorumkv.peer.v1.LeaseRoundAck
+	42, // 31: quorumkv.peer.v1.Message.lease_survey:type_name -> quorumkv.peer.v1.LeaseSurvey
+	43, // 32: quorumkv.peer.v1.Message.lease_table:type_name -> quorumkv.peer.v1.LeaseTable
+	36, // 33: quorumkv.peer.v1.Message.log_fetch:type_name -> quorumkv.peer.v1.LogFetch
+	37, // 34: quorumkv.peer.v1.Message.log_piece:type_name -> quorumkv.peer.v1.LogPiece
+	44, // 35: quorumkv.peer.v1.Message.committed:type_name -> quorumkv.peer.v1.Committed
+	0,  // 36: quorumkv.peer.v1.Message.obstacle:type_name -> quorumkv.peer.v1.Obstacle
+	30, // 37: quorumkv.peer.v1.ForwardRefused.ids:type_name -> quorumkv.peer.v1.RequestID
+	3,  // 38: quorumkv.peer.v1.ForwardRefused.reason:type_name -> quorumkv.peer.v1.ForwardRefused.Reason
+	52, // 39: quorumkv.peer.v1.SnapshotChunk.conf_state:type_name -> raftpb.ConfState
+	30, // 40: quorumkv.peer.v1.LogFetch.id:type_name -> quorumkv.peer.v1.RequestID
+	30, // 41: quorumkv.peer.v1.LogPiece.id:type_name -> quorumkv.peer.v1.RequestID
+	4,  // 42: quorumkv.peer.v1.LogPiece.source:type_name -> quorumkv.peer.v1.LogPiece.Source
+	53, // 43: quorumkv.peer.v1.LogPiece.entries:type_name -> raftpb.Entry
+	30, // 44: quorumkv.peer.v1.LeaseRenew.id:type_name -> quorumkv.peer.v1.RequestID
+	30, // 45: quorumkv.peer.v1.LeaseRenewed.id:type_name -> quorumkv.peer.v1.RequestID
+	30, // 46: quorumkv.peer.v1.LeaseSurvey.id:type_name -> quorumkv.peer.v1.RequestID
+	30, // 47: quorumkv.peer.v1.LeaseTable.id:type_name -> quorumkv.peer.v1.RequestID
+	21, // 48: quorumkv.peer.v1.Vitals.RoundTripsEntry.value:type_name -> quorumkv.peer.v1.Latency
+	29, // 49: quorumkv.peer.v1.Peer.Messages:input_type -> quorumkv.peer.v1.Message
+	8,  // 50: quorumkv.peer.v1.Peer.Ping:input_type -> quorumkv.peer.v1.PingRequest
+	10, // 51: quorumkv.peer.v1.Peer.Introduce:input_type -> quorumkv.peer.v1.IntroduceRequest
+	13, // 52: quorumkv.peer.v1.Peer.Join:input_type -> quorumkv.peer.v1.JoinRequest
+	15, // 53: quorumkv.peer.v1.Peer.Found:input_type -> quorumkv.peer.v1.FoundRequest
+	17, // 54: quorumkv.peer.v1.Peer.Tell:input_type -> quorumkv.peer.v1.TellRequest
+	5,  // 55: quorumkv.peer.v1.Peer.Takeover:input_type -> quorumkv.peer.v1.TakeoverRequest
+	7,  // 56: quorumkv.peer.v1.Peer.Messages:output_type -> quorumkv.peer.v1.MessagesClosed
+	9,  // 57: quorumkv.peer.v1.Peer.Ping:output_type -> quorumkv.peer.v1.PingResponse
+	11, // 58: quorumkv.peer.v1.Peer.Introduce:output_type -> quorumkv.peer.v1.IntroduceResponse
+	14, // 59: quorumkv.peer.v1.Peer.Join:output_type -> quorumkv.peer.v1.JoinResponse
+	16, // 60: quorumkv.peer.v1.Peer.Found:output_type -> quorumkv.peer.v1.FoundResponse
+	18, // 61: quorumkv.peer.v1.Peer.Tell:output_type -> quorumkv.peer.v1.Account
+	6,  // 62: quorumkv.peer.v1.Peer.Takeover:output_type -> quorumkv.peer.v1.TakeoverResponse
+	56, // [56:63] is the sub-list for method output_type
+	49, // [49:56] is the sub-list for method input_type
+	49, // [49:49] is the sub-list for extension type_name
+	49, // [49:49] is the sub-list for extension extendee
+	0,  // [0:49] is the sub-list for field type_name
 }
 
 func init() { file_peer_proto_init() }
@@ -3524,7 +3886,7 @@ func file_peer_proto_init() {
 	if File_peer_proto != nil {
 		return
 	}
-	file_peer_proto_msgTypes[23].OneofWrappers = []any{
+	file_peer_proto_msgTypes[24].OneofWrappers = []any{
 		(*Message_Raft)(nil),
 		(*Message_Forward)(nil),
 		(*Message_ForwardRefused)(nil),
@@ -3546,8 +3908,8 @@ func file_peer_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_peer_proto_rawDesc), len(file_peer_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   41,
+			NumEnums:      5,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

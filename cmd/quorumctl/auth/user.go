@@ -9,11 +9,14 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/wire/warnings"
 )
 
 func newUser(run *program.Run) *cobra.Command {
@@ -103,8 +106,13 @@ func newUserPasswd(run *program.Run) *cobra.Command {
 			return err
 		}
 		return change(run, cmd, ask, func(ctx context.Context, s *connection.Session) (output.AuthChange, error) {
-			r, err := s.UserChangePassword(ctx, name, password)
-			return output.AuthChange{Text: "Password updated", Response: (*pb.AuthUserChangePasswordResponse)(r)}, err
+			var trailer metadata.MD
+			r, err := pb.NewAuthClient(s.ActiveConnection()).UserChangePassword(ctx,
+				&pb.AuthUserChangePasswordRequest{Name: name, Password: password}, grpc.WaitForReady(true), grpc.Trailer(&trailer))
+			for _, warning := range warnings.Read(trailer) {
+				run.Warnf("%s", warning)
+			}
+			return output.AuthChange{Text: "Password updated", Response: r}, clientv3.ContextError(ctx, err)
 		})
 	})
 	cmd.Flags().BoolVar(&interactive, "interactive", true, interactiveUsage)

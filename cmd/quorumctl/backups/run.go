@@ -201,8 +201,11 @@ func connect(ctx context.Context, set connection.Settings, damaged func(endpoint
 		return backup.Member{}, failed
 	}
 	session, failed := set.Open([]string{m.Endpoint})
-	if failed != nil {
+	switch {
+	case failed != nil && failed.Code == exit.BadArgs:
 		return backup.Member{}, backup.Hopeless(failed)
+	case failed != nil: // the login may have timed out, or the member has stopped since it was chosen
+		return backup.Member{}, failed
 	}
 	return backup.Member{Source: source.New(session.ActiveConnection()), Name: m.Endpoint, Close: func() { session.Close() }}, nil
 }

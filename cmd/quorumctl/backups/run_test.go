@@ -3,9 +3,21 @@ package backups
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/fakeserver"
+	"github.com/quorumkv/quorumkv/internal/backup"
 )
 
 // TestTimeoutIsNamed: hints describe the members after the timeout, when they may be up again.
@@ -13,5 +25,35 @@ func TestTimeoutIsNamed(t *testing.T) {
 	err := exit.Errorf(exit.Failure, "%w", context.DeadlineExceeded).Hint("kv1 answers now")
 	if got := inWords("", err); !strings.HasPrefix(got, "no member responded in time") || !strings.Contains(got, "kv1 answers now") {
 		t.Error(got)
+	}
+}
+
+// A member can stop between the login that chooses it and the login for the backup.
+func TestBackupContinuesAfterAFailedLogin(t *testing.T) {
+	var chosen atomic.Bool
+	server := fakeserver.Start(t, grpc.UnaryInterceptor(func(ctx context.Context, r any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+		if info.FullMethod == pb.Auth_Authenticate_FullMethodName && chosen.Load() {
+			return nil, status.Error(codes.DeadlineExceeded, "the login timed out")
+		}
+		chosen.CompareAndSwap(false, info.FullMethod == pb.Maintenance_Status_FullMethodName)
+		return handle(ctx, r)
+	}))
+	set := connection.Settings{CommandTimeout: time.Minute, Spec: clientv3.ConfigSpec{
+		Endpoints: []string{server.Address}, DialTimeout: time.Minute, Auth: &clientv3.AuthConfig{Username: "root", Password: "secret"},
+	}}
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	err := backup.Run(ctx, backup.Config{
+		To: backup.Repository{Dir: t.TempDir()},
+		Connect: func(ctx context.Context, damaged func(string) bool) (backup.Member, error) {
+			if chosen.Load() { // this is the second attempt
+				stop()
+				return backup.Member{}, ctx.Err()
+			}
+			return connect(ctx, set, damaged)
+		},
+	})
+	if err != nil {
+		t.Errorf("the backup has ended: %v", err)
 	}
 }

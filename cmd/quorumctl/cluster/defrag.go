@@ -24,6 +24,8 @@ for as long as it is connected to the member. The member continues if the comman
 
 With --data-dir, the command rewrites the state file of a stopped QuorumKV member. The member keeps its identity.
 
+Like etcdctl, the command prints text for running members in every output format. With --data-dir, -w json prints JSON.
+
 Deleted and overwritten values take space until they are compacted, so run "quorumctl compaction" first.
 
 In both cases the disk needs space for a second copy of the live data. An interrupted run loses nothing and can be

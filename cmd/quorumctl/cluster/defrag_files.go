@@ -66,7 +66,7 @@ func explainDefrag(dir string, err error) error {
 	f := exit.Errorf(datadir.ExitNotDone, "%w", err)
 	switch {
 	case errors.Is(err, env.ErrNoSpace):
-		return f.Hint("the disk needs space for a second copy of the data; %s is unchanged", dir)
+		return f.Hint("the disk needs space for a second copy of the data, plus 32 MiB; %s is unchanged", dir)
 	case errors.Is(err, fs.ErrPermission):
 		return f.Hint("%s", datadir.AsServersUser)
 	case errors.Is(err, backend.ErrDamaged):

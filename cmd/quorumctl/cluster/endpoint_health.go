@@ -25,7 +25,8 @@ func newEndpointHealth(run *program.Run, cluster *bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Check the health of each endpoint",
-		Long: `Check that each endpoint can serve a linearizable read, which requires a quorum, and that no alarm is active.
+		Long: `Check that each endpoint can serve a linearizable read, which requires a quorum, that its writes are not stuck, and
+that no alarm is active.
 
 All endpoints are checked in parallel. The exit code is 1 if an endpoint is unhealthy, or if the endpoints report
 two cluster IDs or two working leaders.`,
@@ -116,10 +117,13 @@ func health(s connection.Settings, endpoint string) (output.Health, *exit.Error)
 	return h, f
 }
 
+// noAlarmList is etcdctl's text for an endpoint that cannot commit: such a member does not list its alarms.
+const noAlarmList = "Unable to fetch the alarm list"
+
 // alarms says in etcdctl's words what is wrong, or nothing.
 func alarms(r *clientv3.AlarmResponse, err error) string {
 	if err != nil {
-		return "Unable to fetch the alarm list"
+		return noAlarmList
 	}
 	if len(r.Alarms) == 0 {
 		return ""
@@ -142,6 +146,9 @@ func alarmHint(text string) string {
 		if strings.Contains(text, kind.String()) {
 			return hints.Alarm(kind)
 		}
+	}
+	if text == noAlarmList {
+		return "reads work, but writes may be blocked; `quorumctl doctor` names the cause"
 	}
 	return hints.Alarm(pb.AlarmType_NONE)
 }

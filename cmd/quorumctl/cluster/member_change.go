@@ -8,27 +8,30 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/wire/standby"
 )
 
 func newMemberAdd(run *program.Run) *cobra.Command {
 	var urls string
-	var learner bool
+	var learner, asStandby bool
 	cmd := &cobra.Command{
 		Use:   "add <name>",
 		Short: "Add a member to the cluster",
 		Long: `Add a member to the cluster, before the new member is started. The command prints the settings to start it with.
 
-A QuorumKV member that is started with --join adds itself, and does not need this command.`,
+A QuorumKV member that is started with --join adds itself, and needs this command only if authentication is enabled.`,
 		Example:           `  quorumctl member add n4 --peer-urls=http://10.0.0.4:2380`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	cmd.Flags().StringVar(&urls, "peer-urls", "", "comma-separated peer URLs of the new member")
 	cmd.Flags().BoolVar(&learner, "learner", false, "add the member as a learner, which does not vote until it is promoted")
+	cmd.Flags().BoolVar(&asStandby, "standby", false, "add the member as a standby learner, which is promoted when the cluster needs it")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		const example = "for example: quorumctl member add n4 --peer-urls=http://10.0.0.4:2380"
 		switch {
@@ -38,11 +41,22 @@ A QuorumKV member that is started with --join adds itself, and does not need thi
 			return exit.Errorf(exit.BadArgs, "too many arguments").Hint(example)
 		case urls == "":
 			return exit.Errorf(exit.BadArgs, "member peer urls not provided").Hint(example)
+		case learner && asStandby:
+			return exit.Errorf(exit.BadArgs, "--learner and --standby are mutually exclusive").
+				Hint("use --learner for a member that only you promote, or --standby for one that the cluster promotes")
 		}
 		return changeMember(run, cmd, func(ctx context.Context, s *connection.Session) (output.MemberChange, *exit.Error) {
 			add, as := s.MemberAdd, " "
 			if learner {
 				add = s.MemberAddAsLearner
+			} else if asStandby {
+				add = func(ctx context.Context, urls []string) (*clientv3.MemberAddResponse, error) {
+					r, confirmed, err := standby.Add(ctx, s.ActiveConnection(), urls)
+					if err == nil && !confirmed {
+						run.Warnf("the server does not support --standby and has added an ordinary learner, which only `member promote` promotes")
+					}
+					return r, err
+				}
 			}
 			r, err := add(ctx, strings.Split(urls, ","))
 			if err != nil {

@@ -81,7 +81,7 @@ const leaderHint = texts.Majority + "; see `quorumctl endpoint status --cluster 
 // hints says what to do about err, an error of the client library.
 func hints(err error, r reach) []string {
 	for _, a := range advice {
-		if errors.Is(err, a.err) {
+		if errors.Is(err, a.err) || strings.HasSuffix(err.Error(), "desc = "+a.err.Error()) { // a rejected watch has only the text
 			if a.hint == leaderHint && len(r.endpoints) > 1 {
 				return r.explain() // one endpoint may lack what the others have
 			}
@@ -92,6 +92,8 @@ func hints(err error, r reach) []string {
 	case needsTLS(err):
 		return []string{"pass the server's CA certificate with --cacert and, if the server requires mTLS, a client certificate with " +
 			"--cert and --key"}
+	case strings.Contains(err.Error(), "too many connections"):
+		return []string{"close idle clients of this member, or try another endpoint"}
 	case errors.Is(err, context.DeadlineExceeded), status.Code(err) == codes.DeadlineExceeded,
 		status.Code(err) == codes.Unavailable:
 		return r.explain()

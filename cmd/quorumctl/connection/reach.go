@@ -11,8 +11,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 )
 
 // probeTimeout bounds the look at the endpoints after a request got no answer: enough for a distant machine, little
@@ -26,6 +24,7 @@ type reach struct {
 	tls       security
 	waited    time.Duration
 	limit     string // the flag that set waited
+	login     bool   // the request was a password login
 
 	condition func(ctx context.Context, endpoint string) condition // nil to knock only
 }
@@ -76,6 +75,9 @@ func (r reach) line(endpoint string, err error, c condition) string {
 	case c == headless:
 		return endpoint + " responds, but has no leader: it is partitioned from the other members, or quorum is lost. See `quorumctl " +
 			"endpoint status --cluster -w table`"
+	case err == nil && r.login:
+		return fmt.Sprintf("%s accepts connections, but the login timed out after %v (%s). A password login needs a quorum. The HTTP "+
+			"endpoint /health needs no login, and shows whether the member has a leader", endpoint, r.waited, r.limit)
 	case err == nil:
 		return fmt.Sprintf("%s accepts connections but timed out: no response within %v (%s). The member is hung, or the cluster has "+
 			"no leader. See `quorumctl endpoint status --cluster -w table`", endpoint, r.waited, r.limit)
@@ -84,10 +86,6 @@ func (r reach) line(endpoint string, err error, c condition) string {
 	case errors.As(err, &plain):
 		return plainLine(endpoint, plain)
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ENOENT):
-		if _, a := networkAddress(endpoint); a == program.DefaultEndpoint || a == "localhost:2379" {
-			return endpoint + " refused the connection: no server is listening there. Start one with `quorumkv`, start a local " +
-				"three-member cluster with `quorumkv cluster`, or specify another server with --endpoints"
-		}
 		return endpoint + " refused the connection: no server is listening there. Check that the server is running and that " +
 			"--endpoints is correct"
 	case errors.As(err, &dns):

@@ -8,6 +8,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 func TestReachLine(t *testing.T) {
@@ -18,9 +21,7 @@ func TestReachLine(t *testing.T) {
 		probe    error
 		want     []string // parts of the line
 	}{
-		{"127.0.0.1:2379", refused, []string{"127.0.0.1:2379 refused", "`quorumkv`", "`quorumkv cluster`"}},
-		{"http://127.0.0.1:2379", refused, []string{"refused", "`quorumkv cluster`"}},
-		{"localhost:2379", refused, []string{"refused", "`quorumkv cluster`"}},
+		{"127.0.0.1:2379", refused, []string{"127.0.0.1:2379 refused", "Check that the server is running"}}, // a new server there would split the cluster
 		{"10.0.0.7:2379", refused, []string{"10.0.0.7:2379 refused", "--endpoints"}},
 		{"10.0.0.7:2379", dial(context.DeadlineExceeded), []string{"10.0.0.7:2379 timed out", "firewall"}},
 		{"10.0.0.7:2379", dial(os.ErrDeadlineExceeded), []string{"10.0.0.7:2379 timed out"}},
@@ -49,5 +50,14 @@ func TestNetworkAddress(t *testing.T) {
 		if network, address := networkAddress(endpoint); network+" "+address != want {
 			t.Errorf("networkAddress(%q) = %s %s, want %s", endpoint, network, address, want)
 		}
+	}
+}
+
+func TestHintsDoNotBlameAHungMember(t *testing.T) {
+	if line := (reach{login: true}).line("10.0.0.7:2379", nil, mute); !strings.Contains(line, "login needs a quorum") {
+		t.Errorf("after a login without a response: %s", line)
+	}
+	if got := hints(status.Error(codes.Unavailable, "too many connections"), reach{}); len(got) != 1 || !strings.Contains(got[0], "idle clients") {
+		t.Errorf("at the connection limit: %q", got)
 	}
 }

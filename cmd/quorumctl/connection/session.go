@@ -71,7 +71,7 @@ func (s Settings) Open(endpoints []string, more ...grpc.DialOption) (*Session, *
 	if err != nil {
 		f := &exit.Error{Code: exit.BadConnection, Err: err}
 		f.Hints = hints(err, reach{endpoints: endpoints, tls: secure,
-			waited: s.Spec.DialTimeout, limit: "--dial-timeout"})
+			waited: s.Spec.DialTimeout, limit: "--dial-timeout", login: config.Username != ""})
 		return nil, f
 	}
 	return &Session{Client: client, Settings: s, tls: secure, failed: failed}, nil

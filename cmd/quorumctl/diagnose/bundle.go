@@ -30,7 +30,12 @@ type endpointData struct {
 	Metrics      []string        `json:"metrics,omitempty"`
 }
 
-func saveBundle(s *connection.Session, path string, report *diagrpc.Report) error {
+func saveBundle(set connection.Settings, path string, report *diagrpc.Report) error {
+	s, failed := set.Open(set.Spec.Endpoints)
+	if failed != nil {
+		return failed
+	}
+	defer s.Close()
 	b := bundle{Time: time.Now().UTC(), Quorumctl: buildinfo.Release, Report: report}
 	for _, endpoint := range s.Endpoints() {
 		b.Endpoints = append(b.Endpoints, readEndpoint(s, endpoint))

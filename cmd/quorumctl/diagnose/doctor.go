@@ -1,28 +1,20 @@
 package diagnose
 
 import (
-	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/checkup"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 )
-
-// checkTime is added to --command-timeout for the check itself, which waits for hung members and may scan the key index.
-const checkTime = 30 * time.Second
 
 func newDoctor(run *program.Run) *cobra.Command {
 	var (
@@ -34,8 +26,9 @@ func newDoctor(run *program.Run) *cobra.Command {
 		Short: "Check the cluster, and explain its problems",
 		Long: `Check the cluster once, and print its problems, most urgent first, each with a next step and a link to the manual.
 
-The check covers quorum, disks, links, the quota, compaction, certificates, settings, versions and heavy clients. One
-reachable member is enough, and nothing is changed. Findings name keys and clients only if you have the root role.
+The check covers quorum, replication, disks, links, elections, restarts, clocks, the quota, compaction, certificates,
+settings, versions and heavy clients. All endpoints are asked, one reachable member is enough, and nothing is changed.
+Findings name keys and clients only if you have the root role.
 
 The exit code is 0 without findings, 3 with findings, and 1 or 2 if the check could not be run.`,
 		Example: `  quorumctl doctor
@@ -52,17 +45,13 @@ The exit code is 0 without findings, 3 with findings, and 1 or 2 if the check co
 		if info, err := os.Stat(bundle); err == nil && info.IsDir() || bundle == "" && cmd.Flags().Changed("bundle") {
 			return exit.Errorf(exit.BadArgs, "--bundle %q is not a file name", bundle).Hint("for example: quorumctl doctor --bundle report.json")
 		}
-		printer, s, err := connection.Open(run, cmd, newPrinter)
+		printer, set, err := connection.Prepare(run, cmd, checkup.NewPrinter)
 		if err != nil {
 			return err
 		}
-		defer s.Close()
-		if err := reach(s); err != nil {
-			return s.Explain(rpctypes.Error(err))
-		}
-		report, err := check(s, bundle != "")
+		report, err := checkup.Run(set, cmd.Name(), diagrpc.DiagnoseRequest{Details: bundle != ""})
 		if err != nil {
-			return explain(s, cmd, err)
+			return err
 		}
 		printed := *report
 		printed.Details = nil
@@ -72,7 +61,7 @@ The exit code is 0 without findings, 3 with findings, and 1 or 2 if the check co
 			}
 		}
 		if bundle != "" {
-			if err := saveBundle(s, bundle, report); err != nil {
+			if err := saveBundle(set, bundle, report); err != nil {
 				return exit.Errorf(exit.IO, "cannot save the bundle: %w", err)
 			}
 			if !quiet {
@@ -85,20 +74,6 @@ The exit code is 0 without findings, 3 with findings, and 1 or 2 if the check co
 		return nil
 	}
 	return cmd
-}
-
-// reach makes an unreachable cluster fail after --command-timeout, as with other commands.
-func reach(s *connection.Session) error {
-	ctx, cancel := s.Context()
-	defer cancel()
-	_, err := pb.NewMaintenanceClient(s.ActiveConnection()).Status(ctx, &pb.StatusRequest{}, grpc.WaitForReady(true))
-	return cmp.Or(ctx.Err(), err)
-}
-
-func check(s *connection.Session, details bool) (*diagrpc.Report, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), s.Settings.CommandTimeout+checkTime)
-	defer cancel()
-	return diagrpc.Diagnose(ctx, s.ActiveConnection(), &diagrpc.DiagnoseRequest{Details: details}, grpc.WaitForReady(true))
 }
 
 // writeReport escapes every text, because members pass on what their peers and clients have sent.

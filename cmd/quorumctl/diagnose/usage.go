@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/checkup"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
@@ -64,7 +65,7 @@ The member reads only its key index, not the values. You need read permission on
 }
 
 func runUsage(run *program.Run, cmd *cobra.Command, request *diagrpc.UsageRequest) error {
-	printer, s, err := connection.Open(run, cmd, newPrinter)
+	printer, s, err := connection.Open(run, cmd, checkup.NewPrinter)
 	if err != nil {
 		return err
 	}
@@ -73,9 +74,9 @@ func runUsage(run *program.Run, cmd *cobra.Command, request *diagrpc.UsageReques
 	defer cancel()
 	r, err := diagrpc.Usage(ctx, s.ActiveConnection(), request, grpc.WaitForReady(true))
 	if status.Code(err) == codes.PermissionDenied {
-		return explain(s, cmd, err).Hint("pass a prefix that this user may read completely: quorumctl usage PREFIX")
+		return checkup.Explain(s, cmd.Name(), err).Hint("pass a prefix that this user may read completely: quorumctl usage PREFIX")
 	} else if err != nil {
-		return explain(s, cmd, err)
+		return checkup.Explain(s, cmd.Name(), err)
 	}
 	return printer.Print(r, func(w io.Writer) { writeUsage(w, r) })
 }

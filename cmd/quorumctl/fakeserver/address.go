@@ -5,9 +5,12 @@ import (
 	"io"
 	"net"
 	"testing"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
-// DeadAddress returns an address at which nothing listens.
+// DeadAddress returns an address at which nothing listens. An open connection occupies the port until the test ends, so that the
+// system does not assign it to the listener of another test.
 func DeadAddress(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -15,6 +18,12 @@ func DeadAddress(t *testing.T) string {
 		t.Fatal(err)
 	}
 	defer l.Close()
+	client, err := net.Dial("tcp", l.Addr().String())
+	testkit.Must(t, err)
+	t.Cleanup(func() { client.Close() })
+	accepted, err := l.Accept()
+	testkit.Must(t, err)
+	t.Cleanup(func() { accepted.Close() })
 	return l.Addr().String()
 }
 

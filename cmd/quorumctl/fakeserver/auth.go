@@ -39,7 +39,7 @@ func noAccounts() accounts {
 func (f *Server) Remember() (again func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	before, alarms := f.accounts, f.alarms
+	before, alarms := f.accounts, slices.Clone(f.alarms)
 	before.users, before.roles = maps.Clone(before.users), maps.Clone(before.roles)
 	return func() {
 		f.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 // diagnostics describes a store whose names would disturb a terminal.
@@ -29,6 +30,10 @@ func (diagnostics) Usage(_ context.Context, r *diagrpc.UsageRequest) (*diagrpc.U
 func (d diagnostics) Diagnose(ctx context.Context, _ *diagrpc.DiagnoseRequest) (*diagrpc.Report, error) {
 	r := &diagrpc.Report{Findings: []diagrpc.Finding{}}
 	r.Status.Headline, r.Status.Meaning = "The cluster is healthy", "All 3 members are reachable."
+	r.Status.Leader = &uiapi.Leader{Name: "n1"}
+	for _, name := range []string{"n1", "n2", "n3"} {
+		r.Status.Members = append(r.Status.Members, uiapi.Member{ID: name, Name: name, Leads: name == "n1", Votes: true, Answers: true, KeepsUp: true})
+	}
 	alarms, err := d.maintenance.Alarm(ctx, &pb.AlarmRequest{})
 	for range alarms.GetAlarms() {
 		r.Status.Headline, r.Restricted = "An alarm is active", true

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -127,4 +128,38 @@ func explain(s *connection.Session, err error) error {
 		f.Hint("run `quorumctl endpoint health` to check each endpoint")
 	}
 	return f
+}
+
+// responsiveFirst returns the endpoints in their order, but starts with one that responds. It tries another endpoint every headStart
+// without giving up on the earlier ones (Happy Eyeballs), so a frozen member delays top only briefly.
+func responsiveFirst(set connection.Settings) []string {
+	const headStart = 500 * time.Millisecond
+	endpoints := set.Spec.Endpoints
+	if len(endpoints) == 1 {
+		return endpoints
+	}
+	set.Spec.Auth = nil
+	s, failed := set.Open(endpoints)
+	if failed != nil {
+		return endpoints
+	}
+	defer s.Close()
+	ctx, cancel := s.Context()
+	defer cancel()
+	results := make([]error, len(endpoints))
+	done := make(chan int, len(endpoints))
+	for i, endpoint := range endpoints {
+		go func() {
+			results[i] = s.ReadHTTP(ctx, endpoint, "/livez", func(io.Reader) error { return nil })
+			done <- i
+		}()
+		select {
+		case first := <-done:
+			if results[first] == nil {
+				return slices.Concat(endpoints[first:], endpoints[:first])
+			}
+		case <-time.After(headStart):
+		}
+	}
+	return endpoints
 }

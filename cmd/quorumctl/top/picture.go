@@ -146,6 +146,8 @@ func memberState(m uiapi.Member, hasLeader bool, now time.Time) string {
 		return "not ready"
 	case !hasLeader:
 		return "waiting for a leader"
+	case m.Obstacle != "":
+		return m.Obstacle
 	case m.Behind > 0:
 		return fmt.Sprintf("%d entries behind", m.Behind)
 	case len(m.Problems) > 0:

@@ -12,14 +12,11 @@ import (
 
 	"filippo.io/age"
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 func keyPair(t *testing.T) (public, secret string) {
 	key, err := age.GenerateX25519Identity()

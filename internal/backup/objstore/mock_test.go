@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 const (
@@ -84,12 +86,7 @@ func objectHeaders(w http.ResponseWriter, etag string) {
 	w.Header().Set("Last-Modified", "Mon, 02 Jan 2006 15:04:05 GMT")
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 func writeFile(t *testing.T, path, content string) string {
 	t.Helper()

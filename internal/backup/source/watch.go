@@ -11,6 +11,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -100,6 +101,8 @@ func (c *changes) receive() (*pb.WatchResponse, error) {
 		return nil, inWords(err)
 	case r.GetCompactRevision() > 0:
 		return nil, ErrCompacted
+	case r.GetCancelReason() == rpctypes.ErrGRPCUserEmpty.Error():
+		return nil, rpctypes.ErrUserEmpty
 	case r.GetCanceled():
 		return nil, fmt.Errorf("the server ended the watch: %s", r.GetCancelReason())
 	}

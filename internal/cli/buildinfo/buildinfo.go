@@ -1,19 +1,23 @@
 // Package buildinfo defines the version of QuorumKV.
 package buildinfo
 
-import "runtime/debug"
+import (
+	"cmp"
+	"regexp"
+	"runtime/debug"
+)
 
 // Release is the version of QuorumKV. deploy/package/version.sh reads it from this line. See docs/releasing.md for how to change it.
 const Release = "0.1.0"
 
 // Version returns the version that a program reports. linked is the value set with -ldflags "-X main.version=...", and takes precedence.
-// Without it, the version is Release, followed by the commit if the program was built in a git checkout: 0.1.0+g5e732ae5.
+// Without it, the version is Release, followed by the commit if the toolchain has recorded one: 0.1.0+g5e732ae5.
 func Version(linked string) string {
 	if linked != "" {
 		return linked
 	}
 	if info, ok := debug.ReadBuildInfo(); ok {
-		return Release + commitSuffix(info.Settings)
+		return Release + cmp.Or(commitSuffix(info.Settings), moduleSuffix(info.Main.Version))
 	}
 	return Release
 }
@@ -33,4 +37,15 @@ func commitSuffix(settings []debug.BuildSetting) string {
 		return ""
 	}
 	return commit + dirty
+}
+
+// pseudoVersion matches the end of the module version that `go install` gives to an untagged commit.
+var pseudoVersion = regexp.MustCompile(`[-.][0-9]{14}-([0-9a-f]{8})[0-9a-f]{4}$`)
+
+// moduleSuffix is like commitSuffix, for a program that was built from a downloaded module.
+func moduleSuffix(version string) string {
+	if match := pseudoVersion.FindStringSubmatch(version); match != nil {
+		return "+g" + match[1]
+	}
+	return ""
 }

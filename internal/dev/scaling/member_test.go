@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -19,6 +20,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/quorumkv/quorumkv/server/v3electionpb"
+	"github.com/quorumkv/quorumkv/server/v3lockpb"
 )
 
 // member is a process of the instrumented program, and a client of it. Its methods fail the test on any error.
@@ -100,7 +104,8 @@ func (m *member) unique() string {
 // methods has the methods of all services that are linked into the server, by their gRPC names.
 var methods = func() map[string]protoreflect.MethodDescriptor {
 	all := map[string]protoreflect.MethodDescriptor{}
-	for file := range protoregistry.GlobalFiles.RangeFiles {
+	unregistered := []protoreflect.FileDescriptor{v3lockpb.File_v3lockpb_lock_proto, v3electionpb.File_v3electionpb_election_proto}
+	for _, file := range slices.AppendSeq(unregistered, protoregistry.GlobalFiles.RangeFiles) {
 		for i := range file.Services().Len() {
 			service := file.Services().Get(i)
 			for j := range service.Methods().Len() {
@@ -112,13 +117,28 @@ var methods = func() map[string]protoreflect.MethodDescriptor {
 	return all
 }()
 
+// unregisteredResponses are the response types that protobuf's global registry lacks.
+var unregisteredResponses = []proto.Message{
+	&v3lockpb.LockResponse{}, &v3lockpb.UnlockResponse{},
+	&v3electionpb.CampaignResponse{}, &v3electionpb.ProclaimResponse{}, &v3electionpb.LeaderResponse{}, &v3electionpb.ResignResponse{},
+}
+
+func responseType(method protoreflect.MethodDescriptor) (protoreflect.MessageType, error) {
+	for _, r := range unregisteredResponses {
+		if r.ProtoReflect().Descriptor() == method.Output() {
+			return r.ProtoReflect().Type(), nil
+		}
+	}
+	return protoregistry.GlobalTypes.FindMessageByName(method.Output().FullName())
+}
+
 // invoke calls the unary method that takes requests of this type. It is safe for concurrent use.
 func (m *member) invoke(ctx context.Context, request proto.Message) (name string, response proto.Message, err error) {
 	for name, method := range methods {
 		if method.Input() != request.ProtoReflect().Descriptor() || method.IsStreamingServer() {
 			continue
 		}
-		output, err := protoregistry.GlobalTypes.FindMessageByName(method.Output().FullName())
+		output, err := responseType(method)
 		if err != nil {
 			return "", nil, err
 		}

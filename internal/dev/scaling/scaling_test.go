@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/quorumkv/quorumkv/internal/dev/mutant"
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	_ "github.com/quorumkv/quorumkv/server" // registers all services, and invalidates cached results when the server changes
 )
 
@@ -61,6 +62,7 @@ type testCase struct {
 }
 
 func TestScaling(t *testing.T) {
+	testkit.DependOnTree(t, "../../..")
 	var (
 		mu       sync.Mutex
 		measured = map[string]bool{} // gRPC methods

@@ -19,9 +19,10 @@ import (
 
 // What keeps a member from taking rules. The errors of this package match one of these, or say which rule is wrong.
 var (
-	ErrDisabled = errors.New("the member was started without --enable-drills; restart it with --enable-drills to run drills")
-	ErrToken    = errors.New("the member rejected the drill token: use the value of its --drills-token, or the token that it logged at " +
-		"startup")
+	ErrDisabled = errors.New("the member was started without --enable-drills; restart it with --enable-drills, and the same --drills-token " +
+		"on all members")
+	ErrToken = errors.New("the member rejected the drill token: use the value of its --drills-token, or the token that it logged at " +
+		"startup; separate the tokens of several members by spaces")
 	ErrUnreachable = errors.New("the member is unreachable")
 )
 

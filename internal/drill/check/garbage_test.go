@@ -4,12 +4,13 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"testing"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // A history that somebody has spoilt anywhere is judged, whatever the verdict, and always in the same way.
 func TestGarbage(t *testing.T) {
-	for _, seed := range seeds(t, 60) {
-		t.Logf("seed %d", seed) // shown with a panic
+	for seed := range testkit.FixedSeeds(t, 60) {
 		rng := rand.New(rand.NewPCG(seed, 21))
 		h := generate(seed, 200)
 		for range 1 + rng.IntN(30) {
@@ -18,7 +19,6 @@ func TestGarbage(t *testing.T) {
 		r := All(h)
 		if again := All(h); !reflect.DeepEqual(r, again) {
 			t.Errorf("seed %d: two verdicts: %+v and %+v", seed, r, again)
-			repeat(t, seed)
 			return
 		}
 		feed(h, rng, true)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/drill/history"
 )
 
@@ -55,13 +56,12 @@ func feed(h *history.History, rng *rand.Rand, shuffled bool) *history.Violation 
 
 // A correct history is quiet, in whichever order it becomes known.
 func TestLiveCorrect(t *testing.T) {
-	for _, seed := range seeds(t, 150) {
+	for seed := range testkit.FixedSeeds(t, 150) {
 		rng := rand.New(rand.NewPCG(seed, 19))
 		h := generate(seed, 1000)
 		for _, shuffled := range []bool{false, true} {
 			if v := feed(h, rng, shuffled); v != nil {
 				t.Errorf("seed %d, shuffled %v: %s: %s", seed, shuffled, v.Promise, v.Text)
-				repeat(t, seed)
 				return
 			}
 		}
@@ -89,7 +89,7 @@ func TestLiveTampered(t *testing.T) {
 	}
 	for _, tamper := range tamperings {
 		t.Run(tamper.name, func(t *testing.T) {
-			for _, seed := range seeds(t, 4) {
+			for seed := range testkit.FixedSeeds(t, 4) {
 				x := &tampered{generate(seed, 600), rand.New(rand.NewPCG(seed, 20))}
 				if _, ok := tamper.do(x); !ok {
 					continue
@@ -104,10 +104,6 @@ func TestLiveTampered(t *testing.T) {
 					case !confirms(All(x.History), v):
 						t.Errorf("seed %d, shuffled %v: %s: %s; the full check does not find that", seed, shuffled, v.Promise, v.Text)
 					}
-				}
-				if t.Failed() {
-					repeat(t, seed)
-					return
 				}
 			}
 		})

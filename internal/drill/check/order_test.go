@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/drill/history"
 )
 
@@ -13,7 +14,7 @@ import (
 // while the history is made, whichever order it is told in.
 func TestOrderIsExact(t *testing.T) {
 	broken, whole := 0, 0
-	for _, seed := range seeds(t, 20_000) {
+	for seed := range testkit.FixedSeeds(t, 20_000) {
 		rng := rand.New(rand.NewPCG(seed, 22))
 		h := &history.History{Prefix: prefix, First: 5}
 		for id := range 1 + rng.IntN(6) {
@@ -40,10 +41,6 @@ func TestOrderIsExact(t *testing.T) {
 			if got := feed(h, rng, shuffled) != nil; got != want {
 				t.Errorf("seed %d: found live %v, by all pairs %v: %+v", seed, got, want, h.Ops)
 			}
-		}
-		if t.Failed() {
-			repeat(t, seed)
-			return
 		}
 	}
 	if min(broken, whole) < (broken+whole)/10 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/drill/history"
 )
 
@@ -29,11 +30,11 @@ type tampered struct {
 // Every tampering is found, under the right promise, with the request that it is about in the history that shows it, in
 // every history where it can be done.
 func TestTampered(t *testing.T) {
-	const histories = 12
+	histories := testkit.Size(6, 12)
 	for _, tamper := range tamperings {
 		t.Run(tamper.name, func(t *testing.T) {
 			done := 0
-			for _, seed := range seeds(t, histories) {
+			for seed := range testkit.FixedSeeds(t, histories) {
 				x := &tampered{generate(seed, 800), rand.New(rand.NewPCG(seed, 18))}
 				id, ok := tamper.do(x)
 				if !ok {
@@ -46,7 +47,6 @@ func TestTampered(t *testing.T) {
 					for _, v := range r.Violations {
 						t.Logf("%s: %s", v.Promise, v.Text)
 					}
-					repeat(t, seed)
 					return
 				}
 				if done == 1 {
@@ -54,7 +54,7 @@ func TestTampered(t *testing.T) {
 				}
 				small(t, seed, r)
 			}
-			if done < histories/6 && len(seeds(t, histories)) > 1 {
+			if done < histories/6 && !testkit.Replaying() {
 				t.Errorf("only %d of %d histories could be tampered with", done, histories)
 			}
 		})

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -109,7 +111,8 @@ func (c *Client) record(ctx context.Context, err error) {
 		return
 	case errors.Is(ctx.Err(), context.Canceled):
 		return
-	case status.Code(err) == codes.ResourceExhausted || errors.Is(err, errWatchCanceled):
+	case status.Code(err) == codes.ResourceExhausted || errors.Is(err, errWatchCanceled),
+		strings.HasPrefix(status.Convert(err).Message(), rpctypes.ErrTooManyRequests.Error()): // a read gets Unavailable
 		c.requests.Refused++
 	default:
 		c.requests.Failed++

@@ -60,13 +60,13 @@ var bugs = []Bug{
 			},
 			{
 				File: "raftnode/readindex.go",
-				Old:  "	if q.context != nil ||",
+				Old:  "	if q.awaited ||",
 				New: `	if q.leader == 0 && q.applied >= q.caughtUp {
 		reads := q.waiting
 		q.waiting = nil
 		q.serve(reads)
 	}
-	if q.context != nil ||`,
+	if q.awaited ||`,
 			},
 		},
 	},

@@ -4,6 +4,7 @@ package remote
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -23,15 +24,18 @@ var Reconnect = grpc.WithConnectParams(grpc.ConnectParams{
 
 // Cluster is a running cluster, with a client for each member.
 type Cluster struct {
-	token   string // that admits faults
-	members []drill.Member
-	clients []*clientv3.Client // each of the member at its place
+	tokens   []string       // separated by spaces in the argument of New, because each member may have generated its own
+	accepted map[int]string // by member
+	members  []drill.Member
+	clients  []*clientv3.Client // each of the member at its place
 }
 
 var _ drill.Cluster = (*Cluster)(nil)
 
 // New returns a cluster without members.
-func New(token string) *Cluster { return &Cluster{token: token} }
+func New(token string) *Cluster {
+	return &Cluster{tokens: strings.Split(token, " "), accepted: map[int]string{}}
+}
 
 // Add adds a member, and a client that reaches nobody else. Close closes it.
 func (c *Cluster) Add(m drill.Member, client *clientv3.Client) {
@@ -46,12 +50,19 @@ func (c *Cluster) Client(i int) *clientv3.Client { return c.clients[i] }
 
 // SetFaults implements drill.Cluster.
 func (c *Cluster) SetFaults(ctx context.Context, i int, rules fault.Rules, ttl time.Duration) error {
-	return admin.SetFaults(ctx, c.clients[i].ActiveConnection(), c.token, rules, ttl)
+	return c.withToken(i, func(token string) error {
+		return admin.SetFaults(ctx, c.clients[i].ActiveConnection(), token, rules, ttl)
+	})
 }
 
 // ComingChange implements drill.Cluster.
 func (c *Cluster) ComingChange(ctx context.Context) (string, error) {
-	return admin.ComingChange(ctx, c.clients[0].ActiveConnection(), c.token)
+	var change string
+	err := c.withToken(0, func(token string) (err error) {
+		change, err = admin.ComingChange(ctx, c.clients[0].ActiveConnection(), token)
+		return err
+	})
+	return change, err
 }
 
 // Processes implements drill.Cluster.
@@ -64,4 +75,20 @@ func (c *Cluster) Close() error {
 		errs = append(errs, client.Close())
 	}
 	return errors.Join(errs...)
+}
+
+// withToken makes a call with the token that a member accepts.
+func (c *Cluster) withToken(member int, call func(token string) error) (err error) {
+	if token, known := c.accepted[member]; known {
+		return call(token)
+	}
+	for _, token := range c.tokens {
+		if err = call(token); err == nil {
+			c.accepted[member] = token
+		}
+		if !errors.Is(err, admin.ErrToken) {
+			break
+		}
+	}
+	return err
 }

@@ -64,7 +64,7 @@ func (m *FS) Create(name string, size int64) (env.File, error) {
 	if ok {
 		grow -= n.size
 	}
-	if err := m.reserve(op, grow, !ok); err != nil {
+	if err := m.reserve(op, grow); err != nil {
 		return nil, err
 	}
 	if !ok {
@@ -140,7 +140,7 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	if f.m.copies {
 		grow = int64(len(p))
 	}
-	if err := f.m.reserve(op, grow, false); err != nil {
+	if err := f.m.reserve(op, grow); err != nil {
 		return 0, err
 	}
 	if len(p) > 0 {

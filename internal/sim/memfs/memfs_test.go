@@ -12,15 +12,11 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/env"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 func create(t *testing.T, fs env.FS, name string, size int64) env.File {
 	t.Helper()
@@ -605,28 +601,5 @@ func TestForgetShowsLostWrites(t *testing.T) {
 	f.Forget(0, 4096)
 	if b := content(t, fs, "a"); b[512] != 3 || b[1535] != 3 {
 		t.Fatal("what was written again is not there")
-	}
-}
-
-func TestEvenSizes(t *testing.T) {
-	fs := New(1, "")
-	must(t, fs.MkdirAll("snap"))
-	fs.SetEvenSizes("snap", 1000)
-	create(t, fs, "a", 100)
-	create(t, fs, "snap/1", 5)
-	create(t, fs, "snap/2", 50_000)
-	if used := fs.Used(); used != 2100 {
-		t.Errorf("%d bytes used", used)
-	}
-	for capacity, want := range map[uint64]uint64{3099: 0, 3100: Unlimited} { // whatever a third one may need
-		fs.SetCapacity(capacity)
-		if free, err := fs.Free("snap"); err != nil || free != want {
-			t.Errorf("%d bytes free of %d, %v", free, capacity, err)
-		}
-	}
-	fs.SetCapacity(2200)
-	f := create(t, fs.ProcessCrash(), "snap/2", 100_000) // it is there
-	if _, err := f.WriteAt(fill(1000, 1), 200_000); err != nil {
-		t.Error(err)
 	}
 }

@@ -2,7 +2,6 @@ package memfs
 
 import (
 	"fmt"
-	"path"
 
 	"github.com/quorumkv/quorumkv/internal/env"
 )
@@ -11,8 +10,6 @@ import (
 type volume struct {
 	capacity      uint64
 	copies        bool
-	evenDir       string // see SetEvenSizes
-	evenBytes     uint64
 	atomicRenames bool
 }
 
@@ -27,23 +24,12 @@ func (m *FS) SetCapacity(bytes uint64) { m.capacity = bytes }
 // writes, also where that is preallocated.
 func (m *FS) SetCopyOnWrite() { m.copies = true }
 
-// SetEvenSizes lets each file in a directory count as so many bytes, however long it is. That is for copies of files whose length no
-// seed decides.
-func (m *FS) SetEvenSizes(dir string, bytes uint64) { m.evenDir, m.evenBytes = dir, bytes }
-
-// Free reports the capacity that no file has reserved. Where files count as evenly long there is room for all of one, or for nothing.
+// Free reports the capacity that no file has reserved.
 func (m *FS) Free(dir string) (uint64, error) {
 	if err := m.step(Op{Kind: OpFree, Name: dir}); err != nil {
 		return 0, err
 	}
-	free := m.free()
-	switch {
-	case m.evenDir == "" || dir != m.evenDir:
-		return free, nil
-	case free < m.evenBytes:
-		return 0, nil
-	}
-	return Unlimited, nil
+	return m.free(), nil
 }
 
 // Capacity reports what SetCapacity said.
@@ -55,13 +41,7 @@ func (m *FS) Capacity(dir string) (uint64, error) {
 }
 
 // Used is the sum of all file sizes, mapped files excepted.
-func (m *FS) Used() uint64 {
-	used := m.root.used()
-	if d, ok := m.root.now[m.evenDir].(*dir); ok {
-		used += uint64(len(d.now))*m.evenBytes - d.used()
-	}
-	return used
-}
+func (m *FS) Used() uint64 { return m.root.used() }
 
 func (m *FS) free() uint64 {
 	used := m.Used()
@@ -71,16 +51,14 @@ func (m *FS) free() uint64 {
 	return m.capacity - used
 }
 
-// reserve refuses growth that the capacity does not allow. made says that the file is a new one.
-func (m *FS) reserve(op Op, grow int64, made bool) error {
-	if m.evenDir != "" && path.Dir(op.Name) == m.evenDir {
-		if grow = 0; made {
-			grow = int64(m.evenBytes)
-		}
-	}
+// reserve refuses growth that the capacity does not allow.
+func (m *FS) reserve(op Op, grow int64) error {
 	// The sum is taken only when someone set a limit: it walks all files.
 	if grow > 0 && m.capacity != Unlimited && uint64(grow) > m.free() {
 		return fmt.Errorf("%s: %w", op, env.ErrNoSpace)
 	}
 	return nil
 }
+
+// InMemory reports false: the file system stands for a disk.
+func (m *FS) InMemory(string) bool { return false }

@@ -121,12 +121,12 @@ var diskBugs = []Bug{
 	},
 	{
 		Name: "offer-kept-alive",
-		What: "Any request for a piece of a snapshot keeps the leader's offer alive: a member that never heard of it, and fetches " +
-			"the same file for a state that it has lost, gets no other.",
+		What: "An offer does not expire while the follower has a stream: a member that never heard of the offer, and fetches the same " +
+			"snapshot for a state that it has lost, gets no other.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/snapshot_sender.go",
-			Old:  "ok && q.GetOffset() > o.reached {",
-			New:  "ok {",
+			Old:  "		if now >= s.offers[id].expires {",
+			New:  "		if now >= s.offers[id].expires && s.streams[id] == nil {",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/restore_offer_lost"},
 	},
@@ -412,8 +412,8 @@ var diskBugs = []Bug{
 		What: "A stalled leader drops a snapshot offer without a timeout for it: raft never sends that follower anything again.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/messages.go",
-			Old:  "	if m.GetType() == raftpb.MsgSnap {\n		n.sender.offered(m)",
-			New:  "	if m.GetType() == raftpb.MsgSnap && !n.stall.withheld(m) {\n		n.sender.offered(m)",
+			Old:  "	if m.GetType() == raftpb.MsgSnap {\n		n.sender.offer(m)",
+			New:  "	if m.GetType() == raftpb.MsgSnap && !n.stall.withheld(m) {\n		n.sender.offer(m)",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/stall_snapshot"},
 	},
@@ -488,7 +488,7 @@ var diskBugs = []Bug{
 			"comes.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/space.go",
-			Old:  "	case !s.low && raised:\n		n.proposeAlarm(n.ownAlarm(), pb.AlarmRequest_DEACTIVATE)\n",
+			Old:  "	case !stops && raised:\n		n.proposeAlarm(n.ownAlarm(), pb.AlarmRequest_DEACTIVATE)\n",
 			New:  "",
 		}},
 	},
@@ -502,8 +502,8 @@ var diskBugs = []Bug{
 			New:  "	if meta.GetIndex() <= s.applied {\n		s.reportPosition(m)\n",
 		}, { // nor is it asked
 			File: "raftnode/snapshot_sender.go",
-			Old:  "	if s.wanted {\n",
-			New:  "	if s.wanted && s.stopped {\n",
+			Old:  "	s.sendUnlessStalled(raftmsg.EmptySnapshot(s.self.Member, to, m.GetTerm()))\n",
+			New:  "",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/snapshot_needless"},
 	},
@@ -513,8 +513,8 @@ var diskBugs = []Bug{
 			"its log back, and it waits for nothing. This one was real.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/snapshot_sender.go",
-			Old:  "	if s.wanted {\n",
-			New:  "	if false {\n",
+			Old:  "	s.sendUnlessStalled(raftmsg.EmptySnapshot(s.self.Member, to, m.GetTerm()))\n",
+			New:  "",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/snapshot_impossible"},
 	},

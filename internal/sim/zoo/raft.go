@@ -48,28 +48,13 @@ var raftBugs = []Bug{
 	},
 	{
 		Name: "stale-read-context",
-		What: "A read index that is asked again keeps its context (etcd #20418): a late answer to the first attempt " +
-			"confirms reads that joined since, and a read misses a write that was acknowledged before it began.",
-		Edits: []mutant.Edit{
-			{
-				File: "raftnode/readindex.go",
-				Old: `	q.rounds++
-	q.context = readContext(q.self, q.rounds)
-`,
-				New: `	q.context = readContext(q.self, q.rounds)
-`,
-			},
-			{
-				File: "raftnode/readindex.go",
-				Old: `	reads := q.inRound
-	q.inRound, q.context = nil, nil
-`,
-				New: `	reads := q.inRound
-	q.rounds++
-	q.inRound, q.context = nil, nil
-`,
-			},
-		},
+		What: "A late response to an earlier request for a read index confirms the reads that joined since (etcd #20418), and a read " +
+			"misses a write that was acknowledged before it began.",
+		Edits: []mutant.Edit{{
+			File: "raftnode/readindex.go",
+			Old:  "q.inRound[count].round <= round {",
+			New:  "q.inRound[0].round <= round {",
+		}},
 	},
 	{
 		Name: "lease-based-read",
@@ -198,13 +183,11 @@ var raftBugs = []Bug{
 	},
 	{
 		Name: "snapshot-file-gone-too-soon",
-		What: "A snapshot's file is deleted once its content is staged, although until the state was switched a start still needs " +
-			"it (etcd #18055).",
+		What: "The staged snapshot is deleted by a start that needs it to complete an interrupted installation (etcd #18055).",
 		Edits: []mutant.Edit{{
-			File: "raftnode/snapshot_stage.go",
-			Old:  "	return &staged{meta: m, gen: gen, machine: machine}, nil\n",
-			New: "	_ = snap.Remove(s.env.FS, snapDir, m.Index, m.Term)\n" +
-				"	return &staged{meta: m, gen: gen, machine: machine}, nil\n",
+			File: "raftnode/boot.go",
+			Old:  "	if logErr == nil {\n		if resumed, err",
+			New:  "	if logErr == nil && resumed {\n		if resumed, err",
 		}},
 		// The simulator accepts a member that fetches the snapshot again, since that is right after a requested one.
 		Test: &mutant.Test{Package: "raftnode", Run: "^TestInstallInterrupted$"},

@@ -45,6 +45,15 @@ var watchBugs = []Bug{
 		}},
 	},
 	{
+		Name: "watch-header-ahead-of-events",
+		What: "A response names the store's revision although its batch ends earlier, so a client that resumes after it misses events.",
+		Edits: []mutant.Edit{{
+			File: "storage/watch/class.go",
+			Old:  "Revision: next - 1,",
+			New:  "Revision: w.revision,",
+		}},
+	},
+	{
 		Name: "watch-jumps-over-compaction",
 		What: "A watcher whose next revision is compacted goes on at the compact revision instead of being canceled (etcd " +
 			"#17529): events are missing.",

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 var variants = map[string]Options{
@@ -13,12 +15,7 @@ var variants = map[string]Options{
 	"fixed name":  {Mode: 0o600, Sync: true, TempSuffix: ".part"},
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 // wantAlone fails if the directory of path has any other entry.
 func wantAlone(t *testing.T, path string) {

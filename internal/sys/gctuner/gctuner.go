@@ -42,10 +42,15 @@ const (
 // has set GOGC gets what they set.
 //
 // The runtime does not know the limit of a cgroup, and would let garbage grow past it. So Set also sets the soft memory limit, unless
-// GOMEMLIMIT does.
+// GOMEMLIMIT does, and adjusts it when the cgroup's limit changes.
 func Set() (loaded func()) {
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(resources.HeapLimit())
+		resources.SetSoftLimit()
+		go func() {
+			for range time.Tick(interval) {
+				resources.SetSoftLimit()
+			}
+		}()
 	}
 	if os.Getenv("GOGC") != "" {
 		return func() {}

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// reserveShare is the divisor of Memory that is kept for what is outside Go's control: the program's code, socket
+	// reserveShare is the divisor of Limit that is kept for what is outside Go's control: the program's code, socket
 	// buffers and the page cache.
 	reserveShare = 8
 	// pauseFactor limits the garbage collections that clients can force: each is followed by a pause that many times as long.
@@ -16,7 +16,10 @@ const (
 )
 
 // HeapLimit is how many bytes the Go runtime should use at most.
-func HeapLimit() int64 { return Memory() - Memory()/reserveShare }
+func HeapLimit() int64 {
+	limit := Limit()
+	return limit - limit/reserveShare
+}
 
 // Available is how many bytes the process can still allocate: HeapLimit less what was live at the last garbage collection.
 func Available() int64 {

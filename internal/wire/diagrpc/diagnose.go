@@ -17,6 +17,8 @@ func Diagnose(ctx context.Context, conn grpc.ClientConnInterface, r *DiagnoseReq
 // DiagnoseRequest selects the optional parts of a [Report].
 type DiagnoseRequest struct {
 	Details bool `json:"details"`
+	// Quick waits less than a second for a hung member, and leaves out what needs the root role.
+	Quick bool `json:"quick,omitempty"`
 }
 
 // Report is the result of a check.
@@ -25,6 +27,8 @@ type Report struct {
 	// Restricted means that the caller lacks the root role. The findings then name no keys and no clients, and there are no details.
 	Restricted bool                `json:"restricted"`
 	Status     uiapi.ClusterStatus `json:"status"`
+	// ElectionTimeout is the reporting member's, in milliseconds. Older builds do not send it.
+	ElectionTimeout int64 `json:"electionTimeout,omitempty"`
 	// Details are for a bug report. They contain key names, but no values. Their format may change.
 	Details json.RawMessage `json:"details,omitempty"`
 }
@@ -38,6 +42,9 @@ type Finding struct {
 	Next     string   `json:"next"` // what to do
 	Link     string   `json:"link"` // to the manual
 }
+
+// ManualURL is the prefix of every [Finding]'s link.
+const ManualURL = "https://github.com/quorumkv/quorumkv/blob/main/docs/"
 
 // Severity says how urgent a finding is.
 type Severity string

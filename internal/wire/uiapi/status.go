@@ -83,6 +83,11 @@ type Member struct {
 	Ends     []Certificate `json:"ends"`
 	Problems []string      `json:"problems"`
 
+	// KeepsUp is set if the member can complete writes and has the leader's recent entries. Older builds never set it.
+	KeepsUp bool `json:"keepsUp"`
+	// Obstacle is the reason why a reachable member cannot complete writes, such as "not replicating", or "".
+	Obstacle string `json:"obstacle"`
+
 	// ReachesLeader is set for a member that the leader can reach and the reporting member cannot.
 	ReachesLeader bool `json:"-"`
 }

@@ -1,4 +1,4 @@
-// Package warnings carries a member's warnings in the gRPC trailer of the Status response. They stay out of StatusResponse.Errors, because
+// Package warnings carries a member's warnings in the gRPC trailer of a response. They stay out of StatusResponse.Errors, because
 // tools such as Cluster API consider a member with any error unhealthy.
 package warnings
 
@@ -20,6 +20,9 @@ func Send(ctx context.Context, warnings []string) {
 	}
 }
 
+// Read returns the warnings in the trailer of a response.
+func Read(trailer metadata.MD) []string { return trailer.Get(key) }
+
 // Status returns the status of the member at conn for display: Errors also lists the warnings, each with the prefix "warning: ".
 func Status(ctx context.Context, conn *grpc.ClientConn) (*clientv3.StatusResponse, error) {
 	var trailer metadata.MD
@@ -27,7 +30,7 @@ func Status(ctx context.Context, conn *grpc.ClientConn) (*clientv3.StatusRespons
 	if err != nil {
 		return nil, clientv3.ContextError(ctx, err)
 	}
-	for _, warning := range trailer.Get(key) {
+	for _, warning := range Read(trailer) {
 		status.Errors = append(status.Errors, "warning: "+warning)
 	}
 	return (*clientv3.StatusResponse)(status), nil

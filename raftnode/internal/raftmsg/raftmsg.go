@@ -33,7 +33,7 @@ func Commit(from, to, term, index, entryTerm uint64) *raftpb.Message {
 }
 
 // EmptySnapshot is a MsgSnap at index 0, which makes a follower report its position. The leader sends it as a probe
-// (snapshotSender.probeFollowers), and a follower steps it in place of an offer whose content it does not have yet
+// (snapshotSender.offer), and a follower steps it in place of an offer whose content it does not have yet
 // (snapshotFetcher.reportPosition).
 //
 // It relies on the follower's raft ignoring the snapshot and acknowledging its commit index, and on the leader's raft sending entries

@@ -6,7 +6,7 @@
 // while the member has other work, so a member that serves nothing but lists serves them at full speed.
 //
 // A read that holds a slot must not wait for anything that a client controls, or one slow client would stop all expensive reads.
-// It calls [SuspendRead] first.
+// It ends, and starts again after the wait.
 package admission
 
 import (
@@ -136,10 +136,9 @@ func (s *Scheduler) shed() {
 type state uint8
 
 const (
-	queued    state = iota // waits for its first slot
-	running                // holds a slot
-	paused                 // waits for a slot between two slices
-	suspended              // waits for something else, and asks for a slot at its next pause
+	queued  state = iota // waits for its first slot
+	running              // holds a slot
+	paused               // waits for a slot between two slices
 	ended
 )
 
@@ -206,19 +205,5 @@ func (r *Read) awaitSlot() error {
 		return err
 	case <-r.ctx.Done():
 		return r.ctx.Err()
-	}
-}
-
-type readKey struct{}
-
-// WithRead returns a context in which SuspendRead finds r.
-func WithRead(ctx context.Context, r *Read) context.Context {
-	return context.WithValue(ctx, readKey{}, r)
-}
-
-// SuspendRead releases the slot of the read that ctx belongs to, if there is one, until the read's next Pause.
-func SuspendRead(ctx context.Context) {
-	if r, ok := ctx.Value(readKey{}).(*Read); ok {
-		r.become(suspended)
 	}
 }

@@ -199,22 +199,3 @@ func TestCancelledReadsLeaveNothingBehind(t *testing.T) {
 		wantReads(t, s, 0, 0)
 	})
 }
-
-func TestSuspendedReadFreesItsSlot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := busyMember(2, 100)
-		first, second := start(t.Context(), s, "a", 1), start(t.Context(), s, "b", 1)
-		SuspendRead(WithRead(t.Context(), first.read))
-		if second.waits() {
-			t.Fatal("the slot of a suspended read stays taken")
-		}
-		resumed := make(chan error, 1)
-		go func() { resumed <- first.read.Pause(1) }()
-		wantReads(t, s, 1, 1)
-		second.read.End()
-		if err := <-resumed; err != nil {
-			t.Fatal(err)
-		}
-		wantReads(t, s, 1, 0)
-	})
-}

@@ -34,6 +34,8 @@ type Member struct {
 	RaftID uint64
 	// Account is nil if the member is unreachable. An older build sends no vitals.
 	Account *peerpb.Account
+	// ClockSkew is a lower bound on the difference between its clock and the reporting member's.
+	ClockSkew time.Duration
 }
 
 func (m Member) vitals() *peerpb.Vitals { return m.Account.GetVitals() }
@@ -47,7 +49,8 @@ func (c *Cluster) nameOf(id uint64) string {
 
 // rules are in the order of their findings within one severity: causes come before the symptoms that they may have.
 var rules = []func(*Cluster) []finding{
-	unreachableMembers, noLeader, alarms, reportedProblems, store, heavyClients, slowDisks, slowLinks, twoVoters, differences,
+	unreachableMembers, brokenLinks, noLeader, alarms, reportedProblems, stuckMembers, store, heavyClients, slowDisks, slowLinks,
+	unstableLinks, crashLoops, repeatedElections, twoVoters, differences, clockDifferences,
 }
 
 type finding = diagrpc.Finding
@@ -67,18 +70,22 @@ func Findings(c *Cluster) []diagrpc.Finding {
 	return append(critical, warnings...)
 }
 
-const manualURL = "https://github.com/quorumkv/quorumkv/blob/main/docs/"
-
 // manual has the section of the manual for each rule. The names of the rules are part of the JSON output, so they must not change.
 var manual = map[string]string{
 	"quorum-lost":       "troubleshooting.md#the-cluster-has-no-leader",
 	"no-leader":         "troubleshooting.md#the-cluster-has-no-leader",
 	"member-down":       "alerts.md#quorumkvmemberdown",
 	"partition":         "production.md#ports-and-firewall",
+	"no-commits":        "troubleshooting.md#the-leader-cannot-commit",
+	"member-behind":     "troubleshooting.md#a-member-lags-behind",
+	"elections":         "troubleshooting.md#frequent-leader-elections",
+	"restarts":          "troubleshooting.md#index-of-messages",
+	"clock":             "doctor.md#rules",
 	"two-voters":        "membership.md#cluster-size",
 	"membership-change": "alerts.md#quorumkvmemberchangestuck",
 	"split-cluster":     "troubleshooting.md#split-cluster",
 	"disk-full":         "troubleshooting.md#a-disk-is-full",
+	"disk-low":          "troubleshooting.md#a-disk-is-full",
 	"disk-stall":        "troubleshooting.md#a-disk-hangs",
 	"corruption":        "troubleshooting.md#corruption",
 	"certificate":       "tls.md#renew-a-certificate",
@@ -89,12 +96,13 @@ var manual = map[string]string{
 	"heavy-client":      "limits.md#expensive-reads",
 	"slow-disk":         "troubleshooting.md#high-write-latency",
 	"slow-link":         "production.md#network",
+	"unstable-link":     "production.md#network",
 	"settings":          "doctor.md#settings-that-must-match",
 	"versions":          "upgrades.md#rolling-upgrade",
 }
 
 func newFinding(critical bool, rule, member, problem, next string) finding {
-	f := finding{Severity: diagrpc.Warning, Rule: rule, Member: member, Problem: problem, Next: next, Link: manualURL + manual[rule]}
+	f := finding{Severity: diagrpc.Warning, Rule: rule, Member: member, Problem: problem, Next: next, Link: diagrpc.ManualURL + manual[rule]}
 	if critical {
 		f.Severity = diagrpc.Critical
 	}

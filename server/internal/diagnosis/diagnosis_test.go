@@ -66,6 +66,26 @@ func TestRules(t *testing.T) {
 			}}
 		})
 	}
+	blocked := func(o peerpb.Obstacle) func(*Member) { return func(m *Member) { m.Account.Obstacle = o } }
+	won := func(n int64) change { return each(func(m *Member) { m.vitals().ElectionsWon = n }) }
+	restarted := func(n int64) change { return each(func(m *Member) { m.vitals().Restarts = map[uint64]int64{1: n} }) }
+	interrupted := func(from int, to uint64, n int64) change {
+		return on(from, func(m *Member) { m.vitals().Interruptions = map[uint64]int64{to: n} })
+	}
+	// After a minute, n2 last got a response from n3 at this time.
+	pinged := func(at int64) change {
+		return func(c *Cluster) {
+			each(func(m *Member) { m.Account.Time = 60_000 })(c)
+			c.Members[1].vitals().LastPings = map[uint64]int64{2: at}
+		}
+	}
+	silent := on(0, func(m *Member) { m.Account.Silent = []*peerpb.Silence{{Member: 2, Since: 40_000}} })
+	reworded := on(1, func(m *Member) {
+		m.Account.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_SPLIT_CLUSTER, Text: "any text"}}
+	})
+	lowOnSpace := on(1, func(m *Member) {
+		m.Account.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_LOW_SPACE, Text: "disk is nearly full"}}
+	})
 	down := func(m *Member) { m.Answers, m.Account, m.Version, m.Address = false, nil, "", "http://"+m.Name }
 	full := each(func(m *Member) { m.Problems = []string{"quota: full"} })
 	retention := on(0, func(m *Member) { m.vitals().AutoCompaction = true })
@@ -108,8 +128,28 @@ func TestRules(t *testing.T) {
 		"a version":              {[]change{on(1, func(m *Member) { m.Version = "v2" })}, "versions", "v1 on n1 and n3; v2 on n2"},
 		"two voters":             {[]change{on(2, func(m *Member) { m.Votes = false })}, "two-voters", "third voter"},
 		"a member down":          {[]change{on(1, down)}, "member-down!", "Start n2 (http://n2)"},
-		"quorum lost":            {[]change{on(1, down), on(2, down)}, "quorum-lost!", "quorumctl recover"},
+		"quorum lost":            {[]change{on(1, down), on(2, down)}, "quorum-lost!", "may still be serving"},
 		"no leader":              {[]change{on(0, func(m *Member) { m.Leads = false })}, "no-leader!", "majority"},
+
+		"a stuck follower":         {[]change{on(2, blocked(peerpb.Obstacle_NOT_REPLICATING))}, "member-behind!", "between n1 and n3"},
+		"a lagging follower":       {[]change{on(0, func(m *Member) { m.Account.Lagging = map[uint64]int64{2: 30} })}, "member-behind!", "for 30s"},
+		"a stuck leader":           {[]change{each(blocked(peerpb.Obstacle_NOT_COMMITTING))}, "no-commits!", "n1 is the leader"},
+		"working links":            {changes: []change{pinged(59_000)}},
+		"a link between followers": {[]change{pinged(40_000)}, "partition", "n3 has a broken link to n2"},
+		"a link to the leader":     {[]change{pinged(59_000), silent, on(2, down)}, "partition!", "n3 has a broken link to the leader n1"},
+		"a link to this follower": {
+			[]change{pinged(59_000), on(2, down), each(func(m *Member) { m.Leads = m.Name == "n2" })}, "partition", "but not from n1",
+		},
+		"no link at all":           {[]change{pinged(40_000), silent, on(2, down)}, "member-down!", "Start n3"},
+		"isolated events":          {changes: []change{won(1), restarted(2)}},
+		"repeated elections":       {[]change{won(2)}, "elections", "6 leader elections"},
+		"an unstable link":         {[]change{interrupted(0, 2, 4), interrupted(2, 0, 3)}, "unstable-link", "n1 and n3 was interrupted 3 times"},
+		"few interruptions":        {changes: []change{interrupted(0, 2, 4), interrupted(2, 0, 2)}},
+		"a follower's full disk":   {[]change{lowOnSpace}, "disk-low", "n2 disk is nearly full"},
+		"a crash loop":             {[]change{restarted(6)}, "restarts", "n2 has restarted 6 times"},
+		"a wrong clock":            {[]change{on(1, func(m *Member) { m.ClockSkew = time.Minute })}, "clock", "n1 and n2 differ by 1m0s"},
+		"a typed problem":          {[]change{reworded}, "split-cluster!", "any text"},
+		"an older build's problem": {[]change{on(1, func(m *Member) { m.Problems = []string{"a change of members waits"} })}, "membership-change!", ""},
 		"urgent first": {
 			[]change{expiring, on(2, sync(time.Second)), lists(9, 9000), holds(990, 0), func(c *Cluster) { c.Members[0].Problems = []string{"quota: full"} }},
 			"quota! certificate heavy-client slow-disk", "",
@@ -165,5 +205,14 @@ func TestManual(t *testing.T) {
 		if !strings.Contains(read("doctor.md"), "`"+rule+"`") {
 			t.Errorf("docs/doctor.md does not list the rule %s", rule)
 		}
+	}
+}
+
+// If another voter fails, the member with the full disk raises NOSPACE.
+func TestMemberWithoutSpaceAddsNoFailureTolerance(t *testing.T) {
+	c := healthy()
+	c.Members[1].Account.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_LOW_SPACE, Text: "disk is nearly full"}}
+	if v := Verdict(c); v.Headline != "n2 needs attention" || !strings.Contains(v.Meaning, "If another voter fails") {
+		t.Errorf("%s: %s", v.Headline, v.Meaning)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // quorum is the availability of the voters, as far as the reporting member can tell.
 type quorum struct {
 	voters int
-	spare  int // reachable voters beyond a majority
+	spare  int // voters that keep up, beyond a majority
 	lost   bool
 	leader bool
 }
@@ -29,12 +29,15 @@ func (c *Cluster) quorum() (q quorum) {
 		if m.Votes && m.Answers {
 			reachable++
 		}
+		if m.Votes && c.KeepsUp(m) {
+			q.spare++
+		}
 		q.leader = q.leader || m.Leads
 		// Another member that is the leader has a quorum, whichever members this one reaches.
 		ledElsewhere = ledElsewhere || m.Leads && m.Answers && m.Name != c.Self
 	}
-	q.spare = reachable - (q.voters/2 + 1)
-	q.lost = q.spare < 0 && !ledElsewhere
+	q.spare -= q.voters/2 + 1
+	q.lost = reachable <= q.voters/2 && !ledElsewhere
 	return q
 }
 
@@ -43,7 +46,8 @@ func unreachableMembers(c *Cluster) (found []finding) {
 	voter := false
 	for _, m := range c.Members {
 		switch {
-		case m.ReachesLeader:
+		case c.cutFromLeader(m): // see brokenLinks
+		case m.ReachesLeader, c.cutFromSelf(m):
 			found = append(found, newFinding(false, "partition", m.Name, "is reachable from the leader, but not from "+c.Self+":",
 				"check the network between the two members"))
 		case !m.Answers:
@@ -59,11 +63,12 @@ func unreachableMembers(c *Cluster) (found []finding) {
 	}
 	q, their := c.quorum(), plural(len(names), "its", "their")
 	rule, problem := "member-down", display.List(names)+plural(len(names), " is", " are")+" unreachable."
-	remedy := fmt.Sprintf("add a new member and remove %s with `quorumctl member remove --dead`", display.List(names))
+	remedy := fmt.Sprintf("If %s data is permanently lost, add a new member and remove %s with `quorumctl member remove --dead`.",
+		their, display.List(names))
 	if q.lost {
-		rule, remedy = "quorum-lost", "`quorumctl recover DIR --plan` shows what can be recovered from "+c.Self
+		rule, remedy = "quorum-lost", "If only "+c.Self+"'s side is cut off, the other members may still be serving: check them directly."
 	}
-	next := fmt.Sprintf("Start %s, or check %s network. If %s data is permanently lost, %s.", display.List(located), their, their, remedy)
+	next := fmt.Sprintf("Start %s, or check %s network. %s", display.List(located), their, remedy)
 	return append([]finding{newFinding(voter && q.spare <= 0, rule, "", problem, next)}, found...)
 }
 
@@ -90,55 +95,6 @@ func alarms(c *Cluster) (found []finding) {
 			rule = "disk-full"
 		}
 		found = append(found, newFinding(true, rule, c.nameOf(a.Member), "Alarm "+a.Type.String()+":", hints.Alarm(a.Type)))
-	}
-	return found
-}
-
-// Prefixes of the problems that members report. Members of all builds send them, so they must not change.
-const (
-	drillProblem = "drill: "
-	quotaProblem = "quota: "
-	stallProblem = "disk stalled "
-)
-
-func (m Member) reports(prefix string) bool {
-	return slices.ContainsFunc(m.Problems, func(p string) bool { return strings.HasPrefix(p, prefix) })
-}
-
-func (c *Cluster) anyReports(prefix string) bool {
-	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.reports(prefix) })
-}
-
-// reportedProblems passes on what members have found themselves.
-func reportedProblems(c *Cluster) (found []finding) {
-	for _, m := range c.Members {
-		v := m.vitals()
-		for _, p := range m.Problems {
-			add := func(critical bool, rule, next string) {
-				found = append(found, newFinding(critical, rule, m.Name, strings.TrimSuffix(p, ".")+".", next))
-			}
-			switch {
-			case strings.HasPrefix(p, quotaProblem) && v != nil: // the rule store reports it once, with its cause
-			case strings.HasPrefix(p, quotaProblem):
-				add(true, "quota", "Free space in the store.")
-			case strings.HasPrefix(p, stallProblem):
-				add(true, "disk-stall", "Check the kernel log and the storage system. If the disk does not recover, stop the member.")
-			case strings.HasPrefix(p, drillProblem):
-				add(false, "drill", "Wait for the drill to end.")
-			case strings.HasPrefix(p, "a membership change "):
-				add(true, "membership-change", "Start the members that the change is waiting for.")
-			case strings.HasPrefix(p, "cluster id differs"):
-				add(true, "split-cluster", "Compare the cluster IDs with `quorumctl endpoint status --cluster -w fields`.")
-			case slices.Contains(v.GetCorruption(), p):
-				add(true, "corruption", "Follow the repair in the member's server log.")
-			case slices.Contains(v.GetCertificateProblems(), p):
-				add(true, "certificate", "Correct the TLS files. The member reloads them without a restart.")
-			case slices.Contains(v.GetCertificateWarnings(), p):
-				add(false, "certificate", "Renew the file and copy it to the member, which reloads it without a restart.")
-			default:
-				add(false, "member-problem", "See the member's server log.")
-			}
-		}
 	}
 	return found
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/server/internal/usage"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 const (
@@ -62,7 +63,7 @@ func store(c *Cluster) []finding {
 	}
 	old := fmt.Sprintf("revisions take %s (%s of the store). ", display.Bytes(history), display.Percent(history, used))
 	compact := fmt.Sprintf("Run `quorumctl compaction %d` to free %s", m.Account.GetRevision(), display.Bytes(history))
-	full := m.reports(quotaProblem)
+	full := m.reports(peerpb.Problem_QUOTA)
 	switch {
 	case !mostlyHistory:
 		return []finding{newFinding(full, "quota", "", size+".",

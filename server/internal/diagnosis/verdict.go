@@ -7,24 +7,32 @@ import (
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/cli/hints"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
-// Verdict summarizes the findings by their effect on clients. The cluster is healthy only if there are no findings.
+// Verdict summarizes the findings by their effect on clients. The cluster is healthy only if every member keeps up and there are no findings.
 func Verdict(c *Cluster) uiapi.Health {
 	q, findings := c.quorum(), Findings(c)
 	v := uiapi.Health{State: uiapi.Attention, Meaning: "Requests are being served. " + q.margin(), Tasks: []uiapi.Task{}, QuorumLost: q.lost}
+	if !c.leader().Answers {
+		v.Meaning = "The leader does not respond, so writes may wait for an election. " + q.margin()
+	} else if !c.commits() {
+		v.Meaning = "Too few voters are known to keep up with the leader, so writes may be delayed. " + q.margin()
+	}
 	for _, f := range findings {
 		v.Tasks = append(v.Tasks, uiapi.Task{Who: f.Member, What: f.Problem, Do: f.Next, Link: f.Link})
 	}
-	var silent, ill []string
+	var silent, ill, behind []string
 	stalled := 0
 	for _, m := range c.Members {
 		if !m.Answers {
 			silent = append(silent, m.Name)
 		} else if slices.ContainsFunc(findings, func(f finding) bool { return f.Member == m.Name }) {
 			ill = append(ill, m.Name)
+		} else if !c.KeepsUp(m) {
+			behind = append(behind, m.Name)
 		}
-		if m.Answers && m.Votes && m.reports(stallProblem) {
+		if m.Answers && m.Votes && m.reports(peerpb.Problem_DISK_STALL) {
 			stalled++
 		}
 	}
@@ -39,12 +47,15 @@ func Verdict(c *Cluster) uiapi.Health {
 	case slices.ContainsFunc(findings, func(f finding) bool { return f.Rule == "disk-full" }):
 		v.State, v.Headline = uiapi.Down, "Out of space: writes that need more space are rejected"
 		v.Meaning = "Reads, deletes and compactions work."
-	case c.anyReports(quotaProblem):
+	case c.anyReports(peerpb.Problem_QUOTA):
 		v.State, v.Headline = uiapi.Down, "Quota reached: writes that do not fit are rejected"
 		v.Meaning = "Reads, deletes and compactions work."
-	case q.spare >= 0 && stalled > q.spare:
+	case q.spare < 0 && q.spare+stalled >= 0:
 		v.State, v.Headline = uiapi.Down, "Disk stalled: writes are blocked"
 		v.Meaning = "Too few voters can write to their WAL to form a quorum."
+	case c.leader().Account.GetObstacle() == peerpb.Obstacle_NOT_COMMITTING:
+		v.State, v.Headline = uiapi.Down, "The leader cannot commit: writes are blocked"
+		v.Meaning = "Too few voters store the leader's entries to form a quorum."
 	case len(silent) > 0:
 		v.Headline = unreachable
 	case len(c.Alarms) > 0:
@@ -53,13 +64,15 @@ func Verdict(c *Cluster) uiapi.Health {
 		v.Headline = fmt.Sprintf("%s %s attention", display.List(ill), plural(len(ill), "needs", "need"))
 	case len(findings) > 0:
 		v.Headline = "The cluster needs attention"
+	case len(behind) > 0: // too briefly for a finding
+		v.Headline = display.List(behind) + plural(len(behind), " is", " are") + " catching up"
 	case len(c.Members) == 1:
 		v.State, v.Headline, v.Meaning = uiapi.Well, "The cluster is healthy", "It has one member, so it is unavailable whenever that member is down."
 	default:
 		v.State, v.Headline = uiapi.Well, "The cluster is healthy"
 		v.Meaning = fmt.Sprintf("All %d members are reachable. %s", len(c.Members), q.margin())
 	}
-	if c.anyReports(drillProblem) {
+	if c.anyReports(peerpb.Problem_DRILL) {
 		v.Meaning += " A drill is running: its faults are intentional and expire automatically."
 	}
 	return v

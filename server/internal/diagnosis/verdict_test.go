@@ -48,7 +48,7 @@ func TestVerdict(t *testing.T) {
 		{"cut off from one", []uiapi.Member{member("n1", leads), member("n2", func(r *uiapi.Member) { r.Answers, r.ReachesLeader = false, true }), member("n3", nil)}, nil,
 			uiapi.Attention, "n2 is unreachable", "check the network between"},
 		{"no majority", []uiapi.Member{member("n1", nil), member("n2", silent), member("n3", silent)}, nil,
-			uiapi.Down, "Quorum lost: n2 and n3 are unreachable", "quorumctl recover"},
+			uiapi.Down, "Quorum lost: n2 and n3 are unreachable", "may still be serving"},
 		{"election", []uiapi.Member{member("n1", nil), member("n2", silent), member("n3", nil)}, nil, uiapi.Down, "The cluster has " +
 			"no leader", "Start n2"},
 		{"ill", []uiapi.Member{member("n1", leads), member("n2", ill), member("n3", nil)}, nil, uiapi.Attention, "n2 needs attention", "disk stalled"},

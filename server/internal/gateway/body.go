@@ -2,6 +2,8 @@ package gateway
 
 import (
 	"bufio"
+	"context"
+	"errors"
 	"io"
 	"net/http"
 	"time"
@@ -27,7 +29,9 @@ func (l *bodyLimiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = control.SetReadDeadline(time.Now().Add(l.timeout)) // fails for a WebSocket, which has no deadline
 		r.Body = &notifyingBody{r.Body, func() { _ = control.SetReadDeadline(time.Time{}) }}
 		if size := l.size(r); size > limits.SmallBytes {
-			reservation, err := l.budget.Reserve(r.Context(), limits.InProcessCopies*size)
+			_ = control.SetReadDeadline(time.Time{}) // the client does not cause this wait
+			reservation, err := l.reserve(r, limits.InProcessCopies*size)
+			_ = control.SetReadDeadline(time.Now().Add(l.timeout))
 			if err != nil {
 				http.Error(w, status.Convert(err).Message(), runtime.HTTPStatusFromCode(status.Code(err)))
 				return
@@ -36,6 +40,23 @@ func (l *bodyLimiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	l.next.ServeHTTP(w, r)
+}
+
+// sharedConnectionTimeout bounds the wait of a request on an HTTP/2 connection. Its unread body takes part of the connection's
+// flow-control window, which the requests that hold the budget may need to finish.
+const sharedConnectionTimeout = 10 * time.Second
+
+func (l *bodyLimiter) reserve(r *http.Request, bytes int64) (*limits.Reservation, error) {
+	if r.ProtoMajor < 2 {
+		return l.budget.Reserve(r.Context(), bytes)
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), sharedConnectionTimeout)
+	defer cancel()
+	reservation, err := l.budget.Reserve(ctx, bytes)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = l.budget.Refusal(bytes)
+	}
+	return reservation, err
 }
 
 // size returns the length of the body. A body of unknown length counts as empty if it is small, and as maxBytes otherwise.

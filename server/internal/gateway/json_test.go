@@ -4,24 +4,19 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // TestSpacesOfJSON: whatever spaces a build puts between the parts of a message, the text is the same. Strings stay as they are.
 func TestSpacesOfJSON(t *testing.T) {
-	seed, _ := strconv.ParseUint(os.Getenv("SEED"), 10, 64)
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := testkit.Rand(t)
 	for range 2000 {
 		m := &pb.WatchResponse{WatchId: rng.Int64N(3), Canceled: rng.IntN(2) == 0, Header: &pb.ResponseHeader{Revision: 7}}
 		for range rng.IntN(5) {
@@ -43,8 +38,7 @@ func TestSpacesOfJSON(t *testing.T) {
 		}
 		for _, form := range []string{string(text), strings.ReplaceAll(spaced.String(), "\n", "")} {
 			if got := withoutSpaces([]byte(form)); string(got) != want.String() {
-				t.Fatalf("%s\nbecomes\n%s\nwant\n%s\nrepeat with: SEED=%d go test ./server/internal/gateway -run '^TestSpacesOfJSON$'",
-					form, got, want.String(), seed)
+				t.Fatalf("%s\nbecomes\n%s\nwant\n%s", form, got, want.String())
 			}
 		}
 	}

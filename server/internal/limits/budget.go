@@ -1,8 +1,8 @@
 package limits
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"sync"
@@ -24,6 +24,8 @@ const (
 	// InProcessCopies is how many times its size a message takes in memory if it passes through the in-process connection. Most such
 	// messages are also held as JSON.
 	InProcessCopies = 4
+	// RequestCopies is how many copies of a request are in memory while it is served: the message, and the proposal.
+	RequestCopies = 2
 )
 
 // The default size of each limit is the process's memory divided by one of these. Uncollected garbage comes on top.
@@ -35,9 +37,12 @@ const (
 )
 
 const (
-	defaultTimeout = 5 * time.Second
 	// stallTimeout is how long a client may read nothing of a large response while others wait for memory.
 	stallTimeout = 30 * time.Second
+	// stallCheckInterval is how often a call that waits looks for such clients.
+	stallCheckInterval = 5 * time.Second
+	// maxWaiting bounds the calls that wait for one budget. A member with little memory allows fewer.
+	maxWaiting = 1 << 16
 	// One client may exceed a budget by the budget's size divided by clientOverdraftShare, and all clients together by its size divided
 	// by overdraftShare.
 	clientOverdraftShare = 32
@@ -47,53 +52,70 @@ const (
 // Budget is a weighted semaphore for the memory of large requests or of large responses. It keeps clients that read slowly, or that all
 // ask for the whole store at once, from exhausting the process's memory.
 //
-// A reservation that does not fit waits in a fair queue and is refused after a timeout, so the heaviest clients are refused first. A
-// client that reads nothing while others wait loses its connection. Two kinds of reservation may exceed the budget:
+// A reservation that does not fit waits in a fair queue until its context ends. If the queue overflows, the heaviest client's newest
+// reservation is refused. A client that reads nothing while others wait loses its connection. Two kinds of reservation may exceed the budget:
 //
 //   - One oversized reservation, of more than half the budget, at a time, if the process has that much memory available. So a store can
 //     be read in one request for as long as it fits into memory.
 //   - A small overdraft for each client, so that large lists cannot lock out smaller responses, not even on the same connection.
 type Budget struct {
-	// Timeout bounds the wait for a reservation. A call with a deadline waits for at most half of its remaining time, so that its client
-	// still receives the reason for a refusal. Only tests change it.
-	Timeout time.Duration
+	// QueueLimit returns how many calls may wait, and how much memory they may hold meanwhile. Only tests change it.
+	QueueLimit func() (calls int, bytes int64)
 	// Available returns the memory that the process can still allocate, as [resources.AvailableFor] does. Only tests change it.
 	Available func(need int64) int64
 
-	name     string // in metric names and error messages
-	size     int64
+	name     string     // in metric names and error messages
+	code     codes.Code // of a refusal because the queue is full
+	fixed    int64      // the size, unless it is 0
+	share    int64      // divisor of the process's memory, which gives the size otherwise
 	callers  *Callers
 	refusals prometheus.Counter
 
 	mu        sync.Mutex
+	size      int64 // as of the last reservation
 	granted   map[*Reservation]struct{}
 	used      int64                   // by all granted reservations except the oversized one
 	oversized *Reservation            // nil unless a reservation exceeds the budget
 	ceiling   int64                   // what the oversized reservation and all others may take together
+	draining  bool                    // the oversized reservation waits until the others fit below the ceiling
 	overdrawn map[*port.Visitor]int64 // by owner
 	queue     admission.Queue[*Reservation]
 	queued    int64 // bytes that the queue waits for
+	held      int64 // bytes that the calls in the queue hold already
 }
 
-// NewResponseBudget returns the budget for large responses. A size of 0 means a quarter of the process's memory.
+// NewResponseBudget returns the budget for large responses. A size of 0 means a quarter of the process's memory. Its refusals have the
+// code Unavailable, after which etcd's clients back off and retry a read.
 func NewResponseBudget(size int64, callers *Callers, r prometheus.Registerer) *Budget {
-	return newBudget("answers", cmp.Or(size, resources.Memory()/responseShare), callers, r)
+	b := newBudget("answers", size, responseShare, callers, r)
+	b.code = codes.Unavailable
+	return b
 }
 
 // NewRequestBudget returns the budget for large requests. A size of 0 means an eighth of the process's memory. All in-process calls
 // count as one client in its queue.
 func NewRequestBudget(size int64, r prometheus.Registerer) *Budget {
-	return newBudget("requests", cmp.Or(size, resources.Memory()/requestShare), new(Callers), r)
+	return newBudget("requests", size, requestShare, new(Callers), r)
 }
 
-func newBudget(name string, size int64, callers *Callers, r prometheus.Registerer) *Budget {
+// Nested returns a budget of half the size for calls that may hold a reservation of b already. If they waited for b itself, they could
+// deadlock. Its refusals count as refusals of b.
+func (b *Budget) Nested() *Budget {
+	nested := newBudget(b.name, (b.fixed+1)/2, 2*b.share, b.callers, prometheus.NewRegistry())
+	nested.refusals, nested.Available = b.refusals, func(need int64) int64 { return b.Available(need) }
+	return nested
+}
+
+func newBudget(name string, size, share int64, callers *Callers, r prometheus.Registerer) *Budget {
 	b := &Budget{
-		Timeout: defaultTimeout, Available: resources.AvailableFor, name: name, size: size, callers: callers,
+		QueueLimit: queueLimit, Available: resources.AvailableFor,
+		name: name, code: codes.ResourceExhausted, fixed: size, share: share, callers: callers,
 		granted: map[*Reservation]struct{}{}, overdrawn: map[*port.Visitor]int64{},
 	}
+	b.size = b.Size()
 	b.refusals = prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "quorumkv_" + name + "_refused_total", Help: "Total number of large " + name + " rejected because the memory " +
-			"budget was exhausted.",
+		Name: "quorumkv_" + name + "_refused_total", Help: "Total number of large " + name + " that were rejected for lack of memory, or " +
+			"whose clients gave up while they waited for it.",
 	})
 	r.MustRegister(b.refusals,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
@@ -101,13 +123,25 @@ func newBudget(name string, size int64, callers *Callers, r prometheus.Registere
 		}, func() float64 { return float64(b.Reserved()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "quorumkv_" + name + "_limit_bytes", Help: "Memory budget in bytes for large " + name + ".",
-		}, func() float64 { return float64(size) }),
+		}, func() float64 { return float64(b.Size()) }),
 	)
 	return b
 }
 
-// Size returns the size of the budget in bytes.
-func (b *Budget) Size() int64 { return b.size }
+// queueLimit lets the calls in one queue take a quarter of the goroutines. They may hold as much memory as is still available, but at
+// least a sixteenth and at most a quarter of the process's limit.
+func queueLimit() (calls int, bytes int64) {
+	limit := resources.Limit()
+	return min(goroutinesFor(limit)/4, maxWaiting), min(max(resources.Available(), limit/16), limit/4)
+}
+
+// Size returns the size of the budget in bytes. It follows the process's memory limit.
+func (b *Budget) Size() int64 {
+	if b.fixed != 0 {
+		return b.fixed
+	}
+	return resources.Memory() / b.share
+}
 
 // Reserved returns the bytes of all granted reservations, including those that exceed the budget.
 func (b *Budget) Reserved() (bytes int64) {
@@ -126,80 +160,82 @@ func (b *Budget) Queued() int64 {
 	return b.queued
 }
 
-// Reserve waits for a reservation, which the caller releases. It fails with ctx's error, with the code ResourceExhausted after the
-// timeout, or with a [*TooLargeError] if waiting would not help.
+// ErrWouldWait means that a reservation cannot be granted at once.
+var ErrWouldWait = errors.New("the memory budget is in use")
+
+// Reserve waits for a reservation, which the caller releases. It fails with ctx's error, with a gRPC status if the queue overflows, or
+// with a [*TooLargeError] if waiting would not help.
 func (b *Budget) Reserve(ctx context.Context, bytes int64) (*Reservation, error) {
-	r := &Reservation{budget: b, bytes: bytes}
-	if err := b.acquire(ctx, r); err != nil {
+	return b.reserve(ctx, &Reservation{budget: b, bytes: bytes})
+}
+
+// ReserveReceived is Reserve for a request that has been read already, and so takes memory while it waits.
+func (b *Budget) ReserveReceived(ctx context.Context, bytes int64) (*Reservation, error) {
+	return b.reserve(ctx, &Reservation{budget: b, bytes: RequestCopies * bytes, holds: bytes})
+}
+
+func (b *Budget) reserve(ctx context.Context, r *Reservation) (*Reservation, error) {
+	if err := b.acquire(ctx, r, true); err != nil {
 		return nil, err
 	}
 	return r, nil
 }
 
-// ReserveReceived reserves memory for that many copies of a request that has been read already. Such a request takes memory while it
-// waits, so it is refused at once if the queue is longer than the budget.
-func (b *Budget) ReserveReceived(ctx context.Context, bytes, copies int64) (*Reservation, error) {
-	if b.Queued() > b.size {
-		return nil, b.refuse(bytes)
-	}
-	return b.Reserve(ctx, copies*bytes)
-}
-
 // acquire queues r and returns once r is granted. After an error r is neither queued nor granted.
-func (b *Budget) acquire(ctx context.Context, r *Reservation) error {
+func (b *Budget) acquire(ctx context.Context, r *Reservation, wait bool) error {
 	if r.bytes > resources.HeapLimit() {
 		return b.tooLarge(r.bytes, b.Available(r.bytes))
 	}
-	r.owner, r.ready = b.callers.Connection(ctx), make(chan struct{})
+	r.owner, r.ready = b.callers.Connection(ctx), make(chan error, 1)
+	size := b.Size()
 	b.mu.Lock()
-	entry := b.queue.Add(r.owner, r.bytes, r)
-	b.queued += r.bytes
+	b.size = size
+	r.entry = b.queue.Add(r.owner, r.bytes, r)
+	b.queued, b.held = b.queued+r.bytes, b.held+r.holds
 	if b.mayOverdraw(r) {
-		b.grantQueued(entry)
+		b.grantQueued(r)
 	}
 	b.dispatch()
+	if r.entry != nil && wait {
+		b.shed()
+	}
 	b.mu.Unlock()
-	err := b.await(ctx, r)
+	err := b.await(ctx, r, wait)
 	if err == nil && r.oversized {
-		err = b.setCeiling(r)
+		err = b.awaitCeiling(ctx, r, wait)
 	}
 	if err != nil {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if _, granted := b.granted[r]; granted {
-			b.remove(r)
-		} else {
-			b.dequeue(entry)
-		}
+		b.remove(r)
+		b.dequeue(r)
 		b.dispatch() // r may have blocked smaller reservations that fit
 	}
 	return err
 }
 
-// await waits until r is granted. Before it blocks, it closes the connections of stalled clients, which releases their reservations.
-func (b *Budget) await(ctx context.Context, r *Reservation) error {
+// await waits for the decision on r. Meanwhile it closes the connections of stalled clients, which releases their reservations.
+func (b *Budget) await(ctx context.Context, r *Reservation, wait bool) error {
 	select {
-	case <-r.ready:
-		return nil
+	case err := <-r.ready:
+		return err
 	default:
 	}
-	admission.SuspendRead(ctx)
-	timeout := b.Timeout
-	if deadline, ok := ctx.Deadline(); ok {
-		timeout = min(timeout, time.Until(deadline)/2)
+	if !wait {
+		return ErrWouldWait
 	}
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	for _, conn := range b.stalledClients() {
-		_ = conn.Close()
-	}
-	select {
-	case <-r.ready:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return b.refuse(r.bytes)
+	for {
+		for _, conn := range b.stalledClients() {
+			_ = conn.Close()
+		}
+		select {
+		case err := <-r.ready:
+			return err
+		case <-ctx.Done():
+			b.refusals.Inc()
+			return ctx.Err()
+		case <-time.After(stallCheckInterval):
+		}
 	}
 }
 
@@ -222,25 +258,32 @@ func (b *Budget) stalledClients() (stalled []*port.Visitor) {
 	return stalled
 }
 
-// setCeiling checks that the process has the memory for the oversized reservation r, and keeps later reservations from taking it.
-func (b *Budget) setCeiling(r *Reservation) error {
-	available := b.Available(b.Reserved())
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	switch {
-	case r.bytes > available+b.used: // the other reservations may be part of the live heap already
-		return b.tooLarge(r.bytes, available)
-	case r.bytes+b.used > available:
-		return b.refuse(r.bytes)
+// awaitCeiling waits until the process has the memory for the oversized reservation r, and keeps later reservations from taking it.
+func (b *Budget) awaitCeiling(ctx context.Context, r *Reservation, wait bool) error {
+	for {
+		available := b.Available(b.Reserved())
+		b.mu.Lock()
+		used := b.used
+		never, now := r.bytes > available+used, r.bytes+used <= available // the others may be part of the live heap already
+		if !never {
+			b.ceiling, b.draining = available, !now
+		}
+		b.mu.Unlock()
+		switch {
+		case never:
+			return b.tooLarge(r.bytes, available)
+		case now:
+			return nil
+		}
+		if err := b.await(ctx, r, wait); err != nil {
+			return err
+		}
 	}
-	b.ceiling = available
-	return nil
 }
 
-// refuse counts a refusal that a retry may overcome, and returns its error.
-func (b *Budget) refuse(bytes int64) error {
-	b.refusals.Inc()
-	return status.Error(codes.ResourceExhausted, fmt.Sprintf("%s: the memory budget for large %s is in use by other clients, "+
+// Refusal returns the error for a call that cannot wait for that many bytes.
+func (b *Budget) Refusal(bytes int64) error {
+	return status.Error(b.code, fmt.Sprintf("%s: the memory budget for large %s is in use by other clients, too many are waiting for it, "+
 		"and this one needs %d MiB; send or request less data at a time, retry later, or use another member",
 		rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests), b.name, max(bytes>>20, 1)))
 }
@@ -268,9 +311,13 @@ func (e *TooLargeError) GRPCStatus() *status.Status {
 // dispatch grants reservations in queue order, up to the first one that has to wait for the budget. It runs after every change that may
 // free memory.
 func (b *Budget) dispatch() {
+	if b.draining && (b.used == 0 || b.used+b.oversized.bytes <= b.ceiling) {
+		b.draining = false
+		b.oversized.ready <- nil
+	}
 	for i := 0; i < b.queue.Len(); {
-		entry := b.queue.At(i)
-		switch r := entry.Value; {
+		r := b.queue.At(i).Value
+		switch {
 		case b.fits(r, b.size) || b.mayOverdraw(r):
 		case r.bytes <= b.size/2:
 			return
@@ -280,7 +327,19 @@ func (b *Budget) dispatch() {
 		default:
 			b.oversized, b.ceiling, r.oversized = r, math.MaxInt64, true
 		}
-		b.grantQueued(entry)
+		b.grantQueued(r)
+	}
+}
+
+// shed refuses reservations from the end of the queue until the queue is within its limits. The first one may always wait.
+func (b *Budget) shed() {
+	calls, bytes := b.QueueLimit()
+	for i := b.queue.Len() - 1; i > 0 && (b.queue.Len() > calls || b.held > bytes); i-- {
+		if r := b.queue.At(i).Value; r.holds > 0 || b.queue.Len() > calls {
+			b.dequeue(r)
+			b.refusals.Inc()
+			r.ready <- b.Refusal(r.bytes)
+		}
 	}
 }
 
@@ -296,17 +355,20 @@ func (b *Budget) mayOverdraw(r *Reservation) bool {
 	return b.overdrawn[r.owner]+r.bytes <= b.size/clientOverdraftShare && b.fits(r, b.size+b.size/overdraftShare)
 }
 
-func (b *Budget) dequeue(entry *admission.Entry[*Reservation]) {
-	b.queued -= entry.Value.bytes
-	b.queue.Remove(entry)
+// dequeue does nothing if r is not queued.
+func (b *Budget) dequeue(r *Reservation) {
+	if r.entry != nil {
+		b.queued, b.held = b.queued-r.bytes, b.held-r.holds
+		b.queue.Remove(r.entry)
+		r.entry = nil
+	}
 }
 
-func (b *Budget) grantQueued(entry *admission.Entry[*Reservation]) {
-	r := entry.Value
+func (b *Budget) grantQueued(r *Reservation) {
 	b.queue.Served(r.bytes)
-	b.dequeue(entry)
+	b.dequeue(r)
 	b.grant(r)
-	close(r.ready)
+	r.ready <- nil
 }
 
 func (b *Budget) grant(r *Reservation) {
@@ -331,7 +393,7 @@ func (b *Budget) remove(r *Reservation) {
 		delete(b.overdrawn, r.owner)
 	}
 	if b.oversized == r {
-		b.oversized = nil
+		b.oversized, b.draining = nil, false
 	}
 }
 

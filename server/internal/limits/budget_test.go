@@ -4,8 +4,12 @@ import (
 	"context"
 	"net"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/server/port"
 )
@@ -64,6 +68,81 @@ func TestBudgetBesideOtherReservations(t *testing.T) {
 		if _, err := b.Reserve(port.WithVisitor(cancelled, owner), tc.ask); (err == nil) != tc.granted {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// later starts a call in a synctest bubble, and returns when it has ended or waits.
+func later(call func() error) <-chan error {
+	done := make(chan error, 1)
+	go func() { done <- call() }()
+	synctest.Wait()
+	return done
+}
+
+func TestReservationWaitsUntilItsDeadline(t *testing.T) {
+	for name, bytes := range map[string]int64{"within the budget": 40, "oversized, and fits only alone": 250} {
+		synctest.Test(t, func(t *testing.T) {
+			b := NewResponseBudget(100, new(Callers), prometheus.NewRegistry())
+			b.Available = func(int64) int64 { return 300 }
+			held, _ := b.Reserve(t.Context(), 100)
+			reserve := func(timeout time.Duration) <-chan error {
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				t.Cleanup(cancel)
+				return later(func() error { _, err := b.Reserve(ctx, bytes); return err })
+			}
+			hurried, patient := reserve(time.Minute), reserve(time.Hour)
+			time.Sleep(time.Hour - time.Second)
+			if err := <-hurried; err != context.DeadlineExceeded || len(patient) > 0 {
+				t.Fatalf("%s: the first call ended with %v, and %d others ended", name, err, len(patient))
+			}
+			held.Release()
+			if err := <-patient; err != nil || b.Reserved() != bytes || b.Queued() != 0 {
+				t.Errorf("%s: %v, with %d bytes reserved and %d queued", name, err, b.Reserved(), b.Queued())
+			}
+		})
+	}
+}
+
+func TestClientThatStallsDuringTheWaitIsDisconnected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewResponseBudget(100, new(Callers), prometheus.NewRegistry())
+		stalled, _ := b.ReserveResponse(port.WithVisitor(t.Context(), newVisitor(t)), 80)
+		defer stalled.Release()
+		ctx, cancel := context.WithTimeout(t.Context(), 2*stallTimeout)
+		defer cancel()
+		if _, err := b.Reserve(ctx, 30); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestFullQueueRefusesTheHeaviestClient(t *testing.T) {
+	for name, limit := range map[string]struct {
+		calls int
+		bytes int64
+	}{"calls": {3, 1000}, "bytes": {1000, 30}} {
+		synctest.Test(t, func(t *testing.T) {
+			b := NewRequestBudget(100, prometheus.NewRegistry())
+			b.QueueLimit = func() (int, int64) { return limit.calls, limit.bytes }
+			held, _ := b.Reserve(t.Context(), 100)
+			send := func(v *port.Visitor) <-chan error {
+				return later(func() error { _, err := b.ReserveReceived(port.WithVisitor(t.Context(), v), 10); return err })
+			}
+			heavy := newVisitor(t)
+			first, second, third, light := send(heavy), send(heavy), send(heavy), send(newVisitor(t))
+			if err := <-third; status.Code(err) != codes.ResourceExhausted {
+				t.Errorf("%s: the heavy client's newest request: %v", name, err)
+			}
+			held.Release()
+			for _, done := range []<-chan error{first, second, light} {
+				if err := <-done; err != nil {
+					t.Errorf("%s: %v", name, err)
+				}
+			}
+			if b.held != 0 {
+				t.Errorf("%s: an empty queue holds %d bytes", name, b.held)
+			}
+		})
 	}
 }
 

@@ -42,27 +42,39 @@ const (
 
 // ConcurrencyLimit sheds load when clients have too many calls open. It counts the goroutines of the process instead of the calls: a
 // call takes one to ten goroutines with their stacks, even if its request never arrives completely.
+//
+// Goroutines may always take a quarter of the process's memory. Long-lived calls may take as much again while the other budgets could
+// still be used in full. Ordinary calls are refused when the goroutines exceed that threshold by a quarter of the guaranteed number.
 type ConcurrencyLimit struct {
-	// MaxGoroutines is the threshold for long-lived calls. The threshold for ordinary calls is a quarter higher. Only tests change it.
-	MaxGoroutines int
+	// Guaranteed returns the number of goroutines that is always allowed, and SpareMemory whether there may be more. Only tests change them.
+	Guaranteed  func() int
+	SpareMemory func() bool
 
-	classOf func(call string) Class
-	calls   atomic.Uint32
-	load    atomic.Int32
-	refused prometheus.Counter
+	classOf   func(call string) Class
+	calls     atomic.Uint32
+	load      atomic.Int32
+	tolerated atomic.Int64 // goroutines that were admitted with spare memory, and are still there
+	refused   prometheus.Counter
 }
 
-// NewConcurrencyLimit returns a limit under which goroutines take about a quarter of the process's memory. classOf gets the full name
-// of a gRPC method, or an HTTP path.
+func goroutinesFor(memory int64) int { return int(memory / goroutineShare / goroutineBytes) }
+
+// NewConcurrencyLimit returns a limit that follows the process's memory. classOf gets the full name of a gRPC method, or an HTTP path.
 func NewConcurrencyLimit(classOf func(call string) Class, r prometheus.Registerer) *ConcurrencyLimit {
-	maxGoroutines := int(resources.Memory() / goroutineShare / goroutineBytes)
-	c := &ConcurrencyLimit{MaxGoroutines: maxGoroutines, classOf: classOf}
+	c := &ConcurrencyLimit{
+		classOf:    classOf,
+		Guaranteed: func() int { return goroutinesFor(resources.Limit()) },
+		SpareMemory: func() bool {
+			limit := resources.Limit()
+			return resources.Available() > limit/responseShare+limit/requestShare
+		},
+	}
 	c.refused = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "quorumkv_calls_refused_total", Help: "Total number of requests rejected by the concurrency limit.",
 	})
 	r.MustRegister(c.refused, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "quorumkv_goroutines_limit", Help: "Number of goroutines (go_goroutines) at which long-lived client requests are rejected.",
-	}, func() float64 { return float64(maxGoroutines) }))
+	}, func() float64 { return float64(c.threshold()) }))
 	return c
 }
 
@@ -89,14 +101,28 @@ func (c *ConcurrencyLimit) Admit(call string) error {
 }
 
 func (c *ConcurrencyLimit) sample() {
-	switch n := runtime.NumGoroutine(); {
-	case n > c.MaxGoroutines+c.MaxGoroutines/4:
+	n, guaranteed := runtime.NumGoroutine(), c.Guaranteed()
+	limit := max(guaranteed, min(n, int(c.tolerated.Load()), 2*guaranteed))
+	if n > limit && c.SpareMemory() {
+		limit = min(n, 2*guaranteed)
+	}
+	c.tolerated.Store(int64(limit))
+	switch {
+	case n > limit+guaranteed/4:
 		c.load.Store(loadCritical)
-	case n > c.MaxGoroutines:
+	case n > limit:
 		c.load.Store(loadHigh)
 	default:
 		c.load.Store(loadNormal)
 	}
+}
+
+// threshold is the number of goroutines beyond which long-lived calls are refused at present.
+func (c *ConcurrencyLimit) threshold() int {
+	if c.SpareMemory() {
+		return 2 * c.Guaranteed()
+	}
+	return max(c.Guaranteed(), int(c.tolerated.Load()))
 }
 
 // refusal gives long-lived calls the code Unavailable, after which etcd's client tries another member and keeps its watches and leases.
@@ -106,5 +132,5 @@ func (c *ConcurrencyLimit) refusal(class Class) error {
 		code = codes.Unavailable
 	}
 	return status.Error(code, fmt.Sprintf("too many concurrent requests: this process has memory for %d goroutines; try another member, "+
-		"or cancel watches and lock requests that are not needed", c.MaxGoroutines))
+		"or cancel watches and lock requests that are not needed", c.threshold()))
 }

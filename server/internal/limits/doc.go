@@ -7,7 +7,8 @@
 //  2. A large request takes a [Reservation] from the request [Budget], and releases it when its handler returns.
 //  3. A large response takes a [ResponseReservation] from the response [Budget] before it is built. The reservation is the pool of the
 //     buffers that gRPC sends, so it shrinks as the client reads, and ends with the last buffer.
-//  4. A write that deletes many keys waits in the [DeleteLimit] before it is proposed, because a committed entry cannot be refused.
+//  4. A large write, or a write that the node has rejected because its queue is full, waits in the [WriteQueue].
+//  5. A write that deletes many keys waits in the [DeleteLimit] before it is proposed, because a committed entry cannot be refused.
 //
 // Requests and responses of at most [SmallBytes] skip both budgets, so an ordinary Put or Range takes no lock in this package.
 //
@@ -19,7 +20,9 @@
 //
 //   - A response reserves its whole size at once, and releases a reservation that is too small before it waits for a larger one. So
 //     responses cannot deadlock each other.
-//   - Every wait for a [Budget] ends after a timeout.
-//   - An expensive read gives up its admission slot before it waits for memory, so a slow client cannot stop other reads.
+//   - A call takes its reservations in the order above, and waits for each until its context ends. The calls that wait are limited in
+//     number and in the memory that they hold.
+//   - A read holds neither a view of the store nor an admission slot while it waits for memory, so a slow client cannot pin old
+//     revisions or stop other reads.
 //   - Every [ResponseReservation] ends, even if gRPC drops its buffers: with the client's connection, or else when it is garbage collected.
 package limits

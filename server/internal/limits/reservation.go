@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/mem"
 
 	"github.com/quorumkv/quorumkv/internal/wire/buffers"
+	"github.com/quorumkv/quorumkv/server/internal/admission"
 	"github.com/quorumkv/quorumkv/server/port"
 )
 
@@ -16,15 +17,17 @@ type Reservation struct {
 	budget *Budget
 	reader *port.Visitor // the connection that has to read the response; nil for a request, and for the member itself
 	owner  *port.Visitor // the connection that is charged in the fair queue; nil for the member itself
+	holds  int64         // memory that the call takes while it waits
+	ready  chan error    // receives once each time that the call may stop waiting
 
 	// Guarded by budget.mu.
+	entry        *admission.Entry[*Reservation] // nil unless it is queued
 	bytes        int64
-	overdraft    int64         // its part of budget.overdrawn
-	oversized    bool          // it was granted outside the budget
-	buffers      int           // that gRPC has not returned yet
-	ready        chan struct{} // closed when it is granted
-	written      uint64        // bytes sent to reader at the last sample
-	lastProgress time.Time     // when a sample last found that written had changed
+	overdraft    int64     // its part of budget.overdrawn
+	oversized    bool      // it was granted outside the budget
+	buffers      int       // that gRPC has not returned yet
+	written      uint64    // bytes sent to reader at the last sample
+	lastProgress time.Time // when a sample last found that written had changed
 }
 
 // Release returns the reservation to its budget. Further calls do nothing.
@@ -55,12 +58,22 @@ var _ mem.BufferPool = (*ResponseReservation)(nil)
 // ReserveResponse waits for the memory of a large response to the call of ctx. It fails as [Budget.Reserve] does. The caller
 // either hands buffers to gRPC with [ResponseReservation.Buffer], or releases the reservation.
 func (b *Budget) ReserveResponse(ctx context.Context, bytes int64) (*ResponseReservation, error) {
+	return b.reserveResponse(ctx, bytes, true)
+}
+
+// ReserveResponseNow is ReserveResponse for a caller that holds a view of the store or an admission slot. It fails with [ErrWouldWait]
+// instead of waiting.
+func (b *Budget) ReserveResponseNow(ctx context.Context, bytes int64) (*ResponseReservation, error) {
+	return b.reserveResponse(ctx, bytes, false)
+}
+
+func (b *Budget) reserveResponse(ctx context.Context, bytes int64, wait bool) (*ResponseReservation, error) {
 	r := &Reservation{budget: b, reader: port.VisitorOf(ctx), bytes: bytes}
 	caller := b.callers.of(ctx)
 	if caller != nil {
 		r.reader, r.bytes = port.VisitorOf(caller), InProcessCopies*bytes
 	}
-	if err := b.acquire(ctx, r); err != nil {
+	if err := b.acquire(ctx, r, wait); err != nil {
 		return nil, err
 	}
 	if caller == nil {

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 // statusCollector exports what the node knows anyway, so that nothing is counted twice. It reads one Status and one view for each scrape.
@@ -99,9 +101,11 @@ var (
 	descScrubDamage = desc("quorumkv_scrub_damage_total", "Total number of corruptions found by the scrubber, "+
 		"by part of the data directory.", "part")
 
+	descObstacle = desc("quorumkv_unavailable", "Whether the member cannot complete writes for this reason. At most one reason is 1.", "reason")
+
 	descVoters = desc("quorumkv_voters", "Number of voting members.")
 	descMargin = desc("quorumkv_voters_margin", "Number of additional voters that can fail before quorum is lost. "+
-		"Exported by the leader only.")
+		"Counts only voters that keep up. Exported by the leader only.")
 	descSilent = desc("quorumkv_members_silent", "Number of members that the leader cannot reach. Exported by the leader only.")
 	descSpares = desc("quorumkv_spares", "Number of standby learners that the leader can reach. Exported by the leader only, "+
 		"and only with --exchange-dead-after.")
@@ -123,7 +127,7 @@ func (s statusCollector) Describe(ch chan<- *prometheus.Desc) {
 		descLeasesGranted, descLeasesRevoked, descLeasesExpired, descDiskStalls, descDiskStall, descAlarms,
 		descDamaged, descRepairs, descInstalled, descChecks, descUndecided, descDiverged, descDisputed,
 		descScrubPasses, descScrubLast, descScrubBytes, descScrubPass, descScrubDamage,
-		descVoters, descMargin, descSilent, descSpares, descUnsettled, descLive, descCompression,
+		descObstacle, descVoters, descMargin, descSilent, descSpares, descUnsettled, descLive, descCompression,
 	} {
 		ch <- d
 	}
@@ -179,6 +183,13 @@ func (s statusCollector) Collect(ch chan<- prometheus.Metric) {
 	count(descScrubDamage, status.Scrub.Log, "wal")
 	count(descScrubDamage, status.Scrub.Leftovers, "wal-leftover")
 	count(descScrubDamage, status.Scrub.State, "state")
+	for o := peerpb.Obstacle_NOT_READY; o <= peerpb.Obstacle_NOT_APPLYING; o++ {
+		value := 0.0
+		if status.Obstacle == o {
+			value = 1
+		}
+		ch <- prometheus.MustNewConstMetric(descObstacle, prometheus.GaugeValue, value, strings.ToLower(o.String()))
+	}
 	gauge(descVoters, float64(status.Voters))
 	if status.Hearing != nil {
 		gauge(descMargin, float64(status.Hearing.Margin))

@@ -17,6 +17,8 @@ type Hooks struct {
 	Faults *fault.Injector
 	// NoHandover makes a leader stop without transferring its leadership.
 	NoHandover bool
+	// SegmentBytes replaces the default size of a WAL segment.
+	SegmentBytes int64
 }
 
 type key struct{}

@@ -26,6 +26,9 @@ type Recorder struct {
 	syncs   series
 	pings   map[uint64]*series
 	readers readers
+
+	elections series
+	runs      map[uint64]peerRuns
 }
 
 // WALSync records the duration of a WAL append with its fsync.
@@ -46,6 +49,7 @@ func (r *Recorder) RoundTrip(peer uint64, took time.Duration) {
 		r.pings[peer] = new(series)
 	}
 	r.pings[peer].add(time.Now(), took)
+	r.noteInterruption(peer, took)
 }
 
 // Vitals returns the measurements. The caller fills in the other fields.
@@ -54,9 +58,11 @@ func (r *Recorder) Vitals() *peerpb.Vitals {
 	defer r.mu.Unlock()
 	now := time.Now()
 	v := &peerpb.Vitals{WalSync: r.syncs.since(now.Add(-syncWindow)), RoundTrips: map[uint64]*peerpb.Latency{}, Readers: r.readers.heaviest(now)}
+	r.countEvents(v, now)
+	v.LastPings = map[uint64]int64{}
 	for peer, s := range r.pings {
 		if l := s.since(now.Add(-pingWindow)); l != nil {
-			v.RoundTrips[peer] = l
+			v.RoundTrips[peer], v.LastPings[peer] = l, (*s)[len(*s)-1].at.UnixMilli()
 		} else {
 			delete(r.pings, peer)
 		}

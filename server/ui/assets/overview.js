@@ -94,6 +94,9 @@ function state(m, leader) {
   if (!leader) {
     return element("span", {class: "warn"}, "waiting for a leader");
   }
+  if (m.obstacle) {
+    return element("span", {class: "warn"}, m.obstacle);
+  }
   if (m.behind) {
     return element("span", {class: "warn"}, `${number(m.behind)} entries behind`);
   }

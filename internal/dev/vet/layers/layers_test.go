@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 const module = "github.com/quorumkv/quorumkv/"
@@ -34,6 +36,7 @@ func layerOf(path string) string {
 }
 
 func TestImportsGoOneWay(t *testing.T) {
+	testkit.DependOnTree(t, "../../../..")
 	list := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, module+"...")
 	out, err := list.Output()
 	if err != nil {

@@ -29,6 +29,7 @@ type options struct {
 	seeds    seedRange
 	corpus   bool
 	quiet    bool
+	counts   bool
 	trace    bool
 	coverage bool
 	floor    bool
@@ -68,6 +69,7 @@ func run(args []string, out, errs io.Writer) int {
 	f.StringVar(&bug, "bug", "", "plant this bug first")
 	f.BoolVar(&o.corpus, "corpus", false, "run the seeds that ever failed before the others")
 	f.BoolVar(&o.quiet, "quiet", false, "print failing seeds and totals only")
+	f.BoolVar(&o.counts, "counts", true, "print how often each fault and event occurred")
 	f.BoolVar(&o.trace, "trace", false, "tell what happens, message by message")
 	f.BoolVar(&o.coverage, "coverage", false, "add to the totals where crashes struck and which roles changed")
 	f.BoolVar(&o.floor, "floor", false, "fail also when the seeds came across too little: for 1,000 of them or more")
@@ -120,10 +122,12 @@ func (t *totals) add(o totals) {
 	t.Counts.Add(o.Counts)
 }
 
-func (t *totals) print(out io.Writer, wall time.Duration, coverage bool) {
+func (t *totals) print(out io.Writer, wall time.Duration, o options) {
 	fmt.Fprintf(out, "%d seeds, %d failed, %.1f simulated hours in %.1f s (%.0f simulated s per s)\n", t.Seeds, len(t.Failures),
 		t.Simulated.Hours(), wall.Seconds(), t.Simulated.Seconds()/wall.Seconds())
-	t.Counts.Print(out, coverage)
+	if o.counts {
+		t.Counts.Print(out, o.coverage)
+	}
 	// Once more, where somebody finds them who has only the end of a long log.
 	for _, f := range t.Failures {
 		fmt.Fprintln(out, f)

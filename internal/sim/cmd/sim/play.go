@@ -48,7 +48,7 @@ func runAll(o options, out io.Writer) (failed int, err error) {
 		}
 		fmt.Fprintf(out, "%s%s\n", totalsPrefix, b)
 	case !o.seeds.one():
-		sum.print(out, time.Since(start), o.coverage)
+		sum.print(out, time.Since(start), o)
 	}
 	if thin := sum.Counts.Thin(sum.Seeds); o.floor && len(thin) > 0 {
 		return len(sum.Failures), fmt.Errorf("the seeds came across too little: %s", strings.Join(thin, "; "))

@@ -17,6 +17,8 @@ const (
 
 	// minChildren is the minimum size of a branch page. bbolt fails in the next write transaction that touches a smaller one.
 	minChildren = 2
+	// maxPaddingFraction bounds the padding of a leaf, as a fraction of its content.
+	maxPaddingFraction = 16
 )
 
 // Writer writes a new file sequentially. The header comes first, but holds the page count and the root page of each bucket. So the caller
@@ -127,8 +129,12 @@ func (e *element) size() int { return elementBytes + len(e.key) + len(e.value) }
 
 func newPage(kind uint16) page { return page{kind: kind, size: pageHeaderBytes} }
 
-// accepts reports whether e goes into this page. A page below its minimum element count accepts any size, and gets overflow pages.
+// accepts reports whether e goes into this page. A page below its minimum element count accepts any size, and gets overflow pages. So does a
+// leaf that would need much padding: it takes more rows until the padding is small, which is the case from 64 KiB on.
 func (p *page) accepts(e *element) bool {
+	if padding := -p.size & (WriterPageSize - 1); p.kind == kindLeaf && padding > p.size/maxPaddingFraction {
+		return true
+	}
 	minimum := 1
 	if p.kind == kindBranch {
 		minimum = minChildren + 1 // the last child moves to the next page, see BucketWriter.insert

@@ -1,0 +1,70 @@
+package checkup
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+)
+
+// view is the report of self about the members a, b, c and so on. Each has one letter in states: L leads, F follows and keeps up, B is
+// behind, X is unreachable, and O is a learner.
+func view(cluster, self, states string) response {
+	s := uiapi.ClusterStatus{Cluster: cluster, Self: self}
+	for i, state := range states {
+		name := string(rune('a' + i))
+		s.Members = append(s.Members, uiapi.Member{
+			ID: name, Name: name, Leads: state == 'L', Votes: state != 'O', Answers: state != 'X', KeepsUp: state != 'X' && state != 'B',
+		})
+		if state == 'L' {
+			s.Leader = &uiapi.Leader{Name: name}
+		}
+	}
+	return response{endpoint: self, report: &diagrpc.Report{Status: s}}
+}
+
+func TestMerge(t *testing.T) {
+	for _, reversed := range []bool{false, true} {
+		for name, c := range map[string]struct {
+			reports []response
+			want    string // the reporting member, and the rules
+		}{
+			"healthy":          {[]response{view("1", "a", "FLF"), view("1", "b", "FLF")}, "b"},
+			"isolated member":  {[]response{view("1", "a", "BXX"), view("1", "c", "XLF")}, "c partition"},
+			"broken link":      {[]response{view("1", "a", "LFX"), view("1", "b", "LFB"), view("1", "c", "XFB")}, "b"},
+			"separate cluster": {[]response{view("2", "a", "L"), view("1", "c", "XLF")}, "c split-cluster"},
+		} {
+			if reversed {
+				slices.Reverse(c.reports)
+			}
+			r := merge(c.reports)
+			got := []string{r.Status.Self}
+			for _, f := range r.Findings {
+				got = append(got, f.Rule)
+			}
+			if strings.Join(got, " ") != c.want {
+				t.Errorf("%s: got %q, want %q", name, got, c.want)
+			}
+		}
+	}
+}
+
+func TestCanStop(t *testing.T) {
+	for _, c := range []struct{ states, rule, want string }{
+		{"LFF", "", "abc"}, {"LFB", "", "c"}, {"LFX", "", "c"}, {"LFXO", "", "cd"}, {"L", "", ""}, {"LF", "", ""}, {"FFF", "", ""},
+		{"LFFFB", "", "abcde"}, {"LFFXB", "", "de"}, {"LFF", "partition", "bc"}, {"LFF", "split-cluster", ""},
+	} {
+		r, got := view("1", "a", c.states).report, ""
+		r.Findings = []diagrpc.Finding{{Rule: c.rule}}
+		for _, m := range r.Status.Members {
+			if CanStop(r, m) == nil {
+				got += m.Name
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s %s: %q can be stopped, want %q", c.states, c.rule, got, c.want)
+		}
+	}
+}

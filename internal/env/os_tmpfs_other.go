@@ -1,0 +1,5 @@
+//go:build !linux
+
+package env
+
+func (f *osFS) InMemory(string) bool { return false }

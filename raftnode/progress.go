@@ -1,0 +1,140 @@
+package raftnode
+
+import (
+	"strings"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+// applyTimeouts is the number of request timeouts that one apply may take. A large delete occupies all members at once, and must not take
+// them all out of service.
+const applyTimeouts = 4
+
+// progressMonitor determines whether this member can complete a write, and if not, why.
+//
+// A write passes three stages: the leader commits it, this member stores it, and this member applies it. A stage is stuck if it has had
+// work for a whole request timeout and has finished none of it, because a request that waited for it has then failed. A slow stage is
+// not stuck. The monitor writes nothing itself, so an idle cluster stays idle. The work that has exposed a fault stays pending, so the
+// monitor also sees the recovery without new requests.
+//
+// Only the leader sees the first two stages: a follower that receives heartbeats but no entries cannot tell that from an idle cluster.
+// The leader therefore sends its result for a follower with each heartbeat.
+//
+// Times are on the pause-safe clock.
+type progressMonitor struct {
+	*replica
+	live  *liveness
+	stall *walWatchdog
+	host  interface{ lastIndex() uint64 }
+
+	applying stage
+
+	// As the leader of ledTerm:
+	ledTerm     uint64
+	committing  stage
+	replicating map[uint64]stage // by follower
+
+	// As a follower: the result in the latest heartbeat, which was from reportedTerm.
+	reported     peerpb.Obstacle
+	reportedTerm uint64
+
+	transferTerm uint64 // the term that the latest leadership transfer to this node starts
+}
+
+// stage follows an index that has to reach a target.
+type stage struct {
+	index uint64
+	moved time.Duration // when the index last changed, or had no work
+	stuck bool
+}
+
+func (s stage) next(index, target uint64, now, timeout time.Duration) stage {
+	if index != s.index || index >= target || s.moved == 0 {
+		return stage{index: index, moved: now}
+	}
+	s.stuck = now-s.moved >= timeout
+	return s
+}
+
+func (p *progressMonitor) tick() {
+	if p.raw == nil {
+		return
+	}
+	now, timeout, commit := p.live.now(), p.cfg.requestTimeout(), p.raw.BasicStatus().GetCommit()
+	p.applying = p.applying.next(p.applied, commit, now, applyTimeouts*timeout)
+	if !p.leads() {
+		return
+	}
+	if p.ledTerm != p.term {
+		p.ledTerm, p.committing, p.replicating = p.term, stage{}, map[uint64]stage{}
+		if p.term != p.transferTerm && p.cfg.Observe.Elected != nil {
+			p.cfg.Observe.Elected()
+		}
+	}
+	// Followers push back during a long apply, which is judged by its own timeout.
+	if now-p.applying.moved > p.cfg.electionTimeout() {
+		timeout *= applyTimeouts
+	}
+	p.committing = p.committing.next(commit, p.host.lastIndex(), now, timeout)
+	p.raw.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		p.replicating[id] = p.replicating[id].next(pr.Match, commit, now, timeout)
+	})
+}
+
+// received takes the leader's result from a heartbeat.
+func (p *progressMonitor) received(m *peerpb.Message) {
+	switch r := m.GetRaft(); {
+	case r.GetType() == raftpb.MsgHeartbeat && r.GetTerm() >= p.reportedTerm:
+		p.reported, p.reportedTerm = m.GetObstacle(), r.GetTerm()
+	case r.GetType() == raftpb.MsgTimeoutNow:
+		p.transferTerm = r.GetTerm() + 1
+	}
+}
+
+// peerBooted gives a restarted follower a whole timeout to catch up.
+func (p *progressMonitor) peerBooted(id uint64) { delete(p.replicating, id) }
+
+// obstacleOf returns what this node, as the leader of a term, knows to block the writes of a member.
+func (p *progressMonitor) obstacleOf(id, term uint64) peerpb.Obstacle {
+	switch {
+	case p.ledTerm != term:
+	case p.committing.stuck, p.stall.length >= p.cfg.requestTimeout(): // a leader proposes nothing during its own WAL write
+		return peerpb.Obstacle_NOT_COMMITTING
+	case p.replicating[id].stuck:
+		return peerpb.Obstacle_NOT_REPLICATING
+	}
+	return peerpb.Obstacle_NONE
+}
+
+// obstacle returns what blocks the writes of this member, whose status is s. A cause takes precedence over its symptoms.
+func (p *progressMonitor) obstacle(s *Status) peerpb.Obstacle {
+	switch {
+	case !s.Ready:
+		return peerpb.Obstacle_NOT_READY
+	case p.stall.length >= p.cfg.requestTimeout():
+		return peerpb.Obstacle_DISK_STALLED
+	case s.Leader == 0:
+		return peerpb.Obstacle_NO_LEADER
+	case p.applying.stuck:
+		return peerpb.Obstacle_NOT_APPLYING
+	case p.reportedTerm == s.Term:
+		return p.reported
+	}
+	return p.obstacleOf(s.MemberID, s.Term)
+}
+
+// logChange leaves a stalled disk to the walWatchdog.
+func (p *progressMonitor) logChange(old, current peerpb.Obstacle) {
+	switch {
+	case current == old || p.stall.length > 0:
+	case current.Stuck():
+		p.logger.Warn("writes through this member are stuck; quorumctl doctor names the cause", "reason", strings.ToLower(current.String()))
+	case old.Stuck() && current == peerpb.Obstacle_NONE:
+		p.logger.Info("writes through this member make progress again")
+	}
+}

@@ -1,0 +1,61 @@
+package raftnode
+
+import (
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+// spaceQuorum determines whether the cluster needs this member's disk. A follower that is low on space stops the cluster's writes only if
+// the other voters lack a quorum that responds, keeps up and has space. Otherwise the follower continues until its disk is full, and then
+// falls behind like a member with a stalled disk.
+//
+// Followers report a lack of space in their heartbeat responses, and the leader tells each follower in its heartbeats whether it is
+// dispensable. An older leader never says so, and an older follower raises its alarm regardless.
+type spaceQuorum struct {
+	*replica
+	live     *liveness
+	progress *progressMonitor
+	space    *space
+	sender   *snapshotSender
+
+	low    map[uint64]bool // by follower, from its latest heartbeat response
+	needed bool            // from the latest heartbeat
+}
+
+// stopsWrites reports whether this member's disk is a reason to reject requests that grow the store.
+func (q *spaceQuorum) stopsWrites() bool { return q.space.low && (q.needed || q.leads()) }
+
+// annotate adds this member's knowledge to an outgoing heartbeat or heartbeat response.
+func (q *spaceQuorum) annotate(envelope *peerpb.Message) {
+	switch m := envelope.GetRaft(); m.GetType() {
+	case raftpb.MsgHeartbeat:
+		envelope.Dispensable = q.mem.voters().Elect(func(id uint64) bool { return id != m.GetTo() && q.stores(id) })
+	case raftpb.MsgHeartbeatResp:
+		envelope.LowOnSpace = q.space.low
+	}
+}
+
+// stores reports whether the leader can count on a voter to store new entries.
+func (q *spaceQuorum) stores(id uint64) bool {
+	if id == q.self.Member {
+		return true // a leader without space raises its own alarm
+	}
+	return (q.live.alive(id) || !q.live.conclusive()) && !q.low[id] && q.progress.obstacleOf(id, q.term) == peerpb.Obstacle_NONE &&
+		!q.view.HasAlarm(apply.Alarm{Member: id, Type: pb.AlarmType_NOSPACE})
+}
+
+func (q *spaceQuorum) received(envelope *peerpb.Message) {
+	switch m := envelope.GetRaft(); {
+	case m.GetTerm() < q.term:
+	case m.GetType() == raftpb.MsgHeartbeat:
+		q.needed = !envelope.GetDispensable()
+	case m.GetType() == raftpb.MsgHeartbeatResp:
+		if q.low[m.GetFrom()] && !envelope.GetLowOnSpace() {
+			q.sender.retryFailed(m.GetFrom())
+		}
+		q.low[m.GetFrom()] = envelope.GetLowOnSpace()
+	}
+}

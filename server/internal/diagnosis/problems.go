@@ -1,0 +1,83 @@
+package diagnosis
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+// problemRules has the finding for each kind of problem that a member reports.
+var problemRules = map[peerpb.Problem_Kind]struct {
+	critical   bool
+	rule, next string
+}{
+	peerpb.Problem_OTHER:             {false, "member-problem", "See the member's server log."},
+	peerpb.Problem_QUOTA:             {true, "quota", "Free space in the store."},
+	peerpb.Problem_DISK_STALL:        {true, "disk-stall", "Check the kernel log and the storage system. If the disk does not recover, stop the member."},
+	peerpb.Problem_LOW_SPACE:         {false, "disk-low", "Free space on its volume. The cluster rejects puts if it comes to depend on this member."},
+	peerpb.Problem_DRILL:             {false, "drill", "Wait for the drill to end."},
+	peerpb.Problem_MEMBERSHIP_CHANGE: {true, "membership-change", "Start the members that the change is waiting for."},
+	peerpb.Problem_SPLIT_CLUSTER:     {true, "split-cluster", "Compare the cluster IDs with `quorumctl endpoint status --cluster -w fields`."},
+	peerpb.Problem_CORRUPTION:        {true, "corruption", "Follow the repair in the member's server log."},
+	peerpb.Problem_CERTIFICATE:       {true, "certificate", "Correct the TLS files. The member reloads them without a restart."},
+	peerpb.Problem_EXPIRY:            {false, "certificate", "Renew the file and copy it to the member, which reloads it without a restart."},
+}
+
+// reportedProblems passes on what members have found themselves.
+func reportedProblems(c *Cluster) (found []finding) {
+	for _, m := range c.Members {
+		for _, p := range m.problems() {
+			if p.Kind == peerpb.Problem_QUOTA && m.vitals() != nil {
+				continue // the rule store reports it once, with its cause
+			}
+			r, known := problemRules[p.Kind]
+			if !known { // from a newer build
+				r = problemRules[peerpb.Problem_OTHER]
+			}
+			found = append(found, newFinding(r.critical, r.rule, m.Name, strings.TrimSuffix(p.Text, ".")+".", r.next))
+		}
+	}
+	return found
+}
+
+func (m Member) reports(kind peerpb.Problem_Kind) bool {
+	return slices.ContainsFunc(m.problems(), func(p *peerpb.Problem) bool { return p.Kind == kind })
+}
+
+func (c *Cluster) anyReports(kind peerpb.Problem_Kind) bool {
+	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.reports(kind) })
+}
+
+func (m Member) problems() []*peerpb.Problem {
+	problems := m.Account.GetTypedProblems()
+	if len(problems) == 0 {
+		for _, text := range m.Problems {
+			problems = append(problems, &peerpb.Problem{Kind: legacyKind(text, m.vitals()), Text: text})
+		}
+	}
+	return problems
+}
+
+// legacyKind classifies a problem from an older build, which sends only the text.
+func legacyKind(text string, v *peerpb.Vitals) peerpb.Problem_Kind {
+	switch {
+	case strings.HasPrefix(text, "quota: "):
+		return peerpb.Problem_QUOTA
+	case strings.HasPrefix(text, "disk stalled "):
+		return peerpb.Problem_DISK_STALL
+	case strings.HasPrefix(text, "drill: "):
+		return peerpb.Problem_DRILL
+	case strings.HasPrefix(text, "a membership change "), strings.HasPrefix(text, "a change of members "):
+		return peerpb.Problem_MEMBERSHIP_CHANGE
+	case strings.HasPrefix(text, "cluster id differs"), strings.Contains(text, "has this cluster's ID and refuses"):
+		return peerpb.Problem_SPLIT_CLUSTER
+	case slices.Contains(v.GetCorruption(), text):
+		return peerpb.Problem_CORRUPTION
+	case slices.Contains(v.GetCertificateProblems(), text):
+		return peerpb.Problem_CERTIFICATE
+	case slices.Contains(v.GetCertificateWarnings(), text):
+		return peerpb.Problem_EXPIRY
+	}
+	return peerpb.Problem_OTHER
+}

@@ -1,0 +1,57 @@
+// Command programs builds the external programs that tests run, and prints their paths. The Makefile calls it before the tests start, so
+// that compiling does not count against a test's timeout or compete with running clusters.
+//
+//	go run ./internal/programs NAME...
+//
+// A name is one of the keys of builders, or the commit of an earlier release of QuorumKV.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"regexp"
+
+	"github.com/quorumkv/quorumkv/test/cluster"
+)
+
+var builders = map[string]func(cluster.T) string{
+	"etcd":           func(t cluster.T) string { return cluster.Etcd(t).Path },
+	"etcdctl":        cluster.Etcdctl,
+	"etcdutl":        cluster.Etcdutl,
+	"benchmark":      cluster.EtcdBenchmark,
+	"s3server":       cluster.S3Server,
+	"kube-apiserver": func(t cluster.T) string { return cluster.Kubernetes(t, "kube-apiserver") },
+	"kubectl":        func(t cluster.T) string { return cluster.Kubernetes(t, "kubectl") },
+	"kubeadm":        func(t cluster.T) string { return cluster.Kubernetes(t, "kubeadm") },
+}
+
+var commit = regexp.MustCompile(`^[0-9a-f]{7,40}$`)
+
+func main() {
+	log.SetFlags(0)
+	for _, name := range os.Args[1:] {
+		if build, ok := builders[name]; ok {
+			fmt.Println(build(exitOnError{}))
+			continue
+		}
+		if !commit.MatchString(name) {
+			log.Fatalf("programs: %q is neither a known program nor a commit", name)
+		}
+		switch release, err := cluster.Released(name); {
+		case errors.Is(err, cluster.ErrNoHistory):
+			log.Printf("programs: skipped, with the upgrade tests that need it: %v", err)
+		case err != nil:
+			log.Fatal(err)
+		default:
+			fmt.Println(release.Server.Path)
+		}
+	}
+}
+
+// exitOnError implements the methods of cluster.T that the builders call.
+type exitOnError struct{ cluster.T }
+
+func (exitOnError) Helper()                           {}
+func (exitOnError) Fatalf(format string, args ...any) { log.Fatalf(format, args...) }
