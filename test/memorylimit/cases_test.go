@@ -51,6 +51,6 @@ var cases = []testCase{
 	{name: "compressible-puts", data: emptyOf3, load: putLargeValues(4, 150, true)},
 	{name: "ignore-value", data: values128MB, flags: quota512MiB, load: putIgnoringValues(4, 2), want: resultOrLimit},
 	{name: "churn", data: empty, load: churn(3, 100_000)},
-	{name: "sustained-writes", data: empty, flags: quota256MiB, load: sustainWrites(16, 256, 15)},
-	{name: "sustained-small-writes", data: empty, flags: quota256MiB, load: sustainWrites(128, 16, 6)},
+	{name: "sustained-writes", data: empty, flags: quota256MiB, load: sustainWrites(16, 256, 15), want: resultsOrQuota},
+	{name: "sustained-small-writes", data: empty, flags: quota256MiB, load: sustainWrites(128, 16, 6), want: resultsOrQuota},
 }

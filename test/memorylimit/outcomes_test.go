@@ -16,10 +16,11 @@ import (
 type expectation int
 
 const (
-	onlyResults   expectation = iota // each request fits on its own, and so does the queue in which they wait
-	someResults                      // the member may shed load, but each request fits on its own
-	resultOrLimit                    // whether a request fits depends on the member's limits
-	onlyRefusals                     // no request can ever fit
+	onlyResults    expectation = iota // each request fits on its own, and so does the queue in which they wait
+	resultsOrQuota                    // as onlyResults, but a fast machine may fill the storage quota between two compactions
+	someResults                       // the member may shed load, but each request fits on its own
+	resultOrLimit                     // whether a request fits depends on the member's limits
+	onlyRefusals                      // no request can ever fit
 )
 
 // outcomes counts how requests ended. It is safe from any goroutine.
@@ -27,6 +28,7 @@ type outcomes struct {
 	mu                          sync.Mutex
 	results, refusals, failures int
 	refusal, failure            error // the first of each
+	limitRefusal                error // the first refusal for another reason than the storage quota
 }
 
 // isRefusal reports whether the server rejected a request at a limit. A timeout or a lost connection is no refusal.
@@ -50,6 +52,9 @@ func (o *outcomes) record(err error) {
 		if o.refusals++; o.refusal == nil {
 			o.refusal = err
 		}
+		if o.limitRefusal == nil && !errors.Is(err, rpctypes.ErrGRPCNoSpace) {
+			o.limitRefusal = err
+		}
 	default:
 		if o.failures++; o.failure == nil {
 			o.failure = err
@@ -67,7 +72,9 @@ func (o *outcomes) check(want expectation) error {
 		return errors.New("no request was sent")
 	case want == onlyResults && o.refusals > 0:
 		return fmt.Errorf("a request was refused, although it could wait: %w", o.refusal)
-	case want == someResults && o.results == 0:
+	case want == resultsOrQuota && o.limitRefusal != nil:
+		return fmt.Errorf("a request was refused, although it could wait: %w", o.limitRefusal)
+	case (want == someResults || want == resultsOrQuota) && o.results == 0:
 		return fmt.Errorf("every request was refused, although one fits into memory: %w", o.refusal)
 	case want == onlyRefusals && o.results > 0:
 		return errors.New("a request that cannot fit into memory was not refused")
@@ -89,7 +96,7 @@ func (o *outcomes) String() string {
 }
 
 func TestOutcomes(t *testing.T) {
-	refused, timedOut := rpctypes.ErrGRPCRequestTooManyRequests, rpctypes.ErrGRPCTimeout
+	refused, full, timedOut := rpctypes.ErrGRPCRequestTooManyRequests, rpctypes.ErrGRPCNoSpace, rpctypes.ErrGRPCTimeout
 	for _, tc := range []struct {
 		ends   []error
 		want   expectation
@@ -97,6 +104,10 @@ func TestOutcomes(t *testing.T) {
 	}{
 		{[]error{nil}, onlyResults, true},
 		{[]error{nil, refused}, onlyResults, false},
+		{[]error{nil, full}, onlyResults, false},
+		{[]error{nil, full}, resultsOrQuota, true},
+		{[]error{nil, full, refused}, resultsOrQuota, false},
+		{[]error{full}, resultsOrQuota, false},
 		{[]error{nil, refused}, someResults, true},
 		{[]error{refused}, someResults, false},
 		{[]error{refused}, resultOrLimit, true},
