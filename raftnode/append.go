@@ -166,7 +166,7 @@ func (n *Node) writeWAL(w appendWork) {
 	var took, tookToWrite time.Duration
 	var wantsNext bool
 	var written uint64
-	leads := n.leads()
+	leads, queued := n.leads(), n.env.Clock.Now()
 	n.onWAL(func() error {
 		if leads {
 			n.env.GiveWay() // to the messages with these entries: they have the longer way, and a write holds on to its processor
@@ -193,6 +193,7 @@ func (n *Node) writeWAL(w appendWork) {
 		if len(w.entries) > 0 {
 			n.appends.sealed = false
 			n.stats.LogBytes += written
+			n.meter.Synced(n.appends.idleFrom - queued)
 			observe(n.cfg.Observe.WALSync, took)
 			if tookToWrite > 0 {
 				observe(n.cfg.Observe.WALWrite, tookToWrite)

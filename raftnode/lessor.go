@@ -28,7 +28,7 @@ func (h lessorHost) Standing() leases.Standing {
 	n := h.n
 	return leases.Standing{
 		Voters: n.mem.voters(), Leader: n.leader, Term: n.term, DurableTerm: n.mem.hard.GetTerm(), Applied: n.applied,
-		Running: n.raw != nil, Leads: n.role == raft.StateLeader, Settled: n.leads() && !n.newLeader(),
+		Running: n.raw != nil, Leads: n.role == raft.StateLeader, Settled: n.leads() && !n.newLeader(), Impaired: n.progress.impaired(),
 	}
 }
 

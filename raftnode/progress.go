@@ -15,6 +15,9 @@ import (
 // them all out of service.
 const applyTimeouts = 4
 
+// impairedElections is for how many election timeouts a member has to make no progress before its clients are better off elsewhere.
+const impairedElections = 2
+
 // progressMonitor determines whether this member can complete a write, and if not, why.
 //
 // A write passes three stages: the leader commits it, this member stores it, and this member applies it. A stage is stuck if it has had
@@ -25,6 +28,9 @@ const applyTimeouts = 4
 // Only the leader sees the first two stages: a follower that receives heartbeats but no entries cannot tell that from an idle cluster.
 // The leader therefore sends its result for a follower with each heartbeat.
 //
+// A member is impaired much earlier than it is stuck, but only if other members may be doing better. That only moves clients that have
+// another endpoint, so a false alarm is cheap, whereas a failed probe is not.
+//
 // Times are on the pause-safe clock.
 type progressMonitor struct {
 	*replica
@@ -32,7 +38,8 @@ type progressMonitor struct {
 	stall *walWatchdog
 	host  interface{ lastIndex() uint64 }
 
-	applying stage
+	applying  stage
+	hadLeader time.Duration // when this member last knew a leader
 
 	// As the leader of ledTerm:
 	ledTerm     uint64
@@ -40,8 +47,9 @@ type progressMonitor struct {
 	replicating map[uint64]stage // by follower
 
 	// As a follower: the result in the latest heartbeat, which was from reportedTerm.
-	reported     peerpb.Obstacle
-	reportedTerm uint64
+	reported       peerpb.Obstacle
+	reportedBehind bool
+	reportedTerm   uint64
 
 	transferTerm uint64 // the term that the latest leadership transfer to this node starts
 }
@@ -66,6 +74,9 @@ func (p *progressMonitor) tick() {
 		return
 	}
 	now, timeout, commit := p.live.now(), p.cfg.requestTimeout(), p.raw.BasicStatus().GetCommit()
+	if p.leader != 0 {
+		p.hadLeader = now
+	}
 	p.applying = p.applying.next(p.applied, commit, now, applyTimeouts*timeout)
 	if !p.leads() {
 		return
@@ -77,7 +88,7 @@ func (p *progressMonitor) tick() {
 		}
 	}
 	// Followers push back during a long apply, which is judged by its own timeout.
-	if now-p.applying.moved > p.cfg.electionTimeout() {
+	if p.appliesLate() {
 		timeout *= applyTimeouts
 	}
 	p.committing = p.committing.next(commit, p.host.lastIndex(), now, timeout)
@@ -86,11 +97,33 @@ func (p *progressMonitor) tick() {
 	})
 }
 
+// appliesLate reports whether an apply has lasted for over an election timeout.
+func (p *progressMonitor) appliesLate() bool {
+	return p.live.now()-p.applying.moved > p.cfg.electionTimeout()
+}
+
+// impaired reports whether this member's clients should try another member.
+func (p *progressMonitor) impaired() bool {
+	election := p.cfg.electionTimeout()
+	if p.leader == 0 || p.raw == nil {
+		return p.live.now()-p.hadLeader >= (impairedElections-1)*election && len(p.Members()) > 1 // raft has waited one timeout already
+	}
+	return !p.leads() && (p.reportedBehind && p.reportedTerm == p.term || p.stall.length >= impairedElections*election || p.applying.stuck)
+}
+
+// leftBehind reports whether this node, as the leader of a term, has recently had no response from a follower, or has committed entries of
+// which the follower stores none.
+func (p *progressMonitor) leftBehind(id, term uint64) bool {
+	s, known := p.replicating[id]
+	heard := max(p.live.lastRaft[id], p.live.report.leaderSince)
+	return p.ledTerm == term && known && p.live.now()-min(s.moved, heard) >= impairedElections*p.cfg.electionTimeout()
+}
+
 // received takes the leader's result from a heartbeat.
 func (p *progressMonitor) received(m *peerpb.Message) {
 	switch r := m.GetRaft(); {
 	case r.GetType() == raftpb.MsgHeartbeat && r.GetTerm() >= p.reportedTerm:
-		p.reported, p.reportedTerm = m.GetObstacle(), r.GetTerm()
+		p.reported, p.reportedBehind, p.reportedTerm = m.GetObstacle(), m.GetLeftBehind(), r.GetTerm()
 	case r.GetType() == raftpb.MsgTimeoutNow:
 		p.transferTerm = r.GetTerm() + 1
 	}
@@ -103,7 +136,7 @@ func (p *progressMonitor) peerBooted(id uint64) { delete(p.replicating, id) }
 func (p *progressMonitor) obstacleOf(id, term uint64) peerpb.Obstacle {
 	switch {
 	case p.ledTerm != term:
-	case p.committing.stuck, p.stall.length >= p.cfg.requestTimeout(): // a leader proposes nothing during its own WAL write
+	case p.committing.stuck, p.stall.length >= p.cfg.requestTimeout(): // a leader proposes nothing while its disk is stalled
 		return peerpb.Obstacle_NOT_COMMITTING
 	case p.replicating[id].stuck:
 		return peerpb.Obstacle_NOT_REPLICATING

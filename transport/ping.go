@@ -21,7 +21,7 @@ func (s *sender) ping(ctx context.Context, conn *grpc.ClientConn) error {
 	for {
 		start := time.Now()
 		call, cancel := context.WithTimeout(ctx, s.t.timing.pingTimeout)
-		err := s.pingOnce(call, client)
+		report, err := s.pingOnce(call, client)
 		cancel()
 		switch {
 		case err == nil:
@@ -29,6 +29,9 @@ func (s *sender) ping(ctx context.Context, conn *grpc.ClientConn) error {
 			s.peer.metrics.roundTrip.Observe(took.Seconds())
 			if s.t.cfg.RoundTrip != nil {
 				s.t.cfg.RoundTrip(s.peer.id, took)
+			}
+			if s.t.cfg.Pinged != nil {
+				s.t.cfg.Pinged(s.peer.id, took, report)
 			}
 		case status.Code(err) == codes.DeadlineExceeded:
 			err = fmt.Errorf("no response to a ping for %s", s.t.timing.pingTimeout)
@@ -43,16 +46,16 @@ func (s *sender) ping(ctx context.Context, conn *grpc.ClientConn) error {
 	}
 }
 
-func (s *sender) pingOnce(ctx context.Context, client peerpb.PeerClient) error {
+func (s *sender) pingOnce(ctx context.Context, client peerpb.PeerClient) (*peerpb.Report, error) {
 	if err := s.t.awaitFaults(ctx, s.peer.id, fault.Out); err != nil {
-		return err
+		return nil, err
 	}
 	var trailer metadata.MD
-	_, err := client.Ping(metadata.AppendToOutgoingContext(ctx, keyFrom, label(s.t.cfg.MemberID)), &peerpb.PingRequest{}, grpc.Trailer(&trailer))
+	resp, err := client.Ping(metadata.AppendToOutgoingContext(ctx, keyFrom, label(s.t.cfg.MemberID)), &peerpb.PingRequest{}, grpc.Trailer(&trailer))
 	if err == nil {
 		s.peer.clock.Store(parseClock(trailer))
 	}
-	return err
+	return resp.GetReport(), err
 }
 
 // Ping answers at once, unless a drill has cut the link on which it came. Who calls is only of interest then, and need
@@ -65,5 +68,9 @@ func (s *service) Ping(ctx context.Context, _ *peerpb.PingRequest) (*peerpb.Ping
 			return nil, err
 		}
 	}
-	return &peerpb.PingResponse{}, s.t.sendClock(ctx)
+	resp := &peerpb.PingResponse{}
+	if s.t.cfg.Report != nil {
+		resp.Report = s.t.cfg.Report()
+	}
+	return resp, s.t.sendClock(ctx)
 }

@@ -64,5 +64,6 @@ func newFaults() []fault {
 		&defragmentations{},
 		&slowness{},
 		&outages{},
+		&transfers{},
 	}
 }

@@ -36,8 +36,10 @@ func (w *world) healthTrial() {
 	switch w.rng.IntN(5) {
 	case 0:
 		w.net.lose = func(l link, m *peerpb.Message) bool { return l.to == follower.id && replicates(m) }
-	case 1:
-		w.net.lose = func(l link, m *peerpb.Message) bool { return l.from == lead.id && replicates(m) }
+	case 1: // a leader that cannot resign either
+		w.net.lose = func(l link, m *peerpb.Message) bool {
+			return l.from == lead.id && (replicates(m) || m.GetRaft().GetType() == raftpb.MsgTimeoutNow)
+		}
 	case 2:
 		follower.stall("wal", time.Hour)
 	case 3:

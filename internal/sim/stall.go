@@ -76,7 +76,6 @@ func (w *world) hangTrials() {
 	}
 }
 
-// hangTrial needs several writes: the others commit the first one, and only the next one shows that a log hangs.
 func (w *world) hangTrial(leader bool) {
 	w.within(fullLimit, func() bool { return w.leaderNode() != nil }, "no leader that all follow")
 	if w.failure != "" {
@@ -90,10 +89,10 @@ func (w *world) hangTrial(leader bool) {
 	w.count.Hangs++
 	w.trace.event(w.queue.now, n.id, "trial: log hangs")
 	n.stall("wal", w.opt.Heal)
-	w.within(limit, w.writes(trialWrites, n), "a log hangs, and writes through the other nodes were not accepted")
-	if w.failure == "" && n.stat.DiskStall > 0 && n.stat.Leader == n.id {
-		w.violation("node %d still leads, its log has been hanging for %v", n.id, n.stat.DiskStall)
-	}
+	// The followers commit without the leader's disk, so accepted writes do not show that leadership has moved.
+	before, after := w.writes(trialWrites, n), w.writes(1, n)
+	w.within(limit, func() bool { return before() && n.stat.Leader != n.id && after() },
+		"a log hangs, and its node still leads, or writes through the other nodes were not accepted")
 	delete(n.stalled, "wal")
 	n.proceed("wal")
 	w.within(fullLimit, w.settled, "the log hangs no more, and the nodes did not catch up")

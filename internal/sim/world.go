@@ -42,7 +42,8 @@ type world struct {
 	squeezed []*node
 	left     uint64 // on those
 	trouble  plannedTrouble
-	diskTime time.Duration // is added to each job on the wal and flush lanes in a trial
+	diskTime time.Duration    // is added to each job on the wal and flush lanes in a trial
+	slowDisk func(*node) bool // selects the nodes whose disks are slow in a trial; may be nil
 }
 
 func newWorld(seed uint64, opt Options, faults []fault, out io.Writer) (*world, error) {
@@ -151,6 +152,7 @@ func (w *world) run() {
 	w.check.final()
 	w.lossTrial()
 	w.healthTrial()
+	w.grayTrial()
 	w.revertTrial()
 }
 

@@ -14,8 +14,8 @@ type Call struct {
 	ID int64
 	// Look leaves the lease as it is.
 	Look bool
-	// FailFast ends the call after an election timeout if this member has no contact with a quorum. It is for a client that then tries
-	// another member.
+	// FailFast ends the call after an election timeout if this member is impaired or has no contact with a quorum. It is for a client
+	// that then tries another member.
 	FailFast bool
 	// Done gets the time to live in seconds, or what remains of it in milliseconds for a look; NoLease when there is no
 	// such lease. With an error the lease may have been renewed or not.

@@ -44,6 +44,7 @@ type Standing struct {
 	Running      bool // it takes part in the protocol
 	Leads        bool
 	Settled      bool // it leads, and has applied an entry of its term
+	Impaired     bool // other members may be making progress without it
 }
 
 // Config describes a Lessor.
@@ -268,7 +269,7 @@ func (l *Lessor) Turn() {
 func (l *Lessor) Tick(now time.Duration) {
 	l.stepClock(now)
 	l.calls.expire(now, l.host.Timeout)
-	if l.clock.stopped {
+	if l.clock.stopped || l.host.Standing().Impaired {
 		l.calls.failFast(now-l.cfg.Election, l.host.Timeout)
 	}
 	l.retryCalls(now)

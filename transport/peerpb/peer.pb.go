@@ -135,7 +135,7 @@ func (x JoinRequest_Aim) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use JoinRequest_Aim.Descriptor instead.
 func (JoinRequest_Aim) EnumDescriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{8, 0}
+	return file_peer_proto_rawDescGZIP(), []int{9, 0}
 }
 
 type Problem_Kind int32
@@ -205,7 +205,7 @@ func (x Problem_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Kind.Descriptor instead.
 func (Problem_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{14, 0}
+	return file_peer_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type ForwardRefused_Reason int32
@@ -282,7 +282,7 @@ func (x ForwardRefused_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ForwardRefused_Reason.Descriptor instead.
 func (ForwardRefused_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{27, 0}
+	return file_peer_proto_rawDescGZIP(), []int{28, 0}
 }
 
 type LogPiece_Source int32
@@ -334,7 +334,7 @@ func (x LogPiece_Source) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LogPiece_Source.Descriptor instead.
 func (LogPiece_Source) EnumDescriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{32, 0}
+	return file_peer_proto_rawDescGZIP(), []int{33, 0}
 }
 
 type TakeoverRequest struct {
@@ -493,6 +493,7 @@ func (*PingRequest) Descriptor() ([]byte, []int) {
 type PingResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Newcomer      []byte                 `protobuf:"bytes,1,opt,name=newcomer,proto3" json:"newcomer,omitempty"` // the token of a process that wants to become a member; members have none
+	Report        *Report                `protobuf:"bytes,2,opt,name=report,proto3" json:"report,omitempty"`     // absent in older builds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -534,6 +535,107 @@ func (x *PingResponse) GetNewcomer() []byte {
 	return nil
 }
 
+func (x *PingResponse) GetReport() *Report {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
+// Report is what a leader needs in order to decide whether the sender would be a better leader.
+type Report struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Term         uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+	CanLead      bool                   `protobuf:"varint,2,opt,name=can_lead,json=canLead,proto3" json:"can_lead,omitempty"`
+	RoundTripsNs map[uint64]int64       `protobuf:"bytes,3,rep,name=round_trips_ns,json=roundTripsNs,proto3" json:"round_trips_ns,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // to the voters that respond to the sender's pings
+	Links        []uint64               `protobuf:"fixed64,4,rep,packed,name=links,proto3" json:"links,omitempty"`                                                                                                         // the sender, and the voters with which its pings succeed in both directions
+	LatencyNs    int64                  `protobuf:"varint,5,opt,name=latency_ns,json=latencyNs,proto3" json:"latency_ns,omitempty"`                                                                                        // a WAL write plus the round trip to a quorum
+	// The last transfer that an operator has requested from the sender, and the term in which the sender led.
+	ManualTarget  uint64 `protobuf:"fixed64,6,opt,name=manual_target,json=manualTarget,proto3" json:"manual_target,omitempty"`
+	ManualTerm    uint64 `protobuf:"varint,7,opt,name=manual_term,json=manualTerm,proto3" json:"manual_term,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Report) Reset() {
+	*x = Report{}
+	mi := &file_peer_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Report) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Report) ProtoMessage() {}
+
+func (x *Report) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Report.ProtoReflect.Descriptor instead.
+func (*Report) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Report) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *Report) GetCanLead() bool {
+	if x != nil {
+		return x.CanLead
+	}
+	return false
+}
+
+func (x *Report) GetRoundTripsNs() map[uint64]int64 {
+	if x != nil {
+		return x.RoundTripsNs
+	}
+	return nil
+}
+
+func (x *Report) GetLinks() []uint64 {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *Report) GetLatencyNs() int64 {
+	if x != nil {
+		return x.LatencyNs
+	}
+	return 0
+}
+
+func (x *Report) GetManualTarget() uint64 {
+	if x != nil {
+		return x.ManualTarget
+	}
+	return 0
+}
+
+func (x *Report) GetManualTerm() uint64 {
+	if x != nil {
+		return x.ManualTerm
+	}
+	return 0
+}
+
 type IntroduceRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	PeerUrls      []string               `protobuf:"bytes,1,rep,name=peer_urls,json=peerUrls,proto3" json:"peer_urls,omitempty"` // of the caller
@@ -545,7 +647,7 @@ type IntroduceRequest struct {
 
 func (x *IntroduceRequest) Reset() {
 	*x = IntroduceRequest{}
-	mi := &file_peer_proto_msgTypes[5]
+	mi := &file_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -557,7 +659,7 @@ func (x *IntroduceRequest) String() string {
 func (*IntroduceRequest) ProtoMessage() {}
 
 func (x *IntroduceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[5]
+	mi := &file_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -570,7 +672,7 @@ func (x *IntroduceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntroduceRequest.ProtoReflect.Descriptor instead.
 func (*IntroduceRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{5}
+	return file_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *IntroduceRequest) GetPeerUrls() []string {
@@ -605,7 +707,7 @@ type IntroduceResponse struct {
 
 func (x *IntroduceResponse) Reset() {
 	*x = IntroduceResponse{}
-	mi := &file_peer_proto_msgTypes[6]
+	mi := &file_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -617,7 +719,7 @@ func (x *IntroduceResponse) String() string {
 func (*IntroduceResponse) ProtoMessage() {}
 
 func (x *IntroduceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[6]
+	mi := &file_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -630,7 +732,7 @@ func (x *IntroduceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntroduceResponse.ProtoReflect.Descriptor instead.
 func (*IntroduceResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{6}
+	return file_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *IntroduceResponse) GetCluster() uint64 {
@@ -667,7 +769,7 @@ type Listed struct {
 
 func (x *Listed) Reset() {
 	*x = Listed{}
-	mi := &file_peer_proto_msgTypes[7]
+	mi := &file_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +781,7 @@ func (x *Listed) String() string {
 func (*Listed) ProtoMessage() {}
 
 func (x *Listed) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[7]
+	mi := &file_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +794,7 @@ func (x *Listed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listed.ProtoReflect.Descriptor instead.
 func (*Listed) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{7}
+	return file_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Listed) GetId() uint64 {
@@ -736,7 +838,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_peer_proto_msgTypes[8]
+	mi := &file_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +850,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[8]
+	mi := &file_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +863,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{8}
+	return file_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *JoinRequest) GetCluster() uint64 {
@@ -807,7 +909,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_peer_proto_msgTypes[9]
+	mi := &file_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -819,7 +921,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[9]
+	mi := &file_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -832,7 +934,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{9}
+	return file_peer_proto_rawDescGZIP(), []int{10}
 }
 
 type FoundRequest struct {
@@ -845,7 +947,7 @@ type FoundRequest struct {
 
 func (x *FoundRequest) Reset() {
 	*x = FoundRequest{}
-	mi := &file_peer_proto_msgTypes[10]
+	mi := &file_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -857,7 +959,7 @@ func (x *FoundRequest) String() string {
 func (*FoundRequest) ProtoMessage() {}
 
 func (x *FoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[10]
+	mi := &file_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -870,7 +972,7 @@ func (x *FoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundRequest.ProtoReflect.Descriptor instead.
 func (*FoundRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{10}
+	return file_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FoundRequest) GetCluster() uint64 {
@@ -895,7 +997,7 @@ type FoundResponse struct {
 
 func (x *FoundResponse) Reset() {
 	*x = FoundResponse{}
-	mi := &file_peer_proto_msgTypes[11]
+	mi := &file_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -907,7 +1009,7 @@ func (x *FoundResponse) String() string {
 func (*FoundResponse) ProtoMessage() {}
 
 func (x *FoundResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[11]
+	mi := &file_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -920,7 +1022,7 @@ func (x *FoundResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundResponse.ProtoReflect.Descriptor instead.
 func (*FoundResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{11}
+	return file_peer_proto_rawDescGZIP(), []int{12}
 }
 
 type TellRequest struct {
@@ -935,7 +1037,7 @@ type TellRequest struct {
 
 func (x *TellRequest) Reset() {
 	*x = TellRequest{}
-	mi := &file_peer_proto_msgTypes[12]
+	mi := &file_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -947,7 +1049,7 @@ func (x *TellRequest) String() string {
 func (*TellRequest) ProtoMessage() {}
 
 func (x *TellRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[12]
+	mi := &file_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -960,7 +1062,7 @@ func (x *TellRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TellRequest.ProtoReflect.Descriptor instead.
 func (*TellRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{12}
+	return file_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TellRequest) GetFrom() uint64 {
@@ -1031,7 +1133,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_peer_proto_msgTypes[13]
+	mi := &file_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1043,7 +1145,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[13]
+	mi := &file_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1056,7 +1158,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{13}
+	return file_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Account) GetMember() uint64 {
@@ -1280,7 +1382,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_peer_proto_msgTypes[14]
+	mi := &file_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1292,7 +1394,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[14]
+	mi := &file_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1305,7 +1407,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{14}
+	return file_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Problem) GetKind() Problem_Kind {
@@ -1347,7 +1449,7 @@ type Vitals struct {
 
 func (x *Vitals) Reset() {
 	*x = Vitals{}
-	mi := &file_peer_proto_msgTypes[15]
+	mi := &file_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1359,7 +1461,7 @@ func (x *Vitals) String() string {
 func (*Vitals) ProtoMessage() {}
 
 func (x *Vitals) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[15]
+	mi := &file_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1372,7 +1474,7 @@ func (x *Vitals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vitals.ProtoReflect.Descriptor instead.
 func (*Vitals) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{15}
+	return file_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Vitals) GetWalSync() *Latency {
@@ -1492,7 +1594,7 @@ type Latency struct {
 
 func (x *Latency) Reset() {
 	*x = Latency{}
-	mi := &file_peer_proto_msgTypes[16]
+	mi := &file_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1504,7 +1606,7 @@ func (x *Latency) String() string {
 func (*Latency) ProtoMessage() {}
 
 func (x *Latency) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[16]
+	mi := &file_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1517,7 +1619,7 @@ func (x *Latency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Latency.ProtoReflect.Descriptor instead.
 func (*Latency) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{16}
+	return file_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Latency) GetSamples() int64 {
@@ -1556,7 +1658,7 @@ type Reader struct {
 
 func (x *Reader) Reset() {
 	*x = Reader{}
-	mi := &file_peer_proto_msgTypes[17]
+	mi := &file_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1568,7 +1670,7 @@ func (x *Reader) String() string {
 func (*Reader) ProtoMessage() {}
 
 func (x *Reader) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[17]
+	mi := &file_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1581,7 +1683,7 @@ func (x *Reader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reader.ProtoReflect.Descriptor instead.
 func (*Reader) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{17}
+	return file_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Reader) GetAddress() []byte {
@@ -1639,7 +1741,7 @@ type Renewal struct {
 
 func (x *Renewal) Reset() {
 	*x = Renewal{}
-	mi := &file_peer_proto_msgTypes[18]
+	mi := &file_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1753,7 @@ func (x *Renewal) String() string {
 func (*Renewal) ProtoMessage() {}
 
 func (x *Renewal) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[18]
+	mi := &file_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1766,7 @@ func (x *Renewal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renewal.ProtoReflect.Descriptor instead.
 func (*Renewal) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{18}
+	return file_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Renewal) GetLease() int64 {
@@ -1709,7 +1811,7 @@ type Busy struct {
 
 func (x *Busy) Reset() {
 	*x = Busy{}
-	mi := &file_peer_proto_msgTypes[19]
+	mi := &file_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1721,7 +1823,7 @@ func (x *Busy) String() string {
 func (*Busy) ProtoMessage() {}
 
 func (x *Busy) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[19]
+	mi := &file_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1734,7 +1836,7 @@ func (x *Busy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Busy.ProtoReflect.Descriptor instead.
 func (*Busy) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{19}
+	return file_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Busy) GetPrefix() []byte {
@@ -1784,7 +1886,7 @@ type Silence struct {
 
 func (x *Silence) Reset() {
 	*x = Silence{}
-	mi := &file_peer_proto_msgTypes[20]
+	mi := &file_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1796,7 +1898,7 @@ func (x *Silence) String() string {
 func (*Silence) ProtoMessage() {}
 
 func (x *Silence) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[20]
+	mi := &file_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1809,7 +1911,7 @@ func (x *Silence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Silence.ProtoReflect.Descriptor instead.
 func (*Silence) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{20}
+	return file_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Silence) GetMember() uint64 {
@@ -1846,7 +1948,7 @@ type CertificateEnd struct {
 
 func (x *CertificateEnd) Reset() {
 	*x = CertificateEnd{}
-	mi := &file_peer_proto_msgTypes[21]
+	mi := &file_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1858,7 +1960,7 @@ func (x *CertificateEnd) String() string {
 func (*CertificateEnd) ProtoMessage() {}
 
 func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[21]
+	mi := &file_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1871,7 +1973,7 @@ func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateEnd.ProtoReflect.Descriptor instead.
 func (*CertificateEnd) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{21}
+	return file_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CertificateEnd) GetSide() string {
@@ -1917,7 +2019,7 @@ type Load struct {
 
 func (x *Load) Reset() {
 	*x = Load{}
-	mi := &file_peer_proto_msgTypes[22]
+	mi := &file_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1929,7 +2031,7 @@ func (x *Load) String() string {
 func (*Load) ProtoMessage() {}
 
 func (x *Load) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[22]
+	mi := &file_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1942,7 +2044,7 @@ func (x *Load) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Load.ProtoReflect.Descriptor instead.
 func (*Load) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{22}
+	return file_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Load) GetSlot() int64 {
@@ -1992,7 +2094,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_peer_proto_msgTypes[23]
+	mi := &file_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2004,7 +2106,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[23]
+	mi := &file_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2017,7 +2119,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{23}
+	return file_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Event) GetTime() int64 {
@@ -2067,13 +2169,15 @@ type Message struct {
 	Obstacle      Obstacle       `protobuf:"varint,18,opt,name=obstacle,proto3,enum=quorumkv.peer.v1.Obstacle" json:"obstacle,omitempty"` // with a heartbeat: what the leader knows to block the receiver's writes; older builds ignore it
 	Dispensable   bool           `protobuf:"varint,19,opt,name=dispensable,proto3" json:"dispensable,omitempty"`                          // with a heartbeat: the other voters have a quorum that keeps up and has disk space
 	LowOnSpace    bool           `protobuf:"varint,20,opt,name=low_on_space,json=lowOnSpace,proto3" json:"low_on_space,omitempty"`        // with a heartbeat response
+	Busy          bool           `protobuf:"varint,21,opt,name=busy,proto3" json:"busy,omitempty"`                                        // with a heartbeat response: the sender still has entries or a snapshot to store or apply
+	LeftBehind    bool           `protobuf:"varint,22,opt,name=left_behind,json=leftBehind,proto3" json:"left_behind,omitempty"`          // with a heartbeat: the cluster makes progress without the receiver
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Message) Reset() {
 	*x = Message{}
-	mi := &file_peer_proto_msgTypes[24]
+	mi := &file_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2085,7 +2189,7 @@ func (x *Message) String() string {
 func (*Message) ProtoMessage() {}
 
 func (x *Message) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[24]
+	mi := &file_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2098,7 +2202,7 @@ func (x *Message) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Message.ProtoReflect.Descriptor instead.
 func (*Message) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{24}
+	return file_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Message) GetFrom() uint64 {
@@ -2278,6 +2382,20 @@ func (x *Message) GetLowOnSpace() bool {
 	return false
 }
 
+func (x *Message) GetBusy() bool {
+	if x != nil {
+		return x.Busy
+	}
+	return false
+}
+
+func (x *Message) GetLeftBehind() bool {
+	if x != nil {
+		return x.LeftBehind
+	}
+	return false
+}
+
 type isMessage_Body interface {
 	isMessage_Body()
 }
@@ -2384,7 +2502,7 @@ type RequestID struct {
 
 func (x *RequestID) Reset() {
 	*x = RequestID{}
-	mi := &file_peer_proto_msgTypes[25]
+	mi := &file_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2396,7 +2514,7 @@ func (x *RequestID) String() string {
 func (*RequestID) ProtoMessage() {}
 
 func (x *RequestID) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[25]
+	mi := &file_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2409,7 +2527,7 @@ func (x *RequestID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestID.ProtoReflect.Descriptor instead.
 func (*RequestID) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{25}
+	return file_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RequestID) GetMember() uint64 {
@@ -2445,7 +2563,7 @@ type Forward struct {
 
 func (x *Forward) Reset() {
 	*x = Forward{}
-	mi := &file_peer_proto_msgTypes[26]
+	mi := &file_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2457,7 +2575,7 @@ func (x *Forward) String() string {
 func (*Forward) ProtoMessage() {}
 
 func (x *Forward) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[26]
+	mi := &file_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2470,7 +2588,7 @@ func (x *Forward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forward.ProtoReflect.Descriptor instead.
 func (*Forward) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{26}
+	return file_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Forward) GetEpoch() uint64 {
@@ -2505,7 +2623,7 @@ type ForwardRefused struct {
 
 func (x *ForwardRefused) Reset() {
 	*x = ForwardRefused{}
-	mi := &file_peer_proto_msgTypes[27]
+	mi := &file_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2517,7 +2635,7 @@ func (x *ForwardRefused) String() string {
 func (*ForwardRefused) ProtoMessage() {}
 
 func (x *ForwardRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[27]
+	mi := &file_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2530,7 +2648,7 @@ func (x *ForwardRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRefused.ProtoReflect.Descriptor instead.
 func (*ForwardRefused) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{27}
+	return file_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ForwardRefused) GetIds() []*RequestID {
@@ -2561,7 +2679,7 @@ type SnapshotFetch struct {
 
 func (x *SnapshotFetch) Reset() {
 	*x = SnapshotFetch{}
-	mi := &file_peer_proto_msgTypes[28]
+	mi := &file_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2573,7 +2691,7 @@ func (x *SnapshotFetch) String() string {
 func (*SnapshotFetch) ProtoMessage() {}
 
 func (x *SnapshotFetch) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[28]
+	mi := &file_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2586,7 +2704,7 @@ func (x *SnapshotFetch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFetch.ProtoReflect.Descriptor instead.
 func (*SnapshotFetch) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{28}
+	return file_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SnapshotFetch) GetIndex() uint64 {
@@ -2634,7 +2752,7 @@ type SnapshotChunk struct {
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_peer_proto_msgTypes[29]
+	mi := &file_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2646,7 +2764,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[29]
+	mi := &file_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2659,7 +2777,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{29}
+	return file_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SnapshotChunk) GetIndex() uint64 {
@@ -2732,7 +2850,7 @@ type SnapshotFailed struct {
 
 func (x *SnapshotFailed) Reset() {
 	*x = SnapshotFailed{}
-	mi := &file_peer_proto_msgTypes[30]
+	mi := &file_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2744,7 +2862,7 @@ func (x *SnapshotFailed) String() string {
 func (*SnapshotFailed) ProtoMessage() {}
 
 func (x *SnapshotFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[30]
+	mi := &file_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2757,7 +2875,7 @@ func (x *SnapshotFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFailed.ProtoReflect.Descriptor instead.
 func (*SnapshotFailed) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{30}
+	return file_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SnapshotFailed) GetIndex() uint64 {
@@ -2802,7 +2920,7 @@ type LogFetch struct {
 
 func (x *LogFetch) Reset() {
 	*x = LogFetch{}
-	mi := &file_peer_proto_msgTypes[31]
+	mi := &file_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2814,7 +2932,7 @@ func (x *LogFetch) String() string {
 func (*LogFetch) ProtoMessage() {}
 
 func (x *LogFetch) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[31]
+	mi := &file_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2827,7 +2945,7 @@ func (x *LogFetch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFetch.ProtoReflect.Descriptor instead.
 func (*LogFetch) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{31}
+	return file_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LogFetch) GetId() *RequestID {
@@ -2875,7 +2993,7 @@ type LogPiece struct {
 
 func (x *LogPiece) Reset() {
 	*x = LogPiece{}
-	mi := &file_peer_proto_msgTypes[32]
+	mi := &file_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2887,7 +3005,7 @@ func (x *LogPiece) String() string {
 func (*LogPiece) ProtoMessage() {}
 
 func (x *LogPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[32]
+	mi := &file_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2900,7 +3018,7 @@ func (x *LogPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPiece.ProtoReflect.Descriptor instead.
 func (*LogPiece) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{32}
+	return file_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LogPiece) GetId() *RequestID {
@@ -2973,7 +3091,7 @@ type LeaseRenew struct {
 
 func (x *LeaseRenew) Reset() {
 	*x = LeaseRenew{}
-	mi := &file_peer_proto_msgTypes[33]
+	mi := &file_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2985,7 +3103,7 @@ func (x *LeaseRenew) String() string {
 func (*LeaseRenew) ProtoMessage() {}
 
 func (x *LeaseRenew) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[33]
+	mi := &file_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2998,7 +3116,7 @@ func (x *LeaseRenew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenew.ProtoReflect.Descriptor instead.
 func (*LeaseRenew) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{33}
+	return file_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LeaseRenew) GetId() *RequestID {
@@ -3044,7 +3162,7 @@ type LeaseRenewed struct {
 
 func (x *LeaseRenewed) Reset() {
 	*x = LeaseRenewed{}
-	mi := &file_peer_proto_msgTypes[34]
+	mi := &file_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3056,7 +3174,7 @@ func (x *LeaseRenewed) String() string {
 func (*LeaseRenewed) ProtoMessage() {}
 
 func (x *LeaseRenewed) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[34]
+	mi := &file_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3069,7 +3187,7 @@ func (x *LeaseRenewed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenewed.ProtoReflect.Descriptor instead.
 func (*LeaseRenewed) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{34}
+	return file_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LeaseRenewed) GetId() *RequestID {
@@ -3113,7 +3231,7 @@ type LeaseRound struct {
 
 func (x *LeaseRound) Reset() {
 	*x = LeaseRound{}
-	mi := &file_peer_proto_msgTypes[35]
+	mi := &file_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3125,7 +3243,7 @@ func (x *LeaseRound) String() string {
 func (*LeaseRound) ProtoMessage() {}
 
 func (x *LeaseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[35]
+	mi := &file_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3138,7 +3256,7 @@ func (x *LeaseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRound.ProtoReflect.Descriptor instead.
 func (*LeaseRound) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{35}
+	return file_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LeaseRound) GetTerm() uint64 {
@@ -3173,7 +3291,7 @@ type LeaseRoundAck struct {
 
 func (x *LeaseRoundAck) Reset() {
 	*x = LeaseRoundAck{}
-	mi := &file_peer_proto_msgTypes[36]
+	mi := &file_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3185,7 +3303,7 @@ func (x *LeaseRoundAck) String() string {
 func (*LeaseRoundAck) ProtoMessage() {}
 
 func (x *LeaseRoundAck) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[36]
+	mi := &file_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3198,7 +3316,7 @@ func (x *LeaseRoundAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRoundAck.ProtoReflect.Descriptor instead.
 func (*LeaseRoundAck) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{36}
+	return file_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *LeaseRoundAck) GetTerm() uint64 {
@@ -3229,7 +3347,7 @@ type LeaseSurvey struct {
 
 func (x *LeaseSurvey) Reset() {
 	*x = LeaseSurvey{}
-	mi := &file_peer_proto_msgTypes[37]
+	mi := &file_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3241,7 +3359,7 @@ func (x *LeaseSurvey) String() string {
 func (*LeaseSurvey) ProtoMessage() {}
 
 func (x *LeaseSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[37]
+	mi := &file_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3254,7 +3372,7 @@ func (x *LeaseSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseSurvey.ProtoReflect.Descriptor instead.
 func (*LeaseSurvey) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{37}
+	return file_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LeaseSurvey) GetId() *RequestID {
@@ -3299,7 +3417,7 @@ type LeaseTable struct {
 
 func (x *LeaseTable) Reset() {
 	*x = LeaseTable{}
-	mi := &file_peer_proto_msgTypes[38]
+	mi := &file_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3311,7 +3429,7 @@ func (x *LeaseTable) String() string {
 func (*LeaseTable) ProtoMessage() {}
 
 func (x *LeaseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[38]
+	mi := &file_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3324,7 +3442,7 @@ func (x *LeaseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTable.ProtoReflect.Descriptor instead.
 func (*LeaseTable) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{38}
+	return file_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *LeaseTable) GetId() *RequestID {
@@ -3367,7 +3485,7 @@ type Committed struct {
 
 func (x *Committed) Reset() {
 	*x = Committed{}
-	mi := &file_peer_proto_msgTypes[39]
+	mi := &file_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3379,7 +3497,7 @@ func (x *Committed) String() string {
 func (*Committed) ProtoMessage() {}
 
 func (x *Committed) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[39]
+	mi := &file_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3392,7 +3510,7 @@ func (x *Committed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Committed.ProtoReflect.Descriptor instead.
 func (*Committed) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{39}
+	return file_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Committed) GetIndex() uint64 {
@@ -3420,9 +3538,23 @@ const file_peer_proto_rawDesc = "" +
 	"\x10TakeoverResponse\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\fR\x06status\"\x10\n" +
 	"\x0eMessagesClosed\"\r\n" +
-	"\vPingRequest\"*\n" +
+	"\vPingRequest\"\\\n" +
 	"\fPingResponse\x12\x1a\n" +
-	"\bnewcomer\x18\x01 \x01(\fR\bnewcomer\"_\n" +
+	"\bnewcomer\x18\x01 \x01(\fR\bnewcomer\x120\n" +
+	"\x06report\x18\x02 \x01(\v2\x18.quorumkv.peer.v1.ReportR\x06report\"\xc5\x02\n" +
+	"\x06Report\x12\x12\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x19\n" +
+	"\bcan_lead\x18\x02 \x01(\bR\acanLead\x12P\n" +
+	"\x0eround_trips_ns\x18\x03 \x03(\v2*.quorumkv.peer.v1.Report.RoundTripsNsEntryR\froundTripsNs\x12\x14\n" +
+	"\x05links\x18\x04 \x03(\x06R\x05links\x12\x1d\n" +
+	"\n" +
+	"latency_ns\x18\x05 \x01(\x03R\tlatencyNs\x12#\n" +
+	"\rmanual_target\x18\x06 \x01(\x06R\fmanualTarget\x12\x1f\n" +
+	"\vmanual_term\x18\a \x01(\x04R\n" +
+	"manualTerm\x1a?\n" +
+	"\x11RoundTripsNsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"_\n" +
 	"\x10IntroduceRequest\x12\x1b\n" +
 	"\tpeer_urls\x18\x01 \x03(\tR\bpeerUrls\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x18\n" +
@@ -3590,7 +3722,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x05Event\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
-	"\amembers\x18\x03 \x03(\x06R\amembers\"\x89\t\n" +
+	"\amembers\x18\x03 \x03(\x06R\amembers\"\xbe\t\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x06R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x06R\x02to\x12%\n" +
@@ -3616,7 +3748,10 @@ const file_peer_proto_rawDesc = "" +
 	"\bobstacle\x18\x12 \x01(\x0e2\x1a.quorumkv.peer.v1.ObstacleR\bobstacle\x12 \n" +
 	"\vdispensable\x18\x13 \x01(\bR\vdispensable\x12 \n" +
 	"\flow_on_space\x18\x14 \x01(\bR\n" +
-	"lowOnSpaceB\x06\n" +
+	"lowOnSpace\x12\x12\n" +
+	"\x04busy\x18\x15 \x01(\bR\x04busy\x12\x1f\n" +
+	"\vleft_behind\x18\x16 \x01(\bR\n" +
+	"leftBehindB\x06\n" +
 	"\x04body\"S\n" +
 	"\tRequestID\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x14\n" +
@@ -3753,7 +3888,7 @@ func file_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_peer_proto_goTypes = []any{
 	(Obstacle)(0),              // 0: quorumkv.peer.v1.Obstacle
 	(JoinRequest_Aim)(0),       // 1: quorumkv.peer.v1.JoinRequest.Aim
@@ -3765,120 +3900,124 @@ var file_peer_proto_goTypes = []any{
 	(*MessagesClosed)(nil),     // 7: quorumkv.peer.v1.MessagesClosed
 	(*PingRequest)(nil),        // 8: quorumkv.peer.v1.PingRequest
 	(*PingResponse)(nil),       // 9: quorumkv.peer.v1.PingResponse
-	(*IntroduceRequest)(nil),   // 10: quorumkv.peer.v1.IntroduceRequest
-	(*IntroduceResponse)(nil),  // 11: quorumkv.peer.v1.IntroduceResponse
-	(*Listed)(nil),             // 12: quorumkv.peer.v1.Listed
-	(*JoinRequest)(nil),        // 13: quorumkv.peer.v1.JoinRequest
-	(*JoinResponse)(nil),       // 14: quorumkv.peer.v1.JoinResponse
-	(*FoundRequest)(nil),       // 15: quorumkv.peer.v1.FoundRequest
-	(*FoundResponse)(nil),      // 16: quorumkv.peer.v1.FoundResponse
-	(*TellRequest)(nil),        // 17: quorumkv.peer.v1.TellRequest
-	(*Account)(nil),            // 18: quorumkv.peer.v1.Account
-	(*Problem)(nil),            // 19: quorumkv.peer.v1.Problem
-	(*Vitals)(nil),             // 20: quorumkv.peer.v1.Vitals
-	(*Latency)(nil),            // 21: quorumkv.peer.v1.Latency
-	(*Reader)(nil),             // 22: quorumkv.peer.v1.Reader
-	(*Renewal)(nil),            // 23: quorumkv.peer.v1.Renewal
-	(*Busy)(nil),               // 24: quorumkv.peer.v1.Busy
-	(*Silence)(nil),            // 25: quorumkv.peer.v1.Silence
-	(*CertificateEnd)(nil),     // 26: quorumkv.peer.v1.CertificateEnd
-	(*Load)(nil),               // 27: quorumkv.peer.v1.Load
-	(*Event)(nil),              // 28: quorumkv.peer.v1.Event
-	(*Message)(nil),            // 29: quorumkv.peer.v1.Message
-	(*RequestID)(nil),          // 30: quorumkv.peer.v1.RequestID
-	(*Forward)(nil),            // 31: quorumkv.peer.v1.Forward
-	(*ForwardRefused)(nil),     // 32: quorumkv.peer.v1.ForwardRefused
-	(*SnapshotFetch)(nil),      // 33: quorumkv.peer.v1.SnapshotFetch
-	(*SnapshotChunk)(nil),      // 34: quorumkv.peer.v1.SnapshotChunk
-	(*SnapshotFailed)(nil),     // 35: quorumkv.peer.v1.SnapshotFailed
-	(*LogFetch)(nil),           // 36: quorumkv.peer.v1.LogFetch
-	(*LogPiece)(nil),           // 37: quorumkv.peer.v1.LogPiece
-	(*LeaseRenew)(nil),         // 38: quorumkv.peer.v1.LeaseRenew
-	(*LeaseRenewed)(nil),       // 39: quorumkv.peer.v1.LeaseRenewed
-	(*LeaseRound)(nil),         // 40: quorumkv.peer.v1.LeaseRound
-	(*LeaseRoundAck)(nil),      // 41: quorumkv.peer.v1.LeaseRoundAck
-	(*LeaseSurvey)(nil),        // 42: quorumkv.peer.v1.LeaseSurvey
-	(*LeaseTable)(nil),         // 43: quorumkv.peer.v1.LeaseTable
-	(*Committed)(nil),          // 44: quorumkv.peer.v1.Committed
-	nil,                        // 45: quorumkv.peer.v1.Account.LaggingEntry
-	nil,                        // 46: quorumkv.peer.v1.Vitals.RoundTripsEntry
-	nil,                        // 47: quorumkv.peer.v1.Vitals.SettingsEntry
-	nil,                        // 48: quorumkv.peer.v1.Vitals.LastPingsEntry
-	nil,                        // 49: quorumkv.peer.v1.Vitals.RestartsEntry
-	nil,                        // 50: quorumkv.peer.v1.Vitals.InterruptionsEntry
-	(*raftpb.Message)(nil),     // 51: raftpb.Message
-	(*raftpb.ConfState)(nil),   // 52: raftpb.ConfState
-	(*raftpb.Entry)(nil),       // 53: raftpb.Entry
+	(*Report)(nil),             // 10: quorumkv.peer.v1.Report
+	(*IntroduceRequest)(nil),   // 11: quorumkv.peer.v1.IntroduceRequest
+	(*IntroduceResponse)(nil),  // 12: quorumkv.peer.v1.IntroduceResponse
+	(*Listed)(nil),             // 13: quorumkv.peer.v1.Listed
+	(*JoinRequest)(nil),        // 14: quorumkv.peer.v1.JoinRequest
+	(*JoinResponse)(nil),       // 15: quorumkv.peer.v1.JoinResponse
+	(*FoundRequest)(nil),       // 16: quorumkv.peer.v1.FoundRequest
+	(*FoundResponse)(nil),      // 17: quorumkv.peer.v1.FoundResponse
+	(*TellRequest)(nil),        // 18: quorumkv.peer.v1.TellRequest
+	(*Account)(nil),            // 19: quorumkv.peer.v1.Account
+	(*Problem)(nil),            // 20: quorumkv.peer.v1.Problem
+	(*Vitals)(nil),             // 21: quorumkv.peer.v1.Vitals
+	(*Latency)(nil),            // 22: quorumkv.peer.v1.Latency
+	(*Reader)(nil),             // 23: quorumkv.peer.v1.Reader
+	(*Renewal)(nil),            // 24: quorumkv.peer.v1.Renewal
+	(*Busy)(nil),               // 25: quorumkv.peer.v1.Busy
+	(*Silence)(nil),            // 26: quorumkv.peer.v1.Silence
+	(*CertificateEnd)(nil),     // 27: quorumkv.peer.v1.CertificateEnd
+	(*Load)(nil),               // 28: quorumkv.peer.v1.Load
+	(*Event)(nil),              // 29: quorumkv.peer.v1.Event
+	(*Message)(nil),            // 30: quorumkv.peer.v1.Message
+	(*RequestID)(nil),          // 31: quorumkv.peer.v1.RequestID
+	(*Forward)(nil),            // 32: quorumkv.peer.v1.Forward
+	(*ForwardRefused)(nil),     // 33: quorumkv.peer.v1.ForwardRefused
+	(*SnapshotFetch)(nil),      // 34: quorumkv.peer.v1.SnapshotFetch
+	(*SnapshotChunk)(nil),      // 35: quorumkv.peer.v1.SnapshotChunk
+	(*SnapshotFailed)(nil),     // 36: quorumkv.peer.v1.SnapshotFailed
+	(*LogFetch)(nil),           // 37: quorumkv.peer.v1.LogFetch
+	(*LogPiece)(nil),           // 38: quorumkv.peer.v1.LogPiece
+	(*LeaseRenew)(nil),         // 39: quorumkv.peer.v1.LeaseRenew
+	(*LeaseRenewed)(nil),       // 40: quorumkv.peer.v1.LeaseRenewed
+	(*LeaseRound)(nil),         // 41: quorumkv.peer.v1.LeaseRound
+	(*LeaseRoundAck)(nil),      // 42: quorumkv.peer.v1.LeaseRoundAck
+	(*LeaseSurvey)(nil),        // 43: quorumkv.peer.v1.LeaseSurvey
+	(*LeaseTable)(nil),         // 44: quorumkv.peer.v1.LeaseTable
+	(*Committed)(nil),          // 45: quorumkv.peer.v1.Committed
+	nil,                        // 46: quorumkv.peer.v1.Report.RoundTripsNsEntry
+	nil,                        // 47: quorumkv.peer.v1.Account.LaggingEntry
+	nil,                        // 48: quorumkv.peer.v1.Vitals.RoundTripsEntry
+	nil,                        // 49: quorumkv.peer.v1.Vitals.SettingsEntry
+	nil,                        // 50: quorumkv.peer.v1.Vitals.LastPingsEntry
+	nil,                        // 51: quorumkv.peer.v1.Vitals.RestartsEntry
+	nil,                        // 52: quorumkv.peer.v1.Vitals.InterruptionsEntry
+	(*raftpb.Message)(nil),     // 53: raftpb.Message
+	(*raftpb.ConfState)(nil),   // 54: raftpb.ConfState
+	(*raftpb.Entry)(nil),       // 55: raftpb.Entry
 }
 var file_peer_proto_depIdxs = []int32{
-	12, // 0: quorumkv.peer.v1.IntroduceResponse.members:type_name -> quorumkv.peer.v1.Listed
-	1,  // 1: quorumkv.peer.v1.JoinRequest.aim:type_name -> quorumkv.peer.v1.JoinRequest.Aim
-	26, // 2: quorumkv.peer.v1.Account.certificates:type_name -> quorumkv.peer.v1.CertificateEnd
-	27, // 3: quorumkv.peer.v1.Account.load:type_name -> quorumkv.peer.v1.Load
-	27, // 4: quorumkv.peer.v1.Account.hour:type_name -> quorumkv.peer.v1.Load
-	28, // 5: quorumkv.peer.v1.Account.events:type_name -> quorumkv.peer.v1.Event
-	25, // 6: quorumkv.peer.v1.Account.silent:type_name -> quorumkv.peer.v1.Silence
-	24, // 7: quorumkv.peer.v1.Account.busiest:type_name -> quorumkv.peer.v1.Busy
-	20, // 8: quorumkv.peer.v1.Account.vitals:type_name -> quorumkv.peer.v1.Vitals
-	23, // 9: quorumkv.peer.v1.Account.renewals:type_name -> quorumkv.peer.v1.Renewal
-	19, // 10: quorumkv.peer.v1.Account.typed_problems:type_name -> quorumkv.peer.v1.Problem
-	0,  // 11: quorumkv.peer.v1.Account.obstacle:type_name -> quorumkv.peer.v1.Obstacle
-	45, // 12: quorumkv.peer.v1.Account.lagging:type_name -> quorumkv.peer.v1.Account.LaggingEntry
-	2,  // 13: quorumkv.peer.v1.Problem.kind:type_name -> quorumkv.peer.v1.Problem.Kind
-	21, // 14: quorumkv.peer.v1.Vitals.wal_sync:type_name -> quorumkv.peer.v1.Latency
-	46, // 15: quorumkv.peer.v1.Vitals.round_trips:type_name -> quorumkv.peer.v1.Vitals.RoundTripsEntry
-	22, // 16: quorumkv.peer.v1.Vitals.readers:type_name -> quorumkv.peer.v1.Reader
-	47, // 17: quorumkv.peer.v1.Vitals.settings:type_name -> quorumkv.peer.v1.Vitals.SettingsEntry
-	48, // 18: quorumkv.peer.v1.Vitals.last_pings:type_name -> quorumkv.peer.v1.Vitals.LastPingsEntry
-	49, // 19: quorumkv.peer.v1.Vitals.restarts:type_name -> quorumkv.peer.v1.Vitals.RestartsEntry
-	50, // 20: quorumkv.peer.v1.Vitals.interruptions:type_name -> quorumkv.peer.v1.Vitals.InterruptionsEntry
-	51, // 21: quorumkv.peer.v1.Message.raft:type_name -> raftpb.Message
-	31, // 22: quorumkv.peer.v1.Message.forward:type_name -> quorumkv.peer.v1.Forward
-	32, // 23: quorumkv.peer.v1.Message.forward_refused:type_name -> quorumkv.peer.v1.ForwardRefused
-	33, // 24: quorumkv.peer.v1.Message.snapshot_fetch:type_name -> quorumkv.peer.v1.SnapshotFetch
-	34, // 25: quorumkv.peer.v1.Message.snapshot_chunk:type_name -> quorumkv.peer.v1.SnapshotChunk
-	35, // 26: quorumkv.peer.v1.Message.snapshot_failed:type_name -> quorumkv.peer.v1.SnapshotFailed
-	38, // 27: quorumkv.peer.v1.Message.lease_renew:type_name -> quorumkv.peer.v1.LeaseRenew
-	39, // 28: quorumkv.peer.v1.Message.lease_renewed:type_name -> quorumkv.peer.v1.LeaseRenewed
-	40, // 29: quorumkv.peer.v1.Message.lease_round:type_name -> quorumkv.peer.v1.LeaseRound
-	41, // 30: quorumkv.peer.v1.Message.lease_round_ack:type_name -> quorumkv.peer.v1.LeaseRoundAck
-	42, // 31: quorumkv.peer.v1.Message.lease_survey:type_name -> quorumkv.peer.v1.LeaseSurvey
-	43, // 32: quorumkv.peer.v1.Message.lease_table:type_name -> quorumkv.peer.v1.LeaseTable
-	36, // 33: quorumkv.peer.v1.Message.log_fetch:type_name -> quorumkv.peer.v1.LogFetch
-	37, // 34: quorumkv.peer.v1.Message.log_piece:type_name -> quorumkv.peer.v1.LogPiece
-	44, // 35: quorumkv.peer.v1.Message.committed:type_name -> quorumkv.peer.v1.Committed
-	0,  // 36: quorumkv.peer.v1.Message.obstacle:type_name -> quorumkv.peer.v1.Obstacle
-	30, // 37: quorumkv.peer.v1.ForwardRefused.ids:type_name -> quorumkv.peer.v1.RequestID
-	3,  // 38: quorumkv.peer.v1.ForwardRefused.reason:type_name -> quorumkv.peer.v1.ForwardRefused.Reason
-	52, // 39: quorumkv.peer.v1.SnapshotChunk.conf_state:type_name -> raftpb.ConfState
-	30, // 40: quorumkv.peer.v1.LogFetch.id:type_name -> quorumkv.peer.v1.RequestID
-	30, // 41: quorumkv.peer.v1.LogPiece.id:type_name -> quorumkv.peer.v1.RequestID
-	4,  // 42: quorumkv.peer.v1.LogPiece.source:type_name -> quorumkv.peer.v1.LogPiece.Source
-	53, // 43: quorumkv.peer.v1.LogPiece.entries:type_name -> raftpb.Entry
-	30, // 44: quorumkv.peer.v1.LeaseRenew.id:type_name -> quorumkv.peer.v1.RequestID
-	30, // 45: quorumkv.peer.v1.LeaseRenewed.id:type_name -> quorumkv.peer.v1.RequestID
-	30, // 46: quorumkv.peer.v1.LeaseSurvey.id:type_name -> quorumkv.peer.v1.RequestID
-	30, // 47: quorumkv.peer.v1.LeaseTable.id:type_name -> quorumkv.peer.v1.RequestID
-	21, // 48: quorumkv.peer.v1.Vitals.RoundTripsEntry.value:type_name -> quorumkv.peer.v1.Latency
-	29, // 49: quorumkv.peer.v1.Peer.Messages:input_type -> quorumkv.peer.v1.Message
-	8,  // 50: quorumkv.peer.v1.Peer.Ping:input_type -> quorumkv.peer.v1.PingRequest
-	10, // 51: quorumkv.peer.v1.Peer.Introduce:input_type -> quorumkv.peer.v1.IntroduceRequest
-	13, // 52: quorumkv.peer.v1.Peer.Join:input_type -> quorumkv.peer.v1.JoinRequest
-	15, // 53: quorumkv.peer.v1.Peer.Found:input_type -> quorumkv.peer.v1.FoundRequest
-	17, // 54: quorumkv.peer.v1.Peer.Tell:input_type -> quorumkv.peer.v1.TellRequest
-	5,  // 55: quorumkv.peer.v1.Peer.Takeover:input_type -> quorumkv.peer.v1.TakeoverRequest
-	7,  // 56: quorumkv.peer.v1.Peer.Messages:output_type -> quorumkv.peer.v1.MessagesClosed
-	9,  // 57: quorumkv.peer.v1.Peer.Ping:output_type -> quorumkv.peer.v1.PingResponse
-	11, // 58: quorumkv.peer.v1.Peer.Introduce:output_type -> quorumkv.peer.v1.IntroduceResponse
-	14, // 59: quorumkv.peer.v1.Peer.Join:output_type -> quorumkv.peer.v1.JoinResponse
-	16, // 60: quorumkv.peer.v1.Peer.Found:output_type -> quorumkv.peer.v1.FoundResponse
-	18, // 61: quorumkv.peer.v1.Peer.Tell:output_type -> quorumkv.peer.v1.Account
-	6,  // 62: quorumkv.peer.v1.Peer.Takeover:output_type -> quorumkv.peer.v1.TakeoverResponse
-	56, // [56:63] is the sub-list for method output_type
-	49, // [49:56] is the sub-list for method input_type
-	49, // [49:49] is the sub-list for extension type_name
-	49, // [49:49] is the sub-list for extension extendee
-	0,  // [0:49] is the sub-list for field type_name
+	10, // 0: quorumkv.peer.v1.PingResponse.report:type_name -> quorumkv.peer.v1.Report
+	46, // 1: quorumkv.peer.v1.Report.round_trips_ns:type_name -> quorumkv.peer.v1.Report.RoundTripsNsEntry
+	13, // 2: quorumkv.peer.v1.IntroduceResponse.members:type_name -> quorumkv.peer.v1.Listed
+	1,  // 3: quorumkv.peer.v1.JoinRequest.aim:type_name -> quorumkv.peer.v1.JoinRequest.Aim
+	27, // 4: quorumkv.peer.v1.Account.certificates:type_name -> quorumkv.peer.v1.CertificateEnd
+	28, // 5: quorumkv.peer.v1.Account.load:type_name -> quorumkv.peer.v1.Load
+	28, // 6: quorumkv.peer.v1.Account.hour:type_name -> quorumkv.peer.v1.Load
+	29, // 7: quorumkv.peer.v1.Account.events:type_name -> quorumkv.peer.v1.Event
+	26, // 8: quorumkv.peer.v1.Account.silent:type_name -> quorumkv.peer.v1.Silence
+	25, // 9: quorumkv.peer.v1.Account.busiest:type_name -> quorumkv.peer.v1.Busy
+	21, // 10: quorumkv.peer.v1.Account.vitals:type_name -> quorumkv.peer.v1.Vitals
+	24, // 11: quorumkv.peer.v1.Account.renewals:type_name -> quorumkv.peer.v1.Renewal
+	20, // 12: quorumkv.peer.v1.Account.typed_problems:type_name -> quorumkv.peer.v1.Problem
+	0,  // 13: quorumkv.peer.v1.Account.obstacle:type_name -> quorumkv.peer.v1.Obstacle
+	47, // 14: quorumkv.peer.v1.Account.lagging:type_name -> quorumkv.peer.v1.Account.LaggingEntry
+	2,  // 15: quorumkv.peer.v1.Problem.kind:type_name -> quorumkv.peer.v1.Problem.Kind
+	22, // 16: quorumkv.peer.v1.Vitals.wal_sync:type_name -> quorumkv.peer.v1.Latency
+	48, // 17: quorumkv.peer.v1.Vitals.round_trips:type_name -> quorumkv.peer.v1.Vitals.RoundTripsEntry
+	23, // 18: quorumkv.peer.v1.Vitals.readers:type_name -> quorumkv.peer.v1.Reader
+	49, // 19: quorumkv.peer.v1.Vitals.settings:type_name -> quorumkv.peer.v1.Vitals.SettingsEntry
+	50, // 20: quorumkv.peer.v1.Vitals.last_pings:type_name -> quorumkv.peer.v1.Vitals.LastPingsEntry
+	51, // 21: quorumkv.peer.v1.Vitals.restarts:type_name -> quorumkv.peer.v1.Vitals.RestartsEntry
+	52, // 22: quorumkv.peer.v1.Vitals.interruptions:type_name -> quorumkv.peer.v1.Vitals.InterruptionsEntry
+	53, // 23: quorumkv.peer.v1.Message.raft:type_name -> raftpb.Message
+	32, // 24: quorumkv.peer.v1.Message.forward:type_name -> quorumkv.peer.v1.Forward
+	33, // 25: quorumkv.peer.v1.Message.forward_refused:type_name -> quorumkv.peer.v1.ForwardRefused
+	34, // 26: quorumkv.peer.v1.Message.snapshot_fetch:type_name -> quorumkv.peer.v1.SnapshotFetch
+	35, // 27: quorumkv.peer.v1.Message.snapshot_chunk:type_name -> quorumkv.peer.v1.SnapshotChunk
+	36, // 28: quorumkv.peer.v1.Message.snapshot_failed:type_name -> quorumkv.peer.v1.SnapshotFailed
+	39, // 29: quorumkv.peer.v1.Message.lease_renew:type_name -> quorumkv.peer.v1.LeaseRenew
+	40, // 30: quorumkv.peer.v1.Message.lease_renewed:type_name -> quorumkv.peer.v1.LeaseRenewed
+	41, // 31: quorumkv.peer.v1.Message.lease_round:type_name -> quorumkv.peer.v1.LeaseRound
+	42, // 32: quorumkv.peer.v1.Message.lease_round_ack:type_name -> quorumkv.peer.v1.LeaseRoundAck
+	43, // 33: quorumkv.peer.v1.Message.lease_survey:type_name -> quorumkv.peer.v1.LeaseSurvey
+	44, // 34: quorumkv.peer.v1.Message.lease_table:type_name -> quorumkv.peer.v1.LeaseTable
+	37, // 35: quorumkv.peer.v1.Message.log_fetch:type_name -> quorumkv.peer.v1.LogFetch
+	38, // 36: quorumkv.peer.v1.Message.log_piece:type_name -> quorumkv.peer.v1.LogPiece
+	45, // 37: quorumkv.peer.v1.Message.committed:type_name -> quorumkv.peer.v1.Committed
+	0,  // 38: quorumkv.peer.v1.Message.obstacle:type_name -> quorumkv.peer.v1.Obstacle
+	31, // 39: quorumkv.peer.v1.ForwardRefused.ids:type_name -> quorumkv.peer.v1.RequestID
+	3,  // 40: quorumkv.peer.v1.ForwardRefused.reason:type_name -> quorumkv.peer.v1.ForwardRefused.Reason
+	54, // 41: quorumkv.peer.v1.SnapshotChunk.conf_state:type_name -> raftpb.ConfState
+	31, // 42: quorumkv.peer.v1.LogFetch.id:type_name -> quorumkv.peer.v1.RequestID
+	31, // 43: quorumkv.peer.v1.LogPiece.id:type_name -> quorumkv.peer.v1.RequestID
+	4,  // 44: quorumkv.peer.v1.LogPiece.source:type_name -> quorumkv.peer.v1.LogPiece.Source
+	55, // 45: quorumkv.peer.v1.LogPiece.entries:type_name -> raftpb.Entry
+	31, // 46: quorumkv.peer.v1.LeaseRenew.id:type_name -> quorumkv.peer.v1.RequestID
+	31, // 47: quorumkv.peer.v1.LeaseRenewed.id:type_name -> quorumkv.peer.v1.RequestID
+	31, // 48: quorumkv.peer.v1.LeaseSurvey.id:type_name -> quorumkv.peer.v1.RequestID
+	31, // 49: quorumkv.peer.v1.LeaseTable.id:type_name -> quorumkv.peer.v1.RequestID
+	22, // 50: quorumkv.peer.v1.Vitals.RoundTripsEntry.value:type_name -> quorumkv.peer.v1.Latency
+	30, // 51: quorumkv.peer.v1.Peer.Messages:input_type -> quorumkv.peer.v1.Message
+	8,  // 52: quorumkv.peer.v1.Peer.Ping:input_type -> quorumkv.peer.v1.PingRequest
+	11, // 53: quorumkv.peer.v1.Peer.Introduce:input_type -> quorumkv.peer.v1.IntroduceRequest
+	14, // 54: quorumkv.peer.v1.Peer.Join:input_type -> quorumkv.peer.v1.JoinRequest
+	16, // 55: quorumkv.peer.v1.Peer.Found:input_type -> quorumkv.peer.v1.FoundRequest
+	18, // 56: quorumkv.peer.v1.Peer.Tell:input_type -> quorumkv.peer.v1.TellRequest
+	5,  // 57: quorumkv.peer.v1.Peer.Takeover:input_type -> quorumkv.peer.v1.TakeoverRequest
+	7,  // 58: quorumkv.peer.v1.Peer.Messages:output_type -> quorumkv.peer.v1.MessagesClosed
+	9,  // 59: quorumkv.peer.v1.Peer.Ping:output_type -> quorumkv.peer.v1.PingResponse
+	12, // 60: quorumkv.peer.v1.Peer.Introduce:output_type -> quorumkv.peer.v1.IntroduceResponse
+	15, // 61: quorumkv.peer.v1.Peer.Join:output_type -> quorumkv.peer.v1.JoinResponse
+	17, // 62: quorumkv.peer.v1.Peer.Found:output_type -> quorumkv.peer.v1.FoundResponse
+	19, // 63: quorumkv.peer.v1.Peer.Tell:output_type -> quorumkv.peer.v1.Account
+	6,  // 64: quorumkv.peer.v1.Peer.Takeover:output_type -> quorumkv.peer.v1.TakeoverResponse
+	58, // [58:65] is the sub-list for method output_type
+	51, // [51:58] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_peer_proto_init() }
@@ -3886,7 +4025,7 @@ func file_peer_proto_init() {
 	if File_peer_proto != nil {
 		return
 	}
-	file_peer_proto_msgTypes[24].OneofWrappers = []any{
+	file_peer_proto_msgTypes[25].OneofWrappers = []any{
 		(*Message_Raft)(nil),
 		(*Message_Forward)(nil),
 		(*Message_ForwardRefused)(nil),
@@ -3909,7 +4048,7 @@ func file_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_peer_proto_rawDesc), len(file_peer_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   46,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,18 @@
+package sim
+
+import (
+	"cmp"
+	"time"
+)
+
+// ping does what the transport does once a second: it fetches the report of each peer that the node can reach.
+func (n *node) ping(life int) {
+	w := n.w
+	roundTrip := 2 * cmp.Or(w.net.constant, w.opt.DelayMean)
+	for _, peer := range w.nodes {
+		if peer.id != n.id && peer.raft != nil && !peer.paused && !w.net.cut[link{n.id, peer.id}] {
+			n.raft.PeerPinged(peer.id, roundTrip, peer.report)
+		}
+	}
+	w.queue.after(time.Second+roundTrip, n.living(life, func() { n.ping(life) }))
+}

@@ -1,0 +1,177 @@
+// Package placement decides when a leader transfers leadership to a voter that can do the job better. It has no clock and no side effects.
+//
+// Members exchange reports with their pings. A voter is a candidate while it can lead, has a link to every voter that the leader has a
+// link to, and has either more links or a much lower latency. The leader transfers to a voter that has been a candidate for its whole
+// waiting period, which grows each time that voter loses leadership.
+//
+// Stable conditions cannot cause a cycle, because every transfer adds a link, or keeps the links and divides the latency by slowFactor.
+// Leading itself can make a member slow. A member that has handed over for slowness therefore keeps reporting the latency that it had as
+// the leader, and does not look faster merely because it follows.
+package placement
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+const (
+	// A leader is slow if its latency is at least slowFloor, and at least slowFactor times a candidate's.
+	slowFloor  = 100 * time.Millisecond
+	slowFactor = 4
+	// slowMemory is for how long a former leader reports its latency as the leader, unless it leads again.
+	slowMemory = 24 * time.Hour
+	// ManualHold is for how long a leader that an operator has chosen ignores its slowness.
+	ManualHold = 10 * time.Minute
+)
+
+// Reason says why a candidate is better than the leader.
+type Reason string
+
+// The reasons, in order of precedence.
+const (
+	Links    Reason = "it reaches more voters"
+	Slowness Reason = "this member's disk, link or CPU is much slower"
+)
+
+// State is what the Policy needs to know about its member.
+type State struct {
+	Leader, Term uint64
+	Voters       apply.Voters
+	// CanLead is false while the member is not ready, or its disk or its applies are stalled.
+	CanLead bool
+	// KeepsUp reports, on the leader, whether a follower stores the committed entries.
+	KeepsUp func(id uint64) bool
+}
+
+// Policy is one member's part of the placement. Call Observe several times a second, also on followers.
+type Policy struct {
+	meter  *Meter
+	losses losses
+
+	leader, term uint64 // the last known leader
+	observed     time.Duration
+	own          *peerpb.Report
+	candidates   []candidate // the best first
+
+	manualTerm, manualTarget uint64 // of the last transfer that an operator has requested from this member
+	heldUntil                time.Duration
+
+	slowLatency int64
+	slowUntil   time.Duration
+}
+
+type candidate struct {
+	id     uint64
+	report *peerpb.Report
+	reason Reason
+	since  time.Duration
+}
+
+// NewPolicy returns a Policy that reads a Meter.
+func NewPolicy(m *Meter) *Policy { return &Policy{meter: m} }
+
+// Observe updates the candidates, and returns the immutable report for this member's peers.
+func (p *Policy) Observe(now time.Duration, s State) *peerpb.Report {
+	if now-p.observed > p.meter.unit { // the process was paused
+		p.candidates = nil
+	}
+	p.observed = now
+	p.followLeader(now, s)
+
+	p.own = p.meter.measure(now, s.Voters)
+	p.own.Term, p.own.CanLead, p.own.ManualTerm, p.own.ManualTarget = s.Term, s.CanLead, p.manualTerm, p.manualTarget
+	if s.Leader != p.meter.self && now < p.slowUntil {
+		p.own.LatencyNs = max(p.own.LatencyNs, p.slowLatency)
+	}
+
+	previous := p.candidates
+	p.candidates = nil
+	if s.Leader != p.meter.self {
+		return p.own
+	}
+	for _, id := range s.Voters {
+		peer, _ := p.meter.fresh(now, id)
+		c := candidate{id: id, report: peer.report, reason: p.advantage(now, s, peer.report), since: now}
+		if c.reason == "" || !s.KeepsUp(id) {
+			continue
+		}
+		if i := slices.IndexFunc(previous, func(old candidate) bool { return old.id == id }); i >= 0 {
+			c.since = previous[i].since
+		}
+		p.candidates = append(p.candidates, c)
+	}
+	slices.SortStableFunc(p.candidates, func(a, b candidate) int {
+		return cmp.Or(len(b.report.Links)-len(a.report.Links), cmp.Compare(a.report.LatencyNs, b.report.LatencyNs))
+	})
+	return p.own
+}
+
+// followLeader counts the loss of a former leader, unless it reports that an operator has chosen its successor.
+func (p *Policy) followLeader(now time.Duration, s State) {
+	if s.Leader != 0 && s.Term != p.term {
+		if p.leader != 0 && p.leader != s.Leader {
+			p.losses.add(now, p.leader, p.term)
+		}
+		if s.Leader == p.meter.self {
+			p.slowUntil = 0
+		}
+		p.leader, p.term, p.candidates, p.heldUntil = s.Leader, s.Term, nil, 0
+	}
+	for _, id := range s.Voters {
+		if r := p.meter.peers[id].report; r.GetManualTerm()+1 == p.term && r.GetManualTarget() == p.leader {
+			p.losses.forgive(id, r.GetManualTerm())
+			p.heldUntil = cmp.Or(p.heldUntil, now+ManualHold)
+		}
+	}
+}
+
+// advantage returns why the sender of a report would be a better leader than this member, or "" if it would not.
+func (p *Policy) advantage(now time.Duration, s State, r *peerpb.Report) Reason {
+	linked := func(id uint64) bool { return slices.Contains(r.GetLinks(), id) }
+	switch {
+	case !r.GetCanLead() || r.GetTerm() != s.Term || !s.Voters.Elect(linked):
+	case apply.Voters(p.own.Links).Count(linked) < len(p.own.Links):
+	case s.Voters.Count(linked) > len(p.own.Links):
+		return Links
+	case !p.Held(now) && p.own.LatencyNs >= max(int64(slowFloor), slowFactor*r.LatencyNs):
+		return Slowness
+	}
+	return ""
+}
+
+// Held reports whether an operator has recently chosen the current leader.
+func (p *Policy) Held(now time.Duration) bool { return now < p.heldUntil }
+
+// Choose returns the best candidate whose waiting period has passed, or 0. The caller starts the transfer.
+func (p *Policy) Choose(now time.Duration) (target uint64, why Reason) {
+	for _, c := range p.candidates {
+		if now-c.since < p.losses.wait(now, c.id)*p.meter.unit {
+			continue
+		}
+		if c.reason == Slowness {
+			p.slowLatency, p.slowUntil = p.own.LatencyNs, now+slowMemory
+		}
+		return c.id, c.reason
+	}
+	return 0, ""
+}
+
+// Failed records that a target has not taken over. All waiting periods start again, because the attempt has paused writes.
+func (p *Policy) Failed(now time.Duration, target uint64) {
+	p.losses.add(now, target, 0)
+	p.candidates = nil
+}
+
+// Requested records that an operator has asked this member, the leader of a term, to transfer leadership. The target may be this member.
+func (p *Policy) Requested(now time.Duration, term, target uint64) {
+	if target != p.meter.self {
+		p.manualTerm, p.manualTarget = term, target
+		return
+	}
+	p.followLeader(now, State{Leader: target, Term: term})
+	p.heldUntil = now + ManualHold
+}

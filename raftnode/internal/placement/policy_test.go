@@ -1,0 +1,185 @@
+package placement
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+const ms = time.Millisecond
+
+type member struct {
+	*Policy
+	report *peerpb.Report
+	// sync and delay are the durations of its WAL writes and of pings to it. load is added to delay while it leads.
+	sync, delay, load         time.Duration
+	old, unfit, lags, ignores bool
+	unreachable               map[uint64]bool
+}
+
+// cluster runs the policies of all members on a fake clock. Member 1 leads first.
+type cluster struct {
+	now          time.Duration
+	voters       apply.Voters
+	m            map[uint64]*member
+	leader, term uint64
+	attempts     []time.Duration
+}
+
+func newCluster(size uint64) *cluster {
+	c := &cluster{m: map[uint64]*member{}, leader: 1, term: 2}
+	for id := uint64(1); id <= size; id++ {
+		c.voters = append(c.voters, id)
+		c.m[id] = &member{Policy: NewPolicy(NewMeter(id, time.Second)), sync: ms, delay: ms, unreachable: map[uint64]bool{}}
+	}
+	c.run(10 * time.Second)
+	return c
+}
+
+func (c *cluster) elect(id uint64) { c.leader, c.term = id, c.term+1 }
+
+func (c *cluster) run(d time.Duration) {
+	for range d / time.Second {
+		c.now += time.Second
+		for _, id := range c.voters {
+			c.step(id, c.m[id])
+		}
+		lead := c.m[c.leader]
+		if target, _ := lead.Choose(c.now); target != 0 {
+			if c.attempts = append(c.attempts, c.now); c.m[target].ignores {
+				lead.Failed(c.now, target)
+			} else {
+				c.elect(target)
+			}
+		}
+	}
+}
+
+func (c *cluster) step(id uint64, m *member) {
+	for _, to := range c.voters {
+		delay := c.m[to].delay
+		if to == c.leader {
+			delay += c.m[to].load
+		}
+		if to != id && !m.unreachable[to] {
+			m.meter.Pinged(c.now, to, delay, c.m[to].report)
+		}
+	}
+	m.meter.Synced(m.sync)
+	m.report = m.Observe(c.now, State{
+		Leader: c.leader, Term: c.term, Voters: c.voters, CanLead: !m.unfit, KeepsUp: func(id uint64) bool { return !c.m[id].lags },
+	})
+	if m.old {
+		m.report = nil
+	}
+}
+
+func TestChoiceOfLeader(t *testing.T) {
+	for name, tc := range map[string]struct {
+		fault func(c *cluster)
+		want  uint64
+	}{
+		"no fault":             {func(*cluster) {}, 1},
+		"outgoing link":        {func(c *cluster) { c.m[1].unreachable[2] = true }, 3},
+		"incoming link":        {func(c *cluster) { c.m[2].unreachable[1] = true }, 3},
+		"followers' link":      {func(c *cluster) { c.m[2].unreachable[3] = true }, 1},
+		"follower down":        {func(c *cluster) { c.m[1].unreachable[2], c.m[3].unreachable[2] = true, true }, 1},
+		"link to older build":  {func(c *cluster) { c.m[1].unreachable[2], c.m[2].old = true, true }, 3},
+		"links before speed":   {func(c *cluster) { c.m[1].unreachable[2], c.m[3].sync = true, 500*ms }, 3},
+		"slow disk":            {func(c *cluster) { c.m[1].sync, c.m[2].sync = 150*ms, 9*ms }, 3},
+		"slow responses":       {func(c *cluster) { c.m[1].delay = 200 * ms }, 2},
+		"below the floor":      {func(c *cluster) { c.m[1].sync = 90 * ms }, 1},
+		"all slow":             {func(c *cluster) { c.m[1].sync, c.m[2].sync, c.m[3].sync = 600*ms, 200*ms, 200*ms }, 1},
+		"one distant follower": {func(c *cluster) { c.m[2].delay = 300 * ms }, 1},
+		"unfit or lagging":     {func(c *cluster) { c.m[1].sync, c.m[2].unfit, c.m[3].lags = 500*ms, true, true }, 1},
+		"only older builds":    {func(c *cluster) { c.m[1].sync, c.m[2].old, c.m[3].old = 500*ms, true, true }, 1},
+		"slow writes, then idle": {func(c *cluster) {
+			c.m[1].sync = 500 * ms
+			c.run(2 * time.Second)
+			c.m[1].sync = 0
+		}, 1},
+	} {
+		c := newCluster(3)
+		tc.fault(c)
+		if c.run(2 * time.Minute); c.leader != tc.want || len(c.attempts) > 1 {
+			t.Errorf("%s: member %d leads after transfers at %v, want member %d", name, c.leader, c.attempts, tc.want)
+		}
+	}
+}
+
+func TestBackoff(t *testing.T) {
+	for _, crashes := range []bool{false, true} {
+		c := newCluster(3)
+		c.m[1].unreachable[2], c.m[3].ignores = true, !crashes
+		for c.now < time.Hour {
+			if c.run(time.Second); c.leader == 3 {
+				c.run(time.Second)
+				c.m[3].Policy = NewPolicy(NewMeter(3, time.Second))
+				c.elect(1)
+			}
+		}
+		if len(c.attempts) != 4 {
+			t.Fatalf("crashes=%t: transfers at %v, want four", crashes, c.attempts)
+		}
+		for i, least := range []time.Duration{30 * time.Second, 5 * time.Minute, 30 * time.Minute} {
+			if c.attempts[i+1]-c.attempts[i] < least {
+				t.Errorf("crashes=%t: transfers at %v", crashes, c.attempts)
+			}
+		}
+	}
+}
+
+func TestManualTransfer(t *testing.T) {
+	moveToSlow := func() *cluster {
+		c := newCluster(3)
+		c.m[2].sync = 500 * ms
+		c.m[1].Requested(c.now, c.term, 2)
+		c.elect(2)
+		return c
+	}
+	c := moveToSlow()
+	c.run(ManualHold - time.Second)
+	c.m[2].Requested(c.now, c.term, 2)
+	if c.run(ManualHold - time.Second); c.leader != 2 {
+		t.Errorf("the transfer was undone at %v", c.attempts)
+	}
+	if c.run(10 * time.Second); c.leader == 2 {
+		t.Error("the slow member still leads after the hold")
+	}
+	c = moveToSlow()
+	c.m[2].unreachable[3] = true
+	if c.run(15 * time.Second); c.leader != 1 {
+		t.Error("a broken link did not return leadership within the shortest waiting period")
+	}
+}
+
+func TestPauseRestartsWaitingPeriod(t *testing.T) {
+	c := newCluster(3)
+	c.m[1].sync = 500 * ms
+	c.run(3 * time.Second)
+	c.now += time.Minute
+	if c.run(3 * time.Second); c.leader != 1 {
+		t.Error("the time of a pause counted as waiting")
+	}
+}
+
+func TestStableConditionsCauseNoCycle(t *testing.T) {
+	testkit.RunSeeds(t, testkit.Size(10, 50), func(t *testing.T, rng *rand.Rand) {
+		c := newCluster(3 + 2*rng.Uint64N(2))
+		random := func() time.Duration { return ms << rng.IntN(10) }
+		for _, id := range c.voters {
+			m := c.m[id]
+			m.sync, m.delay, m.load = random()/8, random()/8, random()
+			m.unreachable[1+rng.Uint64N(15)] = true
+		}
+		c.run(30 * time.Minute)
+		settled := len(c.attempts)
+		if c.run(2 * lossMemory); len(c.attempts) > settled {
+			t.Errorf("leadership keeps moving, at %v", c.attempts)
+		}
+	})
+}

@@ -1,0 +1,102 @@
+package raftnode
+
+import (
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/quorumkv/quorumkv/raftnode/internal/placement"
+	"github.com/quorumkv/quorumkv/raftnode/internal/raftmsg"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+const (
+	// A leader resigns after resignElections election timeouts without a commit, plus the time that a slow link needs: resignRoundTrips
+	// for probing and TCP's slow start, and the uncommitted bytes at slowLinkRate.
+	resignElections  = 2
+	resignRoundTrips = 8
+	slowLinkRate     = 32 << 10 // bytes per second
+
+	// Each resignation doubles that timeout, until the member has not resigned for resignMemory times the doubled timeout.
+	maxResignBackoff = 5
+	resignMemory     = 30
+	// abstainElections is for how long a member does not campaign after it has resigned. It has the longest log, and would win.
+	abstainElections = 3
+)
+
+// commitWatchdog makes a leader resign whose heartbeats arrive while its entries do not, as with a wrong MTU. Raft alone would keep that
+// leader indefinitely.
+//
+// The watchdog acts only while the followers that respond and have nothing to store or apply are a quorum. Otherwise the followers are the
+// cause, or could not elect a leader. An ordinary transfer would wait for its target to catch up, so the leader tells the most advanced
+// follower to campaign at once. Safety does not depend on any of this, because it only starts an election.
+//
+// Times are on the pause-safe clock.
+type commitWatchdog struct {
+	*replica
+	host  interface{ bestTransferee(tried []uint64) uint64 }
+	live  *liveness
+	meter *placement.Meter
+
+	busy map[uint64]bool // by follower, from its latest heartbeat response
+
+	commit   uint64        // the index that has to advance
+	deadline time.Duration // for that; 0 while the watchdog has no reason to wait
+
+	backoff      int
+	resignedTerm uint64
+	resignedAt   time.Duration
+}
+
+func (w *commitWatchdog) received(m *peerpb.Message) {
+	if m.GetRaft().GetType() == raftpb.MsgHeartbeatResp {
+		w.busy[m.GetFrom()] = m.GetBusy()
+	}
+}
+
+func (w *commitWatchdog) tick() {
+	idle := func(id uint64) bool { return id != w.self.Member && w.live.alive(id) && !w.busy[id] }
+	if !w.leads() || !w.mem.voters().Elect(idle) {
+		w.deadline = 0
+		return
+	}
+	switch now, commit := w.live.now(), w.raw.BasicStatus().GetCommit(); {
+	case commit >= w.mem.last():
+		w.deadline = 0
+	case w.deadline == 0 || commit != w.commit:
+		w.commit = commit
+		w.deadline = now + w.timeout(now)
+	case now >= w.deadline:
+		w.deadline = now + w.cfg.electionTimeout() // the message may get lost
+		w.resign(now)
+	}
+}
+
+func (w *commitWatchdog) timeout(now time.Duration) time.Duration {
+	base := resignElections * w.cfg.electionTimeout()
+	if now-w.resignedAt > resignMemory*base<<w.backoff {
+		w.backoff = 0
+	}
+	transmission := time.Duration(w.mem.size(w.commit, w.mem.last())) * (time.Second / slowLinkRate)
+	roundTrip := w.meter.RoundTrip(w.env.Clock.Now(), w.mem.voters(), 0)
+	return min(base+transmission+resignRoundTrips*roundTrip, w.cfg.requestTimeout()) << w.backoff
+}
+
+func (w *commitWatchdog) resign(now time.Duration) {
+	successor := w.host.bestTransferee(nil)
+	if successor == 0 {
+		return
+	}
+	if w.resignedTerm != w.term {
+		w.resignedTerm, w.backoff = w.term, min(w.backoff+1, maxResignBackoff)
+		w.logger.Warn("resigning as the leader: the followers get heartbeats but no entries; check the MTU and the firewall of this host",
+			"successor", w.nameOf(successor), "term", w.term)
+	}
+	w.resignedAt = now
+	w.transmit(raftmsg.Resign(w.self.Member, successor, w.term))
+}
+
+// abstains reports whether raft's clock must stop, so that the other members campaign first.
+func (w *commitWatchdog) abstains() bool {
+	return w.resignedTerm != 0 && w.leader == 0 && w.live.now()-w.resignedAt < abstainElections*w.cfg.electionTimeout()
+}

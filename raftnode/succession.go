@@ -1,0 +1,102 @@
+package raftnode
+
+import (
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/quorumkv/quorumkv/raftnode/internal/placement"
+)
+
+// slotsPerTick sets the part of a slot that allows for the survivors noticing the exit at different times.
+const slotsPerTick = 5
+
+// succession elects a leader quickly after the leader's process has exited. The surviving voters start pre-votes in turn, in the order of
+// their IDs and one slot apart, instead of after raft's random delay.
+//
+// Two pre-votes that both succeed would split the vote. So a member that receives the pre-vote of a viable candidate skips its next turn. If
+// its own pre-vote is already running, it abandons it for a longer log or a lower ID.
+//
+// The turns end with the term, or after an election timeout, when raft's own timer takes over. A false alarm is harmless, because members
+// that still hear the leader ignore pre-votes.
+type succession struct {
+	*replica
+	host  interface{ lastIndex() uint64 }
+	stall *walWatchdog
+	meter *placement.Meter
+
+	endedTerm uint64 // whose leader has exited
+	until     time.Duration
+	offset    time.Duration // of this member's turn in a round
+	round     time.Duration
+	yielded   bool   // the responses to this member's last pre-vote are ignored
+	cancel    func() // of the next turn
+}
+
+// PeerGone reports that a peer's process has exited: it was connected until a moment ago, and its addresses now refuse connections. If it
+// was the leader, its followers do not wait for the election timeout.
+func (n *Node) PeerGone(id uint64) {
+	n.live.peerExited(id)
+	if !n.stopped && n.raw != nil && id == n.raw.BasicStatus().Lead && id != n.self.Member {
+		n.succession.begin(id)
+	}
+}
+
+func (s *succession) begin(leader uint64) {
+	s.logger.Info("the leader's process has exited: not waiting for the election timeout", "leader", s.nameOf(leader),
+		"leader-id", hex(leader), "term", s.term)
+	_ = s.raw.ForgetLeader() // the error says that proposals are dropped, and this is none
+	s.schedule()
+	voters, now := s.mem.voters(), s.env.Clock.Now()
+	if !voters.Has(s.self.Member) {
+		return
+	}
+	margin := s.cfg.Tick / slotsPerTick
+	slot := margin + 2*s.meter.RoundTrip(now, voters, leader) + s.meter.Sync()
+	rank := voters.Count(func(id uint64) bool { return id != leader && id < s.self.Member })
+	s.endedTerm, s.until, s.yielded = s.raw.BasicStatus().GetTerm(), now+s.cfg.electionTimeout(), false
+	s.offset, s.round = margin/4+time.Duration(rank)*slot, time.Duration(max(1, len(voters)-1))*slot
+	s.campaignAfter(s.offset)
+}
+
+func (s *succession) active() bool {
+	if s.stopped || s.raw == nil || s.env.Clock.Now() >= s.until {
+		return false
+	}
+	status := s.raw.BasicStatus()
+	return status.Lead == raft.None && status.GetTerm() == s.endedTerm
+}
+
+func (s *succession) campaignAfter(delay time.Duration) {
+	if s.cancel != nil {
+		s.cancel()
+	}
+	s.cancel = s.env.Clock.After(delay, func() {
+		s.cancel = nil
+		if !s.active() || s.stall.suspendsTicks() {
+			return
+		}
+		s.yielded = false
+		_ = s.raw.Campaign() // as for ForgetLeader
+		s.schedule()
+		s.campaignAfter(s.round)
+	})
+}
+
+// admits reports whether raft may see a message.
+func (s *succession) admits(m *raftpb.Message) bool {
+	switch m.GetType() {
+	case raftpb.MsgPreVote:
+		// Comparing indexes is enough for a heuristic, because the survivors have followed the same leader.
+		last := s.host.lastIndex()
+		if !s.active() || m.GetIndex() < last {
+			break
+		}
+		s.yielded = s.yielded || m.GetIndex() > last || m.GetFrom() < s.self.Member
+		s.campaignAfter(s.round + s.offset)
+	case raftpb.MsgPreVoteResp:
+		return !s.yielded || m.GetReject() || !s.active()
+	}
+	return true
+}
