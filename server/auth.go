@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/wire/redirect"
 	"github.com/quorumkv/quorumkv/internal/wire/warnings"
 	"github.com/quorumkv/quorumkv/server/login"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -63,13 +64,28 @@ const loginCatchUp = 250 * time.Millisecond
 //
 // It first waits for the whole state, so that the response's header has the current revision, as in etcd. A slow apply must not block a
 // login, because clientv3 logs in before it opens a keep-alive stream. After loginCatchUp it therefore waits only for changes to users.
+// For the same reason, the login moves to another member if this member becomes impaired meanwhile.
 func (s *authServer) usersForLogin(ctx context.Context) (*auth.State, error) {
+	evicted := s.redirector.Evicted(ctx)
 	brief, cancel := context.WithTimeout(ctx, loginCatchUp)
 	defer cancel()
 	if v, err := s.node.Read(brief); err == nil {
 		return v.Auth, nil
 	}
-	return s.node.ReadAuth(ctx)
+	ctx, evict := context.WithCancelCause(ctx)
+	defer evict(nil)
+	go func() {
+		select {
+		case <-evicted:
+			evict(redirect.Err)
+		case <-ctx.Done():
+		}
+	}()
+	users, err := s.node.ReadAuth(ctx)
+	if err != nil && context.Cause(ctx) == redirect.Err {
+		return nil, redirect.Err
+	}
+	return users, err
 }
 
 // users are those of the newest view. A state that was lost has nobody.

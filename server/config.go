@@ -166,6 +166,10 @@ type Config struct {
 	// BackendBatchInterval (--backend-batch-interval) is the time between two commits of the state file while little is written; default
 	// 30 s, which 0 stands for. Writes are durable in the WAL before that.
 	BackendBatchInterval time.Duration
+	// AutoLeaderPlacement (--auto-leader-placement) lets a leader hand over to a voter that reaches more voters or is much faster; default on.
+	AutoLeaderPlacement bool
+	// RedirectClients (--redirect-clients) sends etcd's Go client to its next endpoint while this member cannot serve; default on.
+	RedirectClients bool
 	// AutoDefrag (--auto-defrag) shrinks the state file when half of it has been free for an hour; default on.
 	AutoDefrag bool
 	// QuotaBackendBytes (--quota-backend-bytes) bounds the live bytes of the store; above it the member takes no
@@ -320,6 +324,8 @@ func DefaultConfig() Config {
 		SnapshotCount:               raftnode.DefaultSnapshotEntries,
 		SnapshotCatchUpEntries:      raftnode.DefaultCatchUpEntries,
 		BackendBatchInterval:        raftnode.DefaultFlushInterval,
+		AutoLeaderPlacement:         true,
+		RedirectClients:             true,
 		AutoDefrag:                  true,
 		QuotaBackendBytes:           defaultQuotaBytes,
 		AutoCompactionMode:          compactor.ModePeriodic,

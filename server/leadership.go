@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/quorumkv/quorumkv/server/internal/failover"
 )
 
 // leadership watches whether this member knows a leader, for two kinds of clients that must not be told at every
@@ -17,6 +19,8 @@ type leadership struct {
 	election time.Duration
 	// serving is told when the health of the member changes. Run calls it, and nobody else.
 	serving func(bool)
+	// redirector gets every observation.
+	redirector *failover.Redirector
 
 	mu sync.Mutex
 	// streams are those that asked for a leader, with what cancels them.
@@ -28,7 +32,10 @@ type leadership struct {
 }
 
 // leaderStream is one stream that lives only as long as there is a leader.
-type leaderStream struct{ cancel context.CancelCauseFunc }
+type leaderStream struct {
+	cancel context.CancelCauseFunc
+	watch  bool // it also ends on a member that has a leader, but is stuck behind the others
+}
 
 const (
 	// streamPatience is how many election timeouts without a leader a stream survives. Reconnecting costs a client
@@ -58,7 +65,9 @@ func (l *leadership) Run(ctx context.Context) {
 	defer l.serving(false)
 	l.restartGrace() // a member that has just started needs time to find the leader
 	for {
-		leader := l.hasLeader()
+		s := l.node.Status()
+		l.redirector.Observe(time.Now(), s.Impaired)
+		leader := s.Leader != 0
 		if leader {
 			l.restartGrace()
 		}
@@ -67,8 +76,8 @@ func (l *leadership) Run(ctx context.Context) {
 			serving = now
 			l.serving(serving)
 		}
-		if abandoned {
-			l.cancelStreams()
+		if abandoned || s.Impaired && stuck(l.node) != nil {
+			l.cancelStreams(!abandoned)
 		}
 		select {
 		case <-ctx.Done():
@@ -141,9 +150,9 @@ func (l *leadership) nextLeader() <-chan struct{} {
 
 // attach returns a context for a stream that ends, with "no leader" as its cause, when the leader is gone for good.
 // detach must be called when the stream has ended.
-func (l *leadership) attach(ctx context.Context) (_ context.Context, detach func()) {
+func (l *leadership) attach(ctx context.Context, watch bool) (_ context.Context, detach func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	s := &leaderStream{cancel}
+	s := &leaderStream{cancel, watch}
 	l.mu.Lock()
 	l.streams[s] = struct{}{}
 	l.mu.Unlock()
@@ -155,11 +164,13 @@ func (l *leadership) attach(ctx context.Context) (_ context.Context, detach func
 	}
 }
 
-func (l *leadership) cancelStreams() {
+func (l *leadership) cancelStreams(onlyWatches bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for s := range l.streams {
-		s.cancel(rpctypes.ErrGRPCNoLeader)
+		if s.watch || !onlyWatches {
+			s.cancel(rpctypes.ErrGRPCNoLeader)
+		}
 	}
 }
 

@@ -69,9 +69,9 @@ func TestLeadershipRun(t *testing.T) {
 		done := make(chan struct{})
 		go func() { l.Run(ctx); close(done) }()
 
-		stream, detach := l.attach(ctx)
+		stream, detach := l.attach(ctx, true)
 		defer detach()
-		other, leave := l.attach(ctx)
+		other, leave := l.attach(ctx, true)
 		leave()
 		wait := func(d time.Duration, leader uint64) {
 			time.Sleep(d)

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/internal/sys/resources"
+	"github.com/quorumkv/quorumkv/internal/wire/redirect"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/storage/watch"
@@ -65,8 +66,16 @@ func (w *watchServer) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.
 		received <- w.recovering(pb.Watch_Watch_FullMethodName, func() error { return s.receive(ctx) })
 	}()
 	change := w.node.UsersChange()
+	evicted, compacted := w.redirector.Evicted(ctx), w.compactRevision()
 	for {
 		select {
+		case <-evicted:
+			if s.leaving || w.compactRevision() == compacted {
+				return redirect.Err
+			}
+			// The client resumes a watch after its last response, which may have been compacted since. A progress notification updates it.
+			evicted, s.leaving = w.redirector.Evicted(ctx), true
+			feed.post(feed.stream.AskProgress)
 		case <-change:
 			change = w.node.UsersChange() // before the look at the users: none of their changes is missed
 			if err := s.stillPermitted(ctx, func() []watch.Spec { return feed.specs(ctx) }); err != nil {
@@ -89,6 +98,14 @@ func (w *watchServer) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.
 	}
 }
 
+// compactRevision returns 0 while the member has no view.
+func (w *watchServer) compactRevision() int64 {
+	if v := w.node.View(); v != nil {
+		return v.KV.CompactRevision()
+	}
+	return 0
+}
+
 // watchStream is one call of Watch.
 type watchStream struct {
 	*watchServer
@@ -98,6 +115,8 @@ type watchStream struct {
 	// sent tells receive, which waits if too many replies do, that some have gone. carryOut never waits for it.
 	sent    chan struct{}
 	batches *batchReader
+	// leaving ends the stream after its next progress notification.
+	leaving bool
 }
 
 // receive passes the client's requests on until it breaks off.
@@ -232,6 +251,9 @@ func (s *watchStream) send(b *encodedBatch) error {
 		if len(r.messages) == 0 {
 			if err := s.sendWithoutEvents(r, b.revision); err != nil {
 				return err
+			}
+			if s.leaving && r.id == watch.NoWatcher {
+				return redirect.Err
 			}
 		}
 		for len(r.messages) > 0 && n < len(rest) && len(rest[n].messages) > 0 && &rest[n].messages[0] == &r.messages[0] {

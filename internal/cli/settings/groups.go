@@ -18,6 +18,7 @@ var FlagGroups = []FlagGroup{
 	}},
 	{Title: "Raft", Flags: []string{
 		"heartbeat-interval", "election-timeout", "initial-election-tick-advance", "snapshot-count", "snapshot-catchup-entries",
+		"auto-leader-placement",
 	}},
 	{Title: "Storage", Flags: []string{
 		"quota-backend-bytes", "auto-compaction-mode", "auto-compaction-retention", "auto-defrag", "disk-ballast-bytes",
@@ -25,7 +26,7 @@ var FlagGroups = []FlagGroup{
 	}},
 	{Title: "Client request", Flags: []string{
 		"max-request-bytes", "max-txn-ops", "max-concurrent-streams", "grpc-keepalive-min-time", "grpc-keepalive-interval",
-		"grpc-keepalive-timeout", "watch-progress-notify-interval",
+		"grpc-keepalive-timeout", "watch-progress-notify-interval", "redirect-clients",
 	}},
 	{Title: "Client TLS", Flags: []string{
 		"cert-file", "key-file", "trusted-ca-file", "client-cert-auth", "client-crl-file", "client-cert-allowed-cn",

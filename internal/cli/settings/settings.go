@@ -110,6 +110,10 @@ var generalSettings = []setting{
 	{"backend-batch-interval", kindDuration, "time between commits of the state file while little is written; writes are durable in the " +
 		"WAL before that",
 		func(c *server.Config) value { return durationValue{&c.BackendBatchInterval} }},
+	{"auto-leader-placement", kindSwitch, "as the leader, transfer leadership to a voter that reaches more voters or is much faster",
+		func(c *server.Config) value { return switchValue{&c.AutoLeaderPlacement} }},
+	{"redirect-clients", kindSwitch, "send etcd's Go client to its next endpoint while this member cannot serve",
+		func(c *server.Config) value { return switchValue{&c.RedirectClients} }},
 	{"auto-defrag", kindSwitch, "shrink the state file when half of it has been free for an hour; quorumctl defrag works either way",
 		func(c *server.Config) value { return switchValue{&c.AutoDefrag} }},
 	{"quota-backend-bytes", "bytes", "storage quota for live data; above it, writes that add data are rejected; negative disables",

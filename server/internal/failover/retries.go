@@ -1,0 +1,105 @@
+package failover
+
+import (
+	"context"
+	"hash/maphash"
+	"maps"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/server/port"
+)
+
+const (
+	// persistence is for how long a call has to keep returning before it is accepted: about ten of clientv3's 100 attempts.
+	persistence = 300 * time.Millisecond
+	// retryGap is the longest time between two attempts of one call. A slower client needs a minute to use up its attempts.
+	retryGap = 600 * time.Millisecond
+	// deadlineGrain absorbs the network's jitter in the deadlines of a call's attempts. It is well below persistence, so that a series of
+	// equal calls with the same timeout does not look like one call.
+	deadlineGrain = 100 * time.Millisecond
+	// maxCalls bounds the memory. Further calls are accepted.
+	maxCalls = 1 << 16
+)
+
+// retries recognizes a call that keeps returning, because its client has no other endpoint, or none that serves. Such a call must wait for
+// the member instead of using up its attempts. The zero value is ready for use.
+type retries struct {
+	mu    sync.Mutex
+	calls map[callID]attempts
+}
+
+// callID is what the attempts of one call have in common. A collision only makes a call wait.
+type callID struct {
+	connection *port.Visitor
+	method     string
+	request    uint64
+	deadline   int64
+}
+
+type attempts struct{ first, last time.Time }
+
+// arrival classifies an attempt.
+type arrival int
+
+const (
+	initial arrival = iota
+	repeated
+	persistent
+)
+
+var seed = maphash.MakeSeed()
+
+func identify(ctx context.Context, method string, request any) callID {
+	id := callID{connection: port.VisitorOf(ctx), method: method}
+	if m, ok := request.(proto.Message); ok {
+		encoded, _ := proto.Marshal(m) // it has just been decoded
+		id.request = maphash.Bytes(seed, encoded)
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		id.deadline = deadline.Truncate(deadlineGrain).UnixMilli()
+	}
+	return id
+}
+
+func (r *retries) arrive(now time.Time, id callID) arrival {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	a, known := r.calls[id]
+	switch {
+	case !known && len(r.calls) >= maxCalls:
+		return persistent
+	case !known:
+		r.store(id, attempts{now, now})
+		return initial
+	case now.Sub(a.first) >= persistence:
+		return persistent // the record expires, so that equal calls without a deadline are redirected again
+	}
+	r.store(id, attempts{a.first, now})
+	return repeated
+}
+
+// persist makes the next attempt of a call persistent.
+func (r *retries) persist(now time.Time, id callID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.store(id, attempts{now.Add(-persistence), now})
+}
+
+func (r *retries) store(id callID, a attempts) {
+	if r.calls == nil {
+		r.calls = map[callID]attempts{}
+	}
+	r.calls[id] = a
+}
+
+func (r *retries) expire(now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.calls, func(_ callID, a attempts) bool { return now.Sub(a.last) > retryGap })
+	if len(r.calls) == 0 {
+		r.calls = nil
+	}
+}

@@ -1,0 +1,118 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/internal/wire/redirect"
+	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+func redirectConfig() apiConfig {
+	cfg := testConfig()
+	cfg.RedirectClients, cfg.ElectionTimeout = true, time.Second
+	return cfg
+}
+
+func impair(s *raftnode.Status) { s.Impaired = true }
+
+func asGoClient(t *testing.T) context.Context {
+	return metadata.AppendToOutgoingContext(testContext(t), rpctypes.MetadataClientAPIVersionKey, "3.7")
+}
+
+func TestWhichCallsAreRedirected(t *testing.T) {
+	n := newSoloNode(t)
+	n.change(impair)
+	e := serve(t, n, redirectConfig())
+	conn, ctx, key := e.dial(t), asGoClient(t), []byte("k")
+	kv, put := pb.NewKVClient(conn), &pb.PutRequest{Key: key}
+	expect := func(want error, what string) func(any, error) {
+		return func(_ any, err error) {
+			if !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", what, err, want)
+			}
+		}
+	}
+	before := n.View().KV.Revision()
+	expect(redirect.Err, "put")(kv.Put(ctx, put))
+	expect(redirect.Err, "linearizable range")(kv.Range(ctx, &pb.RangeRequest{Key: key}))
+	expect(redirect.Err, "grant")(pb.NewLeaseClient(conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 60}))
+	expect(redirect.Err, "login")(pb.NewAuthClient(conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: "root"}))
+	if n.View().KV.Revision() != before {
+		t.Error("a redirected put took effect")
+	}
+	expect(nil, "serializable range")(kv.Range(ctx, &pb.RangeRequest{Key: key, Serializable: true}))
+	expect(nil, "status")(pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}))
+	expect(nil, "another client library")(kv.Put(testContext(t), put))
+	expect(nil, "in-process call")(pb.NewKVClient(e.api.self.conn).Put(ctx, put))
+	expect(nil, "switched off")(pb.NewKVClient(serve(t, n, testConfig()).dial(t)).Put(ctx, put))
+	n.change(func(s *raftnode.Status) { s.Leader = 0 })
+	expect(rpctypes.ErrGRPCNoLeader, "leader required")(kv.Put(clientv3.WithRequireLeader(ctx), put))
+}
+
+// timingOutNode becomes impaired during each proposal, whose outcome is then unknown.
+type timingOutNode struct {
+	*soloNode
+	proposals atomic.Int64
+}
+
+func (n *timingOutNode) Propose(context.Context, *pb.InternalRaftRequest) (apply.Response, error) {
+	n.proposals.Add(1)
+	n.change(impair)
+	return apply.Response{}, raftnode.ErrTimeout
+}
+
+// The second put also shows that a client with one endpoint is accepted in the end, and gets the real error.
+func TestRedirectNeverFollowsProposal(t *testing.T) {
+	n := &timingOutNode{soloNode: newSoloNode(t)}
+	client := serve(t, n, redirectConfig()).client(t)
+	for _, key := range []string{"before the fault", "during the fault"} {
+		_, err := client.Put(testContext(t), key, "v")
+		if count := n.proposals.Swap(0); count != 1 || !errors.Is(err, rpctypes.ErrTimeout) {
+			t.Errorf("a put %s was proposed %d times, and ended with %v", key, count, err)
+		}
+	}
+}
+
+func TestEvictedWatchSurvivesCompaction(t *testing.T) {
+	n := newSoloNode(t)
+	client, ctx := serve(t, n, redirectConfig()).client(t), testContext(t)
+	events := client.Watch(ctx, "quiet", clientv3.WithCreatedNotify())
+	<-events
+	for range 3 {
+		_, err := client.Put(ctx, "other", "v")
+		testkit.Must(t, err)
+	}
+	_, err := client.Compact(ctx, n.View().KV.Revision())
+	testkit.Must(t, err)
+	n.change(impair)
+	if r := <-events; !r.IsProgressNotify() {
+		t.Fatalf("got %+v, want a progress notification", r)
+	}
+	_, err = client.Put(ctx, "quiet", "v")
+	testkit.Must(t, err)
+	if r := <-events; len(r.Events) != 1 {
+		t.Errorf("got %+v, want the event", r)
+	}
+}
+
+func TestWatchThatRequiresLeaderEndsOnStuckMember(t *testing.T) {
+	n := newSoloNode(t)
+	events := serve(t, n, testConfig()).client(t).Watch(clientv3.WithRequireLeader(testContext(t)), "k", clientv3.WithCreatedNotify())
+	<-events
+	n.change(func(s *raftnode.Status) { s.Impaired, s.Obstacle = true, peerpb.Obstacle_DISK_STALLED })
+	if r := <-events; !errors.Is(r.Err(), rpctypes.ErrNoLeader) {
+		t.Errorf("the watch ended with %v", r.Err())
+	}
+}
