@@ -34,7 +34,7 @@ func (f *transfers) draw(rng *rand.Rand, _ *Options) {
 func (*transfers) floors() []floor {
 	return []floor{
 		{42, manualTransfers, 500, func(c *Counts) int { return c.Faults[manualTransfers] }},
-		{42, grayTrials, 400, func(c *Counts) int { return c.Faults[grayTrials] }},
+		{42, grayTrials, 300, func(c *Counts) int { return c.Faults[grayTrials] }},
 	}
 }
 

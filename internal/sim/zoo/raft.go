@@ -101,9 +101,9 @@ var raftBugs = []Bug{
 		Name: "anybody-gone",
 		What: "A follower forgets its leader when the process of another follower ends: an election for nothing.",
 		Edits: []mutant.Edit{{
-			File: "raftnode/leader.go",
-			Old:  "n.raw == nil || id != n.raw.BasicStatus().Lead || id == n.self.Member",
-			New:  "n.raw == nil || n.leads()",
+			File: "raftnode/succession.go",
+			Old:  "id == n.raw.BasicStatus().Lead && id != n.self.Member",
+			New:  "!n.leads()",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/gone"},
 	},
@@ -111,18 +111,17 @@ var raftBugs = []Bug{
 		Name: "gone-unnoticed",
 		What: "Nobody acts on the news that the leader's process has ended: the cluster waits for an election timeout.",
 		Edits: []mutant.Edit{{
-			File: "raftnode/leader.go",
-			Old:  "|| id == n.self.Member",
-			New:  "|| true",
+			File: "raftnode/succession.go",
+			Old:  "&& id != n.self.Member",
+			New:  "&& false",
 		}},
 	},
 	{
 		Name: "gone-leader-followed",
-		What: "A follower that hears of its leader's end stands for election but votes for nobody else, since it heard of that " +
-			"leader a moment ago. That is so for one tick at the most, which chance rarely meets.",
+		What: "A follower that hears of its leader's end keeps that leader, so it neither campaigns nor votes.",
 		Edits: []mutant.Edit{{
-			File: "raftnode/leader.go",
-			Old:  "	_ = n.raw.ForgetLeader() // the error says that proposals are dropped, and this is none\n",
+			File: "raftnode/succession.go",
+			Old:  "	_ = s.raw.ForgetLeader() // the error says that proposals are dropped, and this is none\n",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/gone"},
 	},
