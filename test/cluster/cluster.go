@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"os"
@@ -42,6 +43,7 @@ type Config struct {
 // Host is a network namespace in which a node runs, on etcd's default ports.
 type Host struct {
 	IP    string
+	Name  string   // optional: a DNS name, which the node advertises while it listens on all addresses
 	Enter []string // a command that executes its further arguments in the namespace, without forking
 }
 
@@ -117,9 +119,11 @@ func (c *Cluster) layOut() *Node {
 		program: c.cfg.Program,
 		work:    c.root,
 	}
+	var host Host
 	if c.cfg.Host != nil {
-		host := c.cfg.Host(n.Name)
-		n.ClientAddr, n.PeerAddr, n.enter = host.IP+":2379", host.IP+":2380", host.Enter
+		host = c.cfg.Host(n.Name)
+		address := cmp.Or(host.Name, host.IP)
+		n.ClientAddr, n.PeerAddr, n.enter = address+":2379", address+":2380", host.Enter
 	} else {
 		n.ClientAddr = fmt.Sprintf("127.0.0.1:%d", ReservePort(c.t))
 		n.PeerAddr = fmt.Sprintf("127.0.0.1:%d", ReservePort(c.t))
@@ -146,6 +150,9 @@ func (c *Cluster) layOut() *Node {
 		"--listen-peer-urls=" + listen,
 		"--initial-advertise-peer-urls=" + n.peerURL,
 	}, c.cfg.Flags...)
+	if host.Name != "" {
+		n.Set("--listen-client-urls="+scheme+"0.0.0.0:2379", "--listen-peer-urls="+scheme+"0.0.0.0:2380")
+	}
 	if c.cfg.NodeFlags != nil {
 		n.args = append(n.args, c.cfg.NodeFlags(n.Name)...)
 	}

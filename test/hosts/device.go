@@ -34,8 +34,7 @@ func openTUN(name string, address netip.Addr, mtu int) (*os.File, error) {
 	}
 	file := os.NewFile(uintptr(fd), name)
 	err = errors.Join(
-		configure(name, unix.SIOCSIFADDR, func(r *unix.Ifreq) error { return r.SetInet4Addr(address.AsSlice()) }),
-		configure(name, unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error { return r.SetInet4Addr([]byte{255, 255, 255, 0}) }),
+		setAddress(name, address),
 		configure(name, unix.SIOCSIFMTU, func(r *unix.Ifreq) error { r.SetUint32(uint32(mtu)); return nil }),
 		configure(name, unix.SIOCSIFFLAGS, flags(unix.IFF_UP)),
 	)
@@ -43,6 +42,13 @@ func openTUN(name string, address netip.Addr, mtu int) (*os.File, error) {
 		return nil, errors.Join(err, file.Close())
 	}
 	return file, nil
+}
+
+func setAddress(name string, address netip.Addr) error {
+	return errors.Join(
+		configure(name, unix.SIOCSIFADDR, func(r *unix.Ifreq) error { return r.SetInet4Addr(address.AsSlice()) }),
+		configure(name, unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error { return r.SetInet4Addr([]byte{255, 255, 255, 0}) }),
+	)
 }
 
 func raiseLoopback() error { return configure("lo", unix.SIOCSIFFLAGS, flags(unix.IFF_UP)) }

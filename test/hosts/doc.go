@@ -1,5 +1,5 @@
 // Package hosts gives each member of a test cluster a host of its own: a network namespace, links with delay, limited bandwidth and
-// packet loss, and a small volume. [cluster.Cgroups] adds a memory limit.
+// packet loss, a DNS name, a small volume and slow syncs. [cluster.Cgroups] adds a memory limit.
 //
 //	func TestMain(m *testing.M) {
 //		hosts.Isolate()

@@ -65,6 +65,19 @@ func TestTransfer(t *testing.T) {
 		}
 	}
 
+	for name, cut := range map[string]func(){
+		"uplink": func() { network.SetUplink(server, Link{Loss: 1}) },
+		"ToPort": func() { network.Set(client, server, Link{Drop: ToPort(80)}) },
+		"IsSYN":  func() { network.Set(client, server, Link{Drop: IsSYN}) },
+	} {
+		cut()
+		if client.Do(func() error { return download(200 * time.Millisecond) }) == nil {
+			t.Errorf("%s: the download was not blocked", name)
+		}
+		network.Reset()
+		testkit.Must(t, client.Do(func() error { return download(testkit.Timeout) }))
+	}
+
 	network.SetAll(Link{Loss: 1})
 	if client.Do(func() error { return download(200 * time.Millisecond) }) == nil {
 		t.Error("a download crossed a link that is cut")
@@ -88,6 +101,34 @@ func TestSchedule(t *testing.T) {
 	}
 	if _, ok := l.schedule(packet, now); ok {
 		t.Error("a full queue accepted a packet")
+	}
+}
+
+func TestNameFollowsAddress(t *testing.T) {
+	Require(t)
+	network := NewNetwork(t, EthernetMTU)
+	h := network.Add()
+	for range 2 {
+		network.Publish(h)
+		if addresses, err := net.LookupHost(h.Name); err != nil || addresses[0] != h.IP {
+			t.Fatalf("%s resolves to %v, %v; want %s", h.Name, addresses, err, h.IP)
+		}
+		if _, err := net.DialTimeout("tcp", h.Name+":80", testkit.Timeout); !errors.Is(err, syscall.ECONNREFUSED) {
+			t.Errorf("got %v, want a refusal from the host", err)
+		}
+		network.Renumber(h)
+	}
+}
+
+func TestSlowSync(t *testing.T) {
+	Require(t)
+	const delay = 300 * time.Millisecond
+	h := NewNetwork(t, EthernetMTU).Add()
+	DelaySyncs(t, h).Set(delay)
+	begin := time.Now()
+	testkit.Must(t, run(append(h.Enter, "sync", t.TempDir())...))
+	if elapsed := time.Since(begin); elapsed < delay {
+		t.Errorf("the sync took %v, want at least %v", elapsed, delay)
 	}
 }
 

@@ -2,8 +2,9 @@ package hosts
 
 import (
 	"bytes"
-	"io"
+	"cmp"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -12,22 +13,24 @@ import (
 type Link struct {
 	Delay         time.Duration // half of the round trip, if both directions are equal
 	BitsPerSecond int64         // 0: unlimited
+	Queue         time.Duration // with limited bandwidth, a packet that would wait longer is dropped; 0: 100 ms
 	Loss          float64       // the probability that a packet is dropped; 1 cuts the link
 	// Drop, if set, sees each IPv4 packet and reports whether to drop it, as a firewall or a hop with a smaller MTU would.
 	Drop func(packet []byte) bool
 }
 
 const (
-	// maxQueueing is the buffer in front of a link with limited bandwidth. A packet that would wait longer is dropped.
-	maxQueueing = 100 * time.Millisecond
+	defaultQueue = 100 * time.Millisecond
 	// maxInFlight is more packets than TCP's largest window holds.
 	maxInFlight = 8192
 )
 
 type link struct {
-	settings  atomic.Pointer[Link]
-	inFlight  chan delayedPacket
-	busyUntil time.Time // belongs to the goroutine that calls send
+	settings atomic.Pointer[Link]
+	inFlight chan delayedPacket
+
+	mu        sync.Mutex
+	busyUntil time.Time
 }
 
 type delayedPacket struct {
@@ -58,21 +61,23 @@ func (l *link) schedule(packet []byte, now time.Time) (time.Time, bool) {
 	if s.BitsPerSecond == 0 {
 		return now.Add(s.Delay), true
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	queueing := max(0, l.busyUntil.Sub(now))
-	if queueing > maxQueueing {
+	if queueing > cmp.Or(s.Queue, defaultQueue) {
 		return time.Time{}, false
 	}
 	l.busyUntil = now.Add(queueing + time.Duration(8*len(packet))*time.Second/time.Duration(s.BitsPerSecond))
 	return l.busyUntil.Add(s.Delay), true
 }
 
-// deliver writes each packet to the receiver's device when it is due.
-func (l *link) deliver(device io.Writer, closed <-chan struct{}) {
+// deliver passes each packet on when it is due.
+func (l *link) deliver(receive func(packet []byte), closed <-chan struct{}) {
 	for {
 		select {
 		case p := <-l.inFlight:
 			time.Sleep(time.Until(p.due))
-			device.Write(p.bytes) // an error is a lost packet
+			receive(p.bytes)
 		case <-closed:
 			return
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -33,9 +34,10 @@ type Network struct {
 	closed  chan struct{}
 	running sync.WaitGroup
 
-	mu    sync.RWMutex
-	hosts []*Host // by the last byte of the address, minus 1
-	links map[[2]*Host]*link
+	mu     sync.RWMutex
+	hosts  []*Host
+	owners []*Host            // by the last byte of the address, minus 1; nil if the address is no longer in use
+	links  map[[2]*Host]*link // by sender and receiver; an uplink has no receiver
 }
 
 // Host is a network namespace with one address.
@@ -97,27 +99,62 @@ func (h *Host) Do(f func() error) error {
 func (n *Network) connect(h *Host) (err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	address := netip.AddrFrom4([4]byte{10, byte(n.number >> 8), byte(n.number), byte(len(n.hosts) + 1)})
-	if h.device, err = openTUN(fmt.Sprint("net", n.number), address, n.mtu); err != nil {
+	if h.device, err = openTUN(n.deviceName(), n.assignAddress(h), n.mtu); err != nil {
 		return err
 	}
-	h.IP = address.String()
 	n.hosts = append(n.hosts, h)
 	n.running.Go(func() { n.forward(h) })
 	return nil
 }
 
+func (n *Network) deviceName() string { return fmt.Sprint("net", n.number) }
+
+// assignAddress gives h the next unused address. The caller holds n.mu.
+func (n *Network) assignAddress(h *Host) netip.Addr {
+	n.owners = append(n.owners, h)
+	address := netip.AddrFrom4([4]byte{10, byte(n.number >> 8), byte(n.number), byte(len(n.owners))})
+	h.IP = address.String()
+	return address
+}
+
+// Renumber gives a host from [Network.Add] a new address. Packets for the old address are dropped.
+func (n *Network) Renumber(h *Host) {
+	n.t.Helper()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.owners[slices.Index(n.owners, h)] = nil
+	if err := h.Do(func() error { return setAddress(n.deviceName(), n.assignAddress(h)) }); err != nil {
+		n.t.Fatalf("change the address of a host: %v", err)
+	}
+}
+
 // Set changes the link from one host to another, in that direction only. It is safe from any goroutine.
-func (n *Network) Set(from, to *Host, settings Link) {
+func (n *Network) Set(from, to *Host, settings Link) { n.set(from, to, settings, to.receive) }
+
+// SetUplink changes a link that all packets from a host cross first, so that all receivers share its bandwidth.
+func (n *Network) SetUplink(from *Host, settings Link) {
+	n.set(from, nil, settings, func(packet []byte) { n.dispatch(from, packet) })
+}
+
+func (n *Network) set(from, to *Host, settings Link, receive func(packet []byte)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l := n.links[[2]*Host{from, to}]
 	if l == nil {
 		l = newLink()
 		n.links[[2]*Host{from, to}] = l
-		n.running.Go(func() { l.deliver(to.device, n.closed) })
+		n.running.Go(func() { l.deliver(receive, n.closed) })
 	}
 	l.settings.Store(&settings)
+}
+
+// Reset makes all links and uplinks perfect again.
+func (n *Network) Reset() {
+	n.mu.RLock()
+	defer n.mu.RUnlock()
+	for _, l := range n.links {
+		l.settings.Store(&Link{})
+	}
 }
 
 // SetAll changes the links between all hosts that have been added. The links of [Network.Local] are not changed.
@@ -136,7 +173,6 @@ func (n *Network) SetAll(settings Link) {
 
 // forward passes on the IPv4 packets that a host sends, until its device is closed.
 func (n *Network) forward(from *Host) {
-	const ipv4HeaderBytes = 20 // the header ends with the destination address
 	buffer := make([]byte, n.mtu)
 	for {
 		size, err := from.device.Read(buffer)
@@ -147,22 +183,38 @@ func (n *Network) forward(from *Host) {
 		if size < ipv4HeaderBytes || packet[0]>>4 != 4 {
 			continue
 		}
-		switch to, l := n.route(from, int(packet[ipv4HeaderBytes-1])); {
-		case l != nil:
-			l.send(packet)
-		case to != nil:
-			to.device.Write(packet) // an error is a lost packet
+		n.mu.RLock()
+		uplink := n.links[[2]*Host{from, nil}]
+		n.mu.RUnlock()
+		if uplink != nil {
+			uplink.send(packet)
+		} else {
+			n.dispatch(from, packet)
 		}
 	}
+}
+
+// dispatch sends a packet to its destination.
+func (n *Network) dispatch(from *Host, packet []byte) {
+	switch to, l := n.route(from, int(packet[ipv4HeaderBytes-1])); {
+	case l != nil:
+		l.send(packet)
+	case to != nil:
+		to.receive(packet)
+	}
+}
+
+func (h *Host) receive(packet []byte) {
+	h.device.Write(packet) // an error is a lost packet
 }
 
 func (n *Network) route(from *Host, number int) (*Host, *link) {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
-	if number < 1 || number > len(n.hosts) {
+	if number < 1 || number > len(n.owners) || n.owners[number-1] == nil {
 		return nil, nil
 	}
-	to := n.hosts[number-1]
+	to := n.owners[number-1]
 	return to, n.links[[2]*Host{from, to}]
 }
 
