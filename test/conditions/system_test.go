@@ -3,7 +3,6 @@ package conditions
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -16,10 +15,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 
-	"github.com/quorumkv/quorumkv/internal/certs/issue"
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 	"github.com/quorumkv/quorumkv/test/hosts"
+	"github.com/quorumkv/quorumkv/test/internal/mtls"
 )
 
 const rootPassword = "conditions"
@@ -61,9 +60,9 @@ func newSystem(t *testing.T, program cluster.Program, c conditions, cgroups *clu
 		},
 	}
 	if c.secure {
-		ca := issue.Folder{Dir: t.TempDir()}
-		s.tls = clientTLS(t, ca)
-		config.NodeFlags = func(name string) []string { return secureFlags(t, ca, name, addresses[name]) }
+		ca := mtls.NewCA(t)
+		s.tls, _ = ca.Client("application") // no user has this name, so the clients need a password too
+		config.NodeFlags = func(name string) []string { return ca.MemberFlags(name, addresses[name]) }
 	}
 	s.cluster = cluster.New(t, config)
 	if c.poorLinks() {
@@ -84,30 +83,6 @@ func newSystem(t *testing.T, program cluster.Program, c conditions, cgroups *clu
 		}
 	}
 	return s
-}
-
-// clientTLS creates the CA and a client certificate. No user has the certificate's name, so the clients need a password too.
-func clientTLS(t *testing.T, ca issue.Folder) *tls.Config {
-	root, err := ca.Init()
-	testkit.Must(t, err)
-	client, err := ca.Client("application")
-	testkit.Must(t, err)
-	certificate, err := tls.LoadX509KeyPair(client.CertFile, client.KeyFile)
-	testkit.Must(t, err)
-	config := &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{certificate}}
-	config.RootCAs.AddCert(root.Cert)
-	return config
-}
-
-func secureFlags(t *testing.T, ca issue.Folder, name, address string) []string {
-	member, err := ca.Member(name, []string{address})
-	testkit.Must(t, err)
-	flags := []string{"--bcrypt-cost=4"}
-	for _, port := range []string{"--", "--peer-"} {
-		flags = append(flags, port+"cert-file="+member.CertFile, port+"key-file="+member.KeyFile, port+"trusted-ca-file="+ca.CAFile(),
-			port+"client-cert-auth=true")
-	}
-	return flags
 }
 
 // connect replaces the clients. They have clientv3's defaults, except that they find a restarted member within a second.
