@@ -211,6 +211,14 @@ conditions: build ## run one workload on QuorumKV and etcd with poor links, memo
 	ETCD_BIN=$$etcd QUORUMKV_BIN=$$server QUORUMKV_CONDITIONS=1 QUORUMKV_CONDITIONS_SEEDS='$(if $(filter file,$(origin SEEDS)),,$(SEEDS))' \
 	$(GO) test -count=1 -timeout 0 -p 1 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./hosts ./conditions
 
+availability: build ## measure what a client experiences during faults, on QuorumKV and etcd; options: see docs/testing.md; needs root (12 min)
+	etcd=$$($(PROGRAMS) etcd) && server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && \
+	$(if $(MIXED),old=$$($(PROGRAMS) e3aa914e) &&) cd test/availability && \
+	ETCD_BIN=$$etcd QUORUMKV_BIN=$$server QUORUMCTL_BIN=$${server%/*}/quorumctl QUORUMKV_AVAILABILITY=1 QUORUMKV_NO_SKIP=1 \
+	$(GO) test -timeout 0 -args $(SCENARIOS:%='-scenarios=%') $(MEMBERS:%=-members=%) $(SYSTEMS:%=-systems=%) $(PARALLEL:%=-rows=%) \
+	  $(DURATION:%=-duration=%) $(KILLS:%=-kills=%) $(SECURE:%=-secure=%) $(KEEPALIVE:%=-keepalive=%) $(MIXED:%=-mixed=% -old="$$old") \
+	  -logs='$(abspath $(LOGS))'
+
 drills-docker: build ## run the split-brain drill in containers; needs Docker (1 min)
 	test/drills/docker.sh
 
@@ -298,4 +306,4 @@ clean: ## remove bin/ and the data of make run
 .PHONY: help build run image image-kubeadm dist release docs quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
-	test-full programs unit-short e2e-short package-tests conditions
+	test-full programs unit-short e2e-short package-tests conditions availability

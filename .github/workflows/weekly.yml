@@ -26,6 +26,9 @@ jobs:
           - image
           - image-kubeadm
           - capacity SIZE=2
+          - availability
+          - availability SECURE=1 MIXED=1 SYSTEMS=quorumkv
+          - availability SCENARIOS=stability SYSTEMS=quorumkv PARALLEL=1
           - bench
           - bench-quick
           - bench-growth

@@ -1,0 +1,61 @@
+package availability
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/quorumkv/quorumkv/test/cluster"
+)
+
+// leaderObserver polls the members for the leader of each term. The servers' own counters of leader changes do not survive a restart.
+type leaderObserver struct {
+	cluster   *cluster.Cluster
+	firstTerm uint64
+
+	mu      sync.Mutex
+	leaders map[uint64]*cluster.Node // by term
+}
+
+func observeLeaders(s *system, term uint64) *leaderObserver {
+	o := &leaderObserver{cluster: s.cluster, firstTerm: term, leaders: map[uint64]*cluster.Node{term: s.members[leader].Node}}
+	for i, node := range s.cluster.Nodes {
+		client := pb.NewMaintenanceClient(s.cluster.Client(i).ActiveConnection()) // clientv3's Status dials for each call
+		s.background.Go(func() {
+			for sleep(s.t.Context(), 500*time.Millisecond) {
+				if status, err := client.Status(s.t.Context(), &pb.StatusRequest{}); err == nil && status.Leader == status.Header.MemberId {
+					o.record(status.RaftTerm, node)
+				}
+			}
+		})
+	}
+	return o
+}
+
+func (o *leaderObserver) record(term uint64, node *cluster.Node) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.leaders[term] = node
+}
+
+// await waits for a leader above the given term, and returns its term.
+func (o *leaderObserver) await(above uint64) uint64 {
+	node, term := o.cluster.LeaderAfter(above)
+	o.record(term, o.cluster.Nodes[node])
+	return term
+}
+
+// count returns how often another member has become the leader, and how far the term has advanced.
+func (o *leaderObserver) count() (changes int, terms uint64) {
+	lastTerm := o.await(0)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	var sequence []*cluster.Node
+	for _, term := range slices.Sorted(maps.Keys(o.leaders)) {
+		sequence = append(sequence, o.leaders[term])
+	}
+	return len(slices.Compact(sequence)) - 1, lastTerm - o.firstTerm
+}

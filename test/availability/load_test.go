@@ -1,0 +1,155 @@
+package availability
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+)
+
+const (
+	requestInterval = 20 * time.Millisecond // puts and gets alternate
+	denseInterval   = 5 * time.Millisecond  // puts only
+	warmUp          = 500 * time.Millisecond
+	requestDeadline = 5 * time.Second
+	prefix          = "load/"
+)
+
+// load is the client under observation. It is an open loop: no request waits for another.
+type load struct {
+	t       *testing.T
+	client  *clientv3.Client
+	dense   atomic.Bool // selects denseInterval
+	stop    context.CancelFunc
+	sending sync.WaitGroup
+
+	mu      sync.Mutex
+	history history
+	newest  request // the acknowledged put with the highest revision
+}
+
+func startLoad(s *system) *load {
+	client, err := clientv3.New(s.clientConfig)
+	testkit.Must(s.t, err)
+	s.t.Cleanup(func() { client.Close() })
+	ctx, stop := context.WithCancel(s.t.Context())
+	l := &load{t: s.t, client: client, stop: stop}
+	l.openWatches(s.members, false)
+	l.openWatches(s.members, true)
+	begin := time.Now()
+	for round := range time.Duration(leasesPerMember) { // spreads the renewals over their period, which is a third of the TTL
+		time.Sleep(round*leaseTTL/3/leasesPerMember - time.Since(begin))
+		l.holdLeases(s.members)
+	}
+	l.sending.Go(func() { l.generate(ctx) })
+	time.Sleep(warmUp)
+	return l
+}
+
+func (l *load) generate(ctx context.Context) {
+	for i, next := 0, time.Now(); sleep(ctx, time.Until(next)); i++ {
+		interval, send := requestInterval, func() { l.put(i) }
+		if l.dense.Load() {
+			interval = denseInterval
+		} else if i%2 == 1 {
+			send = l.get
+		}
+		l.sending.Go(send)
+		next = next.Add(interval)
+	}
+}
+
+// put writes a new key. Every eleventh value needs several packets; a prime number spreads these values over all members.
+func (l *load) put(i int) {
+	size := 256
+	if i%11 == 0 {
+		size = 4096
+	}
+	l.send(func(ctx context.Context, r *request) error {
+		r.isPut, r.key = true, fmt.Sprint(prefix, i)
+		response, err := l.client.Put(ctx, r.key, randomValue(size))
+		if err == nil {
+			r.member, r.revision = response.Header.MemberId, response.Header.Revision
+		}
+		return err
+	})
+}
+
+// get reads the key of the newest acknowledged put.
+func (l *load) get() {
+	l.send(func(ctx context.Context, r *request) error {
+		response, err := l.client.Get(ctx, cmp.Or(r.key, prefix), clientv3.WithKeysOnly())
+		if err == nil {
+			r.member = response.Header.MemberId
+			if len(response.Kvs) > 0 {
+				r.revision = response.Kvs[0].ModRevision
+			}
+		}
+		return err
+	})
+}
+
+// send records a request, which starts with the key of the newest acknowledged put.
+func (l *load) send(do func(context.Context, *request) error) {
+	ctx, cancel := context.WithTimeout(l.t.Context(), requestDeadline)
+	defer cancel()
+	l.mu.Lock()
+	r := request{start: time.Now(), key: l.newest.key, minRevision: l.newest.revision}
+	l.mu.Unlock()
+	r.err = do(ctx, &r)
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r.end = time.Now()
+	l.history.requests = append(l.history.requests, r)
+	if r.isAcknowledgedPut() && r.revision > l.newest.revision {
+		l.newest = r
+	}
+}
+
+// snapshot returns the history so far. It can share the requests and events, because they are only appended to.
+func (l *load) snapshot() history {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	h := l.history
+	h.watches = slices.Clone(h.watches)
+	return h
+}
+
+const anyMember = 0
+
+// awaitPut waits until a member acknowledges a put that is sent from now on, and returns the time of the acknowledgement.
+func (l *load) awaitPut(member uint64) (acknowledged time.Time) {
+	earlier, now := len(l.snapshot().requests), time.Now()
+	testkit.Eventually(l.t, "a put succeeds", func() bool {
+		return slices.ContainsFunc(l.snapshot().requests[earlier:], func(r request) bool {
+			acknowledged = r.end
+			return r.isAcknowledgedPut() && r.start.After(now) && (member == anyMember || member == r.member)
+		})
+	})
+	return acknowledged
+}
+
+// finish ends the load once puts succeed, and waits for the outstanding responses and events.
+func (l *load) finish() history {
+	l.awaitPut(anyMember)
+	l.stop()
+	l.sending.Wait()
+	testkit.Eventually(l.t, "all watches deliver the last put", func() bool { return l.watchedRevision() >= l.newest.revision })
+	return l.snapshot()
+}
+
+func randomValue(size int) string {
+	value := make([]byte, size)
+	rand.Read(value)
+	return string(value)
+}

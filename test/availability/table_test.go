@@ -1,0 +1,97 @@
+package availability
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumkv/quorumkv/test/cluster"
+)
+
+// result is one system's part of a row.
+type result struct {
+	experience
+	failovers     []failover
+	leaderChanges int
+	terms         uint64
+	recovery      time.Duration
+	findings      string
+}
+
+// A column's cell is empty if the figure does not apply.
+var columns = []struct {
+	title string
+	cell  func(*result) string
+}{
+	{"Pause, s", pauseCell},
+	{"Bad, %", func(r *result) string { return fmt.Sprintf("%.0f", r.badPercent) }},
+	{"Bad in second half, %", func(r *result) string { return fmt.Sprintf("%.1f", r.lateBadPercent) }},
+	{"Median put, ms", func(r *result) string { return fmt.Sprint(r.latePut.Milliseconds()) }},
+	{"Leader changes", func(r *result) string { return fmt.Sprint(r.leaderChanges) }},
+	{"Terms", func(r *result) string { return fmt.Sprint(r.terms) }},
+	{"Split votes", splitVotesCell},
+	{"Leases lost", func(r *result) string { return fmt.Sprint(r.leasesLost) }},
+	{"Plain watch, s", func(r *result) string { return seconds(r.plainDelay, 1) }},
+	{"Require-leader watch, s", func(r *result) string { return seconds(r.requireLeaderDelay, 1) }},
+	{"Recovery, s", func(r *result) string { return seconds(r.recovery, 1) }},
+	{"`doctor`", func(r *result) string { return r.findings }},
+}
+
+func seconds(d time.Duration, decimals int) string { return fmt.Sprintf("%.*f", decimals, d.Seconds()) }
+
+func pauseCell(r *result) string {
+	if len(r.failovers) == 0 {
+		return seconds(r.pause, 2)
+	}
+	var pauses []time.Duration
+	for _, f := range r.failovers {
+		pauses = append(pauses, f.pause)
+	}
+	return seconds(median(pauses), 3)
+}
+
+func splitVotesCell(r *result) string {
+	if len(r.failovers) == 0 {
+		return ""
+	}
+	var sum uint64
+	for _, f := range r.failovers {
+		sum += f.splitVotes
+	}
+	return fmt.Sprint(sum)
+}
+
+func table(programs []cluster.Program, rows []*row) string {
+	var names []string
+	for _, program := range programs {
+		names = append(names, strings.Replace(program.Name, "quorumkv", "QuorumKV", 1))
+	}
+	titles := []string{"Scenario (" + strings.Join(names, " / ") + ")", "Members"}
+	for _, column := range columns {
+		titles = append(titles, column.title)
+	}
+	lines := []string{tableLine(titles), tableLine(slices.Repeat([]string{"---"}, len(titles)))}
+	for _, r := range rows {
+		lines = append(lines, r.markdown())
+	}
+	return strings.Join(lines, "")
+}
+
+func (r *row) markdown() string {
+	cells := []string{r.name, fmt.Sprint(r.members)}
+	for _, column := range columns {
+		var figures []string
+		for _, res := range r.results {
+			if res == nil {
+				figures = append(figures, "failed")
+			} else if figure := column.cell(res); figure != "" {
+				figures = append(figures, figure)
+			}
+		}
+		cells = append(cells, strings.Join(figures, " / "))
+	}
+	return tableLine(cells)
+}
+
+func tableLine(cells []string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
