@@ -15,6 +15,8 @@ type placer struct {
 	host     placerHost
 	policy   *placement.Policy
 	progress *progressMonitor
+	commits  *commitWatchdog
+	sender   *snapshotSender
 
 	ran  time.Duration
 	held bool // as last logged
@@ -22,6 +24,15 @@ type placer struct {
 	// A candidate must have stored the older of two samples of the commit index.
 	olderCommit, newerCommit uint64
 	sampled                  time.Duration
+
+	awaited awaitedEntry
+}
+
+// awaitedEntry is the entry whose commit the leader is timing.
+type awaitedEntry struct {
+	term, index      uint64
+	since            time.Duration
+	waited, previous time.Duration // for this entry so far, and for the entry that was timed before
 }
 
 // placerHost is what the placer needs from the node.
@@ -33,6 +44,7 @@ type placerHost interface {
 // PeerPinged takes a peer's response to a ping. The report is nil if the peer runs an older build.
 func (n *Node) PeerPinged(id uint64, roundTrip time.Duration, report *peerpb.Report) {
 	n.meter.Pinged(n.env.Clock.Now(), id, roundTrip, report)
+	n.succession.leaderResigned(report.GetResignedTerm())
 }
 
 // tick takes the status that the node has published last.
@@ -44,19 +56,33 @@ func (p *placer) tick(now time.Duration, s *Status) {
 	if now-p.sampled >= impairedElections*p.cfg.electionTimeout() {
 		p.olderCommit, p.newerCommit, p.sampled = p.newerCommit, s.Commit, now
 	}
-	p.cfg.Report(p.policy.Observe(now, placement.State{
-		Leader: s.Leader, Term: s.Term, Voters: p.mem.voters(),
+	congested := p.congested(now, s.Commit)
+	report := p.policy.Observe(now, placement.State{
+		Leader: s.Leader, Term: s.Term, Voters: p.mem.voters(), SendsSnapshot: len(p.sender.streams) > 0, Congested: congested,
 		CanLead: s.Ready && s.DiskStall == 0 && !s.LowOnSpace && s.Damage == "" && !p.progress.appliesLate(),
 		KeepsUp: func(id uint64) bool {
 			return !p.progress.leftBehind(id, s.Term) && p.progress.replicating[id].index >= p.olderCommit
 		},
-	}))
+	})
+	if !p.cfg.ManualPlacement && p.leads() && s.Ready && !p.host.transferring() && !p.commits.resigned() && p.view.Settled() {
+		p.move(now, congested)
+	}
+	if p.commits.resigned() {
+		report.ResignedTerm = p.term // responses to pings do not queue behind Raft messages
+	}
+	p.cfg.Report(report)
 	held := p.leads() && p.policy.Held(now)
 	if held && !p.held {
 		p.logger.Info("leadership was moved here manually: it stays even if this member is slow", "for", placement.ManualHold)
 	}
 	p.held = held
-	if p.cfg.ManualPlacement || !p.leads() || !s.Ready || p.host.transferring() || !p.view.Settled() {
+}
+
+func (p *placer) move(now time.Duration, congested bool) {
+	if congested {
+		if p.policy.Resigns(now, p.mem.voters()) {
+			p.commits.resign("this member's link is congested or loses packets")
+		}
 		return
 	}
 	if target, why := p.policy.Choose(now); target != 0 {
@@ -67,4 +93,19 @@ func (p *placer) tick(now time.Duration, s *Status) {
 			}
 		})
 	}
+}
+
+// congested reports whether a commit takes so long that no follower could catch up for an ordinary transfer, and leases are in danger. A
+// large backlog does not count: it explains the delay, and would have to cross the same links again.
+func (p *placer) congested(now time.Duration, commit uint64) bool {
+	a, last := &p.awaited, p.mem.last()
+	switch {
+	case a.term != p.term || !p.leads() || commit >= last:
+		*a = awaitedEntry{term: p.term, index: last, since: now}
+	case commit >= a.index:
+		*a = awaitedEntry{term: p.term, index: last, since: now, previous: a.waited}
+	default:
+		a.waited = now - a.since
+	}
+	return max(a.waited, a.previous) >= p.cfg.electionTimeout()/2 && transmissionTime(p.mem.size(commit, last)) < requestTimeoutBase
 }

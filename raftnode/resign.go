@@ -28,24 +28,25 @@ const (
 // leader indefinitely.
 //
 // The watchdog acts only while the followers that respond and have nothing to store or apply are a quorum. Otherwise the followers are the
-// cause, or could not elect a leader. An ordinary transfer would wait for its target to catch up, so the leader tells the most advanced
-// follower to campaign at once. Safety does not depend on any of this, because it only starts an election.
+// cause, or could not elect a leader. An ordinary transfer would wait for its target to catch up. A leader that resigns instead
+// stops its heartbeats and tells its followers, which react as if it had exited; see succession. Safety does not depend on any of this,
+// because it only drops messages and starts an election. Commands that only the old leader has are sent to the next leader.
 //
 // Times are on the pause-safe clock.
 type commitWatchdog struct {
 	*replica
-	host  interface{ bestTransferee(tried []uint64) uint64 }
-	live  *liveness
-	meter *placement.Meter
+	stall      *walWatchdog
+	succession *succession
+	live       *liveness
+	meter      *placement.Meter
 
 	busy map[uint64]bool // by follower, from its latest heartbeat response
 
 	commit   uint64        // the index that has to advance
 	deadline time.Duration // for that; 0 while the watchdog has no reason to wait
 
-	backoff      int
-	resignedTerm uint64
-	resignedAt   time.Duration
+	backoff    int
+	resignedAt time.Duration
 }
 
 func (w *commitWatchdog) received(m *peerpb.Message) {
@@ -55,6 +56,10 @@ func (w *commitWatchdog) received(m *peerpb.Message) {
 }
 
 func (w *commitWatchdog) tick() {
+	if w.resigned() {
+		w.announce()
+		return
+	}
 	idle := func(id uint64) bool { return id != w.self.Member && w.live.alive(id) && !w.busy[id] }
 	if !w.leads() || !w.mem.voters().Elect(idle) {
 		w.deadline = 0
@@ -67,8 +72,8 @@ func (w *commitWatchdog) tick() {
 		w.commit = commit
 		w.deadline = now + w.timeout(now)
 	case now >= w.deadline:
-		w.deadline = now + w.cfg.electionTimeout() // the message may get lost
-		w.resign(now)
+		w.deadline, w.backoff = 0, min(w.backoff+1, maxResignBackoff)
+		w.resign("the followers get heartbeats but no entries; check the MTU and the firewall of this host")
 	}
 }
 
@@ -77,26 +82,36 @@ func (w *commitWatchdog) timeout(now time.Duration) time.Duration {
 	if now-w.resignedAt > resignMemory*base<<w.backoff {
 		w.backoff = 0
 	}
-	transmission := time.Duration(w.mem.size(w.commit, w.mem.last())) * (time.Second / slowLinkRate)
+	transmission := transmissionTime(w.mem.size(w.commit, w.mem.last()))
 	roundTrip := w.meter.RoundTrip(w.env.Clock.Now(), w.mem.voters(), 0)
 	return min(base+transmission+resignRoundTrips*roundTrip, w.cfg.requestTimeout()) << w.backoff
 }
 
-func (w *commitWatchdog) resign(now time.Duration) {
-	successor := w.host.bestTransferee(nil)
-	if successor == 0 {
-		return
+func transmissionTime(bytes uint64) time.Duration {
+	return time.Duration(bytes) * (time.Second / slowLinkRate)
+}
+
+func (w *commitWatchdog) resign(reason string) {
+	w.logger.Warn("resigning as the leader", "reason", reason, "term", w.term)
+	w.succession.resignedTerm = w.term
+	w.announce()
+}
+
+// resigned reports whether this member has resigned, and raft has not made it a follower yet.
+func (w *commitWatchdog) resigned() bool { return w.leads() && w.succession.resignedTerm == w.term }
+
+// announce attaches the news to a message that raft ignores. A follower of an older build ignores the news too, and times out.
+func (w *commitWatchdog) announce() {
+	w.resignedAt = w.live.now()
+	w.stall.silence()
+	for _, id := range w.mem.voters() {
+		if id != w.self.Member {
+			w.send(id, &peerpb.Message{Body: &peerpb.Message_Raft{Raft: raftmsg.LeaderAck(w.self.Member, id, w.term, 0)}, ResignedTerm: w.term})
+		}
 	}
-	if w.resignedTerm != w.term {
-		w.resignedTerm, w.backoff = w.term, min(w.backoff+1, maxResignBackoff)
-		w.logger.Warn("resigning as the leader: the followers get heartbeats but no entries; check the MTU and the firewall of this host",
-			"successor", w.nameOf(successor), "term", w.term)
-	}
-	w.resignedAt = now
-	w.transmit(raftmsg.Resign(w.self.Member, successor, w.term))
 }
 
 // abstains reports whether raft's clock must stop, so that the other members campaign first.
 func (w *commitWatchdog) abstains() bool {
-	return w.resignedTerm != 0 && w.leader == 0 && w.live.now()-w.resignedAt < abstainElections*w.cfg.electionTimeout()
+	return w.resignedAt != 0 && w.leader == 0 && w.live.now()-w.resignedAt < abstainElections*w.cfg.electionTimeout()
 }

@@ -12,7 +12,7 @@ import (
 // slotsPerTick sets the part of a slot that allows for the survivors noticing the exit at different times.
 const slotsPerTick = 5
 
-// succession elects a leader quickly after the leader's process has exited. The surviving voters start pre-votes in turn, in the order of
+// succession elects a leader quickly after the leader has exited or resigned. The other voters start pre-votes in turn, in the order of
 // their IDs and one slot apart, instead of after raft's random delay.
 //
 // Two pre-votes that both succeed would split the vote. So a member that receives the pre-vote of a viable candidate skips its next turn. If
@@ -26,7 +26,11 @@ type succession struct {
 	stall *walWatchdog
 	meter *placement.Meter
 
-	endedTerm uint64 // whose leader has exited
+	// resignedTerm is the last term whose leader has resigned. That leader's link may be poor, so members pass the news on, and ignore the
+	// heartbeats that are still on their way.
+	resignedTerm uint64
+
+	endedTerm uint64 // whose leader has exited or resigned
 	until     time.Duration
 	offset    time.Duration // of this member's turn in a round
 	round     time.Duration
@@ -39,12 +43,21 @@ type succession struct {
 func (n *Node) PeerGone(id uint64) {
 	n.live.peerExited(id)
 	if !n.stopped && n.raw != nil && id == n.raw.BasicStatus().Lead && id != n.self.Member {
-		n.succession.begin(id)
+		n.succession.begin("the leader's process has exited")
 	}
 }
 
-func (s *succession) begin(leader uint64) {
-	s.logger.Info("the leader's process has exited: not waiting for the election timeout", "leader", s.nameOf(leader),
+// leaderResigned takes the news that the leader of a term has resigned.
+func (s *succession) leaderResigned(term uint64) {
+	if term > s.resignedTerm && !s.stopped && s.started && s.raw != nil && term == s.raw.BasicStatus().GetTerm() {
+		s.resignedTerm = term
+		s.begin("the leader has resigned")
+	}
+}
+
+func (s *succession) begin(cause string) {
+	leader := s.raw.BasicStatus().Lead
+	s.logger.Info(cause+": not waiting for the election timeout", "leader", s.nameOf(leader),
 		"leader-id", hex(leader), "term", s.term)
 	_ = s.raw.ForgetLeader() // the error says that proposals are dropped, and this is none
 	s.schedule()
@@ -87,6 +100,8 @@ func (s *succession) campaignAfter(delay time.Duration) {
 // admits reports whether raft may see a message.
 func (s *succession) admits(m *raftpb.Message) bool {
 	switch m.GetType() {
+	case raftpb.MsgApp, raftpb.MsgHeartbeat:
+		return m.GetTerm() != s.resignedTerm || m.GetTerm() != s.term
 	case raftpb.MsgPreVote:
 		// Comparing indexes is enough for a heuristic, because the survivors have followed the same leader.
 		last := s.host.lastIndex()

@@ -14,9 +14,10 @@ const (
 	manualTransfers = "leadership transfers to random members"
 	grayTrials      = "gray failures that the cluster worked around"
 
-	impairedLimit  = 4 * electionTimeout  // until a member that cannot serve says so
-	placementLimit = 14 * electionTimeout // for the detection and the first waiting period
-	slowDisk       = 400 * time.Millisecond
+	impairedLimit   = 4 * electionTimeout  // until a member that cannot serve says so
+	placementLimit  = 14 * electionTimeout // for the detection and the first waiting period
+	slowDisk        = 400 * time.Millisecond
+	congestionDelay = 700 * time.Millisecond
 )
 
 // transfers move leadership to random members in the first phase, because placement makes transfers routine.
@@ -77,13 +78,15 @@ func (w *world) grayTrial() {
 		return
 	}
 	g := &grayFailure{world: w, lead: w.leaderNode(), term: w.leaderNode().stat.Term}
-	kinds := []func(){g.blockedLeader, g.blockedEverywhere, g.busyFollowers, g.brokenLink, g.slowLeader, g.slowWhileLeading, g.equallySlow, g.exit}
+	kinds := []func(){
+		g.blockedLeader, g.blockedEverywhere, g.busyFollowers, g.brokenLink, g.slowLeader, g.slowWhileLeading, g.equallySlow, g.exit, g.congestedLeader,
+	}
 	kind := w.seed / 4 % uint64(len(kinds))
 	w.trace.event(w.queue.now, g.lead.id, "trial: gray failure", kind)
 	kinds[kind]()
 
 	w.net.heal()
-	w.net.lose, w.slowDisk = nil, nil
+	w.net.lose, w.slowDisk, w.net.congested = nil, nil, 0
 	w.within(w.opt.Heal, func() bool {
 		return w.converged() && w.everyNode(func(n *node) bool { return !n.stat.Impaired })
 	}, "a gray failure has ended, and the nodes did not all recover")
@@ -155,6 +158,25 @@ func (g *grayFailure) slowLeader() {
 		g.violation("a write through a follower waits for the leader's slow disk")
 	}
 	g.expectChanges(placementLimit, 1, 1)
+}
+
+// congestedLeader has to hand over before the ordinary waiting period ends.
+func (g *grayFailure) congestedLeader() {
+	g.net.congested = g.lead.id
+	g.wait(3 * electionTimeout)
+	for range 30 {
+		g.put(g.lead)
+		g.wait(electionTimeout / 10)
+	}
+	g.expectChanges(electionTimeout/2, 1, 1)
+	g.expectChanges(placementLimit, 1, 1)
+}
+
+func (n *network) congestion(l link) time.Duration {
+	if l.from == n.congested {
+		return congestionDelay
+	}
+	return 0
 }
 
 // slowWhileLeading makes whichever node leads slow. Each node may be tried once.

@@ -36,10 +36,13 @@ func (w *world) healthTrial() {
 	switch w.rng.IntN(5) {
 	case 0:
 		w.net.lose = func(l link, m *peerpb.Message) bool { return l.to == follower.id && replicates(m) }
-	case 1: // a leader that cannot resign either
-		w.net.lose = func(l link, m *peerpb.Message) bool {
-			return l.from == lead.id && (replicates(m) || m.GetRaft().GetType() == raftpb.MsgTimeoutNow)
+	case 1: // the leader cannot commit, and does not resign because too few followers are idle
+		followers := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n == lead })
+		stalled := followers[:len(followers)/2]
+		for _, n := range stalled {
+			n.stall("wal", time.Hour)
 		}
+		w.net.lose = func(l link, m *peerpb.Message) bool { return !slices.Contains(stalled, w.node(l.to)) && replicates(m) }
 	case 2:
 		follower.stall("wal", time.Hour)
 	case 3:

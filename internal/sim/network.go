@@ -26,6 +26,8 @@ type network struct {
 	narrow narrowLink
 	// constant replaces the random delay of messages in a trial, unless it is 0.
 	constant time.Duration
+	// congested is the node whose messages queue for congestionDelay in a trial, or 0.
+	congested uint64
 }
 
 // link is one direction between two nodes, by their ids.
@@ -57,7 +59,7 @@ func (n *network) send(sender *node, to uint64, m *peerpb.Message) {
 	e.reached = sender.met[to]
 	deliver := func() { n.deliver(e) }
 	if !n.w.faulty {
-		n.w.queue.after(n.delay()+n.narrow.transit(m, n.w.queue.now), deliver)
+		n.w.queue.after(n.delay()+n.congestion(l)+n.narrow.transit(m, n.w.queue.now), deliver)
 		return
 	}
 	copies := 1

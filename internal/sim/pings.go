@@ -11,7 +11,7 @@ func (n *node) ping(life int) {
 	roundTrip := 2 * cmp.Or(w.net.constant, w.opt.DelayMean)
 	for _, peer := range w.nodes {
 		if peer.id != n.id && peer.raft != nil && !peer.paused && !w.net.cut[link{n.id, peer.id}] {
-			n.raft.PeerPinged(peer.id, roundTrip, peer.report)
+			n.raft.PeerPinged(peer.id, roundTrip+w.net.congestion(link{n.id, peer.id})+w.net.congestion(link{peer.id, n.id}), peer.report)
 		}
 	}
 	w.queue.after(time.Second+roundTrip, n.living(life, func() { n.ping(life) }))

@@ -21,18 +21,6 @@ func TestHandMadeMessages(t *testing.T) {
 		}
 	})
 
-	t.Run("Resign elects a follower that lacks the leader's last entry", func(t *testing.T) {
-		c := newCluster(t, 3, voters(1, 2, 3))
-		leader := c.elect(1, 1, 2, 3)
-		c.lost = func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgApp }
-		leader.put(1)
-		c.run(1, 2, 3)
-		c.node(2).step(raftmsg.Resign(1, 2, leader.term()))
-		if c.run(1, 2, 3); c.leader(1, 2, 3) != 2 {
-			t.Errorf("member %d leads", c.leader(1, 2, 3))
-		}
-	})
-
 	t.Run("Commit advances the commit index and keeps later entries", func(t *testing.T) {
 		_, leader, follower := withUncommittedEntries(t)
 		last := follower.last().GetIndex()

@@ -553,6 +553,7 @@ type Report struct {
 	// The last transfer that an operator has requested from the sender, and the term in which the sender led.
 	ManualTarget  uint64 `protobuf:"fixed64,6,opt,name=manual_target,json=manualTarget,proto3" json:"manual_target,omitempty"`
 	ManualTerm    uint64 `protobuf:"varint,7,opt,name=manual_term,json=manualTerm,proto3" json:"manual_term,omitempty"`
+	ResignedTerm  uint64 `protobuf:"varint,8,opt,name=resigned_term,json=resignedTerm,proto3" json:"resigned_term,omitempty"` // as in Message
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -632,6 +633,13 @@ func (x *Report) GetManualTarget() uint64 {
 func (x *Report) GetManualTerm() uint64 {
 	if x != nil {
 		return x.ManualTerm
+	}
+	return 0
+}
+
+func (x *Report) GetResignedTerm() uint64 {
+	if x != nil {
+		return x.ResignedTerm
 	}
 	return 0
 }
@@ -2171,6 +2179,7 @@ type Message struct {
 	LowOnSpace    bool           `protobuf:"varint,20,opt,name=low_on_space,json=lowOnSpace,proto3" json:"low_on_space,omitempty"`        // with a heartbeat response
 	Busy          bool           `protobuf:"varint,21,opt,name=busy,proto3" json:"busy,omitempty"`                                        // with a heartbeat response: the sender still has entries or a snapshot to store or apply
 	LeftBehind    bool           `protobuf:"varint,22,opt,name=left_behind,json=leftBehind,proto3" json:"left_behind,omitempty"`          // with a heartbeat: the cluster makes progress without the receiver
+	ResignedTerm  uint64         `protobuf:"varint,23,opt,name=resigned_term,json=resignedTerm,proto3" json:"resigned_term,omitempty"`    // with a Raft message: the last term whose leader has resigned, as far as the sender knows
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2394,6 +2403,13 @@ func (x *Message) GetLeftBehind() bool {
 		return x.LeftBehind
 	}
 	return false
+}
+
+func (x *Message) GetResignedTerm() uint64 {
+	if x != nil {
+		return x.ResignedTerm
+	}
+	return 0
 }
 
 type isMessage_Body interface {
@@ -3541,7 +3557,7 @@ const file_peer_proto_rawDesc = "" +
 	"\vPingRequest\"\\\n" +
 	"\fPingResponse\x12\x1a\n" +
 	"\bnewcomer\x18\x01 \x01(\fR\bnewcomer\x120\n" +
-	"\x06report\x18\x02 \x01(\v2\x18.quorumkv.peer.v1.ReportR\x06report\"\xc5\x02\n" +
+	"\x06report\x18\x02 \x01(\v2\x18.quorumkv.peer.v1.ReportR\x06report\"\xea\x02\n" +
 	"\x06Report\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x19\n" +
 	"\bcan_lead\x18\x02 \x01(\bR\acanLead\x12P\n" +
@@ -3551,7 +3567,8 @@ const file_peer_proto_rawDesc = "" +
 	"latency_ns\x18\x05 \x01(\x03R\tlatencyNs\x12#\n" +
 	"\rmanual_target\x18\x06 \x01(\x06R\fmanualTarget\x12\x1f\n" +
 	"\vmanual_term\x18\a \x01(\x04R\n" +
-	"manualTerm\x1a?\n" +
+	"manualTerm\x12#\n" +
+	"\rresigned_term\x18\b \x01(\x04R\fresignedTerm\x1a?\n" +
 	"\x11RoundTripsNsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"_\n" +
@@ -3722,7 +3739,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x05Event\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
-	"\amembers\x18\x03 \x03(\x06R\amembers\"\xbe\t\n" +
+	"\amembers\x18\x03 \x03(\x06R\amembers\"\xe3\t\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x06R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x06R\x02to\x12%\n" +
@@ -3751,7 +3768,8 @@ const file_peer_proto_rawDesc = "" +
 	"lowOnSpace\x12\x12\n" +
 	"\x04busy\x18\x15 \x01(\bR\x04busy\x12\x1f\n" +
 	"\vleft_behind\x18\x16 \x01(\bR\n" +
-	"leftBehindB\x06\n" +
+	"leftBehind\x12#\n" +
+	"\rresigned_term\x18\x17 \x01(\x04R\fresignedTermB\x06\n" +
 	"\x04body\"S\n" +
 	"\tRequestID\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x14\n" +

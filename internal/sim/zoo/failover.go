@@ -58,6 +58,11 @@ var failoverBugs = []Bug{
 		Edits: []mutant.Edit{{File: "raftnode/propose.go", Old: "n.stall.slow()", New: "false"}},
 	},
 	{
+		Name:  "congested-leader-waits",
+		What:  "A leader that can hardly commit waits as long as one that is only slow.",
+		Edits: []mutant.Edit{{File: "raftnode/placer.go", Old: "congested := p.congested(now, s.Commit)", New: "congested := false"}},
+	},
+	{
 		Name:  "leadership-oscillates-under-load",
 		What:  "A member forgets that it was slow as the leader, so leadership circles if leading makes a member slow.",
 		Edits: []mutant.Edit{{File: placementPolicy, Old: "now < p.slowUntil", New: "false"}},
@@ -75,7 +80,7 @@ var failoverBugs = []Bug{
 	{
 		Name:  "one-way-link-counts",
 		What:  "A link counts although it works in one direction only, so a follower stays cut off.",
-		Edits: []mutant.Edit{{File: "raftnode/internal/placement/meter.go", Old: "ok || p.report == nil", New: "ok || true"}},
+		Edits: []mutant.Edit{{File: "raftnode/internal/placement/meter.go", Old: "mutual || p.report == nil", New: "mutual || true"}},
 	},
 	{
 		Name:  "manual-transfer-undone",

@@ -68,8 +68,8 @@ func (m *Meter) fresh(now time.Duration, id uint64) (peer, bool) {
 // measure returns a report with this member's links and latency.
 //
 // A link counts if pings succeed in both directions, and has the longer of the two round trips: a process that is short of CPU responds
-// late, whereas its own pings can look fast.
-func (m *Meter) measure(now time.Duration, voters apply.Voters) *peerpb.Report {
+// late, whereas its own pings can look fast. If slow commits already show congestion, one slow or overdue ping is enough.
+func (m *Meter) measure(now time.Duration, voters apply.Voters, congested bool) *peerpb.Report {
 	if now-m.sampled >= time.Second {
 		m.syncs.add(m.lastSync)
 		m.lastSync, m.sampled = 0, now
@@ -77,14 +77,21 @@ func (m *Meter) measure(now time.Duration, voters apply.Voters) *peerpb.Report {
 	r := &peerpb.Report{Links: []uint64{m.self}, RoundTripsNs: map[uint64]int64{}}
 	roundTrips := []int64{0}
 	for _, id := range voters {
-		p, ok := m.fresh(now, id)
-		if !ok {
+		p, known := m.peers[id]
+		if !known {
 			continue
 		}
-		r.RoundTripsNs[id] = int64(p.roundTrips.high())
-		if back, ok := p.report.GetRoundTripsNs()[m.self]; ok || p.report == nil {
-			r.Links, roundTrips = append(r.Links, id), append(roundTrips, max(r.RoundTripsNs[id], back))
+		back, mutual := p.report.GetRoundTripsNs()[m.self]
+		roundTrip := p.roundTrips.high()
+		if _, fresh := m.fresh(now, id); !fresh {
+			roundTrip = reportUnits * m.unit
+		} else if r.RoundTripsNs[id] = int64(roundTrip); mutual || p.report == nil {
+			r.Links = append(r.Links, id)
 		}
+		if congested {
+			roundTrip = max(roundTrip, p.roundTrips[len(p.roundTrips)-1], now-p.responded-m.unit)
+		}
+		roundTrips = append(roundTrips, max(int64(roundTrip), back))
 	}
 	slices.Sort(roundTrips)
 	r.LatencyNs = int64(m.Sync()) + roundTrips[min(voters.Quorum(), len(roundTrips))-1]

@@ -24,6 +24,8 @@ const (
 	slowFactor = 4
 	// slowMemory is for how long a former leader reports its latency as the leader, unless it leads again.
 	slowMemory = 24 * time.Hour
+	// urgency divides the waiting periods of a congested leader.
+	urgency = 5
 	// ManualHold is for how long a leader that an operator has chosen ignores its slowness.
 	ManualHold = 10 * time.Minute
 )
@@ -43,6 +45,11 @@ type State struct {
 	Voters       apply.Voters
 	// CanLead is false while the member is not ready, or its disk or its applies are stalled.
 	CanLead bool
+	// SendsSnapshot excuses slowness: a snapshot loads the leader, and a new leader would start it again.
+	SendsSnapshot bool
+	// Congested is set on a leader that takes very long to commit small writes. Its own link then explains why a follower lags, or
+	// has lost its link to the leader.
+	Congested bool
 	// KeepsUp reports, on the leader, whether a follower stores the committed entries.
 	KeepsUp func(id uint64) bool
 }
@@ -65,16 +72,16 @@ type Policy struct {
 }
 
 type candidate struct {
-	id     uint64
-	report *peerpb.Report
-	reason Reason
-	since  time.Duration
+	id                uint64
+	report            *peerpb.Report
+	moreLinks, faster bool
+	since             time.Duration
 }
 
 // NewPolicy returns a Policy that reads a Meter.
 func NewPolicy(m *Meter) *Policy { return &Policy{meter: m} }
 
-// Observe updates the candidates, and returns the immutable report for this member's peers.
+// Observe updates the candidates, and returns a new report for this member's peers.
 func (p *Policy) Observe(now time.Duration, s State) *peerpb.Report {
 	if now-p.observed > p.meter.unit { // the process was paused
 		p.candidates = nil
@@ -82,7 +89,7 @@ func (p *Policy) Observe(now time.Duration, s State) *peerpb.Report {
 	p.observed = now
 	p.followLeader(now, s)
 
-	p.own = p.meter.measure(now, s.Voters)
+	p.own = p.meter.measure(now, s.Voters, s.Congested)
 	p.own.Term, p.own.CanLead, p.own.ManualTerm, p.own.ManualTarget = s.Term, s.CanLead, p.manualTerm, p.manualTarget
 	if s.Leader != p.meter.self && now < p.slowUntil {
 		p.own.LatencyNs = max(p.own.LatencyNs, p.slowLatency)
@@ -95,8 +102,8 @@ func (p *Policy) Observe(now time.Duration, s State) *peerpb.Report {
 	}
 	for _, id := range s.Voters {
 		peer, _ := p.meter.fresh(now, id)
-		c := candidate{id: id, report: peer.report, reason: p.advantage(now, s, peer.report), since: now}
-		if c.reason == "" || !s.KeepsUp(id) {
+		c := candidate{id: id, report: peer.report, since: now}
+		if c.moreLinks, c.faster = p.compare(now, s, c.report); !c.moreLinks && !c.faster || !s.Congested && !s.KeepsUp(id) {
 			continue
 		}
 		if i := slices.IndexFunc(previous, func(old candidate) bool { return old.id == id }); i >= 0 {
@@ -129,18 +136,14 @@ func (p *Policy) followLeader(now time.Duration, s State) {
 	}
 }
 
-// advantage returns why the sender of a report would be a better leader than this member, or "" if it would not.
-func (p *Policy) advantage(now time.Duration, s State, r *peerpb.Report) Reason {
-	linked := func(id uint64) bool { return slices.Contains(r.GetLinks(), id) }
-	switch {
-	case !r.GetCanLead() || r.GetTerm() != s.Term || !s.Voters.Elect(linked):
-	case apply.Voters(p.own.Links).Count(linked) < len(p.own.Links):
-	case s.Voters.Count(linked) > len(p.own.Links):
-		return Links
-	case !p.Held(now) && p.own.LatencyNs >= max(int64(slowFloor), slowFactor*r.LatencyNs):
-		return Slowness
+// compare returns the advantages of a report's sender over this member. A voter that is unfit or lacks one of this member's links has none.
+func (p *Policy) compare(now time.Duration, s State, r *peerpb.Report) (moreLinks, faster bool) {
+	linked := func(id uint64) bool { return slices.Contains(r.GetLinks(), id) || s.Congested && id == p.meter.self }
+	if !r.GetCanLead() || r.GetTerm() != s.Term || !s.Voters.Elect(linked) || apply.Voters(p.own.Links).Count(linked) < len(p.own.Links) {
+		return false, false
 	}
-	return ""
+	slow := p.own.LatencyNs >= max(int64(slowFloor), slowFactor*r.LatencyNs)
+	return s.Voters.Count(linked) > len(p.own.Links), slow && !p.Held(now) && !s.SendsSnapshot
 }
 
 // Held reports whether an operator has recently chosen the current leader.
@@ -149,15 +152,37 @@ func (p *Policy) Held(now time.Duration) bool { return now < p.heldUntil }
 // Choose returns the best candidate whose waiting period has passed, or 0. The caller starts the transfer.
 func (p *Policy) Choose(now time.Duration) (target uint64, why Reason) {
 	for _, c := range p.candidates {
-		if now-c.since < p.losses.wait(now, c.id)*p.meter.unit {
-			continue
+		switch {
+		case now-c.since < p.wait(now, c.id):
+		case c.moreLinks:
+			return c.id, Links
+		default:
+			p.rememberSlowness(now)
+			return c.id, Slowness
 		}
-		if c.reason == Slowness {
-			p.slowLatency, p.slowUntil = p.own.LatencyNs, now+slowMemory
-		}
-		return c.id, c.reason
 	}
 	return 0, ""
+}
+
+// Resigns reports whether a congested leader should resign. It shortens the waiting periods. The faster candidate has to campaign without
+// catching up, so it needs a quorum without this member.
+func (p *Policy) Resigns(now time.Duration, voters apply.Voters) bool {
+	for _, c := range p.candidates {
+		electable := voters.Elect(func(id uint64) bool { return id != p.meter.self && slices.Contains(c.report.Links, id) })
+		if c.faster && electable && urgency*(now-c.since) >= p.wait(now, c.id) {
+			p.rememberSlowness(now)
+			return true
+		}
+	}
+	return false
+}
+
+func (p *Policy) wait(now time.Duration, id uint64) time.Duration {
+	return p.losses.wait(now, id) * p.meter.unit
+}
+
+func (p *Policy) rememberSlowness(now time.Duration) {
+	p.slowLatency, p.slowUntil = p.own.LatencyNs, now+slowMemory
 }
 
 // Failed records that a target has not taken over. All waiting periods start again, because the attempt has paused writes.

@@ -60,11 +60,3 @@ func ReadIndexResponse(request *raftpb.Message, leader, term, index uint64) *raf
 func NewerTerm(from, leader, term uint64) *raftpb.Message {
 	return &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: &from, To: &leader, Term: &term}
 }
-
-// Resign tells a follower to campaign although it lacks some of the leader's entries; see commitWatchdog.
-//
-// It relies on the follower campaigning without a pre-vote, on the other followers voting although they hear the leader, and on the leader
-// stepping down at the request for its vote.
-func Resign(leader, successor, term uint64) *raftpb.Message {
-	return &raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: &leader, To: &successor, Term: &term}
-}
