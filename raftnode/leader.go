@@ -28,6 +28,9 @@ func (n *Node) observe() {
 		n.notices.clear()
 		n.returnForwarded()
 		n.membership.steppedDown()
+		if n.term == oldTerm && n.mem.voters().Has(n.self.Member) {
+			n.succession.announce() // no quorum has responded, but late heartbeats may still hold the followers back
+		}
 	}
 	if n.leader != 0 {
 		n.requeueSent()

@@ -67,9 +67,7 @@ func (p *placer) tick(now time.Duration, s *Status) {
 	if !p.cfg.ManualPlacement && p.leads() && s.Ready && !p.host.transferring() && !p.commits.resigned() && p.view.Settled() {
 		p.move(now, congested)
 	}
-	if p.commits.resigned() {
-		report.ResignedTerm = p.term // responses to pings do not queue behind Raft messages
-	}
+	report.ResignedTerm = p.commits.succession.resignedTerm // responses to pings do not queue behind Raft messages
 	p.cfg.Report(report)
 	held := p.leads() && p.policy.Held(now)
 	if held && !p.held {

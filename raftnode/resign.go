@@ -6,7 +6,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/raftnode/internal/placement"
-	"github.com/quorumkv/quorumkv/raftnode/internal/raftmsg"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -57,7 +56,7 @@ func (w *commitWatchdog) received(m *peerpb.Message) {
 
 func (w *commitWatchdog) tick() {
 	if w.resigned() {
-		w.announce()
+		w.withdraw()
 		return
 	}
 	idle := func(id uint64) bool { return id != w.self.Member && w.live.alive(id) && !w.busy[id] }
@@ -78,7 +77,7 @@ func (w *commitWatchdog) tick() {
 }
 
 func (w *commitWatchdog) timeout(now time.Duration) time.Duration {
-	base := resignElections * w.cfg.electionTimeout()
+	base := resignElections * max(w.cfg.electionTimeout(), time.Second) // a reconnection takes as long with a short election timeout
 	if now-w.resignedAt > resignMemory*base<<w.backoff {
 		w.backoff = 0
 	}
@@ -93,22 +92,17 @@ func transmissionTime(bytes uint64) time.Duration {
 
 func (w *commitWatchdog) resign(reason string) {
 	w.logger.Warn("resigning as the leader", "reason", reason, "term", w.term)
-	w.succession.resignedTerm = w.term
-	w.announce()
+	w.withdraw()
 }
 
 // resigned reports whether this member has resigned, and raft has not made it a follower yet.
 func (w *commitWatchdog) resigned() bool { return w.leads() && w.succession.resignedTerm == w.term }
 
-// announce attaches the news to a message that raft ignores. A follower of an older build ignores the news too, and times out.
-func (w *commitWatchdog) announce() {
+// withdraw runs on every tick until raft steps down. A follower of an older build ignores the announcement, and times out.
+func (w *commitWatchdog) withdraw() {
 	w.resignedAt = w.live.now()
 	w.stall.silence()
-	for _, id := range w.mem.voters() {
-		if id != w.self.Member {
-			w.send(id, &peerpb.Message{Body: &peerpb.Message_Raft{Raft: raftmsg.LeaderAck(w.self.Member, id, w.term, 0)}, ResignedTerm: w.term})
-		}
-	}
+	w.succession.announce()
 }
 
 // abstains reports whether raft's clock must stop, so that the other members campaign first.

@@ -7,6 +7,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/raftnode/internal/placement"
+	"github.com/quorumkv/quorumkv/raftnode/internal/raftmsg"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 // slotsPerTick sets the part of a slot that allows for the survivors noticing the exit at different times.
@@ -44,6 +46,16 @@ func (n *Node) PeerGone(id uint64) {
 	n.live.peerExited(id)
 	if !n.stopped && n.raw != nil && id == n.raw.BasicStatus().Lead && id != n.self.Member {
 		n.succession.begin("the leader's process has exited")
+	}
+}
+
+// announce tells the other voters that this member has given up the current term. The news travels with a message that raft ignores.
+func (s *succession) announce() {
+	s.resignedTerm = s.term
+	for _, id := range s.mem.voters() {
+		if id != s.self.Member {
+			s.send(id, &peerpb.Message{Body: &peerpb.Message_Raft{Raft: raftmsg.LeaderAck(s.self.Member, id, s.term, 0)}, ResignedTerm: s.term})
+		}
 	}
 }
 
