@@ -18,8 +18,8 @@ func main() {
 	client, err := clientv3.New(clientv3.Config{
 		// Name all members, so that others are asked when one is down.
 		Endpoints: strings.Split(cmp.Or(os.Getenv("ETCDCTL_ENDPOINTS"), "127.0.0.1:2379"), ","),
-		// Notice a member whose machine is gone without a word.
-		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 5 * time.Second,
+		// Without keep-alive pings, the client keeps using a member whose host has vanished or frozen.
+		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 2 * time.Second,
 	})
 	if err != nil {
 		log.Fatal(err)

@@ -14,9 +14,12 @@ import (
 )
 
 func main() {
-	// Name all members, so that others are asked when one is down.
-	endpoints := strings.Split(cmp.Or(os.Getenv("ETCDCTL_ENDPOINTS"), "127.0.0.1:2379"), ",")
-	client, err := clientv3.New(clientv3.Config{Endpoints: endpoints})
+	client, err := clientv3.New(clientv3.Config{
+		// Name all members, so that others are asked when one is down.
+		Endpoints: strings.Split(cmp.Or(os.Getenv("ETCDCTL_ENDPOINTS"), "127.0.0.1:2379"), ","),
+		// Without keep-alive pings, the client keeps using a member whose host has vanished or frozen.
+		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 2 * time.Second,
+	})
 	if err != nil {
 		log.Fatal(err)
 	}
