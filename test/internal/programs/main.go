@@ -13,6 +13,7 @@ import (
 	"os"
 	"regexp"
 
+	"github.com/quorumkv/quorumkv/test/clientretry"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -22,6 +23,9 @@ var builders = map[string]func(cluster.T) string{
 	"etcdutl":        cluster.Etcdutl,
 	"benchmark":      cluster.EtcdBenchmark,
 	"s3server":       cluster.S3Server,
+	"clientv3.5":     func(t cluster.T) string { return clientretry.Program(t, "3.5") },
+	"clientv3.6":     func(t cluster.T) string { return clientretry.Program(t, "3.6") },
+	"clientv3.7":     func(t cluster.T) string { return clientretry.Program(t, "3.7") },
 	"kube-apiserver": func(t cluster.T) string { return cluster.Kubernetes(t, "kube-apiserver") },
 	"kubectl":        func(t cluster.T) string { return cluster.Kubernetes(t, "kubectl") },
 	"kubeadm":        func(t cluster.T) string { return cluster.Kubernetes(t, "kubeadm") },
