@@ -14,6 +14,9 @@ func (r Rules) String() string {
 			parts = append(parts, l.String())
 		}
 	}
+	if r.BlockBulk {
+		parts = append(parts, "bulk connections blocked")
+	}
 	if r.Disk != DiskWell {
 		parts = append(parts, r.Disk.String())
 	}
@@ -95,6 +98,9 @@ func (r Rules) Counts() (link, disk, wall int) {
 		if l.harms() {
 			link++
 		}
+	}
+	if r.BlockBulk {
+		link++
 	}
 	if r.Disk != DiskWell {
 		disk = 1

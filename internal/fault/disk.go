@@ -141,7 +141,7 @@ func (f faultFile) Sync() error {
 		return syncFailed(f.name)
 	}
 	if f.i.disk() == DiskSlow && ofLog(f.name) {
-		time.Sleep(slowSync)
+		time.Sleep(SlowSync)
 	}
 	return f.File.Sync()
 }

@@ -66,6 +66,31 @@ var cutAll = Rules{Links: []Link{{In: true, Out: true, Drop: 1}}}
 
 func slow(d time.Duration) Rules { return Rules{Links: []Link{{Out: true, Delay: d}}} }
 
+func TestBlockedBulkLetsOtherTrafficPass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		i := NewInjector(func(Change) {})
+		defer i.Close()
+		var box mailbox
+		set(t, i, slow(time.Second), time.Minute)
+		i.Pass(1, Out, "bulk", 1, box.put(1))
+		blocked := Rules{BlockBulk: true}
+		set(t, i, blocked, time.Minute)
+		for _, d := range []Direction{In, Out} {
+			i.Pass(1, d, "bulk", 1, box.put(2))
+			i.Pass(1, d, "control", 1, box.put(3))
+			if err := i.Await(t.Context(), 1, d); err != nil || !i.Active() {
+				t.Errorf("a ping did not pass during the fault: %v", err)
+			}
+		}
+		set(t, i, Rules{}, 0)
+		i.Pass(1, Out, "bulk", 1, box.put(4))
+		box.holds(t, "after the fault", 3, 3, 4)
+		if links, _, _ := blocked.Counts(); links != 1 || blocked.String() != "bulk connections blocked" {
+			t.Errorf("the rule is described as %q, with %d link faults", blocked, links)
+		}
+	})
+}
+
 func TestRulesEndByThemselves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said recorder

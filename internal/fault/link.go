@@ -23,7 +23,7 @@ func (i *Injector) Pass(peer uint64, d Direction, stream string, bytes int, deli
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// Under the line's lock: whoever replaced the rules has released, or is about to release, what the line holds.
-	rule := i.link(peer, d)
+	rule := i.stream(l.lineKey)
 	if happens(rule.Drop) {
 		return
 	}
@@ -70,9 +70,9 @@ func (a *active) await(ctx context.Context, rule Link) (passed bool, err error) 
 	}
 }
 
-func (i *Injector) link(peer uint64, d Direction) Link {
+func (i *Injector) stream(k lineKey) Link {
 	if a := i.active.Load(); a != nil {
-		return a.rules.link(peer, d)
+		return a.rules.stream(k)
 	}
 	return Link{}
 }
@@ -119,7 +119,7 @@ func (ls *lines) release(r Rules) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	for k, l := range ls.all {
-		l.release(!r.link(k.peer, k.direction).cut())
+		l.release(!r.stream(k).cut())
 	}
 }
 

@@ -23,6 +23,8 @@ type Rules struct {
 	Disk  Disk
 	// Wall is added to the wall clock.
 	Wall time.Duration
+	// BlockBulk drops the messages of the bulk connections from and to every peer. Heartbeats, votes and pings still pass.
+	BlockBulk bool
 }
 
 // Link is what happens to messages of one direction of the traffic with one peer, or with all. When several rules concern
@@ -45,14 +47,15 @@ const (
 	DiskStall      // writes do not return until the rule is gone
 	DiskFail       // syncs fail with EIO
 	DiskFull       // no space is left: no file can be made or grow
-	DiskSlow       // each sync takes slowSync longer
+	DiskSlow       // each sync takes SlowSync longer
 )
 
-const slowSync = 150 * time.Millisecond
+// SlowSync is the time that DiskSlow adds to each sync.
+const SlowSync = 150 * time.Millisecond
 
 // Empty reports whether the rules are without a fault.
 func (r Rules) Empty() bool {
-	return r.Disk == DiskWell && r.Wall == 0 && !slices.ContainsFunc(r.Links, Link.harms)
+	return r.Disk == DiskWell && r.Wall == 0 && !r.BlockBulk && !slices.ContainsFunc(r.Links, Link.harms)
 }
 
 // harms reports whether the rule does anything to a message.
@@ -82,6 +85,17 @@ func (r Rules) link(peer uint64, d Direction) (sum Link) {
 		}
 	}
 	return sum
+}
+
+// bulkStream is the transport's name for the connection that carries Raft entries and forwarded writes.
+const bulkStream = "bulk"
+
+// stream returns the rule for the messages of one stream.
+func (r Rules) stream(k lineKey) Link {
+	if r.BlockBulk && k.stream == bulkStream {
+		return Link{Drop: 1}
+	}
+	return r.link(k.peer, k.direction)
 }
 
 // either is the probability that at least one of two independent things happens. It is exactly 1 when one of them is

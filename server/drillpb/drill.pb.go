@@ -348,7 +348,8 @@ type Rules struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Links         []*Link                `protobuf:"bytes,1,rep,name=links,proto3" json:"links,omitempty"`
 	Disk          Disk                   `protobuf:"varint,2,opt,name=disk,proto3,enum=quorumkv.v1.Disk" json:"disk,omitempty"`
-	WallNs        int64                  `protobuf:"zigzag64,3,opt,name=wall_ns,json=wallNs,proto3" json:"wall_ns,omitempty"` // added to the wall clock
+	WallNs        int64                  `protobuf:"zigzag64,3,opt,name=wall_ns,json=wallNs,proto3" json:"wall_ns,omitempty"`        // added to the wall clock
+	BlockBulk     bool                   `protobuf:"varint,4,opt,name=block_bulk,json=blockBulk,proto3" json:"block_bulk,omitempty"` // drops the messages of the bulk connections from and to every peer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -402,6 +403,13 @@ func (x *Rules) GetWallNs() int64 {
 		return x.WallNs
 	}
 	return 0
+}
+
+func (x *Rules) GetBlockBulk() bool {
+	if x != nil {
+		return x.BlockBulk
+	}
+	return false
 }
 
 // Link is what happens to messages of one direction of the traffic with one peer, or with all.
@@ -513,11 +521,13 @@ const file_drill_proto_rawDesc = "" +
 	"\x10deadline_unix_ns\x18\x02 \x01(\x03R\x0edeadlineUnixNs\"\x18\n" +
 	"\x16GetComingChangeRequest\"-\n" +
 	"\x17GetComingChangeResponse\x12\x12\n" +
-	"\x04what\x18\x01 \x01(\tR\x04what\"p\n" +
+	"\x04what\x18\x01 \x01(\tR\x04what\"\x8f\x01\n" +
 	"\x05Rules\x12'\n" +
 	"\x05links\x18\x01 \x03(\v2\x11.quorumkv.v1.LinkR\x05links\x12%\n" +
 	"\x04disk\x18\x02 \x01(\x0e2\x11.quorumkv.v1.DiskR\x04disk\x12\x17\n" +
-	"\awall_ns\x18\x03 \x01(\x12R\x06wallNs\"\xa6\x01\n" +
+	"\awall_ns\x18\x03 \x01(\x12R\x06wallNs\x12\x1d\n" +
+	"\n" +
+	"block_bulk\x18\x04 \x01(\bR\tblockBulk\"\xa6\x01\n" +
 	"\x04Link\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\x06R\x04peer\x12\x0e\n" +
 	"\x02in\x18\x02 \x01(\bR\x02in\x12\x10\n" +

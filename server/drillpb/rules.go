@@ -11,7 +11,7 @@ const TokenKey = "quorumkv-drill-token"
 
 // FromRules returns rules as they travel.
 func FromRules(r fault.Rules) *Rules {
-	out := &Rules{Disk: Disk(r.Disk), WallNs: int64(r.Wall)}
+	out := &Rules{Disk: Disk(r.Disk), WallNs: int64(r.Wall), BlockBulk: r.BlockBulk}
 	for _, l := range r.Links {
 		out.Links = append(out.Links, &Link{
 			Peer: l.Peer, In: l.In, Out: l.Out, Drop: l.Drop, Duplicate: l.Duplicate,
@@ -23,7 +23,7 @@ func FromRules(r fault.Rules) *Rules {
 
 // ToRules returns the rules that r stands for, none for nil. They are what somebody sent: validate them.
 func ToRules(r *Rules) fault.Rules {
-	out := fault.Rules{Disk: fault.Disk(r.GetDisk()), Wall: time.Duration(r.GetWallNs())}
+	out := fault.Rules{Disk: fault.Disk(r.GetDisk()), Wall: time.Duration(r.GetWallNs()), BlockBulk: r.GetBlockBulk()}
 	for _, l := range r.GetLinks() {
 		out.Links = append(out.Links, fault.Link{
 			Peer: l.GetPeer(), In: l.GetIn(), Out: l.GetOut(), Drop: l.GetDrop(), Duplicate: l.GetDuplicate(),

@@ -18,6 +18,7 @@ func TestRulesTravelWhole(t *testing.T) {
 		}, Disk: fault.DiskStall, Wall: -time.Hour},
 		{Disk: fault.DiskFail},
 		{Disk: fault.DiskFull},
+		{BlockBulk: true},
 	} {
 		if diff := cmp.Diff(r, ToRules(FromRules(r))); diff != "" {
 			t.Errorf("-sent +received\n%s", diff)
