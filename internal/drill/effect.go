@@ -37,6 +37,11 @@ func (r *round) ruleTTL() time.Duration {
 	return min(max(r.hold+r.scaled(10*time.Second), r.scaled(15*time.Second)), fault.MaxTTL)
 }
 
+// awaitDuringFault waits for a condition, and gives up before the round's fault expires.
+func (r *round) awaitDuringFault(ctx context.Context, what string, holds func() bool) error {
+	return until(ctx, (r.struck.begin + r.ruleTTL() - r.rec.Now()).Truncate(time.Second), what, holds)
+}
+
 // awaitEffect keeps the fault until it has had its effect, so that a round cannot pass merely because nothing happened. If the leader is
 // among the disabled members, the others must acknowledge a write under a new leader. Then exactly the members that can serve must
 // report that they do.
@@ -44,9 +49,7 @@ func (r *round) awaitEffect(ctx context.Context) error {
 	if len(r.disabled) == 0 {
 		return nil
 	}
-	await := func(what string, holds func() bool) error {
-		return until(ctx, (r.struck.begin + r.ruleTTL() - r.rec.Now()).Truncate(time.Second), what, holds)
-	}
+	await := func(what string, holds func() bool) error { return r.awaitDuringFault(ctx, what, holds) }
 	old := r.struck.leader
 	quorum, deposed := len(r.voters(r.disabled...)) > len(r.voters())/2, slices.Contains(r.disabled, old)
 	if quorum && deposed {

@@ -178,17 +178,21 @@ func (r *run) cleanUp(leases []history.Lease) {
 	r.show.phase("cleaning up")
 	ctx, cancel := context.WithTimeout(context.Background(), cleanLimit)
 	defer cancel()
+	prefix := r.prefix
+	if r.scenario.AllEndpoints {
+		prefix = r.outerPrefix()
+	}
 	var err error
 	for n := 0; n < 2*len(r.members) && ctx.Err() == nil; n++ {
 		asking, stop := context.WithTimeout(ctx, askLimit)
-		_, err = r.client(n%len(r.members)).Delete(asking, r.prefix, clientv3.WithPrefix())
+		_, err = r.client(n%len(r.members)).Delete(asking, prefix, clientv3.WithPrefix())
 		stop()
 		if err == nil {
 			break
 		}
 	}
 	if err != nil {
-		r.note("The drill's keys could not be removed: %v. Their prefix is %s.", err, r.prefix)
+		r.note("The drill's keys could not be removed: %v. Their prefix is %s.", err, prefix)
 	}
 	for _, l := range leases {
 		if err != nil || ctx.Err() != nil {

@@ -29,6 +29,9 @@ func (r *run) preflight(ctx context.Context) (revision int64, err error) {
 	if r.scenario.NeedsProcesses && r.cluster.Processes() == nil {
 		return 0, fmt.Errorf("%s kills or stops members, so it needs a temporary cluster: use --local 3", r.scenario.Name)
 	}
+	if r.scenario.AllEndpoints && r.options.Connector == nil {
+		return 0, fmt.Errorf("%s needs a client with all endpoints: run this drill with quorumctl drill", r.scenario.Name)
+	}
 	if len(r.members) < 3 {
 		return 0, fmt.Errorf("the cluster has %d members: a drill needs at least 3, so that the cluster tolerates a failure",
 			len(r.members))

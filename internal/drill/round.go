@@ -30,6 +30,8 @@ type struck struct {
 	// setupAt is when the round began to prepare its heavy client, and neighbor is what that client did.
 	setupAt  time.Duration
 	neighbor report.Neighbor
+	// experience is what the client with all endpoints measured.
+	experience experience
 }
 
 // round is one injection of a fault: what scenarios are written with. Whatever it does is undone by heal, and by the run in

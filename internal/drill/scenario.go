@@ -19,6 +19,8 @@ type Scenario struct {
 	NeedsProcesses bool
 	// HeavyClients says that the rounds run heavy clients. They need Options.Connector, and must not run inside a member.
 	HeavyClients bool
+	// AllEndpoints says that the rounds measure a client that has the endpoints of all members. It needs Options.Connector.
+	AllEndpoints bool
 	Rounds       int           // by default; 0: one for each member
 	Hold         time.Duration // how long the fault lasts in a round, by default and at most
 
@@ -49,7 +51,7 @@ type Options struct {
 func Scenarios() []Scenario {
 	return []Scenario{
 		failover, handover, splitBrain, rollingRestart, diskStall, diskFull, pause, minorityDown, majorityDown, replaceMember,
-		slowNetwork, flappingLink, noisyNeighbor,
+		slowNetwork, flappingLink, grayFailure, noisyNeighbor,
 	}
 }
 

@@ -28,6 +28,7 @@ var quick = map[string][]string{
 	"replace-member":  {"--duration", "12s"},
 	"slow-network":    {"--duration", "7s"},
 	"flapping-link":   {"--duration", "7s"},
+	"gray-failure":    {"--duration", "10s"},
 	"noisy-neighbor":  {"--keys", "2000", "--duration", "10s"},
 }
 
