@@ -74,12 +74,13 @@ test-full: ## run the static checks and all tests that gate a change, at full si
 quick: format-check vet unit-short sim-short ## run go vet, and make test without the tests with real processes (3 min)
 
 programs: ## build etcd, an S3 server and earlier releases for the end-to-end tests
-	$(PROGRAMS) etcd etcdctl etcdutl s3server 80772fc c4c9b72 e3aa914e
+	$(PROGRAMS) etcd etcdctl etcdutl s3server 80772fc c4c9b72 e3aa914e clientv3.5 clientv3.6 clientv3.7
 
 check: format-check vet ## run the static checks: gofmt, go vet, staticcheck, determinism, API compatibility, type sizes, links, other platforms
 	$(GO) tool staticcheck ./...
 	$(LINT_NEW) test
 	$(LINT_NEW) test/s3server
+	$(LINT_NEW) test/clientretry/client
 	$(GO) run ./internal/dev/vet/cmd/vet ./...
 	$(GO) run ./internal/dev/vet/cmd/api
 	$(GO) run ./internal/dev/vet/cmd/methods
@@ -172,7 +173,7 @@ manifests: chart ## regenerate deploy/kubernetes from deploy/chart
 pods: build ## test the StatefulSet of deploy/kubernetes, with processes in place of pods (1 min)
 	cd test && QUORUMKV_PODS=1 $(GO) test -count=1 -v -run '^TestPods' ./e2e
 
-kubernetes: build ## test a real kube-apiserver on QuorumKV (4 min; the first run also builds Kubernetes)
+kubernetes: build ## test a real kube-apiserver on QuorumKV (7 min; the first run also builds Kubernetes)
 	@echo "The programs of Kubernetes are built first, unless they are there: that takes minutes without output."
 	$(PROGRAMS) kube-apiserver kubectl kubeadm etcd etcdctl etcdutl 3f7baac
 	$(LINT_NEW) test/kubernetes
@@ -196,7 +197,7 @@ alerts: build ## test the alerts and the dashboard with Prometheus (1 min; the f
 	$(GO) test -count=1 ./...
 
 drills: export QUORUMKV_TIME_LIMITS := 1
-drills: build ## run every drill at full length, and write the reports to drills/ (19 min)
+drills: build ## run every drill at full length, and write the reports to drills/ (20 min)
 	mkdir -p drills
 	cd test && QUORUMKV_DRILLS=$(CURDIR)/drills/$$(date +%Y%m%d-%H%M%S) $(GO) test -count=1 -timeout 60m -v -run 'TestScenarios|TestFiveMembers|TestOverTLS' ./drills
 

@@ -164,7 +164,7 @@ func (g *grayFailure) slowLeader() {
 func (g *grayFailure) congestedLeader() {
 	g.net.congested = g.lead.id
 	g.wait(3 * electionTimeout)
-	for range 30 {
+	for range 40 {
 		g.put(g.lead)
 		g.wait(electionTimeout / 10)
 	}

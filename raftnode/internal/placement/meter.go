@@ -68,8 +68,11 @@ func (m *Meter) fresh(now time.Duration, id uint64) (peer, bool) {
 // measure returns a report with this member's links and latency.
 //
 // A link counts if pings succeed in both directions, and has the longer of the two round trips: a process that is short of CPU responds
-// late, whereas its own pings can look fast. If slow commits already show congestion, one slow or overdue ping is enough.
-func (m *Meter) measure(now time.Duration, voters apply.Voters, congested bool) *peerpb.Report {
+// late, whereas its own pings can look fast.
+//
+// A pessimistic latency includes a single slow or overdue operation. It suits a follower, which must not look better than it is, and a
+// leader whose slow commits already show congestion.
+func (m *Meter) measure(now time.Duration, voters apply.Voters, pessimistic bool) *peerpb.Report {
 	if now-m.sampled >= time.Second {
 		m.syncs.add(m.lastSync)
 		m.lastSync, m.sampled = 0, now
@@ -88,12 +91,16 @@ func (m *Meter) measure(now time.Duration, voters apply.Voters, congested bool) 
 		} else if r.RoundTripsNs[id] = int64(roundTrip); mutual || p.report == nil {
 			r.Links = append(r.Links, id)
 		}
-		if congested {
+		if pessimistic {
 			roundTrip = max(roundTrip, p.roundTrips[len(p.roundTrips)-1], now-p.responded-m.unit)
 		}
 		roundTrips = append(roundTrips, max(int64(roundTrip), back))
 	}
 	slices.Sort(roundTrips)
-	r.LatencyNs = int64(m.Sync()) + roundTrips[min(voters.Quorum(), len(roundTrips))-1]
+	sync := m.Sync()
+	if pessimistic && len(m.syncs) > 0 {
+		sync = max(sync, m.lastSync, m.syncs[len(m.syncs)-1])
+	}
+	r.LatencyNs = int64(sync) + roundTrips[min(voters.Quorum(), len(roundTrips))-1]
 	return r
 }

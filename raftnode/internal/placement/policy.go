@@ -89,7 +89,7 @@ func (p *Policy) Observe(now time.Duration, s State) *peerpb.Report {
 	p.observed = now
 	p.followLeader(now, s)
 
-	p.own = p.meter.measure(now, s.Voters, s.Congested)
+	p.own = p.meter.measure(now, s.Voters, s.Congested || s.Leader != p.meter.self)
 	p.own.Term, p.own.CanLead, p.own.ManualTerm, p.own.ManualTarget = s.Term, s.CanLead, p.manualTerm, p.manualTarget
 	if s.Leader != p.meter.self && now < p.slowUntil {
 		p.own.LatencyNs = max(p.own.LatencyNs, p.slowLatency)
@@ -169,7 +169,10 @@ func (p *Policy) Choose(now time.Duration) (target uint64, why Reason) {
 func (p *Policy) Resigns(now time.Duration, voters apply.Voters) bool {
 	for _, c := range p.candidates {
 		electable := voters.Elect(func(id uint64) bool { return id != p.meter.self && slices.Contains(c.report.Links, id) })
-		if c.faster && electable && urgency*(now-c.since) >= p.wait(now, c.id) {
+		// If all links have become slow at once, the candidate's next report shows that.
+		due := c.since + p.wait(now, c.id)/urgency
+		confirmed := p.meter.peers[c.id].responded >= due || now >= due+p.meter.unit*3/2
+		if c.faster && electable && confirmed {
 			p.rememberSlowness(now)
 			return true
 		}
