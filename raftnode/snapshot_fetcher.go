@@ -79,6 +79,7 @@ type fetch struct {
 	backoff     int  // the retry interval is doubled that many times
 	lastRequest time.Duration
 	lastHeard   time.Duration // when a chunk last arrived or was stored, even a duplicate
+	retryDelay  time.Duration // what the backoff added to the retry interval when that chunk arrived
 
 	sink snapshotSink // belongs to the snap lane
 }
@@ -166,7 +167,7 @@ func (s *snapshotFetcher) receiveChunk(from uint64, c *peerpb.SnapshotChunk) {
 	}
 	now := s.env.Clock.Now()
 	silence := now - f.lastHeard
-	f.accepted, f.lastHeard = true, now
+	f.accepted, f.lastHeard, f.retryDelay = true, now, f.retryInterval()-snapshotRetry
 	switch {
 	case f.staging || c.GetOffset() != f.received || f.received > 0 && c.GetStream() != f.stream,
 		f.meta.Index != 0 && (c.GetIndex() != f.meta.Index || c.GetTerm() != f.meta.Term),
@@ -256,7 +257,7 @@ func (s *snapshotFetcher) tick(now time.Duration) {
 func (f *fetch) timeout() time.Duration {
 	switch {
 	case f.accepted:
-		return chunkTimeout
+		return chunkTimeout + f.retryDelay // a lost chunk is not requested again before that
 	case f.offer == nil && f.received == 0:
 		return restorePatience // any other peer will do
 	}

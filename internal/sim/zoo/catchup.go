@@ -58,8 +58,8 @@ var catchUpBugs = []Bug{
 		What: "A fetch is given up when one chunk takes 10 s, and starts from the beginning.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/snapshot_fetcher.go",
-			Old:  "		return chunkTimeout\n",
-			New:  "		return snapshotGiveUp\n",
+			Old:  "		return chunkTimeout + f.retryDelay",
+			New:  "		return snapshotGiveUp",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "^TestCatchUpOverNarrowLink$"},
 	},
