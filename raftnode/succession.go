@@ -74,7 +74,7 @@ func (s *succession) begin(cause string) {
 	leader := s.raw.BasicStatus().Lead
 	s.logger.Info(cause+": not waiting for the election timeout", "leader", s.nameOf(leader),
 		"leader-id", hex(leader), "term", s.term)
-	_ = s.raw.ForgetLeader() // the error says that proposals are dropped, and this is none
+	_ = s.raw.ForgetLeader() // only proposals can fail
 	s.schedule()
 	voters, now := s.mem.voters(), s.env.Clock.Now()
 	if !voters.Has(s.self.Member) {

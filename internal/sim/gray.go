@@ -79,7 +79,8 @@ func (w *world) grayTrial() {
 	}
 	g := &grayFailure{world: w, lead: w.leaderNode(), term: w.leaderNode().stat.Term}
 	kinds := []func(){
-		g.blockedLeader, g.blockedEverywhere, g.busyFollowers, g.brokenLink, g.slowLeader, g.slowWhileLeading, g.equallySlow, g.exit, g.congestedLeader,
+		g.blockedLeader, g.blockedEverywhere, g.busyFollowers, g.brokenLink, g.slowLeader, g.slowWhileLeading, g.equallySlow, g.exit,
+		g.congestedLeader,
 	}
 	kind := w.seed / 4 % uint64(len(kinds))
 	w.trace.event(w.queue.now, g.lead.id, "trial: gray failure", kind)

@@ -121,7 +121,7 @@ var raftBugs = []Bug{
 		What: "A follower that hears of its leader's end keeps that leader, so it neither campaigns nor votes.",
 		Edits: []mutant.Edit{{
 			File: "raftnode/succession.go",
-			Old:  "	_ = s.raw.ForgetLeader() // the error says that proposals are dropped, and this is none\n",
+			Old:  "	_ = s.raw.ForgetLeader() // only proposals can fail\n",
 		}},
 		Test: &mutant.Test{Package: "raftnode", Run: "TestScripts/gone"},
 	},

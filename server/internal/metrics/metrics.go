@@ -76,8 +76,7 @@ type Metrics struct {
 	WatchSend, WatchSendPerEvent prometheus.Observer
 
 	LeaseRenewed prometheus.Counter
-	// Redirects counts attempts, of which one call can make several.
-	Redirects prometheus.Counter
+	Redirects    prometheus.Counter
 	// LeaseTTL takes seconds.
 	LeaseTTL prometheus.Observer
 
@@ -105,7 +104,7 @@ func New(r *prometheus.Registry, cfg Config) *Metrics {
 			Name: "etcd_debugging_mvcc_watch_stream_total", Help: "Number of open watch streams on this member.",
 		}),
 		ReadsFailed:  counter(r, "etcd_server_read_indexes_failed_total", "Linearizable reads that failed."),
-		Redirects:    counter(r, "quorumkv_client_redirects_total", "Requests sent to the client's next endpoint because this member could not serve."),
+		Redirects:    counter(r, "quorumkv_client_redirects_total", "Attempts refused so that the client tries its next endpoint."),
 		LeaseRenewed: counter(r, "etcd_debugging_lease_renewed_total", "Leases renewed through this member."),
 		LeaseTTL:     histogram(r, "etcd_debugging_lease_ttl_total", "TTLs of the leases granted through this member, in seconds.", 1, 24),
 		Hash:         histogram(r, "etcd_mvcc_hash_duration_seconds", "Time to serve a Hash request.", 0.01, 15),
