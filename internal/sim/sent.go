@@ -1,6 +1,9 @@
 package sim
 
 import (
+	"path"
+	"slices"
+
 	"github.com/cespare/xxhash/v2"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -98,6 +101,9 @@ func (c *checker) backed(n *node, m *raftpb.Message) {
 		return
 	}
 	log, rec, err := wal.Open(disk, "wal", wal.Config{SegmentBytes: segmentBytes, Seed: n.raft.Incarnation()}, 0)
+	if err != nil && n.hasUnreadableSegment() {
+		return
+	}
 	if err != nil {
 		c.w.violation("node %d: log on disk while it acknowledges index %d: %v", n.id, m.GetIndex(), err)
 		return
@@ -108,4 +114,13 @@ func (c *checker) backed(n *node, m *raftpb.Message) {
 	if last := rec.Base.Index + uint64(len(rec.Entries)); last < m.GetIndex() && !replaced {
 		c.w.violation("node %d acknowledges index %d, on its disk the log ends at %d", n.id, m.GetIndex(), last)
 	}
+}
+
+// hasUnreadableSegment finds an injected bad sector that rottenLog has lost track of, because the WAL has reused its file under a new name.
+func (n *node) hasUnreadableSegment() bool {
+	names, _ := n.fs.Durable().List("wal") // a missing folder has no such sector
+	return slices.ContainsFunc(names, func(name string) bool {
+		name = path.Join("wal", name)
+		return path.Ext(name) == ".log" && !n.fs.Readable(name, 0, len(n.fs.Peek(name)))
+	})
 }

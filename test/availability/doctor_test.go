@@ -41,7 +41,7 @@ func (s *system) askDoctor(quorumctl string, m *member, timeout time.Duration) s
 	for _, finding := range report.Findings {
 		rules = append(rules, finding.Rule)
 	}
-	return cmp.Or(joinDistinct(rules, ", "), "healthy")
+	return cmp.Or(joinDistinct(rules, ", "), "no finding")
 }
 
 func joinDistinct(items []string, separator string) string {
