@@ -5,48 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"path"
-	"path/filepath"
 	"slices"
-	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/quorumkv/quorumkv/internal/env"
-	"github.com/quorumkv/quorumkv/storage/apply"
-	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/convert"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/founding"
 )
-
-// Config has the member's flags, and what [Prepare] needs from the server.
-type Config struct {
-	// Files is the directory DataDir, which the caller has locked.
-	Files           env.FS
-	DataDir, WALDir string
-	// EtcdLayout gives a new directory the layout below member/.
-	EtcdLayout bool
-	// Force is --force-new-cluster.
-	Force bool
-	// Name and PeerURLs describe this member, and Others the other entries of --initial-cluster.
-	Name     string
-	PeerURLs []string
-	Others   []apply.Member
-
-	Prober Prober
-	// Publish sets what the peer port serves. Its first call means that Prepare may take long, and that the server should respond to peers
-	// and liveness probes meanwhile.
-	Publish func(Status)
-
-	Backend  backend.Options
-	Rand     *rand.Rand
-	Together func(...func())
-	Logger   hclog.Logger
-}
-
-func (c Config) path(name string) string { return filepath.Join(c.DataDir, filepath.FromSlash(name)) }
 
 // Directory is a prepared data directory. It may have no member yet.
 type Directory struct {
@@ -256,33 +222,5 @@ func (d Directory) Superseded() uint64 {
 func (d Directory) Abandon(data env.FS) {
 	if d.Nested && data.Remove(datadir.Member) == nil {
 		_ = data.Remove(datadir.Etcd) // it may be a mount point
-	}
-}
-
-// spaceMargin is needed besides a copy of the state, for the first WAL segment.
-const spaceMargin = 128 << 20
-
-func (p *preparation) requireSpace(bytes int64) error {
-	need := uint64(bytes) + spaceMargin
-	if free, err := p.Files.Free(""); err == nil && free < need {
-		return fmt.Errorf("%w: %s needs %d MiB of free space for a copy of the data, and has %d MiB. Free some space, and start again",
-			ErrRefused, p.DataDir, need>>20, free>>20)
-	}
-	return nil
-}
-
-// progressInterval is the time between two log lines about a long copy.
-const progressInterval = 5 * time.Second
-
-// progress logs the start of a copy, and returns the function that counts its bytes.
-func (p *preparation) progress(what string, total int64) func(bytes int) {
-	p.Logger.Info(what, "bytes", total)
-	var done int64
-	last := time.Now()
-	return func(bytes int) {
-		if done += int64(bytes); time.Since(last) >= progressInterval {
-			last = time.Now()
-			p.Logger.Info(what, "percent", min(99, 100*done/max(1, total)))
-		}
 	}
 }

@@ -1,0 +1,41 @@
+package takeover
+
+import (
+	"math/rand/v2"
+	"path/filepath"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/backend"
+)
+
+// Config has the member's flags, and what [Prepare] needs from the server.
+type Config struct {
+	// Files is the directory DataDir, which the caller has locked.
+	Files           env.FS
+	DataDir, WALDir string
+	// EtcdLayout gives a new directory the layout below member/.
+	EtcdLayout bool
+	// Force is --force-new-cluster.
+	Force bool
+	// DropV2Keys is --drop-v2-keys: a takeover discards the keys of etcd's v2 API instead of refusing.
+	DropV2Keys bool
+	// Name and PeerURLs describe this member, and Others the other entries of --initial-cluster.
+	Name     string
+	PeerURLs []string
+	Others   []apply.Member
+
+	Prober Prober
+	// Publish sets what the peer port serves. Its first call means that Prepare may take long, and that the server should respond to peers
+	// and liveness probes meanwhile.
+	Publish func(Status)
+
+	Backend  backend.Options
+	Rand     *rand.Rand
+	Together func(...func())
+	Logger   hclog.Logger
+}
+
+func (c Config) path(name string) string { return filepath.Join(c.DataDir, filepath.FromSlash(name)) }
