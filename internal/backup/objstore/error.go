@@ -1,5 +1,10 @@
 package objstore
 
+import "errors"
+
+// ErrArchived is the cause of an [Error] for an object in a storage class, such as Glacier, from which it cannot be read directly.
+var ErrArchived = errors.New("the object is archived")
+
 // Error is a failed S3 operation.
 type Error struct {
 	Op   string // "open", "read", "write", "list" or "delete"

@@ -20,7 +20,7 @@ import (
 // failure is the classified cause of an [Error]. It does not wrap the original error: a missing token file must not look like a missing
 // object, nor a connect timeout like the end of the caller's context.
 type failure struct {
-	kind       error // ErrUnreachable, ErrDenied, ErrCredentials, ErrNoBucket, errNoObject or nil
+	kind       error // one of the Err values of this package, errNoObject or nil
 	text, hint string
 	code       string // the S3 error code, if any
 	attempts   int    // how many failures of this kind end an operation; 0 and 1 mean no retry
@@ -125,6 +125,8 @@ func (b *bucket) classifyResponse(r minio.ErrorResponse, action string) *failure
 			return &failure{text: "the bucket is in region " + r.Region, hint: "set AWS_REGION=" + r.Region, attempts: 2}
 		}
 		return &failure{text: "the server responded with " + status, hint: "check AWS_REGION, AWS_ENDPOINT_URL and the access key"}
+	case "InvalidObjectState":
+		return &failure{kind: ErrArchived, hint: "retrieve it from the archive first, for example with `aws s3api restore-object`"}
 	case "PreconditionFailed":
 		return replaced()
 	}

@@ -31,7 +31,8 @@ func TestErrorResponses(t *testing.T) {
 		{403, "SignatureDoesNotMatch", ErrCredentials, "secret access key", 1},
 		{403, "RequestTimeTooSkewed", ErrCredentials, "clock", 1},
 		{400, "ExpiredToken", ErrCredentials, "expired", 2},
-		{403, "InvalidObjectState", nil, "line 1 line 2", 1},
+		{403, "InvalidObjectState", ErrArchived, "restore-object", 1},
+		{403, "QuotaExceeded", nil, "line 1 line 2", 1},
 		{503, "SlowDown", ErrUnreachable, "SlowDown", maxAttempts},
 		{502, "", ErrUnreachable, "HTTP status 502", maxAttempts},
 	} {

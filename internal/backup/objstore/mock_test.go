@@ -113,7 +113,7 @@ func wantError(t *testing.T, err, kind error, text string) {
 	if !ok {
 		t.Fatalf("got %v, want an *Error with %q", err, text)
 	}
-	for _, cause := range []error{ErrUnreachable, ErrDenied, ErrCredentials, ErrNoBucket, fs.ErrNotExist, io.EOF} {
+	for _, cause := range []error{ErrUnreachable, ErrDenied, ErrCredentials, ErrNoBucket, ErrArchived, fs.ErrNotExist, io.EOF} {
 		if errors.Is(err, cause) != (cause == kind) {
 			t.Errorf("errors.Is(%q, %q) = %v", err, cause, cause != kind)
 		}
