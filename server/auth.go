@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/wire/redirect"
 	"github.com/quorumkv/quorumkv/internal/wire/warnings"
+	"github.com/quorumkv/quorumkv/server/internal/failover"
 	"github.com/quorumkv/quorumkv/server/login"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/auth"
@@ -72,15 +73,8 @@ func (s *authServer) usersForLogin(ctx context.Context) (*auth.State, error) {
 	if v, err := s.node.Read(brief); err == nil {
 		return v.Auth, nil
 	}
-	ctx, evict := context.WithCancelCause(ctx)
-	defer evict(nil)
-	go func() {
-		select {
-		case <-evicted:
-			evict(redirect.Err)
-		case <-ctx.Done():
-		}
-	}()
+	ctx, release := failover.UntilEvicted(ctx, evicted)
+	defer release()
 	users, err := s.node.ReadAuth(ctx)
 	if err != nil && context.Cause(ctx) == redirect.Err {
 		return nil, redirect.Err

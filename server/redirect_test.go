@@ -61,6 +61,46 @@ func TestWhichCallsAreRedirected(t *testing.T) {
 	expect(rpctypes.ErrGRPCNoLeader, "leader required")(kv.Put(clientv3.WithRequireLeader(ctx), put))
 }
 
+// clientv3 logs in with the metadata of the keep-alive stream that it is about to open, and pauses for 0.5 s after any other error.
+func TestLoginThatRequiresLeaderIsRedirected(t *testing.T) {
+	n := newSoloNode(t)
+	cfg := redirectConfig()
+	cfg.ElectionTimeout = 5 * time.Second // the grace period outlasts the start of the first login
+	e := serve(t, n, cfg)
+	ctx, auth := clientv3.WithRequireLeader(asGoClient(t)), pb.NewAuthClient(e.dial(t))
+	login := func() error {
+		_, err := auth.Authenticate(ctx, &pb.AuthenticateRequest{Name: "root"})
+		return err
+	}
+	n.change(func(s *raftnode.Status) { s.Leader = 0 })
+	waiting := make(chan error, 1)
+	go func() { waiting <- login() }()
+	testkit.Eventually(t, "the login waits for a leader", func() bool {
+		l := e.api.leadership
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return l.elected != nil
+	})
+	n.change(impair)
+	if err := <-waiting; !errors.Is(err, redirect.Err) {
+		t.Errorf("a login that waited for a leader ended with %v", err)
+	}
+	if err := login(); !errors.Is(err, redirect.Err) {
+		t.Errorf("a new login ended with %v", err)
+	}
+}
+
+func TestLoginWithOneEndpointGetsNoLeader(t *testing.T) {
+	n := newSoloNode(t)
+	n.change(func(s *raftnode.Status) { s.Leader, s.Impaired = 0, true })
+	cfg := redirectConfig()
+	cfg.ElectionTimeout = 10 * time.Millisecond
+	_, err := serve(t, n, cfg).client(t).Authenticate(clientv3.WithRequireLeader(testContext(t)), "root", "secret")
+	if !errors.Is(err, rpctypes.ErrNoLeader) {
+		t.Errorf("the login ended with %v", err)
+	}
+}
+
 // timingOutNode becomes impaired during each proposal, whose outcome is then unknown.
 type timingOutNode struct {
 	*soloNode

@@ -68,6 +68,19 @@ func (r *Redirector) Evicted(ctx context.Context) <-chan struct{} {
 	return *r.evicted.Load()
 }
 
+// UntilEvicted returns a context that ends, with [redirect.Err] as its cause, when a channel from [Redirector.Evicted] is closed.
+func UntilEvicted(ctx context.Context, evicted <-chan struct{}) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		select {
+		case <-evicted:
+			cancel(redirect.Err)
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, func() { cancel(nil) }
+}
+
 // Admit decides on a new call to an impaired member, before its handler runs. The request of a stream is nil. If Admit accepts the call,
 // the caller invokes failed if the call fails, so that its next attempt is accepted too.
 func (r *Redirector) Admit(ctx context.Context, method string, request any) (failed func(), err error) {
