@@ -270,6 +270,25 @@ func TestFileErrors(t *testing.T) {
 	}
 }
 
+func TestKeyInPlaceOfFileIsNotRepeated(t *testing.T) {
+	for _, options := range []string{
+		"sign-method=HS256,priv-key=sesame",
+		"sign-method=HS256,priv-key=/open/sesame+A==",
+		"sign-method=HS256,priv-key=" + strings.Repeat("sesame", 100),
+		"sign-method=ES256,priv-key=-----BEGIN PRIVATE KEY-----\nsesame\n-----END PRIVATE KEY-----",
+		"sign-method=ES256,pub-key=-----BEGIN PRIVATE KEY-----\nsesame\n-----END PRIVATE KEY-----",
+	} {
+		s, err := Parse("jwt," + options)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = s.Open(Member{Clock: newClock(), Logger: hclog.NewNullLogger()})
+		if err == nil || !strings.Contains(err.Error(), "must be the path of a file") || strings.Contains(err.Error(), "sesame") {
+			t.Errorf("%s: %v", options, err)
+		}
+	}
+}
+
 // TestPublicKeyForms are those that etcd takes, and what openssl ecparam writes before a key.
 func TestPublicKeyForms(t *testing.T) {
 	key := testKeys()["RSA"].(*rsa.PrivateKey)

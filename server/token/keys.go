@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -72,6 +73,9 @@ func readFile(option, path string) ([]byte, error) {
 		return nil, nil
 	}
 	info, err := os.Stat(path)
+	if failed, ok := errors.AsType[*fs.PathError](err); ok && !looksLikePath(path) {
+		return nil, fmt.Errorf("%s must be the path of a file: %w (the value is not shown, because it may be the key itself)", option, failed.Err)
+	}
 	if err == nil && !info.Mode().IsRegular() { // reading a pipe could take for ever
 		return nil, fmt.Errorf("%s %s is a directory or a device, not a file", option, path)
 	}
@@ -90,6 +94,12 @@ func readFile(option, path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s %s is empty", option, path)
 	}
 	return data, nil
+}
+
+// looksLikePath distinguishes the path of a missing file from a key or an HMAC secret that was given in its place.
+func looksLikePath(path string) bool {
+	_, err := os.Stat(filepath.Dir(path))
+	return err == nil && filepath.Dir(path) != "." || slices.Contains([]string{".pem", ".key", ".pub"}, filepath.Ext(path))
 }
 
 // sum tells one state of the files from another.
