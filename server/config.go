@@ -68,6 +68,8 @@ type Config struct {
 	// ForceNewCluster (--force-new-cluster) makes this member, with its data, the only member of a new cluster; default off. It acts only
 	// at the first of consecutive starts, and is refused while a quorum of the old cluster responds.
 	ForceNewCluster bool
+	// DropV2Keys (--drop-v2-keys) takes over etcd's data although it has keys in the v2 store, which are lost; default off.
+	DropV2Keys bool
 
 	// ListenClientURLs (--listen-client-urls) are the addresses that serve clients: gRPC, and HTTP unless
 	// ListenClientHTTPURLs is set. Default http://127.0.0.1:2379. http, https, unix or unixs; the host is an IP address or

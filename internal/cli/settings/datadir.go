@@ -3,12 +3,15 @@ package settings
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/datadir"
+	"github.com/quorumkv/quorumkv/storage/wal"
 )
 
 // The default data directories are the member's name with one of these suffixes.
@@ -60,21 +63,69 @@ func (l *loader) orLiteral(g given, value, suffix string) string {
 	return literal
 }
 
-// checkHiddenEtcdData refuses to start an empty member in place of an etcd that used a configuration file. With such a file, etcd ignores
-// its environment variables, and Debian's unit always sets ETCD_DATA_DIR. Here the variable takes precedence.
+// checkHiddenEtcdData refuses to bootstrap or take over while etcd, with the same settings, would use another directory that has data.
 func (l *loader) checkHiddenEtcdData() {
-	if l.file == nil || l.taken["data-dir"].where != "ETCD_DATA_DIR" {
+	etcds, setting := l.etcdDataDir()
+	other, err := os.Stat(etcds)
+	if own, _ := os.Stat(l.cfg.DataDir); err != nil || os.SameFile(own, other) || len(l.cfg.Join) > 0 {
 		return
 	}
-	etcds := cmp.Or(l.file["data-dir"].text, cmp.Or(l.file["name"].text, "default")+etcdSuffix)
-	if !isDir(filepath.Join(etcds, datadir.Etcd, "snap")) {
+	// A takeover leaves a marker file at this path. A directory that this user cannot read may have data too.
+	if _, err := os.Stat(filepath.Join(etcds, datadir.EtcdDatabase)); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return
 	}
-	if found, err := hasData(l.cfg.DataDir); err == nil && !found {
-		l.wrong("ETCD_DATA_DIR: %s has no data, but %s does, and etcd would use that directory, because it ignores environment variables "+
-			"when it has a configuration file. To use that data, remove the ETCD_ variables or set them to the file's values. "+
-			"To start without it, set --data-dir", l.cfg.DataDir, etcds)
+	if found, err := inspect(l.cfg.DataDir); err == nil && found != ownData {
+		l.wrong("%s selects the data directory %s, but etcd would use %s, which has data. To use that data, set --data-dir %[3]s. "+
+			"To start without it, set %[4]s", cmp.Or(l.taken["data-dir"].where, "the default"), l.cfg.DataDir, etcds, setting)
 	}
+}
+
+// etcdDataDir returns the data directory that etcd would use, and the setting that would make etcd use ours instead.
+func (l *loader) etcdDataDir() (dir, setting string) {
+	get := func(name string) string { return cmp.Or(l.flags[name].literal, l.etcdEnv[name].literal) }
+	setting = "--data-dir " + l.cfg.DataDir
+	if l.file != nil {
+		get = func(name string) string { return l.file[name].literal }
+		setting = "data-dir to " + l.cfg.DataDir + " in the configuration file: with a file, etcd ignores flags and environment variables"
+	}
+	return cmp.Or(get("data-dir"), cmp.Or(get("name"), "default")+etcdSuffix), setting
+}
+
+// contents says whose data a directory has. With any data, the directory determines the member's cluster, and the bootstrap settings do not.
+type contents int
+
+const (
+	noData contents = iota
+	etcdData
+	ownData
+)
+
+func inspect(dir string) (contents, error) {
+	root, err := env.OpenReadOnly(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return noData, nil
+	}
+	if err != nil {
+		return noData, err
+	}
+	defer root.Close()
+	layout, err := datadir.Inspect(root.FS)
+	if err != nil {
+		return noData, fmt.Errorf("data directory %s: %w", dir, err)
+	}
+	files := root.FS
+	switch layout {
+	case datadir.EtcdData, datadir.EtcdDatabaseOnly:
+		return etcdData, nil
+	case datadir.Switching:
+		return ownData, nil
+	case datadir.Nested:
+		files = env.Sub(files, datadir.Member)
+	}
+	if _, err := wal.LoadIdentity(files); errors.Is(err, fs.ErrNotExist) {
+		return noData, nil // a first start that was interrupted leaves files, but no identity
+	}
+	return ownData, nil
 }
 
 func isDir(path string) bool {

@@ -61,24 +61,64 @@ func TestDefaultDataDirectory(t *testing.T) {
 	}
 }
 
-// Debian's unit sets ETCD_DATA_DIR, which etcd ignores if it has a configuration file.
-func TestVariableDoesNotHideEtcdData(t *testing.T) {
-	for text, used := range map[string]string{"data-dir: used\n": "used", "name: n1\n": "n1.etcd"} {
-		t.Chdir(t.TempDir())
-		args, environ := []string{"--config-file", writeConfig(t, text)}, []string{"ETCD_DATA_DIR=unit"}
-		if _, _, err := loadArgs(args, environ); err != nil {
-			t.Errorf("%swithout data: %v", text, err)
+// With a configuration file, etcd ignores flags and variables, and Debian's unit always sets ETCD_DATA_DIR. It never reads QUORUMKV_ variables.
+func TestSettingDoesNotHideEtcdData(t *testing.T) {
+	for _, c := range []struct{ file, args, environ, where, own, etcds string }{
+		{file: "data-dir: used", environ: "ETCD_DATA_DIR=unit", where: "ETCD_DATA_DIR", own: "unit", etcds: "used"},
+		{file: "name: n1", environ: "ETCD_DATA_DIR=unit", where: "ETCD_DATA_DIR", own: "unit", etcds: "n1.etcd"},
+		{file: "data-dir: used", environ: "QUORUMKV_DATA_DIR=new", where: "QUORUMKV_DATA_DIR", own: "new", etcds: "used"},
+		{file: "data-dir: used", args: "--data-dir=other", where: "--data-dir", own: "other", etcds: "used"},
+		{file: "log-level: info", environ: "ETCD_NAME=host", where: "the default", own: "host.etcd", etcds: "default.etcd"},
+		{environ: "QUORUMKV_DATA_DIR=new ETCD_DATA_DIR=used", where: "QUORUMKV_DATA_DIR", own: "new", etcds: "used"},
+		{environ: "QUORUMKV_NAME=new ETCD_NAME=n1", where: "the default", own: "new.etcd", etcds: "n1.etcd"},
+	} {
+		t.Run(c.file+" "+c.args+c.environ, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			args := strings.Fields(c.args)
+			if c.file != "" {
+				args = append(args, "--config-file", writeConfig(t, c.file))
+			}
+			check := func(state string, refused bool, more ...string) {
+				t.Helper()
+				_, _, err := loadWith(append(more, args...), strings.Fields(c.environ), true, noDNS)
+				want := c.where + " selects the data directory " + c.own + ", but etcd would use " + c.etcds + ", which has data"
+				if (err != nil) != refused || refused && !strings.HasPrefix(err.Error(), want) {
+					t.Errorf("%s: %v", state, err)
+				}
+			}
+			create(t, c.etcds+"/")
+			check("no data anywhere", false)
+			createEtcdData(t, c.etcds)
+			check("bootstrap", true)
+			check("join", false, "--join=http://127.0.0.1:1")
+			if _, err := os.Stat(c.own); err == nil {
+				t.Errorf("loading the settings created %s", c.own)
+			}
+			createEtcdData(t, c.own)
+			check("takeover of the unused directory", true)
+
+			if err := os.RemoveAll(c.own); err != nil {
+				t.Fatal(err)
+			}
+			create(t, c.own+"/member/quorumkv/identity")
+			check("restart", false)
+		})
+	}
+}
+
+func TestEtcdDataUnderAnotherPathIsNotHidden(t *testing.T) {
+	t.Chdir(t.TempDir())
+	createEtcdData(t, "used")
+	if err := os.Symlink("used", "link"); err != nil {
+		t.Fatal(err)
+	}
+	for _, dir := range []string{"used", "./used/", "link"} {
+		if _, _, err := loadArgs([]string{"--config-file", writeConfig(t, "data-dir: used"), "--data-dir", dir}, nil); err != nil {
+			t.Errorf("%s: %v", dir, err)
 		}
-		createEtcdData(t, used)
-		if _, _, err := loadArgs(args, environ); !strings.HasPrefix(errorText(err), "ETCD_DATA_DIR: unit has no data, but "+used+" does") {
-			t.Errorf("%swith data in %s: %v", text, used, err)
-		}
-		if _, _, err := loadArgs(append(args, "--data-dir=unit"), environ); err != nil {
-			t.Errorf("%swith the flag: %v", text, err)
-		}
-		createEtcdData(t, "unit")
-		if _, _, err := loadArgs(args, environ); err != nil {
-			t.Errorf("%swith data in both: %v", text, err)
-		}
+	}
+	// Without a file, etcd follows the flag too.
+	if _, _, err := loadArgs([]string{"--data-dir=new"}, []string{"ETCD_DATA_DIR=used"}); err != nil {
+		t.Error(err)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/url"
 	"slices"
 	"strings"
@@ -12,11 +11,8 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/srv"
 
 	"github.com/quorumkv/quorumkv/internal/cli/values"
-	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
 	"github.com/quorumkv/quorumkv/server"
-	"github.com/quorumkv/quorumkv/storage/datadir"
-	"github.com/quorumkv/quorumkv/storage/wal"
 )
 
 // lookupSRV has the signature of srv.GetClient. Unlike srv.GetCluster, that function returns every record, even if its target does not
@@ -48,9 +44,9 @@ func (l *loader) discover(lookup lookupSRV) error {
 	if len(l.cfg.Join) > 0 {
 		return nil
 	}
-	if found, err := hasData(l.cfg.DataDir); err != nil {
+	if found, err := inspect(l.cfg.DataDir); err != nil {
 		return DiscoveryError{err}
-	} else if found {
+	} else if found != noData {
 		return nil
 	}
 	if listed := l.taken["initial-cluster"]; listed.by == operator {
@@ -102,34 +98,9 @@ func (l *loader) useRecords(endpoints []string) error {
 
 // rejectDiscovery refuses a setting of etcd's discovery service, unless the member has data: then etcd ignores the setting too.
 func (l *loader) rejectDiscovery(name, where string) {
-	if found, err := hasData(l.cfg.DataDir); err == nil && found {
+	if found, err := inspect(l.cfg.DataDir); err == nil && found != noData {
 		l.idle.add(name, "discovery applies only to a member without data")
 		return
 	}
 	l.problems = append(l.problems, unsupported(where, adviceDiscovery))
-}
-
-// hasData reports whether a data directory determines the member's cluster, so that the bootstrap settings do not.
-func hasData(dir string) (bool, error) {
-	root, err := env.OpenReadOnly(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	defer root.Close()
-	layout, err := datadir.Inspect(root.FS)
-	if err != nil {
-		return false, fmt.Errorf("data directory %s: %w", dir, err)
-	}
-	files := root.FS
-	switch layout {
-	case datadir.EtcdData, datadir.EtcdDatabaseOnly, datadir.Switching:
-		return true, nil
-	case datadir.Nested:
-		files = env.Sub(files, datadir.Member)
-	}
-	_, err = wal.LoadIdentity(files) // a first start that was interrupted leaves files, but no identity
-	return !errors.Is(err, fs.ErrNotExist), nil
 }

@@ -8,5 +8,6 @@
 //
 // foreign.go lists the settings of etcd that we lack. They are known, so that no setting is ignored silently: a value that
 // asks for what happens anyway is accepted, any other is an error that says what to do, or a warning where nobody can
-// rely on it. Environment variables of unknown names are left alone; unknown flags and file keys are errors.
+// rely on it. Environment variables of unknown names are left alone; unknown flags are errors, and so are unknown file keys,
+// except under the name etcd.
 package settings

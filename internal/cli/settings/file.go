@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -14,8 +15,10 @@ import (
 // configFile is what a configuration file says, and what is wrong in it.
 type configFile struct {
 	path     string
+	lenient  bool // what etcd ignores in a file is a warning instead of an error
 	values   source
 	problems []error
+	warnings []string
 	// discovery has the keys of the section discovery-config that have a value. Whether they are a mistake depends on the data directory.
 	discovery []fileKey
 }
@@ -25,9 +28,13 @@ type fileKey struct{ name, where string }
 
 // readFile reads a configuration file: YAML (so JSON as well) with one key for each setting, named as the flag. As in etcd
 // a list may be one text with commas, and durations may be integers: nanoseconds, but milliseconds for heartbeat-interval
-// and election-timeout. Unlike in etcd a file does not switch off flags and environment, and an unknown key is an error.
-func readFile(path string) (*configFile, error) {
+// and election-timeout. Unlike in etcd a file does not switch off flags and environment, and an unknown or repeated key is an error
+// unless lenient is set.
+func readFile(path string, lenient bool) (*configFile, error) {
 	data, err := os.ReadFile(path)
+	if err != nil && strings.ContainsAny(path, "\n{") { // the settings may include secrets
+		return nil, errors.New("--config-file takes the path of a file, not its content")
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read --config-file: %w", err)
 	}
@@ -35,22 +42,36 @@ func readFile(path string) (*configFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &configFile{path: path, values: source{}}
+	f := &configFile{path: path, lenient: lenient, values: source{}}
 	if root == nil {
 		return f, nil
 	}
-	lines := map[string]int{}
+	last := map[string]*yaml.Node{}
 	for i := 0; i < len(root.Content); i += 2 {
-		key, node := root.Content[i], root.Content[i+1]
-		name := presentName(values.Bare(key.Value))
-		if first, ok := lines[name]; ok {
-			f.wrong(key, "%s is already set on line %d", values.Bare(key.Value), first)
-			continue
+		key := root.Content[i]
+		if earlier, ok := last[keyName(key)]; ok {
+			f.tolerate(key, "the last one is used", "%s is already set on line %d", values.Bare(key.Value), earlier.Line)
 		}
-		lines[name] = key.Line
-		f.add(key, name, values.Bare(key.Value), node)
+		last[keyName(key)] = key
+	}
+	for i := 0; i < len(root.Content); i += 2 {
+		if key, node := root.Content[i], root.Content[i+1]; last[keyName(key)] == key {
+			f.add(key, keyName(key), values.Bare(key.Value), cmp.Or(node.Alias, node))
+		}
 	}
 	return f, nil
+}
+
+// keyName returns the setting of a key. Like etcd, it ignores case.
+func keyName(key *yaml.Node) string { return presentName(strings.ToLower(values.Bare(key.Value))) }
+
+// tolerate reports a mistake with which etcd starts. A merge key is no such mistake, because etcd applies its settings.
+func (f *configFile) tolerate(key *yaml.Node, effect, format string, args ...any) {
+	if !f.lenient || key.Tag == "!!merge" {
+		f.wrong(key, format, args...)
+		return
+	}
+	f.warnings = append(f.warnings, fmt.Sprintf("%s: %s (%s, as in etcd)", f.line(key), fmt.Sprintf(format, args...), effect))
 }
 
 // wrong adds a problem with the line of its key.
@@ -69,8 +90,7 @@ func (f *configFile) add(key *yaml.Node, name, written string, node *yaml.Node) 
 	if _, ok := sections[name]; ok && node.Kind == yaml.MappingNode {
 		for i := 0; i < len(node.Content); i += 2 {
 			inner := node.Content[i]
-			key := values.Bare(inner.Value)
-			f.add(inner, nameInSection(name, key), written+"."+key, node.Content[i+1])
+			f.add(inner, nameInSection(name, keyName(inner)), written+"."+values.Bare(inner.Value), node.Content[i+1])
 		}
 		return
 	} else if ok {
@@ -81,7 +101,7 @@ func (f *configFile) add(key *yaml.Node, name, written string, node *yaml.Node) 
 	}
 	kind, ok := kindOf(name)
 	if !ok {
-		f.wrong(key, "unknown key %q%s", written, suggestKey(name, written))
+		f.tolerate(key, "it is ignored", "unknown key %q%s", written, suggestKey(name, written))
 		return
 	}
 	text, err := nodeText(node, kind)
@@ -93,9 +113,13 @@ func (f *configFile) add(key *yaml.Node, name, written string, node *yaml.Node) 
 	if node.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 {
 		g.text = text // YAML has taken off one pair of quotes: what is left was meant
 	}
-	if g.text != "" {
-		f.values[name] = g
+	if g.text == "" {
+		return
 	}
+	if earlier, ok := f.values[name]; ok && earlier.text != g.text {
+		f.warnings = append(f.warnings, fmt.Sprintf("%s overrides %s, which has a different value", g.where, earlier.where))
+	}
+	f.values[name] = g
 }
 
 // nodeText is a node's value in the form that flags take. A missing value is the empty text, which counts as not given.

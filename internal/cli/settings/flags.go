@@ -10,11 +10,17 @@ import (
 )
 
 // rawFlag keeps a flag's last text; Load interprets it together with the other sources.
-type rawFlag struct{ text, kind string }
+type rawFlag struct {
+	text, kind string
+	dropped    bool // a repetition of the flag replaced another text
+}
 
-func (f *rawFlag) Set(s string) error { f.text = s; return nil }
-func (f *rawFlag) String() string     { return f.text }
-func (f *rawFlag) Type() string       { return f.kind }
+func (f *rawFlag) Set(s string) error {
+	f.text, f.dropped = s, f.dropped || f.text != "" && f.text != s
+	return nil
+}
+func (f *rawFlag) String() string { return f.text }
+func (f *rawFlag) Type() string   { return f.kind }
 
 // AddFlags defines a flag for each setting. The flags of unsupported etcd settings and of former names are hidden.
 func AddFlags(flags *pflag.FlagSet) {

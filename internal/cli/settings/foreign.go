@@ -111,6 +111,9 @@ func nameInSection(section, key string) string {
 	if key == "allowed-cn" || key == "allowed-hostname" {
 		return cmp.Or(prefix, "client-") + "cert-" + key
 	}
+	if prefix+"client-cert-auth" == key { // a common mistake in the peer section, which etcd ignores
+		return key
+	}
 	return prefix + key
 }
 

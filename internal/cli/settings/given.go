@@ -31,10 +31,16 @@ func newGiven(text, where string, by strength) given {
 	return given{values.Bare(text), text, where, by}
 }
 
-func readFlags(flags *pflag.FlagSet) source {
+// readFlags takes the last value of a repeated flag, as etcd does.
+func (l *loader) readFlags(flags *pflag.FlagSet) source {
 	values := source{}
 	flags.Visit(func(f *pflag.Flag) {
-		values[presentName(f.Name)] = newGiven(f.Value.String(), "--"+f.Name, operator)
+		name, g := presentName(f.Name), newGiven(f.Value.String(), "--"+f.Name, operator)
+		earlier := values[name].text // under the flag's other name
+		if raw, ok := f.Value.(*rawFlag); ok && raw.dropped || earlier != "" && earlier != g.text {
+			l.warn("--%s is given more than once, and only its last value is used", name)
+		}
+		values[name] = g
 	})
 	return values
 }

@@ -3,6 +3,7 @@ package settings
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/srv"
 
 	"github.com/quorumkv/quorumkv/server"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 // loader puts a configuration together: flag > QUORUMKV_* > ETCD_* > --config-file > QUORUMKV_DEFAULT_* > built-in default,
@@ -18,6 +20,8 @@ import (
 type loader struct {
 	cfg      server.Config
 	sources  []source         // what an operator said, the strongest first
+	flags    source           // the first of sources
+	etcdEnv  source           // the ETCD_ variables, which are also in sources
 	file     source           // the configuration file, if there is one; it is also the last of sources
 	service  []fileKey        // its keys for the discovery service
 	packaged source           // what counts when no operator said anything
@@ -51,6 +55,9 @@ func load(flags *pflag.FlagSet, environ []string, namedEtcd bool, lookup lookupS
 	return l.cfg, slices.Concat(l.warnings, l.idle.warnings()), nil
 }
 
+// secrets matches what an error must not repeat from a value: the password of a URL, and PEM content, also in base64.
+var secrets = regexp.MustCompile(`(:)[^/\s,"][^\s,"]*(@)|-----BEGIN[^"]*?-----END[A-Z ]*-----|-----BEGIN[^"]*|LS0tLS1CRUdJTi[\w+/=]*`)
+
 // newLoader reads and checks all sources.
 func newLoader(flags *pflag.FlagSet, environ []string, namedEtcd bool) *loader {
 	l := &loader{cfg: server.DefaultConfig(), taken: map[string]given{}}
@@ -62,6 +69,7 @@ func newLoader(flags *pflag.FlagSet, environ []string, namedEtcd bool) *loader {
 	if complete {
 		l.derive()
 		l.judgeRetention()
+		l.capRequestBytes()
 		l.validate()
 		l.checkHiddenEtcdData()
 		l.checkLogRotation()
@@ -74,6 +82,11 @@ func newLoader(flags *pflag.FlagSet, environ []string, namedEtcd bool) *loader {
 	}
 	for _, v := range l.service {
 		l.rejectDiscovery(v.name, v.where)
+	}
+	for i, err := range l.problems {
+		if text := secrets.ReplaceAllString(err.Error(), "$1[redacted]$2"); text != err.Error() {
+			l.problems[i] = errors.New(text)
+		}
 	}
 	return l
 }
@@ -100,7 +113,8 @@ func (l *loader) warn(format string, args ...any) {
 // knows what is missing.
 func (l *loader) read(flags *pflag.FlagSet, environ []string) bool {
 	environment := newEnvironment(environ)
-	l.sources = []source{readFlags(flags)}
+	l.flags, l.etcdEnv = l.readFlags(flags), environment.source("ETCD_")
+	l.sources = []source{l.flags}
 	for _, prefix := range environment.prefixes() {
 		l.sources = append(l.sources, environment.source(prefix))
 	}
@@ -115,13 +129,14 @@ func (l *loader) read(flags *pflag.FlagSet, environ []string) bool {
 	if path.text == "" {
 		return true
 	}
-	file, err := readFile(path.text)
+	file, err := readFile(path.text, l.cfg.EtcdLayout)
 	if err != nil {
 		l.problems = append(l.problems, err)
 		return false
 	}
 	l.sources, l.file, l.service = append(l.sources, file.values), file.values, file.discovery
 	l.problems = append(l.problems, file.problems...)
+	l.warnings = append(l.warnings, file.warnings...)
 	return true
 }
 
@@ -162,6 +177,14 @@ func (l *loader) take(s setting) {
 		l.refused = append(l.refused, s.name)
 	} else if octal, decimal, differ := octalReading(g.text); differ && slices.Contains(numbers, s.kind) {
 		l.warn("%s: %s has a leading 0 and is read as octal, which is %d: write %d if you meant decimal", g.where, g.text, octal, decimal)
+	}
+}
+
+// capRequestBytes accepts, under the name etcd, a limit that only etcd can reach.
+func (l *loader) capRequestBytes() {
+	if l.cfg.EtcdLayout && l.cfg.MaxRequestBytes > peerpb.MaxCommand {
+		l.cfg.MaxRequestBytes = peerpb.MaxCommand
+		l.warn("%s is lowered to the maximum of %d: larger requests are rejected", l.taken["max-request-bytes"].where, peerpb.MaxCommand)
 	}
 }
 

@@ -77,6 +77,8 @@ var generalSettings = []setting{
 	{"force-new-cluster", kindSwitch, "after quorum is lost permanently: make this member, with its data, the only member of a new " +
 		"cluster; acts only at the first of consecutive starts with this flag",
 		func(c *server.Config) value { return switchValue{&c.ForceNewCluster} }},
+	{"drop-v2-keys", kindSwitch, "take over etcd's data although it has keys in the v2 store, which are lost",
+		func(c *server.Config) value { return switchValue{&c.DropV2Keys} }},
 	{"auth-token", "token", "type of authentication token: simple, or jwt,sign-method=...,priv-key=... as in etcd",
 		func(c *server.Config) value { return textValue{&c.AuthToken} }},
 	{"auth-token-ttl", "seconds", "time in seconds after which an unused simple token expires",

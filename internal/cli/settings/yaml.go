@@ -67,6 +67,9 @@ func missingSpace(path, text string) error {
 			continue
 		}
 		if value := line[end+1:]; line[end] == '=' || value != "" && value[0] != ' ' {
+			if strings.HasSuffix(line[:end], "-token") || strings.HasSuffix(line[:end], "-password") {
+				line, value = line[:end+1]+"VALUE", "VALUE"
+			}
 			want := strings.TrimSpace(line[:end]) + ": " + strings.TrimSpace(value)
 			return fmt.Errorf("%s:%d: %q must be %q", path, i+1, line, want)
 		}
