@@ -5,8 +5,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	etcdversion "go.etcd.io/etcd/api/v3/version"
-
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/cluster"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/snapshots"
 	"github.com/quorumkv/quorumkv/internal/cli/usage"
@@ -28,7 +26,7 @@ with snapshot files and with the data directories of stopped QuorumKV members. I
 		Long:              "Show the etcd version that this program implements. `etcdutl --version` shows the version of QuorumKV.",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		Run: func(*cobra.Command, []string) {
-			fmt.Fprintf(a.Stdout, "etcdutl version: %s\nAPI version: %s\n", etcdversion.Version, etcdversion.APIVersion)
+			fmt.Fprint(a.Stdout, a.etcdVersionText())
 		},
 	})
 	usage.Tidy(root)

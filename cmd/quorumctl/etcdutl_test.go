@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -47,6 +48,13 @@ func TestEtcdutlVersion(t *testing.T) {
 	}
 }
 
+func TestEtcdctlVersion(t *testing.T) {
+	want := "etcdctl version: " + etcdversion.Version + "\nAPI version: " + etcdversion.APIVersion + "\nquorumctl version: "
+	if got := runAs(t, program.Etcdctl, "version"); !strings.HasPrefix(got, want) {
+		t.Errorf("got %q, want the prefix %q", got, want)
+	}
+}
+
 func TestRestoreDefaultsDependOnTheName(t *testing.T) {
 	t.Chdir(t.TempDir())
 	leaveEtcds(t, "backup.db", false, false)
@@ -60,14 +68,44 @@ func TestRestoreDefaultsDependOnTheName(t *testing.T) {
 	restore(program.Etcdctl, "--name=n2", "--initial-cluster=n1=http://127.0.0.1:1,n2=http://localhost:2380")
 	wantLayout(t, "n2.etcd", datadir.Switching)
 
-	// Kubespray and kOps restore a single member with etcdctl. That keeps the defaults of quorumctl.
-	var result struct{ Revision int64 }
-	out := restore(program.Etcdctl, "--name=n1", "--initial-cluster=n1=https://10.0.0.1:2380", "--initial-cluster-token=k8s_etcd",
-		"--initial-advertise-peer-urls=https://10.0.0.1:2380", "--data-dir=single", "-w=json")
-	if err := json.Unmarshal([]byte(out), &result); err != nil || result.Revision < 1e9 {
-		t.Errorf("the revision was not raised: %s (%v)", out, err)
+	// A single member is restored as by etcd: runbooks move member/ afterwards.
+	if err := os.RemoveAll("default.etcd"); err != nil {
+		t.Fatal(err)
 	}
-	wantLayout(t, "single", datadir.Flat)
+	for dir, flags := range map[string]string{
+		"default.etcd": "",
+		"kubespray": "--name=n1 --initial-cluster=n1=https://10.0.0.1:2380 --initial-cluster-token=k8s_etcd " +
+			"--initial-advertise-peer-urls=https://10.0.0.1:2380 --data-dir=kubespray",
+		// etcd rejects the next three, but released versions accepted them.
+		"n3.etcd": "--name=n3 --initial-advertise-peer-urls=http://10.0.0.1:2380,http://10.0.1.1:2380",
+		"n4.etcd": "--initial-cluster=n4=http://10.0.0.1:2380",
+		"bumped":  "--data-dir=bumped --bump-revision=1000",
+	} {
+		if out := restore(program.Etcdctl, strings.Fields(flags)...); out != "" {
+			t.Errorf("%s: the restore prints %q", flags, out)
+		}
+		wantLayout(t, dir, datadir.Switching)
+	}
+
+	// What etcd cannot do works as under the name quorumctl.
+	restore(program.Etcdctl, "--data-dir=all", "--initial-cluster=n1=http://127.0.0.1:1,n2=http://localhost:2380")
+	wantLayout(t, "all/n2", datadir.Flat)
+	restore(program.Etcdctl, "--data-dir=open", "--without-auth")
+	wantLayout(t, "open", datadir.Flat)
+}
+
+// TestRestoreAdvisesNoDeletion restores into directories that look like the remains of a restore, and may have the only copy of other data.
+func TestRestoreAdvisesNoDeletion(t *testing.T) {
+	t.Chdir(t.TempDir())
+	leaveEtcds(t, "backup.db", false, false)
+	runAs(t, "quorumctl", "snapshot", "restore", "backup.db", "--data-dir=volume/data.part")
+	for _, dir := range []string{"volume", "volume/data"} {
+		var stderr strings.Builder
+		code := newApp(strings.NewReader(""), io.Discard, &stderr, nil).run([]string{"snapshot", "restore", "backup.db", "--data-dir", dir})
+		if text := stderr.String(); code != 1 || !strings.Contains(text, "interrupted") || regexp.MustCompile(`\brm\b|delete`).MatchString(text) {
+			t.Errorf("%s: exit code %d\n%s", dir, code, text)
+		}
+	}
 }
 
 func TestHashKVLeavesNoCopy(t *testing.T) {

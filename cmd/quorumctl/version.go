@@ -7,6 +7,7 @@ import (
 
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/cli/buildinfo"
 )
 
@@ -28,6 +29,16 @@ func (a *app) newVersion() *cobra.Command {
 
 func buildVersion() string { return buildinfo.Version(version) }
 
+// versionText starts with etcd's own lines under the name etcdctl, because scripts read etcd's version from the first line.
 func (a *app) versionText() string {
-	return fmt.Sprintf("quorumctl version: %s\nAPI version: %s\n", a.Version, etcdversion.APIVersion)
+	own := fmt.Sprintf("quorumctl version: %s\n", a.Version)
+	if a.Name == program.Etcdctl {
+		return a.etcdVersionText() + own
+	}
+	return own + "API version: " + etcdversion.APIVersion + "\n"
+}
+
+// etcdVersionText is what etcd's tool with the program's name prints.
+func (a *app) etcdVersionText() string {
+	return fmt.Sprintf("%s version: %s\nAPI version: %s\n", a.Name, etcdversion.Version, etcdversion.APIVersion)
 }

@@ -71,6 +71,22 @@ func TestEtcdutlOutput(t *testing.T) {
 	}
 }
 
+// TestRestoreByRunbook follows the runbooks for etcd 3.4 and 3.5 that restore a single member without flags and move its directory member.
+func TestRestoreByRunbook(t *testing.T) {
+	t.Parallel()
+	onlyQuorumKV(t)
+	c := cluster.New(t, cluster.Config{Nodes: 1})
+	const script = `cd "$1" && "$2" snapshot restore "$3" && mkdir -p "$4" && mv default.etcd/member "$4"`
+	args := []string{"-c", script, "sh", t.TempDir(), quorumctlAs(t, "etcdctl"), etcdSnapshot(t), c.Nodes[0].Dir}
+	if r := cluster.Run(t, "sh", args, time.Minute); r.Code != 0 {
+		t.Fatalf("exit code %d\n%s", r.Code, r.Stderr)
+	}
+	c.StartAll()
+	if got, err := c.Client().Get(t.Context(), "key1"); err != nil || len(got.Kvs) != 1 || got.Header.Revision != 32 {
+		t.Errorf("%v, %v", got, err)
+	}
+}
+
 // TestRestorePerMember follows etcd's procedure, one restore for each member, with a different tool on each member.
 func TestRestorePerMember(t *testing.T) {
 	t.Parallel()

@@ -52,8 +52,8 @@ func makeFolders(dir string, members []apply.Member, flat bool) (*folders, error
 		if len(members) == 1 && f.found {
 			one.work = one.name
 		} else if exists(one.work) {
-			return nil, exit.Errorf(exit.Failure, "%s is left over from an interrupted restore", one.work).
-				Hint("it is safe to delete: rm -r %s", one.work)
+			return nil, exit.Errorf(exit.Failure, "%s exists: an earlier restore was interrupted, or is still running", one.work).
+				Hint("specify another --data-dir, or move that directory away when no restore is running; nothing was changed")
 		}
 		f.each = append(f.each, one)
 	}
@@ -97,7 +97,7 @@ func vacant(dir string) (found bool, err error) {
 	}
 	if slices.Contains(inside, names.Restoring) && !slices.Contains(inside, names.Identity) || slices.ContainsFunc(inside, isPartial) {
 		return false, exit.Errorf(exit.Failure, "--data-dir %s is not empty: an earlier restore was interrupted, or is still running", dir).
-			Hint("when no restore is running, delete the leftover files (%s) and restore again", strings.Join(inside, ", "))
+			Hint("specify a new directory, or move the content of this one (%s) away when no restore is running", strings.Join(inside, ", "))
 	}
 	if len(inside) > 0 {
 		return false, exit.Errorf(exit.Failure, "--data-dir %s is not empty: it contains %s", dir, inside[0]).

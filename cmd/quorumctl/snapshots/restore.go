@@ -113,7 +113,7 @@ func newRestore(run *program.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if run.Name == program.Etcdctl && f.namesOneOfSeveral() {
+		if run.Name == program.Etcdctl && f.isEtcdForm(cmd.Flags(), file) {
 			return restoreMemberAsEtcdctl(run, f, cmd.Flags(), file)
 		}
 		members, err := f.check(cmd.Flags())
