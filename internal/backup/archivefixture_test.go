@@ -1,7 +1,9 @@
 package backup
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -108,8 +110,7 @@ func (a *archiveTest) restore(repo Repository, s State) {
 	dir, err := os.MkdirTemp(a.temp, "restore")
 	a.must(err)
 	defer os.RemoveAll(dir)
-	result, err := archive.Reader{Store: repo.Store, Chain: s.Chain, Manifest: s.Manifest, Identities: a.identities}.Extract(a.Context(), dir)
-	a.must(err)
+	result := a.extract(archive.Reader{Store: repo.Store, Chain: s.Chain, Manifest: s.Manifest, Identities: a.identities}, dir)
 	if result.Last != s.Last || (result.Damage == nil) != (s.Damage == nil) {
 		a.Fatalf("%s: extracted %+v, but the status has revision %d and damage %v", s.Name, result, s.Last, s.Damage)
 	}
@@ -122,6 +123,27 @@ func (a *archiveTest) restore(repo Repository, s State) {
 	if history := a.cluster.History(); s.Last <= int64(len(history))+1 && !isPart(restore(a.T, dir, s), history) {
 		a.Errorf("%s has another history than the cluster", s.Name)
 	}
+}
+
+// extract writes the snapshot and the revisions of a chain below parent, as a plain chain.
+func (a *archiveTest) extract(r archive.Reader, parent string) archive.Result {
+	a.Helper()
+	dir := filepath.Join(parent, r.Chain.Name)
+	a.must(os.Mkdir(dir, 0o700))
+	stream, err := r.Open(a.Context(), filepath.Join(dir, chain.BaseName))
+	if errors.Is(err, chain.ErrDamaged) {
+		return archive.Result{Damage: err}
+	}
+	a.must(err)
+	defer stream.Close()
+	h, content := stream.History(r.Manifest.Base.Revision), []byte(chain.Magic)
+	for record, err := h.Next(); !errors.Is(err, io.EOF); record, err = h.Next() {
+		a.must(err)
+		content, err = record.Append(content)
+		a.must(err)
+	}
+	a.must(os.WriteFile(filepath.Join(dir, chain.RevsName(1)), content, 0o600))
+	return archive.Result{Last: h.Last(), Damage: stream.Err()}
 }
 
 // expectAll waits, and expects the newest chain to have all revisions and the current users.

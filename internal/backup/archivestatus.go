@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"path/filepath"
 
 	"github.com/quorumkv/quorumkv/internal/backup/archive"
 	"github.com/quorumkv/quorumkv/internal/backup/scratch"
@@ -58,14 +59,23 @@ func (s *State) tryRestore(ctx context.Context, reader archive.Reader, o Examine
 		return err
 	}
 	defer temp.Remove()
-	result, err := reader.Extract(ctx, temp.Path)
-	if s.Damage = result.Damage; err != nil || result.Last == 0 {
+	base := filepath.Join(temp.Path, chain.BaseName)
+	stream, err := reader.Open(ctx, base)
+	if errors.Is(err, chain.ErrDamaged) {
+		s.Damage = err
+		return nil
+	} else if err != nil {
 		return err
 	}
-	tried, err := folder{temp.Path}.examine(ctx, s.Chain, o.Moves)
-	if s.Damage == nil {
-		s.Damage = tried.Damage
+	defer stream.Close()
+	tried, err := tryBase(base, o.Moves)
+	if s.Damage = err; err != nil {
+		return nil
 	}
-	s.Snapshot, s.Last, s.LastTime, s.Journal = tried.Snapshot, tried.Last, tried.LastTime, tried.Journal
+	s.Snapshot, s.Journal = tried.Revision(), stream.Journal
+	err = s.follow(ctx, stream.History(s.Snapshot), tried, o.Moves)
+	if errors.Is(stream.Err(), chain.ErrDamaged) {
+		s.Damage = stream.Err()
+	}
 	return err
 }

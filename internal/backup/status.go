@@ -137,7 +137,11 @@ func (f folder) examine(ctx context.Context, c chain.Chain, moves func()) (State
 		return s, nil
 	}
 	s.Snapshot = tried.Revision()
-	return s, f.follow(ctx, &s, tried, moves)
+	h, err := s.History(f.fs(), s.Snapshot)
+	if err == nil {
+		err = s.follow(ctx, h, tried, moves)
+	}
+	return s, err
 }
 
 // tryBase tries whether a snapshot can be restored.
@@ -172,12 +176,8 @@ func (m moving) ReadAt(p []byte, at int64) (int, error) {
 }
 
 // follow finds the last revision that can be restored.
-func (f folder) follow(ctx context.Context, s *State, tried *convert.DryRun, moves func()) error {
+func (s *State) follow(ctx context.Context, h *chain.History, tried *convert.DryRun, moves func()) error {
 	s.Last = s.Snapshot
-	h, err := s.History(f.fs(), s.Snapshot)
-	if err != nil {
-		return err
-	}
 	for {
 		if ctx.Err() != nil {
 			return errors.Join(ctx.Err(), h.Close())

@@ -11,10 +11,11 @@ import (
 
 // History gives the revisions of a chain one after the other, and the leases between them.
 type History struct {
-	fsys  fs.FS
-	chain Chain
-	files []int // still to come
-	last  int64 // revision
+	stream *Stream // takes the place of the files if it is not nil
+	fsys   fs.FS
+	chain  Chain
+	files  []int // still to come
+	last   int64 // revision
 
 	name   string // of the open file
 	file   fs.File
@@ -92,12 +93,11 @@ func (h *History) Next() (Record, error) {
 
 // Close closes the open file. To read to the end does the same.
 func (h *History) Close() error {
-	if h.file == nil {
+	file := h.file
+	if h.file, h.in = nil, nil; file == nil {
 		return nil
 	}
-	err := h.file.Close()
-	h.file, h.in = nil, nil
-	return err
+	return file.Close()
 }
 
 // open opens the next file that has records. The error is io.EOF if there is none.

@@ -111,6 +111,14 @@ func (j *Journal) readFile(fsys fs.FS, name string) error {
 	defer file.Close()
 	in, err := newReader(file, JournalMagic)
 	j.auths = append(j.auths, nil)
+	if err != nil {
+		return err
+	}
+	return j.addRecords(in)
+}
+
+// addRecords continues the last file. It returns the error that ends the records, which is io.EOF if they are intact.
+func (j *Journal) addRecords(in *Reader) (err error) {
 	for err == nil {
 		var f frame
 		if f, err = in.frame(); err == nil {
@@ -120,6 +128,8 @@ func (j *Journal) readFile(fsys fs.FS, name string) error {
 	return err
 }
 
+func (j *Journal) addCheck(c Check) { j.checks, j.lockout = append(j.checks, c), time.Time{} }
+
 func (j *Journal) add(f frame) error {
 	switch f.kind {
 	case kindCheck:
@@ -127,8 +137,7 @@ func (j *Journal) add(f frame) error {
 		if _, err := binary.Decode(f.content, binary.LittleEndian, &s); err != nil {
 			return ErrDamaged
 		}
-		j.lockout = time.Time{}
-		j.checks = append(j.checks, Check{
+		j.addCheck(Check{
 			Asked: time.UnixMilli(s.Asked).UTC(), Answered: f.time, Revision: s.Revision, Auth: AuthVersion{s.AuthRevision, s.Enabled},
 			Resumed: s.Resumed, Denied: s.Denied,
 		})

@@ -12,6 +12,7 @@ type Limits struct {
 	Revision int64     // the last one that is wanted
 	Time     time.Time // nothing that was written later is wanted
 	// Written is a revision that was written before Time, even if the backup received it later. See [Journal.WrittenBy].
+	// The part of a [Stream] finds it by itself.
 	Written int64
 }
 
@@ -23,6 +24,7 @@ type Part struct {
 	*History
 	limits   Limits
 	complete int64 // the revision up to which the chain was complete
+	late     bool  // a revision has arrived after the limit of time
 
 	End  Record // the last revision that was read, if there was any
 	Left Record // the first that the limit of time has left out, if any
@@ -37,7 +39,7 @@ func (h *History) Part(complete Mark, l Limits) *Part {
 // Read returns the next record, and io.EOF at the end.
 func (p *Part) Read() (Record, error) {
 	if p.limits.Revision != 0 && p.Last() >= p.limits.Revision {
-		return Record{}, io.EOF
+		return Record{}, p.stop(p.Last())
 	}
 	r, err := p.History.Next()
 	switch {
@@ -47,11 +49,35 @@ func (p *Part) Read() (Record, error) {
 		return r, fmt.Errorf("%w with revision %d", ErrEnded, p.Last())
 	case err != nil:
 		return r, err
-	case r.Revision != nil && !p.limits.Time.IsZero() && r.Time.After(p.limits.Time) && r.Number() > p.limits.Written:
+	case r.Revision != nil && p.isTooLate(r):
 		p.Left = r
-		return Record{}, io.EOF
+		return Record{}, p.stop(r.Number() - 1)
 	case r.Revision != nil:
 		p.End = r
 	}
 	return r, nil
+}
+
+// isTooLate reports whether a revision may have been written after the limit of time.
+func (p *Part) isTooLate(r Record) bool {
+	if p.limits.Time.IsZero() || !r.Time.After(p.limits.Time) {
+		return false
+	}
+	if p.stream != nil && !p.late {
+		p.limits.Written = p.stream.writtenBy(p.limits.Time)
+	}
+	p.late = true
+	return r.Number() > p.limits.Written
+}
+
+// stop ends the part at a limit, after the revision last. It returns io.EOF unless a stream has failed. A missing or changed segment
+// after that revision is left to [Stream.Err].
+func (p *Part) stop(last int64) error {
+	if p.stream != nil {
+		p.stream.settle(last, p.limits)
+		if err := p.stream.Err(); err != nil && !errors.Is(err, ErrDamaged) {
+			return err
+		}
+	}
+	return io.EOF
 }

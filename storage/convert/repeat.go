@@ -59,10 +59,32 @@ func repeat(m *apply.Machine, o Options) (guessedLeases int, err error) {
 		if err != nil {
 			return 0, &BrokenError{last, err}
 		}
-		if err := flushFullBatch(m, o); err != nil {
+		if err := flushRepeated(m, o); err != nil {
 			return 0, err
 		}
 	}
+}
+
+// repeatBytes and repeatOps bound the revisions between two compactions. They are small, because bbolt holds the new rows of a
+// transaction in one array, and moves the rest of that array for each row that is deleted.
+const repeatBytes, repeatOps = 4 << 20, 2000
+
+// flushRepeated writes the changes in memory once they fill a batch. Unless the history is to be kept, it compacts them first, so
+// that neither the file nor the index grows with the number of revisions.
+func flushRepeated(m *apply.Machine, o Options) error {
+	if o.Revisions.Exact {
+		return flushFullBatch(m, o)
+	}
+	b := m.Backlog()
+	if b.Bytes < repeatBytes && b.Ops < repeatOps {
+		return nil
+	}
+	o.Copied(b.Bytes)
+	m.BeginAt(m.Revision())
+	if err := compact(m, o); err != nil {
+		return err
+	}
+	return cmp.Or(m.Flush(), o.interrupted())
 }
 
 // flushFullBatch writes the changes in memory once they fill a batch.

@@ -59,8 +59,8 @@ var Bugs = []Bug{
 		Name: "missing-users", Command: QuorumctlCommand, Check: Users, scenario: usersChangedDuringBackup,
 		Edits: []mutant.Edit{{
 			File: "cmd/quorumctl/snapshots/restore.go",
-			Old:  "opened, options.Later, options.Auth = chain.base(), chain.later, chain.auth",
-			New:  "opened, options.Later = chain.base(), chain.later",
+			Old:  "opened, options.Later, options.Auth = chain.base, chain.later, chain.auth",
+			New:  "opened, options.Later = chain.base, chain.later",
 		}},
 	},
 	{

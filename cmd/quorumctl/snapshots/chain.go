@@ -3,6 +3,7 @@ package snapshots
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/internal/backup/archive"
 	"github.com/quorumkv/quorumkv/storage/chain"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
@@ -19,7 +21,8 @@ type chainSource struct {
 	backup.Head
 	repo     backup.Repository
 	heads    []backup.Head // of all chains in repo
-	folder   string        // has the chain's files: repo, or a temporary directory
+	base     input
+	stream   *archive.Stream // nil for a plain chain
 	warnings []string
 	mark     chain.Mark
 	limits   chain.Limits
@@ -39,21 +42,51 @@ func (c *chainSource) pathOf(name string) string {
 	return path
 }
 
-func (c *chainSource) base() input {
-	return input{c.pathOf(c.Name + "/" + chain.BaseName), filepath.Join(c.folder, c.Name, chain.BaseName)}
+func (c *chainSource) close() {
+	if c.stream != nil {
+		c.stream.Close()
+	}
 }
 
 // later gives the revisions after the chain's snapshot.
-func (c *chainSource) later(snapshot int64) (convert.Changes, error) {
+func (c *chainSource) later(snapshot int64) (_ convert.Changes, err error) {
 	if c.limits.Revision != 0 && c.limits.Revision < snapshot {
 		return nil, exit.Errorf(exit.Failure, "%s begins with revision %d", c.Name, snapshot).Hint("use an earlier chain")
 	}
-	h, err := c.History(os.DirFS(c.folder), snapshot)
-	if err != nil {
+	var h *chain.History
+	if c.stream != nil {
+		h = c.stream.History(snapshot)
+	} else if h, err = c.History(os.DirFS(c.repo.Dir), snapshot); err != nil {
 		return nil, err
 	}
 	c.part = h.Part(c.mark, c.limits)
-	return c.part, nil
+	return c, nil
+}
+
+// Read returns the next record to restore. It fails at a missing or changed object, unless the restore ends before that object.
+func (c *chainSource) Read() (chain.Record, error) {
+	r, err := c.part.Read()
+	if err == nil || c.stream == nil || c.stream.Err() == nil {
+		return r, err
+	}
+	if !errors.Is(c.stream.Err(), chain.ErrDamaged) {
+		return r, explainFetch(c.path(), c.stream.Err())
+	}
+	f := exit.Errorf(exit.Failure, "%s is corrupt: %w", c.path(), c.stream.Err())
+	if !c.reachedLimit() {
+		return r, c.adviseIntactPart(f, c.last())
+	}
+	c.warnings = append(c.warnings, f.Error()+". The restored revisions precede that object")
+	return r, io.EOF
+}
+
+// reachedLimit reports whether what was read proves that no revision before the restore point is missing.
+func (c *chainSource) reachedLimit() bool {
+	checked := c.journal.NewestUntil(c.last())
+	if c.part.Left.Revision != nil {
+		checked = c.journal.Last().Asked
+	}
+	return c.last() == c.limits.Revision || !c.limits.Time.IsZero() && !checked.Before(c.limits.Time)
 }
 
 // auth returns the users that belong to the last restored revision.
@@ -72,7 +105,7 @@ func (c *chainSource) issued(ctx context.Context) int64 {
 			heads = slices.Concat(heads, more)
 		}
 	}
-	highest := c.journal.Last().Revision
+	highest := max(c.mark.Revision, c.journal.Last().Revision)
 	for _, h := range heads {
 		if h.Mark != nil {
 			highest = max(highest, h.Mark.Revision)
@@ -103,6 +136,9 @@ func (c *chainSource) explainBroken(err error) error {
 	var broken *convert.BrokenError
 	if !errors.As(err, &broken) {
 		return err
+	}
+	if explained, ok := errors.AsType[*exit.Error](err); ok {
+		return explained
 	}
 	if errors.Is(err, chain.ErrEnded) {
 		return exit.Errorf(exit.Failure, "%s does not have revision %d: %w", c.Name, c.limits.Revision, broken.Err).

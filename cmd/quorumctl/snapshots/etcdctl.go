@@ -31,7 +31,7 @@ func (f *restoreFlags) isEtcdForm(given *pflag.FlagSet, file string) bool {
 }
 
 // restoreMemberAsEtcdctl gives the flags of quorumctl's restore etcd's defaults, and restores one member. Unlike etcd, it derives the
-// omitted flags of a single member from the others, and --mark-compacted from --bump-revision, because released versions did.
+// omitted flags of a single member from the given ones, because released versions did.
 func restoreMemberAsEtcdctl(run *program.Run, f restoreFlags, given *pflag.FlagSet, file string) error {
 	if i := slices.IndexFunc(clusterFlags, given.Changed); i >= 0 {
 		return exit.Errorf(exit.BadArgs, "--%s is not supported when one member of several is restored", clusterFlags[i]).
@@ -41,13 +41,13 @@ func restoreMemberAsEtcdctl(run *program.Run, f restoreFlags, given *pflag.FlagS
 	if f.exact && f.bump > 0 {
 		return errExactAndBump()
 	}
+	cluster, _ := values.Members(f.cluster) // isEtcdForm has parsed it
 	if !given.Changed("mark-compacted") {
-		f.markCompacted = f.bump > 0
+		f.markCompacted = f.bump > 0 && len(cluster) <= 1
 	}
 	if !given.Changed("initial-cluster-token") {
 		f.token = defaultToken
 	}
-	cluster, _ := values.Members(f.cluster) // isEtcdForm has parsed it
 	if len(cluster) == 1 {
 		f.name, f.peerURLs = cmp.Or(f.name, cluster[0].Name), cmp.Or(f.peerURLs, strings.Join(texts(cluster[0].PeerURLs), ","))
 	}

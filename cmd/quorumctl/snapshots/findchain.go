@@ -102,63 +102,55 @@ func (c *chainSource) checkSkipped() error {
 	return nil
 }
 
-// open makes the files of the chosen chain readable, and reads its journal.
+// open makes the snapshot of the chosen chain a local file in clear text, and prepares to read the rest.
 func (c *chainSource) open(fetch *fetcher) (err error) {
-	if c.Mark != nil && !c.Encrypted() {
-		fetch.noteClearText(c.path())
-	}
-	var damage archive.Result
-	if c.folder = c.repo.Dir; c.Archived {
-		if damage, err = c.extract(fetch); err != nil {
-			return err
+	if c.Mark != nil {
+		if c.mark = *c.Mark; !c.Encrypted() {
+			fetch.noteClearText(c.path())
 		}
-	} else if c.Damage != nil && c.limits == (chain.Limits{}) {
+	}
+	c.base.name = c.pathOf(c.Name + "/" + chain.BaseName)
+	if c.Archived {
+		return c.openStream(fetch)
+	}
+	if c.Damage != nil && c.limits == (chain.Limits{}) {
 		return exit.Errorf(exit.Failure, "%w", c.Damage).Hint("see `quorumctl backup status %s`", c.repo.Path(""))
 	}
-	if c.Mark != nil {
-		c.mark = *c.Mark
-	}
-	if c.journal, err = c.Journal(os.DirFS(c.folder)); err != nil {
+	c.base.path = filepath.Join(c.repo.Dir, c.Name, chain.BaseName)
+	if c.journal, err = c.Journal(os.DirFS(c.repo.Dir)); err != nil {
 		return explain(localFile(c.repo.Path("")), err)
 	}
 	if !c.limits.Time.IsZero() {
 		c.limits.Written = c.journal.WrittenBy(c.limits.Time)
 	}
-	return c.checkDamage(damage)
+	return nil
 }
 
-func (c *chainSource) extract(fetch *fetcher) (result archive.Result, err error) {
+func (c *chainSource) openStream(fetch *fetcher) error {
 	if c.Manifest == nil {
 		f := exit.Errorf(exit.Failure, "%s cannot be restored: it is unfinished, or its object complete is missing", c.path())
 		if c.Damage != nil {
 			f.Because("%s cannot be restored: %w", c.path(), c.Damage)
 		}
-		return result, f.Hint("see `quorumctl backup status %s`", c.repo.Path(""))
+		return f.Hint("see `quorumctl backup status %s`", c.repo.Path(""))
 	}
-	if c.folder, err = fetch.tempDir(); err != nil {
-		return result, err
+	dir, err := fetch.tempDir()
+	if err != nil {
+		return err
 	}
-	bar := fetch.run.Progress("bytes read", c.Manifest.Bytes)
+	c.base.path = filepath.Join(dir, chain.BaseName)
+	bar := fetch.run.Progress("bytes read", c.Manifest.Base.Size)
 	defer bar.Finish()
 	reader := archive.Reader{
 		Store: c.repo.Store, Chain: c.Chain, Manifest: c.Manifest, Identities: fetch.Identities,
-		Progress: func(bytes int) { bar.Add(bytes); fetch.moves() },
+		Progress: func(bytes int) { bar.SetCurrent(min(bar.Current()+int64(bytes), bar.Total())); fetch.moves() },
 	}
-	return reader.Extract(fetch.context(), c.folder)
-}
-
-// checkDamage refuses a chain with a missing or changed object, unless the restore ends before that object.
-func (c *chainSource) checkDamage(r archive.Result) error {
-	if r.Damage == nil {
-		return nil
+	switch c.stream, err = reader.Open(fetch.context(), c.base.path); {
+	case errors.Is(err, chain.ErrDamaged):
+		return exit.Errorf(exit.Failure, "%s is corrupt: %w", c.path(), err).
+			Hint("restore another chain; `quorumctl backup status %s` lists them", c.repo.Path(""))
+	case err == nil:
+		c.journal = c.stream.Journal
 	}
-	f := exit.Errorf(exit.Failure, "%s is corrupt: %w", c.path(), r.Damage)
-	switch l := c.limits; {
-	case r.Last == 0:
-		return f.Hint("restore another chain; `quorumctl backup status %s` lists them", c.repo.Path(""))
-	case l.Revision != 0 && l.Revision <= r.Last, !l.Time.IsZero() && !c.journal.NewestUntil(r.Last).Before(l.Time):
-		c.warnings = append(c.warnings, f.Error()+". The restored revisions precede that object")
-		return nil
-	}
-	return c.adviseIntactPart(f, r.Last)
+	return err
 }

@@ -41,8 +41,9 @@ const restoreHelp = "Create the data directories of a new cluster from a snapsho
 	"chain is restored with all revisions. --time restores the revisions up to that time. --revision restores up to and\n" +
 	"including that revision, and requires the directory of one chain. Users, roles and the authentication setting are\n" +
 	"restored as they were at that point. The command warns about anything that the backup lacks.\n\n" +
-	"A backup that is encrypted or in a bucket is first verified and copied to --temp-dir. If an object is missing or\n" +
-	"changed, nothing is restored, and the error names the last intact revision.\n\n" +
+	"If a backup is encrypted or in a bucket, its snapshot is copied to --temp-dir, and the later revisions are streamed.\n" +
+	"If an object that the restore needs is missing or changed, nothing is restored, and the error names the last intact\n" +
+	"revision.\n\n" +
 	location.BucketHelp + "\n\n" +
 	"The flags of `etcdutl snapshot restore` are accepted. Where one is not supported, the error says what to do instead."
 
@@ -177,7 +178,8 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 		Revisions: convert.Revisions{Now: time.Now(), Bump: int64(f.bump), Exact: f.exact}, WithoutAuth: f.withoutAuth,
 	}
 	if chain != nil {
-		opened, options.Later, options.Auth = chain.base(), chain.later, chain.auth
+		defer chain.close()
+		opened, options.Later, options.Auth = chain.base, chain.later, chain.auth
 		options.Revisions.Issued = chain.issued(fetch.context())
 	}
 	var cluster founding.Cluster

@@ -1,5 +1,5 @@
 // Package archive stores a chain of a continuous backup as immutable objects, optionally encrypted. It is the format in a bucket and
-// in an encrypted directory. [Reader.Extract] converts it to the format of package chain, from which restores work.
+// in an encrypted directory. [Reader.Open] streams it to a restore.
 //
 //	20261218T163000Z-cdf818194e3a8c32-5f0c19ab/   start time, cluster ID, and a random suffix
 //	  base.db[.age]                               the snapshot
