@@ -18,6 +18,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/certs"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sys/resources"
+	"github.com/quorumkv/quorumkv/internal/takeover"
 	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/joining"
@@ -75,6 +76,7 @@ func (s *Server) whoStarts(ctx context.Context, files env.FS) (founding, error) 
 	if found.New {
 		return newFounding(s.cfg), nil
 	}
+	s.dir.Fence = takeover.InheritedFence(found.Supersedes)
 	return founding{clusterID: found.ID, memberID: found.Self, members: found.Members, joins: true}, err
 }
 

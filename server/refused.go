@@ -55,8 +55,9 @@ func (c *Config) explainReplace(err error) error {
 // separateCluster is the refusal of a single-member cluster whose flags make it a member of another cluster.
 func separateCluster(cfg *Config, own, other uint64) error {
 	return fmt.Errorf("data directory %s holds a separate single-member cluster (%x), but the other members that the flags name run as "+
-		"cluster %x. To rejoin them, %s. A snapshot cannot restore one member of a running cluster. To run the separate cluster, start it "+
-		"without --initial-cluster and --join", cfg.DataDir, own, other, replaceAdvice)
+		"cluster %x. The directory may hold the only copy of its writes. To rejoin the others, move it aside and start once with "+
+		"--join URL-OF-ANOTHER-MEMBER --replace. A snapshot cannot restore one member of a running cluster. To run the separate cluster, start "+
+		"it without --initial-cluster and --join", cfg.DataDir, own, other)
 }
 
 // namesMemberAt reports whether the flags name another member with these peer URLs. --join may have client URLs, so only its hosts count.

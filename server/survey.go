@@ -26,7 +26,8 @@ func (s *Server) survey(ctx context.Context, extra []string, wanted func(joining
 	// The client port is open and does not respond yet: a call to it would only time out.
 	n.Addresses = slices.DeleteFunc(n.Addresses, func(u string) bool { return peerurl.Contains(ctx, s.ownURLs(), u) })
 	defer s.answerAs(n.Peer)()
-	return n.Survey(ctx, wanted)
+	// A cluster that this member has replaced will stop when it reaches this member.
+	return n.Survey(ctx, func(c joining.Cluster) bool { return !slices.Contains(s.dir.Fence.Clusters, c.ID) && wanted(c) })
 }
 
 func (s *Server) identify(ctx context.Context, urls []string) (member uint64, self bool) {

@@ -41,5 +41,7 @@ func (s *service) Tell(ctx context.Context, q *peerpb.TellRequest) (*peerpb.Acco
 	if err := s.t.awaitFaults(ctx, q.GetFrom(), fault.In); err != nil {
 		return nil, err
 	}
-	return s.t.cfg.Account(q), nil
+	account := s.t.cfg.Account(q)
+	account.Cluster, account.Supersedes = s.t.cfg.ClusterID, s.t.cfg.Supersedes
+	return account, nil
 }

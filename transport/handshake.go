@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -174,7 +175,7 @@ func (t *Transport) accept(in grpc.ServerStream) (hello, error) {
 	ctx := in.Context()
 	md, _ := metadata.FromIncomingContext(ctx)
 	h, err := parseHello(md)
-	if err == nil && h.cluster == t.cfg.FormerClusterID {
+	if err == nil && (slices.Contains(t.cfg.Supersedes, h.cluster) || h.cluster == t.cfg.FormerClusterID) {
 		in.SetTrailer(metadata.Pairs(keyRefusal, refusedSuperseded))
 		return h, verdict(ErrSuperseded)
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
-// ErrSuperseded is how a member that was started with --force-new-cluster refuses the other members of its former cluster. They must stop,
-// or enough of them could serve as a second cluster.
-const ErrSuperseded = peerpb.Refusal("that member was started with --force-new-cluster, and its new cluster replaces this one. To join it, " +
-	"delete this data directory and start with --join")
+// ErrSuperseded is how a recovered cluster refuses the members of the cluster that it has replaced. They must stop, or enough of them could
+// serve as a second cluster.
+const ErrSuperseded = peerpb.Refusal("that member's cluster has replaced this one, through --force-new-cluster or `quorumctl recover`. " +
+	"This data directory may have writes that the new cluster lacks. To join the new cluster, move the directory aside and start with --join")
 
 // Occupant describes the process at a peer URL.
 type Occupant struct {
@@ -26,16 +26,19 @@ type Occupant struct {
 	Member uint64
 	// Etcd is set if it is etcd.
 	Etcd bool
+	// Account is its status, if it is a running member.
+	Account *peerpb.Account
 }
 
 // Probe finds out what listens at a peer URL. It fails unless that is etcd, a member, or a process that takes over from etcd.
 func (n *Newcomer) Probe(ctx context.Context, url string) (Occupant, error) {
 	response, err := callURL(ctx, n.dialer, url, peerpb.PeerClient.Takeover, &peerpb.TakeoverRequest{})
+	account, _ := callURL(ctx, n.dialer, url, peerpb.PeerClient.Tell, &peerpb.TellRequest{}) // nil after an error
 	if document := response.GetStatus(); len(document) > 0 {
-		return Occupant{Takeover: document}, nil
+		return Occupant{Takeover: document, Account: account}, nil
 	}
-	if member, _ := n.Identify(ctx, url); member != 0 {
-		return Occupant{Member: member}, nil
+	if account != nil {
+		return Occupant{Member: account.GetMember(), Account: account}, nil
 	}
 	if err == nil {
 		return Occupant{}, errors.New(notYet)

@@ -43,7 +43,12 @@ func (s *service) Introduce(ctx context.Context, q *peerpb.IntroduceRequest) (*p
 	if err != nil {
 		return nil, err
 	}
-	return s.t.cfg.Reception.Introduce(ctx, q)
+	response, err := s.t.cfg.Reception.Introduce(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	response.Supersedes = s.t.cfg.Supersedes
+	return response, nil
 }
 
 func (s *service) Join(ctx context.Context, q *peerpb.JoinRequest) (*peerpb.JoinResponse, error) {

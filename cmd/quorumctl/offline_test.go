@@ -100,6 +100,8 @@ func makeMember(t *testing.T, d *datadriven.TestData, root string) {
 			if cfg.Members, err = strconv.Atoi(arg.Vals[0]); err != nil {
 				t.Fatal(err)
 			}
+		case "learner":
+			changes = append(changes, &apply.Change{Kind: apply.DemoteMember, Member: sample.MemberID})
 		case "removed":
 			changes = append(changes, &apply.Change{Kind: apply.RemoveMember, Member: sample.MemberID})
 		}

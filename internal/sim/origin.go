@@ -107,7 +107,10 @@ func (w *world) recoverFrom(p *predecessor, rng *rand.Rand) (uint64, error) {
 	}
 	n := w.nodes[0]
 	ids := rand.New(&rigged{first: []uint64{clusterID, n.id}, rest: rng})
-	_, err = source.Run(n.fs, source.Plan().Token, recovery.Options{Backend: toolBackend, Rand: ids})
+	// The revision stays, as for a voter, or jumps by one or by as much as for an observer.
+	raise := [...]int64{0, 0, 1, 3e12}[rng.IntN(4)]
+	_, err = source.Run(n.fs, source.Plan().Token, recovery.Options{Backend: toolBackend, Rand: ids, Revision: source.Plan().Revision + raise})
+	w.check.model.jump(raise)
 	return source.Plan().Index, errors.Join(err, source.Close())
 }
 
@@ -180,7 +183,7 @@ func (w *world) scratchDisk(name string) (*memfs.FS, error) {
 	return memfs.New(w.seed, dir), nil
 }
 
-// jump raises the revision without a change and compacts there, as a restore does. A jump of 0 does nothing.
+// jump raises the revision without a change and compacts there, as a restore or a recovery does. A jump of 0 does nothing.
 func (m *model) jump(by int64) {
 	if by > 0 {
 		m.beforeJump = m.revision

@@ -6,15 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
 // ErrRefused is matched by the errors of a takeover or a forced new cluster that would not be safe.
 var ErrRefused = errors.New("refusing to start")
 
-// rejoinAdvice is the remedy for a directory that a running cluster has left behind.
-const rejoinAdvice = "remove the folder member, and start once with --join URL-OF-ANOTHER-MEMBER --replace"
+// rejoinAdvice is the remedy for a directory that a running cluster has left behind. It may have writes that the cluster lacks.
+const rejoinAdvice = "move the folder member out of the data directory, and start once with --join URL-OF-ANOTHER-MEMBER --replace"
 
 // findDecision returns the decision that this member must follow, or nil if no peer has one for it. It fails if a peer has started a
 // cluster without this member's current data.
@@ -126,31 +124,3 @@ func checkHistory(own Offer, offers []Offer, has func(p Position, sum uint32) bo
 }
 
 func isMajority(n, of int) bool { return n > of/2 }
-
-// checkForce fails if --force-new-cluster would create a second cluster beside one that works.
-func checkForce(cluster uint64, self apply.Member, replies []reply) error {
-	voters, alive := 0, 0
-	if !self.Learner {
-		voters, alive = 1, 1
-	}
-	var responding []string
-	for _, r := range replies {
-		if r.Decision != nil && r.Decision.Forced && r.Decision.FormerClusterID == cluster {
-			return fmt.Errorf("%w: %s was already started with --force-new-cluster. To join it, remove the flag, %s",
-				ErrRefused, nameOf(r.peer), rejoinAdvice)
-		}
-		if r.peer.Learner {
-			continue
-		}
-		voters++
-		if r.responded() {
-			alive++
-			responding = append(responding, r.String())
-		}
-	}
-	if len(responding) > 0 && isMajority(alive, voters) {
-		return fmt.Errorf("%w: --force-new-cluster is for a cluster that has lost its quorum, but %d of its %d voters are running: %s. "+
-			"Remove the flag, or stop these members first. Nothing was changed", ErrRefused, alive, voters, strings.Join(responding, "; "))
-	}
-	return nil
-}

@@ -58,32 +58,6 @@ func TestAFormerPeerOfAForcedMemberExits(t *testing.T) {
 	}
 }
 
-func TestCheckForce(t *testing.T) {
-	down, etcd, running := reply{err: errors.New("refused")}, reply{etcd: true}, reply{member: 2}
-	offering, learner := reply{Status: Status{Offer: &Offer{}}}, reply{peer: apply.Member{Learner: true}, member: 9}
-	forcedFrom := func(cluster uint64) reply {
-		return reply{Status: Status{Decision: &Decision{Forced: true, FormerClusterID: cluster}}}
-	}
-	for i, tc := range []struct {
-		peers   []reply
-		refused bool
-	}{
-		{nil, false},
-		{[]reply{down, down}, false},
-		{[]reply{down, down, learner}, false},
-		{[]reply{running, down, down, down}, false},
-		{[]reply{forcedFrom(1), down, down, down}, false}, // that member created the cluster that is forced now
-		{[]reply{forcedFrom(etcdClusterID), down, down, down}, true},
-		{[]reply{etcd, down}, true},
-		{[]reply{offering, down}, true},
-		{[]reply{running, etcd, down, down}, true},
-	} {
-		if err := checkForce(etcdClusterID, apply.Member{ID: 1}, tc.peers); errors.Is(err, ErrRefused) != tc.refused {
-			t.Errorf("case %d: got %v, want a refusal: %t", i, err, tc.refused)
-		}
-	}
-}
-
 // The fixture is a decision in format 1, which later releases must read and pass on unchanged.
 func TestFormat1(t *testing.T) {
 	d, err := load[Decision](env.Dir("testdata"), "decision-1.json")

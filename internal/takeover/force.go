@@ -4,80 +4,86 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/wire/fencefile"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/convert"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/recovery"
-	"github.com/quorumkv/quorumkv/storage/wal"
 )
-
-// forceSurvey is how long --force-new-cluster looks for the other members, which may be restarting at the same moment.
-const forceSurvey = 5 * time.Second
-
-// surveyBeforeForce fails if the former cluster does not need a forced member.
-func (p *preparation) surveyBeforeForce(ctx context.Context, cluster uint64, self apply.Member, peers []apply.Member) error {
-	if len(peers) == 0 {
-		return nil
-	}
-	p.Logger.Info("--force-new-cluster is set: checking that the other members are down", "for", forceSurvey)
-	for deadline := time.Now().Add(forceSurvey); time.Now().Before(deadline); {
-		if err := checkForce(cluster, self, poll(ctx, p.Prober, peers)); err != nil {
-			return err
-		}
-		if err := sleep(ctx, pollInterval); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 // forceOffered carries out --force-new-cluster on etcd's data, or on a restored member.
 func (p *preparation) forceOffered(ctx context.Context, a *attempt) error {
 	self := a.offer.voter(a.offer.MemberID)
-	if err := p.surveyBeforeForce(ctx, a.offer.ClusterID, self, a.offer.peers()); err != nil {
+	former := fencefile.Former{ClusterID: a.offer.ClusterID, Self: self, LastIndex: a.offer.Last.Index, Peers: a.offer.peers()}
+	if err := p.survey(ctx, forcing, former); err != nil {
 		return err
 	}
 	return a.decideAlone(p.alone(self), true)
 }
 
+// CheckForce fails if --force-new-cluster would be refused for the QuorumKV member whose files are in dir. It changes nothing on disk.
+func (c Config) CheckForce(ctx context.Context, dir string) error {
+	source, err := (&preparation{Config: c}).openForForce(ctx, dir)
+	if err != nil {
+		return err
+	}
+	return source.Close()
+}
+
+// openForForce returns the member's data once it has passed all checks.
+func (p *preparation) openForForce(ctx context.Context, dir string) (_ *recovery.Source, err error) {
+	source, err := recovery.Open(env.Sub(p.Files, dir))
+	if err != nil {
+		return nil, fmt.Errorf("--force-new-cluster: %w. Force another member, or restore a snapshot", err)
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, source.Close())
+		}
+	}()
+	if err := p.checkRecoverable(source.Plan(), dir); err != nil {
+		return nil, err
+	}
+	if err := p.survey(ctx, forcing, source.Former()); err != nil {
+		return nil, err
+	}
+	return source, p.requireSpace(source.Bytes() * 2) // the copy passes through a snapshot file
+}
+
 // forceOwn carries out --force-new-cluster on a QuorumKV member, whose files are in dir.
 func (p *preparation) forceOwn(ctx context.Context, dir string) error {
-	member := env.Sub(p.Files, dir)
-	id, err := wal.LoadIdentity(member)
+	source, err := p.openForForce(ctx, dir)
 	if err != nil {
 		return err
-	}
-	source, err := recovery.Open(member)
-	if err != nil {
-		return fmt.Errorf("--force-new-cluster: %w. Force another member, or restore a snapshot", err)
 	}
 	defer source.Close()
-	if err := p.checkRecoverable(source.Plan(), dir); err != nil {
-		return err
-	}
-	members := source.Members()
-	self := members[slices.IndexFunc(members, func(m apply.Member) bool { return m.ID == id.MemberID })]
-	if err := p.surveyBeforeForce(ctx, id.ClusterID, self, without(members, self.ID)); err != nil {
-		return err
-	}
-	if err := p.requireSpace(source.Bytes() * 2); err != nil { // the copy passes through a snapshot file
-		return err
-	}
+	former, plan := source.Former(), source.Plan()
 	d := Decision{
-		Format: format, ClusterID: max(1, p.Rand.Uint64()), FormerClusterID: id.ClusterID, Forced: true, Winner: self.ID,
-		Members: []apply.Member{p.alone(self)}, Base: Position{Term: source.Plan().Term, Index: source.Plan().Index},
+		Format: format, ClusterID: max(1, p.Rand.Uint64()), FormerClusterID: former.ClusterID, Forced: true, Winner: former.Self.ID,
+		Members: []apply.Member{p.alone(former.Self)}, Base: Position{Term: plan.Term, Index: plan.Index},
+	}
+	o := recovery.Options{
+		Backend: p.Backend, Rand: p.Rand, Cluster: new(d.cluster()), Surveyed: true, Copied: p.progress("copying the state", source.Bytes()),
+	}
+	if plan.Learner { // a voter keeps its revision, as in etcd
+		var warning string
+		if o.Revision, warning, err = convert.RaiseRevision(plan.Revision, time.Now()); err != nil {
+			return fmt.Errorf("--force-new-cluster: %w", err)
+		}
+		p.Logger.Warn("a learner may lack acknowledged writes, so the revision is raised and the history is compacted",
+			"from", plan.Revision, "to", o.Revision)
+		if warning != "" {
+			p.Logger.Warn(warning)
+		}
 	}
 	build := func(to env.FS) error {
 		if err := storeDecision(to, d); err != nil {
 			return err
 		}
-		cluster := d.cluster()
-		_, err := source.Run(to, source.Plan().Token, recovery.Options{
-			Backend: p.Backend, Rand: p.Rand, Cluster: &cluster, Copied: p.progress("copying the state", source.Bytes()),
-		})
+		_, err := source.Run(to, plan.Token, o)
 		return err
 	}
 	if dir == "" {
@@ -88,7 +94,7 @@ func (p *preparation) forceOwn(ctx context.Context, dir string) error {
 	if err != nil {
 		return fmt.Errorf("--force-new-cluster: %w", err)
 	}
-	p.Logger.Warn("the files from before --force-new-cluster are kept. Delete them when the cluster works",
+	p.Logger.Warn("the files from before --force-new-cluster are kept. You can delete them once the cluster works and has a backup",
 		"directory", p.path(datadir.Etcd+"/"+formerMember)+"*")
 	return nil
 }

@@ -23,6 +23,8 @@ type Directory struct {
 	Nested bool
 	// Decision is nil unless a takeover or --force-new-cluster created the member.
 	Decision *Decision
+	// Fence has passed its checks, and is not stored yet.
+	Fence Fence
 }
 
 // preparation is one call of Prepare.
@@ -63,8 +65,11 @@ func Prepare(ctx context.Context, c Config) (Directory, error) {
 	d := Directory{Files: p.disk.member(dir), Path: p.DataDir, Nested: dir != ""}
 	if d.Nested {
 		d.Path = p.path(dir)
-		d.Decision, err = p.finishNested()
+		if d.Decision, err = p.finishNested(); err != nil {
+			return d, err
+		}
 	}
+	d.Fence, err = c.CheckFence(ctx, d.Files, d.Decision)
 	return d, err
 }
 
@@ -208,14 +213,6 @@ func (d Directory) PeerStatus() []byte {
 		return nil
 	}
 	return Status{Decision: d.Decision}.Encode()
-}
-
-// Superseded returns the ID of the cluster that --force-new-cluster replaced, or 0.
-func (d Directory) Superseded() uint64 {
-	if d.Decision == nil || !d.Decision.Forced {
-		return 0
-	}
-	return d.Decision.FormerClusterID
 }
 
 // Abandon removes the directories of a member that was not created after all. It leaves everything that has files.

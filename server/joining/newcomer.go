@@ -55,6 +55,8 @@ type Cluster struct {
 	ID      uint64
 	Members []apply.Member // this one is among them, as a learner: it has no vote before it has a state
 	Self    uint64
+	// Supersedes lists the clusters that this cluster has replaced.
+	Supersedes []uint64
 	// New says that there is no cluster yet, and nothing speaks against founding it. The rest is not set.
 	New bool
 	// Withheld says that a cluster has a quorum and no member at the newcomer's URLs, and tells no more because authentication is on. Only
@@ -116,7 +118,7 @@ func (n *Newcomer) find(ctx context.Context) (Cluster, error) {
 			"mount it and start again. If the data is permanently lost, replace the member: "+
 			"start once with --join URL-OF-ANOTHER-MEMBER --replace", cmp.Or(own.GetName(), hexID(own.GetId())), own.GetPeerUrls()[0])}
 	}
-	c := Cluster{ID: known.GetCluster(), Self: own.GetId()}
+	c := Cluster{ID: known.GetCluster(), Self: own.GetId(), Supersedes: known.GetSupersedes()}
 	for _, m := range known.GetMembers() {
 		c.Members = append(c.Members, apply.Member{ID: m.GetId(), Name: m.GetName(), PeerURLs: m.GetPeerUrls(), Learner: m == own})
 	}

@@ -49,12 +49,14 @@ func (u *UI) Examine(ctx context.Context, largest func() *diagrpc.Entry) (*diagr
 // cluster returns the input of the diagnosis.
 func (s *survey) cluster(status uiapi.ClusterStatus, members []apply.Member, now time.Time) *diagnosis.Cluster {
 	c := &diagnosis.Cluster{Self: status.Self, Now: now}
+	roster := &apply.Roster{}
 	if v := s.member.View(); v != nil {
-		c.Alarms = v.Alarms
+		c.Alarms, roster = v.Alarms, v.Roster
 	}
 	for _, row := range status.Members {
 		id := members[slices.IndexFunc(members, func(m apply.Member) bool { return fmt.Sprintf("%x", m.ID) == row.ID })].ID
-		m := diagnosis.Member{Member: row, RaftID: id}
+		seat, _ := roster.Seat(id)
+		m := diagnosis.Member{Member: row, RaftID: id, Observer: !row.Votes && seat.Aim == apply.AimLearner}
 		if row.Answers {
 			m.Account, m.ClockSkew = s.answers[id].account, s.answers[id].skew
 		}

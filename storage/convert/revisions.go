@@ -2,6 +2,7 @@ package convert
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"time"
 )
@@ -47,6 +48,17 @@ const maxRevision = math.MaxInt64 / 2
 
 // ErrTooHigh says that the new revision would leave no room for more.
 var ErrTooHigh = errors.New("the revision would be too high")
+
+// RaiseRevision returns the revision at which a restore would begin, for a recovery whose data ends at newest. The warning is empty unless
+// the clock could not be used.
+func RaiseRevision(newest int64, now time.Time) (revision int64, warning string, err error) {
+	r := Revisions{Now: now}
+	if revision, err = r.after(newest); err == nil && r.guesses(newest) {
+		warning = fmt.Sprintf("this machine's clock (%s) gives no revision above the member's: the clock is wrong, or an earlier restore or "+
+			"recovery began ahead of it. If the old cluster got past revision %d, restart every client", now.UTC().Format(time.RFC3339), revision)
+	}
+	return revision, warning, err
+}
 
 // after returns the first revision of a cluster that is made of a file with this one.
 func (r Revisions) after(newest int64) (int64, error) {

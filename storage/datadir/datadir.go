@@ -29,6 +29,8 @@ const (
 	AuthOff = "auth-off"
 	// Refused records that peers refused this directory, so that the member does not serve from it after a restart. Package refusedfile owns it.
 	Refused = "refused"
+	// Supersedes lists the clusters that this member's cluster has replaced. Package fencefile owns it.
+	Supersedes = "supersedes"
 	// Etcd is the directory in which etcd keeps everything. A member puts a file of that name into its own data directory, so that an
 	// etcd which is started there by mistake ends: it would begin an empty store beside the member's files.
 	Etcd = "member"

@@ -10,7 +10,8 @@
 //
 // The new cluster has another cluster id, member id and incarnation, drawn at random, so that members of the old one
 // and the new one refuse each other in the first words they exchange. Its log begins after the last entry that was kept,
-// with that entry's index and term: revisions and indexes go on, none is used twice.
+// with that entry's index and term: revisions and indexes go on. The revisions of lost writes are issued again, unless
+// Options.Revision raises the revision. The new cluster fences the old one: see package fencefile.
 //
 // The old directory is only read. The new one is written somewhere else, identity last: without it no server starts on
 // what an interruption leaves.
@@ -28,6 +29,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/wire/fencefile"
 	"github.com/quorumkv/quorumkv/internal/wire/refusedfile"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/backend"
@@ -40,6 +42,8 @@ import (
 type Plan struct {
 	ClusterID string `json:"clusterID"`
 	Member    Member `json:"member"`
+	// Learner is set if the member had no vote, so that no write has waited for it.
+	Learner bool `json:"learner,omitempty"`
 	// Removed is set if the member was removed from the old cluster. Nobody may know its name any more.
 	Removed bool `json:"removed,omitempty"`
 	// Refused is the reason why other members refused this directory, if they did. It then does not hold their data.
@@ -105,6 +109,7 @@ type Source struct {
 	entries []*raftpb.Entry
 	self    apply.Member
 	before  []apply.Member // those that the state file has
+	fence   fencefile.Fence
 	plan    Plan
 }
 
@@ -124,6 +129,10 @@ func (s *Source) open(fsys env.FS) (err error) {
 		return err
 	}
 	if s.plan.Refused, err = refusedfile.Load(fsys, s.id); err != nil {
+		return err
+	}
+	// A corrupt fence has no effect on the old directory either.
+	if s.fence, err = fencefile.Load(fsys, s.id.ClusterID); errors.Is(err, fs.ErrPermission) {
 		return err
 	}
 	// A hard state that is lost does not matter: votes of the old cluster are none of the new one's.
@@ -221,6 +230,7 @@ func (s *Source) describe(log *wal.Inspection, applied uint64) error {
 		s.self, p.Removed = s.formerSelf(), true
 		p.Member = Member{hexID(s.self.ID), s.self.Name, s.self.PeerURLs}
 	}
+	p.Learner = s.self.Learner
 	p.Index, p.Term, p.Applied = view.Index, view.Term, applied
 	p.Revision, p.CompactRevision = view.KV.Revision(), view.KV.CompactRevision()
 	p.Keys, p.Leases, p.Alarms = view.KV.Keys(), len(s.machine.Leases()), len(view.Alarms)

@@ -279,9 +279,11 @@ func readBack(t *testing.T, to *memfs.FS, id wal.Identity, next uint64) {
 	}
 }
 
-// TestInterrupted dies at every file operation of a run: what it leaves is no member's directory, or a whole one.
+// TestInterrupted dies at every file operation of a run: what it leaves is no member's directory, or a whole one with its fence
+// and its raised revision.
 func TestInterrupted(t *testing.T) {
 	s := open(t, makeSample(t, three))
+	const raised = 1000
 	complete := 0
 	for at := 1; ; at++ {
 		to := memfs.New(2, t.TempDir())
@@ -295,7 +297,7 @@ func TestInterrupted(t *testing.T) {
 		var founded recovery.Founded
 		crashed, err := memfs.Catch(func() (err error) {
 			founded, err = s.Run(to, s.Plan().Token, recovery.Options{
-				Backend: backend.Options{MapBytes: 1 << 20, NoSync: true}, Rand: rand.New(rand.NewPCG(1, 1)),
+				Backend: backend.Options{MapBytes: 1 << 20, NoSync: true}, Rand: rand.New(rand.NewPCG(1, 1)), Revision: raised,
 			})
 			return err
 		})
@@ -308,8 +310,12 @@ func TestInterrupted(t *testing.T) {
 		after := to.ProcessCrash()
 		if _, err := wal.LoadIdentity(after); err == nil {
 			complete++
-			if report, err := check.Run(after, check.Options{Dir: "DIR"}); err != nil || report.Damaged() {
+			report, err := check.Run(after, check.Options{Dir: "DIR"})
+			if err != nil || report.Damaged() {
 				t.Fatalf("operation %d: with an identity, but %v, %+v", at, err, report.Findings)
+			}
+			if fence := fenceOf(t, after); fence.Pending == nil || report.State.Revision != raised {
+				t.Fatalf("operation %d: with an identity, but the fence %+v and revision %d", at, fence, report.State.Revision)
 			}
 		}
 	}

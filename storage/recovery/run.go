@@ -28,6 +28,10 @@ type Options struct {
 	Rand *rand.Rand
 	// Cluster, if it is not nil, is the new cluster, and no IDs are drawn. It must have one member.
 	Cluster *founding.Cluster
+	// Surveyed says that the caller has found the old cluster without a quorum. Otherwise the fence is pending until the first start.
+	Surveyed bool
+	// Revision, if it is above the plan's, is the revision at which the new cluster begins. The history before it is compacted.
+	Revision int64
 	// Copied is called with the bytes of every part of the state that was copied, of [Source.Bytes] in all; it may be nil.
 	Copied func(bytes int)
 }
@@ -50,6 +54,9 @@ func (s *Source) Run(to env.FS, token string, o Options) (Founded, error) {
 	base, err := s.makeState(to, o, cluster)
 	if err != nil {
 		return Founded{}, fmt.Errorf("create the state file: %w", err)
+	}
+	if err := s.writeFence(to, cluster.ID, o.Surveyed); err != nil {
+		return Founded{}, err
 	}
 	member := cluster.Members[0].ID
 	if err := cluster.Complete(to, member, base, s.hard.Term, o.Rand); err != nil {
@@ -76,6 +83,9 @@ func (s *Source) makeState(to env.FS, o Options, cluster founding.Cluster) (base
 	if m.HistoryHash() != s.machine.HistoryHash() {
 		return base, fmt.Errorf("the copy has history hash %016x, but the plan was made with %016x",
 			m.HistoryHash(), s.machine.HistoryHash())
+	}
+	if o.Revision > s.plan.Revision {
+		m.BeginAt(o.Revision)
 	}
 	return cluster.Claim(m)
 }

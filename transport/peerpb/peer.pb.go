@@ -707,8 +707,9 @@ func (x *IntroduceRequest) GetReplace() bool {
 type IntroduceResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Cluster       uint64                 `protobuf:"fixed64,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Level         uint32                 `protobuf:"varint,2,opt,name=level,proto3" json:"level,omitempty"`    // of the replicated state
-	Members       []*Listed              `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"` // by a linearizable read, in order of ids
+	Level         uint32                 `protobuf:"varint,2,opt,name=level,proto3" json:"level,omitempty"`                   // of the replicated state
+	Members       []*Listed              `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`                // by a linearizable read, in order of ids
+	Supersedes    []uint64               `protobuf:"fixed64,4,rep,packed,name=supersedes,proto3" json:"supersedes,omitempty"` // the clusters that this cluster has replaced; older builds send none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -760,6 +761,13 @@ func (x *IntroduceResponse) GetLevel() uint32 {
 func (x *IntroduceResponse) GetMembers() []*Listed {
 	if x != nil {
 		return x.Members
+	}
+	return nil
+}
+
+func (x *IntroduceResponse) GetSupersedes() []uint64 {
+	if x != nil {
+		return x.Supersedes
 	}
 	return nil
 }
@@ -1135,6 +1143,8 @@ type Account struct {
 	Obstacle      Obstacle         `protobuf:"varint,42,opt,name=obstacle,proto3,enum=quorumkv.peer.v1.Obstacle" json:"obstacle,omitempty"`
 	Lagging       map[uint64]int64 `protobuf:"bytes,43,rep,name=lagging,proto3" json:"lagging,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // from a leader: the members that do not keep up, and for how many seconds
 	Time          int64            `protobuf:"varint,44,opt,name=time,proto3" json:"time,omitempty"`                                                                                   // when this message was made
+	Cluster       uint64           `protobuf:"fixed64,50,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Supersedes    []uint64         `protobuf:"fixed64,51,rep,packed,name=supersedes,proto3" json:"supersedes,omitempty"` // as in IntroduceResponse
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1377,6 +1387,20 @@ func (x *Account) GetTime() int64 {
 		return x.Time
 	}
 	return 0
+}
+
+func (x *Account) GetCluster() uint64 {
+	if x != nil {
+		return x.Cluster
+	}
+	return 0
+}
+
+func (x *Account) GetSupersedes() []uint64 {
+	if x != nil {
+		return x.Supersedes
+	}
+	return nil
 }
 
 // Problem is something that a member has found for an operator to correct.
@@ -3575,11 +3599,14 @@ const file_peer_proto_rawDesc = "" +
 	"\x10IntroduceRequest\x12\x1b\n" +
 	"\tpeer_urls\x18\x01 \x03(\tR\bpeerUrls\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x18\n" +
-	"\areplace\x18\x03 \x01(\bR\areplace\"w\n" +
+	"\areplace\x18\x03 \x01(\bR\areplace\"\x97\x01\n" +
 	"\x11IntroduceResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x06R\acluster\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\rR\x05level\x122\n" +
-	"\amembers\x18\x03 \x03(\v2\x18.quorumkv.peer.v1.ListedR\amembers\"c\n" +
+	"\amembers\x18\x03 \x03(\v2\x18.quorumkv.peer.v1.ListedR\amembers\x12\x1e\n" +
+	"\n" +
+	"supersedes\x18\x04 \x03(\x06R\n" +
+	"supersedes\"c\n" +
 	"\x06Listed\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1b\n" +
@@ -3606,7 +3633,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x04past\x18\x02 \x01(\bR\x04past\x12\x18\n" +
 	"\abusiest\x18\x03 \x01(\bR\abusiest\x12\x16\n" +
 	"\x06leases\x18\n" +
-	" \x03(\x03R\x06leases\"\x89\t\n" +
+	" \x03(\x03R\x06leases\"\xc3\t\n" +
 	"\aAccount\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
@@ -3640,7 +3667,11 @@ const file_peer_proto_rawDesc = "" +
 	"\x0etyped_problems\x18) \x03(\v2\x19.quorumkv.peer.v1.ProblemR\rtypedProblems\x126\n" +
 	"\bobstacle\x18* \x01(\x0e2\x1a.quorumkv.peer.v1.ObstacleR\bobstacle\x12@\n" +
 	"\alagging\x18+ \x03(\v2&.quorumkv.peer.v1.Account.LaggingEntryR\alagging\x12\x12\n" +
-	"\x04time\x18, \x01(\x03R\x04time\x1a:\n" +
+	"\x04time\x18, \x01(\x03R\x04time\x12\x18\n" +
+	"\acluster\x182 \x01(\x06R\acluster\x12\x1e\n" +
+	"\n" +
+	"supersedes\x183 \x03(\x06R\n" +
+	"supersedes\x1a:\n" +
 	"\fLaggingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf1\x01\n" +

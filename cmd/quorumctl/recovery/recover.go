@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/storage/convert"
 	names "github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/recovery"
 	"github.com/quorumkv/quorumkv/storage/wal"
@@ -28,19 +30,25 @@ instead; they have every acknowledged write.
 
 With --plan, the command changes nothing. It shows what would be kept and what would or might be lost, and prints a
 token. With --accept-loss and that token, it writes the new cluster to a new data directory. The old directory is
-only read. The new cluster and its member get new IDs, so they never communicate with surviving members of the old
-cluster.
+only read. The new cluster and its member get new IDs.
+
+The new cluster fences the old one: a former member exits when it reaches the new cluster. At its first start, the
+member looks for its former peers for five seconds, and refuses to start while a quorum of them responds. A member
+that starts at other peer URLs runs as a copy, and fences nothing.
 
 Everything on this member's disk is kept, up to the first unreadable WAL entry if there is one. Writes that the
 cluster acknowledged but that never reached this member are lost, and cannot be identified. So run --plan on every
 surviving member, and recover from the one with the most recent Raft log: the highest term, and then the highest
 index.
 
+--raise-revision starts the new cluster above every revision of the old one, and compacts the history, so that
+watching clients notice the loss and read all keys again. It is the default for a learner or an observer.
+
 The exit code is 0 if the plan or the recovery succeeded, and 2 otherwise.`
 
 // New returns the command recover.
 func New(run *program.Run) *cobra.Command {
-	var plan bool
+	var plan, raise bool
 	var token, to string
 	cmd := &cobra.Command{
 		Use:   "recover <data directory> --plan | --accept-loss <token> [--to <directory>]",
@@ -53,6 +61,8 @@ func New(run *program.Run) *cobra.Command {
 	cmd.Flags().BoolVar(&plan, "plan", false, "show what would be kept and lost, and print a token; change nothing")
 	cmd.Flags().StringVar(&token, "accept-loss", "", "run the recovery, accepting the losses of the plan that printed this token")
 	cmd.Flags().StringVar(&to, "to", "", "data directory to create (default: the old directory's name with the suffix .recovered)")
+	cmd.Flags().BoolVar(&raise, "raise-revision", false, "start at a revision derived from the clock, and compact the history "+
+		"(default: true for a learner)")
 	cmd.RunE = datadir.Command(func(cmd *cobra.Command, args []string) error {
 		dir, err := datadir.Argument(cmd, args)
 		if err != nil {
@@ -62,7 +72,7 @@ func New(run *program.Run) *cobra.Command {
 			return exit.Errorf(datadir.ExitNotDone, "either --plan or --accept-loss must be given").
 				Hint("show the plan first: quorumctl recover %s --plan", dir)
 		}
-		return recover(run, cmd, recoverRun{dir: dir, to: to, token: token})
+		return recover(run, cmd, recoverRun{dir: dir, to: to, token: token, raise: raise, raiseGiven: cmd.Flags().Changed("raise-revision")})
 	})
 	return cmd
 }
@@ -71,6 +81,8 @@ func New(run *program.Run) *cobra.Command {
 type recoverRun struct {
 	dir, to, token string
 	subdir         string // that has the member's files, in both directories
+	raise          bool
+	raiseGiven     bool // --raise-revision is on the command line
 }
 
 func recover(run *program.Run, cmd *cobra.Command, r recoverRun) error {
@@ -96,8 +108,14 @@ func recover(run *program.Run, cmd *cobra.Command, r recoverRun) error {
 		return r.explain(err)
 	}
 	defer source.Close()
+	if !r.raiseGiven {
+		r.raise = source.Plan().Learner
+	}
 	if r.token == "" {
-		return printer.Print(source.Plan(), planText{r, source.Plan()}.write)
+		return printer.Print(struct {
+			recovery.Plan
+			Raise bool `json:"raiseRevision,omitempty"`
+		}{source.Plan(), r.raise}, planText{r, source.Plan()}.write)
 	}
 	return carryOut(run, r, printer, source)
 }
@@ -174,6 +192,18 @@ func (r recoverRun) write(source *recovery.Source, root env.FS, o recovery.Optio
 	return founded, names.WriteMarkers(root)
 }
 
+// firstRevision returns the revision at which the new cluster begins.
+func (r recoverRun) firstRevision(run *program.Run, plan recovery.Plan) (int64, error) {
+	if !r.raise {
+		return plan.Revision, nil
+	}
+	revision, warning, err := convert.RaiseRevision(plan.Revision, time.Now())
+	if warning != "" {
+		run.Warnf("%s", warning)
+	}
+	return revision, err
+}
+
 // carryOut makes the new folder under another name, so that it has its own only when it is complete.
 func carryOut(run *program.Run, r recoverRun, printer output.Report, source *recovery.Source) error {
 	if _, err := os.Lstat(r.to); !errors.Is(err, fs.ErrNotExist) {
@@ -184,13 +214,17 @@ func carryOut(run *program.Run, r recoverRun, printer output.Report, source *rec
 		return exit.Errorf(datadir.ExitNotDone, "%s is left over from an interrupted recovery", unfinished).
 			Hint("it is safe to delete: rm -r %s", unfinished)
 	}
+	revision, err := r.firstRevision(run, source.Plan())
+	if err != nil {
+		return err
+	}
 	target, err := env.NewOS(unfinished)
 	if err != nil {
 		return err
 	}
 	e := target.Env()
 	bar := run.Progress("bytes copied", source.Bytes())
-	founded, err := r.write(source, e.FS, recovery.Options{Rand: e.Rand, Copied: func(bytes int) { bar.Add(bytes) }})
+	founded, err := r.write(source, e.FS, recovery.Options{Rand: e.Rand, Revision: revision, Copied: func(bytes int) { bar.Add(bytes) }})
 	bar.Finish()
 	if err = errors.Join(err, target.Close()); err != nil {
 		err = errors.Join(err, os.RemoveAll(unfinished))
@@ -205,5 +239,5 @@ func carryOut(run *program.Run, r recoverRun, printer output.Report, source *rec
 	return printer.Print(struct {
 		recovery.Founded
 		Folder string `json:"folder"`
-	}{founded, r.to}, func(w io.Writer) { r.writeDone(w, source.Plan(), founded) })
+	}{founded, r.to}, func(w io.Writer) { r.writeDone(w, source.Plan(), founded, revision) })
 }

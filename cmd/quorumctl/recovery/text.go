@@ -28,8 +28,13 @@ func (t planText) write(w io.Writer) {
 	}
 	fmt.Fprintf(w, "\nKept\n")
 	fmt.Fprintf(w, "  everything up to index %d of term %d\n", t.Index, t.Term)
-	fmt.Fprintf(w, "  revision %d, %s: %s with their history; %s (TTLs restart)\n",
-		t.Revision, datadir.Compacted(t.CompactRevision), datadir.Counted(t.Keys, "key"), datadir.Counted(t.Leases, "lease"))
+	keys, leases := datadir.Counted(t.Keys, "key"), datadir.Counted(t.Leases, "lease")
+	if t.run.raise {
+		fmt.Fprintf(w, "  revision %d: %s; %s (TTLs restart)\n", t.Revision, keys, leases)
+	} else {
+		fmt.Fprintf(w, "  revision %d, %s: %s with their history; %s (TTLs restart)\n",
+			t.Revision, datadir.Compacted(t.CompactRevision), keys, leases)
+	}
 	if t.Index > t.Applied {
 		fmt.Fprintf(w, "  %s from the WAL, the rest from the state file\n", datadir.Indexes(t.Applied+1, t.Index))
 	}
@@ -38,7 +43,15 @@ func (t planText) write(w io.Writer) {
 			"  among them may take effect, as after a request that timed out\n", datadir.Indexes(u.First, u.Last))
 	}
 	t.writeLoss(w)
-	fmt.Fprintf(w, "\nTo do it: quorumctl recover %s --accept-loss %s --to %s\n", t.run.dir, t.Token, t.run.to)
+	if !t.run.raise && (len(t.Dropped) > 0 || t.Damaged != nil) {
+		fmt.Fprintf(w, "\nThe revisions of lost writes will be issued again, so a client that saw them can miss events.\n"+
+			"Recommended: add --raise-revision, which prevents that and compacts the history.\n")
+	}
+	flag := ""
+	if t.run.raiseGiven {
+		flag = fmt.Sprintf(" --raise-revision=%t", t.run.raise)
+	}
+	fmt.Fprintf(w, "\nTo do it: quorumctl recover %s --accept-loss %s --to %s%s\n", t.run.dir, t.Token, t.run.to, flag)
 }
 
 func (t planText) writeLoss(w io.Writer) {
@@ -65,7 +78,9 @@ func (t planText) writeLoss(w io.Writer) {
 	if t.Alarms > 0 {
 		fmt.Fprintf(w, "  %s (raised again if the cause persists)\n", datadir.Counted(t.Alarms, "alarm"))
 	}
-	if len(t.Dropped) == 0 && t.Damaged == nil && t.CutOff == "" && t.Alarms == 0 {
+	if t.run.raise {
+		fmt.Fprintf(w, "  the history, which is compacted: the revision is raised, so that watching clients read all keys again\n")
+	} else if len(t.Dropped) == 0 && t.Damaged == nil && t.CutOff == "" && t.Alarms == 0 {
 		fmt.Fprintf(w, "  nothing\n")
 	}
 }
@@ -73,9 +88,8 @@ func (t planText) writeLoss(w io.Writer) {
 // nameOf returns a member's name. The directory of a removed member may not have it any more.
 func nameOf(m recovery.Member) string { return cmp.Or(m.Name, "name unknown") }
 
-func (r recoverRun) writeDone(w io.Writer, p recovery.Plan, founded recovery.Founded) {
-	fmt.Fprintf(w, "%s holds member %s of the new cluster %s, at revision %d.\n", r.to, founded.MemberID, founded.ClusterID,
-		p.Revision)
+func (r recoverRun) writeDone(w io.Writer, p recovery.Plan, founded recovery.Founded, revision int64) {
+	fmt.Fprintf(w, "%s holds member %s of the new cluster %s, at revision %d.\n", r.to, founded.MemberID, founded.ClusterID, revision)
 	if name := p.Member.Name; name != "" {
 		fmt.Fprintf(w, "Start it with the flags of %s, but without --initial-cluster:\n", name)
 		fmt.Fprintf(w, "  quorumkv --name %s --data-dir %s ...\n", name, r.to)
@@ -84,6 +98,9 @@ func (r recoverRun) writeDone(w io.Writer, p recovery.Plan, founded recovery.Fou
 		fmt.Fprintf(w, "  quorumkv --data-dir %s ...\n", r.to)
 	}
 	fmt.Fprintf(w, "%s is unchanged. Do not start it, or any other member of the old cluster, where clients can reach it:\n"+
-		"it would serve stale data. Clients that cache keys, or watch from a revision above %d, must read "+
-		"all keys\nagain.\n", r.dir, p.Revision)
+		"it would serve stale data.", r.dir)
+	if !r.raise {
+		fmt.Fprintf(w, " Clients that cache keys, or watch from a revision above %d, must read all keys\nagain.", p.Revision)
+	}
+	fmt.Fprintln(w)
 }

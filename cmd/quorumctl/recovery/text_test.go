@@ -11,7 +11,7 @@ import (
 func TestStartCommand(t *testing.T) {
 	for name, want := range map[string]string{"n1": "quorumkv --name n1 --data-dir new ...", "": "quorumkv --data-dir new ..."} {
 		var out strings.Builder
-		recoverRun{dir: "old", to: "new"}.writeDone(&out, recovery.Plan{Member: recovery.Member{Name: name}}, recovery.Founded{})
+		recoverRun{dir: "old", to: "new"}.writeDone(&out, recovery.Plan{Member: recovery.Member{Name: name}}, recovery.Founded{}, 1)
 		if !strings.Contains(out.String(), want) || strings.Contains(out.String(), "NAME") {
 			t.Errorf("member %q: want %q in\n%s", name, want, &out)
 		}

@@ -32,6 +32,8 @@ type Cluster struct {
 type Member struct {
 	uiapi.Member
 	RaftID uint64
+	// Observer is set for a learner that is not promoted automatically.
+	Observer bool
 	// Account is nil if the member is unreachable. An older build sends no vitals.
 	Account *peerpb.Account
 	// ClockSkew is a lower bound on the difference between its clock and the reporting member's.

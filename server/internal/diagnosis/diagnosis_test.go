@@ -127,9 +127,12 @@ func TestRules(t *testing.T) {
 		"a setting":              {[]change{on(1, func(m *Member) { m.vitals().Settings["heartbeat-interval"] = "1s" })}, "settings", "100ms on n1 and n3; 1s on n2"},
 		"a version":              {[]change{on(1, func(m *Member) { m.Version = "v2" })}, "versions", "v1 on n1 and n3; v2 on n2"},
 		"two voters":             {[]change{on(2, func(m *Member) { m.Votes = false })}, "two-voters", "third voter"},
-		"a member down":          {[]change{on(1, down)}, "member-down!", "Start n2 (http://n2)"},
-		"quorum lost":            {[]change{on(1, down), on(2, down)}, "quorum-lost!", "may still be serving"},
-		"no leader":              {[]change{on(0, func(m *Member) { m.Leads = false })}, "no-leader!", "majority"},
+		"an observer down": {[]change{func(c *Cluster) {
+			c.Members = append(c.Members, Member{RaftID: 3, Observer: true, Member: uiapi.Member{Name: "dr1"}})
+		}}, "member-down", "failed over to dr1: removing an observer also removes the fence"},
+		"a member down": {[]change{on(1, down)}, "member-down!", "Start n2 (http://n2)"},
+		"quorum lost":   {[]change{on(1, down), on(2, down)}, "quorum-lost!", "may still be serving"},
+		"no leader":     {[]change{on(0, func(m *Member) { m.Leads = false })}, "no-leader!", "majority"},
 
 		"a stuck follower":         {[]change{on(2, blocked(peerpb.Obstacle_NOT_REPLICATING))}, "member-behind!", "between n1 and n3"},
 		"a lagging follower":       {[]change{on(0, func(m *Member) { m.Account.Lagging = map[uint64]int64{2: 30} })}, "member-behind!", "for 30s"},

@@ -42,7 +42,7 @@ func (c *Cluster) quorum() (q quorum) {
 }
 
 func unreachableMembers(c *Cluster) (found []finding) {
-	var names, located []string
+	var names, located, observers []string
 	voter := false
 	for _, m := range c.Members {
 		switch {
@@ -52,6 +52,9 @@ func unreachableMembers(c *Cluster) (found []finding) {
 				"check the network between the two members"))
 		case !m.Answers:
 			names, voter = append(names, m.Name), voter || m.Votes
+			if m.Observer {
+				observers = append(observers, m.Name)
+			}
 			if m.Address != "" && m.Address != m.Name {
 				m.Name += " (" + m.Address + ")"
 			}
@@ -65,6 +68,10 @@ func unreachableMembers(c *Cluster) (found []finding) {
 	rule, problem := "member-down", display.List(names)+plural(len(names), " is", " are")+" unreachable."
 	remedy := fmt.Sprintf("If %s data is permanently lost, add a new member and remove %s with `quorumctl member remove --dead`.",
 		their, display.List(names))
+	if len(observers) > 0 {
+		remedy += " First make sure that a second site has not failed over to " + display.List(observers) + ": removing an observer also " +
+			"removes the fence that would stop this cluster."
+	}
 	if q.lost {
 		rule, remedy = "quorum-lost", "If only "+c.Self+"'s side is cut off, the other members may still be serving: check them directly."
 	}

@@ -1,0 +1,126 @@
+package takeover
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/quorumkv/quorumkv/internal/wire/fencefile"
+	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/transport"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+// surveyTime is how long a member looks for its former peers, which may be restarting at the same moment.
+const surveyTime = 5 * time.Second
+
+// method is a way to replace a cluster, as the messages of a survey name it.
+type method struct {
+	name string
+	undo string // how to start the member in its former cluster instead
+}
+
+var (
+	forcing    = method{"--force-new-cluster", "Remove the flag"}
+	recovering = method{"`quorumctl recover`", "Start this member on its previous data directory"}
+)
+
+// survey fails if this member must not replace its former cluster.
+func (c Config) survey(ctx context.Context, how method, former fencefile.Former) error {
+	if len(former.Peers) == 0 {
+		return nil
+	}
+	c.Logger.Info("checking that the other members of the former cluster are down", "reason", how.name, "for", surveyTime)
+	prober := &accountCollector{Prober: c.Prober}
+	warned := false
+	for deadline := time.Now().Add(surveyTime); time.Now().Before(deadline); {
+		replies := poll(ctx, prober, former.Peers)
+		if err := checkForce(how, former, replies, prober.accounts); err != nil {
+			return err
+		}
+		if newer := newerSurvivor(former, prober.accounts); newer != "" && !warned {
+			warned = true // installers force voters unattended, so this is no reason to refuse
+			c.Logger.Warn(newer + ". The new cluster will not have those writes")
+		}
+		if err := sleep(ctx, pollInterval); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkForce fails if this member would create a second cluster beside one that works, or if it is a learner with stale data.
+func checkForce(how method, former fencefile.Former, replies []reply, accounts []*peerpb.Account) error {
+	const advice = "To join that cluster, move this member's data directory aside, and start it with --join and without --force-new-cluster"
+	voters, alive := 0, 0
+	if !former.Self.Learner {
+		voters, alive = 1, 1
+	}
+	var responding []string
+	for _, r := range replies {
+		if r.Decision != nil && r.Decision.Forced && r.Decision.FormerClusterID == former.ClusterID {
+			return fmt.Errorf("%w: %s was already started with --force-new-cluster. %s", ErrRefused, nameOf(r.peer), advice)
+		}
+		if r.peer.Learner {
+			continue
+		}
+		voters++
+		if r.responded() {
+			alive++
+			responding = append(responding, r.String())
+		}
+	}
+	for _, a := range accounts {
+		if slices.Contains(a.GetSupersedes(), former.ClusterID) {
+			return fmt.Errorf("%w: cluster %x has already replaced this member's cluster, and runs at the peer URL of a former member. %s",
+				ErrRefused, a.GetCluster(), advice)
+		}
+	}
+	if len(responding) > 0 && isMajority(alive, voters) {
+		return fmt.Errorf("%w: %s is for a cluster that has lost its quorum, but %d of its %d voters are running: %s. "+
+			"%s, or stop these members first. Nothing was changed", ErrRefused, how.name, alive, voters, strings.Join(responding, "; "), how.undo)
+	}
+	if newer := newerSurvivor(former, accounts); newer != "" && former.Self.Learner {
+		return fmt.Errorf("%w: %s. Use %s on that member instead, or stop it to accept the loss of those writes. Nothing was changed",
+			ErrRefused, newer, how.name)
+	}
+	return nil
+}
+
+// newerSurvivor describes the member that has committed the most entries beyond this member's log. It returns "" if there is none.
+func newerSurvivor(former fencefile.Former, accounts []*peerpb.Account) string {
+	best, commit := apply.Member{}, former.LastIndex
+	for _, a := range accounts {
+		if a.GetCluster() == former.ClusterID && a.GetCommit() > commit {
+			best, commit = apply.Member{ID: a.GetMember()}, a.GetCommit()
+		}
+	}
+	if best.ID == 0 {
+		return ""
+	}
+	if i := slices.IndexFunc(former.Peers, func(m apply.Member) bool { return m.ID == best.ID }); i >= 0 {
+		best = former.Peers[i]
+	}
+	return fmt.Sprintf("%s has newer data: it has committed index %d, and this member's Raft log ends at index %d",
+		nameOf(best), commit, former.LastIndex)
+}
+
+// accountCollector keeps the status reports that its probes receive.
+type accountCollector struct {
+	Prober
+	mu       sync.Mutex // held while a poll adds to accounts
+	accounts []*peerpb.Account
+}
+
+func (c *accountCollector) Probe(ctx context.Context, url string) (transport.Occupant, error) {
+	found, err := c.Prober.Probe(ctx, url)
+	if found.Account != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.accounts = append(c.accounts, found.Account)
+	}
+	return found, err
+}
