@@ -22,21 +22,42 @@ func (d *Dir) Convert(to env.FS, o convert.Options) (convert.Founded, error) {
 		o.Interrupted = func() error { return nil }
 	}
 	if d.log != nil {
-		t := tail{d, o.Interrupted}
-		if err := d.checkDatabasePosition(); err != nil {
-			return convert.Founded{}, err
-		}
-		if err := t.check(); err != nil {
-			return convert.Founded{}, err
-		}
-		o.Log = t
+		o.Log = tail{d, o.Interrupted}
+	}
+	if err := d.CheckReplay(o.Interrupted); err != nil {
+		return convert.Founded{}, err
 	}
 	source, err := convert.Open(interruptibleFile{d.db.file, d.db.path, o.Interrupted}, d.db.size, true, func(int) {})
 	if err != nil {
 		return convert.Founded{}, explain(err)
 	}
 	founded, err := source.Stage(to, o)
-	return founded, errors.Join(explain(err), source.Close())
+	return founded, errors.Join(d.correctAdvice(explain(err)), source.Close())
+}
+
+// CheckReplay makes the checks of Convert that do not need the keys. It stops with the first error that interrupted returns.
+func (d *Dir) CheckReplay(interrupted func() error) error {
+	if d.log == nil {
+		return nil
+	}
+	err := d.checkDatabasePosition()
+	if err == nil {
+		err = tail{d, interrupted}.check()
+	}
+	return d.correctAdvice(explain(err))
+}
+
+// correctAdvice replaces the advice to start etcd if etcd cannot start: its database is behind its last snapshot, and it has not received
+// a database for that snapshot.
+func (d *Dir) correctAdvice(err error) error {
+	r, ok := errors.AsType[refusal](err)
+	if !ok || r.reason != ErrReplay || d.db.index >= d.log.lastSnapshot().Index {
+		return err
+	}
+	if received, _ := env.Exists(d.snap, fmt.Sprintf("%016x.snap.db", d.log.lastSnapshot().Index)); !received {
+		r.advice = "etcd cannot start on this directory either, because its database is behind its last snapshot. " + adviceCorrupt
+	}
+	return r
 }
 
 // interruptibleFile is a convert.File whose reads fail once the conversion is interrupted.
@@ -75,10 +96,11 @@ func explain(err error) error {
 
 // checkDatabasePosition checks that the log continues where the database ends.
 func (d *Dir) checkDatabasePosition() error {
-	const advice = "This can follow a crash, and etcd then repairs it. " + adviceRestart + " If etcd does not start, replace this member."
+	const advice = "This can follow a crash, and etcd then repairs it. " + adviceRestart +
+		" If etcd does not start, replace this member, or restore a snapshot if it is the only member."
 	db, snapshot, last := d.db, d.log.lastSnapshot(), d.log.last()
 	switch term, _ := d.log.termAt(db.index); {
-	case db.index < snapshot.Index:
+	case db.index < snapshot.Index && d.log.firstMissing(db.index) != 0:
 		return refuse(ErrReplay, advice, "the database ends at entry %d, before the last snapshot at entry %d", db.index, snapshot.Index)
 	case db.index > last.Index:
 		return refuse(ErrReplay, advice, "the database ends at entry %d, after the WAL's last entry %d", db.index, last.Index)
@@ -88,7 +110,7 @@ func (d *Dir) checkDatabasePosition() error {
 	return nil
 }
 
-// tail is the part of the log after the database's consistent index. Open has checked that it has no gap.
+// tail is the part of the log after the database's consistent index. Open and checkDatabasePosition have checked that it has no gap.
 type tail struct {
 	*Dir
 	interrupted func() error
@@ -112,15 +134,24 @@ func (t tail) requests(visit func(index uint64, r *pb.InternalRaftRequest) error
 	})
 }
 
-// check refuses requests whose outcome in etcd is not certain. It runs before the database is copied. Permissions depend on the state, and
-// are checked during the replay.
+// check refuses requests whose outcome in etcd is not certain. It runs before the database is copied. The permissions for the keys of
+// a lease depend on the state, and are checked during the replay.
 func (t tail) check() error {
+	users, err := t.db.authState()
+	if err != nil {
+		return err
+	}
 	noSpace, growing := t.db.alarms[pb.AlarmType_NOSPACE], uint64(0)
-	err := t.requests(func(index uint64, r *pb.InternalRaftRequest) error {
+	err = t.requests(func(index uint64, r *pb.InternalRaftRequest) error {
 		switch {
 		case isKeyOrLeaseRequest(r):
 			if growing == 0 && apply.Grows(r) {
 				growing = index
+			}
+			if write := asWrite(r); write != nil && write.LeaseRevoke == nil {
+				if err := apply.Authorize(users, write); err != nil {
+					return &convert.ReplayError{Index: index, Err: err}
+				}
 			}
 		case r.Alarm != nil:
 			if r.Alarm.GetAction() == pb.AlarmRequest_ACTIVATE && r.Alarm.GetAlarm() == pb.AlarmType_CORRUPT {

@@ -1,17 +1,21 @@
 package etcddir
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
@@ -21,7 +25,7 @@ const (
 	rowOverhead = 16 + 5
 )
 
-// database is etcd's bbolt file, and what it says besides keys, leases and users.
+// database is etcd's bbolt file, and what the takeover needs to know before it converts the file.
 type database struct {
 	file env.File
 	path string
@@ -34,26 +38,62 @@ type database struct {
 	removed                        map[uint64]bool
 	alarms                         map[pb.AlarmType]bool
 	authEnabled                    bool
-	rowBytes                       int64
+	authRevision                   uint64
+	users, roles                   records
+	// checkpoints is the number of leases with a stored remaining TTL.
+	checkpoints int
+	rowBytes    int64
+	keys        *keyHasher // while the file is read
+	content     *Content
 }
 
-// openDatabase reads every page of the file. It does not use bbolt, and takes no lock.
-func openDatabase(dir env.FS) (*database, error) {
+// records are the names and values of a bucket's rows.
+type records [][2][]byte
+
+func (r records) each(visit func(name, record []byte) error) error {
+	for _, row := range r {
+		if err := visit(row[0], row[1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// errChanged means that a running etcd has committed while its database was read.
+var errChanged = errors.New("etcd's database changes too fast to be read. Try again when etcd has less load")
+
+// openDatabase reads every page of the file, or only the small buckets if etcd is running. It does not use bbolt, and takes no lock.
+func openDatabase(dir env.FS, live bool) (*database, error) {
 	file, size, err := openFile(dir, databaseName)
 	if err != nil {
 		return nil, fmt.Errorf("open etcd's database: %w", err)
 	}
 	db := &database{
 		file: file, path: dir.MapPath(databaseName), size: size,
-		members: map[uint64]apply.Member{}, removed: map[uint64]bool{}, alarms: map[pb.AlarmType]bool{},
+		members: map[uint64]apply.Member{}, removed: map[uint64]bool{}, alarms: map[pb.AlarmType]bool{}, keys: newKeyHasher(),
 	}
-	if err := db.read(); err != nil {
+	// bbolt reuses the pages of a state only after it has committed the next one, which changes a meta page.
+	before := db.metaPages()
+	if err = db.read(live); live && !bytes.Equal(before, db.metaPages()) {
+		err = errChanged
+	}
+	if err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
+	if !live {
+		db.content = db.keys.content(db.index)
+	}
+	db.keys = nil
 	return db, nil
 }
 
-func (db *database) read() error {
+func (db *database) metaPages() []byte {
+	pages := make([]byte, 2*os.Getpagesize())
+	n, _ := db.file.ReadAt(pages, 0) // read reports an unreadable file
+	return pages[:n]
+}
+
+func (db *database) read(live bool) error {
 	buckets := map[string]bool{}
 	pages, err := backend.Extent(db.file)
 	if err == nil && pages > db.size {
@@ -63,6 +103,10 @@ func (db *database) read() error {
 		err = backend.ReadRows(db.file, func(name []byte) backend.Row {
 			bucket := string(name)
 			buckets[bucket] = true
+			if live && (bucket == string(backend.Key) || bucket == string(backend.Lease)) {
+				db.rowBytes = pages
+				return nil
+			}
 			return func(key, value []byte) error {
 				db.rowBytes += int64(len(key) + len(value) + rowOverhead)
 				if !db.takeRow(bucket, key, value) {
@@ -90,6 +134,14 @@ func (db *database) read() error {
 // takeRow reports whether the row is well formed.
 func (db *database) takeRow(bucket string, key, value []byte) bool {
 	switch bucket {
+	case string(backend.Key):
+		db.keys.add(key, value)
+	case string(backend.Lease):
+		eachField(value, func(number protowire.Number, remainingTTL uint64, _ []byte) {
+			if number == 3 && remainingTTL > 0 {
+				db.checkpoints++
+			}
+		})
 	case string(backend.Meta):
 		switch string(key) {
 		case "consistent_index":
@@ -98,15 +150,26 @@ func (db *database) takeRow(bucket string, key, value []byte) bool {
 			return parseUint64(value, &db.term)
 		case "storageVersion":
 			db.storageVersion = string(value)
+		case "scheduledCompactRev", "finishedCompactRev":
+			if len(value) >= revisionBytes {
+				db.keys.compacted = max(db.keys.compacted, int64(binary.BigEndian.Uint64(value)))
+			}
 		}
 	case string(backend.Cluster):
 		if string(key) == "clusterVersion" {
 			db.clusterVersion = string(value)
 		}
 	case string(backend.Auth):
-		if string(key) == "authEnabled" {
+		switch string(key) {
+		case "authEnabled":
 			db.authEnabled = string(value) == "\x01"
+		case "authRevision":
+			parseUint64(value, &db.authRevision)
 		}
+	case string(backend.AuthUsers):
+		db.users = append(db.users, [2][]byte{bytes.Clone(key), bytes.Clone(value)})
+	case string(backend.AuthRoles):
+		db.roles = append(db.roles, [2][]byte{bytes.Clone(key), bytes.Clone(value)})
 	case string(backend.Members):
 		var m apply.Member
 		err := json.Unmarshal(value, &m)
@@ -123,6 +186,14 @@ func (db *database) takeRow(bucket string, key, value []byte) bool {
 		return err == nil
 	}
 	return true
+}
+
+func (db *database) authState() (*auth.State, error) {
+	imported, err := auth.ImportRecords(max(1, db.authRevision), db.authEnabled, db.users.each, db.roles.each)
+	if err != nil {
+		return nil, corrupt("the database cannot be converted: %v", err)
+	}
+	return imported.State, nil
 }
 
 func parseUint64(b []byte, to *uint64) bool {

@@ -15,6 +15,8 @@ var (
 	ErrMembership = errors.New("etcd's membership does not allow a takeover")
 	// ErrReplay means that the WAL cannot be replayed with the certainty that every entry has the outcome that it had in etcd.
 	ErrReplay = errors.New("etcd's WAL cannot be replayed safely")
+	// ErrV2Keys means that a takeover would lose the keys that clients have stored through etcd's v2 API.
+	ErrV2Keys = errors.New("etcd has keys in its v2 store, which QuorumKV does not support")
 )
 
 const (
@@ -25,8 +27,16 @@ const (
 	adviceRestart = "Start etcd on all members, " + adviceDrain
 )
 
+type refusal struct {
+	reason         error
+	detail, advice string
+}
+
+func (r refusal) Error() string { return fmt.Sprintf("%v: %s\n%s", r.reason, r.detail, r.advice) }
+func (r refusal) Unwrap() error { return r.reason }
+
 func refuse(reason error, advice, format string, args ...any) error {
-	return fmt.Errorf("%w: %s\n%s", reason, fmt.Sprintf(format, args...), advice)
+	return refusal{reason, fmt.Sprintf(format, args...), advice}
 }
 
 func corrupt(format string, args ...any) error {

@@ -1,4 +1,4 @@
-// Package etcddir reads the data directory of a stopped etcd 3.4 to 3.7, and converts it into QuorumKV's state.
+// Package etcddir reads the data directory of etcd 3.4 to 3.7, and converts it into QuorumKV's state.
 //
 // etcd acknowledges a write once it is in the WAL, and commits its database file only every 100 ms. The database alone can therefore lack
 // acknowledged writes. [Dir.Convert] copies the database and replays every WAL entry after the database's consistent index, committed or
@@ -12,6 +12,8 @@ import (
 	"errors"
 	"fmt"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/convert"
@@ -23,6 +25,9 @@ type Files struct {
 	Snap, DB env.FS
 	// WAL has the files *.wal. It is nil if there is only a database file.
 	WAL env.FS
+	// Live is set if etcd is running. The keys are then not read, and the directory can be checked but not converted. A concurrent write
+	// can make a check fail, so the caller should repeat a failed check.
+	Live bool
 }
 
 // Position identifies an entry of the Raft log.
@@ -43,10 +48,17 @@ type Summary struct {
 	CommitSum uint32
 	// RestoreHash is [convert.RestoreHash] if the directory was restored from a snapshot and its log has not grown since. Otherwise it is nil.
 	RestoreHash []byte
+	// Content is nil if etcd is running.
+	Content *Content
+	// NoSpace is set if the cluster has a NOSPACE alarm.
+	NoSpace bool
+	// LeaseCheckpoints is the number of leases whose remaining TTL etcd has stored. It is 0 if etcd is running.
+	LeaseCheckpoints int
 }
 
 // Dir is an open data directory of etcd. It is not safe for concurrent use.
 type Dir struct {
+	snap    env.FS
 	db      *database
 	log     *raftLog // nil if there is only a database file
 	members membership
@@ -55,17 +67,26 @@ type Dir struct {
 
 // Open reads and verifies all of etcd's files, and keeps them open. It refuses corruption, an unsupported version and a CORRUPT alarm.
 func Open(f Files) (*Dir, error) {
-	d := new(Dir)
+	d := &Dir{snap: f.Snap}
 	if err := d.open(f); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
 }
 
+// liveReads bounds the attempts to read the database between two commits of a running etcd.
+const liveReads = 100
+
 func (d *Dir) open(f Files) (err error) {
-	if d.db, err = openDatabase(f.DB); err != nil {
+	for range liveReads {
+		if d.db, err = openDatabase(f.DB, f.Live); !errors.Is(err, errChanged) {
+			break
+		}
+	}
+	if err != nil {
 		return err
 	}
+	d.summary = Summary{Content: d.db.content, NoSpace: d.db.alarms[pb.AlarmType_NOSPACE], LeaseCheckpoints: d.db.checkpoints}
 	if f.WAL == nil {
 		return d.db.check(true)
 	}
@@ -94,7 +115,7 @@ func (d *Dir) open(f Files) (err error) {
 		return err
 	}
 	s.Voters = d.members.list(false)
-	if restored {
+	if restored && !f.Live {
 		if s.RestoreHash, err = convert.RestoreHash(d.db.file, 0); err != nil {
 			return fmt.Errorf("read etcd's database: %w", err)
 		}
@@ -118,7 +139,7 @@ func (d *Dir) Has(p Position, sum uint32) bool {
 	return err == nil && (own == sum || own == 0 || sum == 0)
 }
 
-// Bytes estimates how much Convert writes.
+// Bytes estimates how much Convert writes. If etcd is running, the estimate includes the free pages of its database.
 func (d *Dir) Bytes() int64 {
 	content := d.db.rowBytes
 	if d.log != nil {

@@ -37,6 +37,7 @@ func readMembership(snapDir env.FS, log *raftLog, db *database, commit uint64) (
 	if err != nil {
 		return m, err
 	}
+	inSnapshot := maps.Clone(described)
 	changes := make([]change, len(log.changes))
 	for i, e := range log.changes {
 		if changes[i], err = parseChange(e); err != nil {
@@ -56,6 +57,9 @@ func readMembership(snapDir env.FS, log *raftLog, db *database, commit uint64) (
 	}
 	for _, id := range slices.Concat(base.conf.GetVoters(), base.conf.GetLearners()) {
 		member := described[id]
+		if newer, ok := inSnapshot[id]; ok && db.index < base.Index {
+			member.PeerURLs = newer.PeerURLs
+		}
 		member.ID, member.Learner = id, slices.Contains(base.conf.GetLearners(), id)
 		m.members[id] = member
 	}

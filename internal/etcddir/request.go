@@ -3,7 +3,6 @@ package etcddir
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -15,13 +14,7 @@ const minLeaseTTL = 2
 
 // parseRequest returns the request of an entry. It returns nil for an empty entry, a membership change and a request of the v2 API.
 func parseRequest(e entry) (*pb.InternalRaftRequest, error) {
-	if e.kind != raftpb.EntryNormal || len(e.data) == 0 {
-		return nil, nil
-	}
-	// Field 2 is the method of a bare v2 request, or the v2 request in an InternalRaftRequest.
-	isV2 := false
-	wellFormed := eachField(e.data, func(number protowire.Number, _ uint64, _ []byte) { isV2 = isV2 || number == 2 })
-	if wellFormed && isV2 {
+	if e.kind != raftpb.EntryNormal || len(e.data) == 0 || isV2(e.data) {
 		return nil, nil
 	}
 	r := new(pb.InternalRaftRequest)

@@ -1,20 +1,17 @@
 package etcddir
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
 	"io/fs"
-	"strconv"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumkv/quorumkv/internal/env"
-	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
 // readSnapFile reads the file of a snapshot. It returns nil if the file is missing or corrupt: etcd then uses an earlier snapshot too.
@@ -49,36 +46,4 @@ func readSnapFile(dir env.FS, p Position) (*raftpb.Snapshot, error) {
 		return nil, nil
 	}
 	return s, nil
-}
-
-// v2Node is a node of etcd's v2 store, whose JSON form is the data of a snapshot.
-type v2Node struct {
-	Value    string
-	Children map[string]v2Node
-}
-
-// v2Members returns the members that the v2 store has below /0/members. It leaves out what it cannot parse.
-func v2Members(store []byte) map[uint64]apply.Member {
-	var tree struct {
-		Root struct {
-			Children struct {
-				Cluster v2Node `json:"0"`
-			}
-		}
-	}
-	if json.Unmarshal(store, &tree) != nil {
-		return nil
-	}
-	members := map[uint64]apply.Member{}
-	for name, node := range tree.Root.Children.Cluster.Children["members"].Children {
-		var m apply.Member
-		id, err := strconv.ParseUint(name, 16, 64)
-		if err != nil || json.Unmarshal([]byte(node.Children["raftAttributes"].Value), &m) != nil {
-			continue
-		}
-		_ = json.Unmarshal([]byte(node.Children["attributes"].Value), &m) // a member that never started has no attributes
-		m.ID = id
-		members[id] = m
-	}
-	return members
 }

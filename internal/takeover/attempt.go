@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/etcddir"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/founding"
@@ -37,6 +39,10 @@ type source interface {
 	has(p Position, sum uint32) bool
 	// convert writes a durable state that belongs to no cluster yet.
 	convert(to env.FS) error
+	// describe returns the Content and Bytes of the member's Status.
+	describe() (*etcddir.Content, int64)
+	// checkSpace fails unless the member has the space for a state of that size.
+	checkSpace(bytes int64) error
 }
 
 // disk is a member's data directory during a takeover.
@@ -81,11 +87,17 @@ type attempt struct {
 	converted bool
 	// refusal is set while this member is the winner and does not accept the offers.
 	refusal string
+	// reason and accepted are Waiting and Accepted of the member's Status.
+	reason   string
+	accepted []uint64
+	// publish is called before a step that takes long.
+	publish func(Status)
 }
 
 // begin stores the member's offer. stored is the result of undo.
 func (d disk) begin(s source, stored *Offer) (*attempt, error) {
-	a := &attempt{disk: d, source: s, work: d.member(datadir.NewMember), offer: s.offer()}
+	a := &attempt{disk: d, source: s, work: d.member(datadir.NewMember), offer: s.offer(), publish: func(Status) {}}
+	a.reason = "this member is polling the other voters"
 	if stored != nil && stored.sameData(a.offer) {
 		a.offer = *stored
 		return a, a.resume()
@@ -126,7 +138,11 @@ func (a *attempt) resume() error {
 	return a.work.SyncDir("")
 }
 
-func (a *attempt) status() Status { return Status{Offer: &a.offer, Refusal: a.refusal} }
+func (a *attempt) status() Status {
+	s := Status{Offer: &a.offer, Refusal: a.refusal, Waiting: a.reason, Accepted: a.accepted}
+	s.Content, s.Bytes = a.source.describe()
+	return s
+}
 
 // waiting is the error of a step that may succeed later, when the peers have changed.
 type waiting struct {
@@ -139,8 +155,13 @@ type waiting struct {
 var errPollAgain = errors.New("the offers have to be polled again")
 
 // step acts on one poll of all other voters. It returns nil when the directory has been switched.
-func (a *attempt) step(replies []reply) error {
-	a.refusal = ""
+func (a *attempt) step(replies []reply) (err error) {
+	a.refusal, a.accepted = "", nil
+	defer func() {
+		if w, ok := errors.AsType[waiting](err); ok {
+			a.reason = w.Error()
+		}
+	}()
 	decision, err := findDecision(a.offer, replies)
 	if err != nil {
 		return err
@@ -152,11 +173,12 @@ func (a *attempt) step(replies []reply) error {
 	if err != nil {
 		return waiting{error: err}
 	}
-	if err := checkOffers(a.offer, offers); err != nil {
+	own := reply{peer: a.offer.voter(a.offer.MemberID), Status: a.status()}
+	if err := cmp.Or(checkOffers(a.offer, offers), checkContent(append([]reply{own}, replies...))); err != nil {
 		return waiting{error: err, conflict: true}
 	}
 	if winner := winnerOf(offers).MemberID; winner != a.offer.MemberID {
-		return a.waitFor(winner, replies)
+		return a.waitFor(winner, offers, replies)
 	}
 	if err := checkHistory(a.offer, offers, a.source.has); err != nil {
 		a.refusal = err.Error()
@@ -168,15 +190,32 @@ func (a *attempt) step(replies []reply) error {
 		}
 		return errPollAgain
 	}
+	for _, r := range replies {
+		if r.Waiting != "" && !slices.Equal(r.Accepted, incarnations(offers)) { // an earlier release confirms nothing
+			return waiting{error: fmt.Errorf("%s is not ready to switch: %s", nameOf(r.peer), r.Waiting)}
+		}
+	}
 	return a.lead(newDecision(a.offer, a.offer.Voters, offers))
 }
 
-func (a *attempt) waitFor(winner uint64, replies []reply) error {
+func incarnations(offers []Offer) (list []uint64) {
+	for _, o := range offers {
+		list = append(list, o.Incarnation)
+	}
+	return list
+}
+
+// waitFor accepts the offers if this member can follow the winner.
+func (a *attempt) waitFor(winner uint64, offers []Offer, replies []reply) error {
 	r := replies[slices.IndexFunc(replies, func(r reply) bool { return r.peer.ID == winner })]
+	if err := a.source.checkSpace(r.Bytes); err != nil {
+		return waiting{error: err, conflict: true}
+	}
+	a.accepted = incarnations(offers)
 	if r.Refusal != "" {
 		return waiting{error: errors.New(r.Refusal), conflict: true}
 	}
-	return waiting{error: fmt.Errorf("all voters are ready, and %s is converting its data", nameOf(r.peer))}
+	return waiting{error: fmt.Errorf("all voters have offered their data, and %s is converting its data or waiting for another voter", nameOf(r.peer))}
 }
 
 // decideAlone switches to a cluster of this member only.
@@ -192,6 +231,8 @@ func (a *attempt) decideAlone(self apply.Member, forced bool) error {
 }
 
 func (a *attempt) convert() error {
+	a.reason = "this member is converting etcd's data"
+	a.publish(a.status())
 	if err := a.source.convert(a.work); err != nil {
 		return errors.Join(err, env.RemoveAll(a.work, datadir.State))
 	}
@@ -222,7 +263,8 @@ func (a *attempt) follow(d Decision) error {
 	return a.commit(d)
 }
 
-// commit completes the member's files, sets etcd's aside, and then makes the former current with one rename.
+// commit completes the member's files, sets etcd's aside, and then makes the former current with one rename. If it fails before that
+// rename, it puts etcd's files back. After the rename there is no offer in datadir.NewMember, so undo does nothing.
 func (a *attempt) commit(d Decision) error {
 	if err := storeDecision(a.work, d); err != nil {
 		return err
@@ -230,12 +272,18 @@ func (a *attempt) commit(d Decision) error {
 	if err := d.cluster().Complete(a.work, a.offer.MemberID, d.base(), a.source.term(), a.rand); err != nil {
 		return err
 	}
-	if !a.offer.Staged {
-		if err := newEtcdFiles(a.data, a.separateWAL, a.offer.Incarnation).setAside(); err != nil {
-			return fmt.Errorf("move etcd's files: %w", err)
-		}
+	if a.offer.Staged {
+		return activate(a.data)
 	}
-	return activate(a.data)
+	err := newEtcdFiles(a.data, a.separateWAL, a.offer.Incarnation).setAside()
+	if err == nil {
+		err = activate(a.data)
+	}
+	if err != nil {
+		_, undoErr := a.undo()
+		return errors.Join(fmt.Errorf("move etcd's files: %w", err), undoErr)
+	}
+	return nil
 }
 
 func storeDecision(member env.FS, d Decision) error {

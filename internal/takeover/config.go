@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"context"
 	"math/rand/v2"
 	"path/filepath"
 
@@ -13,7 +14,7 @@ import (
 
 // Config has the member's flags, and what [Prepare] needs from the server.
 type Config struct {
-	// Files is the directory DataDir, which the caller has locked.
+	// Files is the directory DataDir, which the caller of Prepare has locked.
 	Files           env.FS
 	DataDir, WALDir string
 	// EtcdLayout gives a new directory the layout below member/.
@@ -22,12 +23,16 @@ type Config struct {
 	Force bool
 	// DropV2Keys is --drop-v2-keys: a takeover discards the keys of etcd's v2 API instead of refusing.
 	DropV2Keys bool
+	// BallastBytes is --disk-ballast-bytes, from which the threshold of the NOSPACE alarm follows.
+	BallastBytes int64
 	// Name and PeerURLs describe this member, and Others the other entries of --initial-cluster.
 	Name     string
 	PeerURLs []string
 	Others   []apply.Member
 
 	Prober Prober
+	// AskEtcd is [transport.Newcomer.AskEtcd]. Only [Check] uses it.
+	AskEtcd func(ctx context.Context, url, path string, body []byte) ([]byte, error)
 	// Publish sets what the peer port serves. Its first call means that Prepare may take long, and that the server should respond to peers
 	// and liveness probes meanwhile.
 	Publish func(Status)

@@ -91,10 +91,39 @@ func etcdWALFiles(dir string) ([]string, error) {
 	return slices.DeleteFunc(names, func(name string) bool { return !datadir.IsEtcdWALFile(name) }), err
 }
 
-// openEtcd reads etcd's files, which must be locked.
-func (p *preparation) openEtcd() (*etcddir.Dir, error) {
+// checkFiles returns what would make the switch fail: leftovers, mount points and permissions. It changes nothing.
+func (p *preparation) checkFiles() (problems []error) {
+	if exists(p.path(datadir.EtcdBackup)) {
+		problems = append(problems, fmt.Errorf("%w: %s is left from an earlier takeover. Move it away", ErrRefused, p.path(datadir.EtcdBackup)))
+	}
+	if snap := p.path(etcdSnap); isMountPoint(snap) {
+		problems = append(problems, fmt.Errorf("%w: %s is a mount point or a link to another file system, so its files cannot move to %s. "+
+			"Put the whole folder %s on that file system", ErrRefused, snap, p.path(datadir.EtcdBackup), p.path(datadir.Etcd)))
+	}
+	needed := []string{p.path(datadir.Etcd), p.path(etcdSnap), p.path(datadir.EtcdDatabase), p.etcdWALPath()}
+	add := func(dir string, selected func(string) bool) {
+		names, _ := env.Dir(dir).List("") // the directory is checked too
+		for _, name := range names {
+			if selected(name) {
+				needed = append(needed, filepath.Join(dir, name))
+			}
+		}
+	}
+	add(p.path(etcdSnap), isSnapshotFile)
+	add(p.etcdWALPath(), isWALFile)
+	for _, name := range needed {
+		if err := checkAccess(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			problems = append(problems, fmt.Errorf("%w: user %d cannot read and write %s: %w. Run QuorumKV as the owner of etcd's files, or "+
+				"correct the owner with chown", ErrRefused, os.Getuid(), name, err))
+		}
+	}
+	return problems
+}
+
+// openEtcd reads etcd's files. live is set if etcd is running.
+func (p *preparation) openEtcd(live bool) (*etcddir.Dir, error) {
 	snap := env.Sub(p.Files, etcdSnap)
-	files := etcddir.Files{Snap: snap, DB: snap}
+	files := etcddir.Files{Snap: snap, DB: snap, Live: live}
 	switch names, err := etcdWALFiles(p.etcdWALPath()); {
 	case err != nil:
 		return nil, err
@@ -105,13 +134,51 @@ func (p *preparation) openEtcd() (*etcddir.Dir, error) {
 			"single-member cluster from the database alone, which lacks the latest writes, set --force-new-cluster. Nothing was changed",
 			ErrRefused, p.DataDir, p.etcdWALPath())
 	}
-	p.Logger.Info("found etcd's data directory, reading its WAL", "data-dir", p.DataDir)
-	dir, err := etcddir.Open(files)
-	if err != nil || p.Force {
-		return dir, err
+	return etcddir.Open(files)
+}
+
+// checkData returns the reasons why the member must not offer etcd's data. It changes nothing.
+func (p *preparation) checkData(dir *etcddir.Dir) (problems []error) {
+	if !p.Force {
+		problems = append(problems, dir.CheckMembership())
 	}
-	if err := dir.CheckMembership(); err != nil {
+	if !p.DropV2Keys {
+		problems = append(problems, dir.CheckV2())
+	}
+	return append(problems, p.checkSpace(dir.Bytes()))
+}
+
+// dataWarnings returns what an operator should know about data that can be taken over.
+func dataWarnings(s etcddir.Summary) (warnings []string) {
+	if s.NoSpace {
+		warnings = append(warnings, "etcd has a NOSPACE alarm. The takeover is refused if etcd's WAL ends with a write that etcd may have "+
+			"rejected. Free space in etcd, and run `etcdctl alarm disarm`")
+	}
+	if s.LeaseCheckpoints > 0 {
+		warnings = append(warnings, fmt.Sprintf("etcd has stored the remaining TTL of %d leases, but they restart with their full TTL",
+			s.LeaseCheckpoints))
+	}
+	return warnings
+}
+
+// openChecked reads etcd's files, which must be locked, and makes all checks that precede an offer.
+func (p *preparation) openChecked() (*etcddir.Dir, error) {
+	if err := errors.Join(p.checkFiles()...); err != nil {
+		return nil, err
+	}
+	p.Logger.Info("found etcd's data directory, reading its WAL", "data-dir", p.DataDir)
+	dir, err := p.openEtcd(false)
+	if err != nil {
+		return nil, err
+	}
+	if err = errors.Join(p.checkData(dir)...); err == nil {
+		err = newEtcdFiles(p.disk.data, p.disk.separateWAL, 0).tryLinks()
+	}
+	if err != nil {
 		return nil, errors.Join(err, dir.Close())
+	}
+	for _, warning := range dataWarnings(dir.Summary()) {
+		p.Logger.Warn(warning)
 	}
 	return dir, nil
 }
@@ -141,10 +208,13 @@ func (s etcdSource) term() uint64 { return s.dir.Summary().Term }
 
 func (s etcdSource) has(p Position, sum uint32) bool { return s.dir.Has(etcddir.Position(p), sum) }
 
+func (s etcdSource) describe() (*etcddir.Content, int64) {
+	return s.dir.Summary().Content, s.dir.Bytes()
+}
+
+func (s etcdSource) checkSpace(bytes int64) error { return s.p.checkSpace(bytes) }
+
 func (s etcdSource) convert(to env.FS) error {
-	if err := s.p.requireSpace(s.dir.Bytes()); err != nil {
-		return err
-	}
 	converted, err := s.dir.Convert(to, convert.Options{
 		Backend: s.p.Backend, Rand: s.p.Rand, Together: s.p.Together, Interrupted: s.ctx.Err,
 		Copied: s.p.progress("converting etcd's data", s.dir.Bytes()),

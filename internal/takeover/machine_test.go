@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/etcddir"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/datadir"
@@ -168,6 +169,9 @@ func (s modelSource) term() uint64 { return s.log.last().Term }
 func (s modelSource) has(p Position, sum uint32) bool {
 	return int(p.Index) <= len(s.log.Terms) && s.log.at(int(p.Index)) == p && s.log.sum(int(p.Index)) == sum
 }
+
+func (s modelSource) describe() (*etcddir.Content, int64) { return nil, 0 }
+func (s modelSource) checkSpace(int64) error              { return nil }
 
 func (s modelSource) convert(to env.FS) error { return writeLog(to, modelState, s.log) }
 

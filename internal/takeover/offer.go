@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/etcddir"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/founding"
 	"github.com/quorumkv/quorumkv/storage/wal"
@@ -120,11 +121,22 @@ type Status struct {
 	// Refusal is the reason why this member, as the winner, does not accept the offers.
 	Refusal  string    `json:"refusal,omitempty"`
 	Decision *Decision `json:"decision,omitempty"`
+
+	// Earlier releases neither send nor read the remaining fields.
+
+	// Waiting is the reason why the member has not switched yet, such as a missing voter. It is never empty beside an offer.
+	Waiting string `json:"waiting,omitempty"`
+	// Accepted has the incarnations of all offers, if the member's last poll has returned them and they have passed its checks.
+	Accepted []uint64 `json:"accepted,omitempty"`
+	// Content describes the keys in etcd's database. It is not part of the offer, because etcd can change it without changing its WAL.
+	Content *etcddir.Content `json:"content,omitempty"`
+	// Bytes estimates the size of the member's data after a conversion.
+	Bytes int64 `json:"bytes,omitempty"`
 }
 
-// Encode returns the document for peers, which is empty for the zero Status.
+// Encode returns the document for peers, which is empty without an offer or a decision.
 func (s Status) Encode() []byte {
-	if s == (Status{}) {
+	if s.Offer == nil && s.Decision == nil {
 		return nil
 	}
 	return encode(s)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/etcddir"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 )
@@ -53,7 +54,10 @@ func (s stagedSource) term() uint64 { return 0 }
 // has has nothing to add to the comparison of the restore hashes.
 func (s stagedSource) has(Position, uint32) bool { return true }
 
+func (s stagedSource) describe() (*etcddir.Content, int64) { return nil, 0 }
+func (s stagedSource) checkSpace(int64) error              { return nil }
+
 func (s stagedSource) convert(env.FS) error { return errInterruptedRestore }
 
-var errInterruptedRestore = fmt.Errorf("%w: a snapshot restore into this directory is incomplete. Remove the folder member, and restore again",
+var errInterruptedRestore = fmt.Errorf("%w: a snapshot restore into this directory is incomplete. Move the folder member away, and restore again",
 	ErrRefused)

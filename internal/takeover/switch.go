@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
 
 	"github.com/quorumkv/quorumkv/internal/env"
@@ -49,7 +50,7 @@ func (f etcdFiles) setAside() error {
 		return err
 	}
 	if err := link(f.data, datadir.EtcdDatabase, backupDatabase); err != nil {
-		return fmt.Errorf("the takeover needs a file system with hard links: %w", err)
+		return err
 	}
 	if err := datadir.WriteMarker(f.data, datadir.EtcdDatabase); err != nil {
 		return err
@@ -57,7 +58,7 @@ func (f etcdFiles) setAside() error {
 	if err := datadir.WriteMarker(f.wal, path.Join(f.walDir, datadir.WALMarker)); err != nil {
 		return err
 	}
-	if err := moveFiles(f.wal, f.walDir, f.walBackup, datadir.IsEtcdWALFile, oldestFirst); err != nil {
+	if err := moveFiles(f.wal, f.walDir, f.walBackup, isWALFile, oldestFirst); err != nil {
 		return err
 	}
 	if err := moveFiles(f.data, etcdSnap, backupSnap, isSnapshotFile, oldestFirst); err != nil {
@@ -77,10 +78,11 @@ func (f etcdFiles) putBack() error {
 			return err
 		}
 	}
-	if err := moveFiles(f.data, backupSnap, etcdSnap, isSnapshotFile, newestFirst); err != nil {
+	// Earlier releases moved more files than isSnapshotFile selects.
+	if err := moveFiles(f.data, backupSnap, etcdSnap, func(name string) bool { return name != "db" }, newestFirst); err != nil {
 		return err
 	}
-	if err := moveFiles(f.wal, f.walBackup, f.walDir, datadir.IsEtcdWALFile, newestFirst); err != nil {
+	if err := moveFiles(f.wal, f.walBackup, f.walDir, isWALFile, newestFirst); err != nil {
 		return err
 	}
 	if err := remove(f.wal, f.walBackup, path.Join(f.walDir, datadir.WALMarker)); err != nil {
@@ -101,8 +103,31 @@ func (f etcdFiles) putBack() error {
 	return remove(f.data, backupDatabase, backupSnap, newBackup)
 }
 
-// isSnapshotFile recognizes etcd's Raft snapshots, and a database that it has received and may still have to install.
-func isSnapshotFile(name string) bool { return path.Ext(name) == ".snap" || path.Ext(name) == ".db" }
+// isSnapshotFile recognizes etcd's Raft snapshots, and a database that it has received and may still have to install. Like isWALFile, it
+// includes etcd's temporary and broken files, which can hold secrets. The operator's own files stay where they are.
+var isSnapshotFile = regexp.MustCompile(`^([0-9a-f-]+\.snap(\.db|\.broken)?|db\.tmp\.\d+|tmp\d+)$`).MatchString
+
+var walLeftover = regexp.MustCompile(`^(\d+\.tmp|.+\.wal\.broken)$`)
+
+func isWALFile(name string) bool { return datadir.IsEtcdWALFile(name) || walLeftover.MatchString(name) }
+
+// tryLinks fails if setAside could not create hard links.
+func (f etcdFiles) tryLinks() error {
+	try := func(files env.FS, name, dir string) error {
+		probe := path.Join(dir, "quorumkv.link")
+		if err := errors.Join(link(files, name, probe), remove(files, probe)); err != nil {
+			return fmt.Errorf("%w: the takeover needs a file system with hard links: %w. Migrate with a snapshot instead", ErrRefused, err)
+		}
+		return nil
+	}
+	names, _ := f.wal.List(f.walDir) // --force-new-cluster needs no WAL
+	if i := slices.IndexFunc(names, datadir.IsEtcdWALFile); i >= 0 {
+		if err := try(f.wal, path.Join(f.walDir, names[i]), f.walDir); err != nil {
+			return err
+		}
+	}
+	return try(f.data, datadir.EtcdDatabase, datadir.Etcd)
+}
 
 type order bool
 

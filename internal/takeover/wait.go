@@ -20,6 +20,7 @@ const (
 
 // switchOffered takes over etcd's data, or finishes a restore.
 func (p *preparation) switchOffered(ctx context.Context) error {
+	p.Publish(Status{Waiting: "this member is reading etcd's files"})
 	unlock, err := p.lockEtcd(ctx)
 	if err != nil {
 		return err
@@ -37,10 +38,7 @@ func (p *preparation) switchOffered(ctx context.Context) error {
 	if staged {
 		from = stagedSource{*stored}
 	} else {
-		if exists(p.path(datadir.EtcdBackup)) {
-			return fmt.Errorf("%w: %s is left from an earlier takeover. Move it away", ErrRefused, p.path(datadir.EtcdBackup))
-		}
-		dir, err := p.openEtcd()
+		dir, err := p.openChecked()
 		if err != nil {
 			return err
 		}
@@ -67,15 +65,20 @@ func (p *preparation) switchOffered(ctx context.Context) error {
 
 // switchAlone takes over the only voter.
 func (p *preparation) switchAlone(ctx context.Context, a *attempt) error {
+	if err := p.checkAlone(ctx); err != nil {
+		return err
+	}
+	return a.decideAlone(p.alone(a.offer.voter(a.offer.MemberID)), false)
+}
+
+// checkAlone fails if the only voter would run beside the other members of --initial-cluster.
+func (p *preparation) checkAlone(ctx context.Context) error {
 	replies := poll(ctx, p.Prober, p.Others)
 	if i := slices.IndexFunc(replies, reply.responded); i >= 0 {
 		return fmt.Errorf("%w: %s holds a single-member cluster, but --initial-cluster names other members, and %s. To join them, %s. "+
 			"To run a separate cluster, correct --initial-cluster", ErrRefused, p.DataDir, replies[i], rejoinAdvice)
 	}
-	if err := ctx.Err(); err != nil { // an interrupted poll proves nothing
-		return err
-	}
-	return a.decideAlone(p.alone(a.offer.voter(a.offer.MemberID)), false)
+	return ctx.Err() // an interrupted poll proves nothing
 }
 
 // alone returns this member as the only voter of a new cluster, at the peer URLs in its flags. Loopback URLs are the default, so they do
@@ -95,8 +98,9 @@ func (p *preparation) agree(ctx context.Context, a *attempt) error {
 	logged := map[uint64]uint64{} // the incarnation of each member's latest offer
 	var reason string
 	var since time.Time
+	a.publish = p.Publish
+	p.Publish(a.status())
 	for {
-		p.Publish(a.status())
 		replies := poll(ctx, p.Prober, a.offer.peers())
 		if err := ctx.Err(); err != nil {
 			return err
@@ -118,12 +122,13 @@ func (p *preparation) agree(ctx context.Context, a *attempt) error {
 			}
 			return err
 		}
+		p.Publish(a.status())
 		if w.Error() != reason || time.Since(since) > reminderInterval {
 			reason, since = w.Error(), time.Now()
 			if w.conflict {
 				p.Logger.Error("the takeover is refused, and waits for the cause to be fixed", "reason", reason)
 			} else {
-				p.Logger.Info("waiting to take over: all voters must run QuorumKV", "reason", reason)
+				p.Logger.Info("waiting to take over: all voters must run QuorumKV and reach each other's peer URLs", "reason", reason)
 			}
 		}
 		if err := sleep(ctx, pollInterval); err != nil {
@@ -135,6 +140,7 @@ func (p *preparation) agree(ctx context.Context, a *attempt) error {
 // announceFailure gives the other voters a few polls to learn why this member exits. They show the reason if this member is the winner.
 func (p *preparation) announceFailure(ctx context.Context, a *attempt, cause error) {
 	a.refusal = fmt.Sprintf("%s exits: %v", nameOf(a.offer.voter(a.offer.MemberID)), cause)
+	a.reason, a.accepted = a.refusal, nil
 	p.Publish(a.status())
 	_ = sleep(ctx, 4*pollInterval) // the cause matters more than an interruption
 }

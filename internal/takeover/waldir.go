@@ -6,7 +6,9 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"os"
+	"path"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"github.com/quorumkv/quorumkv/internal/cli/shellword"
@@ -16,6 +18,9 @@ import (
 
 // With --wal-dir, the member's directory "wal" is a symbolic link to a new subdirectory there. Offline commands thus need no flag, and the
 // successor of a wiped member never opens the old WAL.
+
+// walPrefix begins the name of that subdirectory.
+const walPrefix = "quorumkv-"
 
 // WALDirError says that --wal-dir does not fit the data directory.
 type WALDirError string
@@ -45,15 +50,65 @@ func (p *preparation) etcdWALPath() string {
 	return p.path(datadir.EtcdWAL)
 }
 
-// checkWALDir fails if the WAL of an existing member, whose files are in dir, is not where the flags say.
+// checkWALDir is inspectWALDir for a start: it also corrects the link of a data directory that was moved or copied.
 func (p *preparation) checkWALDir(dir string) error {
+	if err := p.inspectWALDir(dir); err != nil {
+		return err
+	}
+	place, target := filepath.Join(p.path(dir), datadir.WAL), p.ownWAL(dir)
+	if target == "" {
+		return nil
+	}
+	text := linkText(place, target)
+	if now, _ := os.Readlink(place); now == text || sameFile(place, target) && filepath.IsAbs(text) {
+		return nil
+	}
+	p.Logger.Info("updating the link to the WAL", "link", place, "target", target)
+	tmp := path.Join(dir, datadir.WAL+".tmp")
+	if err := remove(p.Files, tmp); err != nil {
+		return err
+	}
+	if err := os.Symlink(text, p.path(tmp)); err != nil {
+		return err
+	}
+	return rename(p.Files, tmp, path.Join(dir, datadir.WAL))
+}
+
+// ownWAL returns the subdirectory of --wal-dir that has the name which the member's link ends with, or "". The name is random, so the
+// subdirectory has this member's WAL.
+func (p *preparation) ownWAL(dir string) string {
+	text, _ := os.Readlink(filepath.Join(p.path(dir), datadir.WAL))
+	name := filepath.Base(text)
+	if target := filepath.Join(p.walDir, name); p.walDir != "" && strings.HasPrefix(name, walPrefix) && exists(target) {
+		return target
+	}
+	return ""
+}
+
+// linkText returns the content of the link at place. It is relative if a directory with the nested layout has the WAL inside it, so that
+// the directory can be moved and copied. The link of a flat directory is absolute, because --force-new-cluster moves it further down.
+func linkText(place, target string) string {
+	member, err := filepath.Abs(filepath.Dir(place))
+	if parent := filepath.Base(filepath.Dir(member)); err != nil || parent != datadir.Etcd && parent != datadir.NewRoot {
+		return target
+	}
+	root := filepath.Join(member, "../..")
+	inside, err := filepath.Rel(root, target)
+	if err != nil || !filepath.IsLocal(inside) || !sameFile(member+"/../..", root) { // "member" may be a link itself
+		return target
+	}
+	return filepath.Join("../..", inside)
+}
+
+// inspectWALDir fails if the WAL of an existing member, whose files are in dir, is not where the flags say. It changes nothing.
+func (p *preparation) inspectWALDir(dir string) error {
 	place, top := filepath.Join(p.path(dir), datadir.WAL), p.path(datadir.WAL)
 	if dir != "" && exists(top) && !sameFile(top, p.WALDir) {
 		return fmt.Errorf("%w: %s is not used with the layout below member/. Remove it. To put the WAL on another disk, use --wal-dir",
 			datadir.ErrLayout, top)
 	}
 	// The two usual places stand for the member's own, whatever its layout is.
-	if p.WALDir == "" || samePath(p.WALDir, top) && !isLink(place) || samePath(p.WALDir, p.path(datadir.EtcdWAL)) {
+	if p.WALDir == "" || samePath(p.WALDir, top) && !isLink(place) || samePath(p.WALDir, p.path(datadir.EtcdWAL)) || p.ownWAL(dir) != "" {
 		return nil
 	}
 	target, err := filepath.EvalSymlinks(place)
@@ -67,12 +122,13 @@ func (p *preparation) checkWALDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	from, to, removal := shellword.Quote(place), shellword.Quote(want), "rmdir"
-	if isLink(place) {
-		removal = "rm"
+	from, to := shellword.Quote(place), shellword.Quote(want)
+	if isLink(place) { // if this data directory is a copy, the original still needs that WAL
+		return WALDirError(fmt.Sprintf("%s does not have this member's WAL, which is in %s. To copy it there and correct the link, run: "+
+			"mkdir -p %s && cp -a %s/. %s && ln -sfn %s %s", p.WALDir, target, to, from, to, to, from))
 	}
 	return WALDirError(fmt.Sprintf("%s does not have this member's WAL, which is in %s. To move it, replace that directory with a symbolic "+
-		"link: mkdir -p %s && mv %s/* %s && %s %s && ln -s %s %s", p.WALDir, place, to, from, to, removal, from, to, from))
+		"link: mkdir -p %s && mv %s/* %s && rmdir %s && ln -s %s %s", p.WALDir, place, to, from, to, from, to, from))
 }
 
 // walElsewhere is the directory of a member whose WAL will be created below parent.
@@ -88,11 +144,11 @@ func (w walElsewhere) MkdirAll(dir string) error {
 	if dir != datadir.WAL || exists(place) {
 		return w.FS.MkdirAll(dir)
 	}
-	target := filepath.Join(w.parent, fmt.Sprintf("quorumkv-%016x", w.rand.Uint64()))
+	target := filepath.Join(w.parent, fmt.Sprintf("%s%016x", walPrefix, w.rand.Uint64()))
 	if _, err := env.MakeOSDir(target); err != nil {
 		return err
 	}
-	return os.Symlink(target, place)
+	return os.Symlink(linkText(place, target), place)
 }
 
 func exists(path string) bool {

@@ -5,6 +5,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
 
@@ -32,6 +33,11 @@ func (m *Machine) Replay(r *pb.InternalRaftRequest) error {
 		}
 	}
 	return err
+}
+
+// Authorize makes the permission checks of [Machine.Replay] that do not depend on the keys of a lease.
+func Authorize(users *auth.State, r *pb.InternalRaftRequest) error {
+	return judge(users, r.GetHeader(), new(demandOf(r)))
 }
 
 // dataRejections are the outcomes that depend only on keys and leases.

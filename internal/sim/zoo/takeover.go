@@ -39,8 +39,8 @@ var takeoverBugs = []Bug{
 		What: "An etcd that starts during the switch serves without its latest writes.",
 		Edits: []mutant.Edit{{
 			File: "internal/takeover/switch.go",
-			Old:  "f.walBackup, datadir.IsEtcdWALFile, oldestFirst",
-			New:  "f.walBackup, datadir.IsEtcdWALFile, newestFirst",
+			Old:  "f.walBackup, isWALFile, oldestFirst",
+			New:  "f.walBackup, isWALFile, newestFirst",
 		}},
 		Test: &mutant.Test{Package: "internal/takeover", Run: "TestCrashDuringTheSwitch"},
 	},
