@@ -98,11 +98,8 @@ type Reader struct {
 // NewReader reads the beginning of a file. The error matches io.EOF for one that is empty, as a crash may leave it.
 func NewReader(r io.Reader) (*Reader, error) { return newReader(r, Magic) }
 
-// newRecordReader reads records that no magic precedes.
-func newRecordReader(r io.Reader) *Reader { return &Reader{in: bufio.NewReaderSize(r, 64<<10)} }
-
 func newReader(r io.Reader, want string) (*Reader, error) {
-	in := newRecordReader(r).in
+	in := bufio.NewReaderSize(r, 64<<10)
 	var magic [len(Magic)]byte
 	if n, err := io.ReadFull(in, magic[:]); err != nil {
 		if errors.Is(err, io.ErrUnexpectedEOF) && string(magic[:n]) == want[:n] {

@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"io"
@@ -32,7 +33,7 @@ func (c Chain) NewStream(mark Check, next func() (Segment, error)) *Stream {
 
 // History reads the revisions after one that the chain's snapshot has. A stream has only one history.
 func (s *Stream) History(after int64) *History {
-	return &History{stream: s, last: after, name: s.name, in: newRecordReader(revisionBytes{s}), end: math.MaxInt64}
+	return &History{stream: s, last: after, name: s.name, in: &Reader{in: bufio.NewReader(revisionBytes{s})}, end: math.MaxInt64}
 }
 
 // Err returns why a segment could not be read. It is nil for a stream that is intact as far as it was read.
@@ -53,7 +54,7 @@ func (s *Stream) take() bool {
 		s.confirm()
 		return false
 	}
-	if err := s.Journal.addRecords(newRecordReader(bytes.NewReader(segment.Journal))); !errors.Is(err, io.EOF) {
+	if err := s.Journal.addRecords(&Reader{in: bufio.NewReader(bytes.NewReader(segment.Journal))}); !errors.Is(err, io.EOF) {
 		s.err = err
 		return false
 	}

@@ -80,6 +80,13 @@ func alone(seed uint64) founding.Cluster {
 // found makes a cluster of one, and opens what was made. Its files must pass every check.
 func found(t *testing.T, s *convert.Source, o convert.Options) (convert.Founded, *apply.Machine) {
 	t.Helper()
+	f, m, _ := foundWithSize(t, s, o)
+	return f, m
+}
+
+// foundWithSize also returns the size of the state file. A bbolt file never shrinks, so that is the most that it ever had.
+func foundWithSize(t *testing.T, s *convert.Source, o convert.Options) (convert.Founded, *apply.Machine, int64) {
+	t.Helper()
 	to, cluster := memfs.New(1, t.TempDir()), alone(o.Rand.Uint64())
 	f, err := s.Found([]env.FS{to}, cluster, o)
 	if err != nil {
@@ -110,7 +117,7 @@ func found(t *testing.T, s *convert.Source, o convert.Options) (convert.Founded,
 	}); err != nil {
 		t.Fatal(err)
 	}
-	return f, m
+	return f, m, db.Size()
 }
 
 func hashKV(t *testing.T, v *mvcc.View, rev int64) mvcc.HashKV {

@@ -2,6 +2,7 @@ package convert_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"testing"
 
@@ -103,5 +104,48 @@ func TestLaterDoesNotFollow(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 		repeats(t, what, sound, wrong)
+	}
+}
+
+// overwrites are revisions that put and delete ten keys in turn, after an empty snapshot.
+type overwrites struct {
+	last, end int64
+	live      map[string]*mvccpb.KeyValue
+}
+
+func (o *overwrites) Read() (chain.Record, error) {
+	if o.last == o.end {
+		return chain.Record{}, io.EOF
+	}
+	o.last++
+	key := fmt.Sprint("k", o.last%10)
+	e := put(key, o.last, o.last, 1, 0)
+	if old := o.live[key]; old != nil && o.last%7 == 0 {
+		delete(o.live, key)
+		return change(deleted(key, o.last)), nil
+	} else if old != nil {
+		e.Kv.CreateRevision, e.Kv.Version = old.CreateRevision, old.Version+1
+	}
+	e.Kv.Value, o.live[key] = make([]byte, 1000), e.Kv
+	return change(e), nil
+}
+
+// TestLaterIsCompacted restores 20 MB of history over 10 kB of keys. The file must never hold that history, unless it is wanted.
+func TestLaterIsCompacted(t *testing.T) {
+	const revisions = 20_000
+	for _, r := range []convert.Revisions{{Bump: 1}, {Exact: true}} {
+		changes, o := &overwrites{last: 1, end: revisions, live: map[string]*mvccpb.KeyValue{}}, options(1, r)
+		o.Later = func(int64) (convert.Changes, error) { return changes, nil }
+		f, m, size := foundWithSize(t, open(t, fakesnapshot.New()), o)
+		if f.Revision != revisions+r.Bump || f.Keys != len(changes.live) {
+			t.Errorf("%+v: %+v", r, f)
+		}
+		_, err := m.View().KV.HashKV(2)
+		if r.Exact && err != nil {
+			t.Errorf("the history was not kept: %v", err)
+		}
+		if !r.Exact && size > 1<<20 {
+			t.Errorf("the file has %d bytes", size)
+		}
 	}
 }

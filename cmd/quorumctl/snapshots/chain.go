@@ -114,15 +114,24 @@ func (c *chainSource) issued(ctx context.Context) int64 {
 	return highest
 }
 
-// timeLayouts are how --time may be written. Without a zone it is UTC, as `backup status` prints it.
-var timeLayouts = []string{time.RFC3339, time.DateTime, "2006-01-02T15:04:05", "2006-01-02 15:04"}
+// timeLayouts returns the forms of --time: ISO 8601 with a T or a space, and the output of `date -u` and `date -R`. Seconds may have a
+// fraction. A time without a zone is in UTC. No other zone can be named, because abbreviations are ambiguous.
+func timeLayouts() []string {
+	layouts := []string{"Mon Jan _2 15:04:05 UTC 2006", time.RFC1123Z}
+	for _, clock := range []string{" 15:04:05", "T15:04:05", " 15:04", "T15:04"} {
+		for _, zone := range []string{"", " UTC", "Z07:00", "Z0700", "Z07", " Z07:00", " Z0700"} {
+			layouts = append(layouts, time.DateOnly+clock+zone)
+		}
+	}
+	return layouts
+}
 
 func (f *restoreFlags) limits() (l chain.Limits, err error) {
 	l.Revision = int64(f.revision)
 	if f.time == "" {
 		return l, nil
 	}
-	for _, layout := range timeLayouts {
+	for _, layout := range timeLayouts() {
 		if l.Time, err = time.Parse(layout, f.time); err == nil {
 			return l, nil
 		}

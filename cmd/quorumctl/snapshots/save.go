@@ -193,12 +193,15 @@ func (s *save) accept(got snapfile.Summary) error {
 		return nil
 	}
 	endpoint := s.from.Endpoints()[0]
-	existing, _, _ := convert.Newest(s.path) // 0 if there is no snapshot
+	existing, _, _ := convert.Newest(s.path) // 0 unless that is a local snapshot in clear text
+	unknown := existing == 0 && s.upload != nil && !s.upload.vacant
 	var f *exit.Error
 	switch {
 	case s.unconfirmed == "":
 		if existing > got.Revision {
 			s.run.Warnf("%s has an empty store, and its snapshot replaces one of revision %d", endpoint, existing)
+		} else if unknown {
+			s.run.Warnf("%s has an empty store, and its snapshot replaces any earlier one at %s", endpoint, s.path)
 		}
 		return nil
 	case got.Revision <= emptyRevision:
@@ -206,7 +209,7 @@ func (s *save) accept(got snapfile.Summary) error {
 	case got.Revision < existing:
 		f = exit.Errorf(exit.Interrupted, "%s %s and is at revision %d, but %s has revision %d: the snapshot was not saved", endpoint,
 			s.unconfirmed, got.Revision, s.path, existing).Hint("to keep this member's state as well, save it to another file")
-	case s.upload != nil && !s.upload.vacant && existing == 0:
+	case unknown:
 		f = exit.Errorf(exit.Interrupted, "%s %s, and %s may be newer: the snapshot was not saved", endpoint, s.unconfirmed, s.path).
 			Hint("to keep this member's state as well, save it under another name")
 	default:

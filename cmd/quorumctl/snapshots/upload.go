@@ -37,6 +37,7 @@ func newUpload(ctx context.Context, run *program.Run, access location.Access, na
 	case errors.Is(err, fs.ErrNotExist):
 		u.vacant = true
 	case errors.Is(err, objstore.ErrDenied): // the credentials may only allow writes
+	case errors.Is(err, objstore.ErrArchived): // it can be replaced, but not read
 	case err != nil:
 		return nil, err
 	default:

@@ -50,4 +50,64 @@ var restoreBugs = []Bug{
 		}},
 		Test: &mutant.Test{Package: "storage/convert", Run: "TestOddFiles"},
 	},
+	{
+		Name: "restore-keeps-history",
+		What: "The replay of a chain compacts only at its end: each member needs room for the whole history.",
+		Edits: []mutant.Edit{{
+			File: "storage/convert/repeat.go",
+			Old:  "	m.BeginAt(m.Revision())\n",
+			New:  "",
+		}},
+		Test: &mutant.Test{Package: "storage/convert", Run: "TestLaterIsCompacted"},
+	},
+	{
+		Name: "exact-restore-compacts",
+		What: "The replay of a chain compacts although --exact-revisions asks for the history.",
+		Edits: []mutant.Edit{{
+			File: "storage/convert/repeat.go",
+			Old:  "	if o.Revisions.Exact {",
+			New:  "	if o.Revisions.Exact && o.Later == nil {",
+		}},
+		Test: &mutant.Test{Package: "storage/convert", Run: "TestLaterIsCompacted"},
+	},
+	{
+		Name: "stream-misses-late-check",
+		What: "A restore by time does not look for checks in later segments: it omits revisions that were written before that time.",
+		Edits: []mutant.Edit{{
+			File: "storage/chain/stream.go",
+			Old:  ".Answered.After(t)) && s.take();",
+			New:  ".Answered.After(t)) && t.IsZero();",
+		}},
+		Test: &mutant.Test{Package: "storage/chain", Run: "TestStreamRestoresAsFilesDo"},
+	},
+	{
+		Name: "stream-misses-late-users",
+		What: "A restore stops reading before the users of its restore point are saved: it has older users.",
+		Edits: []mutant.Edit{{
+			File: "storage/chain/stream.go",
+			Old:  "< checks[i].Auth.Revision && skip()",
+			New:  "< 1 && skip()",
+		}},
+		Test: &mutant.Test{Package: "storage/chain", Run: "TestStreamRestoresAsFilesDo"},
+	},
+	{
+		Name: "stream-reads-everything",
+		What: "A restore to an early point downloads the whole chain.",
+		Edits: []mutant.Edit{{
+			File: "storage/chain/stream.go",
+			Old:  "isAfter); i >= 0 {",
+			New:  "isAfter); i >= len(checks) {",
+		}},
+		Test: &mutant.Test{Package: "storage/chain", Run: "TestStreamRestoresAsFilesDo"},
+	},
+	{
+		Name: "stream-failure-is-its-end",
+		What: "A failed download after the restore point passes as the end of the journal: the restore may have older users.",
+		Edits: []mutant.Edit{{
+			File: "storage/chain/part.go",
+			Old:  "err != nil && !errors.Is(err, ErrDamaged) {",
+			New:  "errors.Is(err, ErrNewer) {",
+		}},
+		Test: &mutant.Test{Package: "storage/chain", Run: "TestStreamThatFails"},
+	},
 }
