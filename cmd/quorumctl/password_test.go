@@ -22,21 +22,23 @@ func TestPasswordsStaySecret(t *testing.T) {
 	dead := fakeserver.DeadAddress(t)
 	f.Fail("UserChangePassword", codes.Unavailable, "etcdserver: no leader")
 	for line, stdin := range map[string]string{
-		"user add alice:" + secret:                             "",
-		"user add bob --new-user-password " + secret:           "",
-		"user add carol --new-user-password=" + secret:         "",
-		"user add dave":                                        secret + "\n" + secret + "\n",
-		"user add erin":                                        secret + "\n" + secret + "x\n",
-		"user add frank --interactive=false":                   secret,
-		"user add grace " + secret:                             "",
-		"user passwd alice":                                    secret + "\n" + secret + "\n",
-		"user add :" + secret:                                  "",
-		"user list --user root:" + secret:                      "",
-		"user list --user root --password " + secret:           "",
-		"user list --user root":                                secret,
-		"user list -p" + secret:                                "",
-		"user list -uroot:" + secret:                           "",
-		"get a --user root:" + secret + " --endpoints " + dead: "",
+		"user add alice:" + secret:                                       "",
+		"user add bob --new-user-password " + secret:                     "",
+		"user add carol --new-user-password=" + secret:                   "",
+		"user add dave":                                                  secret + "\n" + secret + "\n",
+		"user add erin":                                                  secret + "\n" + secret + "x\n",
+		"user add frank --interactive=false":                             secret,
+		"user add grace " + secret:                                       "",
+		"user passwd alice":                                              secret + "\n" + secret + "\n",
+		"user add :" + secret:                                            "",
+		"user list --user root:" + secret:                                "",
+		"user list --user root --password " + secret:                     "",
+		"user list --user root":                                          secret,
+		"get a --endpoints http://root:" + secret + "@" + dead:           "",
+		"endpoint health --endpoints http://root:" + secret + "@" + dead: "",
+		"user list -p" + secret:                                          "",
+		"user list -uroot:" + secret:                                     "",
+		"get a --user root:" + secret + " --endpoints " + dead:           "",
 	} {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestPasswordsStaySecret$")
 		all := "--debug --command-timeout 300ms --dial-timeout 300ms --endpoints " + f.Address + " " + line

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+
+	"github.com/quorumkv/quorumkv/internal/cli/redact"
 )
 
 // role is what a file is for.
@@ -67,6 +69,8 @@ func (f *file) read() error {
 	}
 	info, err := os.Stat(f.path) // of the file that links lead to: Kubernetes exchanges a link
 	switch {
+	case err != nil && redact.String(f.path) != f.path:
+		return fmt.Errorf("%s must be the name of a file, not its content", f.flag)
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%s does not exist", f)
 	case err != nil:

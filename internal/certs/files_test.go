@@ -41,3 +41,12 @@ func TestRead(t *testing.T) {
 		}
 	}
 }
+
+func TestKeyInPlaceOfAFileNameIsNotRepeated(t *testing.T) {
+	for _, lines := range []int{1, 500} { // the second is too long for a file name
+		f := &file{flag: "--key-file", path: "-----BEGIN PRIVATE KEY-----\n" + strings.Repeat("XYZZY\n", lines) + "-----END PRIVATE KEY-----"}
+		if err := f.read(); err == nil || err.Error() != "--key-file must be the name of a file, not its content" {
+			t.Errorf("got %v", err)
+		}
+	}
+}

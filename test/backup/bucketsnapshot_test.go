@@ -128,7 +128,7 @@ func TestClearTextByMistake(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	h, snapshot, chain := newHost(t, s.bucket.Env()).near(s.cluster), s.bucket.URL("backup.db"), s.bucket.URL("backup")
-	for _, variable := range []string{"QUORUMCTL_RECIPIENT=", "QUORUMCTL_RECIPIENTS_FILE=", "QUORUMCTL_RECIPIENTS=" + s.recipient} {
+	for _, variable := range []string{"QUORUMCTL_RECIPIENT=", "QUORUMCTL_RECIPIENTS_FILE=", "QUORUMCTL_RECIPIENTS=" + s.recipient, "ETCDCTL_RECIPIENT="} {
 		expectText(t, h.with(variable).run(128, "snapshot", "save", snapshot).Stderr, "would not be encrypted")
 		expectText(t, h.with(variable).run(128, "backup", "run", "--to", chain).Stderr, "would not be encrypted")
 	}

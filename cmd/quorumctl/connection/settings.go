@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 	"google.golang.org/grpc/grpclog"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -31,10 +32,8 @@ func newSettings(run *program.Run, cmd *cobra.Command) (Settings, error) {
 	if g.Debug {
 		grpclog.SetLoggerV2(grpclog.NewLoggerV2WithVerbosity(run.Stderr, run.Stderr, run.Stderr, 4))
 		run.LogSettings(cmd)
-		var err error
-		if logger, err = logutil.CreateDefaultZapLogger(zap.InfoLevel); err != nil {
-			return Settings{}, err
-		}
+		encoder := zapcore.NewJSONEncoder(logutil.DefaultZapLoggerConfig.EncoderConfig)
+		logger = zap.New(zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(run.Stderr)), zap.InfoLevel), zap.AddCaller())
 	}
 	for _, name := range []string{"cert", "key", "cacert"} {
 		if f := cmd.Flags().Lookup(name); f.Changed && f.Value.String() == "" {

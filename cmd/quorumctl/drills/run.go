@@ -176,7 +176,7 @@ func (r *rehearsal) deliver(out outcome, folder *reportFolder) error {
 
 // view shows progress on standard error, as a picture if that is a terminal that can be drawn on.
 func (c *commands) view() live.View {
-	f, ok := c.Stderr.(*os.File)
+	f, ok := c.Console.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) || c.Getenv("TERM") == "dumb" {
 		return live.NewPlain(c.Stderr)
 	}

@@ -25,6 +25,7 @@ func (run *Run) newRoot(name string) *cobra.Command {
 		DisableSuggestions: true, // explainUsage adds them
 		SilenceErrors:      true, // exit.Report prints them, with hints
 		SilenceUsage:       true,
+		PersistentPreRun:   run.warnRepeated,
 	}
 	root.SetIn(run.Stdin)
 	root.SetOut(run.Stdout)

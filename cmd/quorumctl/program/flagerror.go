@@ -2,6 +2,7 @@ package program
 
 import (
 	"errors"
+	"regexp"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -19,6 +20,9 @@ func FlagError(cmd *cobra.Command, err error) error {
 		return f
 	}
 	f := &exit.Error{Code: exit.Failure, Err: err}
+	if text := loginValue.ReplaceAllString(err.Error(), "$1(hidden)"); text != err.Error() {
+		f.Because("%s", text)
+	}
 	var unknown *pflag.NotExistError
 	var invalid *pflag.InvalidValueError
 	switch {
@@ -43,6 +47,9 @@ func FlagError(cmd *cobra.Command, err error) error {
 // logins are letters that other programs have for the flags with which one logs in. What follows such a letter may be a password, so
 // no error repeats it.
 var logins = map[string]string{"p": "password", "u": "user"}
+
+// loginValue matches the value of a mistyped flag, as in -dest-user=name:password, or in "--password secret" as one argument.
+var loginValue = regexp.MustCompile(`(?is)(-[\w-]*(?:pass|token|user)[\w-]*[= ]).+`)
 
 func flagNames(cmd *cobra.Command) []string {
 	var names []string

@@ -22,7 +22,7 @@ func (run *Run) Progress(what string, total int64) *pb.ProgressBar {
 	if total == 0 {
 		bar.SetTemplateString(countTemplate)
 	}
-	if f, ok := run.Stderr.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+	if f, ok := run.Console.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		return bar.SetWriter(f).Start()
 	}
 	return bar.SetWriter(io.Discard).Set(pb.Static, true).Start()

@@ -13,6 +13,8 @@ import (
 	"os/signal"
 	"slices"
 	"time"
+
+	"github.com/quorumkv/quorumkv/internal/cli/redact"
 )
 
 // Run is one run of the program: its streams, its environment, its signals, and the flags that every command takes.
@@ -20,8 +22,9 @@ type Run struct {
 	Stdin   io.Reader
 	Stdout  *bufio.Writer // flushed at the end of the run and wherever a person is waiting
 	Output  io.Writer     // what Stdout writes to; programs that a command runs write to it directly
-	Stderr  io.Writer
-	Environ []string // NAME=value
+	Stderr  io.Writer     // removes secrets from messages
+	Console io.Writer     // what Stderr writes to; for progress displays and for programs that a command runs
+	Environ []string      // NAME=value
 	Version string
 	Name    string   // under which the program was started: see NameOf
 	Words   []string // the command line, without the name of the program
@@ -37,7 +40,8 @@ func New(stdin io.Reader, stdout, stderr io.Writer, environ []string, version st
 		Stdin:   stdin,
 		Stdout:  bufio.NewWriterSize(stdout, 64<<10),
 		Output:  stdout,
-		Stderr:  stderr,
+		Stderr:  redact.Writer{To: stderr},
+		Console: stderr,
 		Environ: environ,
 		Version: version,
 		Sleep:   time.Sleep,
@@ -55,6 +59,6 @@ func (run *Run) Warnf(format string, args ...any) {
 func (run *Run) Subprocess(words []string, environ ...string) *exec.Cmd {
 	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Env = slices.Concat(run.Environ, environ)
-	cmd.Stdout, cmd.Stderr = run.Output, run.Stderr
+	cmd.Stdout, cmd.Stderr = run.Output, run.Console
 	return cmd
 }

@@ -88,7 +88,7 @@ func TestMistakesDoNotRevealTheSecretKey(t *testing.T) {
 		"contains no key":              to.AddFile(fileWith(t, "# nothing\n")),
 		"this is a public key":         ids.AddFile(fileWith(t, public)),
 		"line 2: the age secret key":   ids.AddFile(fileWith(t, "\n"+secret[:60])),
-		"not the secret key itself":    ids.AddFile(secret),
+		"not the secret key itself":    ids.AddFile("# created: today\n" + secret),
 		"decrypt it with":              ids.AddFile(fileWith(t, "age-encryption.org/v1\n-> scrypt")),
 		"larger than 1 MiB, so it is ": ids.AddFile(fileWith(t, strings.Repeat("#", maxKeyFile+1))),
 	} {

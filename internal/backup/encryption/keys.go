@@ -54,12 +54,7 @@ type Identities struct {
 }
 
 // AddFile adds the secret keys of a file as age-keygen writes it.
-func (ids *Identities) AddFile(path string) error {
-	if strings.HasPrefix(strings.ToUpper(path), secretPrefix) {
-		return errors.New("expected the name of a file, not the secret key itself")
-	}
-	return readKeys(path, ids.add)
-}
+func (ids *Identities) AddFile(path string) error { return readKeys(path, ids.add) }
 
 func (ids *Identities) add(text string) error {
 	switch {
@@ -107,7 +102,9 @@ func (ids Identities) Match(recipients []string) error {
 // readKeys calls add with each line of a file that is neither empty nor a comment. There must be at least one.
 func readKeys(path string, add func(string) error) error {
 	file, err := os.Open(path)
-	if err != nil {
+	if err != nil && strings.Contains(strings.ToUpper(path), secretPrefix) {
+		return errors.New("expected the name of a file, not the secret key itself")
+	} else if err != nil {
 		return err
 	}
 	defer file.Close()

@@ -23,7 +23,7 @@ from the AWS profile. AWS_REGION and AWS_ENDPOINT_URL say where the bucket is.`
 type Flags struct {
 	cmd            *cobra.Command
 	recipients     []string
-	recipientsFile string
+	recipientFiles []string
 	identities     []string
 	tempDir        string
 	instanceRole   bool
@@ -33,7 +33,7 @@ type Flags struct {
 func WriteFlags(cmd *cobra.Command) *Flags {
 	f := newFlags(cmd, "TMPDIR")
 	cmd.Flags().StringArrayVar(&f.recipients, "recipient", nil, "encrypt to this age public `key`; can be repeated")
-	cmd.Flags().StringVar(&f.recipientsFile, "recipients-file", "", "encrypt to the age public keys in this `file`")
+	cmd.Flags().StringArrayVar(&f.recipientFiles, "recipients-file", nil, "encrypt to the age public keys in this `file`; can be repeated")
 	program.FromEnviron(cmd, "recipient", "recipients-file")
 	return f
 }
@@ -79,8 +79,8 @@ func (f *Flags) Load(run *program.Run) (Access, error) {
 			}
 		}
 	}
-	if f.cmd.Flags().Changed("recipients-file") {
-		if err := a.Recipients.AddFile(f.recipientsFile); err != nil {
+	for _, path := range f.recipientFiles {
+		if err := a.Recipients.AddFile(path); err != nil {
 			return a, exit.Errorf(exit.BadArgs, "--recipients-file: %w", err).Hint(keygen)
 		}
 	}
@@ -99,7 +99,7 @@ func (f *Flags) Load(run *program.Run) (Access, error) {
 // recipientVariable returns the name of an environment variable that shows the intent to encrypt, or "".
 func recipientVariable(run *program.Run) string {
 	for _, pair := range run.Environ {
-		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "QUORUMCTL_RECIP") {
+		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "QUORUMCTL_RECIP") || strings.HasPrefix(name, "ETCDCTL_RECIP") {
 			return name
 		}
 	}
