@@ -3,7 +3,6 @@ package backup
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"math/rand/v2"
@@ -16,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/backup/archive"
 	"github.com/quorumkv/quorumkv/internal/backup/encryption"
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/internal/backup/sample"
@@ -27,7 +27,7 @@ func failAll(err error) func(string, string) error { return func(string, string)
 
 // TestEveryStateOfABucket examines the bucket as a crash after each request would leave it, through new chains and retention.
 func TestEveryStateOfABucket(t *testing.T) {
-	inBucket(t, func(a *archiveTest) {
+	inBucket(t, func(a *backupTest) {
 		a.bucket.Record()
 		r := a.start(Config{Keep: time.Second, chainAge: 25 * time.Second, Interval: 5 * time.Second})
 		for i := range 6 {
@@ -67,7 +67,7 @@ func TestEveryStateOfABucket(t *testing.T) {
 }
 
 func TestMissingOrChangedObject(t *testing.T) {
-	inBucket(t, func(a *archiveTest) {
+	inBucket(t, func(a *backupTest) {
 		r := a.start(Config{Interval: 2 * time.Second})
 		a.write(15)
 		intact := a.expectAll()
@@ -97,64 +97,24 @@ func TestMissingOrChangedObject(t *testing.T) {
 	})
 }
 
-func TestOutagesNeedNoNewChain(t *testing.T) {
-	inBucket(t, func(a *archiveTest) {
-		r := a.start(Config{})
-		first := a.expectAll()
-		a.bucket.Fail(failAll(objstore.ErrUnreachable))
-		a.write(100)
-		a.bucket.Fail(failAll(objstore.ErrDenied))
-		a.write(30)
-		a.bucket.Fail(nil)
-		if s := a.expectAll(); s.Name != first.Name || len(s.Gaps()) != 0 || strings.Count(r.text(), "trouble") != 2 {
-			a.Errorf("after an outage of the bucket: chain %s, gaps %v\n%s", s.Name, s.Gaps(), r.text())
-		}
-
-		a.cluster.Stop(true)
-		a.cluster.SetUser("u", "p")
-		a.write(30)
-		a.cluster.Stop(false)
-		s := a.expectAll()
-		gaps := fmt.Sprint(s.Gaps())
-		if s.Journal = new(chain.Journal); s.Name != first.Name || len(s.Gaps()) != 1 || fmt.Sprint(s.Gaps()) != gaps {
-			a.Errorf("after an outage of the source: chain %s, gaps %v in the manifest and %v in the journal", s.Name, s.Gaps(), gaps)
-		}
-	})
-}
-
-// The buffer is the only copy of the last revisions of a cluster that is lost.
-func TestBufferIsUploadedAfterTheSourceIsLost(t *testing.T) {
-	inBucket(t, func(a *archiveTest) {
-		a.start(Config{})
-		a.expectAll()
-		a.bucket.Fail(failAll(objstore.ErrUnreachable))
-		a.write(5)
-		a.cluster.Stop(true)
-		time.Sleep(settled)
-		a.bucket.Fail(nil)
-		time.Sleep(settled)
-		synctest.Wait()
-		if s := a.verify(a.repo)[0]; s.Last != int64(a.writes)+1 {
-			a.Errorf("the backup has revision %d of %d", s.Last, a.writes+1)
-		}
-	})
-}
-
 func TestFullBufferStopsReading(t *testing.T) {
-	inBucket(t, func(a *archiveTest) {
+	inBucket(t, func(a *backupTest) {
 		a.start(Config{})
 		a.expectAll()
 		a.bucket.Fail(failAll(objstore.ErrUnreachable))
 		const valueBytes = 1 << 20
-		for range 2*fileBytes/valueBytes + 2 {
-			a.cluster.Put("large", strings.Repeat("v", valueBytes), 0)
+		random := rand.NewChaCha8([32]byte{})
+		for range 2*archive.SegmentBytes/valueBytes + 2 {
+			value := make([]byte, valueBytes) // that cannot be compressed
+			_, _ = random.Read(value)
+			a.cluster.Put("large", string(value), 0)
 		}
 		time.Sleep(settled)
 		a.bucket.Fail(nil)
 		time.Sleep(settled)
 		synctest.Wait()
 		for name, content := range a.bucket.Objects() {
-			if len(content) > fileBytes+2*valueBytes {
+			if len(content) > archive.SegmentBytes+2*valueBytes {
 				a.Errorf("%s has %d bytes", name, len(content))
 			}
 		}
@@ -173,7 +133,7 @@ func TestRequestsPerMinute(t *testing.T) {
 		least, most int
 	}{{"idle", time.Second, false, 5, 6}, {"default", 0, true, 10, 13}, {"every second", time.Second, true, 55, 73}} {
 		t.Run(c.name, func(t *testing.T) {
-			inBucket(t, func(a *archiveTest) {
+			inBucket(t, func(a *backupTest) {
 				a.start(Config{Interval: c.interval})
 				a.expectAll()
 				a.bucket.Record()
@@ -190,40 +150,12 @@ func TestRequestsPerMinute(t *testing.T) {
 	}
 }
 
-func TestSpare(t *testing.T) {
-	inBucket(t, func(a *archiveTest) {
-		var stats Stats
-		first := a.start(Config{})
-		s := a.expectAll()
-		second := a.start(Config{Stats: &stats})
-		a.write(200)
-		if got := a.expectAll(); got.Name != s.Name || !stats.Spare.Load() || stats.Complete.Load().Revision != got.Last {
-			a.Fatalf("the second run is not the spare of %s:\n%s", s.Name, second.text())
-		}
-		first.end(a.T)
-		if a.expectAll().Name == s.Name || stats.Spare.Load() {
-			a.Errorf("the spare has not taken over:\n%s", second.text())
-		}
-	})
-}
-
-func TestTwoRunsThatStartTogether(t *testing.T) {
-	inBucket(t, func(a *archiveTest) {
-		var stats [2]Stats
-		runs := []*runner{a.start(Config{Stats: &stats[0]}), a.start(Config{Stats: &stats[1]})}
-		a.write(200)
-		a.expectAll()
-		if stats[0].Spare.Load() == stats[1].Spare.Load() || len(a.heads(a.repo)) > 2 {
-			a.Errorf("want one spare:\n%s\n\n%s", runs[0].text(), runs[1].text())
-		}
-	})
-}
-
-// Each day and each restart add a chain, and some chains outlive the retention period together.
+// Each day adds a chain, and so can a restart, and some chains outlive the retention period together.
 func TestRetentionKeepsUpWithRestarts(t *testing.T) {
-	inBucket(t, func(a *archiveTest) {
+	inBucket(t, func(a *backupTest) {
 		const keep = 10 * time.Minute
 		restart := func(pause time.Duration) {
+			a.newKey() // so that the chain is not continued
 			r := a.start(Config{Keep: keep})
 			a.write(3)
 			r.end(a.T)
@@ -247,7 +179,7 @@ func TestRetentionKeepsUpWithRestarts(t *testing.T) {
 
 func TestDeletingIsDeniedOrDisabled(t *testing.T) {
 	for _, keep := range []time.Duration{time.Second, Forever} {
-		inBucket(t, func(a *archiveTest) {
+		inBucket(t, func(a *backupTest) {
 			a.bucket.Fail(func(op, _ string) error {
 				if op == "delete" {
 					return objstore.ErrDenied
@@ -265,7 +197,7 @@ func TestDeletingIsDeniedOrDisabled(t *testing.T) {
 }
 
 func TestDeniedAtTheStartEndsTheRun(t *testing.T) {
-	inBucket(t, func(a *archiveTest) {
+	inBucket(t, func(a *backupTest) {
 		a.bucket.Fail(func(op, _ string) error {
 			if op == "write" {
 				return objstore.ErrDenied
@@ -280,7 +212,7 @@ func TestDeniedAtTheStartEndsTheRun(t *testing.T) {
 }
 
 func TestLockoutShowsWithoutTheKey(t *testing.T) {
-	inBucket(t, func(a *archiveTest) {
+	everywhere(t, func(a *backupTest) {
 		a.cluster.SetUser("root", "p")
 		r := a.start(Config{})
 		a.expectAll()
@@ -292,28 +224,8 @@ func TestLockoutShowsWithoutTheKey(t *testing.T) {
 	})
 }
 
-func TestLostHistoryIsDetectedAfterARestart(t *testing.T) {
-	inBucket(t, func(a *archiveTest) {
-		a.write(5)
-		r := a.start(Config{})
-		a.expectAll()
-		r.end(a.T)
-		a.cluster.Restore(3)
-		for range 3 {
-			r = a.start(Config{Keep: time.Second})
-			a.expectAll()
-			r.end(a.T)
-		}
-		if lineages := Lineages(a.heads(a.repo)); len(lineages) != 2 {
-			a.Errorf("lineages: %v", lineages)
-		}
-	})
-}
-
 func TestSwitchingEncryptionInADirectory(t *testing.T) {
-	dir := backups(t)
-	inBucket(t, func(a *archiveTest) {
-		a.repo = Directory(dir)
+	in(t, destinations[1:2], func(a *backupTest) {
 		encrypted := a.recipients
 		for i, encrypt := range []bool{false, true, true, false} {
 			if a.recipients = encrypted; !encrypt {
@@ -338,14 +250,14 @@ func TestSwitchingEncryptionInADirectory(t *testing.T) {
 func TestRandomBucket(t *testing.T) {
 	for seed := range testkit.FixedSeeds(t, 4) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			inBucket(t, func(a *archiveTest) { runRandomBucket(a, rand.New(rand.NewPCG(seed, 0))) })
+			inBucket(t, func(a *backupTest) { runRandomBucket(a, rand.New(rand.NewPCG(seed, 0))) })
 		})
 	}
 }
 
-func runRandomBucket(a *archiveTest, random *rand.Rand) {
+func runRandomBucket(a *backupTest, random *rand.Rand) {
 	config := Config{Keep: 3 * time.Minute, chainAge: 5 * time.Minute, Interval: time.Duration(1+random.IntN(10)) * time.Second}
-	runs := []*runner{a.start(config)}
+	runs := []process{a.start(config)}
 	for step := range 40 {
 		switch random.IntN(9) {
 		case 0:

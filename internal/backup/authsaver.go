@@ -26,12 +26,11 @@ const (
 // the users and deletes the file. QuorumKV leaves the keys out of that snapshot; etcd sends everything. Changes that happen meanwhile are
 // saved together by the next download.
 type authSaver struct {
-	signal  // the journal has a new check
-	k       *keeper
-	journal *journal
+	signal // the journal has a new check
+	k      *keeper
 }
 
-func newAuthSaver(k *keeper, j *journal) *authSaver { return &authSaver{newSignal(), k, j} }
+func newAuthSaver(k *keeper) *authSaver { return &authSaver{newSignal(), k} }
 
 // run saves users until ctx ends. The chain must have its snapshot. A failure does not stop the backup of keys; it keeps the chain
 // from being marked as complete.
@@ -40,7 +39,7 @@ func (s *authSaver) run(ctx context.Context) error {
 	var retry time.Duration
 	for {
 		began := time.Now()
-		wanted := s.journal.lacksAuth()
+		wanted := s.k.out.LacksAuth()
 		err := s.save(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -70,16 +69,7 @@ func (s *authSaver) run(ctx context.Context) error {
 
 // save brings the users in the journal up to the newest check.
 func (s *authSaver) save(ctx context.Context) error {
-	if !s.journal.hasSnapshotAuth() {
-		users, revision, err := s.k.out.baseAuth()
-		if err != nil {
-			return err
-		}
-		if err := s.journal.addAuth(s.k.chain.Began, users, revision); err != nil {
-			return err
-		}
-	}
-	if !s.journal.lacksAuth() {
+	if !s.k.out.LacksAuth() {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(authonly.Request(ctx)) // ends the stream
@@ -93,10 +83,10 @@ func (s *authSaver) save(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.journal.addAuth(s.k.now(), users, 0)
+	return s.k.out.AddAuth(s.k.now(), users, 0)
 }
 
-func (s *authSaver) path() string { return s.k.out.tempFile(authSnapshotName) }
+func (s *authSaver) path() string { return s.k.out.TempFile(authSnapshotName) }
 
 // clean removes the temporary snapshot. The next download overwrites what cannot be removed.
 func (s *authSaver) clean() { _ = errors.Join(os.Remove(s.path()), os.Remove(s.path()+".part")) }

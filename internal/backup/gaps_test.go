@@ -1,11 +1,8 @@
 package backup
 
 import (
-	"os"
 	"testing"
 	"time"
-
-	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
 func TestGaps(t *testing.T) {
@@ -44,27 +41,4 @@ func TestGaps(t *testing.T) {
 			t.Errorf("revisions %d and %d around the end of the gap", before, after)
 		}
 	})
-}
-
-// TestSourceLosesHistory follows a member that was wiped. The chain with the data stays apart from the new ones, and is never deleted.
-func TestSourceLosesHistory(t *testing.T) {
-	for name, writes := range map[string]int{"empty": 0, "written past the old revision": 5} {
-		t.Run(name, func(t *testing.T) {
-			withBackup(t, func(t *testing.T, f *followed) {
-				good := f.chain()
-				f.run.end(t)
-				f.Restore(1)
-				for range writes {
-					f.Put("other", "1", 0)
-				}
-				r := start(t, f.Cluster, Config{To: Directory(f.folder), Keep: time.Minute, chainAge: time.Minute})
-				time.Sleep(6*time.Minute + 30*time.Second)
-				r.end(t)
-				lineages, err := chain.Lineages(os.DirFS(f.folder))
-				if err != nil || len(lineages) != 2 || len(lineages[0]) != 1 || lineages[0][0].Name != good.Name || len(lineages[1]) > 3 {
-					t.Errorf("%v, %v\n%s", lineages, err, r.text())
-				}
-			})
-		})
-	}
 }

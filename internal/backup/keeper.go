@@ -4,17 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/protobuf/proto"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
@@ -22,7 +17,6 @@ import (
 )
 
 const (
-	syncInterval = time.Second
 	// finishLimit bounds the last check of a keeper that ends. It is shorter than goodbye.
 	finishLimit = 3 * time.Second
 	// readAhead is how many revisions wait for the answers about their leases.
@@ -33,24 +27,20 @@ const (
 	knownLeases = 1 << 20
 )
 
-// errUnfit means that a chain cannot go on: its source has another history, or not enough of it.
-var errUnfit = errors.New("the chain cannot be continued")
+// noSnapshot marks a failure after a snapshot was requested, and before its chain exists.
+type noSnapshot struct{ error }
 
-// errDiverged means that the source lacks history that the chain has.
-var errDiverged = errors.New("the source was restored, or lost its data")
+func (e noSnapshot) Unwrap() error { return e.error }
 
-func diverged(format string, args ...any) error {
-	return fmt.Errorf("%w: %s: %w", errUnfit, fmt.Sprintf(format, args...), errDiverged)
-}
-
-// keeper writes one chain.
+// keeper writes one chain from one member.
 type keeper struct {
 	*run
-	src   Source
-	chain chain.Chain
-	first int64        // the first revision of the chain, or near it
-	base  atomic.Int64 // revision of the snapshot, once that is whole
-	out   output       // nil until there is something to write
+	member string
+	src    Source
+	out    *output // nil until there is something to write
+
+	audited        atomic.Bool // the last audit has found the chain intact
+	nudge, drained signal      // to tend when it has work, and from tend when the buffer may have room
 
 	events chan<- event  // to the session
 	stop   func()        // called by the session
@@ -59,98 +49,37 @@ type keeper struct {
 
 func (k *keeper) tell(what happening, err error) { k.events <- event{k, what, err} }
 
-// resume goes on with a chain.
-func (k *keeper) resume(ctx context.Context, h Head) error {
-	k.chain = h.Chain
-	existing, err := k.dest.reopen(h)
-	if err != nil {
-		return err
+// resume goes on with a chain, if the source has the same history.
+func (k *keeper) resume(ctx context.Context, o *output) error {
+	k.out = o
+	tail, seen := o.End()
+	if tail.MAC == "" && o.written { // only the snapshot has the last revision
+		if err := o.await(ctx); err != nil {
+			return err
+		}
+		tail, seen = o.End()
 	}
-	earlier := existing.recorded()
-	if err := k.compare(ctx, h.Mark, earlier.last); err != nil {
-		return err
-	}
-	end, err := existing.end(ctx)
-	if err != nil {
-		return err
-	}
-	at, err := k.src.Newest(ctx)
-	if err != nil {
-		return err
-	}
-	if at.Revision < end.last.Number {
-		return diverged(wentBack, at.Revision, end.last.Number)
-	}
+	seen.Revision = max(seen.Revision, o.Manifest().Revision)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	next, err := k.recognise(ctx, cancel, end.last)
+	next, err := recognise(ctx, cancel, k.src, k.HistoryKey, o.Chain, tail, seen)
+	if err == nil && o.broken != nil {
+		err = unfit(o.broken)
+	}
+	if errors.Is(err, errUnfit) && !o.written {
+		o.stopTask()
+	}
 	if err != nil {
 		return err
 	}
-	if err := end.out.start(end.last.Number); err != nil {
-		return err
-	}
-	k.out, k.first = end.out, end.first
-	k.base.Store(end.last.Number)
-	return k.keep(ctx, cancel, &earlier, next)
+	return k.keep(ctx, cancel, next, true)
 }
 
-const wentBack = "the source is at revision %d, but had already reached revision %d"
-
-// compare verifies that the source is not behind the chain's mark, if it has one, and its last check. That works even if the snapshot
-// or the revisions of the chain are corrupt or encrypted.
-func (k *keeper) compare(ctx context.Context, mark *chain.Mark, last chain.Check) error {
-	at, err := k.src.Newest(ctx)
-	if err != nil {
-		return err
-	}
-	seen := last.Revision
-	if mark != nil {
-		seen = max(seen, mark.Revision)
-	}
-	switch auth, err := k.src.AuthVersion(ctx); {
-	case err != nil:
-		return err
-	case at.Revision < seen:
-		return diverged(wentBack, at.Revision, seen)
-	case auth.Revision != 0 && auth.Compare(last.Auth) < 0:
-		return diverged("the source has older users than the backup")
-	}
-	return nil
-}
-
-// recognise begins to watch at the newest revision of the chain, which must be the same in the source.
-func (k *keeper) recognise(ctx context.Context, cancel func(), last source.Revision) (source.Next, error) {
-	var late atomic.Bool
-	timer := time.AfterFunc(patience, func() {
-		late.Store(true)
-		cancel()
-	})
-	defer timer.Stop()
-	next, err := k.src.Follow(ctx, last.Number, false)
-	var there source.Revision
-	if err == nil {
-		there, err = next()
-	}
-	switch {
-	case late.Load():
-		return nil, fmt.Errorf("%w: the source did not return revision %d in time", errUnfit, last.Number)
-	case errors.Is(err, source.ErrCompacted):
-		return nil, fmt.Errorf("%w: %w", errUnfit, err)
-	case err != nil:
-		return nil, err
-	case there.Number != last.Number, !slices.EqualFunc(there.Events, last.Events, sameEvent):
-		return nil, diverged("revision %d differs between the source and the backup", last.Number)
-	}
-	return next, nil
-}
-
-func sameEvent(a, b *mvccpb.Event) bool { return proto.Equal(a, b) }
-
-// begin begins a chain. The watch comes before the snapshot: what lies between them could be compacted.
-func (k *keeper) begin(ctx context.Context, diverged bool) error {
+// begin begins a chain. The watch comes before the snapshot: what lies between them could be compacted. A snapshot that has arrived is
+// stored until lasting ends, even if the keeper ends earlier.
+func (k *keeper) begin(ctx, lasting context.Context, verdict error, sole bool) error {
 	if r := k.room.Load(); r != nil && time.Since(r.at) < beginAgain {
-		if err := k.dest.probe(ctx, r.bytes); err != nil { // before the server reads all that it has
+		if err := probe(k.dest.TempDir, r.bytes); err != nil { // before the server reads all that it has
 			return err
 		}
 	}
@@ -164,23 +93,19 @@ func (k *keeper) begin(ctx context.Context, diverged bool) error {
 	if err != nil {
 		return err
 	}
-	stream, err := k.src.Snapshot(ctx)
+	begun := new(begunStream)
+	if begun.Stream, err = k.src.Snapshot(ctx); err == nil {
+		begun.first, err = begun.Stream.Recv()
+	}
+	if err == nil {
+		k.out, err = k.create(ctx, at, verdict)
+	}
 	if err != nil {
-		return err
+		return noSnapshot{err}
 	}
-	begun := &begunStream{Stream: stream}
-	if begun.first, err = stream.Recv(); err != nil {
-		return err
-	}
-	if k.chain, k.out, err = k.dest.create(ctx, at, diverged); err != nil {
-		return err
-	}
-	k.Stats.Chains.Add(1)
-	if err = k.out.start(at.Revision); err == nil {
-		k.first = at.Revision
-		err = k.keep(ctx, cancel, nil, next, func() error { return k.fetch(ctx, begun, at.ClusterID) })
-	}
-	return errors.Join(err, k.out.discardUnfinished(ctx))
+	k.out.sole, k.pending = sole, k.out
+	k.out.startTask(lasting, func(ctx context.Context) error { return k.saveBase(ctx, k.out, begun) })
+	return k.keep(ctx, cancel, next, false)
 }
 
 // begunStream gives back the first message, which was read already.
@@ -197,87 +122,65 @@ func (s *begunStream) Recv() (*pb.SnapshotResponse, error) {
 	return s.Stream.Recv()
 }
 
-// fetch saves the snapshot.
-func (k *keeper) fetch(ctx context.Context, stream snapfile.Stream, cluster uint64) error {
-	var begins sync.Once // when there is room for it
-	var size, stored int64
-	revision, err := k.out.saveBase(ctx, stream, snapfile.Options{
-		Began: func(total int64) {
-			size = total
-			k.room.Store(&room{total, time.Now()})
-		},
-		Received: func(bytes int) {
-			begins.Do(func() { k.Begins(cluster, k.chain.Name) })
-			stored += int64(bytes)
-			k.Progress(k.chain.Name, stored, size)
-		},
-	})
-	if err == nil {
-		k.base.Store(revision)
-	}
-	return err
-}
-
-// keep writes what the watch gives, until something fails or ctx ends. That also ends the watch, whose context it must be. earlier is
-// the journal of a chain that is resumed. fetch saves the snapshot of a new chain.
-func (k *keeper) keep(ctx context.Context, cancel func(), earlier *journalState, next source.Next, fetch ...func() error) error {
+// keep writes what the watch gives, until something fails or ctx ends. That also ends the watch, whose context it must be.
+func (k *keeper) keep(ctx context.Context, cancel func(), next source.Next, resumed bool) error {
 	k.writes.Store(true)
-	j := &journal{journalWriter: k.out}
-	if earlier != nil {
-		j.state = *earlier
-	}
-	users := newAuthSaver(k, j)
-	poll := newPoller(k, j, earlier, users.wake)
+	k.out.written, k.nudge, k.drained = true, newSignal(), newSignal()
+	users := newAuthSaver(k)
+	poll := newPoller(k, resumed, users.wake)
 	g, failed := errgroup.WithContext(ctx)
 	defer context.AfterFunc(failed, cancel)()  // not before the group has noted why: the others fail by it
 	prepared := make(chan prepared, readAhead) // from follow to write, never closed
 	marks := make(chan chain.Check, 1)         // from the poller to tend, never closed
 	g.Go(func() error { return k.follow(ctx, next, prepared, poll.wake) })
-	g.Go(func() error { return write(ctx, k.out, prepared) })
+	g.Go(func() error { return k.write(ctx, prepared) })
 	g.Go(func() error { return poll.run(ctx, marks) })
-	g.Go(func() error { return k.tend(ctx, j, marks) })
+	g.Go(func() error { return k.tend(ctx, marks) })
 	g.Go(func() error {
-		for _, f := range fetch {
-			if err := f(); err != nil {
+		if !k.out.hasMark() { // the task stores the snapshot
+			if err := k.out.await(ctx); err != nil {
 				return err
 			}
 		}
-		return users.run(ctx)
+		g.Go(func() error { return k.audit(ctx) })
+		g.Go(func() error { return users.run(ctx) })
+		if err := k.out.await(ctx); err != nil && ctx.Err() == nil {
+			return unfit(brokenError{err})
+		}
+		return nil
 	})
 	err := g.Wait()
-	if k.base.Load() != 0 && !errors.Is(err, ErrTakenOver) {
-		if last := k.finish(ctx, j, poll, users); source.IsDenied(errors.Join(err, last)) {
-			err = errors.Join(err, j.addLockout(k.now()))
+	if broken, ok := errors.AsType[brokenError](err); ok {
+		k.out.broken = broken
+	} else if k.out.hasBase() && !errors.Is(err, ErrTakenOver) {
+		if last := k.finish(ctx, poll, users); source.IsDenied(errors.Join(err, last)) {
+			err = errors.Join(err, k.out.AddLockout(k.now()))
 		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), uploadLimit)
+		defer cancel()
+		_ = k.out.Flush(ctx) // the run repeats it
 	}
-	return errors.Join(err, k.out.close(ctx))
+	return err
 }
 
 // finish checks the source once more, so that a change of users just before a stop is saved, or at least recorded as missing. A change
 // that locks the backup out ends the keeper, too. The error is not a failure of the keeper: the connection is often the reason for
 // the end.
-func (k *keeper) finish(ctx context.Context, j *journal, poll *poller, users *authSaver) error {
+func (k *keeper) finish(ctx context.Context, poll *poller, users *authSaver) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishLimit)
 	defer cancel()
 	c, err := poll.check(ctx, true)
 	if err == nil {
 		err = users.save(ctx)
 	}
-	if err == nil && k.out.sync(ctx) == nil && k.has(j, c) {
-		_ = k.mark(ctx, c)
+	if err == nil && k.canMark(c) {
+		_ = k.mark(ctx, k.out, c)
 	}
-	if j.lacksAuth() {
-		k.Warn("users or roles have changed, and %s lacks that change until the backup runs again: %v", k.chain.Name,
+	if k.out.LacksAuth() {
+		k.Warn("users or roles have changed, and %s lacks that change until the backup runs again: %v", k.out.Name,
 			cmp.Or(err, errors.New("they changed again during the last download")))
 	}
 	return err
-}
-
-// has reports whether the chain has everything that the source had at a check.
-func (k *keeper) has(j *journal, c chain.Check) bool {
-	_, markable := k.out.revisions()
-	base := k.base.Load()
-	return base != 0 && max(base, markable) >= c.Revision && j.hasAuth(c.Auth)
 }
 
 // prepared is a revision with the leases that it needs. Their answers may still be on the way.
@@ -299,7 +202,7 @@ func (k *keeper) follow(ctx context.Context, next source.Next, out chan<- prepar
 	for {
 		r, err := next()
 		if errors.Is(err, source.ErrCompacted) { // the folder or the network is slower than the writes
-			return fmt.Errorf("%w: %w", errUnfit, err)
+			return unfit(err)
 		}
 		if err != nil {
 			return err
@@ -333,13 +236,20 @@ func (k *keeper) lookUp(ctx context.Context, id int64) <-chan lookup {
 	return answer
 }
 
-func write(ctx context.Context, out output, in <-chan prepared) error {
+// write buffers the revisions. It waits while the buffer is full, so the keeper stops reading the watch.
+func (k *keeper) write(ctx context.Context, in <-chan prepared) error {
 	var records []chain.Record
 	for {
+		next := in
+		if k.out.IsFull() {
+			next = nil
+			k.nudge.wake()
+		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case p := <-in:
+		case <-k.drained:
+		case p := <-next:
 			records = records[:0]
 			for _, answer := range p.leases {
 				l := <-answer
@@ -348,54 +258,9 @@ func write(ctx context.Context, out output, in <-chan prepared) error {
 				}
 				records = append(records, chain.Record{Time: p.Time, Lease: l.lease, GuessedTTL: l.guessed})
 			}
-			if err := out.append(ctx, append(records, p.Record)...); err != nil {
+			if err := k.out.AddRevision(append(records, p.Record)...); err != nil {
 				return err
 			}
 		}
 	}
-}
-
-// tend syncs, and marks the chain as complete.
-func (k *keeper) tend(ctx context.Context, j *journal, marks <-chan chain.Check) error {
-	ticks := time.NewTicker(syncInterval)
-	defer ticks.Stop()
-	begun := time.Now()
-	var isDue, isComplete bool
-	for m := (chain.Check{}); ; {
-		waiting := marks // nil while there is a mark to be made
-		if m.Revision != 0 {
-			waiting = nil
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case m = <-waiting:
-		case <-ticks.C:
-		}
-		if err := k.out.sync(ctx); err != nil {
-			return err
-		}
-		last, _ := k.out.revisions()
-		if m.Revision != 0 && k.has(j, m) {
-			if err := k.mark(ctx, m); err != nil {
-				return err
-			}
-			if m = (chain.Check{}); !isComplete {
-				isComplete = true
-				k.tell(complete, nil)
-			}
-		}
-		if old := max(time.Since(begun), k.now().Sub(k.chain.Began)) >= k.chainAge; !isDue && (old || last-k.first >= chainRevisions) {
-			isDue = true
-			k.tell(due, nil)
-		}
-	}
-}
-
-func (k *keeper) mark(ctx context.Context, c chain.Check) error {
-	err := k.out.mark(ctx, c)
-	if err == nil {
-		k.Stats.noteMark(chain.Mark{Revision: c.Revision, Time: c.Asked})
-	}
-	return err
 }

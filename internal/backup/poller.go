@@ -48,20 +48,15 @@ func sleep(ctx context.Context, d time.Duration) error {
 type poller struct {
 	signal      // a revision has arrived
 	k           *keeper
-	journal     *journal
 	authChanged func()
 
 	resumed        bool        // the next check is the first after an interruption
 	last, recorded chain.Check // the newest check, and the newest in the journal
 }
 
-func newPoller(k *keeper, j *journal, earlier *journalState, authChanged func()) *poller {
-	p := &poller{signal: newSignal(), k: k, journal: j, authChanged: authChanged}
-	if earlier != nil {
-		p.resumed, p.last = true, earlier.last
-		p.recorded = p.last
-	}
-	return p
+func newPoller(k *keeper, resumed bool, authChanged func()) *poller {
+	_, last := k.out.End()
+	return &poller{signal: newSignal(), k: k, authChanged: authChanged, resumed: resumed, last: last, recorded: last}
 }
 
 // run polls until ctx ends or a check fails. It offers a check for a mark every markInterval, and after each change of users.
@@ -104,9 +99,9 @@ func (p *poller) check(ctx context.Context, force bool) (chain.Check, error) {
 	advanced := c.Revision != p.recorded.Revision && c.Asked.Sub(p.recorded.Asked).Abs() >= pollInterval
 	if force || authChanged || paused || advanced || c.Resumed {
 		if p.last != p.recorded { // the lower bound for the time of what has changed
-			err = p.journal.addCheck(p.last)
+			err = p.k.out.AddCheck(p.last)
 		}
-		if err := errors.Join(err, p.journal.addCheck(c)); err != nil {
+		if err := errors.Join(err, p.k.out.AddCheck(c)); err != nil {
 			return c, err
 		}
 		p.recorded = c
@@ -131,7 +126,7 @@ func (p *poller) read(ctx context.Context) (c chain.Check, denied, err error) {
 		c.Asked = p.last.Asked // the last time at which that revision was the newest
 	case err != nil:
 		return c, nil, err
-	case at.ClusterID != p.k.chain.ClusterID || at.Revision < p.last.Revision:
+	case at.ClusterID != p.k.out.ClusterID || at.Revision < p.last.Revision:
 		return c, nil, errSourceChanged
 	}
 	c.Revision = at.Revision

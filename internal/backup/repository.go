@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"time"
@@ -34,7 +35,22 @@ type Head struct {
 	chain.Head
 	Archived bool
 	Manifest *archive.Manifest // of an archived chain that has a mark
+	Origin   string            // see [archive.OriginName]
 	Damage   error             // why the mark cannot be read
+}
+
+// InFuture reports whether a chain is dated after now, which means that the clock of its writer was ahead.
+func (h Head) InFuture(now time.Time) bool {
+	limit := now.Add(time.Minute)
+	return h.Began.After(limit) || h.hasMark() && h.Mark.Time.After(limit)
+}
+
+// updated returns when a chain with a mark was last known to have a writer.
+func (h Head) updated() time.Time {
+	if h.Manifest != nil {
+		return h.Manifest.Updated
+	}
+	return h.Mark.Time
 }
 
 func (h Head) hasMark() bool { return h.Mark != nil }
@@ -67,11 +83,11 @@ func (r Repository) Head(ctx context.Context, c chain.Chain) (Head, error) {
 	}
 	h := Head{Head: chain.Head{Chain: c}, Archived: true}
 	m, err := archive.ReadManifest(ctx, r.Store, c)
-	if errors.Is(err, chain.ErrDamaged) || errors.Is(err, chain.ErrNewer) {
+	if errors.Is(err, chain.ErrDamaged) || errors.Is(err, chain.ErrNewer) || errors.Is(err, objstore.ErrArchived) {
 		h.Damage, err = err, nil
 	}
 	if m != nil {
-		h.Manifest, h.Mark, h.Lineage, h.HasLineage = m, new(m.Mark()), m.Lineage, true
+		h.Manifest, h.Mark, h.Lineage, h.HasLineage, h.Origin = m, new(m.Mark()), m.Lineage, true, m.Origin
 	}
 	return h, err
 }
@@ -79,9 +95,10 @@ func (r Repository) Head(ctx context.Context, c chain.Chain) (Head, error) {
 func plainHead(fsys fs.FS, c chain.Chain) (h Head, err error) {
 	if h.Head, err = c.Head(fsys); err != nil && h.Mark == nil {
 		h.Damage = err
-		h.Lineage, h.HasLineage, _ = c.Lineage(fsys) // Damage already reports a chain that cannot be read
 		return h, nil
 	}
+	origin, _ := fs.ReadFile(fsys, path.Join(c.Name, archive.OriginName)) // without it, retention keeps more
+	h.Origin = string(origin)
 	return h, err
 }
 
@@ -129,29 +146,12 @@ func (r Repository) newest(ctx context.Context, cluster uint64, accept func(Head
 	return Head{}, false, nil
 }
 
-// startTime returns the time for the name of a new chain. It is later than the start of the cluster's other chains, even if the clock was
-// set back.
-func (r Repository) startTime(ctx context.Context, cluster uint64, now time.Time) (time.Time, error) {
-	chains, err := r.List(ctx)
-	for _, c := range chains {
-		if earliest := c.Began.Add(time.Second); c.ClusterID == cluster && now.Before(earliest) {
-			now = earliest
-		}
-	}
-	return now, err
-}
-
-// lineageOf returns the lineage of a new chain: its own name if the source has diverged, and otherwise the lineage of the newest chain
-// that has a readable one.
-func (r Repository) lineageOf(ctx context.Context, c chain.Chain, diverged bool) (string, error) {
-	if diverged {
-		return c.Name, nil
-	}
-	before, _, err := r.newest(ctx, c.ClusterID, func(h Head) bool { return h.hasMark() || h.HasLineage })
-	return before.Lineage, err
-}
-
 // isRestorable reports whether a restore can use a chain, at least if it is named.
 func (r Repository) isRestorable(h Head) bool {
 	return h.hasMark() || !h.Archived && exists(filepath.Join(r.Dir, h.Name, chain.BaseName))
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
 }

@@ -2,12 +2,8 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"math"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/backup/archive"
@@ -19,14 +15,53 @@ const (
 	Forever = time.Duration(math.MaxInt64)
 	// orphanAge is the age at which a chain is deleted that cannot be restored because it was never finished.
 	orphanAge = 24 * time.Hour
-	// goneSuffix is on a plain chain that is being deleted, so that its rest is not taken for a chain.
-	goneSuffix = ".gone"
+	// retiredPerChain keeps a wrong clock from emptying the repository. It is above one because not only the days add chains.
+	retiredPerChain = 2
 )
 
-// retire deletes up to limit of the oldest chains of newest's cluster, if they ended longer than keep ago, and returns their names. The
-// limit keeps a wrong clock from emptying the repository. The last chain of an earlier lineage stays: it may be the only backup of the
-// real data.
-func (r Repository) retire(ctx context.Context, newest chain.Chain, keep time.Duration, now time.Time, limit int) (retired []string, err error) {
+// Successors maps each cluster that was replaced, by a restore or a takeover, to the next cluster: the first whose chains all began after
+// its own had ended.
+func Successors(heads []Head) map[uint64]uint64 {
+	var firsts []Head
+	ended := map[uint64]time.Time{}
+	for _, h := range heads {
+		if h.hasMark() {
+			if _, seen := ended[h.ClusterID]; !seen {
+				firsts = append(firsts, h)
+			}
+			ended[h.ClusterID] = h.Mark.Time
+		}
+	}
+	successors := map[uint64]uint64{}
+	for i, h := range firsts {
+		for _, next := range slices.Backward(firsts[i+1:]) {
+			if ended[h.ClusterID].Before(next.Began.Add(time.Second)) { // a name has whole seconds
+				successors[h.ClusterID] = next.ClusterID
+			}
+		}
+	}
+	return successors
+}
+
+// Unproven returns the chains that the next chain of their lineage may or may not continue.
+func Unproven(heads []Head) (names []string) {
+	origins := map[string]string{}
+	for _, h := range heads {
+		origins[h.Name] = h.Origin
+	}
+	for _, lineage := range Lineages(heads) {
+		for i, c := range lineage[:len(lineage)-1] {
+			if origins[c.Name] != origins[lineage[i+1].Name] {
+				names = append(names, c.Name)
+			}
+		}
+	}
+	return names
+}
+
+// retire deletes the oldest chains of newest's cluster and its predecessors, if they ended longer than keep ago, and returns their names.
+// The last chain of what may be another history stays: it may be the only backup of the real data.
+func (r Repository) retire(ctx context.Context, newest chain.Chain, keep time.Duration, now time.Time) (retired []string, err error) {
 	if keep == Forever {
 		return nil, nil
 	}
@@ -34,26 +69,31 @@ func (r Repository) retire(ctx context.Context, newest chain.Chain, keep time.Du
 	if err != nil {
 		return nil, err
 	}
-	lineages := Lineages(heads)
+	kept, successors := Unproven(heads), Successors(heads)
+	for _, lineage := range Lineages(heads) {
+		kept = append(kept, lineage[len(lineage)-1].Name)
+	}
+	limit := retiredPerChain
 	for _, h := range heads {
-		endsLineage := slices.ContainsFunc(lineages, func(l []chain.Chain) bool { return l[len(l)-1].Name == h.Name })
-		if h.ClusterID != newest.ClusterID || !h.Began.Before(newest.Began) || endsLineage {
-			continue
+		cluster := h.ClusterID
+		for cluster != newest.ClusterID && successors[cluster] != 0 {
+			cluster = successors[cluster]
 		}
 		ended := h.Began
 		if h.hasMark() {
 			ended = h.Mark.Time
 		}
 		switch {
+		case cluster != newest.ClusterID, !h.Began.Before(newest.Began), slices.Contains(kept, h.Name):
 		case h.Damage != nil: // its age is unknown
 		case !r.isRestorable(h):
 			if now.Sub(h.Began) > orphanAge {
-				err = r.remove(ctx, h)
+				err = archive.Delete(ctx, r.Store, h.Chain)
 			}
 		case now.Sub(ended) <= keep:
 			limit = 0 // a later chain with an earlier end was written with a wrong clock
 		case len(retired) < limit:
-			if err = r.remove(ctx, h); err == nil {
+			if err = archive.Delete(ctx, r.Store, h.Chain); err == nil {
 				retired = append(retired, h.Name)
 			}
 		}
@@ -61,35 +101,5 @@ func (r Repository) retire(ctx context.Context, newest chain.Chain, keep time.Du
 			return retired, err
 		}
 	}
-	return retired, r.sweep()
-}
-
-func (r Repository) remove(ctx context.Context, h Head) error {
-	if h.Archived {
-		return archive.Delete(ctx, r.Store, h.Chain)
-	}
-	return folder{r.Dir}.remove(h.Chain)
-}
-
-func (f folder) remove(c chain.Chain) error {
-	gone := f.of(c) + goneSuffix
-	if err := os.Rename(f.of(c), gone); err != nil {
-		return err
-	}
-	return os.RemoveAll(gone)
-}
-
-// sweep deletes the rest of plain chains whose deletion was interrupted.
-func (r Repository) sweep() error {
-	if r.Dir == "" {
-		return nil
-	}
-	entries, err := os.ReadDir(r.Dir)
-	for _, e := range entries {
-		name, gone := strings.CutSuffix(e.Name(), goneSuffix)
-		if _, ok := chain.Parse(name); ok && gone {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(r.Dir, e.Name())))
-		}
-	}
-	return err
+	return retired, nil
 }

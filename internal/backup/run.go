@@ -3,15 +3,17 @@ package backup
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
-	"fmt"
 	"io/fs"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/quorumkv/quorumkv/internal/backup/archive"
 	"github.com/quorumkv/quorumkv/internal/backup/encryption"
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/internal/backup/scratch"
@@ -28,9 +30,14 @@ const (
 	retryInterval = 10 * time.Second
 	// patience is how long the source may take for a short answer.
 	patience = 15 * time.Second
-	// goodbye is how long a keeper that is told to end may take for what it has not written yet.
+	// goodbye is how long a run that is told to end may take for what it has not written to a plain chain yet.
 	goodbye = 5 * time.Second
+	// uploadLimit bounds each step of the uploads that follow the end of a keeper.
+	uploadLimit = 5 * time.Second
 )
+
+// ErrTakenOver means that another run writes to the same backup.
+var ErrTakenOver = archive.ErrTakenOver
 
 // Source is one member of the cluster that is backed up, see package source.
 type Source interface {
@@ -55,8 +62,9 @@ type Config struct {
 
 	// These apply to archived chains, which a run writes to a bucket or if it has recipients.
 	Recipients encryption.Recipients
-	Interval   time.Duration // between uploads; 0 for MaxInterval
-	TempDir    string        // for clear-text snapshots; "" for the system's
+	HistoryKey archive.HistoryKey // without one, only this run can continue its encrypted chains
+	Interval   time.Duration      // between uploads; 0 for MaxInterval
+	TempDir    string             // for clear-text snapshots; "" for the system's
 
 	Stats *Stats // may be nil
 
@@ -96,13 +104,22 @@ func isHopeless(err error) bool {
 // run is the state of Run.
 type run struct {
 	Config
-	dest         destination
+	dest archive.Destination
+
+	// Only the session uses these, or the loop between two sessions. The keeper that begins a chain sets pending.
+	current      *output              // the newest complete chain; nil until one is claimed
+	pending      *output              // a new chain, until it is complete
 	failures     int                  // since a chain was last complete
-	trouble      string               // the newest that was reported
+	damaged      map[string]time.Time // members, and when their snapshot could not be restored
+	nextSnapshot time.Time            // the end of the pause after a failed one
+	idle         time.Time            // of the manifest that was last found to have no writer
+
+	own          sync.Map             // names of the chains that this run has begun
+	trouble      atomic.Value         // the cause of the newest that was reported
 	writes       atomic.Bool          // whether it has begun to write
+	worked       atomic.Bool          // whether it has made a mark
 	noAuthStatus sync.Once            // warns of a source that does not report changes of users
 	room         atomic.Pointer[room] // that the newest snapshot needs; nil until one has begun
-	damaged      map[string]time.Time // members, and when their snapshot could not be restored
 }
 
 // room is what a snapshot takes on the disk.
@@ -137,26 +154,28 @@ func Run(ctx context.Context, c Config) error {
 		c.chainAge = chainAge
 	}
 	c.Interval, c.Stats = cmp.Or(c.Interval, MaxInterval), cmp.Or(c.Stats, new(Stats))
-	r := &run{Config: c, damaged: map[string]time.Time{}}
-	watched, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if c.To.Dir != "" {
-		go r.watch(watched)
+	if len(c.HistoryKey) == 0 {
+		c.HistoryKey = []byte(rand.Text())
 	}
+	r := &run{Config: c, damaged: map[string]time.Time{}}
+	r.dest = archive.Destination{Store: c.To.Store, Recipients: c.Recipients, Key: c.HistoryKey}
+	stopLimit := finishLimit + 3*uploadLimit
 	if c.To.Dir != "" && len(c.Recipients.Names) == 0 {
-		r.dest = newPlainDestination(&r.Config)
+		r.dest.Plain, r.dest.TempDir, r.Interval, stopLimit = true, c.To.Dir, MinInterval, goodbye
 	} else {
 		temp, err := scratch.New(c.TempDir)
 		if err != nil {
 			return err
 		}
 		defer temp.Remove()
-		r.dest = &archiveDestination{Config: &r.Config, tempDir: temp.Path, spare: spare{Config: &r.Config}}
+		r.dest.TempDir = temp.Path
 	}
 	done := make(chan error, 1) // nobody may wait for it any more
 	go func() {
+		ctx, cancel := context.WithCancel(ctx)
 		err := r.loop(ctx)
-		done <- cmp.Or(err, r.dest.close(ctx))
+		cancel()
+		done <- cmp.Or(err, r.close(ctx))
 	}()
 	select {
 	case err := <-done:
@@ -169,51 +188,19 @@ func Run(ctx context.Context, c Config) error {
 	select { // a folder on a share that hangs must not keep the process
 	case err := <-done:
 		return err
-	case <-time.After(r.dest.stopLimit()):
+	case <-time.After(stopLimit):
 		return errLost
 	}
 }
 
-// checkInterval is how often the run looks whether the folder answers, and how long it may take.
-const checkInterval = 30 * time.Second
-
-// watch says when the folder does not answer. Whatever works in it waits then, and cannot say so.
-func (r *run) watch(ctx context.Context) {
-	for {
-		answer := make(chan struct{})
-		go func() {
-			defer close(answer)
-			_ = folder{r.To.Dir}.touch() // who needs the folder tells what is wrong
-		}()
-		select {
-		case <-answer:
-		case <-ctx.Done():
-			return
-		case <-time.After(checkInterval):
-			r.noAnswer()
-			select {
-			case <-answer:
-			case <-ctx.Done():
-				return
-			}
-		}
-		select {
-		case <-time.After(checkInterval):
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-func (r *run) noAnswer() {
-	r.Trouble(fmt.Errorf("%s does not respond: check its disk or network share", r.To.Dir))
-}
-
 func (r *run) loop(ctx context.Context) error {
 	if r.To.Dir != "" {
-		late := time.AfterFunc(checkInterval, r.noAnswer) // there may be nothing yet that watch could ask
-		err := folder{r.To.Dir}.open()
-		if late.Stop(); err != nil {
+		go r.watchFolder(ctx)
+		// No parent is created: a disk that is not mounted should not go unnoticed.
+		if err := os.Mkdir(r.To.Dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+		if err := probe(r.To.Dir, probeBytes); err != nil {
 			return err
 		}
 	}
@@ -221,10 +208,14 @@ func (r *run) loop(ctx context.Context) error {
 		err := r.once(ctx)
 		switch {
 		case ctx.Err() != nil:
-			return r.unclean(err)
-		case isHopeless(err), r.dest.isFatal(err):
+			return nil
+		case isHopeless(err), r.isFatal(err):
 			return err
 		case errors.Is(err, ErrTakenOver):
+			r.discard(ctx)
+			if r.setCurrent(nil); r.dest.Plain {
+				return err
+			}
 			r.Report("%v", err)
 			continue // as a spare
 		}
@@ -233,32 +224,59 @@ func (r *run) loop(ctx context.Context) error {
 		if r.failures++; r.failures > 1 {
 			pause = retryInterval
 		}
-		if r.failures > 1 || source.IsDamage(err) {
+		if _, snapshot := errors.AsType[*SnapshotError](err); snapshot || r.failures > 1 {
 			r.report(err)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if sleep(ctx, pause) != nil {
 			return nil
 		}
 	}
 }
 
-// unclean returns what a run that was told to end could not write.
-func (r *run) unclean(err error) error {
-	var file *fs.PathError
-	if errors.As(err, &file) {
-		return err
-	}
-	return nil
+// isFatal ends a run that has never worked because of its configuration. Later, the same errors may pass: credentials are rotated,
+// and policies are corrected.
+func (r *run) isFatal(err error) bool {
+	misconfigured := errors.Is(err, objstore.ErrDenied) || errors.Is(err, objstore.ErrCredentials) || errors.Is(err, objstore.ErrNoBucket)
+	return misconfigured && !r.worked.Load()
 }
 
+// isWriting reports whether the current chain may have something left to store.
+func (r *run) isWriting() bool {
+	return r.current != nil && r.current.written && r.current.broken == nil
+}
+
+// flush stores what the keeper of the current chain could not. The buffer may be the only copy of a lost cluster's last revisions.
+func (r *run) flush(ctx context.Context) {
+	if r.isWriting() {
+		if err := r.current.Flush(ctx); err != nil && ctx.Err() == nil {
+			r.report(err)
+		}
+	}
+}
+
+// close stores what is left, and tells a spare to take over.
+func (r *run) close(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), uploadLimit)
+	defer cancel()
+	_ = r.salvage(ctx) // the run ends without the new chain
+	if r.discard(ctx); r.isWriting() {
+		err = r.current.Publish(ctx, r.now(), true)
+	}
+	if r.setCurrent(nil); err == nil || errors.Is(err, ErrTakenOver) {
+		return nil
+	}
+	r.Warn("the last write to the destination failed, so the latest revisions may be missing")
+	return err
+}
+
+// report tells of trouble once for each cause.
 func (r *run) report(err error) {
-	if cause := causeOf(err); cause != r.trouble {
-		r.trouble = cause
+	if cause := causeOf(err); r.trouble.Swap(cause) != cause {
 		r.Trouble(err)
 	}
 }
+
+func (r *run) troubleEnds() { r.trouble.Store("") }
 
 // causeOf returns the text of an error without the name of a file or object, which differs between attempts.
 func causeOf(err error) string {
@@ -273,10 +291,11 @@ func causeOf(err error) string {
 
 // once finds a member and follows it until something fails.
 func (r *run) once(ctx context.Context) error {
+	if err := r.salvage(ctx); err != nil {
+		return err
+	}
 	if r.failures > 1 {
-		if err := r.dest.probe(ctx, 0); err != nil {
-			return err
-		}
+		r.flush(ctx)
 	}
 	m, err := r.Connect(ctx, func(member string) bool { return r.wait(member) > 0 })
 	if err != nil {
@@ -285,7 +304,7 @@ func (r *run) once(ctx context.Context) error {
 	defer m.Close()
 	s := session{run: r, member: m.Name, src: patient{m.Source}, events: make(chan event, 16)}
 	err = s.follow(ctx)
-	s.leave(s.current)
+	s.leave(s.active)
 	s.leave(s.next)
 	return err
 }

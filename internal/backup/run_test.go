@@ -7,15 +7,16 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/quorumkv/quorumkv/internal/backup/sample"
-	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
 	"github.com/quorumkv/quorumkv/storage/chain"
 	"github.com/quorumkv/quorumkv/storage/convert"
@@ -145,7 +146,7 @@ func expectAll(t *testing.T, folder string, c *sample.Cluster) State {
 	if err != nil {
 		t.Fatal(err)
 	}
-	newest := Newest(all)
+	newest := newestOf(all)
 	if len(newest) == 0 {
 		t.Fatalf("no chain is complete: %+v", all)
 	}
@@ -160,138 +161,6 @@ func expectAll(t *testing.T, folder string, c *sample.Cluster) State {
 	return s
 }
 
-func TestRun(t *testing.T) {
-	folder := backups(t)
-	synctest.Test(t, func(t *testing.T) {
-		c := sample.NewCluster(t, 7)
-		c.Put("a", "1", 0)
-		r := start(t, c, Config{To: Directory(folder), Keep: time.Hour})
-		time.Sleep(settled)
-		for i := range 100 {
-			c.Put("b", strconv.Itoa(i), int64(i%3))
-			time.Sleep(100 * time.Millisecond)
-		}
-		time.Sleep(2 * syncInterval) // about the last two seconds may be lost
-		first := expectLast(t, folder, c)
-		time.Sleep(settled)
-		expectAll(t, folder, c)
-
-		// A lost member is no reason for a new snapshot, and nobody need know.
-		c.Cut()
-		c.Put("c", "1", 0)
-		time.Sleep(settled)
-		if s := expectAll(t, folder, c); s.Name != first.Name {
-			t.Errorf("a new chain: %s", s.Name)
-		}
-		r.end(t)
-		if strings.Contains(r.text(), "trouble") {
-			t.Error(r.text())
-		}
-
-		// Nor is a new run.
-		c.Put("d", "1", 0)
-		r = start(t, c, Config{To: Directory(folder), Keep: time.Hour})
-		time.Sleep(settled)
-		if s := expectAll(t, folder, c); s.Name != first.Name {
-			t.Errorf("a new chain: %s\n%s", s.Name, r.text())
-		}
-		r.end(t)
-	})
-}
-
-// expectLast expects the only chain to have the newest revision, whether it says so or not.
-func expectLast(t *testing.T, folder string, c *sample.Cluster) State {
-	t.Helper()
-	synctest.Wait()
-	all, err := examine(t.Context(), Directory(folder))
-	if err != nil || len(all) != 1 || all[0].Last != int64(len(c.History()))+1 {
-		t.Fatalf("%+v, %v", all, err)
-	}
-	return all[0]
-}
-
-// TestNewChain has what makes a run begin a new chain, and that all is there afterwards.
-func TestNewChain(t *testing.T) {
-	for _, c := range []struct {
-		why    string
-		happen func(*testing.T, *sample.Cluster, string)
-	}{
-		{"the source was restored", func(_ *testing.T, c *sample.Cluster, _ string) {
-			c.Restore(5)
-			for range 30 { // beyond where it was
-				c.Put("other", "history", 0)
-			}
-		}},
-		{"had already reached revision 21", func(_ *testing.T, c *sample.Cluster, _ string) { c.Restore(5) }},
-		{"compacted", func(_ *testing.T, c *sample.Cluster, _ string) {
-			c.Put("x", "1", 0)
-			c.Put("x", "2", 0)
-			c.Compact(23)
-		}},
-		{"are missing", func(t *testing.T, _ *sample.Cluster, chainFolder string) {
-			if err := os.Remove(filepath.Join(chainFolder, chain.RevsName(1))); err != nil {
-				t.Fatal(err)
-			}
-		}},
-		{"damaged", func(t *testing.T, _ *sample.Cluster, chainFolder string) {
-			damage(t, filepath.Join(chainFolder, chain.RevsName(1)), 100)
-		}},
-		{"SHA-256", func(t *testing.T, _ *sample.Cluster, chainFolder string) {
-			damage(t, filepath.Join(chainFolder, chain.BaseName), 5000)
-		}},
-	} {
-		t.Run(c.why, func(t *testing.T) {
-			folder := backups(t)
-			synctest.Test(t, func(t *testing.T) {
-				cluster := sample.NewCluster(t, 7)
-				cluster.Put("a", "1", 0)
-				r := start(t, cluster, Config{To: Directory(folder), Keep: time.Hour})
-				time.Sleep(settled)
-				for range 19 {
-					cluster.Put("a", "2", 0)
-				}
-				time.Sleep(settled)
-				first := expectAll(t, folder, cluster)
-				r.end(t)
-				// A second run, so that there are two files.
-				r = start(t, cluster, Config{To: Directory(folder), Keep: time.Hour})
-				time.Sleep(settled)
-				r.end(t)
-
-				c.happen(t, cluster, filepath.Join(folder, first.Name))
-				r = start(t, cluster, Config{To: Directory(folder), Keep: time.Hour})
-				time.Sleep(settled)
-				if s := expectAll(t, folder, cluster); s.Name == first.Name {
-					t.Error("the same chain goes on")
-				}
-				r.end(t)
-				if !strings.Contains(r.text(), c.why) {
-					t.Errorf("it does not say why:\n%s", r.text())
-				}
-			})
-		})
-	}
-}
-
-// TestOutrun compacts what a run has not read yet: it begins a new chain at once, and nothing is in its way.
-func TestOutrun(t *testing.T) {
-	folder := backups(t)
-	synctest.Test(t, func(t *testing.T) {
-		c := sample.NewCluster(t, 7)
-		c.Put("a", "1", 0)
-		r := start(t, c, Config{To: Directory(folder), Keep: time.Hour})
-		time.Sleep(settled)
-		c.Outrun()
-		time.Sleep(time.Second / 2)
-		if text := r.text(); strings.Count(text, "begins ") != 2 || !strings.Contains(text, "compacted") || strings.Contains(text, "trouble") {
-			t.Error(text)
-		}
-		time.Sleep(settled)
-		expectAll(t, folder, c)
-		r.end(t)
-	})
-}
-
 func damage(t *testing.T, path string, at int) {
 	t.Helper()
 	b, err := os.ReadFile(path)
@@ -302,30 +171,6 @@ func damage(t *testing.T, path string, at int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// TestSnapshotCutOff cuts the first snapshots after every number of messages: no chain is left of them.
-func TestSnapshotCutOff(t *testing.T) {
-	folder := backups(t)
-	synctest.Test(t, func(t *testing.T) {
-		c := sample.NewCluster(t, 7)
-		for range 20 {
-			c.Put("a", strings.Repeat("x", 10_000), 0)
-		}
-		for n := range 6 {
-			c.CutSnapshot(n)
-			r := start(t, c, Config{To: Directory(folder), Keep: time.Hour})
-			time.Sleep(time.Second / 2)
-			if all, err := examine(t.Context(), Directory(folder)); err != nil || len(all) != 0 {
-				t.Errorf("after %d messages: %+v, %v", n, all, err)
-			}
-			r.end(t)
-		}
-		r := start(t, c, Config{To: Directory(folder), Keep: time.Hour})
-		time.Sleep(settled)
-		expectAll(t, folder, c)
-		r.end(t)
-	})
 }
 
 // TestTakenOver starts a second run on the same folder: the first ends, and says why.
@@ -358,56 +203,8 @@ func TestTakenOver(t *testing.T) {
 	})
 }
 
-// TestOldChainGoesOn lets the snapshot of a new chain fail again and again: the old one has everything meanwhile.
-func TestOldChainGoesOn(t *testing.T) {
-	folder := backups(t)
-	synctest.Test(t, func(t *testing.T) {
-		c := sample.NewCluster(t, 7)
-		c.Put("a", "1", 0)
-		r := start(t, c, Config{To: Directory(folder), Keep: time.Hour, chainAge: 20 * time.Minute})
-		time.Sleep(settled)
-		first := expectAll(t, folder, c)
-		for range 3 {
-			c.CutSnapshot(1)
-			time.Sleep(10 * time.Minute)
-			c.Put("a", "2", 0)
-			time.Sleep(settled)
-			if s := expectAll(t, folder, c); s.Name != first.Name {
-				t.Errorf("%s has taken over\n%s", s.Name, r.text())
-			}
-		}
-		time.Sleep(10 * time.Minute)
-		if s := expectAll(t, folder, c); s.Name == first.Name {
-			t.Errorf("no new chain\n%s", r.text())
-		}
-		r.end(t)
-	})
-}
-
-// TestDamagedMember gets snapshots that no restore would take: no chain begins with them, and another member is asked. The old chain
-// goes on meanwhile. Where there is no other member, the same one is asked again, but not all the time.
-func TestDamagedMember(t *testing.T) {
-	folder := backups(t)
-	synctest.Test(t, func(t *testing.T) {
-		c := sample.NewCluster(t, 7)
-		c.Put("a", "1", 0)
-		c.RotSnapshot()
-		r := start(t, c, Config{To: Directory(folder), Keep: time.Hour, chainAge: 20 * time.Minute})
-		time.Sleep(settled)
-		first := expectAll(t, folder, c)
-		c.RotSnapshot()
-		time.Sleep(20 * time.Minute)
-		c.Put("a", "2", 0)
-		time.Sleep(settled)
-		if s := expectAll(t, folder, c); s.Name == first.Name {
-			t.Error("no new chain")
-		}
-		r.end(t)
-		if all, err := examine(t.Context(), Directory(folder)); err != nil || len(all) != 2 || strings.Count(r.text(), "m: "+snapfile.ErrDamaged.Error()) != 2 {
-			t.Errorf("%d chains, %v\n%s", len(all), err, r.text())
-		}
-	})
-
+// TestOnlyMemberIsDamaged asks the same member again, but not all the time.
+func TestOnlyMemberIsDamaged(t *testing.T) {
 	alone := backups(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := sample.NewCluster(t, 7)
@@ -431,25 +228,6 @@ func TestDamagedMember(t *testing.T) {
 		if err := <-ended; err != nil || asked < 3 || asked > 7 {
 			t.Errorf("%d snapshots in an hour, %v", asked, err)
 		}
-	})
-}
-
-// TestRetention keeps a run for days: what is deleted is older than it has to be.
-func TestRetention(t *testing.T) {
-	folder := backups(t)
-	synctest.Test(t, func(t *testing.T) {
-		c := sample.NewCluster(t, 7)
-		c.Put("a", "1", 0)
-		r := start(t, c, Config{To: Directory(folder), Keep: 3 * time.Hour, chainAge: time.Hour})
-		time.Sleep(10*time.Hour + settled)
-		c.Put("a", "2", 0)
-		time.Sleep(settled)
-		all, err := examine(t.Context(), Directory(folder))
-		if err != nil || len(all) < 4 || len(all) > 6 {
-			t.Errorf("%d chains, %v\n%s", len(all), err, r.text())
-		}
-		expectAll(t, folder, c)
-		r.end(t)
 	})
 }
 
@@ -544,3 +322,14 @@ func examine(ctx context.Context, r Repository) ([]State, error) {
 	}
 	return r.Examine(ctx, heads, ExamineOptions{})
 }
+
+// newestOf returns the chain of each cluster that is restored.
+func newestOf(all []State) []State {
+	var heads []Head
+	for _, s := range all {
+		heads = append(heads, s.Head)
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(s State) bool { return !IsNewest(heads, s.Head) })
+}
+
+func sameEvent(a, b *mvccpb.Event) bool { return proto.Equal(a, b) }

@@ -2,50 +2,84 @@ package backup
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 )
 
 const (
-	// spareWait is how long the newest mark must stay unchanged before a run takes over.
+	// spareWait is how long the newest manifest must stay unchanged before a run takes over.
 	spareWait = 3 * markInterval
-	// staleAge is the age of a mark that need not be watched. If a wrong clock starts two runs, one of them becomes the spare later.
+	// staleAge is the age of a manifest that need not be watched. If a wrong clock starts two runs, one of them becomes the spare later.
 	staleAge = 10 * time.Minute
+	// queuedMarks is how many marks a writer can store whose checks it has already made.
+	queuedMarks = 4
 )
 
-// spare keeps a run waiting while another run writes the backup.
-type spare struct {
-	*Config
-	idle Head // the chain that was last found to have no writer
-}
-
-// wait returns the newest complete chain of newest's cluster once no run writes to it.
-func (s *spare) wait(ctx context.Context, newest Head) (_ Head, ok bool, err error) {
-	defer s.Stats.Spare.Store(false)
-	if !s.isIdle(newest) {
-		s.Report("Watching %s for %v, in case another run is writing it", newest.Name, spareWait)
+// waitAsSpare returns the newest complete chain of h's cluster once no run writes to it. It keeps waiting if the last writer had
+// another source: two clusters have the same ID if their configuration was copied, and neither may displace the other's backup.
+func (r *run) waitAsSpare(ctx context.Context, src Source, h Head) (_ Head, ok bool, err error) {
+	isIdle := func() bool {
+		return h.Manifest != nil && h.Manifest.Stopped || r.now().Sub(h.updated()) > staleAge || h.updated().Equal(r.idle)
 	}
-	for changed := time.Now(); !s.isIdle(newest) && time.Since(changed) < spareWait; {
+	if isIdle() {
+		return h, true, nil
+	}
+	defer r.Stats.Spare.Store(false)
+	r.Report("Watching %s for %v, in case another run is writing it", h.Name, spareWait)
+	var reached []int64 // the source's revision after each new mark of the chain
+	var verdict error
+	for changed := time.Now(); errors.Is(verdict, errDiverged) || !isIdle() && time.Since(changed) < spareWait; {
 		if err := sleep(ctx, markInterval); err != nil {
-			return newest, false, err
+			return h, false, err
 		}
-		before := newest
-		if newest, ok, err = s.To.newest(ctx, before.ClusterID, Head.hasMark); !ok {
-			return newest, false, err
+		before := h
+		if h, ok, err = r.To.newest(ctx, h.ClusterID, Head.hasMark); !ok {
+			return h, false, err
 		}
-		if !sameMark(before, newest) {
-			changed = time.Now()
-			s.Stats.noteMark(*newest.Mark)
-			if !s.Stats.Spare.Swap(true) {
-				s.Report("Another run is writing %s. This run waits as a spare, and takes over if that one stops", newest.Name)
-			}
+		if h.updated().Equal(before.updated()) {
+			continue
+		}
+		if changed = time.Now(); !r.Stats.Spare.Swap(true) {
+			r.Report("Another run is writing %s. This run waits as a spare, and takes over if that one stops", h.Name)
+		}
+		if h.Name != before.Name {
+			reached = nil
+		} else if h.Mark.Time.Equal(before.Mark.Time) {
+			continue
+		}
+		switch reached, verdict = r.compare(ctx, src, h, reached); {
+		case errors.Is(verdict, errDiverged):
+			r.Stats.Failures.Add(1)
+			r.report(fmt.Errorf("%w (%x)", ErrOtherCluster, h.ClusterID))
+		case verdict == nil, errors.Is(verdict, errUnproven) && len(reached) > queuedMarks:
+			r.Stats.noteMark(*h.Mark)
+		case !errors.Is(verdict, errUnproven):
+			return h, false, verdict
 		}
 	}
-	s.idle = newest
-	return newest, true, nil
+	r.idle = h.updated()
+	return h, true, nil
 }
 
-func (s *spare) isIdle(h Head) bool {
-	return h.Manifest != nil && h.Manifest.Stopped || s.now().Sub(h.Mark.Time) > staleAge || sameMark(s.idle, h)
-}
+// ErrOtherCluster is the trouble of a spare whose source is not the writer's.
+var ErrOtherCluster = errors.New("another run backs up a different cluster with the same ID to this destination")
 
-func sameMark(a, b Head) bool { return a.Name == b.Name && a.Mark.Time.Equal(b.Mark.Time) }
+// compare is recognise for a chain that another run writes. Without the history key, the revisions still show whether both runs follow
+// one source: a mark cannot be behind a revision that the source had before the mark's check.
+func (r *run) compare(ctx context.Context, src Source, h Head, reached []int64) ([]int64, error) {
+	at, err := src.Newest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if reached = append(reached[max(0, len(reached)-queuedMarks):], at.Revision); len(reached) > queuedMarks && h.Mark.Revision < reached[0] {
+		return reached, errDiverged
+	}
+	if h.Manifest == nil {
+		return reached, errUnproven
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	_, err = recognise(ctx, cancel, src, r.HistoryKey, h.Chain, h.Manifest.Tail, h.Manifest.Check())
+	return reached, err
+}

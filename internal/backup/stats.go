@@ -12,6 +12,8 @@ type Stats struct {
 	Spare    atomic.Bool
 	Failures atomic.Int64 // attempts to read the source or to write the backup
 	Chains   atomic.Int64 // that were begun
+
+	FailedSnapshots atomic.Int64 // since a new chain last became complete
 }
 
 // noteMark ignores the last mark of an old chain if a new chain is already further.

@@ -8,29 +8,29 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/backup/archive"
 	"github.com/quorumkv/quorumkv/internal/backup/encryption"
+	"github.com/quorumkv/quorumkv/internal/backup/objstore"
+	"github.com/quorumkv/quorumkv/internal/backup/scratch"
 	"github.com/quorumkv/quorumkv/storage/chain"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
 // State is what a chain can be restored to.
 type State struct {
-	chain.Chain
-	Bytes    int64          // of all its files
-	Snapshot int64          // revision of the snapshot; 0 if no snapshot can be read
-	Last     int64          // the newest revision that can be restored
-	LastTime time.Time      // when it came; zero if it is the snapshot's
-	Mark     *chain.Mark    // up to where the chain was complete, if that is known
-	Damage   error          // why there is no snapshot, or why what Mark promises is not there
-	Journal  *chain.Journal // never nil; empty for an archived chain that was not extracted
-	Unread   bool           // only Bytes, Mark and Journal are known
-
-	Archived bool
-	Manifest *archive.Manifest // of an archived chain that has a mark
-	Untried  bool              // the objects are intact, but no restore was tried, because the secret key is missing
+	Head
+	Bytes      int64          // of all its files
+	Snapshot   int64          // revision of the snapshot; 0 if no snapshot can be read
+	Last       int64          // the newest revision that can be restored
+	LastTime   time.Time      // when it came; zero if it is the snapshot's
+	Damage     error          // why there is no snapshot, or why a restore of the whole chain fails
+	Unreadable error          // why an old chain could not be examined
+	Journal    *chain.Journal // never nil; empty for an archived chain without a trial restore
+	Unread     bool           // the data was not read, so Snapshot and Last are unknown
+	Untried    bool           // the objects are intact, but no restore was tried, because the secret key is missing
 }
 
 // Gaps returns the gaps within the chain.
@@ -52,7 +52,7 @@ func (s State) LockedOut() bool {
 
 // Current is the time up to which all that was written can be restored, if that is known.
 func (s State) Current() (time.Time, bool) {
-	if s.Mark == nil || !s.Unread && (s.Snapshot == 0 || s.Last < s.Mark.Revision || s.Archived && s.Damage != nil) {
+	if s.Mark == nil || s.Damage != nil || !s.Unread && s.Last < s.Mark.Revision {
 		return time.Time{}, false
 	}
 	return s.Mark.Time, true
@@ -60,12 +60,14 @@ func (s State) Current() (time.Time, bool) {
 
 // ExamineOptions are the options of [Repository.Examine]. All may be left out.
 type ExamineOptions struct {
-	Quick      bool // only read up to where each chain was complete
+	Quick      bool // only read up to where each chain was complete, and list the newest
 	Identities encryption.Identities
 	TempDir    string // where an archived chain is extracted
 	// Moves is called whenever a part of the backup was read, and Downloaded with the size of each part of an archived chain.
 	Moves      func()
 	Downloaded func(bytes int)
+
+	untried bool // only verify the hashes of an archived chain
 }
 
 // Examine tries to restore each of the chains, and returns what can be restored. It writes nothing to the repository.
@@ -73,75 +75,121 @@ func (r Repository) Examine(ctx context.Context, heads []Head, o ExamineOptions)
 	if o.Moves == nil {
 		o.Moves = func() {}
 	}
-	f := folder{r.Dir}
 	for _, h := range heads {
-		var s State
-		switch {
-		case h.Archived:
-			s, err = r.examineArchived(ctx, h, o)
-		case o.Quick:
-			s, err = f.glance(h.Chain)
-		default:
-			s, err = f.examine(ctx, h.Chain, o.Moves)
+		isNewest := IsNewest(heads, h)
+		s := State{Head: h, Damage: h.Damage, Journal: new(chain.Journal), Unread: o.Quick}
+		err := r.examine(ctx, &s, o, isNewest)
+		if h.hasMark() && (s.Damage != nil || errors.Is(err, fs.ErrNotExist)) {
+			if again, err := r.Head(ctx, h.Chain); err == nil && !again.wasComplete() {
+				continue // retention has just deleted it
+			}
 		}
 		switch {
-		case !h.Archived && !exists(f.of(h.Chain)), errors.Is(err, errDeleted): // a run has just deleted it
-		case err != nil:
+		case !h.hasMark() && errors.Is(err, fs.ErrNotExist):
+			continue
+		case errors.Is(h.Damage, objstore.ErrArchived) && !isNewest:
+			s.Damage, s.Unreadable = nil, h.Damage
+		case err == nil:
+		case isNewest || ctx.Err() != nil || errors.Is(err, objstore.ErrUnreachable):
 			return nil, err
 		default:
-			all = append(all, s)
+			s.Unreadable = err
 		}
+		all = append(all, s)
 	}
 	return all, nil
 }
 
-// glance returns errors that say nothing about the chain, as examine does.
-func (f folder) glance(c chain.Chain) (State, error) {
-	s := State{Chain: c, Unread: true}
-	entries, err := os.ReadDir(f.of(c))
-	if err != nil {
-		return s, err
+// examine fills in a state. Its errors say nothing about the chain.
+func (r Repository) examine(ctx context.Context, s *State, o ExamineOptions, isNewest bool) error {
+	if s.Manifest != nil {
+		s.Bytes = s.Manifest.Bytes
 	}
-	for _, e := range entries {
-		if info, err := e.Info(); err == nil {
-			s.Bytes += info.Size()
+	if s.Manifest == nil || o.Quick && isNewest {
+		entries, err := r.Store.List(ctx, s.Name)
+		if err != nil {
+			return err
+		}
+		if s.hasMark() {
+			s.Damage = archive.CheckListing(s.Chain, s.Manifest, entries)
+		}
+		for i := 0; s.Manifest == nil && i < len(entries); i++ {
+			s.Bytes += entries[i].Size
 		}
 	}
-	// The mark comes first: what it promises is on the disk by then.
-	mark, ok, err := c.Complete(f.fs())
-	if ok {
-		s.Mark = &mark
+	switch {
+	case !s.Archived:
+		return s.tryPlain(ctx, r.Dir, o)
+	case o.Quick || s.Manifest == nil:
+		return nil
 	}
-	if err != nil {
-		s.Damage = err
+	reader := archive.Reader{Store: r.Store, Chain: s.Chain, Manifest: s.Manifest, Identities: o.Identities, Progress: func(bytes int) {
+		if o.Moves(); o.Downloaded != nil {
+			o.Downloaded(bytes)
+		}
+	}}
+	if s.Untried = o.untried || o.Identities.Match(s.Manifest.Recipients) != nil; !s.Untried {
+		return s.tryArchived(ctx, reader, o)
 	}
-	if s.Journal, err = c.Journal(f.fs()); errors.Is(err, chain.ErrNewer) {
-		s.Journal, s.Damage, err = new(chain.Journal), err, nil
+	result, err := reader.Verify(ctx)
+	if s.Last, s.Damage = result.Last, result.Damage; s.Last != 0 {
+		s.Snapshot = s.Manifest.Base.Revision
 	}
-	return s, err
+	return err
 }
 
-func (f folder) examine(ctx context.Context, c chain.Chain, moves func()) (State, error) {
-	if moves == nil {
-		moves = func() {}
+func (s *State) tryPlain(ctx context.Context, dir string, o ExamineOptions) error {
+	switch journal, err := s.Chain.Journal(os.DirFS(dir)); {
+	case errors.Is(err, chain.ErrNewer):
+		s.Damage = err
+	case err != nil:
+		return err
+	default:
+		s.Journal = journal
 	}
-	s, err := f.glance(c)
-	if s.Unread = false; err != nil {
-		return s, err
+	if o.Quick {
+		return nil
 	}
-	tried, err := tryBase(f.base(c), moves)
+	tried, err := tryBase(filepath.Join(dir, s.Name, chain.BaseName), o.Moves)
 	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) || s.Mark != nil {
+		if !errors.Is(err, fs.ErrNotExist) {
 			s.Damage = err
 		}
-		return s, nil
+		return nil
 	}
 	s.Snapshot = tried.Revision()
-	h, err := s.History(f.fs(), s.Snapshot)
-	if err == nil {
-		err = s.follow(ctx, h, tried, moves)
+	h, err := s.History(os.DirFS(dir), s.Snapshot)
+	if err != nil {
+		return err
 	}
-	return s, err
+	return s.follow(ctx, h, tried, o.Moves)
+}
+
+func (s *State) tryArchived(ctx context.Context, reader archive.Reader, o ExamineOptions) error {
+	temp, err := scratch.New(o.TempDir)
+	if err != nil {
+		return err
+	}
+	defer temp.Remove()
+	base := filepath.Join(temp.Path, chain.BaseName)
+	stream, err := reader.Open(ctx, base)
+	if errors.Is(err, chain.ErrDamaged) {
+		s.Damage = err
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer stream.Close()
+	tried, err := tryBase(base, o.Moves)
+	if s.Damage = err; err != nil {
+		return nil
+	}
+	s.Snapshot, s.Journal = tried.Revision(), stream.Journal
+	err = s.follow(ctx, stream.History(s.Snapshot), tried, o.Moves)
+	if errors.Is(stream.Err(), chain.ErrDamaged) {
+		s.Damage = stream.Err()
+	}
+	return err
 }
 
 // tryBase tries whether a snapshot can be restored.
@@ -209,20 +257,9 @@ func (s *State) follow(ctx context.Context, h *chain.History, tried *convert.Dry
 	}
 }
 
-// Newest returns, of each cluster, the newest chain that was complete once: the one that is restored. Clusters come in the order
-// of these chains.
-func Newest(all []State) (newest []State) {
-	for i, s := range all {
-		if s.Mark == nil {
-			continue
-		}
-		latest := true
-		for _, later := range all[i+1:] {
-			latest = latest && (later.Mark == nil || later.ClusterID != s.ClusterID)
-		}
-		if latest {
-			newest = append(newest, s)
-		}
-	}
-	return newest
+// IsNewest reports whether h is the newest chain of its cluster that was complete once: the one that is restored.
+func IsNewest(heads []Head, h Head) bool {
+	return h.wasComplete() && !slices.ContainsFunc(heads, func(other Head) bool {
+		return other.ClusterID == h.ClusterID && other.Name > h.Name && other.wasComplete()
+	})
 }

@@ -59,13 +59,14 @@ type storedAuth struct {
 	Enabled  bool      `json:"enabled"`
 	Snapshot int64     `json:"snapshot,omitempty"` // the revision of the chain's snapshot, if the users are from that snapshot
 	Delta    []AuthRow `json:"delta"`              // against the previous auth record of the same file
+	Full     bool      `json:"full,omitempty"`     // Delta is against no users, because the writer did not know the previous record
 }
 
 // AppendAuth appends an auth record. previous is the last Auth in the same file. snapshot is the revision of the chain's snapshot if
 // a was read from that snapshot, and 0 otherwise.
 func AppendAuth(b []byte, at time.Time, previous, a Auth, snapshot int64) ([]byte, error) {
 	return appendFrame(b, kindAuth, at, func(b []byte) ([]byte, error) {
-		content, err := json.Marshal(storedAuth{a.Revision, a.Enabled, snapshot, diffRows(previous.Rows, a.Rows)})
+		content, err := json.Marshal(storedAuth{a.Revision, a.Enabled, snapshot, diffRows(previous.Rows, a.Rows), previous.Rows == nil})
 		return append(b, content...), err
 	})
 }
@@ -205,6 +206,9 @@ func (j *Journal) savedAuth(revision uint64) *Auth {
 	for _, file := range j.auths {
 		var rows []AuthRow
 		for _, s := range file {
+			if s.Full {
+				rows = nil
+			}
 			if rows = patchRows(rows, s.Delta); s.Revision == revision {
 				return &Auth{AuthVersion{s.Revision, s.Enabled}, rows}
 			}

@@ -30,7 +30,7 @@ type host struct {
 }
 
 func newHost(t *testing.T, env []string) host {
-	return host{t, env}.with("TMPDIR=" + t.TempDir())
+	return host{t, env}.with("TMPDIR="+t.TempDir(), "XDG_STATE_HOME="+t.TempDir())
 }
 
 func (h host) with(env ...string) host { return host{h.t, slices.Concat(h.env, env)} }

@@ -12,6 +12,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/location"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
 const (
@@ -27,6 +28,7 @@ type examination struct {
 	repo   backup.Repository
 	access location.Access
 	quick  bool
+	named  *chain.Chain // nil for all chains
 }
 
 // report ends when a share hangs, because a monitoring job needs to know just that.
@@ -67,23 +69,32 @@ func (e examination) report() (report, error) {
 func (e examination) read(ctx context.Context, moves func()) (report, error) {
 	began := time.Now() // the marks are read first, so the time that verifying takes does not make them late
 	heads, err := e.repo.Heads(ctx)
+	wanted := slices.DeleteFunc(slices.Clone(heads), func(h backup.Head) bool { return e.named != nil && h.Name != e.named.Name })
 	if err == nil {
-		err = e.checkKey(heads)
+		err = e.checkKey(wanted)
 	}
 	if err != nil {
 		return report{}, err
 	}
 	options := backup.ExamineOptions{Quick: e.quick, Identities: e.access.Identities, TempDir: e.access.TempDir, Moves: moves}
-	if total := archivedBytes(heads); total > 0 && !e.quick {
+	if total := archivedBytes(wanted); total > 0 && !e.quick {
 		bar := e.run.Progress("bytes verified", total)
 		defer bar.Finish()
 		options.Downloaded = func(bytes int) { bar.Add(bytes) }
 	}
-	all, err := e.repo.Examine(ctx, heads, options)
+	all, err := e.repo.Examine(ctx, wanted, options)
 	if err != nil {
 		return report{}, err
 	}
-	return newReport(e.repo, all, backup.Lineages(heads), began), nil
+	r := newReport(e.repo, heads, all, began)
+	if e.named == nil {
+		r.Conflicts = findConflicts(backup.Lineages(heads))
+		r.Current = r.Current && len(r.Conflicts) == 0
+	} else if len(all) == 1 && len(r.Clusters) == 0 { // an old chain is not expected to be recent
+		_, r.Current = all[0].Current()
+		r.oldChain = true
+	}
+	return r, nil
 }
 
 // checkKey fails if a key was given and does not decrypt the newest chain. Older chains may have an earlier key.

@@ -27,7 +27,10 @@ type gapReport struct {
 func findGaps(all []backup.State) (gaps []gapReport) {
 	previous := map[uint64]backup.State{} // by cluster
 	for _, s := range all {
-		if s.Mark == nil {
+		if s.Mark == nil || s.Unreadable != nil {
+			if s.Unreadable != nil { // what it covers is unknown
+				delete(previous, s.ClusterID)
+			}
 			continue
 		}
 		if before, ok := previous[s.ClusterID]; ok {

@@ -55,6 +55,9 @@ func newRegistry(stats *backup.Stats) *prometheus.Registry {
 			}
 			return 0
 		}),
+		gauge("quorumkv_backup_failed_snapshots", "Snapshots that have failed since a new chain last became complete.", func() float64 {
+			return float64(stats.FailedSnapshots.Load())
+		}),
 		counter("quorumkv_backup_failures_total", "Failed attempts to read the source or to write the backup.", stats.Failures.Load),
 		counter("quorumkv_backup_chains_started_total", "Chains that this run has begun, each with a snapshot.", stats.Chains.Load),
 	)

@@ -25,7 +25,8 @@ type report struct {
 	Gaps      []gapReport      `json:"gaps,omitempty"`
 	Conflicts []conflictReport `json:"conflicts,omitempty"`
 
-	repo backup.Repository
+	repo     backup.Repository
+	oldChain bool // the report is about one chain, which is not the newest
 }
 
 // clusterReport is about the newest chain of a cluster that was ever complete.
@@ -34,6 +35,8 @@ type clusterReport struct {
 	Chain    string     `json:"chain"`
 	Complete *time.Time `json:"complete_until,omitempty"` // missing if the chain is damaged
 	Current  bool       `json:"current"`
+	// ReplacedBy is the cluster whose backup began after this one had ended.
+	ReplacedBy string `json:"replaced_by,omitempty"`
 
 	age       time.Duration
 	unread    bool
@@ -54,19 +57,27 @@ type chainReport struct {
 	Encrypted bool `json:"encrypted,omitempty"`
 	Untried   bool `json:"untried,omitempty"`
 
+	Unreadable string `json:"unreadable,omitempty"`
+	Future     bool   `json:"future,omitempty"`
+	Kept       bool   `json:"kept,omitempty"` // the next chain may have another history, so retention keeps this one
+
 	cluster    string
 	unread     bool
 	archived   bool
 	unfinished bool
 }
 
-func newReport(repo backup.Repository, all []backup.State, lineages [][]chain.Chain, now time.Time) report {
-	r := report{repo: repo, Clusters: []clusterReport{}, Chains: []chainReport{}}
-	r.Gaps, r.Conflicts = findGaps(all), findConflicts(lineages)
+// newReport describes the examined chains, which are some of heads.
+func newReport(repo backup.Repository, heads []backup.Head, all []backup.State, now time.Time) report {
+	r := report{repo: repo, Current: true, Clusters: []clusterReport{}, Chains: []chainReport{}, Gaps: findGaps(all)}
+	unproven, successors := backup.Unproven(heads), backup.Successors(heads)
 	for _, s := range all {
 		c := chainReport{Name: s.Name, Snapshot: s.Snapshot, Last: s.Last, Bytes: s.Bytes, Lacks: lacks(s), unread: s.Unread}
-		c.Encrypted, c.Untried = s.Manifest != nil && s.Manifest.Encrypted(), s.Untried
-		c.cluster, c.archived, c.unfinished = fmt.Sprintf("%x", s.ClusterID), s.Archived, s.Archived && s.Mark == nil && s.Damage == nil
+		c.Encrypted, c.Untried, c.Future, c.Kept = s.Encrypted(), s.Untried, s.InFuture(now), slices.Contains(unproven, s.Name)
+		c.cluster, c.archived = fmt.Sprintf("%x", s.ClusterID), s.Archived
+		if c.unfinished = s.Archived && s.Mark == nil && s.Head.Damage == nil; s.Unreadable != nil {
+			c.Unreadable = s.Unreadable.Error()
+		}
 		if s.Unread && s.Mark != nil {
 			c.Last = s.Mark.Revision
 		}
@@ -76,25 +87,30 @@ func newReport(repo backup.Repository, all []backup.State, lineages [][]chain.Ch
 		if s.Damage != nil {
 			c.Damage = s.Damage.Error()
 		}
-		r.Chains = append(r.Chains, c)
-	}
-	newest := backup.Newest(all)
-	r.Current = len(newest) > 0 && len(r.Conflicts) == 0
-	for _, s := range newest {
-		c := clusterReport{ID: fmt.Sprintf("%x", s.ClusterID), Chain: s.Name, unread: s.Unread, lacks: lacks(s) != ""}
-		c.lockedOut = s.LockedOut()
-		if until, ok := s.Current(); ok {
-			c.Complete, c.age = &until, now.Sub(until)
-			c.Current = c.age <= lateAfter && !c.lockedOut && (s.Journal.IsEmpty() || s.Journal.Confirms(*s.Mark))
+		r.Chains, r.Current = append(r.Chains, c), r.Current && !c.Future
+		if backup.IsNewest(heads, s.Head) {
+			cluster := newClusterReport(s, now, successors[s.ClusterID])
+			r.Clusters, r.Current = append(r.Clusters, cluster), r.Current && (cluster.Current || cluster.ReplacedBy != "")
 		}
-		r.Current = r.Current && c.Current
-		r.Clusters = append(r.Clusters, c)
 	}
+	r.Current = r.Current && len(r.Clusters) > 0
 	return r
 }
 
+func newClusterReport(s backup.State, now time.Time, successor uint64) clusterReport {
+	c := clusterReport{ID: fmt.Sprintf("%x", s.ClusterID), Chain: s.Name, unread: s.Unread, lacks: lacks(s) != "", lockedOut: s.LockedOut()}
+	if until, ok := s.Current(); ok {
+		c.Complete, c.age = &until, now.Sub(until)
+		c.Current = c.age.Abs() <= lateAfter && !c.lockedOut && (s.Journal.IsEmpty() || s.Journal.Confirms(*s.Mark))
+	}
+	if successor != 0 {
+		c.ReplacedBy = fmt.Sprintf("%x", successor)
+	}
+	return c
+}
+
 func lacks(s backup.State) string {
-	if s.Mark == nil || s.Archived && (s.Journal.IsEmpty() || s.Damage != nil) { // the damage has cut off the journal
+	if s.Mark == nil || s.Unreadable != nil || s.Archived && (s.Journal.IsEmpty() || s.Damage != nil) { // the damage has cut off the journal
 		return ""
 	}
 	last := max(s.Last, s.Mark.Revision)
@@ -130,12 +146,24 @@ func (r report) write(out io.Writer) {
 		if c.Damage != "" {
 			fmt.Fprintf(out, "DAMAGED: %s: %s\n", c.Name, c.Damage)
 		}
+		if c.Unreadable != "" {
+			fmt.Fprintf(out, "UNREADABLE: %s: %s\n", c.Name, c.Unreadable)
+		}
+		if c.Kept {
+			fmt.Fprintf(out, "KEPT: %s may have another history than the next chain, so retention keeps it. "+
+				"If the cluster has lost no data, you can move it away after the retention period: %s\n", c.Name, moveCommand(r.repo, []string{c.Name}))
+		}
 		if c.unfinished {
 			fmt.Fprintf(out, "UNFINISHED: %s is still being uploaded, was interrupted, or has lost its object complete\n", c.Name)
 		}
 		if c.Lacks != "" {
 			fmt.Fprintf(out, "INCOMPLETE: %s: %s\n", c.Name, c.Lacks)
 		}
+	}
+	if future := r.names(func(c chainReport) bool { return c.Future }); len(future) > 0 {
+		fmt.Fprintf(out, "FUTURE: %s is dated in the future, so a restore with --time can miss it and all later chains.\n"+
+			"      Check the clocks of this machine and the backup host. If the backup host's was ahead, stop the backup, move the chains away, "+
+			"and start it again: %s\n", future[0], moveCommand(r.repo, future))
 	}
 	for _, gap := range r.Gaps {
 		gap.write(out)
@@ -149,6 +177,10 @@ func (r report) write(out io.Writer) {
 			except = ", except for the changes to users named above"
 		}
 		switch {
+		case c.ReplacedBy != "":
+			fmt.Fprintf(out, "Cluster %s was replaced by cluster %s. Retention keeps its last chain, %s\n", c.ID, c.ReplacedBy, c.Chain)
+			r.adviseMove(out, c)
+		case c.age < -lateAfter: // the line FUTURE explains it
 		case c.Complete == nil:
 			fmt.Fprintf(out, "LATE: cluster %s: the newest chain, %s, is damaged. Restart `quorumctl backup run` to start a new chain\n",
 				c.ID, c.Chain)
@@ -174,7 +206,7 @@ func (r report) write(out io.Writer) {
 			r.adviseMove(out, c)
 		}
 	}
-	if len(r.Clusters) == 0 {
+	if len(r.Clusters) == 0 && !r.oldChain {
 		fmt.Fprintf(out, "LATE: %s has no complete backup. Is `quorumctl backup run` running?\n", r.repo.Path(""))
 	}
 	if untried := r.names(func(c chainReport) bool { return c.Untried }); len(untried) > 0 {
@@ -192,13 +224,13 @@ func (r report) names(match func(chainReport) bool) (names []string) {
 	return names
 }
 
-// adviseMove is for a late cluster in a folder that also has a current one.
+// adviseMove is for a late or replaced cluster in a folder that also has a current one.
 func (r report) adviseMove(out io.Writer, late clusterReport) {
 	if slices.ContainsFunc(r.Clusters, func(other clusterReport) bool { return other.Current }) {
 		names := []string{"*-" + late.ID}
 		if slices.ContainsFunc(r.Chains, func(c chainReport) bool { return c.archived }) {
 			names = r.names(func(c chainReport) bool { return c.cluster == late.ID })
 		}
-		fmt.Fprintf(out, "      If a restore replaced this cluster, move its chains away: %s\n", moveCommand(r.repo, names))
+		fmt.Fprintf(out, "      If that cluster is gone, you can move its chains away: %s\n", moveCommand(r.repo, names))
 	}
 }

@@ -32,8 +32,9 @@ const runHelp = `Run a continuous backup: save a snapshot in a directory or an S
 written. A snapshot and the revisions that follow it form a chain.
 
 The command runs until it is stopped. If it loses the connection or cannot write the backup, it retries every
-10 seconds and resumes where it left off. It starts a new chain with a new snapshot once a day, and whenever the
-current chain cannot be continued. It then deletes the oldest chain if that chain ended more than --keep ago.
+10 seconds. After that, and after a restart, it continues the chain if the cluster has the same history. It starts a
+new chain with a new snapshot once a day, and whenever the current chain cannot be continued. It then deletes up to
+two chains that ended more than --keep ago.
 
 Changes to users, roles and the authentication setting are also saved. When the source is etcd, each such change
 requires a temporary snapshot, so the directory or --temp-dir needs space for one more snapshot. If authentication is
@@ -42,8 +43,8 @@ enabled, the command needs a user with the root role.
 Without --recipient, the backup contains every value in clear text. A directory is then at most two seconds behind,
 and if a second command is started on it, the second takes over and the first exits with code 5.
 
-With --recipient or a bucket, revisions are stored every --interval, and every start begins a new chain. A second
-command waits as a spare while the first one works.
+With --recipient or a bucket, revisions are stored every --interval, and a second command waits as a spare while the
+first one works. To continue an encrypted chain, the command needs the --history-key-file of the previous run.
 
 ` + location.BucketHelp
 
@@ -65,29 +66,30 @@ func (d *days) Set(text string) error {
 		*d = days(backup.Forever)
 		return nil
 	}
-	if n, ok := strings.CutSuffix(text, "d"); ok {
-		if count, err := strconv.ParseUint(n, 10, 16); err == nil {
-			*d = days(time.Duration(count) * 24 * time.Hour)
+	for unit, length := range map[string]uint64{"d": 1, "w": 7, "y": 365} {
+		n, ok := strings.CutSuffix(text, unit)
+		if count, err := strconv.ParseUint(n, 10, 16); ok && err == nil {
+			*d = days(time.Duration(min(count*length, 100_000)) * 24 * time.Hour) // a Duration ends at 106,751 days
 			return nil
 		}
 	}
 	parsed, err := time.ParseDuration(text)
 	if err != nil || parsed < 0 {
-		return errors.New("must be a duration such as 7d or 36h, or forever")
+		return errors.New("must be a duration such as 36h, 7d, 4w or 1y, or forever")
 	}
 	*d = days(parsed)
 	return nil
 }
 
 // Type is what a message says is allowed, after "a".
-func (d *days) Type() string { return "number of days or hours, such as 7d or 36h, or forever" }
+func (d *days) Type() string { return "duration such as 36h, 7d, 4w or 1y, or forever" }
 
 // runFlags are the flags of `backup run`.
 type runFlags struct {
-	to, metrics string
-	keep        days
-	interval    time.Duration
-	location    *location.Flags
+	to, metrics, historyKey string
+	keep                    days
+	interval                time.Duration
+	location                *location.Flags
 }
 
 func newRun(run *program.Run) *cobra.Command {
@@ -104,7 +106,9 @@ func newRun(run *program.Run) *cobra.Command {
 	cmd.Flags().Var(&f.keep, "keep", "retention period: keep chains that ended within this `time`, or \"forever\"")
 	cmd.Flags().DurationVar(&f.interval, "interval", backup.MaxInterval, "time between uploads to a bucket or an encrypted directory, 1s to 10s")
 	cmd.Flags().StringVar(&f.metrics, "listen-metrics", "", "serve Prometheus metrics at this `host:port`")
-	program.FromEnviron(cmd, "keep", "interval", "listen-metrics")
+	cmd.Flags().StringVar(&f.historyKey, "history-key-file", "", "`file` with the secret that lets a restart continue an encrypted chain; "+
+		"it is created if it does not exist (default: ~/.local/state/quorumctl/history.key)")
+	program.FromEnviron(cmd, "keep", "interval", "listen-metrics", "history-key-file")
 	f.location = location.WriteFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if f.to == "" || len(args) > 0 {
@@ -145,10 +149,16 @@ func (f runFlags) config(run *program.Run) (c backup.Config, err error) {
 	if err != nil {
 		return c, explain(err, f.to)
 	}
-	return backup.Config{
+	if keep := time.Duration(f.keep); keep < 24*time.Hour {
+		run.Warnf("--keep is %v: each new chain causes chains that ended longer ago to be deleted, so earlier days cannot be restored. "+
+			"For six months, write 180d; to delete nothing, write forever", keep)
+	}
+	c = backup.Config{
 		To: repo, Keep: time.Duration(f.keep), Recipients: access.Recipients, Interval: f.interval, TempDir: access.TempDir,
 		Stats: new(backup.Stats),
-	}, nil
+	}
+	c.HistoryKey, err = historyKey(run, f.historyKey, c)
+	return c, err
 }
 
 // follow runs the backup until a signal arrives.
@@ -175,19 +185,22 @@ func follow(run *program.Run, set connection.Settings, c backup.Config, to strin
 		return m, err
 	}
 	c.Trouble = func(err error) {
-		if source.IsDamage(err) {
+		reason := cmp.Or(location.Line(err), inWords(member.Load().(string), err))
+		switch snapshot, failed := errors.AsType[*backup.SnapshotError](err); {
+		case source.IsDamage(err):
 			run.Warnf("%v. Trying another member if there is one; this member is retried after 10 minutes", err)
-			return
+		case failed:
+			run.Warnf("a snapshot failed, and the next one begins in %v: %s", snapshot.Pause, reason)
+		case errors.Is(err, backup.ErrOtherCluster):
+			run.Warnf("%v, so this cluster is NOT backed up. Give each cluster its own --to", err)
+		default:
+			run.Warnf("the backup is paused and retries every 10 seconds: %s", reason)
 		}
-		run.Warnf("the backup is paused and retries every 10 seconds: %s", cmp.Or(location.Line(err), inWords(member.Load().(string), err)))
 	}
 	if err := backup.Run(stop.Ctx, c); err != nil {
 		return explain(err, to)
 	}
-	if len(c.Recipients.Names) > 0 {
-		to += " --recipient ..."
-	}
-	c.Report("Stopped. To resume: quorumctl backup run --to %s", to)
+	c.Report("Stopped. To resume, run the same command again")
 	return nil
 }
 

@@ -16,8 +16,8 @@ const exitLate = 1
 const statusHelp = `Verify a continuous backup and list what can be restored from it. The command does not contact the cluster.
 
 It runs a trial restore that reads all files and changes nothing, so it takes as long as reading the whole backup.
-With --quick it only reads the time up to which the backup is complete, which shows whether the backup is still
-running.
+With --quick it only checks that the backup is up to date, and that the files of the newest chain exist. To verify
+a single chain, name its directory or URL.
 
 For an encrypted backup, the trial restore needs --identity. Without it, the command verifies that no object is
 missing or changed, but not that anybody has the secret key.
@@ -25,9 +25,10 @@ missing or changed, but not that anybody has the secret key.
 A GAP line is a period that a restore with --time cannot resolve. An INCOMPLETE line means that changes to users and
 roles are missing.
 
-The exit code is 0 if the backup contains everything that was written until a minute ago. It is 1 if the backup of
-any cluster in the directory is further behind, if the backup has lost its permission, or if its source has lost
-history (CONFLICT). It is 2 if the backup cannot be read, or if --identity does not match its newest chain.
+The exit code is 0 if the backup contains everything that was written until a minute ago. It is 1 if the newest chain
+of a cluster is further behind or damaged (LATE), if its source has lost history (CONFLICT), or if a chain is dated in
+the future (FUTURE). A cluster that another one has replaced is not late. The exit code is 2 if the newest chain cannot
+be read, or if --identity does not match it.
 
 ` + location.BucketHelp
 
@@ -55,11 +56,15 @@ func newStatus(run *program.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		repo, err := access.Repository(args[0])
+		parent, named, err := location.SplitChain(args[0])
 		if err != nil {
 			return explainUnread(args[0], err)
 		}
-		r, err := examination{run, repo, access, quick}.report()
+		repo, err := access.Repository(parent)
+		if err != nil {
+			return explainUnread(args[0], err)
+		}
+		r, err := examination{run, repo, access, quick, named}.report()
 		if err != nil {
 			return explainUnread(args[0], err)
 		}

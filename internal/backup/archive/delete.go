@@ -10,10 +10,13 @@ import (
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
-// Delete removes a chain. The manifest goes first, so that the rest of an interrupted deletion is not taken for a corrupt backup.
+// Delete removes a chain of either layout. What makes the chain restorable goes first, so that the rest of an interrupted deletion is not
+// taken for a corrupt backup.
 func Delete(ctx context.Context, store objstore.Store, c chain.Chain) error {
-	if err := store.Delete(ctx, manifestName(c)); err != nil {
-		return err
+	for _, name := range []string{manifestName(c), baseName(c, false)} {
+		if err := store.Delete(ctx, name); err != nil {
+			return err
+		}
 	}
 	entries, err := store.List(ctx, c.Name)
 	if err != nil {

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -16,7 +17,7 @@ import (
 )
 
 const (
-	version = 1
+	version = 2
 	// maxManifest is far above the size of a manifest with maxGaps gaps.
 	maxManifest = 4 << 20
 	maxGaps     = 100
@@ -27,6 +28,7 @@ type Manifest struct {
 	Version    int      `json:"version"`
 	Chain      string   `json:"chain"`
 	Lineage    string   `json:"lineage,omitempty"`    // see [chain.LineageName]
+	Origin     string   `json:"origin,omitempty"`     // see [OriginName]
 	Recipients []string `json:"recipients,omitempty"` // none if the chain is not encrypted
 
 	// The chain has everything that was written until Time, when the source had this revision and these users.
@@ -45,8 +47,12 @@ type Manifest struct {
 	Gaps    []Gap     `json:"gaps,omitempty"`   // the newest maxGaps
 	Lockout time.Time `json:"lockout,omitzero"` // see [chain.Journal.Lockout]
 
-	// Stopped means that the writer has ended, so another run need not wait for it.
-	Stopped bool `json:"stopped,omitempty"`
+	// These let another run continue the chain after LastSegment. Version 1 has only Stopped.
+	Tail      Fingerprint `json:"tail"`              // of the newest revision
+	SavedAuth uint64      `json:"saved_auth"`        // the highest auth revision whose users are stored
+	Writer    string      `json:"writer"`            // sorts after the names of all earlier writers of the chain
+	Updated   time.Time   `json:"updated"`           // when the manifest was written
+	Stopped   bool        `json:"stopped,omitempty"` // the writer has ended, so another run need not wait for it
 }
 
 // Base describes the snapshot of a chain.
@@ -77,6 +83,11 @@ func (m *Manifest) Check() chain.Check {
 	}
 }
 
+func (m *Manifest) setCheck(c chain.Check) {
+	m.Revision, m.Time, m.Answered = c.Revision, inMillis(c.Asked), inMillis(c.Answered)
+	m.AuthRevision, m.AuthEnabled = c.Auth.Revision, c.Auth.Enabled
+}
+
 func (m *Manifest) encode() ([]byte, error) {
 	line, err := json.Marshal(m)
 	return fmt.Appendf(nil, "%s\n%x\n", line, sha256.Sum256(line)), err
@@ -86,6 +97,11 @@ func (m *Manifest) encode() ([]byte, error) {
 // there and cannot be used.
 func ReadManifest(ctx context.Context, store objstore.Store, c chain.Chain) (*Manifest, error) {
 	content, _, err := store.Open(ctx, manifestName(c))
+	if errors.Is(err, objstore.ErrDenied) { // some servers respond so for a missing object
+		if entries, listErr := store.List(ctx, c.Name); listErr == nil && sizeOf(entries, chain.CompleteName) < 0 {
+			return nil, nil
+		}
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -114,6 +130,7 @@ func decodeManifest(data []byte, c chain.Chain) (*Manifest, error) {
 	if _, ok := parseSegment(m.LastSegment); err != nil || !ok || m.Chain != c.Name {
 		return nil, changed(chain.CompleteName)
 	}
+	m.Updated = cmp.Or(m.Updated, m.Time)
 	return m, nil
 }
 

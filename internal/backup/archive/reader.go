@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -18,8 +17,12 @@ import (
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
-// parallelRequests is the number of segments that are downloaded or deleted at a time.
-const parallelRequests = 8
+const (
+	// parallelRequests is the number of segments that are downloaded or deleted at a time.
+	parallelRequests = 8
+	// aheadBytes bounds the segments that are downloaded before they are needed.
+	aheadBytes = 4 << 20
+)
 
 // Reader reads a chain that has a manifest.
 type Reader struct {
@@ -103,18 +106,20 @@ func (r Reader) readBase(ctx context.Context, consume func(io.Reader) error) err
 
 // readSegments calls visit with each segment until one is missing or changed.
 func (r Reader) readSegments(ctx context.Context, visit func(segmentID, []byte) error) error {
-	ids, err := r.listSegments(ctx)
+	entries, err := r.Store.List(ctx, r.Chain.Name)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	promised, _ := parseSegment(r.Manifest.LastSegment)
-	previous := beforeFirst(r.Chain)
+	ids, previous := branch(entries, promised), beforeFirst(r.Chain)
 	var ahead []<-chan download
 	for i, id := range ids {
-		for len(ahead) < min(parallelRequests, len(ids)-i) {
-			ahead = append(ahead, r.download(ctx, ids[i+len(ahead)].name))
+		for n, bytes := 0, -id.size; n < min(parallelRequests, len(ids)-i); n++ {
+			if bytes += ids[i+n].size; n == len(ahead) && bytes <= aheadBytes {
+				ahead = append(ahead, r.download(ctx, ids[i+n].name))
+			}
 		}
 		got := <-ahead[0]
 		ahead = slices.Delete(ahead, 0, 1)
@@ -123,7 +128,7 @@ func (r Reader) readSegments(ctx context.Context, visit func(segmentID, []byte) 
 			return missingSegment(previous.number + 1)
 		case got.err != nil:
 			return got.err
-		case id != previous.next(id.revision, got.stored, r.Manifest.Encrypted()), id.number == promised.number && id != promised:
+		case id.hash != previous.hashNext(id.revision, got.stored), id.number == promised.number && id.name != promised.name:
 			return changed(id.name)
 		}
 		if err := visit(id, got.stored); err != nil {
@@ -138,17 +143,6 @@ func (r Reader) readSegments(ctx context.Context, visit func(segmentID, []byte) 
 }
 
 func missingSegment(number int) error { return missing(fmt.Sprintf("segment %08d", number)) }
-
-func (r Reader) listSegments(ctx context.Context) (ids []segmentID, err error) {
-	entries, err := r.Store.List(ctx, r.Chain.Name)
-	for _, e := range entries {
-		if id, ok := parseSegment(e.Name); ok && !e.IsDir {
-			ids = append(ids, id)
-		}
-	}
-	slices.SortStableFunc(ids, func(a, b segmentID) int { return cmp.Compare(a.number, b.number) })
-	return ids, err
-}
 
 type download struct {
 	stored []byte

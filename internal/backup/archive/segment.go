@@ -3,12 +3,20 @@ package archive
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"io"
+
+	"github.com/klauspost/compress/zstd"
 
 	"github.com/quorumkv/quorumkv/internal/backup/encryption"
 )
 
-const segmentMagic = "QKVSEGM1"
+const (
+	uncompressedMagic = "QKVSEGM1"
+	segmentMagic      = "QKVSEGM2"
+	// SegmentBytes is the size at which a segment should be stored, and after which a plain chain begins a new file.
+	SegmentBytes = 16 << 20
+)
 
 // segment is the content of a segment: encoded records of package chain.
 type segment struct{ journal, revisions []byte }
@@ -17,24 +25,35 @@ func (s segment) size() int { return len(s.journal) + len(s.revisions) }
 
 // encode returns the bytes to store.
 func (s segment) encode(to encryption.Recipients) ([]byte, error) {
-	stored := bytes.NewBuffer(make([]byte, 0, s.size()+s.size()/1000+4096))
-	w, err := to.Encrypt(stored)
+	compressor, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20), zstd.WithLowerEncoderMem(true))
 	if err != nil {
 		return nil, err
 	}
-	head := binary.LittleEndian.AppendUint32([]byte(segmentMagic), uint32(len(s.journal)))
-	for _, part := range [][]byte{head, s.journal, s.revisions} {
-		if _, err := w.Write(part); err != nil {
-			return nil, err
-		}
+	head := append(binary.LittleEndian.AppendUint32(nil, uint32(len(s.journal))), s.journal...)
+	compressed := compressor.EncodeAll(s.revisions, compressor.EncodeAll(head, []byte(segmentMagic)))
+	var stored bytes.Buffer
+	w, err := to.Encrypt(&stored)
+	if err != nil {
+		return nil, err
 	}
-	err = w.Close()
+	_, err = w.Write(compressed)
+	err = errors.Join(err, w.Close())
 	return stored.Bytes(), err
 }
 
 // decodeSegment splits the clear text of a segment.
 func decodeSegment(data []byte) (s segment, ok bool) {
-	data, ok = bytes.CutPrefix(data, []byte(segmentMagic))
+	if data, ok = bytes.CutPrefix(data, []byte(segmentMagic)); ok {
+		// The limit leaves room for the largest revision that gRPC carries.
+		decompressor, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(4<<30))
+		if err == nil {
+			defer decompressor.Close()
+			data, err = decompressor.DecodeAll(data, nil)
+		}
+		ok = err == nil
+	} else {
+		data, ok = bytes.CutPrefix(data, []byte(uncompressedMagic))
+	}
 	if !ok || len(data) < 4 {
 		return s, false
 	}

@@ -2,81 +2,160 @@ package archive
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"path"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/quorumkv/quorumkv/internal/backup/encryption"
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/storage/chain"
+	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
-// Writer writes one chain. It buffers records in memory until Flush. A failed upload loses nothing: the next call sends the same bytes
-// under the same name. A Writer is safe for concurrent use.
-type Writer struct {
-	store      objstore.Store
-	chain      chain.Chain
-	recipients encryption.Recipients
+// ErrTakenOver means that another run writes to the same backup.
+var ErrTakenOver = errors.New("another run has taken over this backup")
 
-	uploading sync.Mutex // allows one upload at a time, and guards the next two fields
-	last      segmentID  // the newest segment that was encoded
-	unsent    []byte     // that segment, until it is stored
+// Destination is where and how chains are written.
+type Destination struct {
+	Store      objstore.Store
+	Plain      bool // Store is a directory, and gets plain chains
+	Recipients encryption.Recipients
+	Key        HistoryKey // for encrypted chains
+	TempDir    string     // for the clear-text snapshots of archived chains
+}
+
+// layout stores the parts of one chain: as objects, or in the files of a plain chain.
+type layout interface {
+	// tempFile returns the path of a temporary file that no other chain uses.
+	tempFile(name string) string
+	// putBase stores the snapshot, and returns a local file that has it in clear text.
+	putBase(ctx context.Context, stream snapfile.Stream, o snapfile.Options) (file string, b Base, err error)
+	// putSegment stores the segment that follows the one named previous. After an error, it can be called again.
+	putSegment(ctx context.Context, s segment, previous string, revision int64) (name string, bytes int, err error)
+	putManifest(ctx context.Context, m *Manifest) error
+	// isTakenOver reports whether a later writer has continued the chain.
+	isTakenOver(ctx context.Context, m *Manifest) bool
+}
+
+// Writer writes one chain. It buffers records in memory until Flush, and a failed Flush loses nothing. Only one goroutine at a time may
+// call Flush, Mark and Publish. The other methods are safe for concurrent use.
+type Writer struct {
+	chain.Chain
+	to     Destination
+	layout layout
+	unsent *sealed
 
 	mu       sync.Mutex // guards all below
 	buffer   segment
-	hasNews  bool        // the buffer has more than checks that found the source unchanged
-	revision int64       // the newest that was added
-	check    chain.Check // the newest that was added
-	auth     chain.Auth  // the newest that was added
-	manifest Manifest
+	hasNews  bool            // the buffer has more than checks that found the source unchanged
+	tail     Fingerprint     // of the newest revision that was added
+	events   []*mvccpb.Event // of that revision, until its MAC is needed
+	check    chain.Check     // the newest that the source has answered
+	auth     chain.Auth      // the newest that this writer has added
+	seenAuth uint64          // the highest auth revision of a check
+	haveAuth uint64          // the highest auth revision whose users were added
+	manifest Manifest        // describes only segments that are stored
 }
 
-// NewWriter begins a chain whose first record will follow revision. It stores nothing yet.
-func NewWriter(store objstore.Store, c chain.Chain, lineage string, to encryption.Recipients, revision int64) *Writer {
-	return &Writer{
-		store: store, chain: c, recipients: to, last: beforeFirst(c), revision: revision,
-		manifest: Manifest{Version: version, Chain: c.Name, Lineage: lineage, Recipients: to.Names},
+// sealed is a segment with the state of the chain at its end.
+type sealed struct {
+	segment
+	tail      Fingerprint
+	savedAuth uint64
+}
+
+// Create begins a chain whose first record will follow revision. c must be later than the other chains of its cluster.
+func (d Destination) Create(c chain.Chain, lineage, origin string, revision int64) *Writer {
+	return d.newWriter(c, Manifest{
+		Version: version, Chain: c.Name, Lineage: lineage, Origin: origin, Recipients: d.Recipients.Names, Tail: Fingerprint{Revision: revision},
+	})
+}
+
+// Continue returns a writer that goes on where a manifest ends. It stores nothing yet.
+func (d Destination) Continue(c chain.Chain, m Manifest) *Writer {
+	w := d.newWriter(c, m)
+	// The journal lacks this check if the source was idle, and a gap would then seem to begin earlier.
+	w.check = m.Check()
+	w.buffer.journal, _ = w.check.Append(nil) // a check has a fixed size
+	return w
+}
+
+func (d Destination) newWriter(c chain.Chain, m Manifest) *Writer {
+	var generation int
+	_, _ = fmt.Sscanf(m.Writer, "%d", &generation) // a new chain has none
+	m.Writer, m.Stopped = fmt.Sprintf("%09d-%.8s", generation+1, rand.Text()), false
+	if !m.Encrypted() {
+		d.Key = nil
 	}
+	w := &Writer{Chain: c, to: d, layout: objects{d, c}, tail: m.Tail, haveAuth: m.SavedAuth, manifest: m}
+	if _, archived := ParseChain(c.Name); !archived {
+		w.layout = &files{store: d.Store, chain: c, number: fileNumber(m.LastSegment)}
+	}
+	return w
 }
 
-// SaveBase receives the snapshot into tempFile, verifies it and stores it. The caller deletes tempFile.
-func (w *Writer) SaveBase(ctx context.Context, stream snapfile.Stream, tempFile string, o snapfile.Options) (revision int64, err error) {
-	hash := sha256.New()
-	var size int64
-	saved, err := snapfile.Upload(ctx, func() (snapfile.Stream, error) { return stream, nil }, tempFile, snapfile.Object{
-		Store: w.store, Name: baseName(w.chain, len(w.recipients.Names) > 0), Recipients: w.recipients,
-		Sent: func(stored []byte) { hash.Write(stored); size += int64(len(stored)) },
-	}, o)
+// TempFile returns the path of a temporary file that no other chain uses.
+func (w *Writer) TempFile(name string) string { return w.layout.tempFile(name) }
+
+// SaveBase receives the snapshot, verifies it and stores it.
+func (w *Writer) SaveBase(ctx context.Context, stream snapfile.Stream, o snapfile.Options) error {
+	file, base, err := w.layout.putBase(ctx, stream, o)
+	if !w.to.Plain {
+		defer os.Remove(file)
+	}
 	if err != nil {
-		return 0, err
+		return err
+	}
+	revision, events, err := convert.Newest(file)
+	if err == nil {
+		err = w.addBaseAuth(file)
+	}
+	if err != nil {
+		return err
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.manifest.Base = Base{Revision: saved.Revision, Size: size, SHA256: hex.EncodeToString(hash.Sum(nil))}
-	w.manifest.Bytes += size
-	return saved.Revision, nil
+	if revision > w.tail.Revision || revision == w.tail.Revision && w.events == nil && w.tail.MAC == "" {
+		w.tail, w.events = Fingerprint{Revision: revision}, events
+	}
+	w.manifest.Base = base
+	w.manifest.Bytes += base.Size
+	return nil
+}
+
+func (w *Writer) addBaseAuth(file string) error {
+	users, revision, err := convert.ReadAuth(file)
+	if err != nil {
+		return err
+	}
+	return w.AddAuth(w.Began, users, revision)
 }
 
 // AddRevision buffers a revision and the leases that precede it.
 func (w *Writer) AddRevision(records ...chain.Record) (err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	buffer, revision := w.buffer.revisions, w.revision
+	buffer := w.buffer.revisions
 	for _, r := range records {
 		if buffer, err = r.Append(buffer); err != nil {
 			return err
 		}
-		revision = max(revision, r.Number())
 	}
-	w.buffer.revisions, w.revision, w.hasNews = buffer, revision, true
+	if r := records[len(records)-1]; r.Number() > w.tail.Revision { // the snapshot may be further
+		w.tail, w.events = Fingerprint{Revision: r.Number()}, r.Revision.GetEvents()
+	}
+	w.buffer.revisions, w.hasNews = buffer, true
 	return nil
 }
 
-// AddCheck buffers a check of the source. Checks of an idle source cause no segment; they wait for the next one.
+// AddCheck buffers a check of the source. Checks of an idle source cause no object; they wait for the next one.
 func (w *Writer) AddCheck(c chain.Check) (err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -86,11 +165,11 @@ func (w *Writer) AddCheck(c chain.Check) (err error) {
 		gaps := append(w.manifest.Gaps, Gap{inMillis(g.From), inMillis(g.To), g.First, g.Last})
 		w.manifest.Gaps = gaps[max(0, len(gaps)-maxGaps):]
 	}
-	w.hasNews = w.hasNews || c.Revision != w.check.Revision || c.Auth != w.check.Auth || c.Denied
+	w.hasNews = w.hasNews || w.to.Plain || c.Revision != w.check.Revision || c.Auth != w.check.Auth || c.Denied || c.Resumed
 	if !c.Denied {
 		w.check = c
 	}
-	w.manifest.Lockout = time.Time{}
+	w.seenAuth, w.manifest.Lockout = max(w.seenAuth, c.Auth.Revision), time.Time{}
 	w.buffer.journal, err = c.Append(w.buffer.journal)
 	return err
 }
@@ -103,7 +182,7 @@ func (w *Writer) AddAuth(at time.Time, a chain.Auth, snapshot int64) (err error)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.buffer.journal, err = chain.AppendAuth(w.buffer.journal, at, w.auth, a, snapshot); err == nil {
-		w.auth, w.hasNews = a, true
+		w.auth, w.haveAuth, w.hasNews = a, max(w.haveAuth, a.Revision), true
 	}
 	return err
 }
@@ -117,93 +196,111 @@ func (w *Writer) AddLockout(at time.Time) (err error) {
 	return err
 }
 
-// LastCheck returns the newest check that the source has answered.
-func (w *Writer) LastCheck() chain.Check {
+// Manifest describes what is stored. Its mark is zero before the first [Writer.Mark], and its Base until the snapshot is stored.
+func (w *Writer) Manifest() *Manifest {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.check
+	m := w.manifest
+	m.Gaps = slices.DeleteFunc(slices.Clone(m.Gaps), func(g Gap) bool { return g.Last < m.Base.Revision })
+	return &m
 }
 
-// Buffered returns the number of bytes that the next segment would have.
-func (w *Writer) Buffered() int {
+// End returns the fingerprint of the newest revision, and the newest check that the source has answered. Both may still be buffered.
+func (w *Writer) End() (Fingerprint, chain.Check) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.buffer.size()
+	return w.fingerprint(), w.check
+}
+
+func (w *Writer) fingerprint() Fingerprint {
+	if w.events != nil {
+		w.tail, w.events = w.to.Key.Fingerprint(w.tail.Revision, w.events), nil
+	}
+	return w.tail
+}
+
+// Has reports whether everything was added that the source had at a check. Enabling authentication changes no user, so the check that
+// saw it is enough.
+func (w *Writer) Has(c chain.Check) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return c.Revision != 0 && w.manifest.Base.Revision != 0 && w.tail.Revision >= c.Revision && w.haveAuth >= c.Auth.Revision
+}
+
+// LacksAuth reports whether a check has seen users that were not added yet.
+func (w *Writer) LacksAuth() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.seenAuth > w.haveAuth
+}
+
+// IsFull reports whether the buffer should be stored before more is added.
+func (w *Writer) IsFull() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.buffer.size() >= SegmentBytes
 }
 
 // Flush stores the buffered records.
 func (w *Writer) Flush(ctx context.Context) error {
-	w.uploading.Lock()
-	defer w.uploading.Unlock()
-	return w.flush(ctx)
-}
-
-func (w *Writer) flush(ctx context.Context) error {
 	if err := w.send(ctx); err != nil {
 		return err
 	}
-	if err := w.seal(); err != nil {
-		return err
+	w.mu.Lock()
+	if w.hasNews {
+		w.unsent, w.buffer, w.hasNews = &sealed{w.buffer, w.fingerprint(), w.haveAuth}, segment{}, false
 	}
+	w.mu.Unlock()
 	return w.send(ctx)
 }
 
-// seal turns the buffer into the next segment.
-func (w *Writer) seal() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.hasNews {
+func (w *Writer) send(ctx context.Context) error {
+	s := w.unsent
+	if s == nil {
 		return nil
 	}
-	stored, err := w.buffer.encode(w.recipients)
+	name, bytes, err := w.layout.putSegment(ctx, s.segment, w.Manifest().LastSegment, s.tail.Revision)
 	if err != nil {
 		return err
 	}
-	w.last, w.unsent = w.last.next(w.revision, stored, w.manifest.Encrypted()), stored
-	w.buffer, w.hasNews = segment{}, false
-	w.manifest.LastSegment = w.last.name
-	w.manifest.Bytes += int64(len(stored))
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.unsent, w.manifest.LastSegment, w.manifest.Tail, w.manifest.SavedAuth = nil, name, s.tail, s.savedAuth
+	w.manifest.Bytes += int64(bytes)
 	return nil
 }
 
-func (w *Writer) send(ctx context.Context) error {
-	if w.unsent == nil {
-		return nil
+// Mark is Publish with a manifest which says that the chain is complete up to a check, for which [Writer.Has] must hold.
+func (w *Writer) Mark(ctx context.Context, now time.Time, c chain.Check) error {
+	return w.publish(ctx, now, false, c)
+}
+
+// Publish stores the buffered records of a chain that has a mark, and then the manifest. stopped says that no more will follow.
+func (w *Writer) Publish(ctx context.Context, now time.Time, stopped bool) error {
+	return w.publish(ctx, now, stopped, w.Manifest().Check())
+}
+
+func (w *Writer) publish(ctx context.Context, now time.Time, stopped bool, c chain.Check) error {
+	if err := w.Flush(ctx); err != nil {
+		return err
 	}
-	err := objstore.Put(ctx, w.store, path.Join(w.chain.Name, w.last.name), w.unsent)
-	if err == nil {
-		w.unsent = nil
+	if w.IsTakenOver(ctx) {
+		return ErrTakenOver
 	}
-	return err
-}
-
-// Complete stores the buffered records, and then a manifest which says that the chain is complete up to a check. The snapshot must be
-// saved, and the check and everything before it must have been added.
-func (w *Writer) Complete(ctx context.Context, c chain.Check) error {
-	return w.publish(ctx, func(m *Manifest) {
-		m.Revision, m.Time, m.Answered = c.Revision, inMillis(c.Asked), inMillis(c.Answered)
-		m.AuthRevision, m.AuthEnabled = c.Auth.Revision, c.Auth.Enabled
-	})
-}
-
-// Stop stores the buffered records of a complete chain, and notes in the manifest that no more will follow.
-func (w *Writer) Stop(ctx context.Context) error {
-	return w.publish(ctx, func(m *Manifest) { m.Stopped = true })
-}
-
-func (w *Writer) publish(ctx context.Context, update func(*Manifest)) error {
-	w.uploading.Lock()
-	defer w.uploading.Unlock()
-	if err := w.flush(ctx); err != nil {
+	m := w.Manifest()
+	m.setCheck(c)
+	m.Updated, m.Stopped = inMillis(now), stopped
+	if err := w.layout.putManifest(ctx, m); err != nil {
 		return err
 	}
 	w.mu.Lock()
-	update(&w.manifest)
-	w.manifest.Gaps = slices.DeleteFunc(w.manifest.Gaps, func(g Gap) bool { return g.Last < w.manifest.Base.Revision })
-	content, err := w.manifest.encode()
-	w.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	return objstore.Put(ctx, w.store, manifestName(w.chain), content)
+	defer w.mu.Unlock()
+	w.manifest.setCheck(c)
+	return nil
+}
+
+// IsTakenOver reports whether a later writer has continued the chain.
+func (w *Writer) IsTakenOver(ctx context.Context) bool {
+	m := w.Manifest()
+	return m.Revision != 0 && w.layout.isTakenOver(ctx, m)
 }

@@ -28,9 +28,9 @@ var backupBugs = []Bug{
 		Name: "backup-other-history",
 		What: "A continuous backup goes on although its source was restored from an older state: it has revisions of two histories.",
 		Edits: []mutant.Edit{{
-			File: "internal/backup/keeper.go",
-			Old:  "	case there.Number != last.Number, !slices.EqualFunc(there.Events, last.Events, sameEvent):\n",
-			New:  "	case there.Number != last.Number, !slices.EqualFunc(there.Events, there.Events, sameEvent):\n",
+			File: "internal/backup/history.go",
+			Old:  "	case key.Fingerprint(there.Number, there.Events) != tail:\n",
+			New:  "	case key.Fingerprint(there.Number, there.Events).Revision != tail.Revision:\n",
 		}},
 		Test: &mutant.Test{Package: "internal/backup", Run: "TestNewChain"},
 	},
@@ -59,12 +59,8 @@ var backupBugs = []Bug{
 		What: "The manifest is uploaded before the segment that it covers: after a crash, the status promises revisions that are not stored.",
 		Edits: []mutant.Edit{{
 			File: "internal/backup/archive/writer.go",
-			Old:  "	if err := w.flush(ctx); err != nil {\n		return err\n	}\n	w.mu.Lock()\n",
-			New:  "	if err := errors.Join(w.send(ctx), w.seal()); err != nil {\n		return err\n	}\n	defer w.send(ctx)\n	w.mu.Lock()\n",
-		}, {
-			File: "internal/backup/archive/writer.go",
-			Old:  "	\"path\"\n",
-			New:  "	\"errors\"\n	\"path\"\n",
+			Old:  "	if err := w.Flush(ctx); err != nil {\n		return err\n	}\n	if w.IsTakenOver(ctx) {\n",
+			New:  "	defer w.Flush(ctx)\n	if w.IsTakenOver(ctx) {\n",
 		}},
 		Test: &mutant.Test{Package: "internal/backup", Run: "TestEveryStateOfABucket"},
 	},
@@ -86,7 +82,7 @@ var backupBugs = []Bug{
 		Name: "backup-retention-deletes-one",
 		What: "Retention deletes one expired chain for each new one: the chains that restarts have added are never deleted.",
 		Edits: []mutant.Edit{{
-			File: "internal/backup/archivedestination.go",
+			File: "internal/backup/retention.go",
 			Old:  "	retiredPerChain = 2\n",
 			New:  "	retiredPerChain = 1\n",
 		}},

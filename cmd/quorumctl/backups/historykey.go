@@ -1,0 +1,63 @@
+package backups
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/internal/sys/atomicfile"
+)
+
+const minHistoryKey = 16
+
+// historyKey returns the key in the named file, or else in the default one. The backup also works without a default file.
+func historyKey(run *program.Run, named string, c backup.Config) ([]byte, error) {
+	home := run.Getenv("HOME")
+	if u, err := user.Current(); err == nil {
+		home = cmp.Or(home, u.HomeDir)
+	}
+	state := cmp.Or(run.Getenv("XDG_STATE_HOME"), filepath.Join(home, ".local", "state"))
+	encrypts := len(c.Recipients.Names) > 0
+	key, err := loadKey(cmp.Or(named, filepath.Join(state, "quorumctl", "history.key")), c.To.Dir, encrypts)
+	switch {
+	case err == nil || !encrypts: // the key then only serves to recognise an earlier, encrypted chain
+	case named != "":
+		return nil, exit.Errorf(exit.BadArgs, "--history-key-file: %w", err).
+			Hint("specify a file outside the backup; it is created with a random key if it does not exist")
+	default:
+		run.Warnf("no history key: %v. Each restart will begin a new chain, and retention will keep the chain before it. "+
+			"Set --history-key-file to a file that survives restarts", err)
+	}
+	return key, nil
+}
+
+// loadKey reads a key that is not below the directory destination.
+func loadKey(path, destination string, create bool) ([]byte, error) {
+	file, _ := filepath.Abs(path) // if that fails, so does the read
+	dir, _ := filepath.Abs(destination)
+	if below, err := filepath.Rel(dir, file); destination != "" && err == nil && filepath.IsLocal(below) {
+		return nil, fmt.Errorf("%s is inside the backup directory", path)
+	}
+	key, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) && create {
+		if key, err = []byte(rand.Text()+"\n"), os.MkdirAll(filepath.Dir(path), 0o700); err == nil {
+			err = atomicfile.Write(path, key, atomicfile.Options{Mode: 0o600, Sync: true})
+		}
+	}
+	if key = bytes.TrimSpace(key); err == nil && len(key) < minHistoryKey {
+		err = fmt.Errorf("%s has fewer than %d characters", path, minHistoryKey)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return key, nil
+}

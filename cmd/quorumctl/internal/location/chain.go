@@ -1,0 +1,34 @@
+package location
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/quorumkv/quorumkv/internal/backup/archive"
+	"github.com/quorumkv/quorumkv/internal/backup/objstore"
+	"github.com/quorumkv/quorumkv/storage/chain"
+)
+
+// SplitChain returns the repository and the chain if name is the directory of one chain, and otherwise name and nil.
+func SplitChain(name string) (repository string, named *chain.Chain, err error) {
+	if objstore.IsURL(name) {
+		url := strings.TrimRight(name, "/")
+		slash := strings.LastIndex(url, "/")
+		if c, ok := archive.ParseChain(url[slash+1:]); ok && HasKey(url) {
+			return url[:slash], &c, nil
+		}
+		return name, nil, nil
+	}
+	full, err := filepath.Abs(name)
+	c, ok := archive.ParseChain(filepath.Base(full))
+	required := full
+	if !ok {
+		c, ok = chain.Parse(filepath.Base(full))
+		required = filepath.Join(full, chain.BaseName)
+	}
+	if _, missing := os.Lstat(required); ok && missing == nil {
+		return filepath.Dir(full), &c, err
+	}
+	return name, nil, err
+}

@@ -1,0 +1,82 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorumkv/quorumkv/internal/backup/archive"
+	"github.com/quorumkv/quorumkv/internal/backup/source"
+	"github.com/quorumkv/quorumkv/storage/chain"
+)
+
+var (
+	// errUnfit means that a chain cannot go on. Unless the error also matches one of the next two, the source has the chain's history.
+	errUnfit = errors.New("the chain cannot be continued")
+	// errDiverged means that the source lacks history that the chain has.
+	errDiverged = errors.New("the source was restored, or lost its data")
+	// errUnproven means that the source may or may not have the chain's history.
+	errUnproven = errors.New("the source may have another history")
+)
+
+func unfit(reason error) error { return fmt.Errorf("%w: %w", errUnfit, reason) }
+
+func diverged(format string, args ...any) error {
+	return unfit(fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), errDiverged))
+}
+
+func unproven(format string, args ...any) error {
+	return unfit(fmt.Errorf("%s, so %w", fmt.Sprintf(format, args...), errUnproven))
+}
+
+// recognise proves that a source has the history of a chain, which ends with the revision tail and whose last check is seen. It returns
+// the watch of the later revisions, which ends with ctx. cancel must end ctx.
+func recognise(ctx context.Context, cancel func(), src Source, key archive.HistoryKey, c chain.Chain, tail archive.Fingerprint,
+	seen chain.Check) (source.Next, error) {
+	at, err := src.Newest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	key, hasKey := key.For(tail)
+	reached := max(tail.Revision, seen.Revision)
+	switch auth, err := src.AuthVersion(ctx); {
+	case err != nil:
+		return nil, err
+	case at.ClusterID != c.ClusterID:
+		return nil, diverged("the source is now cluster %x", at.ClusterID)
+	case at.Revision < reached:
+		return nil, diverged("the source is at revision %d, but had already reached revision %d", at.Revision, reached)
+	case auth.Revision != 0 && auth.Compare(seen.Auth) < 0:
+		return nil, diverged("the source has older users than the backup")
+	case tail.Revision == 1: // every history begins so
+		return src.Follow(ctx, 2, false)
+	case tail.MAC == "":
+		return nil, unproven("%s has no fingerprint of its last revision", c.Name)
+	case !hasKey:
+		return nil, unproven("%s was written with another history key (--history-key-file)", c.Name)
+	}
+	var late atomic.Bool
+	timer := time.AfterFunc(patience, func() {
+		late.Store(true)
+		cancel()
+	})
+	defer timer.Stop()
+	next, err := src.Follow(ctx, tail.Revision, false)
+	var there source.Revision
+	if err == nil {
+		there, err = next()
+	}
+	switch {
+	case late.Load():
+		return nil, unproven("the source did not return revision %d in time", tail.Revision)
+	case errors.Is(err, source.ErrCompacted):
+		return nil, unproven("revision %d is compacted", tail.Revision)
+	case err != nil:
+		return nil, err
+	case key.Fingerprint(there.Number, there.Events) != tail:
+		return nil, diverged("revision %d differs between the source and the backup", tail.Revision)
+	}
+	return next, nil
+}
