@@ -105,7 +105,7 @@ func takeOver(t testing.TB, f etcddir.Files) error {
 
 // isRefusal reports whether an error has one of the package's reasons, and advice.
 func isRefusal(err error) bool {
-	for _, reason := range []error{etcddir.ErrCorrupt, etcddir.ErrVersion, etcddir.ErrMembership, etcddir.ErrReplay} {
+	for _, reason := range []error{etcddir.ErrCorrupt, etcddir.ErrVersion, etcddir.ErrMembership, etcddir.ErrReplay, etcddir.ErrV2Keys} {
 		if errors.Is(err, reason) {
 			return strings.Contains(err.Error(), "\n")
 		}

@@ -173,14 +173,14 @@ func (a *attempt) step(replies []reply) (err error) {
 	if err != nil {
 		return waiting{error: err}
 	}
-	own := reply{peer: a.offer.voter(a.offer.MemberID), Status: a.status()}
-	if err := cmp.Or(checkOffers(a.offer, offers), checkContent(append([]reply{own}, replies...))); err != nil {
+	if err := checkOffers(a.offer, offers); err != nil {
 		return waiting{error: err, conflict: true}
 	}
 	if winner := winnerOf(offers).MemberID; winner != a.offer.MemberID {
 		return a.waitFor(winner, offers, replies)
 	}
-	if err := checkHistory(a.offer, offers, a.source.has); err != nil {
+	own := reply{peer: a.offer.voter(a.offer.MemberID), Status: a.status()}
+	if err := cmp.Or(checkHistory(a.offer, offers, a.source.has), checkContent(append([]reply{own}, replies...))); err != nil {
 		a.refusal = err.Error()
 		return waiting{error: err, conflict: true}
 	}

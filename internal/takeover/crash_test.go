@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"path"
@@ -184,5 +185,74 @@ func TestRestoreBesideAnAbandonedReplacement(t *testing.T) {
 	m.must(runSwitch(m))
 	if m.decision == nil {
 		t.Error("the restored member did not start")
+	}
+}
+
+func TestErrorDuringTheSwitch(t *testing.T) {
+	for _, separateWAL := range []bool{false, true} {
+		undone, committed := 0, 0
+		for op := 1; op <= 300; op++ {
+			m := newMachine(t, rand.New(rand.NewPCG(uint64(op), 0)), 1, 1, separateWAL).withEtcd()
+			m.etcdWrites(etcdLog{Terms: []uint64{1, 2}, Commit: 1})
+			m.must(m.start())
+			switch failed, err := m.failAt(op, func() error { return m.attempt.decideAlone(m.voters[0], false) }); {
+			case !failed:
+				m.must(err)
+			case m.switched():
+				committed++
+			default:
+				undone++
+			}
+			m.kill(false)
+			m.must(runSwitch(m))
+		}
+		if undone == 0 || committed == 0 {
+			t.Errorf("%d errors came before the committing rename, and %d after it", undone, committed)
+		}
+	}
+}
+
+// etcd's temporary files move with its data, so that deleting member/etcd removes all old secrets. The operator's files stay.
+func TestWhichFilesMove(t *testing.T) {
+	m := newMachine(t, rand.New(rand.NewPCG(1, 1)), 1, 1, false).withEtcd()
+	moves := map[string]bool{
+		"snap/00ff.snap.db": true, "snap/db.tmp.123": true, "snap/tmp456": true, "snap/02-0a.snap.broken": true,
+		"wal/0.tmp": true, "wal/00-00.wal.broken": true,
+		"snap/backup.db": false, "snap/nightly.snap": false, "snap/tmp-notes": false, "wal/README": false,
+	}
+	for name := range moves {
+		m.must(env.WriteFile(m.data(), path.Join(datadir.Etcd, name), []byte(name)))
+	}
+	m.must(runSwitch(m))
+	for name, want := range moves {
+		stayed, _ := env.Exists(m.data(), path.Join(datadir.Etcd, name))
+		if moved, _ := env.Exists(m.data(), path.Join(datadir.EtcdBackup, name)); moved != want || stayed == want {
+			t.Errorf("%s: moved %t, stayed %t", name, moved, stayed)
+		}
+	}
+}
+
+// Earlier releases moved every file *.db, and a crash may have left one in the unfinished backup.
+func TestUndoOfAnEarlierRelease(t *testing.T) {
+	m := newMachine(t, rand.New(rand.NewPCG(1, 1)), 1, 1, false).withEtcd()
+	m.must(m.start(), env.MakeDir(m.data(), backupSnap), env.WriteFile(m.data(), backupSnap+"/backup.db", nil), m.start())
+	if back, err := env.Exists(m.data(), etcdSnap+"/backup.db"); !back {
+		t.Errorf("the file was not put back: %v", err)
+	}
+}
+
+func TestFileSystemWithoutLinks(t *testing.T) {
+	m := newMachine(t, rand.New(rand.NewPCG(1, 1)), 1, 1, true).withEtcd()
+	type withoutLinks struct{ env.FS }
+	data, wal := m.data(), m.disk().separateWAL
+	before := m.fs.Fingerprint(func(string) bool { return false })
+	m.must(newEtcdFiles(data, wal, 0).tryLinks())
+	for _, f := range []etcdFiles{newEtcdFiles(withoutLinks{data}, wal, 0), newEtcdFiles(data, withoutLinks{wal}, 0)} {
+		if err := f.tryLinks(); !errors.Is(err, ErrRefused) {
+			t.Errorf("got %v", err)
+		}
+	}
+	if m.fs.Fingerprint(func(string) bool { return false }) != before {
+		t.Error("the files have changed")
 	}
 }

@@ -40,6 +40,15 @@ const (
 	modelSnapshot = etcdSnap + "/1.snap"
 )
 
+// defect is a condition that etcd tolerates, and that must prevent a takeover.
+type defect string
+
+const (
+	diverged    defect = "diverged keys"
+	unreachable defect = "blocked peer port"
+	full        defect = "no space for the winner's data"
+)
+
 // machine is a simulated host with one member's directory.
 type machine struct {
 	t           *testing.T
@@ -50,6 +59,8 @@ type machine struct {
 	separateWAL bool
 	walFiles    int     // how many etcd has written
 	log         etcdLog // what etcd wrote last
+
+	defect defect
 
 	attempt  *attempt  // of the running process, while it waits
 	decision *Decision // of the running process, after its switch
@@ -170,8 +181,23 @@ func (s modelSource) has(p Position, sum uint32) bool {
 	return int(p.Index) <= len(s.log.Terms) && s.log.at(int(p.Index)) == p && s.log.sum(int(p.Index)) == sum
 }
 
-func (s modelSource) describe() (*etcddir.Content, int64) { return nil, 0 }
-func (s modelSource) checkSpace(int64) error              { return nil }
+// describe models a database that ends at the commit index, which differs between members. Each entry has added a revision.
+func (s modelSource) describe() (*etcddir.Content, int64) {
+	c := &etcddir.Content{Index: uint64(s.log.Commit), Revision: int64(s.log.Commit), Hashes: map[int64]uint64{}}
+	for index := 1; index <= s.log.Commit; index++ {
+		if c.Hashes[int64(index)] = uint64(s.log.sum(index)); s.m.defect == diverged {
+			c.Hashes[int64(index)]++
+		}
+	}
+	return c, int64(len(s.log.Terms))
+}
+
+func (s modelSource) checkSpace(int64) error {
+	if s.m.defect == full {
+		return env.ErrNoSpace
+	}
+	return nil
+}
 
 func (s modelSource) convert(to env.FS) error { return writeLog(to, modelState, s.log) }
 
@@ -237,10 +263,10 @@ func (m *machine) serve() error {
 		return err
 	}
 	if id, err := wal.LoadIdentity(member); err != nil || id.ClusterID != d.ClusterID || id.MemberID != m.id {
-		return fmt.Errorf("identity %+v does not match decision %+v: %v", id, d, err)
+		return fmt.Errorf("identity %+v does not match decision %+v: %w", id, d, err)
 	}
 	if state, err := env.Exists(member, datadir.State); err != nil || state != (d.Winner == m.id) {
-		return fmt.Errorf("the winner is %d, and this member has a state: %t, error %v", d.Winner, state, err)
+		return fmt.Errorf("the winner is %d, and this member has a state: %t, error %w", d.Winner, state, err)
 	}
 	m.decision = &d
 	return nil
@@ -265,7 +291,7 @@ func (m *machine) reply() reply {
 	if m.attempt != nil {
 		status = m.attempt.status()
 	}
-	if document := status.Encode(); document != nil {
+	if document := status.Encode(); document != nil && m.defect != unreachable {
 		r.Status, r.err = decodeStatus(document)
 	}
 	return r
@@ -277,6 +303,31 @@ func (m *machine) crashAt(n int, f func() error) (crashed bool, err error) {
 	crashed, err = memfs.Catch(f)
 	m.fs.SetHook(nil)
 	return crashed, err
+}
+
+var errDisk = errors.New("injected disk error")
+
+// failAt runs a step whose n-th file operation fails. After a failure, either the switch is committed or etcd has all its files.
+func (m *machine) failAt(n int, step func() error) (failed bool, err error) {
+	m.t.Helper()
+	m.fs.SetHook(func(memfs.Op) error {
+		if n--; n == 0 {
+			return errDisk
+		}
+		return nil
+	})
+	err = step()
+	m.fs.SetHook(nil)
+	if !errors.Is(err, errDisk) {
+		return false, err
+	}
+	if !m.switched() {
+		m.must(m.checkEtcdFiles(m.data(), m.fs, m.walDir()))
+	}
+	if m.etcdCanServe(false) == m.switched() {
+		m.t.Fatalf("member %d: switched: %t, and the same for whether etcd can serve, after: %v", m.id, m.switched(), err)
+	}
+	return true, nil
 }
 
 // kill ends the process. With a power cut, any part of what was not synced is lost.

@@ -30,7 +30,7 @@ type world struct {
 }
 
 // TestAgreementSimulation checks the claims of the package comment: at most one cluster gets a quorum, it has every write that etcd
-// acknowledged, and etcd acknowledges none afterwards. Without further faults, the takeover completes.
+// acknowledged, and etcd acknowledges none afterwards. No member switches while one has a defect. Without further faults, the takeover completes.
 func TestAgreementSimulation(t *testing.T) {
 	counts, ran := map[string]int{}, 0
 	for seed := 1; seed <= *seeds && !t.Failed(); seed++ {
@@ -47,10 +47,15 @@ func TestAgreementSimulation(t *testing.T) {
 			for id := range uint64(voters) {
 				w.machines = append(w.machines, newMachine(t, w.rand, id+1, voters, false).withEtcd())
 			}
+			if w.rand.IntN(4) == 0 {
+				m := w.machines[w.rand.IntN(voters)]
+				m.defect = []defect{diverged, unreachable, full}[w.rand.IntN(3)]
+				counts[string(m.defect)]++
+			}
 			for range w.rand.IntN(5) {
 				w.runEtcd()
 			}
-			for range 60 * voters {
+			for range 90 * voters {
 				w.act()
 				w.check()
 			}
@@ -58,7 +63,10 @@ func TestAgreementSimulation(t *testing.T) {
 		})
 	}
 	t.Log(counts)
-	for _, event := range []string{"crash in a step", "etcd commits after a switch", "refused", "rollback", "second decision"} {
+	for _, event := range []string{
+		"crash in a step", "disk error in a step", "etcd commits after a switch", "refused", "rollback", "second decision",
+		string(diverged), string(unreachable), string(full),
+	} {
 		if ran >= 400 && counts[event] == 0 {
 			t.Errorf("no seed had the event %q", event)
 		}
@@ -85,6 +93,10 @@ func (w *world) act() {
 	default:
 		replies := w.polled[m.attempt]
 		delete(w.polled, m.attempt)
+		if w.rand.IntN(8) == 0 {
+			w.mayFail(m, replies)
+			return
+		}
 		w.mayCrash(m, func() error { return m.step(replies) })
 	}
 }
@@ -118,6 +130,17 @@ func (w *world) mayCrash(m *machine, f func() error) {
 	default:
 		m.must(err)
 	}
+}
+
+func (w *world) mayFail(m *machine, replies []reply) {
+	failed, err := m.failAt(1+w.rand.IntN(150), func() error { return m.step(replies) })
+	if failed {
+		w.counts["disk error in a step"]++
+	} else if !errors.Is(err, ErrRefused) {
+		m.must(err)
+		return
+	}
+	m.kill(false)
 }
 
 // runEtcd runs one term of Raft on some of the machines that can still run etcd. Its entries reach only some of them.
@@ -162,6 +185,11 @@ func (w *world) check() {
 		if d == nil {
 			continue
 		}
+		for _, other := range w.machines {
+			if other.defect != "" && (other.defect != full || other.id != d.Winner) {
+				w.t.Fatalf("member %d has switched, although member %d has %s", m.id, other.id, other.defect)
+			}
+		}
 		if w.states[d.ClusterID] == nil { // this is the winner, which serves its decision first
 			state, err := readLog(m.data(), path.Join(datadir.Member, modelState))
 			m.must(err)
@@ -189,7 +217,7 @@ func (w *world) finish() {
 		return
 	}
 	for _, m := range w.machines {
-		if m.switched() {
+		if m.defect = ""; m.switched() {
 			m.rollBack()
 		}
 	}

@@ -35,6 +35,56 @@ var takeoverBugs = []Bug{
 		Test: &mutant.Test{Package: "internal/takeover", Run: "TestAgreementSimulation"},
 	},
 	{
+		Name: "takeover-ignores-diverged-keys",
+		What: "Members whose keys differ at the same revision switch, and the winner's keys overwrite the others'.",
+		Edits: []mutant.Edit{{
+			File: "internal/takeover/content.go",
+			Old:  "ok && other != hash {",
+			New:  "ok && other != hash && false {",
+		}},
+		Test: &mutant.Test{Package: "internal/takeover", Run: "TestAgreementSimulation"},
+	},
+	{
+		Name: "takeover-requires-equal-indexes",
+		What: "Healthy members that stopped at different indexes are refused as diverged.",
+		Edits: []mutant.Edit{{
+			File: "internal/takeover/content.go",
+			Old:  "if b.Revision < a.Revision ||",
+			New:  "if b.Revision != a.Revision ||",
+		}},
+		Test: &mutant.Test{Package: "internal/takeover", Run: "TestAgreementSimulation"},
+	},
+	{
+		Name: "takeover-leads-unconfirmed",
+		What: "The winner switches although the other members cannot reach it, so that neither program serves.",
+		Edits: []mutant.Edit{{
+			File: "internal/takeover/attempt.go",
+			Old:  `if r.Waiting != "" && !slices.Equal(`,
+			New:  `if r.Waiting == "" && !slices.Equal(`,
+		}},
+		Test: &mutant.Test{Package: "internal/takeover", Run: "TestAgreementSimulation"},
+	},
+	{
+		Name: "takeover-accepts-without-space",
+		What: "A member accepts the offers although it has no space for the winner's data.",
+		Edits: []mutant.Edit{{
+			File: "internal/takeover/attempt.go",
+			Old:  "a.source.checkSpace(r.Bytes); err != nil {",
+			New:  "a.source.checkSpace(r.Bytes); err != nil && false {",
+		}},
+		Test: &mutant.Test{Package: "internal/takeover", Run: "TestAgreementSimulation"},
+	},
+	{
+		Name: "takeover-failed-switch-not-undone",
+		What: "An error in the middle of the switch leaves a directory on which etcd cannot start.",
+		Edits: []mutant.Edit{{
+			File: "internal/takeover/attempt.go",
+			Old:  "_, undoErr := a.undo()",
+			New:  "var undoErr error",
+		}},
+		Test: &mutant.Test{Package: "internal/takeover", Run: "TestErrorDuringTheSwitch"},
+	},
+	{
 		Name: "takeover-moves-newest-wal-first",
 		What: "An etcd that starts during the switch serves without its latest writes.",
 		Edits: []mutant.Edit{{
