@@ -160,8 +160,12 @@ etcd-tests: build programs ## run etcd's own tests of membership, authentication
 	cd test/etcdtests/own && $(GO) test -c -tags=e2e -o /dev/null go.etcd.io/etcd/tests/v3/common go.etcd.io/etcd/tests/v3/e2e
 	cd test && QUORUMKV_ETCD_TESTS=1 $(GO) test -count=1 -timeout 45m -v ./etcdtests
 
-takeover: build programs ## kill etcd under load 20 times for each cluster size, and take over its data; ETCD_BIN selects another etcd
+takeover: build programs ## kill etcd under load 20 times for each cluster size, and take over its data; then repeat all takeover tests with etcd 3.5 and 3.6
 	cd test && QUORUMKV_TAKEOVER_KILLS=20 $(GO) test -count=1 -timeout 60m -v ./takeover
+	for version in 3.5 3.6; do \
+		etcd=$$($(PROGRAMS) etcd$$version) && etcdutl=$$($(PROGRAMS) etcdutl$$version) && \
+		ETCD_BIN=$$etcd ETCDUTL_BIN=$$etcdutl QUORUMKV_TAKEOVER_KILLS=3 $(GO) test -C test -count=1 -timeout 30m -v ./takeover || exit 1; \
+	done
 
 chart: ## test the Helm chart, and check that deploy/kubernetes matches it
 	$(LINT_NEW) test/chart

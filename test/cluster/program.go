@@ -65,6 +65,13 @@ func Etcd(t T) Program {
 	return Program{Name: "etcd", Path: compiled(t, "ETCD_BIN", "etcd", "go.etcd.io/etcd/server/v3")}
 }
 
+// OlderEtcd returns the path of "etcd" or "etcdutl" for a minor version that has a module file in the folder etcd, built on first use.
+func OlderEtcd(t T, name, version string) string {
+	t.Helper()
+	pkg := map[string]string{"etcd": "go.etcd.io/etcd/server/v3", "etcdutl": "go.etcd.io/etcd/etcdutl/v3"}[name]
+	return Compiled(t, "etcd", "", name+version, pkg, "-modfile="+version+".mod")
+}
+
 // Etcdctl returns the path of etcd's own client, built on first use.
 func Etcdctl(t T) string {
 	t.Helper()
