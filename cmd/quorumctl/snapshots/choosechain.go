@@ -11,46 +11,68 @@ import (
 	"github.com/quorumkv/quorumkv/internal/backup"
 )
 
-// chooseChain returns the chain of a folder that covers a time, or the newest if the time is zero. It refuses to choose between
-// clusters, or between histories of one cluster ID.
-func chooseChain(repo backup.Repository, heads []backup.Head, at time.Time) (backup.Head, error) {
-	folder := repo.Path("")
-	var chosen backup.Head
+// choose selects the chain that covers the time limit, or else the newest one. A cluster that was replaced by then does not count. It
+// refuses to choose between other clusters, or between histories of one cluster ID.
+func (c *chainSource) choose() error {
+	folder, at := c.repo.Path(""), c.limits.Time
+	candidates, successors := c.candidates(), backup.Successors(c.heads)
 	var names []string
+	var replaced backup.Head
 	clusters := map[uint64]bool{}
-	for _, lineage := range backup.Lineages(heads) {
-		found := false
-		for _, c := range lineage {
-			h := heads[slices.IndexFunc(heads, func(h backup.Head) bool { return h.Name == c.Name })]
-			// Chains overlap. The snapshot of the later one may already have writes from after that time.
-			if !at.IsZero() && (h.Began.After(at) || found && (!chosen.Mark.Time.Before(at) || startedAfter(repo, h, at))) {
-				break
-			}
-			chosen, found = h, true
+	for _, h := range candidates {
+		next, ok := successors[h.ClusterID]
+		if ok && slices.ContainsFunc(candidates, func(other backup.Head) bool { return other.ClusterID == next }) {
+			replaced = h
+			continue
 		}
-		if found {
-			clusters[chosen.ClusterID] = true
-			names = append(names, fmt.Sprintf("%s (up to %s UTC, revision %d)", repo.Path(chosen.Name),
-				chosen.Mark.Time.UTC().Format(time.DateTime), chosen.Mark.Revision))
-		}
+		c.Head, clusters[h.ClusterID] = h, true
+		names = append(names, fmt.Sprintf("%s (up to %s UTC, revision %d)", c.repo.Path(h.Name), h.Mark.Time.UTC().Format(time.DateTime),
+			h.Mark.Revision))
 	}
 	var f *exit.Error
 	switch {
 	case len(names) == 1:
-		return chosen, nil
-	case len(names) == 0:
-		what := "%s has no complete backup"
-		if !at.IsZero() {
-			what = "%s has no complete backup that began before --time"
+		if replaced.Mark != nil && replaced.Mark.Revision > c.Mark.Revision {
+			c.warnings = append(c.warnings, fmt.Sprintf("cluster %x replaced cluster %x and has a lower revision, so it may lack that cluster's "+
+				"data. For the last state of the earlier cluster, restore %s", c.ClusterID, replaced.ClusterID, c.pathOf(replaced.Name)))
 		}
-		return chosen, exit.Errorf(exit.Failure, what, folder).Hint("see `quorumctl backup status %s`", folder)
+		return c.checkSkipped()
+	case len(names) == 0:
+		f = exit.Errorf(exit.Failure, "%s has no complete backup", folder)
+		if !at.IsZero() {
+			f.Because("%s has no complete backup that began before --time", folder)
+		}
+		for _, h := range c.heads {
+			if h.Damage != nil && (at.IsZero() || !h.Began.After(at)) {
+				f.Because("%s cannot be restored: %w", c.repo.Path(h.Name), h.Damage)
+			}
+		}
+		return f.Hint("see `quorumctl backup status %s`", folder)
 	case len(clusters) > 1:
 		f = exit.Errorf(exit.Failure, "%s has backups of %d clusters", folder, len(clusters))
 	default:
 		f = exit.Errorf(exit.Failure, "%s has %d histories of cluster %x: the source of the backup lost its data, or was restored", folder,
-			len(names), chosen.ClusterID)
+			len(names), c.ClusterID)
 	}
-	return chosen, f.Hint("specify the chain to restore; the newest chains are %s", strings.Join(names, ", "))
+	return f.Hint("specify the chain to restore; the newest chains are %s", strings.Join(names, ", "))
+}
+
+// candidates returns the best chain of each lineage that began by the time limit.
+func (c *chainSource) candidates() (best []backup.Head) {
+	at := c.limits.Time
+	for _, lineage := range backup.Lineages(c.heads) {
+		before := len(best)
+		for _, one := range lineage {
+			h := c.heads[slices.IndexFunc(c.heads, func(h backup.Head) bool { return h.Name == one.Name })]
+			// Chains overlap. The snapshot of the later one may already have writes from after that time.
+			covered := len(best) > before && !best[before].Mark.Time.Before(at)
+			if !at.IsZero() && (h.Began.After(at) || covered || len(best) > 0 && startedAfter(c.repo, h, at)) {
+				break
+			}
+			best = append(best[:before], h)
+		}
+	}
+	return best
 }
 
 // startedAfter reports whether a chain began after a time that is within the second in the chain's name.

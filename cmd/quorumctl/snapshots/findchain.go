@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/location"
@@ -21,7 +20,7 @@ func (f *restoreFlags) findChain(fetch *fetcher, name string) (*chainSource, err
 	if err != nil {
 		return nil, err
 	}
-	parent, named, err := splitChain(name)
+	parent, named, err := location.SplitChain(name)
 	if err != nil {
 		return nil, err
 	}
@@ -52,34 +51,11 @@ func (f *restoreFlags) findChain(fetch *fetcher, name string) (*chainSource, err
 			"the same revision").
 			Hint("`quorumctl backup status %s` lists the chains; for example: %s", name, repo.Path(heads[len(heads)-1].Name))
 	default:
-		if source.Head, err = chooseChain(repo, heads, limits.Time); err != nil {
-			return nil, err
-		}
-		if err := source.checkSkipped(); err != nil {
+		if err := source.choose(); err != nil {
 			return nil, err
 		}
 	}
 	return source, source.open(fetch)
-}
-
-// splitChain returns the repository and the chain if name is the directory of one chain, and otherwise name and nil.
-func splitChain(name string) (repository string, named *chain.Chain, err error) {
-	if objstore.IsURL(name) {
-		url := strings.TrimRight(name, "/")
-		slash := strings.LastIndex(url, "/")
-		if c, ok := archive.ParseChain(url[slash+1:]); ok && location.HasKey(url) {
-			return url[:slash], &c, nil
-		}
-		return name, nil, nil
-	}
-	full, err := filepath.Abs(name)
-	if c, ok := archive.ParseChain(filepath.Base(full)); ok && exists(full) {
-		return filepath.Dir(full), &c, err
-	}
-	if c, ok := chain.Parse(filepath.Base(full)); ok && exists(filepath.Join(full, chain.BaseName)) {
-		return filepath.Dir(full), &c, err
-	}
-	return name, nil, err
 }
 
 // checkSkipped looks for a chain that would have been chosen if it had a readable mark.
@@ -92,7 +68,7 @@ func (c *chainSource) checkSkipped() error {
 		switch {
 		case h.Mark != nil, h.ClusterID != c.ClusterID, !h.Began.After(c.Began), !at.IsZero() && h.Began.After(at):
 		case h.Archived && h.Damage != nil:
-			return exit.Errorf(exit.Failure, "%s is corrupt: %w", c.repo.Path(h.Name), h.Damage).
+			return exit.Errorf(exit.Failure, "%s cannot be restored: %w", c.repo.Path(h.Name), h.Damage).
 				Hint("to restore the older state of the chain before it: quorumctl snapshot restore %s --data-dir DIR", c.repo.Path(c.Name))
 		case h.Archived || h.Damage != nil:
 			c.warnings = append(c.warnings, "the newer chain "+h.Name+" was not used: it is unfinished, or its file complete is missing or "+
