@@ -3,12 +3,11 @@ package server
 import (
 	"net/url"
 	"slices"
-	"strings"
 
-	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
+	"github.com/quorumkv/quorumkv/server/internal/bootstrap"
 	"github.com/quorumkv/quorumkv/server/port"
 	"github.com/quorumkv/quorumkv/storage/apply"
-	"github.com/quorumkv/quorumkv/storage/wal"
 )
 
 // A cluster that was founded without TLS can change to it, one member after the other. Its state goes on naming http:// URLs of the
@@ -22,11 +21,8 @@ type peerSchemes struct {
 	firstPeerURLs []string
 }
 
-func newPeerSchemes(cfg *Config, who founding, files env.FS) *peerSchemes {
-	c, first := &peerSchemes{Config: cfg}, who.members
-	if id, err := wal.LoadIdentity(files); err == nil {
-		first, _ = apply.DecodeMembers(id.Bootstrap) // the node reports an identity that cannot be decoded
-	}
+func newPeerSchemes(cfg *Config, first []apply.Member) *peerSchemes {
+	c := &peerSchemes{Config: cfg}
 	for _, m := range first {
 		c.firstPeerURLs = append(c.firstPeerURLs, m.PeerURLs...)
 	}
@@ -35,26 +31,16 @@ func newPeerSchemes(cfg *Config, who founding, files env.FS) *peerSchemes {
 
 // effective returns the URL with TLS if the cluster has changed to it, and otherwise the URL that the state has.
 func (c *peerSchemes) effective(recorded string, changed bool) string {
-	if secure, _ := twin(recorded); changed || slices.Contains(c.firstPeerURLs, secure) {
+	if secure, _ := peerurl.WithTLS(recorded); changed || slices.Contains(c.firstPeerURLs, secure) {
 		return secure
 	}
 	return recorded
 }
 
-// twin returns the URL of the same address with TLS, and whether u is one without.
-func twin(u string) (string, bool) {
-	for plain, secure := range map[string]string{"http://": "https://", "unix://": "unixs://"} {
-		if place, ok := strings.CutPrefix(u, plain); ok {
-			return secure + place, true
-		}
-	}
-	return u, false
-}
-
 // addsTLS tells whether the flags announce this member with TLS, and the state names it at own without.
 func (c *Config) addsTLS(own []string) bool {
 	return !slices.ContainsFunc(c.AdvertisePeerURLs, func(u url.URL) bool { return !port.Secure(u) }) &&
-		slices.ContainsFunc(own, func(u string) bool { _, plain := twin(u); return plain })
+		slices.ContainsFunc(own, func(u string) bool { _, plain := peerurl.WithTLS(u); return plain })
 }
 
 // callAt returns the URLs at which this member calls one that the state has at recorded. own is its own place there. If it speaks both
@@ -69,7 +55,7 @@ func (c *peerSchemes) callAt(recorded, own []string) []string {
 	var urls []string
 	for _, u := range recorded {
 		u = c.effective(u, changed)
-		if secure, plain := twin(u); plain && both {
+		if secure, plain := peerurl.WithTLS(u); plain && both {
 			urls = append(urls, secure)
 		}
 		urls = append(urls, u)
@@ -79,7 +65,7 @@ func (c *peerSchemes) callAt(recorded, own []string) []string {
 
 // reached returns the members as lists of them show them: with TLS once the cluster has changed to it.
 func (c *peerSchemes) reached(members []apply.Member, self uint64) []apply.Member {
-	changed := c.addsTLS(peerURLsOf(members, self))
+	changed := c.addsTLS(bootstrap.PeerURLsOf(members, self))
 	members = slices.Clone(members)
 	for i := range members {
 		m := &members[i]
@@ -89,11 +75,4 @@ func (c *peerSchemes) reached(members []apply.Member, self uint64) []apply.Membe
 		}
 	}
 	return members
-}
-
-func peerURLsOf(members []apply.Member, id uint64) []string {
-	if i := slices.IndexFunc(members, func(m apply.Member) bool { return m.ID == id }); i >= 0 {
-		return members[i].PeerURLs
-	}
-	return nil
 }

@@ -2,15 +2,10 @@ package server
 
 import (
 	"net/url"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
-
-	"github.com/quorumkv/quorumkv/internal/sim/memfs"
-	"github.com/quorumkv/quorumkv/storage/apply"
-	"github.com/quorumkv/quorumkv/storage/wal"
+	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
 )
 
 // A member calls others as its flags say, if its cluster was founded without TLS. It never calls one without that has it.
@@ -31,7 +26,7 @@ func TestWhereOthersAreCalled(t *testing.T) {
 			t.Errorf("%s: %q, want %s", tc.state, got, tc.want)
 		}
 	}
-	if secure, plain := twin("unix:///run/a"); !plain || secure != "unixs:///run/a" {
+	if secure, plain := peerurl.WithTLS("unix:///run/a"); !plain || secure != "unixs:///run/a" {
 		t.Errorf("a socket with TLS is %s", secure)
 	}
 }
@@ -46,38 +41,4 @@ func parseAll(t *testing.T, list string) (urls []url.URL) {
 		urls = append(urls, *u)
 	}
 	return urls
-}
-
-// A directory stays that of its member when the flags add TLS, for all members or for some. They cannot take it away.
-func TestFlagsThatAddTLS(t *testing.T) {
-	const list = "a=a:1,b=b:1,c=c:1"
-	with := func(secure ...string) Config {
-		cfg := flagsOf("a", "t", list)
-		for _, m := range cfg.InitialCluster {
-			if slices.Contains(secure, m.Name) {
-				m.PeerURLs[0].Scheme = "https"
-			}
-		}
-		return cfg
-	}
-	for _, tc := range []struct {
-		founded, now Config
-		refused      bool
-	}{
-		{with(), with("a", "b", "c"), false},
-		{with(), with("a"), false},
-		{with("b"), with("a", "b", "c"), false},
-		{with("a", "b", "c"), with(), true},
-	} {
-		was := newFounding(tc.founded)
-		files := memfs.New(1, t.TempDir())
-		id := wal.Identity{ClusterID: was.clusterID, MemberID: was.memberID, Bootstrap: apply.EncodeMembers(was.members)}
-		if err := wal.CreateIdentity(files, id); err != nil {
-			t.Fatal(err)
-		}
-		got, err := newFounding(tc.now).settle(t.Context(), tc.now, files, fakeOthers{}, hclog.NewNullLogger())
-		if same := got.memberID == was.memberID && got.clusterID == was.clusterID; (err != nil) != tc.refused || err == nil && !same {
-			t.Errorf("founded with %v, started with %v: %v", tc.founded.InitialCluster, tc.now.InitialCluster, err)
-		}
-	}
 }

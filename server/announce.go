@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
 
+	"github.com/quorumkv/quorumkv/server/internal/bootstrap"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -49,7 +50,7 @@ func (s *Server) announcePeerPorts(ctx context.Context, v *apply.View) error {
 		return nil
 	}
 	urls := slices.Compact(slices.Sorted(slices.Values(announced(s.cfg.AdvertisePeerURLs, s.peers))))
-	if slices.Equal(urls, peerURLsOf(v.Members, s.self)) {
+	if slices.Equal(urls, bootstrap.PeerURLsOf(v.Members, s.self)) {
 		return nil
 	}
 	err := s.member.ProposeOwn(ctx, v.ByMember(apply.UpdateRequest(s.self, urls)))

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -55,7 +56,7 @@ func subjectsOf(req any) []auth.Range {
 	case interface{ GetPeerURLs() []string }:
 		return named(r.GetPeerURLs()...)
 	case interface{ GetID() uint64 }:
-		return named(hexID(r.GetID()))
+		return named(fmt.Sprintf("%016x", r.GetID()))
 	}
 	return nil
 }

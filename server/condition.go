@@ -45,7 +45,7 @@ func (a *api) ownProblems(s raftnode.Status) []*peerpb.Problem {
 		problemsOf(peerpb.Problem_CORRUPTION, s.Damage, s.Dispute),
 		problemsOf(peerpb.Problem_MEMBERSHIP_CHANGE, unsettledNotice(s)),
 		problemsOf(peerpb.Problem_DRILL, a.drills.notice()),
-		problemsOf(peerpb.Problem_SPLIT_CLUSTER, a.splitGuard.problems()...),
+		problemsOf(peerpb.Problem_SPLIT_CLUSTER, a.splitGuard.Problems()...),
 		problemsOf(peerpb.Problem_CERTIFICATE, a.fileProblems("certificates")...),
 		problemsOf(peerpb.Problem_OTHER, a.fenceFault),
 		problemsOf(peerpb.Problem_OTHER, a.fileProblems("audit-log")...),

@@ -17,6 +17,7 @@ import (
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/audit"
 	"github.com/quorumkv/quorumkv/server/compactor"
+	"github.com/quorumkv/quorumkv/server/internal/bootstrap"
 	"github.com/quorumkv/quorumkv/server/internal/slowlog"
 	"github.com/quorumkv/quorumkv/server/port"
 	"github.com/quorumkv/quorumkv/server/token"
@@ -34,7 +35,7 @@ func (e *SettingError) Error() string { return e.Setting + " " + e.Problem }
 // again does not help.
 func Misconfigured(err error) bool {
 	_, setting := errors.AsType[*SettingError](err)
-	return setting || errors.Is(err, errOtherFlags) || errors.Is(err, raftnode.ErrForeignData)
+	return setting || errors.Is(err, bootstrap.ErrOtherFlags) || errors.Is(err, raftnode.ErrForeignData)
 }
 
 func wrong(setting, format string, args ...any) *SettingError {

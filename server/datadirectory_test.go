@@ -3,7 +3,6 @@ package server
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -60,7 +59,7 @@ func TestRemovingTheMemberFolderWipesANestedMember(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(cfg.DataDir, datadir.Member)); err != nil {
 		t.Fatal(err)
 	}
-	expectRefusal(t, cfg, datadir.ErrLayout, "remove the folder member")
+	expectRefusal(t, cfg, datadir.ErrLayout, "move the folder member aside")
 	if err := os.RemoveAll(filepath.Join(cfg.DataDir, "member")); err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +155,7 @@ func TestForceNewCluster(t *testing.T) {
 			former.ended <- nil
 			mustStop(t, former)
 			expectRefusal(t, configs[1], raftnode.ErrDisowned, "--force-new-cluster")
-			expectRefusal(t, configs[1], raftnode.ErrDisowned, filepath.Join(former.dir.Path, datadir.Refused))
+			expectRefusal(t, configs[1], raftnode.ErrDisowned, filepath.Join(former.start.Dir.Path, datadir.Refused))
 
 			// The flag that is left in place does not shrink the cluster again.
 			joiner := configs[1]
@@ -169,20 +168,5 @@ func TestForceNewCluster(t *testing.T) {
 				t.Errorf("after a restart with the flag: %v, error %v", again, err)
 			}
 		})
-	}
-}
-
-func TestLivenessWhilePreparing(t *testing.T) {
-	s := &Server{cfg: anyPort(t), logger: newTap().logger()}
-	if err := s.listen(); err != nil {
-		t.Fatal(err)
-	}
-	defer s.clients[0].Close()
-	defer s.peers[0].Close()
-	defer s.serveLiveness()()
-	for path, want := range map[string]int{"/livez?exclude=serializable_read": http.StatusOK, "/readyz": http.StatusServiceUnavailable} {
-		if status, body := get(t, s.clients[0], path); status != want {
-			t.Errorf("%s: %d %s, want %d", path, status, body, want)
-		}
 	}
 }

@@ -186,7 +186,7 @@ func (a *api) unhealthy(ctx context.Context, serializable bool, excluded []strin
 		}
 	}
 	if !serializable && !a.leadership.hasLeader() {
-		return strings.Join(append([]string{"RAFT NO LEADER"}, a.splitGuard.problems()...), "; ")
+		return strings.Join(append([]string{"RAFT NO LEADER"}, a.splitGuard.Problems()...), "; ")
 	}
 	if err := stuck(a.node); !serializable && err != nil {
 		return errorText(err)

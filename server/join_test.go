@@ -309,9 +309,9 @@ func TestFoundersOneAfterTheOther(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range runAll(t, configs) {
-		who := newFounding(r.cfg)
-		if members := r.member.View().Members; r.self != who.memberID || len(members) != 3 {
-			t.Errorf("%s is %x among %v, want %x", r.cfg.Name, r.self, members, who.memberID)
+		want := r.cfg.startFlags().Initial().ID
+		if members := r.member.View().Members; r.self != want || len(members) != 3 {
+			t.Errorf("%s is %x among %v, want %x", r.cfg.Name, r.self, members, want)
 		}
 	}
 }
@@ -324,7 +324,7 @@ func TestFounderComesLate(t *testing.T) {
 	}
 	runAll(t, configs[:2])
 	late := run(t, configs[2])
-	if members := late.member.View().Members; late.joins == nil || len(members) != 3 || late.self != newFounding(configs[2]).memberID {
+	if members := late.member.View().Members; late.joins == nil || len(members) != 3 || late.self != configs[2].startFlags().Initial().ID {
 		t.Errorf("member %x among %v", late.self, members)
 	}
 	if err := errors.Join(late.stop(), os.RemoveAll(late.cfg.DataDir)); err != nil {

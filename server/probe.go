@@ -85,7 +85,7 @@ func (a *api) serveProbe(w http.ResponseWriter, r *http.Request, kind string, ch
 	if n := a.drills.notice(); n != "" {
 		fmt.Fprintf(&report, "[!]%s\n", n)
 	}
-	for _, conflict := range a.splitGuard.problems() {
+	for _, conflict := range a.splitGuard.Problems() {
 		fmt.Fprintf(&report, "[!]%s\n", conflict)
 	}
 	if failed {

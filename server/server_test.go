@@ -283,22 +283,15 @@ func TestOpenRefuses(t *testing.T) {
 
 // The log names a peer that has not come up yet as --initial-cluster does.
 func TestPeersHaveNamesBeforeTheySayThem(t *testing.T) {
-	cfg := flagsOf("a", "t", "a=a:1,b=b:1")
-	f := newFounding(cfg)
-	s := &Server{cfg: cfg, self: f.memberID}
-	members := append(f.members, apply.Member{ID: 7, Name: "c", PeerURLs: []string{"http://c:1"}})
+	cfg := Config{InitialCluster: []InitialMember{{"a", urlsOf(t, "http://a:1")}, {"b", urlsOf(t, "http://b:1")}}}
+	s := &Server{cfg: cfg, self: 1}
+	members := []apply.Member{
+		{ID: 1, PeerURLs: []string{"http://a:1"}}, {ID: 2, PeerURLs: []string{"http://b:1"}}, {ID: 7, Name: "c", PeerURLs: []string{"http://c:1"}},
+	}
 	s.schemes = &peerSchemes{Config: &s.cfg}
 	for _, p := range s.peersOf(members) {
 		if p.Name == "" || !strings.HasSuffix(p.URLs[0], "//"+p.Name+":1") {
 			t.Errorf("%q is at %s", p.Name, p.URLs)
 		}
-	}
-}
-
-// The ids are on every disk and in every client's headers: a change of how they are made would orphan all data.
-func TestFoundingIDsNeverChange(t *testing.T) {
-	f := newFounding(DefaultConfig())
-	if f.clusterID != 0x4bd3587fc440f9f4 || f.memberID != 0x215d3b825ed86d96 {
-		t.Errorf("cluster %x, member %x", f.clusterID, f.memberID)
 	}
 }

@@ -1,11 +1,9 @@
 package server
 
 import (
-	"context"
 	"net/url"
 	"path/filepath"
 	"slices"
-	"sync"
 
 	"github.com/quorumkv/quorumkv/internal/certs"
 	"github.com/quorumkv/quorumkv/server/port"
@@ -136,8 +134,8 @@ func (c *Config) checkTLS(found *problems) {
 	}
 }
 
-// openTLS reads the certificates of a side, or makes them. It returns nil if that speaks no TLS.
-func (s *Server) openTLS(side side) (*certs.Side, error) {
+// openTLS reads the certificates of a side, or makes them below dir. It returns nil if that speaks no TLS.
+func (s *Server) openTLS(side side, dir string) (*certs.Side, error) {
 	logger := s.logger.Named("tls")
 	if _, _, ok := side.secure(); !ok {
 		if side.tls.CertFile != "" {
@@ -152,7 +150,7 @@ func (s *Server) openTLS(side side) (*certs.Side, error) {
 		policy.SharedWithPeers = files.Cert == s.cfg.PeerTLS.CertFile && files.CA == s.cfg.PeerTLS.TrustedCAFile
 	}
 	if policy.SelfSigned {
-		made, err := certs.SelfSigned(side.port, filepath.Join(s.cfg.DataDir, "tls"), side.hosts(), int(s.cfg.SelfSignedCertValidity), logger)
+		made, err := certs.SelfSigned(side.port, filepath.Join(dir, "tls"), side.hosts(), int(s.cfg.SelfSignedCertValidity), logger)
 		if err != nil {
 			return nil, err
 		}
@@ -180,26 +178,4 @@ func certificateWarnings(sides []*certs.Side) (found []string) {
 		found = append(found, side.Warnings()...)
 	}
 	return found
-}
-
-// watchTLS reloads the TLS files and closes revoked connections of doors until stop. It covers the wait of a joining member, before Run.
-func (s *Server) watchTLS(doors *port.Doors) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	for _, side := range s.certificates() {
-		running.Go(func() { side.Run(ctx) })
-	}
-	running.Go(func() { doors.Watch(ctx) })
-	return func() {
-		cancel()
-		running.Wait()
-	}
-}
-
-// shown makes the lack of a side the lack that package port knows.
-func shown(s *certs.Side) port.Certificates {
-	if s == nil {
-		return nil
-	}
-	return s
 }

@@ -28,7 +28,7 @@ func (c compressionServer) Enable(ctx context.Context) error {
 
 // takeoverIndex is [raftnode.Config.TakeoverIndex].
 func (s *Server) takeoverIndex() uint64 {
-	if d := s.dir.Decision; d != nil && len(d.Offers) > 0 {
+	if d := s.start.Dir.Decision; d != nil && len(d.Offers) > 0 {
 		return d.Base.Index
 	}
 	return 0

@@ -21,7 +21,7 @@ func groupFlagsInHelp(root *cobra.Command) {
 
 func groupedFlagUsages(flags *pflag.FlagSet) string {
 	var text strings.Builder
-	for _, g := range slices.Concat(settings.FlagGroups, []settings.FlagGroup{{Title: "Other", Flags: []string{"help", "version"}}}) {
+	for _, g := range slices.Concat(settings.FlagGroups, []settings.FlagGroup{{Title: "Other", Flags: []string{dryRunFlag, "help", "version"}}}) {
 		group := pflag.NewFlagSet(g.Title, pflag.ContinueOnError)
 		group.SortFlags = false
 		for _, name := range g.Flags {

@@ -191,7 +191,7 @@ func TestHelpShowsEveryFlagInOneGroup(t *testing.T) {
 		want = append(append(want, g.Title), g.Flags...)
 	}
 	newRoot().Flags().VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden && f.Name != "help" && f.Name != "version" {
+		if !f.Hidden && f.Name != dryRunFlag && f.Name != "help" && f.Name != "version" {
 			visible = append(visible, f.Name)
 		}
 	})
@@ -208,7 +208,7 @@ func TestHelpShowsEveryFlagInOneGroup(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^(?:(\S.*) flags:$| +(?:-\w, )?--(\S+))`).FindAllStringSubmatch(flags, -1) {
 		got = append(got, m[1]+m[2])
 	}
-	if diff := cmp.Diff(append(want, "Other", "help", "version"), got); diff != "" {
+	if diff := cmp.Diff(append(want, "Other", "dry-run", "help", "version"), got); diff != "" {
 		t.Errorf("headings and flags in the help (-want +got):\n%s", diff)
 	}
 

@@ -13,7 +13,7 @@ const flagsIntroduction = `# Server flags
 
 This page lists every flag of ~quorumkv~ with its default, its environment variable and its key in the YAML configuration file.
 Each environment variable also works with the prefix ~ETCD_~ in place of ~QUORUMKV_~. A flag without an argument is a boolean that is
-off unless a default is shown; turn one off with ~--enable-ui=false~.
+off unless a default is shown; turn one off with ~--enable-ui=false~. [~--dry-run~](../configuration.md#dry-run) exists only as a flag.
 
 [Configuration](../configuration.md) explains the file format, the [precedence](../configuration.md#precedence) of the sources, and
 how QuorumKV treats [etcd flags that are not listed here](../configuration.md#unsupported-etcd-flags).`

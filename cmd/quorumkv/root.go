@@ -31,7 +31,8 @@ with an error that says what to do instead.
 
 Under the name etcd, for example through a symbolic link, a new data directory keeps its files below member/, as etcd does.
 
-Exit status: 0 after SIGINT or SIGTERM, 2 if the configuration is invalid, 1 after any other failure.`,
+Exit status: 0 after SIGINT or SIGTERM, 2 if the configuration is invalid, 1 after any other failure.
+With --dry-run, 0 means that nothing was found that would prevent the start.`,
 		Example: `  # Start a single member with its data in the current directory
   quorumkv
 
@@ -48,6 +49,9 @@ Exit status: 0 after SIGINT or SIGTERM, 2 if the configuration is invalid, 1 aft
   quorumkv --name n4 --data-dir /var/lib/quorumkv --join http://10.0.0.1:2379 \
     --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://10.0.0.4:2379 \
     --listen-peer-urls http://10.0.0.4:2380
+
+  # Check, while etcd is still running, that this member can take over its data
+  quorumkv --config-file /etc/etcd/etcd.conf.yml --dry-run
 
   # Read the settings from a file and enable debug logging
   quorumkv --config-file /etc/quorumkv.yaml --log-level debug`,
@@ -73,6 +77,9 @@ Exit status: 0 after SIGINT or SIGTERM, 2 if the configuration is invalid, 1 aft
 		return usageError{errors.Join(fmt.Errorf("%q is neither a flag nor a command%s", args[0], hint), err)}
 	}
 	root.RunE = func(cmd *cobra.Command, _ []string) error {
+		if dry, _ := cmd.Flags().GetBool(dryRunFlag); dry {
+			return dryRun(cmd.Context(), cmd.OutOrStdout(), cmd.Flags())
+		}
 		err := runServer(cmd.Flags(), os.Environ())
 		if server.Misconfigured(err) {
 			return usageError{err} // one that only shows once the data directory is open
@@ -80,6 +87,7 @@ Exit status: 0 after SIGINT or SIGTERM, 2 if the configuration is invalid, 1 aft
 		return err
 	}
 	settings.AddFlags(root.Flags())
+	root.Flags().Bool(dryRunFlag, false, "print what a start would do and what would prevent it, and change nothing; works beside a running etcd")
 	root.InitDefaultHelpFlag()
 	root.InitDefaultVersionFlag()
 	addCompletions(root)

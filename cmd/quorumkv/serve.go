@@ -88,7 +88,7 @@ func runServer(flags *pflag.FlagSet, environ []string) error {
 		return err
 	}
 	if ctx.Err() == nil { // the only reason to end without a signal and without an error
-		logs.Warn("stopped: this member was removed from the cluster. To add it again, delete its data directory and start it with --join",
+		logs.Warn("stopped: this member was removed from the cluster. To add it again, move its data directory aside and start it with --join",
 			"data-dir", cfg.DataDir)
 		return nil
 	}

@@ -39,6 +39,14 @@ func (s *Side) baseConfig() *tls.Config {
 	}
 }
 
+// Dialer returns [Side.Client] as a function, or nil for a nil Side, which has no TLS.
+func (s *Side) Dialer() func(host string) *tls.Config {
+	if s == nil {
+		return nil
+	}
+	return s.Client
+}
+
 // Client returns the configuration for dialling host, a name or an address without port. It may be used for many connections:
 // each uses the newest set.
 func (s *Side) Client(host string) *tls.Config {

@@ -32,6 +32,9 @@ func OpenReadOnly(root string) (*ReadOnly, error) {
 	return &ReadOnly{FS: &readOnlyFS{osFS{root: path}}, root: dir}, nil
 }
 
+// ReadOnlyDir is [Dir] without the methods that write. It takes no lock, so a server may change the files meanwhile.
+func ReadOnlyDir(root string) FS { return &readOnlyFS{osFS{root: root}} }
+
 // Close releases the data directory.
 func (r *ReadOnly) Close() error {
 	if err := r.root.Close(); err != nil {

@@ -12,9 +12,9 @@ import (
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
-// Config has the member's flags, and what [Prepare] needs from the server.
+// Config has the member's flags, and what this package needs from the server.
 type Config struct {
-	// Files is the directory DataDir, which the caller of Prepare has locked.
+	// Files is the directory DataDir, which the caller must lock before anything is changed.
 	Files           env.FS
 	DataDir, WALDir string
 	// EtcdLayout gives a new directory the layout below member/.
@@ -33,7 +33,7 @@ type Config struct {
 	Prober Prober
 	// AskEtcd is [transport.Newcomer.AskEtcd]. Only [Check] uses it.
 	AskEtcd func(ctx context.Context, url, path string, body []byte) ([]byte, error)
-	// Publish sets what the peer port serves. Its first call means that Prepare may take long, and that the server should respond to peers
+	// Publish sets what the peer port serves. Its first call means that the start may take long, and that the server should respond to peers
 	// and liveness probes meanwhile.
 	Publish func(Status)
 

@@ -1,5 +1,5 @@
 // Package takeover prepares a data directory before a member starts on it. It takes over etcd's files, finishes a per-member restore,
-// and carries out --force-new-cluster. [Prepare] is the entry point.
+// and carries out --force-new-cluster. [Inspect] is the entry point.
 //
 // # Agreement
 //

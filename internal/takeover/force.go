@@ -24,15 +24,6 @@ func (p *preparation) forceOffered(ctx context.Context, a *attempt) error {
 	return a.decideAlone(p.alone(self), true)
 }
 
-// CheckForce fails if --force-new-cluster would be refused for the QuorumKV member whose files are in dir. It changes nothing on disk.
-func (c Config) CheckForce(ctx context.Context, dir string) error {
-	source, err := (&preparation{Config: c}).openForForce(ctx, dir)
-	if err != nil {
-		return err
-	}
-	return source.Close()
-}
-
 // openForForce returns the member's data once it has passed all checks.
 func (p *preparation) openForForce(ctx context.Context, dir string) (_ *recovery.Source, err error) {
 	source, err := recovery.Open(env.Sub(p.Files, dir))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"path/filepath"
 	"slices"
 
 	"github.com/quorumkv/quorumkv/internal/env"
@@ -14,62 +15,52 @@ import (
 	"github.com/quorumkv/quorumkv/storage/founding"
 )
 
-// Directory is a prepared data directory. It may have no member yet.
+// Directory is a data directory as [Inspect] found it. Its methods carry out what the caller has decided to do with it.
 type Directory struct {
-	// Files has the member's files, which are at Path.
+	Layout datadir.Layout
+	// Files has the member's files, or will have them. They are at Path.
 	Files env.FS
 	Path  string
-	// Nested is set if the directory has the layout below member/.
+	// Nested is set if those files are below member/.
 	Nested bool
 	// Decision is nil unless a takeover or --force-new-cluster created the member.
 	Decision *Decision
-	// Fence has passed its checks, and is not stored yet.
-	Fence Fence
+	// Forced is set if the member's previous start had --force-new-cluster.
+	Forced bool
+
+	p           *preparation
+	hasIdentity bool
 }
 
-// preparation is one call of Prepare.
+// preparation has what the operations on one data directory share.
 type preparation struct {
 	Config
 	walDir string // see separateWALDir
 	disk   disk
 }
 
-// Prepare makes a data directory ready for a member to start on. A takeover waits for the other voters, until ctx ends.
-func Prepare(ctx context.Context, c Config) (Directory, error) {
-	layout, err := datadir.Inspect(c.Files)
-	if err != nil {
-		return Directory{}, fmt.Errorf("%s: %w", c.DataDir, err)
+// Inspect finds the member's files, and checks them against --wal-dir. It changes nothing, and the data directory need not exist.
+func Inspect(c Config) (d Directory, err error) {
+	if d.Layout, err = datadir.Inspect(c.Files); err != nil && (exists(c.DataDir) || !errors.Is(err, fs.ErrNotExist)) {
+		return d, fmt.Errorf("%s: %w", c.DataDir, err)
 	}
 	// A folder "member" may be a mount point, and cannot become the file of the flat layout.
 	if _, err := c.Files.List(datadir.Etcd); err == nil || c.Force {
 		c.EtcdLayout = true
 	}
-	p, err := newPreparation(c, layout)
-	if err != nil {
-		return Directory{}, err
+	if d.p, err = newPreparation(c, d.Layout); err != nil {
+		return d, err
 	}
-	dir := datadir.Member
-	switch layout {
+	d.Nested = d.Layout != datadir.Flat && (d.Layout != datadir.Empty || c.EtcdLayout)
+	if d.Files, d.Path = d.p.disk.member(d.dir()), c.DataDir; d.Nested {
+		d.Path = c.path(datadir.Member)
+	}
+	switch d.Layout {
 	case datadir.Empty:
-		dir, err = p.prepareEmpty()
-	case datadir.Flat:
-		dir, err = p.prepareFlat(ctx)
-	case datadir.Nested:
-		err = p.prepareNested(ctx)
-	default:
-		err = p.switchOver(ctx, layout)
+		return d, d.p.checkNoEtcdWAL()
+	case datadir.Flat, datadir.Nested:
+		err = d.inspectMember()
 	}
-	if err != nil {
-		return Directory{}, err
-	}
-	d := Directory{Files: p.disk.member(dir), Path: p.DataDir, Nested: dir != ""}
-	if d.Nested {
-		d.Path = p.path(dir)
-		if d.Decision, err = p.finishNested(); err != nil {
-			return d, err
-		}
-	}
-	d.Fence, err = c.CheckFence(ctx, d.Files, d.Decision)
 	return d, err
 }
 
@@ -96,128 +87,173 @@ func newPreparation(c Config, layout datadir.Layout) (p *preparation, err error)
 	return p, nil
 }
 
-// prepareEmpty returns the directory for a new member's files.
-func (p *preparation) prepareEmpty() (dir string, err error) {
+// dir is the directory of the member's files, relative to the data directory.
+func (d Directory) dir() string {
+	if d.Nested {
+		return datadir.Member
+	}
+	return ""
+}
+
+// checkNoEtcdWAL fails if the data directory is empty but --wal-dir is not, which suggests a wrong --data-dir.
+func (p *preparation) checkNoEtcdWAL() error {
 	if names, err := etcdWALFiles(p.etcdWALPath()); p.walDir != "" && (err != nil || len(names) > 0) {
-		return "", errors.Join(err, fmt.Errorf("%w: %s has no data, but --wal-dir %s is unreadable or has etcd's WAL. Check --data-dir. To "+
-			"start without data, empty --wal-dir", ErrRefused, p.DataDir, p.walDir))
+		return errors.Join(err, fmt.Errorf("%w: %s has no data, but --wal-dir %s is unreadable or has etcd's WAL. Check --data-dir. To "+
+			"start without data, move the contents of --wal-dir aside", ErrRefused, p.DataDir, p.walDir))
 	}
-	if !p.EtcdLayout {
-		return "", nil
+	return nil
+}
+
+func (d *Directory) inspectMember() error {
+	names, err := d.Files.List("")
+	if d.hasIdentity = slices.Contains(names, datadir.Identity); err != nil || !d.hasIdentity {
+		return err // raftnode resumes an interrupted creation, and refuses everything else
 	}
-	// The file "member" is left if somebody has deleted the rest of a flat directory.
-	if _, err := p.Files.List(datadir.Etcd); err != nil {
-		if err := remove(p.Files, datadir.Etcd); err != nil {
-			return "", err
+	if err := d.p.inspectWALDir(d.dir()); err != nil || !d.Nested {
+		return err
+	}
+	if d.Forced = slices.Contains(names, forcedFile); slices.Contains(names, decisionFile) {
+		decision, err := load[Decision](d.Files, decisionFile)
+		if err != nil {
+			return fmt.Errorf("%s: %w. If all members have switched to this cluster, move that file aside", d.Path, err)
 		}
+		d.Decision = &decision
 	}
-	return datadir.Member, env.MakeDir(p.Files, datadir.Member)
+	return nil
 }
 
-// prepareFlat returns where the member's files are afterwards.
-func (p *preparation) prepareFlat(ctx context.Context) (dir string, err error) {
-	names, err := p.Files.List("")
-	if err != nil || !slices.Contains(names, datadir.Identity) {
-		return "", err // raftnode resumes an interrupted creation, and refuses everything else
-	}
-	if err := env.RemoveAll(p.Files, datadir.NewRoot); err != nil {
-		return "", err
-	}
-	if err := p.checkWALDir(""); err != nil {
-		return "", err
-	}
-	if p.Force {
-		p.Publish(Status{})
-		return datadir.Member, p.forceOwn(ctx, "")
-	}
-	if slices.Contains(names, datadir.Peers) && !slices.Contains(names, datadir.Etcd) {
-		p.Logger.Warn("the file \"member\" is missing from the data directory, and the member starts with its data. If you removed it to "+
-			"wipe the member, as with etcd, stop the member and empty the whole directory", "data-dir", p.DataDir)
-	}
-	return "", nil
-}
-
-func (p *preparation) prepareNested(ctx context.Context) error {
-	names, err := p.Files.List(datadir.Member)
-	if err != nil || !slices.Contains(names, datadir.Identity) {
-		return err // as in prepareFlat
-	}
-	if err := p.checkWALDir(datadir.Member); err != nil {
-		return err
-	}
-	switch {
-	case !p.Force:
-		return nil
-	case slices.Contains(names, forcedFile):
-		p.Logger.Warn("--force-new-cluster has no effect, because the previous start had it too. Remove the flag. To force a new cluster "+
-			"again, delete this file", "file", p.path(path.Join(datadir.Member, forcedFile)))
-		return nil
-	}
-	if err := errors.Join(p.disk.tidy(), datadir.WriteMarkers(p.Files)); err != nil {
-		return err
-	}
-	p.Publish(Status{})
-	return p.forceOwn(ctx, datadir.Member)
-}
-
-// switchOver turns etcd's data, or an unfinished switch, into the nested layout.
-func (p *preparation) switchOver(ctx context.Context, layout datadir.Layout) error {
-	if layout == datadir.Switching {
-		if finished, err := p.disk.finishReplacement(); finished || err != nil {
+// TakeOver turns etcd's data, or an unfinished switch, into the nested layout. It waits for the other voters until ctx ends.
+// The caller must inspect the directory again afterwards.
+func (d Directory) TakeOver(ctx context.Context) error {
+	if d.Layout == datadir.Switching {
+		if finished, err := d.p.disk.finishReplacement(); finished || err != nil {
 			return err
 		}
 	}
-	p.Publish(Status{})
-	return p.switchOffered(ctx)
+	d.p.Publish(Status{})
+	return d.p.switchOffered(ctx)
 }
 
-// finishNested runs at each start in the nested layout, and returns the stored decision, if any.
-func (p *preparation) finishNested() (*Decision, error) {
-	member := env.Sub(p.Files, datadir.Member)
-	if err := p.disk.tidy(); err != nil {
-		return nil, err
+// Force makes the directory's member the only member of a new cluster. The caller must inspect the directory again afterwards.
+func (d Directory) Force(ctx context.Context) error {
+	if err := d.tidy(); err != nil {
+		return err
 	}
-	if !p.Force {
-		if err := remove(member, forcedFile); err != nil {
-			return nil, err
+	if d.Nested {
+		if err := datadir.WriteMarkers(d.p.Files); err != nil {
+			return err
 		}
 	}
-	d, err := load[Decision](member, decisionFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w. If all members have switched to this cluster, delete that file", p.path(datadir.Member), err)
-	}
-	if exists(p.path(datadir.EtcdBackup)) {
-		p.Logger.Warn("etcd's files are kept for a rollback, which would drop all writes since the takeover. They hold old secrets: "+
-			"delete them when you no longer need them", "directory", p.path(datadir.EtcdBackup), "see", "docs/migrate-from-etcd.md#roll-back-a-takeover")
-	}
-	return &d, nil
+	d.p.Publish(Status{})
+	return d.p.forceOwn(ctx, d.dir())
 }
 
-// Started records that a member exists in the directory. A new member's marker files come after its identity, so that a start that failed
-// earlier leaves an empty directory.
-func (d Directory) Started(data env.FS, force bool) error {
-	if force {
+// CheckForce fails if Force would be refused. It changes nothing on disk.
+func (d Directory) CheckForce(ctx context.Context) error {
+	source, err := d.p.openForForce(ctx, d.dir())
+	if err != nil {
+		return err
+	}
+	return source.Close()
+}
+
+// tidy removes what an interrupted operation has left, and corrects the link to the WAL.
+func (d Directory) tidy() error {
+	if d.hasIdentity {
+		if err := d.p.checkWALDir(d.dir()); err != nil {
+			return err
+		}
+	}
+	if d.Nested {
+		return d.p.disk.tidy()
+	}
+	if !d.hasIdentity {
+		return nil
+	}
+	return env.RemoveAll(d.p.Files, datadir.NewRoot)
+}
+
+// Use makes the directory ready for a Raft node, which may have to create its files.
+func (d Directory) Use() error {
+	p := d.p
+	_, notFolder := p.Files.List(datadir.Etcd)
+	if d.Layout == datadir.Empty && d.Nested {
+		if notFolder != nil { // the file "member" is left if somebody has deleted the rest of a flat directory
+			if err := remove(p.Files, datadir.Etcd); err != nil {
+				return err
+			}
+		}
+		if err := env.MakeDir(p.Files, datadir.Member); err != nil {
+			return err
+		}
+	}
+	if err := d.tidy(); err != nil {
+		return err
+	}
+	if !d.Nested && d.hasIdentity && exists(p.path(datadir.Peers)) && !exists(p.path(datadir.Etcd)) {
+		p.Logger.Warn("the file \"member\" is missing from the data directory, and the member starts with its data. If you removed it to "+
+			"wipe the member, as with etcd, stop the member and move the whole directory aside", "data-dir", p.DataDir)
+	}
+	if d.Decision != nil && exists(p.path(datadir.EtcdBackup)) {
+		p.Logger.Warn("etcd's files are kept for a rollback, which would drop all writes since the takeover. They hold old secrets: delete them "+
+			"once you have checked the data and have a backup", "directory", p.path(datadir.EtcdBackup),
+			"see", "docs/migrate-from-etcd.md#roll-back-a-takeover")
+	}
+	if d.Nested && !p.Force {
+		return remove(d.Files, forcedFile)
+	}
+	return nil
+}
+
+// CheckAccess fails unless this process may write the member's files, or create them.
+func (d Directory) CheckAccess() error {
+	for _, root := range []string{d.Path, filepath.Join(d.Path, datadir.WAL) + "/"} { // the slash follows a link
+		err := filepath.WalkDir(root, func(name string, entry fs.DirEntry, _ error) error {
+			if entry != nil && entry.Name() == "lost+found" {
+				return fs.SkipDir
+			}
+			return env.CheckWritable(name, true)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if d.p.walDir != "" && !d.hasIdentity {
+		return env.CheckWritable(d.p.walDir, true)
+	}
+	return nil
+}
+
+// ForcedFile returns the path of the file that Forced stands for.
+func (d Directory) ForcedFile() string { return path.Join(d.Path, forcedFile) }
+
+// Started records that a member exists in a nested directory. A new member's marker files come after its identity, so that a start that
+// failed earlier leaves an empty directory.
+func (d Directory) Started() error {
+	if d.p.Force {
 		if err := markForced(d.Files); err != nil {
 			return err
 		}
 	}
-	return datadir.WriteMarkers(data)
+	return datadir.WriteMarkers(d.p.Files)
 }
 
 // PeerStatus returns the document for peers that still wait for the decision, or nil.
-func (d Directory) PeerStatus() []byte {
-	if d.Decision == nil {
-		return nil
-	}
-	return Status{Decision: d.Decision}.Encode()
-}
+func (d Directory) PeerStatus() []byte { return Status{Decision: d.Decision}.Encode() }
 
 // Abandon removes the directories of a member that was not created after all. It leaves everything that has files.
-func (d Directory) Abandon(data env.FS) {
-	if d.Nested && data.Remove(datadir.Member) == nil {
-		_ = data.Remove(datadir.Etcd) // it may be a mount point
+func (d Directory) Abandon() {
+	if d.Nested && d.p.Files.Remove(datadir.Member) == nil {
+		_ = d.p.Files.Remove(datadir.Etcd) // it may be a mount point
 	}
+}
+
+// OthersWithEtcdData describes the other members of --initial-cluster that run etcd, or wait to take over its data.
+func (c Config) OthersWithEtcdData(ctx context.Context) (found []string) {
+	for _, r := range poll(ctx, c.Prober, c.Others) {
+		if r.etcd || r.Offer != nil {
+			found = append(found, r.String())
+		}
+	}
+	return found
 }

@@ -104,7 +104,7 @@ func linkText(place, target string) string {
 func (p *preparation) inspectWALDir(dir string) error {
 	place, top := filepath.Join(p.path(dir), datadir.WAL), p.path(datadir.WAL)
 	if dir != "" && exists(top) && !sameFile(top, p.WALDir) {
-		return fmt.Errorf("%w: %s is not used with the layout below member/. Remove it. To put the WAL on another disk, use --wal-dir",
+		return fmt.Errorf("%w: %s is not used with the layout below member/. Move it aside. To put the WAL on another disk, use --wal-dir",
 			datadir.ErrLayout, top)
 	}
 	// The two usual places stand for the member's own, whatever its layout is.

@@ -211,7 +211,7 @@ const NotThisMember = "this member must not rejoin under the same ID, because it
 	"URL-OF-ANOTHER-MEMBER --replace"
 
 const (
-	replaceMember  = "delete this data directory and start once with --join URL-OF-ANOTHER-MEMBER --replace"
+	replaceMember  = "move this data directory aside and start once with --join URL-OF-ANOTHER-MEMBER --replace"
 	recoverCluster = "If a majority is refused, as after reverting all machines to snapshots, run `quorumctl recover DATA-DIR --plan`"
 )
 

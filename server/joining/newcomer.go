@@ -76,13 +76,16 @@ const (
 // Find asks the cluster who belongs to it, until it knows this newcomer or may be asked to add it, or until this one may found it.
 func (n *Newcomer) Find(ctx context.Context) (c Cluster, err error) {
 	err = n.insist(ctx, func(ctx context.Context) error {
-		c, err = n.find(ctx)
+		c, err = n.find(ctx, false)
 		return err
 	})
 	return c, err
 }
 
-func (n *Newcomer) find(ctx context.Context) (Cluster, error) {
+// Preview is a single attempt of Find that changes nothing in the cluster. With Replace, it may return only the cluster's ID.
+func (n *Newcomer) Preview(ctx context.Context) (Cluster, error) { return n.find(ctx, true) }
+
+func (n *Newcomer) find(ctx context.Context, preview bool) (Cluster, error) {
 	if n.Founding != nil {
 		if begun, err := n.mayFound(ctx); !begun {
 			return Cluster{New: err == nil}, err
@@ -94,6 +97,9 @@ func (n *Newcomer) find(ctx context.Context) (Cluster, error) {
 	}
 	own := n.place(ctx, known)
 	if own != nil && own.GetClaimed() && n.Replace {
+		if preview {
+			return Cluster{ID: known.GetCluster()}, nil
+		}
 		var others []place
 		for _, m := range known.GetMembers() {
 			if m != own {

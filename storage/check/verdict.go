@@ -47,7 +47,7 @@ func (c *checker) identityLost() verdict {
 
 func (c *checker) refusedByPeers() verdict {
 	return verdict{Refuses, "the server does not start: it would serve as a second cluster", []string{
-		"to rejoin the other members: stop the service, delete this directory, and start once with --join URL-OF-ANOTHER-MEMBER --replace",
+		"to rejoin the other members: stop the service, move this directory aside, and start once with --join URL-OF-ANOTHER-MEMBER --replace",
 		"to keep it as a separate cluster: stop the members that refuse it, and delete the file " + path.Join(c.o.Dir, c.o.Subdir, datadir.Refused),
 	}}
 }

@@ -86,11 +86,11 @@ func Inspect(files env.FS) (Layout, error) {
 	case c.etcdDatabase:
 		return EtcdDatabaseOnly, nil
 	case c.etcdWAL:
-		return refuse("it has etcd's WAL, but not its database member/snap/db. Put that file back. To replace this member instead, remove " +
-			"the folder member and start with --join URL-OF-ANOTHER-MEMBER --replace")
+		return refuse("it has etcd's WAL, but not its database member/snap/db. Put that file back. To replace this member instead, move " +
+			"the folder member aside and start with --join URL-OF-ANOTHER-MEMBER --replace")
 	case c.other:
 		return refuse("the folder member has files, but no data in member/quorumkv and no database of etcd. Put the data back, or restore " +
-			"a snapshot into an empty directory. To start without data, remove the folder member")
+			"a snapshot into an empty directory. To start without data, move the folder member aside")
 	}
 	return Empty, nil
 }

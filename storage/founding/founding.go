@@ -5,7 +5,7 @@
 //
 // All ids are drawn at random. So members of the new cluster and of any other one refuse each other in the first words that they
 // exchange, even if both clusters were made from the same data. A cluster that begins empty has ids made of its flags instead, which
-// each of its members finds on its own (server/identity.go). The names in the identity's list of first members tell the two apart:
+// each of its members finds on its own (server/internal/bootstrap). The names in the identity's list of first members tell the two apart:
 // only a cluster founded here has them.
 //
 // A directory is made in this order: the state ([Cluster.Claim]), then what [Cluster.Complete] makes, the identity last. Without an identity no server

@@ -63,7 +63,7 @@ func TestLifeOfACluster(t *testing.T) {
 
 		begin = time.Now()
 		removed.Start() // nobody takes it back
-		if exit := removed.AwaitExit(begin, exitPatience); exit.Code != 0 || !said(exit.Output, "delete its data directory") {
+		if exit := removed.AwaitExit(begin, exitPatience); exit.Code != 0 || !said(exit.Output, "move its data directory aside") {
 			t.Errorf("%s, started again, ended with %d, and does not say what to do:\n%s", what, exit.Code, lastLines(exit.Output))
 		}
 	}

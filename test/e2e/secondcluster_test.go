@@ -201,7 +201,7 @@ func TestOldMembersDoNotStopANewCluster(t *testing.T) {
 	n.Set("--initial-cluster=" + n.Name + "=" + n.PeerURL())
 	n.Restart()
 	awaitStatusError(t, c, 1, "cluster id differs: n1 at "+n.PeerURL())
-	awaitStatusError(t, c, 1, "delete its data directory")
+	awaitStatusError(t, c, 1, "move its data directory aside")
 	c.AwaitNoLeader(1)
 	for _, path := range []string{"/health", "/readyz"} {
 		if body, err := old.Get(path); !strings.Contains(body, "cluster id differs") {

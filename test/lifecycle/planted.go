@@ -40,9 +40,9 @@ var Bugs = []Bug{
 		// A member that starts on an empty directory ignores callers that it does not know, although they expect its old data.
 		Name: "wiped-first-member", Command: ServerCommand, Check: OneCluster, scenario: wipedFirstMember,
 		Edits: []mutant.Edit{{
-			File: "server/splitguard.go",
-			Old:  "func (g *splitGuard) dialedHere(c transport.Caller) bool {\n",
-			New:  "func (g *splitGuard) dialedHere(c transport.Caller) bool {\n\tif g.bootstrapped {\n\t\treturn false\n\t}\n",
+			File: "server/internal/bootstrap/guard.go",
+			Old:  "func (g *Guard) dialedHere(c transport.Caller) bool {\n",
+			New:  "func (g *Guard) dialedHere(c transport.Caller) bool {\n\tif g.bootstrapped {\n\t\treturn false\n\t}\n",
 		}},
 	},
 	{

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"strings"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
@@ -22,25 +25,29 @@ const (
 	answers                   // it serves reads that a majority agrees on
 )
 
-// condition asks one endpoint, within the time of ctx.
-func (s Settings) condition(ctx context.Context, endpoint string) condition {
+// condition asks one endpoint, within the time of ctx. A member that does not serve yet also gives its reason.
+func (s Settings) condition(ctx context.Context, endpoint string) (_ condition, reason string) {
 	s.Spec.Auth = nil // to be refused is an answer, too
 	c, failed := s.Open([]string{endpoint})
 	if failed != nil {
-		return mute
+		return mute, ""
 	}
 	defer c.Close()
-	st, err := c.Status(ctx, endpoint)
+	// The client's own Status would retry until the deadline, and lose the reason. Only a response from a server has trailers.
+	var trailer metadata.MD
+	st, err := pb.NewMaintenanceClient(c.ActiveConnection()).Status(ctx, &pb.StatusRequest{}, grpc.WaitForReady(true), grpc.Trailer(&trailer))
 	switch {
+	case status.Code(err) == codes.Unavailable && len(trailer) > 0:
+		return mute, status.Convert(err).Message()
 	case isSilence(err):
-		return mute
+		return mute, ""
 	case err == nil && st.Leader == 0:
-		return headless
+		return headless, ""
 	}
 	if _, err := c.Get(ctx, "health"); isSilence(err) || errors.Is(err, rpctypes.ErrTimeout) || errors.Is(err, rpctypes.ErrNoLeader) {
-		return stuck
+		return stuck, ""
 	}
-	return answers
+	return answers, ""
 }
 
 func isSilence(err error) bool {

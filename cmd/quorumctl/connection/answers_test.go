@@ -20,6 +20,8 @@ func TestOnlyTheSilentAreBlamed(t *testing.T) {
 	well, stalled, denies := fakeserver.Start(t), fakeserver.Start(t), fakeserver.Start(t)
 	stalled.Fail("Range", codes.Unavailable, "etcdserver: request timed out")
 	denies.Fail("Range", codes.PermissionDenied, "etcdserver: permission denied")
+	waits := fakeserver.Start(t)
+	waits.Fail("Status", codes.Unavailable, "n3 still runs etcd")
 	silent := fakeserver.MuteAddress(t)
 	s := Settings{
 		Spec:           clientv3.ConfigSpec{Secure: &clientv3.SecureConfig{InsecureTransport: true}},
@@ -38,6 +40,8 @@ func TestOnlyTheSilentAreBlamed(t *testing.T) {
 		{"one is silent, one cannot read", []string{silent, well.Address, stalled.Address, denies.Address}, context.DeadlineExceeded,
 			[]string{hangs(silent), hangs(stalled.Address), well.Address + " and " + denies.Address + " respond; to skip the other " +
 				"endpoints, try again with --endpoints " + well.Address + "," + denies.Address}},
+		{"one waits for a takeover", []string{waits.Address}, context.DeadlineExceeded,
+			[]string{waits.Address + ` does not serve requests, and says: "n3 still runs etcd"`}},
 		{"all answer now", []string{well.Address}, context.DeadlineExceeded,
 			[]string{well.Address + " responds now; try again, and raise --command-timeout if the error persists"}},
 		{"one of them has no leader", []string{stalled.Address, well.Address}, rpctypes.ErrNoLeader,
@@ -59,7 +63,7 @@ func TestOnlyTheSilentAreBlamed(t *testing.T) {
 
 func TestHeadlessIsCutOff(t *testing.T) {
 	f := fakeserver.Start(t)
-	r := reach{endpoints: []string{f.Address}, condition: func(context.Context, string) condition { return headless }}
+	r := reach{endpoints: []string{f.Address}, condition: func(context.Context, string) (condition, string) { return headless, "" }}
 	want := []string{f.Address + " responds, but has no leader: it is partitioned from the other members, or quorum is lost. " +
 		"See `quorumctl endpoint status --cluster -w table`"}
 	if got := r.explain(); !slices.Equal(got, want) {

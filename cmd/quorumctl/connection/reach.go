@@ -26,7 +26,7 @@ type reach struct {
 	limit     string // the flag that set waited
 	login     bool   // the request was a password login
 
-	condition func(ctx context.Context, endpoint string) condition // nil to knock only
+	condition func(ctx context.Context, endpoint string) (_ condition, reason string) // nil to knock only
 }
 
 // explain returns one line for each endpoint that does not answer, in their order, and one for all that do.
@@ -39,10 +39,13 @@ func (r reach) explain() []string {
 			ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 			defer cancel()
 			err := r.probe(ctx, ep)
+			var reason string
 			if err == nil && r.condition != nil {
-				conditions[i] = r.condition(ctx, ep)
+				conditions[i], reason = r.condition(ctx, ep)
 			}
-			lines[i] = r.line(ep, err, conditions[i])
+			if lines[i] = r.line(ep, err, conditions[i]); reason != "" {
+				lines[i] = fmt.Sprintf("%s does not serve requests, and says: %q", ep, reason)
+			}
 		})
 	}
 	probes.Wait()

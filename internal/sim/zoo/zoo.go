@@ -30,7 +30,7 @@ type Bug struct {
 // bugs is the zoo, in the order in which it is visited.
 var bugs = slices.Concat(raftBugs, shortcutBugs, diskBugs, stateBugs, watchBugs, leaseBugs, processBugs, limitBugs, tlsBugs, exportBugs, restoreBugs,
 	backupBugs, memberBugs, loginBugs, gateBugs, userBugs, quarantineBugs, scalingBugs, readBugs, backpressureBugs, deleteBugs,
-	takeoverBugs, wearBugs, compressionBugs, catchUpBugs, defragmentBugs, usageBugs, healthBugs, slowBugs, failoverBugs)
+	takeoverBugs, wearBugs, compressionBugs, catchUpBugs, defragmentBugs, usageBugs, healthBugs, slowBugs, failoverBugs, startBugs)
 
 // ErrUnknown says that the zoo has no bug of that name.
 var ErrUnknown = errors.New("no such bug")

@@ -96,3 +96,11 @@ func HasAuthority(u, authority string) bool {
 	}
 	return e == parse(e.scheme+"://"+authority)
 }
+
+// WithTLS returns the URL of the same address with TLS, and whether u has none.
+func WithTLS(u string) (secure string, plain bool) {
+	if scheme, address, _ := strings.Cut(u, "://"); scheme == "http" || scheme == "unix" {
+		return scheme + "s://" + address, true
+	}
+	return u, false
+}

@@ -1,4 +1,4 @@
-package server
+package bootstrap
 
 import (
 	"testing"
@@ -14,7 +14,7 @@ import (
 // The guard stops a member only for a caller that cannot be a stranger at a wrong address.
 func TestSplitGuardVerdicts(t *testing.T) {
 	type scene struct {
-		g                         *splitGuard
+		g                         *Guard
 		c                         transport.Caller
 		members                   []apply.Member
 		holding, refuses, removed bool
@@ -34,7 +34,7 @@ func TestSplitGuardVerdicts(t *testing.T) {
 		restored     = func(s *scene) { s.g.bootstrapped, s.g.restored = false, true }
 		hasVoter     = func(s *scene) { s.members = append(s.members, apply.Member{ID: 5}) }
 		hasLearner   = func(s *scene) { s.members = append(s.members, apply.Member{ID: 5, Learner: true}) }
-		inFlags      = func(s *scene) { s.g.cfg.InitialCluster = flagsOf("a", "t", "a=a:1,b=b:1").InitialCluster }
+		inFlags      = func(s *scene) { s.g.flags.InitialCluster = flagsOf("a", "t", "a=a:1,b=b:1").InitialCluster }
 	)
 	type changes = []func(*scene)
 	for name, tc := range map[string]struct {
@@ -52,8 +52,10 @@ func TestSplitGuardVerdicts(t *testing.T) {
 		"restored beside a working cluster":              {changes{holding, foreign, restored}, true},
 		"working cluster that started to call later":     {changes{foreign}, true},
 		"first member that was replaced":                 {changes{firstMember, hadData, otherMember, otherName, leaderless}, true},
+		"working cluster that has another name here":     {changes{holding, foreign, otherName}, true},
 
-		"stranger with another name during the hold":      {changes{holding, foreign, otherName}, false},
+		"leaderless stranger with another name":           {changes{holding, foreign, otherName, leaderless}, false},
+		"stranger with another name that calls later":     {changes{foreign, otherName}, false},
 		"stranger with the same IDs at another URL":       {changes{holding, refuses, otherAddress}, false},
 		"stranger that started to call later":             {changes{foreign, leaderless}, false},
 		"old cluster beside an established member":        {changes{foreign, firstMember, hadData}, false},
@@ -70,18 +72,16 @@ func TestSplitGuardVerdicts(t *testing.T) {
 		"lagging member that wants a former member":       {changes{otherMember}, false},
 	} {
 		cfg := flagsOf("a", "t", "a=a:1")
-		cfg.AdvertisePeerURLs = cfg.InitialCluster[0].PeerURLs
 		s := &scene{
 			members: []apply.Member{{ID: 2}},
 			c: transport.Caller{
 				Cluster: 1, Member: 3, URLs: []string{"http://b:1"}, HasLeader: true, Wanted: 2, WantedName: "a", Authority: "a:1", Waited: time.Minute,
 			},
 		}
-		s.g = &splitGuard{
-			cfg: &cfg, cluster: 1, self: 2, bootstrapped: true, started: time.Now().Add(-time.Hour), logger: hclog.NewNullLogger(),
-			members:    func() []apply.Member { return s.members },
-			wasRemoved: func(uint64) bool { return s.removed },
-			released:   make(chan struct{}), refused: make(chan stopReason, 1), notices: map[string]notice{},
+		s.g = &Guard{
+			flags: cfg, cluster: 1, self: 2, bootstrapped: true, started: time.Now().Add(-time.Hour), logger: hclog.NewNullLogger(),
+			node:     Node{Members: func() []apply.Member { return s.members }, WasRemoved: func(uint64) bool { return s.removed }},
+			released: make(chan struct{}), stops: make(chan Stop, 1), notices: map[string]notice{},
 		}
 		for _, change := range tc.changes {
 			change(s)
@@ -92,7 +92,7 @@ func TestSplitGuardVerdicts(t *testing.T) {
 		if s.g.UnknownCaller(s.c); s.refuses {
 			s.g.RefusedByCaller(s.c, peerpb.Refusal("wiped"))
 		}
-		if stops := len(s.g.refused) > 0; stops != tc.stops {
+		if stops := len(s.g.stops) > 0; stops != tc.stops {
 			t.Errorf("%s: stops %v, want %v", name, stops, tc.stops)
 		}
 	}

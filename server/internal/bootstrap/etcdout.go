@@ -1,4 +1,4 @@
-package server
+package bootstrap
 
 import (
 	"errors"
@@ -15,7 +15,18 @@ This file prevents etcd from starting here by mistake. etcd would create an empt
 that is missing from it. To migrate back to etcd, see docs/migrate-from-etcd.md#migrate-back-to-etcd.
 `
 
-// keepEtcdOut makes sure that etcd does not start on this data directory. It has the same flags, and ignores files that it does not know.
+// BlockEtcd makes sure that an etcd which is started on the data directory by mistake exits. Call it once the node is open.
+func (m *Member) BlockEtcd() error {
+	if m.Dir.Nested {
+		return m.Dir.Started()
+	}
+	if err := keepEtcdOut(m.Dir.Files); err != nil { // the member itself can do without it
+		m.config.Logger.Warn("failed to create the file that prevents etcd from starting on this data directory by mistake", "error", err)
+	}
+	return nil
+}
+
+// keepEtcdOut puts a file where etcd expects its directory "member".
 func keepEtcdOut(files env.FS) error {
 	names, err := files.List("")
 	if err != nil || slices.Contains(names, datadir.Etcd) {
