@@ -1,15 +1,19 @@
 package backup
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/quorumkv/quorumkv/internal/backup/archive"
 	"github.com/quorumkv/quorumkv/storage/chain"
 	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/s3test"
 )
 
 // TestInterruptedRestore ends a restore into an existing folder halfway. A named pipe in place of a file of revisions holds it there.
@@ -63,4 +67,32 @@ func TestInterruptedRestore(t *testing.T) {
 		t.Errorf("the server does not name the restore: %v", n.Log(10))
 	}
 	n.AwaitExit(time.Now(), patience)
+}
+
+// TestInterruptedDownload ends a restore while its replay waits for a segment.
+func TestInterruptedDownload(t *testing.T) {
+	t.Parallel()
+	bucket, parent, waiting := s3test.Start(t), t.TempDir(), make(chan struct{}, 1)
+	overwrites{cluster: 1, began: someDay, keys: 10, seconds: 30, inSecond: 1}.write(t, archive.Destination{Store: bucket.Store(t, "backup")})
+	proxy := bucket.Proxy(t, func(_ int, r *http.Request) s3test.Fault {
+		if !strings.Contains(r.URL.Path, "/00000020-") {
+			return s3test.Pass
+		}
+		select {
+		case waiting <- struct{}{}:
+		default:
+		}
+		return s3test.Delay(time.Hour)
+	})
+	restore := newHost(t, proxy.Env()).start("snapshot", "restore", bucket.URL("backup"), "--data-dir", filepath.Join(parent, "data"))
+	select {
+	case <-waiting:
+	case <-time.After(bucketTimeout):
+		t.Fatalf("the segment is not requested: %v", restore.Lines())
+	}
+	_, output := restore.End(unix.SIGINT)
+	expectText(t, output, "Error: .*interrupted")
+	if left, err := os.ReadDir(parent); err != nil || len(left) != 0 {
+		t.Errorf("it left %v, %v", left, err)
+	}
 }
