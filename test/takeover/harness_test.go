@@ -59,10 +59,14 @@ type site struct {
 	shape
 	t   *testing.T
 	tls *tls.Config
+
+	quorumKV cluster.Program
+	// flags are added to a member's command line for QuorumKV.
+	flags map[*cluster.Node][]string
 }
 
 func newSite(t *testing.T, sh shape, flags ...string) *site {
-	s := &site{shape: sh, t: t}
+	s := &site{shape: sh, t: t, quorumKV: cluster.QuorumKV(t), flags: map[*cluster.Node][]string{}}
 	config := cluster.Config{Nodes: sh.nodes, Program: cluster.Etcd(t), Flags: append(flags, "--bcrypt-cost=4")}
 	if sh.mTLS {
 		s.secure(&config)
@@ -126,18 +130,23 @@ func (s *site) connect(user string, node int) *clientv3.Client {
 	return c
 }
 
-// useQuorumKV replaces the program for the next start. The only change of the command line is a small ballast file, as tests share a disk.
+// flagsOf returns what QuorumKV gets besides etcd's command line. The ballast file is small, as tests share a disk.
+func (s *site) flagsOf(n *cluster.Node) []string {
+	return append([]string{"--disk-ballast-bytes=1048576"}, s.flags[n]...)
+}
+
+// useQuorumKV replaces the program for the next start.
 func (s *site) useQuorumKV() {
 	for _, n := range s.Nodes {
-		n.Use(cluster.QuorumKV(s.t))
-		n.Set("--disk-ballast-bytes=1048576")
+		n.Use(s.quorumKV)
+		n.Set(s.flagsOf(n)...)
 	}
 }
 
 func (s *site) useEtcd() {
 	for _, n := range s.Nodes {
 		n.Use(cluster.Etcd(s.t))
-		n.Unset("--disk-ballast-bytes")
+		n.Unset("--disk-ballast-bytes", "--drop-v2-keys")
 	}
 }
 

@@ -1,0 +1,60 @@
+package takeover
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
+)
+
+// TestPause measures the time from killing all etcd members until a write succeeds through every QuorumKV member. It asserts no limit.
+func TestPause(t *testing.T) {
+	if os.Getenv("QUORUMKV_TAKEOVER_PAUSE") == "" {
+		t.Skip("set QUORUMKV_TAKEOVER_PAUSE=1 to run this measurement")
+	}
+	for _, store := range []struct {
+		name                     string
+		keys, valueBytes, perTxn int
+	}{{"million", 1_000_000, 100, 125}, {"2GB", 125_000, 16_000, 50}} {
+		for _, nodes := range []int{1, 3} {
+			t.Run(fmt.Sprintf("%s/members=%d", store.name, nodes), func(t *testing.T) {
+				s := startEtcd(t, shape{nodes: nodes}, fmt.Sprint("--quota-backend-bytes=", 8<<30), "--snapshot-count=100")
+				c := s.connect("root", s.Leader())
+				var writers errgroup.Group
+				writers.SetLimit(2)
+				for first := 0; first < store.keys; first += store.perTxn {
+					writers.Go(func() error {
+						random, value := rand.NewChaCha8([32]byte{byte(first), byte(first >> 8), byte(first >> 16)}), make([]byte, store.valueBytes)
+						var puts []clientv3.Op
+						for i := range store.perTxn {
+							_, _ = random.Read(value) // it cannot fail
+							puts = append(puts, clientv3.OpPut(fmt.Sprintf("/registry/objects/%09d", first+i), string(value)))
+						}
+						return errOf(c.Txn(t.Context()).Then(puts...).Commit())
+					})
+				}
+				must(t, writers.Wait())
+				s.AwaitEqual()
+				info, err := os.Stat(filepath.Join(s.Nodes[0].Dir, "member/snap/db"))
+				must(t, err)
+
+				begin := time.Now()
+				s.KillAll()
+				s.takeOver()
+				for i := range s.Nodes {
+					s.put(i, "after")
+				}
+				t.Logf("pause: %.1f s, for a database of %d MB", time.Since(begin).Seconds(), info.Size()/1e6)
+				count, err := s.connect("root", 0).Get(deadline(t), "/registry/", clientv3.WithPrefix(), clientv3.WithCountOnly())
+				if err != nil || count.Count != int64(store.keys) {
+					t.Errorf("got %v, %v; want %d keys", count, err, store.keys)
+				}
+			})
+		}
+	}
+}
