@@ -17,15 +17,8 @@ import (
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
-// destination takes a stream.
-type destination interface {
-	io.Writer
-	// reserve fails if there is no room for so many bytes.
-	reserve(bytes int64) error
-}
-
-// receive copies the stream into the target and compares the checksum at its end. While one part is written and hashed, the next comes.
-func receive(ctx context.Context, stream Stream, w destination, o Options) (version string, err error) {
+// receive copies the stream into the file and compares the checksum at its end. While one part is written and hashed, the next comes.
+func (s *spool) receive(ctx context.Context, stream Stream, o Options) (version string, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	in := arrivals{messages: listen(ctx, stream), patience: o.Patience, received: o.Received}
@@ -35,9 +28,10 @@ func receive(ctx context.Context, stream Stream, w destination, o Options) (vers
 	}
 	total := int64(in.remaining) + int64(len(first))
 	o.Began(total)
-	if _, err := await(ctx, o.Patience, ErrStuck, func() (struct{}, error) { return struct{}{}, w.reserve(total) }); err != nil {
+	if err := s.call(ctx, o.Patience, func() error { return Reserve(s.file, total) }); err != nil {
 		return "", err
 	}
+	s.reserved <- total
 	o.Received(len(first)) // only now: whoever is told may count on the room
 	sum := trailing{hash: sha256.New()}
 	for part := first; ; part = nil {
@@ -46,7 +40,7 @@ func receive(ctx context.Context, stream Stream, w destination, o Options) (vers
 		}
 		hashed := make(chan struct{})
 		go func() { sum.write(part); close(hashed) }()
-		_, err := await(ctx, o.Patience, ErrStuck, func() (int, error) { return w.Write(part) })
+		err := s.write(ctx, part, o.Patience)
 		<-hashed
 		switch {
 		case err != nil:

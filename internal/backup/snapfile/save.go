@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -75,55 +74,17 @@ func Save(ctx context.Context, begin func() (Stream, error), path string, o Opti
 	opening, giveUp := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer giveUp(nil)
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(o.Patience/10, func() { giveUp(context.Cause(ctx)) }) })()
-	t, err := await(opening, o.Patience, ErrStuck, func() (*target, error) { return openTarget(path) })
-	if err != nil {
+	t := &target{spool: newSpool(nil), path: path}
+	if err := t.call(opening, o.Patience, t.open); err != nil {
 		return saved, err
 	}
-	defer func() {
-		if err != nil {
-			// The file system may be the reason why it failed, so this may hang as well.
-			await(context.WithoutCancel(ctx), o.Patience/10, ErrStuck, func() (struct{}, error) { return struct{}{}, t.abandon() })
-		}
-	}()
-	stream, err := begin()
-	if err != nil {
-		return saved, err
-	}
-	if saved.Version, err = receive(ctx, stream, t, o); err != nil {
-		return saved, err
-	}
-	saved.Summary, err = await(ctx, o.Patience+t.syncTime(), ErrStuck, t.sync)
-	if err == nil && o.Accept != nil {
-		err = o.Accept(saved.Summary)
+	// A signal must not interrupt the rename or the cleanup. The cleanup may hang as well, if the file system caused the failure.
+	final := context.WithoutCancel(ctx)
+	if saved, err = t.fill(ctx, begin, o); err == nil {
+		err = t.call(final, o.Patience, t.publish)
 	}
 	if err != nil {
-		return saved, err
+		_ = t.call(final, o.Patience/10, t.abandon)
 	}
-	// Once the file has its name there is no way back, so a signal that comes now comes too late.
-	_, err = await(context.WithoutCancel(ctx), o.Patience, ErrStuck, func() (struct{}, error) { return struct{}{}, t.publish() })
 	return saved, err
-}
-
-// await runs a call that may block for ever, and leaves it alone when the time is up or ctx ends.
-func await[T any](ctx context.Context, limit time.Duration, late error, call func() (T, error)) (T, error) {
-	type outcome struct {
-		value T
-		err   error
-	}
-	done := make(chan outcome, 1) // the call ends even if nobody waits for it any more
-	go func() {
-		value, err := call()
-		done <- outcome{value, err}
-	}()
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	var none T
-	select {
-	case o := <-done:
-		return o.value, o.err
-	case <-timer.C:
-		return none, fmt.Errorf("%w for %v", late, limit)
-	case <-ctx.Done():
-		return none, context.Cause(ctx)
-	}
 }

@@ -17,8 +17,6 @@ func (s stuck) Write([]byte) (int, error) {
 	return 0, errors.New("too late")
 }
 
-func (stuck) reserve(int64) error { return nil }
-
 type endless struct{}
 
 func (endless) Recv() (*pb.SnapshotResponse, error) {
@@ -30,7 +28,14 @@ func TestStuckTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := stuck{make(chan struct{})}
 		defer close(s.end)
-		if _, err := receive(t.Context(), endless{}, s, Options{}.withDefaults()); !errors.Is(err, ErrStuck) {
+		file, err := os.CreateTemp(t.TempDir(), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer file.Close()
+		spool := newSpool(file)
+		spool.writer = s
+		if _, err := spool.receive(t.Context(), endless{}, Options{}.withDefaults()); !errors.Is(err, ErrStuck) {
 			t.Error(err)
 		}
 	})
@@ -43,7 +48,7 @@ func TestUnsyncedIsNotDamaged(t *testing.T) {
 		t.Skip(err)
 	}
 	defer f.Close()
-	if _, err := (&target{file: f}).sync(); err == nil || errors.Is(err, ErrDamaged) {
+	if err := (&spool{file: f, durable: true}).verify(new(Summary)); err == nil || errors.Is(err, ErrDamaged) {
 		t.Errorf("%v", err)
 	}
 }

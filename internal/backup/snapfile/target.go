@@ -7,49 +7,40 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"sync"
-	"sync/atomic"
 	"syscall"
-	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
 	"github.com/quorumkv/quorumkv/internal/sys/atomicfile"
 	"github.com/quorumkv/quorumkv/internal/sys/writeback"
-	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
-// target is a file that gets its name when it is whole.
+// target is a spool named FILE.part, which is locked until it is renamed to FILE.
 type target struct {
+	*spool
 	path, part string
-	bytes      atomic.Int64 // written
-
-	mu     sync.Mutex      // Save leaves calls alone that take too long, and goes on to abandon
-	file   *os.File        // guarded by mu, as all below
-	steady *writeback.File // writes to file
-	named  bool            // nothing is left to abandon
+	named      bool // nothing is left to abandon
 }
 
-func openTarget(path string) (*target, error) {
-	if real, err := filepath.EvalSymlinks(path); err == nil {
-		path = real // a link stays one
+func (t *target) open() error {
+	if real, err := filepath.EvalSymlinks(t.path); err == nil {
+		t.path = real // a link stays one
 	}
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return nil, &fs.PathError{Op: "write", Path: path, Err: errNotFile(info)}
+	if info, err := os.Stat(t.path); err == nil && !info.Mode().IsRegular() {
+		return &fs.PathError{Op: "write", Path: t.path, Err: errNotFile(info)}
 	}
-	t := &target{path: path, part: path + ".part"}
-	for t.file == nil {
+	for t.part = t.path + ".part"; t.file == nil; {
 		if err := t.lock(); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	// What an interrupted run has left may have any mode; a file system without modes is no obstacle.
 	_ = t.file.Chmod(0o600)
 	if err := t.file.Truncate(0); err != nil {
-		return nil, errors.Join(err, t.file.Close())
+		return errors.Join(err, t.file.Close())
 	}
-	t.steady = writeback.New(t.file)
-	return t, nil
+	t.writer, t.durable = writeback.New(t.file), true
+	return nil
 }
 
 // errNotFile says what is there instead of a file.
@@ -99,74 +90,8 @@ func (t *target) lock() error {
 	return errors.Join(err, f.Close())
 }
 
-func (t *target) reserve(bytes int64) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return Reserve(t.file, bytes)
-}
-
-// Reserve takes the room for so many bytes at once, where the file system can do that: nobody needs most of a snapshot.
-func Reserve(f *os.File, bytes int64) error {
-	err := fileutil.Preallocate(f, bytes, false)
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG) {
-		return &fs.PathError{Op: fmt.Sprintf("reserve %d MB for", bytes/1e6), Path: f.Name(), Err: err}
-	}
-	return nil // whatever else is wrong, the first write tells better
-}
-
-func (t *target) Write(p []byte) (int, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	n, err := t.steady.Write(p)
-	t.bytes.Add(int64(n))
-	return n, err
-}
-
-// slowest is how many bytes a second a file system takes that still counts as one that answers.
-const slowest = 8 << 20
-
-// syncTime is how much longer sync may take than a write: most of the file may still be in memory.
-func (t *target) syncTime() time.Duration {
-	return time.Duration(t.bytes.Load()/slowest) * time.Second
-}
-
-// sync brings the file to the disk, and meanwhile tries it: a snapshot that cannot be restored must not replace one that can.
-func (t *target) sync() (s Summary, err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	synced := make(chan error, 1)
-	go func() { synced <- t.file.Sync() }()
-	s, err = verify(t.file, t.bytes.Load())
-	if unsynced := <-synced; unsynced != nil { // what the disk did not take may read as anything
-		return Summary{}, unsynced
-	}
-	return s, err
-}
-
-// verify runs a trial restore of a snapshot.
-func verify(file *os.File, size int64) (s Summary, err error) {
-	tried, err := convert.Try(file, together)
-	switch {
-	case convert.IsContent(err):
-		return s, fmt.Errorf("%w: %w", ErrDamaged, err)
-	case err != nil:
-		return s, err
-	}
-	return Summary{Revision: tried.Revision(), Keys: int64(tried.Keys()), Size: size}, nil
-}
-
-func together(jobs ...func()) {
-	var all sync.WaitGroup
-	for _, job := range jobs {
-		all.Go(job)
-	}
-	all.Wait()
-}
-
 // publish gives the file its name. The lock is held until then.
 func (t *target) publish() error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	if runtime.GOOS == "windows" { // which renames no open file
 		if err := t.file.Close(); err != nil {
 			return err
@@ -184,8 +109,6 @@ func (t *target) publish() error {
 
 // abandon removes what was written. Its errors change nothing: the next run writes over what is left.
 func (t *target) abandon() error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	switch {
 	case t.named:
 		return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"os"
-	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -37,23 +36,11 @@ func Upload(ctx context.Context, begin func() (Stream, error), tempFile string, 
 	if err != nil {
 		return saved, err
 	}
-	defer file.Close()
-	stream, err := begin()
-	if err != nil {
-		return saved, err
-	}
-	spool := &spool{file: file, grown: make(chan struct{}, 1), reserved: make(chan int64, 1), ended: make(chan struct{})}
-	accepted := make(chan struct{})
+	spool, accepted := newSpool(file), make(chan struct{})
+	defer spool.call(context.WithoutCancel(ctx), o.Patience/10, file.Close)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() (err error) {
-		if saved.Version, err = receive(ctx, stream, spool, o); err != nil {
-			return err
-		}
-		close(spool.ended)
-		if saved.Summary, err = verify(file, spool.size.Load()); err == nil && o.Accept != nil {
-			err = o.Accept(saved.Summary)
-		}
-		if err == nil {
+		if saved, err = spool.fill(ctx, begin, o); err == nil {
 			close(accepted)
 		}
 		return err
@@ -103,52 +90,4 @@ func (w reportingWriter) Write(p []byte) (int, error) {
 	n, err := w.to.Write(p)
 	w.report(p[:n])
 	return n, err
-}
-
-// spool is a temporary file that one goroutine reads while another writes it.
-type spool struct {
-	file     *os.File
-	size     atomic.Int64
-	reserved chan int64    // receives the expected size
-	grown    chan struct{} // signalled after a write
-	ended    chan struct{} // closed after the last write
-}
-
-func (s *spool) reserve(bytes int64) error {
-	err := Reserve(s.file, bytes)
-	if err == nil {
-		s.reserved <- bytes
-	}
-	return err
-}
-
-func (s *spool) Write(p []byte) (int, error) {
-	n, err := s.file.WriteAt(p, s.size.Load())
-	s.size.Add(int64(n))
-	select {
-	case s.grown <- struct{}{}:
-	default:
-	}
-	return n, err
-}
-
-// copyTo copies the file until it has ended.
-func (s *spool) copyTo(ctx context.Context, w io.Writer) error {
-	buffer := make([]byte, partBytes)
-	var copied int64
-	for ended := false; !ended; {
-		select {
-		case <-s.grown:
-		case <-s.ended:
-			ended = true
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		n, err := io.CopyBuffer(w, io.NewSectionReader(s.file, copied, s.size.Load()-copied), buffer)
-		if err != nil {
-			return err
-		}
-		copied += n
-	}
-	return nil
 }
