@@ -224,10 +224,10 @@ func TestFlags(t *testing.T) {
 		"quorumctl cert show":              "dir=tls",
 		"quorumctl cert revoke":            "dir=tls",
 		"quorumctl snapshot since":         "identity=[] limit=20 s3-instance-role=false temp-dir=",
-		"quorumctl snapshot save":          "recipient=[] recipients-file=[] s3-instance-role=false temp-dir=",
+		"quorumctl snapshot save":          "recipient=[] recipients-file=[] s3-instance-role=false s3-sse-kms-key-id= s3-sse= temp-dir=",
 		"quorumctl snapshot status":        "identity=[] s3-instance-role=false temp-dir=",
 		"quorumctl auth disable":           "data-dir=",
-		"quorumctl backup run":             "history-key-file= interval=10s keep=7d listen-metrics= recipient=[] recipients-file=[] s3-instance-role=false temp-dir= to=",
+		"quorumctl backup run":             "history-key-file= interval=10s keep=7d listen-metrics= recipient=[] recipients-file=[] s3-instance-role=false s3-sse-kms-key-id= s3-sse= temp-dir= to=",
 		"quorumctl backup status":          "identity=[] quick=false s3-instance-role=false temp-dir=",
 		"quorumctl recover":                "accept-loss= plan=false raise-revision=false to=",
 		"quorumctl snapshot restore": "bump-revision=0 data-dir= exact-revisions=false identity=[] initial-advertise-peer-urls= " +

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -99,6 +101,85 @@ func TestInterruptedSaveKeepsTheObject(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestMinuteOfThrottling throttles a save, the restore of a snapshot and the restore of a chain, each in mid-transfer.
+func TestMinuteOfThrottling(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a minute")
+	}
+	t.Parallel()
+	s := newSite(t)
+	fill(t, s.cluster, 0, 40)
+	direct := s.host(t, s.bucket.Env())
+	direct.run(0, "snapshot", "save", s.bucket.URL("old.db"))
+	s.keepWriting(t)
+	s.backUp(t, direct, "chain", 2)
+	restore := func(name string) []string {
+		return []string{"snapshot", "restore", s.bucket.URL(name), "--data-dir", filepath.Join(t.TempDir(), "restored")}
+	}
+	var commands sync.WaitGroup
+	for _, c := range []struct {
+		args    []string
+		trigger string       // in the URL of the last request before the throttling
+		fault   s3test.Fault // of that request
+		once    string       // in the URL of a request that is repeated only if the transfer starts over
+	}{
+		{[]string{"snapshot", "save", s.bucket.URL("new.db")}, "partNumber=1", s3test.Pass, "?uploads"},
+		{restore("old.db"), "/old.db", s3test.CutResponse, "/old.db"},
+		{restore("chain"), "/base.db", s3test.CutResponse, "/base.db"},
+	} {
+		var since time.Time
+		var starts, throttled atomic.Int32
+		proxy := s.bucket.Proxy(t, func(_ int, r *http.Request) s3test.Fault {
+			if time.Since(since) < time.Minute {
+				throttled.Add(1)
+				return s3test.Throttle
+			}
+			if strings.Contains(r.RequestURI, c.once) && r.Header.Get("Range") == "" && !since.IsZero() {
+				starts.Add(1)
+			}
+			if since.IsZero() && strings.Contains(r.RequestURI, c.trigger) {
+				since = time.Now()
+				return c.fault
+			}
+			return s3test.Pass
+		})
+		h := s.host(t, proxy.Env()).with("AWS_MAX_ATTEMPTS=")
+		commands.Go(func() {
+			r := cluster.Run(t, "env", h.command(c.args), time.Minute+bucketTimeout)
+			if r.Code != 0 || starts.Load() != 0 || !strings.Contains(r.Stderr, "SlowDown; retrying for up to 5 minutes") {
+				t.Errorf("%s: exit code %d, started over %d times\n%s", c.args, r.Code, starts.Load(), r.Stderr)
+			}
+			t.Logf("%s: %d requests were throttled", c.args[:3], throttled.Load())
+		})
+	}
+	commands.Wait()
+	direct.run(0, "snapshot", "status", s.bucket.URL("new.db"))
+}
+
+// TestServerSideEncryption has a proxy in the role of a bucket policy that requires the header on every request that creates an object.
+func TestServerSideEncryption(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	requiring := func(want string) host {
+		return s.host(t, s.bucket.Proxy(t, func(_ int, r *http.Request) s3test.Fault {
+			creates := r.Method == http.MethodPut && !r.URL.Query().Has("uploadId") || r.Method == http.MethodPost && r.URL.Query().Has("uploads")
+			if got := r.Header.Get("X-Amz-Server-Side-Encryption") + r.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"); creates != (got == want) {
+				return s3test.Deny
+			}
+			return s3test.Pass
+		}).Env())
+	}
+	save := []string{"snapshot", "save", s.bucket.URL("backup.db")}
+	for _, mebibytes := range []int{0, 17} {
+		fill(t, s.cluster, 0, mebibytes)
+		requiring("AES256").run(5, save...)
+		requiring("AES256").run(0, append(save, "--s3-sse", "AES256")...)
+		requiring("aws:kmsalias/backup").with("QUORUMCTL_S3_SSE_KMS_KEY_ID=alias/backup").run(0, save...)
+	}
+	requiring("aws:kms").with("QUORUMCTL_S3_SSE=aws:kms").start("backup", "run", "--to", s.bucket.URL("chain")).AwaitLine("is up to date", bucketTimeout)
+	expectText(t, s.host(t, s.bucket.Env()).run(128, append(save, "--s3-sse", "kms")...).Stderr, "allowed: aws:kms")
 }
 
 // TestChangedSnapshotIsRejected covers clear text too, which only the snapshot's own checksum protects.

@@ -29,6 +29,7 @@ const (
 	dropResponse
 	cutResponse
 	deny
+	throttle
 )
 
 // Faults other than [Delay]. To drop or cut is to close the client's connection.
@@ -39,6 +40,7 @@ var (
 	DropResponse = Fault{action: dropResponse} // the server executes the request
 	CutResponse  = Fault{action: cutResponse}  // the client gets half of the body; a response without a body is dropped
 	Deny         = Fault{action: deny}         // the proxy responds with 403 AccessDenied
+	Throttle     = Fault{action: throttle}     // the proxy responds with 503 SlowDown
 )
 
 // Delay passes a request after d. A request with a body can reach the server even if the client has given up by then.
@@ -48,7 +50,7 @@ func (f Fault) String() string {
 	if f.delay > 0 {
 		return "Delay(" + f.delay.String() + ")"
 	}
-	return [...]string{"Pass", "DropRequest", "CutRequest", "DropResponse", "CutResponse", "Deny"}[f.action]
+	return [...]string{"Pass", "DropRequest", "CutRequest", "DropResponse", "CutResponse", "Deny", "Throttle"}[f.action]
 }
 
 // Proxy forwards requests to a [Server] and injects faults.
@@ -123,6 +125,10 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/xml")
 		w.WriteHeader(http.StatusForbidden)
 		io.WriteString(w, `<?xml version="1.0" encoding="UTF-8"?><Error><Code>AccessDenied</Code><Message>Access Denied</Message></Error>`)
+		return
+	case fault == Throttle:
+		w.WriteHeader(http.StatusServiceUnavailable)
+		io.WriteString(w, `<Error><Code>SlowDown</Code><Message>Please reduce your request rate.</Message></Error>`)
 		return
 	case fault == DropRequest, fault == CutRequest && r.ContentLength <= 0:
 		panic(http.ErrAbortHandler)

@@ -129,9 +129,10 @@ func (s *Server) env(endpoint string) []string {
 	env := []string{
 		"AWS_ENDPOINT_URL=" + endpoint, "AWS_REGION=" + Region, "AWS_ACCESS_KEY_ID=" + AccessKey, "AWS_SECRET_ACCESS_KEY=" + SecretKey,
 		"HOME=" + s.home,
+		"AWS_MAX_ATTEMPTS=7", // without it, a test that loses the bucket in mid-transfer waits for minutes
 	}
 	for _, name := range []string{
-		"AWS_ENDPOINT_URL_STS", "AWS_EC2_METADATA_SERVICE_ENDPOINT", "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+		"AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL_SSO", "AWS_EC2_METADATA_SERVICE_ENDPOINT", "AWS_CONTAINER_CREDENTIALS_FULL_URI",
 		"HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy",
 	} {
 		env = append(env, name+"="+s.trap)
@@ -140,6 +141,7 @@ func (s *Server) env(endpoint string) []string {
 		"AWS_ENDPOINT_URL_S3", "AWS_DEFAULT_REGION", "AWS_SESSION_TOKEN", "AWS_PROFILE", "AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE",
 		"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN", "AWS_CA_BUNDLE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
 		"AWS_CONTAINER_AUTHORIZATION_TOKEN", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", "NO_PROXY", "no_proxy",
+		"AWS_DEFAULT_PROFILE", "AWS_S3_ADDRESSING_STYLE",
 	} {
 		env = append(env, name+"=")
 	}

@@ -20,7 +20,7 @@ var environPrefixes = []string{"QUORUMCTL_", "ETCDCTL_"}
 // needed, flags of `endpoint`, `drill`, `snapshot` and `backup`, and the arguments of `watch`.
 var notFlags = []string{
 	"API", "CLUSTER", "DRILLS_TOKEN", "WATCH_KEY", "WATCH_RANGE_END",
-	"IDENTITY", "INTERVAL", "KEEP", "LISTEN_METRICS", "RECIPIENT", "RECIPIENTS_FILE", "S3_INSTANCE_ROLE", "TEMP_DIR",
+	"IDENTITY", "INTERVAL", "KEEP", "LISTEN_METRICS", "RECIPIENT", "RECIPIENTS_FILE", "S3_INSTANCE_ROLE", "S3_SSE", "S3_SSE_KMS_KEY_ID", "TEMP_DIR",
 }
 
 const fromEnviron = "from-environ"

@@ -8,11 +8,12 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 )
 
 // Options configure [OpenBucket].
@@ -21,6 +22,12 @@ type Options struct {
 	Getenv func(string) string
 	// InstanceRole permits requests to the metadata service of the machine or container when no other credentials are configured.
 	InstanceRole bool
+	// Encryption, if not nil, requests server-side encryption of new objects.
+	Encryption encrypt.ServerSide
+	// Patient extends the long retries of multipart uploads to all requests. It is for callers that lose their work when one fails.
+	Patient bool
+	// Retrying, if not nil, is called when long retries begin, at most once per [Patience].
+	Retrying func(error)
 }
 
 type bucket struct {
@@ -28,8 +35,9 @@ type bucket struct {
 	client       *minio.Core
 	transport    *transport
 	credentials  *credentials.Credentials
-	source       string // of the credentials, for messages
-	firstPause   time.Duration
+	provider     *provider
+	options      Options
+	retries      retryPolicy
 	minPartSize  int
 }
 
@@ -43,7 +51,8 @@ func OpenBucket(url string, o Options) (Store, error) {
 	if o.Getenv == nil {
 		o.Getenv = func(string) string { return "" }
 	}
-	b := &bucket{name: name, prefix: prefix, firstPause: firstPause, minPartSize: minPartSize}
+	b := &bucket{name: name, prefix: prefix, options: o, minPartSize: minPartSize}
+	b.retries.firstPause, b.retries.patience = firstPause, Patience
 	if err := b.configure(o.Getenv, o.InstanceRole); err != nil {
 		return nil, newError("open", b.Path(""), err)
 	}
@@ -51,7 +60,7 @@ func OpenBucket(url string, o Options) (Store, error) {
 }
 
 func (b *bucket) configure(env environment, instanceRole bool) error {
-	profile, err := loadProfile(env)
+	profile, err := loadProfile(env, cmp.Or(env.get("AWS_PROFILE", "AWS_DEFAULT_PROFILE"), "default"))
 	if err != nil {
 		return err
 	}
@@ -59,22 +68,26 @@ func (b *bucket) configure(env environment, instanceRole bool) error {
 	if err != nil {
 		return err
 	}
-	endpoint, err := chooseEndpoint(env, profile, region)
+	endpoint, err := chooseEndpoint(env, profile, "s3", region)
 	if err != nil {
 		return err
 	}
-	roots, err := chooseRoots(env, x509.SystemCertPool)
+	addressing, err := chooseAddressing(env, profile, endpoint)
+	if err != nil {
+		return err
+	}
+	b.retries.limit, _ = strconv.Atoi(env.get("AWS_MAX_ATTEMPTS"))
+	roots, err := chooseRoots(env, profile, x509.SystemCertPool)
 	if err != nil {
 		return err
 	}
 	b.transport = newTransport(roots, chooseProxy(env))
-	provider, err := chooseProvider(env, profile, region, instanceRole, b.transport)
-	if err != nil {
+	if b.provider, err = chooseProvider(env, profile, region, instanceRole, b.transport); err != nil {
 		return err
 	}
-	b.credentials, b.source = credentials.New(provider), provider.source
+	b.credentials = credentials.New(b.provider)
 	b.client, err = minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: b.credentials, Secure: endpoint.Scheme == "https", Transport: b.transport, Region: region, MaxRetries: 1,
+		Creds: b.credentials, Secure: endpoint.Scheme == "https", Transport: b.transport, Region: region, MaxRetries: 1, BucketLookup: addressing,
 	})
 	if err != nil {
 		return &failure{text: "invalid S3 endpoint: " + err.Error(), hint: "check AWS_ENDPOINT_URL and AWS_REGION"}

@@ -6,11 +6,17 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net"
 	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/quorumkv/quorumkv/internal/wire/utf16text"
 )
 
 // environment looks up environment variables.
@@ -35,35 +41,39 @@ func (e environment) lookup(names ...string) (name, value string) {
 type profile struct {
 	name     string
 	settings map[string]string
-	searched []string // the files, for messages
+	searched []string                       // the files, for messages
+	external credentials.FileAWSCredentials // the file and the section with SSO settings or a credential_process, if any
 }
 
-// loadProfile merges the selected profile from both files. The credentials file takes precedence.
-func loadProfile(env environment) (profile, error) {
-	p := profile{name: cmp.Or(env.get("AWS_PROFILE"), "default"), settings: map[string]string{}}
+// loadProfile merges a profile from both files. The credentials file takes precedence.
+func loadProfile(env environment, name string) (profile, error) {
+	p := profile{name: name, settings: map[string]string{}}
 	config, err := p.readFile(env, "AWS_CONFIG_FILE", "config")
 	if err != nil {
 		return p, err
 	}
-	credentials, err := p.readFile(env, "AWS_SHARED_CREDENTIALS_FILE", "credentials")
+	keys, err := p.readFile(env, "AWS_SHARED_CREDENTIALS_FILE", "credentials")
 	if err != nil {
 		return p, err
 	}
-	found := p.name == "default"
-	for _, section := range []map[string]string{config[p.name], config["profile "+p.name], credentials[p.name]} {
-		found = found || section != nil
-		maps.Copy(p.settings, section)
+	found, header := name == "default", unquoter.Replace(name)
+	for _, s := range []section{config[header], config["profile "+header], keys[header]} {
+		found = found || s.settings != nil
+		maps.Copy(p.settings, s.settings)
+		if s.settings["sso_session"]+s.settings["sso_start_url"]+s.settings["credential_process"] != "" {
+			p.external.Filename, p.external.Profile = s.file, s.header
+		}
 	}
 	if !found {
-		return p, credentialsFailure("set AWS_PROFILE to an existing profile, or unset it", "profile %q does not exist%s", p.name, p.where())
+		return p, credentialsFailure("check AWS_PROFILE, AWS_DEFAULT_PROFILE and source_profile", "profile %q does not exist%s", name, p.where())
 	}
-	maps.Copy(p.settings, config["services "+p.settings["services"]])
+	maps.Copy(p.settings, config["services "+p.settings["services"]].settings)
 	return p, nil
 }
 
 // readFile reads the file that variable names, or else the file in ~/.aws. A missing file is empty. So is an unreadable file in ~/.aws,
 // because a service often has no access to its home directory.
-func (p *profile) readFile(env environment, variable, base string) (map[string]map[string]string, error) {
+func (p *profile) readFile(env environment, variable, base string) (map[string]section, error) {
 	path := env.get(variable)
 	explicit := path != ""
 	if !explicit {
@@ -81,7 +91,10 @@ func (p *profile) readFile(env environment, variable, base string) (map[string]m
 		path += " (unreadable)"
 	}
 	p.searched = append(p.searched, path)
-	return parseINI(string(text)), nil
+	if order := utf16text.ByteOrder(text); order != nil {
+		text = utf16text.Decode(text, order)
+	}
+	return parseINI(path, string(text)), nil
 }
 
 func (p profile) where() string {
@@ -91,34 +104,41 @@ func (p profile) where() string {
 	return " in " + strings.Join(p.searched, " or ")
 }
 
-var iniComment = regexp.MustCompile(`(^|\s)[#;].*`)
+type section struct {
+	file, header string
+	settings     map[string]string
+}
 
-// parseINI returns the settings of each section. Settings that are indented below "parent =" are named "parent.key".
-func parseINI(text string) map[string]map[string]string {
-	sections := map[string]map[string]string{}
-	var section map[string]string
+var (
+	iniComment = regexp.MustCompile(`(^|\s)[#;].*`)
+	iniSetting = regexp.MustCompile(`^(.*?)\s*[=:]\s*(?:"([^"]*)"|'([^']*)'|(.*))$`)
+	iniCleaner = strings.NewReplacer("\ufeff", "", "\r", "\n")
+	unquoter   = strings.NewReplacer(`"`, "", `'`, "")
+)
+
+// parseINI returns the sections by name. Settings that are indented below "parent =" are named "parent.key".
+func parseINI(file, text string) map[string]section {
+	sections := map[string]section{}
+	var settings map[string]string
 	parent, parentIndent := "", 0
-	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+	for line := range strings.Lines(iniCleaner.Replace(text)) {
 		indent := len(line) - len(strings.TrimLeft(line, " \t"))
 		line = strings.TrimSpace(iniComment.ReplaceAllString(line, ""))
-		if name, ok := strings.CutPrefix(line, "["); ok {
-			name = strings.Join(strings.Fields(strings.TrimSuffix(name, "]")), " ")
-			if sections[name] == nil {
-				sections[name] = map[string]string{}
+		if header, ok := strings.CutPrefix(strings.TrimSuffix(line, "]"), "["); ok {
+			name := strings.Join(strings.Fields(unquoter.Replace(header)), " ")
+			if sections[name].settings == nil {
+				sections[name] = section{file, header, map[string]string{}}
 			}
-			section, parent = sections[name], ""
-			continue
-		}
-		key, value, ok := strings.Cut(line, "=")
-		key, value = strings.ToLower(strings.TrimSpace(key)), strings.TrimSpace(value)
-		switch {
-		case !ok || section == nil:
-		case parent != "" && indent > parentIndent:
-			section[parent+"."+key] = value
-		case value == "":
-			parent, parentIndent = key, indent
-		default:
-			section[key], parent = value, ""
+			settings, parent = sections[name].settings, ""
+		} else if match := iniSetting.FindStringSubmatch(line); match != nil && settings != nil {
+			switch key, value := strings.ToLower(match[1]), strings.Join(match[2:], ""); {
+			case parent != "" && indent > parentIndent:
+				settings[parent+"."+key] = value
+			case value == "":
+				parent, parentIndent = key, indent
+			default:
+				settings[key], parent = value, ""
+			}
 		}
 	}
 	return sections
@@ -135,20 +155,30 @@ func chooseRegion(env environment, p profile) (string, error) {
 	return region, nil
 }
 
-// chooseEndpoint returns the address of the S3 server.
-func chooseEndpoint(env environment, p profile, region string) (*url.URL, error) {
-	source, value := env.lookup("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL")
+// chooseEndpoint returns the address of the service "s3" or "sts".
+func chooseEndpoint(env environment, p profile, service, region string) (*url.URL, error) {
+	source, value := env.lookup("AWS_ENDPOINT_URL_"+strings.ToUpper(service), "AWS_ENDPOINT_URL")
 	if value == "" {
-		source, value = fmt.Sprintf("endpoint_url of profile %q", p.name), cmp.Or(p.settings["s3.endpoint_url"], p.settings["endpoint_url"])
+		source, value = fmt.Sprintf("endpoint_url of profile %q", p.name), cmp.Or(p.settings[service+".endpoint_url"], p.settings["endpoint_url"])
 	}
-	if value == "" {
-		return awsEndpoint("s3", region), nil
-	}
-	endpoint, err := parseEndpoint(source, value)
-	if err == nil && (strings.Trim(endpoint.Path, "/") != "" || endpoint.RawQuery != "") {
+	endpoint, err := parseEndpoint(source, cmp.Or(value, awsEndpoint(service, region).String()))
+	if err == nil && service == "s3" && (strings.Trim(endpoint.Path, "/") != "" || endpoint.RawQuery != "") {
 		return nil, &failure{text: source + " must not have a path or a query", hint: "give only the server there, and the bucket in the s3:// URL"}
 	}
 	return endpoint, err
+}
+
+// chooseAddressing returns whether the name of the bucket is part of the host name or of the path.
+func chooseAddressing(env environment, p profile, endpoint *url.URL) (minio.BucketLookupType, error) {
+	switch style := cmp.Or(env.get("AWS_S3_ADDRESSING_STYLE"), p.settings["s3.addressing_style"], "auto"); {
+	case style == "auto" || net.ParseIP(endpoint.Hostname()) != nil:
+		return minio.BucketLookupAuto, nil
+	case style == "path":
+		return minio.BucketLookupPath, nil
+	case style == "virtual":
+		return minio.BucketLookupDNS, nil
+	}
+	return 0, &failure{text: "invalid addressing style", hint: "set AWS_S3_ADDRESSING_STYLE or addressing_style to auto, path or virtual"}
 }
 
 func awsEndpoint(service, region string) *url.URL {

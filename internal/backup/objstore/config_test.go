@@ -1,13 +1,17 @@
 package objstore
 
 import (
+	"cmp"
+	"context"
 	"crypto/x509"
 	"encoding/pem"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -31,11 +35,11 @@ func TestEndpointAndRegion(t *testing.T) {
 		{plain.with("AWS_ENDPOINT_URL", "http://all.test", "AWS_ENDPOINT_URL_S3", "http://s3.test", "AWS_DEFAULT_REGION", "r3", "AWS_REGION", "r4"),
 			"http://s3.test", "r4"},
 	} {
-		p, err := loadProfile(c.env.get)
+		p, err := loadProfile(c.env.get, cmp.Or(c.env["AWS_PROFILE"], "default"))
 		must(t, err)
 		region, err := chooseRegion(c.env.get, p)
 		must(t, err)
-		endpoint, err := chooseEndpoint(c.env.get, p, region)
+		endpoint, err := chooseEndpoint(c.env.get, p, "s3", region)
 		must(t, err)
 		if endpoint.String() != c.endpoint || region != c.region {
 			t.Errorf("%v: got %s in %q, want %s in %q", c.env, endpoint, region, c.endpoint, c.region)
@@ -70,16 +74,19 @@ func TestCABundle(t *testing.T) {
 	ca := writeFile(t, filepath.Join(t.TempDir(), "ca.pem"), string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
 	_, err = openMock(t, env.with("AWS_CA_BUNDLE", ca), false).List(t.Context(), "")
 	must(t, err)
+	writeConfig(t, env, "[default]\nca_bundle = "+ca)
+	_, err = openMock(t, env, false).List(t.Context(), "")
+	must(t, err)
 }
 
 func TestMozillaRootsOnlyWithoutSystemRoots(t *testing.T) {
 	system := x509.NewCertPool()
 	load := func() (*x509.CertPool, error) { return system, nil }
-	if roots, _ := chooseRoots(vars{}.get, load); roots.Equal(system) {
+	if roots, _ := chooseRoots(vars{}.get, profile{}, load); roots.Equal(system) {
 		t.Error("no CA is trusted on a system without roots")
 	}
 	system.AddCert(&x509.Certificate{Raw: []byte("a CA")})
-	if roots, _ := chooseRoots(vars{}.get, load); roots != system {
+	if roots, _ := chooseRoots(vars{}.get, profile{}, load); roots != system {
 		t.Error("the roots of the system are ignored")
 	}
 }
@@ -91,4 +98,48 @@ func TestProxyVariables(t *testing.T) {
 			t.Errorf("the proxy for %s is %v, %v", url, got, err)
 		}
 	}
+}
+
+func TestFileSyntax(t *testing.T) {
+	env := mockEnv(t, echoKey).with("AWS_DEFAULT_PROFILE", "a b")
+	writeProfiles(t, env, profileWithKey("default", "DEFAULT"))
+	const plain = "[profile a b]\naws_access_key_id = A\naws_secret_access_key = s\naws_session_token = t:1=\n"
+	for _, text := range []string{
+		plain,
+		strings.ReplaceAll(plain, " = ", ": "),
+		strings.ReplaceAll(plain, "a b", `"a b"`),
+		strings.ReplaceAll(plain, "= A", `= "A" # quoted`),
+		strings.ReplaceAll(plain, "\n", "\r"),
+		"\xff\xfe" + strings.Join(strings.Split(plain, ""), "\x00") + "\x00", // UTF-16, as PowerShell writes it
+	} {
+		writeConfig(t, env, text)
+		wantKey(t, openMock(t, env, false), "A,t:1=")
+	}
+}
+
+func TestAddressingStyle(t *testing.T) {
+	var got string
+	env := mockEnv(t, func(w http.ResponseWriter, r *http.Request) {
+		host, _, _ := strings.Cut(r.Host, ":")
+		got = host + r.URL.Path
+		io.WriteString(w, emptyListing)
+	}).withKey()
+	server := strings.TrimPrefix(env["AWS_ENDPOINT_URL"], "http://")
+	named := env.with("AWS_ENDPOINT_URL", strings.Replace(env["AWS_ENDPOINT_URL"], "127.0.0.1", "localhost", 1))
+	writeConfig(t, env, "[default]\ns3 =\n  addressing_style = virtual\n")
+	for want, env := range map[string]vars{
+		"bucket.localhost/": named,
+		"localhost/bucket/": named.with("AWS_S3_ADDRESSING_STYLE", "path"),
+		"127.0.0.1/bucket/": env,
+	} {
+		b := openMock(t, env, false)
+		b.transport.base = &http.Transport{DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return dial(ctx, network, server)
+		}}
+		if _, err := b.List(t.Context(), ""); err != nil || got != want {
+			t.Errorf("the request went to %s, want %s; %v", got, want, err)
+		}
+	}
+	_, err := OpenBucket("s3://bucket", Options{Getenv: named.with("AWS_S3_ADDRESSING_STYLE", "dns").get})
+	wantError(t, err, nil, "auto, path or virtual")
 }

@@ -9,74 +9,53 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// provider is the one source of credentials of a bucket. It replaces minio-go's providers, which read the environment of the process.
-// credentials.Credentials caches the result and serializes the calls.
-type provider struct {
-	source    string // for messages
-	fetch     func(context.Context) (accessKey, error)
-	refreshAt time.Time // zero if the key does not expire
+// fetcher obtains an access key, usually from one of minio-go's providers.
+type fetcher func(context.Context) (credentials.Value, error)
+
+func static(id, secret, token string) fetcher {
+	return func(context.Context) (credentials.Value, error) {
+		return credentials.Value{AccessKeyID: id, SecretAccessKey: secret, SessionToken: token, SignerType: credentials.SignatureV4}, nil
+	}
 }
 
-// accessKey has the field names of the responses of STS and of the metadata services.
-type accessKey struct {
-	ID         string `xml:"AccessKeyId" json:"AccessKeyId"`
-	Secret     string `xml:"SecretAccessKey" json:"SecretAccessKey"`
-	Token      string `xml:"SessionToken" json:"Token"`
-	Expiration time.Time
+// provider is the one source of credentials of a bucket. credentials.Credentials caches the result and serializes the calls.
+type provider struct {
+	source    string // for messages
+	fetch     fetcher
+	rotates   bool      // the user may have replaced a key that the server rejects
+	refreshAt time.Time // zero if the key does not expire
 }
 
 // chooseProvider selects a provider from the configuration alone. If that provider fails, no other is tried.
 func chooseProvider(env environment, p profile, region string, instanceRole bool, transport http.RoundTripper) (*provider, error) {
-	key := accessKey{ID: env.get("AWS_ACCESS_KEY_ID"), Secret: env.get("AWS_SECRET_ACCESS_KEY"), Token: env.get("AWS_SESSION_TOKEN")}
+	roles := roles{env, region, transport}
+	id, secret := env.get("AWS_ACCESS_KEY_ID"), env.get("AWS_SECRET_ACCESS_KEY")
+	role, tokenFile := env.get("AWS_ROLE_ARN"), env.get("AWS_WEB_IDENTITY_TOKEN_FILE")
 	switch {
-	case key.ID != "" && key.Secret != "":
-		return &provider{source: "AWS_ACCESS_KEY_ID", fetch: func(context.Context) (accessKey, error) { return key, nil }}, nil
-	case key.ID != "":
+	case id != "" && secret != "":
+		return &provider{source: "AWS_ACCESS_KEY_ID", fetch: static(id, secret, env.get("AWS_SESSION_TOKEN"))}, nil
+	case id != "":
 		return nil, credentialsFailure("set both environment variables", "AWS_ACCESS_KEY_ID is set, but AWS_SECRET_ACCESS_KEY is not")
-	case key.Secret != "":
+	case secret != "":
 		return nil, credentialsFailure("set both environment variables", "AWS_SECRET_ACCESS_KEY is set, but AWS_ACCESS_KEY_ID is not")
-	case env.get("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
-		return webIdentity(env, region, transport)
-	case instanceRole && p.settings["aws_access_key_id"] == "" && p.unsupportedSetting() == "":
-		return roleOfInstance(env)
+	case tokenFile != "" && role == "":
+		return nil, credentialsFailure("set AWS_ROLE_ARN to the IAM role to assume", "AWS_WEB_IDENTITY_TOKEN_FILE is set, but AWS_ROLE_ARN is not")
+	case tokenFile != "":
+		fetch, err := roles.assume(profile{settings: map[string]string{
+			"role_arn": role, "web_identity_token_file": tokenFile, "role_session_name": env.get("AWS_ROLE_SESSION_NAME"),
+		}}, nil)
+		return &provider{source: "the web identity", fetch: fetch}, err
+	case instanceRole && p.settings["aws_access_key_id"] == "" && p.settings["role_arn"] == "" && p.external.Filename == "":
+		return roles.ofInstance()
 	}
-	if _, err := p.accessKey(); err != nil {
-		return nil, err
-	}
-	// The files are read again after the server rejects the key, so a rotated key needs no restart.
-	return &provider{source: fmt.Sprintf("profile %q", p.name), fetch: func(context.Context) (accessKey, error) {
-		p, err := loadProfile(env)
+	_, err := roles.ofProfile(p.name, 0)
+	return &provider{source: fmt.Sprintf("profile %q", p.name), rotates: true, fetch: func(ctx context.Context) (credentials.Value, error) {
+		fetch, err := roles.ofProfile(p.name, 0) // reads the files again
 		if err != nil {
-			return accessKey{}, err
+			return credentials.Value{}, err
 		}
-		return p.accessKey()
-	}}, nil
-}
-
-func (p profile) accessKey() (accessKey, error) {
-	key := accessKey{ID: p.settings["aws_access_key_id"], Secret: p.settings["aws_secret_access_key"], Token: p.settings["aws_session_token"]}
-	switch setting := p.unsupportedSetting(); {
-	case setting != "":
-		return key, credentialsFailure("export its credentials with: aws configure export-credentials --format env",
-			"profile %q uses %s, which is not supported", p.name, setting)
-	case key.ID == "" && key.Secret == "":
-		return key, credentialsFailure("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE; "+
-			"to use the IAM role of this machine or container, add --s3-instance-role",
-			"AWS_ACCESS_KEY_ID is not set, and profile %q has no access key%s", p.name, p.where())
-	case key.ID == "" || key.Secret == "":
-		return key, credentialsFailure("set both aws_access_key_id and aws_secret_access_key", "profile %q has an incomplete access key", p.name)
-	}
-	return key, nil
-}
-
-// unsupportedSetting returns the setting with which the AWS CLI would obtain credentials in a way that this package does not implement.
-func (p profile) unsupportedSetting() string {
-	for _, name := range []string{"role_arn", "sso_session", "sso_start_url", "credential_process"} {
-		if p.settings[name] != "" {
-			return name
-		}
-	}
-	return ""
+		return fetch(ctx)
+	}}, err
 }
 
 func (p *provider) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
@@ -85,16 +64,15 @@ func (p *provider) RetrieveWithCredContext(cc *credentials.CredContext) (credent
 		ctx = cc.Context
 	}
 	key, err := p.fetch(ctx)
-	if err != nil {
-		return credentials.Value{}, err
+	if err == nil && (key.AccessKeyID == "" || key.SecretAccessKey == "") { // minio-go would send anonymous requests
+		err = credentialsFailure("check the credentials endpoint or process", "the response for %s has no access key", p.source)
 	}
-	if key.ID == "" || key.Secret == "" { // minio-go would send anonymous requests
-		return credentials.Value{}, credentialsFailure("check the address of the credentials endpoint", "the response for %s has no access key", p.source)
-	}
-	if !key.Expiration.IsZero() {
+	if err == nil && !key.Expiration.IsZero() {
 		p.refreshAt = time.Now().Add(time.Until(key.Expiration) / 5 * 4).Round(0) // wall clock, which advances during a suspend
+	} else if err == nil {
+		p.refreshAt = time.Time{}
 	}
-	return credentials.Value{AccessKeyID: key.ID, SecretAccessKey: key.Secret, SessionToken: key.Token, SignerType: credentials.SignatureV4}, nil
+	return key, err
 }
 
 func (p *provider) Retrieve() (credentials.Value, error) { return p.RetrieveWithCredContext(nil) }

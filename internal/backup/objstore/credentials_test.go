@@ -31,6 +31,10 @@ func writeProfiles(t *testing.T, env vars, content string) {
 	writeFile(t, filepath.Join(env["HOME"], ".aws", "credentials"), content)
 }
 
+func writeConfig(t *testing.T, env vars, content string) {
+	writeFile(t, filepath.Join(env["HOME"], ".aws", "config"), content)
+}
+
 func profileWithKey(name, id string) string {
 	return fmt.Sprintf("[%s]\r\naws_access_key_id = %s\r\naws_secret_access_key = %s\r\n", name, id, testSecret)
 }
@@ -50,7 +54,7 @@ func mockSTS(w http.ResponseWriter, r *http.Request) {
 
 // mockMetadata is IMDSv2, and a container credentials endpoint at /container.
 func mockMetadata(w http.ResponseWriter, r *http.Request) {
-	const key = `{"AccessKeyId": %q, "SecretAccessKey": "secret", "Token": "session", "Expiration": "2999-01-01T00:00:00Z"}`
+	const key = `{"Code": "Success", "AccessKeyId": %q, "SecretAccessKey": "secret", "Token": "session", "Expiration": "2999-01-01T00:00:00Z"}`
 	switch r.Method + " " + r.URL.Path + " " + r.Header.Get("X-Aws-Ec2-Metadata-Token") + r.Header.Get("Authorization") {
 	case "PUT /latest/api/token ":
 		io.WriteString(w, "imds")
@@ -87,14 +91,16 @@ func TestChoiceOfCredentials(t *testing.T) {
 
 func TestIncompleteCredentialsDoNotFallBack(t *testing.T) {
 	env := mockEnv(t, nil)
-	writeProfiles(t, env, profileWithKey("default", "DEFAULT")+"[half]\naws_access_key_id=A\n[sso]\nsso_session=a\n")
+	writeProfiles(t, env, profileWithKey("default", "DEFAULT")+"[half]\naws_access_key_id=A\n"+
+		"[role]\nrole_arn=r\ncredential_source=Ec2InstanceMetadata\n[loop]\nrole_arn=r\nsource_profile=loop\n")
 	for want, env := range map[string]vars{
 		"AWS_SECRET_ACCESS_KEY is not": env.with("AWS_ACCESS_KEY_ID", "A"),
 		"AWS_ACCESS_KEY_ID is not":     env.with("AWS_SECRET_ACCESS_KEY", testSecret),
 		"AWS_ROLE_ARN is not":          env.with("AWS_WEB_IDENTITY_TOKEN_FILE", "token"),
 		`"typo" does not exist`:        env.with("AWS_PROFILE", "typo"),
 		"incomplete access key":        env.with("AWS_PROFILE", "half"),
-		"sso_session":                  env.with("AWS_PROFILE", "sso"),
+		`profile "role" needs`:         env.with("AWS_PROFILE", "role"),
+		`profile "loop" needs`:         env.with("AWS_PROFILE", "loop"),
 		"AWS_SHARED_CREDENTIALS_FILE":  env.with("AWS_SHARED_CREDENTIALS_FILE", t.TempDir()),
 	} {
 		_, err := OpenBucket("s3://bucket", Options{Getenv: env.get, InstanceRole: true})
@@ -103,26 +109,32 @@ func TestIncompleteCredentialsDoNotFallBack(t *testing.T) {
 }
 
 func TestRejectedProfileIsReadAgain(t *testing.T) {
-	env := mockEnv(t, func(w http.ResponseWriter, r *http.Request) {
-		if strings.Contains(r.Header.Get("Authorization"), "=OLD/") {
-			respondError(w, http.StatusForbidden, "InvalidAccessKeyId")
-			return
-		}
-		echoKey(w, r)
-	})
-	writeProfiles(t, env, profileWithKey("default", "OLD"))
-	s := openMock(t, env, false)
-	_, err := s.List(t.Context(), "")
-	wantError(t, err, ErrCredentials, `profile "default"`)
-	writeProfiles(t, env, profileWithKey("default", "NEW"))
-	wantKey(t, s, "NEW,")
+	for code, kind := range map[string]error{"InvalidAccessKeyId": ErrCredentials, "AccessDenied": ErrDenied} {
+		var revoked atomic.Bool
+		env := mockEnv(t, func(w http.ResponseWriter, r *http.Request) {
+			if auth := r.Header.Get("Authorization"); strings.Contains(auth, "=BAD/") || revoked.Load() && strings.Contains(auth, "=OLD/") {
+				respondError(w, http.StatusForbidden, code)
+				return
+			}
+			echoKey(w, r)
+		})
+		writeProfiles(t, env, profileWithKey("default", "BAD"))
+		s := openMock(t, env, false)
+		_, err := s.List(t.Context(), "")
+		wantError(t, err, kind, `profile "default"`)
+		writeProfiles(t, env, profileWithKey("default", "OLD"))
+		wantKey(t, s, "OLD,")
+
+		writeProfiles(t, env, profileWithKey("default", "NEW"))
+		revoked.Store(true)
+		wantKey(t, s, "NEW,")
+	}
 }
 
 func TestWebIdentityRefresh(t *testing.T) {
 	env := withWebIdentity(t, mockEnv(t, nil), mockSTS)
-	p, err := webIdentity(env.get, "", newTransport(nil, nil))
-	must(t, err)
-	_, err = p.Retrieve()
+	p := openMock(t, env, false).provider
+	_, err := p.Retrieve()
 	must(t, err)
 	if left := time.Until(p.refreshAt); p.IsExpired() || left > 50*time.Minute {
 		t.Errorf("a key that is valid for an hour is refreshed after %v", left)
@@ -141,7 +153,13 @@ func TestWebIdentityErrors(t *testing.T) {
 			w.WriteHeader(http.StatusBadRequest)
 			io.WriteString(w, "<ErrorResponse><Error><Code>InvalidIdentityToken</Code><Message>"+testSecret+"</Message></Error></ErrorResponse>")
 		}),
-		"has no access key":           withWebIdentity(t, env, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html/>") }),
+		"has no access key": withWebIdentity(t, env, func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"/>`)
+		}),
+		"HTTP status 307": withWebIdentity(t, env, func(w http.ResponseWriter, r *http.Request) {
+			http.Redirect(w, r, env["AWS_ENDPOINT_URL"], http.StatusTemporaryRedirect)
+		}),
+		"malformed":                   withWebIdentity(t, env, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html/>") }),
 		"STS is unreachable":          withWebIdentity(t, env, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }),
 		"AWS_WEB_IDENTITY_TOKEN_FILE": withWebIdentity(t, env, mockSTS).with("AWS_WEB_IDENTITY_TOKEN_FILE", filepath.Join(t.TempDir(), "missing")),
 	} {
@@ -158,6 +176,7 @@ func TestInstanceRole(t *testing.T) {
 	container := env.with("AWS_CONTAINER_CREDENTIALS_FULL_URI", metadata+"/container")
 	token := writeFile(t, filepath.Join(t.TempDir(), "token"), "pod\n")
 	wantKey(t, openMock(t, container.with("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", token), true), "CONTAINER,session")
+	wantKey(t, openMock(t, container.with("AWS_CONTAINER_AUTHORIZATION_TOKEN", "pod"), true), "CONTAINER,session")
 	_, err := openMock(t, container, true).List(t.Context(), "")
 	wantError(t, err, ErrCredentials, "HTTP status 401")
 }

@@ -97,6 +97,9 @@ func (b *bucket) classify(err error, action string) *failure {
 		return unreachable(maxAttempts, b.client.EndpointURL().Host+" sent a response that is not valid S3")
 	}
 	f := b.classifyResponse(response, action)
+	if errorCode.MatchString(response.Code) || response.StatusCode == http.StatusTooManyRequests {
+		b.retries.reached.Store(true)
+	}
 	f.code = response.Code
 	return f
 }
@@ -110,11 +113,11 @@ func (b *bucket) classifyResponse(r minio.ErrorResponse, action string) *failure
 		return &failure{kind: ErrNoBucket, hint: "create the bucket " + b.name + ", or check its name and AWS_ENDPOINT_URL"}
 	case "InvalidAccessKeyId", "XAdminUserNotFound":
 		return credentialsFailure("check the access key, and that AWS_ENDPOINT_URL names the service that issued it",
-			"the server does not know the access key of %s", b.source)
+			"the server does not know the access key of %s", b.provider.source)
 	case "SignatureDoesNotMatch":
-		return credentialsFailure("check the secret access key", "the server rejected the signature made with the key of %s", b.source)
+		return credentialsFailure("check the secret access key", "the server rejected the signature made with the key of %s", b.provider.source)
 	case "ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidTokenId":
-		f := credentialsFailure("renew the temporary credentials", "the session token of %s is expired or invalid", b.source)
+		f := credentialsFailure("renew the temporary credentials", "the session token of %s is expired or invalid", b.provider.source)
 		f.attempts = 2 // the second attempt fetches new credentials
 		return f
 	case "RequestTimeTooSkewed":
@@ -132,13 +135,9 @@ func (b *bucket) classifyResponse(r minio.ErrorResponse, action string) *failure
 	}
 	switch {
 	case r.Code == "AccessDenied" || r.Code == "AllAccessDisabled":
-		resource := b.name
-		if action != actionList {
-			resource += "/" + b.prefix + "*"
-		}
-		return &failure{kind: ErrDenied, hint: fmt.Sprintf("allow %s on arn:aws:s3:::%s for the credentials of %s", action, resource, b.source)}
+		return &failure{kind: ErrDenied, hint: b.deniedHint(oneLine(r.Message), action)}
 	case r.StatusCode == http.StatusUnauthorized:
-		return credentialsFailure("check the access key of "+b.source, "the server responded with %s", status)
+		return credentialsFailure("check the access key of "+b.provider.source, "the server responded with %s", status)
 	case isTemporary(r.StatusCode, r.Code):
 		f := unreachable(maxAttempts, b.client.EndpointURL().Host+" responded with "+status)
 		f.hint = "check the state of the S3 service, and try again"
@@ -149,6 +148,24 @@ func (b *bucket) classifyResponse(r minio.ErrorResponse, action string) *failure
 	return &failure{text: "the request failed with " + status, hint: "check AWS_REGION, and that AWS_ENDPOINT_URL is the address of an S3 API"}
 }
 
+// deniedHint says how to allow a denied request, after the server's explanation if it has given one.
+func (b *bucket) deniedHint(reason, action string) string {
+	resource := b.name
+	if action != actionList {
+		resource += "/" + b.prefix + "*"
+	}
+	hint := fmt.Sprintf("allow %s on arn:aws:s3:::%s for the credentials of %s", action, resource, b.provider.source)
+	switch reason = strings.TrimSuffix(reason, "."); {
+	case reason == "" || strings.EqualFold(reason, ErrDenied.Error()):
+		return hint
+	case strings.Contains(reason, "kms:"):
+		hint = "allow kms:GenerateDataKey and kms:Decrypt on the KMS key for the credentials of " + b.provider.source
+	case strings.Contains(reason, "explicit deny"):
+		hint = "check the Deny statements of that policy; if one requires server-side encryption, write with --s3-sse"
+	}
+	return "the reason given is: " + reason + "; " + hint
+}
+
 func replaced() *failure {
 	return &failure{text: "the object was replaced while it was being read", hint: "try again"}
 }
@@ -157,7 +174,7 @@ func replaced() *failure {
 func isTemporary(status int, code string) bool {
 	switch code {
 	case "InternalError", "SlowDown", "ServiceUnavailable", "RequestTimeout", "IncompleteBody", "BadDigest", "OperationAborted",
-		"Throttling", "IDPCommunicationError":
+		"Throttling", "KMS.ThrottlingException", "IDPCommunicationError":
 		return true
 	}
 	return status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || status >= 500 && status != http.StatusNotImplemented
@@ -175,5 +192,5 @@ func describeStatus(status int, code string) string {
 // oneLine makes text from a server safe to print.
 func oneLine(text string) string {
 	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
-	return fmt.Sprintf("%.300s", strings.Join(words, " "))
+	return fmt.Sprintf("%.600s", strings.Join(words, " "))
 }

@@ -60,6 +60,20 @@ func TestDeniedNamesTheAction(t *testing.T) {
 	wantError(t, Put(t.Context(), s, "a", make([]byte, 100)), ErrDenied, "s3:PutObject")
 }
 
+func TestDeniedRepeatsTheExplanation(t *testing.T) {
+	for reason, hint := range map[string]string{
+		"User: u is not authorized to perform: kms:GenerateDataKey on resource: k":   "allow kms:GenerateDataKey and kms:Decrypt",
+		"User: u is not authorized with an explicit deny in a resource-based policy": "check the Deny statements",
+		"The account is suspended": "allow s3:PutObject",
+	} {
+		s := mockBucket(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusForbidden)
+			fmt.Fprintf(w, "<Error><Code>AccessDenied</Code><Message>%s</Message></Error>", reason)
+		})
+		wantError(t, Put(t.Context(), s, "a", nil), ErrDenied, reason+"; "+hint)
+	}
+}
+
 func TestWrongRegion(t *testing.T) {
 	_, err := read(t, mockBucket(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("X-Amz-Bucket-Region", "eu-west-1")

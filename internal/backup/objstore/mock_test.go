@@ -22,6 +22,16 @@ const (
 	emptyListing = `<ListBucketResult></ListBucketResult>`
 )
 
+// TestMain removes the AWS settings of the process, which minio-go's providers would read.
+func TestMain(m *testing.M) {
+	for _, pair := range os.Environ() {
+		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "AWS_") {
+			os.Unsetenv(name)
+		}
+	}
+	os.Exit(m.Run())
+}
+
 type vars map[string]string
 
 func (v vars) get(name string) string { return v[name] }
@@ -52,7 +62,7 @@ func mockEnv(t *testing.T, s3 http.HandlerFunc) vars {
 		w.WriteHeader(http.StatusForbidden)
 	})
 	env := vars{
-		"HOME": t.TempDir(), "AWS_REGION": "us-east-1", "AWS_ENDPOINT_URL": trap, "AWS_ENDPOINT_URL_STS": trap,
+		"HOME": t.TempDir(), "AWS_REGION": "us-east-1", "AWS_ENDPOINT_URL": trap, "AWS_ENDPOINT_URL_STS": trap, "AWS_ENDPOINT_URL_SSO": trap,
 		"AWS_EC2_METADATA_SERVICE_ENDPOINT": trap, "AWS_CONTAINER_CREDENTIALS_FULL_URI": trap, "HTTP_PROXY": trap, "HTTPS_PROXY": trap,
 	}
 	if s3 != nil {
@@ -67,7 +77,7 @@ func openMock(t *testing.T, env vars, instanceRole bool) *bucket {
 	store, err := OpenBucket("s3://bucket/prefix", Options{Getenv: env.get, InstanceRole: instanceRole})
 	must(t, err)
 	b := store.(*bucket)
-	b.firstPause, b.minPartSize = time.Microsecond, 10
+	b.retries.firstPause, b.retries.patience, b.minPartSize = time.Microsecond, 0, 10
 	return b
 }
 

@@ -2,14 +2,28 @@ package objstore
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
 // The pauses between seven attempts add up to about 4 s.
 const (
-	maxAttempts = 7
-	firstPause  = 50 * time.Millisecond // minio-go adds a random pause of up to 200 ms to each, although its own retries are disabled
+	maxAttempts  = 7
+	firstPause   = 50 * time.Millisecond // minio-go adds a random pause of up to 200 ms to each, although its own retries are disabled
+	maxDoublings = 7                     // the longest pause is 6.4 s
 )
+
+// Patience is how long a request is retried without progress if its failure would discard a transfer. It applies only once the server
+// has responded, so that a wrong address is reported within seconds.
+const Patience = 5 * time.Minute
+
+// retryPolicy is shared by the operations of a bucket.
+type retryPolicy struct {
+	firstPause, patience time.Duration
+	limit                int          // of attempts, from AWS_MAX_ATTEMPTS; 0 means none
+	reached              atomic.Bool  // an S3 server has responded
+	reported             atomic.Int64 // when Options.Retrying was last called, in Unix nanoseconds
+}
 
 // IAM actions, for the hint of a denied request.
 const (
@@ -24,12 +38,14 @@ const (
 type operation struct {
 	bucket           *bucket
 	op, name, action string
-	failures         int // since the last progress
-	spent            int // of maxAttempts; a slow failure, such as a stall, counts as several attempts
+	patient          bool
+	since            time.Time // the first failure since the last progress
+	failures         int       // since the last progress
+	spent            int       // of maxAttempts; a slow failure, such as a stall, counts as several attempts
 }
 
 func (b *bucket) operation(op, name, action string) *operation {
-	return &operation{bucket: b, op: op, name: name, action: action}
+	return &operation{bucket: b, op: op, name: name, action: action, patient: b.options.Patient}
 }
 
 // run calls request until it succeeds or must not be repeated.
@@ -40,6 +56,7 @@ func (o *operation) run(ctx context.Context, request func() error) error {
 			err = request()
 		}
 		if err == nil {
+			o.bucket.retries.reached.Store(true)
 			return nil
 		}
 		if err := o.backOff(ctx, err); err != nil {
@@ -54,21 +71,41 @@ func (o *operation) backOff(ctx context.Context, err error) error {
 		return o.fail(ctx.Err())
 	}
 	f := o.bucket.classify(err, o.action)
-	if f.kind == ErrCredentials {
+	attempts := max(f.attempts, 1)
+	if f.kind == ErrCredentials || f.kind == ErrDenied && o.bucket.provider.rotates {
 		o.bucket.credentials.Expire()
+		if o.bucket.provider.rotates && f.code != "" {
+			attempts = 2 // the second attempt reads the files again
+		}
 	}
-	o.spent += (maxAttempts-1)/max(f.attempts, 1) + 1
-	if o.spent >= maxAttempts {
+	if o.failures++; o.failures == 1 {
+		o.since = time.Now()
+	}
+	o.spent += (maxAttempts-1)/attempts + 1
+	if o.failures == o.bucket.retries.limit || o.spent >= maxAttempts && !o.persists(f) {
 		return o.fail(f)
 	}
-	pause := o.bucket.firstPause << o.failures
-	o.failures++
+	pause := o.bucket.retries.firstPause << min(o.failures-1, maxDoublings)
 	select {
 	case <-time.After(pause):
 		return nil
 	case <-ctx.Done():
 		return o.fail(ctx.Err())
 	}
+}
+
+// persists reports whether the operation continues after its ordinary attempts.
+func (o *operation) persists(f *failure) bool {
+	policy := &o.bucket.retries
+	temporary := f.attempts > 0 && (f.kind == ErrUnreachable || f.kind == ErrCredentials && f.code == "")
+	if !temporary || !o.patient || !policy.reached.Load() || time.Since(o.since) > policy.patience {
+		return false
+	}
+	last, report := policy.reported.Load(), o.bucket.options.Retrying
+	if report != nil && time.Since(time.Unix(0, last)) > policy.patience && policy.reported.CompareAndSwap(last, time.Now().UnixNano()) {
+		report(o.fail(f))
+	}
+	return true
 }
 
 // progressed restores the full number of attempts.

@@ -1,6 +1,7 @@
 package objstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -46,18 +47,18 @@ func chooseProxy(env environment) func(*http.Request) (*url.URL, error) {
 	return func(r *http.Request) (*url.URL, error) { return proxy(r.URL) }
 }
 
-// chooseRoots returns the CAs in AWS_CA_BUNDLE, or else the system's CAs. The container image has none, so the last resort is
+// chooseRoots returns the CAs of the configured bundle, or else the system's CAs. The container image has none, so the last resort is
 // Mozilla's list. Importing the package x509roots/fallback itself would make the connections to the cluster trust that list too.
-func chooseRoots(env environment, system func() (*x509.CertPool, error)) (*x509.CertPool, error) {
-	if path := env.get("AWS_CA_BUNDLE"); path != "" {
-		const hint = "set AWS_CA_BUNDLE to a file with CA certificates in PEM format"
+func chooseRoots(env environment, p profile, system func() (*x509.CertPool, error)) (*x509.CertPool, error) {
+	if path := cmp.Or(env.get("AWS_CA_BUNDLE"), p.settings["ca_bundle"]); path != "" {
+		const hint = "set AWS_CA_BUNDLE or the profile's ca_bundle to a file with CA certificates in PEM format"
 		pem, err := os.ReadFile(path)
 		if err != nil {
-			return nil, &failure{text: "AWS_CA_BUNDLE: " + err.Error(), hint: hint}
+			return nil, &failure{text: "CA bundle: " + err.Error(), hint: hint}
 		}
 		roots := x509.NewCertPool()
 		if !roots.AppendCertsFromPEM(pem) {
-			return nil, &failure{text: "AWS_CA_BUNDLE: " + path + " contains no certificate", hint: hint}
+			return nil, &failure{text: "the CA bundle " + path + " contains no certificate", hint: hint}
 		}
 		return roots, nil
 	}

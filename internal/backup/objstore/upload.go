@@ -55,7 +55,11 @@ func (b *bucket) Create(ctx context.Context, name string, sizeHint int64) (Uploa
 	return u, nil
 }
 
-func (u *upload) operation() *operation { return u.bucket.operation("write", u.name, actionPut) }
+func (u *upload) operation() *operation {
+	o := u.bucket.operation("write", u.name, actionPut)
+	o.patient = o.patient || u.marker != ""
+	return o
+}
 
 // uploadEnded distinguishes the upload's own reason to end from a cause that the caller attached to its context.
 type uploadEnded struct{ error }
@@ -104,7 +108,9 @@ func (u *upload) sendPart() {
 	if u.id == "" {
 		u.marker = rand.Text()
 		err := u.operation().run(u.ctx, func() (err error) {
-			u.id, err = b.client.NewMultipartUpload(u.ctx, b.name, key, minio.PutObjectOptions{UserMetadata: map[string]string{markerHeader: u.marker}})
+			u.id, err = b.client.NewMultipartUpload(u.ctx, b.name, key, minio.PutObjectOptions{
+				UserMetadata: map[string]string{markerHeader: u.marker}, ServerSideEncryption: b.options.Encryption,
+			})
 			return err
 		})
 		if err != nil {
@@ -151,7 +157,7 @@ func (u *upload) putObject() error {
 	b, sum := u.bucket, contentMD5(u.buffer)
 	return u.operation().run(u.ctx, func() error {
 		_, err := b.client.PutObject(u.ctx, b.name, b.key(u.name), bytes.NewReader(u.buffer), int64(len(u.buffer)), sum, "",
-			minio.PutObjectOptions{DisableContentSha256: true})
+			minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: b.options.Encryption})
 		return err
 	})
 }

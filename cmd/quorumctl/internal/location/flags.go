@@ -5,6 +5,7 @@ package location
 import (
 	"strings"
 
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/spf13/cobra"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
@@ -27,6 +28,7 @@ type Flags struct {
 	identities     []string
 	tempDir        string
 	instanceRole   bool
+	sse, kmsKey    string
 }
 
 // WriteFlags adds the flags of a command that writes backups.
@@ -34,7 +36,9 @@ func WriteFlags(cmd *cobra.Command) *Flags {
 	f := newFlags(cmd, "TMPDIR")
 	cmd.Flags().StringArrayVar(&f.recipients, "recipient", nil, "encrypt to this age public `key`; can be repeated")
 	cmd.Flags().StringArrayVar(&f.recipientFiles, "recipients-file", nil, "encrypt to the age public keys in this `file`; can be repeated")
-	program.FromEnviron(cmd, "recipient", "recipients-file")
+	cmd.Flags().StringVar(&f.sse, "s3-sse", "", "request server-side encryption with this `algorithm`: AES256 or aws:kms")
+	cmd.Flags().StringVar(&f.kmsKey, "s3-sse-kms-key-id", "", "request server-side encryption with this KMS `key`")
+	program.FromEnviron(cmd, "recipient", "recipients-file", "s3-sse", "s3-sse-kms-key-id")
 	return f
 }
 
@@ -62,11 +66,23 @@ type Access struct {
 	Identities encryption.Identities
 	TempDir    string
 	s3         objstore.Options
+	writes     bool
 }
 
 // Load reads the keys. The environment must have been applied to the command.
 func (f *Flags) Load(run *program.Run) (Access, error) {
-	a := Access{TempDir: f.tempDir, s3: objstore.Options{Getenv: run.Getenv, InstanceRole: f.instanceRole}}
+	a := Access{TempDir: f.tempDir, writes: f.cmd.Flags().Lookup("recipient") != nil, s3: objstore.Options{
+		Getenv: run.Getenv, InstanceRole: f.instanceRole, Patient: true,
+		Retrying: func(err error) { run.Warnf("%v; retrying for up to %.0f minutes", err, objstore.Patience.Minutes()) },
+	}}
+	switch {
+	case f.sse == "aws:kms" || f.sse == "" && f.kmsKey != "":
+		a.s3.Encryption, _ = encrypt.NewSSEKMS(f.kmsKey, nil) // only an encryption context can be invalid
+	case f.sse == "AES256" && f.kmsKey == "":
+		a.s3.Encryption = encrypt.NewSSE()
+	case f.sse != "":
+		return a, exit.Errorf(exit.BadArgs, "--s3-sse is %q", f.sse).Hint("allowed: aws:kms, or AES256 without --s3-sse-kms-key-id")
+	}
 	const keygen = "`age-keygen -o key.txt` creates a secret key and prints its public key"
 	for _, list := range f.recipients {
 		keys := values.List(list)
@@ -84,7 +100,7 @@ func (f *Flags) Load(run *program.Run) (Access, error) {
 			return a, exit.Errorf(exit.BadArgs, "--recipients-file: %w", err).Hint(keygen)
 		}
 	}
-	if name := recipientVariable(run); name != "" && len(a.Recipients.Names) == 0 && f.cmd.Flags().Lookup("recipient") != nil {
+	if name := recipientVariable(run); name != "" && len(a.Recipients.Names) == 0 && a.writes {
 		return a, exit.Errorf(exit.BadArgs, "the environment variable %s is empty or misspelled, so the backup would not be encrypted", name).
 			Hint("set QUORUMCTL_RECIPIENT or QUORUMCTL_RECIPIENTS_FILE; for a backup in clear text, unset %s", name)
 	}
@@ -111,6 +127,7 @@ func (a Access) Repository(name string) (backup.Repository, error) {
 	if !objstore.IsURL(name) {
 		return backup.Directory(name), nil
 	}
+	a.s3.Patient = !a.writes // a continuous backup reports a failed request, and repeats it itself
 	store, err := objstore.OpenBucket(name, a.s3)
 	return backup.Repository{Store: store}, err
 }
