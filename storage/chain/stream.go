@@ -44,7 +44,7 @@ func (s *Stream) Err() error {
 	return s.err
 }
 
-// take adds the next segment to the journal and to pending. It returns false if there is none.
+// take adds the next segment to the journal and to pending. It returns false if no segment follows.
 func (s *Stream) take() bool {
 	if s.err != nil {
 		return false
