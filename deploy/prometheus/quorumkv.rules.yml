@@ -342,6 +342,17 @@ groups:
             The continuous backup of {{ or $labels.cluster $labels.job }} has been trying to store its first snapshot for over an hour.
           runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvbackupincomplete
 
+      - alert: QuorumKVBackupSnapshotsFail
+        expr: max by (job, namespace, cluster) (quorumkv_backup_failed_snapshots) > 0
+        for: 2h
+        labels:
+          severity: warning
+        annotations:
+          summary: The continuous backup cannot begin a new chain.
+          description: >-
+            The last {{ $value }} snapshots of the continuous backup of {{ or $labels.cluster $labels.job }} have failed.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvbackupsnapshotsfail
+
   # Limits and certificates.
   - name: quorumkv-limits
     rules:

@@ -530,6 +530,21 @@ tests:
           - {labels: '{alertname="QuorumKVBackupIncomplete", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorumKVBackupIncomplete", cluster="crashing"}', value: 1}
 
+  - name: QuorumKVBackupSnapshotsFail
+    interval: 1m
+    input_series:
+      - series: quorumkv_backup_failed_snapshots{job="quorumkv-backup", cluster="bad", instance="a"}
+        values: 1x60 2x70
+      - series: quorumkv_backup_failed_snapshots{job="quorumkv-backup", cluster="good", instance="a"}
+        values: 1x50 0x80
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 119m
+      - expr: *firing
+        eval_time: 121m
+        exp_samples:
+          - {labels: '{alertname="QuorumKVBackupSnapshotsFail", cluster="bad"}', value: 1}
+
   # The first snapshot takes 40 minutes. At minute 60 the active process restarts as a spare, and the spare takes over within 12 minutes.
   - name: A backup with a spare
     interval: 1m

@@ -78,11 +78,6 @@ func (k *keeper) resume(ctx context.Context, o *output) error {
 // begin begins a chain. The watch comes before the snapshot: what lies between them could be compacted. A snapshot that has arrived is
 // stored until lasting ends, even if the keeper ends earlier.
 func (k *keeper) begin(ctx, lasting context.Context, verdict error, sole bool) error {
-	if r := k.room.Load(); r != nil && time.Since(r.at) < beginAgain {
-		if err := probe(k.dest.TempDir, r.bytes); err != nil { // before the server reads all that it has
-			return err
-		}
-	}
 	at, err := k.src.Newest(ctx)
 	if err != nil {
 		return err

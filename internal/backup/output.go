@@ -78,7 +78,7 @@ func (r *run) setCurrent(o *output) {
 
 // claim makes the newest complete chain of a cluster the current one, as soon as no other run writes it.
 func (r *run) claim(ctx context.Context, src Source, cluster uint64) error {
-	if r.current != nil && r.current.ClusterID == cluster {
+	if r.current != nil && r.current.written && r.current.ClusterID == cluster {
 		if err := r.checkOwner(ctx, r.current); errors.Is(err, ErrTakenOver) {
 			return err
 		}
@@ -131,8 +131,7 @@ func (r *run) verify(ctx context.Context, h Head) error {
 	return all[0].Damage
 }
 
-// create begins a chain, and stores its snapshot in the background. The chain has the ancestry of the current one, as far as the
-// comparison with the source, whose result is verdict, has proven it.
+// create begins a chain. It has the ancestry of the current chain, as far as verdict, the result of their comparison, has proven it.
 func (k *keeper) create(ctx context.Context, at source.Position, verdict error) (*output, error) {
 	c, err := k.newChain(ctx, at.ClusterID)
 	if err != nil {
@@ -178,10 +177,7 @@ func (r *run) newChain(ctx context.Context, cluster uint64) (chain.Chain, error)
 func (r *run) saveBase(ctx context.Context, o *output, stream snapfile.Stream) error {
 	var size, stored int64
 	return o.SaveBase(ctx, stream, snapfile.Options{
-		Began: func(total int64) {
-			size = total
-			r.room.Store(&room{total, time.Now()})
-		},
+		Began: func(total int64) { size = total },
 		Received: func(bytes int) {
 			if stored == 0 && bytes > 0 { // there is room for it
 				r.Begins(o.ClusterID, o.Name)
@@ -248,7 +244,7 @@ func (e *SnapshotError) Unwrap() error { return e.Err }
 // abandon gives up a new chain, and postpones the next one: each attempt may transfer a whole snapshot.
 func (r *run) abandon(ctx context.Context, err error) error {
 	if source.IsDamage(err) && r.pending != nil { // another member may do
-		r.damaged[r.pending.member] = time.Now()
+		r.damaged[r.pending.member] = time.Now().Add(beginAgain)
 		err = fmt.Errorf("%s: %w", r.pending.member, err)
 	}
 	r.discard(ctx)

@@ -93,12 +93,11 @@ func (h hopeless) Unwrap() error { return h.error }
 func Hopeless(err error) error { return hopeless{err} }
 
 func isHopeless(err error) bool {
-	var marked hopeless
 	switch source.Code(err) {
 	case codes.Unimplemented, codes.PermissionDenied, codes.Unauthenticated, codes.InvalidArgument:
 		return true
 	}
-	return errors.As(err, &marked)
+	return errors.As(err, new(hopeless))
 }
 
 // run is the state of Run.
@@ -110,30 +109,15 @@ type run struct {
 	current      *output              // the newest complete chain; nil until one is claimed
 	pending      *output              // a new chain, until it is complete
 	failures     int                  // since a chain was last complete
-	damaged      map[string]time.Time // members, and when their snapshot could not be restored
+	damaged      map[string]time.Time // members whose snapshot could not be restored, and when to ask them again
 	nextSnapshot time.Time            // the end of the pause after a failed one
 	idle         time.Time            // of the manifest that was last found to have no writer
 
-	own          sync.Map             // names of the chains that this run has begun
-	trouble      atomic.Value         // the cause of the newest that was reported
-	writes       atomic.Bool          // whether it has begun to write
-	worked       atomic.Bool          // whether it has made a mark
-	noAuthStatus sync.Once            // warns of a source that does not report changes of users
-	room         atomic.Pointer[room] // that the newest snapshot needs; nil until one has begun
-}
-
-// room is what a snapshot takes on the disk.
-type room struct {
-	bytes int64
-	at    time.Time // when the server has said so
-}
-
-// wait is how long no snapshot is to be asked of a member.
-func (r *run) wait(member string) time.Duration {
-	if at, damaged := r.damaged[member]; damaged {
-		return max(0, beginAgain-time.Since(at))
-	}
-	return 0
+	own          sync.Map     // names of the chains that this run has begun
+	trouble      atomic.Value // the cause of the newest that was reported
+	writes       atomic.Bool  // whether it has begun to write
+	worked       atomic.Bool  // whether it has made a mark
+	noAuthStatus sync.Once    // warns of a source that does not report changes of users
 }
 
 // errLost says that an end was not clean.
@@ -150,10 +134,7 @@ func Run(ctx context.Context, c Config) error {
 	if c.Progress == nil {
 		c.Progress = func(string, int64, int64) {}
 	}
-	if c.chainAge == 0 {
-		c.chainAge = chainAge
-	}
-	c.Interval, c.Stats = cmp.Or(c.Interval, MaxInterval), cmp.Or(c.Stats, new(Stats))
+	c.Interval, c.Stats, c.chainAge = cmp.Or(c.Interval, MaxInterval), cmp.Or(c.Stats, new(Stats)), cmp.Or(c.chainAge, chainAge)
 	if len(c.HistoryKey) == 0 {
 		c.HistoryKey = []byte(rand.Text())
 	}
@@ -161,7 +142,7 @@ func Run(ctx context.Context, c Config) error {
 	r.dest = archive.Destination{Store: c.To.Store, Recipients: c.Recipients, Key: c.HistoryKey}
 	stopLimit := finishLimit + 3*uploadLimit
 	if c.To.Dir != "" && len(c.Recipients.Names) == 0 {
-		r.dest.Plain, r.dest.TempDir, r.Interval, stopLimit = true, c.To.Dir, MinInterval, goodbye
+		r.dest.Plain, r.Interval, stopLimit = true, MinInterval, goodbye
 	} else {
 		temp, err := scratch.New(c.TempDir)
 		if err != nil {
@@ -200,7 +181,7 @@ func (r *run) loop(ctx context.Context) error {
 		if err := os.Mkdir(r.To.Dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		if err := probe(r.To.Dir, probeBytes); err != nil {
+		if err := probe(r.To.Dir); err != nil {
 			return err
 		}
 	}
@@ -297,7 +278,7 @@ func (r *run) once(ctx context.Context) error {
 	if r.failures > 1 {
 		r.flush(ctx)
 	}
-	m, err := r.Connect(ctx, func(member string) bool { return r.wait(member) > 0 })
+	m, err := r.Connect(ctx, func(member string) bool { return time.Now().Before(r.damaged[member]) })
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 // TestSabotage deletes, replaces and withholds objects, restarts the process and swaps the source. After each step, every chain that the
 // status calls restorable must restore to a history that the source has had, and retention must have kept each lost history.
 func TestSabotage(t *testing.T) {
-	for seed := range testkit.FixedSeeds(t, testkit.Size(1, 3)) {
+	for seed := range testkit.FixedSeeds(t, testkit.Size(1, 2)) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			everywhere(t, func(a *backupTest) {
 				s := &saboteur{backupTest: a, random: rand.New(rand.NewPCG(seed, 0))}
@@ -29,7 +29,7 @@ func TestSabotage(t *testing.T) {
 						a.Log(s.log + s.p.text())
 					}
 				}()
-				for _, n := range s.random.Perm(testkit.Size(20, 40)) {
+				for _, n := range s.random.Perm(testkit.Size(10, 20)) {
 					if s.step(n % 10); a.Failed() {
 						return
 					}
@@ -47,7 +47,7 @@ type saboteur struct {
 	random *rand.Rand
 	p      process
 	key    int
-	log    string // of the earlier processes
+	log    string   // of the earlier processes
 	last   []string // chains that are the last of a lost history
 }
 

@@ -86,7 +86,7 @@ func (s *session) begin(ctx context.Context) {
 	if s.next != nil {
 		return
 	}
-	if wait := max(s.run.wait(s.member), time.Until(s.nextSnapshot)); wait > 0 {
+	if wait := max(time.Until(s.damaged[s.member]), time.Until(s.nextSnapshot)); wait > 0 {
 		s.again = time.After(wait)
 		return
 	}

@@ -19,15 +19,16 @@ import (
 
 const minHistoryKey = 16
 
-// historyKey returns the key in the named file, or else in the default one. The backup also works without a default file.
-func historyKey(run *program.Run, named string, c backup.Config) ([]byte, error) {
+// historyKey returns the content of the named file, or else of the TLS key, or else of a file in the home directory. Containers and
+// hardened services have no home directory, and their TLS key already gives access to all data.
+func historyKey(run *program.Run, named, tlsKey string, c backup.Config) ([]byte, error) {
 	home := run.Getenv("HOME")
 	if u, err := user.Current(); err == nil {
 		home = cmp.Or(home, u.HomeDir)
 	}
 	state := cmp.Or(run.Getenv("XDG_STATE_HOME"), filepath.Join(home, ".local", "state"))
 	encrypts := len(c.Recipients.Names) > 0
-	key, err := loadKey(cmp.Or(named, filepath.Join(state, "quorumctl", "history.key")), c.To.Dir, encrypts)
+	key, err := loadKey(cmp.Or(named, tlsKey, filepath.Join(state, "quorumctl", "history.key")), c.To.Dir, encrypts && (named != "" || tlsKey == ""))
 	switch {
 	case err == nil || !encrypts: // the key then only serves to recognise an earlier, encrypted chain
 	case named != "":

@@ -107,7 +107,7 @@ func newRun(run *program.Run) *cobra.Command {
 	cmd.Flags().DurationVar(&f.interval, "interval", backup.MaxInterval, "time between uploads to a bucket or an encrypted directory, 1s to 10s")
 	cmd.Flags().StringVar(&f.metrics, "listen-metrics", "", "serve Prometheus metrics at this `host:port`")
 	cmd.Flags().StringVar(&f.historyKey, "history-key-file", "", "`file` with the secret that lets a restart continue an encrypted chain; "+
-		"it is created if it does not exist (default: ~/.local/state/quorumctl/history.key)")
+		"it is created if it does not exist (default: --key, or ~/.local/state/quorumctl/history.key)")
 	program.FromEnviron(cmd, "keep", "interval", "listen-metrics", "history-key-file")
 	f.location = location.WriteFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -119,7 +119,7 @@ func newRun(run *program.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		config, err := f.config(run)
+		config, err := f.config(run, set.Spec.Secure.Key)
 		if err != nil {
 			return err
 		}
@@ -136,7 +136,7 @@ func newRun(run *program.Run) *cobra.Command {
 	return cmd
 }
 
-func (f runFlags) config(run *program.Run) (c backup.Config, err error) {
+func (f runFlags) config(run *program.Run, tlsKey string) (c backup.Config, err error) {
 	if f.interval < backup.MinInterval || f.interval > backup.MaxInterval {
 		return c, exit.Errorf(exit.BadArgs, "--interval %v is out of range", f.interval).
 			Hint("specify a duration from %v to %v", backup.MinInterval, backup.MaxInterval)
@@ -157,7 +157,7 @@ func (f runFlags) config(run *program.Run) (c backup.Config, err error) {
 		To: repo, Keep: time.Duration(f.keep), Recipients: access.Recipients, Interval: f.interval, TempDir: access.TempDir,
 		Stats: new(backup.Stats),
 	}
-	c.HistoryKey, err = historyKey(run, f.historyKey, c)
+	c.HistoryKey, err = historyKey(run, f.historyKey, tlsKey, c)
 	return c, err
 }
 

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,7 +18,9 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/fakeserver"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/internal/backup/encryption"
 )
 
 // TestTimeoutIsNamed: hints describe the members after the timeout, when they may be up again.
@@ -55,5 +58,32 @@ func TestBackupContinuesAfterAFailedLogin(t *testing.T) {
 	})
 	if err != nil {
 		t.Errorf("the backup has ended: %v", err)
+	}
+}
+
+func TestKeep(t *testing.T) {
+	for text, want := range map[string]string{"0": "0s", "6m": "6m0s", "36h": "36h0m0s", "4w": "28d", "1y": "365d", "65535y": "100000d", "w": "", "-1d": ""} {
+		var keep days
+		if err := keep.Set(text); (err != nil) != (want == "") || err == nil && keep.String() != want {
+			t.Errorf("%s: got %s, %v; want %q", text, keep.String(), err, want)
+		}
+	}
+}
+
+func TestSourcesOfTheHistoryKey(t *testing.T) {
+	dir := t.TempDir()
+	run := &program.Run{Environ: []string{"HOME=" + dir}}
+	config := backup.Config{Recipients: encryption.Recipients{Names: []string{"age1"}}}
+	load := func(named, tlsKey string) string {
+		key, err := historyKey(run, named, tlsKey, config)
+		if err != nil || len(key) < minHistoryKey {
+			t.Fatalf("%q, %v", key, err)
+		}
+		return string(key)
+	}
+	file := filepath.Join(dir, "named")
+	home, named := load("", ""), load(file, "")
+	if home == named || load("", "") != home || load("", file) != named || load(file, filepath.Join(dir, "missing")) != named {
+		t.Error("want the named file, then the TLS key, then the file in the home directory")
 	}
 }
