@@ -26,7 +26,7 @@ func TestReleasedBackups(t *testing.T) {
 			c := cluster.New(t, cluster.Config{Nodes: 1})
 			c.Nodes[0].Wipe()
 			args := []string{"snapshot", "restore", folder, "--data-dir", c.Nodes[0].Dir, initialCluster(t, c), "--exact-revisions"}
-			if filepath.Base(archive) == "50b973ac.tar.gz" {
+			if name := filepath.Base(archive); name == "50b973ac.tar.gz" || name == "compressed.tar.gz" {
 				args = append(args, "--identity", filepath.Join(folder, "key.txt"))
 			}
 			r := offlineTool(t, 0, args...)
