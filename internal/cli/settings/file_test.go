@@ -57,6 +57,7 @@ func TestMergeKeyIsNotIgnored(t *testing.T) {
 func TestDroppedValuesAreReported(t *testing.T) {
 	file := writeConfig(t, "client-transport-security:\n  trusted-ca-file: a\n  trusted-ca-file: b\n")
 	for args, want := range map[string]string{
+		"--trusted-ca-file=b --name=a --name=b":                        "",
 		"--trusted-ca-file=b --trusted-ca-file=b":                      "",
 		"--trusted-ca-file=a --trusted-ca-file=b --trusted-ca-file=b":  "--trusted-ca-file is given more than once, and only its last value is used",
 		"--trusted-ca-file=b --log-outputs=stderr --log-output=stdout": "--log-outputs is given more than once, and only its last value is used",

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"github.com/spf13/pflag"
+	"regexp"
 
 	"github.com/quorumkv/quorumkv/internal/cli/values"
 )
@@ -31,13 +32,18 @@ func newGiven(text, where string, by strength) given {
 	return given{values.Bare(text), text, where, by}
 }
 
+// looksAdditive recognizes the flags for files, keys and allowed names, whose repetition was probably meant to add a value. Scripts repeat the
+// other flags to override them.
+var looksAdditive = regexp.MustCompile(`-(file|token|outputs|log|cn|hostname)$`).MatchString
+
 // readFlags takes the last value of a repeated flag, as etcd does.
 func (l *loader) readFlags(flags *pflag.FlagSet) source {
 	values := source{}
 	flags.Visit(func(f *pflag.Flag) {
 		name, g := presentName(f.Name), newGiven(f.Value.String(), "--"+f.Name, operator)
 		earlier := values[name].text // under the flag's other name
-		if raw, ok := f.Value.(*rawFlag); ok && raw.dropped || earlier != "" && earlier != g.text {
+		raw, _ := f.Value.(*rawFlag)
+		if dropped := raw != nil && raw.dropped || earlier != "" && earlier != g.text; dropped && looksAdditive(name) {
 			l.warn("--%s is given more than once, and only its last value is used", name)
 		}
 		values[name] = g
