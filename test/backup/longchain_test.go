@@ -225,3 +225,30 @@ func TestRestoreDownloadsOnlyItsPart(t *testing.T) {
 		}
 	}
 }
+
+// TestThrottledReplay throttles all requests for a minute, once the replay has begun. No object may be downloaded twice.
+func TestThrottledReplay(t *testing.T) {
+	testkit.SkipIfShort(t, "takes more than a minute")
+	t.Parallel()
+	bucket, o := s3test.Start(t), overwrites{cluster: 1, began: someDay, keys: 10, seconds: 40, inSecond: 1}
+	o.write(t, archive.Destination{Store: bucket.Store(t, "backup")})
+	var since time.Time
+	served := map[string]bool{}
+	proxy := bucket.Proxy(t, func(_ int, r *http.Request) s3test.Fault {
+		if since.IsZero() && strings.Contains(r.URL.Path, "/00000020-") {
+			since = time.Now()
+		}
+		if time.Since(since) < time.Minute {
+			return s3test.Throttle
+		}
+		if served[r.RequestURI] {
+			t.Errorf("%s is requested again", r.RequestURI)
+		}
+		served[r.RequestURI] = true
+		return s3test.Pass
+	})
+	got, r := newHost(t, proxy.Env()).with("AWS_MAX_ATTEMPTS=").restore(bucket.URL("backup"))
+	if got.Chain.LastRevision != o.revisionAt(o.seconds) || !strings.Contains(r.Stderr, "SlowDown") {
+		t.Errorf("restored up to revision %d\n%s", got.Chain.LastRevision, r.Stderr)
+	}
+}

@@ -153,7 +153,7 @@ type restoredMember struct {
 }
 
 func restore(run *program.Run, printer output.Report, f restoreFlags, file string, members []apply.Member) (err error) {
-	late := run.WarnWhenLate("still waiting for disk I/O on %s or %s", file, f.dataDir)
+	late := run.WarnWhenLate("still waiting to read %s or to write %s", file, f.dataDir)
 	defer late.Stop()
 	if _, err := vacant(f.dataDir); err != nil {
 		return err // before the whole file is read

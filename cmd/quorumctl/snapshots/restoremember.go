@@ -45,7 +45,7 @@ func restoreMember(run *program.Run, f restoreFlags, file string) (err error) {
 	if err != nil {
 		return err
 	}
-	late := run.WarnWhenLate("still waiting for disk I/O on %s or %s", file, f.dataDir)
+	late := run.WarnWhenLate("still waiting to read %s or to write %s", file, f.dataDir)
 	defer late.Stop()
 	var staged convert.Founded
 	write := func(source *convert.Source, made *folders, o convert.Options) (err error) {
