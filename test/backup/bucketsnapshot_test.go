@@ -103,7 +103,7 @@ func TestInterruptedSaveKeepsTheObject(t *testing.T) {
 	}
 }
 
-// TestMinuteOfThrottling throttles a save, the restore of a snapshot and the restore of a chain, each in mid-transfer.
+// TestMinuteOfThrottling throttles a save, a continuous backup, and the restores of a snapshot and of a chain, each in mid-transfer.
 func TestMinuteOfThrottling(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes more than a minute")
@@ -126,6 +126,7 @@ func TestMinuteOfThrottling(t *testing.T) {
 		once    string       // in the URL of a request that is repeated only if the transfer starts over
 	}{
 		{[]string{"snapshot", "save", s.bucket.URL("new.db")}, "partNumber=1", s3test.Pass, "?uploads"},
+		{[]string{"backup", "run", "--to", s.bucket.URL("new")}, "partNumber=1", s3test.Pass, "?uploads"},
 		{restore("old.db"), "/old.db", s3test.CutResponse, "/old.db"},
 		{restore("chain"), "/base.db", s3test.CutResponse, "/base.db"},
 	} {
@@ -147,11 +148,18 @@ func TestMinuteOfThrottling(t *testing.T) {
 		})
 		h := s.host(t, proxy.Env()).with("AWS_MAX_ATTEMPTS=")
 		commands.Go(func() {
-			r := cluster.Run(t, "env", h.command(c.args), time.Minute+bucketTimeout)
+			var r cluster.Result
+			if c.args[0] == "backup" {
+				run := h.start(c.args...)
+				run.AwaitLine("is up to date", time.Minute+bucketTimeout)
+				r.Stderr = strings.Join(run.Lines(), "\n")
+			} else {
+				r = cluster.Run(t, "env", h.command(c.args), time.Minute+bucketTimeout)
+			}
 			if r.Code != 0 || starts.Load() != 0 || !strings.Contains(r.Stderr, "SlowDown; retrying for up to 5 minutes") {
 				t.Errorf("%s: exit code %d, started over %d times\n%s", c.args, r.Code, starts.Load(), r.Stderr)
 			}
-			t.Logf("%s: %d requests were throttled", c.args[:3], throttled.Load())
+			t.Logf("%s: %d requests were throttled\n%s", c.args[:3], throttled.Load(), r.Stderr)
 		})
 	}
 	commands.Wait()

@@ -26,7 +26,7 @@ type Options struct {
 	Encryption encrypt.ServerSide
 	// Patient extends the long retries of multipart uploads to all requests. It is for callers that lose their work when one fails.
 	Patient bool
-	// Retrying, if not nil, is called when long retries begin, at most once per [Patience].
+	// Retrying, if not nil, is called when long retries begin, at most once per [RetryTimeout].
 	Retrying func(error)
 }
 
@@ -52,7 +52,7 @@ func OpenBucket(url string, o Options) (Store, error) {
 		o.Getenv = func(string) string { return "" }
 	}
 	b := &bucket{name: name, prefix: prefix, options: o, minPartSize: minPartSize}
-	b.retries.firstPause, b.retries.patience = firstPause, Patience
+	b.retries.firstPause, b.retries.timeout = firstPause, RetryTimeout
 	if err := b.configure(o.Getenv, o.InstanceRole); err != nil {
 		return nil, newError("open", b.Path(""), err)
 	}

@@ -77,7 +77,7 @@ func openMock(t *testing.T, env vars, instanceRole bool) *bucket {
 	store, err := OpenBucket("s3://bucket/prefix", Options{Getenv: env.get, InstanceRole: instanceRole})
 	must(t, err)
 	b := store.(*bucket)
-	b.retries.firstPause, b.retries.patience, b.minPartSize = time.Microsecond, 0, 10
+	b.retries.firstPause, b.retries.timeout, b.minPartSize = time.Microsecond, 0, 10
 	return b
 }
 

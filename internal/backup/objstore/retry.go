@@ -13,16 +13,16 @@ const (
 	maxDoublings = 7                     // the longest pause is 6.4 s
 )
 
-// Patience is how long a request is retried without progress if its failure would discard a transfer. It applies only once the server
+// RetryTimeout is how long a request is retried without progress if its failure would discard a transfer. It applies only once the server
 // has responded, so that a wrong address is reported within seconds.
-const Patience = 5 * time.Minute
+const RetryTimeout = 5 * time.Minute
 
 // retryPolicy is shared by the operations of a bucket.
 type retryPolicy struct {
-	firstPause, patience time.Duration
-	limit                int          // of attempts, from AWS_MAX_ATTEMPTS; 0 means none
-	reached              atomic.Bool  // an S3 server has responded
-	reported             atomic.Int64 // when Options.Retrying was last called, in Unix nanoseconds
+	firstPause, timeout time.Duration
+	limit               int          // of attempts, from AWS_MAX_ATTEMPTS; 0 means none
+	reached             atomic.Bool  // an S3 server has responded
+	reported            atomic.Int64 // when Options.Retrying was last called, in Unix nanoseconds
 }
 
 // IAM actions, for the hint of a denied request.
@@ -98,11 +98,11 @@ func (o *operation) backOff(ctx context.Context, err error) error {
 func (o *operation) persists(f *failure) bool {
 	policy := &o.bucket.retries
 	temporary := f.attempts > 0 && (f.kind == ErrUnreachable || f.kind == ErrCredentials && f.code == "")
-	if !temporary || !o.patient || !policy.reached.Load() || time.Since(o.since) > policy.patience {
+	if !temporary || !o.patient || !policy.reached.Load() || time.Since(o.since) > policy.timeout {
 		return false
 	}
 	last, report := policy.reported.Load(), o.bucket.options.Retrying
-	if report != nil && time.Since(time.Unix(0, last)) > policy.patience && policy.reported.CompareAndSwap(last, time.Now().UnixNano()) {
+	if report != nil && time.Since(time.Unix(0, last)) > policy.timeout && policy.reported.CompareAndSwap(last, time.Now().UnixNano()) {
 		report(o.fail(f))
 	}
 	return true

@@ -46,7 +46,7 @@ func TestOutage(t *testing.T) {
 		"multipart upload":        {multipart, false, "", 3, slowDown, 4 * time.Minute, 0},
 		"series of objects":       {small, true, "", 3, badGateway, 4 * time.Minute, 0},
 		"throttled from start":    {small, true, "", 1, slowDown, time.Minute, 0},
-		"no end":                  {multipart, true, "", 3, slowDown, forever, Patience},
+		"no end":                  {multipart, true, "", 3, slowDown, forever, RetryTimeout},
 		"never reached":           {multipart, true, "", 1, badGateway, forever, 3 * time.Second},
 		"caller repeats requests": {small, false, "", 3, slowDown, forever, 3 * time.Second},
 		"AWS_MAX_ATTEMPTS":        {small, true, "7", 3, slowDown, forever, 3 * time.Second},
@@ -93,7 +93,7 @@ func TestThrottledDownloadResumes(t *testing.T) {
 		}
 		respondError(w, http.StatusServiceUnavailable, "SlowDown")
 	})
-	s.options.Patient, s.retries.patience = true, Patience
+	s.options.Patient, s.retries.timeout = true, RetryTimeout
 	if got, err := read(t, s, "a"); got != alphabet || err != nil {
 		t.Errorf("got %q, %v", got, err)
 	}
