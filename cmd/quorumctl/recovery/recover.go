@@ -212,7 +212,7 @@ func carryOut(run *program.Run, r recoverRun, printer output.Report, source *rec
 	unfinished := r.to + ".unfinished"
 	if _, err := os.Lstat(unfinished); !errors.Is(err, fs.ErrNotExist) {
 		return exit.Errorf(datadir.ExitNotDone, "%s is left over from an interrupted recovery", unfinished).
-			Hint("it is safe to delete: rm -r %s", unfinished)
+			Hint("move that directory away when no recovery is running, or specify another --to")
 	}
 	revision, err := r.firstRevision(run, source.Plan())
 	if err != nil {
