@@ -1,5 +1,3 @@
-//go:build unix
-
 package takeover
 
 import (
@@ -14,7 +12,7 @@ func checkAccess(name string) error {
 	return unix.Faccessat(unix.AT_FDCWD, name, unix.R_OK|unix.W_OK, unix.AT_EACCESS)
 }
 
-// ownerOf returns the user ID of a file's owner, or that of this process if it is unknown.
+// ownerOf returns the user ID of a file's owner, or the process's user ID if the owner is unknown.
 func ownerOf(name string) int {
 	if info, err := os.Stat(name); err == nil {
 		return int(info.Sys().(*syscall.Stat_t).Uid)

@@ -114,7 +114,7 @@ func (p *preparation) checkMember(ctx context.Context, live bool) (r Report, own
 	if live {
 		state = "running"
 	}
-	r.fact("etcd is %s, as %s of cluster %x, which has %d voters", state, nameOf(offer.voter(offer.MemberID)), offer.ClusterID, len(offer.Voters))
+	r.fact("etcd is %s, as %s of cluster %x (voters: %d)", state, nameOf(offer.voter(offer.MemberID)), offer.ClusterID, len(offer.Voters))
 	r.fact("its WAL is in %s and ends at index %d; the converted data needs up to %d MiB", p.etcdWALPath(), offer.Last.Index, dir.Bytes()>>20+1)
 	return r, Status{Offer: &offer, Content: dir.Summary().Content}
 }

@@ -6,10 +6,11 @@
 // etcd's members stop at different moments, so their logs differ. One member converts its data, and the others fetch the result as a
 // snapshot. The voters choose that member without Raft:
 //
-//  1. Each voter locks etcd's files, and serves an [Offer] on its peer port: the end of its WAL, and a random incarnation.
+//  1. Each voter locks and checks etcd's files, and serves an [Offer] on its peer port: the end of its WAL, and a random incarnation.
 //  2. Each voter polls all others. Offers are only pulled, from the peer URLs in etcd's membership, so nobody else can submit one.
-//  3. When all have offered, the voter with the most recent log wins. It converts its data, polls again, and switches its directory.
-//  4. Only then does it serve the [Decision], which lists all offers. A voter switches if the decision has its current offer, and then
+//  3. When all have offered, the voter with the most recent log wins. It compares the voters' keys, and converts its data.
+//  4. The other voters confirm that they have seen all offers and have space for the winner's data. The winner then switches its directory.
+//  5. Only then does it serve the [Decision], which lists all offers. A voter switches if the decision has its current offer, and then
 //     serves the decision too.
 //
 // No acknowledged write is lost. A quorum of the new cluster consists of members that have switched. These can no longer run etcd, and the
@@ -21,6 +22,6 @@
 //
 // The member's files are built in member/quorumkv.new. etcd's files then move to member/etcd, and marker files take their place. Renaming
 // member/quorumkv.new to member/quorumkv commits the switch. Before that rename, the member has neither run Raft nor served a decision.
-// A start after a crash therefore undoes the moves and begins again, so that it reads etcd's files as they are now. It keeps the offer and
+// An error therefore undoes the moves. So does a start after a crash, which then reads etcd's files as they are now. It keeps the offer and
 // a finished conversion if the WAL has not changed.
 package takeover

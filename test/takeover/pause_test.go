@@ -39,17 +39,26 @@ func TestPause(t *testing.T) {
 					})
 				}
 				must(t, writers.Wait())
-				s.AwaitEqual()
+				for i := range s.Nodes {
+					s.put(i, "before") // the member has then applied all keys
+				}
 				info, err := os.Stat(filepath.Join(s.Nodes[0].Dir, "member/snap/db"))
 				must(t, err)
 
 				begin := time.Now()
 				s.KillAll()
-				s.takeOver()
-				for i := range s.Nodes {
-					s.put(i, "after")
+				s.useQuorumKV()
+				for _, n := range s.Nodes {
+					n.Start()
 				}
-				t.Logf("pause: %.1f s, for a database of %d MB", time.Since(begin).Seconds(), info.Size()/1e6)
+				var cpu time.Duration
+				for i, n := range s.Nodes {
+					n.AwaitLog("ready to serve client requests", 5*timeout) // otherwise the write fails
+					s.put(i, "after")
+					cpu += n.CPU()
+				}
+				t.Logf("pause: %.1f s, with %.1f s of CPU time on all members, for a database of %d MB",
+					time.Since(begin).Seconds(), cpu.Seconds(), info.Size()/1e6)
 				count, err := s.connect("root", 0).Get(deadline(t), "/registry/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 				if err != nil || count.Count != int64(store.keys) {
 					t.Errorf("got %v, %v; want %d keys", count, err, store.keys)

@@ -97,6 +97,22 @@ func TestDryRunUnderLoad(t *testing.T) {
 	}
 }
 
+func TestDryRunOfTheManual(t *testing.T) {
+	t.Parallel()
+	if os.Getuid() != 0 {
+		t.Skip("the manual's command needs root")
+	}
+	s := startEtcd(t, shape{nodes: 1})
+	n, program := s.Nodes[0], filepath.Join(t.TempDir(), "etcd")
+	must(t, os.Symlink(s.quorumKV.Path, program))
+	command := strings.ReplaceAll(testkit.ShellBlocks(t, "../../docs/migrate-from-etcd.md", "Prepare a takeover")[1], "/opt/quorumkv/etcd", program)
+	r := cluster.Run(t, "bash", []string{"-c", fmt.Sprintf("PID=$(pgrep -f -- '--data-di[r]=%s'); %s", n.Dir, command)}, timeout)
+	if r.Code != 0 || !strings.Contains(r.Stdout, n.Dir) || !strings.Contains(r.Stdout, "etcd is running") {
+		t.Errorf("exit code %d", r.Code)
+	}
+	t.Log(r.Stdout, r.Stderr)
+}
+
 func TestDivergedMember(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(keys *bbolt.Bucket, row, value []byte) error{

@@ -1,8 +1,0 @@
-//go:build !unix
-
-package takeover
-
-import "os"
-
-func checkAccess(string) error { return nil }
-func ownerOf(string) int       { return os.Getuid() }
