@@ -58,7 +58,7 @@ func recognise(ctx context.Context, cancel func(), src Source, key archive.Histo
 		return nil, unproven("%s was written with another history key (--history-key-file)", c.Name)
 	}
 	var late atomic.Bool
-	timer := time.AfterFunc(patience, func() {
+	timer := time.AfterFunc(Patience, func() {
 		late.Store(true)
 		cancel()
 	})

@@ -179,11 +179,8 @@ func (r *run) saveBase(ctx context.Context, o *output, stream snapfile.Stream) e
 	return o.SaveBase(ctx, stream, snapfile.Options{
 		Began: func(total int64) { size = total },
 		Received: func(bytes int) {
-			if stored == 0 && bytes > 0 { // there is room for it
-				r.Begins(o.ClusterID, o.Name)
-			}
 			stored += int64(bytes)
-			r.Progress(o.Name, stored, size)
+			r.Progress(o.Chain, stored, size)
 		},
 	})
 }
@@ -272,7 +269,7 @@ func (r *run) discard(ctx context.Context) {
 }
 
 func (r *run) mark(ctx context.Context, o *output, c chain.Check) error {
-	err := o.Mark(ctx, r.now(), c)
+	err := o.Publish(ctx, r.now(), c, false)
 	if err == nil {
 		r.worked.Store(true)
 		r.Stats.noteMark(chain.Mark{Revision: c.Revision, Time: c.Asked})

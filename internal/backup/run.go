@@ -28,8 +28,8 @@ const (
 	chainRevisions = 10_000_000
 	// retryInterval is the time between two attempts to go on.
 	retryInterval = 10 * time.Second
-	// patience is how long the source may take for a short answer.
-	patience = 15 * time.Second
+	// Patience is how long the source may take for a short answer.
+	Patience = 15 * time.Second
 	// goodbye is how long a run that is told to end may take for what it has not written to a plain chain yet.
 	goodbye = 5 * time.Second
 	// uploadLimit bounds each step of the uploads that follow the end of a keeper.
@@ -39,7 +39,7 @@ const (
 // ErrTakenOver means that another run writes to the same backup.
 var ErrTakenOver = archive.ErrTakenOver
 
-// Source is one member of the cluster that is backed up, see package source.
+// Source is one member of the cluster that is backed up, see package source. Its unary calls must end within Patience.
 type Source interface {
 	Newest(context.Context) (source.Position, error)
 	AuthVersion(context.Context) (chain.AuthVersion, error)
@@ -70,13 +70,11 @@ type Config struct {
 
 	// Connect finds a member that answers. One that is damaged is for when there is no other.
 	Connect func(ctx context.Context, damaged func(member string) bool) (Member, error)
-	// Begins is told that a snapshot of a cluster begins to arrive. Report is told what has happened; Trouble what is in the way, once
-	// for each reason, while the run tries again. Both may be called at the same time.
-	Begins  func(cluster uint64, chain string)
+	// Report is told what has happened, and Trouble what is in the way, once for each reason. Both may be called at the same time.
 	Report  func(format string, args ...any)
 	Trouble func(error)
-	// Progress is called while the snapshot of a chain is stored. It may be nil.
-	Progress func(chain string, stored, total int64)
+	// Progress is called while the snapshot of a chain is stored.
+	Progress func(c chain.Chain, stored, total int64)
 	// Warn is told what the backup lacks while it continues. It defaults to Report.
 	Warn func(format string, args ...any)
 
@@ -130,9 +128,6 @@ func Run(ctx context.Context, c Config) error {
 	}
 	if c.Warn == nil {
 		c.Warn = c.Report
-	}
-	if c.Progress == nil {
-		c.Progress = func(string, int64, int64) {}
 	}
 	c.Interval, c.Stats, c.chainAge = cmp.Or(c.Interval, MaxInterval), cmp.Or(c.Stats, new(Stats)), cmp.Or(c.chainAge, chainAge)
 	if len(c.HistoryKey) == 0 {
@@ -241,7 +236,7 @@ func (r *run) close(ctx context.Context) (err error) {
 	defer cancel()
 	_ = r.salvage(ctx) // the run ends without the new chain
 	if r.discard(ctx); r.isWriting() {
-		err = r.current.Publish(ctx, r.now(), true)
+		err = r.current.Publish(ctx, r.now(), r.current.Manifest().Check(), true)
 	}
 	if r.setCurrent(nil); err == nil || errors.Is(err, ErrTakenOver) {
 		return nil
@@ -283,30 +278,9 @@ func (r *run) once(ctx context.Context) error {
 		return err
 	}
 	defer m.Close()
-	s := session{run: r, member: m.Name, src: patient{m.Source}, events: make(chan event, 16)}
+	s := session{run: r, member: m.Name, src: m.Source, events: make(chan event, 16)}
 	err = s.follow(ctx)
 	s.leave(s.active)
 	s.leave(s.next)
 	return err
-}
-
-// patient bounds the time for short answers.
-type patient struct{ Source }
-
-func (p patient) Newest(ctx context.Context) (source.Position, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	return p.Source.Newest(ctx)
-}
-
-func (p patient) AuthVersion(ctx context.Context) (chain.AuthVersion, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	return p.Source.AuthVersion(ctx)
-}
-
-func (p patient) LeaseTTL(ctx context.Context, id int64) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	return p.Source.LeaseTTL(ctx, id)
 }

@@ -74,7 +74,12 @@ func start(t *testing.T, c *sample.Cluster, config Config) *runner {
 	}
 	config.Report = func(format string, args ...any) { r.note(fmt.Sprintf(format, args...)) }
 	config.Trouble = func(err error) { r.note("trouble: " + err.Error()) }
-	config.Begins = func(_ uint64, chain string) { r.note("begins " + chain) }
+	var begun sync.Map
+	config.Progress = func(c chain.Chain, _, _ int64) {
+		if _, known := begun.LoadOrStore(c.Name, true); !known {
+			r.note("begins " + c.Name)
+		}
+	}
 	go func() {
 		defer close(r.ended)
 		r.err = Run(ctx, config)
@@ -209,13 +214,12 @@ func TestOnlyMemberIsDamaged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := sample.NewCluster(t, 7)
 		c.Put("a", "1", 0)
-		asked := 0
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() {
 			ended <- Run(ctx, Config{
 				To: Directory(alone), Keep: time.Hour, Trouble: func(error) {}, Report: func(string, ...any) {},
-				Begins: func(uint64, string) { asked++ },
+				Progress: func(chain.Chain, int64, int64) {},
 				Connect: func(context.Context, func(string) bool) (Member, error) {
 					c.RotSnapshot()
 					conn, err := c.Connect()
@@ -225,7 +229,7 @@ func TestOnlyMemberIsDamaged(t *testing.T) {
 		}()
 		time.Sleep(time.Hour)
 		cancel()
-		if err := <-ended; err != nil || asked < 3 || asked > 7 {
+		if err, asked := <-ended, c.Snapshots(); err != nil || asked < 3 || asked > 7 {
 			t.Errorf("%d snapshots in an hour, %v", asked, err)
 		}
 	})
@@ -277,7 +281,7 @@ func TestHangingEnd(t *testing.T) {
 			go func() {
 				ended <- Run(ctx, Config{
 					To: Directory(folder), Keep: time.Hour, Trouble: func(error) {},
-					Begins: func(uint64, string) {}, Report: func(string, ...any) {},
+					Progress: func(chain.Chain, int64, int64) {}, Report: func(string, ...any) {},
 					Connect: func(context.Context, func(string) bool) (Member, error) {
 						if connected || !wrote {
 							<-answer

@@ -117,10 +117,9 @@ func (r Repository) examine(ctx context.Context, s *State, o ExamineOptions, isN
 			s.Bytes += entries[i].Size
 		}
 	}
-	switch {
-	case !s.Archived:
+	if !s.Archived {
 		return s.tryPlain(ctx, r.Dir, o)
-	case o.Quick || s.Manifest == nil:
+	} else if o.Quick || s.Manifest == nil {
 		return nil
 	}
 	reader := archive.Reader{Store: r.Store, Chain: s.Chain, Manifest: s.Manifest, Identities: o.Identities, Progress: func(bytes int) {
@@ -150,19 +149,9 @@ func (s *State) tryPlain(ctx context.Context, dir string, o ExamineOptions) erro
 	if o.Quick {
 		return nil
 	}
-	tried, err := tryBase(filepath.Join(dir, s.Name, chain.BaseName), o.Moves)
-	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) {
-			s.Damage = err
-		}
-		return nil
-	}
-	s.Snapshot = tried.Revision()
-	h, err := s.History(os.DirFS(dir), s.Snapshot)
-	if err != nil {
-		return err
-	}
-	return s.follow(ctx, h, tried, o.Moves)
+	return s.try(ctx, filepath.Join(dir, s.Name, chain.BaseName), o.Moves, func() (*chain.History, error) {
+		return s.History(os.DirFS(dir), s.Snapshot)
+	})
 }
 
 func (s *State) tryArchived(ctx context.Context, reader archive.Reader, o ExamineOptions) error {
@@ -180,12 +169,8 @@ func (s *State) tryArchived(ctx context.Context, reader archive.Reader, o Examin
 		return err
 	}
 	defer stream.Close()
-	tried, err := tryBase(base, o.Moves)
-	if s.Damage = err; err != nil {
-		return nil
-	}
-	s.Snapshot, s.Journal = tried.Revision(), stream.Journal
-	err = s.follow(ctx, stream.History(s.Snapshot), tried, o.Moves)
+	s.Journal = stream.Journal
+	err = s.try(ctx, base, o.Moves, func() (*chain.History, error) { return stream.History(s.Snapshot), nil })
 	if errors.Is(stream.Err(), chain.ErrDamaged) {
 		s.Damage = stream.Err()
 	}
@@ -223,27 +208,36 @@ func (m moving) ReadAt(p []byte, at int64) (int, error) {
 	return m.ReaderAt.ReadAt(p, at)
 }
 
-// follow finds the last revision that can be restored.
-func (s *State) follow(ctx context.Context, h *chain.History, tried *convert.DryRun, moves func()) error {
-	s.Last = s.Snapshot
-	for {
-		if ctx.Err() != nil {
-			return errors.Join(ctx.Err(), h.Close())
+// try replays a chain without writing anything, and finds the last revision that can be restored.
+func (s *State) try(ctx context.Context, base string, moves func(), history func() (*chain.History, error)) error {
+	tried, err := tryBase(base, moves)
+	if err != nil {
+		if !errors.Is(err, fs.ErrNotExist) { // the listing has shown whether that is damage
+			s.Damage = err
 		}
+		return nil
+	}
+	s.Snapshot, s.Last = tried.Revision(), tried.Revision()
+	h, err := history()
+	if err != nil {
+		return err
+	}
+	defer h.Close()
+	for ctx.Err() == nil {
 		moves()
 		r, err := h.Next()
-		var gap *chain.GapError
-		switch {
-		case err == nil:
+		if err == nil {
 			if err := tried.Repeat(r); err != nil {
 				s.Damage = err
-				return h.Close()
+				return nil
 			}
 			if n := r.Number(); n != 0 {
 				s.Last, s.LastTime = n, r.Time
 			}
 			continue
-		case errors.As(err, &gap), errors.Is(err, chain.ErrNewer):
+		}
+		switch {
+		case errors.As(err, new(*chain.GapError)), errors.Is(err, chain.ErrNewer):
 			s.Damage = err
 		case !errors.Is(err, io.EOF):
 			return err
@@ -253,8 +247,9 @@ func (s *State) follow(ctx context.Context, h *chain.History, tried *convert.Dry
 				s.Damage = fmt.Errorf("%w: %w", s.Damage, h.Damage())
 			}
 		}
-		return h.Close()
+		return nil
 	}
+	return ctx.Err()
 }
 
 // IsNewest reports whether h is the newest chain of its cluster that was complete once: the one that is restored.

@@ -68,7 +68,7 @@ func (k *keeper) tend(ctx context.Context, marks <-chan chain.Check) error {
 				k.tell(complete, nil)
 			}
 		case now.Sub(published) >= heartbeat && k.audited.Load() && k.out.hasMark():
-			flushed, published, err = now, now, k.out.Publish(ctx, k.now(), false)
+			flushed, published, err = now, now, k.out.Publish(ctx, k.now(), k.out.Manifest().Check(), false)
 		case now.Sub(flushed) >= interval || k.out.IsFull():
 			flushed, err = now, k.out.Flush(ctx)
 		}

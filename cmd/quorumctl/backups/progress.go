@@ -3,24 +3,24 @@ package backups
 import (
 	"fmt"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
+	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
 const progressInterval = 10 * time.Second
 
-// logProgress returns a function that reports a slow snapshot. It prints lines and not a bar, because `backup run` usually writes to a log.
-func logProgress(out io.Writer) func(chain string, stored, total int64) {
-	var mu sync.Mutex
+// logProgress returns a function that reports the start of a snapshot, and the progress of a slow one. It prints lines and not a bar,
+// because `backup run` usually writes to a log.
+func logProgress(out io.Writer, to backup.Repository) func(c chain.Chain, stored, total int64) {
 	var current string
 	var last time.Time
-	return func(chain string, stored, total int64) {
-		mu.Lock()
-		defer mu.Unlock()
-		if chain != current {
-			current, last = chain, time.Now()
+	return func(c chain.Chain, stored, total int64) {
+		if c.Name != current {
+			current, last = c.Name, time.Now()
+			fmt.Fprintf(out, "Saving a snapshot of cluster %x in %s\n", c.ClusterID, to.Path(c.Name))
 		}
 		if time.Since(last) >= progressInterval {
 			last = time.Now()

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -173,10 +174,7 @@ func follow(run *program.Run, set connection.Settings, c backup.Config, to strin
 		run.Stdout.Flush()
 	}
 	c.Warn = run.Warnf
-	c.Begins = func(cluster uint64, chain string) {
-		fmt.Fprintf(run.Stderr, "Saving a snapshot of cluster %x in %s\n", cluster, c.To.Path(chain))
-	}
-	c.Progress = logProgress(run.Stderr)
+	c.Progress = logProgress(run.Stderr, c.To)
 	var member atomic.Value // that was asked last
 	member.Store("")
 	c.Connect = func(ctx context.Context, damaged func(string) bool) (backup.Member, error) {
@@ -220,7 +218,16 @@ func connect(ctx context.Context, set connection.Settings, damaged func(endpoint
 	case failed != nil: // the login may have timed out, or the member has stopped since it was chosen
 		return backup.Member{}, failed
 	}
-	return backup.Member{Source: source.New(session.ActiveConnection()), Name: m.Endpoint, Close: func() { session.Close() }}, nil
+	return backup.Member{Source: source.New(bounded{session.ActiveConnection()}), Name: m.Endpoint, Close: func() { session.Close() }}, nil
+}
+
+// bounded limits the time of unary calls.
+type bounded struct{ *grpc.ClientConn }
+
+func (b bounded) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
+	ctx, cancel := context.WithTimeout(ctx, backup.Patience)
+	defer cancel()
+	return b.ClientConn.Invoke(ctx, method, request, response, options...)
 }
 
 // inWords says in one line what is in the way, and what can be done about it. member was asked last.

@@ -46,23 +46,23 @@ func (l *files) putBase(ctx context.Context, stream snapfile.Stream, o snapfile.
 	return file, Base{Revision: saved.Revision}, err
 }
 
-func (l *files) putSegment(_ context.Context, s segment, _ string, _ int64) (name string, bytes int, err error) {
+func (l *files) putSegment(_ context.Context, s chain.Segment, _ string, _ int64) (name string, bytes int, err error) {
 	revisions, journal := int64(0), int64(0)
 	if l.revisions.name == "" || l.revisions.size >= SegmentBytes {
 		err = l.nextFile()
 	}
 	if err == nil {
-		revisions, err = l.append(l.revisions, s.revisions)
+		revisions, err = l.append(l.revisions, s.Revisions)
 	}
 	if err == nil {
-		journal, err = l.append(l.journal, s.journal)
+		journal, err = l.append(l.journal, s.Journal)
 	}
 	if err == nil {
 		l.revisions.size, l.journal.size = revisions, journal
 	} else if _, noRoot := os.Stat(l.store.Path("")); errors.Is(err, fs.ErrNotExist) && noRoot == nil { // not an unmounted disk
 		err = damageError{err.Error()}
 	}
-	return l.revisions.name, s.size(), err
+	return l.revisions.name, 0, err
 }
 
 // nextFile begins a file of revisions. That tells an earlier writer that the chain is taken over.

@@ -32,8 +32,8 @@ func (l objects) putBase(ctx context.Context, stream snapfile.Stream, o snapfile
 	return file, b, err
 }
 
-func (l objects) putSegment(ctx context.Context, s segment, previous string, revision int64) (name string, bytes int, err error) {
-	stored, err := s.encode(l.Recipients)
+func (l objects) putSegment(ctx context.Context, s chain.Segment, previous string, revision int64) (name string, bytes int, err error) {
+	stored, err := encodeSegment(s, l.Recipients)
 	if err != nil {
 		return "", 0, err
 	}

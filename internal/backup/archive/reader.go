@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -41,27 +42,19 @@ type Result struct {
 }
 
 // Verify reads all objects and compares their hashes. It needs no key. An error means that the result is unknown.
-func (r Reader) Verify(ctx context.Context) (Result, error) {
-	return r.read(ctx, func(io.Reader) error { return nil }, func([]byte) error { return nil })
-}
-
-// read passes the stored bytes of the snapshot to base, and each intact segment to segment, in order. What base has read is
-// only valid if the result has a revision.
-func (r Reader) read(ctx context.Context, base func(io.Reader) error, segment func([]byte) error) (result Result, err error) {
-	if err = r.readBase(ctx, base); err == nil {
-		result.Last = r.Manifest.Base.Revision
-		err = r.readSegments(ctx, func(id segmentID, stored []byte) error {
-			if err := segment(stored); err != nil {
-				return asDamage(err, id.name)
-			}
-			result.Last = max(result.Last, id.revision)
-			return nil
-		})
+func (r Reader) Verify(ctx context.Context) (result Result, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	id, next := segmentID{revision: r.Manifest.Base.Revision}, r.segments(ctx)
+	for err = r.readBase(ctx, func(io.Reader) error { return nil }); err == nil; id, _, err = next() {
+		result.Last = max(result.Last, id.revision)
 	}
 	if errors.Is(err, chain.ErrDamaged) {
-		result.Damage, err = err, nil
+		result.Damage = err
+	} else if err != io.EOF {
+		return result, err
 	}
-	return result, err
+	return result, nil
 }
 
 // asDamage turns the errors that an object's content causes into damage. The caller has checked that the key matches the manifest.
@@ -104,42 +97,31 @@ func (r Reader) readBase(ctx context.Context, consume func(io.Reader) error) err
 	return nil
 }
 
-// readSegments calls visit with each segment until one is missing or changed.
-func (r Reader) readSegments(ctx context.Context, visit func(segmentID, []byte) error) error {
-	entries, err := r.Store.List(ctx, r.Chain.Name)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+// segments returns a function that gives the next intact segment, and io.EOF after the last. The downloads end with ctx.
+func (r Reader) segments(ctx context.Context) func() (segmentID, []byte, error) {
+	entries, listErr := r.Store.List(ctx, r.Chain.Name)
 	promised, _ := parseSegment(r.Manifest.LastSegment)
 	ids, previous := branch(entries, promised), beforeFirst(r.Chain)
 	var ahead []<-chan download
-	for i, id := range ids {
-		for n, bytes := 0, -id.size; n < min(parallelRequests, len(ids)-i); n++ {
-			if bytes += ids[i+n].size; n == len(ahead) && bytes <= aheadBytes {
-				ahead = append(ahead, r.download(ctx, ids[i+n].name))
+	return func() (id segmentID, stored []byte, err error) {
+		switch {
+		case listErr != nil, len(ids) == 0 && previous.number >= promised.number:
+			return id, nil, cmp.Or(listErr, io.EOF)
+		case len(ids) == 0, ids[0].number > previous.number+1:
+			return id, nil, missingSegment(previous.number + 1)
+		}
+		for n, bytes := 0, -ids[0].size; n < min(parallelRequests, len(ids)); n++ {
+			if bytes += ids[n].size; n == len(ahead) && bytes <= aheadBytes {
+				ahead = append(ahead, r.download(ctx, ids[n].name))
 			}
 		}
-		got := <-ahead[0]
-		ahead = slices.Delete(ahead, 0, 1)
-		switch {
-		case id.number > previous.number+1:
-			return missingSegment(previous.number + 1)
-		case got.err != nil:
-			return got.err
-		case id.hash != previous.hashNext(id.revision, got.stored), id.number == promised.number && id.name != promised.name:
-			return changed(id.name)
+		id, got := ids[0], <-ahead[0]
+		if got.err == nil && (id.hash != previous.hashNext(id.revision, got.stored) || id.number == promised.number && id.name != promised.name) {
+			got.err = changed(id.name)
 		}
-		if err := visit(id, got.stored); err != nil {
-			return err
-		}
-		previous = id
+		ids, ahead, previous = ids[1:], slices.Delete(ahead, 0, 1), id
+		return id, got.stored, got.err
 	}
-	if previous.number < promised.number {
-		return missingSegment(previous.number + 1)
-	}
-	return nil
 }
 
 func missingSegment(number int) error { return missing(fmt.Sprintf("segment %08d", number)) }

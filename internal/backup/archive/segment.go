@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/quorumkv/quorumkv/internal/backup/encryption"
+	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
 const (
@@ -18,19 +20,14 @@ const (
 	SegmentBytes = 16 << 20
 )
 
-// segment is the content of a segment: encoded records of package chain.
-type segment struct{ journal, revisions []byte }
-
-func (s segment) size() int { return len(s.journal) + len(s.revisions) }
-
-// encode returns the bytes to store.
-func (s segment) encode(to encryption.Recipients) ([]byte, error) {
+// encodeSegment returns the bytes to store.
+func encodeSegment(s chain.Segment, to encryption.Recipients) ([]byte, error) {
 	compressor, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20), zstd.WithLowerEncoderMem(true))
 	if err != nil {
 		return nil, err
 	}
-	head := append(binary.LittleEndian.AppendUint32(nil, uint32(len(s.journal))), s.journal...)
-	compressed := compressor.EncodeAll(s.revisions, compressor.EncodeAll(head, []byte(segmentMagic)))
+	head := append(binary.LittleEndian.AppendUint32(nil, uint32(len(s.Journal))), s.Journal...)
+	compressed := compressor.EncodeAll(s.Revisions, compressor.EncodeAll(head, []byte(segmentMagic)))
 	var stored bytes.Buffer
 	w, err := to.Encrypt(&stored)
 	if err != nil {
@@ -41,33 +38,26 @@ func (s segment) encode(to encryption.Recipients) ([]byte, error) {
 	return stored.Bytes(), err
 }
 
-// decodeSegment splits the clear text of a segment.
-func decodeSegment(data []byte) (s segment, ok bool) {
-	if data, ok = bytes.CutPrefix(data, []byte(segmentMagic)); ok {
-		// The limit leaves room for the largest revision that gRPC carries.
-		decompressor, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(4<<30))
-		if err == nil {
-			defer decompressor.Close()
-			data, err = decompressor.DecodeAll(data, nil)
+// decodeSegment is the reverse of encodeSegment. It also reads version 1.
+func decodeSegment(data []byte, encrypted bool, ids encryption.Identities) (s chain.Segment, err error) {
+	if encrypted {
+		var plain io.Reader
+		if plain, err = ids.Decrypt(bytes.NewReader(data)); err == nil {
+			data, err = io.ReadAll(plain)
 		}
-		ok = err == nil
-	} else {
-		data, ok = bytes.CutPrefix(data, []byte(uncompressedMagic))
 	}
-	if !ok || len(data) < 4 {
-		return s, false
+	data, ok := bytes.CutPrefix(data, []byte(uncompressedMagic))
+	if compressed, is := bytes.CutPrefix(data, []byte(segmentMagic)); is && !ok {
+		// The limit leaves room for the largest revision that gRPC carries. The options are valid.
+		decompressor, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(4<<30))
+		defer decompressor.Close()
+		var invalid error
+		data, invalid = decompressor.DecodeAll(compressed, nil)
+		ok = invalid == nil
 	}
-	length, data := binary.LittleEndian.Uint32(data), data[4:]
-	if int64(length) > int64(len(data)) {
-		return s, false
+	if err != nil || !ok || len(data) < 4 || int64(binary.LittleEndian.Uint32(data)) > int64(len(data)-4) {
+		return s, cmp.Or(err, chain.ErrDamaged)
 	}
-	return segment{data[:length], data[length:]}, true
-}
-
-func decryptAll(stored []byte, ids encryption.Identities) ([]byte, error) {
-	r, err := ids.Decrypt(bytes.NewReader(stored))
-	if err != nil {
-		return nil, err
-	}
-	return io.ReadAll(r)
+	end := 4 + int(binary.LittleEndian.Uint32(data))
+	return chain.Segment{Journal: data[4:end], Revisions: data[end:]}, nil
 }

@@ -38,14 +38,14 @@ type layout interface {
 	// putBase stores the snapshot, and returns a local file that has it in clear text.
 	putBase(ctx context.Context, stream snapfile.Stream, o snapfile.Options) (file string, b Base, err error)
 	// putSegment stores the segment that follows the one named previous. After an error, it can be called again.
-	putSegment(ctx context.Context, s segment, previous string, revision int64) (name string, bytes int, err error)
+	putSegment(ctx context.Context, s chain.Segment, previous string, revision int64) (name string, bytes int, err error)
 	putManifest(ctx context.Context, m *Manifest) error
 	// isTakenOver reports whether a later writer has continued the chain.
 	isTakenOver(ctx context.Context, m *Manifest) bool
 }
 
 // Writer writes one chain. It buffers records in memory until Flush, and a failed Flush loses nothing. Only one goroutine at a time may
-// call Flush, Mark and Publish. The other methods are safe for concurrent use.
+// call Flush and Publish. The other methods are safe for concurrent use.
 type Writer struct {
 	chain.Chain
 	to     Destination
@@ -53,7 +53,7 @@ type Writer struct {
 	unsent *sealed
 
 	mu       sync.Mutex // guards all below
-	buffer   segment
+	buffer   chain.Segment
 	hasNews  bool            // the buffer has more than checks that found the source unchanged
 	tail     Fingerprint     // of the newest revision that was added
 	events   []*mvccpb.Event // of that revision, until its MAC is needed
@@ -66,7 +66,7 @@ type Writer struct {
 
 // sealed is a segment with the state of the chain at its end.
 type sealed struct {
-	segment
+	chain.Segment
 	tail      Fingerprint
 	savedAuth uint64
 }
@@ -83,7 +83,7 @@ func (d Destination) Continue(c chain.Chain, m Manifest) *Writer {
 	w := d.newWriter(c, m)
 	// The journal lacks this check if the source was idle, and a gap would then seem to begin earlier.
 	w.check = m.Check()
-	w.buffer.journal, _ = w.check.Append(nil) // a check has a fixed size
+	w.buffer.Journal, _ = w.check.Append(nil) // a check has a fixed size
 	return w
 }
 
@@ -142,7 +142,7 @@ func (w *Writer) addBaseAuth(file string) error {
 func (w *Writer) AddRevision(records ...chain.Record) (err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	buffer := w.buffer.revisions
+	buffer := w.buffer.Revisions
 	for _, r := range records {
 		if buffer, err = r.Append(buffer); err != nil {
 			return err
@@ -151,7 +151,7 @@ func (w *Writer) AddRevision(records ...chain.Record) (err error) {
 	if r := records[len(records)-1]; r.Number() > w.tail.Revision { // the snapshot may be further
 		w.tail, w.events = Fingerprint{Revision: r.Number()}, r.Revision.GetEvents()
 	}
-	w.buffer.revisions, w.hasNews = buffer, true
+	w.buffer.Revisions, w.hasNews = buffer, true
 	return nil
 }
 
@@ -170,7 +170,7 @@ func (w *Writer) AddCheck(c chain.Check) (err error) {
 		w.check = c
 	}
 	w.seenAuth, w.manifest.Lockout = max(w.seenAuth, c.Auth.Revision), time.Time{}
-	w.buffer.journal, err = c.Append(w.buffer.journal)
+	w.buffer.Journal, err = c.Append(w.buffer.Journal)
 	return err
 }
 
@@ -181,7 +181,7 @@ func inMillis(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli()).UTC(
 func (w *Writer) AddAuth(at time.Time, a chain.Auth, snapshot int64) (err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.buffer.journal, err = chain.AppendAuth(w.buffer.journal, at, w.auth, a, snapshot); err == nil {
+	if w.buffer.Journal, err = chain.AppendAuth(w.buffer.Journal, at, w.auth, a, snapshot); err == nil {
 		w.auth, w.haveAuth, w.hasNews = a, max(w.haveAuth, a.Revision), true
 	}
 	return err
@@ -192,11 +192,11 @@ func (w *Writer) AddLockout(at time.Time) (err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.manifest.Lockout, w.hasNews = inMillis(at), true
-	w.buffer.journal, err = chain.AppendLockout(w.buffer.journal, at)
+	w.buffer.Journal, err = chain.AppendLockout(w.buffer.Journal, at)
 	return err
 }
 
-// Manifest describes what is stored. Its mark is zero before the first [Writer.Mark], and its Base until the snapshot is stored.
+// Manifest describes what is stored. Its mark is zero before the first [Writer.Publish], and its Base until the snapshot is stored.
 func (w *Writer) Manifest() *Manifest {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -238,7 +238,7 @@ func (w *Writer) LacksAuth() bool {
 func (w *Writer) IsFull() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.buffer.size() >= SegmentBytes
+	return len(w.buffer.Journal)+len(w.buffer.Revisions) >= SegmentBytes
 }
 
 // Flush stores the buffered records.
@@ -248,7 +248,7 @@ func (w *Writer) Flush(ctx context.Context) error {
 	}
 	w.mu.Lock()
 	if w.hasNews {
-		w.unsent, w.buffer, w.hasNews = &sealed{w.buffer, w.fingerprint(), w.haveAuth}, segment{}, false
+		w.unsent, w.buffer, w.hasNews = &sealed{w.buffer, w.fingerprint(), w.haveAuth}, chain.Segment{}, false
 	}
 	w.mu.Unlock()
 	return w.send(ctx)
@@ -259,7 +259,7 @@ func (w *Writer) send(ctx context.Context) error {
 	if s == nil {
 		return nil
 	}
-	name, bytes, err := w.layout.putSegment(ctx, s.segment, w.Manifest().LastSegment, s.tail.Revision)
+	name, bytes, err := w.layout.putSegment(ctx, s.Segment, w.Manifest().LastSegment, s.tail.Revision)
 	if err != nil {
 		return err
 	}
@@ -270,17 +270,9 @@ func (w *Writer) send(ctx context.Context) error {
 	return nil
 }
 
-// Mark is Publish with a manifest which says that the chain is complete up to a check, for which [Writer.Has] must hold.
-func (w *Writer) Mark(ctx context.Context, now time.Time, c chain.Check) error {
-	return w.publish(ctx, now, false, c)
-}
-
-// Publish stores the buffered records of a chain that has a mark, and then the manifest. stopped says that no more will follow.
-func (w *Writer) Publish(ctx context.Context, now time.Time, stopped bool) error {
-	return w.publish(ctx, now, stopped, w.Manifest().Check())
-}
-
-func (w *Writer) publish(ctx context.Context, now time.Time, stopped bool, c chain.Check) error {
+// Publish stores the buffered records, and then a manifest which says that the chain is complete up to a check. That is the check of the
+// previous manifest, or one for which [Writer.Has] holds. stopped says that no more will follow.
+func (w *Writer) Publish(ctx context.Context, now time.Time, c chain.Check, stopped bool) error {
 	if err := w.Flush(ctx); err != nil {
 		return err
 	}
