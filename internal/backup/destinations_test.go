@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -213,6 +214,40 @@ func TestChainThatIsNeverListed(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		if a.expectLog(p, "is up to date", 0); p.Complete.Load() != nil || p.Chains.Load() > 5 || !strings.Contains(p.text(), "is missing from") {
 			a.Errorf("%d chains, complete until %v:\n%s", p.Chains.Load(), p.Complete.Load(), p.text())
+		}
+	})
+}
+
+func TestListingsLag(t *testing.T) {
+	in(t, destinations[1:], func(a *backupTest) {
+		p := a.start(Config{Interval: time.Second})
+		first := a.expectAll()
+		var written sync.Map
+		p.fail(func(op, name string) error {
+			if op == "write" && strings.Contains(name, ".revs") {
+				written.Store(name, time.Now())
+			} else if at, ok := written.Load(name); ok && time.Since(at.(time.Time)) < 5*time.Second {
+				return fs.ErrNotExist
+			}
+			return nil
+		})
+		a.write(200)
+		a.expectSame(first, p)
+	})
+}
+
+func TestBackupOfAnEmptyCluster(t *testing.T) {
+	everywhere(t, func(a *backupTest) {
+		a.cluster.Restore(1)
+		p := a.start(Config{})
+		first := a.expectAll()
+		a.cluster.Cut()
+		a.expectSame(first, p)
+		p.end(a.T)
+		a.cluster.Outrun()
+		a.start(Config{})
+		if a.expectAll(); len(Unproven(a.heads(a.repo))) != 0 {
+			a.Error("the chain without keys is kept")
 		}
 	})
 }

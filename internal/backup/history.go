@@ -45,13 +45,17 @@ func recognise(ctx context.Context, cancel func(), src Source, key archive.Histo
 	case err != nil:
 		return nil, err
 	case at.ClusterID != c.ClusterID:
-		return nil, diverged("the source is now cluster %x", at.ClusterID)
+		return nil, errSourceChanged
 	case at.Revision < reached:
 		return nil, diverged("the source is at revision %d, but had already reached revision %d", at.Revision, reached)
 	case auth.Revision != 0 && auth.Compare(seen.Auth) < 0:
 		return nil, diverged("the source has older users than the backup")
 	case tail.Revision == 1: // every history begins so
-		return src.Follow(ctx, 2, false)
+		next, err := src.Follow(ctx, 2, false)
+		if errors.Is(err, source.ErrCompacted) {
+			err = unfit(err)
+		}
+		return next, err
 	case tail.MAC == "":
 		return nil, unproven("%s has no fingerprint of its last revision", c.Name)
 	case !hasKey:

@@ -185,10 +185,13 @@ func (r *run) loop(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
+		case err == nil:
+			continue
 		case isHopeless(err), r.isFatal(err):
 			return err
 		case errors.Is(err, ErrTakenOver):
 			r.discard(ctx)
+			r.Stats.FailedSnapshots.Store(0)
 			if r.setCurrent(nil); r.dest.Plain {
 				return err
 			}

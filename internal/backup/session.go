@@ -43,6 +43,9 @@ func (s *session) follow(ctx context.Context) error {
 		return err
 	}
 	pending := s.pending
+	if pending != nil && pending.ClusterID != at.ClusterID {
+		return s.failed(ctx, diverged("the source is now cluster %x", at.ClusterID))
+	}
 	if pending == nil || !pending.sole {
 		if err := s.claim(ctx, s.src, at.ClusterID); err != nil {
 			return err
@@ -65,6 +68,9 @@ func (s *session) follow(ctx context.Context) error {
 				return err
 			}
 		case <-s.again:
+			if s.active == nil && s.next == nil { // nothing has followed the source, so the next session must compare it again
+				return nil
+			}
 			s.begin(ctx)
 		}
 	}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,7 +113,12 @@ func (k *keeper) endure(ctx context.Context, err error) error {
 // audit checks regularly that a restore would find the chain, and that no other run has replaced it. Marks wait for its success.
 func (k *keeper) audit(ctx context.Context) error {
 	for {
-		pause, err := auditInterval, k.checkListing(ctx)
+		manifest := k.out.Manifest()
+		pause, err := auditInterval, k.checkListing(ctx, manifest)
+		if errors.Is(err, chain.ErrDamaged) { // the listings of some servers lag behind their writes
+			k.audited.Store(false)
+			err = cmp.Or(sleep(ctx, markInterval), k.checkListing(ctx, manifest))
+		}
 		if err == nil {
 			err = k.checkOwner(ctx, k.out)
 		}
@@ -130,8 +136,7 @@ func (k *keeper) audit(ctx context.Context) error {
 	}
 }
 
-func (k *keeper) checkListing(ctx context.Context) error {
-	manifest := k.out.Manifest()
+func (k *keeper) checkListing(ctx context.Context, manifest *archive.Manifest) error {
 	chains, err := k.To.List(ctx)
 	if err != nil {
 		return err
