@@ -4,10 +4,13 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"slices"
+	"sync"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/certs/revocable"
@@ -26,6 +29,25 @@ type Newcomer struct {
 
 	token  []byte
 	dialer dialer
+
+	mu      sync.Mutex
+	callers []Caller // the latest maxCallers calls
+}
+
+// maxCallers covers one call from each member of the largest cluster.
+const maxCallers = 64
+
+// Callers returns the latest calls of members that took this process for one of their peers.
+func (n *Newcomer) Callers() []Caller {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.callers)
+}
+
+func (n *Newcomer) called(c Caller) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.callers = append(n.callers[max(0, len(n.callers)+1-maxCallers):], c)
 }
 
 // NewNewcomer returns a process that is about to join. config is that of Config.TLS.
@@ -40,7 +62,7 @@ func (n *Newcomer) UseRevocations(c revocable.Checker) { n.dialer.revocations = 
 
 // Register adds what members look for when they call a newcomer back.
 func (n *Newcomer) Register(s *grpc.Server) {
-	peerpb.RegisterPeerServer(s, &newcomerService{token: n.token, founds: n.Founds, takeover: n.Takeover})
+	peerpb.RegisterPeerServer(s, &newcomerService{token: n.token, founds: n.Founds, takeover: n.Takeover, called: n.called})
 }
 
 // Introduce asks the member at a URL who belongs to its cluster.
@@ -67,6 +89,7 @@ type newcomerService struct {
 	token    []byte
 	founds   uint64
 	takeover func() []byte
+	called   func(Caller)
 }
 
 const notYet = "this process is not a member yet"
@@ -80,7 +103,11 @@ func (s *newcomerService) Ping(context.Context, *peerpb.PingRequest) (*peerpb.Pi
 	return &peerpb.PingResponse{Newcomer: s.token}, nil
 }
 
-func (s *newcomerService) Messages(grpc.ClientStreamingServer[peerpb.Message, peerpb.MessagesClosed]) error {
+func (s *newcomerService) Messages(in grpc.ClientStreamingServer[peerpb.Message, peerpb.MessagesClosed]) error {
+	md, _ := metadata.FromIncomingContext(in.Context())
+	if h, err := parseHello(md); err == nil {
+		s.called(*callerOf(h, md))
+	}
 	return errNewcomer
 }
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"sync"
 
 	"google.golang.org/grpc/status"
 
@@ -32,8 +33,12 @@ type Occupant struct {
 
 // Probe finds out what listens at a peer URL. It fails unless that is etcd, a member, or a process that takes over from etcd.
 func (n *Newcomer) Probe(ctx context.Context, url string) (Occupant, error) {
+	// Both calls share the caller's timeout, and a distant member must not be taken for a dead one.
+	var account *peerpb.Account // nil after an error
+	var telling sync.WaitGroup
+	telling.Go(func() { account, _ = callURL(ctx, n.dialer, url, peerpb.PeerClient.Tell, &peerpb.TellRequest{}) })
 	response, err := callURL(ctx, n.dialer, url, peerpb.PeerClient.Takeover, &peerpb.TakeoverRequest{})
-	account, _ := callURL(ctx, n.dialer, url, peerpb.PeerClient.Tell, &peerpb.TellRequest{}) // nil after an error
+	telling.Wait()
 	if document := response.GetStatus(); len(document) > 0 {
 		return Occupant{Takeover: document, Account: account}, nil
 	}

@@ -35,24 +35,33 @@ func (c Config) survey(ctx context.Context, how method, former fencefile.Former)
 	}
 	c.Logger.Info("checking that the other members of the former cluster are down", "reason", how.name, "for", surveyTime)
 	prober := &accountCollector{Prober: c.Prober}
-	warned := false
 	for deadline := time.Now().Add(surveyTime); time.Now().Before(deadline); {
 		replies := poll(ctx, prober, former.Peers)
 		if err := checkForce(how, former, replies, prober.accounts); err != nil {
 			return err
 		}
-		if newer := newerSurvivor(former, prober.accounts); newer != "" && !warned {
-			warned = true // installers force voters unattended, so this is no reason to refuse
-			c.Logger.Warn(newer + ". The new cluster will not have those writes")
+		if listener, ok := c.Prober.(callListener); ok {
+			if err := checkCallers(how, former, listener.Callers()); err != nil {
+				return err
+			}
 		}
 		if err := sleep(ctx, pollInterval); err != nil {
 			return err
 		}
 	}
+	// The comparison comes last: if the cluster works, nobody should be advised to force another member.
+	switch newer := newerSurvivor(former, prober.accounts); {
+	case newer == "":
+	case former.Self.Learner:
+		return fmt.Errorf("%w: %s. If the cluster has lost its quorum, use %s on that member instead, or stop it to accept the loss of "+
+			"those writes. Nothing was changed", ErrRefused, newer, how.name)
+	default: // installers force voters unattended
+		c.Logger.Warn(newer + ". The new cluster will not have those writes")
+	}
 	return nil
 }
 
-// checkForce fails if this member would create a second cluster beside one that works, or if it is a learner with stale data.
+// checkForce fails if this member would create a second cluster beside one that works.
 func checkForce(how method, former fencefile.Former, replies []reply, accounts []*peerpb.Account) error {
 	const advice = "To join that cluster, move this member's data directory aside, and start it with --join and without --force-new-cluster"
 	voters, alive := 0, 0
@@ -83,9 +92,23 @@ func checkForce(how method, former fencefile.Former, replies []reply, accounts [
 		return fmt.Errorf("%w: %s is for a cluster that has lost its quorum, but %d of its %d voters are running: %s. "+
 			"%s, or stop these members first. Nothing was changed", ErrRefused, how.name, alive, voters, strings.Join(responding, "; "), how.undo)
 	}
-	if newer := newerSurvivor(former, accounts); newer != "" && former.Self.Learner {
-		return fmt.Errorf("%w: %s. Use %s on that member instead, or stop it to accept the loss of those writes. Nothing was changed",
-			ErrRefused, newer, how.name)
+	return nil
+}
+
+// callListener is a Prober that also listens at this member's peer URLs.
+type callListener interface{ Callers() []transport.Caller }
+
+var _ callListener = (*transport.Newcomer)(nil)
+
+// checkCallers fails if the former cluster works with members that this member's data does not list, and that a poll therefore misses.
+func checkCallers(how method, former fencefile.Former, callers []transport.Caller) error {
+	for _, c := range callers {
+		listed := slices.ContainsFunc(former.Peers, func(m apply.Member) bool { return m.ID == c.Member })
+		if c.Cluster == former.ClusterID && c.HasLeader && !listed {
+			return fmt.Errorf("%w: %s is for a cluster that has lost its quorum, but member %x at %s is running and has a leader. It joined "+
+				"after this member's data was written. %s, or stop that cluster first. Nothing was changed",
+				ErrRefused, how.name, c.Member, strings.Join(c.URLs, ","), how.undo)
+		}
 	}
 	return nil
 }

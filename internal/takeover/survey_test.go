@@ -84,6 +84,11 @@ func survivor(id, commit uint64) *peerpb.Account {
 	return &peerpb.Account{Member: id, Cluster: oldCluster, Commit: commit}
 }
 
+// late returns a survivor that responds four seconds after the start of a synctest bubble.
+func late(id uint64) *peerpb.Account {
+	return &peerpb.Account{Member: id, Cluster: oldCluster, Started: time.Date(2000, 1, 1, 0, 0, 4, 0, time.UTC).UnixMilli()}
+}
+
 func TestComparisonWithSurvivors(t *testing.T) {
 	for name, tc := range map[string]struct {
 		self             uint64
@@ -93,6 +98,7 @@ func TestComparisonWithSurvivors(t *testing.T) {
 		"equal data":        {self: 4, running: survivors{survivor(1, lastIndex), survivor(5, lastIndex-1)}},
 		"newer voter":       {self: 4, running: survivors{survivor(1, lastIndex+1)}, refusal: "m1 (1) has newer data"},
 		"newest observer":   {self: 4, running: survivors{survivor(1, 51), survivor(5, 53), survivor(6, 52)}, refusal: "m5 (5) has newer data"},
+		"a slow quorum":     {self: 4, running: survivors{survivor(1, 51), late(2)}, refusal: "2 of its 3 voters are running"},
 		"a voter is warned": {self: 1, running: survivors{survivor(5, lastIndex+1)}, warning: "m5 (5) has newer data"},
 		"earlier release":   {self: 4, running: survivors{{Member: 5, Commit: 99}}},
 		"another cluster":   {self: 4, running: survivors{{Member: 5, Cluster: newCluster, Commit: 99}}},
@@ -114,6 +120,22 @@ func TestComparisonWithSurvivors(t *testing.T) {
 	}
 }
 
+func TestCheckCallers(t *testing.T) {
+	for _, tc := range []struct {
+		caller  transport.Caller
+		refused bool
+	}{
+		{transport.Caller{Cluster: oldCluster, Member: 7, HasLeader: true}, true},
+		{transport.Caller{Cluster: oldCluster, Member: 7}, false},
+		{transport.Caller{Cluster: newCluster, Member: 7, HasLeader: true}, false},
+		{transport.Caller{Cluster: oldCluster, Member: 5, HasLeader: true}, false}, // an observer may remember a leader that is gone
+	} {
+		if err := checkCallers(forcing, twoSites(4), []transport.Caller{tc.caller}); errors.Is(err, ErrRefused) != tc.refused {
+			t.Errorf("%+v: got %v, want a refusal: %t", tc.caller, err, tc.refused)
+		}
+	}
+}
+
 // recovered returns the files of m4 as `quorumctl recover` leaves them, as far as the fence needs them.
 func recovered(t *testing.T) *memfs.FS {
 	files := memfs.New(1, t.TempDir())
@@ -128,9 +150,6 @@ func recovered(t *testing.T) *memfs.FS {
 
 func TestPendingFence(t *testing.T) {
 	const own = "http://10.0.0.4:2380"
-	// A synctest bubble begins in the year 2000.
-	late := survivor(2, 1)
-	late.Started = time.Date(2000, 1, 1, 0, 0, 4, 0, time.UTC).UnixMilli()
 	for name, tc := range map[string]struct {
 		url     string
 		running survivors
@@ -139,7 +158,7 @@ func TestPendingFence(t *testing.T) {
 	}{
 		"the old cluster is down": {url: own, running: survivors{survivor(1, 1)}, want: []uint64{oldCluster}},
 		"TLS was added":           {url: "https://10.0.0.4:2380", want: []uint64{oldCluster}},
-		"a quorum returns":        {url: own, running: survivors{survivor(1, 1), late}, refused: true},
+		"a quorum returns":        {url: own, running: survivors{survivor(1, 1), late(2)}, refused: true},
 		"a copy":                  {url: "http://10.0.0.9:2380", running: survivors{survivor(1, 1), survivor(2, 1)}},
 	} {
 		t.Run(name, func(t *testing.T) {
