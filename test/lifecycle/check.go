@@ -21,10 +21,12 @@ const (
 	Data Check = "the data matches the model"
 	// Compression: a new cluster compresses, and an upgraded one only after the operator's command.
 	Compression Check = "compression is enabled as the model says"
-	// Revisions: a restored cluster starts above every earlier revision, and below 10^14.
+	// Revisions: a restored cluster, and a promoted observer, start above every earlier revision, and below 10^14.
 	Revisions Check = "revisions are never reused"
 	// Watchable: on every member, a watch from the oldest available revision replays the store.
 	Watchable Check = "a watch from the first revision works"
+	// Resync: a watch that resumes at a revision which a failover has lost ends as compacted, so that its client reads all keys again.
+	Resync Check = "clients notice lost writes"
 	// Users: every member has the users, roles and authentication setting of the model.
 	Users Check = "the users match the model"
 	// Access: every password and client certificate ever issued grants exactly what the model says.

@@ -12,7 +12,7 @@
 //   - A follower with a revoked certificate kept receiving every write.
 //
 // Each fault needs two features that work well alone. There are too many such combinations to write a test for each, so this package
-// draws them from a seed. The four faults remain as planted bugs (planted.go), which show that the checks can fail.
+// draws them from a seed. The four faults remain among the planted bugs (planted.go), which show that the checks can fail.
 //
 // # How a seed runs
 //
@@ -26,6 +26,7 @@
 //	steps_backup.go       save-snapshot, start-backup
 //	steps_restore.go      restore-snapshot, restore-backup
 //	steps_recovery.go     recover, force-new-cluster
+//	steps_sites.go        site-failover
 //	steps_migration.go    migrate
 //	steps_takeover.go     take-over
 //	steps_upgrade.go      upgrade
@@ -45,7 +46,7 @@
 //
 // Meanwhile the drills' workload (internal/drill/load) reads, writes, watches and renews leases on every machine. Its history spans
 // membership changes, upgrades, the introduction of TLS and authentication, a recovery from lost quorum, and a takeover from etcd.
-// Only a restore or a migration by snapshot starts a new history. The drills' online checker sees every response, and the full checkers
+// Only a restore, a site failover or a migration by snapshot starts a new history. The drills' online checker sees every response, and the full checkers
 // (internal/drill/check) verify each history when it ends.
 //
 // # Limits
@@ -60,6 +61,7 @@
 //	go test -count=1 ./lifecycle                                                      # the seeds of CI
 //	QUORUMKV_SEED=17 go test -count=1 -v -run '^TestLifecycle$' ./lifecycle      # one seed
 //	QUORUMKV_LIFECYCLE_SEEDS=30 go test -count=1 -v -timeout 0 -parallel 3 -run TestNewSeeds ./lifecycle
+//	QUORUMKV_LIFECYCLE_STEP=site-failover QUORUMKV_LIFECYCLE_SEEDS=30 go test ...      # only seeds that have this step
 //	QUORUMKV_PLANTED=1 go test -count=1 -v -run TestPlantedBugsAreFound ./lifecycle
 //
 // To add a procedure, define a kind in the file of its family and list it in plan.go. That changes the plan of every seed, and

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -17,11 +18,12 @@ import (
 
 const (
 	countEnv = "QUORUMKV_LIFECYCLE_SEEDS"
+	stepEnv  = "QUORUMKV_LIFECYCLE_STEP"
 	soakEnv  = "QUORUMKV_SOAK"
 )
 
 // ciSeeds run in "make test-full". TestCISeedsCoverEverything says what they must cover, and proposes others when they no longer do.
-var ciSeeds = []uint64{211, 240, 1254}
+var ciSeeds = []uint64{321, 6206, 10555, 11999}
 
 // TestLifecycle runs the seeds of CI, or the seed in QUORUMKV_SEED.
 func TestLifecycle(t *testing.T) {
@@ -39,6 +41,7 @@ func TestLifecycle(t *testing.T) {
 
 // TestNewSeeds runs consecutive seeds until one fails: as many as QUORUMKV_LIFECYCLE_SEEDS says, or for the duration in QUORUMKV_SOAK.
 // The first seed is random, or the one in QUORUMKV_SEED. The flag -parallel sets how many run at a time.
+// QUORUMKV_LIFECYCLE_STEP skips the seeds that lack a step of that name.
 func TestNewSeeds(t *testing.T) {
 	count, counted := numberFromEnv(t, countEnv)
 	more := func(started uint64) bool { return started < count }
@@ -56,12 +59,25 @@ func TestNewSeeds(t *testing.T) {
 	if testkit.Replaying() {
 		first = testkit.Seed(t)
 	}
-	var started atomic.Uint64
+	wanted := os.Getenv(stepEnv)
+	if wanted != "" && !slices.ContainsFunc(kinds, func(k kind) bool { return k.name == wanted }) {
+		t.Fatalf("%s: there is no step %q", stepEnv, wanted)
+	}
+	var started, drawn atomic.Uint64
+	nextSeed := func() uint64 {
+		for {
+			seed := first + drawn.Add(1) - 1
+			if wanted == "" || slices.ContainsFunc(NewPlan(seed).steps, func(s step) bool { return s.kind == wanted }) {
+				return seed
+			}
+		}
+	}
 	var workers sync.WaitGroup
 	for range flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int) {
 		workers.Go(func() {
 			for n := started.Add(1) - 1; more(n) && !t.Failed(); n = started.Add(1) - 1 {
-				t.Run(fmt.Sprint("seed=", first+n), func(t *testing.T) { runSeed(t, first+n) })
+				seed := nextSeed()
+				t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runSeed(t, seed) })
 			}
 		})
 	}

@@ -56,6 +56,7 @@ type bootstrap struct {
 	state          string // --initial-cluster-state
 	join           bool
 	replace        bool
+	observer       bool
 }
 
 func (m *machine) String() string { return m.name }
@@ -162,6 +163,9 @@ func (r *run) flags(m *machine) []string {
 	}
 	if b.join {
 		flags = append(flags, "--join="+r.joinURLs(m))
+	}
+	if b.observer {
+		flags = append(flags, "--observer")
 	}
 	if b.replace {
 		flags = append(flags, "--replace")

@@ -37,7 +37,7 @@ func (o *operator) record(format string, args ...any) {
 // wait until all members are connected. Any other error fails the run.
 var transient = regexp.MustCompile(`deadline exceeded|request timed out|leader changed|no leader|not leader|unhealthy cluster|` +
 	`not enough started members|connection refused|error reading from server|server stopped|` +
-	`cannot be (asked|reached) at its client URLs`)
+	`in sync with leader|cannot be (asked|reached) at its client URLs`)
 
 // clientFlags are the global flags of quorumctl for the given members.
 func (r *run) clientFlags(members []*machine) []string {

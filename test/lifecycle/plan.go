@@ -47,7 +47,7 @@ var kinds = []kind{
 	enableAuth, disableAuth, changeUsers,
 	enableTLS, renewCertificates, rotateCA, revokeClient, revokeMember,
 	saveSnapshot, restoreSnapshot, startBackup, restoreBackup,
-	recoverQuorum, forceNewCluster, migrate, takeOver, upgrade, enableCompression,
+	recoverQuorum, forceNewCluster, siteFailover, migrate, takeOver, upgrade, enableCompression,
 }
 
 // mistake is an operator's error during a procedure. The operator notices it and then completes the procedure.

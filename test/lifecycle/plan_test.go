@@ -72,6 +72,9 @@ func coverageGoals() map[string]bool {
 	for _, b := range Bugs {
 		goals[string(b.scenario)] = true
 	}
+	for _, how := range []promotion{byForce, byRecover} {
+		goals[string(securedFailover(how))] = true
+	}
 	return goals
 }
 

@@ -14,9 +14,14 @@ const (
 	restoredCluster          scenario = "a cluster starts from a default restore"
 	usersChangedDuringBackup scenario = "a continuous backup is restored after users have changed"
 	revokedFollower          scenario = "the certificate of a follower is revoked"
+	observerPromoted         scenario = "an observer is promoted"
+	observerRecovered        scenario = "an observer is promoted with recover"
+	onlyJoinerFences         scenario = "the old site returns, and reaches only a member that joined after the promotion"
+	forcedAgain              scenario = "the old site returns after a second recovery with --force-new-cluster"
+	observerForced           scenario = "an observer is promoted with --force-new-cluster"
 )
 
-// Bug is a fault of the previous release, brought back by edits that revert its fix. The edits are applied at build time only: see
+// Bug is a fault that edits bring into a program, in most cases by reverting its fix. The edits are applied at build time only: see
 // package mutant.
 type Bug struct {
 	Name string
@@ -70,6 +75,69 @@ var Bugs = []Bug{
 			File: "transport/dial.go",
 			Old:  "revocable.Credentials(d.tls(a.host()), d.revocations)",
 			New:  "revocable.Credentials(d.tls(a.host()), nil)",
+		}},
+	},
+	{
+		// The old site keeps acknowledging writes after `quorumctl recover`.
+		Name: "recover-without-fence", Command: QuorumctlCommand, Check: OneCluster, scenario: observerRecovered,
+		Edits: []mutant.Edit{{
+			File: "storage/recovery/fence.go",
+			Old:  "if len(fence.Clusters) == 0 {",
+			New:  "if !surveyed {",
+		}},
+	},
+	{
+		// Starting a recovered directory stops a healthy cluster.
+		Name: "pending-fence-is-active", Command: ServerCommand, Check: Available, scenario: observerRecovered,
+		Edits: []mutant.Edit{{
+			File: "internal/takeover/fence.go",
+			Old:  "case stored.Pending == nil:",
+			New:  "case true:",
+		}},
+	},
+	{
+		// Only the promoted member fences.
+		Name: "joiner-drops-fence", Command: ServerCommand, Check: OneCluster, scenario: onlyJoinerFences,
+		Edits: []mutant.Edit{{
+			File: "internal/takeover/fence.go",
+			Old:  "return Fence{Clusters: clusters, changed: len(clusters) > 0}",
+			New:  "return Fence{}",
+		}},
+	},
+	{
+		// A recovery fences only the latest cluster.
+		Name: "second-recovery-drops-fence", Command: ServerCommand, Check: OneCluster, scenario: forcedAgain,
+		Edits: []mutant.Edit{{
+			File: "storage/recovery/fence.go",
+			Old:  "append(slices.Clone(fence.Clusters), former.ClusterID)",
+			New:  "[]uint64{former.ClusterID}",
+		}},
+	},
+	{
+		// A promoted observer issues the revisions of lost writes again.
+		Name: "revision-not-raised", Command: ServerCommand, Check: Revisions, scenario: observerForced,
+		Edits: []mutant.Edit{{
+			File: "storage/recovery/run.go",
+			Old:  "m.BeginAt(o.Revision)",
+			New:  "m.BeginAt(s.plan.Revision)",
+		}},
+	},
+	{
+		// A promoted observer raises its revision, but watches resume across the gap.
+		Name: "history-not-compacted", Command: ServerCommand, Check: Resync, scenario: observerForced,
+		Edits: []mutant.Edit{{
+			File: "storage/apply/adopt.go",
+			Old:  "if revision == m.kv.CompactRevision() {",
+			New:  "if revision == m.kv.CompactRevision() || m.index != adoptedIndex {",
+		}},
+	},
+	{
+		// The older of two observers can be promoted.
+		Name: "comparison-ignores-observers", Command: ServerCommand, Check: Data, scenario: observerPromoted,
+		Edits: []mutant.Edit{{
+			File: "internal/takeover/survey.go",
+			Old:  "a.GetCommit() > commit {",
+			New:  "a.GetCommit() > commit && !a.GetLearner() {",
 		}},
 	},
 }

@@ -65,8 +65,8 @@ func (r *run) join(m *machine, how joining) {
 	r.startNewMember(m, how)
 }
 
-func (r *run) memberAdd(m *machine) command {
-	return r.online("member", "add", m.name, "--peer-urls="+m.peerURL()).orAlready("Peer URLs already exists")
+func (r *run) memberAdd(m *machine, flags ...string) command {
+	return r.online(append([]string{"member", "add", m.name, "--peer-urls=" + m.peerURL()}, flags...)...).orAlready("Peer URLs already exists")
 }
 
 func (r *run) memberRemove(id string) command {
