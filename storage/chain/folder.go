@@ -1,7 +1,6 @@
 package chain
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -38,32 +37,23 @@ func New(began time.Time, clusterID uint64) Chain {
 // Parse returns the chain that the name of a folder means.
 func Parse(name string) (c Chain, ok bool) {
 	began, cluster, _ := strings.Cut(name, "-")
-	t, err := time.Parse(beganLayout, began)
-	if err != nil {
+	t, _ := time.Parse(beganLayout, began) // a part that cannot be parsed gives another name
+	id, _ := strconv.ParseUint(cluster, 16, 64)
+	if c = New(t, id); c.Name != name {
 		return Chain{}, false
 	}
-	id, err := strconv.ParseUint(cluster, 16, 64)
-	if err != nil {
-		return Chain{}, false
-	}
-	c = New(t, id)
-	return c, c.Name == name
+	return c, true
 }
 
 // List returns the chains in a folder of backups, the oldest first. Whatever else is there is left out.
-func List(fsys fs.FS) ([]Chain, error) {
-	entries, err := fs.ReadDir(fsys, ".")
-	if err != nil {
-		return nil, err
-	}
-	var all []Chain
+func List(fsys fs.FS) (all []Chain, err error) {
+	entries, err := fs.ReadDir(fsys, ".") // sorted by name, which begins with the time
 	for _, e := range entries {
 		if c, ok := Parse(e.Name()); ok && e.IsDir() {
 			all = append(all, c)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Chain) int { return cmp.Or(a.Began.Compare(b.Began), cmp.Compare(a.Name, b.Name)) })
-	return all, nil
+	return all, err
 }
 
 // RevsName is the name of a file of revisions. Numbers begin at 1.

@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -111,31 +112,24 @@ func (h *History) open() error {
 			return err
 		}
 		if h.in != nil {
-			h.end, err = h.next()
+			next, err := h.chain.first(h.fsys, h.files)
+			h.end = cmp.Or(next.Number(), math.MaxInt64)
 			return err
 		}
 	}
 	return io.EOF
 }
 
-// next returns the first revision of the files that follow.
-func (h *History) next() (int64, error) {
-	for _, number := range h.files {
-		first, err := h.chain.first(h.fsys, number)
-		if first != 0 || err != nil {
-			return first, err
-		}
+// first returns the first revision in some files, or an empty record if they have none.
+func (c Chain) first(fsys fs.FS, files []int) (first Record, err error) {
+	for i := 0; i < len(files) && first.Revision == nil && err == nil; i++ {
+		err = c.each(fsys, files[i], func(r Record) bool {
+			if r.Revision != nil {
+				first = r
+			}
+			return r.Revision == nil
+		})
 	}
-	return math.MaxInt64, nil
-}
-
-// first returns the first revision of a file, 0 if it has none.
-func (c Chain) first(fsys fs.FS, number int) (int64, error) {
-	var first int64
-	err := c.each(fsys, number, func(r Record) bool {
-		first = r.Number()
-		return first == 0
-	})
 	return first, err
 }
 
@@ -180,13 +174,8 @@ func openRevs(fsys fs.FS, name string) (fs.File, *Reader, error) {
 // if there is none.
 func (c Chain) Ends(fsys fs.FS, limit int64) (first, last Record, err error) {
 	files, err := c.Files(fsys)
-	for i := 0; i < len(files) && first.Revision == nil && err == nil; i++ {
-		err = c.each(fsys, files[i], func(r Record) bool {
-			if r.Revision != nil {
-				first = r
-			}
-			return r.Revision == nil
-		})
+	if err == nil {
+		first, err = c.first(fsys, files)
 	}
 	if first.Number() > limit {
 		return Record{}, Record{}, err

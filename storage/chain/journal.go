@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 	"time"
 )
@@ -181,12 +182,7 @@ func (j *Journal) HasSnapshotAuth() bool { return j.base.Revision != 0 }
 // Confirms reports whether the journal has the check that a mark was made from. If it does not, the end of the journal is lost, or
 // the mark is from a build that wrote no journal.
 func (j *Journal) Confirms(m Mark) bool {
-	for _, c := range j.checks {
-		if c.Revision == m.Revision && c.Asked.Equal(m.Time) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(j.checks, func(c Check) bool { return c.Revision == m.Revision && c.Asked.Equal(m.Time) })
 }
 
 // SavedAuthRevision returns the highest auth revision up to limit whose users are saved, or 0.

@@ -2,6 +2,7 @@ package chain
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -158,10 +159,14 @@ func (r *Reader) frame() (frame, error) {
 	if length < metaBytes {
 		return frame{}, r.damaged("a record of %d bytes", length)
 	}
-	rest, err := readAll(r.in, int64(length))
-	if err != nil {
+	var content bytes.Buffer
+	content.Grow(int(min(length, 16<<20)) + bytes.MinRead) // a corrupt length must not allocate more than the file has
+	if _, err := io.CopyN(&content, r.in, int64(length)); err == io.EOF {
+		return frame{}, r.ended(io.ErrUnexpectedEOF)
+	} else if err != nil {
 		return frame{}, r.ended(err)
 	}
+	rest := content.Bytes()
 	if sum := binary.LittleEndian.Uint32(head[4:]); sum != crc32.Checksum(rest, castagnoli) {
 		return frame{}, r.damaged("checksum")
 	}
@@ -179,22 +184,4 @@ func (r *Reader) ended(err error) error {
 
 func (r *Reader) damaged(format string, args ...any) error {
 	return fmt.Errorf("offset %d: %s: %w", r.offset, fmt.Sprintf(format, args...), ErrDamaged)
-}
-
-// readAll reads n bytes. Where a damaged length promises more than there is, it does not ask for all that memory at once.
-func readAll(r io.Reader, n int64) ([]byte, error) {
-	const atOnce = 16 << 20
-	b := make([]byte, min(n, atOnce))
-	for done := int64(0); ; {
-		if _, err := io.ReadFull(r, b[done:]); err != nil {
-			if errors.Is(err, io.EOF) {
-				err = io.ErrUnexpectedEOF
-			}
-			return nil, err
-		}
-		if done = int64(len(b)); done == n {
-			return b, nil
-		}
-		b = append(b, make([]byte, min(n-done, done))...)
-	}
 }

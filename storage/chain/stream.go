@@ -21,8 +21,8 @@ type Stream struct {
 	name    string
 	next    func() (Segment, error)
 	mark    Check
-	pending [][]byte // revisions that were taken and not read yet
-	err     error    // that next has returned
+	pending bytes.Buffer // revisions that were taken and not read yet
+	err     error        // that next has returned
 }
 
 // NewStream returns the stream of the segments that next returns. The error of next is io.EOF after the last segment, and matches
@@ -58,7 +58,7 @@ func (s *Stream) take() bool {
 		s.err = err
 		return false
 	}
-	s.pending = append(s.pending, segment.Revisions)
+	s.pending.Write(segment.Revisions)
 	return true
 }
 
@@ -81,7 +81,7 @@ func (s *Stream) writtenBy(t time.Time) int64 {
 // then until the users that this check saw are saved, which can take as long as a snapshot. It discards the revisions.
 func (s *Stream) settle(last int64, l Limits) {
 	j := s.Journal
-	skip := func() bool { s.pending = nil; return s.take() }
+	skip := func() bool { s.pending.Reset(); return s.take() }
 	isAfter := func(c Check) bool {
 		return !c.Denied && c.Revision >= last && (last == l.Revision || !c.Asked.Before(l.Time))
 	}
@@ -102,14 +102,10 @@ func (s *Stream) settle(last int64, l Limits) {
 type revisionBytes struct{ *Stream }
 
 func (s revisionBytes) Read(p []byte) (int, error) {
-	for len(s.pending) == 0 || len(s.pending[0]) == 0 {
-		if len(s.pending) > 0 {
-			s.pending = slices.Delete(s.pending, 0, 1)
-		} else if !s.take() {
+	for s.pending.Len() == 0 {
+		if !s.take() {
 			return 0, s.err
 		}
 	}
-	n := copy(p, s.pending[0])
-	s.pending[0] = s.pending[0][n:]
-	return n, nil
+	return s.pending.Read(p)
 }

@@ -17,7 +17,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 
 	"github.com/quorumkv/quorumkv/storage/backend"
@@ -93,8 +92,12 @@ func contentBytes(size int64) int64 {
 // ErrNoSum, ErrWrongSum or nil. read is called with the size of every part that was read.
 func verify(file io.ReaderAt, size int64, read func(bytes int)) (sum [sha256.Size]byte, unverified, err error) {
 	content, h, buffer := contentBytes(size), sha256.New(), make([]byte, 1<<20)
-	if _, err := io.CopyBuffer(counting{h, read}, onlyReader{io.NewSectionReader(file, 0, content)}, buffer); err != nil {
-		return sum, nil, err
+	for at := int64(0); at < content; at += int64(len(buffer)) {
+		n, err := io.CopyBuffer(h, io.NewSectionReader(file, at, min(int64(len(buffer)), content-at)), buffer)
+		if err != nil {
+			return sum, nil, err
+		}
+		read(int(n))
 	}
 	h.Sum(sum[:0])
 	if !HasSum(size) {
@@ -115,17 +118,3 @@ func (s *Source) SHA256() string { return hex.EncodeToString(s.sum[:]) }
 
 // Close closes the file.
 func (s *Source) Close() error { return s.file.Close() }
-
-// counting tells how many bytes pass.
-type counting struct {
-	hash.Hash
-	passed func(bytes int)
-}
-
-func (c counting) Write(p []byte) (int, error) {
-	c.passed(len(p))
-	return c.Hash.Write(p)
-}
-
-// onlyReader keeps io.CopyBuffer from choosing a buffer of its own.
-type onlyReader struct{ io.Reader }

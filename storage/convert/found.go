@@ -94,23 +94,12 @@ type Snapshot struct {
 }
 
 // Found makes the data directories of a cluster's members, in their order. All get the whole state, so that a majority can begin at once.
-func (s *Source) Found(to []env.FS, cluster founding.Cluster, o Options) (Founded, error) {
-	f, err := s.found(to, cluster, o)
-	return f, ofFile(err)
-}
-
-func (s *Source) found(to []env.FS, cluster founding.Cluster, o Options) (Founded, error) {
-	var f Founded
+func (s *Source) Found(to []env.FS, cluster founding.Cluster, o Options) (f Founded, err error) {
 	base, err := s.makeStates(to, cluster, o, &f)
-	if err != nil {
-		return f, err
+	for i := 0; i < len(cluster.Members) && err == nil; i++ {
+		err = cluster.Complete(to[i], cluster.Members[i].ID, base, 0, o.Rand)
 	}
-	for i := range cluster.Members {
-		if err := cluster.Complete(to[i], cluster.Members[i].ID, base, 0, o.Rand); err != nil {
-			return f, err
-		}
-	}
-	return f, nil
+	return f, ofFile(err)
 }
 
 // makeStates writes the state of the new cluster into each directory, and returns where the logs begin.

@@ -26,9 +26,6 @@ func (s *Source) Stage(to env.FS, o Options) (Founded, error) {
 	}
 	var f Founded
 	_, err := s.makeStates([]env.FS{to}, founding.Cluster{ID: stagedID}, o, &f)
-	if err == nil {
-		return f, nil
-	}
 	if errors.As(err, new(*ReplayError)) {
 		return f, err
 	}

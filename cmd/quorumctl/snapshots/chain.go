@@ -142,8 +142,8 @@ func (f *restoreFlags) limits() (l chain.Limits, err error) {
 
 // explainBroken says how far a chain can be restored.
 func (c *chainSource) explainBroken(err error) error {
-	var broken *convert.BrokenError
-	if !errors.As(err, &broken) {
+	broken, ok := errors.AsType[*convert.BrokenError](err)
+	if !ok {
 		return err
 	}
 	if explained, ok := errors.AsType[*exit.Error](err); ok {

@@ -4,9 +4,9 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"io"
 	"io/fs"
-	"os"
+	"path/filepath"
+	"strings"
 	"syscall"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
@@ -105,15 +105,7 @@ func (f *fetcher) noteClearText(name string) {
 }
 
 func isEncryptedFile(name string) bool {
-	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
-		return false
-	}
-	file, err := os.Open(name)
-	if err != nil {
-		return false
-	}
-	defer file.Close()
-	return encryption.IsEncrypted(bufio.NewReader(file))
+	return encryption.IsEncrypted(bufio.NewReader(strings.NewReader(beginning(name))))
 }
 
 func (f *fetcher) download(name string) (path string, err error) {
@@ -133,27 +125,16 @@ func (f *fetcher) download(name string) (path string, err error) {
 	bar := f.run.Progress("bytes read", size)
 	defer bar.Finish()
 	stored := bufio.NewReaderSize(progress.Reader(f.context(), content, func(bytes int) { bar.Add(bytes); f.moves() }), 1<<20)
-	var plain io.Reader = stored
-	if !encryption.IsEncrypted(stored) {
-		if _, err := stored.Peek(1); err == nil {
-			f.noteClearText(name)
-		}
-	} else if plain, err = f.Identities.Decrypt(stored); err != nil {
-		return "", err
+	encrypted := encryption.IsEncrypted(stored)
+	if _, err := stored.Peek(1); err == nil && !encrypted {
+		f.noteClearText(name)
 	}
-	file, err := os.CreateTemp(dir, "*.db")
-	if err != nil {
-		return "", err
-	}
-	_, err = io.Copy(file, plain)
-	return file.Name(), errors.Join(err, file.Close())
+	path = filepath.Join(dir, "snapshot.db")
+	return path, f.Identities.Extract(path, stored, encrypted)
 }
 
 // explainFetch says why a backup could not be listed or copied.
 func explainFetch(name string, err error) error {
-	if explained, ok := errors.AsType[*exit.Error](err); ok {
-		return explained
-	}
 	if objstore.IsURL(name) && errors.Is(err, fs.ErrNotExist) && !errors.Is(err, objstore.ErrCredentials) {
 		return exit.Errorf(exit.Failure, "there is no snapshot at %s", name).
 			Hint("specify the full URL that was passed to `quorumctl snapshot save`").

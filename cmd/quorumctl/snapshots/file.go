@@ -130,27 +130,29 @@ func explain(in input, err error) error {
 	return f
 }
 
-// beginsWith reports whether a file can be read and has the prefix.
-func beginsWith(name, prefix string) bool {
+// beginning returns the first bytes of a regular file, or "" if they cannot be read.
+func beginning(name string) string {
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
 	file, err := os.Open(name)
 	if err != nil {
-		return false
+		return ""
 	}
 	defer file.Close()
-	begin := make([]byte, len(prefix))
-	_, err = io.ReadFull(file, begin)
-	return err == nil && string(begin) == prefix
+	begin, _ := io.ReadAll(io.LimitReader(file, 64))
+	return string(begin)
 }
 
 // isMarker reports whether a file is the text that takes the place of etcd's database in a member's data directory.
-func isMarker(name string) bool { return beginsWith(name, "QuorumKV") }
+func isMarker(name string) bool { return strings.HasPrefix(beginning(name), "QuorumKV") }
 
 // packer returns the command that unpacks a file, or "".
 func packer(name string) string {
 	for magic, command := range map[string]string{
 		"\x1f\x8b": "gunzip", "\x28\xb5\x2f\xfd": "unzstd", "\xfd7zX": "unxz", "BZh": "bunzip2",
 	} {
-		if beginsWith(name, magic) {
+		if strings.HasPrefix(beginning(name), magic) {
 			return command
 		}
 	}

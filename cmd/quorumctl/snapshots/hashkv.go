@@ -1,8 +1,10 @@
 package snapshots
 
 import (
+	"cmp"
 	"errors"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -56,25 +58,19 @@ func newHashKV(run *program.Run) *cobra.Command {
 func hashFile(run *program.Run, name string, revision int64) (hash mvcc.HashKV, err error) {
 	late := run.WarnWhenLate("still waiting for disk I/O on %s or %s", name, os.TempDir())
 	defer late.Stop()
-	stop := run.UntilSignal()
-	defer stop.Release()
-	defer func() {
-		if stop.Ctx.Err() != nil {
-			run.EndedBy, err = stop.Got, &exit.Error{Code: stop.ExitCode()}
-		}
-	}()
-	source, err := openIntact(stop.Ctx, run, late, localFile(name))
+	copies := fetcher{run: run}
+	defer copies.close(&err)
+	const needsSpace = "set TMPDIR to a directory with space for a copy of the data"
+	dir, noDir := copies.tempDir()
+	source, err := openIntact(copies.context(), run, late, localFile(name))
 	if err != nil {
 		return hash, err
 	}
 	defer source.Close()
-	const needsSpace = "set TMPDIR to a directory with space for a copy of the data"
-	dir, err := os.MkdirTemp("", "quorumkv-hashkv")
-	if err != nil {
-		return hash, exit.Errorf(exit.Failure, "create a temporary directory: %w", err).Hint(needsSpace)
+	if noDir != nil {
+		return hash, exit.Errorf(exit.Failure, "%w", noDir).Hint(needsSpace)
 	}
-	defer os.RemoveAll(dir)
-	temporary, err := env.NewOS(dir)
+	temporary, err := env.NewOS(filepath.Join(dir, "state"))
 	if err != nil {
 		return hash, err
 	}
@@ -82,7 +78,7 @@ func hashFile(run *program.Run, name string, revision int64) (hash mvcc.HashKV, 
 	e := temporary.Env()
 	staged, err := source.Stage(e.FS, convert.Options{
 		Backend: backend.Options{NoSync: true}, Revisions: convert.Revisions{Exact: true}, WithoutAuth: true,
-		Rand: e.Rand, Together: e.Together, Copied: func(int) { late.Moves() }, Interrupted: stop.Ctx.Err,
+		Rand: e.Rand, Together: e.Together, Copied: func(int) { late.Moves() }, Interrupted: copies.context().Err,
 	})
 	if errors.Is(err, env.ErrNoSpace) {
 		return hash, exit.Errorf(exit.Failure, "no space left in %s", os.TempDir()).Hint(needsSpace)
@@ -99,7 +95,7 @@ func hashFile(run *program.Run, name string, revision int64) (hash mvcc.HashKV, 
 		return hash, exit.Errorf(exit.Failure, "%w", err).
 			Hint("%s has the revisions %d to %d", name, max(1, staged.CompactRevision), staged.Revision)
 	}
-	return hash, err
+	return hash, cmp.Or(err, copies.context().Err())
 }
 
 func hashState(files env.FS, revision int64) (mvcc.HashKV, error) {

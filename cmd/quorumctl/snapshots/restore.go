@@ -93,7 +93,11 @@ func (f *restoreFlags) register(flags *pflag.FlagSet) {
 // besideDataDir describes where a restore keeps its temporary copy. That file system is meant for data of this size.
 const besideDataDir = "the parent of --data-dir if it is writable, otherwise TMPDIR"
 
+// newFetcher first refuses a --data-dir that is in use, before anything is read.
 func (f *restoreFlags) newFetcher(run *program.Run) (*fetcher, error) {
+	if _, err := vacant(f.dataDir); err != nil {
+		return nil, err
+	}
 	return newFetcher(run, f.location, filepath.Dir(f.dataDir))
 }
 
@@ -155,9 +159,6 @@ type restoredMember struct {
 func restore(run *program.Run, printer output.Report, f restoreFlags, file string, members []apply.Member) (err error) {
 	late := run.WarnWhenLate("still waiting to read %s or to write %s", file, f.dataDir)
 	defer late.Stop()
-	if _, err := vacant(f.dataDir); err != nil {
-		return err // before the whole file is read
-	}
 	fetch, err := f.newFetcher(run)
 	if err != nil {
 		return err
@@ -169,19 +170,17 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 		return explainFetch(file, err)
 	}
 	var opened input
-	if chain == nil {
-		if opened, err = fetch.snapshot(file); err != nil {
-			return err
-		}
-	}
 	options := convert.Options{
-		Revisions: convert.Revisions{Now: time.Now(), Bump: int64(f.bump), Exact: f.exact}, WithoutAuth: f.withoutAuth,
+		Revisions: convert.Revisions{Bump: int64(f.bump), Exact: f.exact}, WithoutAuth: f.withoutAuth,
 	}
 	if chain != nil {
 		defer chain.close()
 		opened, options.Later, options.Auth = chain.base, chain.later, chain.auth
 		options.Revisions.Issued = chain.issued(fetch.context())
+	} else if opened, err = fetch.snapshot(file); err != nil {
+		return err
 	}
+	options.Revisions.Now = time.Now() // after the download, during which the old cluster may have run
 	var cluster founding.Cluster
 	var founded convert.Founded
 	var each []folder
@@ -274,9 +273,8 @@ func announceInterrupt(run *program.Run, stop *program.StopSignal) (end func()) 
 
 // explain says why nothing was restored.
 func (f *restoreFlags) explain(file input, err error) error {
-	var explained *exit.Error
 	switch {
-	case errors.As(err, &explained):
+	case errors.As(err, new(*exit.Error)):
 		return err
 	case errors.Is(err, env.ErrNoSpace):
 		return exit.Errorf(exit.Failure, "no space left for --data-dir %s", f.dataDir).

@@ -30,14 +30,8 @@ func restoreMember(run *program.Run, f restoreFlags, file string) (err error) {
 	if err != nil {
 		return err
 	}
-	if _, err := vacant(f.dataDir); err != nil {
-		return err
-	}
-	if err := vacantWALDir(f.walDir); err != nil {
-		return err
-	}
 	fetch, err := f.newFetcher(run)
-	if err != nil {
+	if err := cmp.Or(err, vacantWALDir(f.walDir)); err != nil {
 		return err
 	}
 	defer fetch.close(&err)

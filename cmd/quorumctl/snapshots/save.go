@@ -92,7 +92,7 @@ type save struct {
 	unconfirmed string              // why the member may lack acknowledged writes; empty if it has all
 }
 
-func (s *save) do(ctx context.Context) (snapfile.Saved, error) {
+func (s *save) do(ctx context.Context) (snapfile.Summary, error) {
 	if s.limited {
 		limited, cancel := context.WithTimeout(ctx, s.set.CommandTimeout)
 		defer cancel()
@@ -101,7 +101,7 @@ func (s *save) do(ctx context.Context) (snapfile.Saved, error) {
 	if objstore.IsURL(s.path) || len(s.access.Recipients.Names) > 0 {
 		var err error
 		if s.upload, err = newUpload(ctx, s.run, s.access, s.path); err != nil {
-			return snapfile.Saved{}, s.explain(err)
+			return snapfile.Summary{}, s.explain(err)
 		}
 	}
 	for {
@@ -119,7 +119,7 @@ func (s *save) do(ctx context.Context) (snapfile.Saved, error) {
 }
 
 // fetch saves what one member sends.
-func (s *save) fetch(ctx context.Context) (snapfile.Saved, error) {
+func (s *save) fetch(ctx context.Context) (snapfile.Summary, error) {
 	ctx, cancel := context.WithCancel(ctx) // ends the stream, too
 	defer cancel()
 	var bar *pb.ProgressBar
@@ -129,7 +129,7 @@ func (s *save) fetch(ctx context.Context) (snapfile.Saved, error) {
 		Received: func(bytes int) { bar.SetCurrent(min(bar.Current()+int64(bytes), bar.Total())) }, // encryption adds a little
 		Accept:   s.accept,
 	}
-	var saved snapfile.Saved
+	var saved snapfile.Summary
 	var err error
 	if s.upload != nil {
 		saved, err = s.upload.save(ctx, begin, options)
@@ -221,12 +221,10 @@ func (s *save) accept(got snapfile.Summary) error {
 // explain says what failed, what to do, and that nothing is lost.
 func (s *save) explain(err error) *exit.Error {
 	f := exit.Errorf(exit.Interrupted, "%w", err)
-	var explained *exit.Error
-	var file *fs.PathError
+	file := errors.As(err, new(*fs.PathError))
 	switch remote := location.Explain(s.path, err, exit.Interrupted); {
-	case errors.As(err, &explained):
-		f = explained
-		if f.Code == exit.Failure {
+	case errors.As(err, new(*exit.Error)):
+		if f = remote; f.Code == exit.Failure {
 			f.Code = exit.Interrupted // as etcdctl's
 		}
 	case errors.Is(err, context.DeadlineExceeded) && s.limited:
@@ -242,9 +240,9 @@ func (s *save) explain(err error) *exit.Error {
 		return f.Because("%s: %w", s.path, err).Hint("check the disk or network share, or save to another location")
 	case errors.Is(err, snapfile.ErrBusy):
 		f.Hint("wait for the other run to finish, or save to another file")
-	case errors.As(err, &file) && errors.Is(err, fs.ErrNotExist):
+	case file && errors.Is(err, fs.ErrNotExist):
 		f.Hint("create the directory first: mkdir -p %s", filepath.Dir(s.path))
-	case errors.As(err, &file):
+	case file:
 		f.Hint("specify a writable file")
 	case errors.Is(err, snapfile.ErrSilent):
 		f = s.blame("%w", err).Hint("try another member with --endpoints")

@@ -68,7 +68,7 @@ func newSince(run *program.Run) *cobra.Command {
 		}
 		stop := run.UntilSignalOrHangup()
 		defer stop.Release()
-		found := changes{File: args[0], input: in, limit: limit, Listed: []change{}}
+		found := changes{File: args[0], input: in, limit: limit, gone: map[int64]bool{}, Listed: []change{}}
 		if err := found.find(stop.Ctx, run, set); err != nil {
 			if stop.Ctx.Err() != nil {
 				return exit.Errorf(datadir.ExitNotDone, "interrupted")
@@ -106,6 +106,8 @@ type changes struct {
 	authDenied bool
 	input      input
 	limit      int
+	source     *source.Source
+	gone       map[int64]bool // by lease
 }
 
 type change struct {
@@ -128,22 +130,18 @@ func (c *changes) find(ctx context.Context, run *program.Run, set connection.Set
 		return failed
 	}
 	defer session.Close()
-	s := server{Source: source.New(session.ActiveConnection()), patience: set.CommandTimeout, gone: map[int64]bool{}}
-	if err = c.compare(ctx, s, newest); err == nil {
-		err = c.compareAuth(ctx, s)
+	c.source = source.New(source.Bounded{ClientConn: session.ActiveConnection(), Limit: set.CommandTimeout})
+	if err = c.compare(ctx, newest, set.CommandTimeout); err == nil {
+		err = c.compareAuth(ctx)
 	}
-	if err != nil {
-		var explained *exit.Error
-		switch {
-		case errors.As(err, &explained):
-			return explained
-		case errors.Is(err, source.ErrCompacted):
-			return exit.Errorf(datadir.ExitNotDone, "%s: %w", m.Endpoint, err).
-				Hint("save a new snapshot, and run this command again before the next compaction")
-		}
-		return session.Explain(err)
+	switch {
+	case err == nil, errors.As(err, new(*exit.Error)):
+		return err
+	case errors.Is(err, source.ErrCompacted):
+		return exit.Errorf(datadir.ExitNotDone, "%s: %w", m.Endpoint, err).
+			Hint("save a new snapshot, and run this command again before the next compaction")
 	}
-	return nil
+	return session.Explain(err)
 }
 
 // readFile returns the newest changes in the snapshot.
@@ -169,57 +167,47 @@ func (c *changes) readFile(ctx context.Context, run *program.Run) (newest []*mvc
 	return newest, nil
 }
 
-// compare goes through the server's history from the snapshot's newest revision on.
-func (c *changes) compare(ctx context.Context, s server, newest []*mvccpb.Event) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	at, err := s.newest(ctx)
+// compare goes through the server's history from the snapshot's newest revision on. It waits at most timeout for each revision.
+func (c *changes) compare(ctx context.Context, newest []*mvccpb.Event, timeout time.Duration) error {
+	at, err := c.source.Newest(ctx)
 	if err != nil {
 		return err
 	}
-	if c.Newest = at; at < c.Revision {
-		return otherHistory("the server is at revision %d, but %s is already at revision %d", at, c.File, c.Revision)
+	if c.Newest = at.Revision; c.Newest < c.Revision {
+		return otherHistory("the server is at revision %d, but %s is already at revision %d", c.Newest, c.File, c.Revision)
 	}
-	first := c.Revision
-	if len(newest) == 0 { // nothing to recognise it by: the store was empty, or had just been restored
-		first++
+	done := c.Revision
+	if len(newest) > 0 { // otherwise nothing identifies the history: the store was empty, or had just been restored
+		done--
 	}
-	if first > at {
+	if done == c.Newest {
 		return nil
 	}
-	next, err := s.follow(ctx, first)
-	if err != nil {
-		return err
-	}
-	if len(newest) > 0 {
-		r, err := next()
-		switch {
+	watch, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	late := time.AfterFunc(timeout, func() { cancel(context.DeadlineExceeded) })
+	defer late.Stop()
+	next, err := c.source.Follow(watch, done+1, true)
+	for r := (source.Revision{}); err == nil && done < c.Newest; done = r.Number {
+		late.Reset(timeout)
+		r, err = next()
+		switch late.Stop(); {
 		case err != nil:
-			return err
-		case r.Number != c.Revision, !slices.EqualFunc(r.Events, newest, sameChange):
-			return otherHistory("revision %d differs between the server and %s", c.Revision, c.File)
+		case done < c.Revision && (r.Number != c.Revision || !slices.EqualFunc(r.Events, newest, sameChange)):
+			err = otherHistory("revision %d differs between the server and %s", c.Revision, c.File)
+		case done >= c.Revision && r.Number <= c.Newest:
+			err = c.count(ctx, r)
 		}
 	}
-	for done := c.Revision; done < at; {
-		r, err := next()
-		if err != nil {
-			return err
-		}
-		if done = r.Number; done > at {
-			break
-		}
-		if err := c.count(ctx, s, r); err != nil {
-			return err
-		}
+	if err != nil && context.Cause(watch) == context.DeadlineExceeded {
+		return context.DeadlineExceeded
 	}
-	return nil
+	return err
 }
 
 // compareAuth compares the version of users and roles, which have no revisions that a watch would report.
-func (c *changes) compareAuth(ctx context.Context, s server) error {
-	ctx, cancel := context.WithTimeout(ctx, s.patience)
-	defer cancel()
-	version, err := s.AuthVersion(ctx)
+func (c *changes) compareAuth(ctx context.Context) error {
+	version, err := c.source.AuthVersion(ctx)
 	switch {
 	case source.IsDenied(err):
 		c.AuthUnknown, c.authDenied = true, true
@@ -246,14 +234,17 @@ func sameChange(a, b *mvccpb.Event) bool {
 	return a.GetType() == b.GetType() && proto.Equal(a.GetKv(), b.GetKv())
 }
 
-func (c *changes) count(ctx context.Context, s server, r source.Revision) error {
+func (c *changes) count(ctx context.Context, r source.Revision) error {
 	for _, e := range r.Events {
-		if e.GetType() == mvccpb.Event_DELETE && e.GetPrevKv().GetLease() != 0 {
-			gone, err := s.isGone(ctx, e.GetPrevKv().GetLease())
-			if err != nil {
-				return err
+		if lease := e.GetPrevKv().GetLease(); e.GetType() == mvccpb.Event_DELETE && lease != 0 {
+			if _, known := c.gone[lease]; !known {
+				ttl, err := c.source.LeaseTTL(ctx, lease)
+				if err != nil {
+					return err
+				}
+				c.gone[lease] = ttl == 0
 			}
-			if gone {
+			if c.gone[lease] {
 				c.Expired++
 				continue
 			}
@@ -289,54 +280,4 @@ func (c *changes) write(w io.Writer) {
 	if c.AuthUnknown && !c.authDenied {
 		fmt.Fprintln(w, "Users and roles were not compared: this server does not report changes to them (etcd 3.4).")
 	}
-}
-
-// server answers each question within the time that --command-timeout gives.
-type server struct {
-	*source.Source
-	patience time.Duration
-	gone     map[int64]bool // by lease
-}
-
-func (s server) newest(ctx context.Context) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.patience)
-	defer cancel()
-	at, err := s.Newest(ctx)
-	return at.Revision, err
-}
-
-func (s server) isGone(ctx context.Context, lease int64) (bool, error) {
-	if gone, known := s.gone[lease]; known {
-		return gone, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, s.patience)
-	defer cancel()
-	ttl, err := s.LeaseTTL(ctx, lease)
-	if err == nil {
-		s.gone[lease] = ttl == 0
-	}
-	return ttl == 0, err
-}
-
-// follow returns a function that gives one revision after the other.
-func (s server) follow(ctx context.Context, first int64) (next source.Next, err error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	late := time.AfterFunc(s.patience, func() { cancel(context.DeadlineExceeded) })
-	why := func(err error) error {
-		if err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
-			return context.DeadlineExceeded
-		}
-		return err
-	}
-	defer late.Stop()
-	following, err := s.Follow(ctx, first, true)
-	if err != nil {
-		return nil, why(err)
-	}
-	return func() (source.Revision, error) {
-		late.Reset(s.patience)
-		defer late.Stop()
-		r, err := following()
-		return r, why(err)
-	}, nil
 }

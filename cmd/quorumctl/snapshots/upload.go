@@ -49,10 +49,10 @@ func newUpload(ctx context.Context, run *program.Run, access location.Access, na
 	return u, nil
 }
 
-func (u *upload) save(ctx context.Context, begin func() (snapfile.Stream, error), o snapfile.Options) (snapfile.Saved, error) {
+func (u *upload) save(ctx context.Context, begin func() (snapfile.Stream, error), o snapfile.Options) (snapfile.Summary, error) {
 	temp, err := scratch.New(u.tempDir)
 	if err != nil {
-		return snapfile.Saved{}, err
+		return snapfile.Summary{}, err
 	}
 	defer temp.Remove()
 	return snapfile.Upload(ctx, begin, filepath.Join(temp.Path, "snapshot.db"), u.Object, o)

@@ -3,8 +3,10 @@ package encryption
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"io"
+	"os"
 
 	"filippo.io/age"
 )
@@ -37,52 +39,50 @@ func IsEncrypted(r *bufio.Reader) bool {
 	return string(begin) == header
 }
 
+// Extract writes the content of r to a new private file, and decrypts it if it is encrypted.
+func (ids Identities) Extract(path string, r io.Reader, encrypted bool) (err error) {
+	if encrypted {
+		if r, err = ids.Decrypt(r); err != nil {
+			return err
+		}
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(file, r)
+	return errors.Join(err, file.Close())
+}
+
 // Decrypt returns the clear text of an age file. An error of r is returned as it is; all other errors are the ones of this package.
 func (ids Identities) Decrypt(r io.Reader) (io.Reader, error) {
 	if ids.IsEmpty() {
 		return nil, ErrNoIdentity
 	}
-	input := &watchedReader{Reader: r}
-	plain, err := age.Decrypt(input, ids.keys...)
+	var readErr error // which age would report as invalid data
+	classify := func(err error) error {
+		if errors.As(err, new(*age.NoIdentityMatchError)) {
+			return cmp.Or(readErr, ErrWrongKey)
+		}
+		return cmp.Or(readErr, ErrCorrupt)
+	}
+	plain, err := age.Decrypt(errorFilter{r, func(err error) error { readErr = err; return err }}, ids.keys...)
 	if err != nil {
-		return nil, input.classify(err)
+		return nil, classify(err)
 	}
-	return &decrypter{plain, input}, nil
+	return errorFilter{plain, classify}, nil
 }
 
-type decrypter struct {
-	plain io.Reader
-	input *watchedReader
-}
-
-func (d *decrypter) Read(p []byte) (int, error) {
-	n, err := d.plain.Read(p)
-	if err != nil && err != io.EOF {
-		err = d.input.classify(err)
-	}
-	return n, err
-}
-
-// watchedReader remembers a read error, which age would report as invalid data.
-type watchedReader struct {
+// errorFilter passes the errors of a reader, except io.EOF, through a function.
+type errorFilter struct {
 	io.Reader
-	err error
+	filter func(error) error
 }
 
-func (w *watchedReader) Read(p []byte) (int, error) {
-	n, err := w.Reader.Read(p)
+func (f errorFilter) Read(p []byte) (int, error) {
+	n, err := f.Reader.Read(p)
 	if err != nil && err != io.EOF {
-		w.err = err
+		err = f.filter(err)
 	}
 	return n, err
-}
-
-func (w *watchedReader) classify(err error) error {
-	if w.err != nil {
-		return w.err
-	}
-	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
-		return ErrWrongKey
-	}
-	return ErrCorrupt
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"io/fs"
+	"slices"
 	"sync"
 	"time"
 
@@ -81,7 +82,7 @@ func (u *upload) Write(p []byte) (written int, err error) {
 	for len(p) > 0 && u.ctx.Err() == nil {
 		if len(u.buffer) == u.partSize {
 			if u.sendPart(); u.ctx.Err() == nil {
-				u.takeBuffer()
+				u.buffer = slices.Grow(<-u.free, u.partSize) // the wait for a free buffer is the backpressure
 			}
 			continue
 		}
@@ -93,13 +94,6 @@ func (u *upload) Write(p []byte) (written int, err error) {
 		p, written = p[n:], written+n
 	}
 	return written, u.err()
-}
-
-// takeBuffer waits for a free buffer, which is the backpressure on Write.
-func (u *upload) takeBuffer() {
-	if u.buffer = <-u.free; u.buffer == nil {
-		u.buffer = make([]byte, 0, u.partSize)
-	}
 }
 
 // sendPart uploads the buffer in the background. A failure ends the upload.

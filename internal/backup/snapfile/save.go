@@ -55,20 +55,15 @@ func (o Options) withDefaults() Options {
 
 // Summary says what a snapshot holds.
 type Summary struct {
-	Revision int64 // the newest that was given out, be it by a compaction
-	Keys     int64 // that exist then
-	Size     int64 // of the file
-}
-
-// Saved is a snapshot that has its name.
-type Saved struct {
-	Summary
-	Version string // of the server's storage; empty from etcd before 3.6
+	Revision int64  // the newest that was given out, be it by a compaction
+	Keys     int64  // that exist then
+	Size     int64  // of the file
+	Version  string // of the server's storage; empty from etcd before 3.6
 }
 
 // Save writes a snapshot to path. It asks for the stream when it has made sure that path can be written. The stream must end with
 // ctx. After an error, path is as it was before.
-func Save(ctx context.Context, begin func() (Stream, error), path string, o Options) (saved Saved, err error) {
+func Save(ctx context.Context, begin func() (Stream, error), path string, o Options) (saved Summary, err error) {
 	o = o.withDefaults()
 	// An open that nobody waits for would keep the file locked against the next Save. So only one that hangs is left behind.
 	opening, giveUp := context.WithCancelCause(context.WithoutCancel(ctx))

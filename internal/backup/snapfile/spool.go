@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
@@ -38,28 +39,27 @@ func newSpool(file *os.File) *spool {
 const slowest = 8 << 20
 
 // fill receives a snapshot. It succeeds if the snapshot is complete, can be restored, and is accepted.
-func (s *spool) fill(ctx context.Context, begin func() (Stream, error), o Options) (saved Saved, err error) {
+func (s *spool) fill(ctx context.Context, begin func() (Stream, error), o Options) (Summary, error) {
 	stream, err := begin()
 	if err != nil {
-		return saved, err
+		return Summary{}, err
 	}
-	version, err := s.receive(ctx, stream, o)
-	if err != nil {
-		return saved, err
+	var summary Summary
+	if summary.Version, err = s.receive(ctx, stream, o); err != nil {
+		return Summary{}, err
 	}
 	close(s.grown)
-	var summary Summary
 	limit := time.Duration(math.MaxInt64)
 	if s.durable {
 		limit = o.Patience + time.Duration(s.size.Load()/slowest)*time.Second
 	}
 	if err := s.call(ctx, limit, func() error { return s.verify(&summary) }); err != nil {
-		return saved, err
+		return Summary{}, err
 	}
 	if o.Accept != nil {
 		err = o.Accept(summary)
 	}
-	return Saved{summary, version}, err
+	return summary, err
 }
 
 func (s *spool) write(ctx context.Context, p []byte, limit time.Duration) error {
@@ -95,8 +95,8 @@ func (s *spool) call(ctx context.Context, limit time.Duration, operation func() 
 	}
 }
 
-// Reserve allocates disk space in advance, where the file system can, so that a full disk is reported before the transfer.
-func Reserve(f *os.File, bytes int64) error {
+// reserve allocates disk space in advance, where the file system can, so that a full disk is reported before the transfer.
+func reserve(f *os.File, bytes int64) error {
 	err := fileutil.Preallocate(f, bytes, false)
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG) {
 		return &fs.PathError{Op: fmt.Sprintf("reserve %d MB for", bytes/1e6), Path: f.Name(), Err: err}
@@ -110,24 +110,16 @@ func (s *spool) verify(summary *Summary) error {
 	if s.durable {
 		syncing.Go(s.file.Sync)
 	}
-	tried, err := convert.Try(s.file, together)
+	tried, err := convert.Try(s.file, env.InParallel)
 	switch unsynced := syncing.Wait(); {
 	case unsynced != nil: // data that the disk did not store may read as anything
 		return unsynced
 	case convert.IsContent(err):
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	case err == nil:
-		*summary = Summary{Revision: tried.Revision(), Keys: int64(tried.Keys()), Size: s.size.Load()}
+		summary.Revision, summary.Keys, summary.Size = tried.Revision(), int64(tried.Keys()), s.size.Load()
 	}
 	return err
-}
-
-func together(jobs ...func()) {
-	var all sync.WaitGroup
-	for _, job := range jobs {
-		all.Go(job)
-	}
-	all.Wait()
 }
 
 // copyTo copies the file until its last write.

@@ -1,6 +1,7 @@
 package snapfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -55,37 +56,29 @@ func errNotFile(info fs.FileInfo) error {
 // then the lock is on that run's snapshot.
 func (t *target) lock() error {
 	const flags = os.O_RDWR | os.O_CREATE
-	var f *os.File
-	locked, err := fileutil.TryLockFile(t.part, flags, 0o600)
-	switch {
-	case errors.Is(err, fileutil.ErrLocked):
+	f, err := fileutil.TryLockFile(t.part, flags, 0o600)
+	if errors.Is(err, syscall.ENOLCK) || errors.Is(err, errors.ErrUnsupported) { // some network file systems have no locks
+		f = new(fileutil.LockedFile)
+		f.File, err = os.OpenFile(t.part, flags, 0o600)
+	}
+	if errors.Is(err, fileutil.ErrLocked) {
 		return fmt.Errorf("%s: %w", t.part, ErrBusy)
-	case errors.Is(err, syscall.ENOLCK), errors.Is(err, errors.ErrUnsupported): // some network file systems know no locks
-		if f, err = os.OpenFile(t.part, flags, 0o600); err != nil {
-			return err
-		}
-	case err != nil:
-		var cause *fs.PathError
-		if errors.As(err, &cause) {
-			return cause
-		}
+	} else if cause, ok := errors.AsType[*fs.PathError](err); ok { // without the prefix that TryLockFile adds
+		return cause
+	} else if err != nil {
 		return err
-	default:
-		f = locked.File
 	}
 	opened, err := f.Stat()
-	if err != nil {
-		return errors.Join(err, f.Close())
-	}
-	named, err := os.Lstat(t.part)
-	switch {
-	case err == nil && !named.Mode().IsRegular():
-		return errors.Join(&fs.PathError{Op: "write", Path: t.part, Err: errNotFile(named)}, f.Close())
-	case err == nil && os.SameFile(opened, named):
-		t.file = f
+	named, namedErr := os.Lstat(t.part)
+	switch err = cmp.Or(err, namedErr); {
+	case errors.Is(namedErr, fs.ErrNotExist):
+		err = nil
+	case err != nil:
+	case !named.Mode().IsRegular():
+		err = &fs.PathError{Op: "write", Path: t.part, Err: errNotFile(named)}
+	case os.SameFile(opened, named):
+		t.file = f.File
 		return nil
-	case err == nil, errors.Is(err, fs.ErrNotExist):
-		return f.Close()
 	}
 	return errors.Join(err, f.Close())
 }

@@ -23,7 +23,7 @@ type Object struct {
 // while it grows, so a slow bucket does not keep the server's snapshot open. The object is committed only after the snapshot has been
 // verified and accepted. o.Received is called with the bytes that were passed to the upload, which is the slower part. The stream must end
 // with ctx.
-func Upload(ctx context.Context, begin func() (Stream, error), tempFile string, to Object, o Options) (saved Saved, err error) {
+func Upload(ctx context.Context, begin func() (Stream, error), tempFile string, to Object, o Options) (saved Summary, err error) {
 	o = o.withDefaults()
 	progress, sent := o.Received, to.Sent
 	o.Received = func(int) {}

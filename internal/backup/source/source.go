@@ -9,6 +9,7 @@ import (
 	"errors"
 	"math"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -37,6 +38,19 @@ func New(conn grpc.ClientConnInterface) *Source {
 		pb.NewKVClient(conn), pb.NewWatchClient(conn), pb.NewLeaseClient(conn), pb.NewMaintenanceClient(conn), pb.NewAuthClient(conn),
 		wholeResponseBytes,
 	}
+}
+
+// Bounded is a connection whose unary calls end within Limit.
+type Bounded struct {
+	*grpc.ClientConn
+	Limit time.Duration
+}
+
+// Invoke implements [grpc.ClientConnInterface].
+func (b Bounded) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
+	ctx, cancel := context.WithTimeout(ctx, b.Limit)
+	defer cancel()
+	return b.ClientConn.Invoke(ctx, method, request, response, options...)
 }
 
 // Code is the code of an error of this package, or codes.Unknown.

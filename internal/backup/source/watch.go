@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -70,9 +71,9 @@ func (s *Source) open(ctx context.Context, request *pb.WatchCreateRequest, limit
 
 // changes are the revisions that a watch gives.
 type changes struct {
-	stream pb.Watch_WatchClient
-	whole  []Revision
-	part   Revision // of which more may follow
+	stream  pb.Watch_WatchClient
+	events  []*mvccpb.Event // that were received and not returned yet
+	partial bool            // the last revision in events may continue in the next response
 }
 
 // Revision is what one request has changed, in the order of the changes.
@@ -81,17 +82,24 @@ type Revision struct {
 	Events []*mvccpb.Event
 }
 
+// next returns a revision once it is whole: another revision follows it, or the last response was not a fragment.
 func (c *changes) next() (Revision, error) {
-	for len(c.whole) == 0 {
+	number := func(i int) int64 { return c.events[i].GetKv().GetModRevision() }
+	for len(c.events) == 0 || c.partial && number(0) == number(len(c.events)-1) {
 		r, err := c.receive()
 		if err != nil {
 			return Revision{}, err
 		}
-		c.take(r)
+		c.events, c.partial = append(c.events, r.GetEvents()...), r.GetFragment()
 	}
-	next := c.whole[0]
-	c.whole = c.whole[1:]
-	return next, nil
+	n := 1
+	for n < len(c.events) && number(n) == number(0) {
+		n++
+	}
+	r := Revision{number(0), slices.Clone(c.events[:n])}
+	clear(c.events[:n]) // the values may be large
+	c.events = c.events[n:]
+	return r, nil
 }
 
 func (c *changes) receive() (*pb.WatchResponse, error) {
@@ -107,26 +115,4 @@ func (c *changes) receive() (*pb.WatchResponse, error) {
 		return nil, fmt.Errorf("the server ended the watch: %s", r.GetCancelReason())
 	}
 	return r, nil
-}
-
-// take splits a response into revisions. A revision is whole when another follows or the response is not one of several parts.
-func (c *changes) take(r *pb.WatchResponse) {
-	c.whole = nil
-	for _, e := range r.GetEvents() {
-		if revision := e.GetKv().GetModRevision(); revision != c.part.Number {
-			c.finish()
-			c.part.Number = revision
-		}
-		c.part.Events = append(c.part.Events, e)
-	}
-	if !r.GetFragment() {
-		c.finish()
-	}
-}
-
-func (c *changes) finish() {
-	if len(c.part.Events) > 0 {
-		c.whole = append(c.whole, c.part)
-	}
-	c.part = Revision{}
 }

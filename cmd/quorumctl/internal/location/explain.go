@@ -9,9 +9,12 @@ import (
 	"github.com/quorumkv/quorumkv/internal/backup/scratch"
 )
 
-// Explain returns the message for an error of a bucket, a key or the temporary directory, and nil for any other error. name is the
-// backup that the command was working on.
+// Explain returns the message for an error of a bucket, a key or the temporary directory, or the message that err already has. It returns
+// nil for any other error. name is the backup that the command was working on.
 func Explain(name string, err error, code int) *exit.Error {
+	if explained, ok := errors.AsType[*exit.Error](err); ok {
+		return explained
+	}
 	if s3, ok := errors.AsType[*objstore.Error](err); ok {
 		f := exit.Errorf(code, "%w", s3) // without the errors that it has caused
 		if s3.Hint != "" {

@@ -73,7 +73,9 @@ type Access struct {
 func (f *Flags) Load(run *program.Run) (Access, error) {
 	a := Access{TempDir: f.tempDir, writes: f.cmd.Flags().Lookup("recipient") != nil, s3: objstore.Options{
 		Getenv: run.Getenv, InstanceRole: f.instanceRole, Patient: true,
-		Retrying: func(err error) { run.Warnf("%v; retrying for up to %.0f minutes", err, objstore.RetryTimeout.Minutes()) },
+		Retrying: func(err error) {
+			run.Warnf("%v; retrying for up to %.0f minutes", err, objstore.RetryTimeout.Minutes())
+		},
 	}}
 	switch {
 	case f.sse == "aws:kms" || f.sse == "" && f.kmsKey != "":
