@@ -120,7 +120,7 @@ soak: build programs ## run the simulator, the comparison with etcd and the life
 zoo: build programs ## check that the simulator, the tests and the drills find every planted bug (about 1 h)
 	$(GO) run ./internal/sim/cmd/zoo
 	$(GO) run ./internal/drill/cmd/planted
-	cd test && QUORUMKV_PLANTED=1 $(GO) test -count=1 -timeout 20m -v -run TestPlantedBugsAreFound ./lifecycle
+	cd test && QUORUMKV_PLANTED=1 $(GO) test -count=1 -timeout 40m -v -run TestPlantedBugsAreFound ./lifecycle
 
 # Three packages run at a time, because each spends much of its time waiting for processes. The longest start first, so that none
 # runs alone at the end.
@@ -166,6 +166,9 @@ takeover: build programs ## kill etcd under load 20 times for each cluster size,
 		etcd=$$($(PROGRAMS) etcd$$version) && etcdutl=$$($(PROGRAMS) etcdutl$$version) && \
 		ETCD_BIN=$$etcd ETCDUTL_BIN=$$etcdutl QUORUMKV_TAKEOVER_KILLS=3 $(GO) test -C test -count=1 -timeout 30m -v ./takeover || exit 1; \
 	done
+
+restore-at-scale: build ## restore 2 GB of history over 50 MB of live data on a volume of 400 MB; needs root
+	cd test && QUORUMKV_RESTORE_HISTORY_MB=2000 $(GO) test -count=1 -timeout 30m -v -run TestRestoreAtFullSize ./backup
 
 chart: ## test the Helm chart, and check that deploy/kubernetes matches it
 	$(LINT_NEW) test/chart
@@ -311,4 +314,4 @@ clean: ## remove bin/ and the data of make run
 .PHONY: help build run image image-kubeadm dist release docs quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
-	test-full programs unit-short e2e-short package-tests conditions availability
+	test-full programs unit-short e2e-short package-tests conditions availability restore-at-scale

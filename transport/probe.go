@@ -4,9 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
-	"net"
-	"net/http"
 	"sync"
 
 	"google.golang.org/grpc/status"
@@ -48,42 +45,19 @@ func (n *Newcomer) Probe(ctx context.Context, url string) (Occupant, error) {
 	if err == nil {
 		return Occupant{}, errors.New(notYet)
 	}
-	if n.dialer.isEtcd(ctx, url) {
+	if n.isEtcd(ctx, url) {
 		return Occupant{Etcd: true}, nil
 	}
 	return Occupant{}, errors.New(status.Convert(err).Message())
 }
 
 // isEtcd asks for /version, which etcd serves on its peer port.
-func (d dialer) isEtcd(ctx context.Context, url string) bool {
-	a, err := parseAddress(url)
-	if err != nil || a.secure && d.tls == nil {
-		return false
-	}
-	connections := &http.Transport{
-		DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return (&net.Dialer{Timeout: d.patience}).DialContext(ctx, a.network, a.endpoint)
-		},
-	}
-	target := "http://"
-	if a.secure {
-		target, connections.TLSClientConfig = "https://", d.tls(a.host()).Clone()
-		connections.TLSClientConfig.NextProtos = []string{"http/1.1"}
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target+net.JoinHostPort(a.host(), "0")+"/version", nil)
-	if err != nil {
-		return false
-	}
-	response, err := connections.RoundTrip(request)
-	if err != nil {
-		return false
-	}
-	defer response.Body.Close()
+func (n *Newcomer) isEtcd(ctx context.Context, url string) bool {
+	body, err := n.AskEtcd(ctx, url, "/version", nil)
 	var version struct {
 		Server string `json:"etcdserver"`
 	}
-	return json.NewDecoder(io.LimitReader(response.Body, 4096)).Decode(&version) == nil && version.Server != ""
+	return err == nil && json.Unmarshal(body, &version) == nil && version.Server != ""
 }
 
 // Takeover returns the offer of a process that waits for the other voters.

@@ -26,6 +26,7 @@ jobs:
           - image
           - image-kubeadm
           - capacity SIZE=2
+          - restore-at-scale
           - availability
           - availability SECURE=1 MIXED=1 SYSTEMS=quorumkv
           - availability SCENARIOS=stability SYSTEMS=quorumkv PARALLEL=1

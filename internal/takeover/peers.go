@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 // probeTimeout bounds the requests to one peer URL.
@@ -26,7 +27,9 @@ type reply struct {
 	// member is the ID of a running QuorumKV member at the peer's URL, or 0.
 	member uint64
 	etcd   bool
-	err    error // why nothing responded
+	// account is the status report of a running member, or nil.
+	account *peerpb.Account
+	err     error // why nothing responded
 }
 
 // responded reports whether the peer has data and a running process. A process that waits to join a cluster does not count.
@@ -78,7 +81,7 @@ func ask(ctx context.Context, prober Prober, peer apply.Member) reply {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		found, err := prober.Probe(ctx, url)
 		cancel()
-		r = reply{peer: peer, member: found.Member, etcd: found.Etcd, err: err}
+		r = reply{peer: peer, member: found.Member, etcd: found.Etcd, account: found.Account, err: err}
 		if len(found.Takeover) > 0 {
 			r.Status, r.err = decodeStatus(found.Takeover)
 		}

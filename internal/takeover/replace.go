@@ -23,6 +23,7 @@ const newRootMember = datadir.NewRoot + "/quorumkv"
 // flatFiles are the names of a flat directory that move to formerMember. The identity comes first.
 var flatFiles = []string{
 	datadir.Identity, datadir.HardState, datadir.Peers, datadir.Members, datadir.WAL, datadir.State, datadir.Snap, datadir.Refused,
+	datadir.Supersedes,
 }
 
 func markForced(member env.FS) error {

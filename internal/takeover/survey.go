@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/wire/fencefile"
@@ -34,10 +33,13 @@ func (c Config) survey(ctx context.Context, how method, former fencefile.Former)
 		return nil
 	}
 	c.Logger.Info("checking that the other members of the former cluster are down", "reason", how.name, "for", surveyTime)
-	prober := &accountCollector{Prober: c.Prober}
+	var accounts []*peerpb.Account
 	for deadline := time.Now().Add(surveyTime); time.Now().Before(deadline); {
-		replies := poll(ctx, prober, former.Peers)
-		if err := checkForce(how, former, replies, prober.accounts); err != nil {
+		replies := poll(ctx, c.Prober, former.Peers)
+		for _, r := range replies {
+			accounts = append(accounts, r.account)
+		}
+		if err := checkForce(how, former, replies, accounts); err != nil {
 			return err
 		}
 		if listener, ok := c.Prober.(callListener); ok {
@@ -50,7 +52,7 @@ func (c Config) survey(ctx context.Context, how method, former fencefile.Former)
 		}
 	}
 	// The comparison comes last: if the cluster works, nobody should be advised to force another member.
-	switch newer := newerSurvivor(former, prober.accounts); {
+	switch newer := newerSurvivor(former, accounts); {
 	case newer == "":
 	case former.Self.Learner:
 		return fmt.Errorf("%w: %s. If the cluster has lost its quorum, use %s on that member instead, or stop it to accept the loss of "+
@@ -129,21 +131,4 @@ func newerSurvivor(former fencefile.Former, accounts []*peerpb.Account) string {
 	}
 	return fmt.Sprintf("%s has newer data: it has committed index %d, and this member's Raft log ends at index %d",
 		nameOf(best), commit, former.LastIndex)
-}
-
-// accountCollector keeps the status reports that its probes receive.
-type accountCollector struct {
-	Prober
-	mu       sync.Mutex // held while a poll adds to accounts
-	accounts []*peerpb.Account
-}
-
-func (c *accountCollector) Probe(ctx context.Context, url string) (transport.Occupant, error) {
-	found, err := c.Prober.Probe(ctx, url)
-	if found.Account != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.accounts = append(c.accounts, found.Account)
-	}
-	return found, err
 }
