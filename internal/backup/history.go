@@ -62,7 +62,7 @@ func recognise(ctx context.Context, cancel func(), src Source, key archive.Histo
 		return nil, unproven("%s was written with another history key (--history-key-file)", c.Name)
 	}
 	var late atomic.Bool
-	timer := time.AfterFunc(Patience, func() {
+	timer := time.AfterFunc(CallTimeout, func() {
 		late.Store(true)
 		cancel()
 	})

@@ -28,9 +28,9 @@ const (
 	chainRevisions = 10_000_000
 	// retryInterval is the time between two attempts to go on.
 	retryInterval = 10 * time.Second
-	// Patience is how long the source may take for a short answer.
-	Patience = 15 * time.Second
-	// goodbye is how long a run that is told to end may take for what it has not written to a plain chain yet.
+	// CallTimeout bounds a unary call to the source.
+	CallTimeout = 15 * time.Second
+	// goodbye is how long a run that is stopped may take for what it has not written to a plain chain yet.
 	goodbye = 5 * time.Second
 	// uploadLimit bounds each step of the uploads that follow the end of a keeper.
 	uploadLimit = 5 * time.Second
@@ -39,7 +39,7 @@ const (
 // ErrTakenOver means that another run writes to the same backup.
 var ErrTakenOver = archive.ErrTakenOver
 
-// Source is one member of the cluster that is backed up, see package source. Its unary calls must end within Patience.
+// Source is one member of the cluster that is backed up, see package source. Its unary calls must end within CallTimeout.
 type Source interface {
 	Newest(context.Context) (source.Position, error)
 	AuthVersion(context.Context) (chain.AuthVersion, error)

@@ -225,7 +225,7 @@ func connect(ctx context.Context, set connection.Settings, damaged func(endpoint
 type bounded struct{ *grpc.ClientConn }
 
 func (b bounded) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
-	ctx, cancel := context.WithTimeout(ctx, backup.Patience)
+	ctx, cancel := context.WithTimeout(ctx, backup.CallTimeout)
 	defer cancel()
 	return b.ClientConn.Invoke(ctx, method, request, response, options...)
 }
