@@ -99,7 +99,7 @@ func (o overwrites) write(t *testing.T, to archive.Destination) (name string, li
 		must(t, w.AddCheck(check))
 		must(t, w.Flush(t.Context()))
 	}
-	must(t, w.Mark(t.Context(), check.Asked, check))
+	must(t, w.Publish(t.Context(), check.Asked, check, false))
 	return c.Name, live
 }
 
