@@ -31,6 +31,9 @@ func parseConfig(path string, data []byte) (*yaml.Node, error) {
 		if cause := missingSpace(path, plainSpaces(text)); cause != nil {
 			return nil, cause
 		}
+		if strings.Contains(text, "\n\t") {
+			return nil, fmt.Errorf("%w; indent with spaces instead of tabs", err)
+		}
 	}
 	return root, err
 }
