@@ -55,7 +55,7 @@ userID: 65532
 # If true, omit these three settings, for platforms that assign them, such as OpenShift.
 omitUserIDs: false
 
-# `helm upgrade` fails while so many members are down that restarting one more would lose quorum. true skips this check.
+# `helm upgrade` fails while so many members are down, or have only just become ready, that it would lose quorum. true skips this check.
 upgradeWhileDegraded: false
 
 # Snapshots, stored in a separate volume. Each schedule overwrites its own file, so if the cluster loses its data and starts again empty,

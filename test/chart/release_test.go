@@ -147,6 +147,7 @@ func TestBackupStorageClass(t *testing.T) {
 func TestUpgradeKeepsQuorum(t *testing.T) {
 	for _, c := range []struct {
 		replicas, ready int32
+		recent          int32 // ready for less than minReadySeconds
 		forced, refused bool
 	}{
 		{replicas: 3, ready: 3},
@@ -155,13 +156,20 @@ func TestUpgradeKeepsQuorum(t *testing.T) {
 		{replicas: 3, ready: 0}, // a wrong image, which the upgrade corrects
 		{replicas: 5, ready: 4},
 		{replicas: 5, ready: 3, refused: true},
+		{replicas: 3, ready: 3, recent: 1},
+		{replicas: 3, ready: 3, recent: 2, refused: true},
+		{replicas: 3, ready: 3, recent: 3, refused: true},
+		{replicas: 3, ready: 3, recent: 3, forced: true},
+		{replicas: 5, ready: 5, recent: 2},
+		{replicas: 5, ready: 4, recent: 2, refused: true},
 		{replicas: 1, ready: 1},
+		{replicas: 1, ready: 1, recent: 1}, // every upgrade interrupts a single member
 		{replicas: 0, ready: 0}, // scaled down for a restore
 	} {
 		_, err := renderFor(fakeCluster{&appsv1.StatefulSet{
 			ObjectMeta: metav1.ObjectMeta{Name: release, Namespace: "default"},
 			Spec:       appsv1.StatefulSetSpec{Replicas: &c.replicas},
-			Status:     appsv1.StatefulSetStatus{ReadyReplicas: c.ready},
+			Status:     appsv1.StatefulSetStatus{ReadyReplicas: c.ready, AvailableReplicas: c.ready - c.recent},
 		}}, values{"upgradeWhileDegraded": c.forced})
 		if (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), "would lose quorum") {
 			t.Errorf("%+v: %v", c, err)
