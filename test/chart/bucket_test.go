@@ -86,11 +86,12 @@ func TestBucket(t *testing.T) {
 	}
 	job, deployment := hourlyPod(t, r), rendered[*appsv1.Deployment](t, r, "continuous.yaml")[0]
 	account := rendered[*corev1.ServiceAccount](t, r, "backup.yaml")[0]
-	for command, pod := range map[string]corev1.PodSpec{
-		"snapshot save s3://b/prod/snapshots/hourly.db":                                                     job.Spec,
-		"backup run --to=s3://b/prod/continuous --listen-metrics=0.0.0.0:2382 --interval=2s --keep=forever": deployment.Spec.Template.Spec,
-	} {
-		checkBackupPod(t, pod, command, env, "/tmp=emptyDir", "/s3-ca=roots", "/tls=certificates")
+	checkBackupPod(t, job.Spec, "snapshot save s3://b/prod/snapshots/hourly.db", env, "/tmp=emptyDir", "/s3-ca=roots", "/tls=certificates")
+	env["QUORUMCTL_HISTORY_KEY_FILE"] = "/history/key"
+	checkBackupPod(t, deployment.Spec.Template.Spec,
+		"backup run --to=s3://b/prod/continuous --listen-metrics=0.0.0.0:2382 --interval=2s --keep=forever", env,
+		"/tmp=emptyDir", "/s3-ca=roots", "/history=quorumkv-backup-history", "/tls=certificates")
+	for command, pod := range map[string]corev1.PodSpec{"snapshot save": job.Spec, "backup run": deployment.Spec.Template.Spec} {
 		if pod.ServiceAccountName != account.Name || pod.NodeSelector["disk"] != "ssd" {
 			t.Errorf("%s: service account %q, nodeSelector %v", command, pod.ServiceAccountName, pod.NodeSelector)
 		}
@@ -105,6 +106,24 @@ func TestBucket(t *testing.T) {
 	}
 	if policy := deployment.Spec.Template.Spec.RestartPolicy; policy != "" {
 		t.Errorf("Kubernetes rejects a Deployment with the restart policy %s", policy)
+	}
+}
+
+func TestHistoryKeySurvivesUpgrade(t *testing.T) {
+	encrypted := values{"backup": values{"recipients": []any{"age1a"}, "s3": values{"url": "s3://b"}, "continuous": values{"enabled": true}}}
+	secret := func(cluster fakeCluster) *corev1.Secret {
+		r, err := renderFor(cluster, encrypted)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := rendered[*corev1.Secret](t, r, "continuous.yaml")[0]
+		s.Namespace = "default"
+		return s
+	}
+	first := secret(fakeCluster{})
+	key, other, upgraded := string(first.Data["key"]), string(secret(fakeCluster{}).Data["key"]), string(secret(fakeCluster{first}).Data["key"])
+	if len(key) < 16 || other == key || upgraded != key {
+		t.Errorf("the key is %q, in another release %q, and after an upgrade %q", key, other, upgraded)
 	}
 }
 

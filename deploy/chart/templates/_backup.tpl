@@ -63,6 +63,10 @@ imagePullSecrets:
       - name: QUORUMCTL_RECIPIENT
         value: {{ join "," . | quote }}
       {{- end }}
+      {{- if .historyKey }}
+      - name: QUORUMCTL_HISTORY_KEY_FILE
+        value: /history/key
+      {{- end }}
       {{- if $s3.instanceRole }}
       - name: QUORUMCTL_S3_INSTANCE_ROLE
         value: "true"
@@ -103,6 +107,9 @@ imagePullSecrets:
         mountPath: /s3-ca
         readOnly: true
       {{- end }}
+      {{- if .historyKey }}
+      - {name: history, mountPath: /history, readOnly: true}
+      {{- end }}
       {{- if $tls.secret }}
       {{- include "tlsMount" $tls | nindent 6 }}
       {{- end }}
@@ -120,6 +127,9 @@ volumes:
   - name: s3-ca
     configMap:
       name: {{ quote . }}
+  {{- end }}
+  {{- with .historyKey }}
+  - {name: history, secret: {secretName: {{ . }}}}
   {{- end }}
   {{- if $tls.secret }}
   {{- include "tlsVolume" $tls | nindent 2 }}

@@ -1,5 +1,6 @@
 {{- $continuous := .Values.backup.continuous | default dict }}
 {{- if $continuous.enabled }}
+{{- $historyKey := empty .Values.backup.recipients | ternary "" (print .Release.Name "-backup-history") }}
 {{- $bucket := include "bucket" . | required "backup.continuous.enabled needs a bucket. Set backup.s3.url" -}}
 # The continuous backup. During an update, the new pod waits as a spare until the old pod has stopped.
 apiVersion: apps/v1
@@ -41,5 +42,17 @@ spec:
             # The name differs from the members' port, so that a scrape job for members does not select this pod.
             - name: backup-metrics
               containerPort: 2382
-      {{- include "backupContainer" . | nindent 6 }}
+      {{- include "backupContainer" (dict "Values" .Values "Release" .Release "historyKey" $historyKey) | nindent 6 }}
+{{- if $historyKey }}
+---
+# With this key, the encrypted backup continues its chain after a restart. It is generated once, and a restore does not need it.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $historyKey }}
+  labels:
+    {{- include "labels" . | nindent 4 }}
+data:
+  key: {{ lookup "v1" "Secret" .Release.Namespace $historyKey | dig "data" "key" (randAlphaNum 32 | b64enc) }}
+{{- end }}
 {{- end }}
