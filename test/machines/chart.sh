@@ -1,21 +1,20 @@
 # The Helm chart on the cluster of kubeadm.sh, with the commands of docs/containers.md.
 
+# typed COMMANDS runs them on cp1, with a time limit for kubectl.
+typed() { admin "kubectl() { timeout 10m kubectl \"\$@\"; }; $1"; }
+
 # manual ANCHOR TEXT runs a code block of docs/containers.md.
-manual() {
-	local commands
-	commands=$(page "containers.md#$1" "$2")
-	quietly admin "kubectl() { timeout 10m kubectl \"\$@\"; }; $commands"
-}
+manual() { quietly typed "$(page "containers.md#$1" "$2")"; }
 
 # create_volumes stands in for a provisioner: it creates a default storage class, and local volumes on each node.
 create_volumes() {
 	local n i
-	everywhere 'mkdir /mnt/{1..12}'
+	for n in "${nodes[@]}"; do on "cp$n" 'mkdir /mnt/{1..12}'; done
 	{
 		echo '{apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: kubernetes.io/no-provisioner,
 			metadata: {name: local, annotations: {storageclass.kubernetes.io/is-default-class: "true"}},
 			volumeBindingMode: WaitForFirstConsumer}'
-		for n in 1 2 3; do
+		for n in "${nodes[@]}"; do
 			for i in {1..12}; do
 				echo "---"
 				echo "{apiVersion: v1, kind: PersistentVolume, metadata: {name: cp$n-$i}, spec: {storageClassName: local,
@@ -136,18 +135,22 @@ back_up() {
 }
 
 restore_snapshot() {
-	local steps=restore-a-statefulset-from-a-snapshot
+	local steps=restore-a-statefulset-from-a-snapshot volumes
 	step "backup and restore"
 	# A scheduled backup must not replace the snapshot.
 	quietly admin "kubectl patch cronjob quorumkv-backup-hourly -p '{\"spec\": {\"suspend\": true}}'"
 	back_up
 	quietly client put fruit pear
 	admin "sed -i 's|image: quorumkv\$|image: registry.example.com/quorumkv:2|' deploy/kubernetes/restore/restore.yaml"
+	# As with a provisioner, deleting a claim would delete its volume.
+	volumes=$(admin "kubectl get pvc data-quorumkv-{0,1,2} -o jsonpath='{.items[*].spec.volumeName}'")
+	quietly admin "kubectl patch pv $volumes -p '{\"spec\": {\"persistentVolumeReclaimPolicy\": \"Delete\"}}'"
 	manual $steps "replicas=0"
 	manual $steps "kubectl apply"
 	manual $steps "replicas=3"
 	await_members 3
 	eventually has_fruit 3 apple
+	expect "Released Released Released" "$(admin "kubectl get pv $volumes -o jsonpath='{.items[*].status.phase}'")"
 }
 
 uninstall_chart() {

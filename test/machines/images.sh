@@ -1,5 +1,5 @@
 # Builds the programs and container images of kubeadm.sh into $shared, without a registry. The Kubernetes programs, CoreDNS, Helm and etcd
-# are compiled from their Go modules. The CNI plugins come from Debian's package.
+# are compiled from their Go modules. The CNI plugins and BusyBox come from Debian's packages.
 
 shared=$work/shared
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/quorumkv-test # shared with the Go tests
@@ -26,9 +26,10 @@ compile_programs() {
 	cp "$cache"/{kubelet,kubeadm,kubectl,helm} "$shared/bin/"
 }
 
-unpack_plugins() {
-	(cd "$work" && apt-get -qq -o APT::Sandbox::User=root download containernetworking-plugins)
-	dpkg --extract "$work"/*.deb "$shared/debian"
+unpack_packages() {
+	local package
+	(cd "$work" && apt-get -qq -o APT::Sandbox::User=root download containernetworking-plugins busybox-static)
+	for package in "$work"/*.deb; do dpkg --extract "$package" "$shared/debian"; done
 }
 
 # save_image IMAGE moves an image from Docker to an archive. Its name in Docker has the prefix $net/, so that no existing tag is replaced.
@@ -55,16 +56,19 @@ project_image() {
 }
 
 build_images() {
-	local image name
+	local image name tools=("$work"/{sh,tar,test,mkdir,mv})
 	for image in $("$cache/kubeadm" config images list --kubernetes-version "$release"); do
 		name=$(basename "${image%:*}")
 		[ "$name" != pause ] || pause=$image
 		case $name in
 		kube-proxy) program_image "$image" '["kube-proxy"]' "$cache/kube-proxy" "$(command -v nft)" ;;
-		etcd) program_image "$image" '["etcd"]' "$cache/etcd" "$cache/etcdctl" ;;
+		etcd) program_image "$image" '["etcd"]' "$cache/etcd" "$cache/etcdctl"; etcd_image=$image ;;
 		*) program_image "$image" "[\"$name\"]" "$cache/$name" ;;
 		esac
 	done
+	for name in "${tools[@]}"; do ln -s "$(find "$shared/debian" -type f -path '*/bin/busybox')" "$name"; done
+	program_image docker.io/library/busybox:1 '["sh"]' "${tools[@]}"
+	program_image registry.example.com/etcd-with-shell:1 '["etcd"]' "$cache/etcd" "$cache/etcdctl" "${tools[@]}"
 	# The names that the manual uses, and a second image for the chart's upgrade.
 	project_image registry.example.com/quorumkv/etcd:0.1.0 deploy/kubeadm/Dockerfile
 	project_image registry.example.com/quorumkv:1 deploy/Dockerfile

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Runs the commands of docs/kubernetes.md and docs/containers.md on Kubernetes clusters with three control plane nodes. The arguments
-# select the cases: "new" creates a cluster on QuorumKV and tests the Helm chart there, and "takeover" migrates a cluster from etcd.
+# Runs the commands of docs/kubernetes.md, docs/containers.md and docs/migrate-from-bitnami.md on Kubernetes clusters. The arguments select
+# the cases: "new" creates a cluster on QuorumKV and tests the Helm chart there, "takeover" migrates a cluster from etcd, and "workloads"
+# migrates etcd clusters that run in pods.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 . test/machines/boot.sh
-for program in containerd ctr runc nft openssl apt-get; do
+for program in containerd ctr runc nft openssl jq apt-get; do
 	command -v $program >/dev/null || skip "there is no $program"
 done
 docker version >/dev/null 2>&1 || skip "no Docker engine responds"
@@ -13,6 +14,7 @@ docker version >/dev/null 2>&1 || skip "no Docker engine responds"
 . test/machines/images.sh
 . test/machines/nodes.sh
 . test/machines/chart.sh
+. test/machines/workloads.sh
 
 step() { echo "kubeadm: $1 (${SECONDS}s)"; }
 
@@ -82,7 +84,7 @@ case_new() {
 }
 
 case_takeover() {
-	local steps=kubernetes.md#migrate-a-kubeadm-cluster-from-etcd before after
+	local steps=kubernetes.md#migrate-a-kubeadm-cluster-from-etcd before after n
 	# The kubelets update their pods at any time, so pods are compared by their containers instead of their revisions.
 	local objects='kubectl get configmaps -o custom-columns=:.metadata.name,:.metadata.uid,:.metadata.resourceVersion,:.data.n
 		kubectl get pods -o "custom-columns=:.metadata.uid,:.status.containerStatuses[0].containerID"'
@@ -95,7 +97,9 @@ case_takeover() {
 	admin 'for n in $(seq 20); do kubectl create configmap object-$n --from-literal n=$n; done' >/dev/null
 	before=$(admin "$objects; $members")
 
-	step "takeover"
+	step "dry run and takeover"
+	for n in 1 2 3; do cp bin/quorumkv "$work/cp$n/root/root/"; done
+	quietly everywhere "$(page $steps --dry-run)"
 	quietly admin "$etcdctl snapshot save /var/lib/etcd/before-takeover.db"
 	cat >"$work/cp1/root/root/editor" <<-'EOF'
 		sed -i -E 's|^( *)dataDir: /var/lib/etcd|&\n\1imageRepository: registry.example.com/quorumkv\n\1imageTag: 0.1.0|' "$1"
@@ -112,13 +116,24 @@ case_takeover() {
 	deploy after
 }
 
+# One node is enough here, because the members are pods.
+case_workloads() {
+	step "kubeadm init"
+	create_cluster "$(page $new imageRepository)" 1
+	create_volumes
+	cp -r test/machines/testdata/. "$work/cp1/root/root/"
+	take_over_statefulset
+	migrate_from_bitnami
+	roll_back_to_bitnami
+}
+
 settings=$(host_settings)
 step "building the programs, which takes long on the first run"
 compile_programs
 step "building the images"
-unpack_plugins
+unpack_packages
 build_images
-[ $# -gt 0 ] || set -- new takeover
+[ $# -gt 0 ] || set -- new takeover workloads
 for name; do
 	"case_$name"
 	destroy_cluster

@@ -4,7 +4,7 @@
 machine() { echo "cp${1#root@10.0.0.}"; }
 
 diagnose='hostname; journalctl --no-pager --unit kubelet | tail -n 10
-	tail -n 15 /var/log/pods/{kube-system_etcd,*_quorumkv}-*/*/*.log
+	tail -n 15 /var/log/pods/{kube-system_etcd,*_quorumkv,default_*etcd}-*/*/*.log
 	[ ! -e .kube/config ] || kubectl --request-timeout 10s get pods,pvc --all-namespaces -o wide'
 
 # A kubelet uses every cgroup controller. With cgroup v1, the nodes therefore need a subtree in each hierarchy.
@@ -89,10 +89,11 @@ boot_node() {
 # admin COMMANDS runs them on cp1, where kubectl and Helm have the administrator's credentials.
 admin() { on cp1 "$1"; }
 
-# create_cluster CONFIGURATION boots three nodes, and creates a cluster on them from the beginning of a ClusterConfiguration.
+# create_cluster CONFIGURATION [COUNT] boots three nodes or COUNT, and creates a cluster on them from the beginning of a ClusterConfiguration.
 create_cluster() {
 	local n
-	for n in 1 2 3; do boot_node $n; done
+	mapfile -t nodes < <(seq "${2:-3}")
+	for n in "${nodes[@]}"; do boot_node "$n"; done
 	cp -r bin deploy "$work/cp1/root/root/"
 	# The other settings adapt Kubernetes to a container and to cgroup v1. None of them concerns etcd.
 	cat >"$work/cp1/root/root/kubeadm.yaml" <<-EOF
@@ -120,8 +121,7 @@ create_cluster() {
 	quietly admin "$(page kubernetes.md#new-kubeadm-cluster "kubeadm init")"
 	admin 'mkdir .kube; cp /etc/kubernetes/admin.conf .kube/config'
 	allow_pods cp1
-	join_node 2
-	join_node 3
+	for n in "${nodes[@]:1}"; do join_node "$n"; done
 	await_nodes
 }
 
@@ -142,7 +142,7 @@ await_nodes() {
 
 destroy_cluster() {
 	local n
-	for n in 1 2 3; do destroy cp$n; done
+	for n in "${nodes[@]}"; do destroy "cp$n"; done
 }
 
 # quietly COMMAND... shows the command's output only if it fails.
