@@ -44,8 +44,11 @@ func DryRun(ctx context.Context, cfg Config) (r StartReport) {
 
 	// A scratch environment supplies the clock, and takes the certificates of --auto-tls.
 	scratch, err := os.MkdirTemp("", "quorumkv-dry-run-")
-	if err != nil {
-		return StartReport{Problems: []error{err}}
+	if err != nil { // the images have no /tmp, and a pod's root file system is often read-only
+		scratch, _ = os.MkdirTemp("/dev/shm", "quorumkv-dry-run-")
+	}
+	if scratch == "" {
+		return StartReport{Problems: []error{fmt.Errorf("the dry run needs a temporary directory, which TMPDIR can name: %w", err)}}
 	}
 	defer os.RemoveAll(scratch)
 	if s.os, err = env.NewOS(scratch); err != nil {

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -117,6 +118,15 @@ func TestDryRunOfABootstrap(t *testing.T) {
 
 	beside, _ := besideEtcd(t)
 	expectDryRun(t, beside, "wait", "still runs etcd")
+}
+
+func TestDryRunWithoutTmp(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs /dev/shm")
+	}
+	cfg := reachable(t, "a")
+	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
+	expectDryRun(t, cfg, "bootstrap")
 }
 
 func TestDryRunReportsAllProblems(t *testing.T) {
