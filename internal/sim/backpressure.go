@@ -55,6 +55,7 @@ func (f *backpressure) trial(w *world) {
 	if !f.sustained && w.opt.Memory == 0 {
 		return
 	}
+	w.awaitSpace()
 	w.within(fullLimit, func() bool { return w.leaderNode() != nil && w.settled() }, "no leader that all follow")
 	switch {
 	case w.failure != "":

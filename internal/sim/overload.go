@@ -36,8 +36,7 @@ func (overloads) trial(w *world) {
 		return
 	}
 	w.within(fullLimit, func() bool { return w.leaderNode() != nil && w.settled() }, "no leader that all follow")
-	w.within(fullLimit, func() bool { return w.everyNode(func(n *node) bool { return !n.stat.LowOnSpace && !n.view.NoSpace() }) },
-		"disks have space again, and a node has not noticed")
+	w.awaitSpace()
 	if w.failure != "" {
 		return
 	}

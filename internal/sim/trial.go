@@ -104,6 +104,12 @@ func (w *world) settled() bool {
 	return true
 }
 
+// awaitSpace waits until the NOSPACE alarm of an earlier trial has ended, so that writes are accepted.
+func (w *world) awaitSpace() {
+	w.within(fullLimit, func() bool { return w.everyNode(func(n *node) bool { return !n.stat.LowOnSpace && !n.view.NoSpace() }) },
+		"disks have space again, and a node has not noticed")
+}
+
 // answered carries out an operation, once there is room for it among those that wait.
 func (w *world) answered(n *node, kind opKind) *operation {
 	op := w.load.attempt(n, kind)
