@@ -57,7 +57,8 @@ func DryRun(ctx context.Context, cfg Config) (r StartReport) {
 	e := s.os.Env()
 	e.FS = env.ReadOnlyDir(cfg.DataDir)
 	running := dataDirInUse(cfg.DataDir)
-	r.Problems = slices.Concat(s.tryListen(running), s.checkFiles(e.Clock))
+	listenProblems := s.tryListen(running)
+	r.Problems = s.checkFiles(e.Clock)
 	var clientErr, peerErr error
 	s.clientTLS, clientErr = s.openTLS(cfg.clientSide(), scratch)
 	s.peerTLS, peerErr = s.openTLS(cfg.peerSide(), scratch)
@@ -72,7 +73,7 @@ func DryRun(ctx context.Context, cfg Config) (r StartReport) {
 
 	start := bootstrap.DryRun(ctx, s.startConfig(e), running)
 	r.Action, r.Facts, r.Warnings = start.Action, start.Facts, slices.Concat(r.Warnings, warnings.all(), start.Warnings)
-	r.Problems = append(r.Problems, startProblems(bootstrap.Refusal(start.Problems))...)
+	r.Problems = slices.Concat(r.Problems, startProblems(bootstrap.Refusal(start.Problems)), listenProblems)
 	return r
 }
 
@@ -90,7 +91,11 @@ func (s *Server) tryListen(running bool) (problems []error) {
 			} else {
 				port.CloseAll(listeners)
 			}
-			if err != nil && !(running && errors.Is(err, syscall.EADDRINUSE)) {
+			switch inUse := errors.Is(err, syscall.EADDRINUSE); {
+			case inUse && !running:
+				problems = append(problems, fmt.Errorf("%v, and no server was found on this data directory. If this member's etcd or QuorumKV "+
+					"listens there, check --data-dir and the user", err))
+			case err != nil && !inUse:
 				problems = append(problems, err)
 			}
 		}

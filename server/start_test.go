@@ -139,7 +139,7 @@ func TestDryRunReportsAllProblems(t *testing.T) {
 	cfg.ListenClientURLs, cfg.ClientTLS = urlsOf(t, "https://127.0.0.1:0"), TLS{CertFile: missing, KeyFile: missing}
 	cfg.Observer = true
 	testkit.Must(t, os.MkdirAll(filepath.Join(cfg.DataDir, "a", "member", "snap"), 0o700))
-	expectDryRun(t, cfg, "refuse", "address already in use", "auth-token", "audit-log", missing, "observer applies only", "contains data directories")
+	expectDryRun(t, cfg, "refuse", "auth-token", "audit-log", missing, "observer applies only", "contains data directories", "address already in use")
 }
 
 func TestDryRunBesideARunningCluster(t *testing.T) {
@@ -152,6 +152,9 @@ func TestDryRunBesideARunningCluster(t *testing.T) {
 		configs[i] = m.cfg
 	}
 	expectReport(t, DryRun(t.Context(), configs[0]), "restart member") // its ports are taken, by itself
+	swapped := configs[0]
+	swapped.DataDir = configs[1].DataDir
+	expectReport(t, DryRun(t.Context(), swapped), "refuse", "is in use by the running member")
 
 	joiner := reachable(t, "d")
 	joiner.Join = configs[0].ListenPeerURLs

@@ -16,7 +16,7 @@ import (
 
 // explain adds to failures that an operator can mend what to look at. The error below names the file or address.
 func explain(err error, cfg server.Config) error {
-	if hint := foreignOwner(err); hint != "" {
+	if hint := foreignOwner(err, cfg.DataDir); hint != "" {
 		return fmt.Errorf("%w (%s)", err, hint)
 	}
 	data := failedSetting(err, cfg)
@@ -70,7 +70,7 @@ func isBelow(path, dir string) bool {
 }
 
 // foreignOwner explains a file that is not accessible because it, or the directory it would be in, is another user's.
-func foreignOwner(err error) string {
+func foreignOwner(err error, dataDir string) string {
 	denied, ok := errors.AsType[*fs.PathError](err)
 	if !ok || !errors.Is(err, fs.ErrPermission) {
 		return ""
@@ -83,6 +83,10 @@ func foreignOwner(err error) string {
 			return fmt.Sprintf("%s is owned by user %d, but this process runs as user %d: stop the service, "+
 				"and run `chown -R %[3]d:%d %s/`",
 				path, owner.Uid, self, os.Getgid(), state)
+		}
+		if others, _ := os.ReadDir(path); len(others) > 0 && isBelow(dataDir, path) && !isBelow(path, dataDir) { // such as /var/lib
+			return fmt.Sprintf("%s is owned by user %d, but this process runs as user %d: create the data directory as root, with "+
+				"`install -d -m 700 -o %[3]d %s`", path, owner.Uid, self, dataDir)
 		}
 		return fmt.Sprintf("%s is owned by user %d, but this process runs as user %d: run `chown -R %[3]d` on it (for a container, "+
 			"on the host directory), or run as its owner (in Docker, with --user %[2]d)", path, owner.Uid, self)

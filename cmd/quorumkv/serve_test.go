@@ -156,6 +156,10 @@ func TestExplainForeignOwner(t *testing.T) {
 	if got := explain(denied, server.DefaultConfig()).Error(); !strings.Contains(got, want) {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
+	_ = os.WriteFile(filepath.Join(dir, "another program's"), nil, 0o600) // /usr/bin is not writable, and has such files already
+	if got := explain(denied, server.Config{DataDir: denied.Path}).Error(); strings.Contains(got, "chown") || !strings.Contains(got, "install -d") {
+		t.Errorf("below a shared directory: got %s", got)
+	}
 	t.Setenv("STATE_DIRECTORY", filepath.Dir(dir))
 	want = fmt.Sprintf("run `chown -R %d:%d %s/`", os.Getuid(), os.Getgid(), filepath.Dir(dir))
 	if got := explain(denied, server.DefaultConfig()).Error(); !strings.Contains(got, want) {

@@ -16,6 +16,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/etcddir"
 	"github.com/quorumkv/quorumkv/internal/wire/fencefile"
+	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 )
 
@@ -135,6 +136,11 @@ func (p *preparation) checkPeers(ctx context.Context, r *Report, own Status, liv
 		self = ask(ctx, p.Prober, self.peer)
 	}
 	moved := !slices.ContainsFunc(p.PeerURLs, func(url string) bool { return slices.Contains(self.peer.PeerURLs, url) })
+	for _, other := range offer.peers() {
+		if moved && other.Name == p.Name && peerurl.Overlap(other.PeerURLs, p.PeerURLs) {
+			r.add(fmt.Errorf("%s has the data of %s, but the flags describe %s. Check --data-dir", p.DataDir, nameOf(self.peer), nameOf(other)))
+		}
+	}
 	if moved && !live {
 		r.warn("the other members will look for this member at %s, but it advertises %s", self.peer.PeerURLs, p.PeerURLs)
 	}

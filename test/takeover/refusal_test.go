@@ -97,6 +97,15 @@ func TestDryRunUnderLoad(t *testing.T) {
 	}
 }
 
+func TestDryRunOnAnotherMembersDirectory(t *testing.T) {
+	t.Parallel()
+	s := startEtcd(t, shape{nodes: 3})
+	r := cluster.Run(t, s.quorumKV.Path, slices.Concat(s.Nodes[0].Args(), []string{"--dry-run", "--data-dir", s.Nodes[1].Dir}), timeout)
+	if r.Code != 1 || !strings.Contains(r.Stdout, "but the flags describe "+s.Nodes[0].Name) {
+		t.Errorf("exit code %d:\n%s%s", r.Code, r.Stdout, r.Stderr)
+	}
+}
+
 func TestDryRunOfTheManual(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {

@@ -70,8 +70,14 @@ func (s Settings) Open(endpoints []string, more ...grpc.DialOption) (*Session, *
 	client, err := clientv3.New(*config)
 	if err != nil {
 		f := &exit.Error{Code: exit.BadConnection, Err: err}
-		f.Hints = hints(err, reach{endpoints: endpoints, tls: secure,
-			waited: s.Spec.DialTimeout, limit: "--dial-timeout", login: config.Username != ""})
+		r := reach{endpoints: endpoints, tls: secure, waited: s.Spec.DialTimeout, limit: "--dial-timeout", login: config.Username != ""}
+		if r.login { // only a member's own reason says more than the hint about logins
+			r.condition = func(ctx context.Context, endpoint string) (condition, string) {
+				_, reason := s.condition(ctx, endpoint)
+				return mute, reason
+			}
+		}
+		f.Hints = hints(err, r)
 		return nil, f
 	}
 	return &Session{Client: client, Settings: s, tls: secure, failed: failed}, nil

@@ -28,6 +28,11 @@ func DryRun(ctx context.Context, c Config, running bool) (r Report) {
 	if err != nil {
 		plan = refuse(err)
 	}
+	// A real start would fail at the lock. The decision assumes that it has the lock, and would take the directory for a copy.
+	if running && (p.Addresses != nil && p.Addresses.Advertised == taken || p.Occupant != nil && p.Occupant.Member == p.dir.Owner.ID) {
+		plan = refuse(fmt.Errorf("data-dir %s is in use by the running member at %s, but the flags place %s elsewhere. Check --data-dir. To "+
+			"check a move, stop that member first", c.DataDir, commas(p.dir.Owner.peerURLs()), c.Name))
+	}
 	s.logWarnings(plan)
 	r.Problems = plan.Problems
 	switch o := p.dir.Owner; plan.Action {

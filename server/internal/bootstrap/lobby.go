@@ -97,7 +97,11 @@ func (l *lobby) publish(status takeover.Status) {
 // ServeHTTP passes liveness probes, and tells all other callers what the member waits for.
 func (l *lobby) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Connection", "close")
-	reason := "this member is preparing its data directory: " + cmp.Or(l.status.Load().Waiting, "see its log")
+	status, doing := l.status.Load(), "this member is preparing its data directory: "
+	if status.Offer != nil {
+		doing = "this member is waiting for the takeover from etcd: "
+	}
+	reason := doing + cmp.Or(status.Waiting, "see its log")
 	switch {
 	case r.URL.Path == "/livez":
 		_, _ = io.WriteString(w, "ok\n") // the client may be gone

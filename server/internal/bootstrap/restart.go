@@ -140,6 +140,9 @@ func (c restartCheck) moved() Plan {
 		slices.ContainsFunc(now, isPortZero),                 // the member updates its URL itself
 		samePort && slices.ContainsFunc(now, transport.Near): // the advertised URL is a default
 		return restart
+	case c.Addresses.Advertised == taken:
+		return restart.warn("this member advertises the peer URL of another member: check that --data-dir is the right directory",
+			"peer-url", listed, "initial-advertise-peer-urls", commas(now))
 	case len(c.Members) == 1:
 		return restart.warn("the cluster lists this member at a different peer URL, which new members would try to connect to. "+
 			"Before you add a member, run "+c.update(now), "peer-url", listed, "initial-advertise-peer-urls", commas(now))
