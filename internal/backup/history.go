@@ -39,7 +39,9 @@ func recognise(ctx context.Context, cancel func(), src Source, key archive.Histo
 	if err != nil {
 		return nil, err
 	}
-	key, hasKey := key.For(tail)
+	if tail.KeyID == "" { // the chain is not encrypted
+		key = nil
+	}
 	reached := max(tail.Revision, seen.Revision)
 	switch auth, err := src.AuthVersion(ctx); {
 	case err != nil:
@@ -58,7 +60,7 @@ func recognise(ctx context.Context, cancel func(), src Source, key archive.Histo
 		return next, err
 	case tail.MAC == "":
 		return nil, unproven("%s has no fingerprint of its last revision", c.Name)
-	case !hasKey:
+	case tail.KeyID != key.ID():
 		return nil, unproven("%s was written with another history key (--history-key-file)", c.Name)
 	}
 	var late atomic.Bool

@@ -27,11 +27,6 @@ const (
 	knownLeases = 1 << 20
 )
 
-// noSnapshot marks a failure after a snapshot was requested, and before its chain exists.
-type noSnapshot struct{ error }
-
-func (e noSnapshot) Unwrap() error { return e.error }
-
 // keeper writes one chain from one member.
 type keeper struct {
 	*run
@@ -96,7 +91,7 @@ func (k *keeper) begin(ctx, lasting context.Context, verdict error, sole bool) e
 		k.out, err = k.create(ctx, at, verdict)
 	}
 	if err != nil {
-		return noSnapshot{err}
+		return &SnapshotError{Err: err}
 	}
 	k.out.sole, k.pending = sole, k.out
 	k.out.startTask(lasting, func(ctx context.Context) error { return k.saveBase(ctx, k.out, begun) })
@@ -147,7 +142,7 @@ func (k *keeper) keep(ctx context.Context, cancel func(), next source.Next, resu
 	err := g.Wait()
 	if broken, ok := errors.AsType[brokenError](err); ok {
 		k.out.broken = broken
-	} else if k.out.hasBase() && !errors.Is(err, ErrTakenOver) {
+	} else if k.out.Manifest().Base.Revision != 0 && !errors.Is(err, ErrTakenOver) {
 		if last := k.finish(ctx, poll, users); source.IsDenied(errors.Join(err, last)) {
 			err = errors.Join(err, k.out.AddLockout(k.now()))
 		}

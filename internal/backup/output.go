@@ -62,7 +62,6 @@ func (o *output) result() (done bool, err error) {
 	}
 }
 
-func (o *output) hasBase() bool { return o.Manifest().Base.Revision != 0 }
 func (o *output) hasMark() bool { return o.Manifest().Revision != 0 }
 
 // setCurrent replaces the chain that the run continues. o may be nil.
@@ -71,8 +70,9 @@ func (r *run) setCurrent(o *output) {
 		r.current.stopTask()
 		<-r.current.taskDone
 	}
-	if r.current = o; o == r.pending {
+	if r.current = o; o != nil && o == r.pending {
 		r.pending = nil
+		r.Stats.FailedSnapshots.Store(0)
 	}
 }
 
@@ -218,15 +218,9 @@ func (r *run) salvage(ctx context.Context) error {
 		}
 	}
 	if o.hasMark() {
-		r.promote()
+		r.setCurrent(o)
 	}
 	return nil
-}
-
-// promote makes the new chain the current one.
-func (r *run) promote() {
-	r.setCurrent(r.pending)
-	r.Stats.FailedSnapshots.Store(0)
 }
 
 // SnapshotError is a failed attempt to begin a chain.

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -94,8 +93,7 @@ func (r Repository) Head(ctx context.Context, c chain.Chain) (Head, error) {
 
 func plainHead(fsys fs.FS, c chain.Chain) (h Head, err error) {
 	if h.Head, err = c.Head(fsys); err != nil && h.Mark == nil {
-		h.Damage = err
-		return h, nil
+		h.Damage, err = err, nil
 	}
 	origin, _ := fs.ReadFile(fsys, path.Join(c.Name, archive.OriginName)) // without it, retention keeps more
 	h.Origin = string(origin)
@@ -144,14 +142,4 @@ func (r Repository) newest(ctx context.Context, cluster uint64, accept func(Head
 		}
 	}
 	return Head{}, false, nil
-}
-
-// isRestorable reports whether a restore can use a chain, at least if it is named.
-func (r Repository) isRestorable(h Head) bool {
-	return h.hasMark() || !h.Archived && exists(filepath.Join(r.Dir, h.Name, chain.BaseName))
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
 }

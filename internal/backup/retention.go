@@ -3,6 +3,8 @@ package backup
 import (
 	"context"
 	"math"
+	"os"
+	"path"
 	"slices"
 	"time"
 
@@ -83,10 +85,11 @@ func (r Repository) retire(ctx context.Context, newest chain.Chain, keep time.Du
 		if h.hasMark() {
 			ended = h.Mark.Time
 		}
+		_, noBase := os.Lstat(r.Path(path.Join(h.Name, chain.BaseName))) // a restore accepts a named plain chain without a mark
 		switch {
 		case cluster != newest.ClusterID, !h.Began.Before(newest.Began), slices.Contains(kept, h.Name):
 		case h.Damage != nil: // its age is unknown
-		case !r.isRestorable(h):
+		case !h.hasMark() && (h.Archived || noBase != nil):
 			if now.Sub(h.Began) > orphanAge {
 				err = archive.Delete(ctx, r.Store, h.Chain)
 			}

@@ -75,27 +75,25 @@ type Config struct {
 	Trouble func(error)
 	// Progress is called while the snapshot of a chain is stored.
 	Progress func(c chain.Chain, stored, total int64)
-	// Warn is told what the backup lacks while it continues. It defaults to Report.
+	// Warn is told what the backup lacks while it continues.
 	Warn func(format string, args ...any)
 
 	now      func() time.Time // the clock on the wall; tests set it, as people do
 	chainAge time.Duration    // after which a new chain begins
 }
 
-// hopeless is an error that no further attempt will mend.
-type hopeless struct{ error }
+// Hopeless is an error of Connect that ends the run.
+type Hopeless struct{ Err error }
 
-func (h hopeless) Unwrap() error { return h.error }
-
-// Hopeless marks an error of Connect that ends the run.
-func Hopeless(err error) error { return hopeless{err} }
+func (h Hopeless) Error() string { return h.Err.Error() }
+func (h Hopeless) Unwrap() error { return h.Err }
 
 func isHopeless(err error) bool {
 	switch source.Code(err) {
 	case codes.Unimplemented, codes.PermissionDenied, codes.Unauthenticated, codes.InvalidArgument:
 		return true
 	}
-	return errors.As(err, new(hopeless))
+	return errors.As(err, new(Hopeless))
 }
 
 // run is the state of Run.
@@ -125,9 +123,6 @@ var errLost = errors.New("the backup destination does not respond: the latest re
 func Run(ctx context.Context, c Config) error {
 	if c.now == nil {
 		c.now = time.Now
-	}
-	if c.Warn == nil {
-		c.Warn = c.Report
 	}
 	c.Interval, c.Stats, c.chainAge = cmp.Or(c.Interval, MaxInterval), cmp.Or(c.Stats, new(Stats)), cmp.Or(c.chainAge, chainAge)
 	if len(c.HistoryKey) == 0 {
@@ -254,8 +249,6 @@ func (r *run) report(err error) {
 		r.Trouble(err)
 	}
 }
-
-func (r *run) troubleEnds() { r.trouble.Store("") }
 
 // causeOf returns the text of an error without the name of a file or object, which differs between attempts.
 func causeOf(err error) string {

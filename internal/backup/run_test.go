@@ -73,6 +73,7 @@ func start(t *testing.T, c *sample.Cluster, config Config) *runner {
 		return Member{conn, name, func() {}}, nil
 	}
 	config.Report = func(format string, args ...any) { r.note(fmt.Sprintf(format, args...)) }
+	config.Warn = config.Report
 	config.Trouble = func(err error) { r.note("trouble: " + err.Error()) }
 	var begun sync.Map
 	config.Progress = func(c chain.Chain, _, _ int64) {
@@ -218,7 +219,7 @@ func TestOnlyMemberIsDamaged(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() {
 			ended <- Run(ctx, Config{
-				To: Directory(alone), Keep: time.Hour, Trouble: func(error) {}, Report: func(string, ...any) {},
+				To: Directory(alone), Keep: time.Hour, Trouble: func(error) {}, Report: t.Logf, Warn: t.Logf,
 				Progress: func(chain.Chain, int64, int64) {},
 				Connect: func(context.Context, func(string) bool) (Member, error) {
 					c.RotSnapshot()
@@ -281,7 +282,7 @@ func TestHangingEnd(t *testing.T) {
 			go func() {
 				ended <- Run(ctx, Config{
 					To: Directory(folder), Keep: time.Hour, Trouble: func(error) {},
-					Progress: func(chain.Chain, int64, int64) {}, Report: func(string, ...any) {},
+					Progress: func(chain.Chain, int64, int64) {}, Report: t.Logf, Warn: t.Logf,
 					Connect: func(context.Context, func(string) bool) (Member, error) {
 						if connected || !wrote {
 							<-answer
@@ -309,7 +310,7 @@ func TestHopeless(t *testing.T) {
 	wrong := errors.New("no certificate")
 	err := Run(t.Context(), Config{
 		To:      Directory(backups(t)),
-		Connect: func(context.Context, func(string) bool) (Member, error) { return Member{}, Hopeless(wrong) },
+		Connect: func(context.Context, func(string) bool) (Member, error) { return Member{}, Hopeless{wrong} },
 	})
 	if !errors.Is(err, wrong) {
 		t.Error(err)

@@ -153,7 +153,7 @@ func (s *session) failed(ctx context.Context, err error) error {
 		if _, failed := o.result(); failed == nil && !errors.Is(err, errUnfit) {
 			return err // the next session continues the chain
 		}
-	} else if _, requested := errors.AsType[noSnapshot](err); !requested && s.active == nil {
+	} else if _, requested := errors.AsType[*SnapshotError](err); !requested && s.active == nil {
 		return err
 	}
 	if err = s.abandon(ctx, err); s.active == nil || source.IsDamage(err) {
@@ -171,7 +171,7 @@ func (s *session) replace(ctx context.Context) {
 	s.leave(s.active)
 	s.flush(ctx)
 	s.active, s.next, s.verdict = s.next, nil, nil
-	s.promote()
+	s.setCurrent(s.pending)
 	retired, err := s.To.retire(ctx, s.current.Chain, s.Keep, s.now())
 	for _, name := range retired {
 		s.Report("%s is deleted: it ended before the retention period (--keep)", name)
@@ -183,9 +183,8 @@ func (s *session) replace(ctx context.Context) {
 
 // leave ends a keeper, if there is one.
 func (s *session) leave(k *keeper) {
-	if k == nil {
-		return
+	if k != nil {
+		k.stop()
+		<-k.done
 	}
-	k.stop()
-	<-k.done
 }

@@ -102,9 +102,6 @@ func (r Repository) Examine(ctx context.Context, heads []Head, o ExamineOptions)
 
 // examine fills in a state. Its errors say nothing about the chain.
 func (r Repository) examine(ctx context.Context, s *State, o ExamineOptions, isNewest bool) error {
-	if s.Manifest != nil {
-		s.Bytes = s.Manifest.Bytes
-	}
 	if s.Manifest == nil || o.Quick && isNewest {
 		entries, err := r.Store.List(ctx, s.Name)
 		if err != nil {
@@ -113,9 +110,12 @@ func (r Repository) examine(ctx context.Context, s *State, o ExamineOptions, isN
 		if s.hasMark() {
 			s.Damage = archive.CheckListing(s.Chain, s.Manifest, entries)
 		}
-		for i := 0; s.Manifest == nil && i < len(entries); i++ {
-			s.Bytes += entries[i].Size
+		for _, e := range entries {
+			s.Bytes += e.Size
 		}
+	}
+	if s.Manifest != nil {
+		s.Bytes = s.Manifest.Bytes
 	}
 	if !s.Archived {
 		return s.tryPlain(ctx, r.Dir, o)

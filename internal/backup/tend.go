@@ -61,7 +61,7 @@ func (k *keeper) tend(ctx context.Context, marks <-chan chain.Check) error {
 			if flushed, published, err = now, now, k.mark(ctx, k.out, m); err != nil {
 				break
 			}
-			if k.troubleEnds(); hasFailed {
+			if k.trouble.Store(""); hasFailed {
 				k.Report("%s is written again", k.out.Name)
 			}
 			if m, hasFailed = (chain.Check{}), false; !isComplete {

@@ -77,7 +77,13 @@ func (e examination) read(ctx context.Context, moves func()) (report, error) {
 		return report{}, err
 	}
 	options := backup.ExamineOptions{Quick: e.quick, Identities: e.access.Identities, TempDir: e.access.TempDir, Moves: moves}
-	if total := archivedBytes(wanted); total > 0 && !e.quick {
+	var total int64
+	for _, h := range wanted {
+		if h.Manifest != nil {
+			total += h.Manifest.Bytes
+		}
+	}
+	if total > 0 && !e.quick {
 		bar := e.run.Progress("bytes verified", total)
 		defer bar.Finish()
 		options.Downloaded = func(bytes int) { bar.Add(bytes) }
@@ -110,15 +116,6 @@ func (e examination) checkKey(heads []backup.Head) error {
 		}
 	}
 	return nil
-}
-
-func archivedBytes(heads []backup.Head) (total int64) {
-	for _, h := range heads {
-		if h.Manifest != nil {
-			total += h.Manifest.Bytes
-		}
-	}
-	return total
 }
 
 func explainUnread(name string, err error) error {

@@ -214,7 +214,7 @@ func connect(ctx context.Context, set connection.Settings, damaged func(endpoint
 	session, failed := set.Open([]string{m.Endpoint})
 	switch {
 	case failed != nil && failed.Code == exit.BadArgs:
-		return backup.Member{}, backup.Hopeless(failed)
+		return backup.Member{}, backup.Hopeless{Err: failed}
 	case failed != nil: // the login may have timed out, or the member has stopped since it was chosen
 		return backup.Member{}, failed
 	}
@@ -249,8 +249,8 @@ func inWords(member string, err error) string {
 }
 
 func explain(err error, folder string) error {
-	var f *exit.Error
-	if errors.As(err, &f) {
+	f, explained := errors.AsType[*exit.Error](err)
+	if explained {
 		if source.IsDenied(err) {
 			f.Hint("%s", backup.NeedsRoot)
 		}

@@ -47,7 +47,7 @@ func (l *files) putBase(ctx context.Context, stream snapfile.Stream, o snapfile.
 }
 
 func (l *files) putSegment(_ context.Context, s chain.Segment, _ string, _ int64) (name string, bytes int, err error) {
-	revisions, journal := int64(0), int64(0)
+	var revisions, journal int64
 	if l.revisions.name == "" || l.revisions.size >= SegmentBytes {
 		err = l.nextFile()
 	}

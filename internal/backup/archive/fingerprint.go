@@ -19,19 +19,12 @@ type Fingerprint struct {
 	MAC      string `json:"mac,omitempty"`    // "" if the revision's changes are unknown
 }
 
-func (k HistoryKey) id() string {
+// ID identifies the key without revealing it.
+func (k HistoryKey) ID() string {
 	if len(k) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%.8x", hmac.New(sha256.New, k).Sum(nil))
-}
-
-// For returns the key with which f was made, if that is k or the empty key.
-func (k HistoryKey) For(f Fingerprint) (_ HistoryKey, ok bool) {
-	if f.KeyID == "" {
-		return nil, true
-	}
-	return k, f.KeyID == k.id()
 }
 
 // Fingerprint returns the fingerprint of a revision with these events.
@@ -45,5 +38,5 @@ func (k HistoryKey) Fingerprint(revision int64, events []*mvccpb.Event) Fingerpr
 		fmt.Fprintf(mac, "%d %d %d %d %d %d %d\n%s%s", e.GetType(), kv.GetCreateRevision(), kv.GetModRevision(), kv.GetVersion(), kv.GetLease(),
 			len(kv.GetKey()), len(kv.GetValue()), kv.GetKey(), kv.GetValue())
 	}
-	return Fingerprint{revision, k.id(), fmt.Sprintf("%x", mac.Sum(nil))}
+	return Fingerprint{revision, k.ID(), fmt.Sprintf("%x", mac.Sum(nil))}
 }

@@ -23,8 +23,8 @@ type Bucket struct {
 	record  bool
 }
 
-// Fail makes each operation return the error that fault returns for it. The operations are "read", "write", "list" and "delete", and
-// "written", which fails a write after it has taken effect. fault may be nil.
+// Fail makes each operation return the error that fault returns for it. The operations are "read", "write", "list" and "delete".
+// fault may be nil.
 func (b *Bucket) Fail(fault func(op, name string) error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -128,15 +128,11 @@ func (u *upload) Abort() {}
 
 func (u *upload) Commit() error {
 	b := u.bucket
-	err := b.do(u.ctx, "write", u.name, func() error {
+	return b.do(u.ctx, "write", u.name, func() error {
 		if b.objects == nil {
 			b.objects = map[string][]byte{}
 		}
 		b.objects[u.name] = u.Bytes()
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return b.do(u.ctx, "written", u.name, func() error { return nil })
 }

@@ -70,9 +70,6 @@ func (c *Cluster) put(key, value string, lease int64) {
 	}
 }
 
-// EndLease forgets a lease. Its keys stay.
-func (c *Cluster) EndLease(id int64) { c.change(func() { delete(c.leases, id) }) }
-
 // Outrun writes revisions and compacts them before any watch has sent them.
 func (c *Cluster) Outrun() {
 	c.change(func() {
