@@ -30,8 +30,6 @@ type authSaver struct {
 	k      *keeper
 }
 
-func newAuthSaver(k *keeper) *authSaver { return &authSaver{newSignal(), k} }
-
 // run saves users until ctx ends. The chain must have its snapshot. A failure does not stop the backup of keys; it keeps the chain
 // from being marked as complete.
 func (s *authSaver) run(ctx context.Context) error {

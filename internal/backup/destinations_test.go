@@ -419,7 +419,7 @@ func TestRetention(t *testing.T) {
 		if len(heads) < 4 || len(heads) > 5 {
 			a.Fatalf("%d chains\n%s", len(heads), p.text())
 		}
-		next := sample.NewCluster(a.T, 8)
+		next := sample.NewCluster(8)
 		p = a.startFor(next, config)
 		time.Sleep(10 * time.Minute)
 		p.end(a.T)
@@ -434,7 +434,7 @@ func TestTwoClustersShareADestination(t *testing.T) {
 	everywhere(t, func(a *backupTest) {
 		a.start(Config{chainAge: time.Minute})
 		time.Sleep(settled)
-		a.startFor(sample.NewCluster(a.T, 8), Config{Keep: time.Second, chainAge: time.Minute})
+		a.startFor(sample.NewCluster(8), Config{Keep: time.Second, chainAge: time.Minute})
 		time.Sleep(3 * time.Minute)
 		synctest.Wait()
 		if heads := a.heads(a.repo); len(Lineages(heads)[0]) != 4 || len(Successors(heads)) != 0 {
@@ -508,7 +508,7 @@ func TestSpareOfAnotherCluster(t *testing.T) {
 				first := a.backUp(Config{})
 				production := a.start(Config{})
 				time.Sleep(settled)
-				staging, config := sample.NewCluster(a.T, a.cluster.ID), Config{}
+				staging, config := sample.NewCluster(a.cluster.ID), Config{}
 				for range c.writes {
 					staging.Put("k", "staging", 0)
 				}

@@ -65,7 +65,7 @@ func in(t *testing.T, some []destination, test func(*backupTest)) {
 		t.Run(d.name, func(t *testing.T) {
 			folder, temp := backups(t), filepath.Dir(backups(t))
 			synctest.Test(t, func(t *testing.T) {
-				a := &backupTest{T: t, destination: d, cluster: sample.NewCluster(t, 7), repo: Directory(folder), temp: temp}
+				a := &backupTest{T: t, destination: d, cluster: sample.NewCluster(7), repo: Directory(folder), temp: temp}
 				if a.must(os.Mkdir(folder, 0o700)); d.bucket {
 					a.bucket = new(sample.Bucket)
 					a.repo = Repository{Store: a.bucket}
@@ -315,12 +315,13 @@ func (a *backupTest) extract(r archive.Reader, parent string) archive.Result {
 	a.Helper()
 	dir := filepath.Join(parent, r.Chain.Name)
 	a.must(os.Mkdir(dir, 0o700))
-	stream, err := r.Open(a.Context(), filepath.Join(dir, chain.BaseName))
+	ctx, cancel := context.WithCancel(a.Context())
+	defer cancel()
+	stream, err := r.Open(ctx, filepath.Join(dir, chain.BaseName))
 	if errors.Is(err, chain.ErrDamaged) {
 		return archive.Result{Damage: err}
 	}
 	a.must(err)
-	defer stream.Close()
 	h, content := stream.History(r.Manifest.Base.Revision), []byte(chain.Magic)
 	for record, err := h.Next(); !errors.Is(err, io.EOF); record, err = h.Next() {
 		a.must(err)

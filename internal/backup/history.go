@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/backup/archive"
@@ -63,19 +62,14 @@ func recognise(ctx context.Context, cancel func(), src Source, key archive.Histo
 	case tail.KeyID != key.ID():
 		return nil, unproven("%s was written with another history key (--history-key-file)", c.Name)
 	}
-	var late atomic.Bool
-	timer := time.AfterFunc(CallTimeout, func() {
-		late.Store(true)
-		cancel()
-	})
-	defer timer.Stop()
+	late := time.AfterFunc(CallTimeout, cancel)
 	next, err := src.Follow(ctx, tail.Revision, false)
 	var there source.Revision
 	if err == nil {
 		there, err = next()
 	}
 	switch {
-	case late.Load():
+	case !late.Stop():
 		return nil, unproven("the source did not return revision %d in time", tail.Revision)
 	case errors.Is(err, source.ErrCompacted):
 		return nil, unproven("revision %d is compacted", tail.Revision)

@@ -30,7 +30,7 @@ func TestRandom(t *testing.T) {
 			folder := backups(t)
 			synctest.Test(t, func(t *testing.T) {
 				m := &model{
-					random: rand.New(rand.NewPCG(seed, 0)), cluster: sample.NewCluster(t, 7), folder: folder,
+					random: rand.New(rand.NewPCG(seed, 0)), cluster: sample.NewCluster(7), folder: folder,
 				}
 				defer func() {
 					if t.Failed() {

@@ -183,7 +183,7 @@ func damage(t *testing.T, path string, at int) {
 func TestTakenOver(t *testing.T) {
 	folder := backups(t)
 	synctest.Test(t, func(t *testing.T) {
-		c := sample.NewCluster(t, 7)
+		c := sample.NewCluster(7)
 		c.Put("a", "1", 0)
 		first := start(t, c, Config{To: Directory(folder), Keep: time.Hour})
 		time.Sleep(settled)
@@ -213,7 +213,7 @@ func TestTakenOver(t *testing.T) {
 func TestOnlyMemberIsDamaged(t *testing.T) {
 	alone := backups(t)
 	synctest.Test(t, func(t *testing.T) {
-		c := sample.NewCluster(t, 7)
+		c := sample.NewCluster(7)
 		c.Put("a", "1", 0)
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
@@ -240,7 +240,7 @@ func TestOnlyMemberIsDamaged(t *testing.T) {
 func TestFolderIsBack(t *testing.T) {
 	folder := backups(t)
 	synctest.Test(t, func(t *testing.T) {
-		c := sample.NewCluster(t, 7)
+		c := sample.NewCluster(7)
 		c.Put("a", "1", 0)
 		r := start(t, c, Config{To: Directory(folder), Keep: time.Hour})
 		time.Sleep(settled)
@@ -272,7 +272,7 @@ func TestHangingEnd(t *testing.T) {
 	for _, wrote := range []bool{false, true} {
 		folder := backups(t)
 		synctest.Test(t, func(t *testing.T) {
-			c := sample.NewCluster(t, 7)
+			c := sample.NewCluster(7)
 			c.Put("a", "1", 0)
 			answer := make(chan struct{})
 			defer close(answer)

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/backup/archive"
 	"github.com/quorumkv/quorumkv/internal/backup/encryption"
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
+	"github.com/quorumkv/quorumkv/internal/backup/progress"
 	"github.com/quorumkv/quorumkv/internal/backup/scratch"
 	"github.com/quorumkv/quorumkv/storage/chain"
 	"github.com/quorumkv/quorumkv/storage/convert"
@@ -34,14 +35,11 @@ type State struct {
 }
 
 // Gaps returns the gaps within the chain.
-func (s State) Gaps() (gaps []chain.Gap) {
+func (s State) Gaps() []chain.Gap {
 	if s.Manifest == nil || !s.Journal.IsEmpty() {
 		return s.Journal.Gaps()
 	}
-	for _, g := range s.Manifest.Gaps {
-		gaps = append(gaps, chain.Gap{From: g.From, To: g.To, First: g.First, Last: g.Last})
-	}
-	return gaps
+	return s.Manifest.Gaps
 }
 
 // LockedOut reports whether the backup ended because the source rejected its user.
@@ -161,6 +159,8 @@ func (s *State) tryArchived(ctx context.Context, reader archive.Reader, o Examin
 	}
 	defer temp.Remove()
 	base := filepath.Join(temp.Path, chain.BaseName)
+	ctx, cancel := context.WithCancel(ctx) // ends the downloads
+	defer cancel()
 	stream, err := reader.Open(ctx, base)
 	if errors.Is(err, chain.ErrDamaged) {
 		s.Damage = err
@@ -168,7 +168,6 @@ func (s *State) tryArchived(ctx context.Context, reader archive.Reader, o Examin
 	} else if err != nil {
 		return err
 	}
-	defer stream.Close()
 	s.Journal = stream.Journal
 	err = s.try(ctx, base, o.Moves, func() (*chain.History, error) { return stream.History(s.Snapshot), nil })
 	if errors.Is(stream.Err(), chain.ErrDamaged) {
@@ -178,7 +177,7 @@ func (s *State) tryArchived(ctx context.Context, reader archive.Reader, o Examin
 }
 
 // tryBase tries whether a snapshot can be restored.
-func tryBase(path string, moves func()) (tried *convert.DryRun, err error) {
+func tryBase(ctx context.Context, path string, moves func()) (tried *convert.DryRun, err error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -186,7 +185,7 @@ func tryBase(path string, moves func()) (tried *convert.DryRun, err error) {
 	defer file.Close()
 	info, err := file.Stat()
 	if err == nil {
-		tried, err = convert.Check(moving{file, moves}, info.Size())
+		tried, err = convert.Check(progress.File{File: file, Ctx: ctx, Moves: moves}, info.Size())
 	}
 	if err == nil {
 		err = tried.Known()
@@ -197,25 +196,14 @@ func tryBase(path string, moves func()) (tried *convert.DryRun, err error) {
 	return tried, nil
 }
 
-// moving is a file that says when it was read.
-type moving struct {
-	io.ReaderAt
-	moves func()
-}
-
-func (m moving) ReadAt(p []byte, at int64) (int, error) {
-	m.moves()
-	return m.ReaderAt.ReadAt(p, at)
-}
-
 // try replays a chain without writing anything, and finds the last revision that can be restored.
 func (s *State) try(ctx context.Context, base string, moves func(), history func() (*chain.History, error)) error {
-	tried, err := tryBase(base, moves)
+	tried, err := tryBase(ctx, base, moves)
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) { // the listing has shown whether that is damage
 			s.Damage = err
 		}
-		return nil
+		return ctx.Err()
 	}
 	s.Snapshot, s.Last = tried.Revision(), tried.Revision()
 	h, err := history()

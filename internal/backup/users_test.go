@@ -29,7 +29,7 @@ type followed struct {
 func withBackup(t *testing.T, test func(*testing.T, *followed)) {
 	folder := backups(t)
 	synctest.Test(t, func(t *testing.T) {
-		f := &followed{Cluster: sample.NewCluster(t, 7), t: t, folder: folder}
+		f := &followed{Cluster: sample.NewCluster(7), t: t, folder: folder}
 		f.SetUser("root", "1")
 		f.SetUser("eve", "1")
 		f.Put("a", "1", 0)
@@ -261,7 +261,7 @@ func TestCorruptJournal(t *testing.T) {
 func TestSourceWithoutAuthStatus(t *testing.T) {
 	folder := backups(t)
 	synctest.Test(t, func(t *testing.T) {
-		f := &followed{Cluster: sample.NewCluster(t, 7), t: t, folder: folder}
+		f := &followed{Cluster: sample.NewCluster(7), t: t, folder: folder}
 		f.HideAuthStatus()
 		f.start()
 		f.Put("a", "1", 0)

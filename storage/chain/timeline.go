@@ -46,12 +46,14 @@ func (j *Journal) Last() Check {
 }
 
 // Gap is a period in which the source changed while the backup was not following it. The changes were copied afterwards, so the
-// times at which they were written are unknown.
+// times at which they were written are unknown. The manifest of an archived chain stores gaps as JSON.
 type Gap struct {
-	From, To    time.Time
-	First, Last int64 // the revisions; First is above Last if only users changed
+	From  time.Time `json:"from"`
+	To    time.Time `json:"to"`
+	First int64     `json:"first_revision"` // above Last if only users changed
+	Last  int64     `json:"last_revision"`
 	// Unrecorded is set for the period before the journal began. A build without a journal may have followed the source then.
-	Unrecorded bool
+	Unrecorded bool `json:"-"`
 }
 
 // Gaps returns the gaps in the chain, oldest first.

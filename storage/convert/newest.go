@@ -1,8 +1,6 @@
 package convert
 
 import (
-	"errors"
-
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
@@ -12,20 +10,8 @@ import (
 
 // Newest returns the newest revision, and its changes in their order, as a watch tells them. There may be none: the store is empty, or a
 // compaction has removed them.
-func (s *Source) Newest() (revision int64, changes []*mvccpb.Event, err error) { return newest(s.file) }
-
-// Newest is [Source.Newest] for a file that was verified before.
-func Newest(name string) (revision int64, changes []*mvccpb.Event, err error) {
-	file, err := backend.OpenForeign(name)
-	if err != nil {
-		return 0, nil, ofFile(err)
-	}
-	revision, changes, err = newest(file)
-	return revision, changes, errors.Join(err, file.Close())
-}
-
-func newest(file *backend.Foreign) (revision int64, changes []*mvccpb.Event, err error) {
-	err = file.Read(func(tx *bbolt.Tx) error {
+func (s *Source) Newest() (revision int64, changes []*mvccpb.Event, err error) {
+	err = s.file.Read(func(tx *bbolt.Tx) error {
 		if err := requireKeys(tx); err != nil {
 			return err
 		}
@@ -43,4 +29,14 @@ func newest(file *backend.Foreign) (revision int64, changes []*mvccpb.Event, err
 		return err
 	})
 	return revision, changes, ofFile(err)
+}
+
+// Newest is [Source.Newest] for a file that was verified before.
+func Newest(name string) (revision int64, changes []*mvccpb.Event, err error) {
+	file, err := backend.OpenForeign(name)
+	if err != nil {
+		return 0, nil, ofFile(err)
+	}
+	defer file.Close()
+	return (&Source{file: file}).Newest()
 }

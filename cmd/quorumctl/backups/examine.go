@@ -96,7 +96,7 @@ func (e examination) read(ctx context.Context, moves func()) (report, error) {
 	if e.named == nil {
 		r.Conflicts = findConflicts(backup.Lineages(heads))
 		r.Current = r.Current && len(r.Conflicts) == 0
-	} else if len(all) == 1 && len(r.Clusters) == 0 { // an old chain is not expected to be recent
+	} else if len(all) == 1 && (len(r.Clusters) == 0 || r.Clusters[0].ReplacedBy != "") { // an old chain must be intact, but not recent
 		_, r.Current = all[0].Current()
 		r.oldChain = true
 	}
@@ -119,9 +119,6 @@ func (e examination) checkKey(heads []backup.Head) error {
 }
 
 func explainUnread(name string, err error) error {
-	if f, ok := errors.AsType[*exit.Error](err); ok {
-		return f
-	}
 	if f := location.Explain(name, err, datadir.ExitNotDone); f != nil {
 		return f
 	}

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"net"
 	"net/http"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
 // serveMetrics serves the figures of a run at /metrics until stop is called.
@@ -33,21 +35,16 @@ func newRegistry(stats *backup.Stats) *prometheus.Registry {
 	counter := func(name, help string, value func() int64) prometheus.Collector {
 		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(value()) })
 	}
+	mark := func() *chain.Mark { return cmp.Or(stats.Complete.Load(), &chain.Mark{Time: time.Unix(0, 0)}) }
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		gauge("quorumkv_backup_complete_timestamp_seconds", "Unix time up to which the backup is complete; 0 until it first is.", func() float64 {
-			if mark := stats.Complete.Load(); mark != nil {
-				return float64(mark.Time.UnixMilli()) / 1000
-			}
-			return 0
+			return float64(mark().Time.UnixMilli()) / 1000
 		}),
 		gauge("quorumkv_backup_complete_revision", "Revision up to which the backup is complete.", func() float64 {
-			if mark := stats.Complete.Load(); mark != nil {
-				return float64(mark.Revision)
-			}
-			return 0
+			return float64(mark().Revision)
 		}),
 		gauge("quorumkv_backup_spare", "1 while another run writes the backup and this one waits.", func() float64 {
 			if stats.Spare.Load() {

@@ -61,10 +61,7 @@ type chainReport struct {
 	Future     bool   `json:"future,omitempty"`
 	Kept       bool   `json:"kept,omitempty"` // the next chain may have another history, so retention keeps this one
 
-	cluster    string
-	unread     bool
-	archived   bool
-	unfinished bool
+	state backup.State
 }
 
 // newReport describes the examined chains, which are some of heads.
@@ -72,10 +69,9 @@ func newReport(repo backup.Repository, heads []backup.Head, all []backup.State, 
 	r := report{repo: repo, Current: true, Clusters: []clusterReport{}, Chains: []chainReport{}, Gaps: findGaps(all)}
 	unproven, successors := backup.Unproven(heads), backup.Successors(heads)
 	for _, s := range all {
-		c := chainReport{Name: s.Name, Snapshot: s.Snapshot, Last: s.Last, Bytes: s.Bytes, Lacks: lacks(s), unread: s.Unread}
+		c := chainReport{Name: s.Name, Snapshot: s.Snapshot, Last: s.Last, Bytes: s.Bytes, Lacks: lacks(s), state: s}
 		c.Encrypted, c.Untried, c.Future, c.Kept = s.Encrypted(), s.Untried, s.InFuture(now), slices.Contains(unproven, s.Name)
-		c.cluster, c.archived = fmt.Sprintf("%x", s.ClusterID), s.Archived
-		if c.unfinished = s.Archived && s.Mark == nil && s.Head.Damage == nil; s.Unreadable != nil {
+		if s.Unreadable != nil {
 			c.Unreadable = s.Unreadable.Error()
 		}
 		if s.Unread && s.Mark != nil {
@@ -120,8 +116,6 @@ func lacks(s backup.State) string {
 	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), "; ")
 }
 
-const timeLayout = "2006-01-02 15:04:05"
-
 func (r report) write(out io.Writer) {
 	if len(r.Chains) > 0 {
 		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -129,13 +123,13 @@ func (r report) write(out io.Writer) {
 		for _, c := range r.Chains {
 			revisions, last := "none", "-"
 			switch {
-			case c.unread && c.Last > 0:
+			case c.state.Unread && c.Last > 0:
 				revisions = fmt.Sprintf("up to %d", c.Last)
 			case c.Snapshot > 0:
 				revisions = fmt.Sprintf("%d to %d", c.Snapshot, c.Last)
 			}
 			if c.LastTime != nil {
-				last = c.LastTime.UTC().Format(timeLayout)
+				last = c.LastTime.UTC().Format(time.DateTime)
 			}
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", c.Name, revisions, last, output.SizeText(c.Bytes))
 		}
@@ -153,7 +147,7 @@ func (r report) write(out io.Writer) {
 			fmt.Fprintf(out, "KEPT: %s may have another history than the next chain, so retention keeps it. "+
 				"If the cluster has lost no data, you can move it away after the retention period: %s\n", c.Name, moveCommand(r.repo, []string{c.Name}))
 		}
-		if c.unfinished {
+		if s := c.state; s.Archived && s.Mark == nil && s.Head.Damage == nil {
 			fmt.Fprintf(out, "UNFINISHED: %s is still being uploaded, was interrupted, or has lost its object complete\n", c.Name)
 		}
 		if c.Lacks != "" {
@@ -194,9 +188,9 @@ func (r report) write(out io.Writer) {
 		case c.Current && c.unread:
 			fmt.Fprintf(out, "Cluster %s: everything written until %s is there%s, if the files are intact: --quick does "+
 				"not verify them\n", c.ID,
-				c.Complete.UTC().Format(timeLayout), except)
+				c.Complete.UTC().Format(time.DateTime), except)
 		case c.Current:
-			fmt.Fprintf(out, "Cluster %s: everything written until %s is there%s\n", c.ID, c.Complete.UTC().Format(timeLayout), except)
+			fmt.Fprintf(out, "Cluster %s: everything written until %s is there%s\n", c.ID, c.Complete.UTC().Format(time.DateTime), except)
 		default:
 			missing := "nothing was backed up"
 			if c.lacks { // keys may still arrive
@@ -228,8 +222,8 @@ func (r report) names(match func(chainReport) bool) (names []string) {
 func (r report) adviseMove(out io.Writer, late clusterReport) {
 	if slices.ContainsFunc(r.Clusters, func(other clusterReport) bool { return other.Current }) {
 		names := []string{"*-" + late.ID}
-		if slices.ContainsFunc(r.Chains, func(c chainReport) bool { return c.archived }) {
-			names = r.names(func(c chainReport) bool { return c.cluster == late.ID })
+		if slices.ContainsFunc(r.Chains, func(c chainReport) bool { return c.state.Archived }) {
+			names = r.names(func(c chainReport) bool { return fmt.Sprintf("%x", c.state.ClusterID) == late.ID })
 		}
 		fmt.Fprintf(out, "      If that cluster is gone, you can move its chains away: %s\n", moveCommand(r.repo, names))
 	}

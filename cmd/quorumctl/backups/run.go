@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -26,6 +24,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
 )
 
@@ -183,7 +182,7 @@ func follow(run *program.Run, set connection.Settings, c backup.Config, to strin
 		return m, err
 	}
 	c.Trouble = func(err error) {
-		reason := cmp.Or(location.Line(err), inWords(member.Load().(string), err))
+		reason := inWords(member.Load().(string), err)
 		switch snapshot, failed := errors.AsType[*backup.SnapshotError](err); {
 		case source.IsDamage(err):
 			run.Warnf("%v. Trying another member if there is one; this member is retried after 10 minutes", err)
@@ -218,28 +217,22 @@ func connect(ctx context.Context, set connection.Settings, damaged func(endpoint
 	case failed != nil: // the login may have timed out, or the member has stopped since it was chosen
 		return backup.Member{}, failed
 	}
-	return backup.Member{Source: source.New(bounded{session.ActiveConnection()}), Name: m.Endpoint, Close: func() { session.Close() }}, nil
-}
-
-// bounded limits the time of unary calls.
-type bounded struct{ *grpc.ClientConn }
-
-func (b bounded) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
-	ctx, cancel := context.WithTimeout(ctx, backup.CallTimeout)
-	defer cancel()
-	return b.ClientConn.Invoke(ctx, method, request, response, options...)
+	conn := source.Bounded{ClientConn: session.ActiveConnection(), Limit: backup.CallTimeout}
+	return backup.Member{Source: source.New(conn), Name: m.Endpoint, Close: func() { session.Close() }}, nil
 }
 
 // inWords says in one line what is in the way, and what can be done about it. member was asked last.
 func inWords(member string, err error) string {
 	var f *exit.Error
-	var known rpctypes.EtcdError
+	var s3 *objstore.Error
 	switch {
+	case errors.As(err, &s3):
+		return strings.TrimSuffix(s3.Error()+"; "+s3.Hint, "; ")
 	case errors.As(err, &f) && errors.Is(err, context.DeadlineExceeded) && len(f.Hints) > 0:
 		return "no member responded in time. Diagnosis: " + strings.Join(f.Hints, "; ")
 	case errors.As(err, &f) && len(f.Hints) > 0:
 		return err.Error() + ": " + strings.Join(f.Hints, "; ")
-	case errors.As(err, &known):
+	case errors.As(err, new(rpctypes.EtcdError)):
 	case source.Code(err) == codes.DeadlineExceeded, errors.Is(err, context.DeadlineExceeded):
 		return member + " does not respond"
 	case source.Code(err) != codes.Unknown:
@@ -249,17 +242,13 @@ func inWords(member string, err error) string {
 }
 
 func explain(err error, folder string) error {
-	f, explained := errors.AsType[*exit.Error](err)
-	if explained {
+	if f := location.Explain(folder, err, exit.Failure); f != nil {
 		if source.IsDenied(err) {
 			f.Hint("%s", backup.NeedsRoot)
 		}
 		return f
 	}
-	if f = location.Explain(folder, err, exit.Failure); f != nil {
-		return f
-	}
-	f = exit.Errorf(exit.Failure, "%w", err)
+	f := exit.Errorf(exit.Failure, "%w", err)
 	var file *fs.PathError
 	switch {
 	case errors.Is(err, backup.ErrTakenOver):

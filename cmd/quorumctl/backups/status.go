@@ -56,10 +56,7 @@ func newStatus(run *program.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		parent, named, err := location.SplitChain(args[0])
-		if err != nil {
-			return explainUnread(args[0], err)
-		}
+		parent, named := location.SplitChain(args[0])
 		repo, err := access.Repository(parent)
 		if err != nil {
 			return explainUnread(args[0], err)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/internal/backup"
-	"github.com/quorumkv/quorumkv/internal/backup/archive"
 	"github.com/quorumkv/quorumkv/storage/chain"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
@@ -22,7 +21,7 @@ type chainSource struct {
 	repo     backup.Repository
 	heads    []backup.Head // of all chains in repo
 	base     input
-	stream   *archive.Stream // nil for a plain chain
+	stream   *chain.Stream // nil for a plain chain
 	warnings []string
 	mark     chain.Mark
 	limits   chain.Limits
@@ -40,12 +39,6 @@ func (c *chainSource) pathOf(name string) string {
 		return full
 	}
 	return path
-}
-
-func (c *chainSource) close() {
-	if c.stream != nil {
-		c.stream.Close()
-	}
 }
 
 // later gives the revisions after the chain's snapshot.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"path/filepath"
 	"strings"
@@ -124,7 +125,7 @@ func (f *fetcher) download(name string) (path string, err error) {
 	defer content.Close()
 	bar := f.run.Progress("bytes read", size)
 	defer bar.Finish()
-	stored := bufio.NewReaderSize(progress.Reader(f.context(), content, func(bytes int) { bar.Add(bytes); f.moves() }), 1<<20)
+	stored := bufio.NewReaderSize(io.TeeReader(content, progress.Writer(func(bytes int) { bar.Add(bytes); f.moves() })), 1<<20)
 	encrypted := encryption.IsEncrypted(stored)
 	if _, err := stored.Peek(1); err == nil && !encrypted {
 		f.noteClearText(name)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/backup/progress"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/convert"
 	names "github.com/quorumkv/quorumkv/storage/datadir"
@@ -42,7 +43,7 @@ func openFile(ctx context.Context, run *program.Run, late program.Late, in input
 	}
 	bar := run.Progress("bytes verified", info.Size())
 	defer bar.Finish()
-	source, err := convert.Open(interruptible{file, ctx}, info.Size(), anyway, func(bytes int) { bar.Add(bytes); late.Moves() })
+	source, err := convert.Open(progress.File{File: file, Ctx: ctx, Moves: late.Moves}, info.Size(), anyway, func(bytes int) { bar.Add(bytes) })
 	if err != nil {
 		return nil, explain(in, err)
 	}
@@ -57,19 +58,6 @@ func openIntact(ctx context.Context, run *program.Run, late program.Late, in inp
 		return nil, explain(in, source.Unverified)
 	}
 	return source, err
-}
-
-// interruptible is a file whose reads fail once a context has ended.
-type interruptible struct {
-	*os.File
-	ctx context.Context
-}
-
-func (f interruptible) ReadAt(p []byte, offset int64) (int, error) {
-	if err := f.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return f.File.ReadAt(p, offset)
 }
 
 // explainFolder says what to do with a folder in place of a snapshot file.

@@ -20,10 +20,7 @@ func (f *restoreFlags) findChain(fetch *fetcher, name string) (*chainSource, err
 	if err != nil {
 		return nil, err
 	}
-	parent, named, err := location.SplitChain(name)
-	if err != nil {
-		return nil, err
-	}
+	parent, named := location.SplitChain(name)
 	repo, err := fetch.Repository(parent)
 	if err != nil {
 		return nil, err

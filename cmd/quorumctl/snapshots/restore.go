@@ -174,7 +174,6 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 		Revisions: convert.Revisions{Bump: int64(f.bump), Exact: f.exact}, WithoutAuth: f.withoutAuth,
 	}
 	if chain != nil {
-		defer chain.close()
 		opened, options.Later, options.Auth = chain.base, chain.later, chain.auth
 		options.Revisions.Issued = chain.issued(fetch.context())
 	} else if opened, err = fetch.snapshot(file); err != nil {

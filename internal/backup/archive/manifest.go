@@ -43,9 +43,9 @@ type Manifest struct {
 	Bytes       int64  `json:"bytes"` // of the snapshot and the segments
 
 	// These repeat what the journal says, for a reader without the key.
-	Started time.Time `json:"started"`          // see [chain.Journal.Started]
-	Gaps    []Gap     `json:"gaps,omitempty"`   // the newest maxGaps
-	Lockout time.Time `json:"lockout,omitzero"` // see [chain.Journal.Lockout]
+	Started time.Time   `json:"started"`          // see [chain.Journal.Started]
+	Gaps    []chain.Gap `json:"gaps,omitempty"`   // the newest maxGaps
+	Lockout time.Time   `json:"lockout,omitzero"` // see [chain.Journal.Lockout]
 
 	// These let another run continue the chain after LastSegment. Version 1 has only Stopped.
 	Tail      Fingerprint `json:"tail"`              // of the newest revision
@@ -60,14 +60,6 @@ type Base struct {
 	Revision int64  `json:"revision"`
 	Size     int64  `json:"size"`   // of the stored bytes
 	SHA256   string `json:"sha256"` // of the stored bytes
-}
-
-// Gap is a [chain.Gap].
-type Gap struct {
-	From  time.Time `json:"from"`
-	To    time.Time `json:"to"`
-	First int64     `json:"first_revision"`
-	Last  int64     `json:"last_revision"`
 }
 
 // Encrypted reports whether the snapshot and the segments are encrypted.

@@ -2,10 +2,10 @@ package archive
 
 import (
 	"cmp"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"math/rand/v2"
 	"path"
 	"regexp"
 	"slices"
@@ -25,10 +25,8 @@ var (
 
 // NewChain returns a chain with a name that no other process uses.
 func NewChain(began time.Time, cluster uint64) chain.Chain {
-	var suffix [4]byte
-	rand.Read(suffix[:])
 	c := chain.New(began, cluster)
-	c.Name += "-" + hex.EncodeToString(suffix[:])
+	c.Name += fmt.Sprintf("-%08x", rand.Uint32())
 	return c
 }
 

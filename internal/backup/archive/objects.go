@@ -4,10 +4,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"io"
 	"path"
 	"path/filepath"
 
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
+	"github.com/quorumkv/quorumkv/internal/backup/progress"
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
@@ -26,7 +28,7 @@ func (l objects) putBase(ctx context.Context, stream snapfile.Stream, o snapfile
 	file = l.tempFile(chain.BaseName)
 	saved, err := snapfile.Upload(ctx, func() (snapfile.Stream, error) { return stream, nil }, file, snapfile.Object{
 		Store: l.Store, Name: baseName(l.chain, l.encrypted()), Recipients: l.Recipients,
-		Sent: func(stored []byte) { hash.Write(stored); b.Size += int64(len(stored)) },
+		Copy: io.MultiWriter(hash, progress.Writer(func(bytes int) { b.Size += int64(bytes) })),
 	}, o)
 	b.Revision, b.SHA256 = saved.Revision, hex.EncodeToString(hash.Sum(nil))
 	return file, b, err

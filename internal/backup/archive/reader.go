@@ -32,7 +32,27 @@ type Reader struct {
 	Manifest   *Manifest
 	Identities encryption.Identities // only needed to extract an encrypted chain
 	// Progress is called with the number of stored bytes that were read. It may be called concurrently.
-	Progress func(bytes int)
+	Progress progress.Writer
+}
+
+// Open writes the clear text of the snapshot to the file base, and returns the stream of the segments, which are downloaded, verified and
+// decrypted as they are read, until ctx ends. The error matches [chain.ErrDamaged] if the snapshot is missing or changed.
+func (r Reader) Open(ctx context.Context, base string) (*chain.Stream, error) {
+	if err := r.Identities.Match(r.Manifest.Recipients); err != nil {
+		return nil, err
+	}
+	if err := r.readBase(ctx, func(stored io.Reader) error { return r.Identities.Extract(base, stored, r.Manifest.Encrypted()) }); err != nil {
+		return nil, err
+	}
+	next := r.segments(ctx)
+	return r.Chain.NewStream(r.Manifest.Check(), func() (segment chain.Segment, err error) {
+		id, stored, err := next()
+		if err != nil {
+			return segment, err
+		}
+		segment, err = decodeSegment(stored, r.Manifest.Encrypted(), r.Identities)
+		return segment, asDamage(err, id.name)
+	}), nil
 }
 
 // Result says how much of a chain is intact.
@@ -84,7 +104,7 @@ func (r Reader) readBase(ctx context.Context, consume func(io.Reader) error) err
 		return changed(object)
 	}
 	hash := sha256.New()
-	stored := io.TeeReader(progress.Reader(ctx, content, r.Progress), hash)
+	stored := io.TeeReader(content, io.MultiWriter(hash, r.Progress))
 	if err := consume(stored); err != nil {
 		return asDamage(err, object)
 	}
@@ -138,7 +158,7 @@ func (r Reader) download(ctx context.Context, object string) <-chan download {
 		content, _, err := r.open(ctx, object)
 		var stored []byte
 		if err == nil {
-			stored, err = io.ReadAll(progress.Reader(ctx, content, r.Progress))
+			stored, err = io.ReadAll(io.TeeReader(content, r.Progress))
 			content.Close()
 		}
 		done <- download{stored, err}

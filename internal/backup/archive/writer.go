@@ -162,7 +162,7 @@ func (w *Writer) AddCheck(c chain.Check) (err error) {
 	if w.manifest.Started.IsZero() {
 		w.manifest.Started = inMillis(c.Asked)
 	} else if g, ok := chain.GapBetween(w.check, c); ok && !c.Denied {
-		gaps := append(w.manifest.Gaps, Gap{inMillis(g.From), inMillis(g.To), g.First, g.Last})
+		gaps := append(w.manifest.Gaps, chain.Gap{From: inMillis(g.From), To: inMillis(g.To), First: g.First, Last: g.Last})
 		w.manifest.Gaps = gaps[max(0, len(gaps)-maxGaps):]
 	}
 	w.hasNews = w.hasNews || w.to.Plain || c.Revision != w.check.Revision || c.Auth != w.check.Auth || c.Denied || c.Resumed
@@ -201,7 +201,7 @@ func (w *Writer) Manifest() *Manifest {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	m := w.manifest
-	m.Gaps = slices.DeleteFunc(slices.Clone(m.Gaps), func(g Gap) bool { return g.Last < m.Base.Revision })
+	m.Gaps = slices.DeleteFunc(slices.Clone(m.Gaps), func(g chain.Gap) bool { return g.Last < m.Base.Revision })
 	return &m
 }
 

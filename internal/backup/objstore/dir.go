@@ -1,6 +1,7 @@
 package objstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -141,38 +142,18 @@ type fileUpload struct {
 	dir  directory
 	name string
 	temp *os.File
-	err  error // the first failure, or errFinished
+	err  error // of the first failed Write
 }
 
 func (u *fileUpload) Write(p []byte) (n int, err error) {
-	if u.err == nil {
-		u.err = u.ctx.Err()
-	}
-	if u.err == nil {
+	if u.err = cmp.Or(u.err, u.ctx.Err()); u.err == nil {
 		n, u.err = u.temp.Write(p)
 	}
 	return n, u.err
 }
 
 func (u *fileUpload) Commit() error {
-	if u.err == nil {
-		u.err = u.publish()
-	}
-	if u.err != nil {
-		return u.err
-	}
-	u.err = errFinished
-	return nil
-}
-
-func (u *fileUpload) publish() error {
-	if err := u.temp.Sync(); err != nil {
-		return err
-	}
-	if err := u.temp.Close(); err != nil {
-		return err
-	}
-	if err := u.ctx.Err(); err != nil {
+	if err := cmp.Or(u.err, u.temp.Sync(), u.temp.Close(), u.ctx.Err()); err != nil {
 		return err
 	}
 	if err := os.Rename(u.temp.Name(), u.dir.Path(u.name)); err != nil {
@@ -182,12 +163,8 @@ func (u *fileUpload) publish() error {
 }
 
 func (u *fileUpload) Abort() {
-	if u.err == errFinished {
-		return
-	}
-	u.err = errFinished
 	u.temp.Close()
-	_ = os.Remove(u.temp.Name()) // List shows the file if it remains
+	_ = os.Remove(u.temp.Name()) // Commit may have renamed the file; List shows it if it remains
 	u.dir.removeEmptyDirs(path.Dir(u.name))
 }
 

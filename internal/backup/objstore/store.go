@@ -13,8 +13,8 @@ import (
 type Store interface {
 	// Create starts an upload of about sizeHint bytes. The upload ends with ctx.
 	Create(ctx context.Context, name string, sizeHint int64) (Upload, error)
-	// Open starts a download, and returns the size of the object. The reader returns io.EOF only after that many bytes. The error
-	// for a missing object matches fs.ErrNotExist.
+	// Open starts a download, and returns the size of the object. The reader returns io.EOF only after that many bytes, and fails
+	// once ctx has ended. The error for a missing object matches fs.ErrNotExist.
 	Open(ctx context.Context, name string) (content io.ReadCloser, size int64, err error)
 	// List returns what is directly in dir, which is "" for the top level, ordered by name. A dir without objects is not an error.
 	List(ctx context.Context, dir string) ([]Entry, error)
@@ -40,12 +40,24 @@ type Entry struct {
 	IsDir bool
 }
 
+// Error is a failed S3 operation.
+type Error struct {
+	Op   string // "open", "read", "write", "list" or "delete"
+	URL  string
+	Err  error  // one line that is the same for each attempt: it has no request ID, source port or object name
+	Hint string // what the user can do, or ""
+}
+
+func (e *Error) Error() string { return e.Op + " " + e.URL + ": " + e.Err.Error() }
+func (e *Error) Unwrap() error { return e.Err }
+
 // Causes of an [Error].
 var (
 	ErrUnreachable = errors.New("the S3 endpoint is unreachable")
 	ErrDenied      = errors.New("access denied")
 	ErrCredentials = errors.New("no valid S3 credentials")
 	ErrNoBucket    = errors.New("the bucket does not exist")
+	ErrArchived    = errors.New("the object is archived") // in a storage class, such as Glacier, from which it cannot be read directly
 )
 
 // Put stores a small object.

@@ -1,29 +1,32 @@
-// Package progress makes long reads observable and interruptible.
+// Package progress makes long transfers observable and interruptible.
 package progress
 
 import (
 	"context"
-	"io"
+	"os"
 )
 
-// Reader returns a reader that calls report, unless that is nil, with the size of each read from r. It fails once ctx has ended.
-func Reader(ctx context.Context, r io.Reader, report func(bytes int)) io.Reader {
-	return reader{ctx, r, report}
+// Writer discards data, and is called with the size of each write unless it is nil.
+type Writer func(bytes int)
+
+func (report Writer) Write(p []byte) (int, error) {
+	if report != nil {
+		report(len(p))
+	}
+	return len(p), nil
 }
 
-type reader struct {
-	ctx    context.Context
-	from   io.Reader
-	report func(int)
+// File is a file whose ReadAt calls Moves, and fails once Ctx has ended.
+type File struct {
+	*os.File
+	Ctx   context.Context
+	Moves func()
 }
 
-func (r reader) Read(p []byte) (int, error) {
-	if err := r.ctx.Err(); err != nil {
+func (f File) ReadAt(p []byte, offset int64) (int, error) {
+	if err := f.Ctx.Err(); err != nil {
 		return 0, err
 	}
-	n, err := r.from.Read(p)
-	if r.report != nil {
-		r.report(n)
-	}
-	return n, err
+	f.Moves()
+	return f.File.ReadAt(p, offset)
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"go.etcd.io/etcd/api/v3/authpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumkv/quorumkv/internal/dev/fakesnapshot"
@@ -66,15 +65,11 @@ func (c *Cluster) Snapshots() int {
 }
 
 func (c *Connection) AuthVersion(ctx context.Context) (v chain.AuthVersion, err error) {
-	err = c.locked(ctx, func() error {
-		switch {
-		case c.auth.statusDenied:
-			return rpctypes.ErrPermissionDenied
-		case !c.auth.noStatus:
-			v = c.auth.version
-		}
-		return nil
-	})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err = c.failure(ctx, c.auth.statusDenied); err == nil && !c.auth.noStatus {
+		v = c.auth.version
+	}
 	return v, err
 }
 

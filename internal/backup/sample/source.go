@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"sync"
-	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -23,7 +22,6 @@ var ErrCut = errors.New("connection lost")
 
 // Cluster is a source of backups in memory, with all of its history.
 type Cluster struct {
-	T  *testing.T
 	ID uint64
 
 	mu        sync.Mutex
@@ -39,8 +37,8 @@ type Cluster struct {
 }
 
 // NewCluster returns an empty cluster.
-func NewCluster(t *testing.T, id uint64) *Cluster {
-	return &Cluster{T: t, ID: id, leases: map[int64]int64{}, changed: make(chan struct{}), cutAfter: -1, auth: newAuth()}
+func NewCluster(id uint64) *Cluster {
+	return &Cluster{ID: id, leases: map[int64]int64{}, changed: make(chan struct{}), cutAfter: -1, auth: newAuth()}
 }
 
 // change runs f under the lock, and wakes all that wait.
@@ -135,52 +133,53 @@ type Connection struct {
 	cuts int
 }
 
-// locked runs f under the lock if the connection lives.
-func (c *Connection) locked(ctx context.Context, f func() error) error {
-	if ctx.Err() != nil {
+// failure returns why a call fails: the context has ended, the connection is cut, or denied is set. The caller holds the lock.
+func (c *Connection) failure(ctx context.Context, denied bool) error {
+	switch {
+	case ctx.Err() != nil:
 		return ctx.Err()
+	case c.Cluster.cuts != c.cuts:
+		return ErrCut
+	case denied:
+		return rpctypes.ErrPermissionDenied
 	}
+	return nil
+}
+
+func (c *Connection) Newest(ctx context.Context) (source.Position, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.Cluster.cuts != c.cuts {
-		return ErrCut
+	if err := c.failure(ctx, c.auth.denied); err != nil {
+		return source.Position{}, err
 	}
-	return f()
+	return source.Position{ClusterID: c.ID, Revision: c.revision()}, nil
 }
 
-func (c *Connection) Newest(ctx context.Context) (at source.Position, err error) {
-	err = c.locked(ctx, func() error {
-		if c.auth.denied {
-			return rpctypes.ErrPermissionDenied
-		}
-		at = source.Position{ClusterID: c.ID, Revision: c.revision()}
-		return nil
-	})
-	return at, err
+func (c *Connection) LeaseTTL(ctx context.Context, id int64) (int64, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.leases[id], c.failure(ctx, false)
 }
 
-func (c *Connection) LeaseTTL(ctx context.Context, id int64) (ttl int64, err error) {
-	err = c.locked(ctx, func() error {
-		ttl = c.leases[id]
-		return nil
-	})
-	return ttl, err
+// peek returns a revision if it exists, and a channel that the next change closes.
+func (c *Connection) peek(ctx context.Context, number int64) (r source.Revision, changed <-chan struct{}, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch err = c.failure(ctx, false); {
+	case err != nil:
+	case number < c.compacted:
+		err = source.ErrCompacted
+	case number <= c.revision():
+		r = c.history[number-2]
+	}
+	return r, c.changed, err
 }
 
 func (c *Connection) Follow(ctx context.Context, from int64, _ bool) (source.Next, error) {
-	next := func() (r source.Revision, err error) {
+	_, _, err := c.peek(ctx, from)
+	return func() (source.Revision, error) {
 		for {
-			var changed chan struct{}
-			err = c.locked(ctx, func() error {
-				switch {
-				case from < c.compacted:
-					return source.ErrCompacted
-				case from <= c.revision():
-					r = c.history[from-2]
-				}
-				changed = c.changed
-				return nil
-			})
+			r, changed, err := c.peek(ctx, from)
 			if err != nil || r.Number != 0 {
 				from++
 				return r, err
@@ -188,47 +187,34 @@ func (c *Connection) Follow(ctx context.Context, from int64, _ bool) (source.Nex
 			select {
 			case <-changed:
 			case <-ctx.Done():
-				return r, ctx.Err()
 			}
 		}
-	}
-	return next, c.locked(ctx, func() error {
-		if from < c.compacted {
-			return source.ErrCompacted
-		}
-		return nil
-	})
+	}, err
 }
 
 // Snapshot has the whole history: nothing is removed by a compaction.
 func (c *Connection) Snapshot(ctx context.Context) (snapfile.Stream, error) {
-	var content fakesnapshot.Content
-	s := &stream{ctx: ctx, from: c, left: -1}
-	err := c.locked(ctx, func() error {
-		if c.auth.denied || c.auth.noSnapshots {
-			return rpctypes.ErrPermissionDenied
-		}
-		c.auth.snapshots++
-		var events []*mvccpb.Event
-		for _, r := range c.history {
-			events = append(events, r.Events...)
-		}
-		content = fakesnapshot.New(events...)
-		c.auth.addTo(content)
-		if c.rotten {
-			content.Rot()
-		}
-		s.left, c.cutAfter, c.rotten = c.cutAfter, -1, false
-		return nil
-	})
-	if err != nil {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err := c.failure(ctx, c.auth.denied || c.auth.noSnapshots); err != nil {
 		return nil, err
+	}
+	var events []*mvccpb.Event
+	for _, r := range c.history {
+		events = append(events, r.Events...)
+	}
+	content := fakesnapshot.New(events...)
+	c.auth.addTo(content)
+	if c.rotten {
+		content.Rot()
 	}
 	file, err := content.Encode()
 	if err != nil {
 		return nil, err
 	}
-	s.messages = fakesnapshot.Messages(file)
+	s := &stream{ctx: ctx, from: c, messages: fakesnapshot.Messages(file), left: c.cutAfter}
+	c.cutAfter, c.rotten = -1, false
+	c.auth.snapshots++
 	return s, nil
 }
 
@@ -240,16 +226,16 @@ type stream struct {
 }
 
 func (s *stream) Recv() (m *pb.SnapshotResponse, err error) {
-	err = s.from.locked(s.ctx, func() error {
-		if s.left == 0 {
-			return ErrCut
-		}
-		s.left--
-		if len(s.messages) == 0 {
-			return io.EOF
-		}
-		m, s.messages = s.messages[0], s.messages[1:]
-		return nil
-	})
+	s.from.mu.Lock()
+	defer s.from.mu.Unlock()
+	switch err = s.from.failure(s.ctx, false); {
+	case err != nil:
+	case s.left == 0:
+		err = ErrCut
+	case len(s.messages) == 0:
+		err = io.EOF
+	default:
+		m, s.messages, s.left = s.messages[0], s.messages[1:], s.left-1
+	}
 	return m, err
 }

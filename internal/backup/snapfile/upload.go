@@ -1,6 +1,7 @@
 package snapfile
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"os"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/backup/encryption"
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
+	"github.com/quorumkv/quorumkv/internal/backup/progress"
 )
 
 // Object is where Upload stores a snapshot.
@@ -16,7 +18,7 @@ type Object struct {
 	Store      objstore.Store
 	Name       string
 	Recipients encryption.Recipients
-	Sent       func(stored []byte) // called with each part of the stored bytes; may be nil
+	Copy       io.Writer // also gets the stored bytes; may be nil
 }
 
 // Upload receives a snapshot into a new temporary file, which the caller deletes, and stores it as an object. The upload reads the file
@@ -25,13 +27,8 @@ type Object struct {
 // with ctx.
 func Upload(ctx context.Context, begin func() (Stream, error), tempFile string, to Object, o Options) (saved Summary, err error) {
 	o = o.withDefaults()
-	progress, sent := o.Received, to.Sent
+	to.Copy = io.MultiWriter(cmp.Or(to.Copy, io.Discard), progress.Writer(o.Received))
 	o.Received = func(int) {}
-	to.Sent = func(stored []byte) {
-		if progress(len(stored)); sent != nil {
-			sent(stored)
-		}
-	}
 	file, err := os.OpenFile(tempFile, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return saved, err
@@ -63,7 +60,7 @@ func (to Object) send(ctx context.Context, from *spool, accepted <-chan struct{}
 		return err
 	}
 	defer upload.Abort()
-	encrypter, err := to.Recipients.Encrypt(reportingWriter{upload, to.Sent})
+	encrypter, err := to.Recipients.Encrypt(io.MultiWriter(upload, to.Copy))
 	if err != nil {
 		return err
 	}
@@ -79,15 +76,4 @@ func (to Object) send(ctx context.Context, from *spool, accepted <-chan struct{}
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-type reportingWriter struct {
-	to     io.Writer
-	report func([]byte)
-}
-
-func (w reportingWriter) Write(p []byte) (int, error) {
-	n, err := w.to.Write(p)
-	w.report(p[:n])
-	return n, err
 }

@@ -11,16 +11,16 @@ import (
 )
 
 // SplitChain returns the repository and the chain if name is the directory of one chain, and otherwise name and nil.
-func SplitChain(name string) (repository string, named *chain.Chain, err error) {
+func SplitChain(name string) (repository string, named *chain.Chain) {
 	if objstore.IsURL(name) {
 		url := strings.TrimRight(name, "/")
 		slash := strings.LastIndex(url, "/")
 		if c, ok := archive.ParseChain(url[slash+1:]); ok && HasKey(url) {
-			return url[:slash], &c, nil
+			return url[:slash], &c
 		}
-		return name, nil, nil
+		return name, nil
 	}
-	full, err := filepath.Abs(name)
+	full, _ := filepath.Abs(name) // without a working directory, reading name fails too
 	c, ok := archive.ParseChain(filepath.Base(full))
 	required := full
 	if !ok {
@@ -28,7 +28,7 @@ func SplitChain(name string) (repository string, named *chain.Chain, err error) 
 		required = filepath.Join(full, chain.BaseName)
 	}
 	if _, missing := os.Lstat(required); ok && missing == nil {
-		return filepath.Dir(full), &c, err
+		return filepath.Dir(full), &c
 	}
-	return name, nil, err
+	return name, nil
 }

@@ -37,15 +37,3 @@ func Explain(name string, err error, code int) *exit.Error {
 	}
 	return nil
 }
-
-// Line returns the one-line form of an error of a bucket, and "" for any other error.
-func Line(err error) string {
-	s3, ok := errors.AsType[*objstore.Error](err)
-	switch {
-	case !ok:
-		return ""
-	case s3.Hint == "":
-		return s3.Error()
-	}
-	return s3.Error() + "; " + s3.Hint
-}
