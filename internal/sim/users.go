@@ -218,7 +218,7 @@ func (a *administrator) tidy() {
 	waits := false
 	a.w.within(fullLimit, func() bool {
 		if a.w.everyNode(func(n *node) bool { return !n.view.Auth.Enabled }) {
-			return true
+			return !waits // a request that is still in flight would hold up the logins of a later trial
 		}
 		if n := a.anyone(); !waits && n != nil {
 			waits = true
