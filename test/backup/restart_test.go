@@ -67,7 +67,10 @@ func TestHistoryKeyFile(t *testing.T) {
 	h := newHost(t, nil).near(c).with("QUORUMCTL_RECIPIENT=" + recipient)
 	short := filepath.Join(t.TempDir(), "short")
 	must(t, os.WriteFile(short, []byte("secret\n"), 0o600))
-	for file, want := range map[string]string{filepath.Join(folder, "key"): "inside the backup directory", short: "fewer than 16"} {
+	for file, want := range map[string]string{
+		filepath.Join(folder, "key"): "inside the backup directory", short: "fewer than 16",
+		filepath.Join(t.TempDir(), "AGE-SECRET-KEY-1QQQQ"): "a secret key in place of a file name",
+	} {
 		expectText(t, h.run(128, "backup", "run", "--to", folder, "--history-key-file", file).Stderr, want)
 	}
 	expectText(t, h.with("XDG_STATE_HOME="+short).catchUp(folder), "Warning: no history key: .* --history-key-file")

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/internal/cli/redact"
 	"github.com/quorumkv/quorumkv/internal/sys/atomicfile"
 )
 
@@ -22,6 +23,9 @@ const minHistoryKey = 16
 // historyKey returns the content of the named file, or else of the TLS key, or else of a file in the home directory. Containers and
 // hardened services have no home directory, and their TLS key already gives access to all data.
 func historyKey(run *program.Run, named, tlsKey string, c backup.Config) ([]byte, error) {
+	if redact.String(named) != named { // it would become the name of a new file
+		return nil, exit.Errorf(exit.BadArgs, "--history-key-file has a secret key in place of a file name")
+	}
 	home := run.Getenv("HOME")
 	if u, err := user.Current(); err == nil {
 		home = cmp.Or(home, u.HomeDir)
