@@ -20,7 +20,7 @@ func (n *Node) newLessor() *leases.Lessor {
 		Clock: n.env.Clock, Self: n.self, Tick: n.cfg.Tick, Election: n.cfg.electionTimeout(), Patience: n.cfg.requestTimeout(),
 		Contact:  lessorHost{n},
 		MaxCalls: n.cfg.MaxLeaseCalls, Overloaded: ErrTooManyRequests, Logger: n.logger,
-		State: lessorState{committedLog{&n.replica}, &n.appends},
+		State: lessorState{committedLog{&n.replica}, &n.appends}, Checkpoints: n.cfg.LeaseCheckpoints,
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -149,10 +150,19 @@ func TestCheckReplayBesideEtcd(t *testing.T) {
 	checkRefusal(t, check(), etcddir.ErrReplay, "entry 5 is a write without permission")
 }
 
-func TestLeaseCheckpointsAreCounted(t *testing.T) {
+func TestLeaseCheckpoints(t *testing.T) {
+	const stored, renewed, updated, regranted = 1, 2, 3, 4
 	f := newFake(t)
-	f.db.Lease(5, 3600)
-	if got := open(t, f.files()).Summary().LeaseCheckpoints; got != 1 {
-		t.Errorf("got %d", got)
+	for id := range int64(regranted) {
+		f.db.Lease(id+1, 3600) // with a checkpoint of 1,800 s
+	}
+	f.request(&pb.InternalRaftRequest{LeaseCheckpoint: &pb.LeaseCheckpointRequest{
+		Checkpoints: []*pb.LeaseCheckpoint{{ID: renewed}, {ID: updated, Remaining_TTL: 1500}},
+	}})
+	f.request(&pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: regranted}})
+	f.request(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: regranted, TTL: 3600}})
+	got, err := open(t, f.files()).LeaseCheckpoints()
+	if want := map[int64]int64{stored: 1800, updated: 1500}; err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %v and %v, want %v", got, err, want)
 	}
 }

@@ -40,8 +40,8 @@ type database struct {
 	authEnabled                    bool
 	authRevision                   uint64
 	users, roles                   records
-	// checkpoints is the number of leases with a stored remaining TTL.
-	checkpoints int
+	// checkpoints has the remaining TTL of each lease for which etcd has stored one.
+	checkpoints map[int64]int64
 	rowBytes    int64
 	keys        *keyHasher // while the file is read
 	content     *Content
@@ -71,6 +71,7 @@ func openDatabase(dir env.FS, live bool) (*database, error) {
 	db := &database{
 		file: file, path: dir.MapPath(databaseName), size: size,
 		members: map[uint64]apply.Member{}, removed: map[uint64]bool{}, alarms: map[pb.AlarmType]bool{}, keys: newKeyHasher(),
+		checkpoints: map[int64]int64{},
 	}
 	// bbolt reuses the pages of a state only after it has committed the next one, which changes a meta page.
 	before := db.metaPages()
@@ -138,8 +139,8 @@ func (db *database) takeRow(bucket string, key, value []byte) bool {
 		db.keys.add(key, value)
 	case string(backend.Lease):
 		eachField(value, func(number protowire.Number, remainingTTL uint64, _ []byte) {
-			if number == 3 && remainingTTL > 0 {
-				db.checkpoints++
+			if number == 3 && remainingTTL > 0 && len(key) == 8 {
+				db.checkpoints[int64(binary.BigEndian.Uint64(key))] = int64(remainingTTL)
 			}
 		})
 	case string(backend.Meta):

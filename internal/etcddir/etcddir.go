@@ -52,8 +52,6 @@ type Summary struct {
 	Content *Content
 	// NoSpace is set if the cluster has a NOSPACE alarm.
 	NoSpace bool
-	// LeaseCheckpoints is the number of leases whose remaining TTL etcd has stored. It is 0 if etcd is running.
-	LeaseCheckpoints int
 }
 
 // Dir is an open data directory of etcd. It is not safe for concurrent use.
@@ -86,7 +84,7 @@ func (d *Dir) open(f Files) (err error) {
 	if err != nil {
 		return err
 	}
-	d.summary = Summary{Content: d.db.content, NoSpace: d.db.alarms[pb.AlarmType_NOSPACE], LeaseCheckpoints: d.db.checkpoints}
+	d.summary = Summary{Content: d.db.content, NoSpace: d.db.alarms[pb.AlarmType_NOSPACE]}
 	if f.WAL == nil {
 		return d.db.check(true)
 	}

@@ -41,6 +41,8 @@ type source interface {
 	convert(to env.FS) error
 	// describe returns the Content and Bytes of the member's Status.
 	describe() (*etcddir.Content, int64)
+	// leaseCheckpoints returns the LeaseCheckpoints of the member's Decision.
+	leaseCheckpoints() (map[int64]int64, error)
 	// checkSpace fails unless the member has the space for a state of that size.
 	checkSpace(bytes int64) error
 }
@@ -244,7 +246,12 @@ func (a *attempt) convert() error {
 }
 
 // lead switches the winner.
-func (a *attempt) lead(d Decision) error {
+func (a *attempt) lead(d Decision) (err error) {
+	if !d.Forced { // a forced member may lack the entries of renewals
+		if d.LeaseCheckpoints, err = a.source.leaseCheckpoints(); err != nil {
+			return err
+		}
+	}
 	base, err := a.claim(a.work, d.cluster())
 	if err != nil {
 		return err

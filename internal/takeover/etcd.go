@@ -154,10 +154,6 @@ func dataWarnings(s etcddir.Summary) (warnings []string) {
 		warnings = append(warnings, "etcd has a NOSPACE alarm. The takeover is refused if etcd's WAL ends with a write that etcd may have "+
 			"rejected. Free space in etcd, and run `etcdctl alarm disarm`")
 	}
-	if s.LeaseCheckpoints > 0 {
-		warnings = append(warnings, fmt.Sprintf("etcd has stored the remaining TTL of %d leases, but they restart with their full TTL",
-			s.LeaseCheckpoints))
-	}
 	return warnings
 }
 
@@ -211,6 +207,8 @@ func (s etcdSource) has(p Position, sum uint32) bool { return s.dir.Has(etcddir.
 func (s etcdSource) describe() (*etcddir.Content, int64) {
 	return s.dir.Summary().Content, s.dir.Bytes()
 }
+
+func (s etcdSource) leaseCheckpoints() (map[int64]int64, error) { return s.dir.LeaseCheckpoints() }
 
 func (s etcdSource) checkSpace(bytes int64) error { return s.p.checkSpace(bytes) }
 

@@ -182,6 +182,8 @@ func (s modelSource) has(p Position, sum uint32) bool {
 }
 
 // describe models a database that ends at the commit index, which differs between members. Each entry has added a revision.
+func (s modelSource) leaseCheckpoints() (map[int64]int64, error) { return nil, nil }
+
 func (s modelSource) describe() (*etcddir.Content, int64) {
 	c := &etcddir.Content{Index: uint64(s.log.Commit), Revision: int64(s.log.Commit), Hashes: map[int64]uint64{}}
 	for index := 1; index <= s.log.Commit; index++ {

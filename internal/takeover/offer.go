@@ -84,6 +84,8 @@ type Decision struct {
 	// Base is the entry after which the new log begins, and Level is the cluster version of the state.
 	Base  Position `json:"base"`
 	Level int      `json:"level"`
+	// LeaseCheckpoints has the seconds that remained of leases in etcd, by ID. Earlier releases ignore it.
+	LeaseCheckpoints map[int64]int64 `json:"leaseCheckpoints,omitempty"`
 }
 
 // newDecision derives the cluster ID from the offers, so that the peer handshake separates the members of different decisions.

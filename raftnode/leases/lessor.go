@@ -65,6 +65,9 @@ type Config struct {
 	Logger     hclog.Logger
 	// State lets a leader confirm renewals during a slow apply. If it is nil, they wait for the apply.
 	State State
+	// Checkpoints has the seconds that remain of some leases in the first state that this member opens. It must be empty if the member has
+	// run before, because the member may then have confirmed a renewal.
+	Checkpoints map[int64]int64
 }
 
 const (

@@ -62,6 +62,12 @@ func (l *Lessor) AdoptTable(t *Table) {
 		}
 	}
 	l.restartAll()
+	for _, id := range slices.Sorted(maps.Keys(l.cfg.Checkpoints)) {
+		if e, ok := l.get(id); ok {
+			e.deadline = min(e.deadline, later(l.Now(), time.Duration(min(l.cfg.Checkpoints[id], lease.MaxTTL))*time.Second))
+		}
+	}
+	l.cfg.Checkpoints = nil
 }
 
 func (l *Lessor) restartAll() {

@@ -141,3 +141,19 @@ func TestExpiryOutlastsANewTable(t *testing.T) {
 		t.Errorf("response %d, although the revocation is in the log", value)
 	}
 }
+
+func TestCheckpointsApplyOnce(t *testing.T) {
+	m := newCluster().members[2]
+	remaining := func(id int64) time.Duration {
+		e, _ := m.get(id)
+		return e.deadline - m.Lessor.Now()
+	}
+	m.cfg.Checkpoints = map[int64]int64{1: 1, 2: math.MaxInt64, 99: 1}
+	m.Adopt(leaseList(3))
+	if remaining(1) != time.Second || remaining(2) != ttl*time.Second || remaining(3) != ttl*time.Second {
+		t.Errorf("the leases have %v, %v and %v left", remaining(1), remaining(2), remaining(3))
+	}
+	if m.Adopt(leaseList(3)); remaining(1) != ttl*time.Second { // the member may have confirmed a renewal meanwhile
+		t.Errorf("after a snapshot, the lease has %v left", remaining(1))
+	}
+}

@@ -4,8 +4,14 @@ import "github.com/quorumkv/quorumkv/internal/dev/mutant"
 
 var everyDecision = &mutant.Test{Package: "server/internal/bootstrap", Run: "^TestEveryDecision$"}
 
-// startBugs break the decision about how a member starts, which has an exhaustive test of its own.
+// startBugs break the start of a member, which the simulator does not run.
 var startBugs = []Bug{
+	{
+		Name:  "start-applies-checkpoints-again",
+		What:  "etcd's lease checkpoints are applied to a later snapshot too, and shorten leases that have been renewed.",
+		Edits: []mutant.Edit{{File: "raftnode/leases/table.go", Old: "\tl.cfg.Checkpoints = nil\n", New: ""}},
+		Test:  &mutant.Test{Package: "raftnode/leases", Run: "^TestCheckpointsApplyOnce$"},
+	},
 	{
 		Name:  "start-bootstraps-above-data",
 		What:  "With --initial-cluster-state auto, a member bootstraps an empty cluster above a directory that has its data.",

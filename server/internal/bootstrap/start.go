@@ -38,6 +38,8 @@ type Member struct {
 	Fence takeover.Fence
 	// Joins is set if the directory is empty and the cluster already runs.
 	Joins bool
+	// LeaseCheckpoints are set in the first run after a takeover. Later runs may have confirmed renewals.
+	LeaseCheckpoints map[int64]int64
 
 	restored bool // this is the first run of a single-member cluster that quorumctl made
 	config   Config
@@ -134,6 +136,9 @@ func (s *starter) open(ctx context.Context, action Action, p *prober) (_ *Member
 	case Restart:
 		o := p.dir.Owner
 		m.Identity, m.Fence, m.restored = o.Identity, p.Fence.Fence, o.NeverRan && len(o.Members) == 1
+		if o.NeverRan && m.Dir.Decision != nil {
+			m.LeaseCheckpoints = m.Dir.Decision.LeaseCheckpoints
+		}
 	case Join, BootstrapOrJoin:
 		if action == BootstrapOrJoin {
 			s.lobby.agreeToBootstrap(m.Cluster)
