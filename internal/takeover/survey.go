@@ -115,7 +115,7 @@ func checkCallers(how method, former fencefile.Former, callers []transport.Calle
 	return nil
 }
 
-// newerSurvivor describes the member that has committed the most entries beyond this member's log. It returns "" if there is none.
+// newerSurvivor describes the member that has committed the most entries beyond this member's log. It returns "" if no member has.
 func newerSurvivor(former fencefile.Former, accounts []*peerpb.Account) string {
 	best, commit := apply.Member{}, former.LastIndex
 	for _, a := range accounts {
