@@ -16,12 +16,14 @@ import (
 type lessorHost struct{ n *Node }
 
 func (n *Node) newLessor() *leases.Lessor {
-	return leases.New(lessorHost{n}, leases.Config{
+	l := leases.New(lessorHost{n}, leases.Config{
 		Clock: n.env.Clock, Self: n.self, Tick: n.cfg.Tick, Election: n.cfg.electionTimeout(), Patience: n.cfg.requestTimeout(),
 		Contact:  lessorHost{n},
 		MaxCalls: n.cfg.MaxLeaseCalls, Overloaded: ErrTooManyRequests, Logger: n.logger,
-		State: lessorState{committedLog{&n.replica}, &n.appends}, Checkpoints: n.cfg.LeaseCheckpoints,
+		State: lessorState{committedLog{&n.replica}, &n.appends},
 	})
+	l.UseCheckpoints(n.cfg.LeaseCheckpoints)
+	return l
 }
 
 func (h lessorHost) Standing() leases.Standing {

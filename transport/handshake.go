@@ -177,7 +177,7 @@ func (t *Transport) accept(in grpc.ServerStream) (hello, error) {
 	h, err := parseHello(md)
 	if err == nil && (slices.Contains(t.cfg.Supersedes, h.cluster) || h.cluster == t.cfg.FormerClusterID) {
 		in.SetTrailer(metadata.Pairs(keyRefusal, refusedSuperseded))
-		return h, verdict(ErrSuperseded)
+		return h, verdict(superseded{})
 	}
 	if err == nil {
 		h.caller = callerOf(h, md)
@@ -212,7 +212,7 @@ func refusalOf(err error, trailer metadata.MD) error {
 	case refusedRemoved:
 		return peerpb.Removed(reasonOf(err))
 	case refusedSuperseded:
-		return ErrSuperseded
+		return superseded{}
 	}
 	return peerpb.Refusal(reasonOf(err))
 }

@@ -65,9 +65,6 @@ type Config struct {
 	Logger     hclog.Logger
 	// State lets a leader confirm renewals during a slow apply. If it is nil, they wait for the apply.
 	State State
-	// Checkpoints has the seconds that remain of some leases in the first state that this member opens. It must be empty if the member has
-	// run before, because the member may then have confirmed a renewal.
-	Checkpoints map[int64]int64
 }
 
 const (
@@ -98,6 +95,8 @@ type Lessor struct {
 	// table is read through get and page, which apply restart.
 	table   btree.Map[int64, *leased]
 	restart restart
+	// checkpoints are those of UseCheckpoints, until a table is adopted.
+	checkpoints map[int64]int64
 	// assumed are the ids of those whose deadline may be too late; see leased.
 	assumed btree.Set[int64]
 	// late is an index: entries up to it were committed before this member had them, or were in its log at boot. What they

@@ -43,6 +43,10 @@ type restart struct {
 	next     int64
 }
 
+// UseCheckpoints sets the seconds that remain of some leases in the first state that this member opens. It must not be called if the member
+// has run before, because the member may then have confirmed a renewal.
+func (l *Lessor) UseCheckpoints(remaining map[int64]int64) { l.checkpoints = remaining }
+
 // Adopt is AdoptTable for a list of leases.
 func (l *Lessor) Adopt(list []lease.Lease) { l.AdoptTable(NewTable(list)) }
 
@@ -62,12 +66,12 @@ func (l *Lessor) AdoptTable(t *Table) {
 		}
 	}
 	l.restartAll()
-	for _, id := range slices.Sorted(maps.Keys(l.cfg.Checkpoints)) {
+	for _, id := range slices.Sorted(maps.Keys(l.checkpoints)) {
 		if e, ok := l.get(id); ok {
-			e.deadline = min(e.deadline, later(l.Now(), time.Duration(min(l.cfg.Checkpoints[id], lease.MaxTTL))*time.Second))
+			e.deadline = min(e.deadline, later(l.Now(), time.Duration(min(l.checkpoints[id], lease.MaxTTL))*time.Second))
 		}
 	}
-	l.cfg.Checkpoints = nil
+	l.checkpoints = nil
 }
 
 func (l *Lessor) restartAll() {

@@ -9,7 +9,7 @@ var startBugs = []Bug{
 	{
 		Name:  "start-applies-checkpoints-again",
 		What:  "etcd's lease checkpoints are applied to a later snapshot too, and shorten leases that have been renewed.",
-		Edits: []mutant.Edit{{File: "raftnode/leases/table.go", Old: "\tl.cfg.Checkpoints = nil\n", New: ""}},
+		Edits: []mutant.Edit{{File: "raftnode/leases/table.go", Old: "\tl.checkpoints = nil\n", New: ""}},
 		Test:  &mutant.Test{Package: "raftnode/leases", Run: "^TestCheckpointsApplyOnce$"},
 	},
 	{
