@@ -190,7 +190,7 @@ envtest: build ## run controller-runtime's envtest with QuorumKV as its etcd (th
 	$(PROGRAMS) kube-apiserver kubectl
 	cd test/kubernetes && QUORUMKV_ENVTEST=1 $(GO) test -count=1 -timeout 60m -v ./envtest
 
-kubeadm: build ## run kubeadm clusters and the Helm chart in systemd containers; needs root, systemd-nspawn and Docker; CASE=new or takeover
+kubeadm: build ## run kubeadm clusters and the Helm chart in systemd containers; needs root, systemd-nspawn and Docker; CASE=new, takeover or workloads
 	test/machines/kubeadm.sh $(CASE)
 
 # Prometheus without its clients of clouds.

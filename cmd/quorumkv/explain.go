@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/quorumkv/quorumkv/internal/cli/redact"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/server"
 )
@@ -105,7 +106,7 @@ func nearest(path string) (string, fs.FileInfo) {
 	}
 }
 
-// oneLine is an error's text without line breaks.
+// oneLine is an error's text without line breaks and without secrets.
 func oneLine(err error) string {
-	return strings.Join(strings.FieldsFunc(err.Error(), func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
+	return strings.Join(strings.FieldsFunc(redact.String(err.Error()), func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/quorumkv/quorumkv/internal/cli/redact"
 	"github.com/quorumkv/quorumkv/internal/cli/settings"
 	"github.com/quorumkv/quorumkv/internal/cli/spelling"
 )
@@ -64,7 +65,7 @@ func setArgs(root *cobra.Command, args []string) {
 func unknownFlags(flags *pflag.FlagSet, args []string) []string {
 	var unknown []string
 	for i := 0; i < len(args) && args[i] != "--"; i++ {
-		name, _, hasValue := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
+		name, _, hasValue := strings.Cut(strings.TrimLeft(redact.String(args[i]), "-"), "=")
 		if !strings.HasPrefix(args[i], "-") || name == "" {
 			continue
 		}

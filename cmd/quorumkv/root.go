@@ -65,6 +65,9 @@ With --dry-run, 0 means that nothing was found that would prevent the start.`,
 		if len(args) == 0 {
 			return nil
 		}
+		if token := cmd.Flags().Lookup(secretFlag); token.Changed && token.Value.String() == "" { // the argument is probably the token
+			return usageError{fmt.Errorf("--%s is empty, and an argument follows: remove the space after =", secretFlag)}
+		}
 		var commands []string
 		for _, c := range cmd.Commands() {
 			commands = append(commands, c.Name())
