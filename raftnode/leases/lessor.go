@@ -95,7 +95,7 @@ type Lessor struct {
 	// table is read through get and page, which apply restart.
 	table   btree.Map[int64, *leased]
 	restart restart
-	// checkpoints are those of UseCheckpoints, until a table is adopted.
+	// checkpoints is set by UseCheckpoints, and cleared when a table is adopted.
 	checkpoints map[int64]int64
 	// assumed are the ids of those whose deadline may be too late; see leased.
 	assumed btree.Set[int64]
