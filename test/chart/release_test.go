@@ -164,7 +164,7 @@ func TestUpgradeKeepsQuorum(t *testing.T) {
 		{replicas: 5, ready: 4, recent: 2, refused: true},
 		{replicas: 1, ready: 1},
 		{replicas: 1, ready: 1, recent: 1}, // every upgrade interrupts a single member
-		{replicas: 0, ready: 0}, // scaled down for a restore
+		{replicas: 0, ready: 0},            // scaled down for a restore
 	} {
 		_, err := renderFor(fakeCluster{&appsv1.StatefulSet{
 			ObjectMeta: metav1.ObjectMeta{Name: release, Namespace: "default"},
