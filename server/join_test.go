@@ -3,12 +3,14 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +21,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/joining"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -26,17 +29,26 @@ import (
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
+var portsTried atomic.Int64
+
+// unusedAddress returns a port below the ephemeral range, which an outgoing connection cannot take before the member listens there.
+func unusedAddress(t *testing.T) (address string) {
+	t.Helper()
+	const first, count = 14_000, 6_000 // package test/cluster begins at 20,000
+	testkit.Eventually(t, "a free port", func() bool {
+		address = fmt.Sprint("127.0.0.1:", first+(int64(os.Getpid())*500+portsTried.Add(1))%count)
+		l, err := net.Listen("tcp", address)
+		return err == nil && l.Close() == nil
+	})
+	return address
+}
+
 // reachable is a configuration for a member that others find: with a port for members that it has again after a restart.
 func reachable(t *testing.T, name string) Config {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
 	cfg := anyPort(t)
 	cfg.Name = name
-	cfg.ListenPeerURLs = []url.URL{{Scheme: "http", Host: l.Addr().String()}}
+	cfg.ListenPeerURLs = []url.URL{{Scheme: "http", Host: unusedAddress(t)}}
 	cfg.AdvertisePeerURLs = cfg.ListenPeerURLs
 	cfg.InitialCluster = []InitialMember{{Name: name, PeerURLs: cfg.ListenPeerURLs}}
 	return cfg
