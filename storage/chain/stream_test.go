@@ -138,7 +138,8 @@ func TestStreamRestoresAsFilesDo(t *testing.T) {
 			s, taken := r.stream(-1, nil)
 			got, err := r.restore(s.History(1), s.Journal, l)
 			testkit.Must(t, err)
-			if *taken > segments+2*maxDelay {
+			// No segment has the check of the last second, so the stream looks for that check until the chain ends.
+			if segments < seconds-1 && *taken > segments+2*maxDelay {
 				t.Errorf("%+v: read %d segments for a restore point in segment %d", l, *taken, segments)
 			}
 			h, err := r.History(files, 1)
