@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/wire/fencefile"
+	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -33,9 +34,13 @@ func (c Config) survey(ctx context.Context, how method, former fencefile.Former)
 		return nil
 	}
 	c.Logger.Info("checking that the other members of the former cluster are down", "reason", how.name, "for", surveyTime)
+	peers := slices.Clone(former.Peers)
+	for i := range peers {
+		peers[i].PeerURLs = peerurl.AlsoWithTLS(peers[i].PeerURLs)
+	}
 	var accounts []*peerpb.Account
 	for deadline := time.Now().Add(surveyTime); time.Now().Before(deadline); {
-		replies := poll(ctx, c.Prober, former.Peers)
+		replies := poll(ctx, c.Prober, peers)
 		for _, r := range replies {
 			accounts = append(accounts, r.account)
 		}

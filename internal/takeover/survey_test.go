@@ -120,6 +120,25 @@ func TestComparisonWithSurvivors(t *testing.T) {
 	}
 }
 
+// secured is a Prober for members that have changed to TLS. Their cluster still lists the URLs without it.
+type secured struct{ survivors }
+
+func (s secured) Probe(ctx context.Context, url string) (transport.Occupant, error) {
+	if address, ok := strings.CutPrefix(url, "https://"); ok {
+		return s.survivors.Probe(ctx, "http://"+address)
+	}
+	return transport.Occupant{}, errors.New("connection reset")
+}
+
+func TestSurveyAfterAChangeToTLS(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := Config{Prober: secured{survivors{survivor(1, lastIndex), survivor(2, lastIndex)}}, Logger: hclog.NewNullLogger()}
+		if err := c.survey(t.Context(), forcing, twoSites(4)); !errors.Is(err, ErrRefused) {
+			t.Errorf("an observer may replace a working cluster: %v", err)
+		}
+	})
+}
+
 func TestCheckCallers(t *testing.T) {
 	for _, tc := range []struct {
 		caller  transport.Caller

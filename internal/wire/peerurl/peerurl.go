@@ -104,3 +104,15 @@ func WithTLS(u string) (secure string, plain bool) {
 	}
 	return u, false
 }
+
+// AlsoWithTLS returns the URLs, followed by the form with TLS of each URL that has none. A cluster that has changed to TLS still lists
+// the old URLs.
+func AlsoWithTLS(urls []string) []string {
+	all := slices.Clone(urls)
+	for _, u := range urls {
+		if secure, plain := WithTLS(u); plain {
+			all = append(all, secure)
+		}
+	}
+	return all
+}

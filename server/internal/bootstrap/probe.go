@@ -61,7 +61,7 @@ func (p *prober) answer(ctx context.Context, q Question) {
 		var others []string
 		for _, m := range owner.Members {
 			if m.ID != owner.ID {
-				others = append(others, m.PeerURLs...)
+				others = append(others, peerurl.AlsoWithTLS(m.PeerURLs)...)
 			}
 		}
 		claimed, _, _ := restartCheck{p.flags, owner, p.Evidence}.claim()
@@ -69,7 +69,7 @@ func (p *prober) answer(ctx context.Context, q Question) {
 			p.OwnCluster.SameName = p.hasOwnName(storedMembers(p.dir.Files))
 		}
 	case askOccupant:
-		p.Occupant = new(p.peers.identify(ctx, owner.peerURLs()))
+		p.Occupant = new(p.peers.identify(ctx, peerurl.AlsoWithTLS(owner.peerURLs())))
 	case askNewMember:
 		p.NewMember = &struct{ Err error }{p.newMember()}
 	case askEtcd:
@@ -116,15 +116,7 @@ func (p *prober) compareAddresses(ctx context.Context) *addresses {
 
 // placeIn says whose URLs these are. A member that is listed without TLS may have changed to TLS since, but never the other way round.
 func placeIn(ctx context.Context, members []apply.Member, self uint64, urls []string) place {
-	i := peerurl.Index(ctx, members, func(m apply.Member) []string {
-		all := slices.Clone(m.PeerURLs)
-		for _, recorded := range m.PeerURLs {
-			if secure, plain := peerurl.WithTLS(recorded); plain {
-				all = append(all, secure)
-			}
-		}
-		return all
-	}, urls)
+	i := peerurl.Index(ctx, members, func(m apply.Member) []string { return peerurl.AlsoWithTLS(m.PeerURLs) }, urls)
 	switch {
 	case i < 0:
 		return nobodys
