@@ -77,6 +77,7 @@ func (w *world) hangTrials() {
 }
 
 func (w *world) hangTrial(leader bool) {
+	w.awaitSpace()
 	w.within(fullLimit, func() bool { return w.leaderNode() != nil }, "no leader that all follow")
 	if w.failure != "" {
 		return
