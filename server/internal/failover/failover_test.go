@@ -45,6 +45,19 @@ func TestEqualCallsAreAllRedirected(t *testing.T) {
 	}
 }
 
+func TestLoginsOfTheKeepAliveLoopAreRedirected(t *testing.T) {
+	var r retries
+	now := time.Now()
+	id := identify(context.Background(), pb.Auth_Authenticate_FullMethodName, &pb.AuthenticateRequest{Name: "app"})
+	for i := range 5 {
+		if r.arrive(now, id) == persistent {
+			t.Fatalf("login %d was taken for a retry", i)
+		}
+		now = now.Add(500 * time.Millisecond)
+		r.expire(now)
+	}
+}
+
 func TestEvictionsBackOff(t *testing.T) {
 	r, start := NewRedirector(time.Second, nil), time.Now()
 	var seconds []int

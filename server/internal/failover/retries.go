@@ -15,6 +15,9 @@ import (
 const (
 	// persistence is for how long a call has to keep returning before it is accepted: about ten of clientv3's 100 attempts.
 	persistence = 300 * time.Millisecond
+	// minAttempts is how often it has to return in that time. The keep-alive loop logs in twice a second, with equal requests that have
+	// no deadline, and a few of these must not look like one call.
+	minAttempts = 6
 	// retryGap is the longest time between two attempts of one call. A slower client needs a minute to use up its attempts.
 	retryGap = 600 * time.Millisecond
 	// deadlineGrain absorbs the network's jitter in the deadlines of a call's attempts. It is well below persistence, so that a series of
@@ -39,7 +42,10 @@ type callID struct {
 	deadline   int64
 }
 
-type attempts struct{ first, last time.Time }
+type attempts struct {
+	first, last time.Time
+	count       int
+}
 
 // arrival classifies an attempt.
 type arrival int
@@ -72,12 +78,12 @@ func (r *retries) arrive(now time.Time, id callID) arrival {
 	case !known && len(r.calls) >= maxCalls:
 		return persistent
 	case !known:
-		r.store(id, attempts{now, now})
+		r.store(id, attempts{now, now, 1})
 		return initial
-	case now.Sub(a.first) >= persistence:
+	case now.Sub(a.first) >= persistence && a.count >= minAttempts:
 		return persistent // the record expires, so that equal calls without a deadline are redirected again
 	}
-	r.store(id, attempts{a.first, now})
+	r.store(id, attempts{a.first, now, a.count + 1})
 	return repeated
 }
 
@@ -85,7 +91,7 @@ func (r *retries) arrive(now time.Time, id callID) arrival {
 func (r *retries) persist(now time.Time, id callID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.store(id, attempts{now.Add(-persistence), now})
+	r.store(id, attempts{now.Add(-persistence), now, minAttempts})
 }
 
 func (r *retries) store(id callID, a attempts) {
