@@ -163,7 +163,7 @@ monitored 3 "$restored_at"
 as billing put billing/receipt sent
 backed_up
 on other 'systemctl start quorumkv-snapshot'
-cleanup=$(eventually on other "$backup_status | grep -o 'mkdir -p .*'") # printed once the old cluster is LATE
+cleanup=$(eventually on other "$backup_status | grep -o 'mkdir -p .*'") # printed for the replaced cluster
 on other "$cleanup
 	$backup_status
 	quorumctl snapshot restore /var/lib/quorumkv-backup --data-dir again
