@@ -77,6 +77,7 @@ var takeOver = kind{
 
 			switch c.mistake {
 			case twice:
+				r.checkCompression() // it stays disabled if all members restart before they have enabled it
 				r.crash(members...)
 				r.start(members...)
 			case wrongDirectory:
