@@ -43,6 +43,10 @@ func TestWatchOthers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	mine, err := processorTime(os.Getpid()) // before the next measurement, because it keeps growing
+	if err != nil {
+		t.Fatal(err)
+	}
 	after, err := usedByOthers(family)
 	if err != nil {
 		t.Fatal(err)
@@ -54,8 +58,7 @@ func TestWatchOthers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	mine, err := processorTime(os.Getpid())
-	if err != nil || all-after < enough+mine {
-		t.Errorf("of %v, %v are others', although an own program used %v: %v", all, after, enough, err)
+	if all-after < enough+mine {
+		t.Errorf("of %v, %v are others', although an own program used %v", all, after, enough)
 	}
 }
