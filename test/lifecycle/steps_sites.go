@@ -266,6 +266,7 @@ func (r *run) failBack(site []*machine) {
 	r.addObservers(site...)
 	for i, m := range site {
 		r.succeed(r.online("member", "promote", r.memberID(m)).orAlready("can only promote a learner member\n"))
+		m.bootstrap.observer = false // or its replacement would be an observer again
 		if i < len(current) {
 			r.removeLive(current[i], noMistake, 0)
 		}
