@@ -126,7 +126,8 @@ func TestNewChain(t *testing.T) {
 			everywhere(t, func(a *backupTest) {
 				first := a.backUp(Config{})
 				c.happen(a)
-				p := a.start(Config{Keep: time.Second, chainAge: 50 * time.Second})
+				// The first chain is not due yet, or its age could end it before the damage is found.
+				p := a.start(Config{Keep: time.Second, chainAge: time.Since(first.Began) + 20*time.Second})
 				if a.expectAll().Name == first.Name {
 					a.Error("the same chain goes on")
 				}
