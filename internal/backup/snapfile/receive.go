@@ -64,7 +64,7 @@ func (s *spool) receive(ctx context.Context, stream Stream, o Options) (version 
 	}
 }
 
-// arrival is a message, or the reason why there is none.
+// arrival is a message, or the error that ended the stream.
 type arrival struct {
 	*pb.SnapshotResponse
 	err error
