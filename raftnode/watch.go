@@ -23,6 +23,19 @@ func (n *Node) Watch(give func(*watch.Work)) (*watch.Stream, error) {
 	}), nil
 }
 
+// endContradictedWatches runs before a new state is published. A snapshot can replace a diverged state before a corruption check has found it.
+func (n *Node) endContradictedWatches() {
+	old := n.publishedView
+	if old == nil || !n.view.Contradicts(old) {
+		return
+	}
+	n.watches.Reset()
+	if n.recovery.check == 0 {
+		n.logger.Error("the snapshot has another history than the state that it replaces: all watches are canceled",
+			"index", n.view.Index, "revision", n.view.KV.Revision(), "old-index", old.Index, "old-revision", old.KV.Revision())
+	}
+}
+
 // noticeInterval spreads the streams' progress notices, lest all come at once.
 func (n *Node) noticeInterval() time.Duration {
 	d := n.cfg.ProgressInterval

@@ -15,6 +15,7 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"fmt"
 
 	"golang.org/x/crypto/bcrypt"
 
@@ -74,12 +75,13 @@ func (c *Checker) Check(ctx context.Context, state func() *auth.State, name, pas
 	}
 }
 
-// credentials returns the auth revision that tells this user, with this password, from all others of the name; 0 if there is none.
-func credentials(u *auth.User) uint64 {
+// credentials tells this user, with this password, from all others of the name; "" if there is none. The auth revision alone would not,
+// because a diverged state and its replacement can have different passwords at one revision.
+func credentials(u *auth.User) string {
 	if u == nil {
-		return 0
+		return ""
 	}
-	return u.Credentials
+	return fmt.Sprintf("%d %s", u.Credentials, u.Hash)
 }
 
 // Hash returns the HashedPassword of a request for a new password. An empty password has none, and nobody can log in with it.

@@ -318,7 +318,7 @@ func TestNothingIsPrinted(t *testing.T) {
 	stop()
 	_, over := c.Check(stopped, s.state, "ann", "sesame3")
 	var printed string
-	if _, err := c.proofs.check(t.Context(), proofOf{"ann", 1, "sesame4"}, func() (bool, error) {
+	if _, err := c.proofs.check(t.Context(), proofOf{"ann", "1", "sesame4"}, func() (bool, error) {
 		printed = fmt.Sprintf("%+v %+v %+v", c, c.proofs, c.proofs.running)
 		return false, nil
 	}); err != nil {
@@ -356,4 +356,14 @@ func TestHash(t *testing.T) {
 			t.Errorf("cost %d becomes %d", given, got)
 		}
 	}
+}
+
+func TestRebuiltStateWithAnotherPassword(t *testing.T) {
+	c, _ := newQuick()
+	diverged, rebuilt := newStore(t, c), newStore(t, c)
+	diverged.add("ann", "one")
+	diverged.wantRight("ann", "one")
+	rebuilt.add("ann", "two")
+	rebuilt.wantWrong("ann", "one")
+	rebuilt.wantRight("ann", "two")
 }

@@ -16,10 +16,10 @@ import (
 // remembered is how long a right password need not be checked again.
 const remembered = 300 * time.Second
 
-// proofOf is what a login comes with: somebody's name and password, and the credentials revision for which they are checked.
+// proofOf is what a login comes with: somebody's name and password, and the credentials for which they are checked.
 type proofOf struct {
 	name        string
-	credentials uint64
+	credentials string
 	password    string
 }
 
@@ -52,9 +52,10 @@ func newProofs(clock token.Clock) *proofs {
 		seal: func(of proofOf) (p proof) {
 			h := hmac.New(sha256.New, key)
 			var numbers [16]byte
-			binary.BigEndian.PutUint64(numbers[:], of.credentials)
+			binary.BigEndian.PutUint64(numbers[:], uint64(len(of.credentials)))
 			binary.BigEndian.PutUint64(numbers[8:], uint64(len(of.name)))
 			h.Write(numbers[:])
+			h.Write([]byte(of.credentials))
 			h.Write([]byte(of.name))
 			h.Write([]byte(of.password))
 			h.Sum(p[:0])

@@ -32,6 +32,14 @@ type View struct {
 // Of tells whether the view shows the state of m, and not of one that was in its place before or after.
 func (v *View) Of(m *Machine) bool { return v.of == m }
 
+// Contradicts reports whether v cannot have the same history as a view of the same or a lower index. False proves nothing, because hashes can
+// be compared only at equal indexes.
+func (v *View) Contradicts(earlier *View) bool {
+	return v.KV.Revision() < earlier.KV.Revision() || v.KV.CompactRevision() < earlier.KV.CompactRevision() ||
+		v.Index == earlier.Index && v.HistoryHash != earlier.HistoryHash ||
+		v.Check.Index == earlier.Check.Index && v.Check.Hash != earlier.Check.Hash
+}
+
 func (m *Machine) publish() {
 	m.view = &View{
 		KV:          m.kv.View(),

@@ -24,7 +24,7 @@ type Batch struct {
 // work done since, and may block. An error is either from pause or means corruption.
 func Read(w *Work, limit int, pause func(bytes int) error) (Batch, error) {
 	c := collection{work: w, source: source{view: w.View, pause: pause}, limit: limit}
-	w.View, c.Revision = nil, w.revision
+	w.View, c.Revision, c.Responses = nil, w.revision, w.cancellations
 	c.endCompacted()
 	for _, recent := range [...]bool{!w.oldFirst, w.oldFirst} {
 		if c.Large != nil || w.stale {

@@ -18,7 +18,8 @@
 // Invariants:
 //
 //   - A watcher's position, the next revision it has not been given, only grows: also when a snapshot replaces the
-//     state, which only means that the overlay does not reach back and the file is read instead.
+//     state, which only means that the overlay does not reach back and the file is read instead. No watcher outlives a state that
+//     is known to have diverged ([Hub.Reset]).
 //   - A revision is delivered in one piece, in order, once. A position that is compacted and not in memory ends the
 //     watcher; nothing is ever skipped.
 //   - An idle watcher has been given everything that concerns it up to the matched view. That is what makes a progress

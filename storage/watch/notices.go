@@ -26,6 +26,9 @@ func (n *notices) remove() {
 
 func (n *notices) schedule(s *Stream) {
 	n.stop = s.hub.after(s.hub.interval(), func() {
+		if s.closed {
+			return
+		}
 		n.schedule(s)
 		if n.round == 0 {
 			n.round = countdown(len(s.all))

@@ -18,6 +18,7 @@ type Stream struct {
 	out     []*watcher // those in the work under way, in its order
 	future  int        // watchers in the hub's heap: no progress is reported below their start
 	notices notices
+	ending  *ending // set from a Reset until the last work
 	// bytes is the memory that the watchers take; see LimitMemory for limit.
 	bytes, limit int64
 
@@ -78,6 +79,9 @@ func (s *Stream) Create(id int64, spec Spec) {
 
 // Refuse answers the wish for a watcher that there will not be.
 func (s *Stream) Refuse(why error) {
+	if s.closed {
+		return
+	}
 	s.reply(Reply{ID: NoWatcher, Created: true, Canceled: true, Err: why, Revision: s.hub.newest.Revision()})
 }
 
@@ -129,6 +133,9 @@ func (s *Stream) AskProgress() {
 
 // Done takes back the work that was given last, with how far it got.
 func (s *Stream) Done(w *Work) {
+	if s.ending != nil {
+		s.giveCancellations()
+	}
 	if s.closed {
 		return
 	}
@@ -170,6 +177,7 @@ func (s *Stream) took(w *watcher, d *Due, revision int64) {
 
 // Close ends the stream, and its watchers over the hub's next steps. Work under way need not be reported any more.
 func (s *Stream) Close() {
+	s.ending = nil
 	if s.closed {
 		return
 	}

@@ -29,6 +29,10 @@ type Work struct {
 	Notices []int64
 	// Progress asks for the same, once, for the whole stream.
 	Progress bool
+	// Last says that the stream ends after this work; see [Hub.Reset].
+	Last bool
+
+	cancellations []Response // after a Reset; the work then has no view
 
 	revision   int64
 	viewNumber uint64

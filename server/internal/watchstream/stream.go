@@ -262,6 +262,9 @@ func (s *watchStream) carryOut(ctx context.Context, work *watch.Work) error {
 		return err
 	}
 	batch.free()
+	if work.Last {
+		return raftnode.ErrNotReady // the client opens another stream for its next watches
+	}
 	if err := s.batches.awaitMemory(ctx, s.feed.stopped); err != nil {
 		return err
 	}
