@@ -57,7 +57,7 @@ func (l *exporters) take(n *node) {
 		if err != nil {
 			return
 		}
-		if given.Revision < newest && e.Unconfirmed == nil {
+		if given.Revision < newest && e.Unconfirmed == nil && !n.misleads() {
 			l.w.violation("the snapshot of node %d has revision %d, and %d was acknowledged before", n.id, given.Revision, newest)
 		}
 		state = given

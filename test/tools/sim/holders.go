@@ -153,7 +153,7 @@ func (h *holder) renew(n *node, held *heldLease) {
 	l := h.l
 	begin, granted, over := l.w.queue.now, held.granted, l.call()
 	revision, committed := int64(0), l.check.committed()
-	if n.view != nil {
+	if n.view != nil && !n.misleads() {
 		revision = n.view.KV.Revision()
 	}
 	n.guard(func() {
@@ -292,7 +292,7 @@ func (h *holder) write(n *node, op *operation, r *pb.InternalRaftRequest, held *
 	l.propose(n, r, func(resp apply.Response, err error) {
 		op.end = l.w.queue.now
 		switch {
-		case err == nil:
+		case err == nil && !n.misleads():
 			l.w.load.writeDone(op, resp, nil)
 			then(op)
 		case err == apply.ErrLeaseNotFound:

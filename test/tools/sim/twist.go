@@ -16,13 +16,33 @@ import (
 // Memory lies, too: what a node applies is not quite what it has in its log. Every checksum is made after that, so that
 // nothing fails one; only the history hash tells. The node must find out at the next comparison, and its state must be
 // replaced. Until then it serves what is wrong: what clients read from it is not judged, and nothing else is let pass.
+// After an added or omitted write its revisions are wrong too, so a write through it counts as one with an unknown outcome.
 //
 // A minority of the nodes at the most has diverged or is damaged at any time (see rot.go), or the majority would be wrong.
 // For that reason, a node that gives its state away before it has found out loses it. A wrong hash that a node has reported
 // outlives its wrong state, and counts until there is a verdict: a second node must not come to the same hash meanwhile.
 
+// twistKind is how an entry is changed. Leases, users and members are never affected.
+type twistKind int
+
+const (
+	otherValue   twistKind = iota
+	omittedWrite           // a put does nothing
+	addedWrite             // a delete or a compaction becomes a put
+	twistKinds
+)
+
+const (
+	missingKey = "missing" // is never put
+
+	divergedAhead   = "diverged states with a higher revision"
+	divergedBehind  = "diverged states with a lower revision"
+	canceledWatches = "watches canceled after a divergence"
+)
+
 // twist is what a node's memory does and did.
 type twist struct {
+	kind  twistKind
 	armed bool   // the next suitable entry is changed
 	index uint64 // of the entry that was, until the state is known to be sound again; 0: none
 	// proven says that the hash was seen to differ from the others'; an entry that did nothing leaves no trace.
@@ -40,7 +60,12 @@ func (t *twist) harms() bool { return t.armed || t.index > 0 }
 type twists struct{ noFault }
 
 func (twists) floors() []floor {
-	return []floor{{16, "states that differed from the log, found and rebuilt", 1_500, func(c *Counts) int { return c.Rebuilt }}}
+	return []floor{
+		{16, "states that differed from the log, found and rebuilt", 1_500, func(c *Counts) int { return c.Rebuilt }},
+		{16, divergedAhead, 200, func(c *Counts) int { return c.Faults[divergedAhead] }},
+		{16, divergedBehind, 200, func(c *Counts) int { return c.Faults[divergedBehind] }},
+		{16, canceledWatches, 200, func(c *Counts) int { return c.Faults[canceledWatches] }},
+	}
 }
 
 func (twists) calm(n *node) { n.twist.armed = false }
@@ -63,7 +88,7 @@ func (n *node) arm() {
 		return
 	}
 	n.w.trace.event(n.w.queue.now, n.id, "twist")
-	n.twist = twist{armed: true, told: n.twist.told}
+	n.twist = twist{kind: twistKind(n.rng.IntN(int(twistKinds))), armed: true, told: n.twist.told}
 }
 
 // mayDiverge tells whether the majority would be right if this node, too, had another history.
@@ -86,7 +111,7 @@ func (n *node) reportCounts() bool {
 	return true
 }
 
-// beforeApply changes the value of a put. Not of one that was applied before: the node may have vouched for that.
+// beforeApply changes an entry. Not one that was applied before: the node may have vouched for that.
 func (n *node) beforeApply(entries []*raftpb.Entry) []*raftpb.Entry {
 	if n.committing() {
 		n.w.count.AppliedBesideCommits += len(entries)
@@ -98,10 +123,11 @@ func (n *node) beforeApply(entries []*raftpb.Entry) []*raftpb.Entry {
 		if e.GetIndex() <= n.furthest {
 			continue
 		}
-		if changed := otherValue(e); changed != nil {
+		if changed := n.twist.kind.change(e); changed != nil {
 			n.w.count.Twisted++
-			n.w.trace.event(n.w.queue.now, n.id, "applies another value", e.GetIndex())
-			n.twist = twist{index: e.GetIndex(), told: n.twist.told}
+			n.w.trace.event(n.w.queue.now, n.id, "applies another command", e.GetIndex(), uint64(n.twist.kind))
+			n.twist = twist{kind: n.twist.kind, index: e.GetIndex(), told: n.twist.told}
+			n.w.watch.noteDivergence(n)
 			entries = slices.Clone(entries)
 			entries[i] = changed
 			break
@@ -110,18 +136,27 @@ func (n *node) beforeApply(entries []*raftpb.Entry) []*raftpb.Entry {
 	return entries
 }
 
-// otherValue is an entry that puts another value than e, nil if e does not end with a put of a value.
-func otherValue(e *raftpb.Entry) *raftpb.Entry {
+// change returns e with another last command, or nil if that command does not suit the kind.
+func (k twistKind) change(e *raftpb.Entry) *raftpb.Entry {
 	commands, err := apply.DecodeBatch(e.GetData())
 	if err != nil || len(commands) == 0 {
 		return nil
 	}
 	r := &pb.InternalRaftRequest{}
 	last := &commands[len(commands)-1]
-	if last.IsCheck() || proto.Unmarshal(last.Request, r) != nil || len(r.GetPut().GetValue()) == 0 {
+	if last.IsCheck() || proto.Unmarshal(last.Request, r) != nil {
 		return nil
 	}
-	r.Put.Value = append(r.Put.Value, '!')
+	switch {
+	case k == otherValue && len(r.GetPut().GetValue()) > 0:
+		r.Put.Value = append(r.Put.Value, '!')
+	case k == omittedWrite && r.Put != nil && r.Put.Lease == 0:
+		r.Put, r.DeleteRange = nil, &pb.DeleteRangeRequest{Key: []byte(missingKey)}
+	case k == addedWrite && (r.DeleteRange != nil || r.Compaction != nil):
+		r.Put, r.DeleteRange, r.Compaction = &pb.PutRequest{Key: []byte("k0"), Value: []byte("!")}, nil, nil
+	default:
+		return nil
+	}
 	if last.Request, err = proto.Marshal(r); err != nil {
 		panic(err)
 	}
@@ -129,6 +164,9 @@ func otherValue(e *raftpb.Entry) *raftpb.Entry {
 	changed.Data = apply.EncodeBatch(commands)
 	return changed
 }
+
+// misleads reports whether this node's revisions may differ from the cluster's, and with them the result of any request about keys.
+func (n *node) misleads() bool { return n.twist.index > 0 && n.twist.kind != otherValue }
 
 // diverged tells whether a state of this node up to an index is expected to differ from the others'.
 func (n *node) diverged(index uint64) bool { return n.twist.index > 0 && index >= n.twist.index }
@@ -144,6 +182,7 @@ func (t *twist) follow(n *node, old, s raftnode.Status, serves bool) {
 			n.w.count.Diverged++
 			n.w.trace.event(n.w.queue.now, n.id, "found to have diverged", s.DivergedAt)
 		}
+		n.w.watch.noteDivergence(n)
 	}
 	if s.DivergedAt > 0 && serves {
 		n.w.violation("node %d serves a state that it knows has diverged", n.id)
@@ -179,9 +218,21 @@ func (c *checker) compareTwisted() {
 		case !ok:
 		case right != n.stat.HistoryHash:
 			t.proven = true
+			c.countShift(n.view)
 		default: // the entry did nothing, or the state was made anew
 			t.over(n)
 		}
+	}
+}
+
+// countShift counts in which direction the revision of a diverged view differs. v may be nil.
+func (c *checker) countShift(v *apply.View) {
+	switch {
+	case v == nil:
+	case v.KV.Revision() > c.model.moments[v.Index].revision:
+		c.w.count.Faults[divergedAhead]++
+	case v.KV.Revision() < c.model.moments[v.Index].revision:
+		c.w.count.Faults[divergedBehind]++
 	}
 }
 
@@ -235,10 +286,15 @@ func (w *world) twistTrial(leader bool) {
 	}
 	w.trace.event(w.queue.now, n.id, "trial: twist")
 	found, rebuilt := w.count.Diverged, w.count.Rebuilt
-	write := w.writes(1<<30, nil)
+	write, deleting := w.writes(1<<30, nil), false
 	w.within(fullLimit, func() bool {
 		n.arm()
-		write()
+		if n.twist.kind != addedWrite {
+			write()
+		} else if !deleting {
+			deleting = true
+			w.load.send(w.another(n), &operation{kind: opDelete, key: missingKey}, func() { deleting = false })
+		}
 		return n.twist.proven
 	}, "a node should have applied something else than the others")
 	w.within(w.opt.CheckEvery+fullLimit, func() bool { return w.count.Diverged > found },

@@ -35,6 +35,23 @@ type follower struct {
 	id     int64 // of its watcher; those with lower ids are a storm
 	// excused says that the node it reads from has diverged: values may be wrong, nothing else.
 	excused bool
+	exposure
+}
+
+// exposure is what a connection has met of its node's divergence.
+type exposure struct {
+	mayEnd  bool // the node has diverged, so it may cancel the watcher
+	mustEnd bool // the node knows that, so it must
+	misled  bool // the node's revisions may be wrong: the client ignores what it is sent, and later resumes at next
+}
+
+// noteDivergence updates the exposure of a node's clients.
+func (l *watchers) noteDivergence(n *node) {
+	for _, f := range l.all {
+		if f.node == n && n.twist.index > 0 {
+			f.exposure = exposure{mayEnd: true, mustEnd: f.mustEnd || n.stat.DivergedAt > 0, misled: f.misled || n.misleads()}
+		}
+	}
 }
 
 func newWatchers(w *world, rng *rand.Rand) *watchers {
@@ -86,6 +103,8 @@ func (f *follower) live() {
 		switch {
 		case f.node == nil:
 			f.connect(l.w.nodes[l.rng.IntN(len(l.w.nodes))])
+		case f.misled && !f.mustEnd && !f.node.misleads():
+			f.leave() // a snapshot has replaced the state before any comparison of hashes, so the node cannot always know
 		case l.w.faulty && (f.id > 0 || l.rng.IntN(8) == 0):
 			f.leave()
 		case l.rng.IntN(3) == 0 && !f.node.paused && f.spec.Has(watch.PrevKV):
@@ -106,7 +125,8 @@ func (f *follower) connect(n *node) {
 		if err != nil {
 			return // not ready yet
 		}
-		f.node, f.life, f.stream = n, n.life, s
+		f.node, f.life, f.stream, f.exposure = n, n.life, s, exposure{}
+		f.l.noteDivergence(n)
 		spec := f.spec
 		f.id = f.stormSize()
 		for range f.id {
@@ -160,11 +180,19 @@ func (f *follower) leave() {
 // given carries work out as the server's goroutine would, some time later.
 func (f *follower) given(n *node, visit int, w *watch.Work) {
 	life, diverged := n.life, n.twist.index > 0
+	cancels := w.View == nil
+	switch {
+	case f.visit != visit:
+	case cancels && !f.mayEnd:
+		f.l.w.violation("node %d cancels %s without having diverged", n.id, f.name)
+	case !cancels && f.mustEnd:
+		f.l.w.violation("node %d was found to have diverged, and continues to serve %s", n.id, f.name)
+	}
 	f.l.w.queue.after(exponential(f.l.rng, f.pace), n.living(life, func() {
 		if f.visit != visit {
 			return
 		}
-		if f.fresh && len(w.Replies) > 0 {
+		if f.fresh && !f.misled && len(w.Replies) > 0 {
 			f.fresh, f.next, f.sub = false, w.Replies[0].Revision+1, 0
 		}
 		f.excused = diverged || n.twist.index > 0
@@ -178,14 +206,27 @@ func (f *follower) given(n *node, visit int, w *watch.Work) {
 			return
 		}
 		for i := range responses {
-			if r := &responses[i]; f.visit == visit && (r.ID == f.id || r.ID == watch.NoWatcher) {
+			if r := &responses[i]; f.visit == visit && !f.misled && !cancels && (r.ID == f.id || r.ID == watch.NoWatcher) {
 				f.see(n, r)
 			}
+		}
+		if w.Last {
+			f.canceled(n, responses)
 		}
 		if f.visit == visit {
 			f.stream.Done(w)
 		}
 	}))
+}
+
+// canceled takes the last responses of a stream that a divergence has ended.
+func (f *follower) canceled(n *node, responses []watch.Response) {
+	// A misled client has ignored it if a real compaction has ended its watcher before.
+	if !f.misled && f.id == 0 && (len(responses) != 1 || responses[0].Compacted <= 0) {
+		f.l.w.violation("node %d ends the stream of %s without canceling its watcher: %+v", n.id, f.name, responses)
+	}
+	f.l.w.count.Faults[canceledWatches]++
+	f.leave()
 }
 
 // watchSlice is small, so that catching up takes many.

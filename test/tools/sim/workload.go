@@ -156,6 +156,10 @@ func (l *workload) send(n *node, op *operation, then func()) {
 		b = n.compress(b)
 	}
 	p := &raftnode.Proposal{Request: b, Done: func(r apply.Response, err error) {
+		if n.misleads() {
+			done(func() { l.w.count.UnknownOutcomes++ })
+			return
+		}
 		if r.Deferred != nil { // as in the server, the client learns nothing if this fails
 			if failed := r.Deferred.Complete(); failed != nil {
 				if !n.foundDamage(failed) && !errors.Is(failed, mvcc.ErrStaleView) && !errors.Is(failed, mvcc.ErrCompacted) {
