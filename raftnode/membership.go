@@ -51,6 +51,7 @@ type membership struct {
 	live      *liveness
 	histories *historyChecker
 	peers     knownPeers
+	refused   newestIDs
 	reads     interface{ broadcastHeartbeat() }
 	leases    interface{ Settled() bool } // no change begins before a new leader has collected the lease deadlines
 

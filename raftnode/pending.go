@@ -62,6 +62,14 @@ func (t *pendingTable) finish(counter uint64, r apply.Response, err error) {
 	t.trim()
 }
 
+// refuse fails a proposal that will not be proposed. If it was sent before, an earlier copy may be in a log, so its outcome is unknown.
+func (t *pendingTable) refuse(p *Proposal, why error) {
+	if p.again {
+		why = ErrTimeoutLeaderLost
+	}
+	t.finish(p.id.Counter, apply.Response{}, why)
+}
+
 // expire answers everything whose deadline has passed.
 func (t *pendingTable) expire(now time.Duration, why func(started time.Duration) error) {
 	for t.trim(); len(t.order) > 0 && t.order[0].deadline <= now; {

@@ -73,7 +73,6 @@ func (n *Node) followMembers(old *apply.View) {
 	}
 	for _, id := range v.Roster.Removed {
 		n.live.peerRemoved(id)
-		delete(n.taken, id)
 		n.sender.forget(id)
 	}
 	n.listMembers()

@@ -2722,6 +2722,7 @@ type Forward struct {
 	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // of the sender's boot: with the sender and a counter it is the id of a command
 	Counters      []uint64               `protobuf:"varint,3,rep,packed,name=counters,proto3" json:"counters,omitempty"`
 	Requests      [][]byte               `protobuf:"bytes,4,rep,name=requests,proto3" json:"requests,omitempty"` // one for each counter: an etcdserverpb.InternalRaftRequest, encoded
+	Term          uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`        // the only term in which the receiver may accept the commands; 0 from builds before 0.2.1
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2775,6 +2776,13 @@ func (x *Forward) GetRequests() [][]byte {
 		return x.Requests
 	}
 	return nil
+}
+
+func (x *Forward) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
 }
 
 // ForwardRefused says that the commands were not, and will not be, proposed by the sender of this message.
@@ -3945,11 +3953,12 @@ const file_peer_proto_rawDesc = "" +
 	"\tRequestID\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
-	"\acounter\x18\x03 \x01(\x04R\acounter\"]\n" +
+	"\acounter\x18\x03 \x01(\x04R\acounter\"q\n" +
 	"\aForward\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1a\n" +
 	"\bcounters\x18\x03 \x03(\x04R\bcounters\x12\x1a\n" +
-	"\brequests\x18\x04 \x03(\fR\brequestsJ\x04\b\x01\x10\x02\"\xe7\x02\n" +
+	"\brequests\x18\x04 \x03(\fR\brequests\x12\x12\n" +
+	"\x04term\x18\x05 \x01(\x04R\x04termJ\x04\b\x01\x10\x02\"\xe7\x02\n" +
 	"\x0eForwardRefused\x12-\n" +
 	"\x03ids\x18\x01 \x03(\v2\x1b.quorumkv.peer.v1.RequestIDR\x03ids\x12?\n" +
 	"\x06reason\x18\x02 \x01(\x0e2'.quorumkv.peer.v1.ForwardRefused.ReasonR\x06reason\"\xe4\x01\n" +
