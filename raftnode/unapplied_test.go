@@ -35,3 +35,24 @@ func TestAuthReadWaitsForReplay(t *testing.T) {
 		t.Error("the read was not served after the replay")
 	}
 }
+
+// A former leader knows the new commit index before its WAL has the new entries. The replaced entries say nothing about users.
+func TestAuthReadIgnoresReplacedEntries(t *testing.T) {
+	c := play(t, `cluster nodes=3; tick all n=10; add-user 1 old
+		cut from=1; cut to=1; put 1 a=1; put 1 b=1; put 1 c=1; cancel 1 a; cancel 1 b; cancel 1 c
+		tick 2 3 n=13; add-user 2 new; hold-lane 1 wal; heal; tick 2`).c
+	n, want := c.node(1), c.node(2).view.Index
+	var got *apply.View
+	n.guard(func() {
+		n.raft.ReadIndex(&raftnode.Read{AuthOnly: true, Done: func(v *apply.View, _ error) { got = v }})
+	})
+	c.settle()
+	n.held["wal"] = false
+	c.settle()
+	if got == nil {
+		t.Fatal("the read was not served")
+	}
+	if got.Index < want {
+		t.Errorf("the read saw the users of index %d, but a user was added at index %d", got.Index, want)
+	}
+}
