@@ -35,6 +35,9 @@ func (a *api) propose(ctx context.Context, r *pb.InternalRaftRequest, m *metrics
 		return apply.Response{}, err
 	}
 	r.Header = by
+	if err := ctx.Err(); err != nil { // a canceled write should not be proposed after its caller's next write
+		return apply.Response{}, err
+	}
 	resp, err := a.node.Propose(ctx, r)
 	if m != nil {
 		m.Observe(start, err)

@@ -71,6 +71,13 @@ func TestWaiterOutlastsToken(t *testing.T) {
 		_, err := v3lockpb.NewLockClient(e.dial(t)).Lock(ctx, &v3lockpb.LockRequest{Name: name})
 		return err
 	}
+	lockWithLease := func(ctx context.Context, e *edge) error {
+		lease, err := pb.NewLeaseClient(e.dial(t)).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 100_000})
+		if err == nil {
+			_, err = v3lockpb.NewLockClient(e.dial(t)).Lock(ctx, &v3lockpb.LockRequest{Name: name, Lease: lease.ID})
+		}
+		return err
+	}
 	campaign := func(ctx context.Context, e *edge) error {
 		_, err := v3electionpb.NewElectionClient(e.dial(t)).Campaign(ctx, &v3electionpb.CampaignRequest{Name: name})
 		return err
@@ -82,6 +89,7 @@ func TestWaiterOutlastsToken(t *testing.T) {
 		"lock":         {wait: lock},
 		"campaign":     {wait: campaign},
 		"gives up":     {wait: lock, givesUp: true},
+		"own lease":    {wait: lockWithLease, givesUp: true},
 		"new password": {wait: lock, newPassword: true},
 	} {
 		t.Run(title, func(t *testing.T) {

@@ -26,7 +26,7 @@ type electionServer struct {
 	v3electionpb.UnsafeElectionServer
 }
 
-// Campaign waits until the caller leads. When it gives up, for whatever reason, the candidacy ends.
+// Campaign waits until the caller leads. A call that fails may still have won: see [queues.leave].
 func (e *electionServer) Campaign(
 	ctx context.Context, r *v3electionpb.CampaignRequest,
 ) (*v3electionpb.CampaignResponse, error) {
@@ -87,7 +87,7 @@ func (e *electionServer) Resign(
 	if r.Leader == nil {
 		return nil, errMissingLeader
 	}
-	resp, err := e.queues.remove(onBehalf(ctx), r.Leader.Key, r.Leader.Rev)
+	resp, err := e.queues.kv.Txn(onBehalf(ctx), removal(r.Leader.Key, r.Leader.Rev))
 	if err != nil {
 		return nil, bare(err)
 	}

@@ -20,7 +20,7 @@ type lockServer struct {
 	v3lockpb.UnsafeLockServer
 }
 
-// Lock waits for its turn. When it gives up, for whatever reason, so does its place. At the answer's revision the key
+// Lock waits for its turn. A call that fails may still have acquired the lock: see [queues.leave]. At the answer's revision the key
 // was there and first, and its lease alive; whether they still are is for the caller's own transactions to compare.
 func (l *lockServer) Lock(ctx context.Context, r *v3lockpb.LockRequest) (*v3lockpb.LockResponse, error) {
 	ctx = onBehalf(ctx)

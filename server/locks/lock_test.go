@@ -226,25 +226,3 @@ func TestCallsCarryTheCallersCredentials(t *testing.T) {
 		t.Errorf("the store saw tokens %v", s.tokens)
 	}
 }
-
-// Whoever is gone by the time the lock is theirs does not keep it; unless they held it before.
-func TestCallerWhoIsGoneWhenTheLockIsFree(t *testing.T) {
-	for _, held := range []bool{false, true} {
-		s, l := newLock(t)
-		if held {
-			if got := <-lock(t.Context(), l, 1); got.err != nil {
-				t.Fatal(got.err)
-			}
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		s.mu.Lock()
-		s.afterTxn = func(*pb.TxnRequest) { s.afterTxn = nil; cancel() }
-		s.mu.Unlock()
-		<-lock(ctx, l, 1)
-		s.mu.Lock()
-		if (len(s.kvs) == 1) != held {
-			t.Errorf("held before: %v; held now: %v", held, s.keys())
-		}
-		s.mu.Unlock()
-	}
-}

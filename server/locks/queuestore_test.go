@@ -42,6 +42,8 @@ type queueStore struct {
 	watches int // streams begun
 	// compacted is how many streams of watches find everything compacted away.
 	compacted int
+	// beforeTxn runs before each transaction, without mu. It can delay the transaction, or reject it.
+	beforeTxn func(context.Context) error
 	// afterTxn runs after each transaction, before its answer.
 	afterTxn func(*pb.TxnRequest)
 }
@@ -196,22 +198,50 @@ func (s *queueStore) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) 
 	return &pb.DeleteRangeResponse{Header: s.header()}, nil
 }
 
-func (s *queueStore) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	defer s.enter(ctx)()
-	resp := &pb.TxnResponse{Succeeded: true}
+// holds evaluates a comparison for every key in its range, or for a missing key if the range is empty.
+func (s *queueStore) holds(c *pb.Compare) bool {
+	kvs := s.find(&pb.RangeRequest{Key: c.Key, RangeEnd: c.RangeEnd}).Kvs
+	if len(kvs) == 0 {
+		kvs = []*mvccpb.KeyValue{{}}
+	}
+	want := map[pb.Compare_CompareResult]int{pb.Compare_LESS: -1, pb.Compare_EQUAL: 0, pb.Compare_GREATER: 1}[c.Result]
+	return !slices.ContainsFunc(kvs, func(kv *mvccpb.KeyValue) bool {
+		if c.Target == pb.Compare_LEASE {
+			return cmp.Compare(kv.Lease, c.GetLease()) != want
+		}
+		return cmp.Compare(kv.CreateRevision, c.GetCreateRevision()) != want
+	})
+}
+
+// branch returns the operations that a transaction executes, with the nested operations last.
+func (s *queueStore) branch(r *pb.TxnRequest) (ops []*pb.RequestOp, succeeded bool) {
+	ops, succeeded = r.Success, true
 	for _, c := range r.Compare {
-		kv := s.kvs[string(c.Key)]
-		switch want := c.TargetUnion.(type) {
-		case *pb.Compare_CreateRevision:
-			resp.Succeeded = resp.Succeeded && kv.GetCreateRevision() == want.CreateRevision
-		case *pb.Compare_Lease:
-			resp.Succeeded = resp.Succeeded && kv.GetLease() == want.Lease
+		if !s.holds(c) {
+			ops, succeeded = r.Failure, false
 		}
 	}
-	ops := r.Failure
-	if resp.Succeeded {
-		ops = r.Success
+	for _, op := range ops {
+		if nested := op.GetRequestTxn(); nested != nil {
+			more, _ := s.branch(nested)
+			ops = slices.Concat(ops, more)
+		}
 	}
+	return ops, succeeded
+}
+
+func (s *queueStore) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+	s.mu.Lock()
+	before := s.beforeTxn
+	s.mu.Unlock()
+	if before != nil {
+		if err := before(ctx); err != nil {
+			return nil, err
+		}
+	}
+	defer s.enter(ctx)()
+	ops, succeeded := s.branch(r)
+	resp := &pb.TxnResponse{Succeeded: succeeded}
 	for _, op := range ops {
 		if p := op.GetRequestPut(); p != nil && p.Lease != 0 && !s.leases[p.Lease] {
 			return nil, rpctypes.ErrGRPCLeaseNotFound
