@@ -65,5 +65,17 @@ func newFaults() []fault {
 		&slowness{},
 		&outages{},
 		&transfers{},
+		&longSyncs{},
+		&selectiveLosses{},
+		&randomPriorities{},
+		&gradualHeals{},
+		&stagedFailovers{},
+		&stepFaults{},
+		&lateApplies{},
 	}
+}
+
+// faultFloor is a floor for one of the counters in Counts.Faults.
+func faultFloor(row int, name string, want int) floor {
+	return floor{row, name, want, func(c *Counts) int { return c.Faults[name] }}
 }

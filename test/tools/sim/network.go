@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/transport"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -28,13 +30,19 @@ type network struct {
 	constant time.Duration
 	// congested is the node whose messages queue for congestionDelay in a trial, or 0.
 	congested uint64
+	// dropUntil says until when a link loses the messages of one type in the first phase.
+	dropUntil map[flow]time.Duration
+	// observe sees each Raft message that is sent in the first phase. It may be nil.
+	observe func(*node, *raftpb.Message)
 }
 
 // link is one direction between two nodes, by their ids.
 type link struct{ from, to uint64 }
 
 func newNetwork(w *world, rng *rand.Rand) *network {
-	return &network{w: w, rng: rng, cut: map[link]bool{}, clogged: map[link]time.Duration{}, noticed: map[link]bool{}}
+	return &network{
+		w: w, rng: rng, cut: map[link]bool{}, clogged: map[link]time.Duration{}, noticed: map[link]bool{}, dropUntil: map[flow]time.Duration{},
+	}
 }
 
 func (n *network) send(sender *node, to uint64, m *peerpb.Message) {
@@ -62,8 +70,15 @@ func (n *network) send(sender *node, to uint64, m *peerpb.Message) {
 		n.w.queue.after(n.delay()+n.congestion(l)+n.narrow.transit(m, n.w.queue.now), deliver)
 		return
 	}
+	sender.steps.sent(m.GetRaft())
+	if n.observe != nil {
+		n.observe(sender, m.GetRaft())
+	}
+	if n.drops(l, m) {
+		return
+	}
 	copies := 1
-	if n.rng.Float64() < n.w.opt.Loss {
+	if n.rng.Float64() < n.w.opt.Loss && n.w.queue.now >= n.w.opt.QuietStart {
 		copies = 0
 	}
 	if n.w.opt.Garble > 0 && n.garbled(l, m, b) {
@@ -154,6 +169,7 @@ func (n *network) receive(e envelope, target *node) {
 		size = 0 // bbolt's file, see cutPiece, or how long it is, in words
 	}
 	n.w.trace.event(n.w.queue.now, e.to, "receive "+describe(m), m.GetFrom(), size)
+	target.steps.received(m.GetRaft())
 	receiver := target.raft
 	n.admit(e, target, func(error) { receiver.Receive(e.hello.Boot, m) }) // which looks for itself
 }
@@ -281,6 +297,32 @@ func (n *network) isolate(a *node) {
 			n.cut[link{a.id, b.id}], n.cut[link{b.id, a.id}] = true, true
 		}
 	}
+}
+
+// connect restores both directions between two nodes.
+func (n *network) connect(a, b *node) {
+	delete(n.cut, link{a.id, b.id})
+	delete(n.cut, link{b.id, a.id})
+}
+
+// linksOf returns the links from and to a node.
+func (n *network) linksOf(a *node) (links []link) {
+	for _, b := range n.w.nodes {
+		if a != b {
+			links = append(links, link{a.id, b.id}, link{b.id, a.id})
+		}
+	}
+	return links
+}
+
+// someLinksOf draws the incoming links of a node, its outgoing links, both, or a random subset.
+func (n *network) someLinksOf(a *node) []link {
+	return slices.DeleteFunc(n.linksOf(a), pick(n.rng, []func(link) bool{
+		func(l link) bool { return l.from == a.id },
+		func(l link) bool { return l.to == a.id },
+		func(link) bool { return false },
+		func(link) bool { return n.rng.IntN(2) == 0 },
+	}))
 }
 
 func (n *network) heal() {

@@ -76,6 +76,11 @@ type node struct {
 	shown     shown          // the last that the checker has seen, in any life
 	promise   promise        // what it has said to others, in all its lives
 	core      bool           // one of those that must make progress in the second phase
+
+	steps     stepTracker
+	priority  uint32 // the leader priority of its process
+	slowSyncs slowPeriod
+	applyLag  time.Duration // the latency of each job on the apply lane in a trial
 }
 
 // newNode makes a node with an empty disk, which is yet to start.
@@ -95,6 +100,9 @@ func (n *node) member() apply.Member {
 	return apply.Member{ID: n.id, Name: fmt.Sprintf("n%d", n.id), PeerURLs: []string{n.url}}
 }
 
+// serving reports whether the node's process runs and has a state.
+func (n *node) serving() bool { return n.raft != nil && !n.paused && n.view != nil }
+
 // start boots the process on the disk as it is. A crash may strike during the boot.
 func (n *node) start() {
 	n.life++
@@ -102,6 +110,7 @@ func (n *node) start() {
 	n.w.trace.event(n.w.queue.now, n.id, "start", uint64(life))
 	n.view, n.stat, n.rotten, n.rottenLog, n.met = nil, raftnode.Status{}, "", nil, map[uint64]int{}
 	n.crashing, n.lane, n.booting = nil, "", true
+	n.steps.n, n.priority = n, n.drawPriority()
 	n.fs.SetHook(n.operation)
 	n.twist.armed, n.twist.reborn = false, n.twist.index > 0
 	if n.w.faulty && n.w.opt.CrashAtFileOp && n.rng.IntN(3) > 0 {
@@ -181,9 +190,10 @@ func (n *node) config(life int) raftnode.Config {
 				n.furthest = max(n.furthest, s.Applied)
 				n.w.check.published(n, s, v)
 				n.healed()
+				n.steps.published()
 			}
 		},
-		LeaderPriority: map[bool]uint32{true: 1}[n == n.w.preferred],
+		LeaderPriority: n.priority,
 		Report:         func(r *peerpb.Report) { n.report = r },
 		Peers:          n.setPeers,
 		Send:           port{n}.Send,
@@ -368,14 +378,20 @@ func (l *lane) Do(work func() error, done func(error)) {
 		var err error
 		l.n.ownCommits(l.name, func() { err = work() })
 		l.n.lane = ""
+		if l.name == "wal" {
+			l.n.steps.walJobEnded(err)
+		}
 		l.n.w.queue.after(0, l.n.living(l.life, func() { done(err) }))
 	})
 	l.free = max(l.free, l.n.w.queue.now) + exponential(l.n.rng, l.n.w.opt.LaneTime)
 	if l.name == "wal" || l.name == "flush" {
-		l.free += l.n.w.diskTime
+		l.free += l.n.w.diskTime + l.n.syncDelay(l.free)
 		if slow := l.n.w.slowDisk; slow != nil && slow(l.n) {
 			l.free += slowDisk
 		}
+	}
+	if l.name == "apply" {
+		l.free = max(l.free, l.n.w.queue.now+l.n.applyLag)
 	}
 	l.n.w.queue.at(l.free, l.n.living(l.life, l.next))
 }

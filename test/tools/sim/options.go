@@ -66,6 +66,11 @@ type Options struct {
 	Origin             Origin        // of the first state
 	LargeValues        float64       // share of the clients' values that are about 1 to 2 KB
 	Compression        Compression
+	Priorities         bool          // processes start with random leader priorities
+	HealLinkByLink     bool          // partitions end one link at a time
+	StagedFailovers    bool          // leaders fail with unfinished work
+	QuietStart         time.Duration // until then, no randomly timed fault strikes and no message is lost at random
+	ElectionFaults     float64       // share of the steps of an election at which a fault strikes; 0: none strikes at a truncation either
 }
 
 // fewWatchers is above what most seeds have; those with a crowd have more.
@@ -74,7 +79,7 @@ const fewWatchers = 6
 // draw makes a seed's options, and lets the faults draw theirs.
 func draw(rng *rand.Rand, faults []fault) Options {
 	coin := func() bool { return rng.IntN(2) == 0 }
-	between := func(lo, hi time.Duration) time.Duration { return lo + time.Duration(rng.Int64N(int64(hi-lo))) }
+	between := func(lo, hi time.Duration) time.Duration { return uniform(rng, lo, hi) }
 	o := Options{
 		Nodes:              [...]int{1, 3, 3, 3, 3, 3, 3, 5, 5, 5}[rng.IntN(10)],
 		Clients:            4 + rng.IntN(12),

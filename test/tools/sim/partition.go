@@ -24,9 +24,11 @@ func (partitions) plan(w *world) {
 		}
 		w.count.Partitions++
 		w.trace.event(w.queue.now, 0, "partition "+w.net.partition())
-		w.queue.after(exponential(w.rng, w.opt.PartitionFor), func() {
-			if w.faulty {
-				w.trace.event(w.queue.now, 0, "partition ends")
+		w.whileFaulty(exponential(w.rng, w.opt.PartitionFor), func() {
+			w.trace.event(w.queue.now, 0, "partition ends")
+			if w.opt.HealLinkByLink {
+				w.net.healLinkByLink(pick(w.rng, w.nodes))
+			} else {
 				w.net.heal()
 			}
 		})
