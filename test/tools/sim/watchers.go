@@ -188,6 +188,9 @@ func (f *follower) given(n *node, visit int, w *watch.Work) {
 	case !cancels && f.mustEnd:
 		f.l.w.violation("node %d was found to have diverged, and continues to serve %s", n.id, f.name)
 	}
+	if !f.l.w.faulty { // a slower client could need more time for its backlog than the cluster has to converge
+		f.pace = min(f.pace, time.Second/2)
+	}
 	f.l.w.queue.after(exponential(f.l.rng, f.pace), n.living(life, func() {
 		if f.visit != visit {
 			return
