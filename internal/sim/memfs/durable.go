@@ -1,5 +1,7 @@
 package memfs
 
+import "strings"
+
 // Durable returns what a power cut at this moment is sure to leave: what was synced and nothing else. Mapped files are
 // left out. The original lives on.
 func (m *FS) Durable() *FS {
@@ -35,4 +37,46 @@ func (n *inode) durable() *inode {
 		out.cells[i].now = out.cells[i].disk
 	}
 	return out
+}
+
+// DurableFile reads the synced content of a file without copying the file. Like Peek, its reads are not operations, and ignore bad
+// sectors. The zero value is an empty file.
+type DurableFile struct{ n *inode }
+
+// LastDurable returns the file with the greatest durable name that ends in suffix. The name is empty if the directory has none.
+func (m *FS) LastDurable(directory, suffix string) (name string, f DurableFile) {
+	d := m.root
+	for element := range strings.SplitSeq(directory, "/") {
+		if element == "." {
+			continue
+		}
+		if d, _ = d.disk[element].(*dir); d == nil {
+			return "", f
+		}
+	}
+	//determinism:ok a maximum does not depend on the order
+	for other, n := range d.disk {
+		if file, ok := n.(*inode); ok && other > name && strings.HasSuffix(other, suffix) {
+			name, f.n = other, file
+		}
+	}
+	return name, f
+}
+
+// Read fills p from an offset. It reports false if the synced part of the file is too short.
+func (f DurableFile) Read(p []byte, off int64) bool {
+	if f.n == nil || off+int64(len(p)) > f.n.diskSize {
+		return false
+	}
+	for len(p) > 0 {
+		i, at := int(off/pageSize), int(off%pageSize)
+		k := min(len(p), pageSize-at)
+		if i < len(f.n.cells) && f.n.cells[i].disk != nil {
+			copy(p[:k], f.n.cells[i].disk[at:])
+		} else {
+			clear(p[:k])
+		}
+		p, off = p[k:], off+int64(k)
+	}
+	return true
 }

@@ -28,7 +28,10 @@ import (
 //   - entries of equal index and term are equal, and so are the terms before them (log matching), in all that is sent
 //   - no node votes twice in a term, or acknowledges in an older term than before, whatever crashes lie in between
 //   - every file is changed by the lane that owns it, see owner.go
-//   - a sample of acknowledgements and votes: what they say is synced on the sender's disk at that moment
+//   - the assumptions of docs/internals/departures.md, at every message: see termChecker, commitChecker, repairChecker, readChecker and
+//     deadlineChecker
+//   - a sample of acknowledgements and votes: recovery from the sender's disk at that moment finds what they say
+//   - a refused write never takes effect
 //   - every watcher sees every change once and in order, see watchers
 //   - leases live as long as was promised and no longer, see leaseChecker
 //   - waiting writes stay within their bound
@@ -56,14 +59,24 @@ type checker struct {
 	model   *model
 	members *memberChecker
 	replies int // acknowledgements and votes sent, for sampling
+
+	disks     map[*node]*syncedState
+	terms     *termChecker
+	commits   *commitChecker
+	repairs   *repairChecker
+	reads     *readChecker
+	deadlines *deadlineChecker
 }
 
 func newChecker(w *world) *checker {
 	c := &checker{
 		w: w, leaders: map[uint64]uint64{}, hashes: map[uint64]uint64{}, sizes: map[uint64]int64{},
-		acked: map[int64]*operation{}, entries: map[entryID]entrySeen{}, model: newModel(),
+		acked: map[int64]*operation{}, entries: map[entryID]entrySeen{}, model: newModel(), disks: map[*node]*syncedState{},
 	}
-	c.members = newMemberChecker(c)
+	c.members, c.terms, c.deadlines = newMemberChecker(c), newTermChecker(c), newDeadlineChecker(c)
+	c.commits = &commitChecker{c: c, logs: map[uint64][]entryID{}}
+	c.repairs = &repairChecker{c: c, fetches: map[messageID]logFetch{}}
+	c.reads = &readChecker{c: c, requests: map[string]uint64{}, leaderAcks: map[uint64]uint64{}}
 	c.model.ended = func(id int64, byLeader bool, revision int64) { w.hold.check.ended(id, byLeader, revision) }
 	return c
 }
@@ -92,6 +105,11 @@ func (c *checker) published(n *node, s raftnode.Status, v *apply.View) {
 			c.w.count.Elections++
 			c.w.hold.elected(n)
 		}
+		c.terms.leads(n, s.Term)
+	}
+	c.commits.published(n, s)
+	if !s.Ready && !s.Restoring && s.Damage == "" && s.Applied >= max(s.Commit, s.Last) {
+		c.w.violation("node %d has applied its whole log, up to index %d, and is not ready", n.id, s.Applied)
 	}
 	c.members.leads(n, s)
 	if old.life == n.life {

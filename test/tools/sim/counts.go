@@ -21,7 +21,7 @@ type Counts struct {
 	AckedWrites, AckedReads, PastReads, UnknownOutcomes, FailedWrites                          int
 	LeasesGranted, Renewals, Expiries, GuardedWrites                                           int
 	Exports, ExportsRecalled                                                                   int
-	DurabilityChecks, PorcupineChecks                                                          int
+	DurabilityChecks, PorcupineChecks, EarlyAuthReads, AdoptedDeadlines                        int
 	WatchEvents, WatchNotices                                                                  int
 	CommitsFound                                                                               int // by followers
 	// Faults has what kinds of faults count for themselves, by the name that is printed.
@@ -66,6 +66,7 @@ func (c *Counts) numbers() []struct {
 		{"snapshot trials", &c.SnapshotTrials}, {"two within 1 s", &c.QuickSnapshots},
 		{"snapshots for clients", &c.Exports}, {"taken back", &c.ExportsRecalled},
 		{"durability checks", &c.DurabilityChecks}, {"porcupine checks", &c.PorcupineChecks},
+		{"early reads of users", &c.EarlyAuthReads}, {"adopted deadlines", &c.AdoptedDeadlines},
 	}
 }
 

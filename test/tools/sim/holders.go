@@ -297,6 +297,8 @@ func (h *holder) write(n *node, op *operation, r *pb.InternalRaftRequest, held *
 			then(op)
 		case err == apply.ErrLeaseNotFound:
 			l.check.missing(held, granted, "a put")
+		default:
+			op.err = err
 		}
 	})
 }

@@ -70,6 +70,7 @@ func (c *leaseChecker) confirmed(h *heldLease, begin time.Duration) {
 	h.granted = true
 	h.sure = max(h.sure, begin)
 	c.inTime(h)
+	c.w.check.deadlines.knownToQuorums(h)
 }
 
 func (c *leaseChecker) renewed(h *heldLease, begin time.Duration, seconds, revision int64) {
@@ -139,6 +140,9 @@ func (c *leaseChecker) ended(id int64, byLeader bool, revision int64) {
 	if h.expired {
 		c.w.count.Expiries++
 		c.inTime(h)
+	}
+	if check := c.w.check; byLeader {
+		check.deadlines.adopted(check.terms.entry(check.commits.last.term, h.endIndex).term, h, h.goneAt)
 	}
 }
 

@@ -270,6 +270,8 @@ func (c *checker) applied(n *node, entries []*raftpb.Entry) {
 			return
 		}
 		c.model.moments[index] = moment{c.model.revision, c.model.compact}
+		c.commits.claim(n, "an apply", entryID{index, e.GetTerm()})
+		c.reads.checkAuth()
 		if e.GetType() == raftpb.EntryConfChange {
 			c.members.applied(e.GetTerm())
 		}
@@ -279,9 +281,9 @@ func (c *checker) applied(n *node, entries []*raftpb.Entry) {
 // answersFit holds every answer against the model at the answer's revision.
 func (c *checker) answersFit() {
 	for _, o := range c.w.load.ops {
-		if (o.kind == opPast && o.pastRefused() || o.forbidden()) &&
+		if (o.kind == opPast && o.pastRefused() || o.forbidden() || o.refused()) &&
 			slices.ContainsFunc(c.model.keys[o.key], func(made change) bool { return made.value == o.value }) {
-			c.w.violation("%s of %s=%s was refused: %v, but the log has it", o.kind, o.key, o.value, o.err)
+			c.w.violation("%s of %s=%.40s was refused: %v, but the log has it", o.kind, o.key, o.value, o.err)
 			return
 		}
 		if !o.acked {

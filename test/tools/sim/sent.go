@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"path"
 	"slices"
 
@@ -15,13 +16,23 @@ import (
 
 type entryID struct{ index, term uint64 }
 
+func (e entryID) String() string { return fmt.Sprintf("entry %d of term %d", e.index, e.term) }
+
+// messageID pairs a response with its request.
+type messageID struct{ member, epoch, counter uint64 }
+
+func idOf(id *peerpb.RequestID) messageID {
+	return messageID{id.GetMember(), id.GetEpoch(), id.GetCounter()}
+}
+
 // entrySeen is what an entry was when it was first sent.
 type entrySeen struct {
 	prevTerm uint64
 	data     uint64 // hash
 }
 
-// durabilitySample is how many acknowledgements and votes pass for each one whose sender's disk is looked at.
+// durabilitySample is how many acknowledgements and votes pass for each one whose sender's whole WAL is recovered. termChecker
+// checks all of them against the end of that WAL.
 const durabilitySample = 64
 
 // sent looks at a message before the network gets it.
@@ -29,14 +40,64 @@ func (c *checker) sent(n *node, m *peerpb.Message) {
 	if life, told := c.members.told[n.id]; told && life == n.life {
 		c.w.violation("node %d says something after it was told of its removal", n.id)
 	}
-	r := m.GetRaft()
+	if m.GetObstacle() == peerpb.Obstacle_FORKED { // only revertTrial forks a history, and it has its own network
+		c.w.violation("node %d reports a fork to node %d, but there is none", n.id, m.GetTo())
+	}
+	switch b := m.GetBody().(type) {
+	case *peerpb.Message_Raft:
+		c.sentRaft(n, b.Raft)
+	case *peerpb.Message_Committed:
+		c.commits.claim(n, "a commit hint", entryID{b.Committed.GetIndex(), b.Committed.GetTerm()})
+	case *peerpb.Message_SnapshotChunk:
+		c.commits.snapshot(n, entryID{b.SnapshotChunk.GetIndex(), b.SnapshotChunk.GetTerm()}, b.SnapshotChunk.GetConfState())
+	case *peerpb.Message_LogFetch:
+		c.repairs.fetched(n, b.LogFetch)
+	case *peerpb.Message_LogPiece:
+		c.repairs.served(n, b.LogPiece)
+	case *peerpb.Message_LeaseRound:
+		c.terms.led(n, b.LeaseRound.GetTerm())
+	case *peerpb.Message_LeaseRoundAck:
+		c.deadlines.confirms(n, b.LeaseRoundAck)
+	case *peerpb.Message_LeaseSurvey:
+		c.deadlines.asks(n, b.LeaseSurvey)
+	case *peerpb.Message_LeaseTable:
+		c.deadlines.responds(n, b.LeaseTable)
+	}
+}
+
+func (c *checker) sentRaft(n *node, r *raftpb.Message) {
 	switch r.GetType() {
+	case raftpb.MsgVote:
+		c.terms.requestsVote(n, r)
 	case raftpb.MsgApp:
-		c.logsMatch(n, r)
+		c.terms.led(n, r.GetTerm())
+		c.terms.appends(n, r)
+		c.logsMatch(n, r.GetLogTerm(), r.GetEntries())
+		c.commits.advance(n, "an append", r.GetTerm(), r.GetCommit())
 		c.members.sent(n, r.GetEntries())
+	case raftpb.MsgHeartbeat:
+		c.terms.led(n, r.GetTerm())
+		c.commits.advance(n, "a heartbeat", r.GetTerm(), r.GetCommit())
+	case raftpb.MsgSnap:
+		meta := r.GetSnapshot().GetMetadata()
+		c.terms.led(n, r.GetTerm())
+		c.commits.snapshot(n, entryID{meta.GetIndex(), meta.GetTerm()}, meta.GetConfState())
+	case raftpb.MsgTimeoutNow:
+		c.terms.led(n, r.GetTerm())
+	case raftpb.MsgReadIndex:
+		c.reads.requested(r)
+	case raftpb.MsgReadIndexResp:
+		c.terms.led(n, r.GetTerm())
+		c.reads.responded(n, r)
 	case raftpb.MsgAppResp, raftpb.MsgVoteResp:
 		if r.GetReject() {
 			return
+		}
+		if r.GetType() == raftpb.MsgVoteResp {
+			c.terms.durableTerm(n, "votes", r.GetTerm(), r.GetTo())
+		} else {
+			c.terms.acknowledges(n, r)
+			c.reads.acknowledged(n, r)
 		}
 		c.promised(n, r)
 		c.vouches(n, r)
@@ -64,9 +125,8 @@ func (c *checker) vouches(n *node, m *raftpb.Message) {
 }
 
 // logsMatch holds every entry sent against the first one of its index and term: raft's Log Matching property.
-func (c *checker) logsMatch(n *node, m *raftpb.Message) {
-	prev := m.GetLogTerm()
-	for _, e := range m.GetEntries() {
+func (c *checker) logsMatch(n *node, prev uint64, entries []*raftpb.Entry) {
+	for _, e := range entries {
 		id := entryID{e.GetIndex(), e.GetTerm()}
 		now := entrySeen{prevTerm: prev, data: xxhash.Sum64(e.GetData())}
 		if first, ok := c.entries[id]; ok && first != now {

@@ -40,6 +40,11 @@ type operation struct {
 	large       bool              // the value is large, and the request is compressed if the node would do so
 }
 
+// refused reports whether the write failed with an error that guarantees that it never takes effect.
+func (o *operation) refused() bool {
+	return errors.Is(o.err, raftnode.ErrTooManyRequests) || errors.Is(o.err, raftnode.ErrNoSpace)
+}
+
 type opKind string
 
 const (
@@ -141,7 +146,10 @@ func (l *workload) send(n *node, op *operation, then func()) {
 			}
 			l.readFrom(n, op, v, done)
 		}}
-		n.guard(func() { n.raft.ReadIndex(r) })
+		l.w.check.reads.start(n, r)
+		if l.w.admin != nil { // as for a login
+			l.w.check.reads.start(n, &raftnode.Read{AuthOnly: true, Done: func(*apply.View, error) {}})
+		}
 		return
 	}
 	r := l.request(op)
