@@ -32,8 +32,8 @@ type loadedKey struct {
 const (
 	loadedKeys   = 4096    // in a block
 	blocksAtOnce = 64      // are made when so many keys are expected: 16 MiB
-	firstBytes   = 1 << 20 // of text in the first block, unless one key is longer; each further one has twice as many
-	mostDoubled  = 4       // times
+	firstBytes   = 4 << 10 // of text in the first block, unless one key is longer; each further one has twice as many
+	mostDoubled  = 12      // times
 	firstTable   = 1 << 10
 	// loadedKeyBytes is the memory for a key beside its text: a loadedKey, a sortedKey and its part of the table.
 	loadedKeyBytes = 64 + 16 + 16

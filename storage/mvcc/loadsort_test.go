@@ -13,7 +13,7 @@ import (
 func TestLoadedKeysAreInOrder(t *testing.T) {
 	rng := testkit.Rand(t)
 	model := map[string]item{}
-	for size := 0; size < 4*firstBytes; {
+	for size := 0; size < 4<<20; {
 		key := []byte(strings.Repeat("/", 1+20*rng.IntN(4)))
 		for range rng.IntN(3 * partBytes) {
 			key = append(key, []byte{0, 0, 0xff, byte(rng.Uint32())}[rng.IntN(4)])
