@@ -40,27 +40,30 @@ func (n *node) ownCommits(lane string, job func()) {
 		job()
 		return
 	}
-	name, before := n.commits()
+	name, ops := n.stateFile(), n.fs.Ops()
+	before, readable := n.commits(name)
 	job()
-	if now, after := n.commits(); now == name && after != before {
+	if n.fs.Ops() != ops && n.stateFile() != name {
+		return
+	}
+	if after, ok := n.commits(name); readable && ok && after != before {
 		n.w.violation("node %d: lane %q commits to %s, which belongs to lane \"flush\"", n.id, lane, faultName(name))
 	}
 }
 
-// commits names the state file in use, with a number that every commit to it changes: the sum of the transactions that its
+// commits returns a number that every commit to a state file changes: the sum of the transactions that its
 // two meta pages are of.
-func (n *node) commits() (name string, sum uint64) {
+func (n *node) commits(name string) (sum uint64, ok bool) {
 	const transactionAt = 64
-	name = n.stateFile()
 	file := n.metas.of(n, name)
 	if file == nil {
-		return "", 0
+		return 0, false
 	}
 	ids := n.metas.ids // one call for both, with what lies between them
 	if _, err := file.ReadAt(ids, transactionAt); err != nil {
-		return "", 0
+		return 0, false
 	}
-	return name, binary.LittleEndian.Uint64(ids) + binary.LittleEndian.Uint64(ids[os.Getpagesize():])
+	return binary.LittleEndian.Uint64(ids) + binary.LittleEndian.Uint64(ids[os.Getpagesize():]), true
 }
 
 // metas is the state file in use, open to be looked at: twice for most jobs, so that to open it each time would be a quarter of

@@ -142,12 +142,11 @@ func (rots) plan(w *world) {
 func (n *node) stateFile() string { return n.fileNamedBy("state/CURRENT") }
 
 func (n *node) fileNamedBy(current string) string {
-	var generation string
-	fmt.Sscanf(string(n.fs.Peek(current)), "%16s", &generation)
-	if generation == "" {
+	content := n.fs.Peek(current)
+	if len(content) < 16 || len(bytes.TrimLeft(content[:16], "0123456789abcdef")) > 0 { // missing or corrupted
 		return ""
 	}
-	return "state/" + generation + "/db"
+	return "state/" + string(content[:16]) + "/db"
 }
 
 // founded tells whether the node's files have come to be, and a power cut would not take them back: an interrupted creation
