@@ -38,7 +38,7 @@ func TestStranger(t *testing.T) {
 	stranger.start()
 	w.within(fullLimit, func() bool { return called.met[stranger.id] > 0 }, "a node did not answer one that it does not know")
 
-	w.net.send(called, stranger.id, &peerpb.Message{From: called.id, To: stranger.id, Body: &peerpb.Message_LeaseRound{}})
+	w.net.send(called, stranger.id, &peerpb.Message{From: called.id, To: stranger.id, Body: &peerpb.Message_LeaseRenew{}})
 	stranger.frozen = true
 	stranger.crash(false)
 	w.nodes = slices.Clone(w.nodes[:3])

@@ -16,6 +16,9 @@ type promise struct {
 // promised holds an acknowledgement or a vote against what the same node said before, whatever crashes and damage to one
 // copy of its hard state lay in between.
 func (c *checker) promised(n *node, m *raftpb.Message) {
+	if n.disks.original != nil && (m.GetType() == raftpb.MsgVoteResp || m.GetIndex() > 0) {
+		c.w.violation("node %d runs on a disk that has lost state, but node %d has let it take part: it sends %s", n.id, m.GetTo(), m.GetType())
+	}
 	if n.mayBeRefused() {
 		return // nobody need listen to it
 	}
