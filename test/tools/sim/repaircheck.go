@@ -19,7 +19,9 @@ type logFetch struct {
 
 func (r *repairChecker) fetched(n *node, m *peerpb.LogFetch) {
 	r.fetches[idOf(m.GetId())] = logFetch{entryID{m.GetKnownIndex(), m.GetKnownTerm()}, slices.Clone(r.c.commits.logs[n.id])}
-	r.c.commits.claimIndex(n, "a request for lost entries", m.GetIndex())
+	if m.GetId().GetCounter() == 1 { // later requests continue after the fetched entries, which need not be committed
+		r.c.commits.claimIndex(n, "a request for lost entries", m.GetIndex())
+	}
 }
 
 func (r *repairChecker) served(n *node, m *peerpb.LogPiece) {
