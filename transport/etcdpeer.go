@@ -16,18 +16,22 @@ func (n *Newcomer) AskEtcd(ctx context.Context, url, path string, body []byte) (
 	if err != nil {
 		return nil, err
 	}
+	return n.dialer.get(ctx, a, path, body)
+}
+
+func (d dialer) get(ctx context.Context, a address, path string, body []byte) ([]byte, error) {
 	connections := &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return (&net.Dialer{Timeout: n.dialer.patience}).DialContext(ctx, a.network, a.endpoint)
+			return d.connect(ctx, a)
 		},
 	}
 	target := "http://"
 	if a.secure {
-		if n.dialer.tls == nil {
+		if d.tls == nil {
 			return nil, errors.New("this member has no peer certificate")
 		}
-		target, connections.TLSClientConfig = "https://", n.dialer.tls(a.host()).Clone()
+		target, connections.TLSClientConfig = "https://", d.tls(a.host()).Clone()
 		connections.TLSClientConfig.NextProtos = []string{"http/1.1"}
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target+net.JoinHostPort(a.host(), "0")+path, bytes.NewReader(body))

@@ -2,10 +2,16 @@ package transport
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"net"
+	"strings"
 	"sync"
+	"sync/atomic"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -38,36 +44,106 @@ type Occupant struct {
 	Account *peerpb.Account
 }
 
+// ErrUnidentified is matched by the error of [Newcomer.Probe] if a process responds but cannot be queried, usually because TLS fails.
+// That process may be a working member.
+var ErrUnidentified = errors.New("running, but cannot be queried")
+
+// errNotMember is the result of probing a process that waits to join or bootstrap a cluster.
+var errNotMember = errors.New(notYet)
+
 // Probe finds out what listens at a peer URL. It fails unless that is etcd, a member, or a process that takes over from etcd.
+//
+// An accepted connection alone does not cause [ErrUnidentified], because a proxy also accepts connections for a dead member.
 func (n *Newcomer) Probe(ctx context.Context, url string) (Occupant, error) {
-	// Both calls share the caller's timeout, and a distant member must not be taken for a dead one.
-	var account *peerpb.Account // nil after an error
-	var telling sync.WaitGroup
-	telling.Go(func() { account, _ = callURL(ctx, n.dialer, url, peerpb.PeerClient.Tell, &peerpb.TellRequest{}) })
-	response, err := callURL(ctx, n.dialer, url, peerpb.PeerClient.Takeover, &peerpb.TakeoverRequest{})
-	telling.Wait()
-	if document := response.GetStatus(); len(document) > 0 {
-		return Occupant{Takeover: document, Account: account}, nil
+	a, err := parseAddress(url)
+	if err != nil {
+		return Occupant{}, err
 	}
-	if account != nil {
-		return Occupant{Member: account.GetMember(), Account: account}, nil
+	found, err := n.dialer.probe(ctx, a)
+	if err == nil || errors.Is(err, ErrUnidentified) || errors.Is(err, errNotMember) {
+		return found, err
 	}
-	if err == nil {
-		return Occupant{}, errors.New(notYet)
+	// A port may close a connection with the wrong scheme without a response. The other scheme only shows that a process is running.
+	a.secure = !a.secure
+	switch _, other := n.dialer.probe(ctx, a); {
+	case other != nil && !errors.Is(other, ErrUnidentified):
+		return Occupant{}, err
+	case a.secure:
+		return Occupant{}, fmt.Errorf("%w: it uses TLS, and its URL does not", ErrUnidentified)
 	}
-	if n.isEtcd(ctx, url) {
-		return Occupant{Etcd: true}, nil
-	}
-	return Occupant{}, errors.New(status.Convert(err).Message())
+	return Occupant{}, fmt.Errorf("%w: its URL requires TLS, which it does not use", ErrUnidentified)
 }
 
-// isEtcd asks for /version, which etcd serves on its peer port.
-func (n *Newcomer) isEtcd(ctx context.Context, url string) bool {
-	body, err := n.AskEtcd(ctx, url, "/version", nil)
+// probe is Probe for one scheme.
+func (d dialer) probe(ctx context.Context, a address) (Occupant, error) {
+	var sawTLS, refused atomic.Bool
+	d.wrap = func(c net.Conn) net.Conn { return &tlsDetector{Conn: c, seen: &sawTLS} }
+	if d.tls == nil {
+		d.tls = rejectEveryServer
+	}
+	// Both calls share the caller's timeout, and a distant member must not be taken for a dead one.
+	var account *peerpb.Account
+	var tellErr error
+	var telling sync.WaitGroup
+	telling.Go(func() {
+		account, tellErr = call(ctx, d, a, new(atomic.Bool), peerpb.PeerClient.Tell, &peerpb.TellRequest{})
+	})
+	response, err := call(ctx, d, a, &refused, peerpb.PeerClient.Takeover, &peerpb.TakeoverRequest{})
+	telling.Wait()
+	switch document := response.GetStatus(); {
+	case len(document) > 0:
+		return Occupant{Takeover: document, Account: account}, nil
+	case account != nil:
+		return Occupant{Member: account.GetMember(), Account: account}, nil
+	case err == nil && status.Code(tellErr) == codes.Unimplemented:
+		return Occupant{}, errNotMember
+	case err == nil:
+		return Occupant{}, fmt.Errorf("%w: %s", ErrUnidentified, status.Convert(tellErr).Message())
+	case refused.Load(): // a process that starts during the probe has not failed TLS
+		return Occupant{}, errors.New(status.Convert(err).Message())
+	}
+	body, httpErr := d.get(ctx, a, "/version", nil) // etcd serves this on its peer port
 	var version struct {
 		Server string `json:"etcdserver"`
 	}
-	return err == nil && json.Unmarshal(body, &version) == nil && version.Server != ""
+	switch reason := status.Convert(err).Message(); {
+	case httpErr == nil && json.Unmarshal(body, &version) == nil && version.Server != "":
+		return Occupant{Etcd: true}, nil
+	case sawTLS.Load() && httpErr != nil && strings.HasPrefix(reason, "connection error"): // httpErr has the cause without gRPC's quoting
+		return Occupant{}, fmt.Errorf("%w: the TLS connection failed: %v", ErrUnidentified, httpErr)
+	case sawTLS.Load(),
+		status.Code(err) == codes.Unimplemented,           // the first release has neither call
+		strings.HasPrefix(reason, "too many connections"): // from server/port, with the same status code as a failed dial
+		return Occupant{}, fmt.Errorf("%w: %s", ErrUnidentified, reason)
+	default:
+		return Occupant{}, errors.New(reason)
+	}
+}
+
+// rejectEveryServer lets a member without peer TLS begin a handshake, to find out whether the peer is running.
+func rejectEveryServer(host string) *tls.Config {
+	return &tls.Config{ServerName: host, InsecureSkipVerify: true, VerifyConnection: func(tls.ConnectionState) error {
+		return errors.New("this member has no peer certificate")
+	}}
+}
+
+// tlsDetector sets seen if the first byte from the server begins a TLS record. gRPC reports a failed handshake only as text.
+type tlsDetector struct {
+	net.Conn
+	seen    *atomic.Bool
+	started bool
+}
+
+func (c *tlsDetector) Read(b []byte) (int, error) {
+	const alert, handshake = 21, 22
+	n, err := c.Conn.Read(b)
+	if n > 0 && !c.started {
+		c.started = true
+		if b[0] == alert || b[0] == handshake {
+			c.seen.Store(true)
+		}
+	}
+	return n, err
 }
 
 // Takeover returns the offer of a process that waits for the other voters.

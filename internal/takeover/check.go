@@ -149,6 +149,9 @@ func (p *preparation) checkPeers(ctx context.Context, r *Report, own Status, liv
 	for i, peer := range all {
 		switch {
 		case peer.responded():
+		case peer.unidentified() && i > 0:
+			r.add(fmt.Errorf("%s. Every voter must reach every other voter's peer URL. Check the peer certificates, CA files and URL schemes "+
+				"on both sides", peer))
 		case live && (i > 0 || moved): // a member behind NAT may be unable to reach its own URL
 			r.add(fmt.Errorf("%s. Every voter must reach every other voter's peer URL, although etcd works without that. Start the member, "+
 				"open its peer port, correct its URL with `etcdctl member update`, or remove the member", peer))

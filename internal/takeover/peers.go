@@ -2,7 +2,9 @@ package takeover
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -29,12 +31,39 @@ type reply struct {
 	etcd   bool
 	// account is the status report of a running member, or nil.
 	account *peerpb.Account
-	err     error // why nothing responded
+	err     error // why the peer was not identified
 }
 
 // responded reports whether the peer has data and a running process. A process that waits to join a cluster does not count.
 func (r reply) responded() bool {
 	return r.etcd || r.member != 0 || r.Offer != nil || r.Decision != nil
+}
+
+// unidentified reports whether a process runs at the peer's URL, but could not say what it is.
+func (r reply) unidentified() bool { return errors.Is(r.err, transport.ErrUnidentified) }
+
+// mayBeMember reports whether a check against a second cluster must count the peer as running.
+func (r reply) mayBeMember() bool { return r.responded() || r.unidentified() }
+
+// UnidentifiedAdvice is the remedy for a refusal because of [transport.ErrUnidentified].
+const UnidentifiedAdvice = "A member that cannot be queried may still serve clients: check the peer certificates, CA files and URL schemes " +
+	"on both sides. If an unrelated process has that address now, stop it or block the address during this start"
+
+// adviceFor returns UnidentifiedAdvice as a further sentence, if any of the replies needs it.
+func adviceFor(replies ...reply) string {
+	if slices.ContainsFunc(replies, reply.unidentified) {
+		return ". " + UnidentifiedAdvice
+	}
+	return ""
+}
+
+// warnOfUnidentified logs the peers that a successful check could not query.
+func (c Config) warnOfUnidentified(replies []reply) {
+	for _, r := range replies {
+		if r.unidentified() {
+			c.Logger.Warn(r.String() + ". Make sure that it does not belong to another cluster with this cluster's data or clients")
+		}
+	}
 }
 
 // String says what the peer is doing, for logs and errors.
@@ -47,6 +76,8 @@ func (r reply) String() string {
 		state = "still runs etcd"
 	case r.responded():
 		state = "runs QuorumKV"
+	case r.unidentified():
+		state = fmt.Sprintf("is %v", r.err)
 	default:
 		state = fmt.Sprintf("does not respond (%v)", r.err)
 	}
@@ -76,18 +107,23 @@ func poll(ctx context.Context, prober Prober, peers []apply.Member) []reply {
 
 // ask tries the URLs of a peer until one responds.
 func ask(ctx context.Context, prober Prober, peer apply.Member) reply {
-	r := reply{peer: peer}
+	best := reply{peer: peer}
 	for _, url := range peer.PeerURLs {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		found, err := prober.Probe(ctx, url)
 		cancel()
-		r = reply{peer: peer, member: found.Member, etcd: found.Etcd, account: found.Account, err: err}
+		r := reply{peer: peer, member: found.Member, etcd: found.Etcd, account: found.Account, err: err}
 		if len(found.Takeover) > 0 {
-			r.Status, r.err = decodeStatus(found.Takeover)
+			if r.Status, err = decodeStatus(found.Takeover); err != nil {
+				r.err = fmt.Errorf("%w: %w", transport.ErrUnidentified, err)
+			}
 		}
 		if r.responded() {
-			break
+			return r
+		}
+		if r.unidentified() || !best.unidentified() {
+			best = r
 		}
 	}
-	return r
+	return best
 }

@@ -250,10 +250,14 @@ func (d Directory) Abandon() {
 
 // OthersWithEtcdData describes the other members of --initial-cluster that run etcd, or wait to take over its data.
 func (c Config) OthersWithEtcdData(ctx context.Context) (found []string) {
-	for _, r := range poll(ctx, c.Prober, c.Others) {
+	replies := poll(ctx, c.Prober, c.Others)
+	for _, r := range replies {
 		if r.etcd || r.Offer != nil {
 			found = append(found, r.String())
 		}
+	}
+	if len(found) == 0 { // one member with a wrong certificate must not keep the others from bootstrapping
+		c.warnOfUnidentified(replies)
 	}
 	return found
 }

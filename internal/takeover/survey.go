@@ -39,8 +39,9 @@ func (c Config) survey(ctx context.Context, how method, former fencefile.Former)
 		peers[i].PeerURLs = peerurl.AlsoWithTLS(peers[i].PeerURLs)
 	}
 	var accounts []*peerpb.Account
+	var replies []reply
 	for deadline := time.Now().Add(surveyTime); time.Now().Before(deadline); {
-		replies := poll(ctx, c.Prober, peers)
+		replies = poll(ctx, c.Prober, peers)
 		for _, r := range replies {
 			accounts = append(accounts, r.account)
 		}
@@ -56,6 +57,7 @@ func (c Config) survey(ctx context.Context, how method, former fencefile.Former)
 			return err
 		}
 	}
+	c.warnOfUnidentified(replies)
 	// The comparison comes last: if the cluster works, nobody should be advised to force another member.
 	switch newer := newerSurvivor(former, accounts); {
 	case newer == "":
@@ -84,7 +86,7 @@ func checkForce(how method, former fencefile.Former, replies []reply, accounts [
 			continue
 		}
 		voters++
-		if r.responded() {
+		if r.mayBeMember() {
 			alive++
 			responding = append(responding, r.String())
 		}
@@ -97,7 +99,8 @@ func checkForce(how method, former fencefile.Former, replies []reply, accounts [
 	}
 	if len(responding) > 0 && isMajority(alive, voters) {
 		return fmt.Errorf("%w: %s is for a cluster that has lost its quorum, but %d of its %d voters are running: %s. "+
-			"%s, or stop these members first. Nothing was changed", ErrRefused, how.name, alive, voters, strings.Join(responding, "; "), how.undo)
+			"%s, or stop these members first%s. Nothing was changed",
+			ErrRefused, how.name, alive, voters, strings.Join(responding, "; "), how.undo, adviceFor(replies...))
 	}
 	return nil
 }

@@ -217,3 +217,57 @@ func TestCorruptFenceKeepsTheForcedDecision(t *testing.T) {
 		t.Errorf("got %+v, error %v", fence, err)
 	}
 }
+
+// failsTLS is a Prober for which TLS fails at these URLs. Nothing listens at any other.
+type failsTLS []string
+
+func (f failsTLS) Probe(_ context.Context, url string) (transport.Occupant, error) {
+	if slices.Contains(f, url) {
+		return transport.Occupant{}, fmt.Errorf("%w: bad certificate", transport.ErrUnidentified)
+	}
+	return transport.Occupant{}, errors.New("connection refused")
+}
+
+// unreadable is a Prober for peers whose takeover document cannot be decoded.
+type unreadable struct{}
+
+func (unreadable) Probe(context.Context, string) (transport.Occupant, error) {
+	return transport.Occupant{Takeover: []byte("?")}, nil
+}
+
+func TestUnidentifiedPeers(t *testing.T) {
+	const m1, m2, m5 = "http://10.0.0.1:2380", "http://10.0.0.2:2380", "http://10.0.0.5:2380"
+	survey := func(ctx context.Context, c Config) error { return c.survey(ctx, recovering, twoSites(4)) }
+	alone := func(ctx context.Context, c Config) error { return (&preparation{Config: c}).checkAlone(ctx) }
+	bootstrap := func(ctx context.Context, c Config) error {
+		if found := c.OthersWithEtcdData(ctx); len(found) > 0 {
+			return fmt.Errorf("%w: %v", ErrRefused, found)
+		}
+		return nil
+	}
+	for name, tc := range map[string]struct {
+		check            func(context.Context, Config) error
+		prober           Prober
+		refusal, warning string
+	}{
+		"a quorum":                   {survey, failsTLS{m1, m2}, "bad certificate", ""},
+		"unreadable documents":       {survey, unreadable{}, "3 of its 3 voters are running", ""},
+		"a minority and an observer": {survey, failsTLS{m1, m5}, "", "bad certificate"},
+		"takeover of a single voter": {alone, failsTLS{m1}, UnidentifiedAdvice, ""},
+		"bootstrap":                  {bootstrap, failsTLS{m1}, "", "bad certificate"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var log strings.Builder
+				logger := hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Warn})
+				err := tc.check(t.Context(), Config{Prober: tc.prober, Others: twoSites(4).Peers, Logger: logger})
+				if errors.Is(err, ErrRefused) != (tc.refusal != "") || !strings.Contains(fmt.Sprint(err), tc.refusal) {
+					t.Errorf("got %v, want the refusal %q", err, tc.refusal)
+				}
+				if !strings.Contains(log.String(), tc.warning) {
+					t.Errorf("got the log %q, want the warning %q", log.String(), tc.warning)
+				}
+			})
+		})
+	}
+}

@@ -74,9 +74,9 @@ func (p *preparation) switchAlone(ctx context.Context, a *attempt) error {
 // checkAlone fails if the only voter would run beside the other members of --initial-cluster.
 func (p *preparation) checkAlone(ctx context.Context) error {
 	replies := poll(ctx, p.Prober, p.Others)
-	if i := slices.IndexFunc(replies, reply.responded); i >= 0 {
+	if i := slices.IndexFunc(replies, reply.mayBeMember); i >= 0 {
 		return fmt.Errorf("%w: %s holds a single-member cluster, but --initial-cluster names other members, and %s. To join them, %s. "+
-			"To run a separate cluster, correct --initial-cluster", ErrRefused, p.DataDir, replies[i], rejoinAdvice)
+			"To run a separate cluster, correct --initial-cluster%s", ErrRefused, p.DataDir, replies[i], rejoinAdvice, adviceFor(replies[i]))
 	}
 	return ctx.Err() // an interrupted poll proves nothing
 }

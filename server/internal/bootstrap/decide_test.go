@@ -105,7 +105,7 @@ func allAnswers(t *testing.T, e Evidence, q Question) (all []Evidence) {
 			add(func(e *Evidence) { e.Addresses = &addresses{Advertised: places % 4, Entry: places / 4} })
 		}
 	case q == askNamedCluster && e.NamedCluster == nil:
-		for _, s := range surveys(ownCluster, otherCluster) {
+		for _, s := range append(surveys(ownCluster, otherCluster), &survey{Unidentified: []string{"b"}}) {
 			add(func(e *Evidence) { e.NamedCluster = s })
 		}
 	case q == askOwnCluster && e.OwnCluster == nil:
@@ -170,6 +170,8 @@ func startsSecondCluster(f flagCase, d Directory, e Evidence, action Action) str
 	switch running := e.NamedCluster; {
 	case running == nil:
 		return "a single member starts without looking for the members that its flags name"
+	case len(running.Unidentified) > 0, running.Withheld && d.Owner.NeverRan:
+		return "a single member starts beside members that it cannot query"
 	case running.Cluster == ownCluster && running.Place != own:
 		return "a single member starts beside its own cluster"
 	case running.Cluster == otherCluster && (running.Place != nobodys || d.Owner.NeverRan):

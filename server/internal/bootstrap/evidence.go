@@ -65,6 +65,8 @@ type survey struct {
 	Cluster uint64
 	// Withheld is set if a cluster has a quorum but lists nothing, because authentication is on and it has no member at this member's URLs.
 	Withheld bool
+	// Unidentified describes the members in the flags that are running but cannot be queried. It is set only if Cluster is 0.
+	Unidentified []string
 	// Place is where that cluster has the URLs that the flags claim.
 	Place place
 	// SameName is set if the member has the name in the flags, according to that cluster or else to the state file.

@@ -2,7 +2,10 @@ package bootstrap
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/env"
@@ -11,12 +14,15 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/datadir"
+	"github.com/quorumkv/quorumkv/transport"
 )
 
 // peers is what a member can find out about the other members before it starts.
 type peers interface {
 	// survey returns a working cluster that wanted accepts. It asks the members that the flags name, and those at the extra peer URLs.
 	survey(ctx context.Context, extra []string, wanted func(joining.Cluster) bool) (joining.Cluster, bool)
+	// unidentified describes the members in the flags that are running but cannot be queried.
+	unidentified(ctx context.Context) []string
 	// identify returns the process at the peer URLs.
 	identify(ctx context.Context, urls []string) occupant
 	// etcd answers askEtcd, and fence answers askFence.
@@ -57,6 +63,9 @@ func (p *prober) answer(ctx context.Context, q Question) {
 		p.NamedCluster = p.survey(ctx, nil, p.flags.AdvertisePeerURLs, func(c joining.Cluster) bool {
 			return p.Fence == nil || !slices.Contains(p.Fence.Clusters, c.ID)
 		})
+		if p.NamedCluster.Cluster == 0 && owner != nil && (owner.NeverRan || p.flags.Replace) { // other restarts are not delayed
+			p.NamedCluster.Unidentified = p.peers.unidentified(ctx)
+		}
 	case askOwnCluster:
 		var others []string
 		for _, m := range owner.Members {
@@ -151,6 +160,34 @@ func (s *starter) survey(ctx context.Context, extra []string, wanted func(joinin
 	n.Addresses = slices.DeleteFunc(n.Addresses, func(u string) bool { return peerurl.Contains(ctx, s.OwnURLs, u) })
 	s.lobby.servePeers()
 	return n.Survey(ctx, wanted)
+}
+
+func (s *starter) unidentified(ctx context.Context) []string {
+	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
+	defer cancel()
+	n, asClient := s.newcomer(), transport.NewNewcomer(s.ClientTLS.Dialer())
+	urls := slices.Concat(n.Members, n.Addresses)
+	found := make([]string, len(urls))
+	var probing sync.WaitGroup
+	for i, u := range urls {
+		probing.Go(func() {
+			if peerurl.Contains(ctx, s.OwnURLs, u) {
+				return
+			}
+			_, err := n.Peer.Probe(ctx, u)
+			if !errors.Is(err, transport.ErrUnidentified) {
+				return
+			}
+			if slices.Contains(n.Addresses, u) { // --join also takes client URLs, which may have another CA
+				if _, err := asClient.Probe(ctx, u); err == nil {
+					return
+				}
+			}
+			found[i] = fmt.Sprintf("%s is %v", u, err)
+		})
+	}
+	probing.Wait()
+	return slices.DeleteFunc(found, func(text string) bool { return text == "" })
 }
 
 func (s *starter) identify(ctx context.Context, urls []string) (found occupant) {

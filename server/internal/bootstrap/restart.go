@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/takeover"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/transport"
 )
@@ -72,6 +73,16 @@ func (c restartCheck) checkAlone() Plan {
 			ErrOtherFlags, c.flags.DataDir, len(c.flags.InitialCluster)))
 	case running == nil:
 		return ask(askNamedCluster)
+	case running.Cluster == 0 && len(c.Fence.Clusters) > 0:
+		return restart // the flags may name former members, which the survey of the recovery has counted
+	case running.Withheld && (c.NeverRan || c.flags.Replace):
+		return refuse(fmt.Errorf("%w: data-dir %s holds a single-member cluster, but the other members that the flags name run as a cluster "+
+			"without it. To join them, move the directory aside and add this member. To run a separate cluster, start without "+
+			"--initial-cluster and --join", ErrOtherFlags, c.flags.DataDir))
+	case len(running.Unidentified) > 0:
+		return refuse(fmt.Errorf("%w: data-dir %s holds a single-member cluster, but the flags name other members, and %s. %s. To run a "+
+			"separate cluster, start without --initial-cluster and --join",
+			ErrOtherFlags, c.flags.DataDir, strings.Join(running.Unidentified, "; "), takeover.UnidentifiedAdvice))
 	case running.Cluster == 0:
 		return restart
 	case running.Cluster == c.Cluster && running.Place == own:

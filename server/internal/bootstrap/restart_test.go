@@ -36,6 +36,7 @@ type fakePeers struct {
 	running  joining.Cluster
 	occupant uint64
 	self     bool
+	failsTLS []string
 }
 
 func (f fakePeers) survey(_ context.Context, _ []string, wanted func(joining.Cluster) bool) (joining.Cluster, bool) {
@@ -46,6 +47,7 @@ func (f fakePeers) survey(_ context.Context, _ []string, wanted func(joining.Clu
 }
 
 func (f fakePeers) identify(context.Context, []string) occupant { return occupant{f.occupant, f.self} }
+func (f fakePeers) unidentified(context.Context) []string       { return f.failsTLS }
 func (fakePeers) etcd(context.Context) []string                 { return nil }
 func (fakePeers) fence(context.Context, Directory) fenceCheck   { return fenceCheck{} }
 
@@ -219,6 +221,8 @@ func TestFlagsAreCheckedWithTheOthers(t *testing.T) {
 		{"restored beside its old cluster", "a", "a=a:1,b=b:1", "auto", restored, running(8, a, b), "separate single-member cluster"},
 		{"restored and removed", "a", "a=a:1,b=b:1", "auto", fresh, running(8, b), "separate single-member cluster"},
 		{"restored for others to join", "a", "a=a:1,b=b:1", "auto", fresh, fakePeers{}, ""},
+		{"restored with a wrong certificate", "a", "a=a:1,b=b:1", "auto", fresh, fakePeers{failsTLS: []string{"bad certificate"}}, "bad certificate"},
+		{"a joiner has a wrong certificate", "a", "a=a:1,b=b:1", "auto", restored, fakePeers{failsTLS: []string{"bad certificate"}}, ""},
 		{"a stranger at an address in the flags", "a", "a=a:1,b=b:1", "auto", restored, running(8, b), ""},
 		{"list of members lost", "a", "a=a:1,b=b:1", "auto", restored, running(9, a, b), ""},
 		{"last of several", "a", "a=a:1,b=b:1", "new", last, fakePeers{}, ""},
