@@ -13,15 +13,26 @@ import (
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
-// TestRestoreAgreesWithTheRelease restores each point of an encrypted chain with the release that wrote it, which read the whole chain
-// first, and with this build.
-func TestRestoreAgreesWithTheRelease(t *testing.T) {
+// forEachRelease runs a test with 0.1.0 and with 0.2.0, in parallel.
+func forEachRelease(t *testing.T, test func(*testing.T, cluster.Release)) {
 	t.Parallel()
-	old, err := cluster.Released("e3aa914e")
-	if errors.Is(err, cluster.ErrNoHistory) {
-		t.Skip(err)
+	for _, commit := range []string{"e3aa914e", "0fd1b59c"} {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			old, err := cluster.Released(commit)
+			if errors.Is(err, cluster.ErrNoHistory) {
+				t.Skip(err)
+			}
+			must(t, err)
+			test(t, old)
+		})
 	}
-	must(t, err)
+}
+
+// TestRestoreAgreesWithTheRelease restores each point of an encrypted chain with the release that wrote it, and with this build.
+func TestRestoreAgreesWithTheRelease(t *testing.T) { forEachRelease(t, testRestoreAgrees) }
+
+func testRestoreAgrees(t *testing.T, old cluster.Release) {
 	c, folder := single(t, cluster.QuorumKV(t)), filepath.Join(t.TempDir(), "backups")
 	recipient, identity := newKey(t)
 	put(t, c, "first", "v")

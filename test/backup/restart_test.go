@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -77,13 +76,9 @@ func TestHistoryKeyFile(t *testing.T) {
 }
 
 // TestLatestReleaseSharesADirectory lets both programs continue, replace and read each other's plain chain.
-func TestLatestReleaseSharesADirectory(t *testing.T) {
-	t.Parallel()
-	old, err := cluster.Released("e3aa914e")
-	if errors.Is(err, cluster.ErrNoHistory) {
-		t.Skip(err)
-	}
-	must(t, err)
+func TestLatestReleaseSharesADirectory(t *testing.T) { forEachRelease(t, testSharedDirectory) }
+
+func testSharedDirectory(t *testing.T, old cluster.Release) {
 	c, folder := single(t, cluster.QuorumKV(t)), filepath.Join(t.TempDir(), "backups")
 	var previous *cluster.Command
 	for i, program := range []string{cluster.Quorumctl(t), old.Quorumctl, cluster.Quorumctl(t)} {

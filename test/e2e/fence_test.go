@@ -135,10 +135,10 @@ func TestRecoveryFromAnOutdatedMembership(t *testing.T) {
 	othersServe(t, c, "after")
 }
 
-// Members of the latest release obey the fence, join a cluster that has one, and start on a directory with its file.
+// Members of 0.1.0 obey the fence, join a cluster that has one, and start on a directory with its file.
 func TestFenceInAMixedCluster(t *testing.T) {
 	t.Parallel()
-	release, current := releasedAt(t, latestRelease).Server, cluster.QuorumKV(t)
+	release, current := releasedAt(t, release010).Server, cluster.QuorumKV(t)
 	c := startWithKey(t, release)
 	c.KillAll()
 	survivor, old := c.Nodes[0], c.Nodes[1:3]
@@ -165,11 +165,11 @@ func TestFenceInAMixedCluster(t *testing.T) {
 	mustHaveKeys(t, c, 3, "before", "mixed", "rolled back")
 }
 
-// The latest release leaves the fence pending. After an upgrade, the members that have joined at the former peer URLs must not be taken
+// Release 0.1.0 leaves the fence pending. After an upgrade, the members that have joined at the former peer URLs must not be taken
 // for the old cluster.
 func TestUpgradeWithAPendingFence(t *testing.T) {
 	t.Parallel()
-	c := startWithKey(t, releasedAt(t, latestRelease).Server)
+	c := startWithKey(t, releasedAt(t, release010).Server)
 	c.KillAll()
 	survivor := c.Nodes[0]
 	recoverInPlace(t, survivor, c.Nodes[1])

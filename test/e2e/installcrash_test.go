@@ -15,7 +15,7 @@ import (
 func TestCrashDuringInstallAcrossBuilds(t *testing.T) {
 	testkit.SkipIfShort(t, "it needs an earlier release")
 	t.Parallel()
-	old, current := releasedAt(t, latestRelease).Server, cluster.QuorumKV(t)
+	old, current := releasedAt(t, release010).Server, cluster.QuorumKV(t)
 	t.Run("upgrade", func(t *testing.T) { testCrashDuringInstall(t, old, current, true) })
 	t.Run("rollback", func(t *testing.T) { testCrashDuringInstall(t, current, old, false) })
 }

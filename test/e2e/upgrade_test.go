@@ -16,8 +16,10 @@ import (
 const (
 	// firstRelease is the commit from which on programs and data directories go on working.
 	firstRelease = "80772fc"
+	// release010 is version 0.1.0, which has no fence file and installs snapshots through snap/.
+	release010 = "e3aa914e"
 	// latestRelease is the newest of the earlier builds.
-	latestRelease = "e3aa914e"
+	latestRelease = "0fd1b59c"
 )
 
 func released(t *testing.T) cluster.Release {
@@ -41,7 +43,7 @@ func releasedAt(t *testing.T, commit string) cluster.Release {
 // TestUpgradeMemberByMember exchanges the program of one member after the other, the leader's last, under load. No write is
 // lost, no request fails while all members run, watchers miss nothing, and a lease that is kept alive lives on.
 func TestUpgradeMemberByMember(t *testing.T) {
-	for _, commit := range []string{firstRelease, latestRelease} {
+	for _, commit := range []string{firstRelease, release010, latestRelease} {
 		t.Run(commit, func(t *testing.T) { testUpgrade(t, releasedAt(t, commit)) })
 	}
 }
