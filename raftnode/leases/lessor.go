@@ -194,9 +194,10 @@ func (l *Lessor) MembersChanged() {
 			l.lead.waiting = append(r.items, l.lead.waiting...)
 		}
 		l.lead.rounds = nil
-		return
 	}
-	l.restartAll()
+	if !l.Settled() { // before its survey, a leader knows no more than a follower
+		l.restartAll()
+	}
 }
 
 // Settled tells whether this member leads and knows what remains of all leases.

@@ -79,10 +79,13 @@ func (l *Lessor) restartAll() {
 	l.assumeAll()
 }
 
-// assumeAll marks all deadlines as assumed, so that the leader corrects them.
+// assumeAll marks all deadlines as assumed, so that the leader corrects them. On the leader itself, they count as real.
 func (l *Lessor) assumeAll() {
 	r := &l.restart
 	r.epoch, r.assumed, r.sweeping, r.next = r.epoch+1, l.surveys+1, true, math.MinInt64
+	if l.lead != nil {
+		r.assumed = 0 // or the survey would prefer responses that are older than a renewal which this leader has confirmed
+	}
 	l.sweep()
 }
 
@@ -103,8 +106,10 @@ func (l *Lessor) refresh(e *leased) {
 		if e.epoch < r.full {
 			e.deadline = later(r.at, e.ttl)
 		}
-		e.epoch, e.assumed = r.epoch, r.assumed
-		l.assumed.Insert(e.id)
+		l.certain(e)
+		if e.epoch, e.assumed = r.epoch, r.assumed; e.assumed != 0 {
+			l.assumed.Insert(e.id)
+		}
 		l.enqueue(e)
 	}
 }
