@@ -229,8 +229,11 @@ func (s *stateStore) replace(st *staged) error {
 	}
 	s.db = nil
 	db, err := st.gen.Switch()
-	if err != nil { // not wrapped: both files are closed now, so even a full disk must not lead to a retry
-		return fmt.Errorf("switch to the snapshot at index %d: %v", st.meta.Index, err)
+	if errors.Is(err, env.ErrNoSpace) { // both files are closed now, so the caller must not retry
+		err = errors.New(err.Error())
+	}
+	if err != nil {
+		return fmt.Errorf("switch to the snapshot at index %d: %w", st.meta.Index, err)
 	}
 	s.db, s.machine = db, st.machine
 	return nil
