@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/quorumkv/quorumkv/raftnode/internal/raftmsg"
+	"github.com/quorumkv/quorumkv/raftnode/internal/consensus"
 )
 
 // followerCommit lets a follower find out by itself that its clients' writes are committed.
@@ -60,23 +60,19 @@ func (f *followerCommit) acknowledge() {
 	if len(f.notices.awaited) == 0 || f.stall.silent {
 		return
 	}
-	s := f.raw.BasicStatus() // role and term may be out of date
-	if s.RaftState != raft.StateLeader {
-		return
-	}
-	if f.sent.term != s.GetTerm() {
-		f.sent = sentAcks{term: s.GetTerm(), byFollower: map[uint64]uint64{}}
-	}
-	sent, voters := &f.sent, f.mem.voters()
 	for _, follower := range slices.Sorted(maps.Keys(f.notices.awaited)) {
-		index := min(f.notices.awaited[follower], f.mem.last())
-		if index <= sent.byFollower[follower] || !f.mem.has(index, sent.term) ||
-			!voters.Elect(func(id uint64) bool { return id == f.self.Member || id == follower }) {
+		ack := f.core.LeaderAck(follower, f.notices.awaited[follower])
+		if ack == nil {
 			continue
 		}
-		sent.byFollower[follower], sent.highest = index, max(sent.highest, index)
-		f.notices.foundOut(follower, index)
-		f.transmit(raftmsg.LeaderAck(f.self.Member, follower, sent.term, index))
+		if f.sent.term != ack.GetTerm() {
+			f.sent = sentAcks{term: ack.GetTerm(), byFollower: map[uint64]uint64{}}
+		}
+		if sent, index := &f.sent, ack.GetIndex(); index > sent.byFollower[follower] {
+			sent.byFollower[follower], sent.highest = index, max(sent.highest, index)
+			f.notices.foundOut(follower, index)
+			f.transmit(ack)
+		}
 	}
 }
 
@@ -90,7 +86,7 @@ func (f *followerCommit) highestAcknowledged(term uint64) uint64 {
 
 // receiveAck handles a successful MsgAppResp if it comes from the current leader.
 func (f *followerCommit) receiveAck(m *raftpb.Message) {
-	if s := f.raw.BasicStatus(); m.GetTerm() != s.GetTerm() || m.GetFrom() != s.Lead {
+	if s := f.core.Status(); m.GetTerm() != s.Term || m.GetFrom() != s.Leader {
 		return
 	}
 	if m.GetTerm() != f.received.term || m.GetIndex() > f.received.index {
@@ -101,15 +97,14 @@ func (f *followerCommit) receiveAck(m *raftpb.Message) {
 
 // commit advances a follower's commit index to the last entry that is durable both here and on the leader.
 func (f *followerCommit) commit() {
-	s := f.raw.BasicStatus()
-	if f.received.term != s.GetTerm() || s.RaftState != raft.StateFollower || s.Lead == raft.None {
+	s := f.core.Status()
+	if f.received.term != s.Term || s.Role != raft.StateFollower || s.Leader == raft.None {
 		return
 	}
-	index := min(f.received.index, f.mem.last())
-	if index <= s.GetCommit() || !f.mem.has(index, s.GetTerm()) {
+	index := min(f.received.index, f.core.LastDurable().Index)
+	if !f.core.Commit(s.Leader, consensus.EntryID{Index: index, Term: s.Term}) {
 		return
 	}
-	_ = f.raw.Step(raftmsg.Commit(s.Lead, f.self.Member, s.GetTerm(), index, s.GetTerm()))
 	f.received.redundant = index
 	f.stats.CommitsFound++
 	f.schedule()

@@ -38,10 +38,10 @@ type initialCompression struct {
 // newInitialCompression must be called after the log has been opened.
 func newInitialCompression(n *Node) *initialCompression {
 	c := &initialCompression{replica: &n.replica, host: n, peers: n.door, sawEmpty: map[uint64]bool{}}
-	base := n.mem.baseIndex
+	base := n.core.Base().Index
 	// A recovered cluster also begins with an empty log, at a later index. It continues an existing cluster, and keeps that one's setting.
 	isFirst := base == initialIndex || base == restoredIndex || base == n.cfg.TakeoverIndex
-	if n.cfg.InitialCompression && isFirst && base == n.mem.last() && n.repair == nil {
+	if n.cfg.InitialCompression && isFirst && base == n.core.LastDurable().Index && n.repair == nil {
 		c.base = base
 	}
 	return c

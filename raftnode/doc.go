@@ -22,12 +22,12 @@
 //   - Catching up from a snapshot: snapshotFetcher (snapshot_fetcher.go), and then install.go.
 //   - Stopping: [Node.Stop].
 //
-// Package internal/raftmsg has every Raft message that is made by hand.
+// Package internal/consensus owns raft and the durable log. Package internal/raftmsg has every Raft message that is made by hand.
 //
 // Invariants:
 //
-//   - Entries and votes are durable before any message that relies on them leaves the node. Such messages are the Responses of a
-//     MsgStorageAppend, and are delivered only after the wal lane has reported success (wal.go).
+//   - Entries and votes are durable before any message that relies on them leaves the node. That includes a candidate's vote
+//     requests. Package internal/consensus holds such messages until the wal lane has reported success.
 //   - The node accepts messages from a peer's process only after it has durably recorded that process (package admission).
 //   - An entry is applied only when it is committed, in index order, and once. A client gets its response only after its own node has applied
 //     the command (apply.go, pending.go).

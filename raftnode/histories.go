@@ -68,9 +68,9 @@ func (h *historyChecker) owesReport(c *apply.Check) bool {
 }
 
 func (h *historyChecker) checkDue(c *apply.Check, now time.Duration) bool {
-	members := len(h.mem.voters()) + len(h.mem.conf.GetLearners())
+	members := len(h.core.Voters()) + len(h.core.Learners())
 	due := now-h.latestAt >= h.cfg.CheckInterval || h.applied-c.Index >= h.cfg.CheckEntries
-	return members > 1 && (c.Stirred && due || c.Stranded(h.mem.voters()) || c.Index <= h.wantedAfter && h.wantedAfter > 0)
+	return members > 1 && (c.Stirred && due || c.Stranded(h.core.Voters()) || c.Index <= h.wantedAfter && h.wantedAfter > 0)
 }
 
 // requestCheck asks for a check after the given index, without waiting for the check interval.
@@ -99,7 +99,7 @@ func (h *historyChecker) follow(c *apply.Check, now time.Duration) {
 	last := h.latest
 	h.latest = c
 	if c.Index != last.Index {
-		if last.Index > 0 && !last.Decided && !h.hopelessLogged && !last.Stranded(h.mem.voters()) {
+		if last.Index > 0 && !last.Decided && !h.hopelessLogged && !last.Stranded(h.core.Voters()) {
 			h.undecided(last, "too few members reported a hash before the next check")
 		}
 		h.latestAt, h.hopelessLogged = now, false
@@ -109,7 +109,7 @@ func (h *historyChecker) follow(c *apply.Check, now time.Duration) {
 		h.stats.HistoryChecks++
 		h.decided = c
 		h.logger.Debug("corruption check completed", "check-index", c.Index, "hash", hash(c.Verdict), "reported-by", c.Agreeing())
-	case !h.hopelessLogged && c.Hopeless(h.mem.voters()):
+	case !h.hopelessLogged && c.Hopeless(h.core.Voters()):
 		h.hopelessLogged = true
 		h.undecided(c, "no hash has a majority")
 	}

@@ -20,7 +20,7 @@ func (n *Node) newLessor() *leases.Lessor {
 		Clock: n.env.Clock, Self: n.self, Tick: n.cfg.Tick, Election: n.cfg.electionTimeout(), Patience: n.cfg.requestTimeout(),
 		Contact:  lessorHost{n},
 		MaxCalls: n.cfg.MaxLeaseCalls, Overloaded: ErrTooManyRequests, Logger: n.logger,
-		State: lessorState{committedLog{&n.replica}, &n.wal},
+		State: lessorState{committedLog{&n.replica}},
 	})
 	l.UseCheckpoints(n.cfg.LeaseCheckpoints)
 	return l
@@ -29,8 +29,8 @@ func (n *Node) newLessor() *leases.Lessor {
 func (h lessorHost) Standing() leases.Standing {
 	n := h.n
 	return leases.Standing{
-		Voters: n.mem.voters(), Leader: n.leader, Term: n.term, DurableTerm: n.mem.hard.GetTerm(), Applied: n.applied,
-		Running: n.raw != nil, Leads: n.role == raft.StateLeader, Settled: n.leads() && !n.newLeader(), Impaired: n.progress.impaired(),
+		Voters: n.core.Voters(), Leader: n.leader, Term: n.term, DurableTerm: n.core.DurableTerm(), Applied: n.applied,
+		Running: n.core.Running(), Leads: n.role == raft.StateLeader, Settled: n.leads() && !n.newLeader(), Impaired: n.progress.impaired(),
 	}
 }
 
@@ -41,7 +41,7 @@ func (h lessorHost) Schedule()                         { h.n.schedule() }
 func (h lessorHost) NextID() apply.RequestID           { return h.n.nextID() }
 
 func (h lessorHost) Propose(commands []apply.Command) error {
-	return h.n.raw.Propose(apply.EncodeBatch(commands))
+	return h.n.core.Propose(apply.EncodeBatch(commands))
 }
 
 func (h lessorHost) Timeout(started time.Duration) error {
@@ -52,17 +52,9 @@ func (h lessorHost) Timeout(started time.Duration) error {
 }
 
 // lessorState is the node's log and applied state as its leases see them.
-type lessorState struct {
-	committedLog
-	wal *walWriter
-}
+type lessorState struct{ committedLog }
 
-func (s lessorState) Entry(index uint64) *raftpb.Entry {
-	if index > s.mem.last() {
-		return s.wal.unwritten(index)
-	}
-	return s.committedLog.Entry(index)
-}
+func (s lessorState) Entry(index uint64) *raftpb.Entry { return s.core.LeaderEntry(index) }
 
 func (s lessorState) Keys(id int64) int {
 	keys, _ := s.view.Leases.Held(id)

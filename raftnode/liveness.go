@@ -113,7 +113,7 @@ func (l *liveness) reachable(id uint64, now time.Duration) bool {
 // othersHaveQuorum reports whether the reachable voters form a quorum without this node.
 func (l *liveness) othersHaveQuorum() bool {
 	now := l.env.Clock.Now()
-	return l.mem.voters().Elect(func(id uint64) bool { return id != l.self.Member && l.reachable(id, now) })
+	return l.core.Voters().Elect(func(id uint64) bool { return id != l.self.Member && l.reachable(id, now) })
 }
 
 // starting reports whether a peer has booted recently and has not acknowledged an append yet. It may be fetching a snapshot.
@@ -132,7 +132,7 @@ func (l *liveness) hasQuorum() bool {
 	if !l.leads() {
 		return l.leader != 0 && l.lastLeader >= since
 	}
-	return l.mem.voters().Elect(func(id uint64) bool { return id == l.self.Member || l.lastRaft[id] >= since })
+	return l.core.Voters().Elect(func(id uint64) bool { return id == l.self.Member || l.lastRaft[id] >= since })
 }
 
 // alive reports whether a member has taken part in Raft within the last election timeout.

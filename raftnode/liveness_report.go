@@ -67,7 +67,7 @@ func (l *liveness) tick(keepsUp func(id uint64) bool) {
 		}
 	}
 	r.silent = silent
-	voters := l.mem.voters()
+	voters := l.core.Voters()
 	// A member that repairs its WAL polls its peers in turn, so allow one retry interval for each of them.
 	threshold := l.cfg.electionTimeout() + time.Duration(len(l.Members()))*max(snapshotRetry, l.cfg.Tick)
 	r.publish(&Hearing{Margin: voters.Count(keepsUp) - voters.Quorum(), Lagging: lagging}, now, threshold)
@@ -77,7 +77,7 @@ func (l *liveness) tick(keepsUp func(id uint64) bool) {
 func (l *liveness) onlySilentVoter() (id uint64) {
 	for _, p := range l.report.silent {
 		switch {
-		case !l.mem.voters().Has(p.member):
+		case !l.core.Voters().Has(p.member):
 		case id != 0:
 			return 0
 		default:

@@ -141,7 +141,7 @@ func (p *logRepair) installSnapshot() {
 func (p *logRepair) continueAfter(m snap.Meta) {
 	end, endKnown := p.anchor.Index+uint64(len(p.tail)), p.anchor.Index != 0
 	p.startAfter(m)
-	p.mem.reset(m.Index, m.Term, m.ConfState)
+	p.core.Load(wal.Snapshot{Index: m.Index, Term: m.Term, ConfState: m.ConfState}, nil)
 	if rest, ok := p.joinTail(); ok {
 		p.finish(rest, 0)
 		return

@@ -136,7 +136,7 @@ func (p *logRepair) verifyGap(entries []*raftpb.Entry) error {
 func (p *logRepair) receiveFromLeader(from uint64, m *peerpb.LogPiece) {
 	source := leaderLog{peer: from, term: m.GetTerm(), last: p.source.last}
 	switch {
-	case m.GetTerm() < max(p.mem.hard.GetTerm(), p.committed.Term):
+	case m.GetTerm() < max(p.core.DurableTerm(), p.committed.Term):
 		p.depose(from)
 		p.peerCannotHelp(fmt.Sprintf("is the leader of the outdated term %d", m.GetTerm()))
 		return
@@ -165,5 +165,5 @@ func (p *logRepair) receiveFromLeader(from uint64, m *peerpb.LogPiece) {
 // depose tells a leader of an older term about this node's term, as raft would if it were running. The leader steps down, and its successor
 // can help. The cluster may never learn of that term from any other member.
 func (p *logRepair) depose(leader uint64) {
-	p.transmit(raftmsg.NewerTerm(p.self.Member, leader, p.mem.hard.GetTerm()))
+	p.transmit(raftmsg.NewerTerm(p.self.Member, leader, p.core.DurableTerm()))
 }

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quorumkv/quorumkv/raftnode/internal/consensus"
 	"github.com/quorumkv/quorumkv/storage/wal"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -18,24 +18,25 @@ func (n *Node) serveLog(from uint64, q *peerpb.LogFetch) {
 	if n.repair != nil {
 		fillFromSalvaged(resp, q, n.repair.salvaged)
 	} else {
-		fillFromLog(resp, q, &n.replica, n.lastIndex())
+		fillFromLog(resp, q, &n.core)
 	}
 	resp.Crc = entriesCRC(resp.GetEntries())
 	n.send(from, &peerpb.Message{Body: &peerpb.Message_LogPiece{LogPiece: resp}})
 }
 
-// fillFromLog serves a request from an intact log, which must have the peer's anchor or belong to a leader. lastIndex includes the entries
-// that are not durable here yet, because followers may already have acknowledged them.
-func fillFromLog(resp *peerpb.LogPiece, q *peerpb.LogFetch, r *replica, lastIndex uint64) {
-	anchorTerm, err := r.mem.Term(q.GetKnownIndex())
+// fillFromLog serves a request from an intact log, which must have the peer's anchor or belong to a leader. A leader's end includes the
+// entries that are not durable here yet, because followers may already have acknowledged them.
+func fillFromLog(resp *peerpb.LogPiece, q *peerpb.LogFetch, core *consensus.Core) {
+	last := consensus.EntryID{Index: q.GetKnownIndex(), Term: q.GetKnownTerm()}
 	switch {
-	case q.GetIndex() < r.mem.baseIndex:
+	case q.GetIndex() < core.Base().Index:
 		resp.Source = peerpb.LogPiece_COMPACTED
 		return
-	case q.GetKnownIndex() > q.GetIndex() && err == nil && anchorTerm == q.GetKnownTerm():
+	case q.GetKnownIndex() > q.GetIndex() && core.Has(last):
 		resp.Source, resp.Last = peerpb.LogPiece_HOLDS, q.GetKnownIndex()
-	case r.raw != nil && r.raw.BasicStatus().RaftState == raft.StateLeader:
-		resp.Source, resp.Term, resp.Last = peerpb.LogPiece_LEADS, r.raw.BasicStatus().GetTerm(), lastIndex
+	case core.LeaderTerm() != 0:
+		resp.Source, resp.Term, resp.Last = peerpb.LogPiece_LEADS, core.LeaderTerm(), core.LastIndex()
+		last = core.LastDurable()
 	default:
 		resp.Reason = "is not the leader"
 		if q.GetKnownIndex() > 0 {
@@ -43,9 +44,7 @@ func fillFromLog(resp *peerpb.LogPiece, q *peerpb.LogFetch, r *replica, lastInde
 		}
 		return
 	}
-	if end := min(resp.GetLast(), r.mem.last()); q.GetIndex() < end {
-		resp.Entries, _ = r.mem.Entries(q.GetIndex()+1, end+1, maxSizePerMsg) // both bounds are within the log
-	}
+	resp.Entries, _ = core.Entries(q.GetIndex(), last, maxSizePerMsg) // both bounds are within the log
 }
 
 // fillFromSalvaged serves a request from a log that is under repair itself, so that members which lost different entries can help each
@@ -62,7 +61,7 @@ func fillFromSalvaged(resp *peerpb.LogPiece, q *peerpb.LogFetch, salvaged wal.Re
 		}
 		entries := intact.entries[after-intact.base : anchor-intact.base]
 		if entries[len(entries)-1].GetTerm() == q.GetKnownTerm() {
-			resp.Source, resp.Last, resp.Entries = peerpb.LogPiece_HOLDS, anchor, limitSize(entries, maxSizePerMsg)
+			resp.Source, resp.Last, resp.Entries = peerpb.LogPiece_HOLDS, anchor, consensus.LimitSize(entries, maxSizePerMsg)
 			return
 		}
 	}

@@ -30,7 +30,7 @@ import (
 //  3. Change. The leader proposes the ConfChange, and a quorum of the old voters commits it.
 //  4. Settle. When it has applied the change, the leader proposes a no-op ConfChange, and other proposals resume. A quorum of the new voters
 //     commits the no-op. Each of them now has two ConfChanges in its WAL, which proves after any crash that the first one is committed
-//     (memoryLog.settledBefore). The change is then called settled: the client gets its response, a removed member is rejected and exits, and the
+//     (consensus.Core.Start). The change is then called settled: the client gets its response, a removed member is rejected and exits, and the
 //     next change may begin.
 //
 // # Invariants
@@ -68,7 +68,6 @@ type membership struct {
 // membershipHost is what membership needs from the node.
 type membershipHost interface {
 	phase() phase
-	lastIndex() uint64
 
 	// The proposal queue.
 	Propose(*Proposal)
@@ -120,7 +119,7 @@ func (m *membership) configChanged(c *apply.Change, old apply.Voters) {
 	if m.cfg.Observe.Changed != nil {
 		m.cfg.Observe.Changed(c.Kind, m.leads())
 	}
-	voters := m.mem.voters()
+	voters := m.core.Voters()
 	if slices.Equal(old, voters) {
 		return
 	}

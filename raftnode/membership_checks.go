@@ -31,7 +31,7 @@ func (m *membership) check(c *apply.Change, waited time.Duration) error {
 	default:
 		return err
 	}
-	old := m.mem.voters()
+	old := m.core.Voters()
 	voters := slices.Clone(old)
 	switch c.Kind {
 	case apply.AddMember:
@@ -110,9 +110,9 @@ func (m *membership) sampleLogEnd(now time.Duration) {
 	switch {
 	case !m.leads():
 	case s.term != m.term:
-		*s = logEndSamples{term: m.term, older: m.host.lastIndex(), newer: m.host.lastIndex(), at: now}
+		*s = logEndSamples{term: m.term, older: m.core.LastIndex(), newer: m.core.LastIndex(), at: now}
 	case now-s.at >= m.cfg.electionTimeout():
-		s.older, s.newer, s.at = s.newer, m.host.lastIndex(), now
+		s.older, s.newer, s.at = s.newer, m.core.LastIndex(), now
 	}
 }
 
@@ -123,7 +123,7 @@ func (m *membership) keepsUp(id uint64) bool {
 		return true
 	}
 	match := uint64(0)
-	m.raw.WithProgress(func(member uint64, _ raft.ProgressType, pr tracker.Progress) {
+	m.core.WithProgress(func(member uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if member == id {
 			match = pr.Match
 		}
@@ -162,7 +162,7 @@ func (m *membership) hashMatches(s apply.Seat) bool {
 // permanentLearners counts the learners that are not promoted automatically.
 func (m *membership) permanentLearners() (count int) {
 	for _, s := range m.view.Roster.Seats {
-		if s.Aim == apply.AimLearner && !m.mem.voters().Has(s.Member) {
+		if s.Aim == apply.AimLearner && !m.core.Voters().Has(s.Member) {
 			count++
 		}
 	}

@@ -64,12 +64,12 @@ func (m *membership) trackDelay() {
 func (m *membership) laggingVoters() string {
 	index := m.changes.index
 	if index <= m.applied { // a new leader found the change in its log
-		index = m.host.lastIndex()
+		index = m.core.LastIndex()
 	}
 	stored := map[uint64]bool{}
-	m.raw.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) { stored[id] = pr.Match >= index })
+	m.core.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) { stored[id] = pr.Match >= index })
 	var names []string
-	for _, id := range m.mem.voters() {
+	for _, id := range m.core.Voters() {
 		if !stored[id] {
 			names = append(names, m.nameOf(id))
 		}

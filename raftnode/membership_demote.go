@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"math"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -36,14 +35,7 @@ func (t *twoVoters) votersChanged(c *apply.Change, voters apply.Voters) {
 // recoverTwoVoters rebuilds twoVoters after a restart, if the log still holds the last change of the voters.
 func (m *membership) recoverTwoVoters() {
 	m.twoVoters.known = true
-	last := m.view.Roster.Change
-	if last < m.mem.first() {
-		return
-	}
-	entries, err := m.mem.Entries(m.mem.first(), last+1, math.MaxUint64)
-	if err != nil {
-		return
-	}
+	entries, _ := m.appliedEntries(m.core.Base().Index)
 	learners := map[uint64]bool{} // as far as the log shows
 	for _, e := range entries {
 		if e.GetType() != raftpb.EntryConfChange {
@@ -55,7 +47,7 @@ func (m *membership) recoverTwoVoters() {
 			learners[c.Member] = true
 		case c.Kind != apply.RemoveMember || !learners[c.Member]:
 			learners[c.Member] = c.Kind == apply.DemoteMember
-			m.twoVoters.votersChanged(c, m.mem.voters())
+			m.twoVoters.votersChanged(c, m.core.Voters())
 		}
 	}
 }

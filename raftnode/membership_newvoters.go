@@ -18,7 +18,7 @@ func (m *membership) newVoters() (ids []uint64) {
 		return nil
 	}
 	for _, s := range m.view.Roster.Seats {
-		if s.Aim == apply.AimVoter && s.Incarnation != [16]byte{} && !m.mem.voters().Has(s.Member) {
+		if s.Aim == apply.AimVoter && s.Incarnation != [16]byte{} && !m.core.Voters().Has(s.Member) {
 			ids = append(ids, s.Member)
 		}
 	}
@@ -40,7 +40,7 @@ func (m *membership) promoteEarly(id uint64, done func(error)) {
 func (m *membership) promoteAndTransfer(id uint64, done func(error)) {
 	m.promoteEarly(id, func(err error) {
 		switch {
-		case err == nil && m.mem.voters().Has(id):
+		case err == nil && m.core.Voters().Has(id):
 			m.host.TransferLeadership(id, done)
 		case err == nil, errors.Is(err, ErrLearnerNotReady), errors.Is(err, apply.ErrMemberNotFound):
 			done(ErrBadTransferee)
@@ -56,12 +56,12 @@ func (n *Node) PrepareStop(done func(error)) { n.membership.promoteBeforeStop(do
 
 func (m *membership) promoteBeforeStop(done func(error)) {
 	ids := m.newVoters()
-	if len(ids) == 0 || m.leader == 0 || !m.mem.voters().Has(m.self.Member) {
+	if len(ids) == 0 || m.leader == 0 || !m.core.Voters().Has(m.self.Member) {
 		done(nil)
 		return
 	}
 	tolerated := func(voters int) int { return (voters - 1) / 2 }
-	if voters := len(m.mem.voters()); tolerated(voters+len(ids)) == tolerated(voters) {
+	if voters := len(m.core.Voters()); tolerated(voters+len(ids)) == tolerated(voters) {
 		done(nil)
 		return
 	}

@@ -42,7 +42,7 @@ func (m *membership) promoteDueLearner() {
 // dueLearners updates readySince, and returns the learners that have been ready for promoteAfter, by target role.
 func (m *membership) dueLearners(now time.Duration) (voters, standbys []uint64) {
 	for _, s := range m.view.Roster.Seats {
-		if s.Aim == apply.AimLearner || m.mem.voters().Has(s.Member) || m.checkLearner(s.Member, readyTimeout) != nil {
+		if s.Aim == apply.AimLearner || m.core.Voters().Has(s.Member) || m.checkLearner(s.Member, readyTimeout) != nil {
 			delete(m.readySince, s.Member)
 			continue
 		}
@@ -61,17 +61,17 @@ func (m *membership) dueLearners(now time.Duration) (voters, standbys []uint64) 
 
 // needsStandby reports whether promoting these standbys lets the cluster tolerate more failures.
 func (m *membership) needsStandby(standbys []uint64) bool {
-	return len(standbys) > 0 && len(m.mem.voters()) < apply.WantedVoters(len(m.mem.voters())+len(standbys))
+	return len(standbys) > 0 && len(m.core.Voters()) < apply.WantedVoters(len(m.core.Voters())+len(standbys))
 }
 
 // successor returns a ready learner that was added as a voter, if the change removes a live voter, and 0 otherwise. The successor is promoted
 // before the removal, so that the number of voters does not drop in between.
 func (m *membership) successor(c *apply.Change) uint64 {
-	if c.Kind != apply.RemoveMember || !m.mem.voters().Has(c.Member) || !m.live.alive(c.Member) {
+	if c.Kind != apply.RemoveMember || !m.core.Voters().Has(c.Member) || !m.live.alive(c.Member) {
 		return 0
 	}
 	i := slices.IndexFunc(m.view.Roster.Seats, func(s apply.Seat) bool {
-		return s.Aim == apply.AimVoter && !m.mem.voters().Has(s.Member) && m.checkLearner(s.Member, readyTimeout) == nil
+		return s.Aim == apply.AimVoter && !m.core.Voters().Has(s.Member) && m.checkLearner(s.Member, readyTimeout) == nil
 	})
 	if i < 0 {
 		return 0

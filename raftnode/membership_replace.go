@@ -86,5 +86,5 @@ func (m *membership) replacementBlocker(now time.Duration) string {
 
 func (m *membership) stableStandby(s apply.Seat, now time.Duration) bool {
 	since, ready := m.readySince[s.Member]
-	return s.Aim == apply.AimSpare && !m.mem.voters().Has(s.Member) && ready && now-since >= standbyReadyFor
+	return s.Aim == apply.AimSpare && !m.core.Voters().Has(s.Member) && ready && now-since >= standbyReadyFor
 }

@@ -41,11 +41,11 @@ func (m *membership) ensureVersion(request []byte) error {
 	if len(down) > 0 && apply.EnablesCompression(request) {
 		return fmt.Errorf("%w: %s", ErrDownForCompression, strings.Join(down, ", "))
 	}
-	if !m.mem.voters().Elect(m.live.alive) {
+	if !m.core.Voters().Elect(m.live.alive) {
 		return ErrUnhealthy
 	}
-	if m.raw.Propose(apply.LevelEntry(level, directories)) == nil {
-		m.changes.index = m.host.lastIndex() + 1
+	if m.core.Propose(apply.LevelEntry(level, directories)) == nil {
+		m.changes.index = m.core.LastIndex() + 1
 	}
 	return errNotYet
 }

@@ -21,7 +21,7 @@ func (n *Node) phase() phase {
 		return stopped
 	case n.repair != nil:
 		return repairing
-	case n.raw == nil:
+	case !n.core.Running():
 		return restoring
 	case n.recovery.reason != "":
 		return rebuilding

@@ -1,11 +1,9 @@
 package raftnode
 
 import (
-	"maps"
-	"slices"
-
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumkv/quorumkv/internal/invariant"
@@ -13,7 +11,7 @@ import (
 )
 
 // The members are listed twice: in the state, and in raft's configuration, which says who votes. Whoever counts a majority here asks the
-// latter (memoryLog.conf).
+// latter (consensus.Core.Voters).
 //
 // raft has to hear of each change exactly once, before it hears that the change is applied: told of an old one, it would make a voter a
 // learner again. The state is no measure for that. One that came from a peer may have changes that raft has not heard of yet.
@@ -22,14 +20,14 @@ import (
 func (n *Node) reconfigure(entries []*raftpb.Entry) {
 	changed := false
 	for _, e := range entries {
-		if e.GetType() != raftpb.EntryConfChange || e.GetIndex() <= n.mem.confAt {
+		if e.GetType() != raftpb.EntryConfChange || e.GetIndex() <= n.core.ConfigIndex() {
 			continue
 		}
 		change := &raftpb.ConfChange{}
 		err := proto.Unmarshal(e.GetData(), change)
 		invariant.Check(err == nil, "entry %d is a change of members that cannot be read: %v", e.GetIndex(), err)
-		old := n.mem.voters()
-		n.mem.reconfigure(e.GetIndex(), n.raw.ApplyConfChange(change))
+		old := n.core.Voters()
+		n.core.ApplyConfChange(e.GetIndex(), change)
 		n.membership.configChanged(apply.ChangeIn(e.GetData()), old)
 		changed = changed || change.GetNodeId() != 0
 	}
@@ -42,19 +40,17 @@ func (n *Node) reconfigure(entries []*raftpb.Entry) {
 // Configuration is raft's own, with the index up to which it has all changes. The node counts majorities with a copy. For simulations, which
 // compare the two; nil while raft does not run.
 func (n *Node) Configuration() (upTo uint64, voters, learners []uint64) {
-	if n.raw == nil {
+	if !n.core.Running() {
 		return 0, nil, nil
 	}
-	config := n.raw.Status().Config
-	return n.mem.confAt, config.Voters[0].Slice(), slices.Sorted(maps.Keys(config.Learners))
-}
-
-// acceptedSnapshot takes over the configuration of a snapshot as soon as raft does, which is before it is installed.
-func (n *Node) acceptedSnapshot(s *raftpb.Snapshot) {
-	if !raft.IsEmptySnap(s) {
-		n.membership.configRestored()
-		n.mem.reconfigure(s.GetMetadata().GetIndex(), s.GetMetadata().GetConfState())
-	}
+	n.core.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if pr.IsLearner {
+			learners = append(learners, id)
+		} else {
+			voters = append(voters, id)
+		}
+	})
+	return n.core.ConfigIndex(), voters, learners
 }
 
 // followMembers does what depends on who the members are, after a change in the state.

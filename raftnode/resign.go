@@ -60,12 +60,12 @@ func (w *commitWatchdog) tick() {
 		return
 	}
 	idle := func(id uint64) bool { return id != w.self.Member && w.live.alive(id) && !w.busy[id] }
-	if !w.leads() || !w.mem.voters().Elect(idle) {
+	if !w.leads() || !w.core.Voters().Elect(idle) {
 		w.deadline = 0
 		return
 	}
-	switch now, commit := w.live.now(), w.raw.BasicStatus().GetCommit(); {
-	case commit >= w.mem.last():
+	switch now, commit := w.live.now(), w.core.Status().Commit; {
+	case commit >= w.core.LastDurable().Index:
 		w.deadline = 0
 	case w.deadline == 0 || commit != w.commit:
 		w.commit = commit
@@ -81,8 +81,8 @@ func (w *commitWatchdog) timeout(now time.Duration) time.Duration {
 	if now-w.resignedAt > resignMemory*base<<w.backoff {
 		w.backoff = 0
 	}
-	transmission := transmissionTime(w.mem.size(w.commit, w.mem.last()))
-	roundTrip := w.meter.RoundTrip(w.env.Clock.Now(), w.mem.voters(), 0)
+	transmission := transmissionTime(w.core.Size(w.commit, w.core.LastDurable().Index))
+	roundTrip := w.meter.RoundTrip(w.env.Clock.Now(), w.core.Voters(), 0)
 	return min(base+transmission+resignRoundTrips*roundTrip, w.cfg.requestTimeout()) << w.backoff
 }
 

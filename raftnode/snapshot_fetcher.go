@@ -117,7 +117,7 @@ func (s *snapshotFetcher) offered(m *raftpb.Message) {
 // reportPosition makes raft respond to an offer with this node's commit index. The leader may only know where the node was before other peers
 // repaired its log or its state. If the leader's log continues from there, it sends entries, which take less time and disk space.
 func (s *snapshotFetcher) reportPosition(offer *raftpb.Message) {
-	_ = s.raw.Step(raftmsg.EmptySnapshot(offer.GetFrom(), offer.GetTo(), offer.GetTerm()))
+	_ = s.core.Step(raftmsg.EmptySnapshot(offer.GetFrom(), offer.GetTo(), offer.GetTerm()))
 	s.schedule()
 }
 

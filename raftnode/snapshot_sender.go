@@ -63,7 +63,7 @@ func (s *snapshotSender) offer(m *raftpb.Message) {
 	}
 	st := s.streams[to]
 	// A follower's raft ignores a snapshot in which the follower is not a member yet.
-	if st != nil && st.ready && st.meta.Index >= max(s.mem.baseIndex, addedAt(s.view.Roster, to)) {
+	if st != nil && st.ready && st.meta.Index >= max(s.core.Base().Index, addedAt(s.view.Roster, to)) {
 		s.sendOffer(st)
 		return
 	}
@@ -107,7 +107,7 @@ func (s *snapshotSender) sendUnlessStalled(m *raftpb.Message) {
 func (s *snapshotSender) serve(from uint64, q *peerpb.SnapshotFetch) {
 	st, anySnapshot := s.streams[from], q.GetTerm() == 0
 	switch {
-	case s.raw == nil:
+	case !s.core.Running():
 	case s.lost.check > 0:
 		s.send(from, snapshotFailedMessage(q.GetIndex(), q.GetTerm(), "the history of this member has diverged"))
 	case anySnapshot && s.applied < q.GetIndex():
@@ -176,7 +176,7 @@ func (s *snapshotSender) awaited(follower uint64) uint64 {
 	case st == nil:
 		return 0
 	case !st.ready:
-		return s.mem.baseIndex
+		return s.core.Base().Index
 	default:
 		return st.meta.Index
 	}
@@ -219,7 +219,7 @@ func (s *snapshotSender) retryFailed(follower uint64) {
 func (s *snapshotSender) endOffer(follower uint64, status raft.SnapshotStatus) {
 	if _, ok := s.offers[follower]; ok {
 		delete(s.offers, follower)
-		s.raw.ReportSnapshot(follower, status)
+		s.core.ReportSnapshot(follower, status)
 		s.schedule()
 	}
 }

@@ -32,7 +32,7 @@ func (q *spaceQuorum) stopsWrites() bool { return q.space.low && (q.needed || q.
 func (q *spaceQuorum) annotate(envelope *peerpb.Message) {
 	switch m := envelope.GetRaft(); m.GetType() {
 	case raftpb.MsgHeartbeat:
-		envelope.Dispensable = q.mem.voters().Elect(func(id uint64) bool { return id != m.GetTo() && q.stores(id) })
+		envelope.Dispensable = q.core.Voters().Elect(func(id uint64) bool { return id != m.GetTo() && q.stores(id) })
 	case raftpb.MsgHeartbeatResp:
 		envelope.LowOnSpace = q.space.low
 	}

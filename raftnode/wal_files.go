@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/raftnode/ballast"
+	"github.com/quorumkv/quorumkv/raftnode/internal/consensus"
 	"github.com/quorumkv/quorumkv/storage/wal"
 )
 
@@ -49,21 +50,21 @@ func (f *walFiles) openLog(log *wal.Reading, applied uint64) (rec wal.Recovered,
 }
 
 // write makes the term and the vote durable, and then the reset and the entries. It calls written before the fsync.
-func (f *walFiles) write(b *walBatch, written func()) error {
+func (f *walFiles) write(b *consensus.Batch, written func()) error {
 	return ballast.Spend(f.fs, func() error {
-		if err := f.saveHard(b.term, b.vote); err != nil {
+		if err := f.saveHard(b.Term, b.Vote); err != nil {
 			return err
 		}
-		if len(b.entries) == 0 && b.reset == nil {
+		if len(b.Entries) == 0 && b.Reset == nil {
 			return nil
 		}
-		return f.log.Append(wal.Record{Reset: b.reset, Entries: b.entries, Commit: b.commit, Written: written}, true)
+		return f.log.Append(wal.Record{Reset: b.Reset, Entries: b.Entries, Commit: b.Commit, Written: written}, true)
 	})
 }
 
 // saveHard saves a term and a vote, unless the saved ones are at least as new.
 func (f *walFiles) saveHard(term, vote uint64) error {
-	if !newer(term, vote, f.hard.Term, f.hard.Vote) {
+	if !consensus.Newer(term, vote, f.hard.Term, f.hard.Vote) {
 		return nil
 	}
 	next := wal.HardState{Term: term, Vote: vote, BootEpoch: f.hard.BootEpoch}
@@ -72,11 +73,6 @@ func (f *walFiles) saveHard(term, vote uint64) error {
 	}
 	f.hard = next
 	return nil
-}
-
-// newer reports whether a term and a vote come after others. A member votes once in a term.
-func newer(term, vote, oldTerm, oldVote uint64) bool {
-	return term > oldTerm || term == oldTerm && vote != oldVote && vote != 0
 }
 
 // repairedLog is the result of a logRepair.

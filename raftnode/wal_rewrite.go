@@ -94,7 +94,7 @@ func (w *walWriter) replace(l repairedLog, done func(wal.Recovered, wal.HardStat
 
 // extent tells the scrubber which part of the WAL it may read. ok is false while the WAL is not in use, or is about to be rewritten.
 func (w *walWriter) extent(done func(x wal.Extent, ok bool)) {
-	if w.raw == nil || w.rewrite != nil {
+	if !w.core.Running() || w.rewrite != nil {
 		done(wal.Extent{}, false)
 		return
 	}

@@ -1,4 +1,4 @@
-package raftnode
+package consensus
 
 import (
 	"slices"
@@ -8,15 +8,17 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumkv/quorumkv/internal/invariant"
-	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/wal"
 )
 
-// memoryLog is raft's view of what is durable: the entries that the wal lane reported written, held in memory from the
+// durableLog is raft's view of what is durable: the entries that the wal lane reported written, held in memory from the
 // compaction point on. Entries enter only after their fsync (raft reads them as soon as the append's response is
 // stepped), so this is never ahead of the disk.
-type memoryLog struct {
-	hard raftpb.HardState
-	// conf is raft's configuration, and confAt the index up to which it has all changes; see reconfigure.go.
+type durableLog struct {
+	term, vote uint64
+	// commit is the end of the committed prefix. It advances in the order of the writes, so it never covers an entry that raft has replaced.
+	commit uint64
+	// conf is raft's configuration, and confAt the index up to which it has all changes.
 	conf   *raftpb.ConfState
 	confAt uint64
 
@@ -28,26 +30,24 @@ type memoryLog struct {
 	end     uint64
 }
 
-var _ raft.Storage = (*memoryLog)(nil)
+var _ raft.Storage = (*durableLog)(nil)
 
-func (l *memoryLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
-	return proto.CloneOf(&l.hard), proto.CloneOf(l.conf), nil
+func (l *durableLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
+	return &raftpb.HardState{Term: new(l.term), Vote: new(l.vote), Commit: new(l.commit)}, proto.CloneOf(l.conf), nil
 }
 
-func (l *memoryLog) voters() apply.Voters { return l.conf.GetVoters() }
+func (l *durableLog) first() uint64 { return l.baseIndex + 1 }
+func (l *durableLog) last() uint64  { return l.baseIndex + uint64(len(l.entries)) }
 
-func (l *memoryLog) first() uint64 { return l.baseIndex + 1 }
-func (l *memoryLog) last() uint64  { return l.baseIndex + uint64(len(l.entries)) }
-
-func (l *memoryLog) FirstIndex() (uint64, error) { return l.first(), nil }
-func (l *memoryLog) LastIndex() (uint64, error)  { return l.last(), nil }
+func (l *durableLog) FirstIndex() (uint64, error) { return l.first(), nil }
+func (l *durableLog) LastIndex() (uint64, error)  { return l.last(), nil }
 
 // Snapshot describes the oldest state that the log continues. A follower gets a newer one; see snapshotSender.offer.
-func (l *memoryLog) Snapshot() (*raftpb.Snapshot, error) {
+func (l *durableLog) Snapshot() (*raftpb.Snapshot, error) {
 	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(l.baseIndex), Term: new(l.baseTerm)}}, nil
 }
 
-func (l *memoryLog) Term(i uint64) (uint64, error) {
+func (l *durableLog) Term(i uint64) (uint64, error) {
 	switch {
 	case i < l.baseIndex:
 		return 0, raft.ErrCompacted
@@ -59,31 +59,27 @@ func (l *memoryLog) Term(i uint64) (uint64, error) {
 	return l.entries[i-l.first()].GetTerm(), nil
 }
 
-// termOf is Term for an index that the log has, or its base.
-func (l *memoryLog) termOf(i uint64) uint64 {
+// idAt identifies an entry that the log has, or its base.
+func (l *durableLog) idAt(i uint64) EntryID {
 	term, err := l.Term(i)
-	invariant.Check(err == nil, "term of index %d of a log of (%d, %d]", i, l.baseIndex, l.last())
-	return term
+	if err != nil { // the arguments of Check would allocate on every call
+		invariant.Check(false, "term of index %d of a log of (%d, %d]", i, l.baseIndex, l.last())
+	}
+	return EntryID{Index: i, Term: term}
 }
 
-// has tells whether an entry is there: entries of equal index and term are equal in all logs.
-func (l *memoryLog) has(i, term uint64) bool {
-	own, err := l.Term(i)
-	return err == nil && own == term
-}
-
-func (l *memoryLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
+func (l *durableLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	if lo < l.first() {
 		return nil, raft.ErrCompacted
 	}
 	if hi > l.last()+1 {
 		return nil, raft.ErrUnavailable
 	}
-	return slices.Clip(limitSize(l.entries[lo-l.first():hi-l.first()], maxSize)), nil // clipped, so that an append by the caller copies
+	return slices.Clip(LimitSize(l.entries[lo-l.first():hi-l.first()], maxSize)), nil // clipped, so that an append by the caller copies
 }
 
-// limitSize returns the longest prefix of entries that fits into the given number of bytes, but at least one entry.
-func limitSize(entries []*raftpb.Entry, bytes uint64) []*raftpb.Entry {
+// LimitSize returns the longest prefix of entries that fits into the given number of bytes, but at least one entry.
+func LimitSize(entries []*raftpb.Entry, bytes uint64) []*raftpb.Entry {
 	size := uint64(0)
 	for i, e := range entries {
 		if size += entrySize(e); size > bytes && i > 0 {
@@ -93,15 +89,7 @@ func limitSize(entries []*raftpb.Entry, bytes uint64) []*raftpb.Entry {
 	return entries
 }
 
-// bytes is the memory that all entries take.
-func (l *memoryLog) bytes() uint64 { return l.size(l.baseIndex, l.last()) }
-
-// size is the memory that the entries in (after, upTo] take, as far as the log has them.
-func (l *memoryLog) size(after, upTo uint64) uint64 {
-	return l.offsetAfter(max(after, upTo)) - l.offsetAfter(after)
-}
-
-func (l *memoryLog) offsetAfter(index uint64) uint64 {
+func (l *durableLog) offsetAfter(index uint64) uint64 {
 	if index = max(index, l.baseIndex); index < l.last() {
 		return l.offsets[index-l.baseIndex]
 	}
@@ -109,7 +97,7 @@ func (l *memoryLog) offsetAfter(index uint64) uint64 {
 }
 
 // append publishes entries that are durable, replacing everything from the first one's index on.
-func (l *memoryLog) append(entries []*raftpb.Entry) {
+func (l *durableLog) append(entries []*raftpb.Entry) {
 	if len(entries) == 0 {
 		return
 	}
@@ -130,11 +118,11 @@ func (l *memoryLog) append(entries []*raftpb.Entry) {
 }
 
 // compact drops the entries up to and including index.
-func (l *memoryLog) compact(index uint64) {
+func (l *durableLog) compact(index uint64) {
 	if index <= l.baseIndex {
 		return
 	}
-	term := l.termOf(index)
+	term := l.idAt(index).Term
 	n := index - l.baseIndex
 	l.offsets = slices.Clone(l.offsets[n:])
 	l.entries = append([]*raftpb.Entry(nil), l.entries[n:]...) // copied, so that the dropped ones can be collected
@@ -142,18 +130,20 @@ func (l *memoryLog) compact(index uint64) {
 }
 
 // reset restarts the log after a snapshot.
-func (l *memoryLog) reset(index, term uint64, conf *raftpb.ConfState) {
-	l.baseIndex, l.baseTerm, l.entries, l.offsets = index, term, nil, nil
-	if index >= l.confAt {
-		l.reconfigure(index, conf)
+func (l *durableLog) reset(base wal.Snapshot) {
+	l.baseIndex, l.baseTerm, l.entries, l.offsets = base.Index, base.Term, nil, nil
+	if base.ConfState != nil && base.Index >= l.confAt {
+		l.reconfigure(base.Index, base.ConfState)
 	}
 }
 
-func (l *memoryLog) reconfigure(index uint64, conf *raftpb.ConfState) { l.conf, l.confAt = conf, index }
+func (l *durableLog) reconfigure(index uint64, conf *raftpb.ConfState) {
+	l.conf, l.confAt = conf, index
+}
 
 // settledBefore is the index of the last but one change of members in the log, 0 if there is none. It is committed, whatever the hints say:
 // the last one was proposed after it was applied. A node that did not know that might stand for election with members of two changes ago.
-func (l *memoryLog) settledBefore() uint64 {
+func (l *durableLog) settledBefore() uint64 {
 	changes := 0
 	for i := len(l.entries) - 1; i >= 0; i-- {
 		if l.entries[i].GetType() != raftpb.EntryConfChange {
@@ -166,17 +156,17 @@ func (l *memoryLog) settledBefore() uint64 {
 	return 0
 }
 
-// setHard records what is durable of term and vote, and the commit index known so far.
-func (l *memoryLog) setHard(term, vote, commit uint64) {
-	l.hard.Term, l.hard.Vote, l.hard.Commit = &term, &vote, &commit
-}
-
-// raiseHard is like setHard, but keeps the values that are newer.
-func (l *memoryLog) raiseHard(term, vote, commit uint64) {
-	if !newer(term, vote, l.hard.GetTerm(), l.hard.GetVote()) {
-		term, vote = l.hard.GetTerm(), l.hard.GetVote()
+// store publishes a batch that is durable.
+func (l *durableLog) store(b *Batch) {
+	invariant.Check(len(b.Entries) == 0 || b.Entries[0].GetIndex() > l.commit, "a write replaces a committed entry")
+	if Newer(b.Term, b.Vote, l.term, l.vote) {
+		l.term, l.vote = b.Term, b.Vote
 	}
-	l.setHard(term, vote, max(commit, l.hard.GetCommit()))
+	if b.Reset != nil {
+		l.reset(*b.Reset)
+	}
+	l.append(b.Entries)
+	l.commit = max(l.commit, b.Commit)
 }
 
 // entrySize is the memory that counts for bounds: the payload and a fixed allowance for the rest.

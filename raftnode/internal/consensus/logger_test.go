@@ -1,4 +1,4 @@
-package raftnode
+package consensus
 
 import (
 	"strings"
@@ -14,7 +14,7 @@ func TestDroppedProposalsDoNotFloodTheServerLog(t *testing.T) {
 		var out strings.Builder
 		raw, err := raft.NewRawNode(&raft.Config{
 			ID: 1, ElectionTick: 10, HeartbeatTick: 1, MaxInflightMsgs: 1, MaxSizePerMsg: 1, MaxUncommittedEntriesSize: 1,
-			Storage: &memoryLog{conf: &raftpb.ConfState{Voters: []uint64{1}}},
+			Storage: &durableLog{conf: &raftpb.ConfState{Voters: []uint64{1}}},
 			Logger:  raftLogger{hclog.New(&hclog.LoggerOptions{Output: &out, Level: level})},
 		})
 		if err == nil {
