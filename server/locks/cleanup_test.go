@@ -114,13 +114,13 @@ func TestCancelDuringJoin(t *testing.T) {
 // A transaction that still waits for a leader must not acquire the lock for a client that has given up.
 func TestCanceledJoinIsWithdrawn(t *testing.T) {
 	s, l := newLock(t)
-	l.queues.patience = 2 * testkit.Timeout
+	l.queues.patience = testkit.Timeout
 	ctx, cancel := context.WithCancel(t.Context())
 	s.interceptNextTxn(func(txn context.Context) error {
 		cancel()
 		select {
 		case <-txn.Done():
-		case <-time.After(testkit.Timeout):
+		case <-time.After(testkit.Timeout / 4):
 		}
 		return txn.Err()
 	})
