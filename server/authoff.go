@@ -27,7 +27,7 @@ func (s *Server) switchAuthOff(ctx context.Context, files env.FS) {
 		if done == nil {
 			s.logger.Warn("authentication was disabled by `quorumctl auth disable --data-dir`: set the root password, " +
 				"then enable authentication again")
-			err = files.Remove(datadir.AuthOff)
+			err = errors.Join(files.Remove(datadir.AuthOff), files.SyncDir("."))
 			break
 		}
 		if ctx.Err() != nil {

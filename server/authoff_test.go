@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 )
 
@@ -46,5 +48,17 @@ func TestLostRootPassword(t *testing.T) {
 	}
 	if _, err := r.client(t).Put(ctx, "k", "v"); err != nil {
 		t.Error(err)
+	}
+}
+
+// If a power loss restored the file, the next start would disable authentication again.
+func TestAuthOffFileIsRemovedDurably(t *testing.T) {
+	files := memfs.New(1, "")
+	f, err := files.Create(datadir.AuthOff, 0)
+	testkit.Must(t, err)
+	testkit.Must(t, errors.Join(f.Sync(), f.Close(), files.SyncDir(".")))
+	run(t, anyPort(t)).switchAuthOff(testContext(t), files)
+	if _, err := files.Durable().Open(datadir.AuthOff); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("opening the file after a power loss returned %v, want %v", err, fs.ErrNotExist)
 	}
 }
