@@ -60,7 +60,7 @@ docs: ## regenerate docs/reference from the code
 	UPDATE_DOCS=1 $(GO) test -count=1 -run 'ReferenceIsCurrent$$' ./cmd/quorumkv ./cmd/quorumctl ./server
 
 TEST_STEPS := format-check unit-short sim-short e2e-short
-FULL_STEPS := check programs unit race-quick sim e2e-main e2e-drills compare bench-rows fuzz-quick chart package-tests memory-limit drills-docker
+FULL_STEPS := check programs unit race-quick sim models e2e-main e2e-drills compare bench-rows fuzz-quick chart package-tests memory-limit drills-docker
 STEPS      := $(FULL_STEPS)
 
 test: export QUORUMKV_SEED_BASE :=
@@ -115,6 +115,9 @@ sim: ## run the simulator on the regression seeds and on SEEDS=1..3000, and chec
 
 sim-short:
 	$(SIM) -corpus -seeds 1..30 -counts=false
+
+models: ## check the models of elections, leases and reads exhaustively; needs spin and a C compiler (1 min)
+	test/models/check.sh
 
 soak: export QUORUMKV_SEED_BASE := $(shell date +%s)
 soak: build programs ## run the simulator, the comparison with etcd and the lifecycle test on new seeds, for SOAK=30m each
@@ -328,4 +331,4 @@ clean: ## remove bin/ and the data of make run
 .PHONY: help build run image image-kubeadm dist release docs quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
-	test-full programs unit-short e2e-short package-tests conditions availability restore-at-scale endurance placement
+	test-full programs unit-short e2e-short package-tests conditions availability restore-at-scale endurance placement models

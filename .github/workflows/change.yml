@@ -28,6 +28,7 @@ jobs:
           - unit
           - race-quick
           - sim
+          - models
           - e2e-main
           - e2e-drills
           - compare
@@ -50,4 +51,6 @@ jobs:
         with:
           go-version: 1.26.x
           cache-dependency-path: "**/go.sum"
+      - if: matrix.target == 'models'
+        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends spin
       - run: make ${{ matrix.target }}
