@@ -14,7 +14,10 @@ import (
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
-const forksFound = "members that stopped because their history had forked"
+const (
+	forksFound   = "members that stopped because their history had forked"
+	forksRebuilt = "forks that only the corruption check found"
+)
 
 // reverted is a cluster whose disks were all reverted to copies from different moments. That loses acknowledged writes, so its processes run
 // outside the checkers and the network of the world, to which all nodes appear to be down.
@@ -25,21 +28,32 @@ type reverted struct {
 
 // revertTrial ends a run. The quorum with the oldest copies starts a new history. Each other node must then either stop with proof of the
 // fork or adopt that history, and must never serve a linearizable read from its own.
+//
+// In some trials the newer copies have a later term, which the new history uses again. Raft identifies an entry by its index and term, so it
+// can then take the two logs for equal. Such a node must still stop or be rebuilt, but it serves its own history until the corruption check
+// (docs/disaster-recovery.md#restore-from-volume-snapshots). Reads in a reused term are therefore not judged.
 func (w *world) revertTrial() {
 	if w.seed%4 != 2 || len(w.nodes) < 3 || w.failure != "" || !w.converged() || w.nodes[0].stat.Voters != len(w.nodes) {
 		return
 	}
-	if w.opt.Impostors > 0 { // after cloneTrial, peers may refuse a node that restarts
+	if w.opt.Impostors > 0 { // peers that have accepted the copy in cloneTrial rightly refuse the original when it restarts
 		return
 	}
-	term := w.nodes[0].stat.Term
+	older, newer := w.nodes[:len(w.nodes)/2+1], w.nodes[len(w.nodes)/2+1:]
+	var term uint64 // of the older copies
 	var copies []*memfs.FS
 	for _, n := range w.nodes {
+		if lead := w.leaderNode(); n == newer[0] && lead != nil && w.seed%16 == 2 {
+			lead.guard(func() { lead.raft.TransferLeadership(0, func(error) {}) })
+		}
 		w.within(4*fullLimit, w.writes(1+w.rng.IntN(16), nil), "writes were not accepted")
 		w.wait(time.Second)
 		copies = append(copies, n.copyDisk("volume"))
+		if slices.Contains(older, n) {
+			term = max(term, n.stat.Term)
+		}
 	}
-	if w.failure != "" || w.nodes[0].stat.Term != term { // the new history would reuse a term, which only the corruption check detects
+	if w.failure != "" {
 		return
 	}
 	w.trace.event(w.queue.now, 0, "trial: all disks reverted")
@@ -50,7 +64,6 @@ func (w *world) revertTrial() {
 	}
 	r := reverted{w: w, running: map[uint64]*raftnode.Node{}}
 	defer r.stop()
-	older, newer := w.nodes[:len(w.nodes)/2+1], w.nodes[len(w.nodes)/2+1:]
 	for _, n := range older {
 		r.start(n, false)
 	}
@@ -63,6 +76,9 @@ func (w *world) revertTrial() {
 		r.readRepeatedly(n, term)
 	}
 	w.within(w.opt.Heal, func() bool { return r.agree(term) }, "a node with a forked history neither stopped nor adopted the leader's")
+	for _, n := range newer {
+		w.count.Faults[forksRebuilt] += int(n.stat.HistoriesDiverged)
+	}
 }
 
 func (r *reverted) start(n *node, mayFork bool) {

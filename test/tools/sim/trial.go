@@ -104,13 +104,14 @@ func (w *world) settled() bool {
 	return true
 }
 
-// awaitSpace waits until the NOSPACE alarm of an earlier trial has ended, so that writes are accepted.
+// awaitSpace waits until the NOSPACE alarm of an earlier trial has ended, so that writes are accepted. Nodes poll their free space,
+// so the alarm rightly outlasts a full disk for a moment.
 func (w *world) awaitSpace() {
 	w.within(fullLimit, func() bool { return w.everyNode(func(n *node) bool { return !n.stat.LowOnSpace && !n.view.NoSpace() }) },
 		"disks have space again, and a node has not noticed")
 }
 
-// answered carries out an operation, once there is room for it among those that wait.
+// answered carries out an operation, once there is room for it among those that wait. The server retries a full queue in the same way.
 func (w *world) answered(n *node, kind opKind) *operation {
 	op := w.load.attempt(n, kind)
 	w.within(fullLimit, func() bool {

@@ -19,8 +19,9 @@ import (
 // After an added or omitted write its revisions are wrong too, so a write through it counts as one with an unknown outcome.
 //
 // A minority of the nodes at the most has diverged or is damaged at any time (see rot.go), or the majority would be wrong.
-// For that reason, a node that gives its state away before it has found out loses it. A wrong hash that a node has reported
-// outlives its wrong state, and counts until there is a verdict: a second node must not come to the same hash meanwhile.
+// For that reason, a node that gives its state away before it has found out loses it: the receiver of a snapshot has no hash to
+// verify it with, and would diverge too. A wrong hash that a node has reported outlives its wrong state, and counts until there is a
+// verdict: a second node must not come to the same hash meanwhile.
 
 // twistKind is how an entry is changed. Leases, users and members are never affected.
 type twistKind int
@@ -282,7 +283,8 @@ func (w *world) twistTrial(leader bool) {
 		n = w.another(n)
 	}
 	if !w.mayDiverge(n) {
-		return // a state file is damaged that nobody has read since, or a wrong report waits for its verdict
+		// A corrupt state file has not been read yet, or a wrong report waits for its verdict. No sound majority would be left to repair from.
+		return
 	}
 	w.trace.event(w.queue.now, n.id, "trial: twist")
 	found, rebuilt := w.count.Diverged, w.count.Rebuilt
