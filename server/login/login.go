@@ -75,7 +75,7 @@ func (c *Checker) Check(ctx context.Context, state func() *auth.State, name, pas
 	}
 }
 
-// credentials tells this user, with this password, from all others of the name; "" if there is none. The auth revision alone would not,
+// credentials tells this user, with this password, from all others of the name; "" without a user. The auth revision alone would not,
 // because a diverged state and its replacement can have different passwords at one revision.
 func credentials(u *auth.User) string {
 	if u == nil {

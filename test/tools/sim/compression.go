@@ -93,6 +93,7 @@ func (*compressions) enable(n *node, then func()) {
 }
 
 // trial checks that only the operator or a bootstrap enables compression, and that the operator's command works in a healthy cluster.
+// The command is repeated, because the leader rightly refuses it until it has heard from every member.
 func (f *compressions) trial(w *world) {
 	switch w.opt.Compression {
 	case compressionOff:

@@ -20,6 +20,7 @@ const (
 )
 
 func (w *world) lossTrial() {
+	// Peers that have accepted the copy in cloneTrial rightly refuse the original when it restarts.
 	if w.opt.Rot == 0 || w.opt.Impostors > 0 || len(w.nodes) == 1 || w.failure != "" {
 		return
 	}

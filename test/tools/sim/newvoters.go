@@ -79,7 +79,8 @@ func (*newVoters) prepareStop(n *node, done func(error)) {
 func (f *newVoters) trial(w *world) {
 	o := w.operator
 	// A node that may hold one write has no room for the history check, or its report, while the operator's request waits for it.
-	if o == nil || w.opt.DelayMean > quickDelay || w.opt.MaxPending == 1 || w.failure != "" {
+	// A server's limit is thousands of writes.
+	if o == nil || w.opt.MaxPending == 1 || w.failure != "" {
 		return
 	}
 	if len(w.nodes) == 1 {

@@ -70,7 +70,8 @@ func (overloads) trial(w *world) {
 		return true
 	}, "more was offered than fits, and not all of it was answered")
 	for _, op := range offered {
-		// Of two that overtake each other on the way to a leader that is full, one may be taken for a duplicate.
+		// Of two that overtake each other on the way to a leader that is full, one may be taken for a duplicate. It must not be
+		// refused then, and times out; see fullTrial.
 		if w.failure == "" && !op.acked && !errors.Is(op.err, raftnode.ErrTooManyRequests) && !errors.Is(op.err, raftnode.ErrTimeout) {
 			w.violation("more was offered than fits, and a %s ended with %v", op.kind, op.err)
 		}

@@ -112,7 +112,7 @@ func (n *node) reportCounts() bool {
 	return true
 }
 
-// beforeApply changes an entry. Not one that was applied before: the node may have vouched for that.
+// beforeApply changes an entry. It skips those that were applied before, because the node may have reported their hash.
 func (n *node) beforeApply(entries []*raftpb.Entry) []*raftpb.Entry {
 	if n.committing() {
 		n.w.count.AppliedBesideCommits += len(entries)
