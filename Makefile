@@ -120,10 +120,11 @@ models: ## check the models of elections, leases and reads exhaustively; needs s
 	test/models/check.sh
 
 soak: export QUORUMKV_SEED_BASE := $(shell date +%s)
-soak: build programs ## run the simulator, the comparison with etcd and the lifecycle test on new seeds, for SOAK=30m each
+soak: build programs ## run the simulator, the comparison with etcd, and the lifecycle and lock tests on new seeds, for SOAK=30m each
 	$(SIM) -for $(SOAK) -seeds $$(date +%s)000.. -coverage
 	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -v -run TestDifferential ./differential
 	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -parallel 3 -v -run TestNewSeeds ./lifecycle
+	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -v -run TestMutualExclusion ./e2e
 
 zoo: build programs ## check that the simulator, the tests and the drills find every planted bug; options: ZOO='-since main' (about 1 h)
 	$(GO) run -C test ./zoo $(ZOO)
