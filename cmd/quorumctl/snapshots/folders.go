@@ -63,7 +63,11 @@ func makeFolders(dir string, members []apply.Member, flat bool) (*folders, error
 		}
 	}
 	for i := range f.each {
-		if f.each[i].os, err = env.NewOS(f.each[i].work); err != nil {
+		f.each[i].os, err = env.NewOS(f.each[i].work)
+		if errors.Is(err, env.ErrInUse) { // the files belong to the process that has the lock
+			return nil, errors.Join(unusable(dir, err), f.release())
+		}
+		if err != nil {
 			return nil, errors.Join(unusable(dir, err), f.discard())
 		}
 	}
