@@ -5,7 +5,7 @@
 // the other. This package keeps them apart with two rules:
 //
 //   - A caller cannot look up a durable entry by its index alone (facts.go). It names the entry's term too, or stays within the committed
-//     prefix, or reads the log of a leader. In each case, the result does not depend on the writes in progress.
+//     prefix, or reads the log of a leader. A write in progress may then hide an entry, but cannot substitute another.
 //   - A message that relies on the disk is handed out only by [Core.Stored], after its write and all earlier ones (writes.go).
 //
 // The package does no I/O, and all methods run on the node's loop.

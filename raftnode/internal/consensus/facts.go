@@ -53,7 +53,7 @@ func (c *Core) Size(after, upTo uint64) uint64 {
 	return c.log.offsetAfter(max(after, upTo)) - c.log.offsetAfter(after)
 }
 
-// Has reports whether an entry is in the durable log, or is its base.
+// Has reports whether an entry is in the durable log, or is its base. Only the committed prefix is certain to stay there.
 func (c *Core) Has(id EntryID) bool {
 	term, err := c.log.Term(id.Index)
 	return err == nil && term == id.Term
