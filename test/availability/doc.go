@@ -32,6 +32,13 @@
 //
 //	UPDATE_DOCS=1 go test -C test -count=1 -run TestPublishedFiguresAreCurrent ./availability
 //
+// # Departures from etcd's Raft
+//
+// This command builds the server with and without follower-side commit and proposing during a slow sync. It prints the median latency of
+// 25 puts a second through a follower of three members, and takes four minutes:
+//
+//	QUORUMKV_AVAILABILITY=1 go test -C test/availability -timeout 0 -run 'TestDepartures$' -args -departures
+//
 // # Columns
 //
 //   - Pause: the longest time without an acknowledged put. With repeated kills, it is the median over the kills, during which puts are
