@@ -31,7 +31,7 @@ import (
 //   - the assumptions of docs/internals/departures.md, at every message: see termChecker, commitChecker, repairChecker, readChecker and
 //     deadlineChecker
 //   - a sample of acknowledgements and votes: recovery from the sender's disk at that moment finds what they say
-//   - a refused write never takes effect
+//   - a refused write never takes effect, see refusalChecker
 //   - every watcher sees every change once and in order, see watchers
 //   - leases live as long as was promised and no longer, see leaseChecker
 //   - waiting writes stay within their bound
@@ -65,6 +65,7 @@ type checker struct {
 	commits   *commitChecker
 	repairs   *repairChecker
 	reads     *readChecker
+	refusals  *refusalChecker
 	deadlines *deadlineChecker
 }
 
@@ -76,6 +77,7 @@ func newChecker(w *world) *checker {
 	c.members, c.terms, c.deadlines = newMemberChecker(c), newTermChecker(c), newDeadlineChecker(c)
 	c.commits = &commitChecker{c: c, logs: map[uint64][]entryID{}}
 	c.repairs = &repairChecker{c: c, fetches: map[messageID]logFetch{}}
+	c.refusals = &refusalChecker{c: c, refused: map[commandTerm]bool{}}
 	c.reads = &readChecker{c: c, requests: map[string]uint64{}, leaderAcks: map[uint64]uint64{}}
 	c.model.ended = func(id int64, byLeader bool, revision int64) { w.hold.check.ended(id, byLeader, revision) }
 	return c
@@ -108,6 +110,10 @@ func (c *checker) published(n *node, s raftnode.Status, v *apply.View) {
 		c.terms.leads(n, s.Term)
 	}
 	c.commits.published(n, s)
+	if n.raft != nil {
+		index, term := n.raft.DurableCommit()
+		c.commits.claim(n, "its durable log", entryID{index, term})
+	}
 	if !s.Ready && !s.Restoring && s.Damage == "" && s.Applied >= max(s.Commit, s.Last) {
 		c.w.violation("node %d has applied its whole log, up to index %d, and is not ready", n.id, s.Applied)
 	}

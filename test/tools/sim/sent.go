@@ -46,6 +46,8 @@ func (c *checker) sent(n *node, m *peerpb.Message) {
 	switch b := m.GetBody().(type) {
 	case *peerpb.Message_Raft:
 		c.sentRaft(n, b.Raft)
+	case *peerpb.Message_ForwardRefused:
+		c.refusals.refuses(n, b.ForwardRefused)
 	case *peerpb.Message_Committed:
 		c.commits.claim(n, "a commit hint", entryID{b.Committed.GetIndex(), b.Committed.GetTerm()})
 	case *peerpb.Message_SnapshotChunk:
@@ -129,7 +131,9 @@ func (c *checker) logsMatch(n *node, prev uint64, entries []*raftpb.Entry) {
 	for _, e := range entries {
 		id := entryID{e.GetIndex(), e.GetTerm()}
 		now := entrySeen{prevTerm: prev, data: xxhash.Sum64(e.GetData())}
-		if first, ok := c.entries[id]; ok && first != now {
+		if first, ok := c.entries[id]; !ok {
+			c.refusals.proposed(e)
+		} else if first != now {
 			c.w.violation("node %d sends entry %d of term %d after term %d with hash %x; it was sent after term %d with hash %x",
 				n.id, id.index, id.term, now.prevTerm, now.data, first.prevTerm, first.data)
 		}
