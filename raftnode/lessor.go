@@ -29,7 +29,7 @@ func (n *Node) newLessor() *leases.Lessor {
 func (h lessorHost) Standing() leases.Standing {
 	n := h.n
 	return leases.Standing{
-		Voters: n.core.Voters(), Leader: n.leader, Term: n.term, DurableTerm: n.core.DurableTerm(), Applied: n.applied,
+		Voters: n.core.Voters(), Leader: n.leader, Term: n.term, DurableTerm: n.core.DurableTerm(), Applied: n.applied, Last: n.core.LastIndex(),
 		Running: n.core.Running(), Leads: n.role == raft.StateLeader, Settled: n.leads() && !n.newLeader(), Impaired: n.progress.impaired(),
 	}
 }

@@ -61,6 +61,9 @@ func (l *Lessor) expired() (batch []*leased) {
 			l.enqueue(e)
 			continue
 		}
+		if l.mayBeReplaced(e.id) { // a revocation names only the ID
+			return batch
+		}
 		l.dequeue(e)
 		batch = append(batch, e)
 		if l.cfg.State != nil {

@@ -41,7 +41,8 @@ type Standing struct {
 	Leader, Term uint64
 	DurableTerm  uint64
 	Applied      uint64
-	Running      bool // it takes part in the protocol
+	Last         uint64 // the end of its Raft log, which need not be committed or durable
+	Running      bool   // it takes part in the protocol
 	Leads        bool
 	Settled      bool // it leads, and has applied an entry of its term
 	Impaired     bool // other members may be making progress without it

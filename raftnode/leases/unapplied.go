@@ -56,6 +56,16 @@ func (l *Lessor) lookAhead(s Standing) {
 	}
 }
 
+// mayBeReplaced reports whether an ID may belong to another lease at the end of the leader's log.
+func (l *Lessor) mayBeReplaced(id int64) bool {
+	s, u := l.host.Standing(), &l.lead.unapplied
+	if u.Horizon(s.Applied) < s.Last {
+		u.wanted = max(u.wanted, s.Last)
+		l.lookAhead(s)
+	}
+	return u.Horizon(s.Applied) < s.Last || u.changes(s, id, true) && u.changes(s, id, false)
+}
+
 // covers reports whether every entry up to index, and every entry of earlier terms, is applied or scanned.
 func (u *unapplied) covers(s Standing, index uint64) bool {
 	return (s.Settled || u.base != 0) && u.Horizon(s.Applied) >= max(index, u.base)
