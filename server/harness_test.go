@@ -277,6 +277,7 @@ func (n *soloNode) ReadAuth(ctx context.Context) (*auth.State, error) {
 }
 
 func (n *soloNode) Export(_ context.Context, recalled func(why error)) (*lentState, error) {
+	n.behind.Store(nil) // an export begins with a linearizable read
 	if n.exportError != nil {
 		return nil, n.exportError
 	}
@@ -329,6 +330,15 @@ func (n *soloNode) View() *apply.View {
 		return v
 	}
 	return n.view.Load()
+}
+
+func (n *soloNode) Users() *auth.State {
+	if v := n.View(); v != nil {
+		return v.Auth
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.machine.View().Auth
 }
 
 func (n *soloNode) Status() raftnode.Status { return *n.status.Load() }

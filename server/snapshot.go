@@ -80,6 +80,11 @@ func (m *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 	if err != nil {
 		return snapshotStatus(err)
 	}
+	if _, err := m.view(ctx, true); err != nil { // the state can be newer than the users that permitted the call
+		state.Close()
+		state.giveBack(nil)
+		return snapshotStatus(err)
+	}
 	if apiext.AuthOnly(ctx) {
 		state.OmitKeys()
 	}

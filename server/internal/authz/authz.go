@@ -47,6 +47,8 @@ const (
 type Node interface {
 	// View returns nil while the member has no state to serve. It must not block.
 	View() *apply.View
+	// Users returns the users of the last view, also while the state is being rebuilt. It returns nil before the first view.
+	Users() *auth.State
 	// Read returns a linearizable view.
 	Read(ctx context.Context) (*apply.View, error)
 }
@@ -140,7 +142,7 @@ func (a *Authorizer) decide(ctx context.Context, n auth.Needs) (token.Statement,
 	if v == nil {
 		return token.Statement{}, rpc.ToStatus(raftnode.ErrNotReady)
 	}
-	who, err := a.allows(v, c, n)
+	who, err := a.allows(v.Auth, c, n)
 	if err == nil || c == nil {
 		a.renewToken(c)
 		return who, rpc.ToStatus(err)
@@ -149,7 +151,7 @@ func (a *Authorizer) decide(ctx context.Context, n auth.Needs) (token.Statement,
 		return who, rpc.ToStatus(err)
 	}
 	if v, err = a.Node.Read(ctx); err == nil {
-		who, err = a.allows(v, c, n)
+		who, err = a.allows(v.Auth, c, n)
 	}
 	return who, rpc.ToStatus(err)
 }
@@ -178,8 +180,8 @@ func WithNeeds(ctx context.Context, n auth.Needs) context.Context {
 }
 
 func (a *Authorizer) enabled() bool {
-	v := a.Node.View()
-	return v != nil && v.Auth.Enabled
+	users := a.Node.Users()
+	return users != nil && users.Enabled
 }
 
 func callOf(ctx context.Context) *call {
@@ -187,17 +189,17 @@ func callOf(ctx context.Context) *call {
 	return c
 }
 
-// allows checks a call against the users of a view.
-func (a *Authorizer) allows(v *apply.View, c *call, n auth.Needs) (who token.Statement, err error) {
+// allows checks a call against a set of users.
+func (a *Authorizer) allows(users *auth.State, c *call, n auth.Needs) (who token.Statement, err error) {
 	switch {
-	case !v.Auth.Enabled:
+	case !users.Enabled:
 		return who, nil
 	case c == nil:
 		return who, ErrSwitchedOn
 	case c.member:
 		return who, nil
 	}
-	if who, err = a.identify(v, c); err != nil || v.Auth.Allows(who.User, n) || c.own != nil && c.own(v.Auth, who.User) {
+	if who, err = a.identify(users, c); err != nil || users.Allows(who.User, n) || c.own != nil && c.own(users, who.User) {
 		return who, err
 	}
 	return who, rpctypes.ErrGRPCPermissionDenied
@@ -206,8 +208,8 @@ func (a *Authorizer) allows(v *apply.View, c *call, n auth.Needs) (who token.Sta
 // ErrSwitchedOn ends a call that began while authentication was off. Clients repeat the call with their credentials.
 var ErrSwitchedOn = status.Error(codes.Unavailable, "etcdserver: authentication was enabled during the request")
 
-// identify verifies the caller's credentials against the users of a view.
-func (a *Authorizer) identify(v *apply.View, c *call) (who token.Statement, err error) {
+// identify verifies the caller's credentials against a set of users.
+func (a *Authorizer) identify(users *auth.State, c *call) (who token.Statement, err error) {
 	switch {
 	case c.proof.User != "":
 		who = c.proof
@@ -220,7 +222,7 @@ func (a *Authorizer) identify(v *apply.View, c *call) (who token.Statement, err 
 	default:
 		return who, rpctypes.ErrGRPCUserEmpty
 	}
-	if who.Revision != apply.ByCertificate && !v.Auth.StillIs(who.User, who.Revision) {
+	if who.Revision != apply.ByCertificate && !users.StillIs(who.User, who.Revision) {
 		return token.Statement{}, rpctypes.ErrGRPCInvalidAuthToken
 	}
 	return who, nil
@@ -249,13 +251,13 @@ func (a *Authorizer) Readable(ctx context.Context, v *apply.View) error {
 	if c != nil {
 		needs = c.needs
 	}
-	_, err := a.allows(v, c, needs)
+	_, err := a.allows(v.Auth, c, needs)
 	return err
 }
 
 // IsRoot reports whether the caller may do everything, according to the users of a view.
 func (a *Authorizer) IsRoot(ctx context.Context, v *apply.View) bool {
-	_, err := a.allows(v, callOf(ctx), auth.Needs{Root: true})
+	_, err := a.allows(v.Auth, callOf(ctx), auth.Needs{Root: true})
 	return err == nil
 }
 

@@ -16,7 +16,7 @@ import (
 
 // PermitLeaseKeys decides whether the caller may read the keys that a lease has in a view.
 func (a *Authorizer) PermitLeaseKeys(ctx context.Context, v *apply.View, id int64) error {
-	who, err := a.allows(v, callOf(ctx), auth.Needs{})
+	who, err := a.allows(v.Auth, callOf(ctx), auth.Needs{})
 	if err != nil || who.User == "" { // authentication is off, or the caller is the member itself
 		return err
 	}
@@ -29,10 +29,13 @@ func (a *Authorizer) PermitLeaseKeys(ctx context.Context, v *apply.View, id int6
 // MayWriteLease reports whether this member's own view permits a keep-alive or a revocation. If it does not, PermitLeaseWrite decides.
 func (a *Authorizer) MayWriteLease(ctx context.Context, id int64) bool {
 	v, c := a.Node.View(), callOf(ctx)
-	if v == nil || !v.Auth.Enabled {
+	if v == nil {
+		return !a.enabled()
+	}
+	if !v.Auth.Enabled {
 		return true
 	}
-	who, err := a.allows(v, c, auth.Needs{})
+	who, err := a.allows(v.Auth, c, auth.Needs{})
 	if err != nil {
 		return false
 	}

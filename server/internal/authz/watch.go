@@ -23,7 +23,7 @@ func rangeOf(s *watch.Spec) auth.Range { return auth.Range{Key: []byte(s.Key), E
 
 // PermitWatch checks a new watcher.
 func (a *Authorizer) PermitWatch(ctx context.Context, spec *watch.Spec) error {
-	if !a.enabled() {
+	if !a.enabled() || a.Node.View() == nil { // without a state, RecheckWatches decides: a refusal here would end the watch permanently
 		return nil
 	}
 	_, err := a.decide(ctx, auth.Needs{Read: []auth.Range{rangeOf(spec)}})
@@ -32,8 +32,8 @@ func (a *Authorizer) PermitWatch(ctx context.Context, spec *watch.Spec) error {
 
 // RecheckWatches checks the existing watchers of a stream again. It calls specs only while authentication is on.
 func (a *Authorizer) RecheckWatches(ctx context.Context, specs func() []watch.Spec) error {
-	v := a.Node.View()
-	if v == nil || !v.Auth.Enabled {
+	users := a.Node.Users()
+	if users == nil || !users.Enabled {
 		return nil
 	}
 	needs := auth.Needs{}
@@ -44,7 +44,7 @@ func (a *Authorizer) RecheckWatches(ctx context.Context, specs func() []watch.Sp
 	if c != nil && c.proof.User == "" && len(needs.Read) == 0 { // the stream was opened without valid credentials, and receives nothing
 		return nil
 	}
-	if _, err := a.allows(v, c, needs); err != nil {
+	if _, err := a.allows(users, c, needs); err != nil {
 		return ErrWithdrawn
 	}
 	return nil
