@@ -13,7 +13,8 @@ import (
 // stagedFailovers depose leaders that have unfinished work, beside the other faults of the first phase. Independent random faults
 // rarely do that, because it takes several of them in the right order:
 //
-//  1. Some messages are lost while clients are busy, so that the members disagree about the log, the commit index or a lease.
+//  1. Some messages are lost while clients are busy, so that the members disagree about the log, the commit index or a lease
+//     (unfinished.go).
 //  2. The leader fails.
 //  3. When a successor has applied its first entry, the links heal one by one, and clients read through the former leader.
 //
@@ -26,6 +27,7 @@ type stagedFailovers struct {
 	leader    *node
 	followers []*node // the other voters, in random order
 	learners  []*node
+	full      *node                      // the leader fails when the WAL of this node finds no space; may be nil
 	failsAt   func(*raftpb.Message) bool // the leader fails when it has sent such a message; nil unless stage 2 waits for one
 	deposed   bool                       // stage 3 waits for a successor
 	round     int                        // grows when a failover ends, which cancels its timers
@@ -35,6 +37,7 @@ const (
 	failoversWithEntries  = "failovers with uncommitted entries"
 	failoversWithReads    = "failovers with lost acknowledgements and pending reads"
 	failoversWithRenewals = "failovers after a renewal that a follower missed"
+	failoversWithFullDisk = "failovers while a follower's disk fills up"
 
 	failoverLimit = 4 * electionTimeout // for the election of a successor
 )
@@ -43,15 +46,20 @@ func (*stagedFailovers) draw(rng *rand.Rand, o *Options) {
 	grows := o.Nodes == 1 && o.MemberChanges
 	o.StagedFailovers = rng.IntN(3) == 0 || grows
 	if o.StagedFailovers { // under all the other faults, many clusters rarely have a leader to depose
-		o.QuietStart = uniform(rng, 0, o.Faulty*2/3)
+		o.QuietStart = uniform(rng, o.Faulty/6, o.Faulty*2/3)
 	}
-	if grows && rng.IntN(2) == 0 {
-		o.SnapshotEntries += 500 // a lost state is then rebuilt from a log that begins with a single voter
+	if grows && rng.IntN(4) > 0 {
+		o.SnapshotEntries += 1000 // a lost state is then rebuilt from a log that begins with a single voter
 	}
 }
 
 func (*stagedFailovers) floors() []floor {
-	return []floor{faultFloor(49, failoversWithEntries, 500), faultFloor(49, failoversWithReads, 200), faultFloor(49, failoversWithRenewals, 200)}
+	return []floor{
+		faultFloor(49, failoversWithEntries, 1_000),
+		faultFloor(49, failoversWithReads, 200),
+		faultFloor(49, failoversWithRenewals, 200),
+		faultFloor(49, failoversWithFullDisk, 100),
+	}
 }
 
 func (f *stagedFailovers) plan(w *world) {
@@ -61,7 +69,7 @@ func (f *stagedFailovers) plan(w *world) {
 	f.w, f.rng = w, rand.New(rand.NewPCG(w.seed, 0x91))
 	w.atStep = append(w.atStep, f.reached)
 	w.net.observe = f.sent
-	f.after(uniform(f.rng, time.Second, 5*time.Second), f.begin)
+	f.after(uniform(f.rng, time.Second, 3*time.Second), f.begin)
 }
 
 // after schedules a part of the current failover.
@@ -75,20 +83,48 @@ func (f *stagedFailovers) after(d time.Duration, do func()) {
 }
 
 func (f *stagedFailovers) begin() {
+	f.replenish()
 	if !f.findMembers() {
 		f.after(electionTimeout/2, f.begin)
 		return
 	}
+	if i := slices.IndexFunc(f.followers, (*node).rebuildsAlone); i >= 0 && f.rng.IntN(4) > 0 {
+		f.leader.guard(func() { f.leader.raft.TransferLeadership(f.followers[i].id, func(error) {}) })
+		f.after(electionTimeout, f.begin)
+		return
+	}
 	name, stage := failoversWithEntries, f.strandEntries
 	switch small := len(f.followers) == 2; { // only then does a follower commit by itself, or confirm a renewal alone
-	case f.rng.IntN(8) == 0, small && len(f.learners) > 0 && f.rng.IntN(2) == 0:
+	case f.leader.rebuildsAlone():
+	case f.w.opt.FullEvery > 0 && f.rng.IntN(3) == 0:
+		name, stage = failoversWithFullDisk, f.strandOnFullDisk
+	case f.rng.IntN(16) == 0, small && len(f.learners) > 0 && f.rng.IntN(2) == 0:
 		name, stage = failoversWithReads, f.strandReads
-	case f.rng.IntN(8) == 0, small && f.w.operator != nil && f.rng.IntN(2) == 0:
+	case f.rng.IntN(16) == 0, small && f.w.operator != nil && f.rng.IntN(2) == 0:
 		name, stage = failoversWithRenewals, f.strandRenewal
 	}
 	f.w.count.Faults[name]++
 	f.w.trace.event(f.w.queue.now, f.leader.id, name)
 	stage()
+}
+
+// replenish lets the operator work towards three voters and a learner, because fewer voters cannot fail over.
+func (f *stagedFailovers) replenish() {
+	o, leader := f.w.operator, f.w.newestLeader()
+	if o == nil || leader == nil || !leader.serving() || !f.w.quiet() {
+		return
+	}
+	switch {
+	case len(leader.view.Members) < 4 && len(f.w.nodes) < 5 && !o.pending():
+		o.add(apply.AimLearner)
+	case leader.stat.Voters < 3:
+		o.change(apply.PromoteMember, o.random(isLearner))
+	}
+}
+
+// rebuildsAlone reports whether the node would be the only voter again if it rebuilt its state from its log.
+func (n *node) rebuildsAlone() bool {
+	return len(n.w.founders) == 1 && !n.joins && n.stat.First <= 2
 }
 
 // findMembers reports whether there is an established leader, with enough running followers to replace it.
@@ -109,79 +145,6 @@ func (f *stagedFailovers) findMembers() bool {
 	return len(f.followers) > f.leader.stat.Voters/2
 }
 
-// strandEntries cuts a quorum off from the leader, and the remaining followers a little later. Clients keep writing, so the minority's
-// logs end with different numbers of entries that will be overwritten.
-func (f *stagedFailovers) strandEntries() {
-	const writing = 600 * time.Millisecond
-	quorum := f.leader.stat.Voters/2 + 1
-	for _, n := range f.followers[quorum:] {
-		f.w.net.isolate(n)
-	}
-	f.w.net.isolate(f.leader)
-	for _, n := range f.followers[quorum:] {
-		f.w.net.connect(f.leader, n)
-		f.after(uniform(f.rng, writing/4, writing*3/4), func() { f.w.net.isolate(n) })
-	}
-	for range 5 + f.rng.IntN(35) {
-		f.after(uniform(f.rng, 0, writing), func() { f.request(f.leader, opUnique) })
-	}
-	f.after(writing, func() { f.fail(f.isolate, f.isolate, f.pause, f.crash, f.loseState) })
-}
-
-// strandReads keeps the leader from learning of commits while clients write through the followers. The leader then fails while it
-// confirms a read.
-func (f *stagedFailovers) strandReads() {
-	for _, n := range f.followers {
-		f.w.net.drop(link{n.id, f.leader.id}, "MsgAppResp", failoverLimit)
-		f.w.net.drop(link{n.id, f.leader.id}, "MsgApp", failoverLimit)
-		f.request(n, opUnique)
-	}
-	f.after(f.writeTime(), func() {
-		for _, n := range slices.Concat(f.learners, f.followers) {
-			f.request(n, opGet)
-		}
-		f.failAt(func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgHeartbeat && len(m.GetContext()) > 0 })
-	})
-}
-
-// strandRenewal renews a lease without one follower, which is then the likely successor. If the seed changes members, the leader fails
-// while it takes the vote from another follower.
-func (f *stagedFailovers) strandRenewal() {
-	w, missed := f.w, f.followers[0]
-	h := &holder{l: w.hold, name: "holder during a failover"}
-	h.grantFor(f.leader, maxLeaseTTL*time.Second)
-	age := uniform(f.rng, time.Second, 3*time.Second)
-	f.after(age, func() {
-		w.net.drop(link{f.leader.id, missed.id}, "LeaseRound", failoverLimit)
-		if h.lease != nil && f.leader.serving() {
-			h.renew(f.leader, h.lease)
-		}
-	})
-	f.after(age+f.writeTime(), func() {
-		for _, n := range f.followers[1:] {
-			w.net.drop(link{n.id, missed.id}, "MsgPreVote", failoverLimit)
-		}
-		f.failAt(func(m *raftpb.Message) bool {
-			return slices.ContainsFunc(m.GetEntries(), func(e *raftpb.Entry) bool { return e.GetType() == raftpb.EntryConfChange })
-		})
-		if w.operator != nil {
-			kind := pick(f.rng, []apply.ChangeKind{apply.DemoteMember, apply.RemoveMember})
-			w.operator.ask(f.leader, &apply.Change{Kind: kind, Member: f.followers[1].id}, nil)
-		}
-	})
-}
-
-// writeTime is enough for most writes through a follower.
-func (f *stagedFailovers) writeTime() time.Duration {
-	return 6 * (f.w.opt.DelayMean + f.w.opt.LaneTime)
-}
-
-func (f *stagedFailovers) request(n *node, kind opKind) {
-	if n.serving() {
-		f.w.load.attempt(n, kind)
-	}
-}
-
 // failAt lets the leader fail as soon as it has sent a certain message, or after an election timeout without one.
 func (f *stagedFailovers) failAt(match func(*raftpb.Message) bool) {
 	f.failsAt = match
@@ -199,7 +162,7 @@ func (f *stagedFailovers) fail(ways ...func()) {
 	if f.deposed {
 		return
 	}
-	f.failsAt, f.deposed = nil, true
+	f.full, f.failsAt, f.deposed = nil, nil, true
 	if f.leader.raft != nil {
 		pick(f.rng, ways)()
 	}
@@ -209,6 +172,12 @@ func (f *stagedFailovers) fail(ways ...func()) {
 func (f *stagedFailovers) isolate() { f.w.net.isolate(f.leader) }
 func (f *stagedFailovers) pause()   { f.leader.pause(failoverLimit) }
 func (f *stagedFailovers) crash()   { f.leader.crash(f.rng.IntN(2) == 0) }
+
+// restart starts the leader again as soon as its peers have noticed its exit.
+func (f *stagedFailovers) restart() {
+	f.crash()
+	f.after(noticeLoss, f.leader.restart)
+}
 
 func (f *stagedFailovers) loseState() {
 	n := f.leader
@@ -226,6 +195,9 @@ func (f *stagedFailovers) reached(step raftStep, n *node) {
 			a.ask(n, a.change(), func() {})
 		}
 		f.after(f.writeTime(), f.heal)
+	case step == walOutOfSpace && n == f.full:
+		f.favour(n)
+		f.fail(f.restart)
 	case step == truncationReceived:
 		f.request(n, opGet)
 		readAuth(n, func() {})
@@ -238,6 +210,7 @@ func (f *stagedFailovers) heal() {
 	if f.leader.paused {
 		f.leader.resume()
 	}
+	f.leader.restart()
 	took := f.w.net.healLinkByLink(f.leader)
 	f.after(took+uniform(f.rng, time.Second/2, 3*time.Second), f.begin)
 }

@@ -72,6 +72,7 @@ func newFaults() []fault {
 		&stagedFailovers{},
 		&stepFaults{},
 		&lateApplies{},
+		&writeBursts{},
 	}
 }
 

@@ -78,7 +78,7 @@ func (n *network) send(sender *node, to uint64, m *peerpb.Message) {
 		return
 	}
 	copies := 1
-	if n.rng.Float64() < n.w.opt.Loss && n.w.queue.now >= n.w.opt.QuietStart {
+	if n.rng.Float64() < n.w.opt.Loss && !n.w.quiet() {
 		copies = 0
 	}
 	if n.w.opt.Garble > 0 && n.garbled(l, m, b) {
@@ -129,7 +129,7 @@ func (n *network) deliver(e envelope) {
 		return
 	}
 	if target.paused {
-		target.held = append(target.held, func() { n.deliver(e) }) // it waits in the socket
+		target.keepInSocket(func() { n.deliver(e) })
 		return
 	}
 	sender, life := e.sender, target.life

@@ -77,6 +77,10 @@ type node struct {
 	promise   promise        // what it has said to others, in all its lives
 	core      bool           // one of those that must make progress in the second phase
 
+	// With socketsFirst, the messages that arrive during a pause wait in unread, and precede all that is held.
+	socketsFirst bool
+	unread       []func()
+
 	steps     stepTracker
 	priority  uint32 // the leader priority of its process
 	slowSyncs slowPeriod
@@ -113,7 +117,7 @@ func (n *node) start() {
 	n.steps.n, n.priority = n, n.drawPriority()
 	n.fs.SetHook(n.operation)
 	n.twist.armed, n.twist.reborn = false, n.twist.index > 0
-	if n.w.faulty && n.w.opt.CrashAtFileOp && n.rng.IntN(3) > 0 {
+	if n.w.faulty && !n.w.quiet() && n.w.opt.CrashAtFileOp && n.rng.IntN(3) > 0 {
 		n.crashAt(1 + n.rng.IntN(100)) // while booting, or soon after
 	}
 	var opened *raftnode.Node
@@ -307,7 +311,7 @@ func (n *node) crash(powerLoss bool) {
 		n.raft.Abandon()
 	}
 	n.raft, n.view, n.paused, n.held, n.awayAt = nil, nil, false, nil, n.w.queue.now
-	n.crashing, n.lie = nil, nil
+	n.crashing, n.lie, n.unread = nil, nil, nil
 	n.life++
 	for _, other := range n.w.nodes {
 		if other != n {
@@ -334,10 +338,17 @@ func (n *node) crash(powerLoss bool) {
 	}
 	life := n.life
 	n.w.queue.after(exponential(n.rng, n.w.opt.DownFor), func() {
-		if n.life == life && !n.frozen && !n.disks.out {
-			n.start()
+		if n.life == life {
+			n.restart()
 		}
 	})
+}
+
+// restart starts a node that is down, unless a fault or a trial keeps it down.
+func (n *node) restart() {
+	if n.raft == nil && !n.frozen && !n.disks.out {
+		n.start()
+	}
 }
 
 // ofBbolt reports whether a file depends on bbolt's layout, which differs from run to run: a quarantine note names the corrupt page.

@@ -31,6 +31,7 @@ func (n *node) pause(d time.Duration) {
 	}
 	n.w.trace.event(n.w.queue.now, n.id, "pause", uint64(d))
 	n.paused, n.awayAt = true, n.w.queue.now
+	n.socketsFirst = n.w.opt.StagedFailovers && n.rng.IntN(4) > 0
 	n.w.ran()
 	life := n.life
 	n.w.queue.after(d, func() {
@@ -40,12 +41,21 @@ func (n *node) pause(d time.Duration) {
 	})
 }
 
+// keepInSocket delays a delivery until the pause ends. A process that reads its sockets first handles all these messages in one turn.
+func (n *node) keepInSocket(deliver func()) {
+	if n.socketsFirst {
+		n.unread = append(n.unread, deliver)
+	} else {
+		n.held = append(n.held, deliver)
+	}
+}
+
 // resume lets the process do what it missed, in order.
 func (n *node) resume() {
 	n.paused, n.awayAt = false, n.w.queue.now
 	n.w.ran()
-	for _, f := range n.held {
+	for _, f := range append(n.unread, n.held...) {
 		n.w.queue.after(0, f)
 	}
-	n.held = nil
+	n.unread, n.held = nil, nil
 }

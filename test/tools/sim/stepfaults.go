@@ -18,18 +18,17 @@ type stepFault struct {
 }
 
 var (
-	heldWAL     = stepFault{"held WAL", func(n *node, d time.Duration) { n.stall("wal", d) }}
-	leaderCrash = stepFault{"crash of the leader", func(n *node, _ time.Duration) {
-		if leader := n.w.newestLeader(); leader != nil {
-			leader.crash(false)
-		}
-	}}
+	heldWAL    = stepFault{"held WAL", func(n *node, d time.Duration) { n.stall("wal", d) }}
 	filledDisk = stepFault{"full disk", func(n *node, d time.Duration) { n.w.fill(n, d) }}
 
 	// commonStepFaults suit every seed.
 	commonStepFaults = []stepFault{
 		heldWAL,
-		leaderCrash,
+		{"crash of the leader", func(n *node, _ time.Duration) {
+			if leader := n.w.newestLeader(); leader != nil {
+				leader.crash(false)
+			}
+		}},
 		{"crash", func(n *node, _ time.Duration) { n.crash(false) }},
 		{"power loss", func(n *node, _ time.Duration) { n.crash(true) }},
 		{"crash at a file operation", func(n *node, _ time.Duration) { n.crashAt(1 + n.rng.IntN(4)) }},
@@ -50,8 +49,10 @@ var (
 )
 
 func (*stepFaults) draw(rng *rand.Rand, o *Options) {
-	if share := 0.02 + 0.1*rng.Float64(); rng.IntN(4) == 0 || o.StagedFailovers {
+	if share := 0.02 + 0.1*rng.Float64(); rng.IntN(4) == 0 {
 		o.ElectionFaults = share
+	} else if o.StagedFailovers {
+		o.ElectionFaults = share / 4
 	}
 }
 
@@ -83,17 +84,15 @@ func (f *stepFaults) strike(step raftStep, n *node) {
 	fault.strike(n, d)
 }
 
-// choose draws the fault for a step, if any. It favours those that make a node act while raft's log differs from its WAL.
+// choose draws the fault for a step, if any. Most truncations are held up, so that the node acts while raft's log differs from its WAL.
 func (f *stepFaults) choose(step raftStep, o *Options) (fault stepFault, ok bool) {
 	share := o.ElectionFaults                                   // low, because an election has many steps, and most elections should finish
 	if step == transferReceived || step >= truncationReceived { // these are rarer
 		share = 0.25
 	}
 	switch {
-	case step == truncationReceived && f.rng.IntN(2) == 0:
+	case step == truncationReceived && f.rng.IntN(3) > 0:
 		return heldWAL, true
-	case step == walOutOfSpace && f.rng.IntN(2) == 0:
-		return leaderCrash, true
 	case f.rng.Float64() >= share:
 		return stepFault{}, false
 	case o.FullEvery > 0 && f.rng.IntN(4) == 0: // the nodes of other seeds have no ballast
@@ -107,12 +106,9 @@ func (f *stepFaults) choose(step raftStep, o *Options) (fault stepFault, ok bool
 func (n *node) restartBeforeSync(d time.Duration) {
 	life := n.life
 	n.w.whileFaulty(d/2, func() {
-		if n.life != life {
-			return
-		}
-		n.crash(true)
-		if !n.frozen && !n.disks.out {
-			n.start()
+		if n.life == life {
+			n.crash(true)
+			n.restart()
 		}
 	})
 	n.stall("wal", d/2)
