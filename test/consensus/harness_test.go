@@ -6,7 +6,6 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
@@ -42,11 +41,12 @@ func start(t *testing.T, size int, flags map[int][]string) *system {
 // inject replaces the faults of a member.
 func (s *system) inject(member int, rules fault.Rules) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(s.t.Context(), drillpb.TokenKey, drillToken), testkit.Timeout)
-	defer cancel()
 	request := &drillpb.SetFaultsRequest{Rules: drillpb.FromRules(rules), TtlNs: int64(fault.MaxTTL)}
-	_, err := drillpb.NewDrillClient(s.Client(member).ActiveConnection()).SetFaults(ctx, request, grpc.WaitForReady(true))
-	testkit.Must(s.t, err)
+	s.retry(member, "accepts the faults", func(ctx context.Context, client *clientv3.Client) error {
+		ctx = metadata.AppendToOutgoingContext(ctx, drillpb.TokenKey, drillToken)
+		_, err := drillpb.NewDrillClient(client.ActiveConnection()).SetFaults(ctx, request)
+		return err
+	})
 }
 
 func (s *system) heal(members ...int) {
