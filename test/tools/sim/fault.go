@@ -73,6 +73,7 @@ func newFaults() []fault {
 		&stepFaults{},
 		&lateApplies{},
 		&writeBursts{},
+		&leaseReuses{},
 	}
 }
 

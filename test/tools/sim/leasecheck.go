@@ -42,6 +42,8 @@ type heldLease struct {
 	revision    int64 // at which its keys were gone; 0 if it had none
 	// endIndex is the index of the entry that ended it. renewedIndex is the highest commit index at which a confirmed renewal began.
 	endIndex, renewedIndex uint64
+	// successor is the lease that may reuse the ID after this one has ended.
+	successor *heldLease
 }
 
 func newLeaseChecker(w *world) *leaseChecker {
@@ -136,6 +138,9 @@ func (c *leaseChecker) ended(id int64, byLeader bool, revision int64) {
 	}
 	h.gone, h.expired, h.goneAt, h.revision = true, byLeader || !h.revoking, c.w.queue.now, revision
 	h.endIndex = c.w.check.model.index
+	if h.successor != nil {
+		c.leases[id] = h.successor
+	}
 	c.notRenewedAfterItsEnd(h)
 	if h.expired {
 		c.w.count.Expiries++
