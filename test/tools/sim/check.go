@@ -76,7 +76,7 @@ func newChecker(w *world) *checker {
 	}
 	c.members, c.terms, c.deadlines = newMemberChecker(c), newTermChecker(c), newDeadlineChecker(c)
 	c.commits = &commitChecker{c: c, logs: map[uint64][]entryID{}}
-	c.repairs = &repairChecker{c: c, fetches: map[messageID]logFetch{}}
+	c.repairs = &repairChecker{c: c, anchors: map[messageID]entryID{}}
 	c.refusals = &refusalChecker{c: c, refused: map[commandTerm]bool{}}
 	c.reads = &readChecker{c: c, requests: map[string]uint64{}, leaderAcks: map[uint64]uint64{}}
 	c.model.ended = func(id int64, byLeader bool, revision int64) { w.hold.check.ended(id, byLeader, revision) }
