@@ -82,10 +82,10 @@ func (s *authServer) usersForLogin(ctx context.Context) (*auth.State, error) {
 	return users, err
 }
 
-// users are those of the newest view. A state that was lost has nobody.
+// users are those of the newest view. They outlast the loss of the state.
 func (a *api) users() *auth.State {
-	if v := a.node.View(); v != nil {
-		return v.Auth
+	if users := a.node.Users(); users != nil {
+		return users
 	}
 	return auth.New()
 }

@@ -10,10 +10,12 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
+	"github.com/quorumkv/quorumkv/server/internal/authz"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 	"github.com/quorumkv/quorumkv/server/internal/usage"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -50,6 +52,7 @@ func (d diagnosticsServer) Diagnose(ctx context.Context, r *diagrpc.DiagnoseRequ
 		ctx, cancel = context.WithTimeout(ctx, max(quickTimeout, d.cfg.ElectionTimeout*7/10))
 		defer cancel()
 	} else if v := d.node.View(); v != nil && d.authz.IsRoot(ctx, v) {
+		ctx = authz.WithNeeds(ctx, auth.Needs{Root: true}) // the keys are read from later views
 		largest = func() *diagrpc.Entry {
 			e, _ := d.largestPrefix(ctx, v) // on an error, the finding goes without it
 			return e

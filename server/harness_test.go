@@ -259,6 +259,7 @@ func (n *soloNode) RenewLease(id int64, _ bool, done func(ttl int64, err error))
 }
 
 func (n *soloNode) QueryLease(_ context.Context, id int64) (raftnode.LeaseStatus, bool, error) {
+	n.behind.Store(nil) // a query includes a linearizable read
 	list, err := n.Leases(context.Background())
 	for _, s := range list {
 		if s.ID == id {

@@ -62,6 +62,9 @@ func (l *leaseServer) LeaseTimeToLive(
 	ctx context.Context, r *pb.LeaseTimeToLiveRequest,
 ) (*pb.LeaseTimeToLiveResponse, error) {
 	s, found, err := l.node.QueryLease(ctx, r.ID)
+	if err == nil {
+		_, err = l.view(ctx, true) // the query may have caught up with a change of users
+	}
 	var keys [][]byte
 	if found && err == nil && r.Keys {
 		keys, found, err = l.keys(ctx, r.ID)

@@ -230,9 +230,9 @@ func (a *Authorizer) identify(users *auth.State, c *call) (who token.Statement, 
 
 // Signature returns the header that names the caller of a write in the Raft log. It is nil while authentication is off.
 func (a *Authorizer) Signature(ctx context.Context) (*pb.RequestHeader, error) {
-	v, c := a.Node.View(), callOf(ctx)
+	c := callOf(ctx)
 	switch {
-	case v == nil || !v.Auth.Enabled:
+	case !a.enabled():
 		return nil, nil
 	case c == nil:
 		return nil, ErrSwitchedOn

@@ -51,7 +51,7 @@ func (a *Authorizer) PermitLeaseWrite(ctx context.Context, id int64) error {
 	if err != nil || who.User == "" {
 		return err
 	}
-	v, err := a.Node.Read(ctx)
+	v, err := a.read(ctx)
 	if err != nil {
 		return err
 	}
@@ -59,6 +59,15 @@ func (a *Authorizer) PermitLeaseWrite(ctx context.Context, id int64) error {
 		return rpctypes.ErrGRPCPermissionDenied
 	}
 	return nil
+}
+
+// read returns a linearizable view in which the caller's credentials are still valid.
+func (a *Authorizer) read(ctx context.Context) (*apply.View, error) {
+	v, err := a.Node.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return v, a.Readable(ctx, v)
 }
 
 // PermitLeases decides whether the caller may see all of these leases. As in etcd, a list has all or none. A refusal is confirmed by a
@@ -80,7 +89,7 @@ func (a *Authorizer) PermitLeases(ctx context.Context, list []raftnode.LeaseStat
 	if !refuses(a.Node.View()) {
 		return nil
 	}
-	v, err := a.Node.Read(ctx)
+	v, err := a.read(ctx)
 	if err == nil && refuses(v) {
 		err = rpctypes.ErrGRPCPermissionDenied
 	}

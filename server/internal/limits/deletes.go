@@ -61,6 +61,9 @@ func mappableForDelete(dataLimit, live int64) int64 { return max(0, dataLimit-da
 func (l *DeleteLimit) Admit(ctx context.Context, view func() *apply.View, r *pb.InternalRaftRequest) (held int64, err error) {
 	v := view()
 	if v == nil {
+		if r.DeleteRange != nil || r.Txn != nil || r.LeaseRevoke != nil || r.Put.GetLease() != 0 {
+			return 0, raftnode.ErrNotReady // its keys cannot be counted
+		}
 		return 0, nil
 	}
 	if err := l.checkAttach(v, r, r.Put); err != nil {
