@@ -12,7 +12,6 @@ import (
 
 // Ready is the part of raft's output that does not wait for the disk.
 type Ready struct {
-	Changed  bool // the role, the leader or the term may have changed
 	Reads    []raft.ReadState
 	Messages []*raftpb.Message // for peers
 	Appended []*raftpb.Entry   // were queued for the disk
@@ -37,7 +36,7 @@ func (c *Core) Ready() Ready {
 		c.led = c.Status().Term
 		invariant.Check(c.led == c.campaigned, "member leads term %d before that term and its log are durable", c.led)
 	}
-	out := Ready{Changed: rd.SoftState != nil || rd.GetTerm() > c.log.term, Reads: rd.ReadStates, Messages: rd.Messages[:0]}
+	out := Ready{Reads: rd.ReadStates, Messages: rd.Messages[:0]}
 	var requests []*raftpb.Message
 	for _, m := range rd.Messages {
 		switch {
