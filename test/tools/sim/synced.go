@@ -36,7 +36,7 @@ func (c *checker) synced(n *node) *syncedState {
 	if ops := n.fs.Ops(); ops != s.ops {
 		s.ops = ops
 		s.readHardState()
-		s.readLog()
+		s.readLog(n)
 	}
 	return s
 }
@@ -64,7 +64,7 @@ func (s *syncedState) readHardState() {
 	}
 }
 
-func (s *syncedState) readLog() {
+func (s *syncedState) readLog(n *node) {
 	name, f := s.fs.LastDurable("wal", ".log")
 	if name != s.segment {
 		le := binary.LittleEndian
@@ -74,8 +74,12 @@ func (s *syncedState) readLog() {
 			s.segment, s.last = "", entryID{}
 			return
 		}
+		uuid := [16]byte(identity[24:40])
+		if n.raft != nil {
+			uuid = n.raft.Incarnation() // an injected fault may have corrupted the file since the start
+		}
 		s.segment, s.last = name, entryID{le.Uint64(header[40:]), le.Uint64(header[48:])}
-		s.seed = crc32.Checksum(le.AppendUint64(identity[24:40], number), castagnoli)
+		s.seed = crc32.Checksum(le.AppendUint64(uuid[:], number), castagnoli)
 		s.next = (87 + int64(le.Uint32(header[84:])) + sectorBytes - 1) / sectorBytes * sectorBytes
 	}
 	for s.readFrame(f) {
