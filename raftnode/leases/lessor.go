@@ -220,7 +220,7 @@ func (l *Lessor) Applied(changes []apply.LeaseChange) {
 		}
 		if e, ok := l.table.Delete(c.ID); ok {
 			l.dequeue(e)
-			l.answerHeld(e)
+			l.releaseHeld(e)
 		}
 	}
 }

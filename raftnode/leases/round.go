@@ -253,15 +253,12 @@ func (e *leased) remaining(now time.Duration) int64 {
 	return int64(ms)
 }
 
-// answerHeld answers those who wanted to renew a lease that is gone now.
-func (l *Lessor) answerHeld(e *leased) {
-	if l.lead == nil {
-		return
+// releaseHeld passes the renewals of a lease that has ended to the next round. Without a round, a deposed leader could deny a lease that its
+// successor has granted under the same ID.
+func (l *Lessor) releaseHeld(e *leased) {
+	if l.lead != nil {
+		l.lead.waiting, e.held = append(l.lead.waiting, e.held...), nil
 	}
-	for _, it := range e.held {
-		l.reply(it.question, &peerpb.LeaseRenewed{Id: it.id, Places: []uint32{it.place}, Values: []int64{NoLease}})
-	}
-	e.held = nil
 }
 
 // dropOldItems forgets the rounds whose calls have timed out. It also forgets the items that have not got into a round for an election
