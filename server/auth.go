@@ -82,7 +82,7 @@ func (s *authServer) usersForLogin(ctx context.Context) (*auth.State, error) {
 	return users, err
 }
 
-// users are those of the newest view. They outlast the loss of the state.
+// users returns the users of the newest view. They outlast the loss of the state.
 func (a *api) users() *auth.State {
 	if users := a.node.Users(); users != nil {
 		return users

@@ -112,7 +112,7 @@ func (c *Core) ApplyConfChange(index uint64, change *raftpb.ConfChange) {
 	c.log.reconfigure(index, c.raw.ApplyConfChange(change))
 }
 
-// The remaining methods are those of [raft.RawNode]. Campaign and ForgetLeader return no error, because only proposals can fail.
+// The remaining methods delegate to [raft.RawNode]. Campaign and ForgetLeader return no error, because only proposals can fail.
 
 func (c *Core) Step(m *raftpb.Message) error { return c.raw.Step(m) }
 func (c *Core) Campaign()                    { _ = c.raw.Campaign() }
