@@ -48,8 +48,9 @@ func (*stagedFailovers) draw(rng *rand.Rand, o *Options) {
 	if o.StagedFailovers { // under all the other faults, many clusters rarely have a leader to depose
 		o.QuietStart = uniform(rng, o.Faulty/6, o.Faulty*2/3)
 	}
-	if grows && rng.IntN(4) > 0 {
-		o.SnapshotEntries += 1000 // a lost state is then rebuilt from a log that begins with a single voter
+	// Some clusters grow from one member and keep their whole log; see rebuildsAlone.
+	if o.StagedFailovers && o.MemberChanges && o.Origin == "" && (grows || o.Nodes == 3 && o.CheckEvery == 0 && rng.IntN(3) == 0) {
+		o.Nodes, o.SnapshotEntries, o.LogBytes, o.QuietStart = 1, 1000, 0, o.Faulty*2/3
 	}
 }
 

@@ -15,8 +15,8 @@ func (gradualHeals) draw(rng *rand.Rand, o *Options) { o.HealLinkByLink = rng.In
 
 func (gradualHeals) floors() []floor { return []floor{faultFloor(47, linksHealedSingly, 10_000)} }
 
-// healLinkByLink restores the links of one node in random order, and after a longer wait those of the next. It returns the time until
-// the last link is restored.
+// healLinkByLink restores the links of one node in random order, and after a longer wait the next node's links. It returns the time
+// until the last link is restored.
 func (n *network) healLinkByLink(first *node) (took time.Duration) {
 	var start time.Duration
 	planned := map[link]bool{}
