@@ -149,7 +149,7 @@ func (*newVoters) add(w *world) *node {
 		seat, member := o.newest().Roster.Seat(n.id)
 		if idle && !member {
 			idle = false
-			o.ask(w.nodes[0], change, func(error) { idle = true })
+			o.ask(w.nodes[0], change, func(error) { w.queue.after(retryDelay, func() { idle = true }) })
 		}
 		return idle && seat.Incarnation != [16]byte{} && w.leaderNode() != nil && w.settled() && w.everyNode(func(n *node) bool { return n.stat.Ready })
 	}, "a healthy cluster, and a new member did not catch up")

@@ -101,6 +101,10 @@ func (o *operator) tidy() {
 	}
 }
 
+// retryDelay lets simulated time pass between two attempts. A node with a full queue refuses a request at once, and would never get to
+// drain that queue.
+const retryDelay = time.Millisecond
+
 // insistUntil asks for a change until the members show it.
 func (o *operator) insistUntil(c *apply.Change) {
 	done := func() bool {
@@ -112,7 +116,7 @@ func (o *operator) insistUntil(c *apply.Change) {
 	o.w.within(changeLimit, func() bool {
 		if answered && !done() {
 			answered = false
-			o.ask(o.anyone(), c, func(error) { answered = true })
+			o.ask(o.anyone(), c, func(error) { o.w.queue.after(retryDelay, func() { answered = true }) })
 		}
 		return done()
 	}, "a healthy cluster, and a change of members did not come about")
