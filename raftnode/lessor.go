@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -67,12 +68,14 @@ type LeaseStatus struct {
 	Granted   int64 // time to live, in seconds
 	Remaining time.Duration
 	Keys      []string // in order
+	// View is set by a query. In a later view, the ID may belong to another lease.
+	View *apply.View
 }
 
 // LeaseQuery asks for one lease. Done runs exactly once, on the loop; found is false when there is no such lease.
 type LeaseQuery struct {
 	ID int64
-	// Keys asks for a copy of the keys, which delays applies while it is made. [apply.View] has the keys without a copy.
+	// Keys asks for a copy of the keys, which occupies the loop while it is made. [apply.View] has the keys without a copy.
 	Keys bool
 	Done func(s LeaseStatus, found bool, err error)
 }
@@ -94,14 +97,18 @@ func (n *Node) CallLease(c *leases.Call) {
 func (n *Node) QueryLease(q *LeaseQuery) {
 	grant := n.leases.GrantOf(q.ID)
 	verify := func(remaining time.Duration) {
-		n.ReadIndex(&Read{Done: func(_ *apply.View, err error) {
+		n.ReadIndex(&Read{Done: func(v *apply.View, err error) {
 			switch ttl, found := n.leases.TTL(q.ID); {
 			case err != nil || !found:
 				q.Done(LeaseStatus{}, false, err)
 			case n.leases.GrantOf(q.ID) != grant:
 				n.QueryLease(q)
 			default:
-				n.listKeys(q, LeaseStatus{ID: q.ID, Granted: ttl, Remaining: remaining})
+				s := LeaseStatus{ID: q.ID, Granted: ttl, Remaining: remaining, View: v}
+				if held, _ := v.Leases.Held(q.ID); q.Keys {
+					s.Keys = slices.Collect(held.All())
+				}
+				q.Done(s, true, nil)
 			}
 		}})
 	}
@@ -116,24 +123,6 @@ func (n *Node) QueryLease(q *LeaseQuery) {
 		}
 		verify(time.Duration(ms) * time.Millisecond)
 	}})
-}
-
-func (n *Node) listKeys(q *LeaseQuery, s LeaseStatus) {
-	if !q.Keys {
-		q.Done(s, true, nil)
-		return
-	}
-	var found bool
-	n.state.lane.Do(func() error {
-		s.Keys, found = n.state.machine.LeaseKeys(q.ID)
-		return nil
-	}, func(error) {
-		if n.stopped {
-			q.Done(LeaseStatus{}, false, ErrStopped)
-			return
-		}
-		q.Done(s, found, nil)
-	})
 }
 
 // LeaseAccess asks whether a user may read or write all keys of a lease, by what this node has applied. Done runs exactly once, on the loop;

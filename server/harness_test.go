@@ -263,6 +263,7 @@ func (n *soloNode) QueryLease(_ context.Context, id int64) (raftnode.LeaseStatus
 	list, err := n.Leases(context.Background())
 	for _, s := range list {
 		if s.ID == id {
+			s.View = n.View()
 			return s, true, n.readError
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/leasepreview"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
+	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
 // leaseServer is etcdserverpb.Lease. Grants and revocations go through the log, renewals and what remains of a lease come
@@ -67,7 +68,7 @@ func (l *leaseServer) LeaseTimeToLive(
 	}
 	var keys [][]byte
 	if found && err == nil && r.Keys {
-		keys, found, err = l.keys(ctx, r.ID)
+		keys, found, err = l.keys(ctx, s.View, r.ID)
 	}
 	if err != nil {
 		return nil, rpc.ToStatus(err)
@@ -79,12 +80,8 @@ func (l *leaseServer) LeaseTimeToLive(
 	return resp, nil
 }
 
-// keys copies the keys of a lease from the newest view. found is false when the lease does not exist there.
-func (l *leaseServer) keys(ctx context.Context, id int64) (keys [][]byte, found bool, err error) {
-	v := l.node.View()
-	if v == nil {
-		return nil, false, raftnode.ErrNotReady
-	}
+// keys copies the keys of a lease from a view. found is false when the lease does not exist there.
+func (l *leaseServer) keys(ctx context.Context, v *apply.View, id int64) (keys [][]byte, found bool, err error) {
 	held, found := v.Leases.Held(id)
 	if held.Len() == 0 {
 		return nil, found, nil
