@@ -60,7 +60,7 @@ const compressionRow = 36
 
 func (f *compressions) plan(w *world) {
 	if w.opt.Compression == compressionLater {
-		w.every(10*time.Second, func() { f.enable(w.nodes[w.rng.IntN(len(w.nodes))], func() {}) })
+		w.every(4*time.Second, func() { f.enable(w.nodes[w.rng.IntN(len(w.nodes))], func() {}) })
 	}
 }
 

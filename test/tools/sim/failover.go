@@ -40,6 +40,7 @@ const (
 	failoversWithFullDisk = "failovers while a follower's disk fills up"
 
 	failoverLimit = 4 * electionTimeout // for the election of a successor
+	maxStagedRate = 15                  // of the workload, in requests per second
 )
 
 func (*stagedFailovers) draw(rng *rand.Rand, o *Options) {
@@ -47,6 +48,8 @@ func (*stagedFailovers) draw(rng *rand.Rand, o *Options) {
 	o.StagedFailovers = rng.IntN(3) == 0 || grows
 	if o.StagedFailovers { // under all the other faults, many clusters rarely have a leader to depose
 		o.QuietStart = uniform(rng, o.Faulty/6, o.Faulty*2/3)
+		// A quiet cluster completes many more requests, which costs CPU time.
+		o.ThinkMean = max(o.ThinkMean, time.Duration(o.Clients*o.OperationsInFlight)*time.Second/maxStagedRate)
 	}
 	// Some clusters grow from one member and keep their whole log; see rebuildsAlone.
 	if o.StagedFailovers && o.MemberChanges && o.Origin == "" && (grows || o.Nodes == 3 && o.CheckEvery == 0 && rng.IntN(3) == 0) {

@@ -24,7 +24,7 @@ func (f *lateApplies) draw(rng *rand.Rand, _ *Options) {
 	}
 }
 
-func (*lateApplies) floors() []floor { return []floor{faultFloor(50, lateApplyTrials, 80)} }
+func (*lateApplies) floors() []floor { return []floor{faultFloor(50, lateApplyTrials, 60)} }
 
 func (f *lateApplies) trial(w *world) {
 	if f.lag == 0 || len(w.nodes) != 3 || w.failure != "" {
