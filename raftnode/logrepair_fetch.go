@@ -78,6 +78,11 @@ func (p *logRepair) receive(from uint64, m *peerpb.LogPiece) {
 		return
 	}
 	p.answered[from], p.outstanding = p.outstanding, 0
+	// committed may come from a peer's snapshot, and the sender's log may have branched off before it, even if that log has the anchor.
+	if es := m.GetEntries(); len(es) > 0 && es[0].GetTerm() < p.committed.Term {
+		p.peerCannotHelp("has only entries that a later leader has replaced")
+		return
+	}
 	switch m.GetSource() {
 	case peerpb.LogPiece_HOLDS:
 		p.receiveAnchored(m)
