@@ -55,8 +55,10 @@ func (c *Core) loading() *durableLog {
 	return &c.log
 }
 
-// Start starts raft. cfg has the ID, the applied index, the timeouts and the limits. Start sets the options that select the protocol.
-func (c *Core) Start(cfg raft.Config, logger hclog.Logger) {
+// Start starts raft after the last applied entry. cfg has the ID, the timeouts and the limits; Start sets the options that select the protocol.
+func (c *Core) Start(applied EntryID, cfg raft.Config, logger hclog.Logger) {
+	invariant.Check(c.Has(applied), "the log lacks the applied entry %d of term %d", applied.Index, applied.Term)
+	cfg.Applied = applied.Index
 	l := c.loading()
 	hint := max(l.commit, l.settledBefore())
 	l.commit = min(max(hint, cfg.Applied), l.last()) // applied entries are committed, even if the hint is older

@@ -17,7 +17,8 @@ func follower() *Core {
 	c := &Core{}
 	c.Load(wal.Snapshot{Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}, entries(2, 2, 3, 4))
 	c.LoadHardState(wal.HardState{Term: 2}, 1)
-	c.Start(raft.Config{ID: 1, Applied: 1, ElectionTick: 10, HeartbeatTick: 1, MaxInflightMsgs: 8, MaxSizePerMsg: 1 << 20}, hclog.NewNullLogger())
+	c.Start(EntryID{1, 1}, raft.Config{ID: 1, ElectionTick: 10, HeartbeatTick: 1, MaxInflightMsgs: 8, MaxSizePerMsg: 1 << 20},
+		hclog.NewNullLogger())
 	return c
 }
 
