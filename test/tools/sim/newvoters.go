@@ -127,7 +127,8 @@ func (f *newVoters) stopTrial(w *world) {
 	}
 	f.expect(w, "the promotion before a stop", func(done func(error)) {
 		f.prepareStop(stops, func(err error) {
-			if _, voters, _ := stops.raft.Configuration(); err == nil && !slices.Contains(voters, added.id) {
+			// A late request from the first phase may have left an odd number of voters. One more then does not raise the failure tolerance.
+			if _, voters, _ := stops.raft.Configuration(); err == nil && len(voters)%2 == 0 && !slices.Contains(voters, added.id) {
 				w.violation("node %d is ready to stop, and node %d, which has caught up, is not among the voters %d", stops.id, added.id, voters)
 			}
 			done(err)
