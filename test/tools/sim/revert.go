@@ -40,10 +40,11 @@ func (w *world) revertTrial() {
 		return
 	}
 	older, newer := w.nodes[:len(w.nodes)/2+1], w.nodes[len(w.nodes)/2+1:]
+	reusesTerm := w.seed%16 == 2
 	var term uint64 // of the older copies
 	var copies []*memfs.FS
 	for _, n := range w.nodes {
-		if lead := w.leaderNode(); n == newer[0] && lead != nil && w.seed%16 == 2 {
+		if lead := w.leaderNode(); n == newer[0] && lead != nil && reusesTerm {
 			lead.guard(func() { lead.raft.TransferLeadership(0, func(error) {}) })
 		}
 		w.within(4*fullLimit, w.writes(1+w.rng.IntN(16), nil), "writes were not accepted")
@@ -74,6 +75,14 @@ func (w *world) revertTrial() {
 	for _, n := range newer {
 		r.start(n, true)
 		r.readRepeatedly(n, term)
+	}
+	if reusesTerm {
+		// If both histories end at the same index, only a corruption check shows the fork, and an idle cluster runs no checks.
+		idleUntil := w.queue.now + w.opt.Heal
+		w.within(2*w.opt.Heal, func() bool { return r.agree(term) || w.queue.now > idleUntil }, "time did not pass")
+		if !r.agree(term) {
+			r.put(older[0])
+		}
 	}
 	w.within(w.opt.Heal, func() bool { return r.agree(term) }, "a node with a forked history neither stopped nor adopted the leader's")
 	for _, n := range newer {
