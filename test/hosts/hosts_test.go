@@ -142,3 +142,28 @@ func TestVolumeFillsUp(t *testing.T) {
 		t.Errorf("got %v, want ENOSPC", err)
 	}
 }
+
+func TestFillAndFreeze(t *testing.T) {
+	Require(t)
+	dir := t.TempDir()
+	volume := MountExt4(t, dir, 16<<20)
+	write := func(bytes int) error { return os.WriteFile(filepath.Join(dir, "file"), make([]byte, bytes), 0o600) }
+	volume.Fill(2 << 20)
+	testkit.Must(t, write(1<<20))
+	volume.Fill(0)
+	if err := write(3 << 19); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("got %v, want ENOSPC", err)
+	}
+	volume.Reset()
+
+	volume.Freeze()
+	written := make(chan error, 1)
+	go func() { written <- write(4 << 20) }()
+	select {
+	case err := <-written:
+		t.Fatalf("a write to a frozen volume returned %v", err)
+	case <-time.After(200 * time.Millisecond):
+	}
+	volume.Reset()
+	testkit.Must(t, <-written)
+}
