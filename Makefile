@@ -230,9 +230,10 @@ conditions: build ## run one workload on QuorumKV and etcd with poor links, memo
 	ETCD_BIN=$$etcd QUORUMKV_BIN=$$server QUORUMKV_CONDITIONS=1 QUORUMKV_CONDITIONS_SEEDS='$(if $(filter file,$(origin SEEDS)),,$(SEEDS))' \
 	$(GO) test -count=1 -timeout 0 -p 1 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./hosts ./conditions
 
-availability: build ## measure what a client experiences during faults, on QuorumKV and etcd; options: see test/availability/doc.go; needs root (13 min)
+availability: OLD = e3aa914e
+availability: build ## measure what a client experiences during faults, on QuorumKV and etcd; options: see test/availability/doc.go; needs root (18 min)
 	etcd=$$($(PROGRAMS) etcd) && server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && \
-	$(if $(MIXED),old=$$($(PROGRAMS) e3aa914e) &&) cd test/availability && \
+	$(if $(MIXED),old=$$($(PROGRAMS) $(OLD)) &&) cd test/availability && \
 	ETCD_BIN=$$etcd QUORUMKV_BIN=$$server QUORUMCTL_BIN=$${server%/*}/quorumctl QUORUMKV_AVAILABILITY=1 QUORUMKV_NO_SKIP=1 \
 	$(GO) test -timeout 0 -args $(SCENARIOS:%='-scenarios=%') $(MEMBERS:%=-members=%) $(SYSTEMS:%=-systems=%) $(PARALLEL:%=-rows=%) \
 	  $(DURATION:%=-duration=%) $(KILLS:%=-kills=%) $(SECURE:%=-secure=%) $(KEEPALIVE:%=-keepalive=%) $(MIXED:%=-mixed=% -old="$$old") \

@@ -70,11 +70,11 @@ func (r *row) run(t *testing.T, programs []cluster.Program) {
 
 func (r *row) measure(t *testing.T, program cluster.Program) *result {
 	s := startSystem(t, program, r)
-	s.load = startLoad(s)
+	s.load = startLoad(s, cmp.Or(r.deadline, requestDeadline))
 	firstTerm := s.assignRoles()
 	s.leaders = observeLeaders(s, firstTerm)
 
-	length := cmp.Or(*duration, r.duration, defaultDuration)
+	length := cmp.Or(*duration, r.length())
 	s.begin = time.Now()
 	s.end = s.begin.Add(length)
 	defer s.saveTrace()
@@ -84,7 +84,7 @@ func (r *row) measure(t *testing.T, program cluster.Program) *result {
 	}
 	r.inject(s)
 	time.Sleep(time.Until(s.end))
-	res := &result{failovers: s.failovers}
+	res := &result{failovers: s.failovers, catchUp: s.catchUp, leaderReplaced: s.leaders.replaced()}
 	s.end = time.Now()
 
 	s.heal()
@@ -98,8 +98,14 @@ func (r *row) measure(t *testing.T, program cluster.Program) *result {
 	if violations := h.violations(s.storedKeys()); len(violations) > 0 {
 		t.Errorf("%d results are wrong, among them: %q", len(violations), violations[:min(10, len(violations))])
 	}
-	if r.stable && !program.IsEtcd() && res.terms > 0 {
-		t.Errorf("leadership is not stable: the term advanced by %d, with %d leader changes", res.terms, res.leaderChanges)
+	if !program.IsEtcd() {
+		enforced := r.enforced(*mixed, length)
+		for _, text := range enforced.unmet(res, r.members) {
+			t.Error(text)
+		}
+		for _, text := range (r.expect &^ enforced).unmet(res, r.members) {
+			fmt.Printf("%s: not enforced with these options: %s\n", t.Name(), text)
+		}
 	}
 	return res
 }

@@ -1,8 +1,12 @@
 // Package availability measures what a stock etcd client experiences while a cluster of QuorumKV or etcd has a fault. Run it with
-// "make availability". It needs root, Linux 5.19, TUN devices and util-linux. docs/internals/testing.md#availability describes the load.
+// "make availability". It needs root, Linux 5.19, TUN and loop devices, util-linux and e2fsprogs.
+// docs/internals/testing.md#availability describes the load.
 //
 // scenarios_test.go lists the faults, which act on the cluster of system_test.go. load_test.go and streams_test.go are the client, and
 // record a history. history_test.go measures that history, safety_test.go checks it, and table_test.go formats the results.
+//
+// A run fails if a result is wrong, if a cluster does not recover, or if QuorumKV misses its scenario's expectation, such as no bad request
+// in the second half of the fault and no lost lease; see expectations_test.go. With MIXED or a shorter DURATION, a miss is only printed.
 //
 // # Options
 //
@@ -13,16 +17,17 @@
 //	SYSTEMS       default quorumkv,etcd
 //	PARALLEL      rows that run at a time; default 3. A row runs its systems at the same time
 //	DURATION      the duration of each fault; mostly 20s by default
-//	KILLS         the number of kills in the scenarios with repeated kills; default 20
+//	KILLS         the number of kills or freezes in the scenarios repeated-*; default 20
 //	COMMIT        an earlier build in place of the current one
-//	MIXED         the number of QuorumKV members that run commit e3aa914e. Any member may become the leader
+//	MIXED         the number of QuorumKV members that run an earlier release. Any member may become the leader
+//	OLD           the commit of that release, such as 0fd1b59c; default e3aa914e
 //	SECURE=1      mTLS on both ports, and authentication with a password
 //	KEEPALIVE=1   the client sets a gRPC keep-alive of 10 s with a timeout of 2 s
 //	LOGS          a directory that receives the server logs, the output of doctor and a trace of the requests
 //	PUBLISH=1     writes the results into the manual; see below
 //
 // The stability scenarios last ten minutes each: saturating writes, syncs of 300 ms on all members, and a round trip of 50 ms between
-// members. They also fail if QuorumKV's term advances.
+// members. With any options, they fail if QuorumKV's term advances.
 //
 // # Publishing
 //
@@ -41,14 +46,16 @@
 //
 // # Columns
 //
-//   - Pause: the longest time without an acknowledged put. With repeated kills, it is the median over the kills, during which puts are
-//     5 ms apart.
+//   - Pause: the longest time without an acknowledged put. With repeated kills or freezes, it is the median over them, and puts are
+//     5 ms apart. The election timeout is 1 s.
 //   - Bad: the requests that failed or took over 1 s, of those sent during the fault or during its second half.
 //   - Median put: the latency in the second half of the fault.
 //   - Leader changes and terms: the changes seen by polling twice a second, and how far the Raft term advanced. Both include the recovery.
-//   - Split votes: with repeated kills, the terms beyond one for each kill.
+//   - Split votes: with repeated kills or freezes, the terms beyond one for each.
 //   - Leases lost: the leases whose keep-alive the client gave up.
 //   - Plain watch and require-leader watch: the longest time from the acknowledgement of a put to its event. A canceled watch is reopened.
 //   - Recovery: the time from the end of the fault until every member serves linearizable reads.
 //   - doctor: the findings of "quorumctl doctor" in the middle of the fault, at the first leader and at a follower.
+//   - Failed: the requests that failed, of those sent during the fault. Their deadline is 5 s, or 10 s in slow-disk-all-*.
+//   - Catch-up: the bytes that its peers send to a returning follower, and the time from its start, until it serves linearizable reads.
 package availability

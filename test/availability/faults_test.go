@@ -2,6 +2,7 @@ package availability
 
 import (
 	"math"
+	"math/rand/v2"
 	"time"
 
 	"github.com/quorumkv/quorumkv/test/hosts"
@@ -77,6 +78,15 @@ func inboundLinks(role int, link hosts.Link) fault {
 	}
 }
 
+// outboundLinks affects the packets that a member sends to its peers.
+func outboundLinks(role int, link hosts.Link) fault {
+	return func(s *system) {
+		for _, peer := range s.members {
+			s.network.Set(s.members[role].host, peer.host, link)
+		}
+	}
+}
+
 // uplink affects the packets that a member sends to peers and clients together.
 func uplink(role int, link hosts.Link) fault {
 	return func(s *system) { s.network.SetUplink(s.members[role].host, link) }
@@ -104,6 +114,18 @@ func flap(s *system) {
 
 func starveCPU(s *system) {
 	s.alternate(s.members[leader].Pause, 380*time.Millisecond, s.members[leader].Continue, 20*time.Millisecond)
+}
+
+// freezeBriefly freezes the leader for 0.8 election timeouts at a time. It logs the actual lengths, which a busy machine extends.
+func freezeBriefly(s *system) {
+	for m := s.members[leader]; time.Now().Before(s.end); {
+		frozen := time.Now()
+		m.Pause()
+		time.Sleep(800*time.Millisecond - time.Since(frozen))
+		m.Continue()
+		s.appendLog("freezes.txt", "%s froze %s for %v\n", clock(frozen), m.Name, time.Since(frozen))
+		time.Sleep(2*time.Second + rand.N(100*time.Millisecond)) // any phase of the heartbeat
+	}
 }
 
 func (s *system) alternate(fail func(), down time.Duration, repair func(), up time.Duration) {

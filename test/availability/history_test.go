@@ -25,6 +25,8 @@ type request struct {
 
 func (r request) latency() time.Duration  { return r.end.Sub(r.start) }
 func (r request) isAcknowledgedPut() bool { return r.isPut && r.err == nil }
+func (r request) failed() bool            { return r.err != nil }
+func (r request) isBad() bool             { return r.failed() || r.latency() > time.Second }
 
 type watch struct {
 	origin        string // the member on which it started
@@ -39,14 +41,15 @@ type event struct {
 
 // experience summarizes a history. The late figures cover the second half of the fault.
 type experience struct {
-	pause, latePut                 time.Duration
-	badPercent, lateBadPercent     float64
-	leasesLost                     int
-	plainDelay, requireLeaderDelay time.Duration
+	pause, latePut                   time.Duration
+	badPercent, lateBadPercent       float64
+	failedPercent, lateFailedPercent float64
+	leasesLost                       int
+	plainDelay, requireLeaderDelay   time.Duration
 }
 
 func (h history) experience(begin, end time.Time) experience {
-	late := h.sentBetween(begin.Add(end.Sub(begin)/2), end)
+	all, late := h.sentBetween(begin, end), h.sentBetween(begin.Add(end.Sub(begin)/2), end)
 	var puts []time.Duration
 	for _, r := range late {
 		if r.isPut {
@@ -55,7 +58,8 @@ func (h history) experience(begin, end time.Time) experience {
 	}
 	return experience{
 		pause: h.pause(begin, end), latePut: median(puts),
-		badPercent: badPercent(h.sentBetween(begin, end)), lateBadPercent: badPercent(late),
+		badPercent: percent(all, request.isBad), lateBadPercent: percent(late, request.isBad),
+		failedPercent: percent(all, request.failed), lateFailedPercent: percent(late, request.failed),
 		leasesLost: len(h.leaseLosses), plainDelay: h.watchDelay(false), requireLeaderDelay: h.watchDelay(true),
 	}
 }
@@ -64,14 +68,14 @@ func (h history) sentBetween(begin, end time.Time) []request {
 	return slices.DeleteFunc(slices.Clone(h.requests), func(r request) bool { return r.start.Before(begin) || r.start.After(end) })
 }
 
-func badPercent(requests []request) float64 {
-	bad := 0.0
+func percent(requests []request, matches func(request) bool) float64 {
+	count := 0.0
 	for _, r := range requests {
-		if r.err != nil || r.latency() > time.Second {
-			bad++
+		if matches(r) {
+			count++
 		}
 	}
-	return 100 * bad / float64(len(requests))
+	return 100 * count / float64(len(requests))
 }
 
 // pause returns the longest gap between acknowledged puts that overlaps the given period.

@@ -5,30 +5,34 @@ import (
 	"time"
 )
 
-// failover is the outcome of one of the repeated kills.
+// failover is the outcome of one of the repeated kills or freezes.
 type failover struct {
 	pause      time.Duration
 	splitVotes uint64
 }
 
-// killRepeatedly kills each leader in turn, and restarts it once its successor serves. The number of kills determines its duration.
-func killRepeatedly(s *system) {
+func killRepeatedly(s *system) { s.failRepeatedly("killed", (*member).Kill, s.start) }
+
+func freezeRepeatedly(s *system) { s.failRepeatedly("froze", (*member).Pause, (*member).Continue) }
+
+// failRepeatedly makes each leader fail in turn, and repairs it once its successor serves. The number of kills determines its duration.
+func (s *system) failRepeatedly(verb string, fail, repair func(*member)) {
 	for range *kills {
 		term := s.assignRoles()
 		victim := s.members[leader]
 		s.load.dense.Store(true)
 		time.Sleep(200*time.Millisecond + rand.N(100*time.Millisecond)) // any phase of the heartbeat
-		killed := time.Now()
-		victim.Kill()
+		failed := time.Now()
+		fail(victim)
 		resumed := s.load.awaitPut(anyMember)
 		s.load.dense.Store(false)
 
 		newTerm := s.leaders.await(term)
-		f := failover{pause: s.load.snapshot().pause(killed, resumed), splitVotes: newTerm - term - 1}
+		f := failover{pause: s.load.snapshot().pause(failed, resumed), splitVotes: newTerm - term - 1}
 		s.failovers = append(s.failovers, f)
-		s.appendLog("kills.txt", "%s killed %s in term %d: pause %v, %d split votes\n", clock(killed), victim.Name, term, f.pause, f.splitVotes)
+		s.appendLog("kills.txt", "%s %s %s in term %d: pause %v, %d split votes\n", clock(failed), verb, victim.Name, term, f.pause, f.splitVotes)
 
-		s.start(victim)
+		repair(victim)
 		s.load.awaitPut(victim.id)         // otherwise the client's reconnect backoff could be part of the next pause
 		time.Sleep(500 * time.Millisecond) // the members have reconnected to each other too
 	}

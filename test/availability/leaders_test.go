@@ -48,6 +48,13 @@ func (o *leaderObserver) await(above uint64) uint64 {
 	return term
 }
 
+// replaced reports whether the latest known leader differs from the first.
+func (o *leaderObserver) replaced() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.leaders[slices.Max(slices.Collect(maps.Keys(o.leaders)))] != o.leaders[o.firstTerm]
+}
+
 // count returns how often another member has become the leader, and how far the term has advanced.
 func (o *leaderObserver) count() (changes int, terms uint64) {
 	lastTerm := o.await(0)

@@ -26,23 +26,24 @@ const (
 
 // load is the client under observation. It is an open loop: no request waits for another.
 type load struct {
-	t       *testing.T
-	client  *clientv3.Client
-	dense   atomic.Bool // selects denseInterval
-	stop    context.CancelFunc
-	sending sync.WaitGroup
+	t        *testing.T
+	client   *clientv3.Client
+	deadline time.Duration // of each request
+	dense    atomic.Bool   // selects denseInterval
+	stop     context.CancelFunc
+	sending  sync.WaitGroup
 
 	mu      sync.Mutex
 	history history
 	newest  request // the acknowledged put with the highest revision
 }
 
-func startLoad(s *system) *load {
+func startLoad(s *system, deadline time.Duration) *load {
 	client, err := clientv3.New(s.clientConfig)
 	testkit.Must(s.t, err)
 	s.t.Cleanup(func() { client.Close() })
 	ctx, stop := context.WithCancel(s.t.Context())
-	l := &load{t: s.t, client: client, stop: stop}
+	l := &load{t: s.t, client: client, deadline: deadline, stop: stop}
 	l.openWatches(s.members, false)
 	l.openWatches(s.members, true)
 	begin := time.Now()
@@ -100,7 +101,7 @@ func (l *load) get() {
 
 // send records a request, which starts with the key of the newest acknowledged put.
 func (l *load) send(do func(context.Context, *request) error) {
-	ctx, cancel := context.WithTimeout(l.t.Context(), requestDeadline)
+	ctx, cancel := context.WithTimeout(l.t.Context(), l.deadline)
 	defer cancel()
 	l.mu.Lock()
 	r := request{start: time.Now(), key: l.newest.key, minRevision: l.newest.revision}

@@ -20,7 +20,7 @@ var (
 	systemList   = flag.String("systems", "quorumkv,etcd", "servers")
 	parallelRows = flag.Uint("rows", 3, "rows that run at a time")
 	duration     = flag.Duration("duration", 0, "duration of each fault, in place of the scenario's")
-	kills        = flag.Uint("kills", defaultKills, "number of repeated kills")
+	kills        = flag.Uint("kills", defaultKills, "number of repeated kills or freezes")
 	secure       = flag.Bool("secure", false, "use mTLS and authentication")
 	keepAlive    = flag.Bool("keepalive", false, "set the client's gRPC keep-alive")
 	mixed        = flag.Int("mixed", 0, "number of QuorumKV members that run the program of -old")
@@ -57,7 +57,7 @@ func selectRows(t *testing.T) (rows []*row) {
 		}
 		for _, sc := range scenarios {
 			if members >= sc.minMembers && slices.ContainsFunc(patterns, sc.matches) {
-				rows = append(rows, &row{scenario: sc, members: members})
+				rows = append(rows, &row{scenario: sc, members: members, prepare: sc.volumes})
 			}
 		}
 	}

@@ -40,6 +40,7 @@ type system struct {
 	leaders    *leaderObserver
 	begin, end time.Time // of the fault
 	failovers  []failover
+	catchUp    catchUp
 }
 
 type member struct {
@@ -47,6 +48,7 @@ type member struct {
 	id        uint64
 	host      *hosts.Host
 	syncDelay *hosts.SyncDelay
+	volume    *hosts.Volume // nil unless the scenario mounts volumes
 }
 
 func startSystem(t *testing.T, program cluster.Program, r *row) *system {
@@ -141,6 +143,9 @@ func (s *system) heal() {
 	s.network.Reset()
 	for _, m := range s.members {
 		m.syncDelay.Set(normalSync)
+		if m.volume != nil {
+			m.volume.Reset()
+		}
 		switch {
 		case m.Running():
 			m.Continue()
@@ -155,18 +160,20 @@ func (s *system) heal() {
 // awaitServing waits until every member serves linearizable reads. It uses new connections, which have no retransmission backoff.
 func (s *system) awaitServing() {
 	for _, m := range s.members {
-		testkit.Eventually(s.t, m.Name+" serves reads", func() bool {
-			client, err := cluster.NewSecureClient(s.rootTLS, m.ClientURL())
-			if err != nil {
-				return false
-			}
-			defer client.Close()
-			ctx, cancel := context.WithTimeout(s.t.Context(), time.Second)
-			defer cancel()
-			_, err = client.Get(ctx, "any")
-			return err == nil
-		})
+		testkit.Eventually(s.t, m.Name+" serves reads", func() bool { return s.serves(m) })
 	}
+}
+
+func (s *system) serves(m *member) bool {
+	client, err := cluster.NewSecureClient(s.rootTLS, m.ClientURL())
+	if err != nil {
+		return false
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Second)
+	defer cancel()
+	_, err = client.Get(ctx, "any")
+	return err == nil
 }
 
 // storedKeys returns the keys that the load has written, without their values.

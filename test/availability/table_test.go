@@ -12,11 +12,13 @@ import (
 // result is one system's part of a row.
 type result struct {
 	experience
-	failovers     []failover
-	leaderChanges int
-	terms         uint64
-	recovery      time.Duration
-	findings      string
+	failovers      []failover
+	leaderChanges  int
+	leaderReplaced bool // at the end of the fault
+	catchUp        catchUp
+	terms          uint64
+	recovery       time.Duration
+	findings       string
 }
 
 // A column's cell is empty if the figure does not apply.
@@ -36,6 +38,8 @@ var columns = []struct {
 	{"Require-leader watch, s", func(r *result) string { return seconds(r.requireLeaderDelay, 1) }},
 	{"Recovery, s", func(r *result) string { return seconds(r.recovery, 1) }},
 	{"`doctor`", func(r *result) string { return r.findings }},
+	{"Failed, %", func(r *result) string { return fmt.Sprintf("%.1f", r.failedPercent) }},
+	{"Catch-up", func(r *result) string { return r.catchUp.String() }},
 }
 
 func seconds(d time.Duration, decimals int) string { return fmt.Sprintf("%.*f", decimals, d.Seconds()) }
