@@ -28,6 +28,7 @@ type capacityPlan struct {
 	members int           // including the member that joins
 	steady  time.Duration // of the load alone
 	steps   []capacityStep
+	timeout time.Duration // the part of timeLimit that does not depend on the size
 }
 
 // capacityStep is one operation under load. It returns how long the operation took.
@@ -47,7 +48,7 @@ var capacitySteps = []capacityStep{
 }
 
 func capacityOf(gigabytes float64, members int) capacityPlan {
-	return capacityPlan{fullSize.kubernetes.background(int64(gigabytes * 1e9)), members, 30 * time.Second, capacitySteps}
+	return capacityPlan{fullSize.kubernetes.background(int64(gigabytes * 1e9)), members, 30 * time.Second, capacitySteps, fullSize.timeout}
 }
 
 // spaceNeeded estimates the disk space of all members: the compressed values, the writes during the test, the WAL and the ballast file.
@@ -58,7 +59,7 @@ func (p capacityPlan) spaceNeeded() int64 {
 
 // timeLimit only ends a test that hangs.
 func (p capacityPlan) timeLimit() time.Duration {
-	return largeTimeout + time.Duration(p.profile.LargeBytes/1e9)*time.Duration(p.members)*2*time.Minute
+	return p.timeout + time.Duration(p.profile.LargeBytes/1e9)*time.Duration(p.members)*2*time.Minute
 }
 
 // capacityRun is the state of a capacity test.
@@ -110,7 +111,8 @@ func testCapacity(ctx context.Context, h *host, out io.Writer, plan capacityPlan
 
 	quota := fmt.Sprintf("--quota-backend-bytes=%d", 2*plan.profile.LargeBytes+20<<30)
 	s := start(ctx, h, b.program(quorumKV), plan.members-1, nil, 0, fullSize, quota)
-	c.turn = &turn{ctx: ctx, h: h, s: s, size: fullSize, row: "capacity", extraTime: plan.timeLimit()}
+	c.turn = &turn{ctx: ctx, h: h, s: s, size: fullSize, row: "capacity"}
+	c.size.timeout = plan.timeLimit()
 	c.monitor = c.startMonitor(func(err error) { abort(alarm{err}) })
 	c.firstTerm = c.term()
 

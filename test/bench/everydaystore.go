@@ -53,7 +53,7 @@ type everydayStore struct {
 }
 
 func (op operation) measure(t *turn) sample {
-	ctx, cancel := context.WithTimeout(t.ctx, largeTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, t.size.timeout)
 	defer cancel()
 	if t.s.everyday == nil {
 		t.s.everyday = t.openEveryday(ctx)

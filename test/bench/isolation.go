@@ -52,12 +52,12 @@ func isolated(measure func(*turn) sample) func(*turn) sample {
 	})
 }
 
-// guarded runs a row that may overwhelm a system, for at most largeTimeout more than its expected length. If the system dies or times out,
+// guarded runs a row that may overwhelm a system, for at most size.timeout more than its expected length. If the system dies or times out,
 // the sample records the failure, and the measurements of the other system and of the other rows are kept.
 func guarded(length func(size) time.Duration, measure func(*turn) sample) func(*turn) sample {
 	return func(outer *turn) sample {
 		t, found := *outer, sample{failedRuns: 1}
-		ctx, cancel := context.WithTimeout(t.ctx, largeTimeout+length(t.size))
+		ctx, cancel := context.WithTimeout(t.ctx, t.size.timeout+length(t.size))
 		defer cancel()
 		newHost(outer.h.out).run(func(h *host) {
 			t.ctx, t.h = ctx, h
@@ -71,6 +71,9 @@ func guarded(length func(size) time.Duration, measure func(*turn) sample) func(*
 		})
 		if outer.ctx.Err() != nil {
 			outer.h.stop()
+		}
+		if ctx.Err() != nil {
+			outer.h.Logf("    %s on %s: timed out", t.row, t.s.name)
 		}
 		found[membersDown] = 0
 		for _, n := range t.s.cluster.Nodes {

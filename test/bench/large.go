@@ -12,9 +12,6 @@ import (
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
-// largeTimeout ends what takes long by nature: catching up, compacting, starting with a large store.
-const largeTimeout = 15 * time.Minute
-
 // memoryRow: the memory of all nodes after a large store was written, at rest, for one node.
 func memoryRow(t *turn) sample {
 	t.s.fill(t.ctx, t.h, t.size.large)
@@ -68,8 +65,8 @@ func catchUpRow(t *turn) sample {
 
 // awaitLog waits until a node says that it is ready, which may take longer than the harness lets it take.
 func (t *turn) awaitLog(node *cluster.Node) {
-	if _, ok := node.AwaitLog("ready to serve client requests", largeTimeout); !ok {
-		t.h.Fatalf("%s of %s is not ready after %v (running: %v)", node.Name, t.s.name, largeTimeout, node.Running())
+	if _, ok := node.AwaitLog("ready to serve client requests", t.size.timeout); !ok {
+		t.h.Fatalf("%s of %s is not ready after %v (running: %v)", node.Name, t.s.name, t.size.timeout, node.Running())
 	}
 }
 
@@ -77,7 +74,7 @@ func (t *turn) awaitLog(node *cluster.Node) {
 func (t *turn) awaitRevision(node *cluster.Node, revision int64) {
 	conn := t.s.dial(t.h, node)
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(t.ctx, largeTimeout+t.extraTime)
+	ctx, cancel := context.WithTimeout(t.ctx, t.size.timeout)
 	defer cancel()
 	request := encode(&pb.RangeRequest{Key: t.s.key(0)})
 	for {
@@ -130,7 +127,7 @@ func compactionRow(t *turn) sample {
 	defer cancel()
 	s := sample{idleP99: measure(idle)}
 
-	busy, over := context.WithTimeout(t.ctx, largeTimeout)
+	busy, over := context.WithTimeout(t.ctx, t.size.timeout)
 	defer over()
 	client := t.s.cluster.Client(t.s.leader())
 	var compacted time.Duration

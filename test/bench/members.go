@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -18,13 +20,14 @@ import (
 
 // Names of figures of members that come and go.
 const (
-	calmGap   = "gap without a change"
-	addGap    = "gap while a member joins"
-	removeGap = "gap when the leader is removed"
-	joinTime  = "votes after"
-	rateThen  = "puts during the join / before"
-	rateAfter = "puts with four members / before"
-	rateFirst = "puts before"
+	calmGap      = "gap without a change"
+	addGap       = "gap while a member joins"
+	removeGap    = "gap when the leader is removed"
+	joinTime     = "votes after"
+	rateThen     = "puts during the join / before"
+	rateAfter    = "puts with four members / before"
+	rateFirst    = "puts before"
+	starvedJoins = "starved joins"
 )
 
 // changingClients write while members change, and joinedClients while a member copies a large store. Those are few, for the new member has a
@@ -34,6 +37,8 @@ const (
 	joinedClients   = 8
 	// joinedPace makes 500 puts per second of these clients: less than the machine can do beside the copy.
 	joinedPace = 16 * time.Millisecond
+	// starvedPace leaves nearly all CPU time to a starved member.
+	starvedPace = 250 * time.Millisecond
 )
 
 // membersRow: under writes a member is added, started and promoted, and then the leader is removed. The gaps are the longest times between
@@ -50,14 +55,37 @@ func membersRow(t *turn) sample {
 
 // joinRow: a member comes to a large store, while others write as fast as they can. All share one machine, so what the new member does
 // takes processor time from them.
-func joinRow(t *turn) sample { return t.joinBeside(0, func(*cluster.Node) {}) }
+func joinRow(t *turn) sample { return t.joinBeside(0, unrestricted) }
 
 // pacedJoinRow is joinRow beside writes that leave the machine time for others.
-func pacedJoinRow(t *turn) sample { return t.joinBeside(joinedPace, func(*cluster.Node) {}) }
+func pacedJoinRow(t *turn) sample { return t.joinBeside(joinedPace, unrestricted) }
 
 // idleJoinRow is joinRow with a new member that gives way to all others. It shows the least that a copy slows them on a shared machine, and
 // how long it takes then.
-func idleJoinRow(t *turn) sample { return t.joinBeside(0, (*cluster.Node).RunWhenIdle) }
+//
+// If the machine has no idle CPU time, the member falls further and further behind the writers and can never be promoted. After
+// size.starvation it therefore gets CPU time, and the join counts as starved.
+func idleJoinRow(t *turn) sample {
+	starved := 0.0
+	s := t.joinBeside(0, func(n *cluster.Node, w *writers) (lift func()) {
+		n.RunWhenIdle()
+		relieve := sync.OnceFunc(func() {
+			if n.RunNormally() != nil { // an unprivileged user can only reduce the load
+				w.setPace(starvedPace)
+			}
+		})
+		timer := time.AfterFunc(t.size.starvation, relieve)
+		t.h.Cleanup(func() { timer.Stop() })
+		return func() {
+			if !timer.Stop() {
+				starved = 1
+			}
+			relieve() // the member also needs CPU time to shut down
+		}
+	})
+	s[starvedJoins] = starved
+	return s
+}
 
 // joinApartRow is joinRow with one processor for the new member and another one for all others, as if it were on a machine of its own.
 func joinApartRow(t *turn) sample {
@@ -82,22 +110,32 @@ func joinApartRow(t *turn) sample {
 	for _, n := range t.s.cluster.Nodes {
 		n.RunOn(others)
 	}
-	return t.joinBeside(0, func(n *cluster.Node) { n.RunOn(own) })
+	return t.joinBeside(0, func(n *cluster.Node, _ *writers) (lift func()) {
+		n.RunOn(own)
+		return func() {}
+	})
 }
 
-// joinBeside: the new member is there when it votes and answers linearizable reads. started is told of its process.
-func (t *turn) joinBeside(pace time.Duration, started func(*cluster.Node)) sample {
+// restriction limits the CPU time of a new member that has just started. lift is called after the measurement, before the member is removed.
+type restriction func(*cluster.Node, *writers) (lift func())
+
+func unrestricted(*cluster.Node, *writers) (lift func()) { return func() {} }
+
+// joinBeside: the new member is there when it votes and answers linearizable reads.
+func (t *turn) joinBeside(pace time.Duration, restrict restriction) sample {
 	t.s.fill(t.ctx, t.h, t.size.large)
 	t.wait(t.size.settle)
 	w := t.startWriters(t.size.clients(joinedClients), pace)
 	defer w.stop()
 	before := w.during(t, func() { t.wait(t.size.duration) })
 	var took, cpu time.Duration
+	var lift func()
 	beside := w.during(t, func() {
-		took = t.join(started)
+		took = t.join(func(n *cluster.Node) { lift = restrict(n, w) })
 		cpu = t.s.cluster.Nodes[len(t.s.cluster.Nodes)-1].CPU()
 	})
 	after := w.during(t, func() { t.wait(t.size.duration) }) // what a fourth member costs without any copying
+	lift()
 	t.leave(len(t.s.cluster.Nodes) - 1)
 	return sample{
 		joinTime: took.Seconds(), nodeCPU: cpu.Seconds(), rateFirst: before.rate, rateThen: beside.rate / before.rate, addGap: beside.gap.Seconds(),
@@ -172,8 +210,9 @@ func (t *turn) leave(i int) {
 
 // persist makes a call until it succeeds: a learner is not ready at once, and etcd refuses changes in the first five seconds.
 func (t *turn) persist(what string, call func(context.Context) error) {
-	ctx, cancel := context.WithTimeout(t.ctx, largeTimeout+t.extraTime)
+	ctx, cancel := context.WithTimeout(t.ctx, t.size.timeout)
 	defer cancel()
+	var last error // of the last attempt that the timeout did not interrupt
 	for {
 		attempt, end := context.WithTimeout(ctx, requestTimeout)
 		err := call(attempt)
@@ -185,8 +224,9 @@ func (t *turn) persist(what string, call func(context.Context) error) {
 			t.h.stop()
 		}
 		if ctx.Err() != nil {
-			t.h.Fatalf("%s of %s: %v", what, t.s.name, err)
+			t.h.Fatalf("%s of %s: timed out after %v: %v", what, t.s.name, t.size.timeout, cmp.Or(last, err))
 		}
+		last = err
 		pause(ctx, errorPause)
 	}
 }

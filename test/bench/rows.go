@@ -21,7 +21,6 @@ type turn struct {
 
 	profiles  string             // directory for profiles of this system; none when empty
 	throttles *cluster.Throttles // for rows with a throttled disk
-	extraTime time.Duration      // added to largeTimeout while members start and join
 }
 
 // wait lets time pass where a server does not say when it is done.
@@ -43,6 +42,10 @@ type size struct {
 	idle          int // watchers
 	// settle lets a server finish what it does after its start, and after a load; none says when it is done.
 	settle time.Duration
+	// timeout limits a long operation, such as a catch-up, a compaction or a start with a large store.
+	timeout time.Duration
+	// starvation limits how long a member runs at the lowest CPU priority. It must leave enough of timeout for a catch-up.
+	starvation time.Duration
 	// errors is the share of calls that may fail before a measurement does.
 	errors float64
 	once   bool // rows that have more rounds than others have as many
@@ -58,6 +61,7 @@ func (z size) clients(n int) int { return min(n, z.most) }
 var fullSize = size{
 	duration: 3 * time.Second, rounds: 5, value: 256, keys: 10_000, most: 5000, large: 1_000_000, missed: 500_000,
 	watchers: 1000, watchedPuts: 5000, compactedPuts: 1000, leases: 10_000, idle: 10_000, settle: 2 * time.Second, errors: 0.01,
+	timeout: 15 * time.Minute, starvation: 10 * time.Minute,
 	everyday: everydaySize{divisor: 1},
 	isolation: isolationSize{
 		values: 50_000, smallWrites: 650, largeWrites: 300, reads: 200, listers: 20, listed: 10_000,
@@ -279,6 +283,7 @@ var speedRows = []row{
 		measure: idleJoinRow, lines: []line{
 			lower("Time until it votes", joinTime, seconds, 0.5),
 			{work: "Put rate relative to before", figure: rateThen, unit: times, own: 0.9},
+			counted("Joins that starved until the member was given CPU time", starvedJoins),
 		}},
 	{name: "join-apart", what: "New member on a dedicated CPU, 8 clients at full speed", fresh: true, most: largeRounds,
 		with: "join", measure: joinApartRow, lines: []line{

@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -29,7 +30,7 @@ func tinySize() size {
 	return size{
 		duration: 200 * time.Millisecond, rounds: 1, value: 256, keys: 200, most: 20, large: 2000, missed: 1000,
 		watchers: 20, watchedPuts: 100, compactedPuts: 200, leases: 50, idle: 50,
-		settle: 100 * time.Millisecond, once: true,
+		settle: 100 * time.Millisecond, timeout: 90 * time.Second, starvation: 5 * time.Second, once: true,
 		errors:   0.5, // leaders may change on a busy machine, and there are few calls
 		everyday: everydaySize{divisor: 100},
 		isolation: isolationSize{
@@ -57,37 +58,57 @@ func TestRows(t *testing.T) {
 		b := newBench(t.Context(), h, tinySize())
 		b.shared = true
 		b.profiles = t.TempDir() // of the first row
+		for _, name := range allSystems {
+			b.program(name) // a build must not count towards a row's time limit
+		}
 		for _, r := range rows {
 			if !strings.HasPrefix(r.name, os.Getenv("QUORUMKV_BENCH_PREFIX")) {
 				continue
 			}
-			if err := b.prepare(r); err != nil {
-				t.Logf("%s is skipped: %v", r.name, err)
-				continue
-			}
-			begin := time.Now()
-			found, ok := b.run([]row{r}, "")
-			if !ok {
-				h.Fatalf("row %s failed", r.name)
-			}
-			for _, name := range systemsOf(r) {
-				rounds := found[r.name][name]
-				if len(rounds) != b.size.rounds {
-					t.Errorf("%s on %s: %d measurements, want %d", r.name, name, len(rounds), b.size.rounds)
+			unavailable := b.prepare(r)
+			passed := t.Run(r.name, func(t *testing.T) {
+				if unavailable != nil {
+					t.Skip(unavailable)
 				}
-				for _, s := range rounds {
-					checkSample(t, fmt.Sprintf("%s on %s", r.name, name), r, s)
-				}
+				testRow(t, b, r)
+			})
+			if !passed {
+				h.Fatalf("row %s failed; the later rows share its clusters and were not run", r.name)
 			}
-			if b.profiles != "" && !r.fresh {
-				checkProfiles(t, b.profiles, r.name)
-				b.profiles = ""
-			}
-			t.Logf("%s took %v", r.name, time.Since(begin))
 		}
 	})
 	if code != 0 {
 		t.Fail()
+	}
+}
+
+// testRow runs one row. Its output goes to t, so that only a failed row prints anything.
+func testRow(t *testing.T, b *bench, r row) {
+	defer func(out io.Writer) { b.h.out = out }(b.h.out)
+	b.h.out = testOutput{t}
+	// The watchdog ends a wait that has no timeout of its own.
+	limit := 3 * b.size.timeout
+	defer time.AfterFunc(limit, func() {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("%s has not finished after %v", t.Name(), limit))
+	}).Stop()
+
+	found, ok := b.run([]row{r}, "")
+	if !ok {
+		t.FailNow()
+	}
+	for _, name := range systemsOf(r) {
+		rounds := found[r.name][name]
+		if len(rounds) != b.size.rounds {
+			t.Errorf("%s on %s: %d measurements, want %d", r.name, name, len(rounds), b.size.rounds)
+		}
+		for _, s := range rounds {
+			checkSample(t, fmt.Sprintf("%s on %s", r.name, name), r, s)
+		}
+	}
+	if b.profiles != "" && !r.fresh {
+		checkProfiles(t, b.profiles, r.name)
+		b.profiles = ""
 	}
 }
 

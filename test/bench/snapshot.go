@@ -29,7 +29,7 @@ func snapshotRow(t *turn) sample {
 		tool = cluster.Etcdctl
 	}
 	pool := t.s.pool(maxConns)
-	busy, over := context.WithTimeout(t.ctx, largeTimeout)
+	busy, over := context.WithTimeout(t.ctx, t.size.timeout)
 	defer over()
 	var took time.Duration
 	var failed error
@@ -39,7 +39,7 @@ func snapshotRow(t *turn) sample {
 	saving.Go(func() {
 		defer over() // which ends the measurement
 		args := []string{"--endpoints=" + t.s.cluster.Nodes[t.s.cluster.Followers()[0]].ClientAddr, "snapshot", "save", file}
-		if r := cluster.Run(t.h, path, args, largeTimeout); r.Code != 0 || r.TimedOut {
+		if r := cluster.Run(t.h, path, args, t.size.timeout); r.Code != 0 || r.TimedOut {
 			failed = fmt.Errorf("exit code %d: %s", r.Code, r.Stderr)
 		}
 		took = time.Since(begin)

@@ -72,7 +72,7 @@ var unitOf = map[string]unit{
 	saveTime: seconds, savedP99: seconds, slowdown: times, killGap: seconds, stopGap: seconds,
 	calmGap: seconds, addGap: seconds, removeGap: seconds, joinTime: seconds, rateFirst: perSecond, rateThen: times,
 	leaderPut: seconds, followerPut: seconds, leaderRange: seconds, followerRange: seconds,
-	openRate: perSecond, usersRate: times, rateAfter: times,
+	openRate: perSecond, usersRate: times, rateAfter: times, starvedJoins: whole,
 	firstPart: seconds, lastPart: seconds, firstCPU: cpuSeconds, lastCPU: cpuSeconds, countTime: seconds, pageTime: seconds,
 	smallWriteP99: seconds, largeWriteP99: seconds, readP99: seconds, aloneWriteP99: seconds, aloneReadP99: seconds,
 	writeSlowdown: times, readSlowdown: times, totalCPU: cpuSeconds, heavyTime: seconds,

@@ -15,7 +15,7 @@ type writers struct {
 	over         atomic.Bool
 	busy         sync.WaitGroup
 	acknowledged chan struct{} // has something in it after an acknowledgement
-	pace         time.Duration // from the start of one put of a client to the next, or as long as it takes
+	pace         atomic.Int64  // nanoseconds from the start of one put of a client to the next, or as long as it takes
 
 	mu      sync.Mutex // of what follows
 	count   int        // of acknowledgements
@@ -42,7 +42,8 @@ type writer struct {
 
 // startWriters lets so many clients write to random keys until stop, each once in a while of pace at most.
 func (t *turn) startWriters(clients int, pace time.Duration) *writers {
-	w := &writers{acknowledged: make(chan struct{}, 1), pace: pace}
+	w := &writers{acknowledged: make(chan struct{}, 1)}
+	w.setPace(pace)
 	conns := slices.Clone(t.s.pool(clients))
 	w.busy.Add(clients)
 	for i := range clients {
@@ -52,6 +53,8 @@ func (t *turn) startWriters(clients int, pace time.Duration) *writers {
 	}
 	return w
 }
+
+func (w *writers) setPace(pace time.Duration) { w.pace.Store(int64(pace)) }
 
 func (w *writer) next() {
 	if w.over.Load() {
@@ -70,7 +73,7 @@ func (w *writer) answered(err error) {
 		return
 	}
 	w.acknowledge()
-	if rest := w.pace - time.Since(w.begun); rest > 0 {
+	if rest := time.Duration(w.pace.Load()) - time.Since(w.begun); rest > 0 {
 		time.AfterFunc(rest, w.next)
 		return
 	}

@@ -29,12 +29,18 @@ func RunOn(pid int, processors ...int) error {
 // RunWhenIdle leaves the current process of the node only the processor time that no other process wants.
 func (n *Node) RunWhenIdle() {
 	n.t.Helper()
-	err := eachThread(n.proc.cmd.Process.Pid, func(thread int) error {
-		return unix.SchedSetAttr(thread, &unix.SchedAttr{Policy: unix.SCHED_IDLE}, 0)
-	})
-	if err != nil {
+	if err := n.setPolicy(unix.SCHED_IDLE); err != nil {
 		n.t.Fatalf("give %s the lowest priority: %v", n.Name, err)
 	}
+}
+
+// RunNormally undoes RunWhenIdle. Linux rejects that without CAP_SYS_NICE or a raised RLIMIT_NICE.
+func (n *Node) RunNormally() error { return n.setPolicy(unix.SCHED_NORMAL) }
+
+func (n *Node) setPolicy(policy uint32) error {
+	return eachThread(n.proc.cmd.Process.Pid, func(thread int) error {
+		return unix.SchedSetAttr(thread, &unix.SchedAttr{Policy: policy}, 0)
+	})
 }
 
 // eachThread changes how the threads of a process are scheduled. Those that start later inherit it.

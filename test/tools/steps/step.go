@@ -23,6 +23,11 @@ const maxNotable = 12
 // notable matches the lines that name a failed test or package, or something that was skipped.
 var notable = regexp.MustCompile(`^(--- (FAIL|SKIP): |FAIL\s+\S|panic: |\S+: skipped)`)
 
+// firstFailedSubtest reports whether line names the first failed subtest of a test. Further subtests would displace other tests.
+func (r result) firstFailedSubtest(line string) bool {
+	return strings.HasPrefix(line, "    --- FAIL: ") && len(r.notable) > 0 && strings.HasPrefix(r.notable[len(r.notable)-1], "--- FAIL: ")
+}
+
 // runStep runs a command and copies its output. Whenever the command has been silent for the given time, it prints a progress line.
 func runStep(out io.Writer, target string, command []string, silence time.Duration) result {
 	res, start := result{target: target}, time.Now()
@@ -51,7 +56,7 @@ func runStep(out io.Writer, target string, command []string, silence time.Durati
 			if !strings.HasSuffix(line, "[no test files]") {
 				fmt.Fprintln(out, line)
 			}
-			if notable.MatchString(line) && len(res.notable) < maxNotable {
+			if (notable.MatchString(line) || res.firstFailedSubtest(line)) && len(res.notable) < maxNotable {
 				res.notable = append(res.notable, line)
 			}
 		}
