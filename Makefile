@@ -225,9 +225,10 @@ endurance: build ## run one cluster for DURATION=2h with backups and leader kill
 
 # The test runs as root, so it is given the paths of the programs and builds nothing itself.
 conditions: PARALLEL = 2
-conditions: build ## run one workload on QuorumKV and etcd with poor links, memory and disks; options: SEEDS, PARALLEL, COMMIT; needs root (25 min)
+conditions: build ## compare QuorumKV with etcd in poor conditions and random faults; options: SEEDS, FAULT_SEEDS, PARALLEL, COMMIT; needs root (40 min)
 	etcd=$$($(PROGRAMS) etcd) && server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
 	ETCD_BIN=$$etcd QUORUMKV_BIN=$$server QUORUMKV_CONDITIONS=1 QUORUMKV_CONDITIONS_SEEDS='$(if $(filter file,$(origin SEEDS)),,$(SEEDS))' \
+	QUORUMKV_CONDITIONS_FAULT_SEEDS='$(FAULT_SEEDS)' \
 	$(GO) test -count=1 -timeout 0 -p 1 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./hosts ./conditions
 
 availability: OLD = e3aa914e

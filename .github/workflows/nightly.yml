@@ -35,6 +35,7 @@ jobs:
           - endurance
     env:
       QUORUMKV_SEED_BASE: nightly-${{ github.run_id }}
+      QUORUMKV_CONDITIONS_LOGS: /tmp/conditions-logs
       CGROUP_EXEC: sudo --preserve-env systemd-run --scope --property Delegate=yes # for memory-limit and conditions
     steps:
       - uses: actions/checkout@v5
@@ -48,3 +49,8 @@ jobs:
         if: matrix.target == 'etcd-tests'
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: make ${{ matrix.target }}
+      - if: failure() && matrix.target == 'conditions'
+        uses: actions/upload-artifact@v4
+        with:
+          name: conditions-logs
+          path: ${{ env.QUORUMKV_CONDITIONS_LOGS }}

@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	enableEnv = "QUORUMKV_CONDITIONS"
-	seedsEnv  = "QUORUMKV_CONDITIONS_SEEDS"
-	logsEnv   = "QUORUMKV_CONDITIONS_LOGS"
+	enableEnv     = "QUORUMKV_CONDITIONS"
+	seedsEnv      = "QUORUMKV_CONDITIONS_SEEDS"
+	faultSeedsEnv = "QUORUMKV_CONDITIONS_FAULT_SEEDS"
+	logsEnv       = "QUORUMKV_CONDITIONS_LOGS"
 
 	// stepTimeout is several times as long as etcd needs for the longest step.
 	stepTimeout = 3 * time.Minute
@@ -55,18 +56,27 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestConditions(t *testing.T) {
+// selectedSeeds returns the seeds in an environment variable. It skips the test if only seeds of the other kind are selected.
+func selectedSeeds(t *testing.T, env string) []uint64 {
 	if os.Getenv(enableEnv) == "" {
 		t.Skip("takes minutes for each seed: run make conditions")
 	}
+	seeds, err := parseSeeds(os.Getenv(env))
+	if err != nil {
+		t.Fatalf("%s: %v", env, err)
+	}
+	if os.Getenv(env) == "" && os.Getenv(seedsEnv)+os.Getenv(faultSeedsEnv) != "" {
+		t.Skip("only seeds of the other kind are selected")
+	}
 	hosts.Require(t)
+	return seeds
+}
+
+func TestConditions(t *testing.T) {
+	seeds := selectedSeeds(t, seedsEnv)
 	cgroups, err := cluster.OwnCgroups(t)
 	if err != nil {
 		t.Fatalf("cannot create memory cgroups: %v", err)
-	}
-	seeds, err := parseSeeds(os.Getenv(seedsEnv))
-	if err != nil {
-		t.Fatalf("%s: %v", seedsEnv, err)
 	}
 	if len(seeds) == 0 {
 		seeds = slices.Collect(testkit.Seeds(t, 2*len(hardships)))

@@ -1,8 +1,10 @@
 // Package conditions runs one ordinary workload on QuorumKV and on etcd in poor conditions, and fails if etcd completes a step and QuorumKV
-// does not. It needs root, memory cgroups, TUN and loop devices, util-linux and mkfs.ext4.
+// does not. It also injects random faults into both, and fails if only etcd keeps serving. It needs root, memory and I/O cgroups,
+// TUN and loop devices, util-linux and mkfs.ext4.
 //
-//	make conditions                              # 16 seeds, derived from QUORUMKV_SEED_BASE, two at a time
+//	make conditions                              # 16 seeds and 30 fault seeds, derived from QUORUMKV_SEED_BASE, two at a time
 //	make conditions SEEDS=3,10..20 PARALLEL=4    # these seeds, four at a time
+//	make conditions FAULT_SEEDS=1..20            # only these fault seeds, which take about 45 s each and little CPU time
 //	make conditions SEEDS=25 COMMIT=e3aa914e     # an earlier build in place of the current one
 //	QUORUMKV_CONDITIONS_LOGS=logs make conditions SEEDS=3    # keeps the server logs
 //
@@ -30,6 +32,22 @@
 // minutes. A request is sent up to four times after a timeout or a change of leader, but a rejection fails the step, and so does a member
 // that exits. A step that etcd fails is not compared, and a seed fails if that leaves fewer than half of the steps.
 //
+// # Faults
+//
+// A fault seed (plan_test.go) draws 3 or 5 members and one or two of the faults in inject_test.go, which affect processes, links and disks.
+// Each fault has a strength or a duration, and applies to the first leader, a follower or every member. The second begins 5 s after the first.
+//
+// Clients with all endpoints send puts, linearizable gets and keep-alives. Clients with one endpoint put on the first leader, and put and
+// watch on a follower, unless a fault singles out that member. Each sends four requests a second with a deadline of 10 s, and the 30 s
+// from the start of the last fault are compared (outcome_test.go). A seed fails, and keeps its server logs, in these cases:
+//
+//   - etcd serves at least 90% of one client's requests, and QuorumKV is more than 25 percentage points behind.
+//   - etcd serves at least 50%, and QuorumKV fewer than half as many.
+//   - A member exits only in QuorumKV.
+//   - A member of QuorumKV does not serve within a minute after the faults.
+//
+// known_test.go lists the only exemptions, and every run prints them.
+//
 // # Changing the test
 //
 // Check that "make conditions SEEDS=0,10,25 COMMIT=e3aa914e" still finds these faults of that commit:
@@ -37,4 +55,9 @@
 //   - Seed 0, with a round trip of 400 ms: leases expire despite keep-alives.
 //   - Seed 10, with volumes of 480 MiB: the cluster rejects puts with "database space exceeded" during the catch-up.
 //   - Seed 25, with links of 3 Mbit/s: the follower does not catch up.
+//
+// Check the same for "make conditions FAULT_SEEDS=3830,11896 COMMIT=0fd1b59c":
+//
+//   - Fault seed 3830, with syncs of 1.2 s on every member: elections do not end.
+//   - Fault seed 11896, in which the leader restarts: a follower with little free space takes over, and the cluster rejects puts.
 package conditions

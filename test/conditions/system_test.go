@@ -31,6 +31,7 @@ type system struct {
 	cluster *cluster.Cluster
 	cgroups map[*cluster.Node]*cluster.Cgroup
 	tls     *tls.Config
+	logDir  string // empty: the server logs are not kept
 
 	all  *clientv3.Client   // with all endpoints
 	each []*clientv3.Client // with one member's endpoint
@@ -41,7 +42,7 @@ type system struct {
 
 // newSystem lays out the hosts and members, and starts nothing.
 func newSystem(t *testing.T, program cluster.Program, c conditions, cgroups *cluster.Cgroups) *system {
-	s := &system{conditions: c, sizes: c.sizes(), t: t, cgroups: map[*cluster.Node]*cluster.Cgroup{}}
+	s := &system{conditions: c, sizes: c.sizes(), t: t, logDir: requestedLogDir(t), cgroups: map[*cluster.Node]*cluster.Cgroup{}}
 	mtu := hosts.LargeMTU
 	if c.bitsPerSecond > 0 || c.loss > 0 {
 		mtu = hosts.EthernetMTU
@@ -197,13 +198,20 @@ func (s *system) leader(ctx context.Context) (leader int, err error) {
 
 func (s *system) name(member int) string { return s.cluster.Nodes[member].Name }
 
+// requestedLogDir returns the directory for a test's server logs, or "" if the user has not asked for them.
+func requestedLogDir(t *testing.T) string {
+	if dir := os.Getenv(logsEnv); dir != "" {
+		return dir + "/" + t.Name()
+	}
+	return ""
+}
+
 // saveLog appends the server log of a member's last process to its file, if the logs are to be kept.
 func (s *system) saveLog(n *cluster.Node) {
-	dir := os.Getenv(logsEnv)
+	dir := s.logDir
 	if dir == "" {
 		return
 	}
-	dir += "/" + s.t.Name()
 	testkit.Must(s.t, os.MkdirAll(dir, 0o755))
 	file, err := os.OpenFile(dir+"/"+n.Name+".log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	testkit.Must(s.t, err)

@@ -1,0 +1,142 @@
+package conditions
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// outcome is what one system did during a plan.
+type outcome struct {
+	members             []string  // by role
+	begin               time.Time // of the series
+	series              []series
+	firstTerm, lastTerm uint64
+	exited, recovery    error
+}
+
+func (o outcome) String() string {
+	text := fmt.Sprintf("leader %s, followers %v, term %d to %d, successes per second from %s\n",
+		o.members[0], o.members[1:], o.firstTerm, o.lastTerm, o.begin.Format(time.TimeOnly))
+	for _, s := range o.series {
+		text += fmt.Sprintf("  %v\n", s)
+	}
+	if o.exited != nil {
+		text += fmt.Sprintf("  %v\n", o.exited)
+	}
+	if o.recovery != nil {
+		text += fmt.Sprintf("  no recovery: %v\n", o.recovery)
+	}
+	return text
+}
+
+// series holds the results of one probe.
+type series struct {
+	name    string
+	results []error
+}
+
+func failures(results []error) []error {
+	return slices.DeleteFunc(slices.Clone(results), func(err error) bool { return err == nil })
+}
+
+// percentWithout returns the share of the requests that remains without the given failures.
+func (s series) percentWithout(failed []error) int {
+	return 100 * (len(s.results) - len(failed)) / len(s.results)
+}
+
+func (s series) percentServed() int { return s.percentWithout(failures(s.results)) }
+
+func (s series) String() string {
+	var text strings.Builder
+	fmt.Fprintf(&text, "%-12s %3d %%  ", s.name, s.percentServed())
+	for second := range slices.Chunk(s.results, int(time.Second/probeInterval)) {
+		fmt.Fprint(&text, len(second)-len(failures(second)))
+	}
+	if failed := failures(s.results); len(failed) > 0 {
+		fmt.Fprintf(&text, "  last error: %.100v", failed[len(failed)-1])
+	}
+	return text.String()
+}
+
+// requiredPercent returns the share of requests that QuorumKV must serve. The margin allows for a few elections on a busy machine. It
+// is wider if etcd fails requests too, because chance then has a large effect on both systems.
+func requiredPercent(etcd int) int {
+	switch {
+	case etcd >= 90:
+		return etcd - 25
+	case etcd >= 50:
+		return etcd / 2
+	}
+	return 0
+}
+
+// judge reports where etcd kept serving and QuorumKV did not. The notes say what was excused or not compared.
+func judge(p plan, etcd, quorumkv outcome) (problems, notes []string) {
+	for i, theirs := range etcd.series {
+		ours, required := quorumkv.series[i], requiredPercent(theirs.percentServed())
+		if required == 0 {
+			notes = append(notes, fmt.Sprintf("%s are not compared, because etcd served only %d %%", theirs.name, theirs.percentServed()))
+		}
+		if ours.percentServed() >= required {
+			continue
+		}
+		failed := failures(ours.results)
+		for _, d := range knownDifferences {
+			if before := len(failed); d.appliesTo(p) {
+				if failed = slices.DeleteFunc(failed, d.explains); len(failed) < before {
+					notes = append(notes, fmt.Sprintf("%d failed %s are a known difference: %s", before-len(failed), ours.name, d.reason))
+				}
+			}
+		}
+		if ours.percentWithout(failed) < required {
+			problems = append(problems,
+				fmt.Sprintf("etcd served %d %% of the %s, and QuorumKV %d %%", theirs.percentServed(), ours.name, ours.percentServed()))
+		}
+	}
+	if quorumkv.exited != nil && etcd.exited == nil {
+		problems = append(problems, fmt.Sprintf("etcd kept running, and QuorumKV did not: %v", quorumkv.exited))
+	}
+	if quorumkv.recovery != nil {
+		problems = append(problems, fmt.Sprintf("QuorumKV did not recover after the faults: %v", quorumkv.recovery))
+	}
+	return problems, notes
+}
+
+func TestJudge(t *testing.T) {
+	timeout, noSpace := context.DeadlineExceeded, rpctypes.ErrNoSpace
+	served := func(percent int, err error) outcome {
+		return outcome{series: []series{{"puts", append(make([]error, percent), slices.Repeat([]error{err}, 100-percent)...)}}}
+	}
+	low := func(target role, free int) []fault {
+		return []fault{{faultKind: lowDisk, target: target, strength: free}}
+	}
+	all, leaderKilled := served(100, nil), fault{faultKind: kill, target: firstLeader}
+	for name, tc := range map[string]struct {
+		faults         []fault
+		etcd, quorumkv outcome
+		problems       int
+	}{
+		"a few elections":             {nil, all, served(85, timeout), 0},
+		"one of three members fails":  {nil, all, served(67, timeout), 1},
+		"both are impaired":           {nil, served(67, timeout), served(40, timeout), 0},
+		"only etcd has a quorum":      {nil, served(60, timeout), served(5, timeout), 1},
+		"neither serves":              {nil, served(20, timeout), served(0, timeout), 0},
+		"an exit":                     {nil, all, outcome{series: all.series, exited: timeout}, 1},
+		"all disks are low":           {low(everyMember, 24), all, served(0, noSpace), 0},
+		"low disks and another error": {low(everyMember, 24), all, served(0, timeout), 1},
+		"low disks and no recovery":   {low(everyMember, 24), all, outcome{series: all.series, recovery: noSpace}, 1},
+		"disks above the threshold":   {low(everyMember, 64), all, served(0, noSpace), 1},
+		"a low disk beside a quorum":  {low(firstLeader, 24), all, served(0, noSpace), 1},
+		"the quorum needs a low disk": {append(low(1, 24), leaderKilled), all, served(0, noSpace), 0},
+	} {
+		if got, _ := judge(plan{members: 3, faults: tc.faults}, tc.etcd, tc.quorumkv); len(got) != tc.problems {
+			t.Errorf("%s: got %q, want %d problems", name, got, tc.problems)
+		}
+	}
+}
