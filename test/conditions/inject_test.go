@@ -36,6 +36,7 @@ var (
 	vanish       = &faultKind{name: "vanished host", inject: onLinks(cut, toPeers, fromPeers, withClients), outage: true}
 	closedPort   = &faultKind{name: "blocked peer port", inject: onLinks(blockPeerPort, fromPeers), outage: true}
 	oneWayDial   = &faultKind{name: "blocked dials to the next member", inject: onLinks(blockPeerPort, toNext), oneLink: true}
+	star         = &faultKind{name: "star centered", inject: onLinks(cut, betweenPeers), outage: true}
 	lowDisk      = &faultKind{name: "low disk", inject: fillVolume, strengths: []int{0, 24, 64}, unit: "MiB free", controls: volume}
 	hungVolume   = &faultKind{name: "hung volume", inject: freezeVolume, outage: true, controls: process | volume}
 	hungData     = &faultKind{name: "hung data volume with the WAL elsewhere", inject: freezeVolume, outage: true, controls: process | volume}
@@ -57,7 +58,7 @@ var faultKinds = []*faultKind{
 	{name: "inbound cut", inject: onLinks(cut, fromPeers), outage: true},
 	{name: "outbound cut", inject: onLinks(cut, toPeers), outage: true},
 	{name: "cut link to the next member", inject: onLinks(cut, toNext, fromNext), outage: true, oneLink: true},
-	{name: "star centered", inject: onLinks(cut, betweenPeers), outage: true},
+	star,
 	{name: "no new peer connections", inject: onLinks(blockSYN, fromPeers)},
 	{name: "flapping links", inject: onLinks(flap, toPeers, fromPeers), strengths: []int{500, 3000}, unit: "ms"},
 	{name: "packet loss", inject: onLinks(lose, toPeers, fromPeers), strengths: []int{2, 15, 30}, unit: "%"},

@@ -19,27 +19,54 @@ type knownDifference struct {
 var knownDifferences = []knownDifference{
 	{
 		reason:    "puts are rejected while the quorum needs a member with less free space than twice the ballast (docs/troubleshooting.md)",
-		appliesTo: quorumNeedsLowDisk,
+		appliesTo: func(p plan) bool { return p.quorumNeeds(fault.lacksSpace) },
 		explains:  func(err error) bool { return errors.Is(err, rpctypes.ErrNoSpace) },
+	},
+	{
+		reason:    "requests time out while the quorum needs a link that can be dialed in one direction only (issue 73)",
+		appliesTo: func(p plan) bool { return p.quorumNeeds(fault.blocksDials) },
+		explains:  transient,
+	},
+	{
+		reason:    "a member that lacks a connection in one direction to the leader rejects keep-alives with \"no leader\" (issues 73 and 74)",
+		appliesTo: func(p plan) bool { return slices.ContainsFunc(p.faults, fault.blocksDials) },
+		explains:  func(err error) bool { return errors.Is(err, rpctypes.ErrNoLeader) },
 	},
 }
 
-func quorumNeedsLowDisk(p plan) bool {
-	low := func(f fault) bool { return f.faultKind == lowDisk && f.strength < 2*ballastMiB }
-	return slices.ContainsFunc(p.faults, low) && !p.hasQuorumWithout(func(f fault) bool { return low(f) || f.lastingOutage() })
+func (f fault) lacksSpace() bool { return f.faultKind == lowDisk && f.strength < 2*ballastMiB }
+
+func (f fault) blocksDials() bool {
+	return (f.faultKind == oneWayDial || f.faultKind == closedPort) && f.duration == 0
 }
 
-func (f fault) lastingOutage() bool { return f.outage && f.duration == 0 }
-
-// hasQuorumWithout reports whether a majority of the members has none of the selected faults.
-func (p plan) hasQuorumWithout(selected func(fault) bool) bool {
-	unaffected := 0
-	for r := range role(p.members) {
-		if !slices.ContainsFunc(p.faults, func(f fault) bool { return f.target.includes(r) && selected(f) }) {
-			unaffected++
+// quorumNeeds reports whether the plan has a selected fault, and no member reaches a majority if it avoids those faults and all
+// lasting outages.
+func (p plan) quorumNeeds(selected func(fault) bool) bool {
+	for leader := range role(p.members) {
+		reached := 0
+		for r := range role(p.members) {
+			avoided := func(f fault) bool { return (selected(f) || f.outage && f.duration == 0) && p.separates(f, leader, r) }
+			if r == leader || !slices.ContainsFunc(p.faults, avoided) {
+				reached++
+			}
+		}
+		if reached > p.members/2 {
+			return false
 		}
 	}
-	return unaffected > p.members/2
+	return slices.ContainsFunc(p.faults, selected)
+}
+
+// separates reports whether a fault affects the replication between two members.
+func (p plan) separates(f fault, a, b role) bool {
+	switch {
+	case f.oneLink:
+		return f.target.includes(a) && p.next(a) == b || f.target.includes(b) && p.next(b) == a
+	case f.faultKind == star:
+		return f.target != a && f.target != b
+	}
+	return f.target.includes(a) || f.target.includes(b)
 }
 
 func TestNamedFaultSeedsAreNotExcused(t *testing.T) {
