@@ -77,11 +77,11 @@ var scenarios = []scenario{
 	{name: "slow-disk-all-600ms", expect: onlySlow | keepsLeader, inject: slowDisks(600 * time.Millisecond), deadline: 10 * time.Second},
 	{name: "slow-disk-all-1200ms", expect: onlySlow | keepsLeader, inject: slowDisks(1200 * time.Millisecond),
 		deadline: 10 * time.Second, duration: 40 * time.Second},
-	{name: "slow-disk-all-2000ms", expect: keepsLeader, inject: slowDisks(2000 * time.Millisecond),
+	{name: "slow-disk-all-2000ms", expect: onlySlow | keepsLeader, inject: slowDisks(2000 * time.Millisecond),
 		deadline: 10 * time.Second, duration: 40 * time.Second},
 	{name: "stall-disk-leader", expect: masked | replacesLeader, inject: slowDisk(leader, forever)},
 	{name: "stall-disk-follower", expect: masked | keepsLeader, inject: slowDisk(follower, forever)},
-	{name: "stall-data-leader", expect: masked | replacesLeader, volumes: separateWAL, mtu: hosts.LargeMTU,
+	{name: "stall-data-leader", expect: masked | replacesLeader, volumes: separateWAL, mtu: hosts.LargeMTU, duration: 30 * time.Second,
 		inject: withWrites(follower, 1e6, hangLeaderData)}, // QuorumKV writes to the state file after about 1 MB
 	{name: "low-disk-leader", expect: masked | replacesLeader, volumes: dataVolumes, inject: fillLeader},
 	{name: "low-disk-successor", expect: masked, volumes: dataVolumes, inject: restartBesideLowDisk},
