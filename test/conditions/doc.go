@@ -41,12 +41,13 @@
 // watch on a follower, unless a fault singles out that member. Each sends four requests a second with a deadline of 10 s, and the 30 s
 // from the start of the last fault are compared (outcome_test.go). A seed fails, and keeps its server logs, in these cases:
 //
-//   - etcd serves at least 90% of one client's requests, and QuorumKV is more than 25 percentage points behind.
+//   - etcd serves at least 75% of one client's requests, and QuorumKV is more than 25 percentage points behind.
 //   - etcd serves at least 50%, and QuorumKV fewer than half as many.
 //   - A member exits only in QuorumKV.
 //   - A member of QuorumKV does not serve within a minute after the faults.
 //
-// known_test.go lists the only exemptions, and every run prints them.
+// known_test.go lists the only exemptions, and every run prints them. If requests failed while the machine stalled the test process
+// for half a second, the seed runs again, at most twice, and its last run decides.
 //
 // # Changing the test
 //

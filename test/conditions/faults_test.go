@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -20,7 +21,13 @@ const (
 	betweenFaults   = 5 * time.Second
 	measurement     = 30 * time.Second // from the start of the last fault
 	recoveryTimeout = time.Minute
+
+	overloadStall = 500 * time.Millisecond // half of the election timeout
+	maxRuns       = 3
 )
+
+// lastFault returns the time from the start of the load to the start of the last fault.
+func (p plan) lastFault() time.Duration { return warmUp + time.Duration(len(p.faults)-1)*betweenFaults }
 
 func TestFaults(t *testing.T) {
 	seeds := selectedSeeds(t, faultSeedsEnv)
@@ -37,22 +44,44 @@ func TestFaults(t *testing.T) {
 				t.Parallel()
 			}
 			logs := keepLogsOnFailure(t)
-			var theirs, ours outcome
-			if t.Run("run", func(t *testing.T) { theirs, ours = runPlan(t, p, logs) }) {
-				t.Logf("fault seed %d: %v\netcd: %vQuorumKV: %v", seed, p, theirs, ours)
-				problems, notes := judge(p, theirs, ours)
-				for _, note := range notes {
-					t.Logf("fault seed %d: %s", seed, note)
-				}
-				for _, problem := range problems {
-					t.Errorf("fault seed %d: %s", seed, problem)
-				}
+			for _, problem := range comparePlan(t, p, logs) {
+				t.Errorf("fault seed %d: %s", seed, problem)
 			}
 			if t.Failed() {
 				t.Logf("server logs: %s\nrepeat with: make conditions FAULT_SEEDS=%d", logs, seed)
 			}
 		})
 	}
+}
+
+// comparePlan returns the problems of the last run. It repeats a run in which requests have failed on an overloaded machine.
+func comparePlan(t *testing.T, p plan, logs string) []string {
+	for run := 1; ; run++ {
+		var theirs, ours outcome
+		var stall time.Duration
+		name := fmt.Sprint("run=", run)
+		if !t.Run(name, func(t *testing.T) { theirs, ours, stall = runPlan(t, p, filepath.Join(logs, name)) }) {
+			return nil // the subtest has reported its error
+		}
+		problems, notes := judge(p, theirs, ours)
+		notes = append(notes, fmt.Sprint("longest stall of the test process: ", stall.Round(time.Millisecond)))
+		t.Logf("%s: %v\netcd: %vQuorumKV: %v%s", t.Name(), p, theirs, ours, strings.Join(notes, "\n"))
+		if len(problems) == 0 || stall < overloadStall || run == maxRuns || ours.exited != nil || ours.recovery != nil {
+			return problems
+		}
+		t.Logf("repeating the run, because the machine was overloaded: %s", strings.Join(problems, "; "))
+	}
+}
+
+// longestStall measures for how long the test process, which forwards all packets, waits for a processor.
+func longestStall(duration time.Duration) (longest time.Duration) {
+	const interval = 50 * time.Millisecond
+	for end := time.Now().Add(duration); time.Now().Before(end); {
+		begin := time.Now()
+		time.Sleep(interval)
+		longest = max(longest, time.Since(begin)-interval)
+	}
+	return longest
 }
 
 // keepLogsOnFailure returns a directory for server logs. A directory that the user has chosen is always kept.
@@ -71,7 +100,7 @@ func keepLogsOnFailure(t *testing.T) string {
 }
 
 // runPlan runs both systems at the same time, so that other load on the machine affects both.
-func runPlan(t *testing.T, p plan, logs string) (theirs, ours outcome) {
+func runPlan(t *testing.T, p plan, logs string) (theirs, ours outcome, stall time.Duration) {
 	t.Log(p)
 	etcd := newTestbed(t, cluster.Etcd(t), p, filepath.Join(logs, "etcd"))
 	quorumkv := newTestbed(t, cluster.QuorumKV(t), p, filepath.Join(logs, "quorumkv"))
@@ -85,8 +114,9 @@ func runPlan(t *testing.T, p plan, logs string) (theirs, ours outcome) {
 	}
 	running.Go(func() { theirs = etcd.measure() })
 	running.Go(func() { ours = quorumkv.measure() })
+	stall = longestStall(p.lastFault() + measurement)
 	running.Wait()
-	return theirs, ours
+	return theirs, ours, stall
 }
 
 func (b *testbed) prepare() {
@@ -101,7 +131,7 @@ func (b *testbed) measure() (o outcome) {
 		o.members = append(o.members, m.Name)
 	}
 	o.series = make([]series, len(b.probes))
-	lastFault := warmUp + time.Duration(len(b.plan.faults)-1)*betweenFaults
+	lastFault := b.plan.lastFault()
 	o.begin = time.Now().Add(lastFault)
 
 	ctx, heal := context.WithCancel(b.t.Context())

@@ -65,10 +65,10 @@ func (s series) String() string {
 }
 
 // requiredPercent returns the share of requests that QuorumKV must serve. The margin allows for a few elections on a busy machine. It
-// is wider if etcd fails requests too, because chance then has a large effect on both systems.
+// is wider if etcd fails many requests too, because chance then has a large effect on both systems.
 func requiredPercent(etcd int) int {
 	switch {
-	case etcd >= 90:
+	case etcd >= 75:
 		return etcd - 25
 	case etcd >= 50:
 		return etcd / 2
