@@ -17,7 +17,7 @@ func (d donors) all() []uint64 {
 		ids = append(ids, m.ID)
 	}
 	if d.view == nil {
-		ids = append(ids, d.live.everHeard()...)
+		ids = append(ids, d.live.EverHeard()...)
 	}
 	ids = slices.DeleteFunc(ids, func(id uint64) bool {
 		return id == d.self.Member || d.lost.sources != nil && !slices.Contains(d.lost.sources, id)
@@ -38,7 +38,7 @@ func (d donors) forSnapshotAfter(id uint64) uint64 {
 	ids := d.all()
 	if d.lost.rounds%2 == 0 || d.lost.suspect {
 		now := d.env.Clock.Now()
-		heard := slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return !d.live.heardWithin(id, restorePatience, now) })
+		heard := slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return !d.live.HeardWithin(id, restorePatience, now) })
 		if len(heard) > 0 {
 			ids = heard
 		}

@@ -55,17 +55,17 @@ func (m *membership) check(c *apply.Change, waited time.Duration) error {
 	}
 	// A quorum of the old voters has to commit the change, and a quorum of the new voters has to settle it.
 	switch {
-	case !old.Elect(m.live.alive):
+	case !old.Elect(m.live.Alive):
 		return m.noQuorum()
 	case voters.Elect(m.keepsUp):
-	case voters.Elect(m.live.alive) && waited < readyTimeout:
+	case voters.Elect(m.live.Alive) && waited < readyTimeout:
 		return errNotYet
 	default:
 		return m.noQuorum()
 	}
 	// A member that has just died counts as alive for another election timeout, and a change that depends on it would never finish. So both
 	// quorums must also have responded since the request arrived.
-	if !old.Elect(m.live.answeredProbe) || !voters.Elect(m.live.answeredProbe) {
+	if !old.Elect(m.live.Responded) || !voters.Elect(m.live.Responded) {
 		return errNotYet
 	}
 	if old.Has(m.self.Member) && !voters.Has(m.self.Member) && m.successor(c) == 0 {
@@ -128,7 +128,7 @@ func (m *membership) keepsUp(id uint64) bool {
 			match = pr.Match
 		}
 	})
-	return m.live.alive(id) && (m.logEnd.term != m.term || match >= m.logEnd.older) // a new leader has no sample yet
+	return m.live.Alive(id) && (m.logEnd.term != m.term || match >= m.logEnd.older) // a new leader has no sample yet
 }
 
 // checkLearner returns nil if a learner is ready to vote: its data directory is bound to its ID, it keeps up, and its state hash matches.

@@ -67,7 +67,7 @@ func (m *membership) needsStandby(standbys []uint64) bool {
 // successor returns a ready learner that was added as a voter, if the change removes a live voter, and 0 otherwise. The successor is promoted
 // before the removal, so that the number of voters does not drop in between.
 func (m *membership) successor(c *apply.Change) uint64 {
-	if c.Kind != apply.RemoveMember || !m.core.Voters().Has(c.Member) || !m.live.alive(c.Member) {
+	if c.Kind != apply.RemoveMember || !m.core.Voters().Has(c.Member) || !m.live.Alive(c.Member) {
 		return 0
 	}
 	i := slices.IndexFunc(m.view.Roster.Seats, func(s apply.Seat) bool {

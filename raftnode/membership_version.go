@@ -22,10 +22,10 @@ func (m *membership) ensureVersion(request []byte) error {
 	var directories []apply.Seat
 	for _, member := range m.view.Members {
 		id := member.ID
-		if id != m.self.Member && m.live.alive(id) && m.peers.Level(id) < level {
+		if id != m.self.Member && m.live.Alive(id) && m.peers.Level(id) < level {
 			outdated = append(outdated, m.nameOf(id))
 		}
-		if !m.live.alive(id) {
+		if !m.live.Alive(id) {
 			down = append(down, m.nameOf(id))
 		}
 		if directory, ok := m.directoryOf(id); ok {
@@ -41,7 +41,7 @@ func (m *membership) ensureVersion(request []byte) error {
 	if len(down) > 0 && apply.EnablesCompression(request) {
 		return fmt.Errorf("%w: %s", ErrDownForCompression, strings.Join(down, ", "))
 	}
-	if !m.core.Voters().Elect(m.live.alive) {
+	if !m.core.Voters().Elect(m.live.Alive) {
 		return ErrUnhealthy
 	}
 	if m.core.Propose(apply.LevelEntry(level, directories)) == nil {

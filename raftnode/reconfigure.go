@@ -68,7 +68,7 @@ func (n *Node) followMembers(old *apply.View) {
 		n.door.Forget(old.Roster.Removed)
 	}
 	for _, id := range v.Roster.Removed {
-		n.live.peerRemoved(id)
+		n.live.Remove(id)
 		n.sender.forget(id)
 	}
 	n.listMembers()

@@ -1,13 +1,6 @@
 package raftnode
 
-import (
-	"time"
-
-	"go.etcd.io/raft/v3/raftpb"
-
-	"github.com/quorumkv/quorumkv/raftnode/internal/placement"
-	"github.com/quorumkv/quorumkv/transport/peerpb"
-)
+import "time"
 
 const (
 	// A leader resigns after resignElections election timeouts without a commit, plus the time that a slow link needs: resignRoundTrips
@@ -37,9 +30,6 @@ type commitWatchdog struct {
 	stall      *walWatchdog
 	succession *succession
 	live       *liveness
-	meter      *placement.Meter
-
-	busy map[uint64]bool // by follower, from its latest heartbeat response
 
 	commit   uint64        // the index that has to advance
 	deadline time.Duration // for that; 0 while the watchdog has no reason to wait
@@ -48,19 +38,12 @@ type commitWatchdog struct {
 	resignedAt time.Duration
 }
 
-func (w *commitWatchdog) received(m *peerpb.Message) {
-	if m.GetRaft().GetType() == raftpb.MsgHeartbeatResp {
-		w.busy[m.GetFrom()] = m.GetBusy()
-	}
-}
-
 func (w *commitWatchdog) tick() {
 	if w.resigned() {
 		w.withdraw()
 		return
 	}
-	idle := func(id uint64) bool { return id != w.self.Member && w.live.alive(id) && !w.busy[id] }
-	if !w.leads() || !w.core.Voters().Elect(idle) {
+	if !w.leads() || !w.core.Voters().Elect(w.live.Idle) {
 		w.deadline = 0
 		return
 	}
@@ -82,7 +65,7 @@ func (w *commitWatchdog) timeout(now time.Duration) time.Duration {
 		w.backoff = 0
 	}
 	transmission := transmissionTime(w.core.Size(w.commit, w.core.LastDurable().Index))
-	roundTrip := w.meter.RoundTrip(w.env.Clock.Now(), w.core.Voters(), 0)
+	roundTrip := w.live.RoundTrip(w.env.Clock.Now(), w.core.Voters(), 0)
 	return min(base+transmission+resignRoundTrips*roundTrip, w.cfg.requestTimeout()) << w.backoff
 }
 

@@ -21,8 +21,7 @@ type spaceQuorum struct {
 	space    *diskSpace
 	sender   *snapshotSender
 
-	low    map[uint64]bool // by follower, from its latest heartbeat response
-	needed bool            // from the latest heartbeat
+	needed bool // from the latest heartbeat
 }
 
 // stopsWrites reports whether this member's disk is a reason to reject requests that grow the store.
@@ -43,7 +42,7 @@ func (q *spaceQuorum) stores(id uint64) bool {
 	if id == q.self.Member {
 		return true // a leader without space raises its own alarm
 	}
-	return (q.live.alive(id) || !q.live.conclusive()) && !q.low[id] && q.progress.obstacleOf(id, q.term) == peerpb.Obstacle_NONE &&
+	return (q.live.Alive(id) || !q.live.conclusive()) && !q.live.LowOnSpace(id) && q.progress.obstacleOf(id, q.term) == peerpb.Obstacle_NONE &&
 		!q.view.HasAlarm(apply.Alarm{Member: id, Type: pb.AlarmType_NOSPACE})
 }
 
@@ -53,9 +52,8 @@ func (q *spaceQuorum) received(envelope *peerpb.Message) {
 	case m.GetType() == raftpb.MsgHeartbeat:
 		q.needed = !envelope.GetDispensable()
 	case m.GetType() == raftpb.MsgHeartbeatResp:
-		if q.low[m.GetFrom()] && !envelope.GetLowOnSpace() {
+		if q.live.LowOnSpace(m.GetFrom()) && !envelope.GetLowOnSpace() {
 			q.sender.retryFailed(m.GetFrom())
 		}
-		q.low[m.GetFrom()] = envelope.GetLowOnSpace()
 	}
 }

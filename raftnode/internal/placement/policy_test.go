@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/raftnode/internal/peers"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -35,10 +36,14 @@ func newCluster(size uint64) *cluster {
 	c := &cluster{m: map[uint64]*member{}, leader: 1, term: 2}
 	for id := uint64(1); id <= size; id++ {
 		c.voters = append(c.voters, id)
-		c.m[id] = &member{Policy: NewPolicy(NewMeter(id, time.Second)), sync: ms, delay: ms, unreachable: map[uint64]bool{}}
+		c.m[id] = &member{Policy: c.newPolicy(id), sync: ms, delay: ms, unreachable: map[uint64]bool{}}
 	}
 	c.run(10 * time.Second)
 	return c
+}
+
+func (c *cluster) newPolicy(id uint64) *Policy {
+	return NewPolicy(NewMeter(id, peers.New(id, time.Second, func() time.Duration { return c.now })))
 }
 
 func (c *cluster) elect(id uint64) { c.leader, c.term = id, c.term+1 }
@@ -67,7 +72,7 @@ func (c *cluster) step(id uint64, m *member) {
 			delay += c.m[to].load
 		}
 		if to != id && !m.unreachable[to] {
-			m.meter.Pinged(c.now, to, delay, c.m[to].report)
+			m.meter.peers.Pinged(c.now, to, delay, c.m[to].report)
 		}
 	}
 	m.meter.Synced(m.sync)
@@ -120,7 +125,7 @@ func TestBackoff(t *testing.T) {
 		for c.now < time.Hour {
 			if c.run(time.Second); c.leader == 3 {
 				c.run(time.Second)
-				c.m[3].Policy = NewPolicy(NewMeter(3, time.Second))
+				c.m[3].Policy = c.newPolicy(3)
 				c.elect(1)
 			}
 		}

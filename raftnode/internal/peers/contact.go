@@ -1,0 +1,66 @@
+package peers
+
+import (
+	"slices"
+	"time"
+)
+
+// ReportUnits is for how many units a response to a ping counts.
+const ReportUnits = 3
+
+// Unit is the election timeout, but at least the interval of the pings.
+func (t *Table) Unit() time.Duration { return max(t.election, time.Second) }
+
+// Ping returns the results of the pings to a peer, and whether the peer still responds to them.
+func (t *Table) Ping(now time.Duration, id uint64) (p Ping, fresh bool) {
+	p = t.get(id).ping
+	return p, len(p.RoundTrips) > 0 && now-p.At <= ReportUnits*t.Unit()
+}
+
+// RoundTrip returns the longest round trip to the given members that still respond, except one.
+func (t *Table) RoundTrip(now time.Duration, ids []uint64, except uint64) (longest time.Duration) {
+	for _, id := range ids {
+		if p, fresh := t.Ping(now, id); fresh && id != except {
+			longest = max(longest, slices.Min(p.RoundTrips))
+		}
+	}
+	return longest
+}
+
+// LastHeard returns the monotonic time of a peer's last message, or 0 if there was none.
+func (t *Table) LastHeard(id uint64) time.Duration { return t.get(id).heardMonotonic.at }
+
+// EverHeard returns the peers that have sent a message since this member started, ordered by ID.
+func (t *Table) EverHeard() []uint64 {
+	return slices.DeleteFunc(t.ids(), func(id uint64) bool { return !t.records[id].heard.set })
+}
+
+// HeardWithin reports whether a peer has sent a message of any kind within a period.
+func (t *Table) HeardWithin(id uint64, period, now time.Duration) bool {
+	return t.get(id).heardMonotonic.within(period, now)
+}
+
+// Reachable reports whether a peer has sent a message of any kind within the last election timeout.
+func (t *Table) Reachable(id uint64, now time.Duration) bool {
+	return t.HeardWithin(id, t.election, now)
+}
+
+// Alive reports whether a member has taken part in Raft within the last election timeout. A member that repairs its WAL is reachable but
+// not alive: it sends requests, but can neither vote nor acknowledge.
+func (t *Table) Alive(id uint64) bool {
+	return id == t.self || t.get(id).raft.within(t.election, t.clock())
+}
+
+// AliveSince reports whether a member has taken part in Raft at or after a time.
+func (t *Table) AliveSince(id uint64, since time.Duration) bool {
+	return id == t.self || t.get(id).raft.at >= since
+}
+
+// Responded reports whether a member has sent a Raft message since BeginRollCall.
+func (t *Table) Responded(id uint64) bool { return id == t.self || t.get(id).responded }
+
+// Starting reports whether a peer has booted within a period, and has not acknowledged an append yet. It may be fetching a snapshot.
+func (t *Table) Starting(id uint64, period, now time.Duration) bool {
+	r := t.get(id)
+	return r.starting && r.booted.within(period, now)
+}

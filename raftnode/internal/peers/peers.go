@@ -1,0 +1,123 @@
+// Package peers holds what a member knows about each of its peers, and defines the predicates on that knowledge. It has no side effects.
+//
+// Times are on the pause-safe clock, so that a member whose own process was paused does not conclude that its peers have failed. Where a
+// wrong "no" costs little, a method instead takes the monotonic time as its argument now.
+package peers
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/quorumkv/quorumkv/raftnode/internal/work"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+// Table has one record for each peer.
+type Table struct {
+	self     uint64
+	election time.Duration
+	clock    func() time.Duration
+	records  map[uint64]*record
+	led      ledTerm
+}
+
+type record struct {
+	// Contact.
+	heard, heardMonotonic moment // the last message of any kind
+	raft                  moment // the last Raft message of the running process
+	responded             bool   // with a Raft message, since BeginRollCall
+	booted                moment // monotonic
+	starting              bool   // it has not acknowledged an append since it booted
+
+	ping Ping
+
+	// From the latest heartbeat response.
+	busy, lowOnSpace bool
+
+	follower follower
+}
+
+// moment is a time that may be unset.
+type moment struct {
+	at  time.Duration
+	set bool
+}
+
+func (m moment) within(period, now time.Duration) bool { return m.set && now-m.at < period }
+
+// Ping is what the pings to a peer have returned.
+type Ping struct {
+	At         time.Duration  // monotonic
+	RoundTrips work.Window    // empty if the peer has never responded
+	Report     *peerpb.Report // nil from release 0.1.0
+}
+
+// New returns the Table of a member. clock is the pause-safe clock.
+func New(self uint64, electionTimeout time.Duration, clock func() time.Duration) *Table {
+	return &Table{self: self, election: electionTimeout, clock: clock, records: map[uint64]*record{}}
+}
+
+// get returns a peer's record, which it creates if necessary.
+func (t *Table) get(id uint64) *record {
+	r := t.records[id]
+	if r == nil {
+		r = &record{}
+		t.records[id] = r
+	}
+	return r
+}
+
+func (t *Table) ids() []uint64 { return slices.Sorted(maps.Keys(t.records)) }
+
+// Received records a message from a peer.
+func (t *Table) Received(now time.Duration, m *peerpb.Message) {
+	r := t.get(m.GetFrom())
+	r.heard, r.heardMonotonic = moment{t.clock(), true}, moment{now, true}
+	if raft := m.GetRaft(); raft != nil {
+		r.raft, r.responded = r.heard, true
+		if raft.GetType() == raftpb.MsgAppResp && !raft.GetReject() {
+			r.starting = false
+		}
+	}
+}
+
+// HeartbeatAnswered records what a follower says about itself in a heartbeat response.
+func (t *Table) HeartbeatAnswered(m *peerpb.Message, current bool) {
+	r := t.get(m.GetFrom())
+	r.busy = m.GetBusy()
+	if current {
+		r.lowOnSpace = m.GetLowOnSpace()
+	}
+}
+
+// Pinged records a peer's response to a ping.
+func (t *Table) Pinged(now time.Duration, id uint64, roundTrip time.Duration, report *peerpb.Report) {
+	p := &t.get(id).ping
+	p.At, p.Report = now, report
+	p.RoundTrips.Add(roundTrip)
+}
+
+// Booted records that a peer has started a new process, which gets a whole timeout to catch up.
+func (t *Table) Booted(now time.Duration, id uint64) {
+	r := t.get(id)
+	r.booted, r.starting, r.follower.stored = moment{now, true}, true, work.Cursor{}
+}
+
+// Exited records that a peer's process has ended.
+func (t *Table) Exited(id uint64) {
+	r := t.get(id)
+	r.raft, r.responded, r.starting = moment{}, false, false
+}
+
+// Remove forgets a member that has left the cluster.
+func (t *Table) Remove(id uint64) { delete(t.records, id) }
+
+// BeginRollCall makes Responded count only the messages that arrive from now on.
+func (t *Table) BeginRollCall() {
+	for _, id := range t.ids() {
+		t.records[id].responded = false
+	}
+}
