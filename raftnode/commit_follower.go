@@ -28,8 +28,8 @@ import (
 //     index that it has acknowledged; see readQueue.visibleIndex.
 type followerCommit struct {
 	*replica
-	notices *notices // knows which followers wait for which entries
-	stall   *walWatchdog
+	notices    *notices // knows which followers wait for which entries
+	leadership interface{ resigned() bool }
 
 	sent     sentAcks    // as the leader
 	received receivedAck // as a follower
@@ -57,7 +57,7 @@ func (f *followerCommit) appended() {
 
 // acknowledge sends the leader's durable index to the followers whose clients wait for it.
 func (f *followerCommit) acknowledge() {
-	if len(f.notices.awaited) == 0 || f.stall.silent {
+	if len(f.notices.awaited) == 0 || f.leadership.resigned() {
 		return
 	}
 	for _, follower := range slices.Sorted(maps.Keys(f.notices.awaited)) {

@@ -24,7 +24,7 @@ type liveness struct {
 
 func newLiveness(r *replica) *liveness {
 	l := &liveness{replica: r, clock: steady.New(r.env.Clock, r.cfg.Tick)}
-	l.Table = peers.New(r.cfg.MemberID, r.cfg.electionTimeout(), l.now)
+	l.Table = peers.New(r.cfg.MemberID, r.cfg.electionTimeout(), l.now, r.core.Match)
 	return l
 }
 
@@ -41,19 +41,18 @@ func (l *liveness) stepped(m *raftpb.Message) {
 	}
 }
 
-// othersHaveQuorum reports whether the reachable voters form a quorum without this node.
-func (l *liveness) othersHaveQuorum() bool {
-	now := l.env.Clock.Now()
-	return l.core.Voters().Elect(func(id uint64) bool { return id != l.self.Member && l.Reachable(id, now) })
-}
-
 // leaderActive reports whether a leader has sent a message within the last election timeout.
 func (l *liveness) leaderActive() bool { return l.now()-l.lastLeader < l.cfg.electionTimeout() }
 
-// hasQuorum reports whether a leader has heard from a quorum, or a follower from its leader, within a third of an election timeout. Raft
-// itself takes up to two election timeouts to notice the loss of quorum.
+// recently returns the time since which a working peer has sent a message.
+func (l *liveness) recently() time.Duration {
+	return l.now() - max(l.cfg.electionTimeout()/3, 2*l.cfg.Tick)
+}
+
+// hasQuorum reports whether a leader has recently heard from a quorum, or a follower from its leader. Raft itself takes up to two election
+// timeouts to notice the loss of quorum.
 func (l *liveness) hasQuorum() bool {
-	since := l.now() - max(l.cfg.electionTimeout()/3, 2*l.cfg.Tick)
+	since := l.recently()
 	if !l.leads() {
 		return l.leader != 0 && l.lastLeader >= since
 	}

@@ -27,20 +27,18 @@ type Silence struct {
 }
 
 // tick updates the report. [Status] values are compared with ==, so an unchanged report keeps its address.
-func (l *liveness) tick(keepsUp func(id uint64) bool) {
+func (l *liveness) tick() {
 	if l.silent = nil; !l.leads() {
 		l.hearing = nil
 		return
 	}
-	if l.Lead(l.term) {
-		l.hearing = nil
-	}
+	l.Lead(l.term, l.core.LastIndex(), l.core.Status().Commit)
 	voters, led := l.core.Voters(), l.Led(l.term)
-	next := &Hearing{Margin: voters.Count(keepsUp) - voters.Quorum(), Lagging: map[uint64]time.Duration{}}
+	next := &Hearing{Margin: voters.Count(l.KeepsUp) - voters.Quorum(), Lagging: map[uint64]time.Duration{}}
 	// A member that repairs its WAL polls its peers in turn, so allow one retry interval for each of them.
 	threshold := l.cfg.electionTimeout() + time.Duration(len(l.Members()))*max(snapshotRetry, l.cfg.Tick)
 	for _, m := range l.Members() {
-		if lag := l.Lag(m.ID, keepsUp(m.ID)); !keepsUp(m.ID) {
+		if lag := l.Lag(m.ID); !l.KeepsUp(m.ID) {
 			next.Lagging[m.ID] = lag.Truncate(time.Second)
 		}
 		length, silent := l.Silence(m.ID)

@@ -57,7 +57,6 @@ type membership struct {
 
 	changes     changeQueue
 	delay       changeDelay
-	logEnd      logEndSamples
 	binding     bool                     // a command that binds a data directory is in flight
 	automatic   *Proposal                // the automatic change in flight, or nil
 	readySince  map[uint64]time.Duration // learners that are ready to vote, on the pause-safe clock
@@ -89,8 +88,7 @@ type knownPeers interface {
 }
 
 // tick runs the timers and requests the automatic changes that are due.
-func (m *membership) tick(now time.Duration) {
-	m.sampleLogEnd(now)
+func (m *membership) tick() {
 	m.bindDirectories()
 	m.trackDelay()
 	m.promoteDueLearner()

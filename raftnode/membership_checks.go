@@ -5,9 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/tracker"
-
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -57,7 +54,7 @@ func (m *membership) check(c *apply.Change, waited time.Duration) error {
 	switch {
 	case !old.Elect(m.live.Alive):
 		return m.noQuorum()
-	case voters.Elect(m.keepsUp):
+	case voters.Elect(m.live.KeepsUp):
 	case voters.Elect(m.live.Alive) && waited < readyTimeout:
 		return errNotYet
 	default:
@@ -98,37 +95,11 @@ func (m *membership) transferFirst() error {
 	return errNotYet
 }
 
-// logEndSamples holds the leader's last index, sampled once per election timeout. older is thus one to two election timeouts old.
-type logEndSamples struct {
-	term         uint64
-	older, newer uint64
-	at           time.Duration // when newer was sampled
-}
-
-func (m *membership) sampleLogEnd(now time.Duration) {
-	s := &m.logEnd
-	switch {
-	case !m.leads():
-	case s.term != m.term:
-		*s = logEndSamples{term: m.term, older: m.core.LastIndex(), newer: m.core.LastIndex(), at: now}
-	case now-s.at >= m.cfg.electionTimeout():
-		s.older, s.newer, s.at = s.newer, m.core.LastIndex(), now
-	}
-}
-
-// keepsUp reports whether a member is alive and has stored everything that the leader's log had an election timeout ago. A member that is
-// far behind, or whose disk hangs, still answers heartbeats, but would block all writes if the quorum depended on it.
-func (m *membership) keepsUp(id uint64) bool {
-	if id == m.self.Member {
-		return true
-	}
-	match := uint64(0)
-	m.core.WithProgress(func(member uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if member == id {
-			match = pr.Match
-		}
+// leaving reports whether a waiting request removes or demotes a member.
+func (m *membership) leaving(id uint64) bool {
+	return slices.ContainsFunc(m.changes.waiting, func(r changeRequest) bool {
+		return r.change != nil && r.change.Member == id && (r.change.Kind == apply.RemoveMember || r.change.Kind == apply.DemoteMember)
 	})
-	return m.live.Alive(id) && (m.logEnd.term != m.term || match >= m.logEnd.older) // a new leader has no sample yet
 }
 
 // checkLearner returns nil if a learner is ready to vote: its data directory is bound to its ID, it keeps up, and its state hash matches.
@@ -138,7 +109,7 @@ func (m *membership) checkLearner(id uint64, waited time.Duration) error {
 		notReady = errNotYet
 	}
 	seat, ok := m.view.Roster.Seat(id)
-	if !ok || seat.Incarnation == [16]byte{} || m.logEnd.term != m.term || !m.keepsUp(id) {
+	if !ok || seat.Incarnation == [16]byte{} || m.live.Term() != m.term || !m.live.KeepsUp(id) {
 		return notReady
 	}
 	if !m.hashMatches(seat) {

@@ -34,11 +34,11 @@ import (
 //   - A state that is known to have diverged is never served.
 type snapshotSender struct {
 	*replica
-	host  interface{ canPinState() bool }
-	state *stateStore
-	lane  env.Lane
-	lost  *stateLoss
-	stall *walWatchdog
+	host       interface{ canPinState() bool }
+	state      *stateStore
+	lane       env.Lane
+	lost       *stateLoss
+	leadership interface{ withheld(*raftpb.Message) bool }
 
 	streams map[uint64]*snapshotStream // by receiver
 	pinning []*snapshotStream          // those, and the closed streams whose pins are not released yet
@@ -98,7 +98,7 @@ func (s *snapshotSender) sendOffer(st *snapshotStream) {
 }
 
 func (s *snapshotSender) sendUnlessStalled(m *raftpb.Message) {
-	if !s.stall.withheld(m) {
+	if !s.leadership.withheld(m) {
 		s.transmit(m)
 	}
 }

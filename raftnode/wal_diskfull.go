@@ -14,7 +14,8 @@ import (
 // Votes must not wait, or a cluster that needs this node's vote would have no leader. The hard state is overwritten in place and needs no
 // space, so votes overtake the write. [consensus.Core.Votes] says why that is safe.
 type fullDisk struct {
-	retry    func() // nil while the retry is running
+	retry    func()        // nil while the retry is running
+	since    time.Duration // the first failure, on the pause-safe clock
 	failedAt time.Duration
 	saving   bool // votes are being saved
 }
@@ -25,7 +26,7 @@ func (w *walWriter) diskFull() bool { return w.full != nil }
 func (w *walWriter) waitForSpace(retry func()) {
 	if w.full == nil {
 		w.logger.Warn("disk is full: WAL writes are waiting for space")
-		w.full = &fullDisk{}
+		w.full = &fullDisk{since: w.work.live.now()}
 	}
 	w.full.retry, w.full.failedAt = retry, w.env.Clock.Now()
 	w.space.runLow()
@@ -33,7 +34,7 @@ func (w *walWriter) waitForSpace(retry func()) {
 
 // retryIfDue repeats the step that waits for space.
 func (w *walWriter) retryIfDue(now time.Duration) {
-	if f := w.full; f != nil && f.retry != nil && w.stall.jobs == 0 && now-f.failedAt >= spaceInterval {
+	if f := w.full; f != nil && f.retry != nil && !w.work.wal.Busy() && now-f.failedAt >= spaceInterval {
 		retry := f.retry
 		f.retry = nil
 		retry()
@@ -43,7 +44,7 @@ func (w *walWriter) retryIfDue(now time.Duration) {
 // sendVotes saves and sends the votes that are queued behind a write that waits for space.
 func (w *walWriter) sendVotes() {
 	f := w.full
-	if f == nil || f.saving || w.stall.jobs > 0 {
+	if f == nil || f.saving || w.work.wal.Busy() {
 		return
 	}
 	b := w.core.Votes()

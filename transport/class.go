@@ -75,6 +75,7 @@ func weightOf(m *peerpb.Message) int {
 			w += element + len(e.GetData())
 		}
 	case *peerpb.Message_Forward:
+		w += len(body.Forward.GetPadding())
 		for _, r := range body.Forward.GetRequests() {
 			w += element + len(r)
 		}

@@ -49,9 +49,9 @@ var departures = []departure{
 	{
 		name: "proposing during a slow sync",
 		disable: planted.Edit{
-			File: "raftnode/stall.go",
-			Old:  "func (w *walWatchdog) slow() bool {\n",
-			New:  "func (w *walWatchdog) slow() bool {\n\treturn false\n",
+			File: "raftnode/work.go",
+			Old:  "func (w *workMonitor) proposesDuringWrite() bool {\n",
+			New:  "func (w *workMonitor) proposesDuringWrite() bool {\n\treturn false\n",
 		},
 		conditions: []condition{
 			{name: "leader sync 50 ms", leaderSync: 50 * time.Millisecond},

@@ -36,6 +36,7 @@ const (
 	Obstacle_NOT_REPLICATING Obstacle = 5 // it does not store committed entries
 	Obstacle_NOT_APPLYING    Obstacle = 6 // it does not apply committed entries
 	Obstacle_FORKED          Obstacle = 7 // it has committed entries that the leader lacks
+	Obstacle_NOT_FORWARDING  Obstacle = 8 // the leader does not receive its writes
 )
 
 // Enum value maps for Obstacle.
@@ -49,6 +50,7 @@ var (
 		5: "NOT_REPLICATING",
 		6: "NOT_APPLYING",
 		7: "FORKED",
+		8: "NOT_FORWARDING",
 	}
 	Obstacle_value = map[string]int32{
 		"NONE":            0,
@@ -59,6 +61,7 @@ var (
 		"NOT_REPLICATING": 5,
 		"NOT_APPLYING":    6,
 		"FORKED":          7,
+		"NOT_FORWARDING":  8,
 	}
 )
 
@@ -282,7 +285,7 @@ func (x ForwardRefused_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ForwardRefused_Reason.Descriptor instead.
 func (ForwardRefused_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{29, 0}
+	return file_peer_proto_rawDescGZIP(), []int{30, 0}
 }
 
 type LogPiece_Source int32
@@ -334,7 +337,7 @@ func (x LogPiece_Source) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LogPiece_Source.Descriptor instead.
 func (LogPiece_Source) EnumDescriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{34, 0}
+	return file_peer_proto_rawDescGZIP(), []int{35, 0}
 }
 
 type TakeoverRequest struct {
@@ -555,7 +558,7 @@ type Report struct {
 	ManualTerm        uint64 `protobuf:"varint,7,opt,name=manual_term,json=manualTerm,proto3" json:"manual_term,omitempty"`
 	ResignedTerm      uint64 `protobuf:"varint,8,opt,name=resigned_term,json=resignedTerm,proto3" json:"resigned_term,omitempty"` // as in Message
 	Priority          uint32 `protobuf:"varint,9,opt,name=priority,proto3" json:"priority,omitempty"`
-	YieldedTerm       uint64 `protobuf:"varint,10,opt,name=yielded_term,json=yieldedTerm,proto3" json:"yielded_term,omitempty"`                     // the last term that the sender has ended in favor of a voter with a higher priority
+	YieldedTerm       uint64 `protobuf:"varint,10,opt,name=yielded_term,json=yieldedTerm,proto3" json:"yielded_term,omitempty"`                     // the last term that ended for a voter with a higher priority, or during a drill
 	MeasuredLatencyNs int64  `protobuf:"varint,11,opt,name=measured_latency_ns,json=measuredLatencyNs,proto3" json:"measured_latency_ns,omitempty"` // like latency_ns, which may instead be the latency that the sender had as the leader
 	Zone              string `protobuf:"bytes,12,opt,name=zone,proto3" json:"zone,omitempty"`
 	unknownFields     protoimpl.UnknownFields
@@ -2322,6 +2325,8 @@ type Message struct {
 	LeftBehind    bool           `protobuf:"varint,22,opt,name=left_behind,json=leftBehind,proto3" json:"left_behind,omitempty"`          // with a heartbeat: the cluster makes progress without the receiver
 	ResignedTerm  uint64         `protobuf:"varint,23,opt,name=resigned_term,json=resignedTerm,proto3" json:"resigned_term,omitempty"`    // with a Raft message: the last term whose leader has resigned, as far as the sender knows
 	Manual        bool           `protobuf:"varint,24,opt,name=manual,proto3" json:"manual,omitempty"`                                    // with MsgTimeoutNow: an operator has requested the transfer
+	Condition     *Condition     `protobuf:"bytes,25,opt,name=condition,proto3" json:"condition,omitempty"`                               // with a heartbeat or its response; absent in older builds
+	Forwarded     uint64         `protobuf:"varint,26,opt,name=forwarded,proto3" json:"forwarded,omitempty"`                              // with a heartbeat: the highest Forward.sequence that has arrived from the receiver
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2561,6 +2566,20 @@ func (x *Message) GetManual() bool {
 	return false
 }
 
+func (x *Message) GetCondition() *Condition {
+	if x != nil {
+		return x.Condition
+	}
+	return nil
+}
+
+func (x *Message) GetForwarded() uint64 {
+	if x != nil {
+		return x.Forwarded
+	}
+	return 0
+}
+
 type isMessage_Body interface {
 	isMessage_Body()
 }
@@ -2655,6 +2674,99 @@ func (*Message_LogPiece) isMessage_Body() {}
 
 func (*Message_Committed) isMessage_Body() {}
 
+// Condition has the ages of the sender's oldest unfinished work. Each also includes the work that has just finished.
+type Condition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	WalMs         int64                  `protobuf:"varint,1,opt,name=wal_ms,json=walMs,proto3" json:"wal_ms,omitempty"`
+	FlushMs       int64                  `protobuf:"varint,2,opt,name=flush_ms,json=flushMs,proto3" json:"flush_ms,omitempty"`
+	ApplyMs       int64                  `protobuf:"varint,3,opt,name=apply_ms,json=applyMs,proto3" json:"apply_ms,omitempty"`
+	SinceFlushMs  int64                  `protobuf:"varint,4,opt,name=since_flush_ms,json=sinceFlushMs,proto3" json:"since_flush_ms,omitempty"` // the time since a flush last wrote something
+	Applied       uint64                 `protobuf:"varint,5,opt,name=applied,proto3" json:"applied,omitempty"`
+	CanLead       bool                   `protobuf:"varint,6,opt,name=can_lead,json=canLead,proto3" json:"can_lead,omitempty"`
+	CommitsLate   bool                   `protobuf:"varint,7,opt,name=commits_late,json=commitsLate,proto3" json:"commits_late,omitempty"` // from a leader: its entries wait for a quorum
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Condition) Reset() {
+	*x = Condition{}
+	mi := &file_peer_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Condition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Condition) ProtoMessage() {}
+
+func (x *Condition) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Condition.ProtoReflect.Descriptor instead.
+func (*Condition) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *Condition) GetWalMs() int64 {
+	if x != nil {
+		return x.WalMs
+	}
+	return 0
+}
+
+func (x *Condition) GetFlushMs() int64 {
+	if x != nil {
+		return x.FlushMs
+	}
+	return 0
+}
+
+func (x *Condition) GetApplyMs() int64 {
+	if x != nil {
+		return x.ApplyMs
+	}
+	return 0
+}
+
+func (x *Condition) GetSinceFlushMs() int64 {
+	if x != nil {
+		return x.SinceFlushMs
+	}
+	return 0
+}
+
+func (x *Condition) GetApplied() uint64 {
+	if x != nil {
+		return x.Applied
+	}
+	return 0
+}
+
+func (x *Condition) GetCanLead() bool {
+	if x != nil {
+		return x.CanLead
+	}
+	return false
+}
+
+func (x *Condition) GetCommitsLate() bool {
+	if x != nil {
+		return x.CommitsLate
+	}
+	return false
+}
+
 // RequestID names one client command for ever: the epoch grows at each boot of the member, the counter within it.
 type RequestID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2667,7 +2779,7 @@ type RequestID struct {
 
 func (x *RequestID) Reset() {
 	*x = RequestID{}
-	mi := &file_peer_proto_msgTypes[27]
+	mi := &file_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2679,7 +2791,7 @@ func (x *RequestID) String() string {
 func (*RequestID) ProtoMessage() {}
 
 func (x *RequestID) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[27]
+	mi := &file_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2692,7 +2804,7 @@ func (x *RequestID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestID.ProtoReflect.Descriptor instead.
 func (*RequestID) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{27}
+	return file_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RequestID) GetMember() uint64 {
@@ -2721,15 +2833,17 @@ type Forward struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // of the sender's boot: with the sender and a counter it is the id of a command
 	Counters      []uint64               `protobuf:"varint,3,rep,packed,name=counters,proto3" json:"counters,omitempty"`
-	Requests      [][]byte               `protobuf:"bytes,4,rep,name=requests,proto3" json:"requests,omitempty"` // one for each counter: an etcdserverpb.InternalRaftRequest, encoded
-	Term          uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`        // the only term in which the receiver may accept the commands; 0 from builds before 0.2.1
+	Requests      [][]byte               `protobuf:"bytes,4,rep,name=requests,proto3" json:"requests,omitempty"`  // one for each counter: an etcdserverpb.InternalRaftRequest, encoded
+	Term          uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`         // the only term in which the receiver may accept the commands; 0 from builds before 0.2.1
+	Sequence      uint64                 `protobuf:"varint,6,opt,name=sequence,proto3" json:"sequence,omitempty"` // counts the messages of this boot; 0 from older builds
+	Padding       []byte                 `protobuf:"bytes,7,opt,name=padding,proto3" json:"padding,omitempty"`    // of a message without commands, which tests the link
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Forward) Reset() {
 	*x = Forward{}
-	mi := &file_peer_proto_msgTypes[28]
+	mi := &file_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2741,7 +2855,7 @@ func (x *Forward) String() string {
 func (*Forward) ProtoMessage() {}
 
 func (x *Forward) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[28]
+	mi := &file_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2754,7 +2868,7 @@ func (x *Forward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forward.ProtoReflect.Descriptor instead.
 func (*Forward) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{28}
+	return file_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Forward) GetEpoch() uint64 {
@@ -2785,6 +2899,20 @@ func (x *Forward) GetTerm() uint64 {
 	return 0
 }
 
+func (x *Forward) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *Forward) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
+	}
+	return nil
+}
+
 // ForwardRefused says that the commands were not, and will not be, proposed by the sender of this message.
 type ForwardRefused struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2796,7 +2924,7 @@ type ForwardRefused struct {
 
 func (x *ForwardRefused) Reset() {
 	*x = ForwardRefused{}
-	mi := &file_peer_proto_msgTypes[29]
+	mi := &file_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2808,7 +2936,7 @@ func (x *ForwardRefused) String() string {
 func (*ForwardRefused) ProtoMessage() {}
 
 func (x *ForwardRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[29]
+	mi := &file_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2821,7 +2949,7 @@ func (x *ForwardRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRefused.ProtoReflect.Descriptor instead.
 func (*ForwardRefused) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{29}
+	return file_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ForwardRefused) GetIds() []*RequestID {
@@ -2852,7 +2980,7 @@ type SnapshotFetch struct {
 
 func (x *SnapshotFetch) Reset() {
 	*x = SnapshotFetch{}
-	mi := &file_peer_proto_msgTypes[30]
+	mi := &file_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2864,7 +2992,7 @@ func (x *SnapshotFetch) String() string {
 func (*SnapshotFetch) ProtoMessage() {}
 
 func (x *SnapshotFetch) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[30]
+	mi := &file_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2877,7 +3005,7 @@ func (x *SnapshotFetch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFetch.ProtoReflect.Descriptor instead.
 func (*SnapshotFetch) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{30}
+	return file_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SnapshotFetch) GetIndex() uint64 {
@@ -2925,7 +3053,7 @@ type SnapshotChunk struct {
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_peer_proto_msgTypes[31]
+	mi := &file_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2937,7 +3065,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[31]
+	mi := &file_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2950,7 +3078,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{31}
+	return file_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SnapshotChunk) GetIndex() uint64 {
@@ -3023,7 +3151,7 @@ type SnapshotFailed struct {
 
 func (x *SnapshotFailed) Reset() {
 	*x = SnapshotFailed{}
-	mi := &file_peer_proto_msgTypes[32]
+	mi := &file_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3035,7 +3163,7 @@ func (x *SnapshotFailed) String() string {
 func (*SnapshotFailed) ProtoMessage() {}
 
 func (x *SnapshotFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[32]
+	mi := &file_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3048,7 +3176,7 @@ func (x *SnapshotFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFailed.ProtoReflect.Descriptor instead.
 func (*SnapshotFailed) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{32}
+	return file_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SnapshotFailed) GetIndex() uint64 {
@@ -3093,7 +3221,7 @@ type LogFetch struct {
 
 func (x *LogFetch) Reset() {
 	*x = LogFetch{}
-	mi := &file_peer_proto_msgTypes[33]
+	mi := &file_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3105,7 +3233,7 @@ func (x *LogFetch) String() string {
 func (*LogFetch) ProtoMessage() {}
 
 func (x *LogFetch) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[33]
+	mi := &file_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3118,7 +3246,7 @@ func (x *LogFetch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFetch.ProtoReflect.Descriptor instead.
 func (*LogFetch) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{33}
+	return file_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LogFetch) GetId() *RequestID {
@@ -3166,7 +3294,7 @@ type LogPiece struct {
 
 func (x *LogPiece) Reset() {
 	*x = LogPiece{}
-	mi := &file_peer_proto_msgTypes[34]
+	mi := &file_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3178,7 +3306,7 @@ func (x *LogPiece) String() string {
 func (*LogPiece) ProtoMessage() {}
 
 func (x *LogPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[34]
+	mi := &file_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3191,7 +3319,7 @@ func (x *LogPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPiece.ProtoReflect.Descriptor instead.
 func (*LogPiece) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{34}
+	return file_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LogPiece) GetId() *RequestID {
@@ -3264,7 +3392,7 @@ type LeaseRenew struct {
 
 func (x *LeaseRenew) Reset() {
 	*x = LeaseRenew{}
-	mi := &file_peer_proto_msgTypes[35]
+	mi := &file_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3276,7 +3404,7 @@ func (x *LeaseRenew) String() string {
 func (*LeaseRenew) ProtoMessage() {}
 
 func (x *LeaseRenew) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[35]
+	mi := &file_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3289,7 +3417,7 @@ func (x *LeaseRenew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenew.ProtoReflect.Descriptor instead.
 func (*LeaseRenew) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{35}
+	return file_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LeaseRenew) GetId() *RequestID {
@@ -3335,7 +3463,7 @@ type LeaseRenewed struct {
 
 func (x *LeaseRenewed) Reset() {
 	*x = LeaseRenewed{}
-	mi := &file_peer_proto_msgTypes[36]
+	mi := &file_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3347,7 +3475,7 @@ func (x *LeaseRenewed) String() string {
 func (*LeaseRenewed) ProtoMessage() {}
 
 func (x *LeaseRenewed) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[36]
+	mi := &file_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3360,7 +3488,7 @@ func (x *LeaseRenewed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenewed.ProtoReflect.Descriptor instead.
 func (*LeaseRenewed) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{36}
+	return file_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *LeaseRenewed) GetId() *RequestID {
@@ -3404,7 +3532,7 @@ type LeaseRound struct {
 
 func (x *LeaseRound) Reset() {
 	*x = LeaseRound{}
-	mi := &file_peer_proto_msgTypes[37]
+	mi := &file_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3416,7 +3544,7 @@ func (x *LeaseRound) String() string {
 func (*LeaseRound) ProtoMessage() {}
 
 func (x *LeaseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[37]
+	mi := &file_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3429,7 +3557,7 @@ func (x *LeaseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRound.ProtoReflect.Descriptor instead.
 func (*LeaseRound) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{37}
+	return file_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LeaseRound) GetTerm() uint64 {
@@ -3464,7 +3592,7 @@ type LeaseRoundAck struct {
 
 func (x *LeaseRoundAck) Reset() {
 	*x = LeaseRoundAck{}
-	mi := &file_peer_proto_msgTypes[38]
+	mi := &file_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3476,7 +3604,7 @@ func (x *LeaseRoundAck) String() string {
 func (*LeaseRoundAck) ProtoMessage() {}
 
 func (x *LeaseRoundAck) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[38]
+	mi := &file_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3489,7 +3617,7 @@ func (x *LeaseRoundAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRoundAck.ProtoReflect.Descriptor instead.
 func (*LeaseRoundAck) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{38}
+	return file_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *LeaseRoundAck) GetTerm() uint64 {
@@ -3520,7 +3648,7 @@ type LeaseSurvey struct {
 
 func (x *LeaseSurvey) Reset() {
 	*x = LeaseSurvey{}
-	mi := &file_peer_proto_msgTypes[39]
+	mi := &file_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3532,7 +3660,7 @@ func (x *LeaseSurvey) String() string {
 func (*LeaseSurvey) ProtoMessage() {}
 
 func (x *LeaseSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[39]
+	mi := &file_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3545,7 +3673,7 @@ func (x *LeaseSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseSurvey.ProtoReflect.Descriptor instead.
 func (*LeaseSurvey) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{39}
+	return file_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *LeaseSurvey) GetId() *RequestID {
@@ -3590,7 +3718,7 @@ type LeaseTable struct {
 
 func (x *LeaseTable) Reset() {
 	*x = LeaseTable{}
-	mi := &file_peer_proto_msgTypes[40]
+	mi := &file_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3602,7 +3730,7 @@ func (x *LeaseTable) String() string {
 func (*LeaseTable) ProtoMessage() {}
 
 func (x *LeaseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[40]
+	mi := &file_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3615,7 +3743,7 @@ func (x *LeaseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTable.ProtoReflect.Descriptor instead.
 func (*LeaseTable) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{40}
+	return file_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *LeaseTable) GetId() *RequestID {
@@ -3658,7 +3786,7 @@ type Committed struct {
 
 func (x *Committed) Reset() {
 	*x = Committed{}
-	mi := &file_peer_proto_msgTypes[41]
+	mi := &file_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3670,7 +3798,7 @@ func (x *Committed) String() string {
 func (*Committed) ProtoMessage() {}
 
 func (x *Committed) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[41]
+	mi := &file_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3683,7 +3811,7 @@ func (x *Committed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Committed.ProtoReflect.Descriptor instead.
 func (*Committed) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{41}
+	return file_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Committed) GetIndex() uint64 {
@@ -3917,7 +4045,8 @@ const file_peer_proto_rawDesc = "" +
 	"\x05Event\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
-	"\amembers\x18\x03 \x03(\x06R\amembers\"\xfb\t\n" +
+	"\amembers\x18\x03 \x03(\x06R\amembers\"\xd4\n" +
+	"\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x06R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x06R\x02to\x12%\n" +
@@ -3948,17 +4077,29 @@ const file_peer_proto_rawDesc = "" +
 	"\vleft_behind\x18\x16 \x01(\bR\n" +
 	"leftBehind\x12#\n" +
 	"\rresigned_term\x18\x17 \x01(\x04R\fresignedTerm\x12\x16\n" +
-	"\x06manual\x18\x18 \x01(\bR\x06manualB\x06\n" +
-	"\x04body\"S\n" +
+	"\x06manual\x18\x18 \x01(\bR\x06manual\x129\n" +
+	"\tcondition\x18\x19 \x01(\v2\x1b.quorumkv.peer.v1.ConditionR\tcondition\x12\x1c\n" +
+	"\tforwarded\x18\x1a \x01(\x04R\tforwardedB\x06\n" +
+	"\x04body\"\xd6\x01\n" +
+	"\tCondition\x12\x15\n" +
+	"\x06wal_ms\x18\x01 \x01(\x03R\x05walMs\x12\x19\n" +
+	"\bflush_ms\x18\x02 \x01(\x03R\aflushMs\x12\x19\n" +
+	"\bapply_ms\x18\x03 \x01(\x03R\aapplyMs\x12$\n" +
+	"\x0esince_flush_ms\x18\x04 \x01(\x03R\fsinceFlushMs\x12\x18\n" +
+	"\aapplied\x18\x05 \x01(\x04R\aapplied\x12\x19\n" +
+	"\bcan_lead\x18\x06 \x01(\bR\acanLead\x12!\n" +
+	"\fcommits_late\x18\a \x01(\bR\vcommitsLate\"S\n" +
 	"\tRequestID\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
-	"\acounter\x18\x03 \x01(\x04R\acounter\"q\n" +
+	"\acounter\x18\x03 \x01(\x04R\acounter\"\xa7\x01\n" +
 	"\aForward\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1a\n" +
 	"\bcounters\x18\x03 \x03(\x04R\bcounters\x12\x1a\n" +
 	"\brequests\x18\x04 \x03(\fR\brequests\x12\x12\n" +
-	"\x04term\x18\x05 \x01(\x04R\x04termJ\x04\b\x01\x10\x02\"\xe7\x02\n" +
+	"\x04term\x18\x05 \x01(\x04R\x04term\x12\x1a\n" +
+	"\bsequence\x18\x06 \x01(\x04R\bsequence\x12\x18\n" +
+	"\apadding\x18\a \x01(\fR\apaddingJ\x04\b\x01\x10\x02\"\xe7\x02\n" +
 	"\x0eForwardRefused\x12-\n" +
 	"\x03ids\x18\x01 \x03(\v2\x1b.quorumkv.peer.v1.RequestIDR\x03ids\x12?\n" +
 	"\x06reason\x18\x02 \x01(\x0e2'.quorumkv.peer.v1.ForwardRefused.ReasonR\x06reason\"\xe4\x01\n" +
@@ -4053,7 +4194,7 @@ const file_peer_proto_rawDesc = "" +
 	"\aassumed\x18\x04 \x03(\rR\aassumed\"5\n" +
 	"\tCommitted\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term*\x8b\x01\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term*\x9f\x01\n" +
 	"\bObstacle\x12\b\n" +
 	"\x04NONE\x10\x00\x12\r\n" +
 	"\tNOT_READY\x10\x01\x12\r\n" +
@@ -4063,7 +4204,8 @@ const file_peer_proto_rawDesc = "" +
 	"\x0fNOT_REPLICATING\x10\x05\x12\x10\n" +
 	"\fNOT_APPLYING\x10\x06\x12\n" +
 	"\n" +
-	"\x06FORKED\x10\a2\x94\x04\n" +
+	"\x06FORKED\x10\a\x12\x12\n" +
+	"\x0eNOT_FORWARDING\x10\b2\x94\x04\n" +
 	"\x04Peer\x12I\n" +
 	"\bMessages\x12\x19.quorumkv.peer.v1.Message\x1a .quorumkv.peer.v1.MessagesClosed(\x01\x12E\n" +
 	"\x04Ping\x12\x1d.quorumkv.peer.v1.PingRequest\x1a\x1e.quorumkv.peer.v1.PingResponse\x12T\n" +
@@ -4086,7 +4228,7 @@ func file_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_peer_proto_goTypes = []any{
 	(Obstacle)(0),              // 0: quorumkv.peer.v1.Obstacle
 	(JoinRequest_Aim)(0),       // 1: quorumkv.peer.v1.JoinRequest.Aim
@@ -4120,35 +4262,36 @@ var file_peer_proto_goTypes = []any{
 	(*Load)(nil),               // 29: quorumkv.peer.v1.Load
 	(*Event)(nil),              // 30: quorumkv.peer.v1.Event
 	(*Message)(nil),            // 31: quorumkv.peer.v1.Message
-	(*RequestID)(nil),          // 32: quorumkv.peer.v1.RequestID
-	(*Forward)(nil),            // 33: quorumkv.peer.v1.Forward
-	(*ForwardRefused)(nil),     // 34: quorumkv.peer.v1.ForwardRefused
-	(*SnapshotFetch)(nil),      // 35: quorumkv.peer.v1.SnapshotFetch
-	(*SnapshotChunk)(nil),      // 36: quorumkv.peer.v1.SnapshotChunk
-	(*SnapshotFailed)(nil),     // 37: quorumkv.peer.v1.SnapshotFailed
-	(*LogFetch)(nil),           // 38: quorumkv.peer.v1.LogFetch
-	(*LogPiece)(nil),           // 39: quorumkv.peer.v1.LogPiece
-	(*LeaseRenew)(nil),         // 40: quorumkv.peer.v1.LeaseRenew
-	(*LeaseRenewed)(nil),       // 41: quorumkv.peer.v1.LeaseRenewed
-	(*LeaseRound)(nil),         // 42: quorumkv.peer.v1.LeaseRound
-	(*LeaseRoundAck)(nil),      // 43: quorumkv.peer.v1.LeaseRoundAck
-	(*LeaseSurvey)(nil),        // 44: quorumkv.peer.v1.LeaseSurvey
-	(*LeaseTable)(nil),         // 45: quorumkv.peer.v1.LeaseTable
-	(*Committed)(nil),          // 46: quorumkv.peer.v1.Committed
-	nil,                        // 47: quorumkv.peer.v1.Report.RoundTripsNsEntry
-	nil,                        // 48: quorumkv.peer.v1.Account.LaggingEntry
-	nil,                        // 49: quorumkv.peer.v1.Vitals.RoundTripsEntry
-	nil,                        // 50: quorumkv.peer.v1.Vitals.SettingsEntry
-	nil,                        // 51: quorumkv.peer.v1.Vitals.LastPingsEntry
-	nil,                        // 52: quorumkv.peer.v1.Vitals.RestartsEntry
-	nil,                        // 53: quorumkv.peer.v1.Vitals.InterruptionsEntry
-	(*raftpb.Message)(nil),     // 54: raftpb.Message
-	(*raftpb.ConfState)(nil),   // 55: raftpb.ConfState
-	(*raftpb.Entry)(nil),       // 56: raftpb.Entry
+	(*Condition)(nil),          // 32: quorumkv.peer.v1.Condition
+	(*RequestID)(nil),          // 33: quorumkv.peer.v1.RequestID
+	(*Forward)(nil),            // 34: quorumkv.peer.v1.Forward
+	(*ForwardRefused)(nil),     // 35: quorumkv.peer.v1.ForwardRefused
+	(*SnapshotFetch)(nil),      // 36: quorumkv.peer.v1.SnapshotFetch
+	(*SnapshotChunk)(nil),      // 37: quorumkv.peer.v1.SnapshotChunk
+	(*SnapshotFailed)(nil),     // 38: quorumkv.peer.v1.SnapshotFailed
+	(*LogFetch)(nil),           // 39: quorumkv.peer.v1.LogFetch
+	(*LogPiece)(nil),           // 40: quorumkv.peer.v1.LogPiece
+	(*LeaseRenew)(nil),         // 41: quorumkv.peer.v1.LeaseRenew
+	(*LeaseRenewed)(nil),       // 42: quorumkv.peer.v1.LeaseRenewed
+	(*LeaseRound)(nil),         // 43: quorumkv.peer.v1.LeaseRound
+	(*LeaseRoundAck)(nil),      // 44: quorumkv.peer.v1.LeaseRoundAck
+	(*LeaseSurvey)(nil),        // 45: quorumkv.peer.v1.LeaseSurvey
+	(*LeaseTable)(nil),         // 46: quorumkv.peer.v1.LeaseTable
+	(*Committed)(nil),          // 47: quorumkv.peer.v1.Committed
+	nil,                        // 48: quorumkv.peer.v1.Report.RoundTripsNsEntry
+	nil,                        // 49: quorumkv.peer.v1.Account.LaggingEntry
+	nil,                        // 50: quorumkv.peer.v1.Vitals.RoundTripsEntry
+	nil,                        // 51: quorumkv.peer.v1.Vitals.SettingsEntry
+	nil,                        // 52: quorumkv.peer.v1.Vitals.LastPingsEntry
+	nil,                        // 53: quorumkv.peer.v1.Vitals.RestartsEntry
+	nil,                        // 54: quorumkv.peer.v1.Vitals.InterruptionsEntry
+	(*raftpb.Message)(nil),     // 55: raftpb.Message
+	(*raftpb.ConfState)(nil),   // 56: raftpb.ConfState
+	(*raftpb.Entry)(nil),       // 57: raftpb.Entry
 }
 var file_peer_proto_depIdxs = []int32{
 	10, // 0: quorumkv.peer.v1.PingResponse.report:type_name -> quorumkv.peer.v1.Report
-	47, // 1: quorumkv.peer.v1.Report.round_trips_ns:type_name -> quorumkv.peer.v1.Report.RoundTripsNsEntry
+	48, // 1: quorumkv.peer.v1.Report.round_trips_ns:type_name -> quorumkv.peer.v1.Report.RoundTripsNsEntry
 	13, // 2: quorumkv.peer.v1.IntroduceResponse.members:type_name -> quorumkv.peer.v1.Listed
 	1,  // 3: quorumkv.peer.v1.JoinRequest.aim:type_name -> quorumkv.peer.v1.JoinRequest.Aim
 	28, // 4: quorumkv.peer.v1.Account.certificates:type_name -> quorumkv.peer.v1.CertificateEnd
@@ -4161,63 +4304,64 @@ var file_peer_proto_depIdxs = []int32{
 	25, // 11: quorumkv.peer.v1.Account.renewals:type_name -> quorumkv.peer.v1.Renewal
 	20, // 12: quorumkv.peer.v1.Account.typed_problems:type_name -> quorumkv.peer.v1.Problem
 	0,  // 13: quorumkv.peer.v1.Account.obstacle:type_name -> quorumkv.peer.v1.Obstacle
-	48, // 14: quorumkv.peer.v1.Account.lagging:type_name -> quorumkv.peer.v1.Account.LaggingEntry
+	49, // 14: quorumkv.peer.v1.Account.lagging:type_name -> quorumkv.peer.v1.Account.LaggingEntry
 	2,  // 15: quorumkv.peer.v1.Problem.kind:type_name -> quorumkv.peer.v1.Problem.Kind
 	23, // 16: quorumkv.peer.v1.Vitals.wal_sync:type_name -> quorumkv.peer.v1.Latency
-	49, // 17: quorumkv.peer.v1.Vitals.round_trips:type_name -> quorumkv.peer.v1.Vitals.RoundTripsEntry
+	50, // 17: quorumkv.peer.v1.Vitals.round_trips:type_name -> quorumkv.peer.v1.Vitals.RoundTripsEntry
 	24, // 18: quorumkv.peer.v1.Vitals.readers:type_name -> quorumkv.peer.v1.Reader
-	50, // 19: quorumkv.peer.v1.Vitals.settings:type_name -> quorumkv.peer.v1.Vitals.SettingsEntry
-	51, // 20: quorumkv.peer.v1.Vitals.last_pings:type_name -> quorumkv.peer.v1.Vitals.LastPingsEntry
-	52, // 21: quorumkv.peer.v1.Vitals.restarts:type_name -> quorumkv.peer.v1.Vitals.RestartsEntry
-	53, // 22: quorumkv.peer.v1.Vitals.interruptions:type_name -> quorumkv.peer.v1.Vitals.InterruptionsEntry
+	51, // 19: quorumkv.peer.v1.Vitals.settings:type_name -> quorumkv.peer.v1.Vitals.SettingsEntry
+	52, // 20: quorumkv.peer.v1.Vitals.last_pings:type_name -> quorumkv.peer.v1.Vitals.LastPingsEntry
+	53, // 21: quorumkv.peer.v1.Vitals.restarts:type_name -> quorumkv.peer.v1.Vitals.RestartsEntry
+	54, // 22: quorumkv.peer.v1.Vitals.interruptions:type_name -> quorumkv.peer.v1.Vitals.InterruptionsEntry
 	22, // 23: quorumkv.peer.v1.Vitals.preferred_voter:type_name -> quorumkv.peer.v1.PreferredVoter
-	54, // 24: quorumkv.peer.v1.Message.raft:type_name -> raftpb.Message
-	33, // 25: quorumkv.peer.v1.Message.forward:type_name -> quorumkv.peer.v1.Forward
-	34, // 26: quorumkv.peer.v1.Message.forward_refused:type_name -> quorumkv.peer.v1.ForwardRefused
-	35, // 27: quorumkv.peer.v1.Message.snapshot_fetch:type_name -> quorumkv.peer.v1.SnapshotFetch
-	36, // 28: quorumkv.peer.v1.Message.snapshot_chunk:type_name -> quorumkv.peer.v1.SnapshotChunk
-	37, // 29: quorumkv.peer.v1.Message.snapshot_failed:type_name -> quorumkv.peer.v1.SnapshotFailed
-	40, // 30: quorumkv.peer.v1.Message.lease_renew:type_name -> quorumkv.peer.v1.LeaseRenew
-	41, // 31: quorumkv.peer.v1.Message.lease_renewed:type_name -> quorumkv.peer.v1.LeaseRenewed
-	42, // 32: quorumkv.peer.v1.Message.lease_round:type_name -> quorumkv.peer.v1.LeaseRound
-	43, // 33: quorumkv.peer.v1.Message.lease_round_ack:type_name -> quorumkv.peer.v1.LeaseRoundAck
-	44, // 34: quorumkv.peer.v1.Message.lease_survey:type_name -> quorumkv.peer.v1.LeaseSurvey
-	45, // 35: quorumkv.peer.v1.Message.lease_table:type_name -> quorumkv.peer.v1.LeaseTable
-	38, // 36: quorumkv.peer.v1.Message.log_fetch:type_name -> quorumkv.peer.v1.LogFetch
-	39, // 37: quorumkv.peer.v1.Message.log_piece:type_name -> quorumkv.peer.v1.LogPiece
-	46, // 38: quorumkv.peer.v1.Message.committed:type_name -> quorumkv.peer.v1.Committed
+	55, // 24: quorumkv.peer.v1.Message.raft:type_name -> raftpb.Message
+	34, // 25: quorumkv.peer.v1.Message.forward:type_name -> quorumkv.peer.v1.Forward
+	35, // 26: quorumkv.peer.v1.Message.forward_refused:type_name -> quorumkv.peer.v1.ForwardRefused
+	36, // 27: quorumkv.peer.v1.Message.snapshot_fetch:type_name -> quorumkv.peer.v1.SnapshotFetch
+	37, // 28: quorumkv.peer.v1.Message.snapshot_chunk:type_name -> quorumkv.peer.v1.SnapshotChunk
+	38, // 29: quorumkv.peer.v1.Message.snapshot_failed:type_name -> quorumkv.peer.v1.SnapshotFailed
+	41, // 30: quorumkv.peer.v1.Message.lease_renew:type_name -> quorumkv.peer.v1.LeaseRenew
+	42, // 31: quorumkv.peer.v1.Message.lease_renewed:type_name -> quorumkv.peer.v1.LeaseRenewed
+	43, // 32: quorumkv.peer.v1.Message.lease_round:type_name -> quorumkv.peer.v1.LeaseRound
+	44, // 33: quorumkv.peer.v1.Message.lease_round_ack:type_name -> quorumkv.peer.v1.LeaseRoundAck
+	45, // 34: quorumkv.peer.v1.Message.lease_survey:type_name -> quorumkv.peer.v1.LeaseSurvey
+	46, // 35: quorumkv.peer.v1.Message.lease_table:type_name -> quorumkv.peer.v1.LeaseTable
+	39, // 36: quorumkv.peer.v1.Message.log_fetch:type_name -> quorumkv.peer.v1.LogFetch
+	40, // 37: quorumkv.peer.v1.Message.log_piece:type_name -> quorumkv.peer.v1.LogPiece
+	47, // 38: quorumkv.peer.v1.Message.committed:type_name -> quorumkv.peer.v1.Committed
 	0,  // 39: quorumkv.peer.v1.Message.obstacle:type_name -> quorumkv.peer.v1.Obstacle
-	32, // 40: quorumkv.peer.v1.ForwardRefused.ids:type_name -> quorumkv.peer.v1.RequestID
-	3,  // 41: quorumkv.peer.v1.ForwardRefused.reason:type_name -> quorumkv.peer.v1.ForwardRefused.Reason
-	55, // 42: quorumkv.peer.v1.SnapshotChunk.conf_state:type_name -> raftpb.ConfState
-	32, // 43: quorumkv.peer.v1.LogFetch.id:type_name -> quorumkv.peer.v1.RequestID
-	32, // 44: quorumkv.peer.v1.LogPiece.id:type_name -> quorumkv.peer.v1.RequestID
-	4,  // 45: quorumkv.peer.v1.LogPiece.source:type_name -> quorumkv.peer.v1.LogPiece.Source
-	56, // 46: quorumkv.peer.v1.LogPiece.entries:type_name -> raftpb.Entry
-	32, // 47: quorumkv.peer.v1.LeaseRenew.id:type_name -> quorumkv.peer.v1.RequestID
-	32, // 48: quorumkv.peer.v1.LeaseRenewed.id:type_name -> quorumkv.peer.v1.RequestID
-	32, // 49: quorumkv.peer.v1.LeaseSurvey.id:type_name -> quorumkv.peer.v1.RequestID
-	32, // 50: quorumkv.peer.v1.LeaseTable.id:type_name -> quorumkv.peer.v1.RequestID
-	23, // 51: quorumkv.peer.v1.Vitals.RoundTripsEntry.value:type_name -> quorumkv.peer.v1.Latency
-	31, // 52: quorumkv.peer.v1.Peer.Messages:input_type -> quorumkv.peer.v1.Message
-	8,  // 53: quorumkv.peer.v1.Peer.Ping:input_type -> quorumkv.peer.v1.PingRequest
-	11, // 54: quorumkv.peer.v1.Peer.Introduce:input_type -> quorumkv.peer.v1.IntroduceRequest
-	14, // 55: quorumkv.peer.v1.Peer.Join:input_type -> quorumkv.peer.v1.JoinRequest
-	16, // 56: quorumkv.peer.v1.Peer.Found:input_type -> quorumkv.peer.v1.FoundRequest
-	18, // 57: quorumkv.peer.v1.Peer.Tell:input_type -> quorumkv.peer.v1.TellRequest
-	5,  // 58: quorumkv.peer.v1.Peer.Takeover:input_type -> quorumkv.peer.v1.TakeoverRequest
-	7,  // 59: quorumkv.peer.v1.Peer.Messages:output_type -> quorumkv.peer.v1.MessagesClosed
-	9,  // 60: quorumkv.peer.v1.Peer.Ping:output_type -> quorumkv.peer.v1.PingResponse
-	12, // 61: quorumkv.peer.v1.Peer.Introduce:output_type -> quorumkv.peer.v1.IntroduceResponse
-	15, // 62: quorumkv.peer.v1.Peer.Join:output_type -> quorumkv.peer.v1.JoinResponse
-	17, // 63: quorumkv.peer.v1.Peer.Found:output_type -> quorumkv.peer.v1.FoundResponse
-	19, // 64: quorumkv.peer.v1.Peer.Tell:output_type -> quorumkv.peer.v1.Account
-	6,  // 65: quorumkv.peer.v1.Peer.Takeover:output_type -> quorumkv.peer.v1.TakeoverResponse
-	59, // [59:66] is the sub-list for method output_type
-	52, // [52:59] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	32, // 40: quorumkv.peer.v1.Message.condition:type_name -> quorumkv.peer.v1.Condition
+	33, // 41: quorumkv.peer.v1.ForwardRefused.ids:type_name -> quorumkv.peer.v1.RequestID
+	3,  // 42: quorumkv.peer.v1.ForwardRefused.reason:type_name -> quorumkv.peer.v1.ForwardRefused.Reason
+	56, // 43: quorumkv.peer.v1.SnapshotChunk.conf_state:type_name -> raftpb.ConfState
+	33, // 44: quorumkv.peer.v1.LogFetch.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 45: quorumkv.peer.v1.LogPiece.id:type_name -> quorumkv.peer.v1.RequestID
+	4,  // 46: quorumkv.peer.v1.LogPiece.source:type_name -> quorumkv.peer.v1.LogPiece.Source
+	57, // 47: quorumkv.peer.v1.LogPiece.entries:type_name -> raftpb.Entry
+	33, // 48: quorumkv.peer.v1.LeaseRenew.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 49: quorumkv.peer.v1.LeaseRenewed.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 50: quorumkv.peer.v1.LeaseSurvey.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 51: quorumkv.peer.v1.LeaseTable.id:type_name -> quorumkv.peer.v1.RequestID
+	23, // 52: quorumkv.peer.v1.Vitals.RoundTripsEntry.value:type_name -> quorumkv.peer.v1.Latency
+	31, // 53: quorumkv.peer.v1.Peer.Messages:input_type -> quorumkv.peer.v1.Message
+	8,  // 54: quorumkv.peer.v1.Peer.Ping:input_type -> quorumkv.peer.v1.PingRequest
+	11, // 55: quorumkv.peer.v1.Peer.Introduce:input_type -> quorumkv.peer.v1.IntroduceRequest
+	14, // 56: quorumkv.peer.v1.Peer.Join:input_type -> quorumkv.peer.v1.JoinRequest
+	16, // 57: quorumkv.peer.v1.Peer.Found:input_type -> quorumkv.peer.v1.FoundRequest
+	18, // 58: quorumkv.peer.v1.Peer.Tell:input_type -> quorumkv.peer.v1.TellRequest
+	5,  // 59: quorumkv.peer.v1.Peer.Takeover:input_type -> quorumkv.peer.v1.TakeoverRequest
+	7,  // 60: quorumkv.peer.v1.Peer.Messages:output_type -> quorumkv.peer.v1.MessagesClosed
+	9,  // 61: quorumkv.peer.v1.Peer.Ping:output_type -> quorumkv.peer.v1.PingResponse
+	12, // 62: quorumkv.peer.v1.Peer.Introduce:output_type -> quorumkv.peer.v1.IntroduceResponse
+	15, // 63: quorumkv.peer.v1.Peer.Join:output_type -> quorumkv.peer.v1.JoinResponse
+	17, // 64: quorumkv.peer.v1.Peer.Found:output_type -> quorumkv.peer.v1.FoundResponse
+	19, // 65: quorumkv.peer.v1.Peer.Tell:output_type -> quorumkv.peer.v1.Account
+	6,  // 66: quorumkv.peer.v1.Peer.Takeover:output_type -> quorumkv.peer.v1.TakeoverResponse
+	60, // [60:67] is the sub-list for method output_type
+	53, // [53:60] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_peer_proto_init() }
@@ -4249,7 +4393,7 @@ func file_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_peer_proto_rawDesc), len(file_peer_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   49,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -98,6 +98,16 @@ func (c *Core) Tick() {
 	}
 }
 
+// Match returns, on a leader, the last index that a member is known to have stored.
+func (c *Core) Match(member uint64) (match uint64) {
+	c.raw.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if id == member {
+			match = pr.Match
+		}
+	})
+	return match
+}
+
 // Commit advances the commit index to an entry that the caller knows to be committed, and reports whether it has passed that to raft. raft
 // then takes from for the leader; see [raftmsg.Commit].
 func (c *Core) Commit(from uint64, id EntryID) bool {

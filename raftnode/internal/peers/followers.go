@@ -13,7 +13,14 @@ const BehindElections = 2
 // ledTerm is the last term that this member has led.
 type ledTerm struct {
 	term          uint64
-	since, ticked time.Duration // the first and the last call of Lead
+	since, ticked time.Duration               // the first and the last call of Lead
+	samples       [BehindElections + 1]sample // one per election timeout, the newest first
+}
+
+// sample is the state of the leader's log at one time.
+type sample struct {
+	at           time.Duration
+	last, commit uint64
 }
 
 // follower is what a leader learns about a member during one term.
@@ -23,18 +30,28 @@ type follower struct {
 	silentSince time.Duration // 0 while it sends messages
 }
 
-// Lead records that this member leads a term, and reports whether the term is new. The leader calls it on every tick.
-func (t *Table) Lead(term uint64) (first bool) {
+// Lead records that this member leads a term, and the state of its log. The leader calls it on every tick.
+func (t *Table) Lead(term, last, commit uint64) {
 	now := t.clock()
-	if first = t.led.term != term; first {
+	if t.led.term != term {
 		t.led = ledTerm{term: term, since: now}
+		t.led.samples[0], t.led.samples[1] = sample{now, last, commit}, sample{last: last}
 		for _, id := range t.ids() {
 			t.records[id].follower = follower{}
 		}
 	}
+	if s := t.led.samples[:]; now-s[0].at >= t.election {
+		copy(s[1:], s)
+		s[0] = sample{now, last, commit}
+	}
 	t.led.ticked = now
-	return first
 }
+
+// SteppedDown records the end of this member's term.
+func (t *Table) SteppedDown() { t.led = ledTerm{} }
+
+// Term returns the term of the last call of Lead, or 0 after SteppedDown.
+func (t *Table) Term() uint64 { return t.led.term }
 
 // Led returns for how long this member has led a term, or 0.
 func (t *Table) Led(term uint64) time.Duration {
@@ -44,19 +61,34 @@ func (t *Table) Led(term uint64) time.Duration {
 	return t.clock() - t.led.since
 }
 
-// Stored records how much of the leader's log a follower has. timeout is the threshold of Stuck.
-func (t *Table) Stored(id, match, commit uint64, timeout time.Duration) {
-	t.get(id).follower.stored.Update(t.clock(), match, commit, timeout)
+// Track records whether a follower stores the committed entries. timeout is the threshold of Stuck. The leader calls it on every tick.
+func (t *Table) Track(id, commit uint64, timeout time.Duration) {
+	t.get(id).follower.stored.Update(t.clock(), t.match(id), commit, timeout)
 }
 
 // Match returns the last index that a follower is known to have stored.
-func (t *Table) Match(id uint64) uint64 { return t.get(id).follower.stored.Index }
+func (t *Table) Match(id uint64) uint64 { return t.match(id) }
 
-// LeftBehind reports whether a follower has recently sent no response, or stores none of the committed entries.
+// Forwarded returns the highest sequence number of a peer's Forward messages.
+func (t *Table) Forwarded(id uint64) uint64 { return t.get(id).forwarded }
+
+// A follower falls behind in three steps. The more a reaction costs, the later it comes:
+//
+//	not KeepsUp  one election timeout   no membership change, failure tolerance or transfer counts on it
+//	LeftBehind   two election timeouts  it redirects its clients
+//	Stuck        the request timeout    it fails its health checks, and the cluster needs the disk space of the others
+
+// KeepsUp reports whether a member is alive, and has stored everything that the leader's log had an election timeout ago.
+func (t *Table) KeepsUp(id uint64) bool {
+	return id == t.self || t.Alive(id) && t.match(id) >= t.led.samples[1].last
+}
+
+// LeftBehind reports whether a follower is silent, or lacks entries that the others have committed long ago.
 func (t *Table) LeftBehind(id uint64) bool {
 	r := t.get(id)
-	moved := r.follower.stored.Moved
-	return moved != 0 && t.clock()-min(moved, max(r.raft.at, t.led.since)) >= BehindElections*t.election
+	s := r.follower.stored
+	return s.Moved != 0 && (t.clock()-min(s.Moved, max(r.raft.at, t.led.since)) >= BehindElections*t.election ||
+		!r.starting && s.Index < t.led.samples[BehindElections].commit)
 }
 
 // Stuck reports whether a follower has stored no committed entry for so long that its requests have failed.
@@ -69,9 +101,9 @@ func (t *Table) Idle(id uint64) bool { return id != t.self && t.Alive(id) && !t.
 func (t *Table) LowOnSpace(id uint64) bool { return t.get(id).lowOnSpace }
 
 // Lag returns for how long a member has not kept up. The leader calls it on every tick.
-func (t *Table) Lag(id uint64, keepsUp bool) time.Duration {
+func (t *Table) Lag(id uint64) time.Duration {
 	f, now := &t.get(id).follower, t.clock()
-	if keepsUp || f.keptUp == 0 {
+	if t.KeepsUp(id) || f.keptUp == 0 {
 		f.keptUp = now
 	}
 	return now - f.keptUp

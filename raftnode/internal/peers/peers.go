@@ -20,6 +20,7 @@ type Table struct {
 	self     uint64
 	election time.Duration
 	clock    func() time.Duration
+	match    func(id uint64) uint64
 	records  map[uint64]*record
 	led      ledTerm
 }
@@ -34,10 +35,14 @@ type record struct {
 
 	ping Ping
 
-	// From the latest heartbeat response.
+	// The latest heartbeat or heartbeat response.
+	heartbeat        moment
+	condition        *peerpb.Condition
 	busy, lowOnSpace bool
 
-	follower follower
+	forwarded uint64 // the highest sequence number of its Forward messages
+	sent      sentAppend
+	follower  follower
 }
 
 // moment is a time that may be unset.
@@ -55,9 +60,9 @@ type Ping struct {
 	Report     *peerpb.Report // nil from release 0.1.0
 }
 
-// New returns the Table of a member. clock is the pause-safe clock.
-func New(self uint64, electionTimeout time.Duration, clock func() time.Duration) *Table {
-	return &Table{self: self, election: electionTimeout, clock: clock, records: map[uint64]*record{}}
+// New returns the Table of a member. clock is the pause-safe clock, and match returns the last index that raft knows a follower to have.
+func New(self uint64, electionTimeout time.Duration, clock func() time.Duration, match func(id uint64) uint64) *Table {
+	return &Table{self: self, election: electionTimeout, clock: clock, match: match, records: map[uint64]*record{}}
 }
 
 // get returns a peer's record, which it creates if necessary.
@@ -76,21 +81,19 @@ func (t *Table) ids() []uint64 { return slices.Sorted(maps.Keys(t.records)) }
 func (t *Table) Received(now time.Duration, m *peerpb.Message) {
 	r := t.get(m.GetFrom())
 	r.heard, r.heardMonotonic = moment{t.clock(), true}, moment{now, true}
+	r.forwarded = max(r.forwarded, m.GetForward().GetSequence())
 	if raft := m.GetRaft(); raft != nil {
 		r.raft, r.responded = r.heard, true
 		if raft.GetType() == raftpb.MsgAppResp && !raft.GetReject() {
-			r.starting = false
+			r.starting, r.sent = false, sentAppend{}
 		}
 	}
 }
 
-// HeartbeatAnswered records what a follower says about itself in a heartbeat response.
-func (t *Table) HeartbeatAnswered(m *peerpb.Message, current bool) {
+// Heartbeat records what a peer says about itself with a heartbeat or a heartbeat response.
+func (t *Table) Heartbeat(m *peerpb.Message) {
 	r := t.get(m.GetFrom())
-	r.busy = m.GetBusy()
-	if current {
-		r.lowOnSpace = m.GetLowOnSpace()
-	}
+	r.heartbeat, r.condition, r.busy, r.lowOnSpace = moment{t.clock(), true}, m.GetCondition(), m.GetBusy(), m.GetLowOnSpace()
 }
 
 // Pinged records a peer's response to a ping.
@@ -104,6 +107,7 @@ func (t *Table) Pinged(now time.Duration, id uint64, roundTrip time.Duration, re
 func (t *Table) Booted(now time.Duration, id uint64) {
 	r := t.get(id)
 	r.booted, r.starting, r.follower.stored = moment{now, true}, true, work.Cursor{}
+	r.forwarded, r.sent = 0, sentAppend{}
 }
 
 // Exited records that a peer's process has ended.

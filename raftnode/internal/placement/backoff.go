@@ -5,36 +5,60 @@ import (
 	"time"
 )
 
-const lossMemory = time.Hour
+const (
+	lossMemory    = time.Hour
+	gaveWayMemory = 10 * time.Minute
+	maxBackoff    = 5
+	// gaveWay stands in a loss for this member, when it has tried to end its own term.
+	gaveWay = 0
+)
 
 // waitingUnits has the waiting period of a candidate, by the number of its recent losses.
 var waitingUnits = [...]time.Duration{5, 30, 300, 1800}
 
-// losses lists the members that have recently lost leadership, or have failed to take it over. Every member keeps its own list, so a
-// member that crashes cannot reset its backoff.
-type losses []loss
-
+// loss records that a member has lost a term, or with term 0, that it has failed to take over. Every member keeps its own list, so a member
+// that crashes cannot reset its waiting period.
 type loss struct {
 	member, term uint64
 	at           time.Duration
 }
 
-func (l *losses) add(now time.Duration, member, term uint64) {
-	*l = append(slices.DeleteFunc(*l, func(x loss) bool { return now-x.at > lossMemory }), loss{member, term, now})
+// lost records a loss, unless a drill may have caused it.
+func (p *Policy) lost(now time.Duration, member, term uint64) {
+	if !p.drilled {
+		p.losses = append(slices.DeleteFunc(p.losses, func(x loss) bool { return now-x.at > lossMemory }), loss{member, term, now})
+	}
 }
 
-// forgive removes the loss of a term that ended without a fault.
-func (l *losses) forgive(member, term uint64) {
-	*l = slices.DeleteFunc(*l, func(x loss) bool { return x.member == member && x.term == term })
+// forgive removes the losses of a term that ended without a real fault.
+func (p *Policy) forgive(term uint64) {
+	p.losses = slices.DeleteFunc(p.losses, func(x loss) bool { return x.term == term && term != 0 })
 }
 
-// wait returns a member's waiting period, in units.
-func (l losses) wait(now time.Duration, member uint64) time.Duration {
-	count := 0
-	for _, x := range l {
-		if x.member == member && now-x.at <= lossMemory {
+func (p *Policy) countLosses(member uint64, since time.Duration) (count int) {
+	for _, x := range p.losses {
+		if x.member == member && x.at >= since {
 			count++
 		}
 	}
-	return waitingUnits[min(count, len(waitingUnits)-1)]
+	return count
+}
+
+// wait returns for how long a member has to be a candidate.
+func (p *Policy) wait(now time.Duration, member uint64) time.Duration {
+	return waitingUnits[min(p.countLosses(member, now-lossMemory), len(waitingUnits)-1)] * p.peers.Unit()
+}
+
+// GaveWay records that this member tries to end its term because of a fault.
+func (p *Policy) GaveWay(now time.Duration) { p.lost(now, gaveWay, p.term) }
+
+// Backoff returns how often this member has recently given way.
+func (p *Policy) Backoff(now time.Duration) int {
+	return min(p.countLosses(gaveWay, now-gaveWayMemory), maxBackoff)
+}
+
+// Failed records that a target has not taken over. All waiting periods start again, because the attempt has paused writes.
+func (p *Policy) Failed(now time.Duration, target uint64) {
+	p.lost(now, target, 0)
+	p.candidates, p.yieldedTerm = nil, 0
 }

@@ -6,12 +6,11 @@ import (
 
 	"github.com/quorumkv/quorumkv/raftnode/internal/peers"
 	"github.com/quorumkv/quorumkv/raftnode/internal/work"
-	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
-// Meter measures a member's links and its disk.
-type Meter struct {
+// meter measures a member's links and its disk.
+type meter struct {
 	self  uint64
 	peers *peers.Table
 
@@ -20,14 +19,11 @@ type Meter struct {
 	sampled  time.Duration
 }
 
-// NewMeter returns the Meter of a member.
-func NewMeter(self uint64, table *peers.Table) *Meter { return &Meter{self: self, peers: table} }
-
 // Synced records the duration of a WAL write.
-func (m *Meter) Synced(took time.Duration) { m.lastSync = took }
+func (m *meter) Synced(took time.Duration) { m.lastSync = took }
 
 // Sync returns how long WAL writes have recently taken, or 0 if there were hardly any.
-func (m *Meter) Sync() time.Duration { return m.syncs.High() }
+func (m *meter) Sync() time.Duration { return m.syncs.High() }
 
 // measure returns a report with this member's links and latency.
 //
@@ -36,7 +32,8 @@ func (m *Meter) Sync() time.Duration { return m.syncs.High() }
 //
 // A pessimistic latency includes a single slow or overdue operation. It suits a follower, which must not look better than it is, and a
 // leader whose slow commits already show congestion.
-func (m *Meter) measure(now time.Duration, voters apply.Voters, pessimistic bool) *peerpb.Report {
+func (m *meter) measure(now time.Duration, s State) *peerpb.Report {
+	voters, pessimistic := s.Voters, s.Congested || s.Leader != m.self
 	if now-m.sampled >= time.Second {
 		m.syncs.Add(m.lastSync)
 		m.lastSync, m.sampled = 0, now
@@ -63,7 +60,7 @@ func (m *Meter) measure(now time.Duration, voters apply.Voters, pessimistic bool
 	slices.Sort(roundTrips)
 	sync := m.Sync()
 	if pessimistic && len(m.syncs) > 0 {
-		sync = max(sync, m.lastSync, m.syncs[len(m.syncs)-1])
+		sync = max(sync, s.WALAge, m.lastSync, m.syncs[len(m.syncs)-1])
 	}
 	r.LatencyNs = int64(sync) + roundTrips[min(voters.Quorum(), len(roundTrips))-1]
 	return r

@@ -43,7 +43,7 @@ func newCluster(size uint64) *cluster {
 }
 
 func (c *cluster) newPolicy(id uint64) *Policy {
-	return NewPolicy(NewMeter(id, peers.New(id, time.Second, func() time.Duration { return c.now })))
+	return NewPolicy(id, peers.New(id, time.Second, func() time.Duration { return c.now }, func(uint64) uint64 { return 0 }))
 }
 
 func (c *cluster) elect(id uint64) { c.leader, c.term = id, c.term+1 }
@@ -72,10 +72,10 @@ func (c *cluster) step(id uint64, m *member) {
 			delay += c.m[to].load
 		}
 		if to != id && !m.unreachable[to] {
-			m.meter.peers.Pinged(c.now, to, delay, c.m[to].report)
+			m.peers.Pinged(c.now, to, delay, c.m[to].report)
 		}
 	}
-	m.meter.Synced(m.sync)
+	m.Synced(m.sync)
 	m.report = m.Observe(c.now, State{
 		Leader: c.leader, Term: c.term, Voters: c.voters, Priority: m.priority, CanLead: !m.unfit,
 		KeepsUp: func(id uint64) bool { return !c.m[id].lags },

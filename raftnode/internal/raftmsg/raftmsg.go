@@ -60,3 +60,8 @@ func ReadIndexResponse(request *raftpb.Message, leader, term, index uint64) *raf
 func NewerTerm(from, leader, term uint64) *raftpb.Message {
 	return &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: &from, To: &leader, Term: &term}
 }
+
+// WithoutEntries returns the empty MsgApp at the same position of the log. The follower commits no further than that position.
+func WithoutEntries(m *raftpb.Message) *raftpb.Message {
+	return &raftpb.Message{Type: m.Type, From: m.From, To: m.To, Term: m.Term, Index: m.Index, LogTerm: m.LogTerm, Commit: m.Commit}
+}

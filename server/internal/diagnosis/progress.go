@@ -29,6 +29,8 @@ func Describe(o peerpb.Obstacle) string {
 		return "the member does not store the leader's entries"
 	case peerpb.Obstacle_NOT_APPLYING:
 		return "the member does not apply committed entries"
+	case peerpb.Obstacle_NOT_FORWARDING:
+		return "the leader does not receive the member's writes"
 	}
 	return "the member makes no progress"
 }
@@ -78,6 +80,8 @@ func stuckMembers(c *Cluster) (found []finding) {
 		case o == peerpb.Obstacle_NOT_REPLICATING:
 			add("does not store the leader's entries.", checkLargePackets+"the link between "+leader.Name+" and "+m.Name+
 				". If its server log shows a snapshot transfer, wait for it.")
+		case o == peerpb.Obstacle_NOT_FORWARDING:
+			add("cannot forward writes to the leader.", checkLargePackets+"the link from "+m.Name+" to "+leader.Name+".")
 		case lag >= lastingLag:
 			add(fmt.Sprintf("has been behind the leader for %v.", lag), "If it is catching up, wait. Otherwise check its disk, CPU and network.")
 		}

@@ -186,7 +186,10 @@ func (s statusCollector) Collect(ch chan<- prometheus.Metric) {
 	count(descScrubDamage, status.Scrub.Log, "wal")
 	count(descScrubDamage, status.Scrub.Leftovers, "wal-leftover")
 	count(descScrubDamage, status.Scrub.State, "state")
-	for o := peerpb.Obstacle_NOT_READY; o <= peerpb.Obstacle_NOT_APPLYING; o++ {
+	for o := peerpb.Obstacle_NOT_READY; o <= peerpb.Obstacle_NOT_FORWARDING; o++ {
+		if o == peerpb.Obstacle_FORKED { // only heartbeats carry it
+			continue
+		}
 		value := 0.0
 		if status.Obstacle == o {
 			value = 1

@@ -1,0 +1,40 @@
+package placement
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/quorumkv/quorumkv/raftnode/internal/work"
+)
+
+// Rank orders members as successors of the leader, the best first. Transfers and campaigns use it alike. Only a leader knows which members
+// are ready and how long their logs are. A follower passes nil, and leaves out small differences, so that all followers agree.
+func (p *Policy) Rank(now time.Duration, ids []uint64, ready func(id uint64) bool) []uint64 {
+	fastest := int64(math.MaxInt64 / work.FasterFactor)
+	for _, id := range ids {
+		if r := p.report(now, id); r.GetCanLead() {
+			fastest = min(fastest, r.LatencyNs)
+		}
+	}
+	merits := func(id uint64) []int64 {
+		r := p.report(now, id)
+		canLead := id == p.self && (r == nil || r.CanLead) || id != p.self && p.peers.CanLead(id)
+		m := []int64{bit(canLead), int64(len(r.GetLinks())), bit(!slower(r.GetMeasuredLatencyNs(), fastest)), int64(r.GetPriority())}
+		if ready != nil {
+			m = slices.Concat([]int64{bit(ready(id))}, m, []int64{int64(p.peers.Match(id)), -r.GetLatencyNs()})
+		}
+		return m
+	}
+	return slices.SortedFunc(slices.Values(ids), func(a, b uint64) int {
+		return cmp.Or(slices.Compare(merits(b), merits(a)), cmp.Compare(a, b))
+	})
+}
+
+func bit(b bool) int64 {
+	if b {
+		return 1
+	}
+	return 0
+}

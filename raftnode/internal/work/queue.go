@@ -1,0 +1,74 @@
+package work
+
+import "time"
+
+// Queue measures the age of the oldest job in a FIFO queue. A job ages from when it becomes the oldest.
+type Queue struct {
+	// Limit is the age from which the work is late, and also for how long Recent remembers a slow job.
+	Limit time.Duration
+
+	jobs         int
+	since        time.Duration
+	took, ended  time.Duration // the last job
+	peak, peakAt time.Duration // the last slow job
+	awaited      uint64        // see Follow
+}
+
+// Begin records a new job.
+func (q *Queue) Begin(now time.Duration) {
+	if q.jobs++; q.jobs == 1 {
+		q.since = now
+	}
+}
+
+// End records the end of the oldest job.
+func (q *Queue) End(now time.Duration) {
+	q.jobs--
+	q.took, q.ended, q.since = now-q.since, now, now
+	if q.took >= q.peak/2 || now-q.peakAt >= q.Limit {
+		q.peak, q.peakAt = q.took, now
+	}
+}
+
+// Follow replaces Begin and End for an index that has to reach a moving target. A job ends when the index reaches the target that it had
+// when the job began, so a backlog ages although the index advances.
+func (q *Queue) Follow(now time.Duration, index, target uint64) {
+	if q.Busy() && index >= min(q.awaited, target) {
+		q.End(now)
+	}
+	if !q.Busy() && index < target {
+		q.awaited = target
+		q.Begin(now)
+	}
+}
+
+// Reset forgets all jobs.
+func (q *Queue) Reset() { *q = Queue{Limit: q.Limit} }
+
+// Busy reports whether a job is unfinished.
+func (q *Queue) Busy() bool { return q.jobs > 0 }
+
+// Age returns the age of the oldest unfinished job, or 0.
+func (q *Queue) Age(now time.Duration) time.Duration {
+	if !q.Busy() {
+		return 0
+	}
+	return now - q.since
+}
+
+// Late reports whether the age exceeds the limit.
+func (q *Queue) Late(now time.Duration) bool { return q.Age(now) > q.Limit }
+
+// Recent is like Age, but includes the jobs that have just ended. A slow queue thus does not look fast between two jobs.
+func (q *Queue) Recent(now time.Duration) time.Duration {
+	if now-q.peakAt >= q.Limit {
+		return q.Age(now)
+	}
+	return max(q.peak, q.Age(now))
+}
+
+// Last returns the duration of the last finished job, and when it ended.
+func (q *Queue) Last() (took, ended time.Duration) { return q.took, q.ended }
+
+// FasterFactor is the ratio from which one member counts as faster than another.
+const FasterFactor = 4

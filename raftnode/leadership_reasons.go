@@ -1,0 +1,78 @@
+package raftnode
+
+import "time"
+
+const (
+	// A leader cannot commit if it has not done so for commitElections election timeouts, plus the time that a slow link needs:
+	// commitRoundTrips for probing and TCP's slow start, and the uncommitted bytes at slowLinkRate.
+	commitElections  = 2
+	commitRoundTrips = 8
+	slowLinkRate     = 32 << 10 // bytes per second
+)
+
+// canLead reports whether this member is fit to lead.
+func (l *leadership) canLead(s *Status) bool {
+	now := l.live.now()
+	return s.Ready && s.Damage == "" && !s.LowOnSpace && l.work.walAge() <= l.work.wal.Limit && !l.work.flush.Late(now) &&
+		l.work.apply.Age(now) <= l.cfg.electionTimeout() && !l.progress.forwards.late()
+}
+
+// unfit returns why this leader should give way, and the voters that would do better. The reason is empty unless these voters are a quorum,
+// because this member may be unable to save its vote, and a leader that serves reads is better than none.
+func (l *leadership) unfit() (why string, better []uint64) {
+	if l.stopped || !l.leads() {
+		return "", nil
+	}
+	now, w := l.live.now(), l.work
+	found := func(evidence func(id uint64) bool) bool {
+		better = l.live.Electable(l.env.Clock.Now(), l.core.Voters(), evidence)
+		return len(better) > 0
+	}
+	switch {
+	case w.walAge() > w.wal.Limit && found(l.live.StoresFaster(w.walAge(), l.core.LastDurable().Index)):
+		why = "this member's WAL is stalled"
+	case w.flush.Late(now) && found(l.live.FlushesFaster(w.flush.Age(now))):
+		why = "this member's state file is stalled"
+	case w.apply.Late(now) && l.lost.reason == "" && found(l.live.AppliesFaster(w.apply.Age(now), l.applied)):
+		why = "this member does not apply committed entries"
+	// The followers need one interval to find that they are low on space too.
+	case l.space.low && now-l.space.lowSince >= spaceInterval*3/2 && !l.cfg.ManualPlacement && found(l.live.Fit):
+		why = "this member's disk is nearly full"
+	}
+	return why, better
+}
+
+// commitDeadline is the time by which the commit index has to advance.
+type commitDeadline struct {
+	term, commit uint64
+	at           time.Duration
+}
+
+// cannotCommit reports whether this leader's heartbeats arrive while its entries do not, as with a wrong MTU. Unless the idle followers are
+// a quorum, they are the cause, or could not elect a leader. Nothing shows whether their own entries would arrive, so the timeout doubles
+// with the backoff.
+func (l *leadership) cannotCommit(backoff int) bool {
+	now, commit, last, d := l.live.now(), l.core.Status().Commit, l.core.LastDurable().Index, &l.committing
+	if l.work.walStall > 0 {
+		last = l.core.LastIndex()
+	}
+	if commit >= last || !l.core.Voters().Elect(l.live.Idle) {
+		*d = commitDeadline{}
+	} else if d.term != l.term || d.commit != commit {
+		timeout := commitElections*l.live.Unit() + l.backlogTime() + commitRoundTrips*l.live.RoundTrip(l.env.Clock.Now(), l.core.Voters(), 0)
+		*d = commitDeadline{term: l.term, commit: commit, at: now + min(timeout, l.cfg.requestTimeout())<<backoff}
+	}
+	return d.at != 0 && now >= d.at
+}
+
+// congested reports whether a commit takes so long that no follower could catch up for a transfer, and leases are in danger. A large
+// backlog does not count: it explains the delay, and would have to cross the same links again.
+func (l *leadership) congested() bool {
+	q := &l.work.commit
+	return q.Busy() && q.Recent(l.live.now()) >= q.Limit && l.backlogTime() < requestTimeoutBase
+}
+
+// backlogTime returns how long the uncommitted entries take on a slow link.
+func (l *leadership) backlogTime() time.Duration {
+	return time.Duration(l.core.Size(l.core.Status().Commit, l.core.LastDurable().Index)) * (time.Second / slowLinkRate)
+}

@@ -1,0 +1,125 @@
+package raftnode
+
+import (
+	"time"
+
+	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/raftnode/internal/work"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+const (
+	// slowWrite is the duration of a WAL write from which the wait for it costs more than a larger batch saves.
+	slowWrite = 10 * time.Millisecond
+	// lateElections is the number of election timeouts after which a flush or an apply is late. Both can be large.
+	lateElections = 3
+)
+
+// workMonitor measures the age of this member's oldest unfinished work, on the pause-safe clock. Health compares the ages with fixed
+// limits (progress.go), and leadership compares them between members, which exchange them with heartbeats and their responses.
+type workMonitor struct {
+	*replica
+	live  *liveness
+	log   *walWriter
+	state *stateStore
+
+	wal, flush, apply work.Queue // local work, which does not depend on other members
+	commit            work.Queue // on the leader: its durable entries that wait for a quorum
+
+	walStall, stall time.Duration // of the WAL, and of the WAL or a flush; 0 without a stall
+	flushed         work.Cursor
+}
+
+func newWorkMonitor(n *Node) *workMonitor {
+	w, election := &workMonitor{replica: &n.replica, live: n.live, log: &n.wal, state: &n.state}, n.cfg.electionTimeout()
+	w.wal.Limit = max(election, n.cfg.stallTimeout()) // as with etcd, a longer election timeout lets a leader have a slower disk
+	w.flush.Limit, w.apply.Limit, w.commit.Limit = lateElections*w.wal.Limit, lateElections*w.wal.Limit, election/2
+	return w
+}
+
+// timedLane counts the jobs of a lane in a queue.
+type timedLane struct {
+	env.Lane
+	queue *work.Queue
+	now   func() time.Duration
+}
+
+func (l timedLane) Do(job func() error, done func(error)) {
+	l.queue.Begin(l.now())
+	l.Lane.Do(job, func(err error) {
+		l.queue.End(l.now())
+		done(err)
+	})
+}
+
+func (w *workMonitor) tick() {
+	w.checkStall()
+	if !w.core.Running() {
+		return
+	}
+	now, commit := w.live.now(), w.core.Status().Commit
+	w.apply.Follow(now, w.applied, commit)
+	w.flushed.Update(now, w.state.durable, w.state.durable+1, 0)
+	if w.commit.Follow(now, commit, w.core.LastDurable().Index); !w.leads() {
+		w.commit.Reset()
+	}
+	// Flushes are rare. If the leader's takes long, a flush of this member shows whether it shares the trouble.
+	if age := w.leaders().Flush(); age >= w.flush.Limit/2 && now-w.flushed.Moved >= w.flush.Limit/2 {
+		w.state.flushSoon()
+	}
+}
+
+// walAge includes the wait of a write that has found the disk full.
+func (w *workMonitor) walAge() time.Duration {
+	if w.log.diskFull() {
+		return w.live.now() - w.log.full.since
+	}
+	return w.wal.Age(w.live.now())
+}
+
+// checkStall logs and counts disk stalls. No client waits for a flush, so it may take as long as a request.
+func (w *workMonitor) checkStall() {
+	previous, what := w.stall, "a WAL write"
+	if w.walStall = w.walAge(); w.walStall <= w.cfg.stallTimeout() {
+		w.walStall = 0
+	}
+	w.stall = w.walStall
+	if age := w.flush.Age(w.live.now()); age > max(w.stall, w.cfg.requestTimeout()) {
+		w.stall, what = age, "a commit of the state file"
+	}
+	if previous == 0 && w.stall > 0 {
+		w.stats.DiskStalls++
+		w.logger.Warn("disk stalled: "+what+" has not finished", "elapsed", w.stall, "leads", w.leads())
+	} else if previous > 0 && w.stall == 0 {
+		w.logger.Warn("disk stall is over", "elapsed", previous)
+		observe(w.cfg.Observe.DiskStall, previous)
+	}
+}
+
+// proposesDuringWrite reports whether the leader gives its followers the next entry without waiting for its current WAL job. During a
+// stall it keeps only one entry ahead of its disk, which shows whether the followers can store it.
+func (w *workMonitor) proposesDuringWrite() bool {
+	if w.walStall > 0 || w.log.diskFull() {
+		return w.core.LastIndex() == w.core.LastDurable().Index
+	}
+	previous, _ := w.wal.Last()
+	return w.wal.Busy() && max(previous, w.walAge()) >= slowWrite && w.core.Status().Commit >= w.core.LastIndex()
+}
+
+// leaders returns the ages of the leader's work on a follower, or nil.
+func (w *workMonitor) leaders() *peerpb.Condition { return w.live.Condition(w.leader) }
+
+// stalledAlone reports whether this follower's WAL has been stalled for over a period, while the leader's is much faster.
+func (w *workMonitor) stalledAlone(period time.Duration) bool {
+	return w.walStall > max(period, work.FasterFactor*w.leaders().WAL())
+}
+
+// condition returns the ages for the peers.
+func (w *workMonitor) condition() *peerpb.Condition {
+	now := w.live.now()
+	return &peerpb.Condition{
+		WalMs: max(w.wal.Recent(now), w.walAge()).Milliseconds(), FlushMs: w.flush.Recent(now).Milliseconds(),
+		ApplyMs: w.apply.Recent(now).Milliseconds(), SinceFlushMs: (now - w.flushed.Moved).Milliseconds(),
+		Applied: w.applied, CommitsLate: w.commit.Late(now),
+	}
+}

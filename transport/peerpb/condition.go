@@ -1,0 +1,14 @@
+package peerpb
+
+import "time"
+
+// WAL returns the age of the sender's WAL writes.
+func (c *Condition) WAL() time.Duration { return time.Duration(c.GetWalMs()) * time.Millisecond }
+
+// Flush returns the age of the sender's flushes.
+func (c *Condition) Flush() time.Duration { return time.Duration(c.GetFlushMs()) * time.Millisecond }
+
+// Oldest returns the highest age of the sender's local work.
+func (c *Condition) Oldest() time.Duration {
+	return time.Duration(max(c.GetWalMs(), c.GetFlushMs(), c.GetApplyMs())) * time.Millisecond
+}
