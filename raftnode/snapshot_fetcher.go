@@ -46,6 +46,10 @@ type snapshotFetcher struct {
 
 	current *fetch  // nil if no fetch is running
 	staged  *staged // nil if no snapshot is staged
+
+	// The chunks that a canceled fetch has requested may still fill a slow link, so the next fetch keeps its backoff.
+	backoff    int
+	canceledAt time.Duration
 }
 
 // fetcherHost is what the snapshotFetcher needs from the node.
@@ -132,6 +136,9 @@ func (s *snapshotFetcher) requestLater(peer uint64) {
 
 func (s *snapshotFetcher) start(f *fetch) {
 	f.lastHeard = s.env.Clock.Now()
+	if f.accepted && f.lastHeard-s.canceledAt < chunkTimeout {
+		f.backoff = s.backoff
+	}
 	s.current = f
 	s.logger.Info("fetching a snapshot", "from", s.nameOf(f.from), "from-id", hex(f.from), "index", f.meta.Index)
 	s.restartWindow(f)
@@ -308,7 +315,7 @@ func (s *snapshotFetcher) failCorrupt(err error) {
 // cancel ends the fetch and deletes its partial files.
 func (s *snapshotFetcher) cancel(reason string) {
 	f := s.current
-	s.current = nil
+	s.current, s.backoff, s.canceledAt = nil, f.backoff, s.env.Clock.Now()
 	s.logger.Warn("failed to receive a snapshot", "from", s.nameOf(f.from), "from-id", hex(f.from), "index", f.meta.Index, "reason", reason)
 	s.lane.Do(f.sink.discard, func(err error) {
 		if err != nil {
