@@ -4,10 +4,10 @@ import "time"
 
 const (
 	// A leader cannot commit if it has not done so for commitElections election timeouts, plus the time that a slow link needs:
-	// commitRoundTrips for probing and TCP's slow start, and the uncommitted bytes at slowLinkRate.
+	// commitRoundTrips for probing and TCP's slow start, and slowLinkByte for each uncommitted byte.
 	commitElections  = 2
 	commitRoundTrips = 8
-	slowLinkRate     = 32 << 10 // bytes per second
+	slowLinkByte     = time.Second / (32 << 10)
 )
 
 // canLead reports whether this member is fit to lead.
@@ -35,6 +35,8 @@ func (l *leadership) unfit() (why string, better []uint64) {
 		why = "this member's state file is stalled"
 	case w.apply.Late(now) && l.lost.reason == "" && found(l.live.AppliesFaster(w.apply.Age(now), l.applied)):
 		why = "this member does not apply committed entries"
+	case found(func(id uint64) bool { return l.live.Condition(id).GetForwardsLate() && l.live.KeepsUp(id) }):
+		why = "the followers' writes do not arrive; check the MTU and the firewall of this host"
 	// The followers need one interval to find that they are low on space too.
 	case l.space.low && now-l.space.lowSince >= spaceInterval*3/2 && !l.cfg.ManualPlacement && found(l.live.Fit):
 		why = "this member's disk is nearly full"
@@ -74,5 +76,5 @@ func (l *leadership) congested() bool {
 
 // backlogTime returns how long the uncommitted entries take on a slow link.
 func (l *leadership) backlogTime() time.Duration {
-	return time.Duration(l.core.Size(l.core.Status().Commit, l.core.LastDurable().Index)) * (time.Second / slowLinkRate)
+	return time.Duration(l.core.Size(l.core.Status().Commit, l.core.LastDurable().Index)) * slowLinkByte
 }

@@ -114,6 +114,13 @@ func (w *workMonitor) stalledAlone(period time.Duration) bool {
 	return w.walStall > max(period, work.FasterFactor*w.leaders().WAL())
 }
 
+// sharesSlowWAL reports whether a follower's WAL is slow, and this leader's is not much faster. A few jobs then explain a long lag.
+func (w *workMonitor) sharesSlowWAL(id uint64) bool {
+	own, _ := w.wal.Last()
+	theirs := w.live.Condition(id).WAL()
+	return theirs >= w.cfg.electionTimeout()/work.FasterFactor && theirs < work.FasterFactor*max(own, w.walAge())
+}
+
 // condition returns the ages for the peers.
 func (w *workMonitor) condition() *peerpb.Condition {
 	now := w.live.now()

@@ -2683,7 +2683,8 @@ type Condition struct {
 	SinceFlushMs  int64                  `protobuf:"varint,4,opt,name=since_flush_ms,json=sinceFlushMs,proto3" json:"since_flush_ms,omitempty"` // the time since a flush last wrote something
 	Applied       uint64                 `protobuf:"varint,5,opt,name=applied,proto3" json:"applied,omitempty"`
 	CanLead       bool                   `protobuf:"varint,6,opt,name=can_lead,json=canLead,proto3" json:"can_lead,omitempty"`
-	CommitsLate   bool                   `protobuf:"varint,7,opt,name=commits_late,json=commitsLate,proto3" json:"commits_late,omitempty"` // from a leader: its entries wait for a quorum
+	CommitsLate   bool                   `protobuf:"varint,7,opt,name=commits_late,json=commitsLate,proto3" json:"commits_late,omitempty"`    // from a leader: its entries wait for a quorum
+	ForwardsLate  bool                   `protobuf:"varint,8,opt,name=forwards_late,json=forwardsLate,proto3" json:"forwards_late,omitempty"` // from a follower: the leader does not receive its writes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2763,6 +2764,13 @@ func (x *Condition) GetCanLead() bool {
 func (x *Condition) GetCommitsLate() bool {
 	if x != nil {
 		return x.CommitsLate
+	}
+	return false
+}
+
+func (x *Condition) GetForwardsLate() bool {
+	if x != nil {
+		return x.ForwardsLate
 	}
 	return false
 }
@@ -4080,7 +4088,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x06manual\x18\x18 \x01(\bR\x06manual\x129\n" +
 	"\tcondition\x18\x19 \x01(\v2\x1b.quorumkv.peer.v1.ConditionR\tcondition\x12\x1c\n" +
 	"\tforwarded\x18\x1a \x01(\x04R\tforwardedB\x06\n" +
-	"\x04body\"\xd6\x01\n" +
+	"\x04body\"\xfb\x01\n" +
 	"\tCondition\x12\x15\n" +
 	"\x06wal_ms\x18\x01 \x01(\x03R\x05walMs\x12\x19\n" +
 	"\bflush_ms\x18\x02 \x01(\x03R\aflushMs\x12\x19\n" +
@@ -4088,7 +4096,8 @@ const file_peer_proto_rawDesc = "" +
 	"\x0esince_flush_ms\x18\x04 \x01(\x03R\fsinceFlushMs\x12\x18\n" +
 	"\aapplied\x18\x05 \x01(\x04R\aapplied\x12\x19\n" +
 	"\bcan_lead\x18\x06 \x01(\bR\acanLead\x12!\n" +
-	"\fcommits_late\x18\a \x01(\bR\vcommitsLate\"S\n" +
+	"\fcommits_late\x18\a \x01(\bR\vcommitsLate\x12#\n" +
+	"\rforwards_late\x18\b \x01(\bR\fforwardsLate\"S\n" +
 	"\tRequestID\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
