@@ -1,6 +1,10 @@
 package raftnode
 
-import "time"
+import (
+	"time"
+
+	"github.com/quorumkv/quorumkv/raftnode/internal/peers"
+)
 
 const (
 	// A leader cannot commit if it has not done so for commitElections election timeouts, plus the time that a slow link needs:
@@ -17,14 +21,14 @@ func (l *leadership) canLead(s *Status) bool {
 		l.work.apply.Age(now) <= l.cfg.electionTimeout() && !l.progress.forwards.late()
 }
 
-// unfit returns why this leader should give way, and the voters that would do better. The reason is empty unless these voters are a quorum,
-// because this member may be unable to save its vote, and a leader that serves reads is better than none.
+// unfit returns why this leader should give way, and the voters that would do better. The reason is empty unless they can win without
+// this member, which may be unable to save its vote. A leader that serves reads is better than none.
 func (l *leadership) unfit() (why string, better []uint64) {
 	if l.stopped || !l.leads() {
 		return "", nil
 	}
 	now, w := l.live.now(), l.work
-	found := func(evidence func(id uint64) bool) bool {
+	found := func(evidence peers.Evidence) bool {
 		better = l.live.Electable(l.env.Clock.Now(), l.core.Voters(), evidence)
 		return len(better) > 0
 	}
@@ -35,10 +39,10 @@ func (l *leadership) unfit() (why string, better []uint64) {
 		why = "this member's state file is stalled"
 	case w.apply.Late(now) && l.lost.reason == "" && found(l.live.AppliesFaster(w.apply.Age(now), l.applied)):
 		why = "this member does not apply committed entries"
-	case found(func(id uint64) bool { return l.live.Condition(id).GetForwardsLate() && l.live.KeepsUp(id) }):
+	case found(l.live.CannotForward):
 		why = "the followers' writes do not arrive; check the MTU and the firewall of this host"
 	// The followers need one interval to find that they are low on space too.
-	case l.space.low && now-l.space.lowSince >= spaceInterval*3/2 && !l.cfg.ManualPlacement && found(l.live.Fit):
+	case l.space.low && now-l.space.lowSince >= spaceInterval*3/2 && !l.cfg.ManualPlacement && found(l.live.HasSpace):
 		why = "this member's disk is nearly full"
 	}
 	return why, better

@@ -8,8 +8,8 @@ import (
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
-// spaceQuorum determines whether the cluster needs this member's disk. A follower that is low on space stops the cluster's writes only if
-// the other voters lack a quorum that responds, keeps up and has space. Otherwise the follower continues until its disk is full, and then
+// spaceQuorum determines whether the cluster needs this member's disk. A member that is low on space stops the cluster's writes only if
+// the other voters lack a quorum that responds, keeps up and has space. Otherwise the member continues until its disk is full, and then
 // falls behind like a member with a stalled disk.
 //
 // Followers report a lack of space in their heartbeat responses, and the leader tells each follower in its heartbeats whether it is
@@ -25,13 +25,22 @@ type spaceQuorum struct {
 }
 
 // stopsWrites reports whether this member's disk is a reason to reject requests that grow the store.
-func (q *spaceQuorum) stopsWrites() bool { return q.space.low && (q.needed || q.leads()) }
+func (q *spaceQuorum) stopsWrites() bool {
+	if q.space.low && q.leads() {
+		return q.cfg.ManualPlacement || !q.dispensable(q.self.Member) // otherwise it hands over
+	}
+	return q.space.low && q.needed
+}
+
+func (q *spaceQuorum) dispensable(member uint64) bool {
+	return q.core.Voters().Elect(func(id uint64) bool { return id != member && q.stores(id) })
+}
 
 // annotate adds this member's knowledge to an outgoing heartbeat or heartbeat response.
 func (q *spaceQuorum) annotate(envelope *peerpb.Message) {
 	switch m := envelope.GetRaft(); m.GetType() {
 	case raftpb.MsgHeartbeat:
-		envelope.Dispensable = q.core.Voters().Elect(func(id uint64) bool { return id != m.GetTo() && q.stores(id) })
+		envelope.Dispensable = q.dispensable(m.GetTo())
 	case raftpb.MsgHeartbeatResp:
 		envelope.LowOnSpace = q.space.low
 	}
@@ -40,7 +49,7 @@ func (q *spaceQuorum) annotate(envelope *peerpb.Message) {
 // stores reports whether the leader can count on a voter to store new entries.
 func (q *spaceQuorum) stores(id uint64) bool {
 	if id == q.self.Member {
-		return true // a leader without space raises its own alarm
+		return true // a leader without space raises its own alarm if it is needed
 	}
 	return (q.live.Alive(id) || !q.live.conclusive()) && !q.live.LowOnSpace(id) && q.progress.obstacleOf(id, q.term) == peerpb.Obstacle_NONE &&
 		!q.view.HasAlarm(apply.Alarm{Member: id, Type: pb.AlarmType_NOSPACE})

@@ -11,7 +11,7 @@ import (
 const (
 	// slowWrite is the duration of a WAL write from which the wait for it costs more than a larger batch saves.
 	slowWrite = 10 * time.Millisecond
-	// lateElections is the number of election timeouts after which a flush or an apply is late. Both can be large.
+	// lateElections is the number of election timeouts after which an apply is late. One apply can be large.
 	lateElections = 3
 )
 
@@ -33,7 +33,8 @@ type workMonitor struct {
 func newWorkMonitor(n *Node) *workMonitor {
 	w, election := &workMonitor{replica: &n.replica, live: n.live, log: &n.wal, state: &n.state}, n.cfg.electionTimeout()
 	w.wal.Limit = max(election, n.cfg.stallTimeout()) // as with etcd, a longer election timeout lets a leader have a slower disk
-	w.flush.Limit, w.apply.Limit, w.commit.Limit = lateElections*w.wal.Limit, lateElections*w.wal.Limit, election/2
+	w.flush.Limit = n.cfg.requestTimeout()            // no client waits for a flush, unless it makes the applies late
+	w.apply.Limit, w.commit.Limit = lateElections*w.wal.Limit, election/2
 	return w
 }
 
@@ -77,14 +78,14 @@ func (w *workMonitor) walAge() time.Duration {
 	return w.wal.Age(w.live.now())
 }
 
-// checkStall logs and counts disk stalls. No client waits for a flush, so it may take as long as a request.
+// checkStall logs and counts disk stalls.
 func (w *workMonitor) checkStall() {
 	previous, what := w.stall, "a WAL write"
 	if w.walStall = w.walAge(); w.walStall <= w.cfg.stallTimeout() {
 		w.walStall = 0
 	}
 	w.stall = w.walStall
-	if age := w.flush.Age(w.live.now()); age > max(w.stall, w.cfg.requestTimeout()) {
+	if age := w.flush.Age(w.live.now()); age > max(w.stall, w.flush.Limit) {
 		w.stall, what = age, "a commit of the state file"
 	}
 	if previous == 0 && w.stall > 0 {
@@ -109,9 +110,16 @@ func (w *workMonitor) proposesDuringWrite() bool {
 // leaders returns the ages of the leader's work on a follower, or nil.
 func (w *workMonitor) leaders() *peerpb.Condition { return w.live.Condition(w.leader) }
 
-// stalledAlone reports whether this follower's WAL has been stalled for over a period, while the leader's is much faster.
-func (w *workMonitor) stalledAlone(period time.Duration) bool {
-	return w.walStall > max(period, work.FasterFactor*w.leaders().WAL())
+// walHangs reports whether the WAL is stalled, and not just as slow as before.
+func (w *workMonitor) walHangs() bool {
+	previous, _ := w.wal.Last()
+	return w.walStall > work.FasterFactor*previous
+}
+
+// lateAlone reports whether this follower's WAL or applies are far overdue, while the leader is much faster.
+func (w *workMonitor) lateAlone() bool {
+	return w.walStall >= max(impairedElections*w.cfg.electionTimeout(), work.FasterFactor*w.leaders().WAL()) ||
+		w.apply.Age(w.live.now()) >= max(impairedElections*w.apply.Limit, work.FasterFactor*w.leaders().Oldest())
 }
 
 // sharesSlowWAL reports whether a follower's WAL is slow, and this leader's is not much faster. A few jobs then explain a long lag.

@@ -139,7 +139,8 @@ func (k *keepAliveStream) waitsForApply(a keepAlive) bool {
 		return false
 	}
 	s := k.node.Status()
-	return s.Ready && s.Applied == a.applied && s.Applied < s.Commit && s.DiskStall == 0 && len(k.flying) < maxStreamKeepAlives
+	waitsForWAL := s.DiskStall > 0 && s.Applied >= s.Last
+	return s.Ready && s.Applied == a.applied && s.Applied < s.Commit && !waitsForWAL && len(k.flying) < maxStreamKeepAlives
 }
 
 // answer sends the answers until the stream ends.
