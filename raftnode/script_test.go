@@ -160,6 +160,8 @@ func (s *script) start(t *testing.T, d *datadriven.TestData) {
 			cfg.BallastBytes = int64(v)
 		case "initial-compression":
 			cfg.InitialCompression = v > 0
+		case "manual-placement":
+			cfg.ManualPlacement = v > 0
 		case "batch-commands":
 			cfg.BatchCommands = int(v)
 		default:
