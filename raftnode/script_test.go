@@ -32,7 +32,7 @@ import (
 // back; time passes only in tick. Nodes are named by number, "1 3" or "all"; a message filter is any of
 // from=N to=N type=T, where T is MsgApp, Forward, SnapshotChunk and the like.
 //
-//	cluster nodes=N [setting=N ...]      starts an empty cluster; settings are those of raftnode.Config
+//	cluster nodes=N [setting=N ...]      starts an empty cluster; settings are those of raftnode.Config, and pings=1
 //	tick NODES [n=N]                     time passes on these nodes
 //	put N KEY=VALUE ...                  proposes puts on a node, all before its loop turns
 //	fill N n=N [bytes=N]                 puts one after the other, each its own entry
@@ -160,6 +160,8 @@ func (s *script) start(t *testing.T, d *datadriven.TestData) {
 			cfg.BallastBytes = int64(v)
 		case "initial-compression":
 			cfg.InitialCompression = v > 0
+		case "pings":
+			cfg.Report = func(r *peerpb.Report) { s.c.running.respondToPings(r) }
 		case "manual-placement":
 			cfg.ManualPlacement = v > 0
 		case "batch-commands":

@@ -104,6 +104,36 @@ func TestHandMadeMessages(t *testing.T) {
 		}
 	})
 
+	t.Run("WithoutEntries replaces a repeated probe, and the leader sends the entries if they were lost", func(t *testing.T) {
+		c := newCluster(t, 3, voters(1, 2, 3))
+		leader, follower := c.elect(1, 1, 2, 3), c.node(3)
+		position := follower.commit()
+		leader.ReportUnreachable(follower.id)
+		leader.put(2)
+		c.run(1, 2)
+		var probes []*raftpb.Message
+		c.lost = func(m *raftpb.Message) bool {
+			if m.GetType() == raftpb.MsgApp && m.GetIndex() == position {
+				probes = append(probes, m)
+			}
+			return m.GetType() == raftpb.MsgApp
+		}
+		if c.pass(3, 1, 2, 3); len(probes) != 3 || len(probes[2].GetEntries()) != 2 {
+			t.Fatalf("three heartbeats caused the probes %v", probes)
+		}
+
+		c.lost = nil
+		follower.step(raftmsg.WithoutEntries(probes[2]))
+		out := follower.turn()
+		if expectAck(t, out, leader.id, position); follower.commit() != position {
+			t.Errorf("the commit index went from %d to %d", position, follower.commit())
+		}
+		leader.step(out...)
+		if c.run(1, 2, 3); follower.applied.index != position+2 {
+			t.Errorf("the follower has applied %d of %d entries", follower.applied.index, position+2)
+		}
+	})
+
 	t.Run("NewerTerm deposes a leader that has a quorum", func(t *testing.T) {
 		c := newCluster(t, 3, voters(1, 2, 3))
 		leader := c.elect(1, 1, 2, 3)

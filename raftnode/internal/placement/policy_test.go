@@ -19,6 +19,7 @@ type member struct {
 	// sync and delay are the durations of its WAL writes and of pings to it. load is added to delay while it leads.
 	sync, delay, load         time.Duration
 	old, unfit, lags, ignores bool
+	drill                     bool
 	unreachable               map[uint64]bool
 	priority                  uint32
 }
@@ -77,7 +78,7 @@ func (c *cluster) step(id uint64, m *member) {
 	}
 	m.Synced(m.sync)
 	m.report = m.Observe(c.now, State{
-		Leader: c.leader, Term: c.term, Voters: c.voters, Priority: m.priority, CanLead: !m.unfit,
+		Leader: c.leader, Term: c.term, Voters: c.voters, Priority: m.priority, CanLead: !m.unfit, Drill: m.drill,
 		KeepsUp: func(id uint64) bool { return !c.m[id].lags },
 	})
 	if m.old {

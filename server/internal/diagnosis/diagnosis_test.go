@@ -135,6 +135,7 @@ func TestRules(t *testing.T) {
 		"no leader":     {[]change{on(0, func(m *Member) { m.Leads = false })}, "no-leader!", "majority"},
 
 		"a stuck follower":         {[]change{on(2, blocked(peerpb.Obstacle_NOT_REPLICATING))}, "member-behind!", "between n1 and n3"},
+		"lost forwarded writes":    {[]change{on(2, blocked(peerpb.Obstacle_NOT_FORWARDING))}, "member-behind!", "from n3 to n1"},
 		"a lagging follower":       {[]change{on(0, func(m *Member) { m.Account.Lagging = map[uint64]int64{2: 30} })}, "member-behind!", "for 30s"},
 		"a stuck leader":           {[]change{each(blocked(peerpb.Obstacle_NOT_COMMITTING))}, "no-commits!", "n1 is the leader"},
 		"working links":            {changes: []change{pinged(59_000)}},
