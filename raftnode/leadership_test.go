@@ -38,7 +38,7 @@ func withoutCondition(m *peerpb.Message) { m.Condition, m.Forwarded = nil, 0 }
 func TestLeaderGivesWayOnEvidence(t *testing.T) {
 	for name, tc := range map[string]struct {
 		settings, fault     string
-		leader, besideOlder uint64
+		leader, besideOlder uint64 // 0 if older builds report too little for the right decision
 	}{
 		"WAL":           {"", "hold-lane 1 wal; put 1 a=1; tick all n=12", 2, 2},
 		"WAL in a seal": {"", "put 1 a=1; hold-lane 1 wal; tick all n=15; put 2 b=1; tick all n=3", 2, 2},
@@ -54,12 +54,15 @@ func TestLeaderGivesWayOnEvidence(t *testing.T) {
 		"all WALs, and a stop": {"", "put 1 a=1;" + holdEverywhere("wal") + "tick all n=15; transfer 1; tick all n=100", 1, 1},
 		"all flushes":          {"", holdEverywhere("flush") + "put 1 a=1; tick all n=50; put 1 b=1; tick all n=100", 1, 1},
 		"all applies":          {"pings=1", holdEverywhere("apply") + "put 1 a=1; tick all n=100", 1, 1},
-		"two WALs":             {"", "hold-lane 1 wal; hold-lane 3 wal; put 1 a=1; tick all n=100", 1, 1},
+		"two WALs":             {"", "hold-lane 1 wal; hold-lane 3 wal; put 1 a=1; tick all n=100", 1, 0},
 		"space on two members": {"", "disk 1 free=19999; tick all n=10; disk 3 free=19999; tick all n=100", 1, 1},
 		"space, manual":        {"manual-placement=1", "disk 1 free=19999; tick all n=100", 1, 1},
 		"one cannot forward":   {"", "cut type=Forward from=3; put 3 a=1; tick all n=100", 1, 1},
 	} {
 		t.Run(name, func(t *testing.T) { elected(t, "nodes=3 "+tc.settings).expectLeader(t, tc.leader, tc.fault) })
+		if tc.besideOlder == 0 {
+			continue
+		}
 		t.Run(name+" beside older builds", func(t *testing.T) {
 			s := elected(t, "nodes=3 "+tc.settings)
 			s.c.onSend = withoutCondition
@@ -78,7 +81,7 @@ func TestWritesContinueWhileFullLeaderHandsOver(t *testing.T) {
 
 func TestUnfitSuccessorComesLast(t *testing.T) {
 	for name, end := range map[string]string{
-		"stop":    "prepare-stop 1",
+		"stop":    "transfer 1",
 		"removal": "remove-member 1 1",
 		"silence": "crash 1; tick all n=110",
 		"exit":    "crash 1; gone node=1 for=2; gone node=1 for=3; tick all n=10",
