@@ -32,7 +32,7 @@ func holdEverywhere(lane string) string {
 	return fmt.Sprintf("hold-lane 1 %[1]s; hold-lane 2 %[1]s; hold-lane 3 %[1]s;", lane)
 }
 
-// withoutCondition makes messages look like those of an older build.
+// withoutCondition removes the fields that an older build does not send.
 func withoutCondition(m *peerpb.Message) { m.Condition, m.Forwarded = nil, 0 }
 
 func TestLeaderGivesWayOnEvidence(t *testing.T) {
@@ -42,7 +42,7 @@ func TestLeaderGivesWayOnEvidence(t *testing.T) {
 	}{
 		"WAL":           {"", "hold-lane 1 wal; put 1 a=1; tick all n=12", 2, 2},
 		"WAL in a seal": {"", "put 1 a=1; hold-lane 1 wal; tick all n=15; put 2 b=1; tick all n=3", 2, 2},
-		"flush":         {"", "hold-lane 1 flush; put 1 a=1; tick all n=50; put 1 b=1; tick all n=30", 2, 1},
+		"flush":         {"flush-ticks=600 flush-ops=20", "hold-lane 1 flush; fill 1 n=20; tick all n=50; put 1 b=1; tick all n=30", 2, 1},
 		"apply":         {"pings=1", "hold-lane 1 apply; put 2 a=1; tick all n=35", 2, 2},
 		"space":         {"", "disk 1 free=19999; tick all n=30", 2, 2},
 		"forwarding":    {"", "cut type=Forward to=1; put 2 a=1; put 3 b=1; tick all n=30", 2, 1},

@@ -138,6 +138,8 @@ func (s *script) start(t *testing.T, d *datadriven.TestData) {
 			cfg.MaxLeaseCalls = int(v)
 		case "max-pending-bytes":
 			cfg.MaxPendingBytes = int(v)
+		case "flush-ticks":
+			cfg.FlushInterval = time.Duration(v) * tick
 		case "flush-ops":
 			cfg.FlushOps = int(v)
 		case "snapshot-entries":
