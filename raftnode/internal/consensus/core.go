@@ -90,14 +90,6 @@ func (c *Core) Status() Status {
 	return Status{Role: s.RaftState, Leader: s.Lead, Term: s.GetTerm(), Commit: s.GetCommit(), Applied: s.Applied}
 }
 
-// Tick advances raft's clock. A candidate's election timeout begins when its vote requests leave, so that it covers the voters' syncs but
-// not also its own.
-func (c *Core) Tick() {
-	if s := c.Status(); s.Role != raft.StateCandidate || s.Term == c.campaigned {
-		c.raw.Tick()
-	}
-}
-
 // Match returns, on a leader, the last index that a member is known to have stored.
 func (c *Core) Match(member uint64) (match uint64) {
 	c.raw.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
@@ -127,6 +119,7 @@ func (c *Core) ApplyConfChange(index uint64, change *raftpb.ConfChange) {
 // The remaining methods delegate to [raft.RawNode]. Campaign and ForgetLeader return no error, because only proposals can fail.
 
 func (c *Core) Step(m *raftpb.Message) error { return c.raw.Step(m) }
+func (c *Core) Tick()                        { c.raw.Tick() }
 func (c *Core) Campaign()                    { _ = c.raw.Campaign() }
 func (c *Core) ForgetLeader()                { _ = c.raw.ForgetLeader() }
 func (c *Core) TransferLeader(to uint64)     { c.raw.TransferLeader(to) }
