@@ -12,13 +12,26 @@ import (
 // Rank orders members as successors of the leader, the best first. Transfers and campaigns use it alike. Only a leader knows which members
 // are ready and how long their logs are. A follower passes nil, and leaves out small differences, so that all followers agree.
 func (p *Policy) Rank(now time.Duration, ids []uint64, ready func(id uint64) bool) []uint64 {
+	merits := p.merits(now, ids, ready)
+	return slices.SortedFunc(slices.Values(ids), func(a, b uint64) int {
+		return cmp.Or(slices.Compare(merits(b), merits(a)), cmp.Compare(a, b))
+	})
+}
+
+// Outranked reports whether the first member of a ranking precedes this one for a better reason than its ID.
+func (p *Policy) Outranked(now time.Duration, ranked []uint64) bool {
+	merits := p.merits(now, ranked, nil)
+	return !slices.Equal(merits(ranked[0]), merits(p.self))
+}
+
+func (p *Policy) merits(now time.Duration, ids []uint64, ready func(id uint64) bool) func(id uint64) []int64 {
 	fastest := int64(math.MaxInt64 / work.FasterFactor)
 	for _, id := range ids {
 		if r := p.report(now, id); r.GetCanLead() {
 			fastest = min(fastest, r.LatencyNs)
 		}
 	}
-	merits := func(id uint64) []int64 {
+	return func(id uint64) []int64 {
 		r := p.report(now, id)
 		canLead := id == p.self && (r == nil || r.CanLead) || id != p.self && p.peers.CanLead(id)
 		m := []int64{bit(canLead), int64(len(r.GetLinks())), bit(!slower(r.GetMeasuredLatencyNs(), fastest)), int64(r.GetPriority())}
@@ -27,9 +40,6 @@ func (p *Policy) Rank(now time.Duration, ids []uint64, ready func(id uint64) boo
 		}
 		return m
 	}
-	return slices.SortedFunc(slices.Values(ids), func(a, b uint64) int {
-		return cmp.Or(slices.Compare(merits(b), merits(a)), cmp.Compare(a, b))
-	})
 }
 
 func bit(b bool) int64 {
