@@ -39,7 +39,7 @@ func (l *leadership) unfit() (why string, better []uint64) {
 		why = "this member's state file is stalled"
 	case w.apply.Late(now) && l.lost.reason == "" && found(l.live.AppliesFaster(w.apply.Age(now), l.applied)):
 		why = "this member does not apply committed entries"
-	case found(l.live.CannotForward):
+	case l.live.Led(l.term) >= l.cfg.electionTimeout() && found(l.live.CannotForward): // earlier reports are about the previous leader
 		why = "the followers' writes do not arrive; check the MTU and the firewall of this host"
 	// The followers need one interval to find that they are low on space too.
 	case l.space.low && now-l.space.lowSince >= spaceInterval*3/2 && !l.cfg.ManualPlacement && found(l.live.HasSpace):
