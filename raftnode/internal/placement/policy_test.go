@@ -266,3 +266,21 @@ func TestDistantTieBreakerIsNotPenalized(t *testing.T) {
 		t.Errorf("member %d leads after transfers at %v, want the tie-breaker within its first waiting period", c.leader, c.attempts)
 	}
 }
+
+func TestCongestedLeaderWhosePingsFail(t *testing.T) {
+	for _, heard := range []bool{true, false} {
+		c := newCluster(3)
+		lead, target := c.m[1], uint64(0)
+		c.now += 4 * time.Second
+		for range 5 {
+			if c.now += time.Second; heard {
+				lead.peers.Received(c.now, &peerpb.Message{From: 2})
+			}
+			lead.Observe(c.now, State{Leader: 1, Term: c.term, Voters: c.voters, Congested: true})
+			target, _ = lead.Choose(c.now)
+		}
+		if (target == 2) != heard {
+			t.Errorf("messages from member 2 arrive: %t, and the leader chooses member %d", heard, target)
+		}
+	}
+}
