@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
@@ -18,6 +19,8 @@ type memberArg struct {
 	text string
 	// badID is the format of etcdctl's message for an argument that is no ID. It is used if no member has that name either.
 	badID string
+	// lookup has the options for reading the member list.
+	lookup []clientv3.OpOption
 }
 
 // change sends a request that changes the member, and explains its failure. An argument such as db1 can be an ID and a name: the ID takes
@@ -31,7 +34,7 @@ func (a memberArg) change(ctx context.Context, s *connection.Session, request fu
 			return explainWrite(s, unknownID)
 		}
 	}
-	named, err := membersNamed(ctx, s, a.text)
+	named, err := membersNamed(ctx, s, a.text, a.lookup...)
 	switch {
 	case len(named) == 1:
 		return explainWrite(s, request(named[0]))
@@ -54,12 +57,12 @@ func explainWrite(s *connection.Session, err error) *exit.Error {
 	return s.ExplainWrite(err)
 }
 
-// membersNamed reads the member list linearizably: in a stale list, the name may belong to a member that was replaced since.
-func membersNamed(ctx context.Context, s *connection.Session, name string) (ids []uint64, err error) {
+// membersNamed reads the member list linearizably by default: in a stale list, the name may belong to a member that was replaced since.
+func membersNamed(ctx context.Context, s *connection.Session, name string, opts ...clientv3.OpOption) (ids []uint64, err error) {
 	if name == "" { // would match the members that have never started
 		return nil, nil
 	}
-	r, err := s.MemberList(ctx)
+	r, err := s.MemberList(ctx, opts...)
 	if err != nil {
 		return nil, err
 	}

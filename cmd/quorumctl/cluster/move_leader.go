@@ -44,7 +44,9 @@ func newMoveLeader(run *program.Run) *cobra.Command {
 			defer cancel()
 			var target uint64
 			var r *clientv3.MoveLeaderResponse
-			f = memberArg{text: args[0], badID: "%w"}.change(ctx, s, func(id uint64) (err error) {
+			// A leader that does not apply entries serves no linearizable read. Its own list has all members to which it can transfer.
+			member := memberArg{text: args[0], badID: "%w", lookup: []clientv3.OpOption{clientv3.WithSerializable()}}
+			f = member.change(ctx, s, func(id uint64) (err error) {
 				target = id
 				r, err = s.MoveLeader(ctx, id)
 				return err
