@@ -131,6 +131,39 @@ func TestKeepAliveTimeoutDuringSlowApply(t *testing.T) {
 	checkStatus(t, <-ended, rpctypes.ErrGRPCTimeout)
 }
 
+// A stalled state file only delays the apply. A member with a stalled WAL lacks the entries, so its clients have to go elsewhere.
+func TestKeepAliveTimeoutDuringDiskStall(t *testing.T) {
+	for _, tc := range []struct {
+		stalled  string
+		durable  uint64 // entries that are not applied
+		repeated bool
+	}{{"state file", 10, true}, {"WAL", 0, false}} {
+		t.Run(tc.stalled, func(t *testing.T) {
+			n := &lateNode{newSoloNode(t), make(chan func(int64, error), 1)}
+			n.change(func(s *raftnode.Status) {
+				s.Ready, s.Commit, s.Last, s.DiskStall = true, s.Applied+10, s.Applied+tc.durable, time.Minute
+			})
+			s := keepAliveStreamOf(t, n)
+			noErrors(t, s.Send(&pb.LeaseKeepAliveRequest{ID: 1}))
+			received := make(chan error, 1)
+			go func() { received <- errorOf(s.Recv()) }()
+			(<-n.renewals)(0, raftnode.ErrTimeout)
+			var err error
+			select {
+			case err = <-received:
+			case confirm := <-n.renewals:
+				confirm(5, nil)
+				err = <-received
+			}
+			if tc.repeated {
+				noErrors(t, err)
+			} else {
+				checkStatus(t, err, rpctypes.ErrGRPCTimeout)
+			}
+		})
+	}
+}
+
 // withLeases returns a node with the leases from 1 to count. Lease 1 has these keys.
 func withLeases(t *testing.T, count int64, keys []string) *soloNode {
 	n := newSoloNode(t)

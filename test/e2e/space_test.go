@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,10 +28,15 @@ const (
 
 // TestFullVolume gives every node a small file system of its own and fills, under load, first the leader's, then both
 // followers', then all of them. Writes are refused with etcd's error, reads and deletes go on, no process ends, and writes are
-// back soon after there is space, without anybody's help.
+// back soon after there is space, without anybody's help. With automatic placement, a leader that alone is full hands over instead.
 func TestFullVolume(t *testing.T) {
 	onlyQuorumKV(t)
-	c := cluster.New(t, cluster.Config{})
+	t.Run("automatic placement", func(t *testing.T) { testFullVolume(t, true) })
+	t.Run("manual placement", func(t *testing.T) { testFullVolume(t, false) })
+}
+
+func testFullVolume(t *testing.T, automatic bool) {
+	c := cluster.New(t, cluster.Config{Flags: []string{fmt.Sprint("--auto-leader-placement=", automatic)}})
 	for _, n := range c.Nodes {
 		mountVolume(t, n.Dir)
 	}
@@ -49,23 +55,33 @@ func TestFullVolume(t *testing.T) {
 		t.Fatal("the follower does not notice its full volume")
 	}
 	awaitAcks(t, load, 500) // the other members are a quorum
-	testkit.Eventually(t, "the follower reports its full volume", func() bool {
-		status, err := c.Client().Status(t.Context(), follower.ClientAddr)
-		return err == nil && slices.Contains(status.Errors, "disk is nearly full")
-	})
+	awaitLowSpace(t, c, follower, true)
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
+	awaitLowSpace(t, c, follower, false)
 
 	var took []time.Duration
-	for _, round := range []struct {
+	rounds := []struct {
 		whose string
 		nodes func() []int
 	}{
 		{"the leader's", func() []int { return []int{c.Leader()} }},
 		{"each follower's", c.Followers},
 		{"every", func() []int { return []int{0, 1, 2} }},
-	} {
+	}
+	if automatic {
+		rounds = rounds[1:]
+		leader := c.Leader()
+		filler := fillVolume(t, c.Nodes[leader].Dir)
+		awaitHandover(t, c, leader)
+		awaitLowSpace(t, c, c.Nodes[leader], true)
+		awaitAcks(t, load, 500)
+		readAndDelete(t, c)
+		testkit.Must(t, os.Remove(filler))
+		awaitLowSpace(t, c, c.Nodes[leader], false)
+	}
+	for _, round := range rounds {
 		var fillers []string
 		for _, i := range round.nodes() {
 			fillers = append(fillers, fillVolume(t, c.Nodes[i].Dir))
@@ -92,6 +108,15 @@ func TestFullVolume(t *testing.T) {
 		}
 	}
 	settle(t, c, load)
+}
+
+// awaitLowSpace waits until a member does or does not report a nearly full disk that has raised no alarm.
+func awaitLowSpace(t *testing.T, c *cluster.Cluster, n *cluster.Node, low bool) {
+	t.Helper()
+	testkit.Eventually(t, fmt.Sprintf("%s reports low space: %t", n.Name, low), func() bool {
+		status, err := c.Client().Status(t.Context(), n.ClientAddr)
+		return err == nil && slices.Contains(status.Errors, "disk is nearly full") == low
+	})
 }
 
 // The pages of a tmpfs count towards the member's memory limit, which a ballast of 2% of the volume can exceed.
