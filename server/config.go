@@ -172,8 +172,8 @@ type Config struct {
 	// BackendBatchInterval (--backend-batch-interval) is the time between two commits of the state file while little is written; default
 	// 30 s, which 0 stands for. Writes are durable in the WAL before that.
 	BackendBatchInterval time.Duration
-	// AutoLeaderPlacement (--auto-leader-placement) lets a leader hand over to a voter that reaches more voters, is much faster, or has a
-	// higher priority; default on.
+	// AutoLeaderPlacement (--auto-leader-placement) lets a leader hand over to a voter that reaches more voters, is much faster, has a
+	// higher priority, or has space when the leader's disk is nearly full; default on.
 	AutoLeaderPlacement bool
 	// Zone (--zone) is the member's failure domain, with the syntax of a Kubernetes label value; default none.
 	Zone string

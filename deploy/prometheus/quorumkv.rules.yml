@@ -213,7 +213,8 @@ groups:
           summary: A member's disk is nearly full.
           description: >-
             Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has {{ $value | humanize1024 }}B of free disk space. Below
-            twice the size of the ballast file, the cluster rejects puts if this member is the leader or the quorum needs it.
+            twice the size of the ballast file, the cluster rejects puts if the quorum needs this member, or if it leads and automatic
+            leader placement is off.
           runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvdisknearlyfull
 
       - alert: QuorumKVDiskHangs
@@ -225,7 +226,7 @@ groups:
           summary: A member's disk is stalled.
           description: >-
             Member {{ $labels.instance }} of {{ or $labels.cluster $labels.job }} has been waiting {{ $value | humanizeDuration }} for a WAL
-            write. Requests through this member time out.
+            write or a commit of the state file. Requests through this member may time out.
           runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvdiskhangs
 
   # Data integrity and backups.

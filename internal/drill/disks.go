@@ -3,6 +3,7 @@ package drill
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/drill/history"
@@ -58,43 +59,61 @@ var diskStall = Scenario{
 var diskFull = Scenario{
 	Name: "disk-full", Title: "Disk full", Short: "fill a member's disk, and free it again",
 	Does: "The leader's disk runs out of space, so that no file can grow. The space is then freed.",
-	Proves: "A full disk causes no crash and no data loss. Writes are rejected with a clear error, reads and deletes continue, and " +
-		"writes resume automatically.",
+	Proves: "A full disk causes no crash and no data loss, and reads and deletes continue. Either another member becomes the leader " +
+		"and writes continue, or writes are rejected with a clear error and resume automatically. The report says which happened.",
 	NotProved: "That other programs on the same disk keep working. Give each member its own volume.",
 	Marks: []string{"99 % of reads succeed", "deletes succeed", "writes resume within 5 s after space is freed",
-		"no member exits"},
+		"no member exits", "99 % of puts on the other members succeed, unless writes are rejected"},
 	Rounds: 1, Hold: 8 * time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {
 			return err
 		}
-		before := r.rec.Totals().Refused
 		r.begin("disk full", leader)
 		if err := r.rule(ctx, leader, fault.Rules{Disk: fault.DiskFull}); err != nil {
 			return err
 		}
-		refused := func() bool { return r.rec.Totals().Refused > before }
-		if err := until(ctx, 10*time.Second, "a write to be rejected for lack of space", refused); err != nil {
+		next := -1
+		err = r.awaitDuringFault(ctx, "the full disk to cause a leadership transfer or a rejected write", func() bool {
+			next = r.leads(leader)
+			return r.rejectedForSpace() || next >= 0 && r.reportsLowSpace(ctx, leader)
+		})
+		if err != nil {
 			return err
 		}
 		r.full()
-		r.show.say("writes are rejected, %v after the disk became full", (r.struckAt - r.struck.begin).Round(time.Millisecond))
+		effect := "writes are rejected"
+		if !r.rejectedForSpace() {
+			effect = r.name(next) + " is the new leader"
+		}
+		r.show.say("%s, %v after the disk became full", effect, (r.struckAt - r.struck.begin).Round(time.Millisecond))
 		if err := r.lastAndHeal(ctx); err != nil {
 			return err
+		}
+		if r.rejected = r.rejectedForSpace(); r.rejected { // a new leader of an older release may reject writes too
+			r.note("Round %d: writes were rejected while the disk of %s was full.", r.number, r.name(leader))
+		} else {
+			r.note("Round %d: %s replaced %s as the leader, and no write was rejected for lack of space.", r.number, r.name(next), r.name(leader))
 		}
 		return r.awaitWrite(ctx, r.over)
 	},
 	marks: func(m *measured) []report.Mark {
 		var reads, of, deletes int
 		var back time.Duration
+		var puts []report.Mark
 		for _, s := range m.rounds {
 			part, n := m.served(s, m.others(), history.Get, history.Stale)
 			reads, of = reads+int(part*float64(n)+0.5), of+n
 			deletes += m.count(s, m.others(), func(o *history.Op) bool { return o.Kind == history.Delete && o.Outcome == history.OK })
 			back = max(back, m.firstPut(s.over))
+			if !s.rejected {
+				part, n := m.served(s, m.others(s.whom...), history.Put)
+				puts = append(puts, share(fmt.Sprintf("puts accepted by the others (round %d)", s.number), part, n, 0.99,
+					"The other members form a quorum without the full disk."))
+			}
 		}
-		return []report.Mark{
+		return append([]report.Mark{
 			share("reads answered while the disk is full", float64(reads)/float64(max(1, of)), of, 0.99, "A full disk must not affect "+
 				"clients that only read."),
 			{
@@ -102,8 +121,17 @@ var diskFull = Scenario{
 				Why: "Applications need deletes to free space.",
 			},
 			atMost("until writes are back", back, m.scaled(5*time.Second), "Writes must resume without an operator disarming an alarm."),
-		}
+		}, puts...)
 	},
+}
+
+// rejectedForSpace reports whether a write of this round has been rejected for lack of space.
+func (r *round) rejectedForSpace() bool { return r.rec.Totals().LastNoSpace > r.struck.begin }
+
+// reportsLowSpace reports whether a member has noticed its full disk. Without that, a leader change has another cause.
+func (r *run) reportsLowSpace(ctx context.Context, i int) bool {
+	s, err := r.status(ctx, i)
+	return err == nil && slices.Contains(s.Errors, "disk is nearly full")
 }
 
 // firstPut is how long after a time the first put was acknowledged, -1 if none was.

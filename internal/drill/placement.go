@@ -97,8 +97,8 @@ func (r *run) awaitPlacement(ctx context.Context) (leader int) {
 	return leader
 }
 
-// restoreLeader returns leadership to the first leader if that has a higher priority. The drill's faults have lengthened that member's
-// waiting period to as much as half an hour.
+// restoreLeader returns leadership to the first leader if that has a higher priority. Killing that member, or any fault in an older
+// release, lengthens its waiting period to as much as half an hour.
 func (r *run) restoreLeader(ctx context.Context, first int) {
 	leader := r.leads(-1)
 	if !r.placement.prefers(first, leader) {

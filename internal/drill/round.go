@@ -32,6 +32,8 @@ type struck struct {
 	neighbor report.Neighbor
 	// experience is what the client with all endpoints measured.
 	experience experience
+	// rejected is set if a full disk made the cluster reject writes.
+	rejected bool
 }
 
 // round is one injection of a fault: what scenarios are written with. Whatever it does is undone by heal, and by the run in

@@ -17,9 +17,9 @@ func newAlarm(run *program.Run) *cobra.Command {
 		Short: "List or clear alarms",
 		Long: `List or clear alarms.
 
-NOSPACE means that the storage quota is reached, or that the disk of the leader or of a member that the quorum needs is
-nearly full. The cluster then rejects writes that add data. A QuorumKV member clears its alarm automatically when it
-has enough space again.`,
+NOSPACE means that the storage quota is reached, or that the disk of a member that the quorum needs is nearly full.
+With --auto-leader-placement=false, the leader is always needed. The cluster then rejects writes that add data. A
+QuorumKV member clears its alarm automatically when it has enough space again.`,
 		Example: `  quorumctl alarm list
   quorumctl alarm disarm`,
 	}, newAlarmList(run), newAlarmDisarm(run))

@@ -113,8 +113,8 @@ var generalSettings = []setting{
 	{"backend-batch-interval", kindDuration, "time between commits of the state file while little is written; writes are durable in the " +
 		"WAL before that",
 		func(c *server.Config) value { return durationValue{&c.BackendBatchInterval} }},
-	{"auto-leader-placement", kindSwitch, "as the leader, transfer leadership to a voter that reaches more voters, is much faster, or " +
-		"has a higher priority",
+	{"auto-leader-placement", kindSwitch, "as the leader, transfer leadership to a voter that reaches more voters, is much faster, " +
+		"has a higher priority, or has space when this member's disk is nearly full",
 		func(c *server.Config) value { return switchValue{&c.AutoLeaderPlacement} }},
 	{"zone", "name", "failure domain of this member, such as its rack, availability zone or site",
 		func(c *server.Config) value { return textValue{&c.Zone} }},

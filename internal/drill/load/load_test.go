@@ -94,7 +94,7 @@ func TestRecorder(t *testing.T) {
 		t.Errorf("%d watches", len(h.Watches))
 	}
 	totals := r.Totals()
-	if totals.Writes != 320 || totals.Reads != 400 || totals.Errors != 80 || totals.Refused != 80 || totals.Members["n1"].OK != 360 {
+	if totals.Writes != 320 || totals.Reads != 400 || totals.Errors != 80 || totals.LastNoSpace != 0 || totals.Members["n1"].OK != 360 {
 		t.Errorf("totals %+v", totals)
 	}
 	if w.ops != 800 || w.batches != 800 || w.polls != 800 {
@@ -105,6 +105,10 @@ func TestRecorder(t *testing.T) {
 	}
 	if r.First() != 7 {
 		t.Errorf("first revision %d", r.First())
+	}
+	rejected := &history.Op{Kind: history.Put, Outcome: history.Refused, Error: rpctypes.ErrGRPCNoSpace.Error()}
+	if r.End(rejected); r.Totals().LastNoSpace != rejected.End {
+		t.Errorf("totals %+v after a rejection at %v", r.Totals(), rejected.End)
 	}
 }
 

@@ -1,8 +1,11 @@
 package load
 
 import (
+	"strings"
 	"sync"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/quorumkv/quorumkv/internal/drill/history"
 )
@@ -32,8 +35,8 @@ type Witness interface {
 // Totals count what has been recorded so far, for all members together and for each.
 type Totals struct {
 	Writes, Reads, Errors int
-	// Refused are writes that were refused for certain, by the members' own word or for want of a connection.
-	Refused int
+	// LastNoSpace is when a write was last rejected for lack of space.
+	LastNoSpace time.Duration
 	// LastWrite is when a write was acknowledged last.
 	LastWrite time.Duration
 	Members   map[string]MemberTotals
@@ -77,8 +80,8 @@ func (r *Recorder) End(op *history.Op) {
 	case op.Outcome != history.OK:
 		r.totals.Errors++
 		m.Errors++
-		if op.Outcome == history.Refused && op.Kind.Writes() {
-			r.totals.Refused++
+		if strings.Contains(op.Error, rpctypes.ErrNoSpace.Error()) {
+			r.totals.LastNoSpace = op.End
 		}
 	case op.Kind.Writes():
 		r.totals.Writes++

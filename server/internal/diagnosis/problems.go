@@ -7,6 +7,8 @@ import (
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
+const checkVolumes = "Check the kernel log, and the volumes of the data directory and the WAL. If the disk does not recover, stop the member."
+
 // problemRules has the finding for each kind of problem that a member reports.
 var problemRules = map[peerpb.Problem_Kind]struct {
 	critical   bool
@@ -14,7 +16,7 @@ var problemRules = map[peerpb.Problem_Kind]struct {
 }{
 	peerpb.Problem_OTHER:             {false, "member-problem", "See the member's server log."},
 	peerpb.Problem_QUOTA:             {true, "quota", "Free space in the store."},
-	peerpb.Problem_DISK_STALL:        {true, "disk-stall", "Check the kernel log and the storage system. If the disk does not recover, stop the member."},
+	peerpb.Problem_DISK_STALL:        {true, "disk-stall", checkVolumes},
 	peerpb.Problem_LOW_SPACE:         {false, "disk-low", "Free space on its volume. The cluster rejects puts if it comes to depend on this member."},
 	peerpb.Problem_DRILL:             {false, "drill", "Wait for the drill to end."},
 	peerpb.Problem_MEMBERSHIP_CHANGE: {true, "membership-change", "Start the members that the change is waiting for."},

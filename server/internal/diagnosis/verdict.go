@@ -52,7 +52,7 @@ func Verdict(c *Cluster) uiapi.Health {
 		v.Meaning = "Reads, deletes and compactions work."
 	case q.spare < 0 && q.spare+stalled >= 0:
 		v.State, v.Headline = uiapi.Down, "Disk stalled: writes are blocked"
-		v.Meaning = "Too few voters can write to their WAL to form a quorum."
+		v.Meaning = "Too few voters can write to their disks to form a quorum."
 	case c.leader().Account.GetObstacle() == peerpb.Obstacle_NOT_COMMITTING:
 		v.State, v.Headline = uiapi.Down, "The leader cannot commit: writes are blocked"
 		v.Meaning = "Too few voters store the leader's entries to form a quorum."

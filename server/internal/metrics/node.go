@@ -41,7 +41,7 @@ func NewNodeObserver(r prometheus.Registerer, errorText func(error) string, slow
 		WALWrite: inSeconds(histogram(r, "etcd_disk_wal_write_duration_seconds",
 			"Duration of a WAL append, excluding the fsync.", 0.001, 14)),
 		DiskStall: inSeconds(histogram(r, "quorumkv_disk_stall_duration_seconds",
-			"Duration of disk stalls (WAL writes that exceeded the stall timeout), recorded when the stall ends.", 1, 12)),
+			"Duration of disk stalls (overdue WAL writes or commits of the state file), recorded when the stall ends.", 1, 12)),
 		BackendCommit: inSeconds(histogram(r, "etcd_disk_backend_commit_duration_seconds",
 			"Duration of a commit of the state file (backend).", 0.001, 14)),
 		Defragmentation: inSeconds(histogram(r, "etcd_disk_backend_defrag_duration_seconds",

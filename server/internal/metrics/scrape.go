@@ -80,7 +80,7 @@ var (
 		"member was the leader.")
 
 	descAlarms     = desc("etcd_debugging_server_alarms", "Active alarms: 1 for each member and alarm type.", "server_id", "alarm_type")
-	descDiskStalls = desc("quorumkv_disk_stalls_total", "Total number of disk stalls (WAL writes that exceeded the stall timeout).")
+	descDiskStalls = desc("quorumkv_disk_stalls_total", "Total number of disk stalls (overdue WAL writes or commits of the state file).")
 	descDiskStall  = desc("quorumkv_disk_stalled_seconds", "Duration of the current disk stall in seconds, or 0 if there is none.")
 	descDamaged    = desc("quorumkv_damaged", "1 while this member has corrupt or missing data on disk, otherwise 0. "+
 		"Endpoint status has the details.")
