@@ -15,7 +15,7 @@
 // Lane snap reads, receives and stages snapshots, lane scrub looks for corruption, and lane peers saves the known peers and members.
 //
 // Node runs the loop (node.go, messages.go) and the write path (propose.go), and coordinates the owners. Everything else is a component
-// with its own state; docs/architecture.md lists them. A component sees the shared Raft state (replica.go) and the dependencies that its
+// with its own state; Node.newComponents creates them. A component sees the shared Raft state (replica.go) and the dependencies that its
 // type declares. The comment on each type explains its protocol. To follow the life of a member, read:
 //
 //   - Recovery after a crash: Node.openFiles in boot.go. If a file is lost, stateRecovery (stateloss.go) or logRepair (logrepair.go) continues.

@@ -168,3 +168,10 @@ func TestReturningFollowerGetsBacklogOnce(t *testing.T) {
 		t.Errorf("the follower was sent %d entries for a backlog of 20, and has applied %d of %d", sent, got, want)
 	}
 }
+
+// The target needs longer to save its vote than raft waits for a transfer. A write that arrives meanwhile must not make it lose.
+func TestTransferWithSlowDisks(t *testing.T) {
+	const releaseAll = "release-lane 1 wal; release-lane 2 wal; release-lane 3 wal;"
+	slowWrites := strings.Repeat(holdEverywhere("wal")+"put 1 a=1; tick all n=8;"+releaseAll, 5)
+	elected(t, "nodes=3 pings=1").expectLeader(t, 2, slowWrites+"hold-lane 2 wal; transfer 1 to=2; put 1 b=1; tick all n=16;"+releaseAll)
+}
