@@ -50,6 +50,8 @@ type snapshotFetcher struct {
 	// The chunks that a canceled fetch has requested may still fill a slow link, so the next fetch keeps its backoff.
 	backoff    int
 	canceledAt time.Duration
+	// These chunks must not bind the next fetch to a stream that the leader of a term has closed.
+	closedTerm, closedStream uint64
 }
 
 // fetcherHost is what the snapshotFetcher needs from the node.
@@ -177,6 +179,7 @@ func (s *snapshotFetcher) receiveChunk(from uint64, c *peerpb.SnapshotChunk) {
 	f.accepted, f.lastHeard, f.retryDelay = true, now, f.retryInterval()-snapshotRetry
 	switch {
 	case f.staging || c.GetOffset() != f.received || f.received > 0 && c.GetStream() != f.stream,
+		f.offer != nil && f.offer.GetTerm() == s.closedTerm && c.GetStream() == s.closedStream,
 		f.meta.Index != 0 && (c.GetIndex() != f.meta.Index || c.GetTerm() != f.meta.Term),
 		len(c.GetData()) == 0 || crc32.Checksum(c.GetData(), castagnoli) != c.GetCrc():
 		return
@@ -184,7 +187,7 @@ func (s *snapshotFetcher) receiveChunk(from uint64, c *peerpb.SnapshotChunk) {
 		f.meta = snap.Meta{Index: c.GetIndex(), Term: c.GetTerm(), ConfState: c.GetConfState()}
 	}
 	size := uint64(len(c.GetData()))
-	if f.backoff > 0 && silence < f.retryInterval()/fetchWindow {
+	if f.backoff > 0 && f.received > 0 && silence < f.retryInterval()/fetchWindow {
 		f.backoff--
 	}
 	f.stream, f.total = c.GetStream(), c.GetTotal()
@@ -283,6 +286,11 @@ func (s *snapshotFetcher) senderFailed(from uint64, m *peerpb.SnapshotFailed) bo
 	f := s.current
 	if f == nil || f.from != from || f.meta.Index != m.GetIndex() || f.staging {
 		return false
+	}
+	if f.offer != nil && f.backoff > 0 && f.received > 0 {
+		s.closedTerm, s.closedStream = f.offer.GetTerm(), f.stream
+		s.cancel(m.GetReason()) // a report would close the leader's next stream too
+		return true
 	}
 	s.fail(m.GetReason())
 	return true
