@@ -145,14 +145,14 @@ func TestManualTransfer(t *testing.T) {
 	moveToSlow := func() *cluster {
 		c := newCluster(3)
 		c.m[2].sync = 500 * ms
-		c.m[1].Requested(c.now, c.term, 2)
-		c.m[2].Chosen(c.term)
+		c.m[1].Requested(c.term, 2)
+		c.m[2].Hold(c.now, c.term+1)
 		c.elect(2)
 		return c
 	}
 	c := moveToSlow()
 	c.run(ManualHold - time.Second)
-	c.m[2].Requested(c.now, c.term, 2)
+	c.m[2].Hold(c.now, c.term)
 	if c.run(ManualHold - time.Second); c.leader != 2 {
 		t.Errorf("the transfer was undone at %v", c.attempts)
 	}
@@ -197,7 +197,7 @@ func TestPriorities(t *testing.T) {
 	for name, tc := range map[string]struct {
 		fault func(c *cluster)
 		want  uint64
-		why   Objection
+		why   string
 	}{
 		"no fault":            {func(*cluster) {}, 3, ""},
 		"a distant member":    {func(c *cluster) { c.m[3].delay = 60 * ms }, 3, ""},
@@ -207,7 +207,7 @@ func TestPriorities(t *testing.T) {
 		"unfit":               {func(c *cluster) { c.m[3].unfit = true }, 2, behind},
 		"lagging":             {func(c *cluster) { c.m[3].lags = true }, 2, behind},
 		"broken link":         {func(c *cluster) { c.m[3].unreachable[2] = true }, 1, fewerLinks},
-		"chosen by hand":      {func(c *cluster) { c.m[1].Requested(c.now, c.term, 1) }, 1, held},
+		"chosen by hand":      {func(c *cluster) { c.m[1].Hold(c.now, c.term) }, 1, held},
 		"older build":         {func(c *cluster) { c.m[3].old = true }, 2, ""},
 		"frozen after a report": {func(c *cluster) {
 			c.run(2 * time.Second)
@@ -218,7 +218,7 @@ func TestPriorities(t *testing.T) {
 		c.m[2].priority, c.m[3].priority = 1, 2
 		tc.fault(c)
 		c.run(5 * time.Minute)
-		if why := c.m[c.leader].PreferredVoter().Why; c.leader != tc.want || len(c.attempts) > 1 || why != tc.why {
+		if why := c.m[c.leader].Preferred.Reason; c.leader != tc.want || len(c.attempts) > 1 || why != tc.why {
 			t.Errorf("%s: member %d leads after transfers at %v, and says %q; want member %d and %q", name, c.leader, c.attempts, why, tc.want, tc.why)
 		}
 	}
