@@ -287,7 +287,7 @@ func (s *snapshotFetcher) senderFailed(from uint64, m *peerpb.SnapshotFailed) bo
 	if f == nil || f.from != from || f.meta.Index != m.GetIndex() || f.staging {
 		return false
 	}
-	if f.offer != nil && f.backoff > 0 && f.received > 0 {
+	if f.offer != nil && f.backoff > 0 && f.stream != 0 { // older builds do not number their streams
 		s.closedTerm, s.closedStream = f.offer.GetTerm(), f.stream
 		s.cancel(m.GetReason()) // a report would close the leader's next stream too
 		return true
