@@ -39,6 +39,7 @@ import (
 //     state file, whatever its readers report
 //   - no node ends because its disk is full; writes go on soon beside a log that hangs, and once there is space again: see
 //     trials
+//   - an unfit member does not keep leading beside a fit quorum, see fitnessChecker
 //   - members come and go by the rules, see memberChecker
 //   - who may do what is as the log says it, on every node; a write is refused if and only if it may not be done, see usercheck.go
 //   - small histories also satisfy porcupine, which knows nothing of revisions
@@ -67,6 +68,7 @@ type checker struct {
 	reads     *readChecker
 	refusals  *refusalChecker
 	deadlines *deadlineChecker
+	fitness   *fitnessChecker
 }
 
 func newChecker(w *world) *checker {
@@ -79,6 +81,7 @@ func newChecker(w *world) *checker {
 	c.repairs = &repairChecker{c: c, anchors: map[messageID]entryID{}}
 	c.refusals = &refusalChecker{c: c, refused: map[commandTerm]bool{}}
 	c.reads = &readChecker{c: c, requests: map[string]uint64{}, leaderAcks: map[uint64]uint64{}}
+	c.fitness = &fitnessChecker{w: w, terms: map[process]int{}}
 	c.model.ended = func(id int64, byLeader bool, revision int64) { w.hold.check.ended(id, byLeader, revision) }
 	return c
 }
@@ -106,6 +109,7 @@ func (c *checker) published(n *node, s raftnode.Status, v *apply.View) {
 			c.leaders[s.Term] = s.MemberID
 			c.w.count.Elections++
 			c.w.hold.elected(n)
+			c.fitness.elected(n, s.Term)
 		}
 		c.terms.leads(n, s.Term)
 	}

@@ -149,7 +149,7 @@ func allFloors() []floor {
 	for _, f := range newFaults() {
 		all = append(all, f.floors()...)
 	}
-	return all
+	return append(all, leaderFloors()...)
 }
 
 // Thin says what the counts of that many seeds have too little of, nothing if all is well.

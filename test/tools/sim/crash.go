@@ -42,6 +42,13 @@ func (w *world) strike(n *node, power bool) {
 	}
 }
 
+// kill ends a process and keeps it down. Its messages in flight are lost.
+func (n *node) kill() {
+	n.frozen = true
+	n.crash(false)
+	n.silenced = n.life
+}
+
 // pointClasses is the number of classes into which crashAt divides the fault points.
 const pointClasses = 24
 
@@ -110,9 +117,7 @@ func (crashes) trial(w *world) {
 	term := lead.stat.Term
 	w.count.GoneTrials++
 	w.trace.event(w.queue.now, lead.id, "trial: the leader's process ends")
-	lead.frozen = true
-	lead.crash(false)
-	lead.silenced = lead.life
+	lead.kill()
 	w.within(goneLimit, func() bool {
 		return slices.ContainsFunc(w.nodes, func(n *node) bool { return n != lead && n.stat.Term > term })
 	}, "the leader's process has ended, and nobody stood for election")

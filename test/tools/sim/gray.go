@@ -230,9 +230,7 @@ func (g *grayFailure) exit() {
 		g.wait(6 * electionTimeout) // until the pings have measured it
 	}
 	term, limit := g.term, 3*noticeLoss+30*g.net.constant
-	g.lead.frozen = true
-	g.lead.crash(false)
-	g.lead.silenced = g.lead.life
+	g.lead.kill()
 	g.wait(limit)
 	if g.observe(); g.term != term+1 {
 		g.violation("%v after the exit of the leader of term %d, the last leader had term %d", limit, term, g.term)

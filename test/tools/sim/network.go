@@ -26,12 +26,15 @@ type network struct {
 	lose func(link, *peerpb.Message) bool
 	// narrow makes the chunks of snapshots queue for a slow link in a trial.
 	narrow narrowLink
+	// transit returns the additional delay of a message in a trial. It may be nil.
+	transit func(link, *peerpb.Message) time.Duration
 	// constant replaces the random delay of messages in a trial, unless it is 0.
 	constant time.Duration
 	// congested is the node whose messages queue for congestionDelay in a trial, or 0.
 	congested uint64
 	// dropUntil says until when a link loses the messages of one type in the first phase.
 	dropUntil map[flow]time.Duration
+	lastDrop  time.Duration // the latest time in dropUntil
 	// observe sees each Raft message that is sent in the first phase. It may be nil.
 	observe func(*node, *raftpb.Message)
 }
@@ -67,7 +70,11 @@ func (n *network) send(sender *node, to uint64, m *peerpb.Message) {
 	e.reached = sender.met[to]
 	deliver := func() { n.deliver(e) }
 	if !n.w.faulty {
-		n.w.queue.after(n.delay()+n.congestion(l)+n.narrow.transit(m, n.w.queue.now), deliver)
+		delay := n.delay() + n.congestion(l) + n.narrow.transit(m, n.w.queue.now)
+		if n.transit != nil {
+			delay += n.transit(l, m)
+		}
+		n.w.queue.after(delay, deliver)
 		return
 	}
 	sender.steps.sent(m.GetRaft())

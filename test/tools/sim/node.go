@@ -85,6 +85,10 @@ type node struct {
 	priority  uint32 // the leader priority of its process
 	slowSyncs slowPeriod
 	applyLag  time.Duration // the latency of each job on the apply lane in a trial
+
+	manualPlacement bool // of its process
+	disturbed       bool // its current fault is a drill
+	hardStateHangs  bool // the wal lane stalls when it has to save a new term
 }
 
 // newNode makes a node with an empty disk, which is yet to start.
@@ -199,6 +203,7 @@ func (n *node) config(life int) raftnode.Config {
 		},
 		LeaderPriority: n.priority,
 		Report:         func(r *peerpb.Report) { n.report = r },
+		Disturbed:      func() bool { return n.disturbed },
 		Peers:          n.setPeers,
 		Send:           port{n}.Send,
 		BeforeApply:    n.beforeApply,
@@ -219,6 +224,10 @@ func (n *node) config(life int) raftnode.Config {
 	if n.disks.clone { // what it publishes is not what the node does of which it is a copy
 		cfg.Publish, cfg.Observe = nil, raftnode.Observer{}
 	}
+	if n.w.configure != nil {
+		n.w.configure(&cfg)
+	}
+	n.manualPlacement = cfg.ManualPlacement
 	return cfg
 }
 
@@ -400,11 +409,25 @@ func (l *lane) Do(work func() error, done func(error)) {
 		if slow := l.n.w.slowDisk; slow != nil && slow(l.n) {
 			l.free += slowDisk
 		}
+		if syncTime := l.n.w.syncTime; syncTime != nil {
+			l.free += syncTime(l.n)
+		}
+	}
+	if l.n.w.slowVotes > 0 && l.savesTerm() {
+		l.free += l.n.w.slowVotes
+	}
+	if l.n.hardStateHangs && l.savesTerm() {
+		l.n.stall(l.name, time.Hour)
 	}
 	if l.name == "apply" {
 		l.free = max(l.free, l.n.w.queue.now+l.n.applyLag)
 	}
 	l.n.w.queue.at(l.free, l.n.living(l.life, l.next))
+}
+
+// savesTerm reports whether this is the wal lane of a node whose term is not durable yet.
+func (l *lane) savesTerm() bool {
+	return l.name == "wal" && l.n.raft != nil && l.n.raft.Status().Term > l.n.w.check.synced(l.n).term
 }
 
 // next finishes the oldest job, unless the lane is stalled.

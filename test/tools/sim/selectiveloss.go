@@ -57,6 +57,7 @@ func (n *network) drop(l link, messageType string, d time.Duration) {
 	n.w.trace.event(n.w.queue.now, l.from, "link drops "+messageType, l.to, uint64(d))
 	f := flow{l, messageType}
 	n.dropUntil[f] = max(n.dropUntil[f], n.w.queue.now+d)
+	n.lastDrop = max(n.lastDrop, n.dropUntil[f])
 }
 
 func (n *network) drops(l link, m *peerpb.Message) bool {

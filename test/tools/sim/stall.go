@@ -52,6 +52,9 @@ func (n *node) stall(name string, d time.Duration) {
 	n.w.queue.at(n.stalled[name], func() { n.proceed(name) })
 }
 
+// hangs reports whether a stall holds up a job of a lane.
+func (n *node) hangs(name string) bool { return n.lanes[name] != nil && n.lanes[name].due > 0 }
+
 // proceed finishes what waited for the end of a stall, if it is over.
 func (n *node) proceed(name string) {
 	l := n.lanes[name]

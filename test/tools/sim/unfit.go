@@ -1,0 +1,91 @@
+package sim
+
+import "time"
+
+// The scenarios in this file make only the leader unfit, so it has to give way.
+
+// writeLanes are the lanes on which writes depend.
+var writeLanes = []string{"wal", "flush", "apply"}
+
+// hangThreshold returns the age of a lane's oldest job from which the member is unfit to lead.
+func hangThreshold(lane string) time.Duration {
+	if lane == "wal" {
+		return electionTimeout
+	}
+	return 3 * electionTimeout
+}
+
+// hangLeader stalls a lane of the leader, and returns when a job waits on that lane.
+func (t *leaderTrial) hangLeader(lane string) {
+	t.trace.event(t.queue.now, t.lead.id, "stall "+lane)
+	t.lead.stall(lane, time.Hour)
+	t.put(t.lead)
+	t.eventually(electionTimeout, func() bool { return t.lead.hangs(lane) }, "a write caused no job on lane "+lane)
+}
+
+// expectReplacement checks that another node takes over, accepts writes and keeps leading.
+func (t *leaderTrial) expectReplacement(limit time.Duration) {
+	t.expectSuccessor(limit)
+	t.expectWrite(electionTimeout)
+	t.expectNoElection(impairedLimit)
+}
+
+func (t *leaderTrial) hungLane() {
+	lane := pick(t.rng, writeLanes)
+	t.load = pick(t.rng, []time.Duration{busyLoad, noLoad})
+	t.hangLeader(lane)
+	t.expectNoElection(hangThreshold(lane) / 2)
+	t.expectReplacement(hangThreshold(lane)/2 + handoverLimit)
+}
+
+// hungVolume leaves only the WAL segments writable, so the leader cannot vote for its successor.
+func (t *leaderTrial) hungVolume() {
+	t.load = pick(t.rng, []time.Duration{busyLoad, noLoad})
+	t.lead.hardStateHangs = true
+	t.lead.stall("snap", time.Hour)
+	t.hangLeader("flush")
+	t.expectReplacement(hangThreshold("flush") + handoverLimit)
+}
+
+// lowLeader has to give way even if an operator has chosen it.
+func (t *leaderTrial) lowLeader() {
+	if t.rng.IntN(2) == 0 {
+		t.moveLeader(t.another(t.lead))
+	}
+	t.load = pick(t.rng, []time.Duration{busyLoad, noLoad})
+	t.runLow(t.lead)
+	t.expectSuccessor(reportLimit + handoverLimit)
+	t.expectWrite(2 * time.Second) // the former leader clears its alarm at its next check
+	t.expectNoElection(impairedLimit)
+}
+
+// unfitWithoutPlacement keeps a leader that is low on space, but not one whose WAL hangs.
+func (t *leaderTrial) unfitWithoutPlacement() {
+	t.runLow(t.lead)
+	t.expectNoElection(2 * impairedLimit)
+	t.repair()
+	t.awaitSpace()
+	t.hangLeader("wal")
+	t.expectReplacement(hangThreshold("wal") + handoverLimit)
+}
+
+// repeatedHangs returns leadership to a node whose WAL then hangs again. Its terms double in length, unless the hangs are drills.
+func (t *leaderTrial) repeatedHangs() {
+	n, drill := t.lead, t.rng.IntN(2) == 0
+	for k := range 4 {
+		term := electionTimeout << k
+		if drill {
+			term = electionTimeout
+		}
+		n.disturbed = drill
+		t.hangLeader("wal")
+		t.never(term*2/3, t.deposed(), "a leader gave way before its backoff had passed")
+		t.expectSuccessor(term/3 + handoverLimit)
+		t.pass(electionTimeout / 2)
+		t.repair()
+		n.disturbed = false
+		t.pass(reportLimit)
+		t.moveLeader(n)
+		t.expectWrite(electionTimeout)
+	}
+}
