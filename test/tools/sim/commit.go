@@ -22,13 +22,18 @@ const commitRisk = 40
 
 // commitInSteps does a job of lane flush, and ends the process or the power in the middle of it now and then.
 func (n *node) commitInSteps(job func()) {
+	if !n.w.faulty || n.w.opt.CrashEvery == 0 || n.w.opt.PowerLoss == 0 {
+		job()
+		n.halved = unsynced{}
+		return
+	}
 	name := n.stateFile()
 	before, size := n.metaPages(name)
 	last := n.halved
 	job()
 	n.halved = unsynced{}
 	after, grown := n.metaPages(name)
-	if !n.w.faulty || n.w.opt.CrashEvery == 0 || n.w.opt.PowerLoss == 0 || bytes.Equal(before, after) {
+	if bytes.Equal(before, after) {
 		return
 	}
 	draw := n.rng.IntN(commitRisk)

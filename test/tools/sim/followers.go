@@ -71,7 +71,7 @@ func (t *leaderTrial) lateFollower() {
 // returningFollower counts the entries that cross a slow link. Each linearizable read causes a heartbeat, and raft repeats its probe after
 // each heartbeat response.
 func (t *leaderTrial) returningFollower() {
-	const backlog, perEntry = 30, 20 * time.Millisecond
+	const backlog, perEntry, latency = 30, 20 * time.Millisecond, 40 * time.Millisecond
 	n := t.another(t.lead)
 	n.kill()
 	for range backlog {
@@ -79,7 +79,6 @@ func (t *leaderTrial) returningFollower() {
 	}
 	t.pass(uniform(t.rng, 0, 2*electionTimeout))
 	stored, sent, freeAt := n.stat.Last, 0, time.Duration(0)
-	t.net.constant = 20 * time.Millisecond
 	t.net.transit = func(l link, m *peerpb.Message) time.Duration {
 		if l != (link{t.lead.id, n.id}) {
 			return 0
@@ -87,7 +86,7 @@ func (t *leaderTrial) returningFollower() {
 		entries := len(m.GetRaft().GetEntries())
 		sent += entries
 		freeAt = max(freeAt, t.queue.now) + time.Duration(entries)*perEntry
-		return freeAt - t.queue.now
+		return freeAt - t.queue.now + latency
 	}
 	n.frozen = false
 	n.start()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"os" //determinism:ok bbolt's file is a real one
 	"slices"
 	"strings"
 	"time"
@@ -172,7 +173,14 @@ func (n *node) remove(name string) {
 	}
 }
 
-func (n *node) sizeOf(name string) int64 { return int64(len(n.fs.Peek(name))) }
+func (n *node) sizeOf(name string) int64 {
+	if file := n.metas.file; file != nil && n.metas.name == name && n.metas.life == n.life { // avoids reading a whole state file
+		if info, err := os.Stat(file.Name()); err == nil {
+			return info.Size()
+		}
+	}
+	return int64(len(n.fs.Peek(name)))
+}
 
 // segments are the names of the log's files, oldest first.
 func (n *node) segments() []string {

@@ -32,7 +32,7 @@ func (f *slowness) draw(rng *rand.Rand, _ *Options) {
 		f.delay = upTo(electionTimeout / 4)
 	}
 	if kind == 1 || kind == 2 {
-		f.disk = upTo(electionTimeout * 3 / 4) // a longer write is a stall
+		f.disk = upTo(electionTimeout * 3 / 2)
 	}
 }
 
