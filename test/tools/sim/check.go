@@ -349,9 +349,9 @@ func (c *checker) dump(n *node) []byte {
 func (c *checker) describe() string {
 	var b bytes.Buffer
 	for _, n := range c.w.nodes {
-		fmt.Fprintf(&b, "node %d: up %v, %s, leader %d, term %d, commit %d, applied %d, last %d, ready %v, restoring %v %s, diverged %t; ",
+		fmt.Fprintf(&b, "node %d: up %v, %s, leader %d, term %d, commit %d, applied %d, last %d, ready %v, restoring %v %s, diverged %t, impaired %t; ",
 			n.id, n.raft != nil, n.stat.Role, n.stat.Leader, n.stat.Term, n.stat.Commit, n.stat.Applied, n.stat.Last,
-			n.stat.Ready, n.stat.Restoring, n.stat.Damage, n.twist.proven)
+			n.stat.Ready, n.stat.Restoring, n.stat.Damage, n.twist.proven, n.stat.Impaired)
 	}
 	fmt.Fprintf(&b, "%d operations in flight, members written down: %t", c.w.load.flying, c.members.listed())
 	return b.String()

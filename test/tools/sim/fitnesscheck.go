@@ -91,6 +91,9 @@ func (c *fitnessChecker) replaceable(lead *node) bool {
 		if n == nil || n == lead || !n.fit() || n.stat.Leader != lead.id || n.stat.Term != lead.stat.Term {
 			return false
 		}
+		if n.stat.Last+1 < lead.stat.First { // it needs a snapshot
+			return false
+		}
 		_, own, _ := n.raft.Configuration()
 		return slices.Equal(own, voters)
 	})

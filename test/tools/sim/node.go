@@ -204,6 +204,7 @@ func (n *node) config(life int) raftnode.Config {
 		LeaderPriority: n.priority,
 		Report:         func(r *peerpb.Report) { n.report = r },
 		Disturbed:      func() bool { return n.disturbed },
+		Logger:         n.w.trace.logger(n),
 		Peers:          n.setPeers,
 		Send:           port{n}.Send,
 		BeforeApply:    n.beforeApply,

@@ -33,8 +33,8 @@ func (t *leaderTrial) slowEverywhere(load time.Duration) {
 	t.slowAllDisks(pick(t.rng, []time.Duration{stalledSync / 2, stalledSync, 2 * electionTimeout}))
 	t.never(20*electionTimeout, func() bool { return deposed() || t.anyImpaired() },
 		"all disks are equally slow, and the leader was deposed or a member is impaired")
-	t.syncTime, t.load = nil, noLoad
-	t.expectNoElection(impairedLimit)
+	t.load = noLoad
+	t.reaches(requestLimit, func() bool { return t.world.load.flying == 0 })
 	for _, op := range t.puts {
 		if !op.acked && !errors.Is(op.err, raftnode.ErrTooManyRequests) {
 			t.violation("all disks are equally slow, and the put that began at %v failed: %v", op.begin, op.err)

@@ -1,11 +1,13 @@
 package sim
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/hashicorp/go-hclog"
 )
 
 // trace is the fingerprint of a run, and with an output its story: each line is hashed, and written when somebody
@@ -40,6 +42,21 @@ func (t *trace) note(now time.Duration, format string, args ...any) {
 	if t.out != nil {
 		fmt.Fprintf(t.out, "%12.6f  %s\n", now.Seconds(), fmt.Sprintf(format, args...))
 	}
+}
+
+// logger returns a logger that adds a node's server log to the output, or nil without an output.
+func (t *trace) logger(n *node) hclog.Logger {
+	if t.out == nil {
+		return nil
+	}
+	return hclog.New(&hclog.LoggerOptions{Output: serverLog{n}, DisableTime: true})
+}
+
+type serverLog struct{ n *node }
+
+func (l serverLog) Write(line []byte) (int, error) {
+	l.n.w.trace.note(l.n.w.queue.now, "node %d  %s", l.n.id, bytes.TrimSpace(line))
+	return len(line), nil
 }
 
 func (t *trace) hash() uint64 { return t.digest.Sum64() }
