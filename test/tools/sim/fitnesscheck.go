@@ -20,8 +20,10 @@ type fitnessChecker struct {
 	termSince time.Duration
 	terms     map[process]int // how many each has led: an upper bound for its backoff
 
-	reason string // why the leader should give way, or ""
-	since  time.Duration
+	reason  string // why the leader should give way, or ""
+	since   time.Duration
+	excused time.Duration // when it could last rightly keep leading
+	commit  uint64        // its commit index at that time
 }
 
 type process struct {
@@ -62,16 +64,22 @@ func (c *fitnessChecker) sample() {
 	}
 	backoff := shortestTerm(c.terms[process{lead.id, lead.life}] - 1)
 	due := max(c.since+w.onSlowClock(detection), c.termSince+w.onSlowClock(backoff))
-	if now > due+w.onSlowClock(2*reportLimit+handoverLimit)+trialHops*w.opt.DelayMean {
+	// Followers need something to flush to show that their disks work, so a hung flush counts from the next commit.
+	if now <= due || reason == hungLane("flush") && lead.stat.Commit == c.commit {
+		c.excused, c.commit = now, lead.stat.Commit
+	}
+	if now > c.excused+w.onSlowClock(2*reportLimit+handoverLimit)+trialHops*w.opt.DelayMean {
 		w.violation("node %d still leads beside a fit quorum, although %s for %v: %s", lead.id, reason, now-c.since, w.check.describe())
 	}
 }
+
+func hungLane(lane string) string { return "its " + lane + " lane has hung" }
 
 // unfitness returns the reason why a node must not lead, or "", and the time that the node may take to notice.
 func (n *node) unfitness() (reason string, detection time.Duration) {
 	for _, lane := range writeLanes {
 		if n.hangs(lane) {
-			return "its " + lane + " lane has hung", hangThreshold(lane)
+			return hungLane(lane), hangThreshold(lane)
 		}
 	}
 	switch {

@@ -31,20 +31,24 @@ func (t *leaderTrial) expectReplacement(limit time.Duration) {
 }
 
 func (t *leaderTrial) hungLane() {
-	lane := pick(t.rng, writeLanes)
+	t.expectHandoverAfterHang(pick(t.rng, writeLanes))
+}
+
+func (t *leaderTrial) expectHandoverAfterHang(lane string) {
 	t.load = pick(t.rng, []time.Duration{busyLoad, noLoad})
 	t.hangLeader(lane)
-	t.expectNoElection(hangThreshold(lane) / 2)
-	t.expectReplacement(hangThreshold(lane)/2 + handoverLimit)
+	t.expectNoElection(hangThreshold(lane) * 2 / 3)
+	if lane == "flush" { // a follower needs something to flush to show that its disk works
+		t.put(t.lead)
+	}
+	t.expectReplacement(hangThreshold(lane)/3 + handoverLimit)
 }
 
 // hungVolume leaves only the WAL segments writable, so the leader cannot vote for its successor.
 func (t *leaderTrial) hungVolume() {
-	t.load = pick(t.rng, []time.Duration{busyLoad, noLoad})
 	t.lead.hardStateHangs = true
 	t.lead.stall("snap", time.Hour)
-	t.hangLeader("flush")
-	t.expectReplacement(hangThreshold("flush") + handoverLimit)
+	t.expectHandoverAfterHang("flush")
 }
 
 // lowLeader has to give way even if an operator has chosen it.
