@@ -44,11 +44,11 @@ var leaderScenarios = []leaderScenario{
 	{53, "leaders that are low on space", (*leaderTrial).lowLeader, nil},
 	{53, "unfit leaders without automatic placement", (*leaderTrial).unfitWithoutPlacement, manualPlacement},
 	{53, "leaders that give way repeatedly", (*leaderTrial).repeatedHangs, nil},
-	{54, "equally slow disks under busy load", (*leaderTrial).slowAndBusy, defaultFlushSize},
-	{54, "equally slow disks under little load", (*leaderTrial).slowAndQuiet, defaultFlushSize},
+	{54, "equally slow disks under busy load", (*leaderTrial).slowAndBusy, rareMaintenance},
+	{54, "equally slow disks under little load", (*leaderTrial).slowAndQuiet, rareMaintenance},
 	{54, "lanes that hang on all members", (*leaderTrial).allHang, frequentFlushes},
 	{54, "clusters that are low on space", (*leaderTrial).allLow, nil},
-	{54, "elections with slow disks", (*leaderTrial).slowElection, defaultFlushSize},
+	{54, "elections with slow disks", (*leaderTrial).slowElection, rareMaintenance},
 	{54, "disks that stall on every leader", (*leaderTrial).stallsWhileLeading, nil},
 	{54, "hung leaders of disconnected followers", (*leaderTrial).hungHub, nil},
 	{55, "successors chosen by rank", (*leaderTrial).rankedSuccessor, nil},
@@ -66,13 +66,18 @@ var removalScenarios = []leaderScenario{
 	{55, "pairs of members that remove themselves", (*leaderTrial).simultaneousRemovals, nil},
 }
 
-func frequentFlushes(c *raftnode.Config)  { c.FlushInterval = electionTimeout / 2 }
-func defaultFlushSize(c *raftnode.Config) { c.FlushOps = 0 }
-func manualPlacement(c *raftnode.Config)  { c.ManualPlacement = true }
+func frequentFlushes(c *raftnode.Config) { c.FlushInterval = electionTimeout / 2 }
+func manualPlacement(c *raftnode.Config) { c.ManualPlacement = true }
 
 // longLog lets followers catch up without a snapshot.
 func longLog(c *raftnode.Config) {
 	c.SnapshotEntries, c.CatchUpEntries, c.LogBytes, c.MaxLogBytes, c.CatchUpLogBytes = 1000, 1000, 0, 0, 0
+}
+
+// rareMaintenance avoids a flush or a log compaction after every few writes, which would multiply the time that a write takes.
+func rareMaintenance(c *raftnode.Config) {
+	longLog(c)
+	c.FlushOps = 0
 }
 
 func leaderFloors() []floor {

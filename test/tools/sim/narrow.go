@@ -41,5 +41,9 @@ func (w *world) catchUpOverNarrowLink(lead, follower *node) {
 	}
 	w.net.narrow, w.squeezed = narrowLink{}, nil
 	lead.free()
-	w.within(fullLimit, w.writes(1, nil), "no write was accepted after a catch-up")
+	if w.opt.FullEvery > 0 {
+		w.expectWriteAfterAlarm()
+	} else {
+		w.within(fullLimit, w.writes(1, nil), "no write was accepted after a catch-up")
+	}
 }
