@@ -74,10 +74,11 @@ func longLog(c *raftnode.Config) {
 	c.SnapshotEntries, c.CatchUpEntries, c.LogBytes, c.MaxLogBytes, c.CatchUpLogBytes = 1000, 1000, 0, 0, 0
 }
 
-// rareMaintenance avoids a flush or a log compaction after every few writes, which would multiply the time that a write takes.
+// rareMaintenance avoids a flush, a log compaction or a scrub after every few writes. A slow disk delays each of their jobs here, even
+// one that syncs nothing, which would multiply the time that a write takes.
 func rareMaintenance(c *raftnode.Config) {
 	longLog(c)
-	c.FlushOps = 0
+	c.FlushOps, c.ScrubRate = 0, -1
 }
 
 func leaderFloors() []floor {
