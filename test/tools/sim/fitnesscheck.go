@@ -41,6 +41,11 @@ func (c *fitnessChecker) elected(n *node, term uint64) {
 	}
 }
 
+// backoff returns the longest time for which a node may keep its latest term because of its earlier ones.
+func (c *fitnessChecker) backoff(n *node) time.Duration {
+	return shortestTerm(max(0, c.terms[process{n.id, n.life}]-1))
+}
+
 // sample is called after each event, and looks at the cluster once per tick.
 func (c *fitnessChecker) sample() {
 	w, now := c.w, c.w.queue.now
@@ -62,8 +67,7 @@ func (c *fitnessChecker) sample() {
 		c.reason, c.since = reason, now
 		w.count.Faults[unfitLeaders]++
 	}
-	backoff := shortestTerm(c.terms[process{lead.id, lead.life}] - 1)
-	due := max(c.since+w.onSlowClock(detection), c.termSince+w.onSlowClock(backoff))
+	due := max(c.since+w.onSlowClock(detection), c.termSince+w.onSlowClock(c.backoff(lead)))
 	// Followers need something to flush to show that their disks work, so a hung flush counts from the next commit.
 	if now <= due || reason == hungLane("flush") && lead.stat.Commit == c.commit {
 		c.excused, c.commit = now, lead.stat.Commit

@@ -58,6 +58,7 @@ var leaderScenarios = []leaderScenario{
 	{56, "followers whose forwarded writes are lost", (*leaderTrial).lostForwards, nil},
 	{56, "followers that store or apply late", (*leaderTrial).lateFollower, longLog},
 	{56, "followers that return over a slow link", (*leaderTrial).returningFollower, longLog},
+	{53, "leaders that receive no forwarded writes", (*leaderTrial).unreachableLeader, nil},
 }
 
 // Seed 16i+9 runs the scenario at index i, modulo their number, if it has an operator.
@@ -72,6 +73,7 @@ func manualPlacement(c *raftnode.Config) { c.ManualPlacement = true }
 // longLog lets followers catch up without a snapshot.
 func longLog(c *raftnode.Config) {
 	c.SnapshotEntries, c.CatchUpEntries, c.LogBytes, c.MaxLogBytes, c.CatchUpLogBytes = 1000, 1000, 0, 0, 0
+	c.Memory = 0 // it limits the log too
 }
 
 // rareMaintenance avoids a flush, a log compaction or a scrub after every few writes. A slow disk delays each of their jobs here, even

@@ -1,6 +1,13 @@
 package sim
 
-import "time"
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
 
 // The scenarios in this file make only the leader unfit, so it has to give way.
 
@@ -9,8 +16,11 @@ var writeLanes = []string{"wal", "flush", "apply"}
 
 // hangThreshold returns the age of a lane's oldest job from which the member is unfit to lead.
 func hangThreshold(lane string) time.Duration {
-	if lane == "wal" {
+	switch lane {
+	case "wal":
 		return electionTimeout
+	case "flush":
+		return 5*time.Second + 2*electionTimeout // the request timeout
 	}
 	return 3 * electionTimeout
 }
@@ -37,8 +47,10 @@ func (t *leaderTrial) hungLane() {
 func (t *leaderTrial) expectHandoverAfterHang(lane string) {
 	t.load = pick(t.rng, []time.Duration{busyLoad, noLoad})
 	t.hangLeader(lane)
-	t.expectNoElection(hangThreshold(lane) * 2 / 3)
+	early := min(hangThreshold(lane), hangThreshold("apply")) * 2 / 3 // a hung flush can hold up applies
+	t.expectNoElection(early)
 	if lane == "flush" { // a follower needs something to flush to show that its disk works
+		t.pass(hangThreshold(lane)*2/3 - early)
 		t.put(t.lead)
 	}
 	t.expectReplacement(hangThreshold(lane)/3 + handoverLimit)
@@ -58,9 +70,23 @@ func (t *leaderTrial) lowLeader() {
 	}
 	t.load = pick(t.rng, []time.Duration{busyLoad, noLoad})
 	t.runLow(t.lead)
-	t.expectSuccessor(reportLimit + handoverLimit)
-	t.expectWrite(2 * time.Second) // the former leader clears its alarm at its next check
-	t.expectNoElection(impairedLimit)
+	t.put(t.lead)
+	t.expectReplacement(reportLimit + handoverLimit)
+	if slices.ContainsFunc(t.puts, func(op *operation) bool { return errors.Is(op.err, raftnode.ErrNoSpace) }) {
+		t.violation("a put was rejected although a quorum had space")
+	}
+}
+
+// unreachableLeader receives no forwarded write from any follower.
+func (t *leaderTrial) unreachableLeader() {
+	lead := t.lead
+	t.net.lose = func(l link, m *peerpb.Message) bool { return l.to == lead.id && m.GetForward() != nil }
+	for _, n := range t.followers() {
+		t.put(n)
+	}
+	t.expectNoElection(electionTimeout)
+	t.expectReplacement(electionTimeout + handoverLimit)
+	t.expectImpaired(nil)
 }
 
 // unfitWithoutPlacement keeps a leader that is low on space, but not one whose WAL hangs.
