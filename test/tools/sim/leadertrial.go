@@ -59,6 +59,7 @@ var leaderScenarios = []leaderScenario{
 	{56, "followers that store or apply late", (*leaderTrial).lateFollower, longLog},
 	{56, "followers that return over a slow link", (*leaderTrial).returningFollower, longLog},
 	{53, "leaders that receive no forwarded writes", (*leaderTrial).unreachableLeader, nil},
+	{54, "links that are congested on every leader", (*leaderTrial).congestedWhileLeading, nil},
 }
 
 // Seed 16i+9 runs the scenario at index i, modulo their number, if it has an operator.

@@ -110,6 +110,16 @@ func (t *leaderTrial) stallsWhileLeading() {
 	t.expectTermsSince(term, uint64(terms+1))
 }
 
+// congestedWhileLeading has links that are all too slow for a leader's traffic. The first successor shows that, and has to stay.
+func (t *leaderTrial) congestedWhileLeading() {
+	term := t.term
+	t.load, t.net.congested = busyLoad, t.lead.id
+	t.expectSuccessor(placementLimit)
+	t.net.congested = t.lead.id
+	t.expectNoElection(placementLimit)
+	t.expectTermsSince(term, 1)
+}
+
 // hungHub has followers that reach only the leader. They could not elect a successor without its vote.
 func (t *leaderTrial) hungHub() {
 	for _, n := range t.followers() {
