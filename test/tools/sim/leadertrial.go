@@ -149,7 +149,7 @@ func (t *leaderTrial) reaches(limit time.Duration, condition func() bool) bool {
 			break
 		}
 		for _, n := range t.low {
-			n.fs.SetCapacity(n.fs.Used() + 3*trialBallast/2)
+			n.fs.SetCapacity(n.fs.Used() + 3*trialBallast/4) // below one ballast, the free pages of the state file do not count
 		}
 		if t.load != noLoad && t.queue.now >= t.nextPut {
 			t.nextPut = t.queue.now + uniform(t.rng, t.load/2, 3*t.load/2)
