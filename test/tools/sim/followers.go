@@ -18,8 +18,15 @@ func (t *leaderTrial) lostForwards() {
 	n, largest, deposed := t.another(t.lead), t.rng.IntN(2)*packet, t.deposed()
 	t.prefer(n)
 	t.pass(electionTimeout / 2)
+	var blockedUntil time.Duration // as with TCP, smaller messages cannot overtake a lost one until there is a new connection
 	t.net.lose = func(l link, m *peerpb.Message) bool {
-		return l.from == n.id && m.GetForward() != nil && proto.Size(m) > largest
+		if l.from != n.id || m.GetForward() == nil {
+			return false
+		}
+		if proto.Size(m) > largest {
+			blockedUntil = t.queue.now + electionTimeout
+		}
+		return t.queue.now < blockedUntil
 	}
 	op := &operation{kind: opUnique, key: fmt.Sprintf("u-large-%d", n.id), value: strings.Repeat("v", 2*packet)}
 	t.puts = append(t.puts, op)
@@ -62,7 +69,7 @@ func (t *leaderTrial) lateFollower() {
 		}
 		t.never(3*electionTimeout, write(impaired), "a follower is impaired by a small lag")
 		t.eventually(8*electionTimeout, write(impaired), "a follower stays far behind, and was not impaired")
-		t.reaches(2*electionTimeout, write(deposed)) // until the lag is well above the threshold
+		t.reaches(start+9*electionTimeout-t.queue.now, write(deposed)) // until the lag is well above the threshold
 	}
 	t.never(impairedLimit, write(func() bool { return deposed() || !impaired() }), "a late follower caused an election, or accepts clients")
 	t.expectImpaired(n)
