@@ -2,7 +2,7 @@
 // does not. It also injects random faults into both, and fails if only etcd keeps serving. It needs root, memory and I/O cgroups,
 // TUN and loop devices, util-linux and mkfs.ext4.
 //
-//	make conditions                              # 16 seeds and 30 fault seeds, derived from QUORUMKV_SEED_BASE, two at a time
+//	make conditions                              # 16 seeds and 31 fault seeds, derived from QUORUMKV_SEED_BASE, two at a time
 //	make conditions SEEDS=3,10..20 PARALLEL=4    # these seeds, four at a time
 //	make conditions FAULT_SEEDS=1..20            # only these fault seeds, which take about 45 s each and little CPU time
 //	make conditions SEEDS=25 COMMIT=e3aa914e     # an earlier build in place of the current one
@@ -57,8 +57,9 @@
 //   - Seed 10, with volumes of 480 MiB: the cluster rejects puts with "database space exceeded" during the catch-up.
 //   - Seed 25, with links of 3 Mbit/s: the follower does not catch up.
 //
-// Check the same for "make conditions FAULT_SEEDS=3830,11896 COMMIT=0fd1b59c":
+// Check the same for "make conditions FAULT_SEEDS=5,3830,11896 COMMIT=0fd1b59c":
 //
+//   - Fault seed 5, in which large packets do not reach the leader: it keeps leading, and forwarded puts time out.
 //   - Fault seed 3830, with syncs of 1.2 s on every member: elections do not end.
 //   - Fault seed 11896, in which the leader restarts: a follower with little free space takes over, and the cluster rejects puts.
 package conditions

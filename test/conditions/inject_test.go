@@ -37,6 +37,7 @@ var (
 	closedPort   = &faultKind{name: "blocked peer port", inject: onLinks(blockPeerPort, fromPeers), outage: true}
 	oneWayDial   = &faultKind{name: "blocked dials to the next member", inject: onLinks(blockPeerPort, toNext), oneLink: true}
 	star         = &faultKind{name: "star centered", inject: onLinks(cut, betweenPeers), outage: true}
+	narrowLinks  = &faultKind{name: "narrow inbound links", inject: onLinks(limitBandwidth, fromPeers), strengths: []int{100, 800}, unit: "kbit/s"}
 	lowDisk      = &faultKind{name: "low disk", inject: fillVolume, strengths: []int{0, 24, 64}, unit: "MiB free", controls: volume}
 	hungVolume   = &faultKind{name: "hung volume", inject: freezeVolume, outage: true, controls: process | volume}
 	hungData     = &faultKind{name: "hung data volume with the WAL elsewhere", inject: freezeVolume, outage: true, controls: process | volume}
@@ -64,7 +65,7 @@ var faultKinds = []*faultKind{
 	{name: "packet loss", inject: onLinks(lose, toPeers, fromPeers), strengths: []int{2, 15, 30}, unit: "%"},
 	{name: "delay", inject: onLinks(delayPackets, toPeers, fromPeers), strengths: []int{25, 200, 600}, unit: "ms each way"},
 	{name: "narrow uplink", inject: onLinks(limitBandwidth, uplink), strengths: []int{250, 500, 2000}, unit: "kbit/s"},
-	{name: "narrow inbound links", inject: onLinks(limitBandwidth, fromPeers), strengths: []int{100, 800}, unit: "kbit/s"},
+	narrowLinks,
 	{name: "inbound MTU black hole", inject: onLinks(dropLarge, fromPeers)},
 	{name: "outbound MTU black hole", inject: onLinks(dropLarge, toPeers)},
 

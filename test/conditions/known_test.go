@@ -32,6 +32,14 @@ var knownDifferences = []knownDifference{
 		appliesTo: func(p plan) bool { return slices.ContainsFunc(p.faults, fault.blocksDials) },
 		explains:  func(err error) bool { return errors.Is(err, rpctypes.ErrNoLeader) },
 	},
+	{
+		// Fault seed 1027. On a fast link, this load makes the leader send 127 kbit/s to each follower, and etcd's leader 113 kbit/s.
+		reason: "leaders do not last when all links have 100 kbit/s and the values alone need 64 kbit/s (docs/failover.md)",
+		appliesTo: func(p plan) bool {
+			return p.valueBytes == 2000 && slices.Contains(p.faults, fault{faultKind: narrowLinks, strength: 100, target: everyMember})
+		},
+		explains: func(err error) bool { return transient(err) || errors.Is(err, rpctypes.ErrLeaseNotFound) },
+	},
 }
 
 func (f fault) lacksSpace() bool { return f.faultKind == lowDisk && f.strength < 2*ballastMiB }

@@ -115,6 +115,7 @@ func (p plan) String() string {
 
 // namedFaultSeeds have found faults, which doc.go describes. They are part of every default run.
 var namedFaultSeeds = map[uint64]string{
+	5:     "5 members, values of 2000 bytes: CPU starvation (50 ms pauses) on every member, then inbound MTU black hole on the leader",
 	3830:  "3 members, values of 2000 bytes: slow syncs (1200 ms) on every member",
 	11896: "5 members, values of 2000 bytes: low disk (24 MiB free) on follower 1, then SIGTERM on the leader for 6s",
 }
