@@ -22,6 +22,7 @@ func (w *world) priorityTrial() {
 	if w.seed%16 != 5 {
 		return
 	}
+	w.runUntil(w.queue.now+w.opt.Heal, w.converged) // after healthTrial
 	p := priorities{preferred: w.nodes[w.seed/16%uint64(len(w.nodes))]}
 	if p.grayFailure = w.beginGrayFailure(p.preferred); p.grayFailure == nil {
 		return
