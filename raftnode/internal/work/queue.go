@@ -61,10 +61,14 @@ func (q *Queue) Late(now time.Duration) bool { return q.Age(now) > q.Limit }
 
 // Recent is like Age, but includes the jobs that have just ended. A slow queue thus does not look fast between two jobs.
 func (q *Queue) Recent(now time.Duration) time.Duration {
-	if now-q.peakAt >= q.Limit {
-		return q.Age(now)
+	age := q.Age(now)
+	if now-q.peakAt < q.Limit {
+		age = max(age, q.peak)
 	}
-	return max(q.peak, q.Age(now))
+	if now-q.ended < q.took { // an equally slow member may have begun the same job only when it ended here
+		age = max(age, q.took)
+	}
+	return age
 }
 
 // Last returns the duration of the last finished job, and when it ended.
