@@ -41,8 +41,8 @@ func (l *leadership) unfit() (why string, better []uint64) {
 		why = "this member does not apply committed entries"
 	case l.live.Led(l.term) >= l.cfg.electionTimeout() && found(l.live.CannotForward): // earlier reports are about the previous leader
 		why = "the followers' writes do not arrive; check the MTU and the firewall of this host"
-	// The followers need one interval to find that they are low on space too.
-	case l.space.low && now-l.space.lowSince >= spaceInterval*3/2 && !l.cfg.ManualPlacement && found(l.live.HasSpace):
+	// Members notice a shared lack of space, and its end, up to one interval apart.
+	case l.space.low && now-l.space.aloneSince >= spaceInterval*3/2 && !l.cfg.ManualPlacement && found(l.live.HasSpace):
 		why = "this member's disk is nearly full"
 	}
 	return why, better

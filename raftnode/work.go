@@ -118,7 +118,7 @@ func (w *workMonitor) walHangs() bool {
 
 // lateAlone reports whether this follower's WAL or applies are far overdue, while the leader is much faster.
 func (w *workMonitor) lateAlone() bool {
-	return w.walStall >= max(impairedElections*w.cfg.electionTimeout(), work.FasterFactor*w.leaders().WAL()) ||
+	return w.walHangs() && w.walStall >= max(impairedElections*w.cfg.electionTimeout(), work.FasterFactor*w.leaders().WAL()) ||
 		w.apply.Age(w.live.now()) >= max(impairedElections*w.apply.Limit, work.FasterFactor*w.leaders().Oldest())
 }
 
