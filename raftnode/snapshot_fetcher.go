@@ -281,18 +281,18 @@ func (s *snapshotFetcher) peerUnreachable(id uint64) {
 	}
 }
 
-// senderFailed ends the fetch if m comes from its sender and refers to it, and reports whether it did.
+// senderFailed reports whether m is about the current fetch, and ends that fetch unless m names an earlier stream.
 func (s *snapshotFetcher) senderFailed(from uint64, m *peerpb.SnapshotFailed) bool {
 	f := s.current
 	if f == nil || f.from != from || f.meta.Index != m.GetIndex() || f.staging {
 		return false
 	}
-	if f.offer != nil && f.backoff > 0 && f.stream != 0 { // older builds do not number their streams
-		s.closedTerm, s.closedStream = f.offer.GetTerm(), f.stream
-		s.cancel(m.GetReason()) // a report would close the leader's next stream too
-		return true
+	if m.GetStream() != 0 {
+		s.closedTerm, s.closedStream = f.offer.GetTerm(), m.GetStream()
 	}
-	s.fail(m.GetReason())
+	if m.GetStream() == 0 || m.GetStream() == f.stream {
+		s.fail(m.GetReason())
+	}
 	return true
 }
 
@@ -301,7 +301,7 @@ func (s *snapshotFetcher) fail(reason string) {
 	f := s.current
 	s.cancel(reason)
 	if f.offer != nil {
-		s.send(f.from, snapshotFailedMessage(f.meta.Index, f.meta.Term, reason))
+		s.send(f.from, snapshotFailedMessage(f.meta.Index, f.meta.Term, f.stream, reason))
 		return
 	}
 	s.host.restoreFromNext(f.from)
@@ -311,7 +311,7 @@ func (s *snapshotFetcher) fail(reason string) {
 // its state file is corrupt.
 func (s *snapshotFetcher) failCorrupt(err error) {
 	f := s.current
-	m := snapshotFailedMessage(f.meta.Index, f.meta.Term, err.Error())
+	m := snapshotFailedMessage(f.meta.Index, f.meta.Term, f.stream, err.Error())
 	m.GetSnapshotFailed().Damaged = true
 	s.cancel(err.Error())
 	s.send(f.from, m)

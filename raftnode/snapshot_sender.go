@@ -109,13 +109,13 @@ func (s *snapshotSender) serve(from uint64, q *peerpb.SnapshotFetch) {
 	switch {
 	case !s.core.Running():
 	case s.lost.check > 0:
-		s.send(from, snapshotFailedMessage(q.GetIndex(), q.GetTerm(), "the history of this member has diverged"))
+		s.send(from, snapshotFailedMessage(q.GetIndex(), q.GetTerm(), q.GetStream(), "the history of this member has diverged"))
 	case anySnapshot && s.applied < q.GetIndex():
-		s.send(from, snapshotFailedMessage(0, 0, fmt.Sprintf("the peer has applied entries only up to index %d", s.applied)))
+		s.send(from, snapshotFailedMessage(0, 0, 0, fmt.Sprintf("the peer has applied entries only up to index %d", s.applied)))
 	case anySnapshot:
 		s.serveAny(from, q.GetIndex())
 	case st == nil || !st.continues(q):
-		s.send(from, snapshotFailedMessage(q.GetIndex(), q.GetTerm(), "the snapshot is no longer available"))
+		s.send(from, snapshotFailedMessage(q.GetIndex(), q.GetTerm(), q.GetStream(), "the snapshot is no longer available"))
 	default:
 		s.sendChunk(st, q.GetOffset())
 	}
@@ -152,7 +152,7 @@ func (s *snapshotSender) sendChunk(st *snapshotStream, offset uint64) {
 		case s.streams[st.to] != st: // the peer repeats its request, and gets the reason then
 		case err != nil:
 			s.logger.Warn("failed to read a snapshot", "index", st.meta.Index, "offset", offset, "error", err)
-			s.send(st.to, snapshotFailedMessage(st.meta.Index, st.meta.Term, err.Error()))
+			s.send(st.to, snapshotFailedMessage(st.meta.Index, st.meta.Term, 0, err.Error()))
 			s.closeStream(st.to)
 		default:
 			s.send(st.to, chunkMessage(chunk))
@@ -195,9 +195,9 @@ func (s *snapshotSender) acknowledged(follower, index uint64) {
 
 // fetchFailed handles a follower's report that it could not fetch the snapshot at index. After one failure the next offer follows at once.
 // A repeated failure, such as a full disk, has to wait for the offer to expire.
-func (s *snapshotSender) fetchFailed(follower, index uint64) {
+func (s *snapshotSender) fetchFailed(follower, index, stream uint64) {
 	if st := s.streams[follower]; st != nil {
-		if !st.ready || st.meta.Index != index {
+		if !st.ready || st.meta.Index != index || stream != 0 && stream != st.id {
 			return // the report is about an earlier stream
 		}
 		s.closeStream(follower)
@@ -235,8 +235,8 @@ func chunkMessage(c *peerpb.SnapshotChunk) *peerpb.Message {
 	return &peerpb.Message{Body: &peerpb.Message_SnapshotChunk{SnapshotChunk: c}}
 }
 
-func snapshotFailedMessage(index, term uint64, reason string) *peerpb.Message {
+func snapshotFailedMessage(index, term, stream uint64, reason string) *peerpb.Message {
 	return &peerpb.Message{Body: &peerpb.Message_SnapshotFailed{
-		SnapshotFailed: &peerpb.SnapshotFailed{Index: index, Term: term, Reason: reason},
+		SnapshotFailed: &peerpb.SnapshotFailed{Index: index, Term: term, Stream: stream, Reason: reason},
 	}}
 }

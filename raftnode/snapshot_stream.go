@@ -114,7 +114,7 @@ func (s *snapshotSender) prepared(st *snapshotStream, err error) {
 			s.logger.Warn("failed to create a snapshot", "error", err)
 		}
 		if st.requested {
-			s.send(st.to, snapshotFailedMessage(0, 0, err.Error()))
+			s.send(st.to, snapshotFailedMessage(0, 0, 0, err.Error()))
 		}
 	}
 	if s.streams[st.to] != st {

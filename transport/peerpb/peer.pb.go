@@ -3153,6 +3153,7 @@ type SnapshotFailed struct {
 	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	Damaged       bool                   `protobuf:"varint,4,opt,name=damaged,proto3" json:"damaged,omitempty"` // from the fetcher: all of it came, and it is damaged. The sender should look at its own state
+	Stream        uint64                 `protobuf:"fixed64,5,opt,name=stream,proto3" json:"stream,omitempty"`  // that has failed; 0 before the first chunk, and from older builds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3213,6 +3214,13 @@ func (x *SnapshotFailed) GetDamaged() bool {
 		return x.Damaged
 	}
 	return false
+}
+
+func (x *SnapshotFailed) GetStream() uint64 {
+	if x != nil {
+		return x.Stream
+	}
+	return 0
 }
 
 // LogFetch asks for entries that the sender's disk has lost. It takes no part in the protocol until it has them.
@@ -4142,12 +4150,13 @@ const file_peer_proto_rawDesc = "" +
 	"\x05total\x18\x05 \x01(\x04R\x05total\x12\x12\n" +
 	"\x04data\x18\x06 \x01(\fR\x04data\x12\x10\n" +
 	"\x03crc\x18\a \x01(\aR\x03crc\x12\x16\n" +
-	"\x06stream\x18\b \x01(\x06R\x06stream\"l\n" +
+	"\x06stream\x18\b \x01(\x06R\x06stream\"\x84\x01\n" +
 	"\x0eSnapshotFailed\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x18\n" +
-	"\adamaged\x18\x04 \x01(\bR\adamaged\"\x8d\x01\n" +
+	"\adamaged\x18\x04 \x01(\bR\adamaged\x12\x16\n" +
+	"\x06stream\x18\x05 \x01(\x06R\x06stream\"\x8d\x01\n" +
 	"\bLogFetch\x12+\n" +
 	"\x02id\x18\x01 \x01(\v2\x1b.quorumkv.peer.v1.RequestIDR\x02id\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1f\n" +
