@@ -175,3 +175,11 @@ func TestTransferWithSlowDisks(t *testing.T) {
 	slowWrites := strings.Repeat(holdEverywhere("wal")+"put 1 a=1; tick all n=8;"+releaseAll, 5)
 	elected(t, "nodes=3 pings=1").expectLeader(t, 2, slowWrites+"hold-lane 2 wal; transfer 1 to=2; put 1 b=1; tick all n=16;"+releaseAll)
 }
+
+func TestNearlyFullLeaderWithoutSuccessorRejectsPuts(t *testing.T) {
+	s := elected(t, "nodes=3")
+	s.expectLeader(t, 1, "hold-lane 2 apply; hold-lane 3 apply; put 1 a=1; tick all n=20; disk 1 free=19999; tick all n=60")
+	if out := s.play(t, "put 1 b=1"); !strings.Contains(out, "space") {
+		t.Errorf("the put was not rejected for lack of space: %s", out)
+	}
+}

@@ -8,6 +8,10 @@ import (
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
+// handoverUnits is for how long a leader that is low on space accepts writes while it tries to hand over. After that, it keeps the rest of
+// its space for deletes.
+const handoverUnits = 4
+
 // spaceQuorum determines whether the cluster needs this member's disk. A member that is low on space stops the cluster's writes only if
 // the other voters lack a quorum that responds, keeps up and has space. Otherwise the member continues until its disk is full, and then
 // falls behind like a member with a stalled disk.
@@ -27,7 +31,8 @@ type spaceQuorum struct {
 // stopsWrites reports whether this member's disk is a reason to reject requests that grow the store.
 func (q *spaceQuorum) stopsWrites() bool {
 	if q.space.low && q.leads() {
-		return q.cfg.ManualPlacement || !q.dispensable(q.self.Member) // otherwise it hands over
+		overdue := q.live.now()-q.space.aloneSince > handoverUnits*q.live.Unit()
+		return q.cfg.ManualPlacement || overdue || !q.dispensable(q.self.Member)
 	}
 	return q.space.low && q.needed
 }
