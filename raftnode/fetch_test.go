@@ -55,3 +55,13 @@ func TestPiecesComeWhileOneIsStored(t *testing.T) {
 		t.Errorf("%d pieces have come, %v", len(lane.jobs), err)
 	}
 }
+
+func TestLateFailureDoesNotEndTheNextStream(t *testing.T) {
+	s := play(t, `cluster nodes=3 snapshot-entries=20 catch-up-entries=5 chunk-bytes=4000 segment-bytes=8192; tick all n=10
+		crash 3; tick all n=10; fill 1 n=40; tick all n=2; open 3; hold type=SnapshotFetch; hold from=1 type=SnapshotFailed
+		tick 1 n=2; step type=SnapshotFetch; tick all n=330; hold type=SnapshotChunk; step type=SnapshotFetch n=30; step type=SnapshotChunk
+		step type=SnapshotFailed; lose type=SnapshotFailed; release`)
+	if got, want := s.c.node(3).stat.Applied, s.c.node(1).stat.Applied; got != want {
+		t.Errorf("the follower has applied index %d, want %d:\n%s", got, want, s.warnings)
+	}
+}

@@ -66,6 +66,9 @@ func (l *leadership) cannotCommit(backoff int) bool {
 		*d = commitDeadline{}
 	} else if d.term != l.term || d.commit != commit {
 		timeout := commitElections*l.live.Unit() + l.backlogTime() + commitRoundTrips*l.live.RoundTrip(l.env.Clock.Now(), l.core.Voters(), 0)
+		if last > l.core.LastDurable().Index { // the size of these entries is not known
+			timeout = l.cfg.requestTimeout()
+		}
 		*d = commitDeadline{term: l.term, commit: commit, at: now + min(timeout, l.cfg.requestTimeout())<<backoff}
 	}
 	return d.at != 0 && now >= d.at

@@ -49,15 +49,16 @@ func TestLeaderGivesWayOnEvidence(t *testing.T) {
 		"WAL during a snapshot": {"snapshot-entries=20 catch-up-entries=5", `crash 3; tick all n=10; fill 1 n=40; tick all n=2
 			hold type=SnapshotChunk; open 3; tick all n=5; hold-lane 1 wal; put 1 a=1; tick all n=15`, 2, 2},
 
-		"all WALs":             {"", holdEverywhere("wal") + "put 1 a=1; tick all n=100", 1, 1},
-		"all WALs in a seal":   {"", "put 1 a=1;" + holdEverywhere("wal") + "tick all n=30; put 1 b=1; tick all n=70", 1, 1},
-		"all WALs, and a stop": {"", "put 1 a=1;" + holdEverywhere("wal") + "tick all n=15; transfer 1; tick all n=100", 1, 1},
-		"all flushes":          {"", holdEverywhere("flush") + "put 1 a=1; tick all n=50; put 1 b=1; tick all n=100", 1, 1},
-		"all applies":          {"pings=1", holdEverywhere("apply") + "put 1 a=1; tick all n=100", 1, 1},
-		"two WALs":             {"", "hold-lane 1 wal; hold-lane 3 wal; put 1 a=1; tick all n=100", 1, 0},
-		"space on two members": {"", "disk 1 free=19999; tick all n=10; disk 3 free=19999; tick all n=100", 1, 1},
-		"space, manual":        {"manual-placement=1", "disk 1 free=19999; tick all n=100", 1, 1},
-		"one cannot forward":   {"", "cut type=Forward from=3; put 3 a=1; tick all n=100", 1, 1},
+		"all WALs":                 {"", holdEverywhere("wal") + "put 1 a=1; tick all n=100", 1, 1},
+		"all WALs in a seal":       {"", "put 1 a=1;" + holdEverywhere("wal") + "tick all n=30; put 1 b=1; tick all n=70", 1, 1},
+		"all WALs, and a stop":     {"", "put 1 a=1;" + holdEverywhere("wal") + "tick all n=15; transfer 1; tick all n=100", 1, 1},
+		"target with a hung flush": {"", "hold-lane 2 flush; put 1 a=1; tick all n=80; transfer 1 to=2; tick all n=20", 1, 1},
+		"all flushes":              {"", holdEverywhere("flush") + "put 1 a=1; tick all n=50; put 1 b=1; tick all n=100", 1, 1},
+		"all applies":              {"pings=1", holdEverywhere("apply") + "put 1 a=1; tick all n=100", 1, 1},
+		"two WALs":                 {"", "hold-lane 1 wal; hold-lane 3 wal; put 1 a=1; tick all n=100", 1, 0},
+		"space on two members":     {"", "disk 1 free=19999; tick all n=10; disk 3 free=19999; tick all n=100", 1, 1},
+		"space, manual":            {"manual-placement=1", "disk 1 free=19999; tick all n=100", 1, 1},
+		"one cannot forward":       {"", "cut type=Forward from=3; put 3 a=1; tick all n=100", 1, 1},
 	} {
 		t.Run(name, func(t *testing.T) { elected(t, "nodes=3 "+tc.settings).expectLeader(t, tc.leader, tc.fault) })
 		if tc.besideOlder == 0 {
@@ -182,4 +183,13 @@ func TestNearlyFullLeaderWithoutSuccessorRejectsPuts(t *testing.T) {
 	if out := s.play(t, "put 1 b=1"); !strings.Contains(out, "space") {
 		t.Errorf("the put was not rejected for lack of space: %s", out)
 	}
+}
+
+func TestLargeEntryGetsTimeDuringWALStall(t *testing.T) {
+	elected(t, "nodes=3").expectLeader(t, 1, "hold-lane 1 wal; hold type=MsgApp; put 1 a="+strings.Repeat("x", 300_000)+"; tick all n=60")
+}
+
+func TestLatePreVoteResponsesSplitNoVote(t *testing.T) {
+	elected(t, "nodes=3").expectLeader(t, 2, `crash 1; hold type=MsgPreVote; hold type=MsgPreVoteResp; hold type=MsgVote; tick all n=11
+		step type=MsgPreVote n=2; tick all; step type=MsgPreVoteResp n=2; release`)
 }

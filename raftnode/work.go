@@ -119,7 +119,7 @@ func (w *workMonitor) walHangs() bool {
 // lateAlone reports whether this follower's WAL or applies are far overdue, while the leader is much faster.
 func (w *workMonitor) lateAlone() bool {
 	return w.walHangs() && w.walStall >= max(impairedElections*w.cfg.electionTimeout(), work.FasterFactor*w.leaders().WAL()) ||
-		w.apply.Age(w.live.now()) >= max(impairedElections*w.apply.Limit, work.FasterFactor*w.leaders().Oldest())
+		w.leaders() != nil && w.apply.Age(w.live.now()) >= max(impairedElections*w.apply.Limit, work.FasterFactor*w.leaders().Oldest())
 }
 
 // sharesSlowWAL reports whether a follower's WAL is slow, and this leader's is not much faster. A few jobs then explain a long lag.

@@ -2,6 +2,7 @@ package peers
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/quorumkv/quorumkv/raftnode/internal/work"
@@ -86,9 +87,9 @@ func (t *Table) KeepsUp(id uint64) bool {
 // LeftBehind reports whether a follower is silent, or lacks entries that the others have committed long ago.
 func (t *Table) LeftBehind(id uint64) bool {
 	r := t.get(id)
-	s := r.follower.stored
+	s, distant := r.follower.stored, len(r.ping.RoundTrips) > 0 && slices.Min(r.ping.RoundTrips) >= t.election
 	return s.Moved != 0 && (t.clock()-min(s.Moved, max(r.raft.at, t.led.since)) >= BehindElections*t.election ||
-		!r.starting && s.Index < t.led.samples[BehindElections].commit)
+		!r.starting && !distant && s.Index < t.led.samples[BehindElections].commit)
 }
 
 // Stuck reports whether a follower has stored no committed entry for so long that its requests have failed.

@@ -22,7 +22,7 @@ const (
 func Describe(o peerpb.Obstacle) string {
 	switch o {
 	case peerpb.Obstacle_DISK_STALLED:
-		return "a WAL write does not finish"
+		return "a WAL write does not finish, or the term cannot be saved in the data directory"
 	case peerpb.Obstacle_NOT_COMMITTING:
 		return "the leader cannot commit entries"
 	case peerpb.Obstacle_NOT_REPLICATING:
