@@ -191,5 +191,5 @@ func TestLargeEntryGetsTimeDuringWALStall(t *testing.T) {
 
 func TestLatePreVoteResponsesSplitNoVote(t *testing.T) {
 	elected(t, "nodes=3").expectLeader(t, 2, `crash 1; hold type=MsgPreVote; hold type=MsgPreVoteResp; hold type=MsgVote; tick all n=11
-		step type=MsgPreVote n=2; tick all; step type=MsgPreVoteResp n=2; release`)
+		step type=MsgPreVote to=2; step type=MsgPreVote to=3; tick all; step type=MsgPreVoteResp n=2; release`)
 }
