@@ -20,15 +20,13 @@ func newUI(a *api) *ui.UI {
 	c := ui.Config{
 		Member: &observed{a, a.node}, Calls: a.self.conn, Caller: authz.FromHTTP, Permit: a.permitUser, PermitAll: a.permitRoot,
 		Watches: a.watches.List, Writes: a.cfg.UIWrites, TLS: a.clientTLS.Dialer(), Revocations: bootstrap.Certificates(a.clientTLS),
-		Hosts:     slices.DeleteFunc(slices.Clone(a.cfg.HostWhitelist), func(h string) bool { return h == "*" }),
-		Connected: a.surroundings.connected, Renewals: a.renewals.lookUp, LastZone: a.monitor.zones.of,
+		Hosts:    slices.DeleteFunc(slices.Clone(a.cfg.HostWhitelist), func(h string) bool { return h == "*" }),
+		Reporter: a.reporter, SlowRequests: a.slow.Recent,
 	}
 	if a.drills != nil {
 		c.Drills, c.AdmitDrill = a.cfg.Drills, func(r *http.Request, token string) bool { return a.drills.admits(token, r.RemoteAddr) }
 	}
-	u := ui.New(c)
-	u.SlowRequests = a.slow.Recent
-	return u
+	return ui.New(c)
 }
 
 // permitUser lets every user pass, as Status does.
@@ -42,7 +40,7 @@ func (a *api) permitRoot(ctx context.Context) error {
 	return err
 }
 
-// observed is this member as the web UI sees it.
+// observed is this member as package clusterstatus and the web UI see it.
 type observed struct {
 	*api
 	node

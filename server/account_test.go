@@ -110,6 +110,7 @@ func TestPageWithUsers(t *testing.T) {
 	e := serve(t, n, cfg)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
+	running.Go(func() { e.api.reporter.Run(ctx) })
 	running.Go(func() { e.api.ui.Run(ctx) })
 	defer running.Wait()
 	defer cancel()

@@ -58,7 +58,7 @@ func (d diagnosticsServer) Diagnose(ctx context.Context, r *diagrpc.DiagnoseRequ
 			return e
 		}
 	}
-	report, accounts := d.ui.Examine(ctx, largest)
+	report, accounts := d.reporter.Examine(ctx, largest)
 	report.ElectionTimeout = d.cfg.ElectionTimeout.Milliseconds()
 	if !r.Details || report.Restricted {
 		return report, nil

@@ -196,7 +196,7 @@ func (s *Server) openTransport(e env.Env) (err error) {
 		RoundTrip:   s.monitor.RoundTrip,
 		Wall:        e.Clock.Wall,
 		Reception:   s.reception(),
-		Account:     func(q *peerpb.TellRequest) *peerpb.Account { return s.api.ui.Account(q) },
+		Account:     func(q *peerpb.TellRequest) *peerpb.Account { return s.api.reporter.Account(q) },
 		Takeover:    s.start.Dir.PeerStatus(), Supersedes: s.start.Fence.Clusters,
 		TLS:         s.peerTLS.Dialer(),
 		Revocations: bootstrap.Certificates(s.peerTLS),

@@ -22,7 +22,7 @@ import (
 // Everything that a member serves to clients has a rule, and no rule is for anything else.
 func TestRulesAreComplete(t *testing.T) {
 	cfg := testConfig()
-	cfg.registry, cfg.EnablePprof = prometheus.NewRegistry(), true
+	cfg.registry, cfg.EnablePprof, cfg.EnableUI = prometheus.NewRegistry(), true, true
 	cfg.drills = newDrills(testDrillToken, cfg.registry, hclog.NewNullLogger())
 	a := testAPI(t, newSoloNode(t), cfg)
 

@@ -2,10 +2,10 @@ package ui
 
 import (
 	"context"
-	"sync"
 
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/server/busy"
+	"github.com/quorumkv/quorumkv/server/internal/clusterstatus"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -13,14 +13,9 @@ import (
 const shownPrefixes = 15
 
 func (u *UI) busiest(ctx context.Context) []uiapi.BusyPrefix {
-	ctx, cancel := context.WithTimeout(ctx, roundLimit)
-	defer cancel()
-	var mu sync.Mutex
 	sums := make(map[string]busy.Counts)
-	take := func(list []*peerpb.Busy) {
-		mu.Lock()
-		defer mu.Unlock()
-		for _, b := range list {
+	for _, r := range u.reporter.AskAll(ctx, &peerpb.TellRequest{Busiest: true}) {
+		for _, b := range r.Account.GetBusiest() {
 			s := sums[string(b.GetPrefix())]
 			s.Add(busy.Counts{
 				Reads: b.GetReads(), Writes: b.GetWrites(), BytesRead: b.GetBytesRead(), BytesWritten: b.GetBytesWritten(),
@@ -28,20 +23,6 @@ func (u *UI) busiest(ctx context.Context) []uiapi.BusyPrefix {
 			sums[string(b.GetPrefix())] = s
 		}
 	}
-	var asking sync.WaitGroup
-	self := u.Member.Status().MemberID
-	for _, m := range u.Member.Members() {
-		if m.ID == self {
-			take(u.Member.Busiest())
-			continue
-		}
-		asking.Go(func() {
-			if a, err := u.Member.Ask(ctx, m.ID, &peerpb.TellRequest{Busiest: true}); err == nil {
-				take(a.GetBusiest())
-			}
-		})
-	}
-	asking.Wait()
 	var all []busy.Prefix
 	for name, counts := range sums {
 		all = append(all, busy.Prefix{Name: name, Counts: counts})
@@ -51,8 +32,8 @@ func (u *UI) busiest(ctx context.Context) []uiapi.BusyPrefix {
 	list := []uiapi.BusyPrefix{}
 	for _, p := range all[:min(len(all), shownPrefixes)] {
 		list = append(list, uiapi.BusyPrefix{
-			Prefix: []byte(p.Name), Reads: brief(p.Reads), Writes: brief(p.Writes),
-			BytesRead: brief(p.BytesRead), BytesWritten: brief(p.BytesWritten),
+			Prefix: []byte(p.Name), Reads: clusterstatus.Round(p.Reads), Writes: clusterstatus.Round(p.Writes),
+			BytesRead: clusterstatus.Round(p.BytesRead), BytesWritten: clusterstatus.Round(p.BytesWritten),
 		})
 	}
 	return list

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+	"github.com/quorumkv/quorumkv/server/internal/clusterstatus"
 )
 
 // What clients do and hold is gathered for each stream that asks for it, with the rights of its user.
@@ -79,7 +80,7 @@ func (u *UI) gatherClients(ctx context.Context) (event []byte, pause time.Durati
 	var busiest []uiapi.BusyPrefix
 	var watches []Watch
 	var slow []uiapi.SlowRequest
-	deciding, cancel := context.WithTimeout(ctx, roundLimit) // a refusal needs a majority
+	deciding, cancel := context.WithTimeout(ctx, clusterstatus.Timeout) // a refusal needs a majority
 	defer cancel()
 	err := u.PermitAll(deciding)
 	root := err == nil

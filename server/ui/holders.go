@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"sync"
 
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -33,22 +32,9 @@ func (u *UI) nameHolders(ctx context.Context, queues []uiapi.Queue) {
 
 // lastRenewals returns the newest renewal that any reachable member has seen, by hexadecimal lease ID.
 func (u *UI) lastRenewals(ctx context.Context, leases []int64) map[string]*peerpb.Renewal {
-	ctx, cancel := context.WithTimeout(ctx, roundLimit)
-	defer cancel()
-	members, self, q := u.Member.Members(), u.Member.Status().MemberID, &peerpb.TellRequest{Leases: leases}
-	accounts := make([]*peerpb.Account, len(members))
-	var asking sync.WaitGroup
-	for i, m := range members {
-		if m.ID == self {
-			accounts[i] = u.Account(q)
-			continue
-		}
-		asking.Go(func() { accounts[i], _ = u.Member.Ask(ctx, m.ID, q) }) // an unreachable member contributes nothing
-	}
-	asking.Wait()
 	newest := make(map[string]*peerpb.Renewal)
-	for _, a := range accounts {
-		for _, r := range a.GetRenewals() {
+	for _, response := range u.reporter.AskAll(ctx, &peerpb.TellRequest{Leases: leases}) {
+		for _, r := range response.Account.GetRenewals() {
 			if id := hexLease(r.GetLease()); r.GetTime() > newest[id].GetTime() {
 				newest[id] = r
 			}

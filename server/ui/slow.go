@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+	"github.com/quorumkv/quorumkv/server/internal/clusterstatus"
 	"github.com/quorumkv/quorumkv/server/internal/timing"
 )
 
 // slowRequests lists this member's recent slow requests. They name the keys of all users, so the caller must have checked PermitAll.
 func (u *UI) slowRequests() []uiapi.SlowRequest {
-	ms := func(d time.Duration) float64 { return brief(float64(d) / float64(time.Millisecond)) }
+	ms := func(d time.Duration) float64 { return clusterstatus.Round(float64(d) / float64(time.Millisecond)) }
 	list := []uiapi.SlowRequest{}
 	if u.SlowRequests == nil {
 		return list

@@ -43,7 +43,7 @@ func (u *UI) serveStream(w http.ResponseWriter, r *http.Request, inside bool) {
 		defer gathering.Wait()
 		defer cancel()
 	}
-	defer u.survey.open()()
+	defer u.feed.open()()
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	out := http.NewResponseController(w)
@@ -63,7 +63,7 @@ func (u *UI) serveStream(w http.ResponseWriter, r *http.Request, inside bool) {
 	var sent shown
 	var told []byte // of the drill
 	for {
-		now, users := u.survey.latest(), u.Member.UsersChange()
+		now, users := u.feed.latest(), u.Member.UsersChange()
 		drill, drillChanged := u.rehearsal.latest()
 		if _, err := u.Permit(ctx); err != nil {
 			send("refused", encode(problemOf(err)))

@@ -2,9 +2,8 @@
 //
 // This package is an implementation detail of QuorumKV and is not meant for users.
 //
-// The page gets everything through one stream of server-sent events. While a page is open, one goroutine asks all members how they are,
-// once a second, over the connections that members have anyway; each page gets the same result. While none is open, only the chronicle
-// works, which keeps the last hour. A page that shows the clients has them in the same stream, see clients.go.
+// The page gets everything through one stream of server-sent events: the status from package clusterstatus (feed.go), and the clients if
+// it shows them (clients.go).
 //
 // # Who may see it
 //
@@ -23,33 +22,27 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/internal/certs/revocable"
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
-	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/clusterstatus"
 	"github.com/quorumkv/quorumkv/server/internal/timing"
-	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 // Path is where the page is.
-const Path = "/ui/"
+const Path = uiapi.Path
 
-// Member is the one that serves the page. All methods may be called from anywhere.
+// LatencyBounds are the bucket bounds of a [peerpb.Load], in seconds. They must not be modified.
+var LatencyBounds = clusterstatus.LatencyBounds
+
+// Counts is a histogram with one more bucket than there are bounds.
+type Counts = clusterstatus.Counts
+
+// Member is the member that serves the web UI. Its methods are safe for concurrent use.
 type Member interface {
-	// Status and View cost nothing.
-	Status() raftnode.Status
-	View() *apply.View
+	clusterstatus.Member
 	// UsersChange returns a channel that is closed when users or roles change.
 	UsersChange() <-chan struct{}
-	// Members lists the members, also as long as there is no view.
-	Members() []apply.Member
-	// Account says how this member is; the last hour is not in it. The caller may change it.
-	Account() *peerpb.Account
-	// Load counts the requests since the start.
-	Load() *peerpb.Load
-	// Busiest lists the busiest prefixes of keys, with what happened through this member.
-	Busiest() []*peerpb.Busy
-	// Ask has another member say how it is.
-	Ask(ctx context.Context, member uint64, q *peerpb.TellRequest) (*peerpb.Account, error)
 }
 
 // Config says whose page it is.
@@ -67,12 +60,12 @@ type Config struct {
 	Watches func() []Watch
 	// SlowRequests lists the recent slow requests, newest first; may be nil.
 	SlowRequests func() []timing.Request
-	// Connected reports whether the connection to a peer is up; may be nil.
+	// Reporter supplies the cluster's status, and the caller runs it. If it is nil, the UI runs its own with the three functions
+	// below, which [clusterstatus.Config] describes.
+	Reporter  *clusterstatus.Reporter
 	Connected func(member uint64) bool
-	// Renewals returns the last keep-alive that this member has served for each of the leases; may be nil.
-	Renewals func(leases []int64) []*peerpb.Renewal
-	// LastZone returns the zone that a peer had when it was last reachable; may be nil.
-	LastZone func(member uint64) string
+	Renewals  func(leases []int64) []*peerpb.Renewal
+	LastZone  func(member uint64) string
 	// Writes lets the page change keys and revoke leases.
 	Writes bool
 	// Drills is nil if this member allows none. AdmitDrill decides by the token that comes with a request.
@@ -89,45 +82,37 @@ type Config struct {
 // UI is the page and what it shows.
 type UI struct {
 	Config
-	chronicle *chronicle
-	survey    *survey
+	reporter  *clusterstatus.Reporter
+	feed      *feed
 	rehearsal *rehearsal
 }
 
 // New returns a page for a member.
 func New(c Config) *UI {
-	chronicle := newChronicle(c.Member)
-	chronicle.connected = c.Connected
-	u := &UI{Config: c, chronicle: chronicle, rehearsal: newRehearsal()}
-	u.survey = u.newSurvey()
+	u := &UI{Config: c, reporter: c.Reporter, feed: newFeed(), rehearsal: newRehearsal()}
+	if c.Reporter == nil {
+		u.reporter = clusterstatus.New(clusterstatus.Config{Member: c.Member, Connected: c.Connected, Renewals: c.Renewals, LastZone: c.LastZone})
+	}
 	return u
-}
-
-func (u *UI) newSurvey() *survey {
-	s := newSurvey(u.Member, u.chronicle)
-	s.lastZone = u.LastZone
-	return s
 }
 
 // Run follows the member until ctx ends.
 func (u *UI) Run(ctx context.Context) {
 	var running sync.WaitGroup
-	running.Go(func() { u.chronicle.run(ctx) })
-	running.Go(func() { u.survey.run(ctx) })
+	if u.Reporter == nil {
+		running.Go(func() { u.reporter.Run(ctx) })
+	}
+	running.Go(func() { u.feed.run(ctx, u.Member, u.reporter) })
 	running.Go(func() { u.rehearsal.run(ctx) })
 	running.Wait()
 }
 
-// Account is what other members show of this one.
-func (u *UI) Account(q *peerpb.TellRequest) *peerpb.Account {
-	a := u.chronicle.complete(u.Member.Account(), q.GetPast())
-	if q.GetBusiest() {
-		a.Busiest = u.Member.Busiest()
-	}
-	if u.Renewals != nil {
-		a.Renewals = u.Renewals(q.GetLeases())
-	}
-	return a
+// Account calls [clusterstatus.Reporter.Account].
+func (u *UI) Account(q *peerpb.TellRequest) *peerpb.Account { return u.reporter.Account(q) }
+
+// Examine calls [clusterstatus.Reporter.Examine].
+func (u *UI) Examine(ctx context.Context, largest func() *diagrpc.Entry) (*diagrpc.Report, map[string]*peerpb.Account) {
+	return u.reporter.Examine(ctx, largest)
 }
 
 // Watch is a client that watches keys, through this member.

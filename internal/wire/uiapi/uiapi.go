@@ -21,6 +21,9 @@
 // Points in time are in Unix milliseconds, and 0 if unknown.
 package uiapi
 
+// Path is the URL path of the web UI.
+const Path = "/ui/"
+
 // StreamRequest selects the optional events of a stream.
 type StreamRequest struct {
 	Clients bool `json:"clients"`

@@ -63,7 +63,8 @@ func indexedMessages(t *testing.T) (messages []string) {
 func programStrings(t *testing.T) (texts []string) {
 	for _, dir := range []string{"cmd", "server", "raftnode", "storage", "transport", "internal/env", "internal/etcddir", "internal/takeover"} {
 		err := fs.WalkDir(repository, dir, func(name string, _ fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "server/ui/") {
+			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") ||
+				strings.HasPrefix(name, "server/ui/") || strings.HasPrefix(name, "server/internal/clusterstatus/") {
 				return err
 			}
 			source, err := fs.ReadFile(repository, name)

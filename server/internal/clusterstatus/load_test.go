@@ -1,4 +1,4 @@
-package ui
+package clusterstatus
 
 import (
 	"math"

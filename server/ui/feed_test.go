@@ -42,23 +42,23 @@ func (fakeMember) Ask(_ context.Context, member uint64, _ *peerpb.TellRequest) (
 }
 
 // Each page gets everything at once, also one that is loaded again.
-func TestSurvey(t *testing.T) {
-	s := newSurvey(fakeMember{}, newChronicle(fakeMember{}))
+func TestFeed(t *testing.T) {
+	u := New(Config{Member: fakeMember{}})
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	running.Go(func() { s.run(ctx) })
+	running.Go(func() { u.Run(ctx) })
 	defer running.Wait()
 	defer cancel()
 	for range 2 {
-		closePage := s.open()
-		now := s.latest()
+		closePage := u.feed.open()
+		now := u.feed.latest()
 		for now.picture == nil {
 			select {
 			case <-now.changed:
 			case <-time.After(10 * time.Second):
 				t.Fatal("there is nothing to show")
 			}
-			now = s.latest()
+			now = u.feed.latest()
 		}
 		closePage()
 		if now.hour == nil {

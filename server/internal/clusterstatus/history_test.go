@@ -1,4 +1,4 @@
-package ui
+package clusterstatus
 
 import (
 	"slices"
@@ -12,15 +12,15 @@ import (
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
-func TestChronicle(t *testing.T) {
-	c := newChronicle(nil)
+func TestHistory(t *testing.T) {
+	h := newHistory()
 	now := time.Unix(1_000_000, 0)
 	s := raftnode.Status{MemberID: 1}
 	v := &apply.View{Members: []apply.Member{{ID: 1, PeerURLs: []string{"http://a:2380"}}, {ID: 2, Name: "n2"}}}
 	observe := func(change func()) {
 		change()
 		now = now.Add(time.Second)
-		c.observe(now, s, v)
+		h.observe(now, s, v)
 	}
 	see := func(change func(*apply.View)) {
 		next := *v
@@ -45,8 +45,8 @@ func TestChronicle(t *testing.T) {
 	observe(func() { s.Leader = 2 })
 
 	var got []string
-	for _, e := range c.events {
-		got = append(got, c.tell(e))
+	for _, e := range h.events {
+		got = append(got, h.format(e))
 	}
 	want := []string{
 		"n1 became the leader", "n2 replaced n1 as the leader", "n1 repaired a corrupt file", "Alarm NOSPACE of n2",
@@ -57,25 +57,25 @@ func TestChronicle(t *testing.T) {
 		t.Errorf("%q\nwant %q", got, want)
 	}
 	// Events of another member may say anything.
-	if got := c.tell(&peerpb.Event{Text: "# and # and #", Members: []uint64{1, 7}}); got != "n1 and 7 and " {
+	if got := h.format(&peerpb.Event{Text: "# and # and #", Members: []uint64{1, 7}}); got != "n1 and 7 and " {
 		t.Errorf("%q", got)
 	}
 }
 
 // The last hour has what was counted in each slot, and ends after an hour.
 func TestHour(t *testing.T) {
-	c := newChronicle(nil)
+	h := newHistory()
 	now := time.Unix(1_000_000, 0).Truncate(slotLength)
 	for _, writes := range []uint64{10, 15, 15, 18} {
-		c.count(now, &peerpb.Load{Writes: Counts{writes}, Reads: Counts{0}})
+		h.count(now, &peerpb.Load{Writes: Counts{writes}, Reads: Counts{0}})
 		now = now.Add(slotLength)
 	}
-	a := c.complete(&peerpb.Account{}, true)
+	a := h.complete(&peerpb.Account{}, true)
 	if len(a.GetHour()) != 2 || a.GetHour()[0].GetWrites()[0] != 5 || a.GetHour()[1].GetWrites()[0] != 3 {
 		t.Errorf("%v", a.GetHour())
 	}
-	c.count(now.Add(time.Hour), &peerpb.Load{Writes: Counts{18}, Reads: Counts{0}})
-	if a := c.complete(&peerpb.Account{}, true); len(a.GetHour()) != 0 {
+	h.count(now.Add(time.Hour), &peerpb.Load{Writes: Counts{18}, Reads: Counts{0}})
+	if a := h.complete(&peerpb.Account{}, true); len(a.GetHour()) != 0 {
 		t.Errorf("after an hour: %v", a.GetHour())
 	}
 }

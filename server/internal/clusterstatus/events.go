@@ -1,4 +1,4 @@
-package ui
+package clusterstatus
 
 import (
 	"cmp"
@@ -25,9 +25,9 @@ const (
 const sameEvent = 20 * time.Second
 
 // events merges the events of all members, newest first. Every member records elections, alarms and lost peers.
-func (s *survey) events() []uiapi.Event {
+func (p *Poller) events() []uiapi.Event {
 	var all []*peerpb.Event
-	for _, a := range s.answers {
+	for _, a := range p.members {
 		all = append(all, a.account.GetEvents()...)
 	}
 	slices.SortFunc(all, func(a, b *peerpb.Event) int {
@@ -41,11 +41,11 @@ func (s *survey) events() []uiapi.Event {
 	latest := make(map[string]*merged) // by text
 	leader := uint64(0)
 	for _, e := range all {
-		m := &merged{Event: uiapi.Event{Time: e.GetTime(), Text: s.chronicle.tell(e)}}
+		m := &merged{Event: uiapi.Event{Time: e.GetTime(), Text: p.reporter.history.format(e)}}
 		switch text, members := e.GetText(), e.GetMembers(); {
 		case (text == peerLost || text == peerReturned) && len(members) == 2:
-			m.Text = s.chronicle.tell(&peerpb.Event{Text: strings.TrimSuffix(text, "#"), Members: members})
-			m.observers = []string{s.chronicle.tell(&peerpb.Event{Text: "#", Members: members[1:]})}
+			m.Text = p.reporter.history.format(&peerpb.Event{Text: strings.TrimSuffix(text, "#"), Members: members})
+			m.observers = []string{p.reporter.history.format(&peerpb.Event{Text: "#", Members: members[1:]})}
 		case (text == firstLeader || text == newLeader || text == sameLeader) && len(members) > 0:
 			if text == firstLeader && members[0] == leader {
 				continue // a restarted member has found the existing leader
@@ -62,7 +62,7 @@ func (s *survey) events() []uiapi.Event {
 		events = append(events, m)
 	}
 	var shown []uiapi.Event
-	for _, m := range slices.Backward(events[max(0, len(events)-mostEvents):]) {
+	for _, m := range slices.Backward(events[max(0, len(events)-maxEvents):]) {
 		slices.Sort(m.observers)
 		m.Text += display.List(m.observers)
 		shown = append(shown, m.Event)

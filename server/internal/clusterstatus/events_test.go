@@ -1,4 +1,4 @@
-package ui
+package clusterstatus
 
 import (
 	"fmt"
@@ -15,16 +15,16 @@ import (
 func TestFailedMembersInEvents(t *testing.T) {
 	members := []apply.Member{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}, {ID: 3, Name: "n3"}, {ID: 4, Name: "never started"}}
 	now := time.Unix(1_000_000, 0)
-	s := newSurvey(nil, newChronicle(nil))
-	s.chronicle.observe(now, raftnode.Status{}, &apply.View{Members: members})
-	observers := map[uint64]links{1: {}, 2: {}}
+	p := New(Config{}).NewPoller()
+	p.reporter.history.observe(now, raftnode.Status{}, &apply.View{Members: members})
+	observers := map[uint64]connections{1: {}, 2: {}}
 	for id := range observers {
-		s.answers[id] = &answer{account: &peerpb.Account{}}
+		p.members[id] = &record{account: &peerpb.Account{}}
 	}
 	run := func(d time.Duration, up ...uint64) {
-		for end := now.Add(d); now.Before(end); now = now.Add(glance) {
+		for end := now.Add(d); now.Before(end); now = now.Add(observeInterval) {
 			for id, l := range observers {
-				if a := s.answers[id].account; slices.Contains(up, id) {
+				if a := p.members[id].account; slices.Contains(up, id) {
 					a.Events = append(a.Events, l.observe(now, id, members, func(peer uint64) bool { return slices.Contains(up, peer) })...)
 				}
 			}
@@ -39,7 +39,7 @@ func TestFailedMembersInEvents(t *testing.T) {
 	run(time.Minute, 1)
 
 	var got []string
-	for _, e := range s.events() {
+	for _, e := range p.events() {
 		got = append(got, e.Text)
 	}
 	want := []string{
@@ -53,15 +53,15 @@ func TestFailedMembersInEvents(t *testing.T) {
 
 // A member that restarts and finds the existing leader has seen no election.
 func TestElectionsInEvents(t *testing.T) {
-	s := newSurvey(nil, newChronicle(nil))
-	s.answers = map[uint64]*answer{
+	p := New(Config{}).NewPoller()
+	p.members = map[uint64]*record{
 		1: {account: &peerpb.Account{Events: []*peerpb.Event{
 			{Time: 1000, Text: firstLeader, Members: []uint64{3}}, {Time: 60_000, Text: newLeader, Members: []uint64{2, 3}},
 			{Time: 70_000, Text: "The disk of # stalled", Members: []uint64{1}},
 		}}},
 		3: {account: &peerpb.Account{Events: []*peerpb.Event{{Time: 120_000, Text: firstLeader, Members: []uint64{2}}}}},
 	}
-	got := fmt.Sprint(s.events())
+	got := fmt.Sprint(p.events())
 	if want := "[{70000 The disk of 1 stalled false} {60000 2 replaced 3 as the leader true} {1000 3 became the leader true}]"; got != want {
 		t.Errorf("%s\nwant %s", got, want)
 	}
