@@ -17,6 +17,7 @@ type ClusterStatus struct {
 
 	// Zones is absent if no member has a zone.
 	Zones []zones.Zone `json:"zones,omitempty"`
+	Links Links        `json:"links,omitempty"`
 
 	// The QuorumKV version of the reporting member, and the version of the etcd API that it implements. Older members send neither.
 	Version     string `json:"version"`
@@ -90,6 +91,9 @@ type Member struct {
 
 	// KeepsUp is set if the member can complete writes and has the leader's recent entries. Older builds never set it.
 	KeepsUp bool `json:"keepsUp"`
+	// Unfit says why KeepsUp is not set, such as "is low on disk space". Failed is set if that is a fault, and not just missing evidence.
+	Unfit  string `json:"unfit,omitempty"`
+	Failed bool   `json:"failed,omitempty"`
 	// Obstacle is the reason why a reachable member cannot complete writes, such as "not replicating", or "".
 	Obstacle string `json:"obstacle"`
 
