@@ -134,11 +134,24 @@ func (a *api) endpoints() routes {
 
 // observation is for what watches the member.
 func (a *api) observation() routes {
-	r := routes{"/metrics": a.metrics.Handler}
+	r := routes{"/metrics": a.metrics.Handler, "/readyz/serving": getOnly(a.serveServing)}
 	for path, h := range a.health.Handlers() {
 		r[path] = getOnly(h)
 	}
 	return r
+}
+
+// serveServing tells a load balancer whether clients should use this member. Unlike /readyz, it neither waits nor fails during an election,
+// which would close the connections to all members. It logs nothing, because each proxy asks several times a second.
+func (a *api) serveServing(w http.ResponseWriter, _ *http.Request) {
+	switch s := a.node.Status(); {
+	case !s.Ready:
+		http.Error(w, "this member is starting or restoring its data", http.StatusServiceUnavailable)
+	case s.Impaired:
+		http.Error(w, "this member is not making progress", http.StatusServiceUnavailable)
+	default:
+		_, _ = w.Write([]byte("ok\n")) // the client is gone if this fails
+	}
 }
 
 // forRoot serves an HTTP request only to the role root while authentication is on.

@@ -111,6 +111,27 @@ func TestHTTPWhenThingsFail(t *testing.T) {
 		"[-]serializable_read failed: etcdserver: request timed out, waiting for the applied index took too long\n\n")
 }
 
+func TestServingCheck(t *testing.T) {
+	n := newSoloNode(t)
+	a := testAPI(t, n, testConfig())
+	n.readError = raftnode.ErrTimeoutConnectionLost // the check must not depend on a read
+	for name, tc := range map[string]struct {
+		status raftnode.Status
+		want   int
+	}{
+		"follower": {raftnode.Status{Ready: true, Leader: 2}, 200},
+		"observer": {raftnode.Status{Ready: true, Leader: 2, Learner: true}, 200},
+		"election": {raftnode.Status{Ready: true}, 200},
+		"starting": {raftnode.Status{Leader: 2}, 503},
+		"isolated": {raftnode.Status{Ready: true, Impaired: true}, 503},
+	} {
+		n.change(func(s *raftnode.Status) { *s = tc.status })
+		if w := ask(a, http.MethodGet, "/readyz/serving"); w.Code != tc.want {
+			t.Errorf("%s: %d %q, want %d", name, w.Code, w.Body, tc.want)
+		}
+	}
+}
+
 // A health check ends when the member does not.
 func TestHealthCheckHasADeadline(t *testing.T) {
 	n := newSoloNode(t)

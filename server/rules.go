@@ -129,6 +129,7 @@ var routeRules = map[string]kind{
 	"/readyz/serializable_read": forOperators,
 	"/readyz/linearizable_read": forOperators,
 	"/readyz/non_learner":       forOperators,
+	"/readyz/serving":           forOperators,
 	"/metrics":                  forOperators,
 	"/version":                  forOperators,
 	"/debug/vars":               forOperators,

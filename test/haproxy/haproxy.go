@@ -1,0 +1,109 @@
+// Package haproxy runs the system's HAProxy with deploy/haproxy/haproxy.cfg. Its tests cover the setups of docs/clients.md.
+package haproxy
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/test/cluster"
+)
+
+const (
+	// Serving is the path that the configuration checks.
+	Serving = "/readyz/serving"
+
+	configFile  = "../../deploy/haproxy/haproxy.cfg" // from any package directly below test
+	metricsFlag = "--listen-metrics-urls="
+)
+
+// Require skips the test if HAProxy is not installed. With QUORUMKV_NO_SKIP it fails the test instead.
+func Require(t *testing.T) {
+	t.Helper()
+	if _, err := exec.LookPath("haproxy"); err != nil {
+		if os.Getenv("QUORUMKV_NO_SKIP") != "" {
+			t.Fatal(err)
+		}
+		t.Skip(err)
+	}
+}
+
+// MemberFlag returns the server flag that opens a port for the health checks.
+func MemberFlag(t *testing.T, ip string) string {
+	return fmt.Sprintf("%shttp://%s:%d", metricsFlag, ip, cluster.ReservePort(t))
+}
+
+// Proxy is a HAProxy process, which ends with the test.
+type Proxy struct {
+	*cluster.Command
+	Endpoints []string
+	members   []*cluster.Node
+}
+
+// Start runs a proxy that checks a path on three members, which need [MemberFlag]. Its first connection goes to the first member.
+func Start(t *testing.T, check string, members []*cluster.Node) *Proxy {
+	t.Helper()
+	Require(t)
+	text, err := os.ReadFile(configFile)
+	testkit.Must(t, err)
+	config := string(text)
+	replace := func(from, to string) {
+		if !strings.Contains(config, from) {
+			t.Fatalf("%s lacks %q", configFile, from)
+		}
+		config = strings.ReplaceAll(config, from, to)
+	}
+	replace(Serving, check)
+	// Changing the user needs root, and clears the signal that ends the process with the test.
+	replace("user haproxy", "")
+	replace("group haproxy", "")
+	p := &Proxy{members: members}
+	for i, m := range [3]*cluster.Node(members) {
+		example := fmt.Sprintf("10.0.0.%d:2379", i+1)
+		replace(example+" check port 2381", m.ClientAddr+" check port "+checkPort(t, m))
+		replace(example, m.ClientAddr)
+		address := fmt.Sprintf("127.0.0.1:%d", cluster.ReservePort(t))
+		replace(fmt.Sprintf("bind 127.0.0.1:%d", 23790+i), "bind ipv4@"+address)
+		p.Endpoints = append(p.Endpoints, strings.Replace(m.ClientURL(), m.ClientAddr, address, 1))
+	}
+	// This port shows that the proxy has started. A connection to the other ports would take a turn in the balancing.
+	started := fmt.Sprintf("127.0.0.1:%d", cluster.ReservePort(t))
+	path := filepath.Join(t.TempDir(), "haproxy.cfg")
+	testkit.Must(t, os.WriteFile(path, []byte(config+"frontend started\n bind "+started+"\n"), 0o600))
+
+	p.Command = cluster.Background(t, "haproxy", []string{"-db", "-dW", "-f", path}) // -dW makes warnings about the file fatal
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("=== haproxy\n%s", strings.Join(p.Lines(), "\n"))
+		}
+	})
+	testkit.Eventually(t, "HAProxy listens", func() bool {
+		if !p.Running() {
+			t.Fatal("HAProxy has exited")
+		}
+		conn, err := net.Dial("tcp", started)
+		return err == nil && conn.Close() == nil
+	})
+	return p
+}
+
+func checkPort(t *testing.T, m *cluster.Node) string {
+	for _, arg := range m.Args() {
+		if strings.HasPrefix(arg, metricsFlag) {
+			return arg[strings.LastIndex(arg, ":")+1:]
+		}
+	}
+	t.Fatalf("%s lacks %s", m.Name, metricsFlag)
+	return ""
+}
+
+// Evictions returns how often the proxy has marked a member as down, and so closed the connections to it.
+func (p *Proxy) Evictions(m *cluster.Node) int {
+	return strings.Count(strings.Join(p.Lines(), "\n"), fmt.Sprintf("Server quorumkv/kv%d is DOWN", slices.Index(p.members, m)+1))
+}
