@@ -554,13 +554,14 @@ type Report struct {
 	Links        []uint64               `protobuf:"fixed64,4,rep,packed,name=links,proto3" json:"links,omitempty"`                                                                                                         // the sender, and the voters with which its pings succeed in both directions
 	LatencyNs    int64                  `protobuf:"varint,5,opt,name=latency_ns,json=latencyNs,proto3" json:"latency_ns,omitempty"`                                                                                        // a WAL write plus the round trip to a quorum
 	// The last transfer that an operator has requested from the sender, and the term in which the sender led.
-	ManualTarget      uint64 `protobuf:"fixed64,6,opt,name=manual_target,json=manualTarget,proto3" json:"manual_target,omitempty"`
-	ManualTerm        uint64 `protobuf:"varint,7,opt,name=manual_term,json=manualTerm,proto3" json:"manual_term,omitempty"`
-	ResignedTerm      uint64 `protobuf:"varint,8,opt,name=resigned_term,json=resignedTerm,proto3" json:"resigned_term,omitempty"` // as in Message
-	Priority          uint32 `protobuf:"varint,9,opt,name=priority,proto3" json:"priority,omitempty"`
-	YieldedTerm       uint64 `protobuf:"varint,10,opt,name=yielded_term,json=yieldedTerm,proto3" json:"yielded_term,omitempty"`                     // the last term that ended for a voter with a higher priority, or during a drill
-	MeasuredLatencyNs int64  `protobuf:"varint,11,opt,name=measured_latency_ns,json=measuredLatencyNs,proto3" json:"measured_latency_ns,omitempty"` // like latency_ns, which may instead be the latency that the sender had as the leader
-	Zone              string `protobuf:"bytes,12,opt,name=zone,proto3" json:"zone,omitempty"`
+	ManualTarget      uint64           `protobuf:"fixed64,6,opt,name=manual_target,json=manualTarget,proto3" json:"manual_target,omitempty"`
+	ManualTerm        uint64           `protobuf:"varint,7,opt,name=manual_term,json=manualTerm,proto3" json:"manual_term,omitempty"`
+	ResignedTerm      uint64           `protobuf:"varint,8,opt,name=resigned_term,json=resignedTerm,proto3" json:"resigned_term,omitempty"` // as in Message
+	Priority          uint32           `protobuf:"varint,9,opt,name=priority,proto3" json:"priority,omitempty"`
+	YieldedTerm       uint64           `protobuf:"varint,10,opt,name=yielded_term,json=yieldedTerm,proto3" json:"yielded_term,omitempty"`                     // the last term that ended for a voter with a higher priority, or during a drill
+	MeasuredLatencyNs int64            `protobuf:"varint,11,opt,name=measured_latency_ns,json=measuredLatencyNs,proto3" json:"measured_latency_ns,omitempty"` // like latency_ns, which may instead be the latency that the sender had as the leader
+	Zone              string           `protobuf:"bytes,12,opt,name=zone,proto3" json:"zone,omitempty"`
+	Elections         map[uint64]int64 `protobuf:"bytes,20,rep,name=elections,proto3" json:"elections,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // for the diagnosis: the ages in milliseconds of recent elections, by random ID
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -677,6 +678,13 @@ func (x *Report) GetZone() string {
 		return x.Zone
 	}
 	return ""
+}
+
+func (x *Report) GetElections() map[uint64]int64 {
+	if x != nil {
+		return x.Elections
+	}
+	return nil
 }
 
 type IntroduceRequest struct {
@@ -1522,11 +1530,14 @@ type Vitals struct {
 	CertificateProblems []string         `protobuf:"bytes,9,rep,name=certificate_problems,json=certificateProblems,proto3" json:"certificate_problems,omitempty"`
 	CertificateWarnings []string         `protobuf:"bytes,10,rep,name=certificate_warnings,json=certificateWarnings,proto3" json:"certificate_warnings,omitempty"`
 	Corruption          []string         `protobuf:"bytes,11,rep,name=corruption,proto3" json:"corruption,omitempty"`
-	LastPings           map[uint64]int64 `protobuf:"bytes,12,rep,name=last_pings,json=lastPings,proto3" json:"last_pings,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by peer: when a ping last returned, if recently
-	ElectionsWon        int64            `protobuf:"varint,13,opt,name=elections_won,json=electionsWon,proto3" json:"elections_won,omitempty"`                                                                    // recently, without leadership transfers
-	Restarts            map[uint64]int64 `protobuf:"bytes,14,rep,name=restarts,proto3" json:"restarts,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                    // by peer, recently
-	Interruptions       map[uint64]int64 `protobuf:"bytes,15,rep,name=interruptions,proto3" json:"interruptions,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`          // by peer: how often its pings have recently stalled and resumed without a restart
-	PreferredVoter      *PreferredVoter  `protobuf:"bytes,16,opt,name=preferred_voter,json=preferredVoter,proto3" json:"preferred_voter,omitempty"`                                                               // from a leader
+	LastPings           map[uint64]int64 `protobuf:"bytes,12,rep,name=last_pings,json=lastPings,proto3" json:"last_pings,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`           // by peer: when a ping last returned, if recently
+	ElectionsWon        int64            `protobuf:"varint,13,opt,name=elections_won,json=electionsWon,proto3" json:"elections_won,omitempty"`                                                                              // recently, without leadership transfers
+	Restarts            map[uint64]int64 `protobuf:"bytes,14,rep,name=restarts,proto3" json:"restarts,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                              // by peer, recently
+	Interruptions       map[uint64]int64 `protobuf:"bytes,15,rep,name=interruptions,proto3" json:"interruptions,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                    // by peer: how often its pings have recently stalled and resumed without a restart
+	PreferredVoter      *PreferredVoter  `protobuf:"bytes,16,opt,name=preferred_voter,json=preferredVoter,proto3" json:"preferred_voter,omitempty"`                                                                         // from a leader
+	PendingWrites       map[string]int64 `protobuf:"bytes,17,rep,name=pending_writes,json=pendingWrites,proto3" json:"pending_writes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by volume: for how many milliseconds a test write has not succeeded
+	ElectionsKnown      int64            `protobuf:"varint,18,opt,name=elections_known,json=electionsKnown,proto3" json:"elections_known,omitempty"`                                                                        // like elections_won, but of all members, and also from before the start
+	LeaseBytes          int64            `protobuf:"varint,19,opt,name=lease_bytes,json=leaseBytes,proto3" json:"lease_bytes,omitempty"`                                                                                    // the part of Account.quota_used that leases take
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -1671,6 +1682,27 @@ func (x *Vitals) GetPreferredVoter() *PreferredVoter {
 		return x.PreferredVoter
 	}
 	return nil
+}
+
+func (x *Vitals) GetPendingWrites() map[string]int64 {
+	if x != nil {
+		return x.PendingWrites
+	}
+	return nil
+}
+
+func (x *Vitals) GetElectionsKnown() int64 {
+	if x != nil {
+		return x.ElectionsKnown
+	}
+	return 0
+}
+
+func (x *Vitals) GetLeaseBytes() int64 {
+	if x != nil {
+		return x.LeaseBytes
+	}
+	return 0
 }
 
 // PreferredVoter is a reachable voter that has a higher priority than the leader.
@@ -3858,7 +3890,7 @@ const file_peer_proto_rawDesc = "" +
 	"\vPingRequest\"\\\n" +
 	"\fPingResponse\x12\x1a\n" +
 	"\bnewcomer\x18\x01 \x01(\fR\bnewcomer\x120\n" +
-	"\x06report\x18\x02 \x01(\v2\x18.quorumkv.peer.v1.ReportR\x06report\"\xed\x03\n" +
+	"\x06report\x18\x02 \x01(\v2\x18.quorumkv.peer.v1.ReportR\x06report\"\xf2\x04\n" +
 	"\x06Report\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x19\n" +
 	"\bcan_lead\x18\x02 \x01(\bR\acanLead\x12P\n" +
@@ -3874,8 +3906,12 @@ const file_peer_proto_rawDesc = "" +
 	"\fyielded_term\x18\n" +
 	" \x01(\x04R\vyieldedTerm\x12.\n" +
 	"\x13measured_latency_ns\x18\v \x01(\x03R\x11measuredLatencyNs\x12\x12\n" +
-	"\x04zone\x18\f \x01(\tR\x04zone\x1a?\n" +
+	"\x04zone\x18\f \x01(\tR\x04zone\x12E\n" +
+	"\telections\x18\x14 \x03(\v2'.quorumkv.peer.v1.Report.ElectionsEntryR\telections\x1a?\n" +
 	"\x11RoundTripsNsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a<\n" +
+	"\x0eElectionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"_\n" +
 	"\x10IntroduceRequest\x12\x1b\n" +
@@ -3977,7 +4013,7 @@ const file_peer_proto_rawDesc = "" +
 	"\vCERTIFICATE\x10\a\x12\n" +
 	"\n" +
 	"\x06EXPIRY\x10\b\x12\r\n" +
-	"\tLOW_SPACE\x10\t\"\xcc\t\n" +
+	"\tLOW_SPACE\x10\t\"\xac\v\n" +
 	"\x06Vitals\x124\n" +
 	"\bwal_sync\x18\x01 \x01(\v2\x19.quorumkv.peer.v1.LatencyR\awalSync\x12I\n" +
 	"\vround_trips\x18\x02 \x03(\v2(.quorumkv.peer.v1.Vitals.RoundTripsEntryR\n" +
@@ -3999,7 +4035,11 @@ const file_peer_proto_rawDesc = "" +
 	"\relections_won\x18\r \x01(\x03R\felectionsWon\x12B\n" +
 	"\brestarts\x18\x0e \x03(\v2&.quorumkv.peer.v1.Vitals.RestartsEntryR\brestarts\x12Q\n" +
 	"\rinterruptions\x18\x0f \x03(\v2+.quorumkv.peer.v1.Vitals.InterruptionsEntryR\rinterruptions\x12I\n" +
-	"\x0fpreferred_voter\x18\x10 \x01(\v2 .quorumkv.peer.v1.PreferredVoterR\x0epreferredVoter\x1aX\n" +
+	"\x0fpreferred_voter\x18\x10 \x01(\v2 .quorumkv.peer.v1.PreferredVoterR\x0epreferredVoter\x12R\n" +
+	"\x0epending_writes\x18\x11 \x03(\v2+.quorumkv.peer.v1.Vitals.PendingWritesEntryR\rpendingWrites\x12'\n" +
+	"\x0felections_known\x18\x12 \x01(\x03R\x0eelectionsKnown\x12\x1f\n" +
+	"\vlease_bytes\x18\x13 \x01(\x03R\n" +
+	"leaseBytes\x1aX\n" +
 	"\x0fRoundTripsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12/\n" +
 	"\x05value\x18\x02 \x01(\v2\x19.quorumkv.peer.v1.LatencyR\x05value:\x028\x01\x1a;\n" +
@@ -4014,6 +4054,9 @@ const file_peer_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a@\n" +
 	"\x12InterruptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a@\n" +
+	"\x12PendingWritesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"Z\n" +
 	"\x0ePreferredVoter\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x16\n" +
@@ -4246,7 +4289,7 @@ func file_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_peer_proto_goTypes = []any{
 	(Obstacle)(0),              // 0: quorumkv.peer.v1.Obstacle
 	(JoinRequest_Aim)(0),       // 1: quorumkv.peer.v1.JoinRequest.Aim
@@ -4297,89 +4340,93 @@ var file_peer_proto_goTypes = []any{
 	(*LeaseTable)(nil),         // 46: quorumkv.peer.v1.LeaseTable
 	(*Committed)(nil),          // 47: quorumkv.peer.v1.Committed
 	nil,                        // 48: quorumkv.peer.v1.Report.RoundTripsNsEntry
-	nil,                        // 49: quorumkv.peer.v1.Account.LaggingEntry
-	nil,                        // 50: quorumkv.peer.v1.Vitals.RoundTripsEntry
-	nil,                        // 51: quorumkv.peer.v1.Vitals.SettingsEntry
-	nil,                        // 52: quorumkv.peer.v1.Vitals.LastPingsEntry
-	nil,                        // 53: quorumkv.peer.v1.Vitals.RestartsEntry
-	nil,                        // 54: quorumkv.peer.v1.Vitals.InterruptionsEntry
-	(*raftpb.Message)(nil),     // 55: raftpb.Message
-	(*raftpb.ConfState)(nil),   // 56: raftpb.ConfState
-	(*raftpb.Entry)(nil),       // 57: raftpb.Entry
+	nil,                        // 49: quorumkv.peer.v1.Report.ElectionsEntry
+	nil,                        // 50: quorumkv.peer.v1.Account.LaggingEntry
+	nil,                        // 51: quorumkv.peer.v1.Vitals.RoundTripsEntry
+	nil,                        // 52: quorumkv.peer.v1.Vitals.SettingsEntry
+	nil,                        // 53: quorumkv.peer.v1.Vitals.LastPingsEntry
+	nil,                        // 54: quorumkv.peer.v1.Vitals.RestartsEntry
+	nil,                        // 55: quorumkv.peer.v1.Vitals.InterruptionsEntry
+	nil,                        // 56: quorumkv.peer.v1.Vitals.PendingWritesEntry
+	(*raftpb.Message)(nil),     // 57: raftpb.Message
+	(*raftpb.ConfState)(nil),   // 58: raftpb.ConfState
+	(*raftpb.Entry)(nil),       // 59: raftpb.Entry
 }
 var file_peer_proto_depIdxs = []int32{
 	10, // 0: quorumkv.peer.v1.PingResponse.report:type_name -> quorumkv.peer.v1.Report
 	48, // 1: quorumkv.peer.v1.Report.round_trips_ns:type_name -> quorumkv.peer.v1.Report.RoundTripsNsEntry
-	13, // 2: quorumkv.peer.v1.IntroduceResponse.members:type_name -> quorumkv.peer.v1.Listed
-	1,  // 3: quorumkv.peer.v1.JoinRequest.aim:type_name -> quorumkv.peer.v1.JoinRequest.Aim
-	28, // 4: quorumkv.peer.v1.Account.certificates:type_name -> quorumkv.peer.v1.CertificateEnd
-	29, // 5: quorumkv.peer.v1.Account.load:type_name -> quorumkv.peer.v1.Load
-	29, // 6: quorumkv.peer.v1.Account.hour:type_name -> quorumkv.peer.v1.Load
-	30, // 7: quorumkv.peer.v1.Account.events:type_name -> quorumkv.peer.v1.Event
-	27, // 8: quorumkv.peer.v1.Account.silent:type_name -> quorumkv.peer.v1.Silence
-	26, // 9: quorumkv.peer.v1.Account.busiest:type_name -> quorumkv.peer.v1.Busy
-	21, // 10: quorumkv.peer.v1.Account.vitals:type_name -> quorumkv.peer.v1.Vitals
-	25, // 11: quorumkv.peer.v1.Account.renewals:type_name -> quorumkv.peer.v1.Renewal
-	20, // 12: quorumkv.peer.v1.Account.typed_problems:type_name -> quorumkv.peer.v1.Problem
-	0,  // 13: quorumkv.peer.v1.Account.obstacle:type_name -> quorumkv.peer.v1.Obstacle
-	49, // 14: quorumkv.peer.v1.Account.lagging:type_name -> quorumkv.peer.v1.Account.LaggingEntry
-	2,  // 15: quorumkv.peer.v1.Problem.kind:type_name -> quorumkv.peer.v1.Problem.Kind
-	23, // 16: quorumkv.peer.v1.Vitals.wal_sync:type_name -> quorumkv.peer.v1.Latency
-	50, // 17: quorumkv.peer.v1.Vitals.round_trips:type_name -> quorumkv.peer.v1.Vitals.RoundTripsEntry
-	24, // 18: quorumkv.peer.v1.Vitals.readers:type_name -> quorumkv.peer.v1.Reader
-	51, // 19: quorumkv.peer.v1.Vitals.settings:type_name -> quorumkv.peer.v1.Vitals.SettingsEntry
-	52, // 20: quorumkv.peer.v1.Vitals.last_pings:type_name -> quorumkv.peer.v1.Vitals.LastPingsEntry
-	53, // 21: quorumkv.peer.v1.Vitals.restarts:type_name -> quorumkv.peer.v1.Vitals.RestartsEntry
-	54, // 22: quorumkv.peer.v1.Vitals.interruptions:type_name -> quorumkv.peer.v1.Vitals.InterruptionsEntry
-	22, // 23: quorumkv.peer.v1.Vitals.preferred_voter:type_name -> quorumkv.peer.v1.PreferredVoter
-	55, // 24: quorumkv.peer.v1.Message.raft:type_name -> raftpb.Message
-	34, // 25: quorumkv.peer.v1.Message.forward:type_name -> quorumkv.peer.v1.Forward
-	35, // 26: quorumkv.peer.v1.Message.forward_refused:type_name -> quorumkv.peer.v1.ForwardRefused
-	36, // 27: quorumkv.peer.v1.Message.snapshot_fetch:type_name -> quorumkv.peer.v1.SnapshotFetch
-	37, // 28: quorumkv.peer.v1.Message.snapshot_chunk:type_name -> quorumkv.peer.v1.SnapshotChunk
-	38, // 29: quorumkv.peer.v1.Message.snapshot_failed:type_name -> quorumkv.peer.v1.SnapshotFailed
-	41, // 30: quorumkv.peer.v1.Message.lease_renew:type_name -> quorumkv.peer.v1.LeaseRenew
-	42, // 31: quorumkv.peer.v1.Message.lease_renewed:type_name -> quorumkv.peer.v1.LeaseRenewed
-	43, // 32: quorumkv.peer.v1.Message.lease_round:type_name -> quorumkv.peer.v1.LeaseRound
-	44, // 33: quorumkv.peer.v1.Message.lease_round_ack:type_name -> quorumkv.peer.v1.LeaseRoundAck
-	45, // 34: quorumkv.peer.v1.Message.lease_survey:type_name -> quorumkv.peer.v1.LeaseSurvey
-	46, // 35: quorumkv.peer.v1.Message.lease_table:type_name -> quorumkv.peer.v1.LeaseTable
-	39, // 36: quorumkv.peer.v1.Message.log_fetch:type_name -> quorumkv.peer.v1.LogFetch
-	40, // 37: quorumkv.peer.v1.Message.log_piece:type_name -> quorumkv.peer.v1.LogPiece
-	47, // 38: quorumkv.peer.v1.Message.committed:type_name -> quorumkv.peer.v1.Committed
-	0,  // 39: quorumkv.peer.v1.Message.obstacle:type_name -> quorumkv.peer.v1.Obstacle
-	32, // 40: quorumkv.peer.v1.Message.condition:type_name -> quorumkv.peer.v1.Condition
-	33, // 41: quorumkv.peer.v1.ForwardRefused.ids:type_name -> quorumkv.peer.v1.RequestID
-	3,  // 42: quorumkv.peer.v1.ForwardRefused.reason:type_name -> quorumkv.peer.v1.ForwardRefused.Reason
-	56, // 43: quorumkv.peer.v1.SnapshotChunk.conf_state:type_name -> raftpb.ConfState
-	33, // 44: quorumkv.peer.v1.LogFetch.id:type_name -> quorumkv.peer.v1.RequestID
-	33, // 45: quorumkv.peer.v1.LogPiece.id:type_name -> quorumkv.peer.v1.RequestID
-	4,  // 46: quorumkv.peer.v1.LogPiece.source:type_name -> quorumkv.peer.v1.LogPiece.Source
-	57, // 47: quorumkv.peer.v1.LogPiece.entries:type_name -> raftpb.Entry
-	33, // 48: quorumkv.peer.v1.LeaseRenew.id:type_name -> quorumkv.peer.v1.RequestID
-	33, // 49: quorumkv.peer.v1.LeaseRenewed.id:type_name -> quorumkv.peer.v1.RequestID
-	33, // 50: quorumkv.peer.v1.LeaseSurvey.id:type_name -> quorumkv.peer.v1.RequestID
-	33, // 51: quorumkv.peer.v1.LeaseTable.id:type_name -> quorumkv.peer.v1.RequestID
-	23, // 52: quorumkv.peer.v1.Vitals.RoundTripsEntry.value:type_name -> quorumkv.peer.v1.Latency
-	31, // 53: quorumkv.peer.v1.Peer.Messages:input_type -> quorumkv.peer.v1.Message
-	8,  // 54: quorumkv.peer.v1.Peer.Ping:input_type -> quorumkv.peer.v1.PingRequest
-	11, // 55: quorumkv.peer.v1.Peer.Introduce:input_type -> quorumkv.peer.v1.IntroduceRequest
-	14, // 56: quorumkv.peer.v1.Peer.Join:input_type -> quorumkv.peer.v1.JoinRequest
-	16, // 57: quorumkv.peer.v1.Peer.Found:input_type -> quorumkv.peer.v1.FoundRequest
-	18, // 58: quorumkv.peer.v1.Peer.Tell:input_type -> quorumkv.peer.v1.TellRequest
-	5,  // 59: quorumkv.peer.v1.Peer.Takeover:input_type -> quorumkv.peer.v1.TakeoverRequest
-	7,  // 60: quorumkv.peer.v1.Peer.Messages:output_type -> quorumkv.peer.v1.MessagesClosed
-	9,  // 61: quorumkv.peer.v1.Peer.Ping:output_type -> quorumkv.peer.v1.PingResponse
-	12, // 62: quorumkv.peer.v1.Peer.Introduce:output_type -> quorumkv.peer.v1.IntroduceResponse
-	15, // 63: quorumkv.peer.v1.Peer.Join:output_type -> quorumkv.peer.v1.JoinResponse
-	17, // 64: quorumkv.peer.v1.Peer.Found:output_type -> quorumkv.peer.v1.FoundResponse
-	19, // 65: quorumkv.peer.v1.Peer.Tell:output_type -> quorumkv.peer.v1.Account
-	6,  // 66: quorumkv.peer.v1.Peer.Takeover:output_type -> quorumkv.peer.v1.TakeoverResponse
-	60, // [60:67] is the sub-list for method output_type
-	53, // [53:60] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	49, // 2: quorumkv.peer.v1.Report.elections:type_name -> quorumkv.peer.v1.Report.ElectionsEntry
+	13, // 3: quorumkv.peer.v1.IntroduceResponse.members:type_name -> quorumkv.peer.v1.Listed
+	1,  // 4: quorumkv.peer.v1.JoinRequest.aim:type_name -> quorumkv.peer.v1.JoinRequest.Aim
+	28, // 5: quorumkv.peer.v1.Account.certificates:type_name -> quorumkv.peer.v1.CertificateEnd
+	29, // 6: quorumkv.peer.v1.Account.load:type_name -> quorumkv.peer.v1.Load
+	29, // 7: quorumkv.peer.v1.Account.hour:type_name -> quorumkv.peer.v1.Load
+	30, // 8: quorumkv.peer.v1.Account.events:type_name -> quorumkv.peer.v1.Event
+	27, // 9: quorumkv.peer.v1.Account.silent:type_name -> quorumkv.peer.v1.Silence
+	26, // 10: quorumkv.peer.v1.Account.busiest:type_name -> quorumkv.peer.v1.Busy
+	21, // 11: quorumkv.peer.v1.Account.vitals:type_name -> quorumkv.peer.v1.Vitals
+	25, // 12: quorumkv.peer.v1.Account.renewals:type_name -> quorumkv.peer.v1.Renewal
+	20, // 13: quorumkv.peer.v1.Account.typed_problems:type_name -> quorumkv.peer.v1.Problem
+	0,  // 14: quorumkv.peer.v1.Account.obstacle:type_name -> quorumkv.peer.v1.Obstacle
+	50, // 15: quorumkv.peer.v1.Account.lagging:type_name -> quorumkv.peer.v1.Account.LaggingEntry
+	2,  // 16: quorumkv.peer.v1.Problem.kind:type_name -> quorumkv.peer.v1.Problem.Kind
+	23, // 17: quorumkv.peer.v1.Vitals.wal_sync:type_name -> quorumkv.peer.v1.Latency
+	51, // 18: quorumkv.peer.v1.Vitals.round_trips:type_name -> quorumkv.peer.v1.Vitals.RoundTripsEntry
+	24, // 19: quorumkv.peer.v1.Vitals.readers:type_name -> quorumkv.peer.v1.Reader
+	52, // 20: quorumkv.peer.v1.Vitals.settings:type_name -> quorumkv.peer.v1.Vitals.SettingsEntry
+	53, // 21: quorumkv.peer.v1.Vitals.last_pings:type_name -> quorumkv.peer.v1.Vitals.LastPingsEntry
+	54, // 22: quorumkv.peer.v1.Vitals.restarts:type_name -> quorumkv.peer.v1.Vitals.RestartsEntry
+	55, // 23: quorumkv.peer.v1.Vitals.interruptions:type_name -> quorumkv.peer.v1.Vitals.InterruptionsEntry
+	22, // 24: quorumkv.peer.v1.Vitals.preferred_voter:type_name -> quorumkv.peer.v1.PreferredVoter
+	56, // 25: quorumkv.peer.v1.Vitals.pending_writes:type_name -> quorumkv.peer.v1.Vitals.PendingWritesEntry
+	57, // 26: quorumkv.peer.v1.Message.raft:type_name -> raftpb.Message
+	34, // 27: quorumkv.peer.v1.Message.forward:type_name -> quorumkv.peer.v1.Forward
+	35, // 28: quorumkv.peer.v1.Message.forward_refused:type_name -> quorumkv.peer.v1.ForwardRefused
+	36, // 29: quorumkv.peer.v1.Message.snapshot_fetch:type_name -> quorumkv.peer.v1.SnapshotFetch
+	37, // 30: quorumkv.peer.v1.Message.snapshot_chunk:type_name -> quorumkv.peer.v1.SnapshotChunk
+	38, // 31: quorumkv.peer.v1.Message.snapshot_failed:type_name -> quorumkv.peer.v1.SnapshotFailed
+	41, // 32: quorumkv.peer.v1.Message.lease_renew:type_name -> quorumkv.peer.v1.LeaseRenew
+	42, // 33: quorumkv.peer.v1.Message.lease_renewed:type_name -> quorumkv.peer.v1.LeaseRenewed
+	43, // 34: quorumkv.peer.v1.Message.lease_round:type_name -> quorumkv.peer.v1.LeaseRound
+	44, // 35: quorumkv.peer.v1.Message.lease_round_ack:type_name -> quorumkv.peer.v1.LeaseRoundAck
+	45, // 36: quorumkv.peer.v1.Message.lease_survey:type_name -> quorumkv.peer.v1.LeaseSurvey
+	46, // 37: quorumkv.peer.v1.Message.lease_table:type_name -> quorumkv.peer.v1.LeaseTable
+	39, // 38: quorumkv.peer.v1.Message.log_fetch:type_name -> quorumkv.peer.v1.LogFetch
+	40, // 39: quorumkv.peer.v1.Message.log_piece:type_name -> quorumkv.peer.v1.LogPiece
+	47, // 40: quorumkv.peer.v1.Message.committed:type_name -> quorumkv.peer.v1.Committed
+	0,  // 41: quorumkv.peer.v1.Message.obstacle:type_name -> quorumkv.peer.v1.Obstacle
+	32, // 42: quorumkv.peer.v1.Message.condition:type_name -> quorumkv.peer.v1.Condition
+	33, // 43: quorumkv.peer.v1.ForwardRefused.ids:type_name -> quorumkv.peer.v1.RequestID
+	3,  // 44: quorumkv.peer.v1.ForwardRefused.reason:type_name -> quorumkv.peer.v1.ForwardRefused.Reason
+	58, // 45: quorumkv.peer.v1.SnapshotChunk.conf_state:type_name -> raftpb.ConfState
+	33, // 46: quorumkv.peer.v1.LogFetch.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 47: quorumkv.peer.v1.LogPiece.id:type_name -> quorumkv.peer.v1.RequestID
+	4,  // 48: quorumkv.peer.v1.LogPiece.source:type_name -> quorumkv.peer.v1.LogPiece.Source
+	59, // 49: quorumkv.peer.v1.LogPiece.entries:type_name -> raftpb.Entry
+	33, // 50: quorumkv.peer.v1.LeaseRenew.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 51: quorumkv.peer.v1.LeaseRenewed.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 52: quorumkv.peer.v1.LeaseSurvey.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 53: quorumkv.peer.v1.LeaseTable.id:type_name -> quorumkv.peer.v1.RequestID
+	23, // 54: quorumkv.peer.v1.Vitals.RoundTripsEntry.value:type_name -> quorumkv.peer.v1.Latency
+	31, // 55: quorumkv.peer.v1.Peer.Messages:input_type -> quorumkv.peer.v1.Message
+	8,  // 56: quorumkv.peer.v1.Peer.Ping:input_type -> quorumkv.peer.v1.PingRequest
+	11, // 57: quorumkv.peer.v1.Peer.Introduce:input_type -> quorumkv.peer.v1.IntroduceRequest
+	14, // 58: quorumkv.peer.v1.Peer.Join:input_type -> quorumkv.peer.v1.JoinRequest
+	16, // 59: quorumkv.peer.v1.Peer.Found:input_type -> quorumkv.peer.v1.FoundRequest
+	18, // 60: quorumkv.peer.v1.Peer.Tell:input_type -> quorumkv.peer.v1.TellRequest
+	5,  // 61: quorumkv.peer.v1.Peer.Takeover:input_type -> quorumkv.peer.v1.TakeoverRequest
+	7,  // 62: quorumkv.peer.v1.Peer.Messages:output_type -> quorumkv.peer.v1.MessagesClosed
+	9,  // 63: quorumkv.peer.v1.Peer.Ping:output_type -> quorumkv.peer.v1.PingResponse
+	12, // 64: quorumkv.peer.v1.Peer.Introduce:output_type -> quorumkv.peer.v1.IntroduceResponse
+	15, // 65: quorumkv.peer.v1.Peer.Join:output_type -> quorumkv.peer.v1.JoinResponse
+	17, // 66: quorumkv.peer.v1.Peer.Found:output_type -> quorumkv.peer.v1.FoundResponse
+	19, // 67: quorumkv.peer.v1.Peer.Tell:output_type -> quorumkv.peer.v1.Account
+	6,  // 68: quorumkv.peer.v1.Peer.Takeover:output_type -> quorumkv.peer.v1.TakeoverResponse
+	62, // [62:69] is the sub-list for method output_type
+	55, // [55:62] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_peer_proto_init() }
@@ -4411,7 +4458,7 @@ func file_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_peer_proto_rawDesc), len(file_peer_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   50,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
