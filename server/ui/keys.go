@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/kubeobject"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
@@ -254,8 +255,12 @@ func (u *UI) serveHistory(w http.ResponseWriter, r *http.Request) {
 			break
 		}
 		k := r.GetKvs()[0]
-		h.Versions = append(h.Versions, versionOf(k))
-		size += len(k.GetValue())
+		v := versionOf(k)
+		if q.Decode {
+			u.decode(&v)
+		}
+		h.Versions = append(h.Versions, v)
+		size += len(v.Value) + len(v.YAML) + len(v.Redacted)
 		if h.More = k.GetModRevision() - 1; k.GetVersion() == 1 {
 			h.More = 0
 			break
@@ -273,4 +278,14 @@ func versionOf(k *mvccpb.KeyValue) uiapi.KeyVersion {
 		v.Lease = hexLease(k.GetLease())
 	}
 	return v
+}
+
+// decode renders a Kubernetes object. It handles one value at a time, which bounds the CPU and memory that browsers can take.
+func (u *UI) decode(v *uiapi.KeyVersion) {
+	u.decoding.Lock()
+	defer u.decoding.Unlock()
+	v.YAML = kubeobject.YAML(v.Value, false)
+	if kubeobject.IsSecret(v.Value) {
+		v.Redacted = cmp.Or(kubeobject.YAML(v.Value, true), kubeobject.Hidden)
+	}
 }

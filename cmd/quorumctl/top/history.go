@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/kubeobject"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
@@ -45,7 +46,7 @@ func (m *member) lookUp(ctx context.Context, name string) (*history, error) {
 func (h history) concealed() history {
 	h.Versions = slices.Clone(h.Versions)
 	for i, v := range h.Versions {
-		if isSecret(v.Value) {
+		if kubeobject.IsSecret(v.Value) {
 			h.Versions[i].Value, h.Versions[i].Hidden = nil, true
 		}
 	}

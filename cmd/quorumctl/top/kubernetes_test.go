@@ -1,8 +1,6 @@
 package top
 
 import (
-	"encoding/json"
-	"os"
 	"strings"
 	"testing"
 
@@ -10,17 +8,6 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
-
-func servedNames(t *testing.T) (n *fieldNames) {
-	data, err := os.ReadFile("../../../server/ui/assets/kubernetes.json")
-	if err == nil {
-		err = json.Unmarshal(data, &n)
-	}
-	if err != nil {
-		t.Error(err)
-	}
-	return n
-}
 
 func part(number protowire.Number, content ...string) string {
 	return string(protowire.AppendString(protowire.AppendTag(nil, number, protowire.BytesType), strings.Join(content, "")))
@@ -39,7 +26,7 @@ func secret(password string) []byte {
 }
 
 func TestKubernetes(t *testing.T) {
-	r := renderer{names: servedNames(t)}
+	var r renderer
 	for _, c := range []struct{ value, want string }{
 		{string(stored("v1", "Pod",
 			part(1, part(1, "web"), part(2), part(8, number(1, 1800000000)), part(11, part(1, "on"), part(2, "true")), part(17, part(1, "kubectl"))),
@@ -83,14 +70,12 @@ func TestSecrets(t *testing.T) {
 		string(stored("v1", "Secret", part(2, part(2, "swordfish")), "\xff")),
 		begin + `"stringData":{"a":"swordfish"}}`,
 		begin + `"data":["swordfish"]}`,
-		begin + `"metadata":{"annotations":{"` + lastApplied + `":"swordfish"}}}`,
+		begin + `"metadata":{"annotations":{"kubectl.kubernetes.io/last-applied-configuration":"swordfish"}}}`,
 		begin + `"data":{"a":"swordfish"},"deep":` + strings.Repeat("[", 99) + strings.Repeat("]", 99) + `}`,
 	} {
-		for _, names := range []*fieldNames{nil, servedNames(t)} {
-			for f := range format(len(formatNames)) {
-				if got := (renderer{format: f, names: names}).render([]byte(value)); strings.Contains(got, "swordfish") || !strings.Contains(got, hidden) {
-					t.Errorf("%q as %s:\n%s", value, formatNames[f], got)
-				}
+		for f := range format(len(formatNames)) {
+			if got := (renderer{format: f}).render([]byte(value)); strings.Contains(got, "swordfish") || !strings.Contains(got, "(hidden)") {
+				t.Errorf("%q as %s:\n%s", value, formatNames[f], got)
 			}
 		}
 		h := history{History: uiapi.History{Versions: []uiapi.KeyVersion{{Value: []byte(value)}}}}

@@ -12,10 +12,8 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
-
-// pagePath is where a member tells what its page shows.
-const pagePath = "/ui/"
 
 // answerLimit is how long a member may take to answer a terminal, unless --command-timeout gives it more.
 const answerLimit = 10 * time.Second
@@ -25,7 +23,6 @@ type member struct {
 	endpoint string
 	limit    time.Duration // of a request
 	login    func(ctx context.Context) (connection.Post, error)
-	get      func(ctx context.Context, path string, read func(io.Reader) error) error
 
 	mu       sync.Mutex
 	loggedIn connection.Post // nil: not yet
@@ -36,9 +33,6 @@ func newMember(s *connection.Session, endpoint string, limit time.Duration) *mem
 		endpoint: endpoint,
 		limit:    limit,
 		login:    func(ctx context.Context) (connection.Post, error) { return s.PostTo(ctx, endpoint) },
-		get: func(ctx context.Context, path string, read func(io.Reader) error) error {
-			return s.ReadHTTP(ctx, endpoint, path, read)
-		},
 	}
 }
 
@@ -52,7 +46,7 @@ func (m *member) post(ctx context.Context, path string, request any, read func(i
 	post := m.loggedIn
 	m.mu.Unlock()
 	if post != nil {
-		if err := post(ctx, pagePath+path, body, read); !refusalOf(err).Login {
+		if err := post(ctx, uiapi.Path+path, body, read); !refusalOf(err).Login {
 			return err
 		}
 	}
@@ -64,7 +58,7 @@ func (m *member) post(ctx context.Context, path string, request any, read func(i
 	m.mu.Lock()
 	m.loggedIn = post
 	m.mu.Unlock()
-	return post(ctx, pagePath+path, body, read)
+	return post(ctx, uiapi.Path+path, body, read)
 }
 
 // ask makes a request that has one answer.

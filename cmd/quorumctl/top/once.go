@@ -118,7 +118,7 @@ func (o options) keysOnce(_ context.Context, m *member, s *sheet) (any, error) {
 		return nil, err
 	}
 	if h != nil {
-		r := renderer{names: m.fieldNames(ctx, h.Versions)}
+		var r renderer
 		if o.hex {
 			r.format = asHex
 		}

@@ -37,7 +37,7 @@ type user struct {
 func asUser(t *testing.T, o options, can uiapi.Capabilities, answer func(ctx context.Context, path string, request []byte) any, act func(*user)) {
 	synctest.Test(t, func(t *testing.T) {
 		post := func(ctx context.Context, path string, request []byte, read func(io.Reader) error) error {
-			switch a := answer(ctx, strings.TrimPrefix(path, pagePath), request).(type) {
+			switch a := answer(ctx, strings.TrimPrefix(path, uiapi.Path), request).(type) {
 			case error:
 				return a
 			case io.Reader:
@@ -49,9 +49,6 @@ func asUser(t *testing.T, o options, can uiapi.Capabilities, answer func(ctx con
 		u := &user{t: t, changes: make(chan func()), m: &member{
 			endpoint: "n1:2379", limit: answerLimit,
 			login: func(context.Context) (connection.Post, error) { return post, nil },
-			get: func(ctx context.Context, path string, read func(io.Reader) error) error {
-				return post(ctx, path, nil, read)
-			},
 		}}
 		u.s = newScreen(o, true, func(work task) context.CancelFunc {
 			ctx, cancel := context.WithCancel(t.Context())

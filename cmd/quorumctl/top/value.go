@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
-	"unicode/utf8"
+
+	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/kubeobject"
 )
 
 type format int
@@ -24,23 +26,22 @@ const mostDepth = 64
 // renderer turns values into lines. They are still untrusted.
 type renderer struct {
 	format  format
-	names   *fieldNames // nil: fields of Kubernetes' objects keep their numbers
-	secrets bool        // whether the values of Secrets may be seen
+	secrets bool // whether the values of Secrets may be seen
 }
 
 func (r renderer) render(value []byte) string {
-	concealed := !r.secrets && isSecret(value) // whatever the format
+	concealed := !r.secrets && kubeobject.IsSecret(value) // whatever the format
 	if concealed || r.format == automatic {
-		if text, ok := r.names.describe(value, concealed); ok {
+		if text := kubeobject.YAML(value, concealed); text != "" {
 			return text
 		}
 	}
 	switch {
 	case concealed:
-		return hidden
+		return kubeobject.Hidden
 	case r.format == asText:
 		return string(value)
-	case r.format == asHex || !isText(value):
+	case r.format == asHex || !display.IsText(value):
 		return hex.Dump(value)
 	}
 	var indented bytes.Buffer
@@ -48,12 +49,6 @@ func (r renderer) render(value []byte) string {
 		return indented.String()
 	}
 	return string(value)
-}
-
-func isText(data []byte) bool {
-	return utf8.Valid(data) && !bytes.ContainsFunc(data, func(r rune) bool {
-		return r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0x7f
-	})
 }
 
 // shallowJSON is true of JSON that is not nested too deeply.

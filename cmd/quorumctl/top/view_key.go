@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/kubeobject"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
@@ -29,19 +30,15 @@ func newKeyView(keys *keysView, name string) *keyView {
 
 func (v *keyView) load() {
 	v.loading = true
-	name, revision, names := v.Key, v.More, v.keys.names
+	name, revision := v.Key, v.More
 	request(v.keys.s, func(ctx context.Context, m *member) (*history, error) {
-		h, err := m.history(ctx, name, revision)
-		if err == nil && names == nil {
-			names = m.fieldNames(ctx, h.Versions)
-		}
-		return h, err
+		return m.history(ctx, name, revision)
 	}, func(h *history, err error) {
 		if v.loading, v.failed = false, err; err != nil {
 			return
 		}
-		v.loaded, v.keys.names = true, names
-		v.secret = v.secret || slices.ContainsFunc(h.Versions, func(one uiapi.KeyVersion) bool { return isSecret(one.Value) })
+		v.loaded = true
+		v.secret = v.secret || slices.ContainsFunc(h.Versions, func(one uiapi.KeyVersion) bool { return kubeobject.IsSecret(one.Value) })
 		v.Versions, v.More, v.Lost = append(v.Versions, h.Versions...), h.More, h.Lost
 	})
 }
@@ -82,7 +79,7 @@ func (v *keyView) hints() []string {
 
 // draw writes each value once, for it may be large.
 func (v *keyView) draw(width, height int) (rows sheet, where string) {
-	r, shown := renderer{v.format, v.keys.names, v.secrets}, &v.value
+	r, shown := renderer{v.format, v.secrets}, &v.value
 	if v.inHistory {
 		shown = &v.changes
 	}

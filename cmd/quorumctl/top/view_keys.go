@@ -17,7 +17,6 @@ type keysView struct {
 	path   []*folderView // from the outermost
 	key    *keyView      // nil: the innermost folder is shown
 	format format        // that each key begins with
-	names  *fieldNames   // nil: none were needed yet
 
 	wanted  *wanted // nil: the user is where he wants to be
 	looking bool    // the member is being asked for it

@@ -96,10 +96,7 @@ func TestKeyAndItsHistory(t *testing.T) {
 
 func TestSecretIsHiddenUntilAskedFor(t *testing.T) {
 	asUser(t, options{view: ofKeys, key: "s"}, uiapi.Capabilities{}, func(_ context.Context, path string, _ []byte) any {
-		switch path {
-		case "kubernetes.json":
-			return servedNames(t)
-		case "keys":
+		if path == "keys" {
 			return uiapi.Listing{Entries: []uiapi.Entry{{Key: []byte("s")}}}
 		}
 		return uiapi.History{Versions: []uiapi.KeyVersion{{Value: secret("swordfish")}, {Value: secret("hunter2")}}}

@@ -67,3 +67,10 @@ func ValidUTF8(text string) string {
 	}
 	return out.String()
 }
+
+// IsText reports whether data is UTF-8 without ASCII control characters other than tabs and line ends.
+func IsText(data []byte) bool {
+	return utf8.Valid(data) && !strings.ContainsFunc(string(data), func(r rune) bool {
+		return r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0x7f
+	})
+}

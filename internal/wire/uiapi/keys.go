@@ -37,7 +37,8 @@ type Entry struct {
 // HistoryRequest asks for the versions of a key, from a revision backwards.
 type HistoryRequest struct {
 	Key      []byte `json:"key"`
-	Revision int64  `json:"revision"` // 0 means the current revision
+	Revision int64  `json:"revision"`         // 0 means the current revision
+	Decode   bool   `json:"decode,omitempty"` // fill in YAML and Redacted
 }
 
 // History is one page of the versions of a key.
@@ -54,6 +55,9 @@ type KeyVersion struct {
 	Version  int64  `json:"version"`
 	Lease    string `json:"lease"` // hexadecimal; "" if there is none
 	Value    []byte `json:"value"`
+	// YAML is set for a Kubernetes object. Redacted is set for a Secret, and is the same without its values.
+	YAML     string `json:"yaml,omitempty"`
+	Redacted string `json:"redacted,omitempty"`
 	// Hidden marks a value that `quorumctl top` has redacted from its output. Members never set it.
 	Hidden bool `json:"hidden,omitempty"`
 }

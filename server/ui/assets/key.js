@@ -6,7 +6,6 @@ import {propose} from "./dialog.js";
 import {diff} from "./diff.js";
 import {byID, element, holdFocus} from "./dom.js";
 import {bytes as size, number} from "./format.js";
-import {isProtobuf, isSecret, kubernetes, loadNames} from "./kubernetes.js";
 import {ask, may} from "./server.js";
 
 let opened = ""; // the key that is shown
@@ -45,10 +44,7 @@ async function reload() {
 async function loadVersions() {
   const key = opened;
   try {
-    const h = await ask("history", {key, revision: more});
-    if (h.versions.some((v) => isProtobuf(decode(v.value)))) {
-      await loadNames();
-    }
+    const h = await ask("history", {key, revision: more, decode: true});
     if (key !== opened) {
       return;
     }
@@ -71,16 +67,15 @@ async function showOlder() {
 
 const formats = {auto: "Automatic", text: "Text", json: "JSON", hex: "Hex"};
 
-// render returns a value as text. What is neither text nor JSON is shown as hex, unless text is asked for.
-function render(value) {
-  const data = decode(value), text = textOf(data);
-  const concealed = !secrets && isSecret(data); // whatever the format
-  if (concealed || format === "auto") {
-    const object = describe(data);
-    if (object !== null || concealed) {
-      return object ?? "(hidden)";
-    }
+// render returns a version's value as text. What is neither text nor JSON is shown as hex, unless text is asked for.
+function render({value, yaml, redacted}) {
+  if (redacted && !secrets) { // whatever the format
+    return revealed(redacted.replace(/\n$/, ""));
   }
+  if (yaml && format === "auto") {
+    return revealed(yaml.replace(/\n$/, ""));
+  }
+  const data = decode(value), text = textOf(data);
   if (format === "text") {
     return revealed(new TextDecoder().decode(data));
   }
@@ -98,14 +93,6 @@ function render(value) {
   return revealed(text);
 }
 
-function describe(data) {
-  try {
-    return kubernetes(data, secrets);
-  } catch {
-    return null; // it is nested deeper than scripts can follow
-  }
-}
-
 const button = (label, onclick, attributes) => element("button", {type: "button", onclick, ...attributes}, label);
 
 function showKey(note) {
@@ -118,7 +105,7 @@ function showKey(note) {
     ...newest ? [
       element("p", {class: "quiet"}, `${size(decode(newest.value).length)}, version ${number(newest.version)}, written at revision ${newest.revision}, ` +
         `created at ${newest.created}${newest.lease ? `, attached to lease ${newest.lease}` : ""}`),
-      ...draft === null ? [choice(), element("pre", {tabindex: 0}, clip(render(newest.value))), actions(newest)] : [editor(newest)],
+      ...draft === null ? [choice(), element("pre", {tabindex: 0}, clip(render(newest))), actions(newest)] : [editor(newest)],
       element("h3", null, "History"),
       element("ol", {class: "history"}, versions.map((v, i) => change(v, versions[i + 1]))),
       more ? button("Show older versions", showOlder) :
@@ -146,7 +133,7 @@ function editable(value) {
 }
 
 function actions(newest) {
-  const concealed = !secrets && isSecret(decode(newest.value)), text = editable(newest.value);
+  const concealed = !secrets && Boolean(newest.redacted), text = editable(newest.value);
   return element("div", {class: "buttons"},
     concealed && button("Show the hidden values", () => {
       secrets = true;
@@ -240,8 +227,8 @@ function change(v, before) {
     if (details.children.length > 1) {
       return;
     }
-    const lines = before && diff(render(before.value), render(v.value));
-    details.append(!lines ? element("pre", {tabindex: 0}, clip(render(v.value))) : lines.some(isDifferent) ? compared(lines) :
+    const lines = before && diff(render(before), render(v));
+    details.append(!lines ? element("pre", {tabindex: 0}, clip(render(v))) : lines.some(isDifferent) ? compared(lines) :
       element("p", {class: "quiet"}, before.value === v.value ? "The value is the same." : "The values differ only in parts that are not shown."));
   });
   return element("li", null, details);

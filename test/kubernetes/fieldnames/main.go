@@ -1,7 +1,7 @@
-// Command fieldnames writes what the page at /ui needs to show Kubernetes' objects: they are stored as protobuf, which has numbers in the place
+// Command fieldnames writes what package kubeobject needs to show Kubernetes' objects: they are stored as protobuf, which has numbers in the place
 // of the fields' names. The names are those of the types in k8s.io/api. CustomResourceDefinitions are stored as JSON, and need none.
 //
-//	cd test/kubernetes && go run ./fieldnames ../../server/ui/assets/kubernetes.json
+//	cd test/kubernetes && go run ./fieldnames ../../internal/kubeobject/fieldnames.json
 package main
 
 import (

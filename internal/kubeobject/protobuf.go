@@ -1,29 +1,24 @@
-package top
+package kubeobject
 
 import (
-	"bytes"
-	"context"
+	_ "embed"
 	"encoding/json"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
-	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
-// fieldNames has the names that protobuf lacks, for Kubernetes' objects. Members serve them; test/kubernetes/fieldnames makes them.
-type fieldNames struct {
-	Kinds    map[string]string // "apps/v1 Deployment" has the name of its message
-	Messages map[string]string // fields, each as fieldPattern
-
-	parsed map[string]map[protowire.Number]fieldName
-}
+// FieldNames has the names that protobuf lacks, as JSON. test/kubernetes/fieldnames generates it.
+//
+//go:embed fieldnames.json
+var FieldNames []byte
 
 // fieldName has as its shape "[]" for a list, "{}" for a map, and "*" for a field that is shown even if it is empty.
 type fieldName struct{ name, shape, typeName string }
@@ -33,35 +28,22 @@ var fieldPattern = regexp.MustCompile(`(\d+):([^/ ]*)/?(\*|\[\]|\{\})?(\w*)`)
 // These stand for the names of types: of an object of an unknown kind, and of a field without a name.
 const anyObject, anyField = "?object", "?field"
 
-// fieldNames returns nil if the versions need none, or the member does not tell: fields keep their numbers then.
-func (m *member) fieldNames(ctx context.Context, versions []uiapi.KeyVersion) (n *fieldNames) {
-	if !slices.ContainsFunc(versions, func(v uiapi.KeyVersion) bool { return bytes.HasPrefix(v.Value, protobufMagic) }) {
-		return nil
+// schema returns the message name for each kind, such as "apps/v1 Deployment", and the fields of each message.
+var schema = sync.OnceValues(func() (map[string]string, map[string]map[protowire.Number]fieldName) {
+	var file struct{ Kinds, Messages map[string]string }
+	if err := json.Unmarshal(FieldNames, &file); err != nil {
+		panic(err) // the file is embedded
 	}
-	ctx, cancel := context.WithTimeout(ctx, m.limit)
-	defer cancel()
-	if m.get(ctx, pagePath+"kubernetes.json", func(body io.Reader) error { return json.NewDecoder(body).Decode(&n) }) != nil {
-		return nil
-	}
-	return n
-}
-
-func (n *fieldNames) of(typeName string) map[protowire.Number]fieldName {
-	if typeName == anyObject {
-		return map[protowire.Number]fieldName{1: {"metadata", "", "ObjectMeta"}}
-	}
-	if n.parsed == nil {
-		n.parsed = map[string]map[protowire.Number]fieldName{}
-	}
-	if n.parsed[typeName] == nil {
-		n.parsed[typeName] = map[protowire.Number]fieldName{}
-		for _, part := range fieldPattern.FindAllStringSubmatch(n.Messages[typeName], -1) {
+	messages := map[string]map[protowire.Number]fieldName{anyObject: {1: {"metadata", "", "ObjectMeta"}}}
+	for name, fields := range file.Messages {
+		messages[name] = map[protowire.Number]fieldName{}
+		for _, part := range fieldPattern.FindAllStringSubmatch(fields, -1) {
 			number, _ := strconv.Atoi(part[1]) // digits
-			n.parsed[typeName][protowire.Number(number)] = fieldName{part[2], part[3], part[4]}
+			messages[name][protowire.Number(number)] = fieldName{part[2], part[3], part[4]}
 		}
 	}
-	return n.parsed[typeName]
-}
+	return file.Kinds, messages
+})
 
 type field struct {
 	number   protowire.Number
@@ -78,7 +60,7 @@ type message struct {
 func split(data []byte) (m message) {
 	for len(data) > 0 {
 		number, wire, size := protowire.ConsumeField(data)
-		if size < 0 || wire == protowire.StartGroupType {
+		if size < 0 || wire == protowire.StartGroupType || len(m.fields) == maxLines {
 			return m
 		}
 		_, _, tag := protowire.ConsumeTag(data)
@@ -104,8 +86,12 @@ func (m message) at(number protowire.Number) field {
 	return field{}
 }
 
-func (n *fieldNames) object(m message, typeName string, depth int) *orderedMap {
-	names, o := n.of(typeName), newOrderedMap()
+func (d *decoder) object(m message, typeName string, depth int) *orderedMap {
+	_, messages := schema()
+	names, o := messages[typeName], newOrderedMap()
+	if d.lines -= len(m.fields); d.lines < 0 {
+		return o
+	}
 	for _, f := range m.fields {
 		known, ok := names[f.number]
 		if !ok {
@@ -118,11 +104,11 @@ func (n *fieldNames) object(m message, typeName string, depth int) *orderedMap {
 				entries = newOrderedMap()
 			}
 			pair := split(f.data)
-			entries.set(display.ValidUTF8(string(pair.at(1).data)), n.read(pair.at(2), known.typeName, depth))
+			entries.set(display.ValidUTF8(string(pair.at(1).data)), d.read(pair.at(2), known.typeName, depth))
 			o.set(known.name, entries)
 			continue
 		}
-		value := n.read(f, known.typeName, depth)
+		value := d.read(f, known.typeName, depth)
 		inner, isObject := value.(*orderedMap)
 		switch {
 		case known.shape == "[]" || !ok && repeated:
@@ -140,8 +126,8 @@ func (n *fieldNames) object(m message, typeName string, depth int) *orderedMap {
 	return o
 }
 
-// read returns a field as a text, a number, a truth or an object.
-func (n *fieldNames) read(f field, typeName string, depth int) any {
+// read returns a field as a string, a number, a boolean or an object.
+func (d *decoder) read(f field, typeName string, depth int) any {
 	switch {
 	case f.isNumber && typeName == "bool":
 		return f.value != 0
@@ -165,18 +151,18 @@ func (n *fieldNames) read(f field, typeName string, depth int) any {
 	case "", "bytes":
 		return textOrHex(f.data)
 	case anyField:
-		if isText(f.data) && (len(f.data) < 2 || f.data[0] >= ' ' && f.data[1] >= ' ') { // it is more likely to be a text
+		if display.IsText(f.data) && (len(f.data) < 2 || f.data[0] >= ' ' && f.data[1] >= ' ') { // it is more likely to be a text
 			return string(f.data)
 		}
 	}
-	if !m.whole || depth >= mostDepth {
+	if !m.whole || depth >= maxDepth {
 		return textOrHex(f.data)
 	}
-	return n.object(m, typeName, depth+1)
+	return d.object(m, typeName, depth+1)
 }
 
 func textOrHex(data []byte) string {
-	if isText(data) {
+	if display.IsText(data) {
 		return string(data)
 	}
 	return fmt.Sprintf("% x", data)

@@ -1,4 +1,5 @@
-package top
+// Package kubeobject renders the objects that Kubernetes stores as YAML, for the web UI and `quorumctl top`. Values are untrusted input.
+package kubeobject
 
 import (
 	"bytes"
@@ -13,9 +14,14 @@ import (
 var protobufMagic = []byte("k8s\x00")
 
 const (
-	hidden = "(hidden)"
+	// Hidden replaces the values of a Secret.
+	Hidden = "(hidden)"
 	// lastApplied has a Secret's values too.
 	lastApplied = "kubectl.kubernetes.io/last-applied-configuration"
+
+	// These bound the work for one value. Indentation grows with the square of the depth.
+	maxDepth = 64
+	maxLines = 100_000
 )
 
 // identify returns the version and kind of one of Kubernetes' objects, and empty texts for other values.
@@ -32,61 +38,68 @@ func identify(value []byte) (apiVersion, kind string) {
 	return apiVersion, kind
 }
 
-func isSecret(value []byte) bool {
+// IsSecret reports whether a value is a Secret, even one that [YAML] cannot render.
+func IsSecret(value []byte) bool {
 	apiVersion, kind := identify(value)
 	return apiVersion == "v1" && kind == "Secret"
 }
 
-// describe shows an object as kubectl does, in YAML. It returns false for what is none.
-func (n *fieldNames) describe(value []byte, conceal bool) (string, bool) {
+// decoder decodes one value.
+type decoder struct {
+	lines int // the remaining budget; negative if the value has exceeded a limit
+}
+
+// YAML renders an object as kubectl does. With conceal, it hides the values of a Secret. It returns "" for a value that is not an
+// object, is malformed or exceeds the limits.
+func YAML(value []byte, conceal bool) string {
 	apiVersion, kind := identify(value)
 	if apiVersion == "" || kind == "" {
-		return "", false
+		return ""
 	}
 	o := newOrderedMap()
 	o.set("apiVersion", apiVersion)
 	o.set("kind", kind)
+	d := decoder{lines: maxLines - bytes.Count(value, []byte("\n")) - bytes.Count(value, []byte(`\n`))}
 	if envelope, ok := bytes.CutPrefix(value, protobufMagic); ok {
-		n = cmp.Or(n, &fieldNames{})
-		typeName, known := n.Kinds[apiVersion+" "+kind]
 		body := split(split(envelope).at(2).data)
-		if !body.whole || conceal && !known { // without names, nobody knows which fields to hide
-			return "", false
+		if !body.whole {
+			return ""
 		}
-		o.merge(n.object(body, cmp.Or(typeName, anyObject), 0))
+		kinds, _ := schema()
+		o.merge(d.object(body, cmp.Or(kinds[apiVersion+" "+kind], anyObject), 0))
 	} else {
-		decoder := json.NewDecoder(bytes.NewReader(value))
-		decoder.UseNumber()
-		if !shallowJSON(value) {
-			return "", false
-		}
-		fields, _ := decodeOrdered(decoder).(*orderedMap)
+		tokens := json.NewDecoder(bytes.NewReader(value))
+		tokens.UseNumber()
+		fields, _ := d.readJSON(tokens, 0).(*orderedMap)
 		o.merge(fields)
+	}
+	if d.lines < 0 {
+		return ""
 	}
 	metadata := o.child("metadata")
 	metadata.replace("managedFields", "(left out)")
 	if conceal {
 		hideValues(o, "data")
 		hideValues(o, "stringData")
-		metadata.child("annotations").replace(lastApplied, hidden)
+		metadata.child("annotations").replace(lastApplied, Hidden)
 	}
 	var out strings.Builder
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
 	encoder.CompactSeqIndent()
 	if encoder.Encode(yamlNode(o)) != nil || encoder.Close() != nil {
-		return "", false
+		return ""
 	}
-	return out.String(), true
+	return out.String()
 }
 
 func hideValues(o *orderedMap, field string) {
 	values := o.child(field)
 	if values == nil {
-		o.replace(field, hidden)
+		o.replace(field, Hidden)
 		return
 	}
 	for _, name := range values.names {
-		values.set(name, hidden)
+		values.set(name, Hidden)
 	}
 }

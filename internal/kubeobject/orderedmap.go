@@ -1,4 +1,4 @@
-package top
+package kubeobject
 
 import (
 	"encoding/json"
@@ -6,7 +6,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// orderedMap keeps its fields in the order in which they were stored, as the web UI shows them. A nil map has no fields.
+// orderedMap keeps its fields in the order in which they were stored. A nil map has no fields.
 type orderedMap struct {
 	names  []string
 	values map[string]any
@@ -50,24 +50,28 @@ func (o *orderedMap) merge(other *orderedMap) {
 	}
 }
 
-// decodeOrdered reads one value of JSON that is known to be valid.
-func decodeOrdered(d *json.Decoder) any {
-	token, _ := d.Token()
+// readJSON reads one value of JSON that is known to be valid.
+func (d *decoder) readJSON(tokens *json.Decoder, depth int) any {
+	if d.lines--; depth > maxDepth {
+		d.lines = -1
+	}
+	token, _ := tokens.Token()
 	switch token {
 	case json.Delim('{'):
 		o := newOrderedMap()
-		for d.More() {
-			name, _ := decodeOrdered(d).(string)
-			o.set(name, decodeOrdered(d))
+		for d.lines >= 0 && tokens.More() {
+			key, _ := tokens.Token()
+			name, _ := key.(string)
+			o.set(name, d.readJSON(tokens, depth+1))
 		}
-		_, _ = d.Token()
+		_, _ = tokens.Token()
 		return o
 	case json.Delim('['):
 		list := []any{}
-		for d.More() {
-			list = append(list, decodeOrdered(d))
+		for d.lines >= 0 && tokens.More() {
+			list = append(list, d.readJSON(tokens, depth+1))
 		}
-		_, _ = d.Token()
+		_, _ = tokens.Token()
 		return list
 	}
 	return token
