@@ -34,6 +34,7 @@ var publishedScenarios = []struct {
 	{"broken-link", "One link to the leader breaks", true},
 	{"port-follower", "Follower's peer port is blocked", false},
 	{"loss-15", "Leader's links drop 15% of packets", true},
+	{"bandwidth-leader", "Leader's uplink is congested", true},
 	{"stall-disk-leader", "Leader's disk stalls", true},
 	{"slow-disk-leader", "Leader's disk is slow", true},
 	{"new-address", "Leader restarts at a new address", true},
@@ -127,7 +128,7 @@ func renderResults(page string) error {
 		return values
 	}
 
-	bars := chart.Bars{Title: "Requests that fail or take over 1 s", Subtitle: "Share during each failure, with three members",
+	bars := chart.Bars{Title: "Requests that fail or take over 1 s", Subtitle: "One run with three members, and a Go client without keep-alive pings",
 		Names: [2]string{"QuorumKV", "etcd"}}
 	titles := []string{"Failure"}
 	for _, column := range publishedColumns {

@@ -184,6 +184,7 @@ func (l line) verdict(found results) string {
 	if l.total {
 		return []string{"better", "equal", "**worse**"}[1+cmp.Compare(total(own, l.figure), total(base, l.figure))]
 	}
+	l.unpaired = true // readers expect the quotient of the two medians beside it
 	ratio := l.compare(found)
 	if ratio.median == 0 {
 		return ""

@@ -96,6 +96,7 @@ func TestVerdict(t *testing.T) {
 		want      string
 	}{
 		{latency, rounds(1), rounds(100), "100× better"},
+		{latency, rounds(1, 4, 5), rounds(2, 2, 10), "**2.0× worse** (varies)"},
 		{latency, rounds(1.04), rounds(1), "equal"},
 		{latency, rounds(0.9, 1.4, 1.9), rounds(1, 1, 1), "**1.4× worse** (varies)"},
 		{latency, rounds(1), []sample{{failedRuns: 1}}, ""},
