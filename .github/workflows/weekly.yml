@@ -48,5 +48,5 @@ jobs:
         with:
           go-version: 1.26.x
           cache-dependency-path: "**/go.sum"
-      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends systemd-container nftables prometheus age jq rpm
+      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends systemd-container nftables prometheus age jq rpm haproxy python3-etcd3
       - run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
