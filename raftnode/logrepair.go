@@ -90,7 +90,7 @@ func (p *logRepair) plan(salvaged wal.Remains, state *apply.Machine) {
 	case state != nil:
 		index, term := state.Applied()
 		p.startAfter(snap.Meta{Index: index, Term: term, ConfState: state.ConfState()})
-	case salvaged.Base.Index > 0:
+	case salvaged.Commit > 0:
 		p.base, p.prefix = salvaged.Base, salvaged.Entries[:salvaged.Commit-salvaged.Base.Index]
 		p.committed = snap.Meta{Index: salvaged.Base.Index, Term: salvaged.Base.Term}
 		if k := len(p.prefix); k > 0 {

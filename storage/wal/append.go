@@ -92,17 +92,21 @@ func (l *Log) frame(r Record) (frameHeader, error) {
 		}
 		h.prevTerm = term
 	}
-	term := h.prevTerm
-	for i, e := range r.Entries {
-		if want := h.first + uint64(i); e.GetIndex() != want {
-			return h, fmt.Errorf("entry %d where %d belongs", e.GetIndex(), want)
+	return h, checkOrder(h.first, h.prevTerm, r.Entries)
+}
+
+// checkOrder fails unless the entries have consecutive indexes from first, and terms that never decrease from term.
+func checkOrder(first, term uint64, entries []*raftpb.Entry) error {
+	for i, e := range entries {
+		if want := first + uint64(i); e.GetIndex() != want {
+			return fmt.Errorf("entry %d where %d belongs", e.GetIndex(), want)
 		}
 		if e.GetTerm() < term {
-			return h, fmt.Errorf("entry %d with term %d after term %d", e.GetIndex(), e.GetTerm(), term)
+			return fmt.Errorf("entry %d with term %d after term %d", e.GetIndex(), e.GetTerm(), term)
 		}
 		term = e.GetTerm()
 	}
-	return h, nil
+	return nil
 }
 
 // encodeReset returns the part of a reset frame's payload that precedes the entries, nothing for other records.

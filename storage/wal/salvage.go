@@ -20,7 +20,7 @@ type Remains struct {
 	// Base.Index is 0 if there is nothing before the gap.
 	Base    Snapshot
 	Entries []*raftpb.Entry
-	// Commit is the highest index known to be committed, within Entries or Base.
+	// Commit is the highest index known to be committed, within Entries or Base. It is 0 if even Base may have been overwritten.
 	Commit uint64
 	// Behind is the entry that the last gap ends with, known only by index and term, and Tail the entries after it.
 	Behind Snapshot
@@ -76,7 +76,9 @@ func (m *Remains) recordLoss(loss *CorruptError, log *replayLog) {
 		return // even the base may have been overwritten
 	}
 	m.Base, m.Entries = log.base, log.entries[:min(loss.First-1, log.lastIndex())-log.base.Index]
-	if m.Base.Index > 0 {
+	// After a compaction, the base is the last entry of a removed segment. Its index is committed, but a frame in or after the gap may have
+	// replaced that entry, unless an earlier frame shows it as committed.
+	if m.Base.Index > 0 && m.Base.Index <= max(log.snap.Index, log.hint) {
 		m.Commit = min(log.commit(), loss.First-1)
 	}
 }
@@ -102,7 +104,7 @@ func (r *replay) remains(applied uint64) Remains {
 // nothing is left but the old log. Open it afterwards. The error matches env.ErrNoSpace if there was no room.
 func Rebuild(f env.FS, dir string, cfg Config, base Snapshot, entries []*raftpb.Entry, commit uint64) error {
 	cfg, err := cfg.validate()
-	if err != nil {
+	if err := errors.Join(err, checkOrder(base.Index+1, base.Term, entries)); err != nil {
 		return fmt.Errorf("rebuild log: %w", err)
 	}
 	if err := errors.Join(f.MkdirAll(dir), f.SyncDir(path.Dir(dir))); err != nil {

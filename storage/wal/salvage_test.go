@@ -75,6 +75,9 @@ func holds(m model, r Remains) error {
 	if r.Commit > max(m.commit, m.base.Index) {
 		return fmt.Errorf("commit index %d, it was %d", r.Commit, m.commit)
 	}
+	if b := r.Base; r.Commit > 0 && b.Index > m.base.Index && m.from(b.Index - 1)[0].GetTerm() != b.Term {
+		return fmt.Errorf("the overwritten base %d of term %d is reported as committed", b.Index, b.Term)
+	}
 	for _, e := range r.Entries[:max(r.Commit, r.Base.Index)-r.Base.Index] {
 		if e.GetIndex() > m.base.Index && !sameEntry(e, m.from(e.GetIndex() - 1)[0]) {
 			return fmt.Errorf("committed entry %v was salvaged as another", e)
@@ -114,5 +117,36 @@ func TestSalvageAfterARepairByTheBootCopy(t *testing.T) {
 	must(t, err)
 	if end := r.Behind.Index + uint64(len(r.Tail)); r.Complete && end != 400 {
 		t.Errorf("the log is reported as complete at index %d, but entries up to 400 were synced: %v", end, r.Damage)
+	}
+}
+
+func TestSalvageOfAnOverwrittenBase(t *testing.T) {
+	s := newScripted(t)
+	s.put("uncommitted", 2, 2, 1)
+	base := uint64(1)
+	for number := s.log.number; s.log.number == number; base++ { // until a segment starts after base
+		s.put("uncommitted", base+2, base+2, 1)
+	}
+	s.put("overwrite", base, base+1, 2)
+	s.put("later", base+2, base+2, 2)
+	must(t, s.log.Compact(base))
+	s.flipHeader("overwrite")
+	r, err := Salvage(s.fs, testDir, s.cfg, 0)
+	must(t, err)
+	if r.Base.Index != base || r.Commit != 0 {
+		t.Errorf("base %d of term %d, commit index %d; want base %d, not committed", r.Base.Index, r.Base.Term, r.Commit, base)
+	}
+}
+
+func TestRebuildRefusesEntriesOutOfOrder(t *testing.T) {
+	for _, entries := range [][]*raftpb.Entry{run(6, 7, 1), run(7, 8, 2), append(run(6, 6, 3), run(7, 7, 2)...)} {
+		s := newScripted(t)
+		s.put("old", 2, 3, 1)
+		if err := Rebuild(s.fs, testDir, s.cfg, Snapshot{Index: 5, Term: 2}, entries, 5); err == nil {
+			t.Errorf("accepted %v", entries)
+		}
+		if got := describe(s.reopen(0)); got != "base 1/1: 2/1 3/1" {
+			t.Errorf("the old log has become %s", got)
+		}
 	}
 }
