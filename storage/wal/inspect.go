@@ -17,8 +17,7 @@ type Inspection struct {
 	// Whole says that nothing of a corrupt log is missed: the damaged entries are in the state, or were superseded behind
 	// the damage. Whoever relies on it must find the state's last entry in the log, with the same term.
 	Whole bool
-	// Rotten says that what was Ignored is damage to entries that were synced. Without it, a seal may just have been lost
-	// with the power, since nobody syncs for seals.
+	// Rotten equals IgnoredSynced.
 	Rotten bool
 	// Segments are the files that make up the log, oldest first.
 	Segments []Segment
