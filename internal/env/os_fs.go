@@ -85,7 +85,6 @@ func (f *osFS) Create(name string, size int64) (File, error) {
 	return &osFile{file}, nil
 }
 
-// Reserve needs no zeros where the system can reserve blocks without them.
 func (f *osFS) Reserve(name string, size int64) error {
 	p, err := f.resolve("reserve", name)
 	if err != nil {
@@ -104,7 +103,7 @@ func (f *osFS) Reserve(name string, size int64) error {
 	if err == nil {
 		var st os.FileInfo
 		if st, err = file.Stat(); err == nil && st.Size() < size {
-			err = fill(file, size)
+			err = errors.ErrUnsupported
 		}
 	}
 	if err = errors.Join(err, file.Close()); err != nil {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -148,7 +149,9 @@ func TestReserve(t *testing.T) {
 	}
 	const size = 3 << 20
 	for range 2 {
-		if err := f.Reserve("ballast", size); err != nil {
+		if err := f.Reserve("ballast", size); errors.Is(err, errors.ErrUnsupported) && runtime.GOOS != "linux" {
+			t.Skip("only Linux reserves space without writing it")
+		} else if err != nil {
 			t.Fatal(err)
 		}
 		info, err := os.Stat(filepath.Join(root, "ballast"))

@@ -25,6 +25,18 @@ func For(volume uint64) uint64 {
 	return max(1, min(max(volume/fraction, minBytes), maxBytes, volume/maxFraction))
 }
 
+// Create creates the ballast, unless it exists. It writes zeros if the volume cannot reserve space.
+func Create(f env.FS, bytes uint64) error {
+	if err := f.Reserve(datadir.Ballast, int64(bytes)); !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	file, err := f.Create(datadir.Ballast, int64(bytes))
+	if err != nil {
+		return err
+	}
+	return file.Close()
+}
+
 // Keep tells whether there is a ballast, and removes one of another size.
 func Keep(f env.FS, bytes uint64) (found bool, err error) {
 	size, found, err := sizeOf(f)
