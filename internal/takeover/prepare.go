@@ -125,6 +125,9 @@ func (d *Directory) inspectMember() error {
 // TakeOver turns etcd's data, or an unfinished switch, into the nested layout. It waits for the other voters until ctx ends.
 // The caller must inspect the directory again afterwards.
 func (d Directory) TakeOver(ctx context.Context) error {
+	if err := d.sync(); err != nil {
+		return err
+	}
 	if d.Layout == datadir.Switching {
 		if finished, err := d.p.disk.finishReplacement(); finished || err != nil {
 			return err
@@ -173,6 +176,15 @@ func (d Directory) tidy() error {
 	return env.RemoveAll(d.p.Files, datadir.NewRoot)
 }
 
+// sync makes the directory durable, together with the paths to it and to the parts of it that may be on other disks.
+func (d Directory) sync() error {
+	parts := []string{d.p.DataDir, d.Path, filepath.Join(d.Path, datadir.WAL), filepath.Join(d.Path, datadir.State)}
+	if err := errors.Join(datadir.Sync(d.p.Files), env.SyncParents(parts...)); err != nil {
+		return fmt.Errorf("sync data directory %s: %w", d.p.DataDir, err)
+	}
+	return nil
+}
+
 // Use makes the directory ready for a Raft node, which may have to create its files.
 func (d Directory) Use() error {
 	p := d.p
@@ -188,6 +200,9 @@ func (d Directory) Use() error {
 		}
 	}
 	if err := d.tidy(); err != nil {
+		return err
+	}
+	if err := d.sync(); err != nil { // after tidy, which corrects the link to the WAL
 		return err
 	}
 	if !d.Nested && d.hasIdentity && exists(p.path(datadir.Peers)) && !exists(p.path(datadir.Etcd)) {

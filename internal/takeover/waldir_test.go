@@ -71,3 +71,26 @@ func TestCopiedDataDirectory(t *testing.T) {
 		})
 	}
 }
+
+// syncRecorder records the directories that are synced.
+type syncRecorder struct {
+	env.FS
+	synced map[string]bool
+}
+
+func (r syncRecorder) SyncDir(dir string) error {
+	r.synced[dir] = true
+	return r.FS.SyncDir(dir)
+}
+
+func TestUseSyncsAMovedWAL(t *testing.T) {
+	root := t.TempDir()
+	shell(t, root, "mkdir -p d/state new/quorumkv-1 && touch d/identity && ln -s ../old/quorumkv-1 d/wal")
+	files := syncRecorder{env.Dir(root + "/d"), map[string]bool{}}
+	d, err := Inspect(Config{Files: files, DataDir: root + "/d", WALDir: root + "/new", Logger: hclog.NewNullLogger()})
+	testkit.Must(t, err)
+	testkit.Must(t, d.Use())
+	if !files.synced[datadir.WAL] || !files.synced[datadir.State] {
+		t.Errorf("synced only %v", files.synced)
+	}
+}

@@ -55,7 +55,7 @@ func loadKey(path, destination string, create bool) ([]byte, error) {
 	key, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) && create {
 		if key, err = []byte(rand.Text()+"\n"), os.MkdirAll(filepath.Dir(path), 0o700); err == nil {
-			err = atomicfile.Write(path, key, atomicfile.Options{Mode: 0o600, Sync: true})
+			err = atomicfile.Write(path, key, atomicfile.Options{Mode: 0o600})
 		}
 	}
 	if key = bytes.TrimSpace(key); err == nil && len(key) < minHistoryKey {

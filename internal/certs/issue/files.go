@@ -79,7 +79,7 @@ func (f Folder) write(name string, mode os.FileMode, data []byte) error {
 	if err := f.before("write " + filepath.Base(name)); err != nil {
 		return err
 	}
-	return atomicfile.Write(name, data, atomicfile.Options{Mode: mode, Sync: true})
+	return atomicfile.Write(name, data, atomicfile.Options{Mode: mode})
 }
 
 func (f Folder) remove(name string) error {

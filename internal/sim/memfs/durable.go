@@ -1,6 +1,10 @@
 package memfs
 
-import "strings"
+import (
+	"maps"
+	"slices"
+	"strings"
+)
 
 // Durable returns what a power cut at this moment is sure to leave: what was synced and nothing else. Mapped files are
 // left out. The original lives on.
@@ -79,4 +83,33 @@ func (f DurableFile) Read(p []byte, off int64) bool {
 		p, off = p[k:], off+int64(k)
 	}
 	return true
+}
+
+// Unsync makes the file system look like a fresh copy: reads are unchanged, but no name and no content is durable. Mapped files, and the
+// content of files with one of the given base names, stay as they are. It is not an operation, and draws no random numbers.
+func (m *FS) Unsync(except ...string) { m.root.unsync(except) }
+
+func (d *dir) unsync(except []string) {
+	d.disk, d.pending = map[string]node{}, nil
+	for _, name := range slices.Sorted(maps.Keys(d.now)) {
+		d.set(name, d.now[name])
+		switch n := d.now[name].(type) {
+		case *dir:
+			n.unsync(except)
+		case *inode:
+			if !slices.Contains(except, name) {
+				n.unsync()
+			}
+		}
+	}
+}
+
+func (n *inode) unsync() {
+	n.diskSize = 0
+	for i := range n.cells {
+		if c := &n.cells[i]; c.now != nil {
+			c.now, c.disk = new(*c.now), nil // a clone may share the old page
+			n.markDirty(i, sectorMask(0, pageSize))
+		}
+	}
 }

@@ -15,15 +15,13 @@ import (
 type Options struct {
 	// Mode holds the permissions of the new file.
 	Mode fs.FileMode
-	// Sync makes the content and the name durable before Write returns. Without it, a power cut can lose both the old and the new content.
-	Sync bool
 	// TempSuffix, if set, makes the temporary file's name the path plus this suffix, so the next Write reuses what a crash left behind.
 	// Only one process may write the path at a time, and the umask applies to Mode. By default the temporary file is hidden and has a
 	// random name, and Mode is set with chmod, which some network file systems refuse.
 	TempSuffix string
 }
 
-// Write creates or replaces the file at path. If it fails, it removes the temporary file.
+// Write creates or replaces the file at path, durably. If it fails, it removes the temporary file.
 func Write(path string, data []byte, o Options) error {
 	temp, err := o.createTemp(path)
 	if err != nil {
@@ -36,9 +34,6 @@ func Write(path string, data []byte, o Options) error {
 	if err != nil {
 		_ = os.Remove(temp.Name()) // the first error is the one to report
 		return err
-	}
-	if !o.Sync {
-		return nil
 	}
 	return SyncDir(filepath.Dir(path))
 }
@@ -55,7 +50,7 @@ func (o Options) fill(temp *os.File, data []byte) error {
 	if err == nil && o.TempSuffix == "" {
 		err = temp.Chmod(o.Mode)
 	}
-	if err == nil && o.Sync {
+	if err == nil {
 		err = temp.Sync()
 	}
 	return err

@@ -12,7 +12,7 @@ import (
 
 var variants = map[string]Options{
 	"random name": {Mode: 0o644},
-	"fixed name":  {Mode: 0o600, Sync: true, TempSuffix: ".part"},
+	"fixed name":  {Mode: 0o600, TempSuffix: ".part"},
 }
 
 var must = testkit.Must
