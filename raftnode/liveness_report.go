@@ -8,8 +8,9 @@ import (
 
 // Hearing is the leader's report on peer liveness. It is immutable.
 type Hearing struct {
-	// Margin is the failure tolerance: how many more voters may fail before quorum is lost. It counts only the voters that keep
-	// up, and is negative if they are not a quorum.
+	// Margin is the number of voters that keep up, beyond a quorum.
+	//
+	// Deprecated: This is not the failure tolerance, which also depends on the followers' links and disks. Use the cluster status.
 	Margin int
 	// Silent lists the unreachable members, ordered by ID. A member that is repairing its WAL is not listed.
 	Silent []Silence

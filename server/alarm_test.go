@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/raftnode/scrub"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 func TestAlarm(t *testing.T) {
@@ -106,6 +107,16 @@ func TestStatusNamesAStalledDisk(t *testing.T) {
 	got := scrapeMetrics(t, e)
 	if got["quorumkv_disk_stalled_seconds"] != "1.43" || got["quorumkv_disk_stalls_total"] != "2" {
 		t.Errorf("metrics %q, %q", got["quorumkv_disk_stalled_seconds"], got["quorumkv_disk_stalls_total"])
+	}
+}
+
+func TestStalledFlushHidesNoObstacle(t *testing.T) {
+	n := newSoloNode(t)
+	c := serve(t, n, testConfig()).client(t)
+	n.change(func(s *raftnode.Status) { s.DiskStall, s.Obstacle = time.Minute, peerpb.Obstacle_NOT_APPLYING })
+	status, err := c.Status(testContext(t), c.Endpoints()[0])
+	if err != nil || len(status.Errors) != 2 || status.Errors[0] != "the member does not apply committed entries" {
+		t.Errorf("%v, %v", status, err)
 	}
 }
 

@@ -109,7 +109,7 @@ func (s *Server) listen() (err error) {
 
 // openNode recovers the Raft node from the data directory.
 func (s *Server) openNode(e env.Env) (err error) {
-	s.monitor = newMonitor(&s.cfg)
+	s.monitor = newMonitor(&s.cfg, e.FS)
 	s.monitor.zones.set(s.memberID, s.cfg.Zone)
 	s.quota = limits.NewQuota(s.cfg.QuotaBackendBytes, int64(s.cfg.MaxRequestBytes), s.logger.Named("server"))
 	s.member = newMember(e.Post, &s.cfg, s.quota)
@@ -182,9 +182,10 @@ func (s *Server) openTransport(e env.Env) (err error) {
 		URLs:      announced(s.cfg.AdvertisePeerURLs, s.peers),
 
 		ElectionTimeout: s.cfg.ElectionTimeout,
-		Report:          s.report.Load,
+		Report:          func() *peerpb.Report { return s.monitor.withElections(s.report.Load()) },
 		Pinged: func(id uint64, took time.Duration, r *peerpb.Report) {
 			s.monitor.zones.set(id, r.GetZone())
+			s.monitor.MergeElections(r.GetElections(), took)
 			e.Post(func() { s.raft.PeerPinged(id, took, r) })
 		},
 		Admit:       s.admitPeer,

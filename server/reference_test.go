@@ -33,6 +33,7 @@ first series is used, and the metrics of the key-value store are absent while a 
 // metricConditions lists the metrics that are not always exported.
 var metricConditions = map[string]string{
 	"quorumkv_voters_margin":               "on the leader",
+	"quorumkv_links_broken":                "on the leader",
 	"quorumkv_members_silent":              "on the leader",
 	"quorumkv_spares":                      "on the leader, with `--exchange-dead-after`",
 	"quorumkv_tls_not_after_seconds":       "with TLS",

@@ -9,12 +9,16 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/pacing"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/compactor"
 	"github.com/quorumkv/quorumkv/server/internal/authz"
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/internal/vitals"
+	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -24,12 +28,13 @@ type monitor struct {
 	vitals.Recorder
 	pacer          pacing.Pacer
 	zones          zoneDirectory
+	volumes        map[string]*vitals.Volume // by their names in findings
 	settings       map[string]string
 	autoCompaction bool
 }
 
 // newMonitor takes a valid configuration. Every user may see the settings, so they must not include a secret or a path.
-func newMonitor(cfg *Config) *monitor {
+func newMonitor(cfg *Config, files env.FS) *monitor {
 	keep, _ := compactor.ParseRetention(cfg.AutoCompactionMode, cfg.AutoCompactionRetention)
 	retention := keep.String()
 	if keep.None() {
@@ -46,6 +51,7 @@ func newMonitor(cfg *Config) *monitor {
 		"max-txn-ops":               fmt.Sprint(cfg.MaxTxnOps),
 		"quota-backend-bytes":       fmt.Sprint(max(cfg.QuotaBackendBytes, -1)),
 	}}
+	m.volumes = map[string]*vitals.Volume{"data directory": vitals.NewVolume(files.MapPath("")), "WAL": vitals.NewVolume(files.MapPath(datadir.WAL))}
 	if list := cfg.priorities().List(); list != "" { // a single number is meant to differ between members
 		m.settings["leader-priority"] = list
 	}
@@ -67,8 +73,23 @@ func (m *monitor) observing(o raftnode.Observer, drills *drills) raftnode.Observ
 	return o
 }
 
+// withElections returns the response to a ping.
+func (m *monitor) withElections(r *peerpb.Report) *peerpb.Report {
+	if r = proto.CloneOf(r); r != nil {
+		r.Elections = m.Elections()
+	}
+	return r
+}
+
 func (a *api) vitals(s raftnode.Status) *peerpb.Vitals {
+	pending := map[string]int64{}
+	for name, volume := range a.monitor.volumes {
+		if age, ok := volume.Test(); !ok {
+			pending[name] = age.Milliseconds()
+		}
+	}
 	v := a.monitor.Vitals()
+	v.PendingWrites, v.ElectionsKnown = pending, int64(len(a.monitor.Elections()))
 	v.Settings, v.AutoCompaction, v.LastCompaction = a.monitor.settings, a.monitor.autoCompaction, 1000*s.LastCompaction
 	if a.drills.injector().ActiveWithin(2 * vitals.InterruptionWindow) { // a drill interrupts links on purpose
 		v.Interruptions = nil
@@ -80,6 +101,7 @@ func (a *api) vitals(s raftnode.Status) *peerpb.Vitals {
 	v.Corruption = slices.DeleteFunc([]string{s.Damage, s.Dispute}, func(text string) bool { return text == "" })
 	if view := a.node.View(); view != nil {
 		v.HistoryBytes, v.CompactRevision = view.KV.HistoryBytes(), view.KV.CompactRevision()
+		v.LeaseBytes = limits.QuotaUsed(view) - view.KV.LiveBytes()
 	}
 	return v
 }

@@ -61,6 +61,18 @@ groups:
             them without removing them.
           runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvmembersilent
 
+      # Only the leader exports the metric, so the range bridges leader changes.
+      - alert: QuorumKVLinkBroken
+        expr: max by (job, namespace, cluster) (max_over_time(quorumkv_links_broken[2m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A member cannot connect to another member that is running.
+          description: >-
+            {{ or $labels.cluster $labels.job }} has {{ $value }} broken link(s). quorumctl status --links shows the blocked directions.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvlinkbroken
+
       # A cluster of one or two voters never tolerates a failure.
       - alert: QuorumKVNoVoterMayFail
         expr: |

@@ -94,6 +94,24 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVMemberSilent", cluster="bad"}', value: 1}
 
+  # The leader of "bad" changes. The link of "good" is broken for three minutes.
+  - name: QuorumKVLinkBroken
+    interval: 1m
+    input_series:
+      - series: quorumkv_links_broken{job="quorumkv", cluster="bad", instance="a"}
+        values: 1x4 stale
+      - series: quorumkv_links_broken{job="quorumkv", cluster="bad", instance="b"}
+        values: _x6 1x14
+      - series: quorumkv_links_broken{job="quorumkv", cluster="good", instance="a"}
+        values: 1x3 0x16
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+      - expr: *firing
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="QuorumKVLinkBroken", cluster="bad"}', value: 1}
+
   # A single-member cluster never tolerates a failure.
   - name: QuorumKVNoVoterMayFail
     interval: 1m

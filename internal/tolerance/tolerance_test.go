@@ -11,6 +11,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+	"github.com/quorumkv/quorumkv/internal/zones"
 )
 
 // report describes the members a, b, c and so on. Each has one letter in states: L leads, F follows and keeps up, B is behind, X has
@@ -211,5 +212,31 @@ func TestRandomPatternsOfFiveMembers(t *testing.T) {
 			r.Status.Links[rng.IntN(20)].State = linkStates[rng.IntN(2)]
 		}
 		compare(t, r)
+	})
+}
+
+// With working links, a zone's margin is a count of voters.
+func TestPredictionMatchesQuorum(t *testing.T) {
+	testkit.RunSeeds(t, 100, func(t *testing.T, rng *rand.Rand) {
+		s := &report("L"+strings.Repeat("F", rng.IntN(7)), "").Status
+		for i := range s.Members {
+			m := &s.Members[i]
+			m.Zone, m.Votes, m.KeepsUp = []string{"", "a", "b", "c"}[rng.IntN(4)], rng.IntN(3) > 0, rng.IntN(5) > 0
+		}
+		count := func(counts func(uiapi.Member) bool) int {
+			return len(slices.DeleteFunc(slices.Clone(s.Members), func(m uiapi.Member) bool { return !counts(m) }))
+		}
+		var want []zones.Zone
+		for _, zone := range []string{"a", "b", "c"} {
+			if count(func(m uiapi.Member) bool { return m.Zone == zone }) > 0 {
+				voters := count(func(m uiapi.Member) bool { return m.Zone == zone && m.Votes })
+				left := count(func(m uiapi.Member) bool { return m.Zone != zone && m.Votes && m.KeepsUp })
+				quorum := count(func(m uiapi.Member) bool { return m.Votes })/2 + 1
+				want = append(want, zones.Zone{Name: zone, Voters: voters, Margin: left - quorum})
+			}
+		}
+		if got := Zones(s); !slices.Equal(got, want) {
+			t.Errorf("members %+v: got %+v, want %+v", s.Members, got, want)
+		}
 	})
 }

@@ -2,36 +2,11 @@ package zones
 
 import (
 	"maps"
-	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
-
-func TestPredictionMatchesQuorum(t *testing.T) {
-	testkit.RunSeeds(t, 100, func(t *testing.T, rng *rand.Rand) {
-		members := make([]Member, 1+rng.IntN(7))
-		for i := range members {
-			members[i] = Member{Zone: []string{"", "a", "b", "c"}[rng.IntN(4)], Votes: rng.IntN(3) > 0, KeepsUp: rng.IntN(5) > 0}
-		}
-		count := func(counts func(Member) bool) int {
-			return len(slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !counts(m) }))
-		}
-		var want []Zone
-		for _, zone := range []string{"a", "b", "c"} {
-			if count(func(m Member) bool { return m.Zone == zone }) > 0 {
-				left := count(func(m Member) bool { return m.Zone != zone && m.Votes && m.KeepsUp })
-				quorum := count(func(m Member) bool { return m.Votes })/2 + 1
-				want = append(want, Zone{zone, count(func(m Member) bool { return m.Zone == zone && m.Votes }), left - quorum})
-			}
-		}
-		if got := Predict(members); !slices.Equal(got, want) {
-			t.Errorf("members %+v: got %+v, want %+v", members, got, want)
-		}
-	})
-}
 
 func TestNames(t *testing.T) {
 	for _, name := range []string{"a", "1", "eu-west-1a", "Rack_7.b", strings.Repeat("z", 63)} {

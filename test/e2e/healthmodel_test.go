@@ -56,7 +56,7 @@ func TestHealthOfAFaultyFollower(t *testing.T) {
 	inject(fault.Rules{Disk: fault.DiskStall})
 	_, err := c.Client(leader).Put(t.Context(), "k", "v")
 	testkit.Must(t, err)
-	awaitOutput(t, all, "status --can-stop "+other.Name, 3, "not known to keep up: "+faulty.Name)
+	awaitOutput(t, all, "status --can-stop "+other.Name, 3, faulty.Name+" has a stalled disk")
 	awaitOutput(t, all, "status --can-stop "+faulty.Name, 0, "can be stopped")
 	awaitOutput(t, own, "container-health", 1, "cannot serve")
 	awaitBody(t, faulty, "/readyz", "writes time out")

@@ -5,25 +5,58 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
-	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/checkup"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/tolerance"
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
+// An unknown answer is often transient, as after a restart, so the check is repeated.
+const (
+	recheckPeriod   = 3 * time.Second
+	recheckInterval = 500 * time.Millisecond
+)
+
 // stopCheck is the result of status --can-stop.
 type stopCheck struct {
-	Member  string `json:"member,omitempty"`
-	Zone    string `json:"zone,omitempty"`
-	CanStop bool   `json:"canStop"`
-	Reason  string `json:"reason"`
+	Member  string           `json:"member,omitempty"`
+	Zone    string           `json:"zone,omitempty"`
+	CanStop bool             `json:"canStop"`
+	Answer  tolerance.Answer `json:"answer"`
+	Reason  string           `json:"reason"`
 }
 
-func printCanStop(printer output.Report, report *diagrpc.Report, name string) error {
-	result, stopped, err := selectStopped(&report.Status, name)
+func checkStop(check func() (*diagrpc.Report, error), name string) (stopCheck, error) {
+	for start := time.Now(); ; time.Sleep(recheckInterval) {
+		report, err := check()
+		if err != nil {
+			return stopCheck{}, err
+		}
+		result, stopped, err := selectStopped(&report.Status, name)
+		if err != nil {
+			return stopCheck{}, err
+		}
+		var ids []string
+		for _, m := range stopped {
+			ids = append(ids, m.ID)
+		}
+		r := tolerance.CanStop(report, ids...)
+		result.CanStop, result.Answer, result.Reason = r.Answer == tolerance.Yes, r.Answer, r.Reason
+		if !result.CanStop && result.Zone != "" && slices.ContainsFunc(stopped, func(m uiapi.Member) bool { return m.Zone == "" && m.Votes }) {
+			result.Reason += "; a voter without a zone counts as being in this one"
+		}
+		if r.Answer != tolerance.Unknown || time.Since(start) >= recheckPeriod {
+			return result, nil
+		}
+	}
+}
+
+func printCanStop(printer output.Report, check func() (*diagrpc.Report, error), name string) error {
+	result, err := checkStop(check, name)
 	if err != nil {
 		return err
 	}
@@ -31,12 +64,8 @@ func printCanStop(printer output.Report, report *diagrpc.Report, name string) er
 	if result.Zone != "" {
 		subject = "Zone " + result.Zone
 	}
-	result.CanStop, result.Reason = true, "a quorum of other voters keeps up"
-	if err := checkup.CanStop(report, stopped...); err != nil {
-		result.CanStop, result.Reason, verb = false, err.Error(), "cannot"
-		if result.Zone != "" && slices.ContainsFunc(stopped, func(m uiapi.Member) bool { return m.Zone == "" && m.Votes }) {
-			result.Reason += "; a voter without a zone counts as being in this one"
-		}
+	if !result.CanStop {
+		verb = "cannot"
 	}
 	err = printer.Print(result, func(w io.Writer) {
 		fmt.Fprintln(w, display.Text(fmt.Sprintf("%s %s be stopped: %s.", subject, verb, result.Reason)))

@@ -42,7 +42,7 @@ func TestCanStopAZone(t *testing.T) {
 		var out strings.Builder
 		printer, err := output.NewReport(output.Config{Format: "simple", Out: &out})
 		testkit.Must(t, err)
-		err = printCanStop(printer, &diagrpc.Report{Status: zonedStatus(tc.layout)}, tc.name)
+		err = printCanStop(printer, func() (*diagrpc.Report, error) { return &diagrpc.Report{Status: zonedStatus(tc.layout)}, nil }, tc.name)
 		if got := fmt.Sprint(out.String(), err); (err == nil) != tc.allowed || !strings.Contains(got, tc.want) {
 			t.Errorf("zones %s, --can-stop %s: got %q, want %q and allowed=%t", tc.layout, tc.name, got, tc.want, tc.allowed)
 		}

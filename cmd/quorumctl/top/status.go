@@ -23,6 +23,7 @@ const statusWidth = 100
 // NewStatus returns the command status, which prints a short form of top's overview.
 func NewStatus(run *program.Run) *cobra.Command {
 	var canStop []string
+	var links bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's health and one line per member",
@@ -30,14 +31,16 @@ func NewStatus(run *program.Run) *cobra.Command {
 
 All endpoints are asked at once, and one is enough. The exit code is 0 whenever a status is printed; doctor has an exit
 code for problems. With --can-stop, it is 0 only if the cluster would keep serving without that member or zone, and 3
-if not.`,
+if not, or if that is unknown.`,
 		Example: `  quorumctl status
   quorumctl status -w json
+  quorumctl status --links
   quorumctl status --can-stop n2`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	cmd.Flags().StringArrayVar(&canStop, "can-stop", nil, "check that the member or zone with this `name` can be stopped without losing quorum; "+
 		"also takes a member ID, or zone=NAME")
+	cmd.Flags().BoolVar(&links, "links", false, "also show the round trips and broken directions between all members; JSON always has them")
 	program.CompleteFlag(cmd, "can-stop")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
@@ -46,18 +49,29 @@ if not.`,
 		if len(canStop) > 1 {
 			return exit.Errorf(exit.BadArgs, "--can-stop takes one member or zone").Hint("stop one at a time, and check before each")
 		}
+		if links && len(canStop) > 0 {
+			return exit.Errorf(exit.BadArgs, "--links cannot be combined with --can-stop").Hint("run the command once with each flag")
+		}
 		printer, set, err := connection.Prepare(run, cmd, checkup.NewPrinter)
 		if err != nil {
 			return err
 		}
-		report, err := checkup.Run(set, cmd.Name(), diagrpc.DiagnoseRequest{Quick: true})
+		check := func() (*diagrpc.Report, error) {
+			return checkup.Run(set, cmd.Name(), diagrpc.DiagnoseRequest{Quick: true})
+		}
+		if len(canStop) == 1 {
+			return printCanStop(printer, check, canStop[0])
+		}
+		report, err := check()
 		if err != nil {
 			return err
 		}
-		if len(canStop) == 1 {
-			return printCanStop(printer, report, canStop[0])
+		text := shortStatus(&report.Status)
+		if links {
+			text.gap()
+			text = append(text, linkMatrix(&report.Status)...)
 		}
-		return printer.Print(report.Status, func(w io.Writer) { io.WriteString(w, shortStatus(&report.Status).String()) })
+		return printer.Print(report.Status, func(w io.Writer) { io.WriteString(w, text.String()) })
 	}
 	return cmd
 }

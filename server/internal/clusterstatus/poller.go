@@ -13,6 +13,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/diagnosis"
+	"github.com/quorumkv/quorumkv/server/internal/vitals"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -22,6 +23,7 @@ const (
 	// because no later poll corrects its result.
 	pollTimeout    = 1500 * time.Millisecond
 	examineTimeout = 3 * time.Second
+	retryInterval  = 100 * time.Millisecond
 	// rateWindow is the period over which current rates are averaged.
 	rateWindow = 5500 * time.Millisecond
 )
@@ -81,6 +83,11 @@ func (r *Reporter) Examine(ctx context.Context, largest func() *diagrpc.Entry) (
 		}
 		retry = missing && timedOut && time.Since(start) <= examineTimeout
 	}
+	// A slow disk must not look like a failed one, so even a quick check awaits the test writes.
+	for start := time.Now(); p.testsVolume() && time.Since(start) <= examineTimeout; {
+		time.Sleep(retryInterval)
+		p.ask(context.WithoutCancel(ctx), true)
+	}
 	c := p.cluster(time.Now())
 	s := p.status(c)
 	c.Privileged, c.Largest = largest != nil, largest
@@ -91,6 +98,18 @@ func (r *Reporter) Examine(ctx context.Context, largest func() *diagrpc.Entry) (
 		}
 	}
 	return &diagrpc.Report{Findings: diagnosis.Findings(c), Restricted: !c.Privileged, Status: s}, accounts
+}
+
+// testsVolume reports whether a member has a test write that has neither finished nor timed out.
+func (p *Poller) testsVolume() bool {
+	for _, m := range p.members {
+		for _, ms := range m.account.GetVitals().GetPendingWrites() {
+			if !m.unreachable && ms < vitals.WriteTimeout.Milliseconds() {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // ask updates the records, and drops the records of removed members.

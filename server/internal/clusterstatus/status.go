@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 
 	"github.com/quorumkv/quorumkv/internal/cli/buildinfo"
+	"github.com/quorumkv/quorumkv/internal/tolerance"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/internal/zones"
 	"github.com/quorumkv/quorumkv/server/internal/diagnosis"
@@ -44,9 +45,10 @@ func (p *Poller) cluster(now time.Time) *diagnosis.Cluster {
 
 // status combines the diagnosis of c with the load and the events.
 func (p *Poller) status(c *diagnosis.Cluster) uiapi.ClusterStatus {
+	facts := c.Status()
 	s := uiapi.ClusterStatus{
 		Cluster: fmt.Sprintf("%x", p.local.ClusterID), Self: c.Self, Version: buildinfo.Release, EtcdVersion: version.Version,
-		Health: diagnosis.Verdict(c), Zones: c.Zones(), Events: p.events(),
+		Health: diagnosis.Verdict(c), Zones: tolerance.Zones(facts), Links: facts.Links, Events: p.events(),
 	}
 	s.Reads, s.Writes, s.Failed = p.rates()
 	if own := p.members[p.local.MemberID]; own != nil {
@@ -59,9 +61,8 @@ func (p *Poller) status(c *diagnosis.Cluster) uiapi.ClusterStatus {
 	if p.local.Leader != 0 && !s.QuorumLost { // a leader notices a lost quorum a moment later
 		s.Leader = &uiapi.Leader{Since: p.leaderSince(p.local.Leader, p.local.Term), Term: p.local.Term}
 	}
-	for _, m := range c.Members {
-		row := m.Member
-		row.KeepsUp, row.Leads = c.KeepsUp(m), m.Leads && s.Leader != nil
+	for _, row := range facts.Members {
+		row.Leads = row.Leads && s.Leader != nil
 		if row.Leads {
 			s.Leader.Name = row.Name
 		}

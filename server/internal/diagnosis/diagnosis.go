@@ -42,6 +42,25 @@ type Member struct {
 
 func (m Member) vitals() *peerpb.Vitals { return m.Account.GetVitals() }
 
+// legacy reports whether the member's status is from release 0.1.0 or earlier.
+func (m Member) legacy() bool { return m.Account != nil && m.Account.Time == 0 }
+
+// Status returns the members and their links, which are the input of package tolerance.
+func (c *Cluster) Status() *uiapi.ClusterStatus {
+	s := &uiapi.ClusterStatus{}
+	for _, m := range c.Members {
+		m.Unfit, m.Failed = c.unfit(m)
+		m.KeepsUp = m.Unfit == ""
+		s.Members = append(s.Members, m.Member)
+		for _, peer := range c.Members {
+			if l := c.link(m, peer); l.From != l.To && l.State != "" {
+				s.Links = append(s.Links, l)
+			}
+		}
+	}
+	return s
+}
+
 func (c *Cluster) nameOf(id uint64) string {
 	if i := slices.IndexFunc(c.Members, func(m Member) bool { return m.RaftID == id }); i >= 0 {
 		return c.Members[i].Name
@@ -51,8 +70,9 @@ func (c *Cluster) nameOf(id uint64) string {
 
 // rules are in the order of their findings within one severity: causes come before the symptoms that they may have.
 var rules = []func(*Cluster) []finding{
-	unreachableMembers, brokenLinks, noLeader, alarms, reportedProblems, stuckMembers, store, heavyClients, slowDisks, slowLinks,
+	unreachableMembers, brokenLinks, noLeader, alarms, reportedProblems, hungVolumes, stuckMembers, store, heavyClients, slowDisks, slowLinks,
 	unstableLinks, crashLoops, repeatedElections, twoVoters, zoneLayout, zoneNames, misplacedLeader, differences, clockDifferences,
+	sharedClientURLs,
 }
 
 type finding = diagrpc.Finding
@@ -83,6 +103,7 @@ var manual = map[string]string{
 	"elections":         "troubleshooting.md#frequent-leader-elections",
 	"restarts":          "troubleshooting.md#index-of-messages",
 	"clock":             "doctor.md#rules",
+	"client-url":        "doctor.md#rules",
 	"two-voters":        "membership.md#cluster-size",
 	"zone-quorum":       "zones.md#layouts",
 	"zone-name":         "zones.md#set-the-zones",

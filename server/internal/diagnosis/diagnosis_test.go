@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/tolerance"
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -28,10 +29,15 @@ func healthy() *Cluster {
 		c.Members = append(c.Members, Member{
 			RaftID: id,
 			Member: uiapi.Member{ID: fmt.Sprint("a", id), Name: fmt.Sprint("n", id+1), Votes: true, Answers: true, Leads: id == 0, Version: "v1"},
-			Account: &peerpb.Account{Quota: 1000 * mb, QuotaUsed: 100 * mb, Revision: 42, Vitals: &peerpb.Vitals{
+			Account: &peerpb.Account{Quota: 1000 * mb, QuotaUsed: 100 * mb, Revision: 42, Time: 60_000, Vitals: &peerpb.Vitals{
 				WalSync: latency(time.Millisecond), RoundTrips: map[uint64]*peerpb.Latency{}, Settings: map[string]string{"heartbeat-interval": "100ms"},
 			}},
 		})
+		v := c.Members[id].vitals()
+		v.LastPings = map[uint64]int64{}
+		for peer := range uint64(4) { // some tests add a member
+			v.RoundTrips[peer], v.LastPings[peer] = latency(time.Millisecond), 59_000
+		}
 	}
 	return c
 }
@@ -72,13 +78,12 @@ func TestRules(t *testing.T) {
 	interrupted := func(from int, to uint64, n int64) change {
 		return on(from, func(m *Member) { m.vitals().Interruptions = map[uint64]int64{to: n} })
 	}
-	// After a minute, n2 last got a response from n3 at this time.
-	pinged := func(at int64) change {
-		return func(c *Cluster) {
-			each(func(m *Member) { m.Account.Time = 60_000 })(c)
-			c.Members[1].vitals().LastPings = map[uint64]int64{2: at}
-		}
+	// After a minute, a member last got a response from another at this time.
+	pinged := func(from int, to uint64, at int64) change {
+		return on(from, func(m *Member) { m.vitals().LastPings[to] = at })
 	}
+	hung := func(m *Member) { m.vitals().PendingWrites = map[string]int64{"data directory": 2000} }
+	legacy := each(func(m *Member) { m.Ready, m.Account.Time, m.vitals().LastPings = true, 0, nil })
 	silent := on(0, func(m *Member) { m.Account.Silent = []*peerpb.Silence{{Member: 2, Since: 40_000}} })
 	reworded := on(1, func(m *Member) {
 		m.Account.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_SPLIT_CLUSTER, Text: "any text"}}
@@ -138,13 +143,21 @@ func TestRules(t *testing.T) {
 		"lost forwarded writes":    {[]change{on(2, blocked(peerpb.Obstacle_NOT_FORWARDING))}, "member-behind!", "from n3 to n1"},
 		"a lagging follower":       {[]change{on(0, func(m *Member) { m.Account.Lagging = map[uint64]int64{2: 30} })}, "member-behind!", "for 30s"},
 		"a stuck leader":           {[]change{each(blocked(peerpb.Obstacle_NOT_COMMITTING))}, "no-commits!", "n1 is the leader"},
-		"working links":            {changes: []change{pinged(59_000)}},
-		"a link between followers": {[]change{pinged(40_000)}, "partition", "n3 has a broken link to n2"},
-		"a link to the leader":     {[]change{pinged(59_000), silent, on(2, down)}, "partition!", "n3 has a broken link to the leader n1"},
+		"a link between followers": {[]change{pinged(1, 2, 0), pinged(2, 1, 0)}, "partition!", "n3 has a broken link to n2"},
+		"one direction":            {[]change{pinged(1, 2, 40_000)}, "partition!", "link to n2. n2 cannot connect to n3. Both"},
+		"a link to the leader":     {[]change{silent, on(2, down)}, "partition!", "n3 has a broken link to the leader n1"},
+		"a better leader":          {[]change{pinged(1, 0, 40_000)}, "partition!", "move-leader a2"},
 		"a link to this follower": {
-			[]change{pinged(59_000), on(2, down), each(func(m *Member) { m.Leads = m.Name == "n2" })}, "partition", "but not from n1",
+			[]change{pinged(0, 2, 0), on(2, down), each(func(m *Member) { m.Leads = m.Name == "n2" })}, "partition!", "n1 cannot connect to n3",
 		},
-		"no link at all":           {[]change{pinged(40_000), silent, on(2, down)}, "member-down!", "Start n3"},
+		"no link at all":           {[]change{pinged(0, 2, 0), pinged(1, 2, 0), silent, on(2, down)}, "member-down!", "Start n3"},
+		"release 0.1.0":            {changes: []change{legacy}},
+		"a link of 0.1.0":          {[]change{legacy, on(1, func(m *Member) { delete(m.vitals().RoundTrips, 2) })}, "partition!", "n2 cannot connect"},
+		"a hung volume":            {[]change{on(1, hung)}, "disk-stall!", "volume of its data directory"},
+		"the leader's volume":      {[]change{on(0, hung)}, "disk-stall!", "move-leader a1"},
+		"a shared client URL":      {[]change{each(func(m *Member) { m.Address = "http://0.0.0.0:2379" })}, "client-url", "n1, n2 and n3 advertise"},
+		"many leases":              {[]change{holds(900, 0), each(func(m *Member) { m.vitals().LeaseBytes = 800 * mb })}, "quota", "Leases take 800 MB"},
+		"crashing leaders":         {[]change{each(func(m *Member) { m.vitals().ElectionsKnown = 7 })}, "elections", "7 leader elections"},
 		"isolated events":          {changes: []change{won(1), restarted(2)}},
 		"repeated elections":       {[]change{won(2)}, "elections", "6 leader elections"},
 		"an unstable link":         {[]change{interrupted(0, 2, 4), interrupted(2, 0, 3)}, "unstable-link", "n1 and n3 was interrupted 3 times"},
@@ -218,5 +231,27 @@ func TestMemberWithoutSpaceAddsNoFailureTolerance(t *testing.T) {
 	c.Members[1].Account.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_LOW_SPACE, Text: "disk is nearly full"}}
 	if v := Verdict(c); v.Headline != "n2 needs attention" || !strings.Contains(v.Meaning, "If another voter fails") {
 		t.Errorf("%s: %s", v.Headline, v.Meaning)
+	}
+}
+
+func TestLeaderMayNotStopWithoutEvidence(t *testing.T) {
+	for reason, change := range map[string]func(*peerpb.Account){
+		"n2 has no recent response from n3": func(a *peerpb.Account) { a.Vitals.LastPings[2] = 55_000 },
+		"n2 cannot connect to n3":           func(a *peerpb.Account) { a.Vitals.LastPings[2] = 40_000 },
+		"volume of its WAL":                 func(a *peerpb.Account) { a.Vitals.PendingWrites = map[string]int64{"WAL": 100} },
+		"n2 is low on disk space":           func(a *peerpb.Account) { a.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_LOW_SPACE}} },
+		"n2 is stuck":                       func(a *peerpb.Account) { a.Obstacle = peerpb.Obstacle_NOT_FORWARDING },
+	} {
+		c := healthy()
+		for i := range c.Members {
+			c.Members[i].Zone = fmt.Sprint("z", i)
+		}
+		change(c.Members[1].Account)
+		if r := tolerance.CanStop(&diagrpc.Report{Status: *c.Status()}, "a0"); r.Answer == tolerance.Yes || !strings.Contains(r.Reason, reason) {
+			t.Errorf("got %v, want a refusal with %q", r, reason)
+		}
+		if v := Verdict(c); v.State == uiapi.Well || strings.Contains(v.Meaning, "can tolerate") || !strings.Contains(v.Meaning, "Losing z0") {
+			t.Errorf("%s: %+v", reason, v)
+		}
 	}
 }

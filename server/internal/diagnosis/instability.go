@@ -16,16 +16,17 @@ const (
 )
 
 func repeatedElections(c *Cluster) []finding {
-	var elections int64
+	var won, known int64
 	for _, m := range c.Members {
-		elections += m.vitals().GetElectionsWon()
+		won, known = won+m.vitals().GetElectionsWon(), max(known, m.vitals().GetElectionsKnown())
 	}
+	elections := max(won, known) // older builds report only their own
 	if elections < repeated {
 		return nil
 	}
 	return []finding{newFinding(false, "elections", "",
 		fmt.Sprintf("There were %d leader elections in the last %.0f minutes.", elections, vitals.EventWindow.Minutes()),
-		"Look for pauses, CPU starvation, slow disks and packet loss on the former leaders, or raise --election-timeout.")}
+		"Look for crashes, pauses, CPU starvation, slow disks and packet loss on the former leaders, or raise --election-timeout.")}
 }
 
 func crashLoops(c *Cluster) (found []finding) {

@@ -51,7 +51,7 @@ func slowDisks(c *Cluster) (found []finding) {
 		}
 		next := "Stop other workloads on that disk, or move the WAL to a faster one."
 		if m.Leads && fastest.Votes && sync(m) >= outlierFactor*sync(fastest) {
-			next += fmt.Sprintf(" Until then, transfer leadership to %s with `quorumctl move-leader %s`.", fastest.Name, fastest.ID)
+			next += moveLeader(fastest)
 			if m.Account.GetLeaderPriority() > fastest.Account.GetLeaderPriority() && fastest.Priority != nil {
 				next += " Also lower its --leader-priority, or leadership returns after ten minutes."
 			}

@@ -10,14 +10,16 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/cli/hints"
+	"github.com/quorumkv/quorumkv/internal/tolerance"
 )
 
 // quorum is the availability of the voters, as far as the reporting member can tell.
 type quorum struct {
-	voters int
-	spare  int // voters that keep up, beyond a majority
-	lost   bool
-	leader bool
+	voters  int
+	surplus int // voters that keep up, beyond a majority
+	spare   int // voters that may fail, which also depends on the links
+	lost    bool
+	leader  bool
 }
 
 func (c *Cluster) quorum() (q quorum) {
@@ -29,14 +31,15 @@ func (c *Cluster) quorum() (q quorum) {
 		if m.Votes && m.Answers {
 			reachable++
 		}
-		if m.Votes && c.KeepsUp(m) {
-			q.spare++
+		if m.Votes && c.keepsUp(m) {
+			q.surplus++
 		}
 		q.leader = q.leader || m.Leads
 		// Another member that is the leader has a quorum, whichever members this one reaches.
 		ledElsewhere = ledElsewhere || m.Leads && m.Answers && m.Name != c.Self
 	}
-	q.spare -= q.voters/2 + 1
+	q.surplus -= q.voters/2 + 1
+	q.spare = tolerance.Margin(c.Status())
 	q.lost = reachable <= q.voters/2 && !ledElsewhere
 	return q
 }
@@ -46,8 +49,8 @@ func unreachableMembers(c *Cluster) (found []finding) {
 	voter := false
 	for _, m := range c.Members {
 		switch {
-		case c.cutFromLeader(m): // see brokenLinks
-		case m.ReachesLeader, c.cutFromSelf(m):
+		case c.cutFromLeader(m), slices.ContainsFunc(c.Members, func(peer Member) bool { return c.blocked(peer, m) }): // see brokenLinks
+		case m.ReachesLeader:
 			found = append(found, newFinding(false, "partition", m.Name, "is reachable from the leader, but not from "+c.Self+":",
 				"check the network between the two members"))
 		case !m.Answers:
@@ -93,6 +96,21 @@ func twoVoters(c *Cluster) []finding {
 	}
 	return []finding{newFinding(false, "two-voters", "", "The cluster has two voters, so it loses quorum if either of them fails.",
 		"Add a third voter.")}
+}
+
+func sharedClientURLs(c *Cluster) (found []finding) {
+	names := map[string][]string{}
+	for _, m := range c.Members {
+		names[m.Address] = append(names[m.Address], m.Name)
+	}
+	for _, url := range slices.Sorted(maps.Keys(names)) {
+		if url != "" && len(names[url]) > 1 {
+			found = append(found, newFinding(false, "client-url", "",
+				display.List(names[url])+" advertise the same client URL "+url+", so commands with --cluster do not reach each of them.",
+				"Put each member's own address into its --advertise-client-urls, and restart the members one at a time."))
+		}
+	}
+	return found
 }
 
 func alarms(c *Cluster) (found []finding) {

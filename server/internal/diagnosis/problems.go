@@ -3,11 +3,16 @@ package diagnosis
 import (
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/server/internal/vitals"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 const checkVolumes = "Check the kernel log, and the volumes of the data directory and the WAL. If the disk does not recover, stop the member."
+
+const noTestWrite = "has not completed a test write to the volume of its "
 
 // problemRules has the finding for each kind of problem that a member reports.
 var problemRules = map[peerpb.Problem_Kind]struct {
@@ -37,10 +42,39 @@ func reportedProblems(c *Cluster) (found []finding) {
 			if !known { // from a newer build
 				r = problemRules[peerpb.Problem_OTHER]
 			}
+			if m.Leads && (p.Kind == peerpb.Problem_DISK_STALL || p.Kind == peerpb.Problem_LOW_SPACE) {
+				r.next += c.suggestLeader()
+			}
 			found = append(found, newFinding(r.critical, r.rule, m.Name, strings.TrimSuffix(p.Text, ".")+".", r.next))
 		}
 	}
 	return found
+}
+
+// hungVolumes names the volume of a disk stall, and finds the stalls that no request has met yet.
+func hungVolumes(c *Cluster) (found []finding) {
+	for _, m := range c.Members {
+		if volumes := m.pendingVolumes(vitals.WriteTimeout); volumes != "" {
+			next := "Check the kernel log, and whether the volume is frozen, read-only or overloaded."
+			if m.Leads {
+				next += c.suggestLeader()
+			}
+			found = append(found, newFinding(m.Votes && c.quorum().spare <= 0, "disk-stall", m.Name, noTestWrite+volumes+".", next))
+		}
+	}
+	return found
+}
+
+// pendingVolumes names the volumes whose test write has been pending for at least a given time.
+func (m Member) pendingVolumes(age time.Duration) string {
+	var names []string
+	for name, ms := range m.vitals().GetPendingWrites() {
+		if ms >= age.Milliseconds() {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return display.List(names)
 }
 
 func (m Member) reports(kind peerpb.Problem_Kind) bool {

@@ -5,15 +5,17 @@ import (
 	"slices"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/quorumkv/quorumkv/internal/tolerance"
+	"github.com/quorumkv/quorumkv/server/internal/vitals"
+	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 const (
 	// lastingLag is how long a member has to lag before that is a finding. It leaves the failure tolerance at once.
 	lastingLag = 10 * time.Second
-	// Members ping each other every second. A link works if a ping returned within freshPing, and is broken if none did for brokenPing.
-	freshPing  = 3 * time.Second
-	brokenPing = 10 * time.Second
 
 	checkLargePackets = "Heartbeats still arrive, so check the MTU and the bandwidth of "
 )
@@ -43,11 +45,31 @@ func (c *Cluster) leader() Member {
 	return Member{}
 }
 
-// KeepsUp reports whether a member responds, can complete writes, and has the leader's recent entries.
-func (c *Cluster) KeepsUp(m Member) bool {
-	_, lags := c.leader().Account.GetLagging()[m.RaftID]
-	return m.Answers && !lags && m.Account.GetObstacle() == peerpb.Obstacle_NONE &&
-		!m.reports(peerpb.Problem_DISK_STALL) && !m.reports(peerpb.Problem_LOW_SPACE)
+// unfit returns why a member does not count towards the failure tolerance, or "". failed distinguishes a fault from missing evidence.
+func (c *Cluster) unfit(m Member) (why string, failed bool) {
+	leader := c.leader()
+	_, lags := leader.Account.GetLagging()[m.RaftID]
+	silent := slices.ContainsFunc(leader.Account.GetSilent(), func(s *peerpb.Silence) bool { return s.Member == m.RaftID })
+	switch o := m.Account.GetObstacle(); {
+	case !m.Answers:
+		return "is unreachable", !c.running(m)
+	case m.reports(peerpb.Problem_LOW_SPACE), slices.Contains(c.Alarms, apply.Alarm{Member: m.RaftID, Type: pb.AlarmType_NOSPACE}):
+		return "is low on disk space", true
+	case m.pendingVolumes(0) != "":
+		return noTestWrite + m.pendingVolumes(0), m.pendingVolumes(vitals.WriteTimeout) != ""
+	case m.reports(peerpb.Problem_DISK_STALL):
+		return "has a stalled disk", true
+	case o.Stuck():
+		return "is stuck (" + Describe(o) + ")", true
+	case lags, silent, o != peerpb.Obstacle_NONE, (m.legacy() || leader.legacy()) && !tolerance.LegacyKeepsUp(m.Member):
+		return "is not known to keep up", false
+	}
+	return "", false
+}
+
+func (c *Cluster) keepsUp(m Member) bool {
+	why, _ := c.unfit(m)
+	return why == ""
 }
 
 // commits reports whether the leader says that a quorum keeps up with it.
@@ -84,53 +106,6 @@ func stuckMembers(c *Cluster) (found []finding) {
 			add("cannot forward writes to the leader.", checkLargePackets+"the link from "+m.Name+" to "+leader.Name+".")
 		case lag >= lastingLag:
 			add(fmt.Sprintf("has been behind the leader for %v.", lag), "If it is catching up, wait. Otherwise check its disk, CPU and network.")
-		}
-	}
-	return found
-}
-
-// cutFromLeader reports whether the leader has lost contact with a member that is known to run.
-func (c *Cluster) cutFromLeader(m Member) bool {
-	leader := c.leader()
-	i := slices.IndexFunc(leader.Account.GetSilent(), func(s *peerpb.Silence) bool { return s.Member == m.RaftID })
-	if i < 0 || leader.Account.GetTime()-leader.Account.Silent[i].Since < (2*freshPing).Milliseconds() {
-		return false
-	}
-	if m.Answers {
-		return m.uptime() > freshPing
-	}
-	return slices.ContainsFunc(c.Members, func(other Member) bool { return other.pinged(m, freshPing) })
-}
-
-// cutFromSelf reports whether the leader reaches a member that the reporting member has not reached for a while.
-func (c *Cluster) cutFromSelf(m Member) bool {
-	return !m.Answers && c.leader().pinged(m, freshPing) && slices.ContainsFunc(c.Members, func(self Member) bool {
-		return self.Name == c.Self && self.uptime() > brokenPing && !self.pinged(m, brokenPing)
-	})
-}
-
-func (m Member) pinged(peer Member, within time.Duration) bool {
-	at, ok := m.vitals().GetLastPings()[peer.RaftID]
-	return ok && m.Account.GetTime()-at < within.Milliseconds()
-}
-
-// uptime is not positive for a member that is unreachable or runs an older build.
-func (m Member) uptime() time.Duration {
-	return time.Duration(m.Account.GetTime()-m.Account.GetStarted()) * time.Millisecond
-}
-
-// brokenLinks names the pairs of running members that do not reach each other.
-func brokenLinks(c *Cluster) (found []finding) {
-	const next = "Both members are running. Check the network and the firewall between their peer ports."
-	for i, m := range c.Members {
-		if c.cutFromLeader(m) {
-			found = append(found, newFinding(m.Votes && c.quorum().spare <= 0, "partition", m.Name,
-				"has a broken link to the leader "+c.leader().Name+".", next))
-		}
-		for _, peer := range c.Members[:i] {
-			if !m.Leads && !peer.Leads && min(m.uptime(), peer.uptime()) > brokenPing && !m.pinged(peer, brokenPing) && !peer.pinged(m, brokenPing) {
-				found = append(found, newFinding(false, "partition", m.Name, "has a broken link to "+peer.Name+".", next))
-			}
 		}
 	}
 	return found

@@ -43,7 +43,7 @@ func (c *Cluster) uncompacted(fullest Member) bool {
 	return !v.GetAutoCompaction() && (v.GetCompactRevision() <= 0 || c.Now.Sub(last) > compactionOverdue)
 }
 
-// store reports a store that fills up, and names the current data or the history as the cause.
+// store reports a store that fills up, and names the leases, the current data or the history as the cause.
 func store(c *Cluster) []finding {
 	m := c.fullest()
 	used, quota, history := m.Account.GetQuotaUsed(), m.Account.GetQuota(), m.vitals().GetHistoryBytes()
@@ -64,7 +64,10 @@ func store(c *Cluster) []finding {
 	old := fmt.Sprintf("revisions take %s (%s of the store). ", display.Bytes(history), display.Percent(history, used))
 	compact := fmt.Sprintf("Run `quorumctl compaction %d` to free %s", m.Account.GetRevision(), display.Bytes(history))
 	full := m.reports(peerpb.Problem_QUOTA)
-	switch {
+	switch leases := m.vitals().GetLeaseBytes(); {
+	case leases > max(history, used-history-leases):
+		return []finding{newFinding(full, "quota", "", size+". Leases take "+display.Bytes(leases)+".",
+			"Find the client that grants them, and revoke those that it does not need; see `quorumctl lease list`.")}
 	case !mostlyHistory:
 		return []finding{newFinding(full, "quota", "", size+".",
 			"Find the largest prefixes with `quorumctl usage`, delete the keys that you do not need, and compact. Or raise "+

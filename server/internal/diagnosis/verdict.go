@@ -29,7 +29,7 @@ func Verdict(c *Cluster) uiapi.Health {
 			silent = append(silent, m.Name)
 		} else if slices.ContainsFunc(findings, func(f finding) bool { return f.Member == m.Name }) {
 			ill = append(ill, m.Name)
-		} else if !c.KeepsUp(m) {
+		} else if !c.keepsUp(m) {
 			behind = append(behind, m.Name)
 		}
 		if m.Answers && m.Votes && m.reports(peerpb.Problem_DISK_STALL) {
@@ -50,7 +50,7 @@ func Verdict(c *Cluster) uiapi.Health {
 	case c.anyReports(peerpb.Problem_QUOTA):
 		v.State, v.Headline = uiapi.Down, "Quota reached: writes that do not fit are rejected"
 		v.Meaning = "Reads, deletes and compactions work."
-	case q.spare < 0 && q.spare+stalled >= 0:
+	case q.surplus < 0 && q.surplus+stalled >= 0:
 		v.State, v.Headline = uiapi.Down, "Disk stalled: writes are blocked"
 		v.Meaning = "Too few voters can write to their disks to form a quorum."
 	case c.leader().Account.GetObstacle() == peerpb.Obstacle_NOT_COMMITTING:
@@ -66,6 +66,8 @@ func Verdict(c *Cluster) uiapi.Health {
 		v.Headline = "The cluster needs attention"
 	case len(behind) > 0: // too briefly for a finding
 		v.Headline = display.List(behind) + display.Plural(len(behind), " is", " are") + " catching up"
+	case q.spare < q.surplus:
+		v.Headline = "Some members have no recent response from each other"
 	case len(c.Members) == 1:
 		v.State, v.Headline, v.Meaning = uiapi.Well, "The cluster is healthy", "It has one member, so it is unavailable whenever that member is down."
 	default:
@@ -85,6 +87,8 @@ func (q quorum) margin() string {
 	switch {
 	case q.voters == 1:
 		return "There is one voter, and writes stop if it fails."
+	case q.spare <= 0 && q.surplus > 0:
+		return "Too few links are known to work, so writes may stop if a voter fails."
 	case q.spare <= 0:
 		return "If another voter fails, quorum is lost and writes stop."
 	case q.spare == 1:

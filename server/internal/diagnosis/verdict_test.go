@@ -71,6 +71,7 @@ func TestVerdict(t *testing.T) {
 	} {
 		cluster := &Cluster{Self: "n1", Alarms: c.alarms}
 		for _, m := range c.members {
+			m.ID = m.Name
 			cluster.Members = append(cluster.Members, Member{Member: m})
 		}
 		v := Verdict(cluster)

@@ -8,22 +8,13 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/tolerance"
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/internal/zones"
 )
 
 // lastingMisplacement is longer than a manual transfer is respected, and longer than all waiting periods of the placement but the last.
 const lastingMisplacement = 15 * time.Minute
-
-// Zones predicts the effect of each zone's loss. It returns nil if no member has a zone.
-func (c *Cluster) Zones() []zones.Zone { return c.predict(c.KeepsUp) }
-
-func (c *Cluster) predict(keepsUp func(Member) bool) []zones.Zone {
-	var members []zones.Member
-	for _, m := range c.Members {
-		members = append(members, zones.Member{Zone: m.Zone, Votes: m.Votes, KeepsUp: keepsUp(m)})
-	}
-	return zones.Predict(members)
-}
 
 // withoutZone names the reachable voters that have no zone. Any of them may share a zone with other voters.
 func (c *Cluster) withoutZone() (names []string) {
@@ -37,7 +28,7 @@ func (c *Cluster) withoutZone() (names []string) {
 
 // zoneSummary returns the part of the verdict about zones, with a leading space, or "".
 func (c *Cluster) zoneSummary() string {
-	all := c.Zones()
+	all := tolerance.Zones(c.Status())
 	if len(all) == 0 {
 		return ""
 	}
@@ -67,7 +58,11 @@ func fatalZones(all []zones.Zone) string {
 
 // zoneLayout judges where the voters are, whatever their state. Voters that are all in one zone are taken to be a deliberate choice.
 func zoneLayout(c *Cluster) []finding {
-	layout := slices.DeleteFunc(c.predict(func(Member) bool { return true }), func(z zones.Zone) bool { return z.Voters == 0 })
+	ideal := &uiapi.ClusterStatus{}
+	for i, m := range c.Members {
+		ideal.Members = append(ideal.Members, uiapi.Member{ID: m.ID, Zone: m.Zone, Votes: m.Votes, Leads: i == 0, Answers: true, KeepsUp: true})
+	}
+	layout := slices.DeleteFunc(tolerance.Zones(ideal), func(z zones.Zone) bool { return z.Voters == 0 })
 	if names := c.withoutZone(); len(names) > 0 && len(layout) > 0 {
 		return []finding{newFinding(false, "zone-missing", "", "Some voters have a zone, but not "+display.List(names)+".",
 			"Upgrade members that run an older release, set --zone on all members, and restart the changed ones one at a time.")}

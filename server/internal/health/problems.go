@@ -65,7 +65,7 @@ func (c *Checker) Problems(s raftnode.Status) (found []string) {
 	for _, alarm := range c.alarms() {
 		found = append(found, alarmText(alarm))
 	}
-	if s.Obstacle.Stuck() && s.DiskStall == 0 {
+	if s.Obstacle.Stuck() && s.Obstacle != peerpb.Obstacle_DISK_STALLED { // OwnProblems has the stall
 		found = append(found, diagnosis.Describe(s.Obstacle))
 	}
 	return append(found, Texts(c.OwnProblems(s))...)

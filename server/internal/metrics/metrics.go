@@ -16,6 +16,7 @@
 package metrics
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"sync/atomic"
@@ -25,6 +26,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/ui"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -48,8 +50,8 @@ type Config struct {
 	ExchangesDead bool
 	// LatencyHistograms adds a latency histogram for each gRPC method.
 	LatencyHistograms bool
-	// Zone returns a member's zone, or "". It may be nil.
-	Zone func(member uint64) string
+	// Check examines the cluster, for the leader's metrics about failure tolerance. It may be nil.
+	Check func(context.Context, *diagrpc.DiagnoseRequest) (*diagrpc.Report, error)
 }
 
 // Metrics holds what the client services count and time as they work. It is safe for concurrent use.
@@ -127,7 +129,7 @@ func New(r *prometheus.Registry, cfg Config) *Metrics {
 			Name: "etcd_server_healthchecks_total", Help: "Total number of runs of each health check, by result.",
 		}, []string{"type", "name", "status"}),
 	}
-	r.MustRegister(m.WatchStreams, m.probe, m.probes, statusCollector{Config: cfg, ranges: m.Ranges})
+	r.MustRegister(m.WatchStreams, m.probe, m.probes, statusCollector{Config: cfg, ranges: m.Ranges}, &toleranceCollector{Config: cfg})
 
 	clients := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "etcd_server_client_requests_total", Help: "Total number of client requests, by the API version that the client reports.",

@@ -13,7 +13,6 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/raft/v3"
 
-	"github.com/quorumkv/quorumkv/internal/zones"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -105,10 +104,6 @@ var (
 	descObstacle = desc("quorumkv_unavailable", "Whether the member cannot complete writes for this reason. At most one reason is 1.", "reason")
 
 	descVoters = desc("quorumkv_voters", "Number of voting members.")
-	descMargin = desc("quorumkv_voters_margin", "Number of additional voters that can fail before quorum is lost. "+
-		"Counts only voters that keep up. Exported by the leader only.")
-	descZoneMargin = desc("quorumkv_zone_loss_margin", "Number of additional voters that could fail after the loss of a zone; negative if "+
-		"that loss would lose quorum. Exported by the leader only, and only if all reachable voters have a zone.", "zone")
 	descSilent = desc("quorumkv_members_silent", "Number of members that the leader cannot reach. Exported by the leader only.")
 	descSpares = desc("quorumkv_spares", "Number of standby learners that the leader can reach. Exported by the leader only, "+
 		"and only with --exchange-dead-after.")
@@ -130,7 +125,7 @@ func (s statusCollector) Describe(ch chan<- *prometheus.Desc) {
 		descLeasesGranted, descLeasesRevoked, descLeasesExpired, descDiskStalls, descDiskStall, descAlarms,
 		descDamaged, descRepairs, descInstalled, descChecks, descUndecided, descDiverged, descDisputed,
 		descScrubPasses, descScrubLast, descScrubBytes, descScrubPass, descScrubDamage,
-		descObstacle, descVoters, descMargin, descZoneMargin, descSilent, descSpares, descUnsettled, descLive, descCompression,
+		descObstacle, descVoters, descSilent, descSpares, descUnsettled, descLive, descCompression,
 	} {
 		ch <- d
 	}
@@ -198,7 +193,6 @@ func (s statusCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	gauge(descVoters, float64(status.Voters))
 	if status.Hearing != nil {
-		gauge(descMargin, float64(status.Hearing.Margin))
 		gauge(descSilent, float64(len(status.Hearing.Silent)))
 	}
 	gauge(descUnsettled, status.Unsettled.Seconds())
@@ -216,9 +210,6 @@ func (s statusCollector) Collect(ch chan<- prometheus.Metric) {
 		if s.ExchangesDead && status.Hearing != nil {
 			gauge(descSpares, float64(spares(v, status.Hearing)))
 		}
-		for _, z := range s.votingZones(v, status.Hearing) {
-			gauge(descZoneMargin, float64(z.Margin), z.Name)
-		}
 		for _, a := range v.Alarms {
 			gauge(descAlarms, 1, strconv.FormatUint(a.Member, 16), a.Type.String())
 		}
@@ -234,25 +225,6 @@ func (s statusCollector) Collect(ch chan<- prometheus.Metric) {
 		gauge(descFDUsed, float64(used))
 		gauge(descFDLimit, float64(limit))
 	}
-}
-
-// votingZones returns the zones that have voters, if this member leads and the prediction is certain.
-func (c *Config) votingZones(v *apply.View, h *raftnode.Hearing) []zones.Zone {
-	if h == nil || c.Zone == nil {
-		return nil
-	}
-	var voters []zones.Member
-	for _, m := range v.Members {
-		_, lags := h.Lagging[m.ID]
-		switch zone := c.Zone(m.ID); {
-		case m.Learner:
-		case zone == "" && !silent(h, m.ID):
-			return nil
-		default:
-			voters = append(voters, zones.Member{Zone: zone, Votes: true, KeepsUp: !lags})
-		}
-	}
-	return zones.Predict(voters)
 }
 
 func silent(h *raftnode.Hearing, member uint64) bool {

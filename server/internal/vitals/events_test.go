@@ -55,3 +55,23 @@ func TestInterruptions(t *testing.T) {
 		expect("later", 0)
 	})
 }
+
+func TestElectionsOutliveTheirWinners(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := new(Recorder)
+		for range 5 {
+			leader.Elected()
+			time.Sleep(time.Minute)
+			restarted := new(Recorder)
+			restarted.MergeElections(leader.Elections(), time.Millisecond)
+			restarted.MergeElections(leader.Elections(), time.Millisecond)
+			leader = restarted
+		}
+		for _, want := range []int{5, 3, 0} {
+			if got := leader.Elections(); len(got) != want {
+				t.Errorf("got %v, want %d elections", got, want)
+			}
+			time.Sleep(390 * time.Second)
+		}
+	})
+}

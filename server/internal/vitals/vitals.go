@@ -1,5 +1,5 @@
 // Package vitals records the recent measurements from which package diagnosis finds slow disks, slow links and heavy clients. Its memory
-// is bounded, and it has no goroutine.
+// is bounded.
 package vitals
 
 import (
@@ -27,7 +27,8 @@ type Recorder struct {
 	pings   map[uint64]*series
 	readers readers
 
-	elections series
+	won       series
+	elections map[uint64]time.Time // of all members, by random ID
 	runs      map[uint64]peerRuns
 }
 

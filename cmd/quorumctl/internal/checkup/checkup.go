@@ -46,15 +46,17 @@ func Run(set connection.Settings, command string, request diagrpc.DiagnoseReques
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	responses := make(chan response, len(endpoints))
-	for _, endpoint := range endpoints {
+	dialErrors := make([]dialError, len(endpoints))
+	for i, endpoint := range endpoints {
 		go func() {
-			report, failed := ask(ctx, set, endpoint, command, &request)
+			report, failed := ask(ctx, set, endpoint, command, &request, &dialErrors[i])
 			responses <- response{endpoint, report, failed}
 		}()
 	}
 	var reports []response
 	var failed *exit.Error
 	var late <-chan time.Time
+collect:
 	for range endpoints {
 		select {
 		case r := <-responses:
@@ -65,13 +67,17 @@ func Run(set connection.Settings, command string, request diagrpc.DiagnoseReques
 			reports = append(reports, r)
 			late = time.After(graceAfter(reports, len(endpoints), request.Quick))
 		case <-late:
-			return merge(reports), nil
+			break collect
 		}
 	}
 	if len(reports) == 0 {
 		return nil, failed
 	}
-	return merge(reports), nil
+	report := merge(reports)
+	for i, endpoint := range endpoints {
+		dialErrors[i].addTo(report, endpoint)
+	}
+	return report, nil
 }
 
 func graceAfter(reports []response, endpoints int, quick bool) time.Duration {
@@ -93,8 +99,9 @@ func combine(first, next *exit.Error) *exit.Error {
 	return first
 }
 
-func ask(ctx context.Context, set connection.Settings, endpoint, command string, r *diagrpc.DiagnoseRequest) (*diagrpc.Report, *exit.Error) {
-	s, failed := set.Open([]string{endpoint})
+func ask(ctx context.Context, set connection.Settings, endpoint, command string, r *diagrpc.DiagnoseRequest,
+	d *dialError) (*diagrpc.Report, *exit.Error) {
+	s, failed := set.Open([]string{endpoint}, grpc.WithChainUnaryInterceptor(d.intercept))
 	if failed != nil {
 		return nil, failed
 	}

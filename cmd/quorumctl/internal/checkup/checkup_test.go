@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/tolerance"
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
@@ -33,7 +34,7 @@ func TestMerge(t *testing.T) {
 		}{
 			"healthy":          {[]response{view("1", "a", "FLF"), view("1", "b", "FLF")}, "b"},
 			"isolated member":  {[]response{view("1", "a", "BXX"), view("1", "c", "XLF")}, "c partition"},
-			"broken link":      {[]response{view("1", "a", "LFX"), view("1", "b", "LFB"), view("1", "c", "XFB")}, "b"},
+			"broken link":      {[]response{view("1", "a", "LFX"), view("1", "b", "LFB"), view("1", "c", "XFB")}, "b partition partition"},
 			"separate cluster": {[]response{view("2", "a", "L"), view("1", "c", "XLF")}, "c split-cluster"},
 		} {
 			if reversed {
@@ -51,20 +52,12 @@ func TestMerge(t *testing.T) {
 	}
 }
 
-func TestCanStop(t *testing.T) {
-	for _, c := range []struct{ states, rule, want string }{
-		{"LFF", "", "abc"}, {"LFB", "", "c"}, {"LFX", "", "c"}, {"LFXO", "", "cd"}, {"L", "", ""}, {"LF", "", ""}, {"FFF", "", ""},
-		{"LFFFB", "", "abcde"}, {"LFFXB", "", "de"}, {"LFF", "partition", "bc"}, {"LFF", "split-cluster", ""},
-	} {
-		r, got := view("1", "a", c.states).report, ""
-		r.Findings = []diagrpc.Finding{{Rule: c.rule}}
-		for _, m := range r.Status.Members {
-			if CanStop(r, m) == nil {
-				got += m.Name
-			}
-		}
-		if got != c.want {
-			t.Errorf("%s %s: %q can be stopped, want %q", c.states, c.rule, got, c.want)
+// The leader's report of an older release does not show that one follower cannot dial the other.
+func TestLinksOfOlderReleases(t *testing.T) {
+	for states, want := range map[string]tolerance.Answer{"LFF": tolerance.Yes, "LFX": tolerance.No} {
+		r := merge([]response{view("1", "a", "LFF"), view("1", "b", states), view("1", "c", "LFF")})
+		if got := tolerance.CanStop(r, "a"); got.Answer != want || tolerance.CanStop(r, "b").Answer != tolerance.Yes {
+			t.Errorf("b sees %s: %v, with the links %v", states, got, r.Status.Links)
 		}
 	}
 }

@@ -1,0 +1,107 @@
+package diagnosis
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+// Members ping each other every second. A link works if a ping returned within freshPing, and is broken if none did for brokenPing.
+const (
+	freshPing  = 3 * time.Second
+	brokenPing = 10 * time.Second
+)
+
+// link returns one direction of a link. It has no state if the dialing member runs a build that reports no pings.
+func (c *Cluster) link(from, to Member) uiapi.Link {
+	l := uiapi.Link{From: from.ID, To: to.ID, State: uiapi.LinkUnknown}
+	v := from.vitals()
+	pings := v.GetRoundTrips()[to.RaftID]
+	roundTrip := time.Duration(pings.GetMedianNs())
+	// Release 0.1.0 sends neither time, so any ping of the last minute counts.
+	age := time.Duration(from.Account.GetTime()-v.GetLastPings()[to.RaftID]) * time.Millisecond
+	switch {
+	case !from.Answers:
+	case v == nil:
+		l.State = ""
+	case pings != nil && age < freshPing+roundTrip:
+		l.State, l.RoundTrip = uiapi.LinkUp, float64(roundTrip.Microseconds())/1000
+	case (pings == nil || age >= brokenPing) && c.uptime(from) > brokenPing && (to.Account == nil || c.uptime(to) > brokenPing):
+		l.State = uiapi.LinkDown
+	}
+	return l
+}
+
+// uptime requires a member that has reported.
+func (c *Cluster) uptime(m Member) time.Duration {
+	if m.legacy() {
+		return c.Now.Sub(time.UnixMilli(m.Account.GetStarted()))
+	}
+	return time.Duration(m.Account.GetTime()-m.Account.GetStarted()) * time.Millisecond
+}
+
+// running reports whether any member has just had a response from m.
+func (c *Cluster) running(m Member) bool {
+	return m.Answers || slices.ContainsFunc(c.Members, func(peer Member) bool { return !peer.legacy() && c.link(peer, m).State == uiapi.LinkUp })
+}
+
+// blocked reports whether a member cannot dial another that is running.
+func (c *Cluster) blocked(from, to Member) bool {
+	return from.ID != to.ID && c.link(from, to).State == uiapi.LinkDown && c.running(to)
+}
+
+// cutFromLeader reports whether the leader has lost contact with a running member. The pings show that only later.
+func (c *Cluster) cutFromLeader(m Member) bool {
+	leader := c.leader().Account
+	silent := slices.ContainsFunc(leader.GetSilent(), func(s *peerpb.Silence) bool {
+		return s.Member == m.RaftID && leader.GetTime()-s.Since >= (2*freshPing).Milliseconds()
+	})
+	return silent && c.running(m) && (m.Account == nil || c.uptime(m) > freshPing)
+}
+
+// brokenLinks names the pairs of running members whose link does not work in both directions.
+func brokenLinks(c *Cluster) (found []finding) {
+	for i := range c.Members {
+		for _, peer := range c.Members[:i] {
+			m := c.Members[i]
+			if m.Leads {
+				m, peer = peer, m
+			}
+			var directions []string
+			for _, pair := range [][2]Member{{m, peer}, {peer, m}} {
+				if c.blocked(pair[0], pair[1]) {
+					directions = append(directions, " "+pair[0].Name+" cannot connect to "+pair[1].Name+".")
+				}
+			}
+			if len(directions) == 0 && !(peer.Leads && c.cutFromLeader(m)) {
+				continue
+			}
+			name, next := peer.Name, "Both members are running, and each must be able to dial the other. Check the network and the firewall "+
+				"between their peer ports, and look for TLS errors in their server logs."
+			if peer.Leads {
+				name, next = "the leader "+name, next+c.suggestLeader()
+			}
+			found = append(found, newFinding(m.Votes && peer.Votes && c.quorum().spare <= 0, "partition", m.Name,
+				"has a broken link to "+name+"."+strings.Join(directions, ""), next))
+		}
+	}
+	return found
+}
+
+// suggestLeader returns the advice to transfer leadership, with a leading space, if a follower keeps up and reaches all running members.
+func (c *Cluster) suggestLeader() string {
+	for _, m := range c.Members {
+		cut := slices.ContainsFunc(c.Members, func(peer Member) bool { return c.blocked(m, peer) || c.blocked(peer, m) })
+		if m.Votes && !m.Leads && c.keepsUp(m) && !cut {
+			return moveLeader(m)
+		}
+	}
+	return ""
+}
+
+func moveLeader(to Member) string {
+	return " Meanwhile, transfer leadership to " + to.Name + " with `quorumctl move-leader " + to.ID + "`."
+}
