@@ -231,6 +231,13 @@ conditions: build ## compare QuorumKV with etcd in poor conditions and random fa
 	QUORUMKV_CONDITIONS_FAULT_SEEDS='$(FAULT_SEEDS)' \
 	$(GO) test -count=1 -timeout 0 -p 1 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./hosts ./conditions
 
+can-stop: PARALLEL = 8
+can-stop: build ## ask status --can-stop under random faults, then stop the member and check the answer; options: SEEDS, PARALLEL, COMMIT; needs root (10 min)
+	server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
+	QUORUMKV_BIN=$$server QUORUMCTL_BIN=$${server%/*}/quorumctl QUORUMKV_CAN_STOP=1 QUORUMKV_NO_SKIP=1 \
+	QUORUMKV_CAN_STOP_SEEDS='$(if $(filter file,$(origin SEEDS)),,$(SEEDS))' \
+	$(GO) test -count=1 -timeout 0 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./canstop
+
 availability: OLD = e3aa914e
 availability: build ## measure what a client experiences during faults, on QuorumKV and etcd; options: see test/availability/doc.go; needs root (30 min)
 	etcd=$$($(PROGRAMS) etcd) && server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && \
@@ -334,4 +341,4 @@ clean: ## remove bin/ and the data of make run
 .PHONY: help build run image image-kubeadm dist release docs quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
-	test-full programs unit-short e2e-short package-tests conditions availability restore-at-scale endurance placement models
+	test-full programs unit-short e2e-short package-tests conditions can-stop availability restore-at-scale endurance placement models

@@ -32,6 +32,7 @@ jobs:
           - takeover
           - envtest
           - conditions
+          - can-stop
           - endurance
     env:
       QUORUMKV_SEED_BASE: nightly-${{ github.run_id }}
