@@ -458,9 +458,10 @@ func (*MessagesClosed) Descriptor() ([]byte, []int) {
 }
 
 type PingRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	CompactRevision int64                  `protobuf:"varint,1,opt,name=compact_revision,json=compactRevision,proto3" json:"compact_revision,omitempty"` // of a compaction that the sender is about to propose
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PingRequest) Reset() {
@@ -491,6 +492,13 @@ func (x *PingRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use PingRequest.ProtoReflect.Descriptor instead.
 func (*PingRequest) Descriptor() ([]byte, []int) {
 	return file_peer_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *PingRequest) GetCompactRevision() int64 {
+	if x != nil {
+		return x.CompactRevision
+	}
+	return 0
 }
 
 type PingResponse struct {
@@ -561,6 +569,7 @@ type Report struct {
 	YieldedTerm       uint64           `protobuf:"varint,10,opt,name=yielded_term,json=yieldedTerm,proto3" json:"yielded_term,omitempty"`                     // the last term that ended for a voter with a higher priority, or during a drill
 	MeasuredLatencyNs int64            `protobuf:"varint,11,opt,name=measured_latency_ns,json=measuredLatencyNs,proto3" json:"measured_latency_ns,omitempty"` // like latency_ns, which may instead be the latency that the sender had as the leader
 	Zone              string           `protobuf:"bytes,12,opt,name=zone,proto3" json:"zone,omitempty"`
+	Leaderless        bool             `protobuf:"varint,13,opt,name=leaderless,proto3" json:"leaderless,omitempty"`
 	Elections         map[uint64]int64 `protobuf:"bytes,20,rep,name=elections,proto3" json:"elections,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // for the diagnosis: the ages in milliseconds of recent elections, by random ID
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -678,6 +687,13 @@ func (x *Report) GetZone() string {
 		return x.Zone
 	}
 	return ""
+}
+
+func (x *Report) GetLeaderless() bool {
+	if x != nil {
+		return x.Leaderless
+	}
+	return false
 }
 
 func (x *Report) GetElections() map[uint64]int64 {
@@ -3886,11 +3902,12 @@ const file_peer_proto_rawDesc = "" +
 	"\x0fTakeoverRequest\"*\n" +
 	"\x10TakeoverResponse\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\fR\x06status\"\x10\n" +
-	"\x0eMessagesClosed\"\r\n" +
-	"\vPingRequest\"\\\n" +
+	"\x0eMessagesClosed\"8\n" +
+	"\vPingRequest\x12)\n" +
+	"\x10compact_revision\x18\x01 \x01(\x03R\x0fcompactRevision\"\\\n" +
 	"\fPingResponse\x12\x1a\n" +
 	"\bnewcomer\x18\x01 \x01(\fR\bnewcomer\x120\n" +
-	"\x06report\x18\x02 \x01(\v2\x18.quorumkv.peer.v1.ReportR\x06report\"\xf2\x04\n" +
+	"\x06report\x18\x02 \x01(\v2\x18.quorumkv.peer.v1.ReportR\x06report\"\x92\x05\n" +
 	"\x06Report\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x19\n" +
 	"\bcan_lead\x18\x02 \x01(\bR\acanLead\x12P\n" +
@@ -3906,7 +3923,10 @@ const file_peer_proto_rawDesc = "" +
 	"\fyielded_term\x18\n" +
 	" \x01(\x04R\vyieldedTerm\x12.\n" +
 	"\x13measured_latency_ns\x18\v \x01(\x03R\x11measuredLatencyNs\x12\x12\n" +
-	"\x04zone\x18\f \x01(\tR\x04zone\x12E\n" +
+	"\x04zone\x18\f \x01(\tR\x04zone\x12\x1e\n" +
+	"\n" +
+	"leaderless\x18\r \x01(\bR\n" +
+	"leaderless\x12E\n" +
 	"\telections\x18\x14 \x03(\v2'.quorumkv.peer.v1.Report.ElectionsEntryR\telections\x1a?\n" +
 	"\x11RoundTripsNsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +

@@ -64,3 +64,9 @@ func (t *Table) Starting(id uint64, period, now time.Duration) bool {
 	r := t.get(id)
 	return r.starting && r.booted.within(period, now)
 }
+
+// Leaderless reports whether a peer has exited, or has reported recently, and after a given time, that it has no leader.
+func (t *Table) Leaderless(id uint64, since time.Duration) bool {
+	r := t.get(id)
+	return r.exited || r.ping.Report.GetLeaderless() && r.pinged.at >= since && r.pinged.within(ReportUnits*t.Unit(), t.clock())
+}

@@ -33,7 +33,9 @@ type record struct {
 	booted                moment // monotonic
 	starting              bool   // it has not acknowledged an append since it booted
 
-	ping Ping
+	ping   Ping
+	pinged moment
+	exited bool
 
 	// The latest heartbeat or heartbeat response.
 	heartbeat        moment
@@ -98,22 +100,23 @@ func (t *Table) Heartbeat(m *peerpb.Message) {
 
 // Pinged records a peer's response to a ping.
 func (t *Table) Pinged(now time.Duration, id uint64, roundTrip time.Duration, report *peerpb.Report) {
-	p := &t.get(id).ping
-	p.At, p.Report = now, report
-	p.RoundTrips.Add(roundTrip)
+	r := t.get(id)
+	r.ping.At, r.ping.Report, r.pinged, r.exited = now, report, moment{t.clock(), true}, false
+	r.ping.RoundTrips.Add(roundTrip)
 }
 
 // Booted records that a peer has started a new process, which gets a whole timeout to catch up.
 func (t *Table) Booted(now time.Duration, id uint64) {
 	r := t.get(id)
 	r.booted, r.starting, r.follower.stored = moment{now, true}, true, work.Cursor{}
-	r.forwarded, r.sent = 0, sentAppend{}
+	r.forwarded, r.sent, r.exited = 0, sentAppend{}, false
 }
 
 // Exited records that a peer's process has ended.
 func (t *Table) Exited(id uint64) {
 	r := t.get(id)
 	r.raft, r.responded, r.starting = moment{}, false, false
+	r.exited = r.pinged.within(2*t.Unit(), t.clock()) // after a longer silence, it may be a firewall that refuses connections
 }
 
 // Remove forgets a member that has left the cluster.
