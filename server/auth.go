@@ -30,6 +30,15 @@ type authServer struct {
 // errLoginsWait makes clients try again. etcd's text for too many requests would end their watches.
 var errLoginsWait = status.Error(codes.Unavailable, "etcdserver: "+login.ErrBusy.Error())
 
+// loginError rewords a temporary error for the login with which clientv3 opens a watch stream, and which has no deadline. The client ends
+// its watches after any of etcd's own texts, and tries again after others.
+func loginError(ctx context.Context, err error) error {
+	if _, limited := ctx.Deadline(); limited || status.Code(err) != codes.Unavailable || err == apiext.ErrRedirect || !failover.FromGoClient(ctx) {
+		return err
+	}
+	return status.Error(codes.Unavailable, rpc.ErrorText(err)+"; try to log in again")
+}
+
 // Authenticate gives a token to whoever knows a user's password.
 func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 	users, err := s.usersForLogin(ctx)
@@ -65,21 +74,13 @@ const loginCatchUp = 250 * time.Millisecond
 //
 // It first waits for the whole state, so that the response's header has the current revision, as in etcd. A slow apply must not block a
 // login, because clientv3 logs in before it opens a keep-alive stream. After loginCatchUp it therefore waits only for changes to users.
-// For the same reason, the login moves to another member if this member becomes impaired meanwhile.
 func (s *authServer) usersForLogin(ctx context.Context) (*auth.State, error) {
-	evicted := s.redirector.Evicted(ctx)
 	brief, cancel := context.WithTimeout(ctx, loginCatchUp)
 	defer cancel()
 	if v, err := s.node.Read(brief); err == nil {
 		return v.Auth, nil
 	}
-	ctx, release := failover.UntilEvicted(ctx, evicted)
-	defer release()
-	users, err := s.node.ReadAuth(ctx)
-	if err != nil && context.Cause(ctx) == apiext.ErrRedirect {
-		return nil, apiext.ErrRedirect
-	}
-	return users, err
+	return s.node.ReadAuth(ctx)
 }
 
 // users returns the users of the newest view. They outlast the loss of the state.
@@ -168,7 +169,7 @@ func (s *authServer) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb
 	add := &pb.AuthUserAddRequest{Name: r.GetName(), Options: r.GetOptions(), HashedPassword: r.GetHashedPassword()}
 	if !r.GetOptions().GetNoPassword() {
 		var err error
-		if add.HashedPassword, err = s.hash(ctx, r.GetPassword(), r.GetHashedPassword()); err != nil {
+		if add.HashedPassword, err = s.hash(ctx, nil, r.GetPassword(), r.GetHashedPassword()); err != nil {
 			return nil, err
 		}
 	}
@@ -179,7 +180,7 @@ func (s *authServer) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb
 func (s *authServer) UserChangePassword(
 	ctx context.Context, r *pb.AuthUserChangePasswordRequest,
 ) (*pb.AuthUserChangePasswordResponse, error) {
-	hashed, err := s.hash(ctx, r.GetPassword(), r.GetHashedPassword())
+	hashed, err := s.hash(ctx, s.users().User(r.GetName()), r.GetPassword(), r.GetHashedPassword())
 	if err != nil {
 		return nil, err
 	}
@@ -195,11 +196,11 @@ func (s *authServer) UserChangePassword(
 }
 
 // hash returns what the state has of a password. A client may send that itself.
-func (s *authServer) hash(ctx context.Context, password, hashed string) (string, error) {
+func (s *authServer) hash(ctx context.Context, current *auth.User, password, hashed string) (string, error) {
 	if hashed != "" {
 		return hashed, nil
 	}
-	hashed, err := s.logins.Hash(ctx, password)
+	hashed, err := s.logins.Rehash(ctx, current, password)
 	if errors.Is(err, login.ErrBusy) {
 		err = errLoginsWait
 	}

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/raftnode/leases"
 	"github.com/quorumkv/quorumkv/server/internal/authz"
@@ -73,8 +74,11 @@ func reopensStream(ctx context.Context) bool {
 
 // receive passes on what the client sends. It returns io.EOF when the client is done.
 func (k *keepAliveStream) receive() error {
-	for {
+	for first := true; ; first = false {
 		r, err := k.Recv()
+		if err == nil && first && !k.failFast && k.node.Status().Redirects { // KeepAliveOnce retries only if it could send its request
+			_, err = k.redirector.Admit(k.Context(), pb.Lease_LeaseKeepAlive_FullMethodName, r)
+		}
 		if err != nil {
 			return err
 		}
@@ -145,7 +149,7 @@ func (k *keepAliveStream) waitsForApply(a keepAlive) bool {
 
 // answer sends the answers until the stream ends.
 func (k *keepAliveStream) answer() error {
-	received := k.received
+	received, evicted := k.received, k.redirector.Evicted(k.Context())
 	client := &renewer{address: authz.Address(k.Context()), user: authz.User(k.Context())}
 	for done := false; !done || len(k.flying) > 0; {
 		select {
@@ -170,6 +174,10 @@ func (k *keepAliveStream) answer() error {
 				if v := k.node.View(); v != nil {
 					k.renewals.record(a.resp.ID, client, time.Now(), v.Leases)
 				}
+			}
+		case <-evicted:
+			if evicted = nil; !k.failFast && len(k.flying) > 0 {
+				return apiext.ErrRedirect
 			}
 		case err := <-received:
 			if !errors.Is(err, io.EOF) {

@@ -188,6 +188,7 @@ func (s *Server) openTransport(e env.Env) (err error) {
 			s.monitor.MergeElections(r.GetElections(), took)
 			e.Post(func() { s.raft.PeerPinged(id, took, r) })
 		},
+		Compacting:  func(revision int64) { s.api.redirector.Compacting(revision) },
 		Admit:       s.admitPeer,
 		Disowned:    s.splitGuard.RefusedByPeer,
 		Conflicts:   s.splitGuard,
@@ -244,6 +245,9 @@ func (s *Server) openServices(e env.Env) (err error) {
 	}
 	s.tellAddresses(s.withEffectiveURLs(s.members()))
 	s.surroundings = s
+	if s.cfg.RedirectClients {
+		s.member.announceCompaction = s.announceCompaction
+	}
 	s.api = newAPI(s.member, &s.cfg, s.components, s.logger.Named("server"))
 	return nil
 }

@@ -10,12 +10,15 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -25,7 +28,7 @@ func redirectConfig() edgeConfig {
 	return cfg
 }
 
-func impair(s *raftnode.Status) { s.Impaired = true }
+func impair(s *raftnode.Status) { s.Impaired, s.Redirects = true, true }
 
 func asGoClient(t *testing.T) context.Context {
 	return metadata.AppendToOutgoingContext(testContext(t), rpctypes.MetadataClientAPIVersionKey, "3.7")
@@ -57,7 +60,9 @@ func TestWhichCallsAreRedirected(t *testing.T) {
 	expect(nil, "another client library")(kv.Put(testContext(t), put))
 	expect(nil, "in-process call")(pb.NewKVClient(e.api.self.conn).Put(ctx, put))
 	expect(nil, "switched off")(pb.NewKVClient(serve(t, n, testConfig()).dial(t)).Put(ctx, put))
-	n.change(func(s *raftnode.Status) { s.Leader = 0 })
+	n.change(func(s *raftnode.Status) { s.Redirects = false })
+	expect(nil, "shared trouble")(kv.Put(ctx, put))
+	n.change(func(s *raftnode.Status) { s.Leader, s.Redirects = 0, true })
 	expect(rpctypes.ErrGRPCNoLeader, "leader required")(kv.Put(clientv3.WithRequireLeader(ctx), put))
 }
 
@@ -87,7 +92,7 @@ func TestLoginThatRequiresLeaderIsRedirected(t *testing.T) {
 
 func TestLoginWithOneEndpointGetsNoLeader(t *testing.T) {
 	n := newSoloNode(t)
-	n.change(func(s *raftnode.Status) { s.Leader, s.Impaired = 0, true })
+	n.change(func(s *raftnode.Status) { s.Leader, s.Impaired, s.Redirects = 0, true, true })
 	cfg := redirectConfig()
 	cfg.ElectionTimeout = 10 * time.Millisecond
 	_, err := serve(t, n, cfg).client(t).Authenticate(clientv3.WithRequireLeader(testContext(t)), "root", "secret")
@@ -120,25 +125,76 @@ func TestRedirectNeverFollowsProposal(t *testing.T) {
 	}
 }
 
-func TestEvictedWatchSurvivesCompaction(t *testing.T) {
+// nginx opens a connection for each attempt.
+func TestRetriesOnNewConnectionsAreAccepted(t *testing.T) {
+	t.Parallel()
 	n := newSoloNode(t)
-	client, ctx := serve(t, n, redirectConfig()).client(t), testContext(t)
-	events := client.Watch(ctx, "quiet", clientv3.WithCreatedNotify())
-	<-events
-	for range 3 {
-		_, err := client.Put(ctx, "other", "v")
+	n.change(impair)
+	e := serve(t, n, redirectConfig())
+	for _, ctx := range []context.Context{asGoClient(t), context.WithoutCancel(asGoClient(t))} {
+		err := apiext.ErrRedirect
+		for attempt := 0; attempt < 100 && errors.Is(err, apiext.ErrRedirect); attempt++ {
+			conn := e.dial(t)
+			_, err = pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("k")})
+			conn.Close()
+		}
 		testkit.Must(t, err)
 	}
-	_, err := client.Compact(ctx, n.View().KV.Revision())
-	testkit.Must(t, err)
+}
+
+// cutOffNode becomes impaired during a read or a keep-alive, and never completes it.
+type cutOffNode struct{ *soloNode }
+
+func (n cutOffNode) Read(ctx context.Context) (*apply.View, error) {
 	n.change(impair)
-	if r := <-events; !r.IsProgressNotify() {
-		t.Fatalf("got %+v, want a progress notification", r)
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func (n cutOffNode) ReadAuth(context.Context) (*auth.State, error) { return nil, raftnode.ErrTimeout }
+func (n cutOffNode) RenewLease(int64, bool, func(int64, error))    { n.change(impair) }
+
+func TestWaitingCallsAreRedirected(t *testing.T) {
+	t.Parallel()
+	ctx, get := asGoClient(t), &pb.RangeRequest{Key: []byte("k")}
+	for name, call := range map[string]func(*edge) (any, error){
+		"range": func(e *edge) (any, error) { return pb.NewKVClient(e.dial(t)).Range(ctx, get) },
+		"txn": func(e *edge) (any, error) {
+			return pb.NewKVClient(e.dial(t)).Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{rangeOp(get)}})
+		},
+		"keep-alive": func(e *edge) (any, error) {
+			stream, err := pb.NewLeaseClient(e.dial(t)).LeaseKeepAlive(ctx)
+			testkit.Must(t, err)
+			testkit.Must(t, stream.Send(&pb.LeaseKeepAliveRequest{ID: 1}))
+			return stream.Recv()
+		},
+	} {
+		e := serve(t, cutOffNode{newSoloNode(t)}, redirectConfig())
+		for _, kind := range []string{"waiting", "new"} {
+			if _, err := call(e); !errors.Is(err, apiext.ErrRedirect) {
+				t.Errorf("a %s %s ended with %v", kind, name, err)
+			}
+		}
 	}
-	_, err = client.Put(ctx, "quiet", "v")
-	testkit.Must(t, err)
-	if r := <-events; len(r.Events) != 1 {
-		t.Errorf("got %+v, want the event", r)
+}
+
+func TestWritesAreNotEvictable(t *testing.T) {
+	r, put := serve(t, newSoloNode(t), redirectConfig()).api.redirector, &pb.PutRequest{Key: []byte("k")}
+	if r.Evictable(pb.KV_Put_FullMethodName, put) || r.Evictable(pb.KV_Txn_FullMethodName, &pb.TxnRequest{Failure: []*pb.RequestOp{putOp(put)}}) {
+		t.Error("a write can be redirected after its proposal")
+	}
+}
+
+// clientv3 ends a watch if the error of its login has lost the code Unavailable.
+func TestLoginForWatchFailsTemporarily(t *testing.T) {
+	t.Parallel()
+	client := pb.NewAuthClient(serve(t, cutOffNode{newSoloNode(t)}, testConfig()).dial(t))
+	_, err := client.Authenticate(context.WithoutCancel(asGoClient(t)), &pb.AuthenticateRequest{Name: "root"})
+	if status.Code(rpctypes.Error(err)) != codes.Unavailable {
+		t.Errorf("the login ended with %v", err)
+	}
+	if _, err = client.Authenticate(asGoClient(t), &pb.AuthenticateRequest{Name: "root"}); !errors.Is(err, rpctypes.ErrGRPCTimeout) {
+		t.Errorf("a login with a deadline ended with %v", err)
 	}
 }
 
@@ -146,7 +202,9 @@ func TestWatchThatRequiresLeaderEndsOnStuckMember(t *testing.T) {
 	n := newSoloNode(t)
 	events := serve(t, n, testConfig()).client(t).Watch(clientv3.WithRequireLeader(testContext(t)), "k", clientv3.WithCreatedNotify())
 	<-events
-	n.change(func(s *raftnode.Status) { s.Impaired, s.Obstacle = true, peerpb.Obstacle_DISK_STALLED })
+	n.change(func(s *raftnode.Status) {
+		s.Impaired, s.Redirects, s.Obstacle = true, true, peerpb.Obstacle_DISK_STALLED
+	})
 	if r := <-events; !errors.Is(r.Err(), rpctypes.ErrNoLeader) {
 		t.Errorf("the watch ended with %v", r.Err())
 	}

@@ -49,7 +49,7 @@ func TestForbiddenRenewalWithoutState(t *testing.T) {
 func TestWatchBatchWithoutState(t *testing.T) {
 	n, e := serveUsers(t)
 	n.view.Store(nil)
-	if e.api.authz.RecheckWatches(context.Background(), func() []watch.Spec { return []watch.Spec{{Key: "/ann/x"}} }) == nil {
+	if e.api.authz.RecheckWatch(context.Background(), &watch.Spec{Key: "/ann/x"}) {
 		t.Error("an anonymous stream may be sent events")
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/sys/resources"
 	"github.com/quorumkv/quorumkv/server/internal/admission"
+	"github.com/quorumkv/quorumkv/server/internal/failover"
 	"github.com/quorumkv/quorumkv/server/internal/watchstream"
 )
 
@@ -37,4 +38,16 @@ func (a *api) awaitCatchUp(ctx context.Context, bytes int64) (*admission.Read, e
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// announceCompaction keeps all members from moving watches that a compaction would end at their destination. It leaves a quarter of the
+// caller's time for the compaction itself.
+func (s *Server) announceCompaction(ctx context.Context, revision int64) {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/4*3)
+		defer cancel()
+	}
+	s.api.redirector.Compacting(revision)
+	s.transport.AnnounceCompaction(ctx, revision, failover.MoveElections*s.cfg.ElectionTimeout)
 }

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/server/audit"
 	"github.com/quorumkv/quorumkv/server/internal/authz"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -131,6 +132,68 @@ func TestWatchEndsWithItsPermission(t *testing.T) {
 	for i, s := range streams {
 		if r, err := s.Recv(); rpctypes.ErrorDesc(err) != rpctypes.ErrorDesc(authz.ErrWithdrawn) {
 			t.Errorf("stream %d, after the permission was taken: %v, %v", i, r, err)
+		}
+	}
+}
+
+func TestRevocationSparesOtherWatchers(t *testing.T) {
+	for _, withEvent := range []bool{false, true} {
+		n, e := serveUsers(t)
+		streams := make([]pb.Watch_WatchClient, 10)
+		for i := range streams {
+			streams[i] = e.watchAs(t, "ann", "/ann/x", "")
+			request(t, streams[i], create(&pb.WatchCreateRequest{Key: []byte("/all/x")}))
+			expect(t, streams[i], "watch 0 at 1 created", "watch 1 at 1 created")
+		}
+		key := map[bool]string{false: "other", true: "/ann/x"}[withEvent]
+		revoke := &pb.AuthRoleRevokePermissionRequest{Role: "writer", Key: []byte("/ann/"), RangeEnd: []byte("/ann0")}
+		n.together(t, &pb.InternalRaftRequest{AuthRoleRevokePermission: revoke}, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key)}})
+		for _, s := range streams {
+			if r, err := s.Recv(); err != nil || r.WatchId != 0 || !r.Canceled || r.CancelReason != rpctypes.ErrGRPCPermissionDenied.Error() {
+				t.Fatalf("after the revocation: %v, %v", r, err)
+			}
+		}
+		n.together(t, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("/all/x")}})
+		for _, s := range streams {
+			expect(t, s, "watch 1 at 3; PUT /all/x=@3")
+		}
+	}
+}
+
+func TestWatchOutlastsOnlyTheSamePassword(t *testing.T) {
+	must := func(_ any, err error) { t.Helper(); testkit.Must(t, err) }
+	for _, deleted := range []bool{false, true} {
+		_, e := serveUsers(t)
+		ctx, root, conn := testContext(t), e.as(t, "root"), e.dial(t)
+		old, stream := tokenFor(t, conn, "ann"), e.watchAs(t, "ann", "/ann/x", "")
+		expect(t, stream, "watch 0 at 1 created")
+		must(root.UserChangePassword(ctx, "ann", "ann"))
+		must(root.Put(ctx, "/ann/x", "v"))
+		expect(t, stream, "watch 0 at 2; PUT /ann/x=v@2")
+		if _, err := pb.NewKVClient(conn).Range(old, &pb.RangeRequest{Key: []byte("/ann/x")}); !errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken) {
+			t.Errorf("a read with an earlier token ended with %v", err)
+		}
+		if deleted {
+			must(root.UserDelete(ctx, "ann"))
+		} else {
+			must(root.UserChangePassword(ctx, "ann", "new"))
+		}
+		if r, err := stream.Recv(); !errors.Is(err, authz.ErrWithdrawn) {
+			t.Errorf("deleted=%t: %v, %v", deleted, r, err)
+		}
+	}
+}
+
+func TestUnrelatedChangesNeedNoRecheck(t *testing.T) {
+	n, _ := serveUsers(t)
+	before := n.Users()
+	n.together(t,
+		&pb.InternalRaftRequest{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: "new"}},
+		&pb.InternalRaftRequest{AuthUserGrantRole: &pb.AuthUserGrantRoleRequest{User: "bob", Role: "writer"}},
+	)
+	for user, want := range map[string]bool{"ann": true, "root": true, "bob": false} {
+		if got := authz.SameRights(user, before, n.Users()); got != want {
+			t.Errorf("%s has the same rights: %t", user, got)
 		}
 	}
 }

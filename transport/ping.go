@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -21,11 +22,12 @@ func (s *sender) ping(ctx context.Context, conn *grpc.ClientConn) error {
 	for {
 		start := time.Now()
 		call, cancel := context.WithTimeout(ctx, s.t.timing.pingTimeout)
-		report, err := s.pingOnce(call, client)
+		report, err := s.pingOnce(call, client, &peerpb.PingRequest{})
 		cancel()
 		switch {
 		case err == nil:
 			took := time.Since(start)
+			s.peer.pinged.Store(new(time.Now()))
 			s.peer.metrics.roundTrip.Observe(took.Seconds())
 			if s.t.cfg.RoundTrip != nil {
 				s.t.cfg.RoundTrip(s.peer.id, took)
@@ -46,12 +48,12 @@ func (s *sender) ping(ctx context.Context, conn *grpc.ClientConn) error {
 	}
 }
 
-func (s *sender) pingOnce(ctx context.Context, client peerpb.PeerClient) (*peerpb.Report, error) {
+func (s *sender) pingOnce(ctx context.Context, client peerpb.PeerClient, r *peerpb.PingRequest) (*peerpb.Report, error) {
 	if err := s.t.awaitFaults(ctx, s.peer.id, fault.Out); err != nil {
 		return nil, err
 	}
 	var trailer metadata.MD
-	resp, err := client.Ping(metadata.AppendToOutgoingContext(ctx, keyFrom, label(s.t.cfg.MemberID)), &peerpb.PingRequest{}, grpc.Trailer(&trailer))
+	resp, err := client.Ping(metadata.AppendToOutgoingContext(ctx, keyFrom, label(s.t.cfg.MemberID)), r, grpc.Trailer(&trailer))
 	if err == nil {
 		s.peer.clock.Store(parseClock(trailer))
 	}
@@ -60,7 +62,7 @@ func (s *sender) pingOnce(ctx context.Context, client peerpb.PeerClient) (*peerp
 
 // Ping answers at once, unless a drill has cut the link on which it came. Who calls is only of interest then, and need
 // not be proved: members of older versions do not say it.
-func (s *service) Ping(ctx context.Context, _ *peerpb.PingRequest) (*peerpb.PingResponse, error) {
+func (s *service) Ping(ctx context.Context, r *peerpb.PingRequest) (*peerpb.PingResponse, error) {
 	if s.t.cfg.Faults.Active() {
 		md, _ := metadata.FromIncomingContext(ctx)
 		from, _ := strconv.ParseUint(first(md, keyFrom), 16, 64) // 0, which is nobody, if it does not say
@@ -68,9 +70,40 @@ func (s *service) Ping(ctx context.Context, _ *peerpb.PingRequest) (*peerpb.Ping
 			return nil, err
 		}
 	}
+	if r.GetCompactRevision() > 0 && s.t.cfg.Compacting != nil {
+		s.t.cfg.Compacting(r.GetCompactRevision())
+	}
 	resp := &peerpb.PingResponse{}
 	if s.t.cfg.Report != nil {
 		resp.Report = s.t.cfg.Report()
 	}
 	return resp, s.t.sendClock(ctx)
+}
+
+// AnnounceCompaction sends a revision to all peers. It returns when each has received it, has exited, or has been out of contact for
+// the given time.
+func (t *Transport) AnnounceCompaction(ctx context.Context, revision int64, silence time.Duration) {
+	var calls sync.WaitGroup
+	for _, p := range *t.peers.Load() {
+		if last := p.pinged.Load(); last != nil {
+			calls.Go(func() {
+				p.deliver(ctx, &peerpb.PingRequest{CompactRevision: revision}, last.Add(t.timing.pingEvery+silence))
+			})
+		}
+	}
+	calls.Wait()
+}
+
+// deliver repeats a ping until the peer responds or exits.
+func (p *peer) deliver(ctx context.Context, r *peerpb.PingRequest, deadline time.Time) {
+	const retryDelay = 10 * time.Millisecond
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	for ; ctx.Err() == nil && p.ctx.Err() == nil && p.pinged.Load() != nil; pause(ctx, retryDelay, nil) {
+		if conn := p.conn.Load(); conn != nil {
+			if _, err := p.senders[control].pingOnce(ctx, peerpb.NewPeerClient(conn), r); err == nil {
+				return
+			}
+		}
+	}
 }

@@ -99,3 +99,17 @@ func (c *Checker) Hash(ctx context.Context, password string) (string, error) {
 	}
 	return base64.StdEncoding.EncodeToString(hash), failed
 }
+
+// Rehash is like Hash, but returns the user's current hash if neither the password nor the cost changes. The user may be nil.
+func (c *Checker) Rehash(ctx context.Context, u *auth.User, password string) (string, error) {
+	hashed, err := c.Hash(ctx, password)
+	if err != nil || hashed == "" || u == nil {
+		return hashed, err
+	}
+	err = c.processors.run(ctx, func() {
+		if cost, _ := bcrypt.Cost(u.Hash); cost == c.cost && compare(u.Hash, password) {
+			hashed = base64.StdEncoding.EncodeToString(u.Hash)
+		}
+	})
+	return hashed, err
+}

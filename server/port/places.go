@@ -122,6 +122,9 @@ type Visitor struct {
 	element  *list.Element
 }
 
+// Age returns for how long the connection has been open.
+func (v *Visitor) Age() time.Duration { return time.Since(v.came) }
+
 // Enter lets a connection in. When there is no room it waits until there is: what has been heard for long enough makes some.
 func (p *Places) Enter(conn net.Conn) *Visitor {
 	v := &Visitor{Conn: conn, places: p, came: time.Now(), standing: gone}

@@ -62,10 +62,14 @@ func (k *class) deliver(w *Work, next int64, hasEvents bool, responses []Respons
 	}
 	behind := k.replaying || w.revision-k.spec.Start > behindRevisions && len(k.events) > behindEvents
 	k.spec.Start, w.advanced = next, true
+	lastEvent := next - 1 // the events of a Large revision are not kept
+	if n := len(k.events); n > 0 {
+		lastEvent = k.events[n-1].Rev.Main
+	}
 	for _, d := range k.members {
 		d.Next = next
 		if hasEvents {
-			d.spoke = true
+			d.lastEvent = lastEvent
 			responses = append(responses, Response{ID: d.ID, Fragment: d.Spec.Has(Fragment), Events: k.events, Revision: next - 1, Live: !behind})
 		}
 	}

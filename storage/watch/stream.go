@@ -61,11 +61,11 @@ func (s *Stream) Create(id int64, spec Spec) {
 	}
 	revision := h.newest.Revision()
 	w := &watcher{
-		id: id, stream: s, group: h.ranges.at(keys), start: spec.Start, options: spec.Options,
+		id: id, stream: s, group: h.ranges.at(keys), start: spec.Start, resume: spec.Start, options: spec.Options,
 		compacted: h.newest.CompactRevision(), replaying: spec.Start != 0 && spec.Start <= revision,
 	}
 	if w.start == 0 {
-		w.start = revision + 1
+		w.start, w.resume, w.repeats = revision+1, revision, true
 	}
 	s.add(w)
 	// A match under way may be past events of a new group, so the watcher must not become idle before that match ends.
@@ -86,36 +86,47 @@ func (s *Stream) Refuse(why error) {
 }
 
 // Specs says what all watchers of the stream want. Its cost grows with their number; see SpecPages.
-func (s *Stream) Specs() []Spec { return specsOf(s.all) }
+func (s *Stream) Specs() []Spec { return describe(s.all, (*watcher).spec) }
 
 // SpecPages returns a function that returns the next page of Specs at each call, and nothing after the last. The loop may do
 // other work between the calls: every watcher that exists throughout is on a page, some perhaps on two.
-func (s *Stream) SpecPages() (next func() []Spec) {
+func (s *Stream) SpecPages() (next func() []Spec) { return pages(s, (*watcher).spec) }
+
+// PositionPages is like SpecPages.
+func (s *Stream) PositionPages() (next func() []Position) { return pages(s, (*watcher).position) }
+
+func pages[T any](s *Stream, of func(*watcher) T) (next func() []T) {
 	left := len(s.all)
-	return func() []Spec {
+	return func() []T {
 		end := min(left, len(s.all))
 		left = max(0, end-s.hub.workWatchers())
-		return specsOf(s.all[left:end])
+		return describe(s.all[left:end], of)
 	}
 }
 
-func specsOf(watchers []*watcher) []Spec {
-	specs := make([]Spec, len(watchers))
+func describe[T any](watchers []*watcher, of func(*watcher) T) []T {
+	list := make([]T, len(watchers))
 	for i, w := range watchers {
-		specs[i] = w.spec()
+		list[i] = of(w)
 	}
-	return specs
+	return list
 }
 
 // Cancel ends a watcher. It reports whether there is one; only then there is a reply.
 func (s *Stream) Cancel(id int64) bool {
 	w := s.byID[id]
-	if w == nil {
-		return false
+	if w != nil {
+		s.Revoke(id, w.spec(), nil)
 	}
-	s.remove(w)
-	s.reply(Reply{ID: id, Canceled: true, Revision: s.hub.newest.Revision()})
-	return true
+	return w != nil
+}
+
+// Revoke ends a watcher with a reason, unless its ID now belongs to a watcher with another spec.
+func (s *Stream) Revoke(id int64, spec Spec, why error) {
+	if w := s.byID[id]; w != nil && w.spec() == spec {
+		s.remove(w)
+		s.reply(Reply{ID: id, Canceled: true, Err: why, Revision: s.hub.newest.Revision()})
+	}
 }
 
 // Waiting is the number of replies that were not given yet.
@@ -143,6 +154,11 @@ func (s *Stream) Done(w *Work) {
 	for i := range w.Due {
 		s.took(s.out[i], &w.Due[i], w.revision)
 	}
+	for _, id := range w.Notices {
+		if notified := s.byID[id]; notified != nil {
+			notified.resume, notified.repeats = w.revision, true
+		}
+	}
 	clear(s.out)
 	s.out = s.out[:0]
 	s.progress = s.progress || w.Progress && !w.complete && len(s.all) > 0
@@ -163,7 +179,9 @@ func (s *Stream) took(w *watcher, d *Due, revision int64) {
 	if d.Next < w.next {
 		invariant.Check(false, "watcher %d goes back from revision %d to %d", w.id, w.next, d.Next)
 	}
-	w.spoke = w.spoke || d.spoke
+	if d.lastEvent != 0 {
+		w.spoke, w.resume, w.repeats = true, d.lastEvent+1, false
+	}
 	w.replaying = w.replaying && d.Next <= revision
 	switch {
 	case d.Compacted > 0 || d.canceled:

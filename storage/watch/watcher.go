@@ -22,7 +22,8 @@ type watcher struct {
 	// start is the first revision that it wants.
 	start int64
 	// next is the first revision that it has not been given, while it is due or out.
-	next int64
+	next   int64
+	resume int64 // see Position
 	// compacted is the compact revision when it was created. What was given up before that is not shown to it, also where
 	// this member still has it in memory.
 	compacted int64
@@ -32,6 +33,7 @@ type watcher struct {
 	state     state
 	spoke     bool // it was given events since the last round of notices
 	replaying bool // it started in the past, and has not caught up yet
+	repeats   bool // see Position
 }
 
 // lost reports whether its start was compacted when it was created.

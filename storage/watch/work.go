@@ -13,7 +13,7 @@ const NoWatcher = -1
 type Reply struct {
 	ID                int64
 	Created, Canceled bool
-	Err               error // why a watcher was refused
+	Err               error // why a watcher was refused or revoked
 	Revision          int64 // of the store at that time
 }
 
@@ -75,8 +75,8 @@ type Due struct {
 	// oldest is the lowest revision whose state the watcher may see.
 	oldest    int64
 	replaying bool
-	spoke     bool
-	canceled  bool // by Large.Cancel
+	lastEvent int64 // the revision of the last event that Read has found, or 0
+	canceled  bool  // by Large.Cancel
 }
 
 // Event is a change, with what the key had before if the watcher wants to know.

@@ -5,7 +5,7 @@
 //
 //   - A read is checked against the view that it reads ([Authorizer.Readable]).
 //   - A write carries its caller ([Authorizer.Signature]), and is checked when it is applied (package apply).
-//   - A watcher is checked before each batch of events, and whenever users or roles change ([Authorizer.RecheckWatches]).
+//   - A watcher is checked before each batch of events, and whenever users or roles change ([Authorizer.RecheckWatch]).
 //
 // The JSON gateway, the web UI, locks and elections call the member through an in-process connection. [InterceptUnary] and
 // [InterceptStream] forward the original caller's credentials, so those calls never have more rights than that caller.
@@ -68,6 +68,8 @@ type call struct {
 	// proof is the verified identity. It is set before the service gets the call, and is valid while the user keeps its password, so a
 	// stream outlives its token.
 	proof token.Statement
+	// hash is set for a watch stream, whose proof stays valid if the user gets the same password again.
+	hash  []byte
 	needs auth.Needs
 	// own reports whether the request is about its own user, and so needs no permission. It may be nil.
 	own func(s *auth.State, user string) bool
@@ -222,7 +224,7 @@ func (a *Authorizer) identify(users *auth.State, c *call) (who token.Statement, 
 	default:
 		return who, rpctypes.ErrGRPCUserEmpty
 	}
-	if who.Revision != apply.ByCertificate && !users.StillIs(who.User, who.Revision) {
+	if who.Revision != apply.ByCertificate && !users.StillIs(who.User, who.Revision) && !c.samePassword(users) {
 		return token.Statement{}, rpctypes.ErrGRPCInvalidAuthToken
 	}
 	return who, nil

@@ -1,8 +1,10 @@
 package authz
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
@@ -23,31 +25,58 @@ func rangeOf(s *watch.Spec) auth.Range { return auth.Range{Key: []byte(s.Key), E
 
 // PermitWatch checks a new watcher.
 func (a *Authorizer) PermitWatch(ctx context.Context, spec *watch.Spec) error {
-	if !a.enabled() || a.Node.View() == nil { // without a state, RecheckWatches decides: a refusal here would end the watch permanently
+	if !a.enabled() || a.Node.View() == nil { // without a state, RecheckWatch decides: a refusal here would end the watch permanently
 		return nil
 	}
 	_, err := a.decide(ctx, auth.Needs{Read: []auth.Range{rangeOf(spec)}})
 	return err
 }
 
-// RecheckWatches checks the existing watchers of a stream again. It calls specs only while authentication is on.
-func (a *Authorizer) RecheckWatches(ctx context.Context, specs func() []watch.Spec) error {
-	users := a.Node.Users()
-	if users == nil || !users.Enabled {
+// ForWatch returns the context for a watch stream. Ending the stream for an unchanged password would lose the watches that cannot resume.
+func (a *Authorizer) ForWatch(ctx context.Context) context.Context {
+	c, users := callOf(ctx), a.Node.Users()
+	if !HasToken(ctx) || !users.StillIs(c.proof.User, c.proof.Revision) {
+		return ctx
+	}
+	bound := *c
+	bound.hash = users.User(c.proof.User).Hash
+	return context.WithValue(ctx, callKey{}, &bound)
+}
+
+func (c *call) samePassword(users *auth.State) bool {
+	u := users.User(c.proof.User)
+	return u != nil && len(c.hash) > 0 && bytes.Equal(c.hash, u.Hash) && c.proof.Revision >= users.Disabled
+}
+
+// HasToken reports whether the caller has presented a token while authentication is on.
+func HasToken(ctx context.Context) bool { return Checked(ctx) && callOf(ctx).shown.token != "" }
+
+// RecheckStream returns ErrWithdrawn if the identity of a stream is no longer valid.
+func (a *Authorizer) RecheckStream(ctx context.Context) error {
+	// A stream that was opened without valid credentials stays open, and receives nothing.
+	if !a.enabled() || Checked(ctx) && User(ctx) == "" {
 		return nil
 	}
-	needs := auth.Needs{}
-	for _, spec := range specs() {
-		needs.Read = append(needs.Read, rangeOf(&spec))
-	}
-	c := callOf(ctx)
-	if c != nil && c.proof.User == "" && len(needs.Read) == 0 { // the stream was opened without valid credentials, and receives nothing
-		return nil
-	}
-	if _, err := a.allows(users, c, needs); err != nil {
+	if _, err := a.allows(a.Node.Users(), callOf(ctx), auth.Needs{}); err != nil {
 		return ErrWithdrawn
 	}
 	return nil
+}
+
+// RecheckWatch reports whether an existing watcher is still permitted.
+func (a *Authorizer) RecheckWatch(ctx context.Context, spec *watch.Spec) bool {
+	if !a.enabled() {
+		return true
+	}
+	_, err := a.allows(a.Node.Users(), callOf(ctx), auth.Needs{Read: []auth.Range{rangeOf(spec)}})
+	return err == nil
+}
+
+// SameRights reports whether nothing that concerns a user differs between two states. States share their unchanged users and roles.
+func SameRights(user string, old, current *auth.State) bool {
+	u := current.User(user)
+	return old != nil && old.Enabled == current.Enabled && old.Disabled == current.Disabled && old.User(user) == u &&
+		(u == nil || !slices.ContainsFunc(u.Roles, func(name string) bool { return old.Role(name) != current.Role(name) }))
 }
 
 // IsRefusal reports whether an error rejects the caller's credentials or permissions.

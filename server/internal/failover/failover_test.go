@@ -58,19 +58,32 @@ func TestLoginsOfTheKeepAliveLoopAreRedirected(t *testing.T) {
 	}
 }
 
-func TestEvictionsBackOff(t *testing.T) {
-	r, start := NewRedirector(time.Second, nil), time.Now()
-	var seconds []int
-	for s := range 204 {
-		evicted := *r.evicted.Load()
-		r.Observe(start.Add(time.Duration(s)*time.Second), s != 200)
-		select {
-		case <-evicted:
-			seconds = append(seconds, s)
-		default:
+func TestEvictions(t *testing.T) {
+	// A character is a second. The member is healthy (.), paused (_), redirects (r), or shares its trouble (s).
+	for states, want := range map[string][]string{
+		"....rrrrrrrrr....r": {"watches", "watches"},
+		"....ssss.":          nil,
+		"....ssssr":          {"reads"},
+		"....rrrr.r":         {"watches", "reads"},
+		"....___r":           {"reads"},
+		"....___.r":          {"reads"},
+		".r":                 {"reads"},
+	} {
+		r, now := NewRedirector(time.Second, nil), time.Now()
+		var got []string
+		for _, state := range states {
+			next := r.next.Load()
+			if now = now.Add(time.Second); state != '_' {
+				r.Observe(now, state != '.', state == 'r')
+			}
+			if _, moves := r.CompactedElsewhere(now, 0); moves {
+				got = append(got, "watches")
+			} else if next.Err() != nil {
+				got = append(got, "reads")
+			}
 		}
-	}
-	if want := []int{0, 2, 6, 14, 30, 62, 126, 190, 201, 203}; !slices.Equal(seconds, want) {
-		t.Errorf("evictions at seconds %v, want %v", seconds, want)
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: evicted %q, want %q", states, got, want)
+		}
 	}
 }

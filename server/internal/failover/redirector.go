@@ -4,6 +4,7 @@ package failover
 import (
 	"context"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,9 +21,10 @@ import (
 const (
 	// retryDelay keeps a client with a short backoff from using up its attempts before its call is accepted.
 	retryDelay = 10 * time.Millisecond
-	// A stream that has returned is evicted again after an interval that doubles between these numbers of election timeouts.
-	firstEviction = 2
-	lastEviction  = 64
+	// detectionElections is the number of election timeouts within which a member notices that it is cut off.
+	detectionElections = 3
+	// MoveElections is the number of election timeouts after the loss of contact within which a member may move watches.
+	MoveElections = detectionElections + 1
 )
 
 // Redirector decides which calls an impaired member refuses with [apiext.ErrRedirect]. A nil Redirector refuses none.
@@ -30,61 +32,106 @@ type Redirector struct {
 	election time.Duration
 	count    prometheus.Counter
 	retries  retries
-	evicted  atomic.Pointer[chan struct{}]
+	next     atomic.Pointer[eviction]
 
-	// Owned by the caller of Observe.
-	interval     time.Duration // 0 while the member is not impaired
-	nextEviction time.Time
+	mu         sync.Mutex
+	redirects  bool
+	observed   time.Time // the last call of Observe
+	outOfTouch time.Time // when the member was last impaired, paused or not running, and may have missed a compaction
+	movesUntil time.Time
+	announced  int64 // the highest revision at which a member has been about to compact
+}
+
+// eviction is a context that ends when the member begins to redirect.
+type eviction struct {
+	context.Context
+	begin context.CancelFunc
+}
+
+func newEviction() *eviction {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &eviction{ctx, cancel}
 }
 
 // NewRedirector returns a Redirector that counts its refusals.
 func NewRedirector(electionTimeout time.Duration, count prometheus.Counter) *Redirector {
 	r := &Redirector{election: electionTimeout, count: count}
-	r.evicted.Store(new(make(chan struct{})))
+	r.next.Store(newEviction())
 	return r
 }
 
-// Observe takes the member's state, several times per election timeout.
-func (r *Redirector) Observe(now time.Time, impaired bool) {
+// Observe takes the member's state, several times per election timeout. It evicts the running calls once for each fault.
+func (r *Redirector) Observe(now time.Time, impaired, redirects bool) {
 	if r == nil {
 		return
 	}
 	r.retries.expire(now)
-	switch {
-	case !impaired:
-		r.interval = 0
-	case r.interval == 0 || !now.Before(r.nextEviction):
-		r.interval = min(max(2*r.interval, firstEviction*r.election), lastEviction*r.election)
-		r.nextEviction = now.Add(r.interval)
-		close(*r.evicted.Swap(new(make(chan struct{}))))
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	paused := now.Sub(r.observed) > r.election
+	if redirects && !r.redirects {
+		if !paused && now.Sub(r.outOfTouch) >= detectionElections*r.election {
+			r.movesUntil = now.Add(r.election)
+		}
+		r.next.Swap(newEviction()).begin()
 	}
+	if impaired || paused {
+		r.outOfTouch = now
+	}
+	r.observed, r.redirects = now, redirects
+}
+
+// Compacting records that a member is about to propose a compaction.
+func (r *Redirector) Compacting(revision int64) {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.announced = max(r.announced, revision)
+}
+
+// CompactedElsewhere returns an upper bound of the other members' compact revision, given this member's. The bound is known only just
+// after an eviction, while a member that could not announce its compaction to this one still holds it back.
+func (r *Redirector) CompactedElsewhere(now time.Time, own int64) (revision int64, known bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return max(own, r.announced), now.Before(r.movesUntil)
 }
 
 // Evicted returns a channel that is closed when a running call should end with [apiext.ErrRedirect]. It is nil if the client would not retry.
 func (r *Redirector) Evicted(ctx context.Context) <-chan struct{} {
-	if r == nil || !fromGoClient(ctx) {
+	if r == nil || !FromGoClient(ctx) {
 		return nil
 	}
-	return *r.evicted.Load()
+	return r.next.Load().Done()
 }
 
-// UntilEvicted returns a context that ends, with [apiext.ErrRedirect] as its cause, when a channel from [Redirector.Evicted] is closed.
-func UntilEvicted(ctx context.Context, evicted <-chan struct{}) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	go func() {
-		select {
-		case <-evicted:
+// UntilEvicted returns a context that an eviction cancels with the cause [apiext.ErrRedirect], until stop is called.
+func (r *Redirector) UntilEvicted(ctx context.Context) (_ context.Context, stop func() bool) {
+	evictable, cancel := context.WithCancelCause(ctx)
+	return evictable, context.AfterFunc(r.next.Load(), func() {
+		if FromGoClient(ctx) {
 			cancel(apiext.ErrRedirect)
-		case <-ctx.Done():
 		}
-	}()
-	return ctx, func() { cancel(nil) }
+	})
+}
+
+// Evictable reports whether a request waits for a quorum, and is safe to repeat after its handler has begun.
+func (r *Redirector) Evictable(method string, request any) bool {
+	switch request := request.(type) {
+	case *pb.TxnRequest:
+		return r != nil && apply.TxnIsReadOnly(request) && needsQuorum(method, request)
+	case *pb.RangeRequest, *pb.AuthenticateRequest, *pb.MemberListRequest, *pb.LeaseTimeToLiveRequest:
+		return r != nil && needsQuorum(method, request)
+	}
+	return false
 }
 
 // Admit decides on a new call to an impaired member, before its handler runs. The request of a stream is nil. If Admit accepts the call,
 // the caller invokes failed if the call fails, so that its next attempt is accepted too.
 func (r *Redirector) Admit(ctx context.Context, method string, request any) (failed func(), err error) {
-	if r == nil || !needsQuorum(method, request) || !fromGoClient(ctx) {
+	if r == nil || !needsQuorum(method, request) || !FromGoClient(ctx) {
 		return func() {}, nil
 	}
 	id := identify(ctx, method, request)
@@ -98,16 +145,21 @@ func (r *Redirector) Admit(ctx context.Context, method string, request any) (fai
 	return nil, apiext.ErrRedirect
 }
 
-// fromGoClient recognizes clientv3. An in-process call does not count even with its caller's metadata, because the lock service may already
+// FromGoClient recognizes clientv3. An in-process call does not count even with its caller's metadata, because the lock service may already
 // have proposed something for that caller.
-func fromGoClient(ctx context.Context) bool {
+func FromGoClient(ctx context.Context) bool {
 	agent := metadata.ValueFromIncomingContext(ctx, "user-agent")
 	return port.VisitorOf(ctx) != nil && len(agent) > 0 && strings.Contains(agent[0], "grpc-go/") &&
 		len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) > 0
 }
 
-// needsQuorum reports whether a call would wait, or go stale, on an impaired member. A keep-alive needs no disk and may still succeed, so
-// its stream ends only when a renewal is overdue.
+// RequiresLeader reports whether a call was made with clientv3.WithRequireLeader.
+func RequiresLeader(ctx context.Context) bool {
+	v := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey)
+	return len(v) > 0 && v[0] == rpctypes.MetadataHasLeader
+}
+
+// needsQuorum reports whether a call would wait, or go stale, on an impaired member. A keep-alive stream is judged by its requests.
 func needsQuorum(method string, request any) bool {
 	switch r := request.(type) {
 	case nil:

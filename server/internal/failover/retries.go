@@ -36,6 +36,8 @@ type retries struct {
 
 // callID is what the attempts of one call have in common. A collision only makes a call wait.
 type callID struct {
+	// connection tells apart the equal calls of different clients if no deadline does. A new connection does not count, because a proxy
+	// may open one for each attempt.
 	connection *port.Visitor
 	method     string
 	request    uint64
@@ -59,13 +61,15 @@ const (
 var seed = maphash.MakeSeed()
 
 func identify(ctx context.Context, method string, request any) callID {
-	id := callID{connection: port.VisitorOf(ctx), method: method}
+	id := callID{method: method}
 	if m, ok := request.(proto.Message); ok {
 		encoded, _ := proto.Marshal(m) // it has just been decoded
 		id.request = maphash.Bytes(seed, encoded)
 	}
 	if deadline, ok := ctx.Deadline(); ok {
 		id.deadline = deadline.Truncate(deadlineGrain).UnixMilli()
+	} else if v := port.VisitorOf(ctx); v != nil && v.Age() > retryGap {
+		id.connection = v
 	}
 	return id
 }

@@ -67,12 +67,12 @@ func (l *Leadership) Run(ctx context.Context) {
 	defer ticker.Stop()
 	start := time.Now()
 	tenure := tenure{election: l.election}
-	serving := false
+	serving, redirecting := false, 0
 	defer l.serving(false)
 	l.restartGrace() // a member that has just started needs time to find the leader
 	for {
 		s := l.node.Status()
-		l.redirector.Observe(time.Now(), s.Impaired)
+		l.redirector.Observe(time.Now(), s.Impaired, s.Redirects)
 		leader := s.Leader != 0
 		if leader {
 			l.restartGrace()
@@ -82,7 +82,11 @@ func (l *Leadership) Run(ctx context.Context) {
 			serving = now
 			l.serving(serving)
 		}
-		if abandoned || s.Impaired && Stuck(l.node) != nil {
+		if redirecting++; !s.Redirects {
+			redirecting = 0
+		}
+		// After a pause or a partition, a member looks stuck until the leader has heard from it.
+		if abandoned || redirecting > observationsPerElection && Stuck(l.node) != nil {
 			l.cancelStreams(!abandoned)
 		}
 		select {

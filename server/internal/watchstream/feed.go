@@ -63,15 +63,15 @@ func await[T any](ctx context.Context, f *Feed, result <-chan T) (value T, err e
 	return value, err
 }
 
-// specs says what the watchers want. It fetches them from the loop a page at a time, and returns nil if the loop runs no more.
-func (f *Feed) specs(ctx context.Context) []watch.Spec {
-	var pages [][]watch.Spec
-	var next func() []watch.Spec // used on the loop only
-	fetched := make(chan []watch.Spec, 1)
+// watchers fetches the watchers from the loop a page at a time, and returns nil if the loop runs no more.
+func (f *Feed) watchers(ctx context.Context) []watch.Position {
+	var pages [][]watch.Position
+	var next func() []watch.Position // used on the loop only
+	fetched := make(chan []watch.Position, 1)
 	for {
 		f.post(func() {
 			if next == nil {
-				next = f.stream.SpecPages()
+				next = f.stream.PositionPages()
 			}
 			fetched <- next()
 		})

@@ -78,8 +78,9 @@ type Server struct {
 
 // Watch serves one stream. It sends, and a second goroutine receives. gRPC unblocks that goroutine only after Watch has returned.
 func (w *Server) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]) error {
-	ctx, cancel := context.WithCancel(stream.Context())
+	ctx, cancel := context.WithCancel(w.Authorizer.ForWatch(stream.Context()))
 	defer cancel()
+	evicted, change, checked := w.Redirector.Evicted(ctx), w.Node.UsersChange(), w.Authorizer.Node.Users()
 	feed, err := w.Node.Watch(ctx)
 	if err != nil {
 		return rpc.ToStatus(err)
@@ -102,20 +103,19 @@ func (w *Server) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.Watch
 	go func() {
 		received <- rpc.Recovering(w.Logger, pb.Watch_Watch_FullMethodName, func() error { return s.receive(ctx) })
 	}()
-	change := w.Node.UsersChange()
-	evicted, compacted := w.Redirector.Evicted(ctx), w.compactRevision()
 	for {
 		select {
 		case <-evicted:
-			if s.leaving || w.compactRevision() == compacted {
+			if evicted = w.Redirector.Evicted(ctx); s.canMove(ctx) {
 				return apiext.ErrRedirect
 			}
-			// The client resumes a watch after its last response, which may have been compacted since. A progress notification updates it.
-			evicted, s.leaving = w.Redirector.Evicted(ctx), true
-			feed.post(feed.stream.AskProgress)
 		case <-change:
 			change = w.Node.UsersChange() // before the look at the users: none of their changes is missed
-			if err := s.Authorizer.RecheckWatches(ctx, func() []watch.Spec { return feed.specs(ctx) }); err != nil {
+			previous := checked
+			if checked = w.Authorizer.Node.Users(); authz.SameRights(authz.User(ctx), previous, checked) {
+				continue
+			}
+			if err := s.revoke(ctx, s.denied(ctx, feed.watchers(ctx))); err != nil {
 				return err
 			}
 		case work := <-feed.work:
@@ -141,8 +141,8 @@ func (w *Server) List() []ui.Watch {
 	for feed, call := range w.open.Range {
 		ctx := call.(context.Context)
 		entry := ui.Watch{Client: authz.Address(ctx), User: authz.User(ctx)}
-		for _, spec := range feed.(*Feed).specs(ctx) {
-			entry.Ranges = append(entry.Ranges, ui.Range{First: []byte(spec.Key), End: []byte(spec.End)})
+		for _, p := range feed.(*Feed).watchers(ctx) {
+			entry.Ranges = append(entry.Ranges, ui.Range{First: []byte(p.Spec.Key), End: []byte(p.Spec.End)})
 		}
 		if len(entry.Ranges) > 0 {
 			list = append(list, entry)
@@ -150,14 +150,6 @@ func (w *Server) List() []ui.Watch {
 	}
 	slices.SortFunc(list, func(a, b ui.Watch) int { return cmp.Compare(a.Client, b.Client) })
 	return list
-}
-
-// compactRevision returns 0 while the member has no view.
-func (w *Server) compactRevision() int64 {
-	if v := w.Node.View(); v != nil {
-		return v.KV.CompactRevision()
-	}
-	return 0
 }
 
 // watchStream is one call of Watch.
@@ -169,8 +161,26 @@ type watchStream struct {
 	// sent tells receive, which waits if too many replies do, that some have gone. carryOut never waits for it.
 	sent    chan struct{}
 	batches *batchReader
-	// leaving ends the stream after its next progress notification.
-	leaving bool
+	// progress is the revision of the last progress notification for the whole stream, and allNotified is set if no watcher is newer.
+	progress    int64
+	allNotified bool
+}
+
+// canMove reports whether clientv3 would resume all watchers on a new stream without the application noticing.
+func (s *watchStream) canMove(ctx context.Context) bool {
+	// The client would have to log in again. That may last as long as the fault, and a compaction meanwhile would end the watches.
+	v := s.Node.View()
+	if v == nil || authz.HasToken(ctx) && !failover.RequiresLeader(ctx) {
+		return false
+	}
+	compacted, known := s.Redirector.CompactedElsewhere(time.Now(), v.KV.CompactRevision())
+	return known && !slices.ContainsFunc(s.feed.watchers(ctx), func(p watch.Position) bool {
+		if s.progress == 0 || p.Resume > s.progress+1 {
+			return !p.ResumesExactly(v.KV, compacted)
+		}
+		notified := watch.Position{Spec: p.Spec, Resume: s.progress, Repeats: true}
+		return !notified.ResumesExactly(v.KV, compacted) || (!s.allNotified || p.Resume > s.progress) && !p.ResumesExactly(v.KV, compacted)
+	})
 }
 
 // receive passes the client's requests on until it breaks off.
@@ -242,12 +252,13 @@ func (s *watchStream) carryOut(ctx context.Context, work *watch.Work) error {
 	batch, err := s.batches.read(ctx, work) // first: to send may take for ever
 	defer batch.free()
 	if err == nil {
-		err = s.Authorizer.RecheckWatches(ctx, work.Specs) // one that was created while its permission was taken is found here
+		err = s.withholdDenied(ctx, work, batch) // one that was created while its permission was taken is found here
 	}
 	if err != nil {
 		return err
 	}
 	for _, r := range work.Replies {
+		s.allNotified = s.allNotified && !r.Created
 		if err := s.sendMsg(s.reply(r)); err != nil {
 			return err
 		}
@@ -309,8 +320,8 @@ func (s *watchStream) send(b *encodedBatch) error {
 			if err := s.sendWithoutEvents(r, b.revision); err != nil {
 				return err
 			}
-			if s.leaving && r.id == watch.NoWatcher {
-				return apiext.ErrRedirect
+			if r.id == watch.NoWatcher {
+				s.progress, s.allNotified = b.revision, true
 			}
 		}
 		for len(r.messages) > 0 && n < len(rest) && len(rest[n].messages) > 0 && &rest[n].messages[0] == &r.messages[0] {
