@@ -53,4 +53,6 @@ jobs:
           cache-dependency-path: "**/go.sum"
       - if: matrix.target == 'models'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends spin
+      - if: matrix.target == 'e2e-main'
+        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends haproxy
       - run: make ${{ matrix.target }}

@@ -49,6 +49,8 @@ jobs:
       - name: Allow the user namespace in which etcd's tests run
         if: matrix.target == 'etcd-tests'
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - if: matrix.target == 'test-full' || matrix.target == 'kubernetes'
+        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends haproxy
       - run: make ${{ matrix.target }}
       - if: failure() && matrix.target == 'conditions'
         uses: actions/upload-artifact@v4
