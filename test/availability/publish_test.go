@@ -128,7 +128,7 @@ func renderResults(page string) error {
 		return values
 	}
 
-	bars := chart.Bars{Title: "Requests that fail or take over 1 s", Subtitle: "One run with three members, and a Go client without keep-alive pings",
+	bars := chart.Bars{Title: "Requests that fail or take over 1 s", Subtitle: "One run; three members; Go client without pings",
 		Names: [2]string{"QuorumKV", "etcd"}}
 	titles := []string{"Failure"}
 	for _, column := range publishedColumns {
