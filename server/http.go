@@ -147,8 +147,8 @@ func (a *api) serveServing(w http.ResponseWriter, _ *http.Request) {
 	switch s := a.node.Status(); {
 	case !s.Ready:
 		http.Error(w, "this member is starting or restoring its data", http.StatusServiceUnavailable)
-	case s.Impaired:
-		http.Error(w, "this member is not making progress", http.StatusServiceUnavailable)
+	case s.Redirects:
+		http.Error(w, "this member is not making progress, and others may be", http.StatusServiceUnavailable)
 	default:
 		_, _ = w.Write([]byte("ok\n")) // the client is gone if this fails
 	}

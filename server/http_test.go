@@ -119,11 +119,12 @@ func TestServingCheck(t *testing.T) {
 		status raftnode.Status
 		want   int
 	}{
-		"follower": {raftnode.Status{Ready: true, Leader: 2}, 200},
-		"observer": {raftnode.Status{Ready: true, Leader: 2, Learner: true}, 200},
-		"election": {raftnode.Status{Ready: true}, 200},
-		"starting": {raftnode.Status{Leader: 2}, 503},
-		"isolated": {raftnode.Status{Ready: true, Impaired: true}, 503},
+		"follower":              {raftnode.Status{Ready: true, Leader: 2}, 200},
+		"observer":              {raftnode.Status{Ready: true, Leader: 2, Learner: true}, 200},
+		"election":              {raftnode.Status{Ready: true}, 200},
+		"starting":              {raftnode.Status{Leader: 2}, 503},
+		"isolated":              {raftnode.Status{Ready: true, Impaired: true, Redirects: true}, 503},
+		"no member does better": {raftnode.Status{Ready: true, Impaired: true}, 200},
 	} {
 		n.change(func(s *raftnode.Status) { *s = tc.status })
 		if w := ask(a, http.MethodGet, "/readyz/serving"); w.Code != tc.want {
