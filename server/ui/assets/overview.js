@@ -3,6 +3,7 @@
 import {draw} from "./chart.js";
 import {byID, element, fill, patch, prose, setText, small, unseen} from "./dom.js";
 import {bytes, milliseconds, moment, number, onDate, perSecond, span} from "./format.js";
+import {showLinks} from "./links.js";
 
 export function showPicture(p) {
   setText(byID("where"), `${p.version} · etcd API ${p.etcdVersion} · connected to ${p.self}`);
@@ -13,6 +14,7 @@ export function showPicture(p) {
   fill(byID("leader"), leading(p.leader), (text) => text);
   patch(byID("figures"), figures(p));
   patch(byID("members").tBodies[0], p.members.map((m) => row(m, p)));
+  showLinks(p);
   fill(byID("events"), p.events ?? [], (events) => events.length ? events.map((e) =>
     element("li", {"data-key": `${e.time} ${e.text}`}, element("time", {datetime: new Date(e.time).toISOString()}, moment(e.time)), element("span", null, e.text))) :
     element("li", null, "No events since the members started."));
