@@ -21,6 +21,9 @@ const greeting = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\
 // also if it says nothing.
 func (r reach) probe(ctx context.Context, endpoint string) error {
 	network, address := networkAddress(endpoint)
+	if network == "tcp" && proxied(address) {
+		return probeThroughProxy(ctx, address, r.tlsConfig(endpoint, address))
+	}
 	conn, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err != nil {
 		return err
