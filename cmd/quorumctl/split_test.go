@@ -250,3 +250,15 @@ func TestMemberNames(t *testing.T) {
 		members[0].mu.Unlock()
 	}
 }
+
+func TestClusterFlagNamesSkippedMembers(t *testing.T) {
+	alive := &stubMember{cluster: 7, id: 1, name: "alive", leader: 1, term: 2}
+	startStubs(t, alive)
+	alive.list(alive, &stubMember{id: 2, name: "dead", url: alive.url})
+	for _, command := range []string{"health", "status", "hashkv"} {
+		_, stderr, code := runOn([]*stubMember{alive}, "endpoint", command, "--cluster")
+		if code != 0 || !strings.Contains(stderr, `"dead" (2) was skipped`) || strings.Contains(stderr, "alive") {
+			t.Errorf("endpoint %s --cluster: exit code %d:\n%s", command, code, stderr)
+		}
+	}
+}

@@ -80,9 +80,12 @@ func defragMembers(run *program.Run, cmd *cobra.Command, cluster bool) error {
 		return connection.NoEndpoints()
 	}
 	if cluster {
-		if targets, err = memberEndpoints(set); err != nil {
+		members, err := clusterMembers(set)
+		if err != nil {
 			return err
 		}
+		targets = clientURLs(members)
+		respondersOf(observe(survey{Settings: set}.briefly(), targets, statusOf)).warnSkipped(run.Stderr, members)
 	}
 	failed := &exit.Error{Code: exit.Failure} // its parts are reported as they happen, so it has no error of its own
 	complete := true

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -39,6 +40,7 @@ type survey struct {
 	output.Endpoints
 	connection.Settings
 	targets []string
+	members []*pb.Member // the member list of --cluster
 	// others are the endpoints of --endpoints that --cluster did not list. The member list comes from one of them, and a member that
 	// runs as a cluster of its own lists only itself, so they are compared with the targets too.
 	others []string
@@ -57,7 +59,7 @@ func newSurvey(run *program.Run, cmd *cobra.Command, cluster *bool) (survey, err
 	if !*cluster {
 		return s, nil
 	}
-	if s.targets, err = s.clusterTargets(run.Stderr); err != nil {
+	if s.members, s.targets, err = s.clusterTargets(run.Stderr); err != nil {
 		return survey{}, err
 	}
 	if len(given) > 1 {
@@ -77,8 +79,8 @@ func (s survey) briefly() connection.Settings {
 	return set
 }
 
-// memberEndpoints returns the client URLs of all members. One that has not started yet has none.
-func memberEndpoints(s connection.Settings) ([]string, error) {
+// clusterMembers returns the member list for --cluster.
+func clusterMembers(s connection.Settings) ([]*pb.Member, error) {
 	members, failed := s.Members(context.Background())
 	if failed != nil && failed.Code == exit.Failure {
 		return nil, failed.Because("failed to fetch endpoints from etcd cluster member list: %w", failed.Err)
@@ -86,21 +88,44 @@ func memberEndpoints(s connection.Settings) ([]string, error) {
 	if failed != nil {
 		return nil, failed
 	}
-	return clientURLs(members), nil
+	return members, nil
 }
 
-// clusterTargets is memberEndpoints that also works without a quorum, when the members' status is needed most.
-func (s survey) clusterTargets(warnings io.Writer) ([]string, error) {
-	urls, err := memberEndpoints(s.Settings)
+// clusterTargets returns the members and their client URLs. Without a quorum, when the members' status is needed most, it returns only URLs.
+func (s survey) clusterTargets(warnings io.Writer) (members []*pb.Member, urls []string, err error) {
+	members, err = clusterMembers(s.Settings)
 	var failed *exit.Error
 	if !errors.As(err, &failed) || failed.Code != exit.Failure {
-		return urls, err
+		return members, clientURLs(members), err
 	}
 	if urls = s.locallyListed(); len(urls) == 0 {
-		return nil, err
+		return nil, nil, err
 	}
 	fmt.Fprintf(warnings, "Warning: %v. Using the endpoints' local member lists, which may be stale\n", failed.Err)
-	return urls, nil
+	return nil, urls, nil
+}
+
+// responders maps each endpoint to the ID of the member that responded there.
+type responders map[string]uint64
+
+// warnSkipped names each member that a command with --cluster has missed, because another member responded at its client URL.
+func (r responders) warnSkipped(w io.Writer, members []*pb.Member) {
+	reached := slices.Collect(maps.Values(r))
+	for _, m := range members {
+		i := slices.IndexFunc(m.ClientURLs, func(url string) bool { return memberOf(members, r[url]) != nil })
+		if i >= 0 && !slices.Contains(reached, m.ID) {
+			fmt.Fprintf(w, "Warning: member %q (%x) was skipped, because member %x responded at its client URL %s. "+
+				"Give each member its own --advertise-client-urls\n", m.Name, m.ID, r[m.ClientURLs[i]], m.ClientURLs[i])
+		}
+	}
+}
+
+func respondersOf(seen []observation) responders {
+	r := responders{}
+	for _, o := range seen {
+		r[o.endpoint] = o.status.GetHeader().GetMemberId()
+	}
+	return r
 }
 
 // locallyListed merges the member lists that the endpoints return without a quorum. An endpoint whose member has never published a client

@@ -42,7 +42,7 @@ two cluster IDs or two working leaders.`,
 		list := make([]output.Health, len(s.targets))
 		failures := make([]*exit.Error, len(s.targets))
 		seen := make([]observation, len(s.targets))
-		compare := len(s.others) > 0 || slices.ContainsFunc(s.targets, func(ep string) bool { return ep != s.targets[0] })
+		compare := len(s.members) > 1 || len(s.others) > 0 || slices.ContainsFunc(s.targets, func(ep string) bool { return ep != s.targets[0] })
 		var checks sync.WaitGroup
 		for i, ep := range s.targets {
 			checks.Go(func() { list[i], failures[i] = health(s.Settings, ep) })
@@ -51,6 +51,7 @@ two cluster IDs or two working leaders.`,
 			}
 		}
 		checks.Wait()
+		respondersOf(seen).warnSkipped(run.Stderr, s.members)
 		split := s.findSplit(seen)
 
 		unhealthy := exit.Errorf(exit.Failure, "unhealthy cluster")

@@ -66,6 +66,7 @@ leaders.`,
 				failed.Hints = append(failed.Hints, f.Hints...)
 			}
 		}
+		respondersOf(seen).warnSkipped(run.Stderr, s.members)
 		split := s.findSplit(seen)
 		for _, row := range list {
 			if problem, ok := split.outlier(row.Endpoint); ok {
