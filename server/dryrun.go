@@ -74,6 +74,12 @@ func DryRun(ctx context.Context, cfg Config) (r StartReport) {
 	start := bootstrap.DryRun(ctx, s.startConfig(e), running)
 	r.Action, r.Facts, r.Warnings = start.Action, start.Facts, slices.Concat(r.Warnings, warnings.all(), start.Warnings)
 	r.Problems = slices.Concat(r.Problems, startProblems(bootstrap.Refusal(start.Problems)), listenProblems)
+	if start.NeedsPeers && s.peerTLS != nil && slices.ContainsFunc(cfg.ListenPeerURLs, func(u url.URL) bool { return u.Scheme == "https" }) {
+		if err := s.peerTLS.Rejection(); err != nil {
+			r.Problems = append(r.Problems, err)
+			r.Warnings = slices.DeleteFunc(r.Warnings, func(w string) bool { return strings.Contains(w, err.Error()) })
+		}
+	}
 	return r
 }
 

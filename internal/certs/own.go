@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/tls"
@@ -98,6 +99,17 @@ func (s *Side) checkCipherSuites(n *set) error {
 	}
 	return fmt.Errorf("--cipher-suites has no suite for the %s key of %s, so every TLS 1.2 handshake fails: add TLS_ECDHE_%s_WITH_AES_128_GCM_SHA256",
 		n.own.leaf().PublicKeyAlgorithm, n.own.file, kind)
+}
+
+// Rejection returns the reason why peers with the same settings would reject this member's certificates, or nil.
+func (s *Side) Rejection() error {
+	n := s.current.Load()
+	for _, id := range n.identities() {
+		if err := cmp.Or(s.checkValidity(n, id), s.checkUsage(n, id), s.checkPeers(n, id)); err != nil && n.pool != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // AutoTLSConflict returns an error if this member's self-signed certificate cannot pass its own CA file, so that no peer with the same

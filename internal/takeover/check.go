@@ -25,6 +25,8 @@ type Report struct {
 	Facts    []string
 	Warnings []string
 	Problems []error
+	// NeedsPeers is set if the member cannot serve without other members.
+	NeedsPeers bool
 }
 
 func (r *Report) fact(format string, args ...any) {
@@ -78,6 +80,7 @@ func Check(ctx context.Context, c Config) (r Report) {
 		r.warn("the members and the data were not checked, because etcd's files cannot be read")
 		return r
 	}
+	r.NeedsPeers = len(own.Offer.Voters) > 1 && !c.Force
 	p.checkPeers(ctx, &r, own, live)
 	return r
 }

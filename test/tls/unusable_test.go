@@ -84,3 +84,17 @@ func TestExpiryIsNoError(t *testing.T) {
 		t.Errorf("endpoint status: exit code %d\n%s%s", r.Code, r.Stdout, r.Stderr)
 	}
 }
+
+// TestDryRunWithRejectedPeerCertificate: etcd accepts a peer whose certificate is only for clients. A takeover would wait indefinitely.
+func TestDryRunWithRejectedPeerCertificate(t *testing.T) {
+	a := newAuthority(t)
+	m, app := a.member("n1"), a.client("app")
+	flags := append(m.flags(), "--peer-client-cert-file="+app.cert(), "--peer-client-key-file="+app.key())
+	for voters, code := range map[int]int{1: 0, 3: 1} {
+		c := cluster.Start(t, cluster.Config{Nodes: voters, Program: cluster.Etcd(t), Secure: true, TLS: app.config(), Flags: flags})
+		r := cluster.Run(t, cluster.QuorumKV(t).Path, append(c.Nodes[0].Args(), "--dry-run"), patience)
+		if r.Code != code || !strings.Contains(r.Stdout, "would reject") {
+			t.Errorf("%d voters: exit code %d, want %d\n%s%s", voters, r.Code, code, r.Stdout, r.Stderr)
+		}
+	}
+}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/takeover"
 	"github.com/quorumkv/quorumkv/server/joining"
+	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 )
 
@@ -42,6 +44,7 @@ func DryRun(ctx context.Context, c Config, running bool) (r Report) {
 	case Wait:
 		r.Action = "wait, and not serve"
 	case Restart:
+		r.NeedsPeers = slices.ContainsFunc(o.Members, func(m apply.Member) bool { return m.ID != o.ID && !m.Learner })
 		r.Action = fmt.Sprintf("restart member %x of cluster %x, which has %s", o.ID, o.Cluster, display.Count(len(o.Members), "member"))
 		if len(o.peerURLs()) == 0 {
 			r.Problems = append(r.Problems, errors.New("this member was removed from its cluster, and would stop at once"))
@@ -61,6 +64,7 @@ func DryRun(ctx context.Context, c Config, running bool) (r Report) {
 			r.Action = "force a new single-member cluster from etcd's data"
 		}
 	default:
+		r.NeedsPeers = plan.Action != Bootstrap || s.namesOthers()
 		s.previewNewMember(ctx, plan.Action, &r)
 	}
 	if !p.dir.needsTakeover() && p.dir.Unusable == nil {
