@@ -474,3 +474,5 @@ func putOp(r *pb.PutRequest) *pb.RequestOp {
 func rangeOp(r *pb.RangeRequest) *pb.RequestOp {
 	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: r}}
 }
+
+func (n *soloNode) AwaitReplay(context.Context) error { return nil }
