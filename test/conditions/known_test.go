@@ -23,12 +23,12 @@ var knownDifferences = []knownDifference{
 		explains:  func(err error) bool { return errors.Is(err, rpctypes.ErrNoSpace) },
 	},
 	{
-		reason:    "requests time out while the quorum needs a link that can be dialed in one direction only (issue 73)",
+		reason:    "requests time out while the quorum needs a link that can be dialed in one direction only (docs/compatibility.md)",
 		appliesTo: func(p plan) bool { return p.quorumNeeds(fault.blocksDials) },
 		explains:  transient,
 	},
 	{
-		reason:    "a member that lacks a connection in one direction to the leader rejects keep-alives with \"no leader\" (issues 73 and 74)",
+		reason:    "a member that lacks a connection in one direction to the leader rejects keep-alives with \"no leader\" (issue 74)",
 		appliesTo: func(p plan) bool { return slices.ContainsFunc(p.faults, fault.blocksDials) },
 		explains:  func(err error) bool { return errors.Is(err, rpctypes.ErrNoLeader) },
 	},
