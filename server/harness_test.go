@@ -390,6 +390,7 @@ type noPeers struct{}
 func (noPeers) members() []apply.Member                                 { return nil }
 func (noPeers) withEffectiveURLs(members []apply.Member) []apply.Member { return members }
 func (noPeers) connected(uint64) bool                                   { return false }
+func (noPeers) pingPadded(uint64) error                                 { return nil }
 func (noPeers) disk() (free, size uint64)                               { return 0, 0 }
 
 func (noPeers) askAccount(context.Context, uint64, *peerpb.TellRequest) (*peerpb.Account, error) {

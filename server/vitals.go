@@ -28,7 +28,9 @@ type monitor struct {
 	vitals.Recorder
 	pacer          pacing.Pacer
 	zones          zoneDirectory
-	volumes        map[string]*vitals.Volume // by their names in findings
+	volumes        map[string]func() error // the test writes, by the volumes' names in findings
+	writes         vitals.Probes[string]
+	pings          vitals.Probes[uint64]
 	settings       map[string]string
 	autoCompaction bool
 }
@@ -51,7 +53,10 @@ func newMonitor(cfg *Config, files env.FS) *monitor {
 		"max-txn-ops":               fmt.Sprint(cfg.MaxTxnOps),
 		"quota-backend-bytes":       fmt.Sprint(max(cfg.QuotaBackendBytes, -1)),
 	}}
-	m.volumes = map[string]*vitals.Volume{"data directory": vitals.NewVolume(files.MapPath("")), "WAL": vitals.NewVolume(files.MapPath(datadir.WAL))}
+	m.volumes = map[string]func() error{
+		"data directory": func() error { return vitals.Touch(files.MapPath("")) },
+		"WAL":            func() error { return vitals.Touch(files.MapPath(datadir.WAL)) },
+	}
 	if list := cfg.priorities().List(); list != "" { // a single number is meant to differ between members
 		m.settings["leader-priority"] = list
 	}
@@ -82,14 +87,15 @@ func (m *monitor) withElections(r *peerpb.Report) *peerpb.Report {
 }
 
 func (a *api) vitals(s raftnode.Status) *peerpb.Vitals {
-	pending := map[string]int64{}
-	for name, volume := range a.monitor.volumes {
-		if age, ok := volume.Test(); !ok {
-			pending[name] = age.Milliseconds()
+	pings := map[uint64]func() error{}
+	for _, m := range (&observed{a, a.node}).Members() {
+		if !s.Learner && !m.Learner && a.surroundings.connected(m.ID) {
+			pings[m.ID] = func() error { return a.surroundings.pingPadded(m.ID) }
 		}
 	}
 	v := a.monitor.Vitals()
-	v.PendingWrites, v.ElectionsKnown = pending, int64(len(a.monitor.Elections()))
+	v.PendingWrites, v.PendingPings = a.monitor.writes.Pending(a.monitor.volumes), a.monitor.pings.Pending(pings)
+	v.ElectionsKnown = int64(len(a.monitor.Elections()))
 	v.Settings, v.AutoCompaction, v.LastCompaction = a.monitor.settings, a.monitor.autoCompaction, 1000*s.LastCompaction
 	if a.drills.injector().ActiveWithin(2 * vitals.InterruptionWindow) { // a drill interrupts links on purpose
 		v.Interruptions = nil

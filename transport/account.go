@@ -15,20 +15,40 @@ var (
 	errNoAccount    = status.Error(codes.Unimplemented, "this member does not report its status")
 )
 
-// AskAccount has a peer say how it is, and what else q asks for. It uses the connection of the control stream, and fails at once where there is none.
-func (t *Transport) AskAccount(ctx context.Context, id uint64, q *peerpb.TellRequest) (*peerpb.Account, error) {
+// pingPadding exceeds the size of a jumbo frame.
+const pingPadding = 9 << 10
+
+// client returns a client on the connection of a stream, and fails at once if that stream is down.
+func (t *Transport) client(ctx context.Context, id uint64, c class) (peerpb.PeerClient, error) {
 	p, known := (*t.peers.Load())[id]
 	if !known {
 		return nil, errNotConnected
 	}
-	conn := p.conn.Load()
+	conn := p.conns[c].Load()
 	if conn == nil {
 		return nil, errNotConnected
 	}
-	if err := t.awaitFaults(ctx, id, fault.Out); err != nil {
+	return peerpb.NewPeerClient(conn), t.awaitFaults(ctx, id, fault.Out)
+}
+
+// PingPadded tests whether full-size packets reach a peer. A lost packet blocks its connection, so it uses the connection for snapshots.
+func (t *Transport) PingPadded(id uint64) error {
+	ctx, cancel := context.WithTimeout(context.Background(), t.timing.pingTimeout)
+	defer cancel()
+	client, err := t.client(ctx, id, snapshot)
+	if err == nil {
+		_, err = client.Ping(ctx, &peerpb.PingRequest{Padding: make([]byte, pingPadding)})
+	}
+	return err
+}
+
+// AskAccount has a peer say how it is, and what else q asks for. It uses the connection of the control stream, and fails at once where there is none.
+func (t *Transport) AskAccount(ctx context.Context, id uint64, q *peerpb.TellRequest) (*peerpb.Account, error) {
+	client, err := t.client(ctx, id, control)
+	if err != nil {
 		return nil, err
 	}
-	return peerpb.NewPeerClient(conn).Tell(ctx, &peerpb.TellRequest{
+	return client.Tell(ctx, &peerpb.TellRequest{
 		From: t.cfg.MemberID, Past: q.GetPast(), Busiest: q.GetBusiest(), Leases: q.GetLeases(),
 	})
 }

@@ -100,7 +100,7 @@ func (p *peer) deliver(ctx context.Context, r *peerpb.PingRequest, deadline time
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	for ; ctx.Err() == nil && p.ctx.Err() == nil && p.pinged.Load() != nil; pause(ctx, retryDelay, nil) {
-		if conn := p.conn.Load(); conn != nil {
+		if conn := p.conns[control].Load(); conn != nil {
 			if _, err := p.senders[control].pingOnce(ctx, peerpb.NewPeerClient(conn), r); err == nil {
 				return
 			}

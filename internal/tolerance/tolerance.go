@@ -71,7 +71,7 @@ func explain(s *uiapi.ClusterStatus, stopped []string, g graph) string {
 			case uiapi.LinkDown:
 				parts = append(parts, from.Name+" cannot connect to "+to.Name)
 			case uiapi.LinkUnknown:
-				parts = append(parts, from.Name+" has no recent response from "+to.Name)
+				parts = append(parts, "the link from "+from.Name+" to "+to.Name+" is not known to work")
 			}
 		}
 	}

@@ -83,6 +83,43 @@ func TestHealthOfAFaultyFollower(t *testing.T) {
 	awaitOutput(t, append(separate.Endpoints(), all...), "doctor", 3, `^CRITICAL \[split-cluster\]`)
 }
 
+func TestBrokenLinkBetweenFollowers(t *testing.T) {
+	t.Parallel()
+	onlyQuorumKV(t)
+	c := cluster.Start(t, cluster.Config{InMemory: true, Flags: []string{"--enable-drills", "--drills-token=" + doctorToken}})
+	leader, followers, all := c.Nodes[c.Leader()], c.Followers(), c.Endpoints()
+	from, to := c.Nodes[followers[0]].Name, c.Nodes[followers[1]].Name
+	awaitOutput(t, all, "status --links", 0, `(?m)^n2 +\S+s +- +\S+s\b`)
+	awaitBody(t, leader, "/metrics", `(?s)quorumkv_links_broken 0.*quorumkv_voters_margin 1`)
+
+	rules := fault.Rules{Links: []fault.Link{{Peer: c.MemberIDs()[followers[1]], Out: true, Drop: 1}}}
+	testkit.Must(t, admin.SetFaults(t.Context(), c.Client(followers[0]).ActiveConnection(), doctorToken, rules, 10*time.Minute))
+	awaitOutput(t, all, "status --can-stop "+leader.Name, 3, from+" cannot connect to "+to)
+	awaitOutput(t, all, "status --can-stop "+to, 0, "can be stopped")
+	awaitOutput(t, all, "doctor", 3, `(?s)\[partition\] .*`+from+" cannot connect to "+to+".*writes may stop if a voter fails")
+	awaitOutput(t, all, "status --links", 0, `(?m)^`+from+` .*BROKEN`)
+	awaitOutput(t, all, "status --links -w json", 0, `"state": ?"down"`)
+	awaitBody(t, leader, "/metrics", `(?s)quorumkv_links_broken 1.*quorumkv_voters_margin 0`)
+}
+
+// Every winner of an election is killed, so no member has won more than one since its start.
+func TestCrashLoopThatFollowsTheLeader(t *testing.T) {
+	t.Parallel()
+	onlyQuorumKV(t)
+	c := cluster.Start(t, cluster.Config{InMemory: true})
+	for range 15 {
+		n := c.Nodes[c.Leader()]
+		n.Kill()
+		c.Leader()
+		n.Restart()
+		r := cluster.Run(t, quorumctlPath(t), []string{"doctor", "--endpoints=" + n.ClientURL()}, testkit.Timeout)
+		if strings.Contains(r.Stdout, "[elections]") {
+			return
+		}
+	}
+	t.Error("doctor does not report the elections")
+}
+
 func TestHealthAtTheQuota(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)

@@ -460,6 +460,7 @@ func (*MessagesClosed) Descriptor() ([]byte, []int) {
 type PingRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	CompactRevision int64                  `protobuf:"varint,1,opt,name=compact_revision,json=compactRevision,proto3" json:"compact_revision,omitempty"` // of a compaction that the sender is about to propose
+	Padding         []byte                 `protobuf:"bytes,15,opt,name=padding,proto3" json:"padding,omitempty"`                                        // tests whether full-size packets arrive
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -499,6 +500,13 @@ func (x *PingRequest) GetCompactRevision() int64 {
 		return x.CompactRevision
 	}
 	return 0
+}
+
+func (x *PingRequest) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
+	}
+	return nil
 }
 
 type PingResponse struct {
@@ -1554,6 +1562,7 @@ type Vitals struct {
 	PendingWrites       map[string]int64 `protobuf:"bytes,17,rep,name=pending_writes,json=pendingWrites,proto3" json:"pending_writes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by volume: for how many milliseconds a test write has not succeeded
 	ElectionsKnown      int64            `protobuf:"varint,18,opt,name=elections_known,json=electionsKnown,proto3" json:"elections_known,omitempty"`                                                                        // like elections_won, but of all members, and also from before the start
 	LeaseBytes          int64            `protobuf:"varint,19,opt,name=lease_bytes,json=leaseBytes,proto3" json:"lease_bytes,omitempty"`                                                                                    // the part of Account.quota_used that leases take
+	PendingPings        map[uint64]int64 `protobuf:"bytes,20,rep,name=pending_pings,json=pendingPings,proto3" json:"pending_pings,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`  // by voter: for how many milliseconds a padded ping has not returned
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -1719,6 +1728,13 @@ func (x *Vitals) GetLeaseBytes() int64 {
 		return x.LeaseBytes
 	}
 	return 0
+}
+
+func (x *Vitals) GetPendingPings() map[uint64]int64 {
+	if x != nil {
+		return x.PendingPings
+	}
+	return nil
 }
 
 // PreferredVoter is a reachable voter that has a higher priority than the leader.
@@ -3902,9 +3918,10 @@ const file_peer_proto_rawDesc = "" +
 	"\x0fTakeoverRequest\"*\n" +
 	"\x10TakeoverResponse\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\fR\x06status\"\x10\n" +
-	"\x0eMessagesClosed\"8\n" +
+	"\x0eMessagesClosed\"R\n" +
 	"\vPingRequest\x12)\n" +
-	"\x10compact_revision\x18\x01 \x01(\x03R\x0fcompactRevision\"\\\n" +
+	"\x10compact_revision\x18\x01 \x01(\x03R\x0fcompactRevision\x12\x18\n" +
+	"\apadding\x18\x0f \x01(\fR\apadding\"\\\n" +
 	"\fPingResponse\x12\x1a\n" +
 	"\bnewcomer\x18\x01 \x01(\fR\bnewcomer\x120\n" +
 	"\x06report\x18\x02 \x01(\v2\x18.quorumkv.peer.v1.ReportR\x06report\"\x92\x05\n" +
@@ -4033,7 +4050,7 @@ const file_peer_proto_rawDesc = "" +
 	"\vCERTIFICATE\x10\a\x12\n" +
 	"\n" +
 	"\x06EXPIRY\x10\b\x12\r\n" +
-	"\tLOW_SPACE\x10\t\"\xac\v\n" +
+	"\tLOW_SPACE\x10\t\"\xbe\f\n" +
 	"\x06Vitals\x124\n" +
 	"\bwal_sync\x18\x01 \x01(\v2\x19.quorumkv.peer.v1.LatencyR\awalSync\x12I\n" +
 	"\vround_trips\x18\x02 \x03(\v2(.quorumkv.peer.v1.Vitals.RoundTripsEntryR\n" +
@@ -4059,7 +4076,8 @@ const file_peer_proto_rawDesc = "" +
 	"\x0epending_writes\x18\x11 \x03(\v2+.quorumkv.peer.v1.Vitals.PendingWritesEntryR\rpendingWrites\x12'\n" +
 	"\x0felections_known\x18\x12 \x01(\x03R\x0eelectionsKnown\x12\x1f\n" +
 	"\vlease_bytes\x18\x13 \x01(\x03R\n" +
-	"leaseBytes\x1aX\n" +
+	"leaseBytes\x12O\n" +
+	"\rpending_pings\x18\x14 \x03(\v2*.quorumkv.peer.v1.Vitals.PendingPingsEntryR\fpendingPings\x1aX\n" +
 	"\x0fRoundTripsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12/\n" +
 	"\x05value\x18\x02 \x01(\v2\x19.quorumkv.peer.v1.LatencyR\x05value:\x028\x01\x1a;\n" +
@@ -4077,6 +4095,9 @@ const file_peer_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a@\n" +
 	"\x12PendingWritesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a?\n" +
+	"\x11PendingPingsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"Z\n" +
 	"\x0ePreferredVoter\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x16\n" +
@@ -4309,7 +4330,7 @@ func file_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_peer_proto_goTypes = []any{
 	(Obstacle)(0),              // 0: quorumkv.peer.v1.Obstacle
 	(JoinRequest_Aim)(0),       // 1: quorumkv.peer.v1.JoinRequest.Aim
@@ -4368,9 +4389,10 @@ var file_peer_proto_goTypes = []any{
 	nil,                        // 54: quorumkv.peer.v1.Vitals.RestartsEntry
 	nil,                        // 55: quorumkv.peer.v1.Vitals.InterruptionsEntry
 	nil,                        // 56: quorumkv.peer.v1.Vitals.PendingWritesEntry
-	(*raftpb.Message)(nil),     // 57: raftpb.Message
-	(*raftpb.ConfState)(nil),   // 58: raftpb.ConfState
-	(*raftpb.Entry)(nil),       // 59: raftpb.Entry
+	nil,                        // 57: quorumkv.peer.v1.Vitals.PendingPingsEntry
+	(*raftpb.Message)(nil),     // 58: raftpb.Message
+	(*raftpb.ConfState)(nil),   // 59: raftpb.ConfState
+	(*raftpb.Entry)(nil),       // 60: raftpb.Entry
 }
 var file_peer_proto_depIdxs = []int32{
 	10, // 0: quorumkv.peer.v1.PingResponse.report:type_name -> quorumkv.peer.v1.Report
@@ -4399,54 +4421,55 @@ var file_peer_proto_depIdxs = []int32{
 	55, // 23: quorumkv.peer.v1.Vitals.interruptions:type_name -> quorumkv.peer.v1.Vitals.InterruptionsEntry
 	22, // 24: quorumkv.peer.v1.Vitals.preferred_voter:type_name -> quorumkv.peer.v1.PreferredVoter
 	56, // 25: quorumkv.peer.v1.Vitals.pending_writes:type_name -> quorumkv.peer.v1.Vitals.PendingWritesEntry
-	57, // 26: quorumkv.peer.v1.Message.raft:type_name -> raftpb.Message
-	34, // 27: quorumkv.peer.v1.Message.forward:type_name -> quorumkv.peer.v1.Forward
-	35, // 28: quorumkv.peer.v1.Message.forward_refused:type_name -> quorumkv.peer.v1.ForwardRefused
-	36, // 29: quorumkv.peer.v1.Message.snapshot_fetch:type_name -> quorumkv.peer.v1.SnapshotFetch
-	37, // 30: quorumkv.peer.v1.Message.snapshot_chunk:type_name -> quorumkv.peer.v1.SnapshotChunk
-	38, // 31: quorumkv.peer.v1.Message.snapshot_failed:type_name -> quorumkv.peer.v1.SnapshotFailed
-	41, // 32: quorumkv.peer.v1.Message.lease_renew:type_name -> quorumkv.peer.v1.LeaseRenew
-	42, // 33: quorumkv.peer.v1.Message.lease_renewed:type_name -> quorumkv.peer.v1.LeaseRenewed
-	43, // 34: quorumkv.peer.v1.Message.lease_round:type_name -> quorumkv.peer.v1.LeaseRound
-	44, // 35: quorumkv.peer.v1.Message.lease_round_ack:type_name -> quorumkv.peer.v1.LeaseRoundAck
-	45, // 36: quorumkv.peer.v1.Message.lease_survey:type_name -> quorumkv.peer.v1.LeaseSurvey
-	46, // 37: quorumkv.peer.v1.Message.lease_table:type_name -> quorumkv.peer.v1.LeaseTable
-	39, // 38: quorumkv.peer.v1.Message.log_fetch:type_name -> quorumkv.peer.v1.LogFetch
-	40, // 39: quorumkv.peer.v1.Message.log_piece:type_name -> quorumkv.peer.v1.LogPiece
-	47, // 40: quorumkv.peer.v1.Message.committed:type_name -> quorumkv.peer.v1.Committed
-	0,  // 41: quorumkv.peer.v1.Message.obstacle:type_name -> quorumkv.peer.v1.Obstacle
-	32, // 42: quorumkv.peer.v1.Message.condition:type_name -> quorumkv.peer.v1.Condition
-	33, // 43: quorumkv.peer.v1.ForwardRefused.ids:type_name -> quorumkv.peer.v1.RequestID
-	3,  // 44: quorumkv.peer.v1.ForwardRefused.reason:type_name -> quorumkv.peer.v1.ForwardRefused.Reason
-	58, // 45: quorumkv.peer.v1.SnapshotChunk.conf_state:type_name -> raftpb.ConfState
-	33, // 46: quorumkv.peer.v1.LogFetch.id:type_name -> quorumkv.peer.v1.RequestID
-	33, // 47: quorumkv.peer.v1.LogPiece.id:type_name -> quorumkv.peer.v1.RequestID
-	4,  // 48: quorumkv.peer.v1.LogPiece.source:type_name -> quorumkv.peer.v1.LogPiece.Source
-	59, // 49: quorumkv.peer.v1.LogPiece.entries:type_name -> raftpb.Entry
-	33, // 50: quorumkv.peer.v1.LeaseRenew.id:type_name -> quorumkv.peer.v1.RequestID
-	33, // 51: quorumkv.peer.v1.LeaseRenewed.id:type_name -> quorumkv.peer.v1.RequestID
-	33, // 52: quorumkv.peer.v1.LeaseSurvey.id:type_name -> quorumkv.peer.v1.RequestID
-	33, // 53: quorumkv.peer.v1.LeaseTable.id:type_name -> quorumkv.peer.v1.RequestID
-	23, // 54: quorumkv.peer.v1.Vitals.RoundTripsEntry.value:type_name -> quorumkv.peer.v1.Latency
-	31, // 55: quorumkv.peer.v1.Peer.Messages:input_type -> quorumkv.peer.v1.Message
-	8,  // 56: quorumkv.peer.v1.Peer.Ping:input_type -> quorumkv.peer.v1.PingRequest
-	11, // 57: quorumkv.peer.v1.Peer.Introduce:input_type -> quorumkv.peer.v1.IntroduceRequest
-	14, // 58: quorumkv.peer.v1.Peer.Join:input_type -> quorumkv.peer.v1.JoinRequest
-	16, // 59: quorumkv.peer.v1.Peer.Found:input_type -> quorumkv.peer.v1.FoundRequest
-	18, // 60: quorumkv.peer.v1.Peer.Tell:input_type -> quorumkv.peer.v1.TellRequest
-	5,  // 61: quorumkv.peer.v1.Peer.Takeover:input_type -> quorumkv.peer.v1.TakeoverRequest
-	7,  // 62: quorumkv.peer.v1.Peer.Messages:output_type -> quorumkv.peer.v1.MessagesClosed
-	9,  // 63: quorumkv.peer.v1.Peer.Ping:output_type -> quorumkv.peer.v1.PingResponse
-	12, // 64: quorumkv.peer.v1.Peer.Introduce:output_type -> quorumkv.peer.v1.IntroduceResponse
-	15, // 65: quorumkv.peer.v1.Peer.Join:output_type -> quorumkv.peer.v1.JoinResponse
-	17, // 66: quorumkv.peer.v1.Peer.Found:output_type -> quorumkv.peer.v1.FoundResponse
-	19, // 67: quorumkv.peer.v1.Peer.Tell:output_type -> quorumkv.peer.v1.Account
-	6,  // 68: quorumkv.peer.v1.Peer.Takeover:output_type -> quorumkv.peer.v1.TakeoverResponse
-	62, // [62:69] is the sub-list for method output_type
-	55, // [55:62] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	57, // 26: quorumkv.peer.v1.Vitals.pending_pings:type_name -> quorumkv.peer.v1.Vitals.PendingPingsEntry
+	58, // 27: quorumkv.peer.v1.Message.raft:type_name -> raftpb.Message
+	34, // 28: quorumkv.peer.v1.Message.forward:type_name -> quorumkv.peer.v1.Forward
+	35, // 29: quorumkv.peer.v1.Message.forward_refused:type_name -> quorumkv.peer.v1.ForwardRefused
+	36, // 30: quorumkv.peer.v1.Message.snapshot_fetch:type_name -> quorumkv.peer.v1.SnapshotFetch
+	37, // 31: quorumkv.peer.v1.Message.snapshot_chunk:type_name -> quorumkv.peer.v1.SnapshotChunk
+	38, // 32: quorumkv.peer.v1.Message.snapshot_failed:type_name -> quorumkv.peer.v1.SnapshotFailed
+	41, // 33: quorumkv.peer.v1.Message.lease_renew:type_name -> quorumkv.peer.v1.LeaseRenew
+	42, // 34: quorumkv.peer.v1.Message.lease_renewed:type_name -> quorumkv.peer.v1.LeaseRenewed
+	43, // 35: quorumkv.peer.v1.Message.lease_round:type_name -> quorumkv.peer.v1.LeaseRound
+	44, // 36: quorumkv.peer.v1.Message.lease_round_ack:type_name -> quorumkv.peer.v1.LeaseRoundAck
+	45, // 37: quorumkv.peer.v1.Message.lease_survey:type_name -> quorumkv.peer.v1.LeaseSurvey
+	46, // 38: quorumkv.peer.v1.Message.lease_table:type_name -> quorumkv.peer.v1.LeaseTable
+	39, // 39: quorumkv.peer.v1.Message.log_fetch:type_name -> quorumkv.peer.v1.LogFetch
+	40, // 40: quorumkv.peer.v1.Message.log_piece:type_name -> quorumkv.peer.v1.LogPiece
+	47, // 41: quorumkv.peer.v1.Message.committed:type_name -> quorumkv.peer.v1.Committed
+	0,  // 42: quorumkv.peer.v1.Message.obstacle:type_name -> quorumkv.peer.v1.Obstacle
+	32, // 43: quorumkv.peer.v1.Message.condition:type_name -> quorumkv.peer.v1.Condition
+	33, // 44: quorumkv.peer.v1.ForwardRefused.ids:type_name -> quorumkv.peer.v1.RequestID
+	3,  // 45: quorumkv.peer.v1.ForwardRefused.reason:type_name -> quorumkv.peer.v1.ForwardRefused.Reason
+	59, // 46: quorumkv.peer.v1.SnapshotChunk.conf_state:type_name -> raftpb.ConfState
+	33, // 47: quorumkv.peer.v1.LogFetch.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 48: quorumkv.peer.v1.LogPiece.id:type_name -> quorumkv.peer.v1.RequestID
+	4,  // 49: quorumkv.peer.v1.LogPiece.source:type_name -> quorumkv.peer.v1.LogPiece.Source
+	60, // 50: quorumkv.peer.v1.LogPiece.entries:type_name -> raftpb.Entry
+	33, // 51: quorumkv.peer.v1.LeaseRenew.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 52: quorumkv.peer.v1.LeaseRenewed.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 53: quorumkv.peer.v1.LeaseSurvey.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 54: quorumkv.peer.v1.LeaseTable.id:type_name -> quorumkv.peer.v1.RequestID
+	23, // 55: quorumkv.peer.v1.Vitals.RoundTripsEntry.value:type_name -> quorumkv.peer.v1.Latency
+	31, // 56: quorumkv.peer.v1.Peer.Messages:input_type -> quorumkv.peer.v1.Message
+	8,  // 57: quorumkv.peer.v1.Peer.Ping:input_type -> quorumkv.peer.v1.PingRequest
+	11, // 58: quorumkv.peer.v1.Peer.Introduce:input_type -> quorumkv.peer.v1.IntroduceRequest
+	14, // 59: quorumkv.peer.v1.Peer.Join:input_type -> quorumkv.peer.v1.JoinRequest
+	16, // 60: quorumkv.peer.v1.Peer.Found:input_type -> quorumkv.peer.v1.FoundRequest
+	18, // 61: quorumkv.peer.v1.Peer.Tell:input_type -> quorumkv.peer.v1.TellRequest
+	5,  // 62: quorumkv.peer.v1.Peer.Takeover:input_type -> quorumkv.peer.v1.TakeoverRequest
+	7,  // 63: quorumkv.peer.v1.Peer.Messages:output_type -> quorumkv.peer.v1.MessagesClosed
+	9,  // 64: quorumkv.peer.v1.Peer.Ping:output_type -> quorumkv.peer.v1.PingResponse
+	12, // 65: quorumkv.peer.v1.Peer.Introduce:output_type -> quorumkv.peer.v1.IntroduceResponse
+	15, // 66: quorumkv.peer.v1.Peer.Join:output_type -> quorumkv.peer.v1.JoinResponse
+	17, // 67: quorumkv.peer.v1.Peer.Found:output_type -> quorumkv.peer.v1.FoundResponse
+	19, // 68: quorumkv.peer.v1.Peer.Tell:output_type -> quorumkv.peer.v1.Account
+	6,  // 69: quorumkv.peer.v1.Peer.Takeover:output_type -> quorumkv.peer.v1.TakeoverResponse
+	63, // [63:70] is the sub-list for method output_type
+	56, // [56:63] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_peer_proto_init() }
@@ -4478,7 +4501,7 @@ func file_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_peer_proto_rawDesc), len(file_peer_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   52,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

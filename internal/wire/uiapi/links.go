@@ -15,7 +15,7 @@ type LinkState string
 const (
 	LinkUp      LinkState = "up"
 	LinkDown    LinkState = "down"
-	LinkUnknown LinkState = "unknown" // the dialing member is unreachable, or its pings have failed only briefly
+	LinkUnknown LinkState = "unknown" // the dialing member is unreachable, its pings have failed only briefly, or only large ones fail
 )
 
 // Links has an entry for each ordered pair of members, except where an older release reports nothing.

@@ -13,7 +13,6 @@ import (
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/diagnosis"
-	"github.com/quorumkv/quorumkv/server/internal/vitals"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -67,7 +66,10 @@ func (p *Poller) Poll(ctx context.Context) (s uiapi.ClusterStatus, newHour bool)
 			p.commit = max(p.commit, m.account.GetCommit())
 		}
 	}
-	p.ask(ctx, newHour)
+	first := len(p.members) == 0
+	if p.ask(ctx, newHour); first {
+		p.awaitProbes(ctx)
+	}
 	return p.status(p.cluster(time.Now())), newHour
 }
 
@@ -76,40 +78,33 @@ func (p *Poller) Poll(ctx context.Context) (s uiapi.ClusterStatus, newHour bool)
 func (r *Reporter) Examine(ctx context.Context, largest func() *diagrpc.Entry) (*diagrpc.Report, map[string]*peerpb.Account) {
 	p := &Poller{reporter: r, commit: r.cfg.Member.Status().Commit}
 	for start, retry := time.Now(), true; retry; {
-		timedOut, missing := p.ask(ctx, true), false
+		timedOut, missing := p.ask(ctx, largest != nil), false
 		for _, m := range p.members {
 			m.unreachable = m.account == nil && !m.unsupported
 			missing = missing || m.unreachable
 		}
 		retry = missing && timedOut && time.Since(start) <= examineTimeout
 	}
-	// A slow disk must not look like a failed one, so even a quick check awaits the test writes.
-	for start := time.Now(); p.testsVolume() && time.Since(start) <= examineTimeout; {
-		time.Sleep(retryInterval)
-		p.ask(context.WithoutCancel(ctx), true)
-	}
+	p.awaitProbes(context.WithoutCancel(ctx))
 	c := p.cluster(time.Now())
 	s := p.status(c)
 	c.Privileged, c.Largest = largest != nil, largest
 	accounts := map[string]*peerpb.Account{}
 	for _, m := range c.Members {
 		if m.Account != nil {
+			m.Account.Hour = p.members[m.RaftID].hour
 			accounts[m.Name] = m.Account
 		}
 	}
 	return &diagrpc.Report{Findings: diagnosis.Findings(c), Restricted: !c.Privileged, Status: s}, accounts
 }
 
-// testsVolume reports whether a member has a test write that has neither finished nor timed out.
-func (p *Poller) testsVolume() bool {
-	for _, m := range p.members {
-		for _, ms := range m.account.GetVitals().GetPendingWrites() {
-			if !m.unreachable && ms < vitals.WriteTimeout.Milliseconds() {
-				return true
-			}
-		}
+// awaitProbes asks again while the members test their volumes and links, so that slow ones do not look like failed ones.
+func (p *Poller) awaitProbes(ctx context.Context) {
+	for start := time.Now(); p.cluster(time.Now()).Probing() && time.Since(start) <= examineTimeout && ctx.Err() == nil; {
+		time.Sleep(retryInterval)
+		p.ask(ctx, false)
 	}
-	return false
 }
 
 // ask updates the records, and drops the records of removed members.

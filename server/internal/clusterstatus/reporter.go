@@ -81,7 +81,7 @@ func (r *Reporter) AskAll(ctx context.Context, q *peerpb.TellRequest) []Response
 	for i, m := range members {
 		responses[i].Member = m
 		if m.ID == self {
-			responses[i].Account = r.Account(q)
+			requests.Go(func() { responses[i].Account = r.Account(q) })
 		} else {
 			requests.Go(func() { responses[i].Account, responses[i].Err = r.cfg.Member.Ask(ctx, m.ID, q) })
 		}

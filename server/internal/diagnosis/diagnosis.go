@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+	"github.com/quorumkv/quorumkv/server/internal/vitals"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -53,12 +54,25 @@ func (c *Cluster) Status() *uiapi.ClusterStatus {
 		m.KeepsUp = m.Unfit == ""
 		s.Members = append(s.Members, m.Member)
 		for _, peer := range c.Members {
-			if l := c.link(m, peer); l.From != l.To && l.State != "" {
+			l := c.link(m, peer)
+			if l.State == uiapi.LinkUp && m.pendingPing(peer, 0) {
+				l.State, l.RoundTrip = uiapi.LinkUnknown, 0
+			}
+			if l.From != l.To && l.State != "" {
 				s.Links = append(s.Links, l)
 			}
 		}
 	}
 	return s
+}
+
+// Probing reports whether a test write, or a padded ping between reachable members, has neither finished nor timed out.
+func (c *Cluster) Probing() bool {
+	return slices.ContainsFunc(c.Members, func(m Member) bool {
+		return m.pendingVolumes(0) != m.pendingVolumes(vitals.ProbeTimeout) || slices.ContainsFunc(c.Members, func(peer Member) bool {
+			return peer.Answers && m.pendingPing(peer, 0) && !m.pendingPing(peer, vitals.ProbeTimeout)
+		})
+	})
 }
 
 func (c *Cluster) nameOf(id uint64) string {
@@ -70,7 +84,7 @@ func (c *Cluster) nameOf(id uint64) string {
 
 // rules are in the order of their findings within one severity: causes come before the symptoms that they may have.
 var rules = []func(*Cluster) []finding{
-	unreachableMembers, brokenLinks, noLeader, alarms, reportedProblems, hungVolumes, stuckMembers, store, heavyClients, slowDisks, slowLinks,
+	unreachableMembers, brokenLinks, blackHoles, noLeader, alarms, reportedProblems, hungVolumes, stuckMembers, store, heavyClients, slowDisks, slowLinks,
 	unstableLinks, crashLoops, repeatedElections, twoVoters, zoneLayout, zoneNames, misplacedLeader, differences, clockDifferences,
 	sharedClientURLs,
 }

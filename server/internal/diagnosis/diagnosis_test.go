@@ -153,6 +153,7 @@ func TestRules(t *testing.T) {
 		"no link at all":           {[]change{pinged(0, 2, 0), pinged(1, 2, 0), silent, on(2, down)}, "member-down!", "Start n3"},
 		"release 0.1.0":            {changes: []change{legacy}},
 		"a link of 0.1.0":          {[]change{legacy, on(1, func(m *Member) { delete(m.vitals().RoundTrips, 2) })}, "partition!", "n2 cannot connect"},
+		"an MTU black hole":        {[]change{on(1, func(m *Member) { m.vitals().PendingPings = map[uint64]int64{2: 2000} })}, "slow-link", "MTU"},
 		"a hung volume":            {[]change{on(1, hung)}, "disk-stall!", "volume of its data directory"},
 		"the leader's volume":      {[]change{on(0, hung)}, "disk-stall!", "move-leader a1"},
 		"a shared client URL":      {[]change{each(func(m *Member) { m.Address = "http://0.0.0.0:2379" })}, "client-url", "n1, n2 and n3 advertise"},
@@ -236,11 +237,12 @@ func TestMemberWithoutSpaceAddsNoFailureTolerance(t *testing.T) {
 
 func TestLeaderMayNotStopWithoutEvidence(t *testing.T) {
 	for reason, change := range map[string]func(*peerpb.Account){
-		"n2 has no recent response from n3": func(a *peerpb.Account) { a.Vitals.LastPings[2] = 55_000 },
-		"n2 cannot connect to n3":           func(a *peerpb.Account) { a.Vitals.LastPings[2] = 40_000 },
-		"volume of its WAL":                 func(a *peerpb.Account) { a.Vitals.PendingWrites = map[string]int64{"WAL": 100} },
-		"n2 is low on disk space":           func(a *peerpb.Account) { a.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_LOW_SPACE}} },
-		"n2 is stuck":                       func(a *peerpb.Account) { a.Obstacle = peerpb.Obstacle_NOT_FORWARDING },
+		"link from n2 to n3":      func(a *peerpb.Account) { a.Vitals.PendingPings = map[uint64]int64{2: 100} },
+		"n3 is not known to work": func(a *peerpb.Account) { a.Vitals.LastPings[2] = 55_000 },
+		"n2 cannot connect to n3": func(a *peerpb.Account) { a.Vitals.LastPings[2] = 40_000 },
+		"volume of its WAL":       func(a *peerpb.Account) { a.Vitals.PendingWrites = map[string]int64{"WAL": 100} },
+		"n2 is low on disk space": func(a *peerpb.Account) { a.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_LOW_SPACE}} },
+		"n2 is stuck":             func(a *peerpb.Account) { a.Obstacle = peerpb.Obstacle_NOT_FORWARDING },
 	} {
 		c := healthy()
 		for i := range c.Members {

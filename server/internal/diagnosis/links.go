@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+	"github.com/quorumkv/quorumkv/server/internal/vitals"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -15,7 +16,7 @@ const (
 	brokenPing = 10 * time.Second
 )
 
-// link returns one direction of a link. It has no state if the dialing member runs a build that reports no pings.
+// link returns one direction of a link, judged by the regular pings. It has no state if the dialing member does not report them.
 func (c *Cluster) link(from, to Member) uiapi.Link {
 	l := uiapi.Link{From: from.ID, To: to.ID, State: uiapi.LinkUnknown}
 	v := from.vitals()
@@ -86,6 +87,25 @@ func brokenLinks(c *Cluster) (found []finding) {
 			}
 			found = append(found, newFinding(m.Votes && peer.Votes && c.quorum().spare <= 0, "partition", m.Name,
 				"has a broken link to "+name+"."+strings.Join(directions, ""), next))
+		}
+	}
+	return found
+}
+
+// pendingPing reports whether a padded ping to a peer has been pending for at least a given time.
+func (m Member) pendingPing(peer Member, age time.Duration) bool {
+	ms, pending := m.vitals().GetPendingPings()[peer.RaftID]
+	return pending && ms >= age.Milliseconds()
+}
+
+// blackHoles finds the links that carry only small packets. The ping to a member that is catching up may just wait behind a snapshot.
+func blackHoles(c *Cluster) (found []finding) {
+	for _, from := range c.Members {
+		for _, to := range c.Members {
+			if from.pendingPing(to, vitals.ProbeTimeout) && c.link(from, to).State == uiapi.LinkUp && c.keepsUp(to) {
+				found = append(found, newFinding(false, "slow-link", from.Name, "sends large packets to "+to.Name+" that arrive late or never.",
+					checkLargePackets+"the link from "+from.Name+" to "+to.Name+"."))
+			}
 		}
 	}
 	return found

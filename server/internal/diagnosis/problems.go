@@ -54,7 +54,7 @@ func reportedProblems(c *Cluster) (found []finding) {
 // hungVolumes names the volume of a disk stall, and finds the stalls that no request has met yet.
 func hungVolumes(c *Cluster) (found []finding) {
 	for _, m := range c.Members {
-		if volumes := m.pendingVolumes(vitals.WriteTimeout); volumes != "" {
+		if volumes := m.pendingVolumes(vitals.ProbeTimeout); volumes != "" {
 			next := "Check the kernel log, and whether the volume is frozen, read-only or overloaded."
 			if m.Leads {
 				next += c.suggestLeader()

@@ -56,7 +56,7 @@ func (c *Cluster) unfit(m Member) (why string, failed bool) {
 	case m.reports(peerpb.Problem_LOW_SPACE), slices.Contains(c.Alarms, apply.Alarm{Member: m.RaftID, Type: pb.AlarmType_NOSPACE}):
 		return "is low on disk space", true
 	case m.pendingVolumes(0) != "":
-		return noTestWrite + m.pendingVolumes(0), m.pendingVolumes(vitals.WriteTimeout) != ""
+		return noTestWrite + m.pendingVolumes(0), m.pendingVolumes(vitals.ProbeTimeout) != ""
 	case m.reports(peerpb.Problem_DISK_STALL):
 		return "has a stalled disk", true
 	case o.Stuck():

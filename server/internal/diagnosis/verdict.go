@@ -67,7 +67,7 @@ func Verdict(c *Cluster) uiapi.Health {
 	case len(behind) > 0: // too briefly for a finding
 		v.Headline = display.List(behind) + display.Plural(len(behind), " is", " are") + " catching up"
 	case q.spare < q.surplus:
-		v.Headline = "Some members have no recent response from each other"
+		v.Headline = "A link is not known to work"
 	case len(c.Members) == 1:
 		v.State, v.Headline, v.Meaning = uiapi.Well, "The cluster is healthy", "It has one member, so it is unavailable whenever that member is down."
 	default:
