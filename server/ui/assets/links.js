@@ -19,7 +19,8 @@ function linkCell({state, roundTrip} = {}) {
     return element("td", {class: "broken"}, "broken");
   }
   if (roundTrip) {
-    return element("td", null, milliseconds(Number(roundTrip.toFixed(2))));
+    const [value, unit] = milliseconds(Number(roundTrip.toFixed(2))).split(" ");
+    return element("td", null, value, element("span", {class: "quiet"}, ` ${unit}`));
   }
   return element("td", {class: state === "up" ? null : "quiet"}, state ?? "unknown");
 }
