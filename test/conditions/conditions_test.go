@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -61,7 +60,7 @@ func selectedSeeds(t *testing.T, env string) []uint64 {
 	if os.Getenv(enableEnv) == "" {
 		t.Skip("takes minutes for each seed: run make conditions")
 	}
-	seeds, err := parseSeeds(os.Getenv(env))
+	seeds, err := testkit.ParseSeeds(os.Getenv(env))
 	if err != nil {
 		t.Fatalf("%s: %v", env, err)
 	}
@@ -146,34 +145,4 @@ func (s *system) runStep(st step) result {
 		}
 	}
 	return r
-}
-
-// parseSeeds parses a list such as "3,10..12".
-func parseSeeds(text string) (seeds []uint64, err error) {
-	for _, item := range strings.Fields(strings.ReplaceAll(text, ",", " ")) {
-		from, to, isRange := strings.Cut(item, "..")
-		if !isRange {
-			to = from
-		}
-		first, firstErr := strconv.ParseUint(from, 10, 63)
-		last, lastErr := strconv.ParseUint(to, 10, 63)
-		if firstErr != nil || lastErr != nil || last < first {
-			return nil, fmt.Errorf("%q is neither a seed nor a range such as 1..20", item)
-		}
-		for seed := first; seed <= last; seed++ {
-			seeds = append(seeds, seed)
-		}
-	}
-	return seeds, nil
-}
-
-func TestParseSeeds(t *testing.T) {
-	if seeds, err := parseSeeds("3,10..12"); err != nil || !slices.Equal(seeds, []uint64{3, 10, 11, 12}) {
-		t.Errorf("got %v, %v", seeds, err)
-	}
-	for _, text := range []string{"x", "5..", "5..4"} {
-		if _, err := parseSeeds(text); err == nil {
-			t.Errorf("%q was accepted", text)
-		}
-	}
 }
