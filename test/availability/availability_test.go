@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -33,6 +34,9 @@ func TestAvailability(t *testing.T) {
 	var running sync.WaitGroup
 	slots := make(chan struct{}, max(1, *parallelRows))
 	for i, r := range rows {
+		if r.setups != "" { // these rows have many clients, so each runs alone
+			running.Wait()
+		}
 		slots <- struct{}{}
 		running.Go(func() {
 			begin := time.Now()
@@ -40,9 +44,13 @@ func TestAvailability(t *testing.T) {
 			fmt.Printf("row %d of %d took %.0f s: %s", i+1, len(rows), time.Since(begin).Seconds(), r.markdown())
 			<-slots
 		})
+		if r.setups != "" {
+			running.Wait()
+		}
 	}
 	running.Wait()
 	fmt.Printf("\n%s\n", table(programs, rows))
+	fmt.Print(setupsTable(programs, rows))
 	if *publishing {
 		publishResults(t, programs, rows)
 	}
@@ -56,7 +64,8 @@ type row struct {
 	results []*result                      // for each program; nil if its run was aborted
 }
 
-// run measures all programs at the same time, so that other load on the machine affects all of them.
+// run measures all programs at the same time, so that other load on the machine affects all of them. With setups they take turns,
+// because the clients of one program would starve the other.
 func (r *row) run(t *testing.T, programs []cluster.Program) {
 	r.results = make([]*result, len(programs))
 	var running sync.WaitGroup
@@ -64,8 +73,22 @@ func (r *row) run(t *testing.T, programs []cluster.Program) {
 		running.Go(func() {
 			t.Run(fmt.Sprintf("%s-%d-%s", r.name, r.members, program.Name), func(t *testing.T) { r.results[i] = r.measure(t, program) })
 		})
+		if r.setups != "" {
+			running.Wait()
+		}
 	}
 	running.Wait()
+	if etcd := slices.IndexFunc(programs, cluster.Program.IsEtcd); etcd >= 0 && !slices.Contains(r.results, nil) {
+		r.compareTraffic(t, r.results[etcd].sentBytes)
+	}
+}
+
+func (r *row) compareTraffic(t *testing.T, sentToEtcd int64) {
+	for _, res := range r.results {
+		if r.enforced(*mixed, cmp.Or(*duration, r.length()))&fewRetries != 0 && res.sentBytes > maxTrafficFactor*sentToEtcd {
+			t.Errorf("%s-%d: the client sent %d bytes, want at most %d times etcd's %d", r.name, r.members, res.sentBytes, maxTrafficFactor, sentToEtcd)
+		}
+	}
 }
 
 func (r *row) measure(t *testing.T, program cluster.Program) *result {
@@ -73,39 +96,71 @@ func (r *row) measure(t *testing.T, program cluster.Program) *result {
 	s.load = startLoad(s, cmp.Or(r.deadline, requestDeadline))
 	firstTerm := s.assignRoles()
 	s.leaders = observeLeaders(s, firstTerm)
+	var clients []*setupClient
+	if r.setups != "" {
+		clients = s.startSetups(s.members[r.victim])
+	}
 
 	length := cmp.Or(*duration, r.length())
 	s.begin = time.Now()
 	s.end = s.begin.Add(length)
-	defer s.saveTrace()
+	defer s.saveTrace("requests.txt", s.load)
 	findings := func() string { return "" }
-	if !program.IsEtcd() && !r.noDoctor {
+	if !program.IsEtcd() && !r.noDoctor && r.setups == "" {
 		findings = s.askDoctorAfter(length / 2)
 	}
+	s.load.traffic.sent.Store(0)
 	r.inject(s)
 	time.Sleep(time.Until(s.end))
 	res := &result{failovers: s.failovers, catchUp: s.catchUp, leaderReplaced: s.leaders.replaced()}
-	s.end = time.Now()
+	s.end, res.sentBytes = time.Now(), s.load.traffic.sent.Load()
+	for _, c := range clients {
+		defer s.saveTrace(c.String()+".txt", c.load)
+		res.setups = append(res.setups, c.inspect(s, r.scenario))
+	}
 
 	s.heal()
 	s.awaitServing()
 	res.recovery = time.Since(s.end)
-	h := s.load.finish()
-	res.experience = h.experience(s.begin, s.end)
+	res.experience = s.finish(s.load)
+	for i, c := range clients {
+		res.setups[i].experience = s.finish(c.load)
+	}
+	if r.setups != "" {
+		res.setups = append(res.setups, setupResult{setup: setup{route: allEndpoints}, experience: res.experience})
+	}
 	res.leaderChanges, res.terms = s.leaders.count()
 	res.findings = findings()
 
-	if violations := h.violations(s.storedKeys()); len(violations) > 0 {
-		t.Errorf("%d results are wrong, among them: %q", len(violations), violations[:min(10, len(violations))])
-	}
 	if !program.IsEtcd() {
-		enforced := r.enforced(*mixed, length)
-		for _, text := range enforced.unmet(res, r.members) {
-			t.Error(text)
-		}
-		for _, text := range (r.expect &^ enforced).unmet(res, r.members) {
-			fmt.Printf("%s: not enforced with these options: %s\n", t.Name(), text)
-		}
+		r.checkExpectations(t, res, length)
 	}
 	return res
+}
+
+// finish ends a load, and checks that its results are correct.
+func (s *system) finish(l *load) experience {
+	h := l.finish()
+	if violations := h.violations(s.storedKeys(l.prefix)); len(violations) > 0 {
+		s.t.Errorf("%d results are wrong, among them: %q", len(violations), violations[:min(10, len(violations))])
+	}
+	return h.experience(s.begin, s.end)
+}
+
+func (r *row) checkExpectations(t *testing.T, res *result, length time.Duration) {
+	enforced := r.enforced(*mixed, length)
+	failures, notes := enforced.unmet(res, r.members), (r.expect&^enforced).unmet(res, r.members)
+	for _, u := range res.setups {
+		if *mixed == 0 && length >= r.length() {
+			failures = append(failures, u.unmet(r.setups)...)
+		} else {
+			notes = append(notes, u.unmet(r.setups)...)
+		}
+	}
+	for _, text := range failures {
+		t.Error(text)
+	}
+	for _, text := range notes {
+		fmt.Printf("%s: not enforced with these options: %s\n", t.Name(), text)
+	}
 }

@@ -1,5 +1,5 @@
 // Package availability measures what a stock etcd client experiences while a cluster of QuorumKV or etcd has a fault. Run it with
-// "make availability". It needs root, Linux 5.19, TUN and loop devices, util-linux and e2fsprogs.
+// "make availability". It needs root, Linux 5.19, TUN and loop devices, util-linux, e2fsprogs, haproxy and python3-etcd3.
 // docs/internals/testing.md#availability describes the load.
 //
 // scenarios_test.go lists the faults, which act on the cluster of system_test.go. load_test.go and streams_test.go are the client, and
@@ -28,6 +28,15 @@
 //
 // The stability scenarios last ten minutes each: saturating writes, syncs of 300 ms on all members, and a round trip of 50 ms between
 // members. With any options, they fail if QuorumKV's term advances.
+//
+// The scenarios shared-* fail if the client sends QuorumKV over three times the bytes that it sends etcd, so they need both systems.
+//
+// # Client setups
+//
+// The scenarios setups-* add a client for each setup of docs/clients.md: Go or Python, through HAProxy, an observer or one DNS name. Each
+// sends 25 requests a second, and holds watches and three leases on each connection. A single connection starts on the faulty member. etcd
+// gets the same HAProxy configuration, once with /livez and once with /readyz. setups_test.go has the limits that QuorumKV must keep.
+// These scenarios run one system at a time, with three voters, and print a second table. They need an idle machine.
 //
 // # Publishing
 //
@@ -58,4 +67,7 @@
 //   - doctor: the findings of "quorumctl doctor" in the middle of the fault, at the first leader and at a follower.
 //   - Failed: the requests that failed, of those sent during the fault. Their deadline is 5 s, or 10 s in slow-disk-all-*.
 //   - Catch-up: the bytes that its peers send to a returning follower, and the time from its start, until it serves linearizable reads.
+//   - Served again: the time from the start of the fault until the last bad request was sent.
+//   - Sent: the client's gRPC messages during the fault, including retries.
+//   - Healthy members evicted: how often HAProxy closed the connections to a member without a fault.
 package availability

@@ -20,6 +20,7 @@ const (
 	keepsLeader                            // the term does not advance
 	replacesLeader                         // another member leads at the end of the fault
 	catchesUp                              // a returning follower serves, and has received at most maxCatchUpBytes
+	fewRetries                             // the client sends at most maxTrafficFactor times the bytes that it sends to etcd
 
 	// masked means that clients do not notice the fault once the cluster has reacted.
 	masked = allServe | keepsLeases
@@ -31,7 +32,8 @@ const (
 	// shareMargin is in percentage points. Reopened streams also take turns in the client's round robin, so the shares are not exact.
 	shareMargin = 5
 	// maxCatchUpBytes allows for headers, new writes and one repeated append. The follower of returnAfterOutage lacks about 1.1 MB.
-	maxCatchUpBytes = 2.5e6
+	maxCatchUpBytes  = 2.5e6
+	maxTrafficFactor = 3
 )
 
 // unmet describes the expectations that a result does not meet.

@@ -47,11 +47,34 @@ func newAddress(s *system) {
 	s.network.Publish(m.host)
 }
 
-// vanish silently disconnects the leader from peers and clients.
-func vanish(s *system) {
-	uplink(leader, cut)(s)
-	inboundLinks(leader, cut)(s)
-	s.network.Set(s.network.Local, s.members[leader].host, cut)
+// vanish silently disconnects a member from peers and clients.
+func vanish(role int) fault {
+	return func(s *system) {
+		uplink(role, cut)(s)
+		inboundLinks(role, cut)(s)
+		s.network.Set(s.network.Local, s.members[role].host, cut)
+	}
+}
+
+func freeze(roles ...int) fault {
+	return func(s *system) {
+		for _, role := range roles {
+			s.members[role].Pause()
+		}
+	}
+}
+
+// killQuorum leaves the largest minority running, without the leader.
+func killQuorum(s *system) {
+	for _, m := range s.members[:len(s.members)/2+1] {
+		m.Kill()
+	}
+}
+
+func cutObserverLink(s *system) {
+	if len(s.members) > observer {
+		s.connect(leader, observer, cut)
+	}
 }
 
 // connect sets both directions of the link between two members.

@@ -10,6 +10,7 @@ import (
 type history struct {
 	requests    []request // in the order of their ends
 	watches     []watch
+	watchEnds   int
 	leaseLosses []time.Time
 }
 
@@ -44,7 +45,8 @@ type experience struct {
 	pause, latePut                   time.Duration
 	badPercent, lateBadPercent       float64
 	failedPercent, lateFailedPercent float64
-	leasesLost                       int
+	servedAgain                      time.Duration // from the start of the fault until the last bad request was sent
+	leasesLost, watchEnds            int
 	plainDelay, requireLeaderDelay   time.Duration
 }
 
@@ -56,7 +58,14 @@ func (h history) experience(begin, end time.Time) experience {
 			puts = append(puts, r.latency())
 		}
 	}
+	var servedAgain time.Duration
+	for _, r := range all {
+		if r.isBad() {
+			servedAgain = max(servedAgain, r.start.Sub(begin))
+		}
+	}
 	return experience{
+		servedAgain: servedAgain, watchEnds: h.watchEnds,
 		pause: h.pause(begin, end), latePut: median(puts),
 		badPercent: percent(all, request.isBad), lateBadPercent: percent(late, request.isBad),
 		failedPercent: percent(all, request.failed), lateFailedPercent: percent(late, request.failed),
@@ -125,7 +134,7 @@ func TestExperience(t *testing.T) {
 	for i, span := range [][2]int64{{0, 0}, {9, 9}, {11, 13}, {16, 17}, {21, 23}, {40, 40}} {
 		h.requests = append(h.requests, request{isPut: true, revision: int64(i), start: at(span[0]), end: at(span[1])})
 	}
-	want := experience{pause: 6 * time.Second, latePut: time.Second, badPercent: 50, plainDelay: 5 * time.Second}
+	want := experience{pause: 6 * time.Second, latePut: time.Second, badPercent: 50, servedAgain: time.Second, plainDelay: 5 * time.Second}
 	if got := h.experience(at(10), at(20)); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
@@ -21,44 +22,90 @@ const (
 	denseInterval   = 5 * time.Millisecond  // puts only
 	warmUp          = 500 * time.Millisecond
 	requestDeadline = 5 * time.Second
-	prefix          = "load/"
 )
 
-// load is the client under observation. It is an open loop: no request waits for another.
+// load is a client under observation. It is an open loop: no request waits for another.
 type load struct {
 	t        *testing.T
-	client   *clientv3.Client
+	prefix   string        // of its keys
+	interval time.Duration // between requests
 	deadline time.Duration // of each request
-	dense    atomic.Bool   // selects denseInterval
-	stop     context.CancelFunc
-	sending  sync.WaitGroup
+	// call sends a request, and returns the member that has responded and the revision of the key.
+	call    func(ctx context.Context, op operation) (member uint64, revision int64, err error)
+	client  *clientv3.Client // nil with Python
+	traffic traffic          // of client
+	dense   atomic.Bool      // selects denseInterval
+	stop    context.CancelFunc
+	sending sync.WaitGroup
 
 	mu      sync.Mutex
 	history history
 	newest  request // the acknowledged put with the highest revision
 }
 
+// An operation puts a value of the given size, or gets the key if the size is 0.
+type operation struct {
+	key          string
+	size         int
+	serializable bool
+}
+
+// startLoad starts the Go client that has all endpoints.
 func startLoad(s *system, deadline time.Duration) *load {
-	client, err := clientv3.New(s.clientConfig)
-	testkit.Must(s.t, err)
-	s.t.Cleanup(func() { client.Close() })
-	ctx, stop := context.WithCancel(s.t.Context())
-	l := &load{t: s.t, client: client, deadline: deadline, stop: stop}
-	l.openWatches(s.members, false)
-	l.openWatches(s.members, true)
+	l := &load{t: s.t, prefix: "load/", interval: requestInterval, deadline: deadline}
+	l.connectGo(s.clientConfig, s.voters())
+	l.start()
+	return l
+}
+
+// connectGo creates a Go client, with watches and leases on each of the members that its endpoints lead to.
+func (l *load) connectGo(config clientv3.Config, members []*member) {
+	config.DialOptions = []grpc.DialOption{grpc.WithStatsHandler(&l.traffic)}
+	client, err := clientv3.New(config)
+	testkit.Must(l.t, err)
+	l.t.Cleanup(func() { client.Close() })
+	l.client, l.call = client, l.callGo
+	l.openWatches(members, false)
+	l.openWatches(members, true)
 	begin := time.Now()
 	for round := range time.Duration(leasesPerMember) { // spreads the renewals over their period, which is a third of the TTL
 		time.Sleep(round*leaseTTL/3/leasesPerMember - time.Since(begin))
-		l.holdLeases(s.members)
+		l.holdLeases(members)
 	}
+}
+
+func (l *load) callGo(ctx context.Context, op operation) (member uint64, revision int64, err error) {
+	if op.size > 0 {
+		response, err := l.client.Put(ctx, op.key, randomValue(op.size))
+		if err != nil {
+			return 0, 0, err
+		}
+		return response.Header.MemberId, response.Header.Revision, nil
+	}
+	options := []clientv3.OpOption{clientv3.WithKeysOnly()}
+	if op.serializable {
+		options = append(options, clientv3.WithSerializable())
+	}
+	response, err := l.client.Get(ctx, op.key, options...)
+	if err != nil {
+		return 0, 0, err
+	}
+	if len(response.Kvs) > 0 {
+		revision = response.Kvs[0].ModRevision
+	}
+	return response.Header.MemberId, revision, nil
+}
+
+func (l *load) start() {
+	ctx, stop := context.WithCancel(l.t.Context())
+	l.stop = stop
 	l.sending.Go(func() { l.generate(ctx) })
 	time.Sleep(warmUp)
-	return l
 }
 
 func (l *load) generate(ctx context.Context) {
 	for i, next := 0, time.Now(); sleep(ctx, time.Until(next)); i++ {
-		interval, send := requestInterval, func() { l.put(i) }
+		interval, send := l.interval, func() { l.put(i) }
 		if l.dense.Load() {
 			interval = denseInterval
 		} else if i%2 == 1 {
@@ -75,26 +122,17 @@ func (l *load) put(i int) {
 	if i%11 == 0 {
 		size = 4096
 	}
-	l.send(func(ctx context.Context, r *request) error {
-		r.isPut, r.key = true, fmt.Sprint(prefix, i)
-		response, err := l.client.Put(ctx, r.key, randomValue(size))
-		if err == nil {
-			r.member, r.revision = response.Header.MemberId, response.Header.Revision
-		}
+	l.send(func(ctx context.Context, r *request) (err error) {
+		r.isPut, r.key = true, fmt.Sprint(l.prefix, i)
+		r.member, r.revision, err = l.call(ctx, operation{key: r.key, size: size})
 		return err
 	})
 }
 
 // get reads the key of the newest acknowledged put.
 func (l *load) get() {
-	l.send(func(ctx context.Context, r *request) error {
-		response, err := l.client.Get(ctx, cmp.Or(r.key, prefix), clientv3.WithKeysOnly())
-		if err == nil {
-			r.member = response.Header.MemberId
-			if len(response.Kvs) > 0 {
-				r.revision = response.Kvs[0].ModRevision
-			}
-		}
+	l.send(func(ctx context.Context, r *request) (err error) {
+		r.member, r.revision, err = l.call(ctx, operation{key: cmp.Or(r.key, l.prefix)})
 		return err
 	})
 }

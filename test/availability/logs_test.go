@@ -50,7 +50,7 @@ func (s *system) saveServerLog(m *member) {
 	s.appendLog(m.Name+".log", "%s\n", strings.Join(m.Log(math.MaxInt), "\n"))
 }
 
-func (s *system) saveTrace() {
+func (s *system) saveTrace(file string, l *load) {
 	var trace strings.Builder
 	fmt.Fprintf(&trace, "# fault from %s to %s; leader %s, follower %s\n", clock(s.begin), clock(s.end), s.members[leader].Name, s.members[follower].Name)
 	names := map[uint64]string{0: "-"}
@@ -58,7 +58,7 @@ func (s *system) saveTrace() {
 		names[m.id] = m.Name
 		fmt.Fprintf(&trace, "# %s is %x at %s\n", m.Name, m.id, m.host.IP)
 	}
-	h := s.load.snapshot()
+	h := l.snapshot()
 	for _, lost := range h.leaseLosses {
 		fmt.Fprintf(&trace, "# lease lost at %s\n", clock(lost))
 	}
@@ -71,7 +71,7 @@ func (s *system) saveTrace() {
 		fmt.Fprintf(&trace, "%s %.3f %.3f %s %q %s %d %v\n",
 			clock(r.start), r.start.Sub(s.begin).Seconds(), r.latency().Seconds(), method, r.key, names[r.member], r.revision, r.err)
 	}
-	s.appendLog("requests.txt", "%s", &trace)
+	s.appendLog(file, "%s", &trace)
 }
 
 func clock(t time.Time) string { return t.Format("15:04:05.000") }

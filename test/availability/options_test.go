@@ -56,13 +56,13 @@ func selectRows(t *testing.T) (rows []*row) {
 			t.Fatalf("MEMBERS has %q: want 3 or more", size)
 		}
 		for _, sc := range scenarios {
-			if members >= sc.minMembers && slices.ContainsFunc(patterns, sc.matches) {
+			if members >= sc.minMembers && (sc.setups == "" || members == 3) && slices.ContainsFunc(patterns, sc.matches) {
 				rows = append(rows, &row{scenario: sc, members: members, prepare: sc.volumes})
 			}
 		}
 	}
 	if len(rows) == 0 {
-		t.Fatalf("the scenarios %s need more members than %s", *scenarioList, *memberList)
+		t.Fatalf("the scenarios %s do not run with %s members", *scenarioList, *memberList)
 	}
 	return rows
 }

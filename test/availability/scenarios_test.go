@@ -22,6 +22,8 @@ type scenario struct {
 	roundTrip  time.Duration // between members, from their start
 	stable     bool          // in the group "stability"
 	noDoctor   bool          // there is no lasting state to diagnose
+	setups     setupFault    // if set, the clients of setups_test.go run too, with three members only
+	victim     int           // the role on which their connections start
 }
 
 func (sc scenario) String() string { return sc.name }
@@ -47,8 +49,8 @@ var scenarios = []scenario{
 	{name: "restart-all", expect: masked, inject: restartAll, duration: 10 * time.Second},
 	{name: "returning-follower", expect: catchesUp | keepsLeases | keepsLeader, inject: returnAfterOutage, duration: 30 * time.Second},
 	{name: "new-address", expect: masked, inject: newAddress, duration: 15 * time.Second},
-	{name: "vanish-leader", expect: othersServe | replacesLeader, inject: vanish},
-	{name: "stop-leader", expect: othersServe | replacesLeader, inject: func(s *system) { s.members[leader].Pause() }},
+	{name: "vanish-leader", expect: othersServe | replacesLeader, inject: vanish(leader)},
+	{name: "stop-leader", expect: othersServe | replacesLeader, inject: freeze(leader)},
 
 	{name: "isolate-follower", expect: masked | keepsLeader, inject: peerLinks(follower, cut)},
 	{name: "isolate-leader", expect: masked | replacesLeader, inject: peerLinks(leader, cut)},
@@ -86,6 +88,18 @@ var scenarios = []scenario{
 	{name: "low-disk-leader", expect: masked | replacesLeader, volumes: dataVolumes, inject: fillLeader},
 	{name: "low-disk-successor", expect: masked, volumes: dataVolumes, inject: restartBesideLowDisk},
 	{name: "cpu-leader", expect: onlySlow | othersServe | replacesLeader, inject: starveCPU},
+
+	{name: "shared-kill-quorum", expect: fewRetries, inject: killQuorum},
+	{name: "shared-stall-disks", expect: fewRetries, inject: slowDisks(forever)},
+
+	{name: "setups-vanish-leader", expect: othersServe | replacesLeader, inject: vanish(leader), setups: silentMember},
+	{name: "setups-vanish-follower", expect: othersServe | keepsLeader, inject: vanish(follower), setups: silentMember, victim: follower},
+	{name: "setups-stop-leader", expect: othersServe | replacesLeader, inject: freeze(leader), setups: silentMember},
+	{name: "setups-stop-follower", expect: othersServe | keepsLeader, inject: freeze(follower), setups: silentMember, victim: follower},
+	{name: "setups-isolate-leader", expect: masked | replacesLeader, inject: peerLinks(leader, cut), setups: isolatedMember},
+	{name: "setups-isolate-follower", expect: masked | keepsLeader, inject: peerLinks(follower, cut), setups: isolatedMember, victim: follower},
+	{name: "setups-observer-link", expect: masked | keepsLeader, inject: cutObserverLink, setups: observerLink},
+	{name: "setups-stop-quorum", expect: safetyOnly, inject: freeze(leader, follower), setups: lostQuorum},
 
 	{name: "stable-saturated", expect: keepsLeases | keepsLeader, inject: saturate, mtu: hosts.LargeMTU, stable: true, duration: 10 * time.Minute},
 	{name: "stable-slow-disks", expect: onlySlow | keepsLeader, inject: slowDisks(300 * time.Millisecond), stable: true, duration: 10 * time.Minute},

@@ -58,9 +58,7 @@ func (l *load) holdLeases(members []*member) {
 			defer lessor.Close()
 			for range renewals {
 			}
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			l.history.leaseLosses = append(l.history.leaseLosses, time.Now())
+			l.recordLeaseLoss()
 		}()
 	})
 }
@@ -73,7 +71,7 @@ func (l *load) openWatches(members []*member, requireLeader bool) {
 	}
 	l.placeStreams(members, func(claim claimFunc) {
 		watcher := clientv3.NewWatcher(l.client)
-		responses := watcher.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
+		responses := watcher.Watch(ctx, l.prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
 		m := claim((<-responses).Header.GetMemberId())
 		if m == nil {
 			watcher.Close()
@@ -91,19 +89,36 @@ func (l *load) follow(ctx context.Context, watcher clientv3.Watcher, responses c
 	defer watcher.Close()
 	for last := int64(0); ; {
 		for response := range responses {
-			l.mu.Lock()
-			w := &l.history.watches[index]
 			for _, e := range response.Events {
 				last = e.Kv.ModRevision
-				w.events = append(w.events, event{revision: last, received: time.Now()})
+				l.recordEvent(index, last)
 			}
-			l.mu.Unlock()
 		}
+		l.recordWatchEnd()
 		if !sleep(ctx, reopenDelay) {
 			return
 		}
-		responses = watcher.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(last+1))
+		responses = watcher.Watch(ctx, l.prefix, clientv3.WithPrefix(), clientv3.WithRev(last+1))
 	}
+}
+
+func (l *load) recordEvent(index int, revision int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	w := &l.history.watches[index]
+	w.events = append(w.events, event{revision: revision, received: time.Now()})
+}
+
+func (l *load) recordWatchEnd() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.history.watchEnds++
+}
+
+func (l *load) recordLeaseLoss() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.history.leaseLosses = append(l.history.leaseLosses, time.Now())
 }
 
 // watchedRevision returns the revision that all watches have reached.

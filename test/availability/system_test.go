@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/haproxy"
 	"github.com/quorumkv/quorumkv/test/hosts"
 	"github.com/quorumkv/quorumkv/test/internal/mtls"
 )
@@ -23,7 +25,8 @@ import (
 const normalSync = 2 * time.Millisecond
 
 // The roles at the start of the fault, as positions in system.members.
-const leader, follower = 0, 1
+// Only the scenarios with setups have an observer, and only on QuorumKV.
+const leader, follower, observer = 0, 1, 3
 
 // system is a cluster of QuorumKV or etcd during one scenario.
 type system struct {
@@ -31,6 +34,7 @@ type system struct {
 	cluster      *cluster.Cluster
 	network      *hosts.Network
 	members      []*member
+	voterCount   int
 	clientConfig clientv3.Config // of the load
 	rootTLS      *tls.Config     // of all other clients
 	ctlFlags     []string
@@ -52,8 +56,8 @@ type member struct {
 }
 
 func startSystem(t *testing.T, program cluster.Program, r *row) *system {
-	s := &system{t: t, network: hosts.NewNetwork(t, cmp.Or(r.mtu, hosts.EthernetMTU))}
-	s.layOut(program, r.members)
+	s := &system{t: t, voterCount: r.members, network: hosts.NewNetwork(t, cmp.Or(r.mtu, hosts.EthernetMTU))}
+	s.layOut(program, r.setups != "")
 	if r.prepare != nil {
 		r.prepare(s, program)
 	}
@@ -66,7 +70,7 @@ func startSystem(t *testing.T, program cluster.Program, r *row) *system {
 	for i, id := range s.cluster.MemberIDs() {
 		s.members[i].id = id
 	}
-	s.clientConfig.Endpoints, s.clientConfig.Logger = s.cluster.Endpoints(), zap.NewNop()
+	s.clientConfig.Endpoints, s.clientConfig.Logger = s.cluster.Endpoints()[:s.voterCount], zap.NewNop()
 	s.clientConfig.DialTimeout = requestDeadline
 	if *keepAlive {
 		s.clientConfig.DialKeepAliveTime, s.clientConfig.DialKeepAliveTimeout = 10*time.Second, 2*time.Second
@@ -78,8 +82,8 @@ func startSystem(t *testing.T, program cluster.Program, r *row) *system {
 	return s
 }
 
-func (s *system) layOut(program cluster.Program, size int) {
-	config := cluster.Config{Nodes: size, Program: program, Secure: *secure, Host: s.addHost}
+func (s *system) layOut(program cluster.Program, withSetups bool) {
+	config := cluster.Config{Nodes: s.voterCount, Program: program, Secure: *secure, Host: s.addHost}
 	var ca *mtls.CA
 	if *secure {
 		ca = mtls.NewCA(s.t)
@@ -88,11 +92,17 @@ func (s *system) layOut(program cluster.Program, size int) {
 		s.clientConfig.TLS, _ = ca.Client("application") // no user has this name, so the load needs a password too
 	}
 	s.cluster = cluster.New(s.t, config)
+	if withSetups && !program.IsEtcd() {
+		s.cluster.Add("--join="+s.cluster.Nodes[0].ClientURL(), "--observer=true")
+	}
 	for i, m := range s.members {
 		m.Node = s.cluster.Nodes[i]
 		hosts.MountTmpfs(s.t, m.Dir)
+		if withSetups {
+			m.Set(haproxy.MemberFlag(s.t, m.host.IP))
+		}
 		if *secure {
-			m.Set(ca.MemberFlags(m.Name, m.host.Name)...)
+			m.Set(ca.MemberFlags(m.Name, m.host.Name, s.sharedName())...)
 		}
 		if !program.IsEtcd() {
 			m.Set("--disk-ballast-bytes=-1")
@@ -101,6 +111,13 @@ func (s *system) layOut(program cluster.Program, size int) {
 			}
 		}
 	}
+}
+
+func (s *system) voters() []*member { return s.members[:s.voterCount] }
+
+// sharedName is a DNS name for all voters.
+func (s *system) sharedName() string {
+	return "members-" + strings.ReplaceAll(s.network.Local.IP, ".", "-") + ".test"
 }
 
 func (s *system) addHost(string) cluster.Host {
@@ -176,8 +193,8 @@ func (s *system) serves(m *member) bool {
 	return err == nil
 }
 
-// storedKeys returns the keys that the load has written, without their values.
-func (s *system) storedKeys() []*mvccpb.KeyValue {
+// storedKeys returns the keys that a load has written, without their values.
+func (s *system) storedKeys(prefix string) []*mvccpb.KeyValue {
 	ctx, cancel := context.WithTimeout(s.t.Context(), testkit.Timeout)
 	defer cancel()
 	response, err := s.cluster.Client().Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())

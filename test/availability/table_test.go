@@ -19,6 +19,8 @@ type result struct {
 	terms          uint64
 	recovery       time.Duration
 	findings       string
+	sentBytes      int64
+	setups         []setupResult
 }
 
 // A column's cell is empty if the figure does not apply.
@@ -40,6 +42,8 @@ var columns = []struct {
 	{"`doctor`", func(r *result) string { return r.findings }},
 	{"Failed, %", func(r *result) string { return fmt.Sprintf("%.1f", r.failedPercent) }},
 	{"Catch-up", func(r *result) string { return r.catchUp.String() }},
+	{"Served again, s", func(r *result) string { return seconds(r.servedAgain, 1) }},
+	{"Sent, kB", func(r *result) string { return fmt.Sprint(r.sentBytes / 1000) }},
 }
 
 func seconds(d time.Duration, decimals int) string { return fmt.Sprintf("%.*f", decimals, d.Seconds()) }
@@ -99,3 +103,24 @@ func (r *row) markdown() string {
 }
 
 func tableLine(cells []string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
+
+// setupsTable has a line for each client of the scenarios with setups. It is empty if none has run.
+func setupsTable(programs []cluster.Program, rows []*row) string {
+	var lines []string
+	for _, r := range rows {
+		for i, res := range r.results {
+			if res == nil {
+				continue
+			}
+			for _, u := range res.setups {
+				lines = append(lines, fmt.Sprintf("| %s | %s | %s | %.1f | %.1f | %.1f | %d | %d | %d |\n", r.name, programs[i].Name, u.setup,
+					u.badPercent, u.failedPercent, u.servedAgain.Seconds(), u.watchEnds, u.leasesLost, u.falseEvictions))
+			}
+		}
+	}
+	if len(lines) == 0 {
+		return ""
+	}
+	titles := []string{"Scenario", "System", "Setup", "Bad, %", "Failed, %", "Served again, s", "Watches ended", "Leases lost", "Healthy members evicted"}
+	return tableLine(titles) + tableLine(slices.Repeat([]string{"---"}, len(titles))) + strings.Join(lines, "")
+}

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// records maps the fully qualified names of all networks to their addresses, as [4]byte.
+// records maps the fully qualified names of all networks to their addresses, as [][4]byte.
 var records sync.Map
 
 // Publish points a host's DNS name at its current address. The first call chooses the name. The test process and all published hosts
@@ -31,7 +31,16 @@ func (n *Network) Publish(h *Host) {
 		}
 		n.t.Cleanup(func() { server.Close() })
 	}
-	records.Store(h.Name+".", netip.MustParseAddr(h.IP).As4())
+	n.PublishAll(h.Name, []*Host{h})
+}
+
+// PublishAll points a DNS name at the current addresses of published hosts, in the given order.
+func (n *Network) PublishAll(name string, hosts []*Host) {
+	var addresses [][4]byte
+	for _, h := range hosts {
+		addresses = append(addresses, netip.MustParseAddr(h.IP).As4())
+	}
+	records.Store(name+".", addresses)
 }
 
 // replaceResolver starts the name server of the test process, and covers resolv.conf in the test's mount namespace.
@@ -76,13 +85,15 @@ func resolve(query []byte) ([]byte, error) {
 	}
 	m.Response, m.Authoritative, m.Additionals = true, true, nil
 	for _, q := range m.Questions {
-		if address, ok := records.Load(q.Name.String()); !ok {
+		if addresses, ok := records.Load(q.Name.String()); !ok {
 			m.RCode = dnsmessage.RCodeNameError
 		} else if q.Type == dnsmessage.TypeA {
-			m.Answers = append(m.Answers, dnsmessage.Resource{
-				Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class},
-				Body:   &dnsmessage.AResource{A: address.([4]byte)},
-			})
+			for _, address := range addresses.([][4]byte) {
+				m.Answers = append(m.Answers, dnsmessage.Resource{
+					Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class},
+					Body:   &dnsmessage.AResource{A: address},
+				})
+			}
 		}
 	}
 	return m.Pack()

@@ -37,8 +37,8 @@ func (ca *CA) Client(user string) (*tls.Config, []string) {
 }
 
 // MemberFlags issues a member's certificate, and returns the server flags that use it and make logins cheap.
-func (ca *CA) MemberFlags(name, address string) []string {
-	member, err := ca.folder.Member(name, []string{address})
+func (ca *CA) MemberFlags(name string, addresses ...string) []string {
+	member, err := ca.folder.Member(name, addresses)
 	testkit.Must(ca.t, err)
 	flags := []string{"--bcrypt-cost=4"}
 	for _, port := range []string{"--", "--peer-"} {
