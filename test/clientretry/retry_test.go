@@ -34,6 +34,7 @@ func TestRetryRule(t *testing.T) {
 	}
 	cases := []testCase{
 		{"resumes", "watch", 3, apiext.ErrRedirect, 1, 2, "revision 1\nrevision 2"},
+		{"resumes at the revision of its creation", "watch-now", 3, apiext.ErrRedirect, 2, 3, "revision 7\nrevision 8"},
 		{"resumes", "keep-alive", 3, apiext.ErrRedirect, 1, 2, "renewed\nrenewed"},
 		{"gives up", "put", 3, apiext.ErrRedirect, math.MaxInt, 100, apiext.ErrRedirect.Error()},
 		{"gives up with one endpoint", "put", 1, apiext.ErrRedirect, math.MaxInt, 100, apiext.ErrRedirect.Error()},
@@ -140,13 +141,16 @@ func (m *mockMember) Txn(ctx context.Context, _ *pb.TxnRequest) (*pb.TxnResponse
 	return &pb.TxnResponse{Header: m.header}, m.record(ctx)
 }
 
-// Watch sends one event at the requested revision, so the client's output shows where it resumed.
+// Watch sends one event at the requested revision, so the client's output shows where it resumed. Without one, it sends none.
 func (m *mockMember) Watch(stream pb.Watch_WatchServer) error {
 	r, err := stream.Recv()
 	if err != nil {
 		return err
 	}
 	header := &pb.ResponseHeader{Revision: r.GetCreateRequest().GetStartRevision()}
+	if header.Revision == 0 {
+		return m.respond(stream, &pb.WatchResponse{Header: &pb.ResponseHeader{Revision: 7}, Created: true})
+	}
 	events := []*mvccpb.Event{{Kv: &mvccpb.KeyValue{ModRevision: header.Revision}}}
 	return m.respond(stream, &pb.WatchResponse{Header: header, Created: true}, &pb.WatchResponse{Header: header, Events: events})
 }

@@ -1,6 +1,6 @@
 // Command client makes one call with a default clientv3, and prints what an application would see.
 //
-//	client put|txn|watch|keep-alive ENDPOINT...
+//	client put|txn|watch|watch-now|keep-alive ENDPOINT...
 package main
 
 import (
@@ -32,8 +32,9 @@ func main() {
 		_, err = client.Put(ctx, "key", "value")
 	case "txn":
 		_, err = client.Txn(ctx).Then(clientv3.OpPut("key", "value")).Commit()
-	case "watch":
-		responses := client.Watch(ctx, "key", clientv3.WithRev(1))
+	case "watch", "watch-now":
+		start := map[string]int64{"watch": 1, "watch-now": 0}[call]
+		responses := client.Watch(ctx, "key", clientv3.WithRev(start))
 		for i := 0; i < 2 && err == nil; i++ {
 			r := <-responses
 			for _, e := range r.Events {

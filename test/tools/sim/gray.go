@@ -237,6 +237,18 @@ func (g *grayFailure) exit() {
 	}
 	g.lead.frozen = false
 	g.lead.start()
+	g.leaderlessEverywhere()
+}
+
+// leaderlessEverywhere loses all Raft messages, but no pings. Only a node that reaches nobody may then redirect its clients.
+func (g *grayFailure) leaderlessEverywhere() {
+	g.within(progressLimit, g.converged, "the former leader did not catch up")
+	g.net.lose = func(_ link, m *peerpb.Message) bool { return m.GetRaft() != nil }
+	g.within(requestLimit, func() bool {
+		return g.everyNode(func(n *node) bool { return n.stat.Impaired && !n.stat.Redirects })
+	}, "all nodes report that they have no leader, and one redirects its clients")
+	g.net.isolate(g.lead)
+	g.within(requestLimit, func() bool { return g.lead.stat.Redirects }, "an isolated node does not redirect its clients")
 }
 
 func (g *grayFailure) put(n *node) *operation {
@@ -268,8 +280,8 @@ func (g *grayFailure) expectChanges(length time.Duration, least, most int) {
 // expectImpaired checks that only one node, or none, redirects its clients, and that the others serve them.
 func (g *grayFailure) expectImpaired(impaired *node) {
 	for _, n := range g.nodes {
-		if n.stat.Impaired != (n == impaired) {
-			g.violation("node %d reports impaired=%t in a gray failure: %s", n.id, n.stat.Impaired, g.check.describe())
+		if n.stat.Impaired != (n == impaired) || n.stat.Redirects != n.stat.Impaired {
+			g.violation("node %d reports impaired=%t, redirects=%t in a gray failure: %s", n.id, n.stat.Impaired, n.stat.Redirects, g.check.describe())
 		}
 	}
 	g.within(electionTimeout, g.writes(1, impaired), "the nodes that are not impaired accepted no write")
