@@ -25,14 +25,6 @@ import (
 	"github.com/quorumkv/quorumkv/storage/datadir"
 )
 
-// TestMain lets the test binary stand in for the program where the program starts itself: see check/bbolt.go.
-func TestMain(m *testing.M) {
-	if len(os.Args) > 2 && os.Args[1] == "check" && os.Args[2] == "bbolt" {
-		main()
-	}
-	os.Exit(m.Run())
-}
-
 // sampleOfThree is a member of three, whose state lags behind its log.
 var sampleOfThree = sample.Config{Members: 3, Flushed: 40, Tail: 20, Commit: 46}
 

@@ -7,7 +7,7 @@
 // damaged structure does not hide the next: whatever can still be read is.
 //
 // What is proven when nothing is found: identity and hard state are whole; the log's frames have their checksums and
-// form one chain; every page of the state file is in use once or free; every row, lease, member and alarm has its
+// form one chain; every page of the state file is in use at most once; every row, lease, member and alarm has its
 // checksum; the history of every key is complete from its oldest row on; revisions grow and end at the store's; the
 // applied index is in the log, with the log's term there (W2); the hard state's term is not behind the log's.
 //
@@ -27,6 +27,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/wire/refusedfile"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/datadir"
+	"github.com/quorumkv/quorumkv/storage/internal/readerr"
 	"github.com/quorumkv/quorumkv/storage/wal"
 )
 
@@ -36,8 +37,8 @@ type Options struct {
 	Dir string
 	// Subdir is the subdirectory of Dir that has the member's files, or "". The paths in the report include it.
 	Subdir string
-	// Pages lets bbolt walk the pages of a file and returns what it found; see backend.CheckPages. The error says that it
-	// came to no end.
+	// Pages is an optional second check of the state file's pages, such as backend.CheckPages. Its error counts as damage only if it
+	// matches backend.ErrDamaged.
 	Pages func(file string) ([]string, error)
 	// Total is called once with the bytes that there are to read, Read with every part of them that was. Both may be nil.
 	Total func(bytes int64)
@@ -47,8 +48,8 @@ type Options struct {
 // ErrNoData says that a directory holds nothing of a member.
 var ErrNoData = errors.New("no member data")
 
-// Run checks the member's files below fsys. The error says that nothing could be checked: it matches ErrNoData, or
-// fs.ErrPermission if some of it must not be read, which is no damage. Damage is in the report.
+// Run checks the member's files below fsys. Damage is in the report. An error means that the check could not finish, and says nothing
+// about damage. It may match ErrNoData or fs.ErrPermission.
 func Run(fsys env.FS, o Options) (Report, error) {
 	c := &checker{fs: fsys, o: o}
 	names, err := fsys.List("")
@@ -81,6 +82,9 @@ func Run(fsys env.FS, o Options) (Report, error) {
 	c.judgeState()
 	c.together()
 	c.snapshots()
+	if c.incomplete != nil {
+		return Report{}, fmt.Errorf("the check is incomplete, which is no sign of corruption: %w", c.incomplete)
+	}
 	if !has(datadir.Ballast) {
 		c.note(Finding{Part: "ballast", File: datadir.Ballast, What: "the file that reserves disk space is missing; the member creates " +
 			"it when there is enough space, unless the reserve is disabled"})
@@ -105,6 +109,8 @@ type checker struct {
 	fs     env.FS
 	o      Options
 	report Report
+	// incomplete is an error that prevented a part of the check. The findings are then void.
+	incomplete error
 
 	// What could be read: nil, or false, where it could not.
 	id       *wal.Identity
@@ -126,6 +132,13 @@ type applied struct {
 func (c *checker) read(bytes int64) {
 	if c.o.Read != nil {
 		c.o.Read(bytes)
+	}
+}
+
+// screen must see the error of every read, so that an inconclusive one is not reported as damage.
+func (c *checker) screen(err error) {
+	if readerr.Inconclusive(err) {
+		c.incomplete = err
 	}
 }
 
@@ -185,6 +198,7 @@ func (c *checker) sizeOf(name string) (int64, error) {
 
 func (c *checker) identity() {
 	id, err := wal.LoadIdentity(c.fs)
+	c.screen(err)
 	f := Finding{Part: "identity", File: datadir.Identity}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -219,6 +233,7 @@ func (c *checker) refused() {
 	f := Finding{Part: PartRefused, File: datadir.Refused}
 	switch reason, err := refusedfile.Load(c.fs, *c.id); {
 	case err != nil:
+		c.screen(err)
 		f.What = err.Error()
 	case reason != "":
 		f.What = "other members refused this directory: " + reason
@@ -230,6 +245,7 @@ func (c *checker) refused() {
 
 func (c *checker) hardState() {
 	copies, err := wal.InspectHardState(c.fs)
+	c.screen(errors.Join(err, copies[0].Damage, copies[1].Damage))
 	f := Finding{Part: "hardstate", File: datadir.HardState}
 	if err != nil {
 		f.What = "the file is missing"

@@ -16,6 +16,7 @@ func (c *checker) log() {
 		return
 	}
 	in, err := wal.Inspect(c.fs, datadir.WAL, wal.Config{Seed: c.id.Incarnation}, c.applied.index, c.read)
+	c.screen(err)
 	f := Finding{Part: "wal", File: datadir.WAL}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

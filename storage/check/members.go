@@ -15,6 +15,7 @@ import (
 // memberList reads whom the member would ask if it had no state.
 func (c *checker) memberList() {
 	list, err := wal.LoadMemberList(c.fs)
+	c.screen(err)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}

@@ -27,17 +27,18 @@ func (c *checker) state() {
 	if file == "" {
 		file = datadir.State + "/CURRENT"
 	}
-	spoiled := func(what string, args ...any) {
+	spoiled := func(err error) {
+		c.screen(err)
 		if c.stateBad == nil {
-			c.stateBad = &Finding{Part: "state", File: file, What: fmt.Sprintf(what, args...)}
+			c.stateBad = &Finding{Part: "state", File: file, What: err.Error()}
 		}
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		spoiled("the state file is missing")
+		spoiled(errors.New("the state file is missing"))
 		return
 	case err != nil:
-		spoiled("%v", err)
+		spoiled(err)
 		return
 	}
 	for _, name := range v.Leftovers {
@@ -48,37 +49,41 @@ func (c *checker) state() {
 		c.note(Finding{Part: "state", File: file, What: "two consecutive starts crashed while opening the file; the next start tries " +
 			"again, because no other member has the state"})
 	case v.Attempts > 1:
-		spoiled("two consecutive starts crashed while opening the file")
+		spoiled(errors.New("two consecutive starts crashed while opening the file"))
 	case v.Attempts == 1:
 		c.note(Finding{Part: "state", File: file, What: "the last start crashed while opening the file; a single crash may " +
 			"have another cause"})
 	}
-	if c.o.Pages != nil {
-		problems, err := c.o.Pages(c.fs.MapPath(file))
-		if err != nil {
-			spoiled("bbolt's page check did not finish: %v", err)
-			return
-		}
-		if len(problems) > 0 {
-			spoiled("bbolt's page check found %d errors; the first is: %s", len(problems), problems[0])
-			return
-		}
-	}
 	db, err := asAStart.OpenReadOnly(c.fs, datadir.State)
 	if err != nil {
-		spoiled("%v", err)
+		spoiled(err)
 		return
 	}
-	if err := c.content(db, v); err != nil {
-		spoiled("%v", err)
+	if err = c.pages(db, file); err == nil {
+		err = c.content(db, v)
 	}
-	if err := db.Close(); err != nil {
-		spoiled("%v", err)
+	if err := errors.Join(err, db.Close()); err != nil {
+		spoiled(err)
 	}
 	if v.Quarantine != "" && c.stateBad == nil {
 		c.note(Finding{Part: "state", File: file, What: fmt.Sprintf(
 			"the file is quarantined (%s), but it passes every check; the next start ends the quarantine", v.Quarantine)})
 	}
+}
+
+// pages checks the structure of the state file as the server does, and then with Options.Pages.
+func (c *checker) pages(db *backend.DB, file string) error {
+	if err := db.CheckTree(); err != nil || c.o.Pages == nil {
+		return err
+	}
+	problems, err := c.o.Pages(c.fs.MapPath(file))
+	if len(problems) > 0 {
+		return fmt.Errorf("bbolt's page check found %d errors; the first is: %s", len(problems), problems[0])
+	}
+	if err != nil && !errors.Is(err, backend.ErrDamaged) {
+		c.incomplete = err
+	}
+	return err
 }
 
 // content reads what the state file holds. The error is the damage.

@@ -59,6 +59,7 @@ func (c *checker) stateInLog() {
 // staged reports whether the state directory holds an intact snapshot that a start would install.
 func (c *checker) staged(index, term uint64) bool {
 	db, err := backend.OpenStagedReadOnly(c.fs, datadir.State)
+	c.screen(err)
 	if err != nil {
 		return false
 	}
@@ -73,6 +74,7 @@ func (c *checker) staged(index, term uint64) bool {
 
 // snapshot opens and verifies one snapshot file.
 func (c *checker) snapshot(index, term uint64) (bytes int64, err error) {
+	defer func() { c.screen(err) }()
 	r, err := snap.Open(c.fs, datadir.Snap, index, term)
 	if err != nil {
 		return 0, err
@@ -84,6 +86,7 @@ func (c *checker) snapshot(index, term uint64) (bytes int64, err error) {
 // snapshots verifies the snapshot files, which are copies on their way to or from somebody.
 func (c *checker) snapshots() {
 	found, err := snap.List(c.fs, datadir.Snap)
+	c.screen(err)
 	if err != nil {
 		c.damage(Finding{Part: "snap", File: datadir.Snap, What: err.Error()}, c.snapshotDamaged())
 		return

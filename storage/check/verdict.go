@@ -36,13 +36,14 @@ func (c *checker) leaveIt() []string {
 	}
 }
 
-// recoverIt is for a member that cannot go on, and whose state is whole.
+// recoverIt is for a member that cannot go on by itself.
 func (c *checker) recoverIt() []string {
 	return []string{fmt.Sprintf("quorumctl recover %s --plan", c.o.Dir)}
 }
 
 func (c *checker) identityLost() verdict {
-	return verdict{Refuses, "the server does not start: its member ID and cluster ID are unknown", c.leaveIt()}
+	next := append(c.leaveIt(), "if you have a copy of this member's directory, put back only its file identity instead")
+	return verdict{Refuses, "the server does not start: its member ID and cluster ID are unknown", next}
 }
 
 func (c *checker) refusedByPeers() verdict {
@@ -96,7 +97,7 @@ func (c *checker) stateLost() verdict {
 	case c.alone():
 		return verdict{Refuses, "the server does not start: the WAL does not have all entries since bootstrap, and no other " +
 			"member has the state",
-			[]string{"restore the cluster from a backup"}}
+			append(c.recoverIt(), "if that finds no intact state, restore the cluster from a backup")}
 	}
 	return verdict{Repairs, "the server fetches a snapshot from a peer, and takes part in the cluster again once it " +
 		"has the snapshot", []string{c.startIt()}}

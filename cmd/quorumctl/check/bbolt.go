@@ -1,11 +1,7 @@
 package check
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,13 +11,12 @@ import (
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
-// newBbolt is what checkPages runs. Damaged pages can crash the process that reads them, so that is a process of its own.
-// It prints a line for each fault.
+// newBbolt runs bbolt's own consistency check, which damaged pages can crash.
 func newBbolt(run *program.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "bbolt <file>",
 		Short:   "Check the page structure of a bbolt file",
-		Long:    "Check the page structure of a bbolt file and print one line for each error. `check files` includes this check.",
+		Long:    "Check the page structure of a bbolt file and print one line for each error.",
 		Example: `  quorumctl check bbolt n1.quorumkv/state/0000000000000001/db`,
 		Hidden:  true,
 		RunE: datadir.Command(func(_ *cobra.Command, args []string) error {
@@ -33,30 +28,4 @@ func newBbolt(run *program.Run) *cobra.Command {
 			})
 		}),
 	}
-}
-
-// checkPages walks the pages of a bbolt file in a process of its own and returns what it printed.
-func checkPages(run *program.Run, file string) ([]string, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, fmt.Errorf("find this program: %w", err)
-	}
-	var stdout, stderr bytes.Buffer
-	cmd := exec.Command(self, "check", "bbolt", file)
-	cmd.Args[0] = "quorumctl" // the name of the file may select other commands
-	cmd.Env = run.Environ
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	if err := cmd.Run(); err != nil {
-		var exited *exec.ExitError
-		if !errors.As(err, &exited) {
-			return nil, fmt.Errorf("start %s: %w", self, err)
-		}
-		first, _, _ := strings.Cut(strings.TrimSpace(stderr.String()), "\n")
-		return nil, fmt.Errorf("%s", strings.TrimPrefix(first, "Error: "))
-	}
-	var faults []string
-	for line := range strings.Lines(stdout.String()) {
-		faults = append(faults, strings.TrimSpace(line))
-	}
-	return faults, nil
 }

@@ -68,7 +68,7 @@ func checkFiles(run *program.Run, cmd *cobra.Command, dir string) error {
 	}
 	var bar *pb.ProgressBar
 	report, err := datacheck.Run(files, datacheck.Options{
-		Dir: dir, Subdir: subdir, Pages: func(file string) ([]string, error) { return checkPages(run, file) },
+		Dir: dir, Subdir: subdir,
 		Total: func(bytes int64) { bar = run.Progress("bytes", bytes) },
 		Read:  func(bytes int64) { bar.Add64(bytes) },
 	})
@@ -80,7 +80,10 @@ func checkFiles(run *program.Run, cmd *cobra.Command, dir string) error {
 		if errors.Is(err, fs.ErrPermission) {
 			return f.Hint("%s", datadir.AsServersUser)
 		}
-		return f.Hint("specify the directory that the server's --data-dir points to")
+		if errors.Is(err, datacheck.ErrNoData) {
+			return f.Hint("specify the directory that the server's --data-dir points to")
+		}
+		return f
 	}
 	if err := printer.Print(report, reportText{dir, report}.write); err != nil {
 		return err
