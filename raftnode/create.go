@@ -35,6 +35,10 @@ var ErrEtcdData = errors.New("data directory contains etcd data")
 // ErrIdentityMissing says that the directory holds a node's files but not who it was.
 var ErrIdentityMissing = errors.New("identity file is missing")
 
+// IdentityAdvice is the remedy for a lost identity file, without which it is unknown whether the member has peers.
+const IdentityAdvice = admission.NotThisMember + ". If it was the only member, put back the file identity from a copy of this directory, " +
+	"or restore the cluster from a backup"
+
 // loadOrCreate returns the identity that the data directory has, making a new node's files first if it is empty.
 func loadOrCreate(e env.Env, cfg Config) (wal.Identity, error) {
 	id, err := wal.LoadIdentity(e.FS)
@@ -42,7 +46,7 @@ func loadOrCreate(e env.Env, cfg Config) (wal.Identity, error) {
 	case err == nil:
 		return id, errors.Join(checkIdentity(id, cfg), endCreation(e.FS))
 	case errors.Is(err, wal.ErrIdentityLost):
-		return id, fmt.Errorf("%w; %s", err, admission.NotThisMember)
+		return id, fmt.Errorf("%w; %s", err, IdentityAdvice)
 	case !errors.Is(err, fs.ErrNotExist):
 		return id, err
 	}
@@ -148,7 +152,7 @@ func interrupted(f env.FS, dir string) (marked bool, err error) {
 		}
 	}
 	if found != "" && !marked {
-		return false, fmt.Errorf("%w, but %q exists: %s", ErrIdentityMissing, found, admission.NotThisMember)
+		return false, fmt.Errorf("%w, but %q exists: %s", ErrIdentityMissing, found, IdentityAdvice)
 	}
 	return marked, nil
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/datadir"
@@ -141,5 +143,29 @@ func TestUnused(t *testing.T) {
 	}
 	if !c.nodes[0].raft.Met(2) {
 		t.Error("the leader has met nobody")
+	}
+}
+
+func TestLaterStartsDoNotBlameTheDiskForATornWrite(t *testing.T) {
+	var log bytes.Buffer
+	c := newCluster(t, 1, raftnode.Config{SegmentBytes: 64 << 10, Logger: hclog.New(&hclog.LoggerOptions{Output: &log})})
+	n := c.node(1)
+	c.tick(20, n)
+	n.fault = func(op memfs.Op) error {
+		if op.Kind == memfs.OpWrite && strings.HasPrefix(op.Name, "wal/") && op.Len > 200 {
+			return &memfs.Short{N: 100, Err: errors.New("power cut")} // the frame's header survives
+		}
+		return nil
+	}
+	n.fill(1, 300)
+	c.settle()
+	n.fault = nil
+	for range 3 {
+		n.crash(false)
+		n.open()
+		c.tick(20, n)
+	}
+	if text := log.String(); strings.Count(text, "ends in a torn write") != 1 || strings.Contains(text, "no needed entries") {
+		t.Error(text)
 	}
 }

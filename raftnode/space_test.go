@@ -1,8 +1,11 @@
 package raftnode_test
 
 import (
+	"errors"
+	"slices"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/raftnode"
 )
 
@@ -24,6 +27,29 @@ func TestSpaceIsReported(t *testing.T) {
 			if wrote := int64(want) - int64(free); wrote < 0 || wrote > 15_000 || reserve != uint64(max(ballast, 0)) {
 				t.Errorf("ballast %d, free %d: heard of %d free, ballast %d", ballast, left, free, reserve)
 			}
+		}
+	}
+}
+
+func TestBallastWhereSpaceCannotBeReserved(t *testing.T) {
+	for _, bytes := range []int64{0, 10_000} {
+		c := newCluster(t, 1, raftnode.Config{BallastBytes: -1})
+		n := c.node(1)
+		n.crash(false)
+		c.cfg.BallastBytes = bytes
+		creations := 0
+		n.fault = func(op memfs.Op) error {
+			if op.Kind == memfs.OpCreate && op.Name == "ballast" {
+				if creations++; creations%2 == 1 { // Reserve, which a Create may follow
+					return errors.ErrUnsupported
+				}
+			}
+			return nil
+		}
+		n.open()
+		c.tick(31, n)
+		if exists := slices.Contains(n.fs.PeekDir(""), "ballast"); exists != (bytes > 0) {
+			t.Errorf("with the setting %d, the ballast exists: %t", bytes, exists)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/wire/fencefile"
 	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
+	"github.com/quorumkv/quorumkv/raftnode/ballast"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/wal"
 )
@@ -56,6 +57,7 @@ func (c Config) CheckFence(ctx context.Context, member env.FS, decision *Decisio
 	// There is no file if etcd's data was forced, or if an earlier release forced the member.
 	if decision != nil && decision.Forced && !slices.Contains(f.Clusters, decision.FormerClusterID) {
 		f.Clusters = append(f.Clusters, decision.FormerClusterID)
+		f.changed = f.Problem == "" // a later recovery reads only the file
 	}
 	return f, nil
 }
@@ -68,7 +70,7 @@ func (f Fence) Store(member env.FS, cluster uint64) error {
 	case len(f.Clusters) == 0:
 		return remove(member, datadir.Supersedes)
 	}
-	return fencefile.Write(member, cluster, fencefile.Fence{Clusters: f.Clusters})
+	return ballast.Spend(member, func() error { return fencefile.Write(member, cluster, fencefile.Fence{Clusters: f.Clusters}) })
 }
 
 // sameAddress reports whether the lists have a URL in common, with or without TLS.

@@ -52,6 +52,12 @@ func (p *preparation) forceOwn(ctx context.Context, dir string) error {
 	}
 	defer source.Close()
 	former, plan := source.Former(), source.Plan()
+	if plan.Fallback != "" {
+		p.Logger.Warn("the current state is lost, so another state and the WAL are used; check the disk", "state", plan.Fallback)
+	}
+	if plan.LostFence != "" {
+		p.Logger.Warn("the clusters that earlier recoveries replaced are no longer fenced", "reason", plan.LostFence)
+	}
 	d := Decision{
 		Format: format, ClusterID: max(1, p.Rand.Uint64()), FormerClusterID: former.ClusterID, Forced: true, Winner: former.Self.ID,
 		Members: []apply.Member{p.alone(former.Self)}, Base: Position{Term: plan.Term, Index: plan.Index},

@@ -271,3 +271,18 @@ func TestUnidentifiedPeers(t *testing.T) {
 		})
 	}
 }
+
+// A recovery inherits only what the file has.
+func TestFenceOfAForcedDecisionIsStored(t *testing.T) {
+	files := recovered(t)
+	if err := remove(files, "supersedes"); err != nil {
+		t.Fatal(err)
+	}
+	fence, err := Config{Logger: hclog.NewNullLogger()}.CheckFence(t.Context(), files, &Decision{Forced: true, FormerClusterID: 3})
+	if err := errors.Join(err, fence.Store(files, newCluster)); err != nil {
+		t.Fatal(err)
+	}
+	if stored, err := fencefile.Load(files, newCluster); !slices.Equal(stored.Clusters, []uint64{3}) {
+		t.Errorf("stored %v (%v)", stored.Clusters, err)
+	}
+}

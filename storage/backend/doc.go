@@ -3,8 +3,8 @@
 //
 // This package is an implementation detail of QuorumKV and is not meant for users.
 //
-// The file is a cache of the log. Losing it costs time, never data, so damage has one answer: the caller drops the
-// generation and builds another from a snapshot and the log. Three rules keep that true.
+// The file is a checkpoint of the log. After damage, the caller drops the generation and builds another from a peer's snapshot and the
+// log. A single member has no peer, and its recovery looks for an intact commit with [OpenCommit]. Three rules apply.
 //
 //   - One writer. Every change goes through [DB.Commit], one bbolt transaction per [Batch]; there is no background
 //     committer, no hook, no second door. The caller puts data and the applied index that covers it in the same Batch.

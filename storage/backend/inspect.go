@@ -87,17 +87,18 @@ func (o Options) OpenReadOnly(fsys env.FS, dir string) (*DB, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open state: %w", err)
 	}
-	return g.openReadOnly()
+	return openState(g.osPath(), g.path())
 }
 
-func (g generation) openReadOnly() (*DB, error) {
-	d, err := openReadOnly(g.osPath())
+// openState opens a state file read-only. name stands for it in errors.
+func openState(path, name string) (*DB, error) {
+	d, err := openReadOnly(path)
 	if err == nil {
 		err = d.requireBuckets()
 	}
 	if err != nil {
 		d.abandon()
-		return nil, fmt.Errorf("open state %s: %w", g, classify(err))
+		return nil, fmt.Errorf("open state %s: %w", name, classify(err))
 	}
 	return d, nil
 }
@@ -108,7 +109,7 @@ func OpenStagedReadOnly(fsys env.FS, dir string) (*DB, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open staged state: %w", err)
 	}
-	return g.openReadOnly()
+	return openState(g.osPath(), g.path())
 }
 
 func openReadOnly(path string) (*DB, error) {

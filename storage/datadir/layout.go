@@ -75,8 +75,9 @@ func Inspect(files env.FS) (Layout, error) {
 	case c.flat:
 		return Flat, nil
 	case c.nested && (c.etcdDatabase || c.etcdWAL):
-		return refuse("it has QuorumKV's files in member/quorumkv, and etcd's in member/snap or member/wal. To use etcd's, move " +
-			"member/quorumkv and member/etcd away. To keep QuorumKV's, move member/snap and member/wal away")
+		return refuse("it has QuorumKV's files in member/quorumkv, and etcd's in member/snap/db or member/wal. To use etcd's, move " +
+			"member/quorumkv and member/etcd away. To keep QuorumKV's, move member/snap and member/wal away. Do that too if " +
+			"member/snap/db has less than 1 KiB: it is then a damaged marker file")
 	case c.nested:
 		return Nested, nil
 	case c.prepared && c.marker:

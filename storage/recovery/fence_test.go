@@ -78,6 +78,10 @@ func TestFence(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+			dropped := tc.prepare != nil && !slices.Contains(tc.want, earlier)
+			if reason := open(t, from).Plan().LostFence; (reason != "") != dropped {
+				t.Errorf("the earlier fence is dropped: %t, but the plan says %q", dropped, reason)
+			}
 			got := fenceOf(t, recoverFrom(t, from, recovery.Options{Surveyed: tc.surveyed}))
 			if !slices.Equal(got.Clusters, tc.want) || (got.Pending != nil) != (len(tc.want) > 0 && !tc.surveyed) {
 				t.Fatalf("got %+v, want the clusters %v", got, tc.want)

@@ -23,7 +23,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -35,7 +34,7 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/datadir"
-	"github.com/quorumkv/quorumkv/storage/mvcc"
+	"github.com/quorumkv/quorumkv/storage/internal/readerr"
 	"github.com/quorumkv/quorumkv/storage/wal"
 )
 
@@ -64,6 +63,8 @@ type Plan struct {
 
 	// Applied is the index up to which the state file has what is kept. Entries behind it come from the log.
 	Applied uint64 `json:"appliedIndex"`
+	// Fallback names the state that is used because the current one is lost. It has passed the full check, and the WAL continues it.
+	Fallback string `json:"fallbackState,omitempty"`
 	// Uncertain are the entries that are kept though nothing here proves that they were committed.
 	Uncertain *Range `json:"uncommitted,omitempty"`
 	// Damaged are the entries that this log held and that cannot be read; they are lost, and all behind them. Reason says
@@ -73,6 +74,8 @@ type Plan struct {
 	// CutOff is a write at the log's end that cannot be read and is not kept. A crash leaves such a thing, and then it was
 	// never acknowledged; so does a disk that lost the log's last write.
 	CutOff string `json:"cutOff,omitempty"`
+	// LostFence says why the new cluster does not fence the clusters that earlier recoveries replaced.
+	LostFence string `json:"lostFence,omitempty"`
 
 	// Token is made of all of the above and of whose data it is. Run wants it, so that nobody agrees to anything but what he
 	// was shown.
@@ -107,6 +110,8 @@ type Source struct {
 	hard    wal.HardState
 	db      *backend.DB
 	machine *apply.Machine // with all that is kept applied, and nothing of it written
+	log     wal.Inspection
+	logErr  error // why none of the WAL can be read
 	entries []*raftpb.Entry
 	self    apply.Member
 	before  []apply.Member // those that the state file has
@@ -132,33 +137,28 @@ func (s *Source) open(fsys env.FS) (err error) {
 	if s.plan.Refused, err = refusedfile.Load(fsys, s.id); err != nil {
 		return err
 	}
-	// A corrupt fence has no effect on the old directory either.
-	if s.fence, err = fencefile.Load(fsys, s.id.ClusterID); errors.Is(err, fs.ErrPermission) {
+	if s.fence, err = fencefile.Load(fsys, s.id.ClusterID); readerr.Inconclusive(err) {
 		return err
+	} else if err != nil {
+		s.plan.LostFence = fmt.Sprintf("cannot read %s: %v. To keep the fence, copy that file from another member first", datadir.Supersedes, err)
 	}
 	// A hard state that is lost does not matter: votes of the old cluster are none of the new one's.
 	copies, err := wal.InspectHardState(fsys)
-	if errors.Is(err, fs.ErrPermission) {
+	if readerr.Inconclusive(err) {
 		return err
 	}
 	if err == nil {
 		s.hard, _ = wal.NewestHardState(copies)
 	}
-	if s.db, err = (backend.Options{Recheck: apply.Recheckable}).OpenReadOnly(fsys, datadir.State); err != nil {
-		return fmt.Errorf("%w: %w", ErrStateUnusable, err)
-	}
-	if s.machine, err = apply.Open(s.db, s.id.ClusterID, mvcc.Recent{Rows: -1}); err != nil {
-		return fmt.Errorf("%w: %w", ErrStateUnusable, err)
+	if err := s.openState(fsys); err != nil {
+		return err
 	}
 	s.before = s.machine.View().Members
 	applied, term := s.machine.Applied()
-	log, err := wal.Inspect(fsys, datadir.WAL, wal.Config{Seed: s.id.Incarnation}, applied, nil)
-	if errors.Is(err, fs.ErrPermission) {
-		return err // it is there, for another user
-	}
-	if err != nil {
+	log := s.log
+	if s.logErr != nil {
 		// A log that is missing or unreadable as a whole is one that is damaged from the state on.
-		s.plan.Damaged, s.plan.Reason = &Range{First: applied + 1}, err.Error()
+		s.plan.Damaged, s.plan.Reason = &Range{First: applied + 1}, s.logErr.Error()
 		log = wal.Inspection{Recovered: wal.Recovered{Base: wal.Snapshot{Index: applied, Term: term}}}
 	}
 	if term, ok := log.Term(applied); ok && term != s.machine.View().Term {
@@ -185,11 +185,7 @@ func (s *Source) open(fsys env.FS) (err error) {
 // takeEntries applies what the log has behind the state.
 func (s *Source) takeEntries(log *wal.Inspection, applied uint64) error {
 	base := log.Base.Index
-	last := base + uint64(len(log.Entries))
-	switch {
-	case applied < base:
-		return fmt.Errorf("%w: it ends at index %d, but the WAL begins after index %d", ErrStateUnusable, applied, base)
-	case last <= applied:
+	if base+uint64(len(log.Entries)) <= applied {
 		return nil
 	}
 	s.entries = log.Entries[applied-base:]
@@ -230,6 +226,9 @@ func (s *Source) describe(log *wal.Inspection, applied uint64) error {
 		}
 		s.self, p.Removed = s.formerSelf(), true
 		p.Member = Member{display.PaddedID(s.self.ID), s.self.Name, s.self.PeerURLs}
+	}
+	if (p.Removed || p.Refused != "") && len(s.fence.Clusters) > 0 {
+		p.LostFence = "a removed or refused member fences nothing"
 	}
 	p.Learner = s.self.Learner
 	p.Index, p.Term, p.Applied = view.Index, view.Term, applied

@@ -195,7 +195,7 @@ func TestNotAllowed(t *testing.T) {
 
 func TestUnusable(t *testing.T) {
 	f := makeSample(t, three)
-	if err := f.Remove("state/CURRENT"); err != nil {
+	if err := f.Remove(firstFile); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := recovery.Open(f); !errors.Is(err, recovery.ErrStateUnusable) {

@@ -18,6 +18,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/convert"
 	names "github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/recovery"
@@ -169,10 +170,12 @@ func (r recoverRun) explain(err error) error {
 		return f.Hint("%s", datadir.AsServersUser)
 	case errors.Is(err, recovery.ErrStateUnusable):
 		f.Hint("use another member's data directory; or start this member once, which may rebuild its state from the WAL, then stop " +
-			"it and try again")
+			"it and try again; otherwise restore a backup")
 	case errors.Is(err, wal.ErrIdentityLost), errors.Is(err, fs.ErrNotExist):
 		f.Hint("this is not a data directory, or its identity file, which is needed to read the WAL, is lost; use another " +
 			"member's data directory")
+	case !errors.Is(err, backend.ErrDamaged) && !errors.Is(err, recovery.ErrNotMember):
+		return f
 	}
 	return f.Hint("to find the corruption: quorumctl check files %s", r.dir)
 }

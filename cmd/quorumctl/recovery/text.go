@@ -39,6 +39,9 @@ func (t planText) write(w io.Writer) {
 	if t.Index > t.Applied {
 		fmt.Fprintf(w, "  %s from the WAL, the rest from the state file\n", datadir.Indexes(t.Applied+1, t.Index))
 	}
+	if t.Fallback != "" {
+		fmt.Fprintf(w, "  the current state is lost, so the plan uses %s,\n  which passed the full check and which the WAL continues\n", t.Fallback)
+	}
 	if u := t.Uncertain; u != nil {
 		fmt.Fprintf(w, "  kept although this member does not know them to be committed: %s. Unacknowledged writes\n"+
 			"  among them may take effect, as after a request that timed out\n", datadir.Indexes(u.First, u.Last))
@@ -48,6 +51,8 @@ func (t planText) write(w io.Writer) {
 		fmt.Fprintf(w, "\nThe revisions of lost writes will be issued again, so a client that saw them can miss events.\n"+
 			"Recommended: add --raise-revision, which prevents that and compacts the history.\n")
 	}
+	fmt.Fprintf(w, "\nA backup can be newer than this member. If `quorumctl backup status` or `quorumctl snapshot status` shows a revision\n"+
+		"of this cluster above %d, restore that backup instead.\n", t.Revision)
 	flag := ""
 	if t.run.raiseGiven {
 		flag = fmt.Sprintf(" --raise-revision=%t", t.run.raise)
@@ -76,12 +81,15 @@ func (t planText) writeLoss(w io.Writer) {
 		fmt.Fprintf(w, "  any writes that the other members acknowledged after index %d; this data directory has no "+
 			"record of them\n", t.Index)
 	}
+	if t.LostFence != "" {
+		fmt.Fprintf(w, "  the fence against the clusters that earlier recoveries replaced: %s\n", t.LostFence)
+	}
 	if t.Alarms > 0 {
 		fmt.Fprintf(w, "  %s (raised again if the cause persists)\n", display.Count(t.Alarms, "alarm"))
 	}
 	if t.run.raise {
 		fmt.Fprintf(w, "  the history, which is compacted: the revision is raised, so that watching clients read all keys again\n")
-	} else if len(t.Dropped) == 0 && t.Damaged == nil && t.CutOff == "" && t.Alarms == 0 {
+	} else if len(t.Dropped) == 0 && t.Damaged == nil && t.CutOff == "" && t.Alarms == 0 && t.LostFence == "" {
 		fmt.Fprintf(w, "  nothing\n")
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/quorumkv/quorumkv/internal/takeover"
 	"github.com/quorumkv/quorumkv/internal/wire/refusedfile"
 	"github.com/quorumkv/quorumkv/raftnode"
-	"github.com/quorumkv/quorumkv/raftnode/admission"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/wal"
@@ -50,7 +49,7 @@ func Inspect(c takeover.Config) (d Directory) {
 	case err == nil:
 		d.Owner, d.Unusable = readOwner(id, d.Files)
 	case errors.Is(err, wal.ErrIdentityLost):
-		d.Unusable = fmt.Errorf("%w; %s", err, admission.NotThisMember)
+		d.Unusable = fmt.Errorf("%w; %s", err, raftnode.IdentityAdvice)
 	case !errors.Is(err, fs.ErrNotExist):
 		d.Unusable = err
 	default:

@@ -64,6 +64,12 @@ func PageSize(file io.ReaderAt) (int64, error) {
 	return m.pageSize(), err
 }
 
+// NewestMeta returns the offset and size of the meta page that the last commit wrote. The error matches ErrCorrupt.
+func NewestMeta(file io.ReaderAt) (offset, size int64, err error) {
+	m, err := plausibleMeta(file)
+	return MetaOffset(uint64(m.txID()), m.pageSize()), m.pageSize(), err
+}
+
 // plausibleMeta returns the current meta page if its page size and page count are within bounds. The error matches ErrCorrupt.
 func plausibleMeta(file io.ReaderAt) (meta, error) {
 	m, err := currentMeta(file)
