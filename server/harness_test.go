@@ -417,6 +417,7 @@ func serve(t testing.TB, n node, cfg edgeConfig, register ...func(*grpc.Server))
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { a.leadership.Run(ctx) })
+	wg.Go(func() { a.watches.Run(ctx) })
 	wg.Go(func() {
 		if err := e.port.ServeSelf(); err != nil {
 			t.Errorf("serve the member itself: %v", err)

@@ -7,8 +7,29 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/quorumkv/quorumkv/server/internal/authz"
+	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/storage/watch"
 )
+
+// Run wakes the streams whose user's rights change, until ctx ends.
+func (w *Server) Run(ctx context.Context) {
+	var previous *auth.State
+	for {
+		change := w.Node.UsersChange() // before the users are read, so that no change is missed
+		current := w.Authorizer.Node.Users()
+		for _, stream := range w.open.Range {
+			if s := stream.(*openStream); current != nil && len(s.recheck) == 0 && !authz.SameRights(s.user, previous, current) {
+				s.recheck <- struct{}{} // there is no other sender
+			}
+		}
+		previous = current
+		select {
+		case <-change:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
 
 // denied returns the watchers that have lost their permission, by ID.
 func (s *watchStream) denied(ctx context.Context, watchers []watch.Position) map[int64]watch.Spec {

@@ -73,20 +73,27 @@ type Server struct {
 	Metrics       *metrics.Metrics
 	Logger        hclog.Logger
 
-	open sync.Map // from the *Feed of each open stream to the context of its call
+	open sync.Map // from the *Feed of each open stream to its *openStream
+}
+
+// openStream is what other goroutines use of a stream.
+type openStream struct {
+	ctx     context.Context
+	user    string
+	recheck chan struct{} // signals that the user's rights have changed
 }
 
 // Watch serves one stream. It sends, and a second goroutine receives. gRPC unblocks that goroutine only after Watch has returned.
 func (w *Server) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]) error {
 	ctx, cancel := context.WithCancel(w.Authorizer.ForWatch(stream.Context()))
 	defer cancel()
-	evicted, change, checked := w.Redirector.Evicted(ctx), w.Node.UsersChange(), w.Authorizer.Node.Users()
+	evicted, recheck := w.Redirector.Evicted(ctx), make(chan struct{}, 1)
 	feed, err := w.Node.Watch(ctx)
 	if err != nil {
 		return rpc.ToStatus(err)
 	}
 	defer feed.close()
-	w.open.Store(feed, ctx)
+	w.open.Store(feed, &openStream{ctx, authz.User(ctx), recheck})
 	defer w.open.Delete(feed)
 	w.Metrics.WatchStreams.Inc()
 	defer w.Metrics.WatchStreams.Dec()
@@ -109,12 +116,7 @@ func (w *Server) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.Watch
 			if evicted = w.Redirector.Evicted(ctx); s.canMove(ctx) {
 				return apiext.ErrRedirect
 			}
-		case <-change:
-			change = w.Node.UsersChange() // before the look at the users: none of their changes is missed
-			previous := checked
-			if checked = w.Authorizer.Node.Users(); authz.SameRights(authz.User(ctx), previous, checked) {
-				continue
-			}
+		case <-recheck:
 			if err := s.revoke(ctx, s.denied(ctx, feed.watchers(ctx))); err != nil {
 				return err
 			}
@@ -139,7 +141,7 @@ func (w *Server) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.Watch
 func (w *Server) List() []ui.Watch {
 	list := []ui.Watch{}
 	for feed, call := range w.open.Range {
-		ctx := call.(context.Context)
+		ctx := call.(*openStream).ctx
 		entry := ui.Watch{Client: authz.Address(ctx), User: authz.User(ctx)}
 		for _, p := range feed.(*Feed).watchers(ctx) {
 			entry.Ranges = append(entry.Ranges, ui.Range{First: []byte(p.Spec.Key), End: []byte(p.Spec.End)})
