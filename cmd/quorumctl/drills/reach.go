@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -28,8 +28,7 @@ type remoteCluster struct {
 	noToken  bool
 }
 
-// reachMembers finds all members of the cluster that the endpoints belong to. A member that one of them leads to is spoken
-// to there, the others at the first address that they advertise.
+// reachMembers finds all members of the cluster that the endpoints belong to.
 func reachMembers(ctx context.Context, s connection.Settings, token string) (*Cluster, error) {
 	if len(s.Spec.Endpoints) == 0 {
 		return nil, connection.NoEndpoints()
@@ -41,6 +40,9 @@ func reachMembers(ctx context.Context, s connection.Settings, token string) (*Cl
 	given, err := identify(ctx, s, list)
 	if err != nil {
 		return nil, err
+	}
+	if len(given) != len(list) || len(given) != len(s.Spec.Endpoints) { // unless the user has listed exactly one endpoint for each member
+		preferAdvertised(ctx, s, list, given)
 	}
 	slices.SortStableFunc(list, func(a, b *pb.Member) int { return strings.Compare(a.Name, b.Name) })
 	c := &remoteCluster{remote.New(token), s, token == ""}
@@ -64,11 +66,7 @@ func (c *remoteCluster) add(m *pb.Member, endpoint string) error {
 	if err != nil {
 		return err
 	}
-	name := m.Name
-	if name == "" {
-		name = strconv.FormatUint(m.ID, 16)
-	}
-	c.Add(drill.Member{Name: name, ID: m.ID, Endpoint: endpoint}, client)
+	c.Add(drill.Member{Name: m.Name, ID: m.ID, Endpoint: endpoint}, client)
 	return nil
 }
 
@@ -85,9 +83,8 @@ func (c *remoteCluster) open(endpoint string) (*clientv3.Client, error) {
 	return session.Client, nil
 }
 
-// identify asks every endpoint which of the members it leads to.
-func identify(ctx context.Context, s connection.Settings, members []*pb.Member) (map[uint64]string, error) {
-	endpoints := s.Spec.Endpoints
+// memberIDs asks every endpoint which member it leads to.
+func memberIDs(ctx context.Context, s connection.Settings, endpoints []string) ([]uint64, []*exit.Error) {
 	ids, failures := make([]uint64, len(endpoints)), make([]*exit.Error, len(endpoints))
 	var questions sync.WaitGroup
 	for i, endpoint := range endpoints {
@@ -102,6 +99,31 @@ func identify(ctx context.Context, s connection.Settings, members []*pb.Member) 
 		})
 	}
 	questions.Wait()
+	return ids, failures
+}
+
+// preferAdvertised replaces the endpoint of a member, which may be a load balancer's, by an advertised URL that leads to that member.
+func preferAdvertised(ctx context.Context, s connection.Settings, members []*pb.Member, endpoints map[uint64]string) {
+	owners := map[string][]uint64{}
+	for _, m := range members {
+		for _, url := range m.ClientURLs {
+			owners[url] = append(owners[url], m.ID)
+		}
+	}
+	urls := slices.Sorted(maps.Keys(owners))
+	s.CommandTimeout = min(s.CommandTimeout, 2*time.Second) // advertised URLs are often unreachable from outside
+	ids, _ := memberIDs(ctx, s, urls)
+	for i, url := range urls {
+		if slices.Equal(owners[url], []uint64{ids[i]}) { // a shared URL may lead to another member next time
+			endpoints[ids[i]] = url
+		}
+	}
+}
+
+// identify returns the user's endpoints by member ID.
+func identify(ctx context.Context, s connection.Settings, members []*pb.Member) (map[uint64]string, error) {
+	endpoints := s.Spec.Endpoints
+	ids, failures := memberIDs(ctx, s, endpoints)
 	given := map[uint64]string{}
 	for i, id := range ids {
 		switch {

@@ -4,6 +4,8 @@ package remote
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,7 +27,7 @@ var Reconnect = grpc.WithConnectParams(grpc.ConnectParams{
 // Cluster is a running cluster, with a client for each member.
 type Cluster struct {
 	tokens   []string       // separated by spaces in the argument of New, because each member may have generated its own
-	accepted map[int]string // by member
+	accepted map[int]string // by member; complete after the preflight, so that concurrent renewals only read it
 	members  []drill.Member
 	clients  []*clientv3.Client // each of the member at its place
 }
@@ -37,8 +39,12 @@ func New(token string) *Cluster {
 	return &Cluster{tokens: strings.Split(token, " "), accepted: map[int]string{}}
 }
 
-// Add adds a member, and a client that reaches nobody else. Close closes it.
+// Add adds a member, and a client that reaches nobody else. Close closes it. The history identifies members by name, so a name that is
+// empty or already taken gets the member's ID appended.
 func (c *Cluster) Add(m drill.Member, client *clientv3.Client) {
+	for m.Name == "" || slices.ContainsFunc(c.members, func(other drill.Member) bool { return other.Name == m.Name }) {
+		m.Name = strings.TrimPrefix(fmt.Sprintf("%s-%x", m.Name, m.ID), "-")
+	}
 	c.members, c.clients = append(c.members, m), append(c.clients, client)
 }
 
