@@ -87,7 +87,8 @@ func (a *application) openStreams(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	watch := a.client.Watch(ctx, a.key, clientv3.WithCreatedNotify())
+	// A member moves a watch only if it can resume exactly and, with a password, requires a leader.
+	watch := a.client.Watch(clientv3.WithRequireLeader(ctx), a.key, clientv3.WithRev(lease.Revision+1), clientv3.WithCreatedNotify())
 	if !(<-watch).Created || <-renewals == nil {
 		return errors.New("the member did not confirm the watch and the keep-alive")
 	}

@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -38,7 +39,8 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 		out.Violations[i].Plain = plain(&out.Violations[i], h.Faults)
 	}
 	out.Figures = m.figures(out)
-	out.Marks = m.marks(interrupted)
+	_, aborted := errors.AsType[abortError](r.stuck)
+	out.Marks = m.marks(interrupted || aborted)
 	if r.stuck != nil {
 		finished := slices.DeleteFunc(slices.Clone(r.rounds), func(s struck) bool { return !s.finished })
 		out.Marks = append(out.Marks, report.Mark{
@@ -47,6 +49,9 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 		})
 	}
 	out.Verdict, out.Summary = verdict(out, interrupted)
+	if aborted && out.Verdict == report.Missed {
+		out.Summary = fmt.Sprintf("The drill was aborted, because %v. Check the cluster with quorumctl doctor.", r.stuck)
+	}
 	return out
 }
 

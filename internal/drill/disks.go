@@ -20,7 +20,7 @@ var diskStall = Scenario{
 	NotProved: "That the cluster survives a disk that returns corrupt data. See docs/reliability.md.",
 	Marks: []string{"a new leader is elected within 2.5 s",
 		"while a follower's disk is stalled, the throughput of the other members drops by at most 10 %"},
-	Rounds: 2, Hold: 30 * time.Second,
+	Rounds: 2, Hold: 30 * time.Second, maxGap: electionGap,
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {

@@ -22,7 +22,8 @@ type Cluster interface {
 	Members() []Member
 	// Client is a client of one member alone, which asks nobody else. The cluster closes it.
 	Client(i int) *clientv3.Client
-	// SetFaults replaces the faults of a member by rules that end by themselves after ttl. Rules without a fault heal.
+	// SetFaults replaces the faults of a member by rules that end by themselves after ttl. Rules without a fault heal. Calls
+	// for different members may be concurrent.
 	SetFaults(ctx context.Context, i int, rules fault.Rules, ttl time.Duration) error
 	// ComingChange says which change of members is under way or comes by itself, "" if there is none.
 	ComingChange(ctx context.Context) (string, error)
@@ -38,7 +39,7 @@ type Connector interface {
 
 // Member is one member of the cluster.
 type Member struct {
-	Name     string
+	Name     string // unique within the drill
 	ID       uint64
 	Endpoint string // host:port or URL, as the user knows it
 }

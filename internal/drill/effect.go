@@ -7,8 +7,6 @@ import (
 	"time"
 
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
-
-	"github.com/quorumkv/quorumkv/internal/fault"
 )
 
 // healthTimeout bounds one health check. A paused member never responds.
@@ -19,14 +17,10 @@ func (r *run) scaled(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * max(1, r.election.Seconds()))
 }
 
-// ruleTTL is how long the members keep the round's fault if the drill dies.
-func (r *round) ruleTTL() time.Duration {
-	return min(max(r.hold+r.scaled(10*time.Second), r.scaled(15*time.Second)), fault.MaxTTL)
-}
-
-// awaitDuringFault waits for a condition, and gives up before the round's fault expires.
+// awaitDuringFault waits for a condition, and gives up about 10 s after the planned end of the round's fault.
 func (r *round) awaitDuringFault(ctx context.Context, what string, holds func() bool) error {
-	return until(ctx, max(0, r.struck.begin+r.ruleTTL()-r.rec.Now()).Truncate(time.Second), what, holds)
+	end := r.struck.begin + max(r.hold+r.scaled(10*time.Second), r.scaled(15*time.Second))
+	return until(ctx, max(0, end-r.rec.Now()).Truncate(time.Second), what, holds)
 }
 
 // awaitEffect keeps the fault until it has had its effect, so that a round cannot pass merely because nothing happened. If the leader is

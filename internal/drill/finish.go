@@ -24,15 +24,18 @@ const (
 
 // finish ends the load and reads what the store says happened: from here on nothing is written.
 func (r *run) finish(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishLimit)
-	defer cancel()
+	ctx = context.WithoutCancel(ctx)
 	r.show.phase("waiting for the last responses")
+	recovering, stop := context.WithTimeout(ctx, r.scaled(healLimit))
+	defer stop()
+	if r.awaitWell(recovering, r.rec.Now()) != nil { // under load, or the wait would count as a pause
+		r.note("Not all members had recovered at the end of the drill.")
+	}
 	r.show.loadEnds()
 	r.load.StopRequests()
 	r.show.phase("reading the history")
-	if err := r.awaitWell(ctx, r.rec.Now()); err != nil {
-		r.note("Not all members had recovered at the end of the drill: %v.", err)
-	}
+	ctx, cancel := context.WithTimeout(ctx, finishLimit) // a member that stays down must not use up the time for reading the history
+	defer cancel()
 	last, err := r.mark(ctx)
 	if err != nil {
 		r.note("The last write was not acknowledged, so the final revision of the history is unknown: %v.", err)
@@ -80,9 +83,9 @@ func readClaims(path string) ([]history.Claim, error) {
 
 // mark writes the last change of the drill, as often as it takes, and returns its revision.
 func (r *run) mark(ctx context.Context) (revision int64, err error) {
-	key := r.prefix + "end"
+	key, leader := r.prefix+"end", max(0, r.leads(-1))
 	for n := 1; ctx.Err() == nil; n++ {
-		i := n % len(r.members)
+		i := (leader + n - 1) % len(r.members)
 		op := &history.Op{Member: r.members[i].Name, Kind: history.Put, Key: key, Value: fmt.Sprintf("end-%d", n)}
 		asking, cancel := context.WithTimeout(ctx, askLimit)
 		r.rec.Begin(op)
@@ -103,12 +106,12 @@ func (r *run) mark(ctx context.Context) (revision int64, err error) {
 	return 0, errors.Join(err, ctx.Err())
 }
 
-// truth reads every change from one member, or from the next when that fails.
+// truth reads every change from the leader, or from the next member when that fails.
 func (r *run) truth(ctx context.Context, last int64) {
-	from := r.rec.First() + 1
+	from, leader := r.rec.First()+1, max(0, r.leads(-1))
 	var err error
 	for n := 0; n < 2*len(r.members) && ctx.Err() == nil; n++ {
-		i := n % len(r.members)
+		i := (leader + n) % len(r.members)
 		var events []history.Event
 		err = load.Follow(ctx, r.client(i), r.prefix, from, func(b history.Batch) bool {
 			events = append(events, b.Events...)

@@ -16,7 +16,7 @@ var failover = Scenario{
 	Proves: "The cluster elects a new leader within seconds, no acknowledged write is lost, and the old leader rejoins as a follower.",
 	NotProved: "That the cluster survives the loss of a whole site (see zone-outage) or a power failure. The kernel still flushes the " +
 		"files of a killed process.",
-	Marks: []string{"write gap: p50 at most 2 s, p99 at most 3.5 s"}, Rounds: 20, Hold: 1500 * time.Millisecond,
+	Marks: []string{"write gap: p50 at most 2 s, p99 at most 3.5 s"}, Rounds: 20, Hold: 1500 * time.Millisecond, maxGap: electionGap,
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {
@@ -42,7 +42,7 @@ var failover = Scenario{
 		const why = "How long clients of the other members wait after the leader fails. Most of it is the election timeout."
 		return []report.Mark{
 			atMost("write gap, p50", percentile(gaps, 50), m.scaled(2*time.Second), why),
-			atMost("write gap, p99", percentile(gaps, 99), m.scaled(3500*time.Millisecond),
+			atMost("write gap, p99", percentile(gaps, 99), m.scaled(electionGap),
 				"The longest gaps occur when an election needs a "+
 					"second attempt."),
 		}
@@ -51,6 +51,11 @@ var failover = Scenario{
 
 // fell kills members where that is possible and wanted, else cuts them off.
 func (r *round) fell(ctx context.Context, kill bool, members ...int) error {
+	if len(members) > 1 && !r.scenario.losesQuorum { // the round has already checked each single voter
+		if err := r.tolerates(ctx, members); err != nil {
+			return err
+		}
+	}
 	r.disabled = members
 	if kill && r.cluster.Processes() != nil {
 		r.begin("killed with SIGKILL", members...)
@@ -70,7 +75,7 @@ var handover = Scenario{
 	Does:      "Each round asks the leader to transfer leadership to the next member, under load.",
 	Proves:    "Planned maintenance of the leader causes no election timeout.",
 	NotProved: "How long it takes to replace a failed leader. See failover.",
-	Marks:     []string{"write gap: p50 at most 100 ms, p99 at most 1.5 s"}, Rounds: 20, Hold: time.Second,
+	Marks:     []string{"write gap: p50 at most 100 ms, p99 at most 1.5 s"}, Rounds: 20, Hold: time.Second, maxGap: 1500 * time.Millisecond,
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {
@@ -94,7 +99,7 @@ var handover = Scenario{
 		gaps := m.gaps("")
 		return []report.Mark{
 			atMost("write gap, p50", percentile(gaps, 50), 100*time.Millisecond, "How long writes pause during a leadership transfer."),
-			atMost("write gap, p99", percentile(gaps, 99), m.scaled(1500*time.Millisecond),
+			atMost("write gap, p99", percentile(gaps, 99), m.scaled(m.scenario.maxGap),
 				"In the worst case, one lost message costs an "+
 					"election timeout."),
 		}

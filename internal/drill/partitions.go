@@ -49,7 +49,7 @@ var splitBrain = Scenario{
 				"partition ends."),
 			none("linearizable reads that the minority answered", reads, "Such a read could miss writes that the majority has "+
 				"acknowledged."),
-			atMost("write gap on the majority's side", gap, m.scaled(3500*time.Millisecond),
+			atMost("write gap on the majority's side", gap, m.scaled(electionGap),
 				"The majority resumes once it has elected a leader. "+
 					"Measured only while a minority is cut off; the longest pause covers all rounds and the recovery."),
 			atMost("until all members serve after the heal", heal, m.scaled(5*time.Second),
@@ -74,7 +74,10 @@ func (r *round) split(ctx context.Context, leader int) error {
 	switch r.number % 4 {
 	case 1:
 		minority := append([]int{leader}, voters[:len(voters)/2-1]...)
-		r.kind, r.disabled = "minority", minority
+		if err := r.tolerates(ctx, minority); err != nil {
+			return err
+		}
+		r.kind, r.disabled, r.maxGap = "minority", minority, electionGap
 		r.begin("cut off from the majority", minority...)
 		return r.cut(ctx, minority)
 	case 2:
@@ -98,7 +101,7 @@ var slowNetwork = Scenario{
 	Does:      "All messages between members are delayed by 20 to 60 ms, and 2 % are dropped, as between distant sites.",
 	Proves:    "The cluster keeps its leader and stays consistent, at a higher latency.",
 	NotProved: "What throughput such a network allows. The drill's load is light.",
-	Marks:     []string{"no leader change", "write gap at most 2 s"}, Rounds: 1, Hold: 20 * time.Second,
+	Marks:     []string{"no leader change", "write gap at most 2 s"}, Rounds: 1, Hold: 20 * time.Second, maxGap: 2 * time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		if _, err := r.leader(ctx); err != nil {
 			return err
@@ -118,7 +121,7 @@ var slowNetwork = Scenario{
 		return r.lastAndHeal(ctx)
 	},
 	marks: func(m *measured) []report.Mark {
-		return []report.Mark{m.steady(), atMost("write gap", percentile(m.gaps(""), 100), m.scaled(2*time.Second), "Dropped messages are "+
+		return []report.Mark{m.steady(), atMost("write gap", percentile(m.gaps(""), 100), m.scaled(m.scenario.maxGap), "Dropped messages are "+
 			"retransmitted with the next heartbeat.")}
 	},
 }
@@ -138,7 +141,7 @@ var flappingLink = Scenario{
 	Proves: "A follower that briefly loses contact with the leader does not force an election, and clients of the other members are not " +
 		"affected.",
 	NotProved: "That the cluster survives links that corrupt data. Unit tests cover the message checksums.",
-	Marks:     []string{"no leader change", "write gap on the other members at most 1 s"}, Rounds: 1, Hold: 20 * time.Second,
+	Marks:     []string{"no leader change", "write gap on the other members at most 1 s"}, Rounds: 1, Hold: 20 * time.Second, maxGap: time.Second,
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {
@@ -165,7 +168,7 @@ var flappingLink = Scenario{
 		return r.heal(ctx)
 	},
 	marks: func(m *measured) []report.Mark {
-		return []report.Mark{m.steady(), atMost("write gap of the others", percentile(m.gaps(""), 100), time.Second,
+		return []report.Mark{m.steady(), atMost("write gap of the others", percentile(m.gaps(""), 100), m.scenario.maxGap,
 			"The fault must not affect clients of the other members.")}
 	},
 }

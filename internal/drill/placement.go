@@ -45,9 +45,7 @@ func (r *run) readSettings(ctx context.Context) bool {
 	r.older = nil
 	r.placement = placement{zones: make([]string, len(r.members)), priorities: make([]uint32, len(r.members))}
 	for i := range r.members {
-		asking, cancel := context.WithTimeout(ctx, askLimit)
-		report, err := diagrpc.Diagnose(asking, r.client(i).ActiveConnection(), &diagrpc.DiagnoseRequest{Quick: true})
-		cancel()
+		report, err := r.diagnose(ctx, i)
 		if status.Code(err) == codes.Unimplemented || err == nil && report.ElectionTimeout == 0 {
 			r.older = append(r.older, i)
 		}
@@ -60,6 +58,12 @@ func (r *run) readSettings(ctx context.Context) bool {
 		}
 	}
 	return r.placement.complete
+}
+
+func (r *run) diagnose(ctx context.Context, i int) (*diagrpc.Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	return diagrpc.Diagnose(ctx, r.client(i).ActiveConnection(), &diagrpc.DiagnoseRequest{Quick: true})
 }
 
 func (r *run) noteSettings() {

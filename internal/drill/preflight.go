@@ -15,12 +15,8 @@ import (
 	"github.com/quorumkv/quorumkv/internal/fault"
 )
 
-const (
-	// askLimit is how long a member may take for an answer before and after the drill.
-	askLimit = 3 * time.Second
-	// lagLimit is how many entries a member may be behind another and still count as healthy.
-	lagLimit = 5000
-)
+// askLimit is how long a member may take to respond.
+const askLimit = 3 * time.Second
 
 // leaderError says that the members do not all follow one leader.
 type leaderError string
@@ -49,16 +45,12 @@ func (r *run) preflight(ctx context.Context) (revision int64, err error) {
 		return 0, err
 	}
 	for i, m := range r.members {
-		if err := r.setFaults(ctx, i, fault.Rules{}, time.Second); err != nil {
+		if err := r.setFaults(ctx, i, fault.Rules{}); err != nil {
 			return 0, fmt.Errorf("set faults on %s (%s): %w", m.Name, m.Endpoint, err)
 		}
 	}
 	if err := r.steady(ctx); err != nil {
 		return 0, err
-	}
-	if n := len(r.voters()); n < 3 {
-		return 0, fmt.Errorf("%d of the cluster's %d members are voters: a drill needs at least 3 voters to tolerate a failure",
-			n, len(r.members))
 	}
 	if err := r.leftovers(ctx); err != nil {
 		return 0, err
@@ -70,6 +62,9 @@ func (r *run) preflight(ctx context.Context) (revision int64, err error) {
 	}
 	r.readSettings(ctx)
 	r.noteSettings()
+	if err := r.tolerates(ctx, r.eachVoter()...); err != nil {
+		return 0, err
+	}
 	if r.scenario.Zones {
 		rounds, err := r.planOutages(ctx)
 		if err != nil {
@@ -113,12 +108,11 @@ func (r *run) leftovers(ctx context.Context) error {
 	return nil
 }
 
-// healthy asks every member: all answer, follow one leader, complain about nothing, are caught up and serve reads.
+// healthy checks that every member can carry the load: it follows the common leader, reports no error and serves reads.
 func (r *run) healthy(ctx context.Context) error {
 	r.versions, r.learners = nil, nil
 	var leader, cluster uint64
 	var follows string
-	var lowest, highest uint64
 	for i, m := range r.members {
 		s, err := r.status(ctx, i)
 		if err != nil {
@@ -141,14 +135,6 @@ func (r *run) healthy(ctx context.Context) error {
 			r.learners = append(r.learners, i)
 		}
 		leader, cluster, follows = s.Leader, s.Header.ClusterId, m.Name
-		if i == 0 || s.RaftAppliedIndex < lowest {
-			lowest = s.RaftAppliedIndex
-		}
-		highest = max(highest, s.RaftAppliedIndex)
-	}
-	if highest-lowest > lagLimit {
-		return fmt.Errorf("the cluster is not healthy: a member is %d entries behind another; wait until it has caught up",
-			highest-lowest)
 	}
 	for i := range r.members {
 		if _, err := r.ask(ctx, i); err != nil {

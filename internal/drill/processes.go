@@ -70,7 +70,7 @@ var pause = Scenario{
 		return r.lastAndHeal(ctx)
 	},
 	marks: func(m *measured) []report.Mark {
-		return []report.Mark{atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(3500*time.Millisecond),
+		return []report.Mark{atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(electionGap),
 			"A paused leader is replaced in the same way as a failed leader.")}
 	},
 }
@@ -99,13 +99,13 @@ var minorityDown = Scenario{
 	Proves:    "The remaining members keep serving with every acknowledged write, and the failed members catch up.",
 	NotProved: "That the cluster survives the loss of these members' disks. The members return with their data.",
 	Marks:     []string{"write gap at most 3.5 s", "all members recover within 10 s after the fault ends"},
-	Rounds:    2, Hold: 8 * time.Second,
+	Rounds:    2, Hold: 8 * time.Second, maxGap: electionGap,
 	strike: func(ctx context.Context, r *round) error {
 		return r.fellSome(ctx, (len(r.voters())-1)/2)
 	},
 	marks: func(m *measured) []report.Mark {
 		return []report.Mark{
-			atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(3500*time.Millisecond),
+			atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(electionGap),
 				"The majority only has to elect a new "+
 					"leader."),
 			atMost("until all members serve again", m.slowestHeal(), m.scaled(10*time.Second),
@@ -123,7 +123,7 @@ var majorityDown = Scenario{
 	NotProved: "That the cluster can be recovered without the disks of the failed members. See `quorumctl recover`.",
 	Marks: []string{"0 writes and 0 linearizable reads without a quorum", "99 % of serializable reads succeed",
 		"all members recover within 10 s after the fault ends"},
-	Rounds: 1, Hold: 8 * time.Second,
+	Rounds: 1, Hold: 8 * time.Second, losesQuorum: true,
 	strike: func(ctx context.Context, r *round) error {
 		return r.fellSome(ctx, len(r.voters())/2+1)
 	},

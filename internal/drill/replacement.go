@@ -37,7 +37,7 @@ var replaceMember = Scenario{
 	},
 	marks: func(m *measured) []report.Mark {
 		return []report.Mark{
-			atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(3500*time.Millisecond),
+			atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(electionGap),
 				"A joining member must not block the "+
 					"other members. If the leader was lost, they first elect a new one."),
 			atMost("until all members serve again", m.slowestHeal(), m.scaled(15*time.Second),

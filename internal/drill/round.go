@@ -45,6 +45,9 @@ type round struct {
 	hold     time.Duration
 	disabled []int // the members that the fault must keep from serving; see awaitEffect
 	faults   []int // places in the history of the faults that are not over
+
+	maxGap    time.Duration // see Scenario.maxGap
+	stopGuard func()        // set by begin
 }
 
 // leader waits for a leader that answers for itself.
@@ -98,6 +101,7 @@ func (r *run) id(i int) uint64 {
 func (r *round) begin(what string, whom ...int) {
 	now := r.rec.Now()
 	if !r.begun {
+		r.stopGuard = r.guardWrites()
 		r.struck = struck{
 			number: r.number, begun: true, what: what, whom: whom, leader: r.leads(-1), next: -1, begin: now, struckAt: now, kind: r.kind,
 		}
@@ -126,16 +130,9 @@ func (r *run) some(members []int) (names []string) {
 	return names
 }
 
-// setFaults replaces the rules of a member. They outlive what the drill expects by a little, in case it dies.
-func (r *run) setFaults(ctx context.Context, i int, rules fault.Rules, ttl time.Duration) error {
-	return r.cluster.SetFaults(ctx, i, rules, ttl)
-}
-
 func (r *round) rule(ctx context.Context, i int, rules fault.Rules) error {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
-	defer cancel()
 	r.done.set(i, func(c *condition) { c.ruled = true })
-	if err := r.setFaults(ctx, i, rules, r.ruleTTL()); err != nil {
+	if err := r.setFaults(ctx, i, rules); err != nil {
 		return fmt.Errorf("set faults on %s: %w", r.members[i].Name, err)
 	}
 	return nil
@@ -229,6 +226,7 @@ func (r *round) awaitWrite(ctx context.Context, after time.Duration) error {
 
 // heal undoes everything and waits until all members serve.
 func (r *round) heal(ctx context.Context) error {
+	r.stopGuard()
 	r.healing = r.rec.Now()
 	r.phase("removing the fault")
 	if err := r.undo(ctx); err != nil {
@@ -259,6 +257,9 @@ func (r *round) ended() {
 
 // undo lets every member be as it was: rules go, processes run.
 func (r *run) undo(ctx context.Context) error {
+	for _, renewal := range r.renewals { // all at once, so that a silent member cannot prolong the faults of the others
+		renewal.stop()
+	}
 	var errs []error
 	for i := range r.members {
 		errs = append(errs, r.undoOne(ctx, i))
@@ -283,9 +284,7 @@ func (r *run) undoOne(ctx context.Context, i int) error {
 		r.done.set(i, func(c *condition) { *c = condition{} }) // rules die with the process
 	}
 	if was.ruled && !was.down {
-		asking, cancel := context.WithTimeout(ctx, askLimit)
-		defer cancel()
-		if err := r.setFaults(asking, i, fault.Rules{}, time.Second); err != nil {
+		if err := r.setFaults(ctx, i, fault.Rules{}); err != nil {
 			return fmt.Errorf("clear the faults of %s: %w", r.members[i].Name, err)
 		}
 		r.done.set(i, func(c *condition) { c.ruled = false })

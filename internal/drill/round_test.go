@@ -53,13 +53,13 @@ func (c *ruled) passes(from, to int) bool {
 }
 
 func newRound(members int) (*round, *ruled) {
-	c := &ruled{rules: make([]fault.Rules, members)}
+	c := &ruled{rules: make([]fault.Rules, members), processes: mortal{}}
 	var names []string
 	for i := range members {
 		c.members = append(c.members, Member{Name: string(rune('a' + i)), ID: uint64(i + 1)})
 		names = append(names, c.members[i].Name)
 	}
-	r := &run{cluster: c, members: c.members, done: conditions{of: make([]condition, members)}, live: &witness{}}
+	r := &run{cluster: c, members: c.members, done: conditions{of: make([]condition, members)}, live: &witness{}, renewals: map[int]renewal{}}
 	r.show = newShow(r, silent{})
 	r.rec = load.NewRecorder("p/", names, 1, nil)
 	return &round{run: r, number: 1}, c
@@ -136,8 +136,7 @@ func TestFaultsAreRecorded(t *testing.T) {
 
 // TestStartsAreRecorded: of the members that were killed, and after that.
 func TestStartsAreRecorded(t *testing.T) {
-	r, cluster := newRound(3)
-	cluster.processes = mortal{}
+	r, _ := newRound(3)
 	if err := r.fell(t.Context(), true, 1); err != nil {
 		t.Fatal(err)
 	}

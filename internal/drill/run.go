@@ -65,10 +65,12 @@ type run struct {
 	outages       []string      // the zone that each round of zone-outage takes down; "" for a link between zones
 	defaultRounds bool          // the user has not chosen their number
 
-	done   conditions
-	rounds []struck
-	stuck  error // why not all rounds came to their end
-	notes  []string
+	abort    context.CancelCauseFunc // ends the rounds; Run then removes all faults
+	renewals map[int]renewal         // by member
+	done     conditions
+	rounds   []struck
+	stuck    error // why not all rounds came to their end
+	notes    []string
 }
 
 // Run carries out a scenario and judges it. The error says why there is no result: the cluster is not healthy, faults
@@ -79,7 +81,7 @@ func Run(ctx context.Context, c Cluster, s Scenario, o Options, obs Observer) (*
 	r := &run{
 		cluster: c, members: c.Members(), scenario: s, options: o, rng: rand.New(rand.NewPCG(o.Seed, 0)),
 		prefix: fmt.Sprintf("%s%s-%016x/", Prefix, s.Name, rand.Uint64()), started: time.Now(),
-		done: conditions{of: make([]condition, len(c.Members()))}, defaultRounds: defaultRounds,
+		done: conditions{of: make([]condition, len(c.Members()))}, renewals: map[int]renewal{}, defaultRounds: defaultRounds,
 	}
 	r.show = newShow(r, obs)
 	defer r.show.close()
@@ -89,6 +91,7 @@ func Run(ctx context.Context, c Cluster, s Scenario, o Options, obs Observer) (*
 	}
 	strikes, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	r.abort = cancel
 	r.live = &witness{live: check.NewLive(first), violated: func() { cancel(errViolated) }}
 	r.rec = load.NewRecorder(r.prefix, r.names(), first, r.live)
 	r.show.begin()
@@ -101,8 +104,12 @@ func Run(ctx context.Context, c Cluster, s Scenario, o Options, obs Observer) (*
 	r.settled = r.rec.Now()
 	err = r.strikes(strikes)
 	interrupted := ctx.Err() != nil
+	if reason, ok := errors.AsType[abortError](errors.Join(context.Cause(strikes), err)); ok {
+		r.stuck = reason
+		r.show.say("aborting the drill: %v", reason)
+	}
 	healErr := r.healAll() // whatever happened, and with time of its own
-	if err != nil && strikes.Err() == nil {
+	if err != nil && strikes.Err() == nil && r.stuck == nil {
 		r.stuck = err
 		r.note("The drill ended early: %v.", err)
 	} else if errors.Is(context.Cause(strikes), errViolated) {
@@ -172,15 +179,19 @@ func (r *run) strikes(ctx context.Context) error {
 
 func (r *run) strike(ctx context.Context, n int) error {
 	r.show.round(n)
+	if err := r.tolerates(ctx, r.eachVoter()...); err != nil {
+		return err
+	}
 	scenario := r.scenario
 	scenario.Hold = r.scaled(scenario.Hold)
-	round := &round{run: r, number: n, hold: r.options.hold(scenario)}
+	round := &round{run: r, number: n, hold: r.options.hold(scenario), maxGap: scenario.maxGap}
 	err := r.scenario.strike(ctx, round)
 	if round.healing == 0 { // cut short: the run heals next, and what clients get from then on is not of the fault
 		round.healing = r.rec.Now()
 	}
 	round.finished = err == nil
 	if round.begun {
+		round.stopGuard()
 		r.rounds = append(r.rounds, round.struck)
 	}
 	if err != nil {

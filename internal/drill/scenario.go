@@ -26,6 +26,9 @@ type Scenario struct {
 	Rounds int           // by default; 0: one for each member
 	Hold   time.Duration // how long the fault lasts in a round, by default and at most
 
+	// maxGap is the write gap that aborts the drill on a running cluster, unless losesQuorum is set. 0 means defaultMaxGap.
+	maxGap      time.Duration
+	losesQuorum bool
 	// setup is about how long a round prepares its fault.
 	setup time.Duration
 	// strike does what the scenario does, once, and heals it again.

@@ -79,7 +79,7 @@ func TestScenarios(t *testing.T) {
 func TestThresholdsAreAnnounced(t *testing.T) {
 	for _, s := range Scenarios() {
 		announced := strings.Join(s.Marks, "; ")
-		for _, m := range s.marks(&measured{run: &run{rec: load.NewRecorder("", nil, 0, nil)}, h: &history.History{}}) {
+		for _, m := range s.marks(&measured{run: &run{scenario: s, rec: load.NewRecorder("", nil, 0, nil)}, h: &history.History{}}) {
 			var limit float64
 			var unit string
 			if _, err := fmt.Sscanf(m.Bound, "<= %g %s", &limit, &unit); err != nil {

@@ -38,7 +38,7 @@ var zoneOutage = Scenario{
 		if zone == "" {
 			return r.cutZoneLink(ctx, leader)
 		}
-		r.kind = zone
+		r.kind, r.maxGap = zone, electionGap
 		r.show.say("taking down zone %s; prediction: %s", zone, map[bool]string{true: "writes continue", false: "writes stop"}[r.survives(zone)])
 		if err := r.fell(ctx, true, r.placement.membersIn(zone, "")...); err != nil {
 			return err
@@ -73,7 +73,7 @@ func (r *run) planOutages(ctx context.Context) (rounds int, err error) {
 		r.outages = []string{""}
 	}
 	for _, z := range predicted {
-		if !r.survives(z.Name) && r.cluster.Processes() == nil {
+		if !r.survives(z.Name) && r.protects() {
 			r.note("Zone %s was not taken down, because that would stop writes.", z.Name)
 		} else {
 			r.outages = append(r.outages, z.Name)
@@ -107,7 +107,7 @@ func (r *round) cutZoneLink(ctx context.Context, leader int) error {
 	far := slices.DeleteFunc(r.votingZones(), func(z zones.Zone) bool { return z.Name == near })[0].Name
 	one, other := r.placement.membersIn(near), r.placement.membersIn(far)
 	hold := r.hold
-	r.hold = r.scaled(linkRoundLimit) // the members keep their fault rules for that long
+	r.hold = r.scaled(linkRoundLimit) // awaitWrites waits for that long
 	r.begin("cut off from zone "+far, one...)
 	r.whom = nil
 	if err := r.links(ctx, one, other, fault.Link{In: true, Out: true, Drop: 1}); err != nil {
@@ -119,13 +119,13 @@ func (r *round) cutZoneLink(ctx context.Context, leader int) error {
 	} else if ctx.Err() == nil {
 		r.note("Without the link between %s and %s, leadership did not move to a third zone. A voter that has recently lost leadership, "+
 			"also in a drill, waits for up to 30 minutes.", near, far)
-		return r.heal(ctx) // the fault is about to expire
+		return r.heal(ctx)
 	}
 	r.hold = hold
 	return r.lastAndHeal(ctx)
 }
 
-// awaitWrites reports whether each of the members acknowledges a write that began during the fault, before the fault expires.
+// awaitWrites reports whether each of the members acknowledges a write that began during the fault.
 func (r *round) awaitWrites(ctx context.Context, members []int) bool {
 	waiting := r.some(members)
 	err := r.awaitDuringFault(ctx, "writes", func() bool {
@@ -178,7 +178,7 @@ func zoneMarks(m *measured) (marks []report.Mark) {
 	return append(marks,
 		noneOf("zones whose outage differed from the prediction", mispredicted, "Operators rely on the prediction of `quorumctl status`."),
 		noneOf("zones whose loss stops writes", fatal, "Each zone must have fewer than half of the voters."),
-		atMost("write gap of the other zones", gap, m.scaled(3500*time.Millisecond), "At most an election is needed."),
+		atMost("write gap of the other zones", gap, m.scaled(electionGap), "At most an election is needed."),
 		atMost("until all members serve again", m.slowestHeal(), m.scaled(10*time.Second), "The members have to start and catch up."))
 }
 

@@ -2,6 +2,7 @@ package fault
 
 import (
 	"errors"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -50,7 +51,7 @@ type Event int
 
 const (
 	Began   Event = iota // there were none
-	Changed              // they replace others, or hold longer
+	Changed              // they replace others
 	Ended
 )
 
@@ -110,6 +111,11 @@ func (i *Injector) Set(r Rules, ttl time.Duration, peer func(id uint64) error) (
 	}
 	a := &active{rules: r.clone(), until: time.Now().Add(ttl), over: make(chan struct{})}
 	i.timer = time.AfterFunc(ttl, func() { i.expire(a) })
+	if old := i.active.Load(); old != nil && reflect.DeepEqual(old.rules, r) { // a renewal: nothing changes but the deadline
+		a.over = old.over
+		i.active.Store(a)
+		return a.until, nil
+	}
 	i.replace(a)
 	i.changed(Change{Event: event, Rules: r.clone(), Until: a.until})
 	return a.until, nil

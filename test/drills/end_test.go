@@ -64,7 +64,7 @@ func TestKilledDrill(t *testing.T) {
 	d.AwaitExit(limit)
 	deadline := lastDeadline(t, c)
 	left := time.Until(deadline)
-	if left <= 0 || left > 30*time.Second {
+	if left <= 0 || left > 5*time.Second {
 		t.Fatalf("the rules of a drill that was killed hold for another %v", left)
 	}
 	for i, n := range c.Nodes {

@@ -1,0 +1,95 @@
+package drill
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/tolerance"
+)
+
+const (
+	// electionGap is the threshold for the write gap of a round that replaces the leader.
+	electionGap = 3500 * time.Millisecond
+	// defaultMaxGap limits the write gap of a round that has no threshold for it.
+	defaultMaxGap = 5 * time.Second
+)
+
+// abortError is the reason why a drill has stopped itself.
+type abortError struct{ error }
+
+// protects reports whether applications may depend on the cluster. A temporary cluster has none.
+func (r *run) protects() bool { return r.cluster.Processes() == nil }
+
+// guardWrites aborts the drill if no member acknowledges a write for longer than the round allows. It reads only the drill's own
+// history, so it needs no response from the cluster, and does not depend on how the fault is injected.
+func (r *round) guardWrites() (stop func()) {
+	if !r.protects() || r.scenario.losesQuorum {
+		return func() {}
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	since, limit := r.rec.Now(), r.scaled(cmp.Or(r.maxGap, defaultMaxGap))
+	go func() {
+		for pass(ctx, lookEvery) == nil {
+			if r.rec.Now()-max(since, r.rec.Totals().LastWrite) > limit {
+				r.abort(abortError{fmt.Errorf("no member acknowledged a write for more than %s in round %d", display.Delay(limit), r.number)})
+				return
+			}
+		}
+	}()
+	return stop
+}
+
+// tolerates returns an abortError unless the cluster would keep committing without any one of the groups of members. It waits for that,
+// because links and followers take a moment to recover from the previous round.
+func (r *run) tolerates(ctx context.Context, groups ...[]int) error {
+	if !r.protects() {
+		return nil
+	}
+	for end := time.Now().Add(r.scaled(settleLimit)); ; {
+		objection := r.objection(ctx, groups)
+		if objection == nil || pass(ctx, 250*time.Millisecond) != nil {
+			return ctx.Err()
+		}
+		if time.Now().After(end) {
+			return abortError{objection}
+		}
+	}
+}
+
+// eachVoter returns groups of one. Leadership can move at any time, so every voter is a possible target of a round.
+func (r *run) eachVoter() [][]int { return slices.Collect(slices.Chunk(r.voters(), 1)) }
+
+// objection judges the leader's report. An older release reports no links, so it then continues with the other members.
+func (r *run) objection(ctx context.Context, groups [][]int) error {
+	s, _ := r.status(ctx, 0) // without a known leader, any order will do
+	leader := max(0, slices.IndexFunc(r.members, func(m Member) bool { return m.ID == s.GetLeader() }))
+	for _, i := range append([]int{leader}, r.others(leader)...) {
+		report, err := r.diagnose(ctx, i)
+		if status.Code(err) == codes.Unimplemented && len(r.older) < len(r.members) {
+			continue // a build before 0.1.0, which the other reports cover
+		}
+		if err != nil {
+			return fmt.Errorf("the cluster may not tolerate a fault: no status from %s: %s", r.name(i), status.Convert(err).Message())
+		}
+		for _, group := range groups {
+			var ids []string
+			for _, member := range group {
+				ids = append(ids, display.ID(r.members[member].ID))
+			}
+			if result := tolerance.CanStop(report, ids...); result.Answer != tolerance.Yes {
+				return fmt.Errorf("the cluster may not tolerate a fault on %s: %s", display.List(r.some(group)), result.Reason)
+			}
+		}
+		if len(report.Status.Links) > 0 {
+			break
+		}
+	}
+	return nil
+}
