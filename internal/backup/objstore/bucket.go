@@ -28,6 +28,8 @@ type Options struct {
 	Patient bool
 	// Retrying, if not nil, is called when long retries begin, at most once per [RetryTimeout].
 	Retrying func(error)
+	// Ignored, if not nil, is called with each AWS setting that asks for an endpoint which the bucket does not select.
+	Ignored func(setting string)
 }
 
 type bucket struct {
@@ -71,6 +73,12 @@ func (b *bucket) configure(env environment, instanceRole bool) error {
 	endpoint, err := chooseEndpoint(env, profile, "s3", region)
 	if err != nil {
 		return err
+	}
+	for _, name := range []string{"use_fips_endpoint", "use_dualstack_endpoint"} {
+		variable, value := env.lookup("AWS_" + strings.ToUpper(name))
+		if strings.EqualFold(cmp.Or(value, profile.settings[name]), "true") && *endpoint == *awsEndpoint("s3", region) && b.options.Ignored != nil {
+			b.options.Ignored(cmp.Or(variable, name))
+		}
 	}
 	addressing, err := chooseAddressing(env, profile, endpoint)
 	if err != nil {

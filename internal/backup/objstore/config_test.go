@@ -143,3 +143,20 @@ func TestAddressingStyle(t *testing.T) {
 	_, err := OpenBucket("s3://bucket", Options{Getenv: named.with("AWS_S3_ADDRESSING_STYLE", "dns").get})
 	wantError(t, err, nil, "auto, path or virtual")
 }
+
+// OpenBucket makes no request, so this test contacts no endpoint.
+func TestIgnoredEndpointSettings(t *testing.T) {
+	explicit := mockEnv(t, nil).withKey()
+	writeConfig(t, explicit, "[profile dual]\nuse_dualstack_endpoint = true\n")
+	env := explicit.with("AWS_ENDPOINT_URL", "")
+	for want, env := range map[string]vars{
+		"AWS_USE_FIPS_ENDPOINT":  env.with("AWS_USE_FIPS_ENDPOINT", "True", "AWS_USE_DUALSTACK_ENDPOINT", "false"),
+		"use_dualstack_endpoint": env.with("AWS_PROFILE", "dual"),
+		"":                       explicit.with("AWS_USE_FIPS_ENDPOINT", "true"),
+	} {
+		got := ""
+		if _, err := OpenBucket("s3://bucket", Options{Getenv: env.get, Ignored: func(s string) { got += s }}); err != nil || got != want {
+			t.Errorf("got %q, %v; want %q", got, err, want)
+		}
+	}
+}

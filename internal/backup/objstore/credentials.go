@@ -4,10 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
+
+// Requests wait for a renewal. While the current key is valid, an attempt is therefore short, and a pause follows its failure.
+const earlyRenewalTimeout, earlyRenewalPause = 10 * time.Second, time.Minute
 
 // fetcher obtains an access key, usually from one of minio-go's providers.
 type fetcher func(context.Context) (credentials.Value, error)
@@ -23,7 +27,9 @@ type provider struct {
 	source    string // for messages
 	fetch     fetcher
 	rotates   bool      // the user may have replaced a key that the server rejects
-	refreshAt time.Time // zero if the key does not expire
+	refreshAt time.Time // unused if the key does not expire
+	key       credentials.Value
+	rejected  atomic.Bool // S3 has refused key
 }
 
 // chooseProvider selects a provider from the configuration alone. If that provider fails, no other is tried.
@@ -63,21 +69,35 @@ func (p *provider) RetrieveWithCredContext(cc *credentials.CredContext) (credent
 	if cc != nil && cc.Context != nil {
 		ctx = cc.Context
 	}
+	if p.isValid() {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, earlyRenewalTimeout)
+		defer cancel()
+	}
 	key, err := p.fetch(ctx)
 	if err == nil && (key.AccessKeyID == "" || key.SecretAccessKey == "") { // minio-go would send anonymous requests
 		err = credentialsFailure("check the credentials endpoint or process", "the response for %s has no access key", p.source)
 	}
-	if err == nil && !key.Expiration.IsZero() {
-		p.refreshAt = time.Now().Add(time.Until(key.Expiration) / 5 * 4).Round(0) // wall clock, which advances during a suspend
-	} else if err == nil {
-		p.refreshAt = time.Time{}
+	now := time.Now().Round(0) // wall clock, which advances during a suspend
+	switch {
+	case err == nil:
+		p.key, p.refreshAt = key, now.Add(key.Expiration.Sub(now)/5*4)
+		p.rejected.Store(false)
+	case p.isValid():
+		p.refreshAt = now.Add(min(earlyRenewalPause, p.key.Expiration.Sub(now)))
+		return p.key, nil
 	}
 	return key, err
 }
 
+// isValid reports whether the provider has a temporary key that can still be used.
+func (p *provider) isValid() bool { return !p.rejected.Load() && time.Now().Before(p.key.Expiration) }
+
 func (p *provider) Retrieve() (credentials.Value, error) { return p.RetrieveWithCredContext(nil) }
 
-func (p *provider) IsExpired() bool { return !p.refreshAt.IsZero() && time.Now().After(p.refreshAt) }
+func (p *provider) IsExpired() bool {
+	return !p.key.Expiration.IsZero() && time.Now().After(p.refreshAt)
+}
 
 func credentialsFailure(hint, format string, args ...any) *failure {
 	return &failure{kind: ErrCredentials, text: fmt.Sprintf(format, args...), hint: hint}

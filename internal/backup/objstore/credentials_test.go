@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -143,6 +144,56 @@ func TestWebIdentityRefresh(t *testing.T) {
 	if key, err := p.Retrieve(); key.AccessKeyID != "role-two" {
 		t.Errorf("the key after a rotation of the token is %q, %v", key.AccessKeyID, err)
 	}
+}
+
+// TestIssuerOutage lets STS fail from 50 minutes into the hour for which its key is valid.
+func TestIssuerOutage(t *testing.T) {
+	for _, end := range []string{"expired", "rejected", "renewed"} {
+		env := withWebIdentity(t, mockEnv(t, nil), mockSTS)
+		synctest.Test(t, func(t *testing.T) {
+			s, sts, s3 := openMock(t, env, false), mockSTS, echoKey
+			s.transport.base = inProcess(func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodPost {
+					sts(w, r)
+				} else {
+					s3(w, r)
+				}
+			})
+			wantKey(t, s, "role-one,session")
+			sts = func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }
+			time.Sleep(50 * time.Minute)
+			wantKey(t, s, "role-one,session")
+			switch end {
+			case "expired":
+				time.Sleep(10*time.Minute - time.Second)
+				wantKey(t, s, "role-one,session")
+				time.Sleep(2 * time.Second)
+			case "rejected":
+				s3 = func(w http.ResponseWriter, _ *http.Request) { respondError(w, http.StatusBadRequest, "ExpiredToken") }
+			case "renewed":
+				sts = mockSTS
+				writeFile(t, env["AWS_WEB_IDENTITY_TOKEN_FILE"], "two")
+				time.Sleep(2 * time.Minute)
+				wantKey(t, s, "role-two,session")
+				return
+			}
+			_, err := s.List(t.Context(), "")
+			wantError(t, err, ErrCredentials, "STS responded with HTTP status 503")
+		})
+	}
+}
+
+func TestInvalidIdentityTokenIsRetried(t *testing.T) {
+	var failed atomic.Bool
+	env := withWebIdentity(t, mockEnv(t, echoKey), func(w http.ResponseWriter, r *http.Request) {
+		if failed.Swap(true) {
+			mockSTS(w, r)
+			return
+		}
+		w.WriteHeader(http.StatusBadRequest)
+		io.WriteString(w, "<ErrorResponse><Error><Code>InvalidIdentityToken</Code></Error></ErrorResponse>")
+	})
+	wantKey(t, openMock(t, env, false), "role-one,session")
 }
 
 func TestWebIdentityErrors(t *testing.T) {

@@ -45,11 +45,11 @@ func (d *download) request() error {
 	const hint = "check that no proxy changes the responses of the S3 server"
 	switch resumed := d.size > 0; {
 	case info.Size < 0:
-		err = &failure{text: "the response has no Content-Length", hint: hint}
+		err = &failure{text: "the response has no Content-Length", hint: hint, permanent: true}
 	case !resumed:
 		d.etag, d.size = info.ETag, info.Size
 	case d.etag == "" || d.offset > 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", d.offset)):
-		err = &failure{kind: ErrUnreachable, text: "the download was interrupted, and the server cannot resume it", hint: hint}
+		err = &failure{kind: ErrUnreachable, text: "the download was interrupted, and the server cannot resume it", hint: hint, permanent: true}
 	case info.ETag != d.etag || d.offset+info.Size != d.size:
 		err = replaced()
 	}

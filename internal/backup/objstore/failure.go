@@ -24,6 +24,7 @@ type failure struct {
 	text, hint string
 	code       string // the S3 error code, if any
 	attempts   int    // how many failures of this kind end an operation; 0 and 1 mean no retry
+	permanent  bool   // see isPermanent
 }
 
 func (f *failure) Error() string {
@@ -37,6 +38,16 @@ func (f *failure) Error() string {
 }
 
 func (f *failure) Unwrap() error { return f.kind }
+
+// isPermanent reports whether the failure ends even a transfer that has begun.
+func (f *failure) isPermanent() bool {
+	switch f.code {
+	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidArgument", "InvalidRequest", "NotImplemented", "NoSuchUpload", "InvalidPart",
+		"EntityTooLarge", "QuotaExceeded":
+		return true
+	}
+	return f.permanent || f.kind == errNoObject || f.kind == ErrNoBucket || f.kind == ErrDenied || f.kind == ErrArchived
+}
 
 type noObject struct{}
 
@@ -167,14 +178,14 @@ func (b *bucket) deniedHint(reason, action string) string {
 }
 
 func replaced() *failure {
-	return &failure{text: "the object was replaced while it was being read", hint: "try again"}
+	return &failure{text: "the object was replaced while it was being read", hint: "try again", permanent: true}
 }
 
 // isTemporary reports whether a request can succeed when it is repeated.
 func isTemporary(status int, code string) bool {
 	switch code {
 	case "InternalError", "SlowDown", "ServiceUnavailable", "RequestTimeout", "IncompleteBody", "BadDigest", "OperationAborted",
-		"Throttling", "KMS.ThrottlingException", "IDPCommunicationError":
+		"Throttling", "KMS.ThrottlingException", "IDPCommunicationError", "InvalidIdentityToken":
 		return true
 	}
 	return status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || status >= 500 && status != http.StatusNotImplemented

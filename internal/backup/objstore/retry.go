@@ -22,6 +22,7 @@ type retryPolicy struct {
 	firstPause, timeout time.Duration
 	limit               int          // of attempts, from AWS_MAX_ATTEMPTS; 0 means none
 	reached             atomic.Bool  // an S3 server has responded
+	begun               atomic.Bool  // a request has succeeded, so the configuration is right
 	reported            atomic.Int64 // when Options.Retrying was last called, in Unix nanoseconds
 }
 
@@ -39,13 +40,13 @@ type operation struct {
 	bucket           *bucket
 	op, name, action string
 	patient          bool
-	since            time.Time // the first failure since the last progress
-	failures         int       // since the last progress
-	spent            int       // of maxAttempts; a slow failure, such as a stall, counts as several attempts
+	since            time.Time     // the first failure since the last progress
+	failures         int           // since the last progress
+	byKind           map[error]int // the same failures, by failure.kind
 }
 
 func (b *bucket) operation(op, name, action string) *operation {
-	return &operation{bucket: b, op: op, name: name, action: action, patient: b.options.Patient}
+	return &operation{bucket: b, op: op, name: name, action: action, patient: b.options.Patient, byKind: map[error]int{}}
 }
 
 // run calls request until it succeeds or must not be repeated.
@@ -56,7 +57,7 @@ func (o *operation) run(ctx context.Context, request func() error) error {
 			err = request()
 		}
 		if err == nil {
-			o.bucket.retries.reached.Store(true)
+			o.bucket.retries.begun.Store(true)
 			return nil
 		}
 		if err := o.backOff(ctx, err); err != nil {
@@ -73,6 +74,7 @@ func (o *operation) backOff(ctx context.Context, err error) error {
 	f := o.bucket.classify(err, o.action)
 	attempts := max(f.attempts, 1)
 	if f.kind == ErrCredentials || f.kind == ErrDenied && o.bucket.provider.rotates {
+		o.bucket.provider.rejected.Store(f.kind == ErrCredentials)
 		o.bucket.credentials.Expire()
 		if o.bucket.provider.rotates && f.code != "" {
 			attempts = 2 // the second attempt reads the files again
@@ -81,8 +83,8 @@ func (o *operation) backOff(ctx context.Context, err error) error {
 	if o.failures++; o.failures == 1 {
 		o.since = time.Now()
 	}
-	o.spent += (maxAttempts-1)/attempts + 1
-	if o.failures == o.bucket.retries.limit || o.spent >= maxAttempts && !o.persists(f) {
+	o.byKind[f.kind]++
+	if o.failures == o.bucket.retries.limit || o.byKind[f.kind] >= attempts && !o.persists(f) {
 		return o.fail(f)
 	}
 	pause := o.bucket.retries.firstPause << min(o.failures-1, maxDoublings)
@@ -97,8 +99,8 @@ func (o *operation) backOff(ctx context.Context, err error) error {
 // persists reports whether the operation continues after its ordinary attempts.
 func (o *operation) persists(f *failure) bool {
 	policy := &o.bucket.retries
-	temporary := f.attempts > 0 && (f.kind == ErrUnreachable || f.kind == ErrCredentials && f.code == "")
-	if !temporary || !o.patient || !policy.reached.Load() || time.Since(o.since) > policy.timeout {
+	recoverable := policy.begun.Load() && !f.isPermanent() || policy.reached.Load() && f.kind == ErrUnreachable && f.attempts > 0
+	if !recoverable || !o.patient || time.Since(o.since) > policy.timeout {
 		return false
 	}
 	last, report := policy.reported.Load(), o.bucket.options.Retrying
@@ -109,7 +111,7 @@ func (o *operation) persists(f *failure) bool {
 }
 
 // progressed restores the full number of attempts.
-func (o *operation) progressed() { o.failures, o.spent = 0, 0 }
+func (o *operation) progressed() { o.failures = 0; clear(o.byKind) }
 
 func (o *operation) fail(cause error) error { return newError(o.op, o.bucket.Path(o.name), cause) }
 

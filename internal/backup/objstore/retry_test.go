@@ -1,6 +1,8 @@
 package objstore
 
 import (
+	"encoding/xml"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -96,5 +98,43 @@ func TestThrottledDownloadResumes(t *testing.T) {
 	s.options.Patient, s.retries.timeout = true, RetryTimeout
 	if got, err := read(t, s, "a"); got != alphabet || err != nil {
 		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+// TestFailuresDuringAnUpload gives a series of responses to the first part, or to CompleteMultipartUpload.
+func TestFailuresDuringAnUpload(t *testing.T) {
+	const part, complete, emptyOK = "partNumber=1", "uploadId", "200"
+	for name, c := range map[string]struct {
+		query    string
+		codes    []string
+		succeeds bool
+	}{
+		"throttled, then expired": {part, []string{"SlowDown", "SlowDown", "SlowDown", "ExpiredToken"}, true},
+		"unknown error":           {part, []string{"Surprise", "Surprise"}, true},
+		"empty result":            {complete, []string{emptyOK}, true},
+		"denied":                  {part, []string{"AccessDenied"}, false},
+		"invalid part":            {complete, []string{"InvalidPart"}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var failed atomic.Int32
+			m := &uploadMock{t: t}
+			s := mockBucket(t, func(w http.ResponseWriter, r *http.Request) {
+				if !strings.HasPrefix(r.URL.RawQuery, c.query) || int(failed.Load()) == len(c.codes) {
+					m.serve(w, r)
+				} else if code := c.codes[failed.Add(1)-1]; code == emptyOK {
+					io.WriteString(w, xml.Header+"  ")
+				} else {
+					respondError(w, http.StatusBadRequest, code)
+				}
+			})
+			s.retries.timeout = RetryTimeout
+			if err := Put(t.Context(), s, "a", []byte(alphabet)); (err == nil) != c.succeeds || int(failed.Load()) != len(c.codes) {
+				t.Fatalf("%v after %d failures", err, failed.Load())
+			}
+			if c.succeeds {
+				m.want(alphabet, true)
+			}
+		})
 	}
 }

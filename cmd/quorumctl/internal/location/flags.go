@@ -73,6 +73,9 @@ type Access struct {
 func (f *Flags) Load(run *program.Run) (Access, error) {
 	a := Access{TempDir: f.tempDir, writes: f.cmd.Flags().Lookup("recipient") != nil, s3: objstore.Options{
 		Getenv: run.Getenv, InstanceRole: f.instanceRole, Patient: true,
+		Ignored: func(setting string) {
+			run.Warnf("%s is ignored; set AWS_ENDPOINT_URL_S3, and for a role AWS_ENDPOINT_URL_STS, to the endpoint that you need", setting)
+		},
 		Retrying: func(err error) {
 			run.Warnf("%v; retrying for up to %.0f minutes", err, objstore.RetryTimeout.Minutes())
 		},
