@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -409,7 +410,7 @@ func TestDamagedMember(t *testing.T) {
 	})
 }
 
-// TestRetention: what is deleted is older than it has to be. Of a cluster that was replaced, the last chain stays.
+// TestRetention: what is deleted is older than it has to be. All chains of another cluster stay, even if it has the same ID.
 func TestRetention(t *testing.T) {
 	everywhere(t, func(a *backupTest) {
 		config := Config{Keep: 3 * time.Minute, chainAge: time.Minute}
@@ -420,15 +421,43 @@ func TestRetention(t *testing.T) {
 		if len(heads) < 4 || len(heads) > 5 {
 			a.Fatalf("%d chains\n%s", len(heads), p.text())
 		}
-		next := sample.NewCluster(8)
-		p = a.startFor(next, config)
-		time.Sleep(10 * time.Minute)
-		p.end(a.T)
-		left := a.heads(a.repo)
-		if left[0].Name != heads[len(heads)-1].Name || left[1].ClusterID != next.ID || Successors(left)[a.cluster.ID] != next.ID {
-			a.Errorf("the chains are %v\n%s", Lineages(left), p.text())
+		for _, id := range []uint64{8, a.cluster.ID} {
+			p = a.startFor(sample.NewCluster(id), config)
+			time.Sleep(6 * time.Minute)
+			p.end(a.T)
+			if slices.ContainsFunc(heads, func(h Head) bool { return !a.has(h.Name) }) || !strings.Contains(p.text(), "is deleted") {
+				a.Errorf("the backup of cluster %x has left the chains %v\n%s", id, Lineages(a.heads(a.repo)), p.text())
+			}
 		}
 	})
+}
+
+func TestLostJournalEndsTheChain(t *testing.T) {
+	in(t, destinations[:1], func(a *backupTest) {
+		first := a.backUp(Config{})
+		a.delete(a.objects("*.journal")...)
+		if a.backUp(Config{}).Name == first.Name || a.verify(a.repo)[0].Damage == nil || len(Unproven(a.heads(a.repo))) != 0 {
+			a.Errorf("the chains are %+v", a.verify(a.repo))
+		}
+	})
+}
+
+// A directory in place of a file cannot be read, even by root.
+func TestUnreadableFileIsNotDamage(t *testing.T) {
+	for _, file := range []string{chain.BaseName, chain.CompleteName} {
+		in(t, destinations[:1], func(a *backupTest) {
+			name := path.Join(a.backUp(Config{}).Name, file)
+			a.delete(name)
+			a.must(os.Mkdir(a.repo.Path(name), 0o700))
+			if all, err := examine(a.Context(), a.repo); err == nil {
+				a.Errorf("%s of the newest chain is unreadable, and the result is %+v", file, all)
+			}
+			a.backUp(Config{})
+			if old := a.verify(a.repo)[0]; old.Damage != nil || old.Unreadable == nil {
+				a.Errorf("%s: damage %v, unreadable %v", file, old.Damage, old.Unreadable)
+			}
+		})
+	}
 }
 
 func TestTwoClustersShareADestination(t *testing.T) {

@@ -57,10 +57,17 @@ func recognise(ctx context.Context, cancel func(), src Source, key archive.Histo
 			err = unfit(err)
 		}
 		return next, err
-	case tail.MAC == "":
+	case tail.MAC == "" && tail.State == "":
 		return nil, unproven("%s has no fingerprint of its last revision", c.Name)
 	case tail.KeyID != key.ID():
 		return nil, unproven("%s was written with another history key (--history-key-file)", c.Name)
+	case tail.State != "":
+		if hash, err := src.HashKV(ctx, tail.Revision); err != nil {
+			return nil, unproven("revision %d cannot be compared (%v)", tail.Revision, err)
+		} else if key.StateFingerprint(tail.Revision, hash) != tail {
+			return nil, unproven("the hash of revision %d differs from the snapshot's", tail.Revision)
+		}
+		return src.Follow(ctx, tail.Revision+1, false)
 	}
 	late := time.AfterFunc(CallTimeout, cancel)
 	next, err := src.Follow(ctx, tail.Revision, false)

@@ -42,7 +42,7 @@ func AuthLacks(c chain.Chain, j *chain.Journal, mark chain.Mark, choice chain.Au
 	switch {
 	case choice.AsOf.IsZero():
 		return fmt.Sprintf("%s after the snapshot of %s are missing: the backup did not record them (an earlier quorumctl wrote it, or "+
-			"the source is etcd 3.4)", changes, Moment(c.Began))
+			"the source is etcd 3.4), or its journal is lost", changes, Moment(c.Began))
 	case choice.Unsaved != nil:
 		return fmt.Sprintf("%s between %s and %s are missing: the backup saw them and did not save them", changes,
 			Moment(choice.Unsaved.From), Moment(choice.Unsaved.To))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/backup/archive"
+	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
 	"github.com/quorumkv/quorumkv/internal/sys/atomicfile"
@@ -123,6 +124,9 @@ func (r *run) claim(ctx context.Context, src Source, cluster uint64) error {
 func (r *run) verify(ctx context.Context, h Head) error {
 	all, err := r.To.Examine(ctx, []Head{h}, ExamineOptions{untried: true})
 	if err != nil && ctx.Err() == nil {
+		if !h.Archived && !errors.Is(err, objstore.ErrUnreachable) { // a restore would fail to read the same file
+			return err
+		}
 		r.Warn("%s is continued, but could not be verified: %v", h.Name, err)
 	}
 	if len(all) == 0 || ctx.Err() != nil {

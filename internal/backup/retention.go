@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"math"
 	"os"
 	"path"
@@ -21,8 +22,8 @@ const (
 	retiredPerChain = 2
 )
 
-// Successors maps each cluster that was replaced, by a restore or a takeover, to the next cluster: the first whose chains all began after
-// its own had ended.
+// Successors maps each cluster whose backup has ended to the next cluster: the first whose chains all began afterwards. That suggests a
+// restore or a takeover, but proves neither, so retention must not rely on it.
 func Successors(heads []Head) map[uint64]uint64 {
 	var firsts []Head
 	ended := map[uint64]time.Time{}
@@ -61,8 +62,8 @@ func Unproven(heads []Head) (names []string) {
 	return names
 }
 
-// retire deletes the oldest chains of newest's cluster and its predecessors, if they ended longer than keep ago, and returns their names.
-// The last chain of what may be another history stays: it may be the only backup of the real data.
+// retire deletes the oldest chains of newest's lineage, if they ended longer than keep ago, and returns their names. Other lineages and
+// unproven chains stay: they may be the only backup of the real data, or of another cluster with the same ID.
 func (r Repository) retire(ctx context.Context, newest chain.Chain, keep time.Duration, now time.Time) (retired []string, err error) {
 	if keep == Forever {
 		return nil, nil
@@ -71,25 +72,25 @@ func (r Repository) retire(ctx context.Context, newest chain.Chain, keep time.Du
 	if err != nil {
 		return nil, err
 	}
-	kept, successors := Unproven(heads), Successors(heads)
+	kept := Unproven(heads)
 	for _, lineage := range Lineages(heads) {
-		kept = append(kept, lineage[len(lineage)-1].Name)
+		if lineage[len(lineage)-1].Name != newest.Name {
+			for _, c := range lineage {
+				kept = append(kept, c.Name)
+			}
+		}
 	}
 	limit := retiredPerChain
 	for _, h := range heads {
-		cluster := h.ClusterID
-		for cluster != newest.ClusterID && successors[cluster] != 0 {
-			cluster = successors[cluster]
-		}
 		ended := h.Began
 		if h.hasMark() {
 			ended = h.Mark.Time
 		}
 		_, noBase := os.Lstat(r.Path(path.Join(h.Name, chain.BaseName))) // a restore accepts a named plain chain without a mark
 		switch {
-		case cluster != newest.ClusterID, !h.Began.Before(newest.Began), slices.Contains(kept, h.Name):
+		case h.ClusterID != newest.ClusterID, !h.Began.Before(newest.Began), slices.Contains(kept, h.Name):
 		case h.Damage != nil: // its age is unknown
-		case !h.hasMark() && (h.Archived || noBase != nil):
+		case !h.hasMark() && (h.Archived || errors.Is(noBase, os.ErrNotExist)):
 			if now.Sub(h.Began) > orphanAge {
 				err = archive.Delete(ctx, r.Store, h.Chain)
 			}

@@ -45,6 +45,7 @@ type Source interface {
 	AuthVersion(context.Context) (chain.AuthVersion, error)
 	Follow(ctx context.Context, from int64, previous bool) (source.Next, error)
 	Snapshot(context.Context) (snapfile.Stream, error)
+	HashKV(ctx context.Context, revision int64) (uint32, error)
 	LeaseTTL(ctx context.Context, id int64) (int64, error)
 }
 

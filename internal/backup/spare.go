@@ -80,6 +80,8 @@ func (r *run) compare(ctx context.Context, src Source, h Head, reached []int64) 
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	_, err = recognise(ctx, cancel, src, r.HistoryKey, h.Chain, h.Manifest.Tail, h.Manifest.Check())
+	tail := h.Manifest.Tail
+	tail.State = "" // the source would hash all its data for every mark
+	_, err = recognise(ctx, cancel, src, r.HistoryKey, h.Chain, tail, h.Manifest.Check())
 	return reached, err
 }

@@ -75,7 +75,7 @@ func (r Repository) Examine(ctx context.Context, heads []Head, o ExamineOptions)
 	}
 	for _, h := range heads {
 		isNewest := IsNewest(heads, h)
-		s := State{Head: h, Damage: h.Damage, Journal: new(chain.Journal), Unread: o.Quick}
+		s := State{Head: h, Journal: new(chain.Journal), Unread: o.Quick}
 		err := r.examine(ctx, &s, o, isNewest)
 		if h.hasMark() && (s.Damage != nil || errors.Is(err, fs.ErrNotExist)) {
 			if again, err := r.Head(ctx, h.Chain); err == nil && !again.wasComplete() {
@@ -85,8 +85,6 @@ func (r Repository) Examine(ctx context.Context, heads []Head, o ExamineOptions)
 		switch {
 		case !h.hasMark() && errors.Is(err, fs.ErrNotExist):
 			continue
-		case errors.Is(h.Damage, objstore.ErrArchived) && !isNewest:
-			s.Damage, s.Unreadable = nil, h.Damage
 		case err == nil:
 		case isNewest || ctx.Err() != nil || errors.Is(err, objstore.ErrUnreachable):
 			return nil, err
@@ -100,6 +98,9 @@ func (r Repository) Examine(ctx context.Context, heads []Head, o ExamineOptions)
 
 // examine fills in a state. Its errors say nothing about the chain.
 func (r Repository) examine(ctx context.Context, s *State, o ExamineOptions, isNewest bool) error {
+	if err := s.noteDamage(s.Head.Damage); err != nil {
+		return err
+	}
 	if s.Manifest == nil || o.Quick && isNewest {
 		entries, err := r.Store.List(ctx, s.Name)
 		if err != nil {
@@ -135,14 +136,19 @@ func (r Repository) examine(ctx context.Context, s *State, o ExamineOptions, isN
 	return err
 }
 
+// noteDamage records an error that proves the chain corrupt. It returns any other error, which only means that the check could not run.
+func (s *State) noteDamage(err error) error {
+	if errors.Is(err, chain.ErrDamaged) || errors.As(err, new(*chain.GapError)) || convert.IsContent(err) && !errors.Is(err, convert.ErrNewFormat) {
+		s.Damage, err = err, nil
+	}
+	return err
+}
+
 func (s *State) tryPlain(ctx context.Context, dir string, o ExamineOptions) error {
-	switch journal, err := s.Chain.Journal(os.DirFS(dir)); {
-	case errors.Is(err, chain.ErrNewer):
-		s.Damage = err
-	case err != nil:
-		return err
-	default:
+	if journal, err := archive.ReadJournal(os.DirFS(dir), s.Chain); err == nil {
 		s.Journal = journal
+	} else if s.noteDamage(err) != nil {
+		return err
 	}
 	if o.Quick {
 		return nil
@@ -162,11 +168,8 @@ func (s *State) tryArchived(ctx context.Context, reader archive.Reader, o Examin
 	ctx, cancel := context.WithCancel(ctx) // ends the downloads
 	defer cancel()
 	stream, err := reader.Open(ctx, base)
-	if errors.Is(err, chain.ErrDamaged) {
-		s.Damage = err
-		return nil
-	} else if err != nil {
-		return err
+	if err != nil {
+		return s.noteDamage(err)
 	}
 	s.Journal = stream.Journal
 	err = s.try(ctx, base, o.Moves, func() (*chain.History, error) { return stream.History(s.Snapshot), nil })
@@ -199,11 +202,10 @@ func tryBase(ctx context.Context, path string, moves func()) (tried *convert.Dry
 // try replays a chain without writing anything, and finds the last revision that can be restored.
 func (s *State) try(ctx context.Context, base string, moves func(), history func() (*chain.History, error)) error {
 	tried, err := tryBase(ctx, base, moves)
-	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) { // the listing has shown whether that is damage
-			s.Damage = err
-		}
+	if errors.Is(err, fs.ErrNotExist) || ctx.Err() != nil { // the listing has shown whether a missing snapshot is damage
 		return ctx.Err()
+	} else if err != nil {
+		return s.noteDamage(err)
 	}
 	s.Snapshot, s.Last = tried.Revision(), tried.Revision()
 	h, err := history()
@@ -225,10 +227,8 @@ func (s *State) try(ctx context.Context, base string, moves func(), history func
 			continue
 		}
 		switch {
-		case errors.As(err, new(*chain.GapError)), errors.Is(err, chain.ErrNewer):
-			s.Damage = err
 		case !errors.Is(err, io.EOF):
-			return err
+			return s.noteDamage(err)
 		case s.Mark != nil && s.Last < s.Mark.Revision:
 			s.Damage = fmt.Errorf("revisions %d to %d are missing", s.Last+1, s.Mark.Revision)
 			if h.Damage() != nil {

@@ -229,7 +229,7 @@ func TestWithoutJournal(t *testing.T) {
 		f.Put("b", "1", 0)
 		time.Sleep(settled)
 		f.run.end(t)
-		for _, name := range []string{chain.JournalName(1), chain.LineageName} {
+		for _, name := range []string{chain.JournalName(1), chain.LineageName, "origin"} {
 			if err := os.Remove(filepath.Join(f.folder, f.chain().Name, name)); err != nil {
 				t.Fatal(err)
 			}

@@ -97,9 +97,9 @@ func TestChainWithLateJournal(t *testing.T) {
 	early := awaitComplete(t, folder)
 	stop(t, run, unix.SIGTERM)
 	journals, _ := filepath.Glob(filepath.Join(folder, "*", "*.journal"))
-	if err := os.Remove(journals[0]); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Remove(journals[0]))
+	expectText(t, ctl(t, c, 1, "backup", "status", folder).Stdout, "DAMAGED: .* journal is missing")
+	must(t, os.Remove(filepath.Join(filepath.Dir(journals[0]), "origin"))) // those builds wrote none
 	put(t, c, "k", "3")
 	run = follow(t, c, folder)
 	run.AwaitLine("is up to date", patience)

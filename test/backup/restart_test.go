@@ -3,6 +3,7 @@ package backup
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -56,6 +57,54 @@ func TestRestartInABucket(t *testing.T) {
 	expectText(t, h.catchUp(url, "--history-key-file", key, "--keep", "0"), "lacks history")
 	if status, code = h.status(url); len(status.Chains) != 3 || code != 1 {
 		t.Errorf("exit code %d: %+v", code, status)
+	}
+}
+
+// The first revision of a restored cluster has no changes that a restarted backup could compare.
+func TestRestartAfterARestore(t *testing.T) {
+	t.Parallel()
+	original, file := single(t, cluster.QuorumKV(t)), filepath.Join(t.TempDir(), "backup.db")
+	for _, key := range []string{"overwritten", "overwritten", "deleted", "other"} {
+		put(t, original, key, strings.Repeat("compressible ", 1000))
+	}
+	ctl(t, original, 0, "del", "deleted")
+	ctl(t, original, 0, "snapshot", "save", file)
+	recipient, _ := newKey(t)
+	for _, env := range [][]string{nil, {"QUORUMCTL_RECIPIENT=" + recipient}} {
+		c, _ := restoreAndStart(t, file)
+		h, folder := newHost(t, env).near(c), filepath.Join(t.TempDir(), "backups")
+		log := h.catchUp(folder) + h.catchUp(folder)
+		put(t, c, "other", "written while the backup was stopped")
+		log += h.catchUp(folder)
+		if status, code := h.status(folder); code != 0 || len(status.Chains) != 1 || status.Chains[0].Last != c.Revision(0) {
+			t.Errorf("%v: exit code %d, %+v\n%s", env, code, status, log)
+		}
+	}
+}
+
+func TestTimeOfTheLastWriteRestoresIt(t *testing.T) {
+	t.Parallel()
+	c, folder := single(t, cluster.QuorumKV(t)), filepath.Join(t.TempDir(), "backups")
+	h := newHost(t, nil).near(c)
+	h.catchUp(folder)
+	put(t, c, "k", "v")
+	h.catchUp(folder)
+	at := regexp.MustCompile(`\d{4}-\d\d-\d\d [\d:]+`).FindString(h.run(0, "backup", "status", folder).Stdout)
+	if got, r := h.restore(folder, "--time", at); at == "" || got.Chain.LastRevision != c.Revision(0) {
+		t.Errorf("--time %q restores %+v\n%s", at, got, r.Stderr)
+	}
+}
+
+func TestUnreadableChainIsNotCalledCorrupt(t *testing.T) {
+	t.Parallel()
+	c, folder := single(t, cluster.QuorumKV(t)), filepath.Join(t.TempDir(), "backups")
+	h := newHost(t, nil).near(c)
+	h.catchUp(folder)
+	chains, _ := filepath.Glob(filepath.Join(folder, "2*"))
+	must(t, os.Mkdir(filepath.Join(chains[0], "00000002.revs"), 0o700)) // unreadable even for root
+	h.run(2, "backup", "status", folder)
+	if _, r := h.restore(folder); !strings.Contains(r.Stderr, "cannot be read") || strings.Contains(r.Stderr, " corrupt") {
+		t.Error(r.Stderr)
 	}
 }
 
@@ -122,7 +171,8 @@ func TestStatusOfOddChains(t *testing.T) {
 	}
 	replaced := copyAs("20260101T000000Z-abc")
 	must(t, os.WriteFile(filepath.Join(replaced, "complete"), []byte("2 2026-01-01T01:00:00.000Z\n"), 0o600))
-	expectText(t, h.run(0, "backup", "status", folder).Stdout, "Cluster abc was replaced by", "mkdir -p")
+	expectText(t, h.run(0, "backup", "status", folder).Stdout, "Cluster abc was replaced by .* NOT backed up", "ends at revision 2",
+		`Kept chains take [1-9].*B, .* mkdir -p .* mv `+replaced)
 
 	_, id, _ := strings.Cut(filepath.Base(chains[0]), "-")
 	future := copyAs(time.Now().Add(9*time.Hour).UTC().Format("20060102T150405Z-") + id)

@@ -37,6 +37,7 @@ type clusterReport struct {
 	// ReplacedBy is the cluster whose backup began after this one had ended.
 	ReplacedBy string `json:"replaced_by,omitempty"`
 
+	last      int64 // revision
 	age       time.Duration
 	unread    bool
 	lacks     bool // changes to users
@@ -58,7 +59,7 @@ type chainReport struct {
 
 	Unreadable string `json:"unreadable,omitempty"`
 	Future     bool   `json:"future,omitempty"`
-	Kept       bool   `json:"kept,omitempty"` // the next chain may have another history, so retention keeps this one
+	Kept       bool   `json:"kept,omitempty"` // no later chain is proven to continue its history, so it never expires
 
 	state backup.State
 }
@@ -69,7 +70,8 @@ func newReport(repo backup.Repository, heads []backup.Head, all []backup.State, 
 	unproven, successors := backup.Unproven(heads), backup.Successors(heads)
 	for _, s := range all {
 		c := chainReport{Name: s.Name, Snapshot: s.Snapshot, Last: s.Last, Bytes: s.Bytes, Lacks: lacks(s), state: s}
-		c.Encrypted, c.Untried, c.Future, c.Kept = s.Encrypted(), s.Untried, s.InFuture(now), slices.Contains(unproven, s.Name)
+		c.Encrypted, c.Untried, c.Future = s.Encrypted(), s.Untried, s.InFuture(now)
+		c.Kept = slices.Contains(unproven, s.Name) || successors[s.ClusterID] != 0
 		if s.Unreadable != nil {
 			c.Unreadable = s.Unreadable.Error()
 		}
@@ -85,6 +87,7 @@ func newReport(repo backup.Repository, heads []backup.Head, all []backup.State, 
 		r.Chains, r.Current = append(r.Chains, c), r.Current && !c.Future
 		if backup.IsNewest(heads, s.Head) {
 			cluster := newClusterReport(s, now, successors[s.ClusterID])
+			cluster.last = c.Last
 			r.Clusters, r.Current = append(r.Clusters, cluster), r.Current && (cluster.Current || cluster.ReplacedBy != "")
 		}
 	}
@@ -105,7 +108,8 @@ func newClusterReport(s backup.State, now time.Time, successor uint64) clusterRe
 }
 
 func lacks(s backup.State) string {
-	if s.Mark == nil || s.Unreadable != nil || s.Archived && (s.Journal.IsEmpty() || s.Damage != nil) { // the damage has cut off the journal
+	unread, cutOff := s.Archived && s.Journal.IsEmpty(), s.Damage != nil && (s.Archived || s.Journal.IsEmpty())
+	if s.Mark == nil || s.Unreadable != nil || unread || cutOff {
 		return ""
 	}
 	last := max(s.Last, s.Mark.Revision)
@@ -128,13 +132,14 @@ func (r report) write(out io.Writer) {
 				revisions = fmt.Sprintf("%d to %d", c.Snapshot, c.Last)
 			}
 			if c.LastTime != nil {
-				last = c.LastTime.UTC().Format(time.DateTime)
+				last = c.LastTime.Add(time.Second - 1).UTC().Format(time.DateTime) // rounded up, so that --time includes the write
 			}
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", c.Name, revisions, last, display.EtcdctlBytes(c.Bytes))
 		}
 		w.Flush()
 		fmt.Fprintln(out)
 	}
+	var keptBytes int64
 	for _, c := range r.Chains {
 		if c.Damage != "" {
 			fmt.Fprintf(out, "DAMAGED: %s: %s\n", c.Name, c.Damage)
@@ -143,8 +148,9 @@ func (r report) write(out io.Writer) {
 			fmt.Fprintf(out, "UNREADABLE: %s: %s\n", c.Name, c.Unreadable)
 		}
 		if c.Kept {
-			fmt.Fprintf(out, "KEPT: %s may have another history than the next chain, so retention keeps it. "+
-				"If the cluster has lost no data, you can move it away after the retention period: %s\n", c.Name, moveCommand(r.repo, []string{c.Name}))
+			keptBytes += c.Bytes
+			fmt.Fprintf(out, "KEPT: %s may have another history than the newest chain, so retention keeps it (%s)\n", c.Name,
+				display.EtcdctlBytes(c.Bytes))
 		}
 		if s := c.state; s.Archived && s.Mark == nil && s.Head.Damage == nil {
 			fmt.Fprintf(out, "UNFINISHED: %s is still being uploaded, was interrupted, or has lost its object complete\n", c.Name)
@@ -152,6 +158,10 @@ func (r report) write(out io.Writer) {
 		if c.Lacks != "" {
 			fmt.Fprintf(out, "INCOMPLETE: %s: %s\n", c.Name, c.Lacks)
 		}
+	}
+	if kept := r.names(func(c chainReport) bool { return c.Kept }); len(kept) > 0 {
+		fmt.Fprintf(out, "      Kept chains take %s, and may have writes that exist nowhere else. When you no longer need them, move them away "+
+			"and delete them there: %s\n", display.EtcdctlBytes(keptBytes), moveCommand(r.repo, kept))
 	}
 	if future := r.names(func(c chainReport) bool { return c.Future }); len(future) > 0 {
 		fmt.Fprintf(out, "FUTURE: %s is dated in the future, so a restore with --time can miss it and all later chains.\n"+
@@ -171,8 +181,9 @@ func (r report) write(out io.Writer) {
 		}
 		switch {
 		case c.ReplacedBy != "":
-			fmt.Fprintf(out, "Cluster %s was replaced by cluster %s. Retention keeps its last chain, %s\n", c.ID, c.ReplacedBy, c.Chain)
-			r.adviseMove(out, c)
+			fmt.Fprintf(out, "Cluster %s was replaced by cluster %s in this destination. If it is still running, it is NOT backed up here.\n"+
+				"      Its backup ends at revision %d. If you recovered or restored a lower revision, restore %s to get the later writes\n",
+				c.ID, c.ReplacedBy, c.last, c.Chain)
 		case c.age < -lateAfter: // the line FUTURE explains it
 		case c.Complete == nil:
 			fmt.Fprintf(out, "LATE: cluster %s: the newest chain, %s, is damaged. Restart `quorumctl backup run` to start a new chain\n",
@@ -217,7 +228,7 @@ func (r report) names(match func(chainReport) bool) (names []string) {
 	return names
 }
 
-// adviseMove is for a late or replaced cluster in a folder that also has a current one.
+// adviseMove is for a late cluster in a folder that also has a current one.
 func (r report) adviseMove(out io.Writer, late clusterReport) {
 	if slices.ContainsFunc(r.Clusters, func(other clusterReport) bool { return other.Current }) {
 		names := []string{"*-" + late.ID}

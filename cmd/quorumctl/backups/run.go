@@ -34,7 +34,7 @@ written. A snapshot and the revisions that follow it form a chain.
 The command runs until it is stopped. If it loses the connection or cannot write the backup, it retries every
 10 seconds. After that, and after a restart, it continues the chain if the cluster has the same history. It starts a
 new chain with a new snapshot once a day, and whenever the current chain cannot be continued. It then deletes up to
-two chains that ended more than --keep ago.
+two chains of the same cluster that ended more than --keep ago.
 
 Changes to users, roles and the authentication setting are also saved. When the source is etcd, each such change
 requires a temporary snapshot, so the directory or --temp-dir needs space for one more snapshot. If authentication is
@@ -107,7 +107,7 @@ func newRun(run *program.Run) *cobra.Command {
 	cmd.Flags().DurationVar(&f.interval, "interval", backup.MaxInterval, "time between uploads to a bucket or an encrypted directory, 1s to 10s")
 	cmd.Flags().StringVar(&f.metrics, "listen-metrics", "", "serve Prometheus metrics at this `host:port`")
 	cmd.Flags().StringVar(&f.historyKey, "history-key-file", "", "`file` with the secret that lets a restart continue an encrypted chain; "+
-		"it is created if it does not exist (default: --key, or ~/.local/state/quorumctl/history.key)")
+		"it is created if it does not exist (default: a file in ~/.local/state/quorumctl)")
 	program.FromEnviron(cmd, "keep", "interval", "listen-metrics", "history-key-file")
 	f.location = location.WriteFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -20,7 +21,9 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/fakeserver"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/internal/backup/archive"
 	"github.com/quorumkv/quorumkv/internal/backup/encryption"
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // TestTimeoutIsNamed: hints describe the members after the timeout, when they may be up again.
@@ -72,18 +75,37 @@ func TestKeep(t *testing.T) {
 
 func TestSourcesOfTheHistoryKey(t *testing.T) {
 	dir := t.TempDir()
-	run := &program.Run{Environ: []string{"HOME=" + dir}}
-	config := backup.Config{Recipients: encryption.Recipients{Names: []string{"age1"}}}
+	var warnings strings.Builder
+	run := &program.Run{Environ: []string{"HOME=" + dir}, Stderr: &warnings}
+	config := backup.Config{To: backup.Directory(t.TempDir()), Recipients: encryption.Recipients{Names: []string{"age1"}}}
 	load := func(named, tlsKey string) string {
 		key, err := historyKey(run, named, tlsKey, config)
 		if err != nil || len(key) < minHistoryKey {
 			t.Fatalf("%q, %v", key, err)
 		}
-		return string(key)
+		return archive.HistoryKey(key).ID()
 	}
-	file := filepath.Join(dir, "named")
-	home, named := load("", ""), load(file, "")
-	if home == named || load("", "") != home || load("", file) != named || load(file, filepath.Join(dir, "missing")) != named {
+	file, tlsKey := filepath.Join(dir, "named"), filepath.Join(dir, "client.key")
+	rotate := func(fill string) (releasedID string) {
+		pem := strings.Repeat(fill, 119)
+		testkit.Must(t, os.WriteFile(tlsKey, []byte(pem+"\n"), 0o600))
+		return archive.HistoryKey(pem).ID()
+	}
+	first, home, named := rotate("x"), load("", ""), load(file, "")
+	if home == named || load("", "") != home || load("", tlsKey) != first || load(file, tlsKey) != named {
 		t.Error("want the named file, then the TLS key, then the file in the home directory")
+	}
+	second := rotate("y")
+	if load("", tlsKey) != first {
+		t.Error("a new TLS key has changed the history key")
+	}
+	if saved, _ := filepath.Glob(filepath.Join(dir, ".local/state/quorumctl/history-*")); len(saved) != 1 || load(saved[0], "") != first {
+		t.Errorf("a spare cannot use %v", saved)
+	}
+	if config.To = backup.Directory(t.TempDir()); load("", tlsKey) != second || warnings.Len() > 0 {
+		t.Errorf("another destination does not start from its own TLS key: %s", &warnings)
+	}
+	if run.Environ = []string{"HOME=" + file}; load("", tlsKey) != second || !strings.Contains(warnings.String(), "cannot save") {
+		t.Errorf("without a state directory, want the TLS key and a warning: %s", &warnings)
 	}
 }

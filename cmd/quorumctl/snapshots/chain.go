@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/chain"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
@@ -136,7 +137,7 @@ func (f *restoreFlags) limits() (l chain.Limits, err error) {
 // explainBroken says how far a chain can be restored.
 func (c *chainSource) explainBroken(err error) error {
 	broken, ok := errors.AsType[*convert.BrokenError](err)
-	if !ok {
+	if !ok || errors.Is(err, env.ErrNoSpace) {
 		return err
 	}
 	if explained, ok := errors.AsType[*exit.Error](err); ok {
@@ -145,6 +146,10 @@ func (c *chainSource) explainBroken(err error) error {
 	if errors.Is(err, chain.ErrEnded) {
 		return exit.Errorf(exit.Failure, "%s does not have revision %d: %w", c.Name, c.limits.Revision, broken.Err).
 			Hint("`quorumctl backup status %s` lists the revisions of each chain", c.repo.Path(""))
+	}
+	if errors.As(err, new(*os.PathError)) || errors.Is(err, chain.ErrNewer) {
+		return exit.Errorf(exit.Failure, "%s cannot be read %w", c.Name, err).
+			Hint("fix the cause, or restore %s with --revision %d", c.path(), broken.Last)
 	}
 	return c.adviseIntactPart(exit.Errorf(exit.Failure, "%s is corrupt %w", c.Name, err), broken.Last)
 }

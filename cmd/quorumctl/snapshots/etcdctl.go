@@ -3,7 +3,6 @@ package snapshots
 import (
 	"cmp"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -27,7 +26,7 @@ func (f *restoreFlags) isEtcdForm(given *pflag.FlagSet, file string) bool {
 	}
 	info, err := os.Stat(file)
 	isFile := !objstore.IsURL(file) && (err != nil || !info.IsDir())
-	return isFile && !slices.ContainsFunc(clusterFlags, given.Changed) && runtime.GOOS != "windows"
+	return isFile && !slices.ContainsFunc(clusterFlags, given.Changed)
 }
 
 // restoreMemberAsEtcdctl gives the flags of quorumctl's restore etcd's defaults, and restores one member. Unlike etcd, it derives the

@@ -112,7 +112,7 @@ func explain(in input, err error) error {
 		return f.Hint("use a newer version of quorumctl")
 	case errors.Is(err, backend.ErrBusy):
 		return f.Hint("a running server is using the file; save a snapshot from that server with `quorumctl snapshot save FILE`")
-	case errors.Is(err, backend.ErrDamaged):
+	case errors.Is(err, backend.ErrDamaged) && convert.IsContent(err):
 		return f.Hint("save a new snapshot from another member; the member that sent this one has the same corruption")
 	}
 	return f

@@ -69,7 +69,7 @@ func (c *chainSource) checkSkipped() error {
 				Hint("to restore the older state of the chain before it: quorumctl snapshot restore %s --data-dir DIR", c.repo.Path(c.Name))
 		case h.Archived || h.Damage != nil:
 			c.warnings = append(c.warnings, "the newer chain "+h.Name+" was not used: it is unfinished, or its file complete is missing or "+
-				"corrupt. Changes after "+backup.Moment(c.Mark.Time)+" may be missing")
+				"corrupt, or cannot be read. Changes after "+backup.Moment(c.Mark.Time)+" may be missing")
 		}
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 
 	"github.com/spf13/cobra"
 
@@ -56,6 +57,9 @@ func newHashKV(run *program.Run) *cobra.Command {
 
 // hashFile converts a file in a temporary directory, so that the hash comes from the same code as a server's.
 func hashFile(run *program.Run, name string, revision int64) (hash mvcc.HashKV, err error) {
+	if runtime.GOOS == "windows" {
+		return hash, errOnWindows()
+	}
 	late := run.WarnWhenLate("still waiting for disk I/O on %s or %s", name, os.TempDir())
 	defer late.Stop()
 	copies := fetcher{run: run}

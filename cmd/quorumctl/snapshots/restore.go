@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"time"
 
@@ -158,6 +159,9 @@ type restoredMember struct {
 }
 
 func restore(run *program.Run, printer output.Report, f restoreFlags, file string, members []apply.Member) (err error) {
+	if runtime.GOOS == "windows" {
+		return errOnWindows()
+	}
 	late := run.WarnWhenLate("still waiting to read %s or to write %s", file, f.dataDir)
 	defer late.Stop()
 	fetch, err := f.newFetcher(run)
@@ -310,4 +314,9 @@ func (f *restoreFlags) check(given *pflag.FlagSet) ([]apply.Member, error) {
 
 func errExactAndBump() error {
 	return exit.Errorf(exit.BadArgs, "--exact-revisions and --bump-revision are mutually exclusive").Hint("use at most one of them")
+}
+
+func errOnWindows() error {
+	return exit.Errorf(exit.Failure, "this command creates a data directory, which is not supported on Windows").
+		Hint("run it on a member's machine, or in WSL")
 }

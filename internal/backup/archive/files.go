@@ -131,6 +131,17 @@ func fileNumber(name string) (number int) {
 	return number
 }
 
+// ReadJournal reads the journal of a plain chain. The error matches [chain.ErrDamaged] if the journal is lost: every writer stores a
+// journal before it stores an origin.
+func ReadJournal(fsys fs.FS, c chain.Chain) (*chain.Journal, error) {
+	_, noOrigin := fs.Stat(fsys, path.Join(c.Name, OriginName))
+	j, err := c.Journal(fsys)
+	if err == nil && j.IsEmpty() && noOrigin == nil {
+		return nil, damageError{"the journal is missing or corrupt, so changes to users and gaps are unknown"}
+	}
+	return j, err
+}
+
 // ContinuePlain is [Destination.Continue] for a plain chain, whose files say what a manifest would. If the error matches
 // [chain.ErrDamaged], the writer only serves to compare the chain with a source.
 func (d Destination) ContinuePlain(h chain.Head, origin string) (*Writer, error) {
@@ -144,16 +155,16 @@ func (d Destination) ContinuePlain(h chain.Head, origin string) (*Writer, error)
 		m.LastSegment = chain.RevsName(numbers[len(numbers)-1])
 	}
 	first, last, err := h.Ends(fsys, math.MaxInt64)
-	revision, events := last.Number(), last.Revision.GetEvents()
-	if err == nil && revision == 0 {
-		revision, events, err = convert.Newest(base)
+	m.Tail = HistoryKey(nil).Fingerprint(last.Number(), last.Revision.GetEvents())
+	if err == nil && m.Tail.Revision == 0 {
+		m.Tail, err = HistoryKey(nil).snapshotFingerprint(base)
 	}
-	if err == nil && revision < m.Revision {
-		err = missing(fmt.Sprintf("revision %d", revision+1))
+	if err == nil && m.Tail.Revision < m.Revision {
+		err = missing(fmt.Sprintf("revision %d", m.Tail.Revision+1))
 	}
-	m.Tail, m.Base.Revision = HistoryKey(nil).Fingerprint(revision, events), cmp.Or(first.Number(), revision)
+	m.Base.Revision = cmp.Or(first.Number(), m.Tail.Revision)
 	w := d.newWriter(h.Chain, m)
-	j, journalErr := h.Journal(fsys)
+	j, journalErr := ReadJournal(fsys, h.Chain)
 	if err = errors.Join(err, journalErr); journalErr == nil {
 		w.check, w.haveAuth = j.Last(), j.SavedAuthRevision(math.MaxUint64)
 	}

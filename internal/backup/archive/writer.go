@@ -113,7 +113,7 @@ func (w *Writer) SaveBase(ctx context.Context, stream snapfile.Stream, o snapfil
 	if err != nil {
 		return err
 	}
-	revision, events, err := convert.Newest(file)
+	tail, err := w.to.Key.snapshotFingerprint(file)
 	if err == nil {
 		err = w.addBaseAuth(file)
 	}
@@ -122,8 +122,8 @@ func (w *Writer) SaveBase(ctx context.Context, stream snapfile.Stream, o snapfil
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if revision > w.tail.Revision || revision == w.tail.Revision && w.events == nil && w.tail.MAC == "" {
-		w.tail, w.events = Fingerprint{Revision: revision}, events
+	if tail.Revision > w.tail.Revision || tail.Revision == w.tail.Revision && w.events == nil && w.tail.MAC == "" {
+		w.tail, w.events, w.hasNews = tail, nil, true
 	}
 	w.manifest.Base = base
 	w.manifest.Bytes += base.Size

@@ -161,6 +161,9 @@ func (c *Connection) LeaseTTL(ctx context.Context, id int64) (int64, error) {
 	return c.leases[id], c.failure(ctx, false)
 }
 
+// HashKV is not supported, because every revision of this source has a change.
+func (c *Connection) HashKV(context.Context, int64) (uint32, error) { return 0, errors.ErrUnsupported }
+
 // peek returns a revision if it exists, and a channel that the next change closes.
 func (c *Connection) peek(ctx context.Context, number int64) (r source.Revision, changed <-chan struct{}, err error) {
 	c.mu.Lock()

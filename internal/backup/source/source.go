@@ -131,6 +131,12 @@ func (s snapshot) Recv() (*pb.SnapshotResponse, error) {
 	return m, inWords(err)
 }
 
+// HashKV returns the hash of the key history up to a revision.
+func (s *Source) HashKV(ctx context.Context, revision int64) (uint32, error) {
+	r, err := s.maintenance.HashKV(ctx, &pb.HashKVRequest{Revision: revision})
+	return r.GetHash(), inWords(err)
+}
+
 // LeaseTTL returns the time to live that a lease was granted with, in seconds; 0 if it is gone.
 func (s *Source) LeaseTTL(ctx context.Context, id int64) (int64, error) {
 	r, err := s.lease.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id}, anySize)
