@@ -3,7 +3,7 @@
 #
 # Builds these files in dist/; see docs/releasing.md.
 #
-#   quorumkv-VERSION-OS-CPU.tar.gz            both programs, manual pages, shell completion, the systemd unit
+#   quorumkv-VERSION-OS-CPU.tar.gz            both programs, manual pages, shell completion, the systemd units
 #   quorumctl-VERSION-windows-amd64.exe
 #   .deb and .rpm packages for Linux          quorumkv, and quorumkv-etcd with the links etcd, etcdctl and etcdutl
 #   quorumkv-VERSION-linux-CPU-image.tar.gz   container images for docker load
@@ -67,6 +67,9 @@ done
 gzip -9n "$work"/shared/man/*
 touch -d "@$SOURCE_DATE_EPOCH" "$work"/shared/man{,/*} # nfpm keeps the times of a directory tree
 sed 's|/usr/local/bin/||' deploy/quorumkv.service >"$work/shared/quorumkv.service"
+for unit in quorumkv-{backup,snapshot}.service; do
+  sed 's|/usr/local/bin/|/usr/bin/|' "deploy/$unit" >"$work/shared/$unit"
+done
 
 build() { # GOOS GOARCH PROGRAM...
   local to=$work/$1-$2
@@ -93,7 +96,7 @@ for platform in $platforms; do
   mkdir "$work/$name"
   cp -r "$work/$os-$cpu"/* "$work"/shared/{man,completion} LICENSE CHANGELOG.md "$work/$name/"
   if [ "$os" = linux ]; then
-    cp deploy/quorumkv.service deploy/package/config.yaml "$work/$name/"
+    cp deploy/quorumkv*.{service,timer} deploy/package/config.yaml "$work/$name/"
   fi
   tar --create --directory "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=go+rX,go-w "$name" |
     gzip -9n >"dist/$name.tar.gz"

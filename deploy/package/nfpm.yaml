@@ -17,6 +17,9 @@ contents:
   - {src: "${PROGRAMS}/quorumkv", dst: /usr/bin/quorumkv, expand: true}
   - {src: "${PROGRAMS}/quorumctl", dst: /usr/bin/quorumctl, expand: true}
   - {src: "${SHARED}/quorumkv.service", dst: /usr/lib/systemd/system/quorumkv.service, expand: true}
+  - {src: "${SHARED}/quorumkv-backup.service", dst: /usr/lib/systemd/system/quorumkv-backup.service, expand: true}
+  - {src: "${SHARED}/quorumkv-snapshot.service", dst: /usr/lib/systemd/system/quorumkv-snapshot.service, expand: true}
+  - {src: deploy/quorumkv-snapshot.timer, dst: /usr/lib/systemd/system/quorumkv-snapshot.timer, file_info: {mode: 0644}}
   - {src: "${SHARED}/man/", dst: /usr/share/man/man1/, type: tree, expand: true}
   - {src: "${SHARED}/completion/quorumctl.bash", dst: /usr/share/bash-completion/completions/quorumctl, expand: true}
   - {src: "${SHARED}/completion/quorumctl.fish", dst: /usr/share/fish/vendor_completions.d/quorumctl.fish, expand: true}

@@ -45,9 +45,15 @@ try() {
 		if quorumkv --version | grep -F 0.0.0-before; then exit 1; fi
 		quorumctl get greeting | grep -x hello
 		tail -n 1 /etc/quorumkv/config.yaml | grep -x '# mine'"
+	echo "$1: the backup units are disabled, and work"
+	on "$1" "if systemctl is-enabled --quiet quorumkv-backup quorumkv-snapshot.timer; then exit 1; fi
+		touch /etc/quorumkv/backup.env
+		systemctl start quorumkv-snapshot quorumkv-backup
+		quorumctl snapshot status /var/lib/quorumkv-snapshots/*.db
+		timeout 60 sh -c 'until quorumctl backup status /var/lib/quorumkv-backup; do sleep 1; done'"
 	echo "$1: removed, it leaves the data"
 	on "$1" "$4
-		if systemctl is-active --quiet quorumkv || command -v quorumkv; then exit 1; fi
+		if systemctl is-active --quiet quorumkv quorumkv-backup || command -v quorumkv; then exit 1; fi
 		ls /var/lib/quorumkv/data/state"
 }
 

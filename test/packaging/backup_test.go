@@ -3,6 +3,7 @@ package packaging
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -61,6 +62,19 @@ func TestBackupTempDirectories(t *testing.T) {
 			if !slices.Contains(settings[setting], want) {
 				t.Errorf("%s lacks %s=%s", unit, setting, want)
 			}
+		}
+	}
+}
+
+func TestPackageHasAllUnits(t *testing.T) {
+	contents, err := os.ReadFile("../../deploy/package/nfpm.yaml")
+	units, _ := filepath.Glob("../../deploy/quorumkv*.*")
+	if err != nil || len(units) == 0 {
+		t.Fatalf("units %v, %v", units, err)
+	}
+	for _, unit := range units {
+		if !strings.Contains(string(contents), "dst: /usr/lib/systemd/system/"+filepath.Base(unit)+",") {
+			t.Errorf("the package lacks %s", unit)
 		}
 	}
 }
