@@ -56,3 +56,19 @@ jobs:
       - if: matrix.target == 'e2e-main'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends haproxy
       - run: make ${{ matrix.target }}
+
+  platforms:
+    name: make test on ${{ matrix.runner }}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [macos-15, ubuntu-24.04-arm]
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+          cache-dependency-path: "**/go.sum"
+      - run: make test

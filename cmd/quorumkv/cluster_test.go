@@ -317,6 +317,10 @@ func TestClusterRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	damaged := t.TempDir()
+	dangling := filepath.Join(t.TempDir(), "link")
+	if err := os.Symlink("nowhere", dangling); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.WriteFile(filepath.Join(damaged, layoutFile), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -339,8 +343,8 @@ func TestClusterRefuses(t *testing.T) {
 				"using this cluster's member count and port"},
 		{"file in the way", []string{"--data-dir", filepath.Join(used, "thesis.tex"), "--port", strconv.Itoa(port)},
 			"read --data-dir: open " + filepath.Join(used, "thesis.tex", layoutFile) + ": not a directory"},
-		{"unwritable", []string{"--data-dir", "/proc/none/c", "--port", strconv.Itoa(port)},
-			"create --data-dir: mkdir /proc/none: no such file or directory"},
+		{"unwritable", []string{"--data-dir", filepath.Join(dangling, "c"), "--port", strconv.Itoa(port)},
+			"create --data-dir: mkdir " + dangling + ": file exists"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var out, errs bytes.Buffer

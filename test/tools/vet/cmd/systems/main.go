@@ -1,4 +1,5 @@
-// Command systems checks that the programs compile for the systems that they are offered for.
+// Command systems checks that the programs compile for the systems that they are offered for, and that everything which make test
+// uses outside Linux compiles for macOS.
 //
 //	go run -C test/tools ./vet/cmd/systems
 //
@@ -26,16 +27,20 @@ const module = "github.com/quorumkv/quorumkv/"
 // offer is what there is for one system.
 type offer struct {
 	system, processor string
-	programs          []string
+	dir               string // of the module
+	patterns          []string
+	tests             bool
 }
 
 // offers are the programs of each system. 64-bit processors share all sources that depend on the system, except some of
 // the dependencies'.
 var offers = []offer{
-	{"linux", "arm64", []string{"cmd/quorumkv", "cmd/quorumctl"}},
-	{"darwin", "arm64", []string{"cmd/quorumkv", "cmd/quorumctl"}},
-	{"freebsd", "amd64", []string{"cmd/quorumkv", "cmd/quorumctl"}},
-	{"windows", "amd64", []string{"cmd/quorumctl"}},
+	{system: "linux", processor: "arm64", patterns: []string{"./cmd/quorumkv", "./cmd/quorumctl"}},
+	{system: "freebsd", processor: "amd64", patterns: []string{"./cmd/quorumkv", "./cmd/quorumctl"}},
+	{system: "windows", processor: "amd64", patterns: []string{"./cmd/quorumctl"}},
+	{system: "darwin", processor: "arm64", tests: true, patterns: []string{"./..."}},
+	{system: "darwin", processor: "arm64", tests: true, dir: "test/tools", patterns: []string{"./sim/...", "./internal/...", "./steps"}},
+	{system: "darwin", processor: "arm64", tests: true, dir: "test", patterns: []string{"./internal/planted"}},
 }
 
 var errBroken = errors.New("the programs do not compile for the systems above")
@@ -55,21 +60,19 @@ func main() {
 func run(w io.Writer, root string, offers []offer) error {
 	var result error
 	for _, o := range offers {
-		var patterns []string
-		for _, p := range o.programs {
-			patterns = append(patterns, module+p)
-		}
 		pkgs, err := packages.Load(&packages.Config{
 			Mode:      packages.LoadAllSyntax,
-			Dir:       root,
+			Dir:       filepath.Join(root, o.dir),
+			Tests:     o.tests,
 			Env:       append(os.Environ(), "GOOS="+o.system, "GOARCH="+o.processor, "CGO_ENABLED=0"),
 			ParseFile: parseFor(root),
-		}, patterns...)
+		}, o.patterns...)
 		if err != nil {
 			return fmt.Errorf("load for %s/%s: %w", o.system, o.processor, err)
 		}
 		packages.Visit(pkgs, nil, func(p *packages.Package) {
-			if !strings.HasPrefix(p.PkgPath, module) {
+			// The generated main package of a test is outside the repository, and a pattern without a match is named after itself.
+			if !strings.HasPrefix(p.ID, module) && !strings.HasPrefix(p.ID, "./") || strings.HasSuffix(p.ID, ".test") {
 				return
 			}
 			for _, e := range p.Errors {
