@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -105,6 +106,33 @@ func TestUnreadableChainIsNotCalledCorrupt(t *testing.T) {
 	h.run(2, "backup", "status", folder)
 	if _, r := h.restore(folder); !strings.Contains(r.Stderr, "cannot be read") || strings.Contains(r.Stderr, " corrupt") {
 		t.Error(r.Stderr)
+	}
+}
+
+// Release 0.2.0 uses the TLS key as the history key. Its chain must survive an upgrade, a rollback and a new certificate.
+func TestCertificateRotationContinuesTheChain(t *testing.T) {
+	t.Parallel()
+	old, err := cluster.Released("0fd1b59c")
+	if errors.Is(err, cluster.ErrNoHistory) {
+		t.Skip(err)
+	}
+	must(t, err)
+	c, folder, tls := single(t, cluster.QuorumKV(t)), filepath.Join(t.TempDir(), "backups"), t.TempDir()
+	recipient, identity := newKey(t)
+	h, current := newHost(t, nil), cluster.Quorumctl(t)
+	h.run(0, "cert", "init", "--dir", tls)
+	h.run(0, "cert", "client", "first", "--dir", tls)
+	h.run(0, "cert", "client", "second", "--dir", tls)
+	for i, step := range []struct{ program, cert string }{{old.Quorumctl, "first"}, {current, "first"}, {old.Quorumctl, "first"}, {current, "second"}} {
+		put(t, c, "k", "v")
+		cert := filepath.Join(tls, "client-"+step.cert)
+		run := cluster.Background(t, "env", h.with(step.program, "backup", "run", "--to", folder, "--recipient", recipient,
+			"--endpoints", "http://"+c.Nodes[0].ClientAddr, "--cert", cert+".crt", "--key", cert+".key").env)
+		run.AwaitLine("is up to date", bucketTimeout)
+		stop(t, run, unix.SIGTERM)
+		if status, code := h.status(folder, "--identity", identity); code != 0 || len(status.Chains) != 1 {
+			t.Fatalf("step %d: exit code %d, %+v\n%v", i, code, status, run.Lines())
+		}
 	}
 }
 
