@@ -13,7 +13,7 @@ import (
 type crashes struct{ noFault }
 
 func (crashes) floors() []floor {
-	return []floor{{6, "crashes", 10_000, func(c *Counts) int { return c.Crashes }}}
+	return []floor{{6, "crashes", 10_000, func(c *Counts) int { return c.Crashes }}, faultFloor(57, unsyncedCopies, 2000)}
 }
 
 func (crashes) calm(n *node) { n.crashing = nil }

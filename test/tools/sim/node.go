@@ -340,6 +340,9 @@ func (n *node) crash(powerLoss bool) {
 		n.fs = n.fs.ProcessCrash()
 	}
 	n.w.trace.event(n.w.queue.now, n.id, "disk", n.fs.Fingerprint(ofBbolt))
+	if powerLoss {
+		n.copyDirectory()
+	}
 	if n.w.faulty && n.w.opt.Rot > 0 && n.rng.Float64() < n.w.opt.Rot && !lied && n.disks.original == nil {
 		n.rot()
 	}

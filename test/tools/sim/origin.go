@@ -83,6 +83,9 @@ func (w *world) inherit() error {
 	if err != nil {
 		return err
 	}
+	for _, n := range w.nodes {
+		n.copyDirectory()
+	}
 	m := w.check.model
 	m.succeed(index, w.founders)
 	w.check.newest = m.revision
