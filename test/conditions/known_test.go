@@ -28,11 +28,6 @@ var knownDifferences = []knownDifference{
 		explains:  transient,
 	},
 	{
-		reason:    "a member that lacks a connection in one direction to the leader rejects keep-alives with \"no leader\" (issue 74)",
-		appliesTo: func(p plan) bool { return slices.ContainsFunc(p.faults, fault.blocksDials) },
-		explains:  func(err error) bool { return errors.Is(err, rpctypes.ErrNoLeader) },
-	},
-	{
 		// Fault seed 1027. On a fast link, this load makes the leader send 127 kbit/s to each follower, and etcd's leader 113 kbit/s.
 		reason: "leaders do not last when all links have 100 kbit/s and the values alone need 64 kbit/s (docs/failover.md)",
 		appliesTo: func(p plan) bool {
