@@ -42,7 +42,7 @@ func (t *Transport) PingPadded(id uint64) error {
 	return err
 }
 
-// AskAccount has a peer say how it is, and what else q asks for. It uses the connection of the control stream, and fails at once where there is none.
+// AskAccount requests the status of a peer. It uses the connection of the control stream, and fails at once if that stream is down.
 func (t *Transport) AskAccount(ctx context.Context, id uint64, q *peerpb.TellRequest) (*peerpb.Account, error) {
 	client, err := t.client(ctx, id, control)
 	if err != nil {

@@ -148,7 +148,7 @@ func leaveBehind(t *testing.T, c *cluster.Cluster, follower int) {
 	c.Nodes[follower].Stop()
 	i := c.Leader()
 	leader, client := c.Nodes[i], c.Client(i)
-	leader.AwaitMetric("quorumkv_voters_margin", func(margin float64) bool { return margin == 0 })
+	leader.AwaitMetric("quorumkv_members_silent", func(silent float64) bool { return silent == 1 })
 	write := func() {
 		ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 		defer cancel()
