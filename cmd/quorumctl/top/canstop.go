@@ -15,7 +15,8 @@ import (
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
-// An unknown answer is often transient, as after a restart, so the check is repeated.
+// An unknown answer is often transient, as after a restart, so the check is repeated. Only the first check is quick, because a
+// member may just be slow to respond.
 const (
 	recheckPeriod   = 3 * time.Second
 	recheckInterval = 500 * time.Millisecond
@@ -30,9 +31,9 @@ type stopCheck struct {
 	Reason  string           `json:"reason"`
 }
 
-func checkStop(check func() (*diagrpc.Report, error), name string) (stopCheck, error) {
-	for start := time.Now(); ; time.Sleep(recheckInterval) {
-		report, err := check()
+func checkStop(check func(quick bool) (*diagrpc.Report, error), name string) (stopCheck, error) {
+	for start, quick := time.Now(), true; ; quick = false {
+		report, err := check(quick)
 		if err != nil {
 			return stopCheck{}, err
 		}
@@ -49,13 +50,14 @@ func checkStop(check func() (*diagrpc.Report, error), name string) (stopCheck, e
 		if !result.CanStop && result.Zone != "" && slices.ContainsFunc(stopped, func(m uiapi.Member) bool { return m.Zone == "" && m.Votes }) {
 			result.Reason += "; a voter without a zone counts as being in this one"
 		}
-		if r.Answer != tolerance.Unknown || time.Since(start) >= recheckPeriod {
+		if r.Answer != tolerance.Unknown || !quick && time.Since(start) >= recheckPeriod {
 			return result, nil
 		}
+		time.Sleep(recheckInterval)
 	}
 }
 
-func printCanStop(printer output.Report, check func() (*diagrpc.Report, error), name string) error {
+func printCanStop(printer output.Report, check func(quick bool) (*diagrpc.Report, error), name string) error {
 	result, err := checkStop(check, name)
 	if err != nil {
 		return err

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
@@ -42,7 +44,7 @@ func TestCanStopAZone(t *testing.T) {
 		var out strings.Builder
 		printer, err := output.NewReport(output.Config{Format: "simple", Out: &out})
 		testkit.Must(t, err)
-		err = printCanStop(printer, func() (*diagrpc.Report, error) { return &diagrpc.Report{Status: zonedStatus(tc.layout)}, nil }, tc.name)
+		err = printCanStop(printer, func(bool) (*diagrpc.Report, error) { return &diagrpc.Report{Status: zonedStatus(tc.layout)}, nil }, tc.name)
 		if got := fmt.Sprint(out.String(), err); (err == nil) != tc.allowed || !strings.Contains(got, tc.want) {
 			t.Errorf("zones %s, --can-stop %s: got %q, want %q and allowed=%t", tc.layout, tc.name, got, tc.want, tc.allowed)
 		}
@@ -58,4 +60,18 @@ func TestZoneColumn(t *testing.T) {
 	if text := shortStatus(&with).String(); !strings.Contains(text, "ZONE") || strings.Contains(text, "PRIORITY") || strings.Contains(text, "\x1b") {
 		t.Errorf("with zones:\n%q", text)
 	}
+}
+
+func TestCanStopWaitsForASlowLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		result, err := checkStop(func(quick bool) (*diagrpc.Report, error) {
+			time.Sleep(2 * recheckPeriod)
+			s := zonedStatus(",,")
+			s.Members[0].Answers = !quick
+			return &diagrpc.Report{Status: s}, nil
+		}, "n2")
+		if err != nil || !result.CanStop {
+			t.Errorf("%+v, %v", result, err)
+		}
+	})
 }

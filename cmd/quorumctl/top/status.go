@@ -56,13 +56,13 @@ if not, or if that is unknown.`,
 		if err != nil {
 			return err
 		}
-		check := func() (*diagrpc.Report, error) {
-			return checkup.Run(set, cmd.Name(), diagrpc.DiagnoseRequest{Quick: true})
+		check := func(quick bool) (*diagrpc.Report, error) {
+			return checkup.Run(set, cmd.Name(), diagrpc.DiagnoseRequest{Quick: quick})
 		}
 		if len(canStop) == 1 {
 			return printCanStop(printer, check, canStop[0])
 		}
-		report, err := check()
+		report, err := check(true)
 		if err != nil {
 			return err
 		}
