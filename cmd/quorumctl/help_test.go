@@ -192,7 +192,7 @@ func TestFlags(t *testing.T) {
 		"quorumctl del":              "from-key=false prefix=false prev-kv=false range=false",
 		"quorumctl top":              "clients=false drills-token= drills=false keys=false",
 		"quorumctl txn":              "interactive=false(i)",
-		"quorumctl status":           "can-stop=[]",
+		"quorumctl status":           "can-stop=[] links=false",
 		"quorumctl doctor":           "bundle= quiet=false(q)",
 		"quorumctl usage":            "consistency=l depth=1 limit=20 separator=/ top=5",
 		"quorumctl compaction":       "physical=false",

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/connectivity"
 
@@ -79,23 +80,26 @@ func defragMembers(run *program.Run, cmd *cobra.Command, cluster bool) error {
 	if len(targets) == 0 {
 		return connection.NoEndpoints()
 	}
+	var members []*pb.Member
 	if cluster {
-		members, err := clusterMembers(set)
-		if err != nil {
+		if members, err = clusterMembers(set); err != nil {
 			return err
 		}
 		targets = clientURLs(members)
-		respondersOf(observe(survey{Settings: set}.briefly(), targets, statusOf)).warnSkipped(run.Stderr, members)
 	}
 	failed := &exit.Error{Code: exit.Failure} // its parts are reported as they happen, so it has no error of its own
 	complete := true
-	for _, ep := range targets {
+	ids := make([]uint64, len(targets))
+	for i, ep := range targets {
 		start := time.Now()
-		f := ask(set, ep, func(ctx context.Context, c *connection.Session) error {
-			if !cmd.Flags().Changed("command-timeout") {
-				return defragWhileConnected(ctx, c, ep)
+		f := ask(set, ep, func(ctx context.Context, c *connection.Session) (err error) {
+			var r *clientv3.DefragmentResponse
+			if cmd.Flags().Changed("command-timeout") {
+				r, err = c.Defragment(ctx, ep)
+			} else {
+				r, err = defragWhileConnected(ctx, c, ep)
 			}
-			_, err := c.Defragment(ctx, ep)
+			ids[i] = (*pb.DefragmentResponse)(r).GetHeader().GetMemberId()
 			return err
 		})
 		if f != nil && f.Code != exit.Failure {
@@ -112,6 +116,7 @@ func defragMembers(run *program.Run, cmd *cobra.Command, cluster bool) error {
 			return err
 		}
 	}
+	warnSkipped(run.Stderr, members, targets, ids)
 	if !complete {
 		return failed
 	}
@@ -119,7 +124,7 @@ func defragMembers(run *program.Run, cmd *cobra.Command, cluster bool) error {
 }
 
 // defragWhileConnected waits beyond the end of timeout for as long as the connection lasts, because the duration grows with the data.
-func defragWhileConnected(timeout context.Context, c *connection.Session, endpoint string) error {
+func defragWhileConnected(timeout context.Context, c *connection.Session, endpoint string) (*clientv3.DefragmentResponse, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	conn := c.ActiveConnection()
@@ -128,9 +133,9 @@ func defragWhileConnected(timeout context.Context, c *connection.Session, endpoi
 		cancel()
 	})()
 	member := clientv3.NewMaintenanceFromMaintenanceClient(clientv3.RetryMaintenanceClient(c.Client, conn), c.Client)
-	_, err := member.Defragment(ctx, endpoint)
+	r, err := member.Defragment(ctx, endpoint)
 	if err != nil && ctx.Err() != nil {
-		return timeout.Err()
+		return nil, timeout.Err()
 	}
-	return err
+	return r, err
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -105,27 +104,18 @@ func (s survey) clusterTargets(warnings io.Writer) (members []*pb.Member, urls [
 	return nil, urls, nil
 }
 
-// responders maps each endpoint to the ID of the member that responded there.
-type responders map[string]uint64
-
-// warnSkipped names each member that a command with --cluster has missed, because another member responded at its client URL.
-func (r responders) warnSkipped(w io.Writer, members []*pb.Member) {
-	reached := slices.Collect(maps.Values(r))
+// warnSkipped names each member that a command with --cluster has missed, because another member responded at its client URL. ids has the
+// member that responded at each target, or 0.
+func warnSkipped(w io.Writer, members []*pb.Member, targets []string, ids []uint64) {
 	for _, m := range members {
-		i := slices.IndexFunc(m.ClientURLs, func(url string) bool { return memberOf(members, r[url]) != nil })
-		if i >= 0 && !slices.Contains(reached, m.ID) {
-			fmt.Fprintf(w, "Warning: member %q (%x) was skipped, because member %x responded at its client URL %s. "+
-				"Give each member its own --advertise-client-urls\n", m.Name, m.ID, r[m.ClientURLs[i]], m.ClientURLs[i])
+		for i, url := range targets {
+			if slices.Contains(m.ClientURLs, url) && memberOf(members, ids[i]) != nil && !slices.Contains(ids, m.ID) {
+				fmt.Fprintf(w, "Warning: member %q (%x) was skipped, because member %x responded at its client URL %s. "+
+					"Give each member its own --advertise-client-urls\n", m.Name, m.ID, ids[i], url)
+				break
+			}
 		}
 	}
-}
-
-func respondersOf(seen []observation) responders {
-	r := responders{}
-	for _, o := range seen {
-		r[o.endpoint] = o.status.GetHeader().GetMemberId()
-	}
-	return r
 }
 
 // locallyListed merges the member lists that the endpoints return without a quorum. An endpoint whose member has never published a client

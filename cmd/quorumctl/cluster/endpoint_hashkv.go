@@ -33,13 +33,13 @@ Members with the same history have the same hash at the same revision.`,
 		var list []output.HashKV
 		var failed *exit.Error
 		var advice []string
-		reached := responders{}
-		for _, ep := range s.targets {
+		ids := make([]uint64, len(s.targets))
+		for i, ep := range s.targets {
 			f := ask(s.Settings, ep, func(ctx context.Context, c *connection.Session) error {
 				r, err := c.HashKV(ctx, ep, rev)
 				if err == nil {
 					list = append(list, output.HashKV{Endpoint: ep, Response: r})
-					reached[ep] = r.Header.GetMemberId()
+					ids[i] = r.Header.GetMemberId()
 				}
 				return err
 			})
@@ -51,7 +51,7 @@ Members with the same history have the same hash at the same revision.`,
 				failed, advice = f, append(advice, f.Hints...)
 			}
 		}
-		reached.warnSkipped(run.Stderr, s.members)
+		warnSkipped(run.Stderr, s.members, s.targets, ids)
 		if err := s.HashKV(list); err != nil {
 			return err
 		}

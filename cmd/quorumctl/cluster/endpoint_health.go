@@ -41,17 +41,18 @@ two cluster IDs or two working leaders.`,
 		}
 		list := make([]output.Health, len(s.targets))
 		failures := make([]*exit.Error, len(s.targets))
+		ids := make([]uint64, len(s.targets))
 		seen := make([]observation, len(s.targets))
-		compare := len(s.members) > 1 || len(s.others) > 0 || slices.ContainsFunc(s.targets, func(ep string) bool { return ep != s.targets[0] })
+		compare := len(s.others) > 0 || slices.ContainsFunc(s.targets, func(ep string) bool { return ep != s.targets[0] })
 		var checks sync.WaitGroup
 		for i, ep := range s.targets {
-			checks.Go(func() { list[i], failures[i] = health(s.Settings, ep) })
+			checks.Go(func() { list[i], ids[i], failures[i] = health(s.Settings, ep) })
 			if compare {
 				checks.Go(func() { seen[i] = observeOne(s.Settings, ep, statusOf) })
 			}
 		}
 		checks.Wait()
-		respondersOf(seen).warnSkipped(run.Stderr, s.members)
+		warnSkipped(run.Stderr, s.members, s.targets, ids)
 		split := s.findSplit(seen)
 
 		unhealthy := exit.Errorf(exit.Failure, "unhealthy cluster")
@@ -98,24 +99,25 @@ func linearizableRead(ctx context.Context, c *connection.Session) error {
 	return nil
 }
 
-// health checks that an endpoint serves linearizable reads and has no alarms.
-func health(s connection.Settings, endpoint string) (output.Health, *exit.Error) {
-	h := output.Health{Endpoint: endpoint}
-	f := ask(s, endpoint, func(ctx context.Context, c *connection.Session) error {
+// health checks that an endpoint serves linearizable reads and has no alarms. It also returns the ID of the member that responded.
+func health(s connection.Settings, endpoint string) (h output.Health, id uint64, f *exit.Error) {
+	h.Endpoint = endpoint
+	f = ask(s, endpoint, func(ctx context.Context, c *connection.Session) error {
 		start := time.Now()
 		err := linearizableRead(ctx, c)
 		h.Took = time.Since(start).String()
 		if err != nil {
 			return err
 		}
-		h.Error = alarms(c.AlarmList(ctx))
+		list, err := c.AlarmList(ctx)
+		h.Error, id = alarms(list, err), (*pb.AlarmResponse)(list).GetHeader().GetMemberId()
 		h.Healthy = h.Error == ""
 		return nil
 	})
 	if f != nil {
 		h.Error = f.Err.Error()
 	}
-	return h, f
+	return h, id, f
 }
 
 // noAlarmList is etcdctl's text for an endpoint that cannot commit: such a member does not list its alarms.

@@ -53,10 +53,12 @@ leaders.`,
 
 		var list []output.Status
 		var seen []observation
+		ids := make([]uint64, len(s.targets))
 		failed := &exit.Error{Code: exit.Failure} // its parts are reported one by one, so it has no error of its own
 		for i, ep := range s.targets {
 			switch f := failures[i]; {
 			case f == nil:
+				ids[i] = statuses[i].Header.GetMemberId()
 				list = append(list, output.Status{Endpoint: ep, Response: statuses[i]})
 				seen = append(seen, observation{ep, (*pb.StatusResponse)(statuses[i])})
 			case f.Code != exit.Failure:
@@ -66,7 +68,7 @@ leaders.`,
 				failed.Hints = append(failed.Hints, f.Hints...)
 			}
 		}
-		respondersOf(seen).warnSkipped(run.Stderr, s.members)
+		warnSkipped(run.Stderr, s.members, s.targets, ids)
 		split := s.findSplit(seen)
 		for _, row := range list {
 			if problem, ok := split.outlier(row.Endpoint); ok {
