@@ -52,6 +52,7 @@ func TestRandom(t *testing.T) {
 			})
 		})
 	}
+	t.Logf("%d chains were deleted for their age", retired)
 	if !testkit.Replaying() && retired < seeds {
 		t.Errorf("only %d chains were ever deleted for their age", retired)
 	}
@@ -74,7 +75,7 @@ func (m *model) note(format string, args ...any) {
 
 func (m *model) start(t *testing.T) {
 	m.runs = append(m.runs, start(t, m.cluster, Config{
-		To: Directory(m.folder), Keep: time.Hour, chainAge: 20 * time.Minute, now: func() time.Time { return time.Now().Add(time.Duration(m.skew.Load())) },
+		To: Directory(m.folder), Keep: 10 * time.Minute, chainAge: 20 * time.Minute, now: func() time.Time { return time.Now().Add(time.Duration(m.skew.Load())) },
 	}))
 }
 
