@@ -53,9 +53,12 @@ func newMonitor(cfg *Config, files env.FS) *monitor {
 		"max-txn-ops":               fmt.Sprint(cfg.MaxTxnOps),
 		"quota-backend-bytes":       fmt.Sprint(max(cfg.QuotaBackendBytes, -1)),
 	}}
+	// Saving a vote takes two syncs, and a candidate starts a new term after one or two election timeouts, so a slower voter may never
+	// respond in time. The minimum allows for scheduling delays.
+	syncLimit := max(cfg.ElectionTimeout*3/4, 250*time.Millisecond)
 	m.volumes = map[string]func() error{
-		"data directory": func() error { return vitals.Touch(files.MapPath("")) },
-		"WAL":            func() error { return vitals.Touch(files.MapPath(datadir.WAL)) },
+		"data directory": func() error { return vitals.Touch(files.MapPath(""), syncLimit) },
+		"WAL":            func() error { return vitals.Touch(files.MapPath(datadir.WAL), syncLimit) },
 	}
 	if list := cfg.priorities().List(); list != "" { // a single number is meant to differ between members
 		m.settings["leader-priority"] = list

@@ -72,6 +72,7 @@ func (p plan) String() string {
 
 // namedSeeds lead to wrong approvals on 0.2.0.
 var namedSeeds = map[uint64]string{
+	5:  "3 members; syncs of 1.2 s on 2; ask 2 after 5s; SIGKILL of 0",
 	9:  "3 members, idle; hung syncs on 0; frozen volume on 2; ask all after 5s; SIGTERM of 0",
 	20: "3 members, idle; frozen data volume on 2, WAL elsewhere; ask all after 15s; SIGKILL of 0",
 	24: "3 members, idle; 2 cannot dial 1; ask all after 15s; SIGTERM of the zone of 0",

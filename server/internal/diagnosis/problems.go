@@ -12,7 +12,7 @@ import (
 
 const checkVolumes = "Check the kernel log, and the volumes of the data directory and the WAL. If the disk does not recover, stop the member."
 
-const noTestWrite = "has not completed a test write to the volume of its "
+const noTestWrite = "has not completed a timely test write to the volume of its "
 
 // problemRules has the finding for each kind of problem that a member reports.
 var problemRules = map[peerpb.Problem_Kind]struct {

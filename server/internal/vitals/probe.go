@@ -89,14 +89,18 @@ func (ps *Probes[K]) end(p *probe, err error) {
 }
 
 // Touch tests a volume. It durably updates a directory's modification time, which needs no file and no space. It returns only the errors of
-// a failed volume, because some file systems do not support these calls.
-func Touch(dir string) error {
+// a failed volume, because some file systems do not support these calls. An update that takes longer than limit fails too.
+func Touch(dir string, limit time.Duration) error {
+	start := time.Now()
 	f, err := os.Open(dir)
 	if err == nil {
 		err = errors.Join(unix.Utimes(dir, nil), f.Sync(), f.Close())
 	}
 	if errors.Is(err, unix.EIO) || errors.Is(err, unix.EROFS) {
 		return err
+	}
+	if time.Since(start) > limit {
+		return os.ErrDeadlineExceeded
 	}
 	return nil
 }

@@ -40,7 +40,10 @@ func TestProbes(t *testing.T) {
 func TestTouchWrites(t *testing.T) {
 	dir, old := t.TempDir(), time.Unix(1e9, 0)
 	testkit.Must(t, os.Chtimes(dir, old, old))
-	testkit.Must(t, Touch(dir))
+	testkit.Must(t, Touch(dir, time.Hour))
+	if Touch(dir, time.Nanosecond) == nil {
+		t.Error("a write that exceeded its limit counts as a success")
+	}
 	if info, err := os.Stat(dir); err != nil || !info.ModTime().After(old) {
 		t.Errorf("the directory is unchanged: %v", err)
 	}
