@@ -70,7 +70,7 @@ func (p plan) String() string {
 	return fmt.Sprintf("%s; ask %s after %v; %s of %s", strings.Join(parts, "; "), asked, p.faultAge, p.method, target)
 }
 
-// namedSeeds lead to wrong approvals on 0.2.0.
+// namedSeeds are regression cases. All but seed 5 lead to wrong approvals on 0.2.0.
 var namedSeeds = map[uint64]string{
 	5:  "3 members; syncs of 1.2 s on 2; ask 2 after 5s; SIGKILL of 0",
 	9:  "3 members, idle; hung syncs on 0; frozen volume on 2; ask all after 5s; SIGTERM of 0",
