@@ -47,8 +47,7 @@ func TestFirstStatusAfterACrashHasTheRevision(t *testing.T) {
 		}
 	}()
 	c.StartAll()
-	// The last put has revision keys+1, but only the next WAL write would have recorded its commit.
-	if r := <-first; r.GetHeader().GetRevision() < keys {
+	if r := <-first; r.GetHeader().GetRevision() != keys+1 {
 		t.Errorf("the first status after %d puts is %v", keys, r)
 	}
 }
