@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sort"
+	"strings"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
@@ -50,6 +51,13 @@ func (c *checker) lives(member string, ops []*history.Op) [][]*history.Op {
 	for _, s := range c.h.Starts {
 		if s.Member == member {
 			starts = append(starts, s.At)
+		}
+	}
+	if len(starts) == 0 { // The drill records only the starts that it causes. A refused connection shows that a process has ended.
+		for _, op := range c.h.Ops {
+			if op.Member == member && strings.Contains(op.Error, "connection refused") {
+				starts = append(starts, op.End)
+			}
 		}
 	}
 	slices.Sort(starts)
