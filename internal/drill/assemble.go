@@ -50,6 +50,7 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 	}
 	out.Verdict, out.Summary = verdict(out, interrupted)
 	if aborted && out.Verdict == report.Missed {
+		out.Aborted = r.stuck.Error()
 		out.Summary = fmt.Sprintf("The drill was aborted, because %v. Check the cluster with quorumctl doctor.", r.stuck)
 	}
 	return out

@@ -80,6 +80,7 @@ type Progress struct {
 	LongestGap        time.Duration // without an acknowledged write, so far
 	Violations        int
 	Healed            bool // all faults have ended, and none will follow
+	LoadEnded         bool // the clients have stopped, so the rates say nothing about the cluster
 	// Line is news for a log, in words, "" when there is none: "n2 leads in term 5, 1.2 s after n1 was killed".
 	Line string
 }

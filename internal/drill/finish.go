@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/drill/check"
 	"github.com/quorumkv/quorumkv/internal/drill/history"
 	"github.com/quorumkv/quorumkv/internal/drill/load"
@@ -45,7 +46,7 @@ func (r *run) finish(ctx context.Context) {
 	r.rec.Edit(func(h *history.History) { h.Last = last })
 	caughtUp, stop := context.WithTimeout(ctx, askLimit+7*time.Second)
 	if behind := r.load.AwaitWatchers(caughtUp, last); behind > 0 {
-		r.note("%d watchers had not received all events when the drill ended.", behind)
+		r.note("%s had not received all events when the drill ended.", display.Several(behind, "watcher", "watchers"))
 	}
 	stop()
 	r.load.Stop()

@@ -25,7 +25,6 @@ type show struct {
 	leads   int      // member, -1 for none
 	term    uint64
 	longest time.Duration
-	frozen  bool          // the load has ended: a gap is none any more
 	stop    chan struct{} // closed by close; nil until begin
 	done    sync.WaitGroup
 }
@@ -68,7 +67,7 @@ func (s *show) close() {
 func (s *show) loadEnds() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.frozen = true
+	s.now.LoadEnded = true
 }
 
 func (s *show) phase(what string) {
@@ -119,7 +118,7 @@ func (s *show) update(line string) {
 	p.Elapsed, p.Writes = now, totals.Writes
 	p.WritesPerSecond, p.ReadsPerSecond = rate(totals.Writes, old.Writes), rate(totals.Reads, old.Reads)
 	p.ErrorsPerSecond = rate(totals.Errors, old.Errors)
-	if totals.LastWrite > 0 && !s.frozen {
+	if totals.LastWrite > 0 && !p.LoadEnded {
 		s.longest = max(s.longest, now-totals.LastWrite)
 	}
 	p.LongestGap = s.longest

@@ -67,6 +67,11 @@ func TestDrillAbortsWhenWritesStop(t *testing.T) {
 	if r.Verdict != report.Missed || len(r.Rounds) != 1 || !strings.Contains(r.Summary, "aborted, because no member acknowledged a write") {
 		t.Errorf("%s after %d rounds: %s", r.Verdict, len(r.Rounds), r.Summary)
 	}
+	output := strings.Join(d.Lines(), "\n")
+	if _, end, _ := strings.Cut(output, "reading the history"); !strings.Contains(end, "ABORTED: no member acknowledged") ||
+		!strings.Contains(end, "1 watcher had") || strings.Contains(end, "writes/s") {
+		t.Errorf("want the reason in the headline, one late watcher, and no rates after the load has ended:\n%s", end)
+	}
 	if _, ok := c.Nodes[stalled].AwaitLog("fault injection ended", testkit.Timeout); !ok {
 		t.Error("the fault was not removed")
 	}

@@ -46,6 +46,8 @@ type Report struct {
 	Notes      []string            `json:"notes"` // what a reader should know: compaction during the drill, a watcher that lagged ...
 	// Neighbors are the rounds of a drill with heavy clients.
 	Neighbors []Neighbor `json:"neighbors,omitempty"`
+	// Aborted is the reason why the drill stopped itself, if that caused the verdict Missed.
+	Aborted string `json:"aborted,omitempty"`
 }
 
 // Cluster describes who was drilled.

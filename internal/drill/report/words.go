@@ -20,6 +20,9 @@ func (r *Report) result() (word, sentence string) {
 		}
 		return word, fmt.Sprintf("%d guarantees were violated", n)
 	case Missed:
+		if r.Aborted != "" {
+			return "ABORTED", display.Printable(r.Aborted)
+		}
 		n := len(r.missed())
 		if n == 1 {
 			return word, "1 threshold was not met"

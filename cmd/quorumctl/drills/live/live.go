@@ -24,6 +24,9 @@ type View interface {
 }
 
 func load(p drill.Progress) string {
+	if p.LoadEnded {
+		return "the load has ended"
+	}
 	return fmt.Sprintf("%s writes/s, %s reads/s, %s errors/s",
 		display.Whole(p.WritesPerSecond), display.Whole(p.ReadsPerSecond), display.Whole(p.ErrorsPerSecond))
 }
