@@ -116,6 +116,14 @@ func TestElectionWithSlowVotes(t *testing.T) {
 		tick all n=24; step-lane 2 wal; tick all n=24; step-lane 3 wal`)
 }
 
+func TestElectionWithOneSlowVoter(t *testing.T) {
+	s := elected(t, "nodes=3")
+	out := s.play(t, "hold-lane 3 wal; crash 1; tick all n=11"+strings.Repeat("; tick all n=24; step-lane 3 wal", 2))
+	if !strings.Contains(out, "n2: leads in term 4") {
+		t.Errorf("the second campaign did not wait for a vote that takes 2.4 election timeouts:\n%s", out)
+	}
+}
+
 func TestLeavingMembersDoNotElectEachOther(t *testing.T) {
 	for name, requests := range map[string]string{
 		"at once":  "pause 1; remove-member 1 1; remove-member 2 2; resume 1",

@@ -53,8 +53,8 @@ func newMonitor(cfg *Config, files env.FS) *monitor {
 		"max-txn-ops":               fmt.Sprint(cfg.MaxTxnOps),
 		"quota-backend-bytes":       fmt.Sprint(max(cfg.QuotaBackendBytes, -1)),
 	}}
-	// Saving a vote takes two syncs, and a candidate starts a new term after one or two election timeouts, so a slower voter may never
-	// respond in time. The minimum allows for scheduling delays.
+	// Saving a vote takes two syncs, and a candidate starts a new term after one or two election timeouts, so a slower voter misses
+	// the first campaign, and every campaign of 0.2.0. The minimum allows for scheduling delays.
 	syncLimit := max(cfg.ElectionTimeout*3/4, 250*time.Millisecond)
 	m.volumes = map[string]func() error{
 		"data directory": func() error { return vitals.Touch(files.MapPath(""), syncLimit) },

@@ -88,6 +88,29 @@ func (t *leaderTrial) slowElection() {
 	t.expectNoElection(impairedLimit)
 	t.expectTermsSince(term, mostTerms)
 	t.slowVotes = 0
+	t.repair()
+	t.slowVoters()
+}
+
+// slowVoters leaves one candidate with a fast disk. The votes that it needs take longer than raft's longest election timeout.
+func (t *leaderTrial) slowVoters() {
+	const mostTerms, vote = 3, 2 * stalledSync
+	t.pass(placementLimit)
+	t.eventually(fullLimit, func() bool { return t.newestLeader() != nil }, "no member leads")
+	if t.failure != "" {
+		return
+	}
+	t.lead = t.newestLeader()
+	term, fast := t.highestTerm(), t.another(t.lead)
+	t.syncTime = func(n *node) time.Duration {
+		if n == fast {
+			return 0
+		}
+		return vote
+	}
+	t.lead.kill()
+	t.expectSuccessor(mostTerms * 3 * vote)
+	t.expectTermsSince(term, mostTerms)
 }
 
 // stallsWhileLeading always gives the leader evidence that another member would do better, so only the backoff limits the elections.
