@@ -17,7 +17,7 @@ import (
 	"github.com/quorumkv/quorumkv/storage/wal"
 )
 
-// format is the version of the JSON documents in this file, on disk and between members. See docs/upgrades.md#data-formats.
+// format is the version of the JSON documents in this file, on disk and between members. See docs/internals/formats.md.
 const format = 1
 
 // maxDocumentBytes bounds what is read from a JSON file.

@@ -15,7 +15,7 @@ import (
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
-// rollbackTarget is the oldest build that docs/upgrades.md allows a rollback to.
+// rollbackTarget is the oldest build that docs/internals/formats.md allows a rollback to.
 const rollbackTarget = "c4c9b72"
 
 // TestRollbackMemberByMember upgrades a cluster with users, leases and a changed membership under load, changes all of those on the

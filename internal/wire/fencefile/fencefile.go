@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// format is the version of the file. See docs/upgrades.md#data-formats.
+	// format is the version of the file. See docs/internals/formats.md.
 	format = 1
 	// maxClusters is the number of cluster IDs that are kept.
 	maxClusters = 8
