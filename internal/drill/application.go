@@ -50,17 +50,29 @@ func (e experience) String() string {
 	return fmt.Sprintf("%d requests, %d failed, %d slow, median put %s", e.requests, e.failed, e.slow, display.Delay(e.medianPut))
 }
 
+// withStreams also says what became of the watch and the lease.
+func (e experience) withStreams() string {
+	watch, lease := "watch events at most "+display.Delay(e.watchDelay)+" late", "the lease was kept"
+	if e.watchDelay < 0 {
+		watch = "the watch stopped delivering events"
+	}
+	if e.leasesLost > 0 {
+		lease = "the lease's keep-alive ended"
+	}
+	return fmt.Sprintf("%v, %s applied twice; %s; %s", e, display.Several(e.repeated, "put", "puts"), watch, lease)
+}
+
 // startApplication opens a watch and a keep-alive stream on one member, and then adds the other endpoints and sends requests.
 func (r *round) startApplication(ctx context.Context, member int) (*application, error) {
 	client, err := r.options.Connector.Connect(member)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("connect the client with all endpoints: %w", err)
 	}
 	a := &application{run: r.run, client: client, key: fmt.Sprint(r.outerPrefix(), "-client/", r.number), events: map[string]time.Duration{}}
 	ctx, a.stopRest = context.WithCancel(ctx)
 	if err := a.openStreams(ctx); err != nil {
 		a.close()
-		return nil, err
+		return nil, fmt.Errorf("start the client with all endpoints: %w", err)
 	}
 	var endpoints []string
 	for _, m := range r.members {
@@ -70,7 +82,7 @@ func (r *round) startApplication(ctx context.Context, member int) (*application,
 	sending, stop := context.WithCancel(ctx)
 	a.stopSending = stop
 	a.senders.Go(func() {
-		for n := 0; pass(sending, interval) == nil; n++ {
+		for n := 0; pass(sending, r.interval()) == nil; n++ {
 			a.senders.Go(func() { a.send(ctx, n) }) // open loop: a request that hangs does not delay the next
 		}
 	})

@@ -24,7 +24,7 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 		Started: r.started, Duration: time.Since(r.started), Command: r.options.Command, Seed: r.options.Seed,
 		Version: r.options.Version,
 		Cluster: r.described(), Checks: result.Checks, Violations: result.Violations, Timeline: timeline(h, r.rec.Now()),
-		Counts: counts(h), Neighbors: m.neighbors(), Notes: r.notes,
+		Counts: counts(h), Neighbors: m.neighbors(), Notes: r.notes, Observed: r.scenario.Observes, Experiences: r.experiences,
 	}
 	for _, s := range r.rounds {
 		out.Rounds = append(out.Rounds, report.Round{
@@ -41,17 +41,26 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 	out.Figures = m.figures(out)
 	_, aborted := errors.AsType[abortError](r.stuck)
 	out.Marks = m.marks(interrupted || aborted)
-	if r.stuck != nil {
+	if r.stuck != nil && r.scenario.Observes {
+		out.Marks, aborted = []report.Mark{none("observations that ended early", 1, "The summary has the reason.")}, true
+	} else if r.stuck != nil {
 		finished := slices.DeleteFunc(slices.Clone(r.rounds), func(s struck) bool { return !s.finished })
 		out.Marks = append(out.Marks, report.Mark{
 			Name: "rounds that came to their end", Value: fmt.Sprint(len(finished)), Bound: fmt.Sprint(r.options.Rounds),
 			Why: fmt.Sprintf("The next round did not finish: %v.", r.stuck),
 		})
 	}
+	if h.Last == 0 {
+		out.Marks = append(out.Marks, report.Mark{
+			Name: "final history", Value: "not read", Bound: "read", Why: "Lost writes can be found only in the history that the cluster has kept.",
+		})
+	}
 	out.Verdict, out.Summary = verdict(out, interrupted)
 	if aborted && out.Verdict == report.Missed {
 		out.Aborted = r.stuck.Error()
 		out.Summary = fmt.Sprintf("The drill was aborted, because %v. Check the cluster with quorumctl doctor.", r.stuck)
+	} else if r.stuck != nil && r.external() && out.Verdict == report.Missed {
+		out.Summary = fmt.Sprintf("The drill ended early in %v.", r.stuck)
 	}
 	return out
 }
@@ -61,7 +70,7 @@ func (m *measured) marks(interrupted bool) []report.Mark {
 	if interrupted {
 		m.rounds = slices.DeleteFunc(m.rounds, func(s struck) bool { return !s.finished })
 	}
-	if len(m.rounds) == 0 && len(m.crashed) == 0 {
+	if len(m.rounds) == 0 && len(m.crashed) == 0 || m.scenario.Observes && (interrupted || m.live.violation() != nil) {
 		return nil
 	}
 	return m.scenario.marks(m)
@@ -76,12 +85,16 @@ func verdict(r *report.Report, interrupted bool) (report.Verdict, string) {
 		return report.Violated, r.Violations[0].Plain
 	case interrupted:
 		return report.Interrupted, fmt.Sprintf("The drill was interrupted. No guarantee was violated in the %s recorded.", operations)
+	case r.Figures.NotChecked:
+		return report.Missed, "The cluster's history could not be read at the end, so it is unknown whether writes were lost."
 	case len(missed) > 0:
 		return report.Missed, fmt.Sprintf("Nothing was lost, but a threshold was missed. %s: %s (threshold: %s).",
 			missed[0].Name, missed[0].Value, missed[0].Bound)
+	case r.Observed && len(r.Rounds) == 0:
+		return report.Passed, fmt.Sprintf("No failure was tested: the drill saw no disturbance in %s.", operations)
 	}
 	return report.Passed, fmt.Sprintf("%s in %s: nothing was lost, no response was wrong, and all thresholds were met.", operations,
-		display.Several(len(r.Rounds), "round", "rounds"))
+		r.RoundCount())
 }
 
 func (r *run) name(i int) string {

@@ -3,7 +3,7 @@
 // A [Scenario] says what is done to a [Cluster] in each round; [Run] loads the cluster meanwhile (package load), records
 // everything (package history), heals, checks (package check) and makes a report (package report).
 //
-// Invariants: no fault outlives the drill, whatever ends it; nothing is written outside the drill's own key prefix, and
+// Invariants: no built-in fault outlives the drill, whatever ends it; nothing is written outside the drill's own key prefix, and
 // that is empty again in the end.
 package drill
 
@@ -42,6 +42,7 @@ type Member struct {
 	Name     string // unique within the drill
 	ID       uint64
 	Endpoint string // host:port or URL, as the user knows it
+	PeerURL  string // optional
 }
 
 // Processes are members that are our own children.

@@ -1,12 +1,15 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -17,7 +20,7 @@ import (
 )
 
 const (
-	// finishLimit is how long it may take to read what the store says in the end.
+	// finishLimit is how long the last write may take.
 	finishLimit = 30 * time.Second
 	// cleanLimit is how long the keys and leases of the drill may take to go.
 	cleanLimit = 10 * time.Second
@@ -25,32 +28,34 @@ const (
 
 // finish ends the load and reads what the store says happened: from here on nothing is written.
 func (r *run) finish(ctx context.Context) {
-	ctx = context.WithoutCancel(ctx)
 	r.show.phase("waiting for the last responses")
+	if now := r.rec.Now(); now < r.recoverBy {
+		_ = r.awaitWell(ctx, now, r.recoverBy-now) // Ctrl-C ends this wait, and the next one notes a failure
+	}
+	ctx = context.WithoutCancel(ctx)
 	recovering, stop := context.WithTimeout(ctx, r.scaled(healLimit))
 	defer stop()
-	if r.awaitWell(recovering, r.rec.Now()) != nil { // under load, or the wait would count as a pause
+	if r.awaitWell(recovering, r.rec.Now(), forever) != nil { // under load, or the wait would count as a pause
 		r.note("Not all members had recovered at the end of the drill.")
 	}
-	r.show.loadEnds()
+	r.show.change(func(p *Progress) { p.LoadEnded = true }, "")
 	r.load.StopRequests()
 	r.show.phase("reading the history")
-	ctx, cancel := context.WithTimeout(ctx, finishLimit) // a member that stays down must not use up the time for reading the history
-	defer cancel()
 	last, err := r.mark(ctx)
 	if err != nil {
 		r.note("The last write was not acknowledged, so the final revision of the history is unknown: %v.", err)
 		r.load.Stop()
 		return
 	}
-	r.rec.Edit(func(h *history.History) { h.Last = last })
 	caughtUp, stop := context.WithTimeout(ctx, askLimit+7*time.Second)
 	if behind := r.load.AwaitWatchers(caughtUp, last); behind > 0 {
 		r.note("%s had not received all events when the drill ended.", display.Several(behind, "watcher", "watchers"))
 	}
 	stop()
 	r.load.Stop()
-	r.truth(ctx, last)
+	if err := r.truth(ctx, r.rec.History(), last); err != nil {
+		r.note("The history could not be read: %v.", err)
+	}
 	for i := range r.members {
 		r.dump(ctx, i, last)
 	}
@@ -84,8 +89,10 @@ func readClaims(path string) ([]history.Claim, error) {
 
 // mark writes the last change of the drill, as often as it takes, and returns its revision.
 func (r *run) mark(ctx context.Context) (revision int64, err error) {
+	ctx, stop := context.WithTimeout(ctx, finishLimit)
+	defer stop()
 	key, leader := r.prefix+"end", max(0, r.leads(-1))
-	for n := 1; ctx.Err() == nil; n++ {
+	for n := 1; pass(ctx, lookEvery) == nil; n++ {
 		i := (leader + n - 1) % len(r.members)
 		op := &history.Op{Member: r.members[i].Name, Kind: history.Put, Key: key, Value: fmt.Sprintf("end-%d", n)}
 		asking, cancel := context.WithTimeout(ctx, askLimit)
@@ -104,46 +111,7 @@ func (r *run) mark(ctx context.Context) (revision int64, err error) {
 			return op.Revision, nil
 		}
 	}
-	return 0, errors.Join(err, ctx.Err())
-}
-
-// truth reads every change from the leader, or from the next member when that fails.
-func (r *run) truth(ctx context.Context, last int64) {
-	from, leader := r.rec.First()+1, max(0, r.leads(-1))
-	var err error
-	for n := 0; n < 2*len(r.members) && ctx.Err() == nil; n++ {
-		i := (leader + n) % len(r.members)
-		var events []history.Event
-		err = load.Follow(ctx, r.client(i), r.prefix, from, func(b history.Batch) bool {
-			events = append(events, b.Events...)
-			return len(b.Events) == 0 || b.Events[len(b.Events)-1].Revision < last
-		})
-		if err == nil {
-			r.rec.Edit(func(h *history.History) { h.Truth = events })
-			return
-		}
-		if compacted, ok := r.compacted(ctx, i); ok && compacted >= from {
-			from = compacted + 1
-			r.rec.Edit(func(h *history.History) { h.Compacted = compacted })
-			r.note("The store was compacted at revision %d during the drill, so earlier revisions cannot be checked.", compacted)
-		}
-	}
-	r.note("The history could not be read: %v.", err)
-}
-
-// compacted is the revision up to which the store is compacted.
-func (r *run) compacted(ctx context.Context, i int) (revision int64, ok bool) {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
-	defer cancel()
-	_, err := r.client(i).Get(ctx, r.prefix, clientv3.WithRev(1))
-	if !errors.Is(err, rpctypes.ErrCompacted) {
-		return 0, false
-	}
-	h, err := r.client(i).HashKV(ctx, r.client(i).Endpoints()[0], 0)
-	if err != nil {
-		return 0, false
-	}
-	return h.CompactRevision, true
+	return 0, cmp.Or(err, ctx.Err())
 }
 
 // dump reads what a member has at a revision, and hashes it.
@@ -166,10 +134,7 @@ func (r *run) dump(ctx context.Context, i int, at int64) {
 		}
 		h.Dumps[name] = []history.Event{}
 		for _, kv := range g.Kvs {
-			h.Dumps[name] = append(h.Dumps[name], history.Event{
-				Revision: kv.ModRevision, Key: string(kv.Key), Value: string(kv.Value), Lease: kv.Lease,
-				Created: kv.CreateRevision, Version: kv.Version,
-			})
+			h.Dumps[name] = append(h.Dumps[name], load.EventOf(&mvccpb.Event{Kv: kv}))
 		}
 		if err == nil {
 			h.Hashes = append(h.Hashes, history.Hash{Member: name, Revision: at, Compact: hash.CompactRevision, Hash: hash.Hash})
@@ -182,14 +147,11 @@ func (r *run) cleanUp(leases []history.Lease) {
 	r.show.phase("cleaning up")
 	ctx, cancel := context.WithTimeout(context.Background(), cleanLimit)
 	defer cancel()
-	prefix := r.prefix
-	if r.scenario.AllEndpoints {
-		prefix = r.outerPrefix()
-	}
+	prefix, leader := r.outerPrefix(), max(0, r.leads(-1))
 	var err error
 	for n := 0; n < 2*len(r.members) && ctx.Err() == nil; n++ {
 		asking, stop := context.WithTimeout(ctx, askLimit)
-		_, err = r.client(n%len(r.members)).Delete(asking, prefix, clientv3.WithPrefix())
+		_, err = r.client((leader+n)%len(r.members)).Delete(asking, prefix, clientv3.WithPrefix())
 		stop()
 		if err == nil {
 			break
@@ -198,12 +160,12 @@ func (r *run) cleanUp(leases []history.Lease) {
 	if err != nil {
 		r.note("The drill's keys could not be removed: %v. Their prefix is %s.", err, prefix)
 	}
-	for _, l := range leases {
+	for _, l := range slices.Backward(leases) {
 		if err != nil || ctx.Err() != nil {
 			return
 		}
 		asking, stop := context.WithTimeout(ctx, askLimit)
-		_, revokeErr := r.client(0).Revoke(asking, clientv3.LeaseID(l.ID))
+		_, revokeErr := r.client(leader).Revoke(asking, clientv3.LeaseID(l.ID))
 		stop()
 		if revokeErr != nil && !errors.Is(revokeErr, rpctypes.ErrLeaseNotFound) {
 			return // the others end by themselves as well

@@ -30,7 +30,7 @@ var grayFailure = Scenario{
 		affected, what, rules := r.grayFault(leader)
 		app, err := r.startApplication(ctx, affected)
 		if err != nil {
-			return fmt.Errorf("start the client with all endpoints: %w", err)
+			return err
 		}
 		defer func() {
 			r.experience = app.stop(ctx, r.struck.begin)

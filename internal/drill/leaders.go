@@ -17,6 +17,7 @@ var failover = Scenario{
 	NotProved: "That the cluster survives the loss of a whole site (see zone-outage) or a power failure. The kernel still flushes the " +
 		"files of a killed process.",
 	Marks: []string{"write gap: p50 at most 2 s, p99 at most 3.5 s"}, Rounds: 20, Hold: 1500 * time.Millisecond, maxGap: electionGap,
+	targets: func(_ *round, leader int) []int { return []int{leader} },
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {

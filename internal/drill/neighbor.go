@@ -75,7 +75,7 @@ func (r *round) runNeighbor(ctx context.Context) error {
 	if err := client.Prepare(ctx, func() (*clientv3.Client, error) { return r.options.Connector.Connect(leader) }); err != nil {
 		return err
 	}
-	if err := r.awaitWell(ctx, r.rec.Now()); err != nil {
+	if err := r.awaitWell(ctx, r.rec.Now(), r.scaled(30*time.Second)); err != nil {
 		return err
 	}
 	r.phase("measuring latency before " + w.Name)

@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -13,7 +14,8 @@ var splitBrain = Scenario{
 	Name: "split-brain", Title: "Split brain", Short: "partition the network, with the leader in the minority and clients on both sides",
 	Does: "The rounds cycle through four network partitions: the leader is isolated with a minority; the leader receives no messages; " +
 		"two halves are connected only through one member; the leader's messages are dropped. Clients stay active on all sides. The " +
-		"network is restored after each round.",
+		"network is restored after each round. On a temporary cluster (--local), a fifth round heals link by link while the former " +
+		"leader's disk is stalled.",
 	Proves: "A minority acknowledges no write and serves no linearizable read, even if it contains the old leader. The two sides " +
 		"therefore never diverge, and nothing has to be merged or discarded afterwards.",
 	NotProved: "That clients reach the majority, which depends on their list of endpoints. The minority still serves serializable " +
@@ -21,7 +23,7 @@ var splitBrain = Scenario{
 	Marks: []string{"the minority acknowledges 0 writes and 0 linearizable reads",
 		"write gap on the majority's side at most 3.5 s, in the rounds that cut off a minority",
 		"all members recover within 5 s after the partition ends"},
-	Rounds: 4, Hold: 8 * time.Second,
+	Rounds: 4, localRounds: 1, Hold: 8 * time.Second, targets: (*round).minority,
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {
@@ -29,6 +31,9 @@ var splitBrain = Scenario{
 		}
 		if err := r.split(ctx, leader); err != nil {
 			return err
+		}
+		if r.number%8 == 5 && !r.protects() { // the members of a running cluster may be of a release that this corrupts
+			return r.healLinkByLink(ctx, leader)
 		}
 		return r.lastAndHeal(ctx)
 	},
@@ -52,7 +57,7 @@ var splitBrain = Scenario{
 			atMost("write gap on the majority's side", gap, m.scaled(electionGap),
 				"The majority resumes once it has elected a leader. "+
 					"Measured only while a minority is cut off; the longest pause covers all rounds and the recovery."),
-			atMost("until all members serve after the heal", heal, m.scaled(5*time.Second),
+			atMost("until all members serve after the heal", heal, cmp.Or(m.options.Recovery, m.scaled(5*time.Second)),
 				"How long the isolated members take to catch up after "+
 					"the partition ends."),
 		}
@@ -73,7 +78,7 @@ func (r *round) split(ctx context.Context, leader int) error {
 	r.disabled = []int{leader}
 	switch r.number % 4 {
 	case 1:
-		minority := append([]int{leader}, voters[:len(voters)/2-1]...)
+		minority := r.minority(leader)
 		if err := r.tolerates(ctx, minority); err != nil {
 			return err
 		}
@@ -94,6 +99,40 @@ func (r *round) split(ctx context.Context, leader int) error {
 		r.begin("outgoing peer messages dropped", leader)
 		return r.links(ctx, []int{leader}, rest, fault.Link{Out: true, Drop: 1})
 	}
+}
+
+// minority returns the largest minority of the voters, beginning with the leader.
+func (r *round) minority(leader int) []int {
+	voters := r.voters(leader)
+	return append([]int{leader}, voters[:max(0, len(voters)/2-1)]...)
+}
+
+// healLinkByLink lets a cut-off leader rejoin the majority before its followers do, while its WAL cannot be truncated. It then knows the
+// new commit index, but still stores the discarded entries, which its followers must not be told to commit.
+func (r *round) healLinkByLink(ctx context.Context, leader int) error {
+	followers, majority := r.disabled[1:], r.others(r.disabled...)
+	appendEntry := func() {
+		ctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+		defer cancel()
+		_, _ = r.client(leader).Put(ctx, r.outerPrefix()+"-probe", "") // cannot commit
+	}
+	appendEntry()
+	if err := r.isolate(ctx, r.disabled); err != nil {
+		return err
+	}
+	appendEntry() // with the longer log, the leader will reject its followers' vote requests
+	if err := r.awaitEffect(ctx); err != nil {
+		return err
+	}
+	r.healing, r.disabled = r.rec.Now(), nil
+	r.begin("reconnected first, with a stalled WAL disk", leader)
+	if err := r.rule(ctx, leader, fault.Rules{Disk: fault.DiskStall}); err != nil {
+		return err
+	}
+	if err := r.links(ctx, majority, followers, fault.Link{In: true, Out: true, Drop: 1}); err != nil {
+		return err
+	}
+	return r.lastAndHeal(ctx)
 }
 
 var slowNetwork = Scenario{

@@ -42,10 +42,11 @@ func (p placement) prefers(a, b int) bool {
 // readSettings asks every member, because an older build reports neither zones nor its election timeout. It reports whether the
 // placement is complete.
 func (r *run) readSettings(ctx context.Context) bool {
-	r.older = nil
+	r.older, r.etcd = nil, r.external()
 	r.placement = placement{zones: make([]string, len(r.members)), priorities: make([]uint32, len(r.members))}
 	for i := range r.members {
 		report, err := r.diagnose(ctx, i)
+		r.etcd = r.etcd && status.Code(err) == codes.Unimplemented
 		if status.Code(err) == codes.Unimplemented || err == nil && report.ElectionTimeout == 0 {
 			r.older = append(r.older, i)
 		}
@@ -67,7 +68,10 @@ func (r *run) diagnose(ctx context.Context, i int) (*diagrpc.Report, error) {
 }
 
 func (r *run) noteSettings() {
-	if len(r.older) > 0 {
+	if r.etcd {
+		r.show.say("the members are etcd: status and linearizable reads are checked, but the links between members are not")
+		r.note("The members are etcd, so the preflight did not check the links between them, and no thresholds for durations apply.")
+	} else if len(r.older) > 0 && !r.external() {
 		r.note("Health checks were not verified on members with an older release (%s), or while one of them led.", display.List(r.some(r.older)))
 	}
 	if r.election > time.Second {

@@ -84,19 +84,16 @@ func (m *measured) figures(r *report.Report) report.Figures {
 	f := report.Figures{Faults: len(r.Rounds)}
 	for _, c := range r.Checks {
 		if c.Promise == check.NoLostWrite {
-			f.WritesLost = c.Violations
+			f.WritesLost, f.NotChecked = c.Violations, c.NotChecked
 		}
 	}
 	for _, round := range r.Rounds {
 		f.LongestPause = max(f.LongestPause, round.Gap)
 	}
-	for _, s := range m.rounds {
-		if well := m.healed(s); well < 0 {
-			f.Recovery = -1
-			break
-		} else {
-			f.Recovery = max(f.Recovery, well, time.Millisecond)
-		}
+	if f.Recovery = m.slowestHeal(); r.Observed { // an observer does not know when a fault ended
+		f.Recovery = -1
+	} else if f.Recovery >= 0 && len(m.rounds) > 0 {
+		f.Recovery = max(f.Recovery, time.Millisecond)
 	}
 	return f
 }

@@ -44,12 +44,12 @@ func (r *run) preflight(ctx context.Context) (revision int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	for i, m := range r.members {
-		if err := r.setFaults(ctx, i, fault.Rules{}); err != nil {
-			return 0, fmt.Errorf("set faults on %s (%s): %w", m.Name, m.Endpoint, err)
-		}
+	r.readSettings(ctx)
+	admit := r.acceptsRules
+	if r.external() {
+		admit = r.checkQuota
 	}
-	if err := r.steady(ctx); err != nil {
+	if err := admit(ctx); err != nil {
 		return 0, err
 	}
 	if err := r.leftovers(ctx); err != nil {
@@ -60,7 +60,6 @@ func (r *run) preflight(ctx context.Context) (revision int64, err error) {
 			return 0, err
 		}
 	}
-	r.readSettings(ctx)
 	r.noteSettings()
 	if err := r.tolerates(ctx, r.eachVoter()...); err != nil {
 		return 0, err
@@ -76,6 +75,16 @@ func (r *run) preflight(ctx context.Context) (revision int64, err error) {
 		}
 	}
 	return r.ask(ctx, 0)
+}
+
+// acceptsRules checks that the built-in faults can be injected.
+func (r *run) acceptsRules(ctx context.Context) error {
+	for i, m := range r.members {
+		if err := r.setFaults(ctx, i, fault.Rules{}); err != nil {
+			return fmt.Errorf("set faults on %s (%s): %w", m.Name, m.Endpoint, err)
+		}
+	}
+	return r.steady(ctx)
 }
 
 // steady refuses a cluster whose members change: nobody would know which of them are a majority.
@@ -110,7 +119,8 @@ func (r *run) leftovers(ctx context.Context) error {
 
 // healthy checks that every member can carry the load: it follows the common leader, reports no error and serves reads.
 func (r *run) healthy(ctx context.Context) error {
-	r.versions, r.learners = nil, nil
+	var versions []string
+	var learners []int
 	var leader, cluster uint64
 	var follows string
 	for i, m := range r.members {
@@ -130,12 +140,13 @@ func (r *run) healthy(ctx context.Context) error {
 		case s.Header.MemberId != m.ID:
 			return unhealthy(m, fmt.Errorf("the endpoint belongs to member %x, not %x", s.Header.MemberId, m.ID))
 		}
-		r.versions = append(r.versions, s.Version)
+		versions = append(versions, s.Version)
 		if s.IsLearner {
-			r.learners = append(r.learners, i)
+			learners = append(learners, i)
 		}
 		leader, cluster, follows = s.Leader, s.Header.ClusterId, m.Name
 	}
+	r.versions, r.learners = versions, learners
 	for i := range r.members {
 		if _, err := r.ask(ctx, i); err != nil {
 			return err

@@ -68,6 +68,9 @@ func (r *run) eachVoter() [][]int { return slices.Collect(slices.Chunk(r.voters(
 
 // objection judges the leader's report. An older release reports no links, so it then continues with the other members.
 func (r *run) objection(ctx context.Context, groups [][]int) error {
+	if r.etcd {
+		return r.healthy(ctx)
+	}
 	s, _ := r.status(ctx, 0) // without a known leader, any order will do
 	leader := max(0, slices.IndexFunc(r.members, func(m Member) bool { return m.ID == s.GetLeader() }))
 	for _, i := range append([]int{leader}, r.others(leader)...) {

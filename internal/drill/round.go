@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -121,7 +122,11 @@ func (r *round) phase(step string) {
 }
 
 // full notes that the fault is in full effect.
-func (r *round) full() { r.struckAt = r.rec.Now() }
+func (r *round) full() {
+	if r.healing == 0 {
+		r.struckAt = r.rec.Now()
+	}
+}
 
 func (r *run) some(members []int) (names []string) {
 	for _, i := range members {
@@ -227,7 +232,7 @@ func (r *round) awaitWrite(ctx context.Context, after time.Duration) error {
 // heal undoes everything and waits until all members serve.
 func (r *round) heal(ctx context.Context) error {
 	r.stopGuard()
-	r.healing = r.rec.Now()
+	r.healing = cmp.Or(r.healing, r.rec.Now())
 	r.phase("removing the fault")
 	if err := r.undo(ctx); err != nil {
 		return err
@@ -235,7 +240,11 @@ func (r *round) heal(ctx context.Context) error {
 	r.over = r.rec.Now()
 	r.ended()
 	r.show.say("fault removed")
-	if err := r.awaitWell(ctx, r.over); err != nil {
+	return r.awaitRecovery(ctx, r.scaled(30*time.Second))
+}
+
+func (r *round) awaitRecovery(ctx context.Context, limit time.Duration) error {
+	if err := r.awaitWell(ctx, r.over, limit); err != nil {
 		return err
 	}
 	r.well, r.next = r.rec.Now(), r.leads(-1)
@@ -305,9 +314,9 @@ func (r *run) start(i int, lost bool) error {
 }
 
 // awaitWell waits until every member has answered a linearizable read that began after a time, and all follow one leader.
-func (r *run) awaitWell(ctx context.Context, since time.Duration) error {
+func (r *run) awaitWell(ctx context.Context, since, limit time.Duration) error {
 	for i, m := range r.members {
-		err := until(ctx, r.scaled(30*time.Second), m.Name+" to recover", func() bool {
+		err := until(ctx, limit, m.Name+" to recover", func() bool {
 			p := r.rec.Look()[m.Name]
 			if p.At <= since || p.Error != "" || p.Leader == 0 {
 				return false
@@ -326,6 +335,9 @@ func (r *run) awaitWell(ctx context.Context, since time.Duration) error {
 
 // healAll is for the end, however it came: it has time of its own.
 func (r *run) healAll() error {
+	if r.external() {
+		return nil // a round runs its own heal, and a fault stays open in the history unless the members have recovered
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), healLimit)
 	defer cancel()
 	r.show.phase("removing all faults")

@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,6 +60,7 @@ type run struct {
 	learners []int         // members that do not vote: no majority counts them
 	older    []int         // members of release 0.1.0 or earlier, which do not detect all partial failures
 	crashed  []int         // members whose connection broke beside a heavy client
+	etcd     bool          // all members are etcd; set only with external faults
 
 	placement     placement
 	settled       time.Duration // when the initial leader placement had ended
@@ -71,12 +73,21 @@ type run struct {
 	rounds   []struck
 	stuck    error // why not all rounds came to their end
 	notes    []string
+
+	experiences []string      // of the client with all endpoints, during external faults
+	recoverBy   time.Duration // until when members may recover from the last injected fault
+	unrecovered []string      // the members that failed at the end of an observation
 }
 
 // Run carries out a scenario and judges it. The error says why there is no result: the cluster is not healthy, faults
 // cannot be set, the scenario needs what the cluster does not have. When ctx ends the drill heals and judges what it has.
 func Run(ctx context.Context, c Cluster, s Scenario, o Options, obs Observer) (*report.Report, *history.History, error) {
 	defaultRounds := o.Rounds == 0
+	if o.Injector != nil {
+		s = s.withInjector()
+	} else if c.Processes() != nil {
+		s.Rounds += s.localRounds
+	}
 	o = o.withDefaults(s, len(c.Members()))
 	r := &run{
 		cluster: c, members: c.Members(), scenario: s, options: o, rng: rand.New(rand.NewPCG(o.Seed, 0)),
@@ -92,13 +103,18 @@ func Run(ctx context.Context, c Cluster, s Scenario, o Options, obs Observer) (*
 	strikes, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	r.abort = cancel
-	r.live = &witness{live: check.NewLive(first), violated: func() { cancel(errViolated) }}
+	r.live = &witness{live: check.NewLive(first), etcd: r.etcd, violated: func() { cancel(errViolated) }}
 	r.rec = load.NewRecorder(r.prefix, r.names(), first, r.live)
 	r.show.begin()
 	r.load = load.Start(load.Config{
-		Targets: r.targets(), Prefix: r.prefix, Clients: o.Clients, Interval: interval, Timeout: requestTimeout,
-		Leases: leaseCount, LeaseTTL: r.scaled(leaseTTL), Seed: o.Seed,
+		Targets: r.targets(), Prefix: r.prefix, Clients: o.Clients, Interval: r.interval(), Timeout: requestTimeout,
+		Leases: leaseCount, LeaseTTL: r.scaled(leaseTTL), Seed: o.Seed, UnknownRestarts: r.protects() || r.external(),
 	}, r.rec)
+	if r.external() {
+		guarding, stop := context.WithCancel(ctx)
+		defer stop()
+		go r.guardLimits(guarding)
+	}
 
 	firstLeader := r.awaitPlacement(strikes)
 	r.settled = r.rec.Now()
@@ -118,26 +134,24 @@ func Run(ctx context.Context, c Cluster, s Scenario, o Options, obs Observer) (*
 	if healErr != nil {
 		r.note("The faults could not be removed: %v. Fault rules expire automatically.", healErr)
 	}
-	r.restoreLeader(context.WithoutCancel(ctx), firstLeader)
+	if !s.Observes {
+		r.restoreLeader(context.WithoutCancel(ctx), firstLeader)
+	}
 	r.finish(ctx)
 	r.claims()
 	h := r.rec.History()
+	h.Etcd = r.etcd
 	r.cleanUp(h.Leases)
 	return r.report(h, interrupted), h, nil
 }
 
 func (o Options) withDefaults(s Scenario, members int) Options {
-	if o.Rounds == 0 {
-		o.Rounds = s.Rounds
+	o.Rounds, o.Clients, o.Keys = cmp.Or(o.Rounds, s.Rounds, members), cmp.Or(o.Clients, defaultClients), cmp.Or(o.Keys, heavy.DefaultKeys)
+	if s.Observes {
+		o.Duration = cmp.Or(o.Duration, s.Hold)
 	}
-	if o.Rounds == 0 {
-		o.Rounds = members
-	}
-	if o.Clients == 0 {
-		o.Clients = defaultClients
-	}
-	if o.Keys == 0 {
-		o.Keys = heavy.DefaultKeys
+	if s.Observes || o.Injector != nil {
+		o.Recovery = cmp.Or(o.Recovery, DefaultRecovery)
 	}
 	for o.Seed == 0 {
 		o.Seed = rand.Uint64()
@@ -167,6 +181,9 @@ func (r *run) strikes(ctx context.Context) error {
 	r.show.phase("running the load before the first fault")
 	if err := pass(ctx, calm); err != nil {
 		return err
+	}
+	if r.scenario.Observes { // its rounds are the disturbances that it sees
+		return r.scenario.strike(ctx, &round{run: r})
 	}
 	for n := range r.options.Rounds {
 		if err := r.strike(ctx, n+1); err != nil {
@@ -201,12 +218,7 @@ func (r *run) strike(ctx context.Context, n int) error {
 	return pass(ctx, calm)
 }
 
-func (r *run) names() (names []string) {
-	for _, m := range r.members {
-		names = append(names, m.Name)
-	}
-	return names
-}
+func (r *run) names() []string { return r.some(r.others()) }
 
 func (r *run) targets() (targets []load.Target) {
 	for i, m := range r.members {

@@ -21,6 +21,8 @@ type Scenario struct {
 	HeavyClients bool
 	// AllEndpoints says that the rounds measure a client that has the endpoints of all members. It needs Options.Connector.
 	AllEndpoints bool
+	// Observes says that the drill injects nothing. Hold is then the default duration.
+	Observes bool
 	// Zones says that the members need zones, which determine the default number of rounds. Rounds is then an estimate.
 	Zones  bool
 	Rounds int           // by default; 0: one for each member
@@ -33,6 +35,10 @@ type Scenario struct {
 	setup time.Duration
 	// strike does what the scenario does, once, and heals it again.
 	strike func(context.Context, *round) error
+	// targets chooses the members for an Injector. It is nil if the scenario accepts none.
+	targets func(r *round, leader int) []int
+	// localRounds are added to the default number of rounds on a temporary cluster.
+	localRounds int
 	// marks holds what was measured against the pass marks.
 	marks func(*measured) []report.Mark
 }
@@ -50,13 +56,18 @@ type Options struct {
 	// Keys is the size of heavy clients, see package heavy. Connector opens their connections.
 	Keys      int
 	Connector Connector
+
+	Injector Injector        // replaces the built-in faults of an injectable scenario
+	Finish   <-chan struct{} // closing it ends an observation
+	Recovery time.Duration   // how long members may take to recover from an external fault
+	Quota    int64           // of an etcd that does not report its own
 }
 
 // Scenarios are all there are, in the order in which they are listed.
 func Scenarios() []Scenario {
 	return []Scenario{
 		failover, handover, splitBrain, rollingRestart, diskStall, diskFull, pause, minorityDown, majorityDown, zoneOutage,
-		replaceMember, slowNetwork, flappingLink, grayFailure, noisyNeighbor,
+		replaceMember, slowNetwork, flappingLink, grayFailure, noisyNeighbor, observe,
 	}
 }
 

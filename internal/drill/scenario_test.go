@@ -35,6 +35,12 @@ func TestDocumentation(t *testing.T) {
 		if s.Rounds == 0 {
 			rounds = "one per member"
 		}
+		if s.Observes {
+			continue // has neither rounds nor a fault
+		}
+		if s.localRounds > 0 {
+			rounds += fmt.Sprintf(" (`--local`: %d)", s.Rounds+s.localRounds)
+		}
 		fmt.Fprintf(&want, "| [%s](reference/quorumctl.md#quorumctl-drill-%[1]s) | %s | %s | %v |\n", s.Name, does, rounds, s.Hold)
 	}
 	if *update {

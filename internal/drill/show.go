@@ -63,13 +63,6 @@ func (s *show) close() {
 	}
 }
 
-// loadEnds says that from now on no write is expected.
-func (s *show) loadEnds() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.now.LoadEnded = true
-}
-
 func (s *show) phase(what string) {
 	s.change(func(p *Progress) { p.Phase = what }, "")
 }

@@ -11,6 +11,7 @@ import (
 type witness struct {
 	live     *check.Live
 	violated func()
+	etcd     bool // its status is no evidence of who led a term
 
 	mu    sync.Mutex
 	found *history.Violation
@@ -19,7 +20,12 @@ type witness struct {
 func (w *witness) Op(o *history.Op)                         { w.saw(w.live.Op(*o)) }
 func (w *witness) Batch(on *history.Watch, b history.Batch) { w.saw(w.live.Batch(on, b)) }
 func (w *witness) Closed(on *history.Watch)                 { w.live.Close(on) }
-func (w *witness) Poll(p history.Poll)                      { w.saw(w.live.Poll(p)) }
+
+func (w *witness) Poll(p history.Poll) {
+	if !w.etcd {
+		w.saw(w.live.Poll(p))
+	}
+}
 
 func (w *witness) saw(v *history.Violation) {
 	if v == nil {

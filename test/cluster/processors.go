@@ -67,3 +67,6 @@ func eachThread(pid int, change func(thread int) error) error {
 		}
 	}
 }
+
+// PID returns the process ID of a running node.
+func (n *Node) PID() int { return n.proc.cmd.Process.Pid }

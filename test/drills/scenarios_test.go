@@ -18,7 +18,7 @@ import (
 var quick = map[string][]string{
 	"failover":        {"--rounds", "2", "--duration", "10s"},
 	"handover":        {"--rounds", "3", "--duration", "8s"},
-	"split-brain":     {"--rounds", "4", "--duration", "18s"},
+	"split-brain":     {"--duration", "18s"},
 	"rolling-restart": {"--duration", "6s"},
 	"disk-stall":      {"--duration", "14s"},
 	"disk-full":       {"--duration", "9s"},
@@ -30,6 +30,7 @@ var quick = map[string][]string{
 	"slow-network":    {"--duration", "7s"},
 	"flapping-link":   {"--duration", "7s"},
 	"gray-failure":    {"--duration", "10s"},
+	"observe":         {"--duration", "1s"},
 	"noisy-neighbor":  {"--keys", "2000", "--duration", "10s"},
 }
 
@@ -81,7 +82,7 @@ func passes(t *testing.T, scenario, members string, short []string, always ...st
 	reports := os.Getenv(fullEnv)
 	if reports == "" {
 		reports = t.TempDir()
-	} else {
+	} else if scenario != "observe" {
 		short = nil
 	}
 	seed := fmt.Sprint(testkit.Seed(t))
@@ -93,6 +94,9 @@ func passes(t *testing.T, scenario, members string, short []string, always ...st
 			r := readReport(t, dir)
 			if (r.Verdict == report.Passed) != (got.code == 0) || len(r.Violations) > 0 || r.Counts.OK == 0 {
 				t.Errorf("exit code %d, and the report says %s", got.code, r.Verdict)
+			}
+			if r.Observed && len(r.Rounds) == 0 && !strings.HasPrefix(r.Summary, "No failure was tested") {
+				t.Errorf("summary without a disturbance: %s", r.Summary)
 			}
 			checkNeighbors(t, r.Neighbors)
 			for _, m := range r.Marks {

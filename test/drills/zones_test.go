@@ -77,7 +77,7 @@ func TestWithPriorities(t *testing.T) {
 	testkit.Must(t, err)
 	for _, mixed := range []bool{false, true} {
 		for _, s := range drill.Scenarios() {
-			if os.Getenv(fullEnv) == "" && s.Name != map[bool]string{false: "failover", true: "zone-outage"}[mixed] {
+			if s.Observes || os.Getenv(fullEnv) == "" && s.Name != map[bool]string{false: "failover", true: "zone-outage"}[mixed] {
 				continue
 			}
 			t.Run(fmt.Sprintf("%s,mixed=%t", s.Name, mixed), func(t *testing.T) {

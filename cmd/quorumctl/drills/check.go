@@ -17,7 +17,7 @@ import (
 const checkHelp = `Check the recorded history of a drill again. All guarantees are checked; thresholds are not.
 
 The argument is the report directory of a drill, or its file history.jsonl.gz. No server is contacted. The exit code is 0 if
-all guarantees held, 1 if one was violated, and 2 if the history cannot be read.`
+no guarantee was violated, 1 if one was, and 2 if the history cannot be read.`
 
 func (c *commands) newCheck() *cobra.Command {
 	var asJSON bool
@@ -64,6 +64,8 @@ func (c *commands) printJudgement(r drillcheck.Result, asJSON bool) error {
 	for _, c := range r.Checks {
 		verdict := "held"
 		switch {
+		case c.NotChecked:
+			verdict = "not checked"
 		case c.Violations == 1:
 			verdict = "VIOLATED once"
 		case c.Violations > 1:

@@ -13,7 +13,7 @@ import (
 const runHelp = `Run a drill: put load on a cluster, inject a fault, remove it, and check the responses that clients received.
 
 Progress is shown as a live chart on a terminal, and as log lines otherwise. Ctrl-C ends the drill early: it removes the
-faults and checks the history recorded so far. A second Ctrl-C exits immediately, and the faults expire automatically.
+faults and checks the history recorded so far. A second Ctrl-C exits immediately, unless --heal has to finish.
 
 The report directory contains report.html, report.json for scripts, and the recorded history in history.jsonl.gz, which
 "quorumctl drill check" can check again. With --local it also contains the members' server logs.
@@ -67,6 +67,9 @@ func (c *commands) newNamed(s drill.Scenario) *cobra.Command {
 		s.Name)
 	if !s.NeedsProcesses {
 		example += fmt.Sprintf("\n  quorumctl drill %s --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379", s.Name)
+	}
+	if s.Observes {
+		example = "  quorumctl drill observe --endpoints 10.0.0.1:2379 --duration 30m"
 	}
 	cmd := &cobra.Command{
 		Use:                   s.Name + " [options]",

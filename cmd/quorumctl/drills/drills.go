@@ -31,7 +31,7 @@ const help = `Run chaos tests (drills) that inject faults into a cluster and ver
 A drill puts load on the cluster, injects a fault, removes it, checks the clients' history for lost writes, stale reads and
 other violated guarantees, and writes a report. It runs on a temporary cluster (--local 3), or on a running cluster whose
 members were started with --enable-drills. It writes only under its own key prefix and deletes those keys afterwards.
-Injected faults expire automatically, even if quorumctl is killed.
+Built-in faults expire automatically, even if quorumctl is killed. For real faults on any cluster, use observe or --inject.
 
 The exit code is 0 if the drill passed, 1 if a guarantee was violated or a threshold was missed, and 2 if it could not run.`
 

@@ -1,6 +1,7 @@
 package drills
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -36,6 +37,10 @@ type flags struct {
 	seed     uint64
 	report   string
 	json     bool
+
+	inject, heal          string
+	execTimeout, recovery time.Duration
+	quota                 int64
 }
 
 // register adds the flags to a command that can run these scenarios.
@@ -55,7 +60,15 @@ func (f *flags) register(cmd *cobra.Command, scenarios ...drill.Scenario) {
 	if slices.ContainsFunc(scenarios, func(s drill.Scenario) bool { return s.HeavyClients }) {
 		fs.IntVar(&f.keys, "keys", 0, fmt.Sprintf("noisy-neighbor: keys in the large delete; all heavy clients scale with it (default: %d)",
 			heavy.DefaultKeys))
-		program.CompleteFlag(cmd, "keys")
+	}
+	if slices.ContainsFunc(scenarios, drill.Scenario.Injectable) {
+		fs.StringVar(&f.inject, "inject", "", "failover, split-brain: shell command that causes a real fault on $DRILL_TARGETS")
+		fs.StringVar(&f.heal, "heal", "", "shell command that undoes --inject")
+		fs.DurationVar(&f.execTimeout, "exec-timeout", 2*time.Minute, "timeout of --inject and --heal")
+	}
+	if slices.ContainsFunc(scenarios, func(s drill.Scenario) bool { return s.Observes || s.Injectable() }) {
+		fs.DurationVar(&f.recovery, "recovery-timeout", 0, "observe, --inject: time for members to recover (default: 5m)")
+		fs.Int64Var(&f.quota, "quota-backend-bytes", 0, "observe, --inject: the quota, if etcd reports none (default: 2 GiB)")
 	}
 	fs.DurationVar(&f.duration, "duration", 0, "approximate total duration of the load (default: depends on the drill)")
 	fs.Uint64Var(&f.seed, "seed", 0, "random seed, to repeat the choices of an earlier run (default: random)")
@@ -64,8 +77,11 @@ func (f *flags) register(cmd *cobra.Command, scenarios ...drill.Scenario) {
 	fs.BoolVar(&f.json, "json", false, "print report.json to standard output and progress to standard error")
 
 	program.CompleteFlag(cmd, "local", "3", "5")
-	for _, name := range []string{"rounds", "clients", "duration", "seed", "drills-token", "zones", "leader-priority"} {
-		program.CompleteFlag(cmd, name)
+	for _, name := range []string{"rounds", "clients", "duration", "seed", "drills-token", "zones", "leader-priority", "keys", "inject", "heal",
+		"exec-timeout", "recovery-timeout", "quota-backend-bytes"} {
+		if fs.Lookup(name) != nil {
+			program.CompleteFlag(cmd, name)
+		}
 	}
 	if err := cmd.MarkFlagDirname("report"); err != nil {
 		panic(err) // no such flag
@@ -79,7 +95,8 @@ func (f *flags) check(flags *pflag.FlagSet, s drill.Scenario) error {
 	for _, positive := range []struct {
 		name string
 		ok   bool
-	}{{"rounds", f.rounds > 0}, {"clients", f.clients > 0}, {"duration", f.duration > 0}, {"seed", f.seed > 0}} {
+	}{{"rounds", f.rounds > 0}, {"clients", f.clients > 0}, {"duration", f.duration > 0}, {"seed", f.seed > 0},
+		{"exec-timeout", f.execTimeout > 0}, {"recovery-timeout", f.recovery > 0}, {"quota-backend-bytes", f.quota > 0}} {
 		if given(positive.name) && !positive.ok {
 			return fmt.Errorf("--%s is %s; it must be more than 0", positive.name, flags.Lookup(positive.name).Value)
 		}
@@ -111,7 +128,26 @@ func (f *flags) check(flags *pflag.FlagSet, s drill.Scenario) error {
 	if s.Zones && len(f.layout.Zones) == 0 {
 		f.layout.Zones = map[int][]string{3: {"a", "b", "c"}, 5: {"a", "a", "b", "b", "c"}}[f.local]
 	}
-	return f.layout.Check(f.local)
+	return cmp.Or(f.checkExternal(given, s), f.layout.Check(f.local))
+}
+
+// checkExternal checks the flags for faults that the operator causes.
+func (f *flags) checkExternal(given func(string) bool, s drill.Scenario) error {
+	commands := given("inject") || given("heal") || given("exec-timeout")
+	external := commands || s.Observes
+	switch {
+	case commands && !s.Injectable():
+		return fmt.Errorf("%s runs no commands: use --inject and --heal with failover or split-brain", s.Name)
+	case commands && (strings.TrimSpace(f.inject) == "" || strings.TrimSpace(f.heal) == ""):
+		return fmt.Errorf("--inject and --heal both need a command; for a fault that ends by itself, use --heal true")
+	case !external && (given("recovery-timeout") || given("quota-backend-bytes")):
+		return fmt.Errorf("--recovery-timeout and --quota-backend-bytes require --inject or the drill observe")
+	case external && max(f.duration, f.recovery) > drill.MaxDuration:
+		return fmt.Errorf("--duration and --recovery-timeout are limited to %v, because the history is kept in memory", drill.MaxDuration)
+	case s.Observes && given("rounds"):
+		return fmt.Errorf("observe has no rounds: use --duration, or press Enter to finish")
+	}
+	return nil
 }
 
 // options draws a seed if there is none, so that the command in the report repeats it.
@@ -120,7 +156,7 @@ func (f *flags) options(cmd *cobra.Command, s drill.Scenario, version string) dr
 		f.seed = rand.Uint64()
 	}
 	return drill.Options{Rounds: f.rounds, Clients: f.clients, Keys: f.keys, Duration: f.duration, Seed: f.seed,
-		Command: commandLine(cmd.Flags(), s.Name, f.seed), Version: version}
+		Command: commandLine(cmd.Flags(), s.Name, f.seed), Version: version, Recovery: f.recovery, Quota: f.quota}
 }
 
 // commandLine is the command line of a drill, without secrets, and without what changes only where its results go. The
@@ -133,7 +169,9 @@ func commandLine(flags *pflag.FlagSet, name string, seed uint64) string {
 		switch f.Name {
 		case "report", "json", "keep", "seed", "drills-token", "password", "auth-jwt-token", "write-out", "debug", "help":
 			return
-		case "local", "tls", "zones", "leader-priority", "server", "rounds", "clients", "keys", "duration":
+		case "local", "tls", "zones", "leader-priority", "server", "rounds", "clients", "keys", "duration", "exec-timeout", "recovery-timeout":
+		case "inject", "heal":
+			value = "COMMAND"
 		case "user":
 			value, _, _ = strings.Cut(value, ":")
 			fallthrough

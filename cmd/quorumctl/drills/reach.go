@@ -1,6 +1,7 @@
 package drills
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,7 +67,7 @@ func (c *remoteCluster) add(m *pb.Member, endpoint string) error {
 	if err != nil {
 		return err
 	}
-	c.Add(drill.Member{Name: m.Name, ID: m.ID, Endpoint: endpoint}, client)
+	c.Add(drill.Member{Name: m.Name, ID: m.ID, Endpoint: endpoint, PeerURL: cmp.Or(m.PeerURLs...)}, client)
 	return nil
 }
 

@@ -1,12 +1,16 @@
 package drills
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
+	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -35,9 +39,28 @@ func (c *commands) rehearse(cmd *cobra.Command, f flags, s drill.Scenario) error
 	if err != nil {
 		return err
 	}
-	r := &rehearsal{commands: c, flags: f, scenario: s, options: options, settings: set, stop: c.UntilSignals(), view: c.view()}
+	signals := c.UntilSignals
+	if f.inject != "" || s.Observes {
+		signals = c.UntilSignalsOrHangup
+	}
+	r := &rehearsal{commands: c, flags: f, scenario: s, options: options, settings: set, stop: signals(), view: c.view()}
 	defer r.stop.Release()
 	defer r.view.Close()
+	if s.Observes {
+		r.options.Finish = awaitEnter(c.Stdin)
+	}
+	if f.inject != "" {
+		shell := &shellInjector{
+			inject: f.inject, heal: f.heal, timeout: f.execTimeout, environ: c.Environ, log: filepath.Join(folder.path, commandLog), say: r.view.Say,
+		}
+		r.options.Injector = shell
+		defer func() {
+			if err := shell.Heal(); err != nil { // after a second signal, this waits for the command
+				_ = c.Stdout.Flush() // the advice comes last
+				fmt.Fprintf(c.Console, "\n%v, so the fault may still be active. Heal it manually:\n  %s\n", err, shell.manualHeal())
+			}
+		}()
+	}
 	out, err := r.execute(folder)
 	if err != nil {
 		folder.abandon()
@@ -45,6 +68,18 @@ func (c *commands) rehearse(cmd *cobra.Command, f flags, s drill.Scenario) error
 	}
 	r.view.Close()
 	return r.deliver(out, folder)
+}
+
+// awaitEnter returns a channel that the first line of input closes. The end of the input does not, so that the drill can run unattended.
+func awaitEnter(in io.Reader) <-chan struct{} {
+	signal.Ignore(syscall.SIGTTIN) // reading the terminal must not suspend a background job
+	pressed := make(chan struct{})
+	go func() { // ends with the process
+		if _, err := bufio.NewReader(in).ReadString('\n'); err == nil {
+			close(pressed)
+		}
+	}()
+	return pressed
 }
 
 // settings returns the settings for a running cluster. With --local there are none.
@@ -93,6 +128,9 @@ func (r *rehearsal) execute(folder *reportFolder) (out outcome, err error) {
 			r.commands.Warnf("%v", closeErr)
 		}
 	}()
+	if _, err := memberVariables("", cluster.Members()); err != nil && r.options.Injector != nil {
+		return out, err
+	}
 	r.options.Connector = cluster.Connector
 	rules := newDeadlines(cluster)
 	done := make(chan outcome, 1) // room for the outcome, in case the user has left the drill
@@ -111,6 +149,10 @@ func (r *rehearsal) execute(folder *reportFolder) (out outcome, err error) {
 		return out, r.beforeIt(out.err)
 	case <-r.stop.Again:
 		r.view.Close()
+		if r.options.Injector != nil {
+			r.commands.Warnf("exiting as soon as --heal has finished")
+			return out, exit.Errorf(r.signalled(), "exited without a report")
+		}
 		text := rules.text()
 		if cluster.Processes() != nil {
 			text = "the members of the temporary cluster are killed"
@@ -160,6 +202,9 @@ func (r *rehearsal) deliver(out outcome, folder *reportFolder) error {
 		return fmt.Errorf("write output: %w", err)
 	}
 	lines := folder.lines()
+	if r.flags.inject != "" {
+		lines = append(lines, "log      "+filepath.Join(folder.path, commandLog))
+	}
 	if out.data != "" {
 		lines = append(lines, "members  "+out.data)
 	}

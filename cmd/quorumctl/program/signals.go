@@ -38,6 +38,15 @@ func (run *Run) UntilSignalOrHangup() *StopSignal {
 	return run.watchSignals(nil, syscall.SIGHUP)
 }
 
+// UntilSignalsOrHangup is UntilSignals for commands that must clean up even if their terminal or the reader of their output is gone.
+func (run *Run) UntilSignalsOrHangup() *StopSignal {
+	run.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	if signal.Ignored(syscall.SIGHUP) {
+		return run.UntilSignals()
+	}
+	return run.watchSignals(make(chan struct{}), syscall.SIGHUP)
+}
+
 func (run *Run) watchSignals(again chan struct{}, more ...os.Signal) *StopSignal {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &StopSignal{Ctx: ctx, cancel: cancel, Again: again, released: make(chan struct{}), watched: make(chan struct{})}

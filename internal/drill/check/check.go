@@ -88,12 +88,35 @@ func All(h *history.History) Result {
 	c.crossCheck()
 	var r Result
 	for _, p := range promises {
-		r.Violations = append(r.Violations, c.found[p.name]...)
-		r.Checks = append(r.Checks, report.Check{
-			Promise: p.name, Means: p.means, Looked: c.looked[p.name], Violations: c.total[p.name],
-		})
+		check := report.Check{Promise: p.name, Means: p.means, Looked: c.looked[p.name]}
+		if why := c.whyNotChecked(p.name); why != "" {
+			check.NotChecked, check.Looked = true, "nothing: "+why
+		} else {
+			check.Violations, r.Violations = c.total[p.name], append(r.Violations, c.found[p.name]...)
+		}
+		r.Checks = append(r.Checks, check)
 	}
 	return r
+}
+
+// whyNotChecked returns "" if the history confirms or violates a guarantee.
+func (c *checker) whyNotChecked(promise string) string {
+	switch {
+	case c.h.Etcd && promise == Leases:
+		return "etcd can confirm a renewal without a quorum, and reports a lease as expired before it deletes the keys"
+	case c.h.Etcd && promise == OneLeader:
+		return "etcd's status can pair a new leader with an older term"
+	case c.total[promise] > 0, promise == OneLeader, promise == CrossCheck && c.crossChecked:
+	case promise == CrossCheck:
+		return "porcupine decided no sample"
+	case !c.store.known:
+		return "the store's history was not read"
+	case c.store.compacted && c.store.base >= c.store.last:
+		return "the store's history was compacted"
+	case promise == ReplicasAgree && len(c.h.Dumps) < 2:
+		return "fewer than two members could be read"
+	}
+	return ""
 }
 
 // checker is one judgement as it goes on.
@@ -112,9 +135,10 @@ type checker struct {
 	ends map[int64]int64
 	kept map[int64]history.Event
 
-	found  map[string][]history.Violation
-	total  map[string]int
-	looked map[string]string
+	found        map[string][]history.Violation
+	total        map[string]int
+	looked       map[string]string
+	crossChecked bool
 }
 
 // broken notes a violation. The request that it is about comes first among ops; nil ones are left out.

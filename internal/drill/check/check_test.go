@@ -50,3 +50,15 @@ func BenchmarkAll(b *testing.B) {
 		}
 	}
 }
+
+// A missing final history proves neither that a write was lost nor that it was kept.
+func TestUnreadHistoryIsNotChecked(t *testing.T) {
+	h := &history.History{First: 1, Ops: []history.Op{{ID: 1, Kind: history.Put, Key: "k", Value: "v", Outcome: history.OK, Revision: 2}}}
+	if c := All(h).Checks[0]; !c.NotChecked || c.Violations > 0 {
+		t.Errorf("without the history: %+v", c)
+	}
+	h.Last, h.Etcd = 2, true
+	if c := All(h).Checks[0]; c.NotChecked || c.Violations != 1 {
+		t.Errorf("with a history of etcd that lacks the write: %+v", c)
+	}
+}

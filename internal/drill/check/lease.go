@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -91,7 +92,7 @@ func (c *checker) due(l *history.Lease) time.Duration {
 		}
 	}
 	faults := slices.Clone(c.h.Faults)
-	slices.SortStableFunc(faults, func(a, b history.Fault) int { return compare(a.At, b.At) })
+	slices.SortStableFunc(faults, func(a, b history.Fault) int { return cmp.Compare(a.At, b.At) })
 	for _, f := range faults {
 		if f.At > last+l.TTL+slack {
 			break

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -44,7 +45,7 @@ func feed(h *history.History, rng *rand.Rand, shuffled bool) *history.Violation 
 			})
 		}
 	}
-	slices.SortStableFunc(facts, func(a, b fact) int { return compare(a.at, b.at) })
+	slices.SortStableFunc(facts, func(a, b fact) int { return cmp.Compare(a.at, b.at) })
 	l := NewLive(h.First)
 	for _, f := range facts {
 		if v := f.do(l); v != nil {

@@ -61,6 +61,7 @@ func (c *checker) crossCheck() {
 		}
 	}
 	c.look(CrossCheck, "%s requests on %s keys", display.Whole(requests), display.Whole(keys))
+	c.crossChecked = keys > undecided
 	if undecided > 0 {
 		c.look(CrossCheck, "%s requests on %s keys; not decided within %v: %s keys", display.Whole(requests), display.Whole(keys), sampleTime,
 			display.Whole(undecided))

@@ -1,10 +1,10 @@
 package check
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sort"
-	"strings"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
@@ -36,6 +36,10 @@ func (c *checker) serializable() {
 				answered(op), there(now, found))
 		}
 	}
+	if c.h.Etcd {
+		c.look(Serializable, "the contents of %s reads, but not their order, which etcd does not guarantee", display.Whole(reads))
+		return
+	}
 	for _, member := range slices.Sorted(maps.Keys(perMember)) {
 		for _, life := range c.lives(member, perMember[member]) {
 			c.forward(life)
@@ -53,13 +57,6 @@ func (c *checker) lives(member string, ops []*history.Op) [][]*history.Op {
 			starts = append(starts, s.At)
 		}
 	}
-	if len(starts) == 0 { // The drill records only the starts that it causes. A refused connection shows that a process has ended.
-		for _, op := range c.h.Ops {
-			if op.Member == member && strings.Contains(op.Error, "connection refused") {
-				starts = append(starts, op.End)
-			}
-		}
-	}
 	slices.Sort(starts)
 	lives := make([][]*history.Op, len(starts)+1)
 	after := func(at time.Duration) int {
@@ -73,20 +70,20 @@ func (c *checker) lives(member string, ops []*history.Op) [][]*history.Op {
 	return lives
 }
 
-// forward takes the answers of one process.
+// forward takes the responses of one member between two recorded starts.
 func (c *checker) forward(ops []*history.Op) {
 	byBegin := slices.Clone(ops)
-	slices.SortStableFunc(byBegin, func(a, b *history.Op) int { return compare(a.Begin, b.Begin) })
-	slices.SortStableFunc(ops, func(a, b *history.Op) int { return compare(a.End, b.End) })
+	slices.SortStableFunc(byBegin, func(a, b *history.Op) int { return cmp.Compare(a.Begin, b.Begin) })
+	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(a.End, b.End) })
 	ended := 0
-	var newest *history.Op
+	newestOf := map[int]*history.Op{}
 	for _, op := range byBegin {
 		for ; ended < len(ops) && ops[ended].End < op.Begin; ended++ {
-			if newest == nil || ops[ended].Revision > newest.Revision {
-				newest = ops[ended]
+			if done := ops[ended]; newestOf[done.Process] == nil || done.Revision > newestOf[done.Process].Revision {
+				newestOf[done.Process] = done
 			}
 		}
-		if op.Kind == history.Stale && newest != nil && op.Revision < newest.Revision {
+		if newest := newestOf[op.Process]; op.Kind == history.Stale && newest != nil && op.Revision < newest.Revision {
 			c.broken(Serializable, []*history.Op{op, newest}, nil, "%s was older than a response that %s had sent before it began: %s",
 				answered(op),
 				op.Member, answered(newest))

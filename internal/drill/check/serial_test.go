@@ -41,12 +41,13 @@ func TestRestartedMember(t *testing.T) {
 	if n := broken(); n != 4 {
 		t.Errorf("%d violations when another member restarts, want 4", n)
 	}
-	at := h.Starts[0].At
-	h.Ops = append(h.Ops, history.Op{ID: 99, Member: "n1", Kind: history.Stale, Key: "k", Begin: at, End: at, Outcome: history.Refused})
-	for text, want := range map[string]int{"dial tcp: connect: connection refused": 0, "etcdserver: no leader": 4} {
-		h.Ops[len(h.Ops)-1].Error = text
-		if n := broken(); n != want {
-			t.Errorf("%d violations without a recorded start, after %q, want %d", n, text, want)
-		}
+	for _, i := range []int{2, 3, 4, 5} { // a reboot: no recorded start and no error, only another connection
+		h.Ops[i].Process = 1
+	}
+	if n := broken(); n != 0 {
+		t.Errorf("%d violations by reads over a new connection", n)
+	}
+	if h.Ops[4].Revision = 4; broken() != 1 {
+		t.Errorf("%d violations by a read that goes back on one connection, want 1", broken())
 	}
 }

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 	"strings"
@@ -22,8 +23,8 @@ type store struct {
 // newStore replays the truth, and complains of what no store can do.
 func newStore(c *checker) *store {
 	h := c.h
-	s := &store{known: h.Last > 0, base: h.First, last: h.Last, keys: map[string][]int32{}}
-	if h.Compacted > h.First {
+	s := &store{known: h.Last > 0, base: h.Base(), last: h.Last, keys: map[string][]int32{}}
+	if h.Compacted > max(0, s.base) {
 		s.base, s.compacted = h.Compacted, true
 	}
 	if !s.known {
@@ -41,7 +42,7 @@ func newStore(c *checker) *store {
 			s.changes = append(s.changes, e)
 		}
 	}
-	slices.SortStableFunc(s.changes, func(a, b history.Event) int { return compare(a.Revision, b.Revision) })
+	slices.SortStableFunc(s.changes, func(a, b history.Event) int { return cmp.Compare(a.Revision, b.Revision) })
 	s.changes = s.once(c, s.changes)
 	for i := range s.changes {
 		s.replay(c, int32(i))
@@ -116,14 +117,4 @@ func (s *store) place(key string, revision int64) int {
 		}
 	}
 	return -1
-}
-
-func compare[T ~int | ~int64 | ~string](a, b T) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
 }

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -48,13 +49,13 @@ func newTold(h *history.History) *told {
 			reached = append(reached, sent(w, &w.Batches[j]))
 		}
 	}
-	slices.SortStableFunc(reached, func(a, b proof) int { return compare(a.at, b.at) })
+	slices.SortStableFunc(reached, func(a, b proof) int { return cmp.Compare(a.at, b.at) })
 	for _, p := range reached {
 		if n := len(t.reached); n == 0 || p.revision > t.reached[n-1].revision {
 			t.reached = append(t.reached, p)
 		}
 	}
-	slices.SortStableFunc(behind, func(a, b proof) int { return compare(a.revision, b.revision) })
+	slices.SortStableFunc(behind, func(a, b proof) int { return cmp.Compare(a.revision, b.revision) })
 	for _, p := range behind {
 		if n := len(t.behind); n == 0 || p.at > t.behind[n-1].at {
 			t.behind = append(t.behind, p)

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -22,7 +23,7 @@ func (c *checker) watches() {
 	events, notices := 0, 0
 	for _, watcher := range order {
 		all := byWatcher[watcher]
-		slices.SortStableFunc(all, func(a, b *history.Watch) int { return compare(a.Begin, b.Begin) })
+		slices.SortStableFunc(all, func(a, b *history.Watch) int { return cmp.Compare(a.Begin, b.Begin) })
 		f := &follower{c: c}
 		for _, w := range all {
 			f.connect(w)

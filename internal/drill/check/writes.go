@@ -1,7 +1,9 @@
 package check
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/drill/history"
@@ -12,8 +14,6 @@ import (
 func (c *checker) writes() {
 	c.unique()
 	if !c.store.known {
-		c.look(NoLostWrite, "nothing: the store's history was not read")
-		c.look(NoInventedWrite, "nothing: the store's history was not read")
 		return
 	}
 	for i := range c.store.changes {
@@ -27,7 +27,7 @@ func (c *checker) writes() {
 		op := &c.h.Ops[i]
 		_, took := c.took[op]
 		switch {
-		case changes(op):
+		case changes(op) && (!c.store.compacted || op.Revision > c.store.base):
 			acknowledged++
 			c.survived(op)
 		case op.Outcome == history.Unknown && op.Kind.Writes():
@@ -64,6 +64,7 @@ func (c *checker) origin(i int) {
 	}
 	c.took[op], c.changed[i] = e.Revision, op
 	switch {
+	case c.h.Etcd && strings.Contains(op.Error, "database space exceeded"): // etcd applies the write that exceeds its quota
 	case op.Outcome == history.Refused:
 		c.broken(NoInventedWrite, []*history.Op{op}, at, "%s was refused (%s), but took effect at revision %d", request(op),
 			op.Error, e.Revision)
@@ -79,9 +80,6 @@ func (c *checker) origin(i int) {
 // survived finds an acknowledged write in the store's history.
 func (c *checker) survived(op *history.Op) {
 	s := c.store
-	if s.compacted && op.Revision <= s.base {
-		return
-	}
 	var there []history.Event
 	p := s.place(op.Key, op.Revision)
 	if p >= 0 {
@@ -127,7 +125,7 @@ func (c *checker) unique() {
 			ops = append(ops, &c.h.Ops[i])
 		}
 	}
-	slices.SortStableFunc(ops, func(a, b *history.Op) int { return compare(a.Revision, b.Revision) })
+	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(a.Revision, b.Revision) })
 	for i := 1; i < len(ops); i++ {
 		if ops[i].Revision == ops[i-1].Revision {
 			c.broken(Linearizable, []*history.Op{ops[i-1], ops[i]}, nil, "%s, and %s: a revision must belong to a single request",

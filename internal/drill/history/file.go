@@ -23,6 +23,7 @@ type header struct {
 	First     int64    `json:"first"`
 	Last      int64    `json:"last"`
 	Compacted int64    `json:"compacted,omitempty"`
+	Etcd      bool     `json:"etcd,omitempty"`
 }
 
 type line struct {
@@ -48,7 +49,7 @@ func Write(w io.Writer, h *History) error {
 	out := bufio.NewWriter(w)
 	enc := json.NewEncoder(out)
 	enc.SetEscapeHTML(false)
-	err := enc.Encode(header{Format, h.Prefix, h.Members, h.First, h.Last, h.Compacted})
+	err := enc.Encode(header{Format, h.Prefix, h.Members, h.First, h.Last, h.Compacted, h.Etcd})
 	put := func(l line) {
 		if err == nil {
 			err = enc.Encode(l)
@@ -134,7 +135,7 @@ func readHeader(text []byte) (*History, error) {
 	case head.Format != Format:
 		return nil, fmt.Errorf("format %d, this program reads %d: use the version that wrote it", head.Format, Format)
 	}
-	return &History{Prefix: head.Prefix, Members: head.Members, First: head.First, Last: head.Last, Compacted: head.Compacted}, nil
+	return &History{Prefix: head.Prefix, Members: head.Members, First: head.First, Last: head.Last, Compacted: head.Compacted, Etcd: head.Etcd}, nil
 }
 
 func (h *History) readLine(text []byte) error {

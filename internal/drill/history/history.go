@@ -53,6 +53,8 @@ type Op struct {
 	// What a get, stale read or swap that did not hold found. ModRevision 0: the key was not there.
 	Found       string `json:"found,omitempty"`
 	ModRevision int64  `json:"mod_revision,omitempty"`
+	// Process is set if the member may have restarted without a Start. Responses with different numbers may be from different processes.
+	Process int `json:"process,omitempty"`
 }
 
 // Event is a change that a watcher was sent, or that the whole history shows.
@@ -156,7 +158,7 @@ type History struct {
 	Prefix  string   `json:"prefix"`  // of all the drill's keys
 	Members []string `json:"members"` // names
 	// First and Last are the store's revisions before the first request and after the last one. At First there is no key
-	// below Prefix. Last is 0 when the drill ended without asking: then Truth, Dumps and Hashes are missing too.
+	// below Prefix. Last is 0 if Truth could not be read.
 	First   int64   `json:"first"`
 	Last    int64   `json:"last"`
 	Ops     []Op    `json:"ops"` // by End
@@ -173,6 +175,19 @@ type History struct {
 	Hashes []Hash             `json:"hashes"` // of all members at Last
 	// Compacted is set when somebody compacted the store during the drill, above First: then Truth begins behind it.
 	Compacted int64 `json:"compacted,omitempty"`
+	// Etcd says that the members are etcd, which has fewer guarantees.
+	Etcd bool `json:"etcd,omitempty"`
+}
+
+// Base is the revision after which Truth begins, apart from a compaction. It is First, unless the store has gone back even further.
+func (h *History) Base() int64 {
+	base := h.First
+	for i := range h.Ops {
+		if op := &h.Ops[i]; op.Outcome == OK && (op.Kind == Put || op.Applied) {
+			base = min(base, op.Revision-1)
+		}
+	}
+	return base
 }
 
 // Violation is a promise that a history shows broken.

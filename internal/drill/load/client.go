@@ -11,7 +11,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/drill/history"
@@ -40,7 +42,7 @@ func (c *client) run(ctx context.Context) {
 				next = late
 			}
 		} else {
-			next = time.Now().Add(standBack)
+			next = time.Now().Add(c.load.backoff())
 		}
 	}
 }
@@ -59,7 +61,7 @@ func (c *client) request(ctx context.Context) bool {
 			c.load.rec.failed()
 			return false
 		}
-		if !wait(ctx, standBack) {
+		if !wait(ctx, c.load.backoff()) {
 			return false
 		}
 	}
@@ -98,7 +100,11 @@ func (c *client) send(kind history.Kind, key string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
 	defer cancel()
 	c.load.rec.Begin(op)
-	err := do(ctx, t.Client, op)
+	var server peer.Peer
+	err := do(ctx, t.Client, op, grpc.Peer(&server))
+	if c.load.cfg.UnknownRestarts {
+		op.Process = c.load.rec.connection(server.LocalAddr)
+	}
 	op.Outcome = outcome(kind, err)
 	if err != nil {
 		op.Error = err.Error()
@@ -123,31 +129,31 @@ func (c *client) learn(op *history.Op) {
 
 // do sends a request and fills in the answer. It does so on the bare connection: etcd's client would try again by itself, in
 // its own time.
-func do(ctx context.Context, c *clientv3.Client, op *history.Op) error {
+func do(ctx context.Context, c *clientv3.Client, op *history.Op, options ...grpc.CallOption) error {
 	kv, key := pb.NewKVClient(c.ActiveConnection()), []byte(op.Key)
 	switch op.Kind {
 	case history.Put:
-		r, err := kv.Put(ctx, &pb.PutRequest{Key: key, Value: []byte(op.Value), Lease: op.Lease})
+		r, err := kv.Put(ctx, &pb.PutRequest{Key: key, Value: []byte(op.Value), Lease: op.Lease}, options...)
 		if err != nil {
 			return err
 		}
 		answered(op, r.Header)
 	case history.Get, history.Stale:
-		r, err := kv.Range(ctx, &pb.RangeRequest{Key: key, Serializable: op.Kind == history.Stale})
+		r, err := kv.Range(ctx, &pb.RangeRequest{Key: key, Serializable: op.Kind == history.Stale}, options...)
 		if err != nil {
 			return err
 		}
 		answered(op, r.Header)
 		found(op, r)
 	case history.Delete:
-		r, err := kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: key})
+		r, err := kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: key}, options...)
 		if err != nil {
 			return err
 		}
 		answered(op, r.Header)
 		op.Applied = r.Deleted > 0
 	case history.Swap:
-		r, err := kv.Txn(ctx, swap(op))
+		r, err := kv.Txn(ctx, swap(op), options...)
 		if err != nil {
 			return err
 		}

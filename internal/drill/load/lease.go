@@ -92,7 +92,7 @@ func (k *keeper) keep(ctx context.Context, l kept) {
 			if gone {
 				return
 			}
-			if confirmed || time.Now().After(deadline) || !wait(ctx, standBack) {
+			if confirmed || time.Now().After(deadline) || !wait(ctx, k.load.backoff()) {
 				break
 			}
 			m = (m + 1) % len(k.load.cfg.Targets)

@@ -37,6 +37,8 @@ type Config struct {
 	Leases   int
 	LeaseTTL time.Duration
 	Seed     uint64
+	// UnknownRestarts says that the history may lack starts of members. Each connection then counts as another process.
+	UnknownRestarts bool
 }
 
 const (
@@ -108,6 +110,9 @@ func Start(cfg Config, rec *Recorder) *Load {
 func (l *Load) rng(kind, n int) *rand.Rand {
 	return rand.New(rand.NewPCG(l.cfg.Seed, uint64(kind)<<32|uint64(n)))
 }
+
+// backoff is the wait after an error. A failing member must not grow the history faster than a healthy one.
+func (l *Load) backoff() time.Duration { return max(standBack, l.cfg.Interval) }
 
 func (l *Load) key(n int) string { return fmt.Sprintf("%sk%02d", l.cfg.Prefix, n) }
 

@@ -1,6 +1,8 @@
 package load
 
 import (
+	"maps"
+	"net"
 	"strings"
 	"sync"
 	"time"
@@ -21,6 +23,9 @@ type Recorder struct {
 	watches []*history.Watch // those of the history, each in a place of its own: the witness knows them by it
 	totals  Totals
 	witness Witness
+
+	connections map[net.Addr]int
+	interned    map[string]string // keys and errors, which repeat
 }
 
 // Witness looks at what is recorded as it comes, one call at a time, in about the order in which it happened.
@@ -43,12 +48,15 @@ type Totals struct {
 }
 
 // MemberTotals is what clients of one member got.
-type MemberTotals struct{ OK, Errors int }
+type MemberTotals struct {
+	OK, Errors           int
+	LastWrite, LastError time.Duration
+}
 
 // NewRecorder begins a history of members' names at a revision; times count from now on.
 func NewRecorder(prefix string, members []string, first int64, w Witness) *Recorder {
 	return &Recorder{
-		begin: time.Now(), witness: w,
+		begin: time.Now(), witness: w, connections: map[net.Addr]int{}, interned: map[string]string{},
 		h:      &history.History{Prefix: prefix, Members: members, First: first},
 		totals: Totals{Members: map[string]MemberTotals{}},
 	}
@@ -74,19 +82,20 @@ func (r *Recorder) End(op *history.Op) {
 	op.End = r.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	op.Key, op.Error = r.intern(op.Key), r.intern(op.Error)
 	r.h.Ops = append(r.h.Ops, *op)
 	m := r.totals.Members[op.Member]
 	switch {
 	case op.Outcome != history.OK:
 		r.totals.Errors++
-		m.Errors++
+		m.Errors, m.LastError = m.Errors+1, op.End
 		if strings.Contains(op.Error, rpctypes.ErrNoSpace.Error()) {
 			r.totals.LastNoSpace = op.End
 		}
 	case op.Kind.Writes():
 		r.totals.Writes++
 		m.OK++
-		r.totals.LastWrite = op.End
+		r.totals.LastWrite, m.LastWrite = op.End, op.End
 	default:
 		r.totals.Reads++
 		m.OK++
@@ -97,15 +106,29 @@ func (r *Recorder) End(op *history.Op) {
 	}
 }
 
+func (r *Recorder) intern(s string) string {
+	if _, ok := r.interned[s]; !ok {
+		r.interned[s] = s
+	}
+	return r.interned[s]
+}
+
+// connection numbers a connection by its local address. That is a pointer, so a connection that reuses a port gets a new number.
+func (r *Recorder) connection(local net.Addr) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.connections[local] == 0 {
+		r.connections[local] = len(r.connections) + 1
+	}
+	return r.connections[local]
+}
+
 // Totals returns the counts so far.
 func (r *Recorder) Totals() Totals {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.totals
-	t.Members = make(map[string]MemberTotals, len(t.Members))
-	for name, m := range r.totals.Members {
-		t.Members[name] = m
-	}
+	t.Members = maps.Clone(t.Members)
 	return t
 }
 
@@ -134,11 +157,11 @@ func (r *Recorder) Open(w history.Watch) (place int) {
 // Batch adds a response to a watcher.
 func (r *Recorder) Batch(place int, b history.Batch) {
 	b.At = r.Now()
-	for i := range b.Events {
-		b.Events[i].At = b.At
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	for i, e := range b.Events {
+		b.Events[i].At, b.Events[i].Key = b.At, r.intern(e.Key)
+	}
 	w := r.watches[place]
 	w.Batches = append(w.Batches, b)
 	if r.witness != nil {
@@ -152,7 +175,7 @@ func (r *Recorder) Closed(place int, reason string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	w := r.watches[place]
-	w.End, w.Error = now, reason
+	w.End, w.Error = now, r.intern(reason)
 	if r.witness != nil {
 		r.witness.Closed(w)
 	}

@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/internal/drill/history"
 )
@@ -39,8 +41,11 @@ func (w *watcher) run(ctx context.Context) {
 		err := w.follow(visit)
 		ended := visit.Err() != nil
 		cancel()
+		if compacted, ok := errors.AsType[CompactedError](err); ok { // it continues as a new watcher, which is owed no earlier event
+			w.id, w.next = w.id+len(w.load.cfg.Targets)+1, compacted.Revision+1
+		}
 		if err != nil && !ended {
-			wait(ctx, standBack)
+			wait(ctx, w.load.backoff())
 		}
 	}
 }
@@ -87,12 +92,17 @@ func (w *watcher) await(ctx context.Context, revision int64) bool {
 // ErrCanceled is the end of a watch that the server cancels.
 var ErrCanceled = errors.New("the server canceled the watch")
 
+// CompactedError ends a watch whose next event is compacted.
+type CompactedError struct{ Revision int64 }
+
+func (CompactedError) Error() string { return "the required revision has been compacted" }
+
 // Follow watches a prefix from a revision on, and calls see with each response until that returns false (then the error
 // is nil), ctx ends, or the connection does.
 func Follow(ctx context.Context, c *clientv3.Client, prefix string, from int64, see func(history.Batch) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := pb.NewWatchClient(c.ActiveConnection()).Watch(ctx)
+	stream, err := pb.NewWatchClient(c.ActiveConnection()).Watch(ctx, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 	if err != nil {
 		return err
 	}
@@ -107,6 +117,8 @@ func Follow(ctx context.Context, c *clientv3.Client, prefix string, from int64, 
 		switch {
 		case err != nil:
 			return err
+		case r.CompactRevision > 0:
+			return CompactedError{r.CompactRevision}
 		case r.Canceled:
 			return errors.Join(ErrCanceled, errors.New(r.CancelReason))
 		case r.Created:

@@ -9,8 +9,9 @@ import (
 
 // Figures are the numbers of a drill that matter to whoever reads no further.
 type Figures struct {
-	Faults     int `json:"faults"`
-	WritesLost int `json:"writes_lost"` // of those that were acknowledged
+	Faults     int  `json:"faults"`
+	WritesLost int  `json:"writes_lost"`                  // of those that were acknowledged
+	NotChecked bool `json:"writes_not_checked,omitempty"` // WritesLost is unknown
 	// LongestPause is the longest time without an acknowledged write, where the cluster must go on.
 	LongestPause time.Duration `json:"longest_pause"`
 	// Recovery is the longest time from the end of a fault until all members served; -1 if that was not seen, as when the drill
@@ -26,12 +27,15 @@ func (f Figures) List() []Figure {
 	if f.Faults == 0 {
 		return nil
 	}
-	recovery := "not observed"
+	lost, recovery := display.Whole(f.WritesLost), "not observed"
+	if f.NotChecked {
+		lost = "not checked"
+	}
 	if f.Recovery >= 0 {
 		recovery = display.Duration(f.Recovery)
 	}
 	return []Figure{
-		{"faults", display.Whole(f.Faults)}, {"writes lost", display.Whole(f.WritesLost)}, {"longest pause", display.Duration(f.LongestPause)},
+		{"faults", display.Whole(f.Faults)}, {"writes lost", lost}, {"longest pause", display.Duration(f.LongestPause)},
 		{"time to recover", recovery},
 	}
 }

@@ -48,6 +48,10 @@ type Report struct {
 	Neighbors []Neighbor `json:"neighbors,omitempty"`
 	// Aborted is the reason why the drill stopped itself, if that caused the verdict Missed.
 	Aborted string `json:"aborted,omitempty"`
+	// Observed says that the drill injected nothing. Its rounds are the disturbances that it saw.
+	Observed bool `json:"observed,omitempty"`
+	// Experiences describe what a client with all endpoints saw of external faults.
+	Experiences []string `json:"client_with_all_endpoints,omitempty"`
 }
 
 // Cluster describes who was drilled.
@@ -91,6 +95,7 @@ type Check struct {
 	Means      string `json:"means"`   // one sentence for people
 	Looked     string `json:"looked"`  // how much it looked at: "12,304 operations"
 	Violations int    `json:"violations"`
+	NotChecked bool   `json:"not_checked,omitempty"` // the check could not run, and Looked says why
 }
 
 // Counts sum up the load.

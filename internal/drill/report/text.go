@@ -29,7 +29,7 @@ func (r *Report) Text(w io.Writer, colour bool) error {
 	for _, m := range r.Cluster.Members {
 		names = append(names, display.Printable(m.Name))
 	}
-	t.line("%s, %s on %s, %s", display.Printable(r.Scenario), display.Several(len(r.Rounds), "round", "rounds"),
+	t.line("%s, %s on %s, %s", display.Printable(r.Scenario), r.RoundCount(),
 		strings.Join(names, " "), display.Duration(r.Duration))
 	if r.Summary != "" {
 		t.line("%s", display.Printable(r.Summary))
@@ -38,6 +38,10 @@ func (r *Report) Text(w io.Writer, colour bool) error {
 	t.neighbors(r.Neighbors)
 	t.marks(r.Marks)
 	t.counts(r.Counts)
+	for _, e := range r.Experiences[:min(len(r.Experiences), mostNotesInText)] {
+		t.line("client with all endpoints: %s", display.Printable(e))
+	}
+	t.more(len(r.Experiences), mostNotesInText, "round", "rounds")
 	for i, v := range r.Violations[:min(len(r.Violations), mostViolationsInText)] {
 		t.violation(i+1, len(r.Violations), v)
 	}

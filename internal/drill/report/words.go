@@ -1,7 +1,7 @@
 package report
 
 import (
-	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
@@ -14,20 +14,12 @@ func (r *Report) result() (word, sentence string) {
 	case Passed:
 		return word, r.held()
 	case Violated:
-		n := len(r.broken())
-		if n == 1 {
-			return word, "1 guarantee was violated"
-		}
-		return word, fmt.Sprintf("%d guarantees were violated", n)
+		return word, display.Several(len(r.broken()), "guarantee was violated", "guarantees were violated")
 	case Missed:
 		if r.Aborted != "" {
 			return "ABORTED", display.Printable(r.Aborted)
 		}
-		n := len(r.missed())
-		if n == 1 {
-			return word, "1 threshold was not met"
-		}
-		return word, fmt.Sprintf("%d thresholds were not met", n)
+		return word, display.Several(len(r.missed()), "threshold was not met", "thresholds were not met")
 	case Interrupted:
 		return word, "no guarantee was violated so far"
 	default:
@@ -35,10 +27,22 @@ func (r *Report) result() (word, sentence string) {
 	}
 }
 
+// RoundCount is the number of rounds in words.
+func (r *Report) RoundCount() string {
+	if r.Observed {
+		return display.Several(len(r.Rounds), "disturbance", "disturbances")
+	}
+	return display.Several(len(r.Rounds), "round", "rounds")
+}
+
 func (r *Report) held() string {
 	var parts []string
 	if n := len(r.Checks); n > 0 {
-		parts = append(parts, display.Whole(n)+" of "+display.Several(n, "guarantee held", "guarantees held"))
+		held := len(slices.DeleteFunc(slices.Clone(r.Checks), func(c Check) bool { return c.NotChecked }))
+		parts = append(parts, display.Whole(held)+" of "+display.Several(n, "guarantee held", "guarantees held"))
+		if held < n {
+			parts = append(parts, display.Whole(n-held)+" not checked")
+		}
 	}
 	if n := len(r.Marks); n > 0 {
 		parts = append(parts, display.Whole(n)+" of "+display.Several(n, "threshold met", "thresholds met"))
@@ -52,10 +56,8 @@ func (r *Report) held() string {
 // broken are the promises that were broken, each once, the most telling first.
 func (r *Report) broken() []string {
 	var names []string
-	seen := map[string]bool{}
 	add := func(name string) {
-		if !seen[name] {
-			seen[name] = true
+		if !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -71,11 +73,5 @@ func (r *Report) broken() []string {
 }
 
 func (r *Report) missed() []Mark {
-	var missed []Mark
-	for _, m := range r.Marks {
-		if !m.Kept {
-			missed = append(missed, m)
-		}
-	}
-	return missed
+	return slices.DeleteFunc(slices.Clone(r.Marks), func(m Mark) bool { return m.Kept })
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/drill/report"
 )
 
-// drillMembers is the size of the smallest cluster that tolerates a failure.
+// drillMembers is the size of the smallest cluster that tolerates a failure. A bug can override it with --local.
 const drillMembers = "3"
 
 // DrillResult is the outcome of a drill.
@@ -26,7 +26,7 @@ type DrillResult struct {
 // RunDrill runs the bug's drill with quorumctl, on a local cluster of the given server binary. The report goes to dir, which must be new
 // or empty.
 func (b Bug) RunDrill(ctx context.Context, quorumctl, server, dir string) (DrillResult, error) {
-	args := slices.Concat([]string{"drill"}, b.Args, []string{"--local", drillMembers, "--server", server, "--report", dir})
+	args := slices.Concat([]string{"drill", b.Args[0], "--local", drillMembers, "--server", server, "--report", dir}, b.Args[1:])
 	cmd := exec.CommandContext(ctx, quorumctl, args...)
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError

@@ -1,0 +1,108 @@
+package drill
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumkv/quorumkv/internal/drill/history"
+	"github.com/quorumkv/quorumkv/internal/drill/report"
+)
+
+// Injector causes a real fault from outside the members. Such a fault does not expire. Errors appear in the report.
+type Injector interface {
+	// Inject returns when the fault is in place.
+	Inject(ctx context.Context, targets, others []Member) error
+	// Heal is called after every Inject, also after one that failed or was canceled. It has its own timeout.
+	Heal() error
+}
+
+// external reports whether the faults come from outside the drill, which then needs only the etcd API.
+func (r *run) external() bool { return r.scenario.Observes || r.options.Injector != nil }
+
+// Injectable reports whether the scenario accepts an Injector.
+func (s Scenario) Injectable() bool { return s.targets != nil }
+
+// withInjector returns the scenario with the same targets and thresholds, and with the fault of Options.Injector.
+func (s Scenario) withInjector() Scenario {
+	builtIn := s.marks
+	s.Does = "Each round runs the operator's command against the leader, or a minority that includes it. Once these members fail requests " +
+		"and a new leader has accepted writes, a second command removes the fault."
+	s.NotProved = "That the cluster survives other faults. The drill sees only the effects of the commands."
+	s.AllEndpoints, s.Rounds, s.strike = true, 3, injectAndHeal
+	s.marks = func(m *measured) []report.Mark { // etcd promises no time limits
+		return slices.DeleteFunc(builtIn(m), func(k report.Mark) bool { return m.etcd && strings.HasPrefix(k.Bound, "<=") })
+	}
+	return s
+}
+
+func injectAndHeal(ctx context.Context, r *round) error {
+	leader, err := r.leader(ctx)
+	if err != nil {
+		return err
+	}
+	targets := r.scenario.targets(r, leader)
+	if err := r.tolerates(ctx, targets); err != nil {
+		return err
+	}
+	app, err := r.startApplication(ctx, leader)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		r.experiences = append(r.experiences, fmt.Sprintf("Round %d: %s.", r.number, app.stop(ctx, r.struck.begin).withStreams()))
+	}()
+	r.kind, r.maxGap = "minority", electionGap
+	if r.etcd {
+		r.maxGap = defaultMaxGap
+	}
+	r.begin("target of --inject", targets...)
+	err = r.holdInjected(ctx, targets)
+
+	r.stopGuard()
+	r.healing = r.rec.Now()
+	r.phase("removing the fault")
+	if err := r.options.Injector.Heal(); err != nil {
+		r.note("The fault may still be active: %v.", err)
+		return abortError{err}
+	}
+	r.over = r.rec.Now()
+	r.recoverBy = r.over + r.options.Recovery
+	if err != nil {
+		return err
+	}
+	r.phase(fmt.Sprintf("waiting up to %v for all members to recover", r.options.Recovery))
+	if err := r.awaitRecovery(ctx, r.options.Recovery); err != nil {
+		return err
+	}
+	r.ended() // only now, because a machine may still have been booting
+	return nil
+}
+
+// holdInjected injects the fault, and keeps it until it has had its effect and the planned time has passed. The evidence comes from the
+// history, because a restart may be over when its command returns.
+func (r *round) holdInjected(ctx context.Context, targets []int) error {
+	members := func(indexes []int) (list []Member) {
+		for _, i := range indexes {
+			list = append(list, r.members[i])
+		}
+		return list
+	}
+	if err := r.options.Injector.Inject(ctx, members(targets), members(r.others(targets...))); err != nil {
+		return err
+	}
+	err := until(ctx, r.scaled(15*time.Second), "the fault to take effect: its targets must fail requests, and another member must lead", func() bool {
+		var election time.Duration
+		r.rec.Edit(func(h *history.History) { election = (&measured{r.run, h}).newLeader(r.struck) })
+		totals := r.rec.Totals()
+		return election >= 0 && totals.LastWrite > r.struckAt+election &&
+			!slices.ContainsFunc(r.some(targets), func(name string) bool { return totals.Members[name].LastError < r.struckAt })
+	})
+	if err != nil {
+		return err
+	}
+	r.full()
+	return pass(ctx, r.hold)
+}
