@@ -13,7 +13,7 @@ import (
 func example() *History {
 	e := Event{At: time.Second, Revision: 12, Key: "d/k\x00\n", Value: "<v1>", Lease: 7, Created: 12, Version: 1}
 	return &History{
-		Prefix: "d/", Members: []string{"n1", "n2"}, First: 11, Last: 13, Compacted: 12,
+		Prefix: "d/", Members: []string{"n1", "n2"}, First: 11, Last: 13, Etcd: true, Compacted: 12,
 		Ops: []Op{
 			{ID: 1, Client: 2, Member: "n1", Kind: Put, Key: "d/k\x00\n", Value: "<v1>", Lease: 7, Begin: 1, End: 2, Outcome: OK,
 				Revision: 12, Term: 3},
