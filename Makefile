@@ -225,9 +225,10 @@ alerts: build ## test the alerts and the dashboard with Prometheus (1 min; the f
 	$(GO) test -count=1 ./...
 
 drills: export QUORUMKV_TIME_LIMITS := 1
-drills: build ## run every drill at full length, and write the reports to drills/ (35 min)
+drills: build ## run every drill at full length, and write the reports to drills/ (45 min)
 	mkdir -p drills
 	cd test && QUORUMKV_DRILLS=$(CURDIR)/drills/$$(date +%Y%m%d-%H%M%S) $(GO) test -count=1 -timeout 90m -v -run 'TestScenarios|TestFiveMembers|TestOverTLS|TestWithPriorities' ./drills
+	cd test && QUORUMKV_DRILLS=$(CURDIR)/drills/$$(date +%Y%m%d-%H%M%S) $(GO) test -count=1 -timeout 40m -v ./drills/external
 
 # With cgroup v2, CGROUP_EXEC must start the test in a delegated cgroup; see docs/internals/testing.md.
 memory-limit: build ## test heavy clients against members limited to 512 MiB; CASE=NAME selects cases; needs cgroups (6 min)
