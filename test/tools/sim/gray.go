@@ -244,6 +244,9 @@ func (g *grayFailure) exit() {
 func (g *grayFailure) leaderlessEverywhere() {
 	g.within(progressLimit, g.converged, "the former leader did not catch up")
 	g.net.lose = func(_ link, m *peerpb.Message) bool { return m.GetRaft() != nil }
+	if leader := g.leaderNode(); leader != nil {
+		g.within(5*electionTimeout/2, func() bool { return leader.stat.Impaired }, "a leader has lost its quorum, and is not impaired")
+	}
 	g.within(requestLimit, func() bool {
 		return g.everyNode(func(n *node) bool { return n.stat.Impaired && !n.stat.Redirects })
 	}, "all nodes report that they have no leader, and one redirects its clients")
