@@ -3,6 +3,7 @@ package availability
 import (
 	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"sync"
@@ -99,6 +100,7 @@ func (r *row) measure(t *testing.T, program cluster.Program) *result {
 	var clients []*setupClient
 	if r.setups != "" {
 		clients = s.startSetups(s.members[r.victim])
+		time.Sleep(rand.N(time.Second)) // any phase of the health checks, and of the leader's check of its quorum
 	}
 
 	length := cmp.Or(*duration, r.length())

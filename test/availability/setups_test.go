@@ -161,8 +161,10 @@ func (r setupResult) unmet(f setupFault) (found []string) {
 		atMost("served again after, s", r.servedAgain.Seconds(), 3)
 		atMost("healthy members evicted", float64(r.falseEvictions), 0)
 		atMost("leases lost", float64(r.leasesLost), 0)
-		if f == silentMember {
-			atMost("bad requests, %", r.badPercent, map[route]float64{threePorts: 2, onePort: 5}[r.route])
+		if f == silentMember && r.python { // it does not retry the reads that were in flight
+			atMost("bad requests, %", r.badPercent, 5)
+		} else if f == silentMember {
+			atMost("bad requests, %", r.badPercent, 2)
 		}
 	}
 	return found
@@ -179,7 +181,8 @@ func TestUnmetLimits(t *testing.T) {
 		{localObserver, silentMember, setupResult{experience: experience{watchEnds: 1}}, "watches ended"},
 		{localObserver, observerLink, setupResult{experience: experience{badPercent: 100}}, ""},
 		{threePorts, silentMember, setupResult{experience: experience{badPercent: 4}}, "bad requests, %"},
-		{onePort, silentMember, setupResult{experience: experience{badPercent: 4}}, ""},
+		{onePort, silentMember, setupResult{experience: experience{badPercent: 4}}, "bad requests, %"},
+		{onePort, silentMember, setupResult{setup: setup{python: true}, experience: experience{badPercent: 4}}, ""},
 		{onePort, isolatedMember, setupResult{experience: experience{servedAgain: 4 * time.Second}}, "served again after, s"},
 		{onePort, isolatedMember, setupResult{experience: experience{leasesLost: 1}}, "leases lost"},
 		{onePort, silentMember, setupResult{falseEvictions: 1}, "healthy members evicted"},
