@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -48,6 +49,9 @@ type Occupant struct {
 // That process may be a working member.
 var ErrUnidentified = errors.New("running, but cannot be queried")
 
+// ErrSilent is the error of [Newcomer.Probe] if a connection stays open without a response. The process may only be slow.
+var ErrSilent = errors.New("it accepts connections, but the request timed out")
+
 // errNotMember is the result of probing a process that waits to join or bootstrap a cluster.
 var errNotMember = errors.New(notYet)
 
@@ -76,8 +80,14 @@ func (n *Newcomer) Probe(ctx context.Context, url string) (Occupant, error) {
 
 // probe is Probe for one scheme.
 func (d dialer) probe(ctx context.Context, a address) (Occupant, error) {
-	var sawTLS, refused atomic.Bool
-	d.wrap = func(c net.Conn) net.Conn { return &tlsDetector{Conn: c, seen: &sawTLS} }
+	var accepted, sawTLS, refused atomic.Bool
+	d.wrap = func(c net.Conn) net.Conn {
+		accepted.Store(true)
+		return &tlsDetector{Conn: c, seen: &sawTLS}
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		d.patience = max(d.patience, time.Until(deadline))
+	}
 	if d.tls == nil {
 		d.tls = rejectEveryServer
 	}
@@ -115,6 +125,8 @@ func (d dialer) probe(ctx context.Context, a address) (Occupant, error) {
 		status.Code(err) == codes.Unimplemented,           // the first release has neither call
 		strings.HasPrefix(reason, "too many connections"): // from server/port, with the same status code as a failed dial
 		return Occupant{}, fmt.Errorf("%w: %s", ErrUnidentified, reason)
+	case accepted.Load() && errors.Is(httpErr, context.DeadlineExceeded):
+		return Occupant{}, ErrSilent
 	default:
 		return Occupant{}, errors.New(reason)
 	}

@@ -36,6 +36,20 @@ func (l closingListener) Accept() (net.Conn, error) {
 	}
 }
 
+func TestProbeOfSilentPeer(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections
+	testkit.Must(t, err)
+	defer listener.Close()
+	for _, scheme := range []string{"http://", "https://"} {
+		testkit.Eventually(t, "ErrSilent", func() bool { // on a busy machine, even the dial can time out
+			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+			defer cancel()
+			_, err := NewNewcomer(nil).Probe(ctx, scheme+listener.Addr().String())
+			return errors.Is(err, ErrSilent)
+		})
+	}
+}
+
 func TestProbeOfUnidentifiedPeers(t *testing.T) {
 	server, trusting := selfSigned(t)
 	_, otherCA := selfSigned(t)

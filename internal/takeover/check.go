@@ -136,7 +136,7 @@ func (p *preparation) checkPeers(ctx context.Context, r *Report, own Status, liv
 		return
 	}
 	if live {
-		self = ask(ctx, p.Prober, self.peer)
+		self = ask(ctx, p.Prober, self.peer, probeTimeout)
 	}
 	moved := !slices.ContainsFunc(p.PeerURLs, func(url string) bool { return slices.Contains(self.peer.PeerURLs, url) })
 	for _, other := range offer.peers() {
@@ -147,7 +147,7 @@ func (p *preparation) checkPeers(ctx context.Context, r *Report, own Status, liv
 	if moved && !live {
 		r.warn("the other members will look for this member at %s, but it advertises %s", self.peer.PeerURLs, p.PeerURLs)
 	}
-	replies := poll(ctx, p.Prober, offer.peers())
+	replies := poll(ctx, p.Prober, offer.peers(), probeTimeout)
 	all := append([]reply{self}, replies...)
 	for i, peer := range all {
 		switch {

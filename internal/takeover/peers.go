@@ -42,6 +42,9 @@ func (r reply) responded() bool {
 // unidentified reports whether a process runs at the peer's URL, but could not say what it is.
 func (r reply) unidentified() bool { return errors.Is(r.err, transport.ErrUnidentified) }
 
+// silent reports whether the peer has accepted a connection, but has not responded in time.
+func (r reply) silent() bool { return errors.Is(r.err, transport.ErrSilent) }
+
 // mayBeMember reports whether a check against a second cluster must count the peer as running.
 func (r reply) mayBeMember() bool { return r.responded() || r.unidentified() }
 
@@ -60,7 +63,7 @@ func adviceFor(replies ...reply) string {
 // warnOfUnidentified logs the peers that a successful check could not query.
 func (c Config) warnOfUnidentified(replies []reply) {
 	for _, r := range replies {
-		if r.unidentified() {
+		if r.unidentified() || r.silent() {
 			c.Logger.Warn(r.String() + ". Make sure that it does not belong to another cluster with this cluster's data or clients")
 		}
 	}
@@ -95,21 +98,21 @@ func nameOf(m apply.Member) string {
 }
 
 // poll asks all peers at the same time.
-func poll(ctx context.Context, prober Prober, peers []apply.Member) []reply {
+func poll(ctx context.Context, prober Prober, peers []apply.Member, timeout time.Duration) []reply {
 	replies := make([]reply, len(peers))
 	var polling sync.WaitGroup
 	for i, peer := range peers {
-		polling.Go(func() { replies[i] = ask(ctx, prober, peer) })
+		polling.Go(func() { replies[i] = ask(ctx, prober, peer, timeout) })
 	}
 	polling.Wait()
 	return replies
 }
 
 // ask tries the URLs of a peer until one responds.
-func ask(ctx context.Context, prober Prober, peer apply.Member) reply {
+func ask(ctx context.Context, prober Prober, peer apply.Member, timeout time.Duration) reply {
 	best := reply{peer: peer}
 	for _, url := range peer.PeerURLs {
-		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		found, err := prober.Probe(ctx, url)
 		cancel()
 		r := reply{peer: peer, member: found.Member, etcd: found.Etcd, account: found.Account, err: err}
@@ -121,7 +124,7 @@ func ask(ctx context.Context, prober Prober, peer apply.Member) reply {
 		if r.responded() {
 			return r
 		}
-		if r.unidentified() || !best.unidentified() {
+		if r.unidentified() || !best.unidentified() && !best.silent() {
 			best = r
 		}
 	}

@@ -128,6 +128,11 @@ func (d Directory) TakeOver(ctx context.Context) error {
 	if err := d.sync(); err != nil {
 		return err
 	}
+	if dir := d.p.walDir; dir != "" { // a repeated takeover and a rollback need etcd's WAL
+		if err := errors.Join(datadir.SyncEtcdWAL(d.p.disk.separateWAL), env.SyncParents(dir)); err != nil {
+			return fmt.Errorf("sync WAL directory %s: %w", dir, err)
+		}
+	}
 	if d.Layout == datadir.Switching {
 		if finished, err := d.p.disk.finishReplacement(); finished || err != nil {
 			return err
@@ -265,7 +270,7 @@ func (d Directory) Abandon() {
 
 // OthersWithEtcdData describes the other members of --initial-cluster that run etcd, or wait to take over its data.
 func (c Config) OthersWithEtcdData(ctx context.Context) (found []string) {
-	replies := poll(ctx, c.Prober, c.Others)
+	replies := poll(ctx, c.Prober, c.Others, probeTimeout)
 	for _, r := range replies {
 		if r.etcd || r.Offer != nil {
 			found = append(found, r.String())

@@ -17,6 +17,9 @@ import (
 // surveyTime is how long a member looks for its former peers, which may be restarting at the same moment.
 const surveyTime = 5 * time.Second
 
+// slowSurveyTime replaces surveyTime while a peer is silent. It is finite, because a frozen process must not prevent a recovery.
+const slowSurveyTime = 40 * time.Second
+
 // method is a way to replace a cluster, as the messages of a survey name it.
 type method struct {
 	name string
@@ -40,8 +43,16 @@ func (c Config) survey(ctx context.Context, how method, former fencefile.Former)
 	}
 	var accounts []*peerpb.Account
 	var replies []reply
-	for deadline := time.Now().Add(surveyTime); time.Now().Before(deadline); {
-		replies = poll(ctx, c.Prober, peers)
+	for start := time.Now(); time.Since(start) < slowSurveyTime; {
+		elapsed := time.Since(start)
+		if elapsed >= surveyTime && replies != nil {
+			i := slices.IndexFunc(replies, reply.silent)
+			if i < 0 {
+				break
+			}
+			c.Logger.Info(replies[i].String() + ". Waiting longer, because it may only be slow")
+		}
+		replies = poll(ctx, c.Prober, peers, max(probeTimeout, elapsed))
 		for _, r := range replies {
 			accounts = append(accounts, r.account)
 		}

@@ -139,6 +139,44 @@ func TestSurveyAfterAChangeToTLS(t *testing.T) {
 	})
 }
 
+// starved is a Prober for members that take this long for each response.
+type starved struct {
+	survivors
+	delay time.Duration
+}
+
+func (s starved) Probe(ctx context.Context, url string) (transport.Occupant, error) {
+	found, err := s.survivors.Probe(ctx, url)
+	if err == nil && sleep(ctx, s.delay) != nil {
+		return transport.Occupant{}, transport.ErrSilent
+	}
+	return found, err
+}
+
+func TestSurveyOfSlowPeers(t *testing.T) {
+	quorum := survivors{survivor(1, lastIndex), survivor(2, lastIndex)}
+	for name, tc := range map[string]struct {
+		prober  starved
+		refused bool
+		within  time.Duration
+	}{
+		"a slow quorum":   {starved{quorum, 15 * time.Second}, true, time.Minute},
+		"slow newer data": {starved{survivors{survivor(5, lastIndex+1)}, 15 * time.Second}, true, time.Minute},
+		"a frozen quorum": {starved{quorum, time.Hour}, false, time.Minute},
+		"dead peers":      {starved{}, false, surveyTime + pollInterval},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				start := time.Now()
+				err := Config{Prober: tc.prober, Logger: hclog.NewNullLogger()}.survey(t.Context(), forcing, twoSites(4))
+				if errors.Is(err, ErrRefused) != tc.refused || time.Since(start) > tc.within {
+					t.Errorf("got %v after %v, want a refusal: %t, within %v", err, time.Since(start), tc.refused, tc.within)
+				}
+			})
+		})
+	}
+}
+
 func TestCheckCallers(t *testing.T) {
 	for _, tc := range []struct {
 		caller  transport.Caller

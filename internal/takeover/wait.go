@@ -73,7 +73,7 @@ func (p *preparation) switchAlone(ctx context.Context, a *attempt) error {
 
 // checkAlone fails if the only voter would run beside the other members of --initial-cluster.
 func (p *preparation) checkAlone(ctx context.Context) error {
-	replies := poll(ctx, p.Prober, p.Others)
+	replies := poll(ctx, p.Prober, p.Others, probeTimeout)
 	if i := slices.IndexFunc(replies, reply.mayBeMember); i >= 0 {
 		return fmt.Errorf("%w: %s holds a single-member cluster, but --initial-cluster names other members, and %s. To join them, %s. "+
 			"To run a separate cluster, correct --initial-cluster%s", ErrRefused, p.DataDir, replies[i], rejoinAdvice, adviceFor(replies[i]))
@@ -101,7 +101,7 @@ func (p *preparation) agree(ctx context.Context, a *attempt) error {
 	a.publish = p.Publish
 	p.Publish(a.status())
 	for {
-		replies := poll(ctx, p.Prober, a.offer.peers())
+		replies := poll(ctx, p.Prober, a.offer.peers(), probeTimeout)
 		if err := ctx.Err(); err != nil {
 			return err
 		}

@@ -17,18 +17,24 @@ var durable = []string{Identity, HardState, Peers, Members, WAL, State, Snap, Cr
 // serves: after cp, mv or scp, the files may exist only in the page cache.
 //
 // Sync skips a file that it cannot open. If the member needs that file, the code that reads it reports the error and its remedy.
-func Sync(files env.FS) error { return syncTree(files, "") }
+func Sync(files env.FS) error {
+	return syncTree(files, "", func(name string) bool { return slices.Contains(durable, name) })
+}
 
-func syncTree(files env.FS, name string) error {
+// SyncEtcdWAL is Sync for etcd's --wal-dir.
+func SyncEtcdWAL(files env.FS) error { return syncTree(files, "", IsEtcdWALFile) }
+
+// syncTree syncs a file or directory. selected chooses among the entries of the root.
+func syncTree(files env.FS, name string, selected func(string) bool) error {
 	children, err := files.List(name)
 	if err != nil {
 		return syncFile(files, name)
 	}
 	for _, child := range withoutLostAndFound(children) {
-		if name == "" && !slices.Contains(durable, child) || child == Ballast || strings.HasPrefix(child, ".") {
+		if name == "" && !selected(child) || child == Ballast || strings.HasPrefix(child, ".") {
 			continue
 		}
-		if err := syncTree(files, path.Join(name, child)); err != nil {
+		if err := syncTree(files, path.Join(name, child), selected); err != nil {
 			return err
 		}
 	}

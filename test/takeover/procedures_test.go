@@ -173,6 +173,27 @@ func TestForceNewCluster(t *testing.T) {
 	s.expectKeys("before", "forced")
 }
 
+// Members that get no CPU time during the usual five seconds of the survey are not down.
+func TestForceBesideStarvedMembers(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, cluster.Config{Program: cluster.QuorumKV(t), InMemory: true})
+	c.AwaitEqual()
+	n := c.Nodes[0]
+	n.Stop()
+	c.Nodes[1].Pause()
+	c.Nodes[2].Pause()
+	n.Set("--force-new-cluster=true")
+	n.Start()
+	if _, ok := n.AwaitLog("it may only be slow", time.Minute); !ok {
+		t.Fatal("the member does not wait for its peers")
+	}
+	c.Nodes[1].Continue()
+	c.Nodes[2].Continue()
+	if _, ok := n.AwaitLog("of its 3 voters are running", time.Minute); !ok {
+		t.Fatal("the member does not refuse")
+	}
+}
+
 func TestWALDir(t *testing.T) {
 	t.Parallel()
 	walDir := filepath.Join(t.TempDir(), "wal")
