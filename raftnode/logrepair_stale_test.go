@@ -1,6 +1,7 @@
 package raftnode_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -14,5 +15,24 @@ func TestRepairDoesNotContinueSnapshotWithDiscardedEntries(t *testing.T) {
 	out := s.play(t, "open 1; tick all n=30; status 1")
 	if !strings.Contains(out, "n1: follows n5 in term 4, commit 14, applied 14") {
 		t.Fatal(out)
+	}
+}
+
+// Member 1 repairs its WAL with a snapshot that contradicts its own uncommitted entries. No crash may leave files that the next start refuses.
+func TestInterruptedRepairWithSnapshot(t *testing.T) {
+	for op := 1; ; op++ {
+		s := play(t, `cluster nodes=3 snapshot-entries=5 catch-up-entries=1; tick all n=10
+			cut from=1; fill 1 n=40; crash 1; tick 2 3 n=25; fill 2 n=10; tick 2 3 n=30
+			rot 1 wal/0000000000000002.log at=3500 n=20; open 1`)
+		s.play(t, fmt.Sprintf("crash-at 1 op=%d; heal; tick all n=30", op))
+		if n := s.c.nodes[0].raft; n != nil {
+			if stats := n.Status().Stats; stats.Repairs != 1 || n.Status().First != 14 {
+				t.Fatalf("no repair with a snapshot: %+v", stats)
+			}
+			return
+		}
+		if out := s.play(t, "open 1; tick all n=30; status 1"); !strings.Contains(out, "commit 13, applied 13") {
+			t.Fatalf("after a crash at operation %d:\n%s", op, out)
+		}
 	}
 }
