@@ -62,7 +62,7 @@ docs: ## regenerate docs/reference from the code
 	UPDATE_DOCS=1 $(GO) test -count=1 -run 'ReferenceIsCurrent$$' ./cmd/quorumkv ./cmd/quorumctl ./server
 
 TEST_STEPS := format-check unit-short sim-short e2e-short
-FULL_STEPS := check programs unit race-quick sim models e2e-main e2e-drills compare bench-rows fuzz-quick chart package-tests memory-limit drills-docker
+FULL_STEPS := check programs unit race-quick sim models e2e-main e2e-drills compare bench-rows fuzz-quick chart package-tests memory-limit power-loss-quick drills-docker
 STEPS      := $(FULL_STEPS)
 
 test: export QUORUMKV_SEED_BASE :=
@@ -158,7 +158,7 @@ endif
 e2e: e2e-main e2e-drills ## run all end-to-end tests, with real processes and etcd's own clients
 
 e2e-main: build programs ## run the end-to-end tests except those of e2e-drills
-	$(E2E) ./e2e ./differential ./tls ./backup ./lifecycle $$($(GO) list ./... | grep -vE '/test/(drills|browser)$$')
+	$(E2E) ./e2e ./differential ./tls ./backup ./lifecycle $$($(GO) list ./... | grep -vE '/test/(drills|browser|powercut|powerloss)$$')
 
 e2e-drills: build ## run the end-to-end tests of the drills and the web UI
 	$(E2E) ./drills ./browser
@@ -233,6 +233,22 @@ drills: build ## run every drill at full length, and write the reports to drills
 # With cgroup v2, CGROUP_EXEC must start the test in a delegated cgroup; see docs/internals/testing.md.
 memory-limit: build ## test heavy clients against members limited to 512 MiB; CASE=NAME selects cases; needs cgroups (6 min)
 	cd test && QUORUMKV_MEMORY_LIMIT=1 $(GO) test -count=1 -timeout 40m -v -exec '$(CGROUP_EXEC)' -run '^TestMemoryLimit$$/($(CASE))' ./memorylimit
+
+POWER_LOSS = etcd=$$($(PROGRAMS) etcd) && released=$$($(PROGRAMS) 0fd1b59c) && \
+	server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && \
+	$(GO) test -C test -count=1 -exec '$(CGROUP_EXEC)' ./powercut && \
+	ETCD_BIN=$$etcd QUORUMKV_BIN=$$server QUORUMCTL_BIN=$${server%/*}/quorumctl \
+	$(GO) test -C test -count=1 -timeout 150m -parallel 4 -v -exec '$(CGROUP_EXEC)' -run '/$(CASE)' ./powerloss -cuts=$(CUTS) -released="$$released"
+
+power-loss: CUTS = 20
+power-loss: export QUORUMKV_NO_SKIP := 1
+power-loss: build ## cut the power below ext4, XFS and btrfs; options: CUTS, CASE, COMMIT; needs root, FUSE and qemu-user (30 min)
+	GOARCH=arm64 $(GO) build -o bin/arm64/ ./cmd/quorumkv
+	unsynced=$$($(PROGRAMS) unsynced-wal) && $(POWER_LOSS) -unsynced="$$unsynced" -arm64='$(CURDIR)/bin/arm64/quorumkv'
+
+power-loss-quick: CUTS = 3
+power-loss-quick: build ## run a sample of make power-loss; needs root and FUSE (1 min)
+	$(POWER_LOSS) -quick
 
 endurance: DURATION = 2h
 endurance: build ## run one cluster for DURATION=2h with backups and leader kills, and check that its use of resources levels off
@@ -356,4 +372,5 @@ clean: ## remove bin/ and the data of make run
 .PHONY: help build run image image-kubeadm dist release docs quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
-	test-full programs unit-short e2e-short package-tests conditions can-stop availability restore-at-scale endurance placement models
+	test-full programs unit-short e2e-short package-tests conditions can-stop availability restore-at-scale endurance placement models \
+	power-loss power-loss-quick

@@ -37,12 +37,13 @@ jobs:
           - chart
           - package-tests
           - memory-limit
+          - power-loss-quick
           - drills-docker
           - lint-workflows
     env:
       QUORUMKV_SEED_BASE: ${{ github.sha }}
       QUORUMKV_NO_SKIP: "1"
-      CGROUP_EXEC: sudo --preserve-env systemd-run --scope --property Delegate=yes # for memory-limit
+      CGROUP_EXEC: sudo --preserve-env systemd-run --scope --property Delegate=yes # for the tests that need root
     steps:
       - uses: actions/checkout@v5
         with:
@@ -55,6 +56,8 @@ jobs:
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends spin
       - if: matrix.target == 'e2e-main'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends haproxy
+      - if: matrix.target == 'power-loss-quick'
+        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends xfsprogs btrfs-progs
       - run: make ${{ matrix.target }}
 
   platforms:

@@ -30,6 +30,7 @@ jobs:
           - pods
           - alerts
           - takeover
+          - power-loss
           - envtest
           - conditions
           - can-stop
@@ -37,7 +38,7 @@ jobs:
     env:
       QUORUMKV_SEED_BASE: nightly-${{ github.run_id }}
       QUORUMKV_CONDITIONS_LOGS: /tmp/conditions-logs
-      CGROUP_EXEC: sudo --preserve-env systemd-run --scope --property Delegate=yes # for memory-limit and conditions
+      CGROUP_EXEC: sudo --preserve-env systemd-run --scope --property Delegate=yes # for the tests that need root
     steps:
       - uses: actions/checkout@v5
         with:
@@ -46,6 +47,8 @@ jobs:
         with:
           go-version: 1.26.x
           cache-dependency-path: "**/go.sum"
+      - if: matrix.target == 'test-full' || matrix.target == 'power-loss'
+        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends xfsprogs btrfs-progs qemu-user
       - name: Allow the user namespace in which etcd's tests run
         if: matrix.target == 'etcd-tests'
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0

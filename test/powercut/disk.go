@@ -44,14 +44,13 @@ type Disk struct {
 	device     *device
 }
 
-// New mounts an empty file system on dir until the test ends. It skips the test if this machine or user cannot have such a disk. With
-// QUORUMKV_NO_SKIP it fails the test instead.
+// New mounts an empty file system on dir until the test ends. It calls [Require].
 func New(t testing.TB, dir, fileSystem string) *Disk {
 	t.Helper()
-	require(t, fileSystem)
+	Require(t, fileSystem)
 	d := &Disk{t: t, dir: dir, fileSystem: fileSystem, fuseDir: t.TempDir()}
 	_, err := fs.Mount(d.fuseDir, &d.root, &fs.Options{MountOptions: fuse.MountOptions{
-		DirectMountStrict: true, MaxWrite: maxWrite, DisableXAttrs: true,
+		DirectMountStrict: true, MaxWrite: maxWrite, DisableXAttrs: true, DisableSplice: true,
 	}})
 	testkit.Must(t, err)
 	d.unmountAtExit()
@@ -65,7 +64,8 @@ func New(t testing.TB, dir, fileSystem string) *Disk {
 	return d
 }
 
-func require(t testing.TB, fileSystem string) {
+// Require skips the test if this machine or user cannot have such a disk. With QUORUMKV_NO_SKIP it fails the test instead.
+func Require(t testing.TB, fileSystem string) {
 	t.Helper()
 	if !slices.Contains(FileSystems, fileSystem) {
 		t.Fatalf("unknown file system %q: use one of %v", fileSystem, FileSystems)

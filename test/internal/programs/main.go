@@ -11,10 +11,12 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"path/filepath"
 	"regexp"
 
 	"github.com/quorumkv/quorumkv/test/clientretry"
 	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/planted"
 )
 
 var builders = map[string]func(cluster.T) string{
@@ -33,6 +35,21 @@ var builders = map[string]func(cluster.T) string{
 	"kube-apiserver": func(t cluster.T) string { return cluster.Kubernetes(t, "kube-apiserver") },
 	"kubectl":        func(t cluster.T) string { return cluster.Kubernetes(t, "kubectl") },
 	"kubeadm":        func(t cluster.T) string { return cluster.Kubernetes(t, "kubeadm") },
+	"unsynced-wal":   func(cluster.T) string { return serverWithBug("ack-before-fsync") },
+}
+
+// serverWithBug builds the server with a planted bug, in the user's cache directory.
+func serverWithBug(name string) string {
+	tree := must(planted.FindTree())
+	bug := must(planted.Find(must(tree.Bugs()), name))
+	return must(tree.Build(filepath.Join(must(os.UserCacheDir()), "quorumkv-test", name), planted.Server, bug.Edits))
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return value
 }
 
 var commit = regexp.MustCompile(`^[0-9a-f]{7,40}$`)

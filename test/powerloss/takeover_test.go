@@ -1,0 +1,72 @@
+package powerloss
+
+import (
+	"time"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/test/cluster"
+)
+
+// startEtcd starts etcd and writes to it. The next start is QuorumKV's.
+func (r *rig) startEtcd(flags ...string) {
+	r.use(cluster.Etcd(r.t))
+	r.start(append(flags, "--snapshot-count=30")...)
+	r.put(70)
+	r.use(r.Program)
+}
+
+func takeover(r *rig) {
+	r.startEtcd()
+	r.KillAll()
+	r.begin()
+	r.start()
+	r.put(3)
+}
+
+// abandonedTakeover first starts etcd after the cut, which must exit or have all writes.
+func abandonedTakeover(r *rig) {
+	takeover(r)
+	r.check = func(cut time.Time) error {
+		r.use(cluster.Etcd(r.t))
+		if r.tryStart() == nil || r.Nodes[0].Running() {
+			if err := r.verify(r.Client(0), cut); err != nil {
+				return err
+			}
+		}
+		r.KillAll()
+		r.use(r.Program)
+		return r.checkMembers(cut)
+	}
+}
+
+// takeoverRollback moves etcd's WAL to another disk just before the takeover. After the cut, the manual's rollback must still work.
+func takeoverRollback(r *rig) {
+	r.addDisk("fast")
+	r.startEtcd("--wal-dir=wal")
+	r.KillAll()
+	r.sh("mv wal fast/wal")
+	r.start("--wal-dir=fast/wal")
+	r.begin()
+	r.put(10)
+	rollback := testkit.ShellBlocks(r.t, "../../docs/migrate-from-etcd.md", "Roll back a takeover")[1]
+	r.check = func(cut time.Time) error {
+		r.use(r.Program)
+		if err := r.checkMembers(cut); err != nil {
+			return err
+		}
+		r.KillAll()
+		r.sh("WAL=$PWD/fast/wal; cd n1/data\n%s", rollback)
+		r.use(cluster.Etcd(r.t))
+		if err := r.tryStart(); err != nil {
+			return err
+		}
+		return r.verify(r.Client(0), r.began)
+	}
+}
+
+// etcdLosesPower lets QuorumKV take over what a cut leaves of etcd's files.
+func etcdLosesPower(r *rig) {
+	r.startEtcd()
+	r.begin()
+	r.underLoad(func() { r.awaitWrites(40) })
+}
