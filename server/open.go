@@ -188,7 +188,7 @@ func (s *Server) openTransport(e env.Env) (err error) {
 			s.monitor.MergeElections(r.GetElections(), took)
 			e.Post(func() { s.raft.PeerPinged(id, took, r) })
 		},
-		Compacting:  func(revision int64) { s.api.redirector.Compacting(revision) },
+		Compacting:  func(ctx context.Context, revision int64) { s.api.redirector.Compacting(ctx, revision) },
 		Admit:       s.admitPeer,
 		Disowned:    s.splitGuard.RefusedByPeer,
 		Conflicts:   s.splitGuard,

@@ -17,6 +17,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/health"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -208,4 +209,22 @@ func TestWatchThatRequiresLeaderEndsOnStuckMember(t *testing.T) {
 	if r := <-events; !errors.Is(r.Err(), rpctypes.ErrNoLeader) {
 		t.Errorf("the watch ended with %v", r.Err())
 	}
+}
+
+// After a short cut, members stop redirecting before they have a leader. A watch that is still moving must not end earlier for that.
+func TestMovingWatchOutlastsElectionGrace(t *testing.T) {
+	t.Parallel()
+	n, cfg, start := newSoloNode(t), redirectConfig(), time.Now()
+	n.change(func(s *raftnode.Status) { s.Leader, s.Impaired = 0, true })
+	conn, ctx := serve(t, n, cfg).dial(t), clientv3.WithRequireLeader(context.WithoutCancel(asGoClient(t)))
+	check := func(_ any, err error) {
+		t.Helper()
+		if errors.Is(err, rpctypes.ErrGRPCNoLeader) && time.Since(start) < health.StreamGrace*cfg.ElectionTimeout {
+			t.Errorf("%v after only %v", err, time.Since(start))
+		}
+	}
+	check(pb.NewAuthClient(conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: "root"}))
+	stream, err := pb.NewWatchClient(conn).Watch(ctx)
+	testkit.Must(t, err)
+	check(stream.Recv())
 }

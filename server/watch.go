@@ -48,6 +48,6 @@ func (s *Server) announceCompaction(ctx context.Context, revision int64) {
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/4*3)
 		defer cancel()
 	}
-	s.api.redirector.Compacting(revision)
+	s.api.redirector.Compacting(ctx, revision)
 	s.transport.AnnounceCompaction(ctx, revision, failover.MoveElections*s.cfg.ElectionTimeout)
 }

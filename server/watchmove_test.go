@@ -42,6 +42,10 @@ func TestWhichWatchesMove(t *testing.T) {
 		"watch other compact other progress":       true,
 		"watch other progress other other compact": false,
 
+		"watch-notify other compact other":       true,
+		"watch-notify other compact":             false,
+		"watch-notify watch other compact other": false,
+
 		"login watch event":        false,
 		"login leader watch event": true,
 	} {
@@ -77,6 +81,8 @@ func watchMoves(t *testing.T, script string) bool {
 			exchange(create(&pb.WatchCreateRequest{Key: key}))
 		case "watch-next":
 			exchange(create(&pb.WatchCreateRequest{Key: key, StartRevision: revision + 1}))
+		case "watch-notify":
+			exchange(create(&pb.WatchCreateRequest{Key: key, ProgressNotify: true}))
 		case "watch-deletes":
 			exchange(create(&pb.WatchCreateRequest{Key: key, Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}}))
 		case "progress":
@@ -90,7 +96,7 @@ func watchMoves(t *testing.T, script string) bool {
 		case "compact":
 			must(root.Compact(ctx, revision))
 		case "announce":
-			redirector.Compacting(revision)
+			redirector.Compacting(ctx, revision)
 		}
 	}
 	now := time.Now()
@@ -102,7 +108,7 @@ func watchMoves(t *testing.T, script string) bool {
 		_ = stream.Send(create(&pb.WatchCreateRequest{StartRevision: -1})) // Recv returns the reason of a failure
 		if r, err := stream.Recv(); errors.Is(err, apiext.ErrRedirect) {
 			return true
-		} else if !r.GetCreated() {
+		} else if !r.GetCreated() && (err != nil || !strings.HasPrefix(script, "watch-notify other")) {
 			t.Fatalf("unrequested response: %v, %v", r, err)
 		}
 	}

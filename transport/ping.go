@@ -71,7 +71,7 @@ func (s *service) Ping(ctx context.Context, r *peerpb.PingRequest) (*peerpb.Ping
 		}
 	}
 	if r.GetCompactRevision() > 0 && s.t.cfg.Compacting != nil {
-		s.t.cfg.Compacting(r.GetCompactRevision())
+		s.t.cfg.Compacting(ctx, r.GetCompactRevision())
 	}
 	resp := &peerpb.PingResponse{}
 	if s.t.cfg.Report != nil {

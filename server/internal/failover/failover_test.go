@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -86,4 +87,20 @@ func TestEvictions(t *testing.T) {
 			t.Errorf("%s: evicted %q, want %q", states, got, want)
 		}
 	}
+}
+
+func TestCompactionWaitsForMovingWatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, now := NewRedirector(time.Second, nil), time.Now()
+		for i := range time.Duration(5) {
+			r.Observe(now.Add((i-4)*time.Second), i == 4, i == 4)
+		}
+		for _, want := range []time.Duration{0, resumeElections * time.Second, 0} {
+			start := time.Now()
+			if r.Compacting(t.Context(), 5); time.Since(start) != want {
+				t.Errorf("waited for %v, want %v", time.Since(start), want)
+			}
+			r.CompactedElsewhere(time.Now(), 0)
+		}
+	})
 }

@@ -23,6 +23,8 @@ const (
 	retryDelay = 10 * time.Millisecond
 	// detectionElections is the number of election timeouts within which a member notices that it is cut off.
 	detectionElections = 3
+	// resumeElections bounds a watch's move. A client with a password and one endpoint waits for this member to regain its leader.
+	resumeElections = 3
 	// MoveElections is the number of election timeouts after the loss of contact within which a member may move watches.
 	MoveElections = detectionElections + 1
 )
@@ -39,7 +41,8 @@ type Redirector struct {
 	observed   time.Time // the last call of Observe
 	outOfTouch time.Time // when the member was last impaired, paused or not running, and may have missed a compaction
 	movesUntil time.Time
-	announced  int64 // the highest revision at which a member has been about to compact
+	resumedBy  time.Time // when the watches that have moved will have resumed
+	announced  int64     // the highest revision at which a member has been about to compact
 }
 
 // eviction is a context that ends when the member begins to redirect.
@@ -81,22 +84,29 @@ func (r *Redirector) Observe(now time.Time, impaired, redirects bool) {
 	r.observed, r.redirects = now, redirects
 }
 
-// Compacting records that a member is about to propose a compaction.
-func (r *Redirector) Compacting(revision int64) {
+// Compacting records that a member is about to propose a compaction. It returns when the watches that are moving have had time to resume.
+func (r *Redirector) Compacting(ctx context.Context, revision int64) {
 	if r == nil {
 		return
 	}
 	r.mu.Lock()
-	defer r.mu.Unlock()
 	r.announced = max(r.announced, revision)
+	ctx, cancel := context.WithDeadline(ctx, r.resumedBy)
+	r.mu.Unlock()
+	defer cancel()
+	<-ctx.Done()
 }
 
 // CompactedElsewhere returns an upper bound of the other members' compact revision, given this member's. The bound is known only just
-// after an eviction, while a member that could not announce its compaction to this one still holds it back.
+// after an eviction, while a member that could not announce its compaction to this one still holds it back. Later announcements wait
+// for the caller's watches.
 func (r *Redirector) CompactedElsewhere(now time.Time, own int64) (revision int64, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return max(own, r.announced), now.Before(r.movesUntil)
+	if known = now.Before(r.movesUntil); known {
+		r.resumedBy = now.Add(resumeElections * r.election)
+	}
+	return max(own, r.announced), known
 }
 
 // Evicted returns a channel that is closed when a running call should end with [apiext.ErrRedirect]. It is nil if the client would not retry.

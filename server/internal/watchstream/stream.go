@@ -116,13 +116,20 @@ func (w *Server) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.Watch
 			if evicted = w.Redirector.Evicted(ctx); s.canMove(ctx) {
 				return apiext.ErrRedirect
 			}
+			// A progress notification lets idle watchers resume after a compaction, but only watchers that have asked for them may get one.
+			if s.leaving = !slices.ContainsFunc(feed.watchers(ctx), func(p watch.Position) bool { return !p.Spec.Has(watch.Notify) }); s.leaving {
+				feed.post(feed.stream.AskProgress)
+			}
 		case <-recheck:
 			if err := s.revoke(ctx, s.denied(ctx, feed.watchers(ctx))); err != nil {
 				return err
 			}
 		case work := <-feed.work:
+			notifies := work.Progress
 			if err := s.carryOut(ctx, work); err != nil {
 				return rpc.ToStatus(err)
+			} else if notifies && s.leaving && s.canMove(ctx) {
+				return apiext.ErrRedirect
 			}
 		case err := <-received:
 			if !errors.Is(err, io.EOF) {
@@ -166,6 +173,7 @@ type watchStream struct {
 	// progress is the revision of the last progress notification for the whole stream, and allNotified is set if no watcher is newer.
 	progress    int64
 	allNotified bool
+	leaving     bool // the stream tries to move again after a progress notification
 }
 
 // canMove reports whether clientv3 would resume all watchers on a new stream without the application noticing.
