@@ -16,3 +16,9 @@ func Program(t cluster.T, version string) string {
 	t.Helper()
 	return cluster.Compiled(t, "clientretry/client", "", "clientv"+version, ".", "-modfile="+moduleFiles[version])
 }
+
+// Application is like Program, for the command in client/application.
+func Application(t cluster.T, version string) string {
+	t.Helper()
+	return cluster.Compiled(t, "clientretry/client", "", "application"+version, "./application", "-modfile="+moduleFiles[version])
+}

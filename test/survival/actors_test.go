@@ -1,0 +1,117 @@
+package survival
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/test/clientretry"
+	"github.com/quorumkv/quorumkv/test/cluster"
+)
+
+// A record is what an actor has printed.
+type record struct {
+	events []string
+	end    string        // "survived" or an error; empty if the actor still waits
+	ended  time.Duration // since the start of the fault
+}
+
+// buildApplications returns the program for each version.
+func buildApplications(t *testing.T) map[string]string {
+	source, err := os.ReadFile("../clientretry/client/application/main.go")
+	testkit.Must(t, err)
+	dir := t.TempDir()
+	testkit.Must(t, os.WriteFile(filepath.Join(dir, "main.go"), bytes.ReplaceAll(source, []byte("client/v3"), []byte("clientv3")), 0o600))
+	build := exec.Command("go", "build", "-o", "application", "main.go")
+	build.Dir, build.Env = dir, append(os.Environ(), "GO111MODULE=off", "GOPATH=/usr/share/gocode")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build with clientv3 3.4, which needs the package golang-etcd-server-dev: %v\n%s", err, out)
+	}
+	programs := map[string]string{versions[0]: filepath.Join(dir, "application")}
+	for _, version := range versions[1:] {
+		programs[version] = clientretry.Application(t, version)
+	}
+	return programs
+}
+
+// startActors starts either the actors that wait for a lock or an election, or the others. It returns when all their watches exist.
+func (b *testbed) startActors(programs map[string]string, waiting bool) {
+	b.catchUp()
+	byVersion := map[string][]actor{}
+	for _, a := range b.actors {
+		if a.waits() != waiting {
+			continue
+		}
+		for i := range members {
+			if i == 0 || !a.has("one-endpoint") {
+				a.Endpoints = append(a.Endpoints, b.members[(a.member+i)%members].ClientURL())
+			}
+		}
+		if a.Revision = b.revision + 1; b.passwords {
+			a.User, a.Password = user, password
+		}
+		if b.members[a.member].watchers++; a.has("shared") {
+			b.members[a.member].watchers++
+		}
+		byVersion[a.version] = append(byVersion[a.version], a)
+	}
+	for version, actors := range byVersion {
+		encoded, err := json.Marshal(actors)
+		testkit.Must(b.t, err)
+		b.apps = append(b.apps, cluster.Background(b.t, programs[version], []string{string(encoded)}))
+	}
+	for _, m := range b.members {
+		m.AwaitMetric(watchersMetric, func(watchers float64) bool { return watchers == m.watchers })
+	}
+}
+
+func (b *testbed) signal(s unix.Signal) {
+	for _, app := range b.apps {
+		app.Signal(s)
+	}
+}
+
+// awaitActors returns the records by name, once all actors have ended or recoveryLimit has passed.
+func (b *testbed) awaitActors(began time.Time) map[string]record {
+	for deadline := time.Now().Add(recoveryLimit); ; time.Sleep(250 * time.Millisecond) {
+		seen := b.records(began)
+		if time.Now().After(deadline) || !slices.ContainsFunc(b.actors, func(a actor) bool { return seen[a.Name].end == "" }) {
+			return seen
+		}
+	}
+}
+
+func (b *testbed) records(began time.Time) map[string]record {
+	seen := map[string]record{}
+	for _, app := range b.apps {
+		if !app.Running() {
+			b.t.Fatalf("an application has exited:\n%s", strings.Join(app.Lines(), "\n"))
+		}
+		for _, line := range app.Lines() {
+			fields := strings.SplitN(line, " ", 4)
+			if fields[0] != "actor" {
+				continue
+			}
+			r := seen[fields[1]]
+			if end, ok := strings.CutPrefix(fields[3], "end: "); ok {
+				at, err := strconv.ParseInt(fields[2], 10, 64)
+				testkit.Must(b.t, err)
+				r.end, r.ended = end, time.UnixMilli(at).Sub(began).Round(time.Millisecond)
+			} else {
+				r.events = append(r.events, fields[3])
+			}
+			seen[fields[1]] = r
+		}
+	}
+	return seen
+}
