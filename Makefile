@@ -269,6 +269,13 @@ can-stop: build ## ask status --can-stop under random faults, then stop the memb
 	QUORUMKV_CAN_STOP_SEEDS='$(if $(filter file,$(origin SEEDS)),,$(SEEDS))' \
 	$(GO) test -count=1 -timeout 0 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./canstop
 
+survival: PARALLEL = 4
+survival: build ## compare with etcd which watches, lock waits and elections survive random faults; options: SEEDS, PARALLEL, COMMIT; needs root and golang-etcd-server-dev (10 min)
+	$(PROGRAMS) etcd application3.5 application3.6 application3.7
+	server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
+	QUORUMKV_BIN=$$server QUORUMKV_SURVIVAL=1 QUORUMKV_NO_SKIP=1 QUORUMKV_SURVIVAL_SEEDS='$(if $(filter file,$(origin SEEDS)),,$(SEEDS))' \
+	$(GO) test -count=1 -timeout 0 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./survival
+
 availability: OLD = e3aa914e
 availability: build ## measure what a client experiences during faults, on QuorumKV and etcd; options: see test/availability/doc.go; needs root (30 min)
 	etcd=$$($(PROGRAMS) etcd) && server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && \
@@ -372,5 +379,5 @@ clean: ## remove bin/ and the data of make run
 .PHONY: help build run image image-kubeadm dist release docs quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
-	test-full programs unit-short e2e-short package-tests conditions can-stop availability restore-at-scale endurance placement models \
+	test-full programs unit-short e2e-short package-tests conditions survival can-stop availability restore-at-scale endurance placement models \
 	power-loss power-loss-quick

@@ -34,6 +34,7 @@ jobs:
           - envtest
           - conditions
           - can-stop
+          - survival
           - endurance
     env:
       QUORUMKV_SEED_BASE: nightly-${{ github.run_id }}
@@ -54,6 +55,8 @@ jobs:
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - if: matrix.target == 'test-full' || matrix.target == 'kubernetes'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends haproxy
+      - if: matrix.target == 'survival'
+        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends golang-etcd-server-dev
       - run: make ${{ matrix.target }}
       - if: failure() && matrix.target == 'conditions'
         uses: actions/upload-artifact@v4
