@@ -52,9 +52,6 @@ func settle(t *testing.T, c *cluster.Cluster, load *workload.Load) {
 	t.Helper()
 	load.Stop()
 	t.Logf("load: %s", load)
-	for _, broken := range load.Ledger.Broken() {
-		t.Errorf("%s", broken)
-	}
 	revision := c.AwaitEqual()
 	for i, n := range c.Nodes {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

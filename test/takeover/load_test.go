@@ -4,11 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/internal/drill/history"
+	"github.com/quorumkv/quorumkv/test/workload"
 )
 
 const (
@@ -19,10 +25,14 @@ const (
 	missingLease  = 1234
 )
 
-// pair is the expected state of a key. The zero value means that the key does not exist.
-type pair struct {
-	value           string
-	revision, lease int64
+// stored records an acknowledged put of a key, whose value is the key.
+func stored(key string, revision int64, lease clientv3.LeaseID) history.Op {
+	return history.Op{Kind: history.Put, Key: key, Value: key, Lease: int64(lease), Revision: revision, Outcome: history.OK}
+}
+
+// absent records a put that must have left no key.
+func absent(key string) history.Op {
+	return history.Op{Kind: history.Put, Key: key, Value: key, Outcome: history.Refused, Error: "not executed, or deleted later"}
 }
 
 // load writes unique keys, and records what etcd acknowledged or rejected. A request without a response leaves no record.
@@ -33,7 +43,7 @@ type load struct {
 	mu       sync.Mutex
 	changed  *sync.Cond
 	running  int
-	keys     map[string]pair
+	keys     map[string]history.Op
 	leases   map[int64]bool // whether each lease exists
 	rejected int
 	revision int64 // the highest that was acknowledged
@@ -41,7 +51,7 @@ type load struct {
 
 func startLoad(s *site, seed uint64) *load {
 	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
-	l := &load{cancel: cancel, running: writers, keys: map[string]pair{}, leases: map[int64]bool{}}
+	l := &load{cancel: cancel, running: writers, keys: map[string]history.Op{}, leases: map[int64]bool{}}
 	l.changed = sync.NewCond(&l.mu)
 	s.t.Cleanup(l.stop)
 	for w := range writers {
@@ -93,7 +103,7 @@ func (l *load) operate(ctx context.Context, c *clientv3.Client, key string, perc
 		}
 		l.record(0, func() { delete(l.keys, key) })
 		if resp, err := c.Delete(ctx, key); err == nil {
-			l.record(resp.Header.Revision, func() { l.keys[key] = pair{} })
+			l.record(resp.Header.Revision, func() { l.keys[key] = absent(key) })
 		}
 	case percent < 80: // the key does not exist, so the compare holds for version 0 and fails for version 1
 		version := percent % 2
@@ -105,7 +115,7 @@ func (l *load) operate(ctx context.Context, c *clientv3.Client, key string, perc
 		if !resp.Succeeded {
 			key, other = other, key
 		}
-		l.record(resp.Header.Revision, func() { l.keys[key], l.keys[other] = pair{key, resp.Header.Revision, 0}, pair{} })
+		l.record(resp.Header.Revision, func() { l.keys[key], l.keys[other] = stored(key, resp.Header.Revision, 0), absent(other) })
 	case percent < 90:
 		second := clientv3.OpPut(other, other, clientv3.WithLease(missingLease))
 		if percent%2 == 0 {
@@ -113,7 +123,7 @@ func (l *load) operate(ctx context.Context, c *clientv3.Client, key string, perc
 		}
 		_, err := c.Txn(ctx).Then(clientv3.OpPut(key, key), second).Commit()
 		if errors.Is(err, rpctypes.ErrLeaseNotFound) || errors.Is(err, rpctypes.ErrKeyNotFound) {
-			l.record(0, func() { l.keys[key], l.keys[other], l.rejected = pair{}, pair{}, l.rejected+1 })
+			l.record(0, func() { l.keys[key], l.keys[other], l.rejected = absent(key), absent(other), l.rejected+1 })
 		}
 	default: // revocations are rare, because etcd commits its database after each
 		l.lease(ctx, c, key, percent == 99)
@@ -123,7 +133,7 @@ func (l *load) operate(ctx context.Context, c *clientv3.Client, key string, perc
 func (l *load) put(ctx context.Context, c *clientv3.Client, key string, lease clientv3.LeaseID) bool {
 	resp, err := c.Put(ctx, key, key, clientv3.WithLease(lease))
 	if err == nil {
-		l.record(resp.Header.Revision, func() { l.keys[key] = pair{key, resp.Header.Revision, int64(lease)} })
+		l.record(resp.Header.Revision, func() { l.keys[key] = stored(key, resp.Header.Revision, lease) })
 	}
 	return err == nil
 }
@@ -140,7 +150,7 @@ func (l *load) lease(ctx context.Context, c *clientv3.Client, key string, revoke
 	}
 	l.record(0, func() { delete(l.leases, id); delete(l.keys, key) })
 	if resp, err := c.Revoke(ctx, grant.ID); err == nil {
-		l.record(resp.Header.Revision, func() { l.leases[id], l.keys[key] = false, pair{} })
+		l.record(resp.Header.Revision, func() { l.leases[id], l.keys[key] = false, absent(key) })
 	}
 }
 
@@ -150,14 +160,9 @@ func (l *load) verify(s *site, node int) {
 	t, ctx, c := s.t, deadline(s.t), s.connect("app", node)
 	resp, err := c.Get(ctx, "/app/", clientv3.WithPrefix())
 	must(t, err)
-	stored := map[string]pair{}
-	for _, kv := range resp.Kvs {
-		stored[string(kv.Key)] = pair{string(kv.Value), kv.ModRevision, kv.Lease}
-	}
-	for key, want := range l.keys {
-		if stored[key] != want {
-			t.Fatalf("%s: key %s is %+v, want %+v", s.Nodes[node].Name, key, stored[key], want)
-		}
+	certain := slices.DeleteFunc(resp.Kvs, func(kv *mvccpb.KeyValue) bool { return l.keys[string(kv.Key)].Key == "" })
+	if violations := workload.CheckWriteOnce(slices.Collect(maps.Values(l.keys)), nil, certain); len(violations) > 0 {
+		t.Fatalf("%s: %s", s.Nodes[node].Name, violations)
 	}
 	for id, exists := range l.leases {
 		lease, err := c.TimeToLive(ctx, clientv3.LeaseID(id))

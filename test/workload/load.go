@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/internal/drill/history"
 )
 
 // KV is what the load needs of a client; *clientv3.Client has it. Safe from any goroutine.
@@ -45,8 +48,7 @@ type Load struct {
 	Ledger *Ledger
 
 	cfg       Config
-	floor     Floor
-	nodes     []nodeFloor // serializable reads, by target
+	begin     time.Time
 	reads     atomic.Int64
 	failed    failures
 	recovered time.Time // used only by the test's goroutine
@@ -55,19 +57,12 @@ type Load struct {
 	workers   sync.WaitGroup
 }
 
-// nodeFloor is the floor of serializable reads from one process of one node.
-type nodeFloor struct {
-	mu         sync.Mutex
-	generation int64
-	revision   int64
-}
-
 // Start begins to write and read. Stop ends it.
 func Start(cfg Config) *Load {
 	if cfg.Timeout == 0 {
 		cfg.Timeout = 5 * time.Second
 	}
-	l := &Load{Ledger: NewLedger(cfg.Writers), cfg: cfg, nodes: make([]nodeFloor, len(cfg.Targets))}
+	l := &Load{Ledger: NewLedger(cfg.Writers), cfg: cfg, begin: time.Now()}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	for w := range cfg.Writers {
 		client := cfg.Targets[w%len(cfg.Targets)].Client
@@ -123,28 +118,24 @@ func (l *Load) FailuresDuring(f func()) []Failure {
 
 // String sums the load up.
 func (l *Load) String() string {
-	return fmt.Sprintf("%d writes acknowledged of %d, %d reads, %d requests failed, revision %d",
-		l.Ledger.Acked(), l.Ledger.Attempts(), l.reads.Load(), l.Failed(), l.floor.Get())
+	return fmt.Sprintf("%d writes acknowledged, %d reads, %d requests failed", l.Ledger.Acked(), l.reads.Load(), l.Failed())
 }
 
 func (l *Load) write(writer int, client KV) {
-	for l.ctx.Err() == nil {
-		n, key := l.Ledger.Attempt(writer)
-		floor, began := l.floor.Get(), time.Now()
+	for n := 0; l.ctx.Err() == nil; n++ {
+		key, began := Key(writer, n), time.Now()
+		op := history.Op{Client: writer, Kind: history.Put, Key: key, Value: Value(key), Begin: began.Sub(l.begin), Outcome: history.Unknown}
 		ctx, cancel := context.WithTimeout(context.Background(), l.cfg.Timeout)
-		response, err := client.Put(ctx, key, Value(key))
+		response, err := client.Put(ctx, key, op.Value)
 		cancel()
-		if err != nil { // it may be applied or not, now or later
+		if op.End = time.Since(l.begin); err != nil { // it may be applied or not, now or later
+			l.Ledger.record(op)
 			l.failed.add(fmt.Sprintf("put of writer %d", writer), began, err)
 			l.standBack()
 			continue
 		}
-		revision := response.Header.Revision
-		if revision <= floor {
-			l.Ledger.accuse("put of %s answered revision %d, after revision %d was answered", key, revision, floor)
-		}
-		l.floor.Raise(revision)
-		l.Ledger.Ack(writer, n, revision)
+		op.Outcome, op.Revision = history.OK, response.Header.Revision
+		l.Ledger.record(op)
 		if l.cfg.Pace > 0 {
 			wait(l.ctx, l.cfg.Pace)
 		}
@@ -156,9 +147,9 @@ func (l *Load) read(rng *rand.Rand) {
 		node, began := rng.IntN(len(l.cfg.Targets)), time.Now()
 		var err error
 		if rng.IntN(4) == 0 {
-			err = l.readLocal(node)
+			err = l.get(node, history.Stale, "w", clientv3.WithSerializable())
 		} else {
-			err = l.readNewest(node, rng.IntN(l.cfg.Writers))
+			err = l.get(node, history.Get, cmp.Or(l.Ledger.lastAcked(rng.IntN(l.cfg.Writers)), "w"))
 		}
 		l.reads.Add(1)
 		if l.cfg.Pace > 0 {
@@ -171,69 +162,27 @@ func (l *Load) read(rng *rand.Rand) {
 	}
 }
 
-// readNewest reads, linearizably, the newest key that a writer was promised.
-func (l *Load) readNewest(node, writer int) error {
-	key, promised, ok := l.Ledger.lastAcked(writer)
-	if !ok {
-		key = "w"
-	}
-	floor := l.floor.Get()
-	ctx, cancel := context.WithTimeout(context.Background(), l.cfg.Timeout)
-	defer cancel()
-	response, err := l.cfg.Targets[node].Client.Get(ctx, key)
-	if err != nil {
-		return err
-	}
-	revision := response.Header.Revision
-	if revision < floor {
-		l.Ledger.accuse("read from node %d answered revision %d, after revision %d was answered", node, revision, floor)
-	}
-	l.floor.Raise(revision)
-	if !ok {
-		return nil
-	}
-	if len(response.Kvs) != 1 {
-		l.Ledger.accuse("read from node %d at revision %d lacks %s, acknowledged at %d", node, revision, key, promised)
-	} else if kv := response.Kvs[0]; kv.ModRevision != promised || string(kv.Value) != Value(key) {
-		l.Ledger.accuse("read from node %d has %s at revision %d with value %q, acknowledged at %d", node, key,
-			kv.ModRevision, kv.Value, promised)
-	}
-	return nil
-}
-
-// readLocal reads serializably: it may be stale, but one process never goes back.
-func (l *Load) readLocal(node int) error {
-	target, seen := l.cfg.Targets[node], &l.nodes[node]
-	var generation int64
+// get records a successful read.
+func (l *Load) get(node int, kind history.Kind, key string, options ...clientv3.OpOption) error {
+	target := l.cfg.Targets[node]
+	op := history.Op{Member: fmt.Sprint("node ", node), Kind: kind, Key: key, Outcome: history.OK, Begin: time.Since(l.begin)}
 	if target.Generation != nil {
-		generation = target.Generation()
+		op.Process = int(target.Generation())
 	}
-	seen.mu.Lock()
-	var floor int64
-	if seen.generation == generation {
-		floor = seen.revision
-	}
-	seen.mu.Unlock()
-
 	ctx, cancel := context.WithTimeout(context.Background(), l.cfg.Timeout)
 	defer cancel()
-	response, err := target.Client.Get(ctx, "w", clientv3.WithSerializable())
+	response, err := target.Client.Get(ctx, key, options...)
 	if err != nil {
 		return err
 	}
-	if target.Generation != nil && target.Generation() != generation {
-		return nil
+	op.End, op.Revision = time.Since(l.begin), response.Header.Revision
+	if target.Generation != nil && int(target.Generation()) != op.Process {
+		op.Process = -int(op.End) // either process may have responded
 	}
-	revision := response.Header.Revision
-	if revision < floor {
-		l.Ledger.accuse("serializable read from node %d answered revision %d, after it had answered %d", node, revision, floor)
+	for _, kv := range response.Kvs { // more than one yields a value that was never written
+		op.Found, op.ModRevision = op.Found+string(kv.Value), kv.ModRevision
 	}
-	seen.mu.Lock()
-	defer seen.mu.Unlock()
-	if seen.generation != generation {
-		seen.generation, seen.revision = generation, 0
-	}
-	seen.revision = max(seen.revision, revision)
+	l.Ledger.record(op)
 	return nil
 }
 

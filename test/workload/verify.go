@@ -1,73 +1,39 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"strconv"
-	"strings"
+	"math"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/internal/drill/check"
+	"github.com/quorumkv/quorumkv/internal/drill/history"
+	"github.com/quorumkv/quorumkv/internal/drill/load"
 )
 
-// Judge compares a complete dump of the writers' keys with what was promised. The result is empty when all is well.
-// No load may run.
-func (l *Ledger) Judge(dump []*mvccpb.KeyValue) []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var wrong []string
-	say := func(format string, args ...any) {
-		if len(wrong) < maxBroken {
-			wrong = append(wrong, fmt.Sprintf(format, args...))
-		}
+// endless is a last revision that excludes no change from the checks.
+const endless = math.MaxInt64 - 1
+
+// CheckWriteOnce runs the drills' checker on requests that put each key at most once. The stored keys are then the store's whole
+// history, even after a compaction. The result is empty if all guarantees held.
+func CheckWriteOnce(ops []history.Op, watches []history.Watch, stored []*mvccpb.KeyValue) (violations []string) {
+	h := &history.History{Ops: ops, Watches: watches, Last: endless}
+	for _, kv := range stored {
+		h.Truth = append(h.Truth, load.EventOf(&mvccpb.Event{Kv: kv}))
 	}
-	present := make([][]bool, len(l.writers))
-	for w := range l.writers {
-		present[w] = make([]bool, len(l.writers[w]))
+	slices.SortFunc(h.Truth, func(a, b history.Event) int { return cmp.Compare(a.Revision, b.Revision) })
+	for _, v := range check.All(h).Violations {
+		violations = append(violations, fmt.Sprintf("%s: %q", v.Promise, v.Text))
 	}
-	for _, kv := range dump {
-		key := string(kv.Key)
-		w, n, ok := parseKey(key)
-		if !ok || w >= len(l.writers) || n >= len(l.writers[w]) {
-			say("key %q was never written", key)
-			continue
-		}
-		if present[w][n] {
-			say("key %s is listed twice", key)
-		}
-		present[w][n] = true
-		if string(kv.Value) != Value(key) {
-			say("key %s has value %q, only %q was written", key, kv.Value, Value(key))
-		}
-		if kv.Version != 1 {
-			say("key %s was put once and has version %d: a request was applied twice", key, kv.Version)
-		}
-		if promised := l.writers[w][n]; promised != 0 && kv.ModRevision != promised {
-			say("key %s has revision %d, acknowledged at %d", key, kv.ModRevision, promised)
-		}
-	}
-	lost := 0
-	for w := range l.writers {
-		for n, promised := range l.writers[w] {
-			if promised != 0 && !present[w][n] {
-				lost++
-				say("key %s is lost, acknowledged at revision %d", Key(w, n), promised)
-			}
-		}
-	}
-	if lost > 0 {
-		wrong = append(wrong, fmt.Sprintf("%d of %d acknowledged writes are lost", lost, l.acked.Load()))
-	}
-	return wrong
+	return violations
 }
 
-func parseKey(key string) (writer, n int, ok bool) {
-	w, rest, found := strings.Cut(strings.TrimPrefix(key, "w"), "/")
-	writer, err1 := strconv.Atoi(w)
-	n, err2 := strconv.Atoi(rest)
-	ok = found && err1 == nil && err2 == nil && writer >= 0 && n >= 0 && Key(writer, n) == key
-	return writer, n, ok
-}
+// Judge checks all requests against a complete dump of the writers' keys. No load may run.
+func (l *Ledger) Judge(dump []*mvccpb.KeyValue) []string { return CheckWriteOnce(l.ops, nil, dump) }
 
 // dumpPage bounds one answer.
 const dumpPage = 10_000

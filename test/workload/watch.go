@@ -4,12 +4,17 @@ import (
 	"context"
 	"fmt"
 	"hash/fnv"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/internal/drill/check"
+	"github.com/quorumkv/quorumkv/internal/drill/history"
 )
 
 // Watcher follows a prefix whatever happens to the nodes, and remembers what it was told. After a break it goes on behind
@@ -24,29 +29,16 @@ type Watcher struct {
 	Ask     time.Duration      // how often to ask for progress; 0: never
 	Until   string             // the key whose event is the last to wait for
 
-	mu       sync.Mutex
-	first    int64 // revision from which on everything is due; 0 until known
-	next     int64
-	seen     []told
-	progress []promise
-	began    bool // a watch was made and has no event yet
-	breaks   int
-	broken   []string
-	done     chan struct{} // closed by the event of Until
-}
-
-// told is one revision as a watcher was told about it.
-type told struct {
-	revision int64
-	digest   uint64
-	plain    uint64 // without prev_kv
-	first    bool   // the first of its watch
-}
-
-// promise is a revision up to which everything was said to have been told, and how much that was.
-type promise struct {
-	revision int64
-	told     int
+	mu                  sync.Mutex
+	first               int64 // revision from which on everything is due; 0 until known
+	next                int64
+	batches             []history.Batch
+	opening             map[int64]bool // the first revisions of each watch
+	revisions, progress int
+	began               bool // a watch was made and has no event yet
+	breaks              int
+	broken              []string
+	done                chan struct{} // closed by the event of Until
 }
 
 // Run follows until ctx ends.
@@ -74,7 +66,7 @@ func (w *Watcher) Done() <-chan struct{} { return w.done }
 
 // NewWatcher makes a watcher ready to run.
 func NewWatcher(w *Watcher) *Watcher {
-	w.done = make(chan struct{})
+	w.done, w.opening = make(chan struct{}), map[int64]bool{}
 	return w
 }
 
@@ -108,7 +100,7 @@ func (w *Watcher) take(r clientv3.WatchResponse) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if r.CompactRevision != 0 {
-		w.accuse("ended by compaction at %d, nothing was compacted", r.CompactRevision)
+		w.broken = []string{fmt.Sprintf("ended by compaction at %d, nothing was compacted", r.CompactRevision)}
 	}
 	switch {
 	case r.Err() != nil:
@@ -120,7 +112,7 @@ func (w *Watcher) take(r clientv3.WatchResponse) bool {
 		}
 	case len(r.Events) == 0:
 		if revision := r.Header.Revision; revision >= w.next {
-			w.progress = append(w.progress, promise{revision, len(w.seen)})
+			w.batches, w.progress = append(w.batches, history.Batch{Revision: revision}), w.progress+1
 			w.next = revision + 1
 		}
 	default:
@@ -130,61 +122,43 @@ func (w *Watcher) take(r clientv3.WatchResponse) bool {
 }
 
 func (w *Watcher) events(events []*clientv3.Event) {
-	for from := 0; from < len(events); {
-		revision := events[from].Kv.ModRevision
-		to := from + 1
-		for to < len(events) && events[to].Kv.ModRevision == revision {
-			to++
-		}
-		if len(w.seen) == 0 && w.From == 0 && revision == w.first-1 && w.next == w.first {
-			// etcd's client resumes a watch from now on at the revision of its creation, not behind it, as long as it was told
-			// nothing.
-			w.first = revision
-		} else if revision < w.next {
-			w.accuse("revision %d comes when everything up to %d was told", revision, w.next-1)
-		}
-		w.seen = append(w.seen, told{revision: revision, first: w.began})
-		for _, e := range events[from:to] {
-			w.seen[len(w.seen)-1].add((*mvccpb.Event)(e), w.PrevKV)
-		}
-		for _, e := range events[from:to] {
-			if string(e.Kv.Key) == w.Until {
-				close(w.done)
-				w.Until = ""
-			}
-		}
-		w.next = revision + 1
-		from = to
+	if revision := events[0].Kv.ModRevision; w.revisions == 0 && w.From == 0 && revision == w.first-1 && w.next == w.first {
+		// etcd's client resumes a watch from now on at the revision of its creation, not behind it, as long as it was told nothing.
+		w.first = revision
 	}
-	w.began = false
-}
-
-func (t *told) add(e *mvccpb.Event, prev bool) {
-	const prime = 1099511628211
-	t.digest = t.digest*prime + digest(e, prev)
-	t.plain = t.plain*prime + digest(e, false)
-}
-
-func (w *Watcher) accuse(format string, args ...any) {
-	if len(w.broken) < maxBroken {
-		w.broken = append(w.broken, fmt.Sprintf(format, args...))
+	var batch history.Batch
+	for _, e := range events {
+		batch.Events = append(batch.Events, w.event((*mvccpb.Event)(e)))
+		if w.began {
+			w.opening[e.Kv.ModRevision] = true
+		}
+		if e.Kv.ModRevision >= w.next {
+			w.next, w.revisions = e.Kv.ModRevision+1, w.revisions+1
+		}
+		if string(e.Kv.Key) == w.Until {
+			close(w.done)
+			w.Until = ""
+		}
 	}
+	w.batches, w.began = append(w.batches, batch), false
 }
 
-// digest covers everything of an event that a watcher gets.
-func digest(e *mvccpb.Event, prev bool) uint64 {
+// prevMark separates the digests of an event's kv and prev_kv.
+const prevMark = " after "
+
+// event has digests as its value, which cover everything that this watcher receives.
+func (w *Watcher) event(e *mvccpb.Event) history.Event {
+	value := digest(e.Kv)
+	if w.PrevKV && e.PrevKv != nil {
+		value += prevMark + digest(e.PrevKv)
+	}
+	return history.Event{Revision: e.Kv.ModRevision, Key: string(e.Kv.Key), Value: value, Deleted: e.Type == mvccpb.DELETE}
+}
+
+func digest(kv *mvccpb.KeyValue) string {
 	h := fnv.New64a()
-	pair := func(kv *mvccpb.KeyValue) {
-		if kv != nil {
-			fmt.Fprintf(h, "%q=%q %d %d %d %d;", kv.Key, kv.Value, kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease)
-		}
-	}
-	fmt.Fprintf(h, "%d ", e.Type)
-	pair(e.Kv)
-	if prev {
-		pair(e.PrevKv)
-	}
-	return h.Sum64()
+	fmt.Fprintf(h, "%q %d %d %d %d %s", kv.Key, kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease, kv.Value)
+	return strconv.FormatUint(h.Sum64(), 36)
 }
 
 // History reads everything that ever happened to all keys, up to the event of the last one, from one watch with prev_kv.
@@ -208,48 +182,37 @@ func History(ctx context.Context, client *clientv3.Client, last string) ([]*mvcc
 
 // Judge compares what a watcher was told with the history. The result is empty when all is well. etcd notes that a watch
 // wants prev_kv after it has begun to serve it, so there its first revision may lack them.
-func (w *Watcher) Judge(history []*mvccpb.Event, etcd bool) []string {
+func (w *Watcher) Judge(all []*mvccpb.Event, etcd bool) []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var want []told
-	for _, e := range history {
-		switch revision := e.Kv.ModRevision; {
-		case revision < w.first || !strings.HasPrefix(string(e.Kv.Key), w.Prefix):
-			continue
-		case len(want) == 0 || want[len(want)-1].revision != revision:
-			want = append(want, told{revision: revision})
-		}
-		want[len(want)-1].add(e, w.PrevKV)
-	}
-	for i := range max(len(want), len(w.seen)) {
-		switch {
-		case i >= len(w.seen):
-			w.accuse("%d of %d revisions, the first missing one is %d", len(w.seen), len(want), want[i].revision)
-		case i >= len(want):
-			w.accuse("revision %d is one too many", w.seen[i].revision)
-		case want[i].revision != w.seen[i].revision:
-			w.accuse("the %d-th revision is %d, want %d", i, w.seen[i].revision, want[i].revision)
-		case want[i].digest != w.seen[i].digest && !(etcd && w.seen[i].first && want[i].plain == w.seen[i].plain):
-			w.accuse("revision %d has other events", want[i].revision)
-		default:
-			continue
-		}
-		break
-	}
-	for _, p := range w.progress {
-		if p.told < len(want) && want[p.told].revision <= p.revision {
-			w.accuse("progress up to %d before revision %d was told", p.revision, want[p.told].revision)
-			break
+	batches := append(slices.Clone(w.batches), history.Batch{Revision: endless}) // by now, every event is due
+	h := &history.History{Last: endless, Watches: []history.Watch{{Prefix: w.Prefix, From: max(1, w.first), Batches: batches}}}
+	for _, e := range all {
+		if strings.HasPrefix(string(e.Kv.Key), w.Prefix) {
+			h.Truth = append(h.Truth, w.event(e))
 		}
 	}
-	return w.broken
+	for _, b := range append(batches, history.Batch{Events: h.Truth}) {
+		for i, e := range b.Events {
+			if etcd && w.opening[e.Revision] {
+				b.Events[i].Value, _, _ = strings.Cut(e.Value, prevMark)
+			}
+		}
+	}
+	wrong := slices.Clone(w.broken)
+	for _, v := range check.All(h).Violations {
+		if v.Promise == check.Watches { // the other guarantees need the writers' requests
+			wrong = append(wrong, v.Text)
+		}
+	}
+	return wrong
 }
 
 // Counts sums up: revisions told, promises of progress, and how often the watch had to be made again.
 func (w *Watcher) Counts() (revisions, progress, breaks int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.seen), len(w.progress), w.breaks
+	return w.revisions, w.progress, w.breaks
 }
 
 func standBack(ctx context.Context) { wait(ctx, pause) }

@@ -1,29 +1,37 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/internal/drill/history"
 )
 
 // ledger with two writers: w0 has keys 0 (acked at 2), 1 (unknown), 2 (acked at 5); w1 has key 0 (acked at 3).
 func example() (*Ledger, []*mvccpb.KeyValue) {
 	l := NewLedger(2)
-	for range 3 {
-		l.Attempt(0)
-	}
-	l.Attempt(1)
-	l.Ack(0, 0, 2)
-	l.Ack(0, 2, 5)
-	l.Ack(1, 0, 3)
+	l.record(written(0, 0, 2, history.OK))
+	l.record(written(0, 1, 0, history.Unknown))
+	l.record(written(0, 2, 5, history.OK))
+	l.record(written(1, 0, 3, history.OK))
 	return l, []*mvccpb.KeyValue{kv(0, 0, 2), kv(0, 2, 5), kv(1, 0, 3)}
+}
+
+func written(writer, n int, revision int64, outcome history.Outcome) history.Op {
+	key := Key(writer, n)
+	return history.Op{Client: writer, Kind: history.Put, Key: key, Value: Value(key), Revision: revision, Outcome: outcome}
 }
 
 func kv(writer, n int, revision int64) *mvccpb.KeyValue {
@@ -40,17 +48,17 @@ func TestJudge(t *testing.T) {
 	}{
 		{"as promised", func(d []*mvccpb.KeyValue) []*mvccpb.KeyValue { return d }, ""},
 		{"unknown one arrived", func(d []*mvccpb.KeyValue) []*mvccpb.KeyValue { return append(d, kv(0, 1, 4)) }, ""},
-		{"lost", func(d []*mvccpb.KeyValue) []*mvccpb.KeyValue { return d[:2] }, "lost, acknowledged at revision 3"},
+		{"lost", func(d []*mvccpb.KeyValue) []*mvccpb.KeyValue { return d[:2] }, "no lost write"},
 		{"other revision", func(d []*mvccpb.KeyValue) []*mvccpb.KeyValue { d[1].ModRevision = 6; return d },
-			"acknowledged at 5"},
-		{"other value", func(d []*mvccpb.KeyValue) []*mvccpb.KeyValue { d[1].Value = []byte("x"); return d }, "has value"},
-		{"twice", func(d []*mvccpb.KeyValue) []*mvccpb.KeyValue { d[1].Version = 2; return d }, "applied twice"},
+			"took effect at revision 6"},
+		{"other value", func(d []*mvccpb.KeyValue) []*mvccpb.KeyValue { d[1].Value = []byte("x"); return d }, "no client requested"},
+		{"twice", func(d []*mvccpb.KeyValue) []*mvccpb.KeyValue { d[1].Version = 2; return d }, "and version 2"},
 		{"never attempted", func(d []*mvccpb.KeyValue) []*mvccpb.KeyValue { return append(d, kv(1, 1, 9)) },
-			"never written"},
+			"no client requested"},
 		{"not a key of ours", func(d []*mvccpb.KeyValue) []*mvccpb.KeyValue {
-			return append(d, &mvccpb.KeyValue{Key: []byte("w0/1"), Version: 1})
-		}, "never written"},
-		{"listed twice", func(d []*mvccpb.KeyValue) []*mvccpb.KeyValue { return append(d, d[0]) }, "listed twice"},
+			return append(d, &mvccpb.KeyValue{Key: []byte("w0/1"), ModRevision: 9, Version: 1})
+		}, "no client requested"},
+		{"listed twice", func(d []*mvccpb.KeyValue) []*mvccpb.KeyValue { return append(d, d[0]) }, "two changes"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -68,8 +76,7 @@ func TestAwaitAcks(t *testing.T) {
 	done := make(chan error)
 	go func() { done <- load.AwaitAcks(3, time.Minute) }()
 	for i := range 5 { // more than awaited: whenever the waiter starts to count, three follow or time runs on
-		load.Ledger.Attempt(0)
-		load.Ledger.Ack(0, i, int64(i+2))
+		load.Ledger.record(written(0, i, int64(i+2), history.OK))
 	}
 	for i := 5; ; i++ {
 		select {
@@ -82,18 +89,8 @@ func TestAwaitAcks(t *testing.T) {
 			}
 			return
 		default:
-			load.Ledger.Attempt(0)
-			load.Ledger.Ack(0, i, int64(i+2))
+			load.Ledger.record(written(0, i, int64(i+2), history.OK))
 		}
-	}
-}
-
-func TestFloor(t *testing.T) {
-	var f Floor
-	f.Raise(5)
-	f.Raise(3)
-	if f.Get() != 5 {
-		t.Errorf("floor is %d", f.Get())
 	}
 }
 
@@ -125,7 +122,7 @@ func (f *fakeStore) Put(_ context.Context, key, value string, _ ...clientv3.OpOp
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.revision++
-	f.kvs[key] = &mvccpb.KeyValue{Key: []byte(key), Value: []byte(value), ModRevision: f.revision, Version: 1}
+	f.kvs[key] = &mvccpb.KeyValue{Key: []byte(key), Value: []byte(value), CreateRevision: f.revision, ModRevision: f.revision, Version: 1}
 	revision, err := f.onPut(f.revision)
 	return &clientv3.PutResponse{Header: &pb.ResponseHeader{Revision: revision}}, err
 }
@@ -144,6 +141,7 @@ func (f *fakeStore) Get(_ context.Context, key string, _ ...clientv3.OpOption) (
 // TestLoadNotices runs a load against stores that break one promise each.
 func TestLoadNotices(t *testing.T) {
 	type kvs = []*mvccpb.KeyValue
+	var reads atomic.Int64
 	honestPut := func(revision int64) (int64, error) { return revision, nil }
 	honestGet := func(revision int64, found kvs) (int64, kvs) { return revision, found }
 	tests := []struct {
@@ -160,32 +158,32 @@ func TestLoadNotices(t *testing.T) {
 			return r, nil
 		}, honestGet, ""},
 		{"writes go back", func(r int64) (int64, error) { return r - 40*(r%100/99), nil }, honestGet,
-			"after revision"},
-		{"reads go back", honestPut, func(r int64, k kvs) (int64, kvs) { return r - 40*(r%5/4), k }, // readers are few
-			"after"},
-		{"reads miss a key", honestPut, func(r int64, k kvs) (int64, kvs) { return r, nil }, "lacks"},
+			"linearizable"},
+		{"reads go back", honestPut, func(r int64, k kvs) (int64, kvs) { return r - 40*(reads.Add(1)%5/4), k },
+			"before"},
+		{"reads miss a key", honestPut, func(r int64, k kvs) (int64, kvs) { return r, nil }, "returned no key"},
 		{"reads find another value", honestPut, func(r int64, k kvs) (int64, kvs) {
 			for i := range k {
 				k[i] = &mvccpb.KeyValue{Key: k[i].Key, ModRevision: k[i].ModRevision}
 			}
 			return r, k
-		}, "with value"},
+		}, "but the store had"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			store := &fakeStore{onPut: tt.onPut, onGet: tt.onGet, revision: 1, kvs: map[string]*mvccpb.KeyValue{}}
 			load := Start(Config{Targets: []Target{{Client: store}, {Client: store}}, Writers: 4, Readers: 4, Seed: 1})
 			// On a busy machine there may be hardly a read beside the first 5,000 writes.
-			for begin := time.Now(); ; {
+			for begin, early := time.Now(), int64(0); ; {
 				if err := load.AwaitAcks(5000, time.Minute); err != nil {
 					t.Fatal(err)
 				}
-				if tt.want == "" || len(load.Ledger.Broken()) > 0 || time.Since(begin) > time.Minute {
+				if early = cmp.Or(early, load.reads.Load()); tt.want == "" || load.reads.Load() > early+200 || time.Since(begin) > time.Minute {
 					break
 				}
 			}
 			load.Stop()
-			broken := strings.Join(load.Ledger.Broken(), "\n")
+			broken := strings.Join(load.Ledger.Judge(slices.Collect(maps.Values(store.kvs))), "\n")
 			if (broken == "") != (tt.want == "") || !strings.Contains(broken, tt.want) {
 				t.Errorf("complaints %q, want %q", broken, tt.want)
 			}
