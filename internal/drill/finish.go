@@ -37,6 +37,8 @@ func (r *run) finish(ctx context.Context) {
 	defer stop()
 	if r.awaitWell(recovering, r.rec.Now(), forever) != nil { // under load, or the wait would count as a pause
 		r.note("Not all members had recovered at the end of the drill.")
+	} else if r.external() {
+		r.allEnded()
 	}
 	r.show.change(func(p *Progress) { p.LoadEnded = true }, "")
 	r.load.StopRequests()

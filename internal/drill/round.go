@@ -345,6 +345,12 @@ func (r *run) healAll() error {
 	if err != nil {
 		return errors.Join(err, r.undo(ctx))
 	}
+	r.allEnded()
+	return nil
+}
+
+// allEnded notes that no fault is left.
+func (r *run) allEnded() {
 	now := r.rec.Now()
 	r.rec.Edit(func(h *history.History) {
 		for i := range h.Faults {
@@ -354,5 +360,4 @@ func (r *run) healAll() error {
 		}
 	})
 	r.show.change(func(p *Progress) { p.Fault, p.Struck, p.Healed = "", nil, true }, "")
-	return nil
 }

@@ -118,11 +118,13 @@ func TestNftablesExample(t *testing.T) {
 // TestEtcd looks for false violations. A slow election may abort a run, whose history is still checked.
 func TestEtcd(t *testing.T) {
 	nightly(t)
-	for version, path := range map[string]string{
-		"3.5": cluster.OlderEtcd(t, "etcd", "3.5"), "3.6": cluster.OlderEtcd(t, "etcd", "3.6"), "3.7": cluster.Etcd(t).Path,
-	} {
+	for _, version := range []string{"3.5", "3.6", "3.7"} {
 		t.Run(version, func(t *testing.T) {
-			c, partition := onHosts(t, cluster.Config{Program: cluster.Program{Name: "etcd", Path: path}})
+			etcd := cluster.Etcd(t)
+			if version != "3.7" {
+				etcd.Path = cluster.OlderEtcd(t, "etcd", version)
+			}
+			c, partition := onHosts(t, cluster.Config{Program: etcd})
 			for run := range 8 {
 				var d *drill
 				switch run % 4 {
