@@ -51,8 +51,6 @@ type observation struct {
 
 func (o *observation) watch(ctx context.Context) error {
 	o.show.phase("observing: cause the fault now, and press Enter to finish")
-	ticker := time.NewTicker(100 * time.Millisecond)
-	defer ticker.Stop()
 	end, finish := o.rec.Now()+o.options.Duration, o.options.Finish
 	for o.rec.Now() < end || len(o.current) > 0 && o.rec.Now() < end+o.options.Recovery {
 		if o.rec.Now() >= end {
@@ -63,7 +61,7 @@ func (o *observation) watch(ctx context.Context) error {
 			return ctx.Err()
 		case <-finish:
 			end, finish = min(end, o.rec.Now()), nil
-		case <-ticker.C:
+		case <-time.After(100 * time.Millisecond):
 		}
 		o.look()
 	}

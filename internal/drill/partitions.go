@@ -3,6 +3,7 @@ package drill
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/drill/history"
@@ -29,11 +30,11 @@ var splitBrain = Scenario{
 		if err != nil {
 			return err
 		}
-		if err := r.split(ctx, leader); err != nil {
-			return err
-		}
 		if r.number%8 == 5 && !r.protects() { // the members of a running cluster may be of a release that this corrupts
 			return r.healLinkByLink(ctx, leader)
+		}
+		if err := r.split(ctx, leader); err != nil {
+			return err
 		}
 		return r.lastAndHeal(ctx)
 	},
@@ -110,6 +111,12 @@ func (r *round) minority(leader int) []int {
 // healLinkByLink lets a cut-off leader rejoin the majority before its followers do, while its WAL cannot be truncated. It then knows the
 // new commit index, but still stores the discarded entries, which its followers must not be told to commit.
 func (r *round) healLinkByLink(ctx context.Context, leader int) error {
+	asking, cancel := context.WithTimeout(ctx, r.scaled(settleLimit))
+	defer cancel()
+	_, err := r.client(leader).RoleAdd(asking, fmt.Sprint("drill-", r.number)) // raises the cluster version to one with commit hints
+	if err = cmp.Or(err, r.split(ctx, leader)); err != nil {
+		return err
+	}
 	followers, majority := r.disabled[1:], r.others(r.disabled...)
 	appendEntry := func() {
 		ctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond)

@@ -2,7 +2,6 @@ package check
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -136,7 +135,4 @@ var register = porcupine.Model{
 		return op.Found == value, value
 	},
 	Equal: func(a, b any) bool { return a == b },
-	DescribeOperation: func(input, _ any) string {
-		return fmt.Sprint(answered(input.(*history.Op)))
-	},
 }
