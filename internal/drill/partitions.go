@@ -40,9 +40,8 @@ var splitBrain = Scenario{
 	},
 	marks: func(m *measured) []report.Mark {
 		var writes, reads int
-		var heal, gap time.Duration
+		var gap time.Duration
 		for _, s := range m.rounds {
-			heal = max(heal, m.healed(s))
 			if s.kind != "minority" {
 				continue
 			}
@@ -58,7 +57,7 @@ var splitBrain = Scenario{
 			atMost("write gap on the majority's side", gap, m.scaled(electionGap),
 				"The majority resumes once it has elected a leader. "+
 					"Measured only while a minority is cut off; the longest pause covers all rounds and the recovery."),
-			atMost("until all members serve after the heal", heal, cmp.Or(m.options.Recovery, m.scaled(5*time.Second)),
+			atMost("until all members serve after the heal", m.slowestHeal(), cmp.Or(m.options.Recovery, m.scaled(5*time.Second)),
 				"How long the isolated members take to catch up after "+
 					"the partition ends."),
 		}
