@@ -122,6 +122,6 @@ func (o *observation) look() {
 	o.show.fault(strings.Join(o.current, ", "), nil)
 	o.rec.Edit(func(h *history.History) {
 		f := &h.Faults[len(h.Faults)-1]
-		f.What, f.Until, f.Members = s.what, s.over, slices.Compact(slices.Sorted(slices.Values(append(f.Members, o.failing...))))
+		f.What, f.Until, f.Members = "disturbed", s.over, slices.Compact(slices.Sorted(slices.Values(append(f.Members, o.failing...))))
 	})
 }
