@@ -134,5 +134,4 @@ var register = porcupine.Model{
 		}
 		return op.Found == value, value
 	},
-	Equal: func(a, b any) bool { return a == b },
 }

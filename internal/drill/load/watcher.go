@@ -89,9 +89,6 @@ func (w *watcher) await(ctx context.Context, revision int64) bool {
 	return true
 }
 
-// ErrCanceled is the end of a watch that the server cancels.
-var ErrCanceled = errors.New("the server canceled the watch")
-
 // CompactedError ends a watch whose next event is compacted.
 type CompactedError struct{ Revision int64 }
 
@@ -120,7 +117,7 @@ func Follow(ctx context.Context, c *clientv3.Client, prefix string, from int64, 
 		case r.CompactRevision > 0:
 			return CompactedError{r.CompactRevision}
 		case r.Canceled:
-			return errors.Join(ErrCanceled, errors.New(r.CancelReason))
+			return errors.New("the server canceled the watch: " + r.CancelReason)
 		case r.Created:
 			continue
 		}
