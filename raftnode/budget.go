@@ -26,6 +26,8 @@ var (
 	applyingBudget = budget{4 << 20, 128}
 	// unflushedBudget limits the changes that wait while a flush is under way. Applying then pauses.
 	unflushedBudget = budget{maxFlushesBehind * flushBytes, 64}
+	// minFlushBudget is the smallest flush window.
+	minFlushBudget = budget{192 << 10, 256}
 	// recentBudget is the default of Config.Recent.Bytes.
 	recentBudget = budget{16 << 20, 64}
 	// logBudget and maxLogBudget are the defaults of Config.LogBytes and Config.MaxLogBytes.

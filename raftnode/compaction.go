@@ -9,8 +9,8 @@ import (
 
 // A client's Compact takes effect for readers at once. The compacted rows are removed later, on the apply lane, in two ways:
 //
-//   - Every apply job removes rows in proportion to its writes (apply.Machine.CompactAfter). Removal cannot fall behind, and it
-//     slows down the writes that make it necessary.
+//   - Every apply job removes rows in proportion to its writes (apply.Machine.CompactAfter). Removal cannot fall far behind, and
+//     it slows down the writes that make it necessary.
 //   - Slices of their own remove the rest, one at a time. They pause while small requests are delayed (package pacing), and while
 //     the flushes do not keep up.
 
@@ -56,6 +56,9 @@ func (c *compaction) record(s compactionStep, n *Node) {
 			c.removing, c.began = true, s.start
 		}
 	}
+	if s.leftRows == 0 {
+		n.state.removalWindow = 0
+	}
 	if s.leftRows == 0 && c.removing {
 		c.removing = false
 		n.state.flushNow() // frees the pages and the memory of the last rows, even if nothing more is written
@@ -80,7 +83,7 @@ func (n *Node) compactPhysically() {
 		return
 	}
 	c.stepping = true
-	waiters := c.waiters
+	waiters, rewrites := c.waiters, n.state.removalWindow.bytes(n.cfg.Memory)
 	c.waiters = nil
 	var (
 		finished bool
@@ -89,6 +92,7 @@ func (n *Node) compactPhysically() {
 	)
 	n.do(n.state.lane, func() error {
 		m := n.state.machine
+		m.LimitRewrites(rewrites)
 		step = measureCompaction(m, n.env.Clock.Now, func() { finished = m.CompactStep() })
 		backlog = m.Backlog()
 		return nil
@@ -103,16 +107,17 @@ func (n *Node) compactPhysically() {
 		}
 		n.state.fellBehind(backlog) // nobody else sees to it while nothing is applied
 		if !c.done {
-			n.paceCompaction()
+			n.paceCompaction(step.took)
 		}
 	})
 }
 
 // paceCompaction starts the next slice when the pacer allows it. The wait for a flush counts as work, because most of the cost of a removed
-// row is in the commit.
-func (n *Node) paceCompaction() {
+// row is in the commit. It counts only up to the commit's CPU time, because the flush window already limits the delay by a slow disk.
+func (n *Node) paceCompaction(slice time.Duration) {
+	const cpuPerChange = 25 * time.Microsecond
 	c := &n.compaction
-	pause := n.cfg.Pacer.Pause(pacing.Maintenance, n.env.Clock.Now()-c.since)
+	pause := n.cfg.Pacer.Pause(pacing.Maintenance, min(n.env.Clock.Now()-c.since, slice+time.Duration(n.state.flushedOps)*cpuPerChange))
 	if pause == 0 {
 		n.compactPhysically()
 		return

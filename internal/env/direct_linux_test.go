@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -175,4 +177,23 @@ func TestReadPastCache(t *testing.T) {
 	if read(); inMemory() {
 		t.Error("read through the page cache")
 	}
+}
+
+type limitedDisk struct{ bytesPerSecond, written int }
+
+func (d *limitedDisk) WriteAt(p []byte, _ int64) (int, error) {
+	time.Sleep(time.Duration(len(p)) * time.Second / time.Duration(d.bytesPerSecond))
+	d.written += len(p)
+	return len(p), nil
+}
+
+func TestSlowDiskIsNotFilledWithZeros(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for rate, want := range map[int]int{125e6: 64 << 20, 20e6: 3 << 20} {
+			disk := limitedDisk{bytesPerSecond: rate}
+			if err := writeZeros(&disk, 64<<20); err != nil || disk.written != want {
+				t.Errorf("%+v, %v: want %d bytes written", disk, err, want)
+			}
+		}
+	})
 }

@@ -21,9 +21,11 @@ const (
 // compaction forgets history before a revision. Readers see it at once; the revisions themselves go in slices, by
 // [Machine.CompactStep], at each replica's own pace. Physical compaction is for the server to wait for.
 func (m *Machine) compaction(req *pb.CompactionRequest, want bool) (Response, error) {
+	waiting := m.kv.Compactable()
 	if err := m.kv.Compact(req.GetRevision()); err != nil {
 		return Response{}, err
 	}
+	m.overtaken = waiting > 0
 	m.history.compaction(req.GetRevision())
 	resp := Response{Revision: m.kv.Revision()}
 	if want {
@@ -32,10 +34,20 @@ func (m *Machine) compaction(req *pb.CompactionRequest, want bool) (Response, er
 	return resp, nil
 }
 
+// LimitRewrites suspends physical compaction while [Backlog.RewrittenBytes] has reached a limit, where 0 means none. CompactStep still
+// removes one row. CompactAfter ignores the limit once the removal is a whole compaction behind.
+func (m *Machine) LimitRewrites(bytes int) { m.rewriteLimit = bytes }
+
+func (m *Machine) mayRewrite() bool {
+	return m.rewriteLimit == 0 || m.kv.RewrittenBytes() < m.rewriteLimit
+}
+
 // CompactStep does a slice of physical compaction, to be made durable by the next flush, and reports whether that was
 // the last.
 func (m *Machine) CompactStep() (done bool) {
-	return m.removeWhile(func(rows, bytes uint64) bool { return rows < compactKeys && bytes < compactBytes })
+	return m.removeWhile(func(rows, bytes uint64) bool {
+		return rows == 0 || rows < compactKeys && bytes < compactBytes && m.mayRewrite()
+	})
 }
 
 // CompactAfter removes compacted rows in proportion to the writes that were just applied, by number and by size. The store therefore does not
@@ -46,6 +58,9 @@ func (m *Machine) CompactAfter(applied Operations) {
 	mostBytes := max(leastBytes, wantRows*compactRowBytes)
 	before, ahead := m.kv.CompactableBytes(), m.removedAhead
 	m.removeWhile(func(rows, bytes uint64) bool {
+		if !m.overtaken && !m.mayRewrite() {
+			return false
+		}
 		return ahead+bytes < leastBytes || rows < wantRows && ahead+bytes < mostBytes
 	})
 	ahead += uint64(before - m.kv.CompactableBytes())

@@ -34,6 +34,8 @@ type Backlog struct {
 	Entries    uint64
 	// RemovedBytes is the size of the compacted rows that the flush deletes. Bytes counts only their keys.
 	RemovedBytes int
+	// RewrittenBytes estimates how much the flush writes to delete these rows.
+	RewrittenBytes int
 }
 
 // Pending reports whether the next Seal has anything to take.
@@ -43,7 +45,8 @@ func (m *Machine) freshOps() int { return m.kv.FreshOps() + m.leases.Fresh() }
 
 // Backlog returns how much has come since the last Seal.
 func (m *Machine) Backlog() Backlog {
-	return Backlog{Ops: m.freshOps(), Bytes: m.kv.FreshBytes(), Entries: m.index - m.sealed, RemovedBytes: m.removedBytes}
+	return Backlog{Ops: m.freshOps(), Bytes: m.kv.FreshBytes(), Entries: m.index - m.sealed,
+		RemovedBytes: m.removedBytes, RewrittenBytes: m.kv.RewrittenBytes()}
 }
 
 // Seal begins a flush of everything applied so far.

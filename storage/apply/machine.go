@@ -25,6 +25,8 @@ type Machine struct {
 	removedBytes int
 	// removedAhead is the bytes that CompactAfter has removed beyond the share of the writes so far.
 	removedAhead uint64
+	rewriteLimit int  // see LimitRewrites
+	overtaken    bool // the last compaction came before the rows of the previous one were removed
 	// err is the first failure. From then on memory and peers may disagree, so nothing is applied or flushed any more.
 	err error
 

@@ -73,7 +73,7 @@ func (s *Store) Seal() *Sealed {
 	f.fileRows = s.rows + int64(f.rowCount-len(f.deletes))
 	s.freshRows = 0
 	s.sealed, s.freshBytes = len(s.overlay), 0
-	s.sealedDeletes, s.freshDeleteBytes = len(s.deletes), 0
+	s.sealedDeletes, s.freshDeleteBytes, s.rewrittenBytes = len(s.deletes), 0, 0
 	s.metaDirty = false
 	s.flush, s.block = f, nil
 	return f

@@ -19,7 +19,8 @@ func New(f *os.File) *File { return &File{file: f} }
 func (f *File) Write(p []byte) (int, error) {
 	n, err := f.file.Write(p)
 	f.written += int64(n)
-	for ; f.written-f.given >= partBytes; f.given += partBytes {
+	for ; err == nil && f.written-f.given >= partBytes; f.given += partBytes {
+		err = await(f.file) // the previous part, so that the disk's queue holds only one
 		begin(f.file, f.given, partBytes)
 	}
 	return n, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -64,10 +65,10 @@ type Budget struct {
 	// Available returns the memory that the process can still allocate, as [resources.AvailableFor] does. Only tests change it.
 	Available func(need int64) int64
 
-	name     string     // in metric names and error messages
-	code     codes.Code // of a refusal because the queue is full
-	fixed    int64      // the size, unless it is 0
-	share    int64      // divisor of the process's memory, which gives the size otherwise
+	name     string       // in metric names and error messages
+	code     codes.Code   // of a refusal because the queue is full
+	fixed    atomic.Int64 // the size, unless it is 0
+	share    int64        // divisor of the process's memory, which gives the size otherwise
 	callers  *Callers
 	refusals prometheus.Counter
 
@@ -101,7 +102,7 @@ func NewRequestBudget(size int64, r prometheus.Registerer) *Budget {
 // Nested returns a budget of half the size for calls that may hold a reservation of b already. If they waited for b itself, they could
 // deadlock. Its refusals count as refusals of b.
 func (b *Budget) Nested() *Budget {
-	nested := newBudget(b.name, (b.fixed+1)/2, 2*b.share, b.callers, prometheus.NewRegistry())
+	nested := newBudget(b.name, (b.fixed.Load()+1)/2, 2*b.share, b.callers, prometheus.NewRegistry())
 	nested.refusals, nested.Available = b.refusals, func(need int64) int64 { return b.Available(need) }
 	return nested
 }
@@ -109,9 +110,10 @@ func (b *Budget) Nested() *Budget {
 func newBudget(name string, size, share int64, callers *Callers, r prometheus.Registerer) *Budget {
 	b := &Budget{
 		QueueLimit: queueLimit, Available: resources.AvailableFor,
-		name: name, code: codes.ResourceExhausted, fixed: size, share: share, callers: callers,
+		name: name, code: codes.ResourceExhausted, share: share, callers: callers,
 		granted: map[*Reservation]struct{}{}, overdrawn: map[*port.Visitor]int64{},
 	}
+	b.fixed.Store(size)
 	b.size = b.Size()
 	b.refusals = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "quorumkv_" + name + "_refused_total", Help: "Total number of large " + name + " that were rejected for lack of memory, or " +
@@ -137,10 +139,18 @@ func queueLimit() (calls int, bytes int64) {
 
 // Size returns the size of the budget in bytes. It follows the process's memory limit.
 func (b *Budget) Size() int64 {
-	if b.fixed != 0 {
-		return b.fixed
+	if fixed := b.fixed.Load(); fixed != 0 {
+		return fixed
 	}
 	return resources.Memory() / b.share
+}
+
+// resize changes the size, which takes effect at the next reservation or release. next gets the current size and the bytes in use.
+func (b *Budget) resize(next func(size, used int64) int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.size = next(b.size, b.used)
+	b.fixed.Store(b.size)
 }
 
 // Reserved returns the bytes of all granted reservations, including those that exceed the budget.

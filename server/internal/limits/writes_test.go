@@ -16,13 +16,13 @@ func TestBurstOfWritesWaits(t *testing.T) {
 	const memory, nodeQueue = 64 << 20, 8 << 20
 	for _, size := range []int{SmallBytes, 1 << 20} {
 		synctest.Test(t, func(t *testing.T) {
-			q := NewWriteQueue(memory)
+			q := NewWriteQueue(memory, neverBehind)
 			var queued, rejected, applied atomic.Int64
 			var wg sync.WaitGroup
 			const writes = 150
 			for range writes {
 				wg.Go(func() {
-					err := q.Do(t.Context(), size, func() error {
+					err := q.Do(t.Context(), size, 0, func() error {
 						defer queued.Add(-int64(size))
 						if queued.Add(int64(size)) > nodeQueue {
 							rejected.Add(1)
@@ -47,20 +47,73 @@ func TestBurstOfWritesWaits(t *testing.T) {
 
 func TestRetriesOfAWriteEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, full := NewWriteQueue(1<<30), func() error { return raftnode.ErrTooManyRequests }
+		q, full := NewWriteQueue(1<<30, neverBehind), func() error { return raftnode.ErrTooManyRequests }
 		ctx, cancel := context.WithTimeout(t.Context(), 2*retryTimeout)
 		defer cancel()
-		if err := q.Do(ctx, 1, full); err != context.DeadlineExceeded {
+		if err := q.Do(ctx, 1, 0, full); err != context.DeadlineExceeded {
 			t.Errorf("with a deadline: %v", err)
 		}
-		if err := q.Do(t.Context(), 1, full); err != raftnode.ErrTooManyRequests {
+		if err := q.Do(t.Context(), 1, 0, full); err != raftnode.ErrTooManyRequests {
 			t.Errorf("without a deadline: %v", err)
 		}
 		for _, size := range []int{1, 1 << 20} {
 			attempts := 0
-			err := q.Do(t.Context(), size, func() error { attempts++; return raftnode.ErrTimeout })
+			err := q.Do(t.Context(), size, 0, func() error { attempts++; return raftnode.ErrTimeout })
 			if err != raftnode.ErrTimeout || attempts != 1 {
 				t.Errorf("a write that may have taken effect was proposed %d times: %v", attempts, err)
+			}
+		}
+	})
+}
+
+func neverBehind() bool { return false }
+
+// The log is modeled as a FIFO queue that serves a bulk write in 10 ms, followed by a fixed delay.
+func TestBulkWritesKeepTheLogBusyAndShort(t *testing.T) {
+	const writers, service, length = 200, 10 * time.Millisecond, 20 * time.Second
+	for _, delay := range []time.Duration{time.Millisecond, 50 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			q, began := NewWriteQueue(1<<30, neverBehind), time.Now()
+			log := make(chan struct{}, 1)
+			write := func(operations int, work time.Duration) {
+				_ = q.Do(t.Context(), 256*operations, operations, func() error {
+					log <- struct{}{}
+					time.Sleep(work)
+					<-log
+					time.Sleep(delay)
+					return nil
+				})
+			}
+			var bulk atomic.Int64
+			var wg sync.WaitGroup
+			for range writers {
+				wg.Go(func() {
+					for write(128, service); time.Since(began) < length; write(128, service) {
+						bulk.Add(1)
+					}
+				})
+			}
+			var slowest time.Duration
+			for sent := began; sent.Sub(began) < length; sent = time.Now() {
+				write(1, 0)
+				slowest = max(slowest, time.Since(sent))
+			}
+			wg.Wait()
+			if most := int64(length / service); bulk.Load() < most*9/10 || slowest > writers*service/2 {
+				t.Errorf("delay %v: %d of %d possible bulk writes, and a small write took %v", delay, bulk.Load(), most, slowest)
+			}
+		})
+	}
+}
+
+func TestOnlyBulkWritesWaitForAFlush(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewWriteQueue(1<<30, func() bool { return true })
+		for size, want := range map[int]time.Duration{SmallBytes: 0, 1 << 20: maxFlushWait} {
+			began := time.Now()
+			err := q.Do(t.Context(), size, 0, func() error { return nil })
+			if waited := time.Since(began); err != nil || waited < want || waited > 2*want {
+				t.Errorf("a write of %d bytes waited %v for a flush that hangs, want %v: %v", size, waited, want, err)
 			}
 		}
 	})

@@ -1,0 +1,76 @@
+package raftnode_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumkv/quorumkv/raftnode"
+)
+
+const sparseRows = 1000
+
+// sparselyCompacted returns a single node on which sparseRows rows wait for removal, each in a page of its own.
+func sparselyCompacted(t *testing.T, cfg raftnode.Config) (*cluster, *node) {
+	t.Helper()
+	c := newCluster(t, 1, cfg)
+	n := c.nodes[0]
+	for _, stride := range []int{1, 8} {
+		for k := 0; k < 8*sparseRows; k += stride {
+			n.propose("", putRequest(fmt.Sprint(k), strings.Repeat("v", 500)))
+		}
+		c.tick(2, n)
+	}
+	n.propose("", compactRequest(n.view.KV.Revision()))
+	c.settle()
+	return c, n
+}
+
+func TestCommitsFollowTheSpeedOfTheDisk(t *testing.T) {
+	compact := func(perPage time.Duration) (commits []time.Duration) {
+		c, n := sparselyCompacted(t, raftnode.Config{Observe: raftnode.Observer{BackendCommit: func(d time.Duration) { commits = append(commits, d) }}})
+		commits = nil
+		n.raft.OnStateWrite(func() error { n.now += perPage; return nil })
+		n.raft.AwaitCompaction(func() { n.say("compacted") })
+		c.tick(50, n)
+		c.expect("compacted")
+		return commits
+	}
+	slow, fast := compact(2*time.Millisecond), compact(10*time.Microsecond)
+	if slices.Max(slow) > 150*time.Millisecond || len(fast) >= len(slow) {
+		t.Errorf("commits at 500 IOPS: %v; on a fast disk: %v", slow, fast)
+	}
+}
+
+func TestWritesExceedTheWindowOnlyWhenCompactionIsBehind(t *testing.T) {
+	const writes = 100
+	c, n := sparselyCompacted(t, raftnode.Config{})
+	n.held["flush"] = true
+	removed := func() int {
+		before := n.stat.CompactionRows
+		n.fill(writes, 16)
+		return before - n.stat.CompactionRows
+	}
+	removed() // fills the current flush and the next one
+	if rows := removed(); rows != 0 {
+		t.Errorf("writes added %d rows to a full flush", rows)
+	}
+	n.propose("", compactRequest(n.view.KV.Revision()))
+	c.settle()
+	if rows := removed(); rows < 2*writes {
+		t.Errorf("%d writes removed %d rows after a second compaction", writes, rows)
+	}
+}
+
+func TestFlushBehindIsPublished(t *testing.T) {
+	c, n := alone(t, raftnode.Config{})
+	n.held["flush"] = true
+	n.fill(2, 1<<20)
+	during := n.stat.FlushBehind
+	n.held["flush"] = false
+	if c.settle(); !during || n.stat.FlushBehind {
+		t.Errorf("FlushBehind is %t during the commit, and %t after it:\n%s", during, n.stat.FlushBehind, c.take())
+	}
+}
