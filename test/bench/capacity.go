@@ -110,7 +110,7 @@ func testCapacity(ctx context.Context, h *host, out io.Writer, plan capacityPlan
 	}()
 
 	quota := fmt.Sprintf("--quota-backend-bytes=%d", 2*plan.profile.LargeBytes+20<<30)
-	s := start(ctx, h, b.program(quorumKV), plan.members-1, nil, 0, fullSize, quota)
+	s := start(ctx, h, b.program(quorumKV), plan.members-1, nil, delays{}, fullSize, quota)
 	c.turn = &turn{ctx: ctx, h: h, s: s, size: fullSize, row: "capacity"}
 	c.size.timeout = plan.timeLimit()
 	c.monitor = c.startMonitor(func(err error) { abort(alarm{err}) })

@@ -9,6 +9,7 @@
 //	go run ./bench -rows put-1000 -rounds 1 -duration 10s -systems quorumkv -profiles ../profiles
 //	go run ./bench -everyday -members 5 -secure      # ordinary operations, here on five members with mTLS and authentication
 //	go run ./bench -isolation -rounds 1              # a base load beside heavy clients
+//	go run ./bench -cloud -rounds 1                  # limited disks, bulk writers and resuming watches; needs root
 //	go run ./bench -rows k8s -profile-duration 20m   # the load of 5,000 Kubernetes nodes at full size: 65 minutes and 25 GB of disk
 //	go run ./bench -capacity 30                      # the capacity test with 30 GB of values
 //	go run ./bench -growth                           # cost by keys, members, value size and clients, as charts
@@ -56,6 +57,9 @@
 // writes of all other programs, so the machine must be idle. If the file system names no block device, /proc/PID/io is used instead. The
 // figure depends on the file system: ext4 without a journal writes about one more block for each WAL sync. "Database size" is the largest
 // dbSize that a member reports.
+//
+// The cloud rows age the file on the unlimited disk, and are then throttled like k8s-throttled. "Write operations" is a counter of the block
+// device too, and includes the bare fsync loop.
 //
 // k8s-throttled moves each member into a cgroup that limits reads and writes separately. The limits add none of the latency of a network
 // volume, and the kernel allows short bursts above them. With cgroup v1 they miss the kernel's background writeback and the file system's

@@ -101,23 +101,32 @@ var profileRows = []row{
 		measure: profileRow(variant{}), lines: profileLines(0.6, 0.6, 0.5, 0.7)},
 	{name: "k8s-random", what: "5,000 nodes, incompressible values", fresh: true, most: 1, flags: largeQuota,
 		measure: profileRow(variant{incompressible: true}), lines: profileLines(1, 0, 0, 0)},
-	{name: "k8s-throttled", what: "5,000 nodes, 3,000 IOPS and 125 MB/s per member", fresh: true, most: 1, flags: largeQuota, throttled: true,
-		measure: profileRow(variant{throttled: true}), lines: append(profileLines(0.6, 0.6, 0.5, 0.7),
+	{name: "k8s-throttled", what: "5,000 nodes, 3,000 IOPS and 125 MB/s per member", fresh: true, most: 1, flags: largeQuota, disk: cloudDisk,
+		measure: profileRow(variant{}), lines: append(profileLines(0.6, 0.6, 0.5, 0.7),
 			line{work: "Share of the written bytes under the limits", figure: throttledShare, unit: quotient})},
 }
 
-type variant struct{ incompressible, throttled bool }
+type variant struct {
+	incompressible bool
+	divisor        int // of the size of the Kubernetes cluster; 0 means 1
+}
 
 func profileRow(v variant) func(*turn) sample {
 	// Filling the store takes less time than the run.
 	return guarded(func(z size) time.Duration { return 2 * z.kubernetes.duration }, func(t *turn) sample {
 		p, length := t.size.kubernetes.scaled(), t.size.kubernetes.duration
 		p.Incompressible = v.incompressible
+		if d := v.divisor; d > 0 {
+			p.Nodes, p.PodsPerSecond = max(p.Nodes/d, 50), max(p.PodsPerSecond/d, 1)
+			p.Pods, p.Events = max(p.Pods/d, 50), max(p.Events/d, 2*p.EventsPerLease)
+			t.age()
+			t.compactPhysically()
+		}
 		load := t.fillKubernetes(p)
 		term := t.term()
 		follower := t.s.cluster.Nodes[t.s.cluster.Followers()[0]].ClientAddr
 		t.wait(t.size.settle)
-		disk := t.meterDisk(v.throttled)
+		disk := t.meterDisk()
 		peaks := t.startMonitor(func(error) {}) // guarded reports a member that died
 		cpu, own := t.s.cpu(), ownCPU()
 
@@ -149,6 +158,7 @@ func profileRow(v variant) func(*turn) sample {
 		found[rate] = float64(len(writes.latencies)) / length.Seconds()
 		found[serverCPU], found[clientCPU] = cpu.Seconds()/count*100_000, own.Seconds()/count*100_000
 		found[serverCores], found[clientCores] = cpu.Seconds()/length.Seconds(), own.Seconds()/length.Seconds()
+		found[p50], found[p99] = writes.percentiles()
 		found[leaseP50], found[leaseP99] = writesOf(load, begin, end, kubeload.Lease).percentiles()
 		found[podP50], found[podP99] = writesOf(load, begin, end, kubeload.Pod).percentiles()
 		found[relistTime], found[compactions] = relist.Seconds(), float64(load.Compactions())

@@ -64,6 +64,7 @@ func parse(args []string) (options, error) {
 	flags.BoolVar(&o.quick, "quick", false, "some rows with small settings, in about two minutes")
 	flags.BoolVar(&o.growth, "growth", false, "measure how cost grows, and draw it, in place of the table")
 	isolation := flags.Bool("isolation", false, "only the rows with heavy clients")
+	cloud := flags.Bool("cloud", false, "only the rows with limited disks, bulk writers and resuming watches; needs root")
 	everyday := flags.Bool("everyday", false, "only the rows with ordinary operations")
 	secure := flags.Bool("secure", false, "with -everyday: use mTLS and authentication")
 	systems := flags.String("systems", strings.Join(allSystems, ","), "systems to measure; ratios need all, profiles only one")
@@ -96,6 +97,8 @@ func parse(args []string) (options, error) {
 		o.size, o.rows = quickSize(), quickRows
 	case *isolation:
 		o.rows = namesOf(isolationRows)
+	case *cloud:
+		o.rows, o.size.kubernetes.duration = namesOf(slices.Concat(cloudRows, resumeRows)), time.Minute
 	case *everyday:
 		o.rows = namesOf(everydayRows)
 	case !*all && *names == "":

@@ -12,29 +12,31 @@ import (
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
-// Names of the figures of a diskMeter. Both are per member and second.
+// Names of the figures of a diskMeter. All are per member and second.
 const (
-	deviceWrites  = "bytes written"
-	processWrites = "bytes written according to /proc"
+	deviceWrites    = "bytes written"
+	processWrites   = "bytes written according to /proc"
+	writeOperations = "write operations"
 )
 
 // diskMeter counts the bytes that are written while a system runs alone on the machine.
 type diskMeter struct {
-	t               *turn
-	disk            cluster.Disk // empty if the file system names no device
-	throttles       []*cluster.Throttle
-	device, process int64 // counters at the start
+	t                           *turn
+	disk                        cluster.Disk // empty if the file system names no device
+	throttles                   []*cluster.Throttle
+	device, process, operations int64 // counters at the start
 }
 
-// meterDisk starts to count. If throttled is set, it also limits each member's disk from now on.
-func (t *turn) meterDisk(throttled bool) *diskMeter {
+// meterDisk starts to count. If the row has disk limits, it also applies them from now on.
+func (t *turn) meterDisk() *diskMeter {
 	m := &diskMeter{t: t}
 	var err error
 	if m.disk, err = cluster.DiskOf(t.s.cluster.Nodes[0].Dir); err != nil {
 		t.h.Logf("    %s on %s: using the processes' counters for the bytes written: %v", t.row, t.s.name, err)
 	}
 	m.device, m.process = m.read()
-	if throttled {
+	if t.throttles != nil {
+		m.operations = m.readOperations()
 		for _, n := range t.s.cluster.Nodes {
 			throttle, err := t.throttles.Limit(n)
 			t.check("throttle "+n.Name, err)
@@ -59,12 +61,21 @@ func (m *diskMeter) read() (device, process int64) {
 	return device, process
 }
 
+func (m *diskMeter) readOperations() int64 {
+	writes, err := m.disk.Writes()
+	m.t.check("read the I/O counters of the disk", err)
+	return writes
+}
+
 // perSecond returns the figures of a load that ran for the given time.
 func (m *diskMeter) perSecond(length time.Duration) sample {
 	device, process := m.read()
 	device, process = device-m.device, process-m.process
 	divisor := length.Seconds() * float64(len(m.t.s.cluster.Nodes))
 	found := sample{deviceWrites: float64(device) / divisor, processWrites: float64(process) / divisor}
+	if m.throttles != nil {
+		found[writeOperations] = float64(m.readOperations()-m.operations) / divisor
+	}
 	for _, throttle := range m.throttles {
 		written, err := throttle.Written()
 		m.t.check("read the I/O counters of a cgroup", err)

@@ -41,6 +41,7 @@ var sections = []section{
 	{"k8s-throttled", rowsOf("k8s-throttled"), explainProfile},
 	{"storage", storageRows, explainStorage},
 	{"isolation", isolationRows, explainIsolation},
+	{"cloud", slices.Concat(cloudRows, resumeRows), explainCloud},
 }
 
 func rowsOf(names ...string) (found []row) {

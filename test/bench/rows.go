@@ -97,8 +97,10 @@ type row struct {
 	everyday bool
 	// flags are added to the command lines of the members. A row with flags never shares its systems.
 	flags []string
-	// throttled rows need cgroups that limit the disk, and are skipped without them.
-	throttled bool
+	// disk limits each member's disk during the measurement. Such a row needs cgroups, and is skipped without them.
+	disk cluster.DiskLimits
+	// syncDelay is added to each sync. Such a row needs root.
+	syncDelay time.Duration
 	// distance is how long a message takes from member to member.
 	distance time.Duration
 	times    int // rounds for each of the size's; default 1
@@ -141,7 +143,7 @@ func never(work, figure string) line {
 const largeRounds = 3
 
 // rows are all rows, in the order in which they run.
-var rows = slices.Concat(speedRows, everydayRows, variantRows, profileRows, storageRows, isolationRows)
+var rows = slices.Concat(speedRows, everydayRows, variantRows, profileRows, storageRows, isolationRows, cloudRows, resumeRows)
 
 // speedRows are the rows with simple requests. Each row must be in one of the sections in report.go.
 var speedRows = []row{

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -71,17 +72,20 @@ func (b *bench) open(h *host, name string, r row) *system {
 		flags = append(flags, "--enable-pprof")
 	}
 	if !b.shared || r.flags != nil {
-		return start(b.ctx, h, program, nodes, secure, r.distance, b.size, flags...)
+		return start(b.ctx, h, program, nodes, secure, delays{r.distance, r.syncDelay}, b.size, flags...)
 	}
 	if b.running[shared] == nil {
-		b.running[shared] = start(b.ctx, b.h, program, 3, secure, r.distance, b.size, flags...)
+		b.running[shared] = start(b.ctx, b.h, program, 3, secure, delays{r.distance, r.syncDelay}, b.size, flags...)
 	}
 	return b.running[shared]
 }
 
 // prepare sets up what a row needs from the machine, before its members start. An error means that the row cannot run here.
 func (b *bench) prepare(r row) (err error) {
-	if r.throttled && b.throttles == nil {
+	if r.syncDelay > 0 && os.Geteuid() != 0 {
+		return errors.New("delaying syncs needs root")
+	}
+	if r.disk.IOPS > 0 && b.throttles == nil {
 		b.throttles, err = cluster.OwnThrottles(b.h, os.TempDir(), cloudDisk)
 	}
 	return err
@@ -168,7 +172,10 @@ func (b *bench) measure(h *host, r row, s *system, round int) sample {
 	// What one system left to be written must not meet the other's syncs.
 	unix.Sync()
 	runtime.GC()
-	t := &turn{ctx: b.ctx, h: h, s: s, size: b.size, row: r.name, round: round, throttles: b.throttles}
+	t := &turn{ctx: b.ctx, h: h, s: s, size: b.size, row: r.name, round: round}
+	if r.disk.IOPS > 0 {
+		t.throttles = b.throttles.With(r.disk)
+	}
 	if s.name == quorumKV {
 		t.profiles = b.profiles
 	}

@@ -52,7 +52,7 @@ func trickleRow(t *turn) sample {
 	key, conn := keysUnder("/registry/leases/kube-node-lease/"), t.s.pool(1)[0]
 	t.writeKeys(key, 0, nodes, randomValue(leaseBytes), 0)
 	t.wait(t.size.settle)
-	disk := t.meterDisk(false)
+	disk := t.meterDisk()
 	ctx, cancel := context.WithTimeout(t.ctx, t.size.kubernetes.trickle)
 	defer cancel()
 	begin := time.Now()

@@ -75,12 +75,18 @@ func buildEcho(h *host, name string) cluster.Program {
 	return cluster.Program{Name: name, Path: path}
 }
 
-// start starts a system of so many nodes, that far from each other, over TLS unless secure is nil. The echo server is one process always. It
+// delays are added to each message between members, and to each sync.
+type delays struct{ message, sync time.Duration }
+
+// start starts a system of so many nodes, over TLS unless secure is nil. The echo server is one process always. It
 // ends with h.
-func start(ctx context.Context, h *host, p cluster.Program, nodes int, secure *security, distance time.Duration, sz size, flags ...string) *system {
+func start(ctx context.Context, h *host, p cluster.Program, nodes int, secure *security, delay delays, sz size, flags ...string) *system {
 	s := &system{host: h, name: p.Name, size: sz}
 	s.resize(sz.value)
-	cfg := cluster.Config{Program: p, Nodes: nodes, Distance: distance, Flags: append([]string{quotaFlag}, flags...)}
+	cfg := cluster.Config{Program: p, Nodes: nodes, Distance: delay.message, Flags: append([]string{quotaFlag}, flags...)}
+	if delay.sync > 0 {
+		cfg.Wrapper = slowSyncs(h, delay.sync)
+	}
 	if p.Name == echo {
 		cfg.Nodes = 1
 	}

@@ -80,7 +80,7 @@ var unitOf = map[string]unit{
 	usualLeasesLost: whole,
 	extraCPU:        cpuSeconds, fileAtHalf: inBytes, fileAtEnd: inBytes, fileBound: inBytes, fileGrowth: times, fileByBound: times,
 	leaseP50: seconds, leaseP99: seconds, podP50: seconds, podP99: seconds, relistTime: seconds, serverCores: plain, clientCores: plain,
-	deviceWrites: inBytes, processWrites: inBytes, throttledShare: quotient, directorySize: inBytes,
+	deviceWrites: inBytes, writeOperations: plain, processWrites: inBytes, throttledShare: quotient, directorySize: inBytes,
 	settledMemory: inBytes, operationTime: seconds, stalls: whole, ownStalls: whole, longestWrite: seconds, longestProbe: seconds,
 	failedWrites: whole, wrongEvents: whole, wrongKeys: whole,
 	listCPU: seconds, listTime: seconds, defragmentP99: seconds, defragmentSlowdown: times, defragmentTime: seconds, fileShrink: times,

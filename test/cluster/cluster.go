@@ -33,6 +33,8 @@ type Config struct {
 	Movable bool
 	// Distance is how long a message takes from member to member; 0: as long as it does on this machine.
 	Distance time.Duration
+	// Wrapper is like Host.Enter, for nodes on loopback.
+	Wrapper []string
 	// InMemory: data directories are in memory, where the machine has room there. This is for tests of answers alone: they wait for no
 	// disk, and leave it to the tests that are about one.
 	InMemory bool
@@ -118,6 +120,7 @@ func (c *Cluster) layOut() *Node {
 		tls:     c.cfg.TLS,
 		program: c.cfg.Program,
 		work:    c.root,
+		enter:   c.cfg.Wrapper,
 	}
 	var host Host
 	if c.cfg.Host != nil {

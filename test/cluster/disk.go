@@ -34,16 +34,23 @@ func DiskOf(dir string) (Disk, error) {
 
 // Written returns the bytes that all processes have written to the device, including the file system's metadata and journal.
 func (d Disk) Written() (int64, error) {
+	sectors, err := d.counter(6)
+	return sectors * sectorBytes, err
+}
+
+// Writes is like Written for the number of write requests, after the kernel has merged adjacent ones.
+func (d Disk) Writes() (int64, error) { return d.counter(4) }
+
+func (d Disk) counter(field int) (int64, error) {
 	text, err := os.ReadFile(filepath.Join(string(d), "stat"))
 	if err != nil {
 		return 0, err
 	}
 	fields := strings.Fields(string(text))
-	if len(fields) < 7 {
+	if len(fields) <= field {
 		return 0, fmt.Errorf("%s/stat has only %d fields", d, len(fields))
 	}
-	sectors, err := strconv.ParseInt(fields[6], 10, 64)
-	return sectors * sectorBytes, err
+	return strconv.ParseInt(fields[field], 10, 64)
 }
 
 // wholeDevice returns MAJOR:MINOR of the device, or of the device that holds the partition.

@@ -3,7 +3,9 @@ package cluster
 import (
 	"io"
 	"net"
+	"slices"
 	"strconv"
+	"syscall"
 	"time"
 )
 
@@ -51,11 +53,10 @@ func carry(from io.Reader, to io.WriteCloser, delay time.Duration) {
 	line := make(chan piece, underWay)
 	go func() {
 		defer close(line)
-		for {
-			b := make([]byte, 64<<10)
+		for b := make([]byte, 64<<10); ; {
 			n, err := from.Read(b)
 			if n > 0 {
-				line <- piece{b[:n:n], time.Now().Add(delay)}
+				line <- piece{slices.Clone(b[:n]), time.Now().Add(delay)}
 			}
 			if err != nil {
 				return
@@ -64,6 +65,9 @@ func carry(from io.Reader, to io.WriteCloser, delay time.Duration) {
 	}()
 	defer to.Close()
 	for p := range line {
+		if wait := time.Until(p.due); wait > 0 && delay < time.Millisecond { // Go's timers would round it up
+			syscall.Nanosleep(new(syscall.NsecToTimespec(int64(wait))), nil)
+		}
 		time.Sleep(time.Until(p.due))
 		if _, err := to.Write(p.bytes); err != nil {
 			break

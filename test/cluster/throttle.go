@@ -48,6 +48,11 @@ func OwnThrottles(t T, dir string, limits DiskLimits) (*Throttles, error) {
 	return c, os.Remove(probe)
 }
 
+// With returns Throttles with other limits on the same disk.
+func (c *Throttles) With(limits DiskLimits) *Throttles {
+	return &Throttles{c.cgroups, c.device, limits}
+}
+
 // settings returns the content of each control file.
 func (c *Throttles) settings() map[string]string {
 	if c.cgroups.version.unified {
