@@ -129,6 +129,12 @@ func (w *workMonitor) sharesSlowWAL(id uint64) bool {
 	return theirs >= w.cfg.electionTimeout()/work.FasterFactor && theirs < work.FasterFactor*max(own, w.walAge())
 }
 
+// sharesLateApply reports whether late applies hold up a follower, this leader and its commits. The follower only pushed back first.
+func (w *workMonitor) sharesLateApply(id uint64) bool {
+	now := w.live.now()
+	return w.commit.Late(now) && w.apply.Late(now) && w.live.Condition(id).GetApplyMs() > w.apply.Limit.Milliseconds()
+}
+
 // condition returns the ages for the peers.
 func (w *workMonitor) condition() *peerpb.Condition {
 	now := w.live.now()
