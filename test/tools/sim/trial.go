@@ -36,7 +36,7 @@ func (w *world) within(limit time.Duration, done func() bool, what string) {
 	limit += time.Duration(float64(limit)*w.opt.Drift) + trialHops*w.opt.DelayMean
 	for end := w.queue.now + limit; w.failure == "" && !done(); {
 		for _, n := range w.squeezed {
-			n.fs.SetCapacity(n.fs.Used() + w.left)
+			n.squeeze(w.left)
 		}
 		if !w.step(end) {
 			break
