@@ -39,7 +39,7 @@ type shellInjector struct {
 	say          func(string)
 
 	mu        sync.Mutex
-	variables []string // of the fault that may be active; nil if there is none
+	variables []string // of the fault that may be active; nil between faults
 	group     int      // the process group that the last command has left running, or 0
 	healErr   error
 }

@@ -83,7 +83,7 @@ func (d *drill) awaitFile(name string) string {
 // anyVerdict stands for the exit codes 0 and 1.
 const anyVerdict = -1
 
-// ends checks the exit code and the output. The report is empty if there is none.
+// ends checks the exit code and the output. The report is empty if the drill has not written one.
 func (d *drill) ends(wantCode int, want ...string) (r report.Report) {
 	d.t.Helper()
 	code, output := d.AwaitExit(limit)
