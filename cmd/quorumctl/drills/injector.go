@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/cli/shellword"
@@ -79,7 +78,7 @@ func (s *shellInjector) Inject(ctx context.Context, targets, others []drill.Memb
 	defer s.mu.Unlock()
 	ofTargets, targetErr := memberVariables("DRILL_TARGET", targets)
 	ofOthers, otherErr := memberVariables("DRILL_OTHER", others)
-	if err := errors.Join(targetErr, otherErr, ctx.Err()); err != nil {
+	if err := errors.Join(checkProcessGroups(), targetErr, otherErr, ctx.Err()); err != nil {
 		return err
 	}
 	s.variables, s.group = append(ofTargets, ofOthers...), 0
@@ -117,7 +116,7 @@ func (s *shellInjector) run(ctx context.Context, flag, script string) error {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script)
 	cmd.Env = append(slices.DeleteFunc(slices.Clone(s.environ), ownSetting.MatchString), s.variables...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // signals from the terminal must not interrupt --heal
+	detach(cmd) // signals from the terminal must not interrupt --heal
 	cmd.Cancel = func() error { endGroup(cmd.Process.Pid); return nil }
 	if log, err := os.OpenFile(s.log, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600); err != nil { // no reason to leave a fault in place
 		s.say(fmt.Sprintf("the output of %s is discarded: %v", flag, err))
@@ -127,7 +126,7 @@ func (s *shellInjector) run(ctx context.Context, flag, script string) error {
 		cmd.Stdout, cmd.Stderr = log, log
 	}
 	err := cmd.Run()
-	if cmd.Process != nil && syscall.Kill(-cmd.Process.Pid, 0) == nil {
+	if cmd.Process != nil && groupRuns(cmd.Process.Pid) {
 		s.group = cmd.Process.Pid
 	}
 	switch {
@@ -137,12 +136,4 @@ func (s *shellInjector) run(ctx context.Context, flag, script string) error {
 		return fmt.Errorf("%s did not finish within the --exec-timeout of %v (see %s)", flag, s.timeout, commandLog)
 	}
 	return fmt.Errorf("%s failed: %w (see %s)", flag, err, commandLog)
-}
-
-// endGroup ends a process group. SIGTERM comes first, because sudo can relay it to processes that this user cannot signal.
-func endGroup(id int) {
-	if id != 0 && syscall.Kill(-id, syscall.SIGTERM) == nil {
-		time.Sleep(500 * time.Millisecond)
-		_ = syscall.Kill(-id, syscall.SIGKILL) // fails if the group has ended
-	}
 }

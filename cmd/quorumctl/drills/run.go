@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -72,7 +70,7 @@ func (c *commands) rehearse(cmd *cobra.Command, f flags, s drill.Scenario) error
 
 // awaitEnter returns a channel that the first line of input closes. The end of the input does not, so that the drill can run unattended.
 func awaitEnter(in io.Reader) <-chan struct{} {
-	signal.Ignore(syscall.SIGTTIN) // reading the terminal must not suspend a background job
+	allowBackgroundInput()
 	pressed := make(chan struct{})
 	go func() { // ends with the process
 		if _, err := bufio.NewReader(in).ReadString('\n'); err == nil {
