@@ -52,6 +52,8 @@ var scenarios = map[string]scenario{
 
 	"join":           {1, join},
 	"replace":        {3, replace},
+	"remove":         {3, removeMembers},
+	"change-address": {3, changeAddress},
 	"upgrade":        {3, upgrade},
 	"moved":          {1, movedDirectory},
 	"moved-wal":      {1, movedWAL},

@@ -50,6 +50,32 @@ func replace(r *rig) {
 	n.Unset("--replace")
 }
 
+// removeMembers leaves one voter, which has no quorum if it forgets a removal.
+func removeMembers(r *rig) {
+	r.start()
+	r.put(30)
+	ids, client := r.MemberIDs(), r.Client(0)
+	for i := len(ids) - 1; i > 0; i-- {
+		r.AwaitEqual()
+		r.sh("quorumctl --endpoints %s --command-timeout 1m member remove %x", r.Nodes[0].ClientURL(), ids[i])
+		r.Nodes[i].AwaitExit(time.Now(), testkit.Timeout)
+		r.Nodes = r.Nodes[:i]
+	}
+	r.begin()
+	r.putTo(client, 3)
+}
+
+func changeAddress(r *rig) {
+	r.start()
+	r.put(30)
+	n, id, url := r.Nodes[2], r.MemberIDs()[2], fmt.Sprintf("http://127.0.0.1:%d", cluster.ReservePort(r.t))
+	n.Stop()
+	r.sh("quorumctl --endpoints %s --command-timeout 1m member update %x --peer-urls %s", r.Nodes[0].ClientURL(), id, url)
+	n.Unset("--initial-cluster", "--initial-cluster-state")
+	n.Set("--join="+r.Nodes[0].PeerURL(), "--listen-peer-urls="+url, "--initial-advertise-peer-urls="+url)
+	r.resume()
+}
+
 func upgrade(r *rig) {
 	r.use(program(r.t, *released))
 	r.start()
