@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -58,6 +59,9 @@ func TestUnsafeMemberName(t *testing.T) {
 
 // In each case, --inject leaves a child that ignores SIGTERM and holds a lock. --heal needs that lock.
 func TestHealAlwaysRuns(t *testing.T) {
+	if signal.Ignored(unix.SIGHUP) { // under nohup; a child inherits an ignored signal, but not a handler
+		signal.Notify(make(chan os.Signal, 1), unix.SIGHUP)
+	}
 	t.Parallel()
 	for _, tc := range []struct {
 		name, inject, heal, flags string
