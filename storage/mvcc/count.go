@@ -65,5 +65,23 @@ func (r *reader) countCost(s span, rev int64) (keys int) {
 // reshapedSince calls f, until it returns false, for the parts of the interval in which a key may have been created or deleted after
 // a revision. first is the rank of the first key of the run's leaf.
 func (v interval) reshapedSince(rev int64, f func(run leafRun, first int) bool) {
-	v.visit(v.root, 0, func(n *node) bool { return n.shape <= rev }, f)
+	if v.len() > 0 {
+		v.reshapedBelow(v.root, 0, rev, f)
+	}
+}
+
+func (v *interval) reshapedBelow(n *node, first int, rev int64, f func(leafRun, int) bool) bool {
+	if n.shape <= rev || first >= v.to || first+n.count <= v.from {
+		return true
+	}
+	if n.leaf() {
+		return f(leafRun{n, max(v.from-first, 0), min(v.to-first, n.count)}, first)
+	}
+	for _, child := range n.children {
+		if !v.reshapedBelow(child, first, rev, f) {
+			return false
+		}
+		first += child.count
+	}
+	return true
 }

@@ -45,21 +45,3 @@ func (v *interval) truncate(n int, last bool) {
 		v.to = v.from + n
 	}
 }
-
-// visit calls f for the interval's part of each leaf below n, except in skipped subtrees, and reports whether f always returned true.
-// first is the rank of a node's first key.
-func (v *interval) visit(n *node, first int, skip func(*node) bool, f func(run leafRun, first int) bool) bool {
-	if v.len() == 0 || first >= v.to || first+n.count <= v.from || skip(n) {
-		return true
-	}
-	if n.leaf() {
-		return f(leafRun{n, max(v.from-first, 0), min(v.to-first, n.count)}, first)
-	}
-	for _, child := range n.children {
-		if !v.visit(child, first, skip, f) {
-			return false
-		}
-		first += child.count
-	}
-	return true
-}

@@ -38,8 +38,6 @@ type node struct {
 	count      int // keys in it and below
 	// shape is at least the newest revision at which a key in or below the node was created or deleted.
 	shape int64
-	// changed is the same bound for changes of any kind.
-	changed int64
 	// names are the keys of a leaf. Else they part the children: a name is above all keys of the child before it, and not above any of those
 	// of the child behind it.
 	names      names
@@ -64,20 +62,14 @@ func (n *node) child(key string) int {
 
 func (n *node) entry(i int) entry { return entry{n.names.at(i), n.item(i)} }
 
-// cover raises the node's revision bounds to include a key or a child.
-func (n *node) cover(shape, changed int64) {
-	n.shape, n.changed = max(n.shape, shape), max(n.changed, changed)
-}
-
 func (n *node) recount() {
-	n.count, n.shape, n.changed = len(n.items), 0, 0
+	n.count, n.shape = len(n.items), 0
 	for i := range n.items {
-		it := n.item(i)
-		n.cover(it.shape(), it.newest.main)
+		n.shape = max(n.shape, n.item(i).shape())
 	}
 	for _, c := range n.children {
 		n.count += c.count
-		n.cover(c.shape, c.changed)
+		n.shape = max(n.shape, c.shape)
 	}
 }
 
@@ -154,7 +146,7 @@ func (t *tree) putIn(n *node, key string, next func(was *item) item) (*node, par
 		}
 		it := next(n.item(i))
 		n.amend(i, it)
-		n.cover(it.shape(), it.newest.main)
+		n.shape = max(n.shape, it.shape())
 		return n, parted{}
 	}
 	i := n.child(key)
@@ -162,12 +154,12 @@ func (t *tree) putIn(n *node, key string, next func(was *item) item) (*node, par
 	child, below := t.putIn(n.children[i], key, next)
 	n.children[i] = child
 	n.count += child.count - was
-	n.cover(child.shape, child.changed)
+	n.shape = max(n.shape, child.shape)
 	if below.right == nil {
 		return n, parted{}
 	}
 	n.count += below.right.count
-	n.cover(below.right.shape, below.right.changed)
+	n.shape = max(n.shape, below.right.shape)
 	return n, t.insertChild(n, i, below)
 }
 
@@ -191,7 +183,7 @@ func (t *tree) insert(n *node, i int, key string, it item) (p parted) {
 	}
 	to.items = slices.Insert(to.items, i, it)
 	to.count++
-	to.cover(it.shape(), it.newest.main)
+	to.shape = max(to.shape, it.shape())
 	to.next = uint8(i + 1)
 	if p.right != nil {
 		p.name = above(n.names.at(n.names.len()-1), p.right.names.at(0))
