@@ -140,10 +140,11 @@ func TestWriteResponseOutgrowsReservation(t *testing.T) {
 		n.fill(t, "big/", 20, 100<<10)
 		e, _ := tightMemory(t, n, available)
 		k, mem := &kvServer{api: e.api}, responseMemory{budget: e.api.responses}
-		n.oldViewOnce.Store(empty)
+		n.behind.Store(empty)
 		resp, err := k.txn(testContext(t), &pb.TxnRequest{Success: []*pb.RequestOp{
 			putOp(&pb.PutRequest{Key: []byte("k")}), rangeOp(&pb.RangeRequest{Key: []byte("big/"), RangeEnd: []byte("big0")}),
 		}}, &mem)
+		n.behind.Store(nil)
 		switch {
 		case status.Code(err) != want:
 			t.Errorf("with %d bytes available: got %v, want %v", available, err, want)
