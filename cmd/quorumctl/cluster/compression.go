@@ -22,8 +22,8 @@ func newCompression(run *program.Run) *cobra.Command {
 		Long: `Show or enable the compression of large values.
 
 With compression, members write values of 1 KiB or more to disk, and send them to each other, in compressed form. Clients
-see no difference. A new cluster enables compression by itself; an upgraded cluster does not. Only a restore from a
-snapshot disables it again; see docs/maintenance.md#compression.`,
+see no difference. A new cluster enables compression by itself; a cluster created before 0.1.0 does not. Only a restore
+from a snapshot disables it again; see docs/maintenance.md#compression.`,
 		Example: `  quorumctl compression status
   quorumctl compression enable`,
 	}, newCompressionStatus(run), newCompressionEnable(run))
