@@ -17,10 +17,11 @@ import (
 func TestCommandReferenceIsCurrent(t *testing.T) {
 	root := newApp(strings.NewReader(""), io.Discard, io.Discard, nil).newRoot()
 	shortenDrills(t, root)
+	guides := cutGuideText(t, root)
 	var page refdoc.Page
 	page.Add("# quorumctl commands")
 	page.Add(refdoc.Escape(root.Long))
-	page.Add("`quorumctl COMMAND --help` prints the complete help of a command, with more examples.")
+	page.Add("`quorumctl COMMAND --help` prints the complete help of a command, with examples.")
 
 	inGroup := func(group *cobra.Group) []*cobra.Command {
 		return slices.DeleteFunc(slices.Clone(root.Commands()), func(c *cobra.Command) bool { return c.GroupID != group.ID })
@@ -48,7 +49,8 @@ func TestCommandReferenceIsCurrent(t *testing.T) {
 		items = append(items, shared[name])
 	}
 	page.List(items)
-	page.Add(refdoc.Escape(cutBucketHelp(t, root)))
+	cutBucketHelp(t, root)
+	page.Add("Buckets need [S3 credentials](../backup-s3.md#credentials).")
 
 	for _, group := range root.Groups() {
 		page.Add("## " + strings.TrimSuffix(group.Title, ":"))
@@ -66,6 +68,9 @@ func TestCommandReferenceIsCurrent(t *testing.T) {
 					}
 				}
 				page.Command(cmd, names...)
+				if guide := guides[cmd]; guide != "" {
+					page.Add(guide)
+				}
 			}
 		}
 	}
@@ -103,8 +108,8 @@ func findSharedFlags(t *testing.T, root *cobra.Command) map[string]string {
 	return shared
 }
 
-// cutBucketHelp removes the paragraph on S3 credentials from all commands, and returns it.
-func cutBucketHelp(t *testing.T, root *cobra.Command) string {
+// cutBucketHelp removes the paragraph on S3 credentials from all commands.
+func cutBucketHelp(t *testing.T, root *cobra.Command) {
 	status, _, err := root.Find([]string{"backup", "status"})
 	if err != nil {
 		t.Fatal(err)
@@ -116,7 +121,59 @@ func cutBucketHelp(t *testing.T, root *cobra.Command) string {
 	for _, cmd := range withSubcommands(root) {
 		cmd.Long = strings.Replace(cmd.Long, "\n\n"+help, "", 1)
 	}
-	return help
+}
+
+// cutGuideText removes the paragraphs of help that the reference does not repeat, and returns the sentences that say where to find them.
+func cutGuideText(t *testing.T, root *cobra.Command) map[*cobra.Command]string {
+	guides := map[*cobra.Command]string{}
+	for _, c := range []struct {
+		command, guide string
+		paragraphs     []string // their first words
+	}{
+		{"alarm", "For NOSPACE, see [A disk is full](../troubleshooting.md#a-disk-is-full).",
+			[]string{"NOSPACE means"}},
+		{"auth", "", []string{"The root user"}},
+		{"auth disable", "See [Reset the root password](../authentication.md#reset-the-root-password).",
+			[]string{"If the root password"}},
+		{"backup run", "See [Backup and restore](../backup-restore.md) and [Encrypted backups in S3](../backup-s3.md).",
+			[]string{"The command runs until", "Changes to users", "With --recipient"}},
+		{"backup status", "See [Verify a continuous backup](../backup-restore.md#verify-a-continuous-backup) for the output.",
+			[]string{"A GAP line"}},
+		{"cert", "See [TLS and mTLS](../tls.md).",
+			[]string{"First create", "All files are kept", "To renew"}},
+		{"check files", "", []string{"If DIR is"}},
+		{"completion", "Its `--help` shows how to load the script in each shell.",
+			[]string{"To load it in the current", "  bash", "To load it in every", "  bash"}},
+		{"compression", "See [Compression](../maintenance.md#compression).",
+			[]string{"With compression"}},
+		{"defrag", "See [Defragmentation](../maintenance.md#defragmentation).",
+			[]string{"With --data-dir", "Deleted and overwritten", "In both cases"}},
+		{"doctor", "See [Diagnose a cluster](../doctor.md).",
+			[]string{"The check covers"}},
+		{"drill", "See [Drills](../drills.md) for requirements and safeguards.",
+			[]string{"A drill puts load", "The exit code"}},
+		{"member add", "See [Add a member](../membership.md#add-a-member).",
+			[]string{"A QuorumKV member"}},
+		{"recover", "Follow [Disaster recovery](../disaster-recovery.md), which explains the choice of a survivor, lost writes and fencing.",
+			[]string{"With --plan", "The new cluster fences", "Everything on this", "--raise-revision"}},
+		{"snapshot restore", "Follow [Restore a snapshot](../backup-restore.md#restore-a-snapshot) and the later sections of that page.",
+			[]string{"Without --initial-cluster", "The new cluster is independent", "The default starting revision", "For a point-in-time"}},
+		{"snapshot status", "", []string{"A snapshot that is encrypted"}},
+	} {
+		cmd, _, err := root.Find(strings.Fields(c.command))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, start := range c.paragraphs {
+			paragraph := regexp.MustCompile(`\n\n` + regexp.QuoteMeta(start) + `.*(\n.+)*`).FindString(cmd.Long)
+			if paragraph == "" {
+				t.Fatalf("the help of %s has no paragraph that begins with %q", c.command, start)
+			}
+			cmd.Long = strings.Replace(cmd.Long, paragraph, "", 1)
+		}
+		guides[cmd] = c.guide
+	}
+	return guides
 }
 
 // shortenDrills moves what all scenarios have in common to the command "drill", and leaves the steps of each scenario to its help.

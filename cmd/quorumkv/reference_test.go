@@ -32,6 +32,9 @@ func TestFlagReferenceIsCurrent(t *testing.T) {
 	for _, cmd := range root.Commands() {
 		page.Add("## " + cmd.CommandPath())
 		page.Command(cmd)
+		if cmd.Example != "" && cmd.HasAvailableLocalFlags() {
+			page.Add(refdoc.Code(cmd.CommandPath()+" --help") + " has examples.")
+		}
 	}
 	page.Check(t, "../../docs/reference/flags.md")
 }

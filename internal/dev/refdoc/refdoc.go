@@ -35,9 +35,8 @@ func (p *Page) Table(header []string, rows [][]string) {
 	p.Add(strings.Join(lines, "\n"))
 }
 
-// Command appends the help of a command: its usage, description, flags and examples. It leaves out usage lines and examples that add nothing,
-// and the examples of a command that has subcommands. The shared flags, given as Code("--name"), are only named, because the reference describes
-// them in its section "Shared flags".
+// Command appends the help of a command: its usage, description and flags. Examples are left to the help, unless they show the format of
+// standard input. The shared flags, given as Code("--name"), are only named, because the reference describes them in its section "Shared flags".
 func (p *Page) Command(cmd *cobra.Command, shared ...string) {
 	leaf := cmd.Runnable() && !cmd.HasAvailableSubCommands()
 	if usage := strings.NewReplacer(" [options]", "", " [flags]", "").Replace(cmd.UseLine()); leaf && usage != cmd.CommandPath() {
@@ -67,17 +66,11 @@ func (p *Page) Command(cmd *cobra.Command, shared ...string) {
 		items = append(items, "[Shared flags](#shared-flags): "+strings.Join(shared, ", "))
 	}
 	p.List(items)
-	example := strings.TrimRight(strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n"), "\n")
-	if !strings.Contains(example, "\n#") { // a comment must keep its example
-		example = plainExample.ReplaceAllString(example, "")
-	}
-	if leaf && example != "" {
+	if leaf && strings.Contains(cmd.Example, "<<") {
+		example := strings.TrimRight(strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n"), "\n")
 		p.Add("```sh" + example + "\n```")
 	}
 }
-
-// plainExample matches a command line that has only simple arguments, and no flag other than the output format.
-var plainExample = regexp.MustCompile(`(?m)\nquorum\w+( \w[\w./:-]*| -w)*$`)
 
 // List appends a bulleted list, unless it has no items.
 func (p *Page) List(items []string) {
