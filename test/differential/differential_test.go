@@ -33,7 +33,7 @@ func TestDifferential(t *testing.T) {
 	ours := start(t, cluster.Config{Nodes: 3})
 	r := newRunner(newPair(etcd, ours))
 	r.pair.leases, r.pair.etcd = true, ours.Program.IsEtcd()
-	r.campaign(t, campaign{requests: defaultRequests, full: fullRun, extra: 20_000, wanted: wanted,
+	r.campaign(t, campaign{requests: defaultRequests, full: fullRun, extra: 2 * fullRun, wanted: wanted,
 		restarts: func(n uint64) bool { return n%10 == 3 || n == 7 }}) // two of a run, of a soak one in ten
 }
 

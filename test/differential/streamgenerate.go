@@ -78,6 +78,10 @@ func (g *generator) watch() *pb.WatchCreateRequest {
 		if r.StartRevision == math.MaxInt64 { // it would stay for ever and stop all progress
 			r.StartRevision = -r.StartRevision
 		}
+	case 5: // anyRevision is negative too rarely for the coverage check
+		if g.chance(4) {
+			r.StartRevision = -1 - g.rng.Int64N(3)
+		}
 	}
 	if g.chance(4) {
 		r.WatchId = []int64{1, 2, 3, 5, 8, 11, -7}[g.rng.IntN(7)]

@@ -22,7 +22,10 @@ const (
 	shortActs   = 400
 	fullActs    = 2000 // so many acts meet every wanted kind
 	historyActs = 300
-	extraActs   = 3000 // for what chance left out
+
+	// extraActs bounds how long a run continues while a wanted kind is missing. The rarest kinds occur about once in 400 acts,
+	// so fewer than one run in a billion misses one by chance.
+	extraActs = 8000
 )
 
 // progressFlag makes servers tell their progress often.
