@@ -364,7 +364,7 @@ func TestRevisionAheadOfTheMember(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n.oldViewOnce.Store(lagging)
+			n.behind.Store(lagging)
 			if got, err := read(revision); got != "2" || err != nil {
 				t.Errorf("at a revision that another member acknowledged: %q, %v; want the value", got, err)
 			}

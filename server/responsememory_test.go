@@ -170,7 +170,7 @@ func TestGatewayWriteResponseOutgrowsReservation(t *testing.T) {
 	defer mem.release()
 	txn := func(ctx context.Context, _ string, _, _ any, _ *grpc.ClientConn, _ ...grpc.CallOption) error {
 		md, _ := metadata.FromOutgoingContext(ctx)
-		n.oldViewOnce.Store(smaller)
+		n.behind.Store(smaller)
 		_, err := k.txn(metadata.NewIncomingContext(ctx, md), &pb.TxnRequest{Success: []*pb.RequestOp{
 			putOp(&pb.PutRequest{Key: []byte("k")}), rangeOp(&pb.RangeRequest{Key: []byte("big/"), RangeEnd: []byte("big0")}),
 		}}, &mem)
