@@ -58,7 +58,10 @@ jobs:
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends haproxy
       - if: matrix.target == 'power-loss-quick'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends xfsprogs btrfs-progs
-      - run: make ${{ matrix.target }}
+      - if: matrix.target != 'e2e-main'
+        run: make ${{ matrix.target }}
+      - if: matrix.target == 'e2e-main' # several of its packages create network namespaces
+        run: sudo --preserve-env env "PATH=$PATH" make e2e-main
 
   platforms:
     name: make test on ${{ matrix.runner }}
