@@ -124,6 +124,15 @@ func TestElectionWithOneSlowVoter(t *testing.T) {
 	}
 }
 
+// The second fast member times out while the slow voter saves its vote for the first.
+func TestRivalDoesNotOvertakeSlowVote(t *testing.T) {
+	s := elected(t, "nodes=5")
+	out := s.play(t, "hold-lane 5 wal; crash 4; crash 1; tick all n=11"+strings.Repeat("; tick all n=24; step-lane 5 wal", 2))
+	if !strings.Contains(out, "n2: leads in term 4") || strings.Contains(out, "term 5") {
+		t.Errorf("the second campaign did not end the election:\n%s", out)
+	}
+}
+
 func TestLeavingMembersDoNotElectEachOther(t *testing.T) {
 	for name, requests := range map[string]string{
 		"at once":  "pause 1; remove-member 1 1; remove-member 2 2; resume 1",

@@ -148,6 +148,15 @@ func (c *Core) Stored(b *Batch) []*raftpb.Message {
 // WritesEntries reports whether a batch with entries is being written.
 func (c *Core) WritesEntries() bool { return c.writing && len(c.queue[0].Entries) > 0 }
 
+// SavesVote reports whether a vote for another member waits for the disk.
+func (c *Core) SavesVote() bool {
+	return slices.ContainsFunc(c.queue, func(b *Batch) bool {
+		return slices.ContainsFunc(b.waiting, func(m *raftpb.Message) bool {
+			return m.GetType() == raftpb.MsgVoteResp && !m.GetReject() && m.GetTo() != c.id
+		})
+	})
+}
+
 // AwaitsSnapshot reports whether raft has accepted a snapshot that is not stored yet.
 func (c *Core) AwaitsSnapshot() bool {
 	return slices.ContainsFunc(c.queue, func(b *Batch) bool { return b.Reset != nil })

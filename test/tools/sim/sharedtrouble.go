@@ -90,6 +90,8 @@ func (t *leaderTrial) slowElection() {
 	t.slowVotes = 0
 	t.repair()
 	t.slowVoters()
+	t.repair()
+	t.slowVoterOfRivals()
 }
 
 // slowVoters leaves one candidate with a fast disk. The votes that it needs take longer than raft's longest election timeout.
@@ -110,6 +112,29 @@ func (t *leaderTrial) slowVoters() {
 	}
 	t.lead.kill()
 	t.expectSuccessor(mostTerms * 3 * vote)
+	t.expectTermsSince(term, mostTerms)
+}
+
+// slowVoterOfRivals leaves two candidates with fast disks, which both need the vote of one slow member.
+func (t *leaderTrial) slowVoterOfRivals() {
+	const mostTerms, vote = 3, 2 * stalledSync
+	t.pass(placementLimit)
+	t.eventually(fullLimit, func() bool { return t.newestLeader() != nil }, "no member leads")
+	if t.failure != "" || t.newestLeader().stat.Voters != 5 {
+		return
+	}
+	t.lead = t.newestLeader()
+	term, followers := t.highestTerm(), t.followers()
+	t.syncTime = func(n *node) time.Duration {
+		if n == followers[0] {
+			return vote
+		}
+		return 0
+	}
+	followers[1].kill()
+	t.lead.kill()
+	t.expectSuccessor(mostTerms * 3 * vote)
+	t.expectNoElection(electionTimeout)
 	t.expectTermsSince(term, mostTerms)
 }
 
