@@ -56,7 +56,7 @@ func CreateHardState(f env.FS, hs HardState) (*HardStateFile, error) {
 func OpenHardState(f env.FS) (*HardStateFile, HardState, error) {
 	file, err := f.Open(hardStateName)
 	if err != nil {
-		return nil, HardState{}, fmt.Errorf("open hard state: %w", err)
+		return nil, HardState{}, err
 	}
 	h, err := recoverHardState(f, file)
 	if err != nil {

@@ -173,7 +173,7 @@ func (r recoverRun) explain(err error) error {
 			"it and try again; otherwise restore a backup")
 	case errors.Is(err, wal.ErrIdentityLost), errors.Is(err, fs.ErrNotExist):
 		f.Hint("this is not a data directory, or its identity file, which is needed to read the WAL, is lost; use another " +
-			"member's data directory")
+			"member's data directory. If this was the only member, put back the file identity from a copy of its directory, or restore a backup")
 	case !errors.Is(err, backend.ErrDamaged) && !errors.Is(err, recovery.ErrNotMember):
 		return f
 	}
