@@ -60,6 +60,7 @@ func injectAndHeal(ctx context.Context, r *round) error {
 	}
 	r.begin("target of --inject", targets...)
 	err = r.holdInjected(ctx, targets)
+	r.noEffect = ctx.Err() == nil && r.failing(targets) == 0
 
 	r.stopGuard()
 	r.healing = r.rec.Now()
@@ -96,13 +97,17 @@ func (r *round) holdInjected(ctx context.Context, targets []int) error {
 	err := until(ctx, r.scaled(15*time.Second), "the fault to take effect: its targets must fail requests, and another member must lead", func() bool {
 		var election time.Duration
 		r.rec.Edit(func(h *history.History) { election = (&measured{r.run, h}).newLeader(r.struck) })
-		totals := r.rec.Totals()
-		return election >= 0 && totals.LastWrite > r.struckAt+election &&
-			!slices.ContainsFunc(r.some(targets), func(name string) bool { return totals.Members[name].LastError < r.struckAt })
+		return election >= 0 && r.rec.Totals().LastWrite > r.struckAt+election && r.failing(targets) == len(targets)
 	})
 	if err != nil {
 		return err
 	}
 	r.full()
 	return pass(ctx, r.hold)
+}
+
+// failing counts the targets that have failed a request since the round's fault began.
+func (r *round) failing(targets []int) int {
+	totals := r.rec.Totals()
+	return len(slices.DeleteFunc(r.some(targets), func(name string) bool { return totals.Members[name].LastError < r.struck.begin }))
 }

@@ -82,6 +82,11 @@ func sentence(when, what string) string {
 // figures are the numbers of a drill that matter to whoever reads no further.
 func (m *measured) figures(r *report.Report) report.Figures {
 	f := report.Figures{Faults: len(r.Rounds)}
+	for _, s := range m.rounds {
+		if s.noEffect {
+			f.Faults--
+		}
+	}
 	for _, c := range r.Checks {
 		if c.Promise == check.NoLostWrite {
 			f.WritesLost, f.NotChecked = c.Violations, c.NotChecked

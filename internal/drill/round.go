@@ -35,6 +35,8 @@ type struck struct {
 	experience experience
 	// rejected is set if a full disk made the cluster reject writes.
 	rejected bool
+	// noEffect is set if an Injector has failed to disturb any target.
+	noEffect bool
 }
 
 // round is one injection of a fault: what scenarios are written with. Whatever it does is undone by heal, and by the run in

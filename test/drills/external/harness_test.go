@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/drill/report"
 	"github.com/quorumkv/quorumkv/test/cluster"
@@ -39,13 +41,19 @@ func started(t *testing.T, cfg cluster.Config) *cluster.Cluster {
 // drill is a quorumctl that runs in a directory of its own.
 type drill struct {
 	*cluster.Command
-	t   *testing.T
-	dir string
+	t      *testing.T
+	dir    string
+	events *os.File
 }
 
 // start runs a command line that ends in a drill, with a light load. The members' process IDs are in the variables n1, n2 and so on.
 func start(t *testing.T, c *cluster.Cluster, line string) *drill {
-	d := &drill{t: t, dir: t.TempDir()}
+	dir := t.TempDir()
+	testkit.Must(t, unix.Mkfifo(filepath.Join(dir, "events"), 0o600))
+	events, err := os.OpenFile(filepath.Join(dir, "events"), os.O_RDWR, 0)
+	testkit.Must(t, err)
+	t.Cleanup(func() { events.Close() })
+	d := &drill{t: t, dir: dir, events: events}
 	setup := fmt.Sprintf("cd '%s'; mkfifo input; export PATH='%s':$PATH QUORUMCTL_ENDPOINTS=%s", d.dir, filepath.Dir(cluster.Quorumctl(t)),
 		strings.Join(c.Endpoints(), ","))
 	for _, n := range c.Nodes {
@@ -71,13 +79,13 @@ func (d *drill) file(name string) string {
 	return string(text)
 }
 
-func (d *drill) awaitFile(name string) string {
-	for end := time.Now().Add(limit); d.file(name) == ""; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			d.t.Fatalf("no file %s:\n%s", name, strings.Join(d.Lines(), "\n"))
-		}
+// awaitEvent returns the next word that --inject or --heal writes to the named pipe "events".
+func (d *drill) awaitEvent() (word string) {
+	testkit.Must(d.t, d.events.SetReadDeadline(time.Now().Add(limit)))
+	if _, err := fmt.Fscanln(d.events, &word); err != nil {
+		d.t.Fatalf("%v:\n%s", err, strings.Join(d.Lines(), "\n"))
 	}
-	return strings.TrimSpace(d.file(name))
+	return word
 }
 
 // anyVerdict stands for the exit codes 0 and 1.

@@ -28,7 +28,10 @@ func TestFaultWithoutEffect(t *testing.T) {
 	t.Parallel()
 	c := started(t, cluster.Config{InMemory: true})
 	d := start(t, c, "env ETCDCTL_DRILLS_TOKEN=secret "+failover+"--inject 'echo private; env' --heal 'echo >>healed'")
-	d.ends(1, "the fault to take effect", "heal it with: DRILL_TARGETS=n")
+	r := d.ends(1, "the fault to take effect", "heal it with: DRILL_TARGETS=n")
+	if r.Figures.Faults != 0 && r.Counts.OK == r.Counts.Operations { // requests can also fail on a busy machine
+		t.Errorf("the report counts %d faults, want none", r.Figures.Faults)
+	}
 	if log := d.file("report/commands.log"); !strings.Contains(log, "private") || strings.Contains(log, "TOKEN=secret") ||
 		!strings.Contains(log, "DRILL_OTHER_PEER_HOSTS=127.") || d.file("healed") != "\n" {
 		t.Errorf("want one heal, and a log with the output and the members but no credentials:\n%s", log)
@@ -83,9 +86,9 @@ func TestHealAlwaysRuns(t *testing.T) {
 				nightly(t)
 			}
 			d := start(t, started(t, cluster.Config{InMemory: true}), fmt.Sprintf(
-				`%s --inject 'exec 9>lock; flock 9; trap "" TERM; sleep 100 & echo >injected; %s' --heal 'flock -w 20 lock true || exit; %s' %s`,
+				`%s --inject 'exec 9>lock; flock 9; trap "" TERM; sleep 100 & echo injected >events; %s' --heal 'flock -w 20 lock true || exit; %s' %s`,
 				failover, cmp.Or(tc.inject, "wait"), cmp.Or(tc.heal, "echo >>healed"), tc.flags))
-			if d.awaitFile("injected"); tc.signal != 0 {
+			if d.awaitEvent(); tc.signal != 0 {
 				d.Signal(tc.signal)
 			}
 			if d.ends(tc.code, tc.says); d.file("healed") != "\n" {
@@ -137,11 +140,11 @@ func TestEtcd(t *testing.T) {
 				case 1:
 					d = start(t, c, partition+" --rounds 1 --recovery-timeout 15m")
 				case 2:
-					d = start(t, c, failover+"--inject 'echo $DRILL_TARGETS >kill' --heal 'echo >start'")
-					name := d.awaitFile("kill")
+					d = start(t, c, failover+"--inject 'echo $DRILL_TARGETS >events' --heal 'echo start >events'")
+					name := d.awaitEvent()
 					target := c.Nodes[slices.IndexFunc(c.Nodes, func(n *cluster.Node) bool { return n.Name == name })]
 					target.Kill()
-					d.awaitFile("start")
+					d.awaitEvent()
 					target.Start()
 				case 3:
 					d = observe(t, c, "")
