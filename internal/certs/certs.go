@@ -64,9 +64,9 @@ type Side struct {
 	policy  Policy
 	logger  hclog.Logger
 	current atomic.Pointer[set]
+	files   [roles]*file // only Open and Run use their contents
 
 	mu      sync.Mutex
-	files   [roles]*file
 	changed chan struct{}
 	refused refusal
 	logged  []string // the findings that the log has
@@ -94,7 +94,7 @@ func Open(port Port, files Files, policy Policy, logger hclog.Logger) (*Side, er
 	if first.data[crlRole], crl, err = s.readCRL(&set{}); err != nil {
 		return nil, err
 	}
-	s.current.Store(s.withCRL(*first, crl, crl.lists, &set{}))
+	s.use(s.withCRL(*first, crl, crl.lists, &set{}))
 	if port == Clients && first.pool != nil && !policy.ClientAuth {
 		s.logger.Info("clients need a certificate, but its common name is not used as the user name: set --client-cert-auth to log " +
 			"clients in by certificate")

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"time"
+
+	"github.com/quorumkv/quorumkv/internal/env"
 )
 
 // patience is how long changed files may be incomplete before anybody hears of it.
@@ -18,9 +20,9 @@ type refusal struct {
 // look takes what the files hold now, if it is a new set that fits. Otherwise the current one stays, and the next look decides
 // again: the rest of the files may come, and a certificate may become valid.
 func (s *Side) look() {
+	taken, err := s.takeNew() // without the lock, because it waits for the disk
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	taken, err := s.takeNew()
 	switch {
 	case err == nil:
 		s.refused = refusal{}
@@ -55,7 +57,7 @@ func (s *Side) takeNew() (taken bool, err error) {
 	}
 	switch {
 	case err == nil:
-		s.current.Store(next)
+		s.use(next)
 		cert := next.own.leaf()
 		s.logger.Info("reloaded TLS certificate files", "certificate", made(cert), "expires", cert.NotAfter.Format(time.RFC3339))
 		return true, crlErr
@@ -67,9 +69,19 @@ func (s *Side) takeNew() (taken bool, err error) {
 	// The old CAs stay trusted, so their CRLs stay in force even if the new file, meant for new CAs, lacks them.
 	same := *old
 	same.data[crlRole] = crlData
-	s.current.Store(s.withCRL(same, crl, old.revoked.plus(crl.lists), old))
+	s.use(s.withCRL(same, crl, old.revoked.plus(crl.lists), old))
 	s.logger.Info("reloaded the CRL, but not yet the other changed TLS files", "file", s.files[crlRole].path)
 	return true, err
+}
+
+// use makes a set the current one. It syncs the files first, so that a power loss neither empties them nor undoes a revocation.
+func (s *Side) use(next *set) {
+	var paths []string
+	for _, f := range s.files {
+		paths = append(paths, f.path)
+	}
+	env.SyncConfig(paths...)
+	s.current.Store(next)
 }
 
 // replacement returns the set that data and crl make, if it may replace old.

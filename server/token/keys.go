@@ -17,6 +17,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/quorumkv/quorumkv/internal/certs/pemfile"
+	"github.com/quorumkv/quorumkv/internal/env"
 )
 
 // methods are the values of sign-method, as in etcd.
@@ -93,6 +94,7 @@ func readFile(option, path string) ([]byte, error) {
 	case len(data) == 0:
 		return nil, fmt.Errorf("%s %s is empty", option, path)
 	}
+	env.SyncConfig(path)
 	return data, nil
 }
 

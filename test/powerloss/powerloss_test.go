@@ -64,6 +64,15 @@ var scenarios = map[string]scenario{
 	"copied":         {1, copiedRestore},
 	"copied-cluster": {3, copiedRestore},
 
+	"rollback":        {3, rollback},
+	"site-failover":   {1, siteFailover},
+	"site-switchover": {1, siteSwitchover},
+	"reset-password":  {1, resetPassword},
+	"edited-config":   {1, editedConfig},
+	"enable-tls":      {3, enableTLS},
+	"renew-revoke":    {3, renewAndRevoke},
+	"rotate-ca":       {3, rotateCA},
+
 	"restore":          {1, func(r *rig) { restore(r, "quorumctl") }},
 	"restore-etcdutl":  {1, func(r *rig) { restore(r, "etcdutl") }},
 	"restore-in-place": {1, func(r *rig) { r.sh("mkdir -m 700 n1/data"); restore(r, "quorumctl") }},

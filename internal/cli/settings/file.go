@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/quorumkv/quorumkv/internal/cli/values"
+	"github.com/quorumkv/quorumkv/internal/env"
 )
 
 // configFile is what a configuration file says, and what is wrong in it.
@@ -39,6 +40,7 @@ func readFile(path string, lenient bool) (*configFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read --config-file: %w", err)
 	}
+	env.SyncConfig(path)
 	root, err := parseConfig(path, data)
 	if err != nil {
 		return nil, err
