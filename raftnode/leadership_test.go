@@ -124,6 +124,13 @@ func TestElectionWithOneSlowVoter(t *testing.T) {
 	}
 }
 
+func TestLateVoteStartsNextCampaign(t *testing.T) {
+	out := elected(t, "nodes=3").play(t, "hold-lane 3 wal; crash 1; tick all n=35; step-lane 3 wal")
+	if !strings.Contains(out, "n2: Candidate without a leader in term 4") {
+		t.Errorf("the candidate did not repeat the pre-vote that the slow voter had ignored:\n%s", out)
+	}
+}
+
 // The second fast member times out while the slow voter saves its vote for the first.
 func TestRivalDoesNotOvertakeSlowVote(t *testing.T) {
 	s := elected(t, "nodes=5")
