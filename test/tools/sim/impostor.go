@@ -264,6 +264,11 @@ func (w *world) cloneTrial() {
 	if w.opt.Impostors == 0 || len(w.nodes) == 1 || w.failure != "" {
 		return
 	}
+	if w.opt.ScrubEvery > 0 {
+		// A leader whose state was corrupt may still be handing over. The original would then store an entry that the copy lacks.
+		w.wait(3 * electionTimeout)
+		w.runUntil(w.queue.now+w.opt.Heal, w.converged)
+	}
 	n := w.follower()
 	if n == nil {
 		return
