@@ -38,7 +38,6 @@ type Leadership struct {
 // leaderStream is one stream that lives only as long as there is a leader.
 type leaderStream struct {
 	cancel context.CancelCauseFunc
-	watch  bool // it also ends on a member that has a leader, but is stuck behind the others
 }
 
 const (
@@ -67,12 +66,12 @@ func (l *Leadership) Run(ctx context.Context) {
 	defer ticker.Stop()
 	start := time.Now()
 	tenure := tenure{election: l.election}
-	serving, redirecting := false, 0
+	serving := false
 	defer l.serving(false)
 	l.restartGrace() // a member that has just started needs time to find the leader
 	for {
 		s := l.node.Status()
-		l.redirector.Observe(time.Now(), s.Impaired, s.Redirects)
+		l.redirector.Observe(time.Now(), s.Redirects)
 		leader := s.Leader != 0
 		if leader {
 			l.restartGrace()
@@ -82,12 +81,8 @@ func (l *Leadership) Run(ctx context.Context) {
 			serving = now
 			l.serving(serving)
 		}
-		if redirecting++; !s.Redirects {
-			redirecting = 0
-		}
-		// After a pause or a partition, a member looks stuck until the leader has heard from it.
-		if abandoned || redirecting > observationsPerElection && Stuck(l.node) != nil {
-			l.cancelStreams(!abandoned)
+		if abandoned {
+			l.cancelStreams()
 		}
 		select {
 		case <-ctx.Done():
@@ -167,9 +162,9 @@ func (l *Leadership) nextLeader() <-chan struct{} {
 
 // Attach returns a context for a stream that ends, with "no leader" as its cause, after StreamGrace without a leader.
 // detach must be called when the stream has ended.
-func (l *Leadership) Attach(ctx context.Context, watch bool) (_ context.Context, detach func()) {
+func (l *Leadership) Attach(ctx context.Context) (_ context.Context, detach func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	s := &leaderStream{cancel, watch}
+	s := &leaderStream{cancel}
 	l.mu.Lock()
 	l.streams[s] = struct{}{}
 	l.mu.Unlock()
@@ -181,13 +176,11 @@ func (l *Leadership) Attach(ctx context.Context, watch bool) (_ context.Context,
 	}
 }
 
-func (l *Leadership) cancelStreams(onlyWatches bool) {
+func (l *Leadership) cancelStreams() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for s := range l.streams {
-		if s.watch || !onlyWatches {
-			s.cancel(rpctypes.ErrGRPCNoLeader)
-		}
+		s.cancel(rpctypes.ErrGRPCNoLeader)
 	}
 }
 
