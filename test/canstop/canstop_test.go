@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -19,9 +18,6 @@ import (
 )
 
 const (
-	enableEnv = "QUORUMKV_CAN_STOP"
-	seedsEnv  = "QUORUMKV_CAN_STOP_SEEDS"
-
 	// warmUp lets the members see each other healthy, so that stale evidence could approve a stop.
 	warmUp = 3 * time.Second
 	// questions is how often a refused question is asked under faults. A script that waits for an approval acts on the first one.
@@ -44,20 +40,12 @@ const (
 	needlessRefusal outcome = "needless refusal"
 )
 
-func TestMain(m *testing.M) {
-	if os.Getenv(enableEnv) != "" {
-		hosts.Isolate()
-	}
-	os.Exit(m.Run())
-}
+var suite = hosts.Suite{Target: "can-stop", Env: "QUORUMKV_CAN_STOP"}
+
+func TestMain(m *testing.M) { suite.Main(m) }
 
 func TestCanStop(t *testing.T) {
-	if os.Getenv(enableEnv) == "" {
-		t.Skip("takes half a minute for each seed: run make can-stop")
-	}
-	hosts.Require(t)
-	seeds, err := testkit.ParseSeeds(os.Getenv(seedsEnv))
-	testkit.Must(t, err)
+	seeds := suite.Seeds(t)
 	if len(seeds) == 0 {
 		seeds = slices.AppendSeq(slices.Sorted(maps.Keys(namedSeeds)), testkit.Seeds(t, 100))
 	}

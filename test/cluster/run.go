@@ -76,9 +76,15 @@ func (c *Command) AwaitLines(text string, count int, timeout time.Duration) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	if _, ok := c.p.output.await(ctx, text, count); !ok {
+	if !c.Prints(ctx, text, count) {
 		c.t.Fatalf("%s: not %d lines with %q within %v:\n%s", c.name, count, text, timeout, strings.Join(c.p.output.tail(keepLines), "\n"))
 	}
+}
+
+// Prints is like AwaitLines, but returns false if ctx or the command ends first.
+func (c *Command) Prints(ctx context.Context, text string, count int) bool {
+	_, ok := c.p.output.await(ctx, text, count)
+	return ok
 }
 
 // Signal sends a signal.

@@ -2,11 +2,11 @@ package survival
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -24,6 +24,12 @@ type record struct {
 	events []string
 	end    string        // "survived" or an error; empty if the actor still waits
 	ended  time.Duration // since the start of the fault
+}
+
+// An application is the process that runs some actors.
+type application struct {
+	*cluster.Command
+	actors int
 }
 
 // buildApplications returns the program for each version.
@@ -68,7 +74,7 @@ func (b *testbed) startActors(programs map[string]string, waiting bool) {
 	for version, actors := range byVersion {
 		encoded, err := json.Marshal(actors)
 		testkit.Must(b.t, err)
-		b.apps = append(b.apps, cluster.Background(b.t, programs[version], []string{string(encoded)}))
+		b.apps = append(b.apps, application{cluster.Background(b.t, programs[version], []string{string(encoded)}), len(actors)})
 	}
 	for _, m := range b.members {
 		m.AwaitMetric(watchersMetric, func(watchers float64) bool { return watchers == m.watchers })
@@ -83,18 +89,11 @@ func (b *testbed) signal(s unix.Signal) {
 
 // awaitActors returns the records by name, once all actors have ended or recoveryLimit has passed.
 func (b *testbed) awaitActors(began time.Time) map[string]record {
-	for deadline := time.Now().Add(recoveryLimit); ; time.Sleep(250 * time.Millisecond) {
-		seen := b.records(began)
-		if time.Now().After(deadline) || !slices.ContainsFunc(b.actors, func(a actor) bool { return seen[a.Name].end == "" }) {
-			return seen
-		}
-	}
-}
-
-func (b *testbed) records(began time.Time) map[string]record {
+	ctx, cancel := context.WithTimeout(b.t.Context(), recoveryLimit)
+	defer cancel()
 	seen := map[string]record{}
 	for _, app := range b.apps {
-		if !app.Running() {
+		if !app.Prints(ctx, " end: ", app.actors) && !app.Running() {
 			b.t.Fatalf("an application has exited:\n%s", strings.Join(app.Lines(), "\n"))
 		}
 		for _, line := range app.Lines() {

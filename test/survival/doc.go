@@ -9,8 +9,6 @@
 //	make survival SEEDS=3,10..12 PARALLEL=2
 //	make survival COMMIT=0fd1b59c SEEDS=6  # fails
 //
-// Seed 68 sometimes fails: a watch with a password, WithRequireLeader and one endpoint is evicted, and a compaction overtakes its login.
-//
 // The test needs root, for package hosts. clientv3 3.4 is not a valid Go module, so it comes from the package golang-etcd-server-dev, which
 // has 3.4.23 in Debian 12. A seed repeats the plan, but not the timing.
 package survival

@@ -89,6 +89,9 @@ func drawPlan(seed uint64) plan {
 			p.actors = append(p.actors, drawActor(r, actor{Name: fmt.Sprint("a", len(p.actors)), version: version, member: i % members}))
 		}
 	}
+	if p.fault.name == isolate.name && p.keepsQuorum() && p.faulty[0] != 0 && seed%2 == 1 {
+		p.fault = cutLink // unlike an isolated member, this one moves its watches
+	}
 	return p
 }
 

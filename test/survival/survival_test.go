@@ -2,7 +2,6 @@ package survival
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -15,29 +14,18 @@ import (
 )
 
 const (
-	enableEnv = "QUORUMKV_SURVIVAL"
-	seedsEnv  = "QUORUMKV_SURVIVAL_SEEDS"
-
 	survived = "survived"
 	// A stream that requires a leader lasts for three election timeouts without one, and silence takes another to notice. Both allow for
 	// the interval between heartbeats.
 	leaderGrace, detection = 2800 * time.Millisecond, 900 * time.Millisecond
 )
 
-func TestMain(m *testing.M) {
-	if os.Getenv(enableEnv) != "" {
-		hosts.Isolate()
-	}
-	os.Exit(m.Run())
-}
+var suite = hosts.Suite{Target: "survival", Env: "QUORUMKV_SURVIVAL"}
+
+func TestMain(m *testing.M) { suite.Main(m) }
 
 func TestSurvival(t *testing.T) {
-	if os.Getenv(enableEnv) == "" {
-		t.Skip("takes half a minute for each seed: run make survival")
-	}
-	hosts.Require(t)
-	seeds, err := testkit.ParseSeeds(os.Getenv(seedsEnv))
-	testkit.Must(t, err)
+	seeds := suite.Seeds(t)
 	if len(seeds) == 0 {
 		seeds = slices.Collect(testkit.Seeds(t, 60))
 	}
@@ -72,7 +60,7 @@ func compare(t *testing.T, p plan, programs map[string]string) map[string]int {
 	if runs.Wait(); t.Failed() {
 		return nil
 	}
-	counts := map[string]int{"watchers that left an isolated member": left}
+	counts := map[string]int{"watchers that left a running member": left}
 	for _, a := range p.actors {
 		want, got := etcd[a.Name], ours[a.Name]
 		switch reason := exemption(p, a, want, got); {
@@ -110,13 +98,13 @@ func exemption(p plan, a actor, etcd, ours record) string {
 		grace += detection
 	}
 	compacts := slices.ContainsFunc(slices.Concat(p.during, p.after), func(step string) bool { return strings.HasPrefix(step, "compact") })
+	losesLeader := (faulty || !p.keepsQuorum()) && p.fault.name != stall.name && p.fault.name != blackHole.name
 	switch {
 	// On both systems, the client's own reconnection races with the compaction.
 	case killed && compacts && endedWith("compacted"):
 		return "compacted after a kill"
-	// The actor has asked for this error. After a short fault, the timing of an election decides. Unlike etcd, a member also sends it while
-	// its writes are stuck.
-	case a.has("require-leader") && (faulty || !p.keepsQuorum()) && endedWith("no leader") && ours.ended >= grace:
+	// The actor has asked for this error. The timing of elections decides whether a member has no leader for long enough.
+	case a.has("require-leader") && losesLeader && endedWith("no leader") && ours.ended >= grace:
 		return "no leader"
 	}
 	return ""

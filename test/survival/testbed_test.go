@@ -22,8 +22,6 @@ const (
 	user, password = "app", "secret"
 	watchersMetric = "etcd_debugging_mvcc_watcher_total"
 
-	// warmUp is needed because a member that has just started moves no watches.
-	warmUp = 4 * time.Second
 	// requestTimeout is etcdctl's.
 	requestTimeout = 5 * time.Second
 	// recoveryLimit allows for the backoff of TCP and gRPC after a fault of a minute.
@@ -37,7 +35,7 @@ type testbed struct {
 	network *hosts.Network
 	members []*member // by their numbers in the plan
 	admin   *clientv3.Client
-	apps    []*cluster.Command
+	apps    []application
 
 	writes   int
 	revision int64
@@ -46,6 +44,7 @@ type testbed struct {
 type member struct {
 	*cluster.Node
 	bed      *testbed
+	client   *clientv3.Client
 	host     *hosts.Host
 	syncs    *hosts.SyncDelay
 	watchers float64 // that started here
@@ -71,9 +70,12 @@ func startTestbed(t *testing.T, p plan, server cluster.Program) *testbed {
 		t.Cleanup(func() { m.syncs.Set(0) })
 	}
 	c.StartAll()
+	for i, m := range b.members {
+		m.client = c.Client(i)
+	}
 	leader := c.Leader()
 	b.members = slices.Concat(b.members[leader:], b.members[:leader])
-	b.admin = c.Client((leader + p.faulty[0] + 1) % members)
+	b.admin = b.members[(p.faulty[0]+1)%members].client
 	if p.passwords {
 		must := func(_ any, err error) { t.Helper(); testkit.Must(t, err) }
 		ctx := t.Context()
@@ -102,7 +104,8 @@ func (b *testbed) run(programs map[string]string) (seen map[string]record, left 
 	b.startActors(programs, false)
 	b.signal(unix.SIGUSR1)
 	b.steps(b.before...)
-	time.Sleep(warmUp)
+	b.catchUp()
+	b.awaitNotifications()
 
 	began := time.Now()
 	for _, i := range b.faulty {
@@ -117,7 +120,7 @@ func (b *testbed) run(programs map[string]string) (seen map[string]record, left 
 		}
 	}()
 	time.Sleep(b.duration)
-	if m := b.members[b.faulty[0]]; b.keepsQuorum() && b.fault.name == isolate.name {
+	if m := b.members[b.faulty[0]]; b.keepsQuorum() && b.fault.name != kill.name && b.fault.name != freeze.name {
 		if watchers, ok := m.Metric(watchersMetric); ok {
 			left = int(m.watchers - watchers)
 		}
@@ -183,19 +186,32 @@ func (b *testbed) write(ops ...clientv3.Op) {
 // catchUp waits until all members have applied all writes.
 func (b *testbed) catchUp() {
 	for _, m := range b.members {
-		b.retry(func(context.Context) (any, error) {
-			if _, err := m.Get("/health"); err != nil {
-				return nil, err
-			} else if revision, _ := m.Metric("etcd_debugging_mvcc_current_revision"); int64(revision) < b.revision {
-				return nil, fmt.Errorf("%s is at revision %v of %d", m.Name, revision, b.revision)
-			}
-			return nil, nil
+		b.retry(func(ctx context.Context) (any, error) {
+			m.client.ActiveConnection().ResetConnectBackoff()
+			return m.client.Get(ctx, "writes")
 		})
 	}
 }
 
+// awaitNotifications waits for two rounds of frequent progress notifications, which change the revisions at which clients resume. The
+// first round omits the watches that have had events.
+func (b *testbed) awaitNotifications() {
+	if b.notify > time.Second {
+		return
+	}
+	ctx, cancel := context.WithTimeout(b.t.Context(), recoveryLimit)
+	defer cancel()
+	notifications := b.admin.Watch(ctx, "unused", clientv3.WithProgressNotify())
+	for range 2 {
+		if r := <-notifications; !r.IsProgressNotify() {
+			b.t.Fatalf("no progress notification: %v", r.Err())
+		}
+	}
+}
+
+// retry repeats a call until it has taken effect. Each attempt waits for a connection and a leader.
 func (b *testbed) retry(call func(context.Context) (any, error)) {
-	for deadline := time.Now().Add(b.duration + recoveryLimit); !b.t.Failed(); time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(b.duration + recoveryLimit); !b.t.Failed(); {
 		ctx, cancel := context.WithTimeout(b.t.Context(), requestTimeout)
 		_, err := call(ctx)
 		cancel()
