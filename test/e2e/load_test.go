@@ -11,7 +11,8 @@ import (
 	"github.com/quorumkv/quorumkv/test/workload"
 )
 
-// ackTimeout bounds the wait for progress once a majority runs. Guarantee L1 allows twenty election timeouts.
+// ackTimeout bounds the wait for progress once a majority runs. Promise L1 is ten election timeouts; twice that leaves
+// room for a busy machine, while a cluster that is stuck stays stuck.
 const ackTimeout = 20 * time.Second
 
 // requestTimeout of the load is shorter than the server's own: a writer whose request went down with a node moves on.
