@@ -228,7 +228,9 @@ drills: export QUORUMKV_TIME_LIMITS := 1
 drills: build ## run every drill at full length, and write the reports to drills/ (45 min)
 	mkdir -p drills
 	cd test && QUORUMKV_DRILLS=$(CURDIR)/drills/$$(date +%Y%m%d-%H%M%S) $(GO) test -count=1 -timeout 90m -v -run 'TestScenarios|TestFiveMembers|TestOverTLS|TestWithPriorities' ./drills
-	cd test && QUORUMKV_DRILLS=$(CURDIR)/drills/$$(date +%Y%m%d-%H%M%S) $(GO) test -count=1 -timeout 40m -v \
+	etcd=$$($(PROGRAMS) etcd) && etcd35=$$($(PROGRAMS) etcd3.5) && etcd36=$$($(PROGRAMS) etcd3.6) && cd test && \
+	ETCD_BIN=$$etcd ETCD35_BIN=$$etcd35 ETCD36_BIN=$$etcd36 \
+	QUORUMKV_DRILLS=$(CURDIR)/drills/$$(date +%Y%m%d-%H%M%S) $(GO) test -count=1 -timeout 40m -v \
 	  -exec '$(CGROUP_EXEC) env "PATH=$(PATH)"' ./drills/external
 
 # With cgroup v2, CGROUP_EXEC must start the test in a delegated cgroup; see docs/internals/testing.md.
