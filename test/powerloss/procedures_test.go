@@ -76,8 +76,12 @@ func changeAddress(r *rig) {
 	r.resume()
 }
 
-func upgrade(r *rig)  { r.changeVersion(program(r.t, *released), r.Program) }
-func rollback(r *rig) { r.changeVersion(r.Program, program(r.t, *released)) }
+func upgrade(r *rig) { r.changeVersion(program(r.t, *released), r.Program) }
+
+func rollback(r *rig) {
+	r.changeVersion(r.Program, program(r.t, *released))
+	r.rolledBack = true
+}
 
 func (r *rig) changeVersion(from, to cluster.Program) {
 	r.use(from)
