@@ -52,6 +52,7 @@ func (l *leadership) unfit() (why string, better []uint64) {
 type commitDeadline struct {
 	term, commit uint64
 	at           time.Duration
+	idleAt       time.Duration // when a quorum of followers was last idle
 }
 
 // cannotCommit reports whether this leader's heartbeats arrive while its entries do not, as with a wrong MTU. Unless the idle followers are
@@ -62,8 +63,13 @@ func (l *leadership) cannotCommit(backoff int) bool {
 	if l.work.walStall > 0 {
 		last = l.core.LastIndex()
 	}
-	if commit >= last || !l.core.Voters().Elect(l.live.Idle) {
+	idle := l.core.Voters().Elect(l.live.Idle)
+	if commit >= last || !idle && now-d.idleAt > l.cfg.electionTimeout()/2 {
 		*d = commitDeadline{}
+		return false
+	} else if !idle { // short writes only pause the timeout, because their acknowledgements may be what is lost
+		d.at += l.cfg.Tick
+		return false
 	} else if d.term != l.term || d.commit != commit {
 		timeout := commitElections*l.live.Unit() + l.backlogTime() + commitRoundTrips*l.live.RoundTrip(l.env.Clock.Now(), l.core.Voters(), 0)
 		if last > l.core.LastDurable().Index { // the size of these entries is not known
@@ -71,7 +77,8 @@ func (l *leadership) cannotCommit(backoff int) bool {
 		}
 		*d = commitDeadline{term: l.term, commit: commit, at: now + min(timeout, l.cfg.requestTimeout())<<backoff}
 	}
-	return d.at != 0 && now >= d.at
+	d.idleAt = now
+	return now >= d.at
 }
 
 // congested reports whether a commit takes so long that no follower could catch up for a transfer, and leases are in danger. A large
