@@ -3,7 +3,6 @@ package mvcc
 import (
 	"bytes"
 	"math"
-	"slices"
 
 	"go.etcd.io/bbolt"
 
@@ -18,60 +17,59 @@ type RangeSince struct {
 
 func (r RangeSince) span() span { return span{from: r.Key, to: r.End, unbounded: r.End == "\x00"} }
 
+func (r RangeSince) selects(e *Event) bool {
+	key := alias(e.KV.Key)
+	return e.Rev.Main >= r.Since && (r.End == "" && key == r.Key || key >= r.Key && !r.span().ends(key))
+}
+
 // ScanRanges is [View.Scan] for a caller that wants only the changes of some ranges. It finds them in the index if that is
 // cheaper than reading all history, so a range that has not changed costs no read at all. f may get other changes too.
 func (v *View) ScanRanges(ranges []RangeSince, f func(*Event) bool) error {
+	return v.scanRanges(ranges, len(ranges)+firstSearchKeys, f)
+}
+
+// scanRanges is ScanRanges with the initial limit of its search.
+func (v *View) scanRanges(ranges []RangeSince, limit int, f func(*Event) bool) error {
 	from := int64(math.MaxInt64)
 	for _, r := range ranges {
 		from = min(from, r.Since)
 	}
-	extents, ok := v.locate(ranges, from)
-	if !ok {
+	if v.Recent(from) && v.fewerRows(from, v.keysIn(ranges)+fewRows) {
 		return v.Scan(Revision{Main: from}, f)
 	}
-	for _, x := range extents {
-		if more, err := v.scanExtent(x, f); !more {
-			return err
-		}
+	// The compact revision is always read sequentially: the index may lack a pair that it deleted, and so the deletion.
+	s := search{index: &v.index, ranges: ranges, limit: limit}
+	if from > v.compact && s.start(Revision{Main: from}) {
+		return v.scanFound(&s, f)
 	}
-	return nil
+	found := false
+	err := v.Scan(Revision{Main: from}, func(e *Event) bool {
+		found = e.Rev.Main > v.compact && s.worthRetrying(e) && s.start(e.Rev)
+		return !found && f(e)
+	})
+	if err != nil || !found {
+		return err
+	}
+	return v.scanFound(&s, f)
 }
 
-// An index search gives up after work that is comparable to reading a batch of history.
 const (
-	searchKeys    = 128 << 10
-	searchChanges = 8 << 10
 	// fewRows is the number of rows in memory that are read without asking the index.
 	fewRows = 16
-	// nearbyRows is the distance up to which two changes of one revision are read together with those between them.
+	// nearbyRows is the distance up to which two changes of one revision in memory are read together with those between them.
 	nearbyRows = 1024
+	// The file is read ahead after denseRows changes that are on average at most so many rows apart.
+	denseRows = 16
 )
 
-// extent is consecutive changes of one revision.
-type extent struct{ first, last Revision }
-
-// locate returns, in order, extents that contain all changes of the ranges. from is the lowest of their revisions.
-func (v *View) locate(ranges []RangeSince, from int64) (extents []extent, ok bool) {
-	if from <= v.compact { // the index may lack a pair that the compact revision deleted, and so the deletion
-		return nil, false
-	}
-	keys := 0
+// keysIn returns about how many keys the index has in some ranges.
+func (v *View) keysIn(ranges []RangeSince) (keys int) {
 	for _, r := range ranges {
 		if keys++; r.End != "" {
-			live, dead := v.index.live.interval(r.span()), v.index.dead.interval(r.span())
-			keys += live.len() + dead.len()
+			keys += v.index.live.interval(r.span()).len() + v.index.dead.interval(r.span()).len()
 		}
 	}
-	if keys > searchKeys || v.Recent(from) && v.fewerRows(from, keys+fewRows) {
-		return nil, false
-	}
-	s := search{index: &v.index}
-	for _, r := range ranges {
-		if !s.addRange(r) {
-			return nil, false
-		}
-	}
-	return coalesce(s.found), true
+	return keys
 }
 
 // fewerRows reports whether the changes from a revision on, which are in memory, are fewer than n.
@@ -84,87 +82,61 @@ func (v *View) fewerRows(from int64, n int) bool {
 	return rows < n
 }
 
-// search collects the positions of changes from the index.
-type search struct {
-	index *index
-	found []extent
-}
-
-// addRange reports whether the search is still within its limit.
-func (s *search) addRange(r RangeSince) (ok bool) {
-	if r.End == "" {
-		it := s.index.get(r.Key).it
-		return it == nil || s.addKey(it, r.Since)
-	}
-	ok = true
-	s.index.ascend(r.span(), func(e entry) bool {
-		ok = s.addKey(e.it, r.Since)
-		return ok
-	})
-	return ok
-}
-
-// addKey follows a key's history back to a revision.
-func (s *search) addKey(it *item, since int64) (ok bool) {
-	newer, number := it.newest, it.older
-	for newer.main >= since && len(s.found) < searchChanges {
-		s.found = append(s.found, extent{newer.revision(), newer.revision()})
-		p := s.index.past.get(number)
-		if p == nil || p.at < since {
-			break
-		}
-		// Of a deletion that is not the newest change, the index knows only the revision: the one that ended p. It may also
-		// precede a put within one revision.
-		if p.at < newer.main || newer.sub > 0 && !newer.tombstone() {
-			s.found = append(s.found, extent{Revision{Main: p.at}, lastChange(p.at)})
-		}
-		if newer, number = p.row, number-int64(p.older); p.older == 0 {
-			number = 0
-		}
-	}
-	return len(s.found) < searchChanges
-}
-
-// coalesce sorts extents and merges those that overlap or are nearby.
-func coalesce(extents []extent) []extent {
-	slices.SortFunc(extents, func(a, b extent) int { return a.first.Compare(b.first) })
-	merged := extents[:0]
-	for _, x := range extents {
-		n := len(merged) - 1
-		if n >= 0 && merged[n].last.Main == x.first.Main && x.first.Sub-merged[n].last.Sub <= nearbyRows {
-			merged[n].last.Sub = max(merged[n].last.Sub, x.last.Sub)
-		} else {
-			merged = append(merged, x)
-		}
-	}
-	return merged
-}
-
-// scanExtent calls f with the changes of an extent, and reports whether f wants more.
-func (v *View) scanExtent(x extent, f func(*Event) bool) (more bool, err error) {
-	switch {
-	case v.Recent(x.first.Main):
-		return v.scanOverlay(x.first, x.last, f), nil
-	case x.first != x.last:
-		return v.scanFile(x.first, x.last, f)
-	}
+// scanFound calls f with the changes of a search that has started, until f returns false.
+func (v *View) scanFound(s *search, f func(*Event) bool) error {
 	var c rowChunk
-	if err := v.db.Read(func(tx *bbolt.Tx) error { return v.fillOne(tx, &c, x.first) }); err != nil {
-		return false, readError(err)
+	for first, rows := s.peek().Main, 0; !v.Recent(s.peek().Main); {
+		passed := (s.peek().Main - first) * (s.peek().Sub + 1) // rows, if all revisions are like the next
+		dense := rows >= denseRows && passed <= int64(rows)*denseRows
+		// Chunks double in size, because f may want only the first change.
+		if err := v.db.Read(func(tx *bbolt.Tx) error { return v.fillFound(tx, &c, s, rows+1, dense) }); err != nil {
+			return readError(err)
+		}
+		rows += len(c.rows)
+		if more, err := c.drain(f); !more {
+			return err
+		}
 	}
-	return c.drain(f)
+	for more := true; more && s.peek().Main <= v.revision; {
+		first := s.pop()
+		last := first
+		for s.peek().Main == last.Main && s.peek().Sub-last.Sub <= nearbyRows {
+			last = s.pop()
+		}
+		more = v.scanOverlay(first, last, f)
+	}
+	return nil
 }
 
-// fillOne copies one row into a chunk, without the read-ahead of a scan.
-func (v *View) fillOne(tx *bbolt.Tx, c *rowChunk, r Revision) error {
-	key := appendRevisionKey(nil, r, false)
-	k, stored := tx.Bucket(backend.Key).Cursor().Seek(key)
-	if !bytes.HasPrefix(k, key) {
-		return missingRow(tx, r, v.compact)
+// fillFound copies at most the next n rows of a search from the file into an empty chunk.
+func (v *View) fillFound(tx *bbolt.Tx, c *rowChunk, s *search, n int, readAhead bool) error {
+	var cursor interface {
+		Seek([]byte) (key, value []byte)
+		Next() (key, value []byte)
+	} = tx.Bucket(backend.Key).Cursor()
+	if readAhead {
+		cursor = v.db.Scan(tx, backend.Key)
 	}
-	value, err := openRowValue(k, stored)
-	if err != nil {
-		return err
+	var key, k, stored []byte
+	for i := 0; i < n && len(c.values) < chunkBytes && !v.Recent(s.peek().Main); i++ {
+		r := s.pop()
+		key = appendRevisionKey(key[:0], r, false)
+		if i > 0 && newRow(r, 0, false).follows(c.rows[i-1]) {
+			k, stored = cursor.Next()
+		}
+		if !bytes.HasPrefix(k, key) {
+			k, stored = cursor.Seek(key)
+		}
+		if !bytes.HasPrefix(k, key) {
+			return missingRow(tx, r, v.compact)
+		}
+		value, err := openRowValue(k, stored)
+		if err == nil {
+			err = c.add(r, len(k) == tombstoneBytes, value)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return c.add(r, len(k) == tombstoneBytes, value)
+	return nil
 }

@@ -52,7 +52,7 @@ func (v *View) Scan(from Revision, f func(*Event) bool) error {
 	case from.Main < v.compact && !v.Recent(from.Main):
 		return ErrCompacted
 	case !v.Recent(from.Main):
-		if more, err := v.scanFile(from, lastChange(v.base), f); !more {
+		if more, err := v.scanFile(from, v.base, f); !more {
 			return err
 		}
 		from = Revision{Main: v.base + 1}
@@ -100,8 +100,8 @@ func (v *View) scanOverlay(first, last Revision, f func(*Event) bool) (more bool
 	return true
 }
 
-// scanFile is scanOverlay for changes that are in the file.
-func (v *View) scanFile(first, last Revision, f func(*Event) bool) (more bool, err error) {
+// scanFile is scanOverlay for changes that are in the file, up to the end of revision last.
+func (v *View) scanFile(first Revision, last int64, f func(*Event) bool) (more bool, err error) {
 	var c rowChunk
 	for done := false; !done; {
 		if first, done, err = v.fill(&c, first, last); err != nil {
@@ -115,13 +115,13 @@ func (v *View) scanFile(first, last Revision, f func(*Event) bool) (more bool, e
 }
 
 // fill copies rows from first on into a chunk. Unless it has reached last, next is the first row that did not fit.
-func (v *View) fill(c *rowChunk, first, last Revision) (next Revision, done bool, err error) {
+func (v *View) fill(c *rowChunk, first Revision, last int64) (next Revision, done bool, err error) {
 	expected := first
-	_, err = v.scan(first, last.Main, func(_, value []byte, r Revision, tombstone bool) error {
+	_, err = v.scan(first, last, func(_, value []byte, r Revision, tombstone bool) error {
 		if !v.follows(r, expected) {
 			return fmt.Errorf("row %v where %v was expected: %w", r, expected, backend.ErrDamaged)
 		}
-		if next, done = r, r.Compare(last) > 0; done || len(c.values) >= chunkBytes {
+		if next = r; len(c.values) >= chunkBytes {
 			return errEnough
 		}
 		expected = Revision{Main: r.Main, Sub: r.Sub + 1}
@@ -129,9 +129,9 @@ func (v *View) fill(c *rowChunk, first, last Revision) (next Revision, done bool
 	})
 	switch {
 	case errors.Is(err, errEnough):
-		return next, done, nil
-	case err == nil && (expected.Main != last.Main || !v.mayEnd(expected) || last.Sub != maxSub && expected.Sub <= last.Sub):
-		err = fmt.Errorf("rows end before %v, expected rows up to revision %d: %w", expected, last.Main, backend.ErrDamaged)
+		return next, false, nil
+	case err == nil && (expected.Main != last || !v.mayEnd(expected)):
+		err = fmt.Errorf("rows end before %v, expected rows up to revision %d: %w", expected, last, backend.ErrDamaged)
 	}
 	return next, true, err
 }

@@ -34,6 +34,10 @@ func (w row) revision() Revision { return Revision{Main: w.main, Sub: int64(w.su
 func (w row) tombstone() bool    { return w.size&tombstoneBit != 0 }
 func (w row) bytes() int         { return int(w.size &^ tombstoneBit) }
 
+func (w row) after(r Revision) bool {
+	return w.main > r.Main || w.main == r.Main && int64(w.sub) > r.Sub
+}
+
 // follows reports whether w is probably the next row after prev in bbolt.
 func (w row) follows(prev row) bool {
 	return w.main == prev.main && w.sub == prev.sub+1 || w.main == prev.main+1 && w.sub == 0
@@ -73,11 +77,22 @@ func (x *index) at(it *item, rev int64) (row, bool) {
 	if it.newest.main <= rev { // mostly the newest is wanted
 		return it.newest, !it.newest.tombstone()
 	}
-	p := x.past.find(it.older, rev)
+	p, _ := x.past.find(it.older, lastChange(rev))
 	if p == nil || p.at <= rev { // deleted by then
 		return row{}, false
 	}
 	return p.row, true
+}
+
+// nextChange returns a key's first change after a position. There must be one, and all must be above the compact revision.
+func (x *index) nextChange(it *item, after Revision) Revision {
+	switch p, newer := x.past.find(it.older, after); {
+	case p != nil && (row{main: p.at, sub: p.atSub}).after(after): // also finds deletions, which are not linked into the history
+		return Revision{Main: p.at, Sub: int64(p.atSub)}
+	case newer != nil:
+		return newer.revision()
+	}
+	return it.newest.revision()
 }
 
 // put gives a key the history that next returns, which ends in a pair. next is told the one there is, nil if there is none.
@@ -97,7 +112,7 @@ func (x *index) put(key string, next func(was *item) item) {
 
 // supersede notes that a later row takes the place of a key's newest pair. It returns what the key's next history has as older.
 func (x *index) supersede(was *item, by Revision) (older int64) {
-	return x.past.push(by.Main, was.newest, was.older)
+	return x.past.push(by, was.newest, was.older)
 }
 
 // bury moves a run of live keys to the dead ones. tombstone returns the row that ends the history of each.

@@ -92,7 +92,7 @@ func (t *tree) addLeaf(n, leaf *node) (*node, parted) {
 	child, below := t.addLeaf(n.children[i], leaf)
 	n.children[i] = child
 	n.count += leaf.count
-	n.shape = max(n.shape, leaf.shape)
+	n.cover(leaf.shape, leaf.changed)
 	if below.right == nil {
 		return n, parted{}
 	}

@@ -14,6 +14,8 @@ type pastRow struct {
 	// at is the lowest compact revision that nobody needs the row for: the revision that superseded it or, for a
 	// tombstone, the one after its own.
 	at int64
+	// atSub is the sub revision of the put or deletion that superseded the row.
+	atSub uint32
 	// older is how many rows of the list before this one the pair is that the key had before, and far the same for an older one, which
 	// makes the way to the oldest short; 0 if there is none.
 	older, far uint32
@@ -57,14 +59,14 @@ func (p *past) place(i int64) *pastRow {
 }
 
 // push adds a row, and returns its number. previous is that of the pair before, or 0.
-func (p *past) push(at int64, w row, previous int64) (number int64) {
+func (p *past) push(at Revision, w row, previous int64) (number int64) {
 	if p.pushed/pastChunkRows-p.dropped == int64(len(p.chunks)) {
 		p.chunks = append(p.chunks, &pastChunk{before: p.pushedBytes})
 	}
 	r := p.place(p.pushed)
 	p.pushed++
 	p.pushedBytes += int64(w.bytes())
-	*r = pastRow{row: w, at: at}
+	*r = pastRow{row: w, at: at.Main, atSub: uint32(at.Sub)}
 	if older := p.get(previous); older != nil {
 		if p.pushed-previous > math.MaxUint32 { // asked here, as in newRow
 			invariant.Check(false, "%d rows wait for a compaction", p.pushed-p.taken)
@@ -78,7 +80,7 @@ func (p *past) push(at int64, w row, previous int64) (number int64) {
 
 // pushDeleted adds a deletion.
 func (p *past) pushDeleted(at int64, d deletedKey) {
-	p.push(at, d.row, 0)
+	p.push(Revision{Main: at}, d.row, 0)
 	p.deleted = append(p.deleted, d.key)
 }
 
@@ -94,19 +96,18 @@ func (p *past) farFor(previous int64, was *pastRow) int64 {
 	return previous
 }
 
-// find returns the newest pair up to a revision, beginning with a number; nil if there is none.
-func (p *past) find(number, rev int64) *pastRow {
-	for {
-		r := p.get(number)
-		if r == nil || r.main <= rev {
-			return r
+// find returns the newest pair up to a position and the pair after it, beginning with a number. A missing pair is nil.
+func (p *past) find(number int64, upTo Revision) (r, newer *pastRow) {
+	for ; ; newer = r {
+		if r = p.get(number); r == nil || !r.after(upTo) {
+			return r, newer
 		}
 		step := r.older
-		if far := p.get(number - int64(r.far)); far != nil && far.main > rev {
+		if far := p.get(number - int64(r.far)); far != nil && far.after(upTo) {
 			step = r.far
 		}
 		if step == 0 {
-			return nil
+			return nil, r
 		}
 		number -= int64(step)
 	}

@@ -119,13 +119,15 @@ func (k *ranking) offer(p pair) {
 	}
 }
 
-func (k *ranking) siftDown(i int) {
-	heap := k.candidates
+func (k *ranking) siftDown(i int) { siftDown(k.candidates, i, k.compare) }
+
+// siftDown moves an element of a max-heap down to its place. Unlike container/heap, it never allocates.
+func siftDown[T any](heap []T, i int, compare func(a, b *T) int) {
 	for child := 2*i + 1; child < len(heap); i, child = child, 2*child+1 {
-		if child+1 < len(heap) && k.compare(&heap[child+1], &heap[child]) > 0 {
+		if child+1 < len(heap) && compare(&heap[child+1], &heap[child]) > 0 {
 			child++
 		}
-		if k.compare(&heap[child], &heap[i]) <= 0 {
+		if compare(&heap[child], &heap[i]) <= 0 {
 			return
 		}
 		heap[i], heap[child] = heap[child], heap[i]

@@ -216,7 +216,7 @@ func TestPast(t *testing.T) {
 			if w.tombstone() {
 				p.pushDeleted(at, deletedKey{key: fmt.Sprint(len(all)), row: w})
 			} else {
-				newest[key] = p.push(at, w, newest[key])
+				newest[key] = p.push(Revision{Main: at}, w, newest[key])
 				pairs[int64(key)] = append(pairs[int64(key)], newest[key])
 			}
 			all = append(all, pastRow{row: w, at: at})
@@ -258,7 +258,7 @@ func TestPast(t *testing.T) {
 						want = n
 					}
 				}
-				got := v.find(from, rev)
+				got, _ := v.find(from, lastChange(rev))
 				if want == 0 && got == nil || want > 0 && got != nil && got.row == all[want-1].row {
 					continue
 				}
@@ -273,7 +273,7 @@ func TestFarPast(t *testing.T) {
 	const rows = 1 << 17
 	var p past
 	for i := range int64(rows) {
-		p.push(i+1, newRow(Revision{Main: i}, 1, false), i)
+		p.push(Revision{Main: i + 1}, newRow(Revision{Main: i}, 1, false), i)
 	}
 	for rev := int64(0); rev < rows; rev += 1000 {
 		steps, n := 0, int64(rows)
@@ -285,7 +285,7 @@ func TestFarPast(t *testing.T) {
 				n -= int64(r.older)
 			}
 		}
-		if p.find(rows, rev) != p.get(n) || steps > 60 {
+		if got, _ := p.find(rows, lastChange(rev)); got != p.get(n) || steps > 60 {
 			t.Fatalf("revision %d is found in %d steps", rev, steps)
 		}
 	}

@@ -38,6 +38,8 @@ type node struct {
 	count      int // keys in it and below
 	// shape is at least the newest revision at which a key in or below the node was created or deleted.
 	shape int64
+	// changed is the same bound for changes of any kind.
+	changed int64
 	// names are the keys of a leaf. Else they part the children: a name is above all keys of the child before it, and not above any of those
 	// of the child behind it.
 	names      names
@@ -62,14 +64,20 @@ func (n *node) child(key string) int {
 
 func (n *node) entry(i int) entry { return entry{n.names.at(i), n.item(i)} }
 
+// cover raises the node's revision bounds to include a key or a child.
+func (n *node) cover(shape, changed int64) {
+	n.shape, n.changed = max(n.shape, shape), max(n.changed, changed)
+}
+
 func (n *node) recount() {
-	n.count, n.shape = len(n.items), 0
+	n.count, n.shape, n.changed = len(n.items), 0, 0
 	for i := range n.items {
-		n.shape = max(n.shape, n.item(i).shape())
+		it := n.item(i)
+		n.cover(it.shape(), it.newest.main)
 	}
 	for _, c := range n.children {
 		n.count += c.count
-		n.shape = max(n.shape, c.shape)
+		n.cover(c.shape, c.changed)
 	}
 }
 
@@ -146,7 +154,7 @@ func (t *tree) putIn(n *node, key string, next func(was *item) item) (*node, par
 		}
 		it := next(n.item(i))
 		n.amend(i, it)
-		n.shape = max(n.shape, it.shape())
+		n.cover(it.shape(), it.newest.main)
 		return n, parted{}
 	}
 	i := n.child(key)
@@ -154,12 +162,12 @@ func (t *tree) putIn(n *node, key string, next func(was *item) item) (*node, par
 	child, below := t.putIn(n.children[i], key, next)
 	n.children[i] = child
 	n.count += child.count - was
-	n.shape = max(n.shape, child.shape)
+	n.cover(child.shape, child.changed)
 	if below.right == nil {
 		return n, parted{}
 	}
 	n.count += below.right.count
-	n.shape = max(n.shape, below.right.shape)
+	n.cover(below.right.shape, below.right.changed)
 	return n, t.insertChild(n, i, below)
 }
 
@@ -183,7 +191,7 @@ func (t *tree) insert(n *node, i int, key string, it item) (p parted) {
 	}
 	to.items = slices.Insert(to.items, i, it)
 	to.count++
-	to.shape = max(to.shape, it.shape())
+	to.cover(it.shape(), it.newest.main)
 	to.next = uint8(i + 1)
 	if p.right != nil {
 		p.name = above(n.names.at(n.names.len()-1), p.right.names.at(0))

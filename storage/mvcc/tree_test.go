@@ -183,6 +183,9 @@ func wellFormed(t *testing.T, n *node, from, to string) int {
 		if c.shape > n.shape {
 			t.Fatalf("shape revision %d below a node with %d", c.shape, n.shape)
 		}
+		if c.changed > n.changed {
+			t.Fatalf("change at revision %d below a node with %d", c.changed, n.changed)
+		}
 		h := wellFormed(t, c, first, last)
 		if i > 0 && h != height {
 			t.Fatalf("children %d and %d high", height, h)
@@ -190,6 +193,9 @@ func wellFormed(t *testing.T, n *node, from, to string) int {
 		height = h
 	}
 	for i := range n.items {
+		if changed := n.item(i).newest.main; changed > n.changed {
+			t.Fatalf("change at revision %d in a leaf with %d", changed, n.changed)
+		}
 		if shape := n.item(i).shape(); shape > n.shape {
 			t.Fatalf("shape revision %d in a leaf with %d", shape, n.shape)
 		}
