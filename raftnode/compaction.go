@@ -3,6 +3,7 @@ package raftnode
 import (
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/invariant"
 	"github.com/quorumkv/quorumkv/internal/pacing"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
@@ -93,7 +94,10 @@ func (n *Node) compactPhysically() {
 	n.do(n.state.lane, func() error {
 		m := n.state.machine
 		m.LimitRewrites(rewrites)
+		full := m.Backlog().RewrittenBytes >= rewrites
 		step = measureCompaction(m, n.env.Clock.Now, func() { finished = m.CompactStep() })
+		invariant.Check(finished || step.removedRows > 0, "a compaction slice removed none of %d rows", step.leftRows)
+		invariant.Check(!full || step.removedRows <= 1, "a compaction slice added %d rows to a full flush window", step.removedRows)
 		backlog = m.Backlog()
 		return nil
 	}, func(error) {

@@ -17,7 +17,7 @@ const (
 // flushWindow is how many bytes a commit should write. Like a congestion window, it grows only as far as it is used.
 type flushWindow int
 
-func (w flushWindow) bytes(memory int64) int { return max(int(w), int(minFlushBudget.of(memory))) }
+func (w flushWindow) bytes(memory int64) int { return max(int(w), int(minFlushBudget.of(memory)), 1) }
 
 // adjust takes the size and the duration of a commit. The window grows to at most growth times that size.
 func (w *flushWindow) adjust(bytes int, took, target time.Duration, growth float64) {
