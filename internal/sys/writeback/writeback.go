@@ -11,16 +11,17 @@ const partBytes = 4 << 20
 type File struct {
 	file           *os.File
 	written, given int64
+	await          func(*os.File) error // tests replace it
 }
 
 // New returns a File for one that is empty.
-func New(f *os.File) *File { return &File{file: f} }
+func New(f *os.File) *File { return &File{file: f, await: await} }
 
 func (f *File) Write(p []byte) (int, error) {
 	n, err := f.file.Write(p)
 	f.written += int64(n)
 	for ; err == nil && f.written-f.given >= partBytes; f.given += partBytes {
-		err = await(f.file) // the previous part, so that the disk's queue holds only one
+		err = f.await(f.file) // the previous part, so that the disk's queue holds only one
 		begin(f.file, f.given, partBytes)
 	}
 	return n, err
