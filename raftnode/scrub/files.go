@@ -63,7 +63,7 @@ func (s *Scrubber) log(p *pass) {
 func (s *Scrubber) logPiece(p *pass) {
 	var read int64
 	var done bool
-	s.cfg.Lane.Do(func() (err error) {
+	s.readPiece(p, func() (err error) {
 		read, done, err = p.log.Next(s.piece())
 		return err
 	}, func(err error) {
@@ -111,7 +111,7 @@ func (s *Scrubber) state(p *pass) {
 			return
 		}
 		p.db = db
-		s.cfg.Lane.Do(func() error {
+		s.readPiece(p, func() error {
 			_, err := apply.Inspect(p.db)
 			return err
 		}, func(err error) {
@@ -124,7 +124,7 @@ func (s *Scrubber) state(p *pass) {
 func (s *Scrubber) statePiece(p *pass) {
 	var slice mvcc.Slice
 	var done bool
-	s.cfg.Lane.Do(func() (err error) {
+	s.readPiece(p, func() (err error) {
 		var damage []error
 		slice, done, err = p.rows.Next(s.piece(), func(bad error) { damage = append(damage, bad) })
 		return cmp.Or(append(damage, err)...)

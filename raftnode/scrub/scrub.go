@@ -107,6 +107,7 @@ type pass struct {
 	paced   bool
 	partial bool // something could not be looked at
 	started time.Duration
+	took    time.Duration // reading the last piece
 	log     *wal.Scrub
 	db      *backend.DB
 	rows    *mvcc.Verifier
@@ -192,7 +193,18 @@ func (s *Scrubber) end(p *pass) {
 	}
 }
 
-// read counts what was read, and goes on when it is time.
+// readPiece runs a job on the lane, and records its duration.
+func (s *Scrubber) readPiece(p *pass, job func() error, done func(error)) {
+	s.cfg.Lane.Do(func() error {
+		start := s.cfg.Clock.Now()
+		err := job()
+		p.took = s.cfg.Clock.Now() - start
+		return err
+	}, done)
+}
+
+// read counts a piece, and continues after a pause. The pause is at least as long as the piece took, because a slow disk or scattered pages
+// could otherwise keep the disk busy at any rate.
 func (s *Scrubber) read(p *pass, bytes int64, next func(*pass)) {
 	s.stats.Bytes += uint64(bytes)
 	s.stats.PassBytes += uint64(bytes)
@@ -200,7 +212,7 @@ func (s *Scrubber) read(p *pass, bytes int64, next func(*pass)) {
 		next(p)
 		return
 	}
-	s.cfg.Clock.After(time.Duration(float64(bytes)/float64(s.cfg.Rate)*float64(time.Second)), func() {
+	s.cfg.Clock.After(max(p.took, time.Duration(float64(bytes)/float64(s.cfg.Rate)*float64(time.Second))), func() {
 		if !s.stopped {
 			next(p)
 		}

@@ -61,3 +61,14 @@ func TestPartialPass(t *testing.T) {
 		t.Errorf("the next pass is planned after %v", m.planned)
 	}
 }
+
+func TestScrubberLeavesHalfOfASlowDisk(t *testing.T) {
+	for took, want := range map[time.Duration]time.Duration{time.Millisecond: time.Second / 4, time.Second: time.Second} {
+		m, p := new(member), &pass{paced: true}
+		s := New(m, Config{Clock: m, Lane: m, Rate: 4 * maxPiece})
+		s.readPiece(p, func() error { m.now += took; return nil }, func(error) { s.read(p, maxPiece, nil) })
+		if len(m.planned) != 1 || m.planned[0] != want {
+			t.Errorf("a piece that took %v is followed by pauses of %v, want %v", took, m.planned, want)
+		}
+	}
+}
