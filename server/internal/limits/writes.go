@@ -21,8 +21,6 @@ const (
 	writeShare    = 16
 	// Each operation of a transaction adds operationBytes to its cost. A bulk write costs more than SmallBytes.
 	operationBytes = 1 << 10
-	// A bulk write waits at most maxFlushWait for a flush, which may hang.
-	maxFlushWait = time.Second
 
 	// The pause before a write is proposed again doubles from firstRetryDelay to maxRetryDelay.
 	firstRetryDelay = 5 * time.Millisecond
@@ -34,18 +32,16 @@ const (
 // WriteQueue makes writes wait for the node's queue of proposals, which rejects at once what does not fit. The node's request timeout
 // starts only when a write enters that queue, so a burst that takes a slow disk longer than the timeout still succeeds.
 type WriteQueue struct {
-	proposing   *Budget
-	window      writeWindow
-	flushBehind func() bool
+	proposing *Budget
+	window    writeWindow
 }
 
-// NewWriteQueue returns an empty queue for a node that was configured with that many bytes of memory. Bulk writes wait while
-// flushBehind returns true.
-func NewWriteQueue(memory int64, flushBehind func() bool) *WriteQueue {
+// NewWriteQueue returns an empty queue for a node that was configured with that many bytes of memory.
+func NewWriteQueue(memory int64) *WriteQueue {
 	limit := min(maxWriteBytes, memory/writeShare)
 	b := newBudget("writes", min(initialWindow, limit), writeShare, new(Callers), prometheus.NewRegistry())
 	b.Available = func(int64) int64 { return math.MaxInt64 / 2 } // the writes are in memory already
-	return &WriteQueue{b, writeWindow{budget: b, limit: limit}, flushBehind}
+	return &WriteQueue{b, writeWindow{budget: b, limit: limit}}
 }
 
 // Do calls propose when it is the turn of a write of that size, and again for as long as the node or the leader rejects the write with
@@ -64,9 +60,6 @@ func (q *WriteQueue) Do(ctx context.Context, bytes, operations int, propose func
 	began := time.Now()
 	err := q.proposing.acquire(ctx, r, true)
 	defer r.Release()
-	for admitted := time.Now(); err == nil && q.flushBehind() && time.Since(admitted) < maxFlushWait; {
-		err = Backoff(ctx, firstRetryDelay)
-	}
 	timing.Of(ctx).Waited(timing.Queue, began)
 	if err != nil {
 		return cmp.Or(ctx.Err(), raftnode.ErrTooManyRequests)

@@ -16,7 +16,7 @@ func TestBurstOfWritesWaits(t *testing.T) {
 	const memory, nodeQueue = 64 << 20, 8 << 20
 	for _, size := range []int{SmallBytes, 1 << 20} {
 		synctest.Test(t, func(t *testing.T) {
-			q := NewWriteQueue(memory, neverBehind)
+			q := NewWriteQueue(memory)
 			var queued, rejected, applied atomic.Int64
 			var wg sync.WaitGroup
 			const writes = 150
@@ -47,7 +47,7 @@ func TestBurstOfWritesWaits(t *testing.T) {
 
 func TestRetriesOfAWriteEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, full := NewWriteQueue(1<<30, neverBehind), func() error { return raftnode.ErrTooManyRequests }
+		q, full := NewWriteQueue(1<<30), func() error { return raftnode.ErrTooManyRequests }
 		ctx, cancel := context.WithTimeout(t.Context(), 2*retryTimeout)
 		defer cancel()
 		if err := q.Do(ctx, 1, 0, full); err != context.DeadlineExceeded {
@@ -66,14 +66,12 @@ func TestRetriesOfAWriteEnd(t *testing.T) {
 	})
 }
 
-func neverBehind() bool { return false }
-
 // The log is modeled as a FIFO queue that serves a bulk write in 10 ms, followed by a fixed delay.
 func TestBulkWritesKeepTheLogBusyAndShort(t *testing.T) {
 	const writers, service, length = 200, 10 * time.Millisecond, 20 * time.Second
 	for _, delay := range []time.Duration{time.Millisecond, 50 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
-			q, began := NewWriteQueue(1<<30, neverBehind), time.Now()
+			q, began := NewWriteQueue(1<<30), time.Now()
 			log := make(chan struct{}, 1)
 			write := func(operations int, work time.Duration) {
 				_ = q.Do(t.Context(), 256*operations, operations, func() error {
@@ -106,15 +104,25 @@ func TestBulkWritesKeepTheLogBusyAndShort(t *testing.T) {
 	}
 }
 
-func TestOnlyBulkWritesWaitForAFlush(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := NewWriteQueue(1<<30, func() bool { return true })
-		for size, want := range map[int]time.Duration{SmallBytes: 0, 1 << 20: maxFlushWait} {
-			began := time.Now()
-			err := q.Do(t.Context(), size, 0, func() error { return nil })
-			if waited := time.Since(began); err != nil || waited < want || waited > 2*want {
-				t.Errorf("a write of %d bytes waited %v for a flush that hangs, want %v: %v", size, waited, want, err)
+// A disk that is always slow is not congested, so bulk writes meet a deadline that is just above its latency.
+func TestBulkWritesDoNotWaitOnASlowDisk(t *testing.T) {
+	for _, latency := range []time.Duration{50 * time.Millisecond, 3 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			q := NewWriteQueue(1 << 30)
+			var wg sync.WaitGroup
+			for range 8 {
+				wg.Go(func() {
+					for i := range 100 {
+						ctx, cancel := context.WithTimeout(t.Context(), latency+time.Millisecond)
+						err := q.Do(ctx, 500_000, 1, func() error { time.Sleep(latency); return ctx.Err() })
+						if cancel(); err != nil {
+							t.Errorf("write %d on a disk that takes %v: %v", i, latency, err)
+							return
+						}
+					}
+				})
 			}
-		}
-	})
+			wg.Wait()
+		})
+	}
 }
