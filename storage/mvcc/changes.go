@@ -62,11 +62,13 @@ const (
 	denseRows = 16
 )
 
-// keysIn returns about how many keys the index has in some ranges.
+// keysIn returns about how many keys the index has in some ranges. Searching an empty range costs as much as one key.
 func (v *View) keysIn(ranges []RangeSince) (keys int) {
 	for _, r := range ranges {
-		if keys++; r.End != "" {
-			keys += v.index.live.interval(r.span()).len() + v.index.dead.interval(r.span()).len()
+		if r.End == "" {
+			keys++
+		} else {
+			keys += max(1, v.index.live.interval(r.span()).len()+v.index.dead.interval(r.span()).len())
 		}
 	}
 	return keys
