@@ -70,14 +70,11 @@ func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest
 // loginCatchUp is how long a login waits for this member to apply the writes that were acknowledged before it.
 const loginCatchUp = 250 * time.Millisecond
 
-// usersForLogin reads the users and roles linearizably, except for a watch that this member has just moved.
+// usersForLogin reads the users and roles linearizably.
 //
 // It first waits for the whole state, so that the response's header has the current revision, as in etcd. A slow apply must not block a
 // login, because clientv3 logs in before it opens a keep-alive stream. After loginCatchUp it therefore waits only for changes to users.
 func (s *authServer) usersForLogin(ctx context.Context) (*auth.State, error) {
-	if s.moves.ExpectsLogin(ctx) {
-		return s.users(), nil
-	}
 	brief, cancel := context.WithTimeout(ctx, loginCatchUp)
 	defer cancel()
 	if v, err := s.node.Read(brief); err == nil {

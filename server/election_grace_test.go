@@ -35,7 +35,7 @@ func TestKeepAliveWithoutLeader(t *testing.T) {
 	n.renewError = raftnode.ErrNoLeader
 	n.change(func(s *raftnode.Status) { s.Leader = 0 })
 	e := serve(t, n, testConfig())
-	stream, detach := e.api.leadership.Attach(testContext(t))
+	stream, detach := e.api.leadership.Attach(testContext(t), true)
 	defer detach()
 	<-stream.Done()
 	s, err := pb.NewLeaseClient(e.dial(t)).LeaseKeepAlive(testContext(t))

@@ -188,9 +188,7 @@ func (s *Server) openTransport(e env.Env) (err error) {
 			s.monitor.MergeElections(r.GetElections(), took)
 			e.Post(func() { s.raft.PeerPinged(id, took, r) })
 		},
-		Respond: func(ctx context.Context, r *peerpb.PingRequest) *peerpb.PingResponse {
-			return s.api.moves.Respond(ctx, r)
-		},
+		Compacting:  func(ctx context.Context, revision int64) { s.api.redirector.Compacting(ctx, revision) },
 		Admit:       s.admitPeer,
 		Disowned:    s.splitGuard.RefusedByPeer,
 		Conflicts:   s.splitGuard,
@@ -247,11 +245,11 @@ func (s *Server) openServices(e env.Env) (err error) {
 	}
 	s.tellAddresses(s.withEffectiveURLs(s.members()))
 	s.surroundings = s
-	s.api = newAPI(s.member, &s.cfg, s.components, s.logger.Named("server"))
-	s.api.moves.AskMajority = s.askMajority
 	if s.cfg.RedirectClients {
-		s.member.announceCompaction = s.api.moves.AnnounceCompaction
+		s.member.announceCompaction = s.announceCompaction
 	}
+	s.api = newAPI(s.member, &s.cfg, s.components, s.logger.Named("server"))
+	s.api.watches.Isolated = s.isolated
 	return nil
 }
 

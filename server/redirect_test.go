@@ -5,7 +5,6 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -30,7 +29,7 @@ func redirectConfig() edgeConfig {
 	return cfg
 }
 
-func impair(s *raftnode.Status) { s.Ready, s.Impaired, s.Redirects = true, true, true }
+func impair(s *raftnode.Status) { s.Impaired, s.Redirects = true, true }
 
 func asGoClient(t *testing.T) context.Context {
 	return metadata.AppendToOutgoingContext(testContext(t), rpctypes.MetadataClientAPIVersionKey, "3.7")
@@ -200,21 +199,16 @@ func TestLoginForWatchFailsTemporarily(t *testing.T) {
 	}
 }
 
-// A stuck member that has a leader keeps the streams that cannot move, as etcd does.
-func TestWatchThatRequiresLeaderStaysOnStuckMember(t *testing.T) {
+func TestWatchThatRequiresLeaderEndsOnStuckMember(t *testing.T) {
 	n := newSoloNode(t)
+	events := serve(t, n, testConfig()).client(t).Watch(clientv3.WithRequireLeader(testContext(t)), "k", clientv3.WithCreatedNotify())
+	<-events
 	n.change(func(s *raftnode.Status) {
 		s.Impaired, s.Redirects, s.Obstacle = true, true, peerpb.Obstacle_DISK_STALLED
 	})
-	synctest.Test(t, func(t *testing.T) {
-		leadership := health.NewLeadership(n, time.Second, nil)
-		stream, detach := leadership.Attach(t.Context())
-		defer detach()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		leadership.Run(ctx)
-		testkit.Must(t, context.Cause(stream))
-	})
+	if r := <-events; !errors.Is(r.Err(), rpctypes.ErrNoLeader) {
+		t.Errorf("the watch ended with %v", r.Err())
+	}
 }
 
 // After a short cut, members stop redirecting before they have a leader. A watch that is still moving must not end earlier for that.

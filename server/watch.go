@@ -7,8 +7,8 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/sys/resources"
 	"github.com/quorumkv/quorumkv/server/internal/admission"
+	"github.com/quorumkv/quorumkv/server/internal/failover"
 	"github.com/quorumkv/quorumkv/server/internal/watchstream"
-	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 const (
@@ -22,7 +22,7 @@ func newWatchServer(a *api) *watchstream.Server {
 	return &watchstream.Server{
 		Node: a.node, Header: &a.header, Authorizer: a.authz, Callers: a.callers, Responses: a.responses, Redirector: a.redirector,
 		AwaitTurn: a.awaitCatchUp, WatcherMemory: resources.Limit() / watcherShare, FragmentBytes: a.cfg.maxMessageBytes(),
-		Moves: a.moves, Metrics: a.metrics, Logger: a.logger,
+		Isolated: func() bool { return false }, Metrics: a.metrics, Logger: a.logger,
 	}
 }
 
@@ -40,12 +40,28 @@ func (a *api) awaitCatchUp(ctx context.Context, bytes int64) (*admission.Read, e
 	}
 }
 
-func (s *Server) askMajority(ctx context.Context, r *peerpb.PingRequest) []*peerpb.PingResponse {
-	var voters []uint64
+// announceCompaction keeps all members from moving watches that a compaction would end at their destination. It leaves a quarter of the
+// caller's time for the compaction itself.
+func (s *Server) announceCompaction(ctx context.Context, revision int64) {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/4*3)
+		defer cancel()
+	}
+	s.api.redirector.Compacting(ctx, revision)
+	s.transport.AnnounceCompaction(ctx, revision, failover.MoveElections*s.cfg.ElectionTimeout)
+}
+
+// isolated reports whether this member has no leader, and reaches no majority of the voters.
+func (s *Server) isolated() bool {
+	voters, reached := 0, 0
 	for _, m := range s.members() {
-		if !m.Learner {
-			voters = append(voters, m.ID)
+		if m.Learner {
+			continue
+		}
+		if voters++; m.ID == s.memberID || s.transport.Responds(m.ID) {
+			reached++
 		}
 	}
-	return s.transport.AskMajority(ctx, voters, r)
+	return reached <= voters/2 && s.member.Status().Leader == 0
 }

@@ -1,11 +1,9 @@
 package server
 
 import (
-	"context"
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -16,7 +14,6 @@ import (
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/server/internal/failover"
-	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 func TestWhichWatchesMove(t *testing.T) {
@@ -52,11 +49,9 @@ func TestWhichWatchesMove(t *testing.T) {
 		"login watch event":        false,
 		"login leader watch event": true,
 
-		"login leader watch event stale-users": false,
-		"watch event stale-users":              true,
-		"watch event old-peer":                 false,
-		"watch event isolated":                 false,
-		"watch-notify isolated":                false,
+		"isolated watch event":              false,
+		"isolated leader watch event":       true,
+		"isolated login leader watch event": false,
 	} {
 		t.Run(script, func(t *testing.T) {
 			if got := watchMoves(t, script); got != moves {
@@ -70,22 +65,9 @@ func watchMoves(t *testing.T, script string) bool {
 	n, e := serveUsers(t)
 	root, ctx, key := e.as(t, "root"), testContext(t), []byte("k")
 	must := func(_ any, err error) { t.Helper(); testkit.Must(t, err) }
-	redirector := failover.NewRedirector(nil)
+	redirector := failover.NewRedirector(time.Hour, nil)
 	e.api.watches.Redirector = redirector
-	moves := e.api.moves
-	moves.ElectionTimeout = time.Hour
-	moves.AskMajority = func(ctx context.Context, r *peerpb.PingRequest) []*peerpb.PingResponse {
-		peer := moves.Respond(ctx, r)
-		switch {
-		case strings.Contains(script, "isolated"):
-			return nil
-		case strings.Contains(script, "old-peer"):
-			peer.Reset()
-		case strings.Contains(script, "stale-users"):
-			peer.AuthRevision++
-		}
-		return []*peerpb.PingResponse{moves.Respond(ctx, r), peer}
-	}
+	e.api.watches.Isolated = func() bool { return strings.Contains(script, "isolated") }
 	caller := ctx
 	if strings.Contains(script, "login") {
 		caller = tokenFor(t, e.dial(t), "root")
@@ -119,11 +101,13 @@ func watchMoves(t *testing.T, script string) bool {
 		case "compact":
 			must(root.Compact(ctx, revision))
 		case "announce":
-			moves.AnnounceCompaction(ctx, revision)
+			redirector.Compacting(ctx, revision)
 		}
 	}
-	n.change(impair)
-	redirector.Observe(time.Now(), true)
+	now := time.Now()
+	for hour := range time.Duration(5) {
+		redirector.Observe(now.Add(hour*time.Hour), hour == 4, hour == 4)
+	}
 	// The stream chooses at random between the eviction and its next reply.
 	for range 32 {
 		_ = stream.Send(create(&pb.WatchCreateRequest{StartRevision: -1})) // Recv returns the reason of a failure
@@ -134,63 +118,4 @@ func watchMoves(t *testing.T, script string) bool {
 		}
 	}
 	return false
-}
-
-func TestCompactionWaitsForMovingWatches(t *testing.T) {
-	n := newSoloNode(t)
-	n.change(impair)
-	synctest.Test(t, func(t *testing.T) {
-		voter := &failover.Moves{Node: n, ElectionTimeout: time.Second}
-		member := func() *failover.Moves {
-			return &failover.Moves{Node: n, ElectionTimeout: time.Second, AskMajority: func(ctx context.Context, r *peerpb.PingRequest) []*peerpb.PingResponse {
-				return []*peerpb.PingResponse{voter.Respond(ctx, r)}
-			}}
-		}
-		compact := func(ctx context.Context, want time.Duration) {
-			t.Helper()
-			start := time.Now()
-			if member().AnnounceCompaction(ctx, 5); time.Since(start) != want {
-				t.Errorf("waited for %v, want %v", time.Since(start), want)
-			}
-		}
-		compact(t.Context(), 0)
-		if p := member().Begin(); p.Compacted != 5 {
-			t.Errorf("the permit %+v lacks the announced compaction", p)
-		}
-		hurried, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		compact(hurried, 750*time.Millisecond)
-		compact(t.Context(), 2250*time.Millisecond)
-		compact(t.Context(), 0)
-	})
-}
-
-func TestOnlyLoginOfMovedWatchSkipsQuorum(t *testing.T) {
-	t.Parallel()
-	for _, deviation := range []string{"none", "no move", "expired", "stale users", "deadline", "plain"} {
-		n := cutOffNode{newSoloNode(t)}
-		n.change(impair)
-		e, ctx := serve(t, n, testConfig()), asGoClient(t)
-		moves, peer := e.api.moves, &peerpb.PingResponse{ResumableRevision: 1}
-		moves.AskMajority = func(context.Context, *peerpb.PingRequest) []*peerpb.PingResponse { return []*peerpb.PingResponse{peer} }
-		if moves.ElectionTimeout = time.Hour; deviation == "expired" {
-			moves.ElectionTimeout = 0
-		}
-		if deviation == "stale users" {
-			peer.AuthRevision = n.View().Auth.Revision + 1
-		}
-		if deviation != "no move" {
-			moves.Begin()
-		}
-		if deviation != "deadline" {
-			ctx = context.WithoutCancel(ctx)
-		}
-		if deviation != "plain" {
-			ctx = clientv3.WithRequireLeader(ctx)
-		}
-		_, err := pb.NewAuthClient(e.dial(t)).Authenticate(ctx, &pb.AuthenticateRequest{Name: "root"})
-		if decided := errors.Is(err, rpctypes.ErrGRPCAuthNotEnabled); decided != (deviation == "none") {
-			t.Errorf("%s: the login ended with %v", deviation, err)
-		}
-	}
 }

@@ -33,6 +33,7 @@ func (s *sender) lookForAbsence(x session) {
 		return
 	}
 	a.stood = false
+	s.peer.pinged.Store(nil)
 	s.t.cfg.Gone(s.peer.id)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -21,17 +22,18 @@ func (s *sender) ping(ctx context.Context, conn *grpc.ClientConn) error {
 	for {
 		start := time.Now()
 		call, cancel := context.WithTimeout(ctx, s.t.timing.pingTimeout)
-		resp, err := s.pingOnce(call, client, &peerpb.PingRequest{})
+		report, err := s.pingOnce(call, client, &peerpb.PingRequest{})
 		cancel()
 		switch {
 		case err == nil:
 			took := time.Since(start)
+			s.peer.pinged.Store(new(time.Now()))
 			s.peer.metrics.roundTrip.Observe(took.Seconds())
 			if s.t.cfg.RoundTrip != nil {
 				s.t.cfg.RoundTrip(s.peer.id, took)
 			}
 			if s.t.cfg.Pinged != nil {
-				s.t.cfg.Pinged(s.peer.id, took, resp.GetReport())
+				s.t.cfg.Pinged(s.peer.id, took, report)
 			}
 		case status.Code(err) == codes.DeadlineExceeded:
 			err = fmt.Errorf("no response to a ping for %s", s.t.timing.pingTimeout)
@@ -46,7 +48,7 @@ func (s *sender) ping(ctx context.Context, conn *grpc.ClientConn) error {
 	}
 }
 
-func (s *sender) pingOnce(ctx context.Context, client peerpb.PeerClient, r *peerpb.PingRequest) (*peerpb.PingResponse, error) {
+func (s *sender) pingOnce(ctx context.Context, client peerpb.PeerClient, r *peerpb.PingRequest) (*peerpb.Report, error) {
 	if err := s.t.awaitFaults(ctx, s.peer.id, fault.Out); err != nil {
 		return nil, err
 	}
@@ -55,7 +57,7 @@ func (s *sender) pingOnce(ctx context.Context, client peerpb.PeerClient, r *peer
 	if err == nil {
 		s.peer.clock.Store(parseClock(trailer))
 	}
-	return resp, err
+	return resp.GetReport(), err
 }
 
 // Ping answers at once, unless a drill has cut the link on which it came. Who calls is only of interest then, and need
@@ -68,47 +70,50 @@ func (s *service) Ping(ctx context.Context, r *peerpb.PingRequest) (*peerpb.Ping
 			return nil, err
 		}
 	}
-	resp := &peerpb.PingResponse{}
-	if (r.GetCompactRevision() > 0 || r.GetMovesWatches()) && s.t.cfg.Respond != nil {
-		resp = s.t.cfg.Respond(ctx, r)
+	if r.GetCompactRevision() > 0 && s.t.cfg.Compacting != nil {
+		s.t.cfg.Compacting(ctx, r.GetCompactRevision())
 	}
+	resp := &peerpb.PingResponse{}
 	if s.t.cfg.Report != nil {
 		resp.Report = s.t.cfg.Report()
 	}
 	return resp, s.t.sendClock(ctx)
 }
 
-// AskMajority sends a request to the given members, which may include this one. It returns the responses of the first majority, or nil if
-// ctx ends before that.
-func (t *Transport) AskMajority(ctx context.Context, members []uint64, r *peerpb.PingRequest) (responses []*peerpb.PingResponse) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	results := make(chan *peerpb.PingResponse, len(members))
-	for _, id := range members {
-		go func() { results <- t.deliver(ctx, id, r) }()
+// Responds reports whether a peer's response to the periodic ping is at most half an interval late.
+func (t *Transport) Responds(id uint64) bool {
+	p := (*t.peers.Load())[id]
+	if p == nil {
+		return false
 	}
-	for range members {
-		if resp := <-results; resp != nil {
-			if responses = append(responses, resp); len(responses) > len(members)/2 {
-				return responses
-			}
-		}
-	}
-	return nil
+	last := p.pinged.Load()
+	return last != nil && time.Since(*last) < t.timing.pingEvery*3/2
 }
 
-// deliver repeats a ping until the member responds. It returns nil if ctx ends first, or if the member is no peer.
-func (t *Transport) deliver(ctx context.Context, id uint64, r *peerpb.PingRequest) *peerpb.PingResponse {
-	const retryDelay = 10 * time.Millisecond
-	if id == t.cfg.MemberID && t.cfg.Respond != nil {
-		return t.cfg.Respond(ctx, r)
+// AnnounceCompaction sends a revision to all peers. It returns when each has received it, has exited, or has been out of contact for
+// the given time.
+func (t *Transport) AnnounceCompaction(ctx context.Context, revision int64, silence time.Duration) {
+	var calls sync.WaitGroup
+	for _, p := range *t.peers.Load() {
+		if last := p.pinged.Load(); last != nil {
+			calls.Go(func() {
+				p.deliver(ctx, &peerpb.PingRequest{CompactRevision: revision}, last.Add(t.timing.pingEvery+silence))
+			})
+		}
 	}
-	for p := (*t.peers.Load())[id]; p != nil && ctx.Err() == nil && p.ctx.Err() == nil; pause(ctx, retryDelay, nil) {
+	calls.Wait()
+}
+
+// deliver repeats a ping until the peer responds or exits.
+func (p *peer) deliver(ctx context.Context, r *peerpb.PingRequest, deadline time.Time) {
+	const retryDelay = 10 * time.Millisecond
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	for ; ctx.Err() == nil && p.ctx.Err() == nil && p.pinged.Load() != nil; pause(ctx, retryDelay, nil) {
 		if conn := p.conns[control].Load(); conn != nil {
-			if resp, err := p.senders[control].pingOnce(ctx, peerpb.NewPeerClient(conn), r); err == nil {
-				return resp
+			if _, err := p.senders[control].pingOnce(ctx, peerpb.NewPeerClient(conn), r); err == nil {
+				return
 			}
 		}
 	}
-	return nil
 }

@@ -9,10 +9,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/internal/drill/admin"
 	"github.com/quorumkv/quorumkv/internal/fault"
 	"github.com/quorumkv/quorumkv/test/cluster"
@@ -35,6 +33,9 @@ func startFaultyLinks(t *testing.T) faultyLinks {
 	c := cluster.Start(t, cluster.Config{InMemory: true, Flags: []string{"--enable-drills", "--drills-token=" + faultyLinksToken}})
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	t.Cleanup(cancel)
+	for _, n := range c.Nodes { // a member that has just started moves no watches
+		n.AwaitMetric("etcd_network_peer_round_trip_time_seconds_count", func(pings float64) bool { return pings >= 8 })
+	}
 	return faultyLinks{c, t, ctx}
 }
 
@@ -47,14 +48,15 @@ func (c faultyLinks) must(_ any, err error) {
 	testkit.Must(c.t, err)
 }
 
-// watchOn opens a watch for the key "quiet" through a client that knows only one member.
-func (c faultyLinks) watchOn(ctx context.Context, node int, user string) (*clientv3.Client, clientv3.WatchChan) {
-	client, err := clientv3.New(clientv3.Config{Endpoints: c.Endpoints(node), Username: user, Password: user, Logger: zap.NewNop()})
+// watchOn opens a watch for the key "quiet" on one member, and then gives its client all endpoints.
+func (c faultyLinks) watchOn(ctx context.Context, node int) clientv3.WatchChan {
+	client, err := cluster.NewClient(c.Endpoints(node)...)
 	testkit.Must(c.t, err)
 	c.t.Cleanup(func() { client.Close() })
 	events := client.Watch(ctx, "quiet", clientv3.WithCreatedNotify())
 	<-events
-	return client, events
+	client.SetEndpoints(c.Endpoints()...)
+	return events
 }
 
 // compactAndPut compacts the revision at which the watch of watchOn would resume, and then writes its key.
@@ -73,60 +75,16 @@ func (c faultyLinks) expectEvent(events clientv3.WatchChan) {
 	}
 }
 
-// The watch returns to its member, whose login must not wait for the end of the fault, while the compaction must wait for the watch.
-func TestMovedWatchWithPasswordSurvivesCompaction(t *testing.T) {
-	c := startFaultyLinks(t)
-	first, lagging := c.Leader(), c.Followers()[0]
-	leader := c.Client(first)
-	c.must(leader.UserAdd(c.ctx, "root", "root"))
-	c.must(leader.UserGrantRole(c.ctx, "root", "root"))
-	c.must(leader.AuthEnable(c.ctx))
-	leader, _ = c.watchOn(c.ctx, first, "root")
-	client, events := c.watchOn(clientv3.WithRequireLeader(c.ctx), lagging, "root")
-	block := func(on bool) {
-		testkit.Must(t, admin.SetFaults(c.ctx, client.ActiveConnection(), faultyLinksToken, fault.Rules{BlockBulk: on}, time.Minute))
-	}
-	block(true)
-	c.must(leader.Put(c.ctx, "other", ""))
-	c.Nodes[lagging].AwaitMetric("quorumkv_client_redirects_total", func(count float64) bool { return count > 0 })
-	c.compactAndPut(leader)
-	c.Nodes[lagging].AwaitMetric("etcd_debugging_mvcc_watcher_total", func(watchers float64) bool { return watchers == 1 })
-	block(false)
-	c.expectEvent(events)
-}
-
-func TestIsolatedMemberKeepsWatchAndDelaysNoCompaction(t *testing.T) {
+func TestMovedWatchSurvivesCompactionOnMajority(t *testing.T) {
 	c := startFaultyLinks(t)
 	leader, isolated := c.Client(c.Leader()), c.Followers()[0]
-	client, events := c.watchOn(c.ctx, isolated, "")
-	client.SetEndpoints(c.Endpoints()...)
-	_, needsLeader := c.watchOn(clientv3.WithRequireLeader(c.ctx), isolated, "")
+	moving, plain := c.watchOn(clientv3.WithRequireLeader(c.ctx), isolated), c.watchOn(c.ctx, isolated)
 	c.set(isolated, fault.Link{In: true, Out: true, Drop: 1})
-	start := time.Now()
 	c.compactAndPut(leader)
-	timelimit.Check(t, "a compaction beside a silent member", time.Since(start), time.Second)
-	<-needsLeader // ends after the eviction
+	c.expectEvent(moving)
+	c.Nodes[isolated].AwaitMetric("etcd_debugging_mvcc_watcher_total", func(watchers float64) bool { return watchers == 1 })
 	c.set(isolated)
-	c.expectEvent(events)
-}
-
-// A watch that moved to a frozen member would receive neither events nor an error.
-func TestWatchGetsNoLeaderBesideFrozenQuorum(t *testing.T) {
-	c := startFaultyLinks(t)
-	client, events := c.watchOn(clientv3.WithRequireLeader(c.ctx), 0, "")
-	client.SetEndpoints(c.Endpoints()...)
-	for reached := map[uint64]bool{}; len(reached) < len(c.Nodes); {
-		r, err := client.Get(c.ctx, "quiet")
-		testkit.Must(t, err)
-		reached[r.Header.MemberId] = true
-	}
-	for _, n := range c.Nodes[1:] {
-		n.Pause()
-		defer n.Continue()
-	}
-	if r := <-events; !errors.Is(r.Err(), rpctypes.ErrNoLeader) {
-		t.Errorf("the watch ended with %v", r.Err())
-	}
+	c.expectEvent(plain)
 }
 
 func TestNoRedirectsWithoutQuorum(t *testing.T) {

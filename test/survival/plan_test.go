@@ -90,7 +90,7 @@ func drawPlan(seed uint64) plan {
 		}
 	}
 	if p.fault.name == isolate.name && p.keepsQuorum() && p.faulty[0] != 0 && seed%2 == 1 {
-		p.fault = cutLink // unlike an isolated member, this one moves its watches
+		p.fault = cutLink // unlike an isolated member, this one also moves plain watches
 	}
 	return p
 }

@@ -98,13 +98,13 @@ func exemption(p plan, a actor, etcd, ours record) string {
 		grace += detection
 	}
 	compacts := slices.ContainsFunc(slices.Concat(p.during, p.after), func(step string) bool { return strings.HasPrefix(step, "compact") })
-	losesLeader := (faulty || !p.keepsQuorum()) && p.fault.name != stall.name && p.fault.name != blackHole.name
 	switch {
 	// On both systems, the client's own reconnection races with the compaction.
 	case killed && compacts && endedWith("compacted"):
 		return "compacted after a kill"
-	// The actor has asked for this error. The timing of elections decides whether a member has no leader for long enough.
-	case a.has("require-leader") && losesLeader && endedWith("no leader") && ours.ended >= grace:
+	// The actor has asked for this error. The timing of elections decides whether a member has no leader for long enough. Unlike etcd, a
+	// member also sends it while its writes are stuck.
+	case a.has("require-leader") && (faulty || !p.keepsQuorum()) && endedWith("no leader") && ours.ended >= grace:
 		return "no leader"
 	}
 	return ""

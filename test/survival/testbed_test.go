@@ -32,6 +32,7 @@ const (
 type testbed struct {
 	plan
 	t       *testing.T
+	server  cluster.Program
 	network *hosts.Network
 	members []*member // by their numbers in the plan
 	admin   *clientv3.Client
@@ -51,7 +52,7 @@ type member struct {
 }
 
 func startTestbed(t *testing.T, p plan, server cluster.Program) *testbed {
-	b := &testbed{plan: p, t: t, network: hosts.NewNetwork(t, hosts.EthernetMTU)}
+	b := &testbed{plan: p, t: t, server: server, network: hosts.NewNetwork(t, hosts.EthernetMTU)}
 	c := cluster.New(t, cluster.Config{
 		Program: server, User: "root", Password: password,
 		Flags: []string{"--bcrypt-cost=4", fmt.Sprint("--watch-progress-notify-interval=", p.notify)},
@@ -106,6 +107,7 @@ func (b *testbed) run(programs map[string]string) (seen map[string]record, left 
 	b.steps(b.before...)
 	b.catchUp()
 	b.awaitNotifications()
+	b.awaitPings()
 
 	began := time.Now()
 	for _, i := range b.faulty {
@@ -206,6 +208,16 @@ func (b *testbed) awaitNotifications() {
 		if r := <-notifications; !r.IsProgressNotify() {
 			b.t.Fatalf("no progress notification: %v", r.Err())
 		}
+	}
+}
+
+// awaitPings waits until the members have been in contact for long enough to move watches.
+func (b *testbed) awaitPings() {
+	if b.server.IsEtcd() {
+		return
+	}
+	for _, m := range b.members {
+		m.AwaitMetric("etcd_network_peer_round_trip_time_seconds_count", func(pings float64) bool { return pings >= 5*(members-1) })
 	}
 }
 

@@ -460,7 +460,6 @@ func (*MessagesClosed) Descriptor() ([]byte, []int) {
 type PingRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	CompactRevision int64                  `protobuf:"varint,1,opt,name=compact_revision,json=compactRevision,proto3" json:"compact_revision,omitempty"` // of a compaction that the sender is about to propose
-	MovesWatches    bool                   `protobuf:"varint,2,opt,name=moves_watches,json=movesWatches,proto3" json:"moves_watches,omitempty"`          // the sender is about to move watches, so compactions have to wait
 	Padding         []byte                 `protobuf:"bytes,15,opt,name=padding,proto3" json:"padding,omitempty"`                                        // tests whether full-size packets arrive
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -503,13 +502,6 @@ func (x *PingRequest) GetCompactRevision() int64 {
 	return 0
 }
 
-func (x *PingRequest) GetMovesWatches() bool {
-	if x != nil {
-		return x.MovesWatches
-	}
-	return false
-}
-
 func (x *PingRequest) GetPadding() []byte {
 	if x != nil {
 		return x.Padding
@@ -518,14 +510,11 @@ func (x *PingRequest) GetPadding() []byte {
 }
 
 type PingResponse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Newcomer []byte                 `protobuf:"bytes,1,opt,name=newcomer,proto3" json:"newcomer,omitempty"` // the token of a process that wants to become a member; members have none
-	Report   *Report                `protobuf:"bytes,2,opt,name=report,proto3" json:"report,omitempty"`     // absent in older builds
-	// The response to moves_watches:
-	ResumableRevision int64  `protobuf:"varint,3,opt,name=resumable_revision,json=resumableRevision,proto3" json:"resumable_revision,omitempty"` // the first after all applied and announced compactions; 0 if unknown, and in older builds
-	AuthRevision      uint64 `protobuf:"varint,4,opt,name=auth_revision,json=authRevision,proto3" json:"auth_revision,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Newcomer      []byte                 `protobuf:"bytes,1,opt,name=newcomer,proto3" json:"newcomer,omitempty"` // the token of a process that wants to become a member; members have none
+	Report        *Report                `protobuf:"bytes,2,opt,name=report,proto3" json:"report,omitempty"`     // absent in older builds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PingResponse) Reset() {
@@ -570,20 +559,6 @@ func (x *PingResponse) GetReport() *Report {
 		return x.Report
 	}
 	return nil
-}
-
-func (x *PingResponse) GetResumableRevision() int64 {
-	if x != nil {
-		return x.ResumableRevision
-	}
-	return 0
-}
-
-func (x *PingResponse) GetAuthRevision() uint64 {
-	if x != nil {
-		return x.AuthRevision
-	}
-	return 0
 }
 
 // Report is what a leader needs in order to decide whether the sender would be a better leader.
@@ -3943,16 +3918,13 @@ const file_peer_proto_rawDesc = "" +
 	"\x0fTakeoverRequest\"*\n" +
 	"\x10TakeoverResponse\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\fR\x06status\"\x10\n" +
-	"\x0eMessagesClosed\"w\n" +
+	"\x0eMessagesClosed\"R\n" +
 	"\vPingRequest\x12)\n" +
-	"\x10compact_revision\x18\x01 \x01(\x03R\x0fcompactRevision\x12#\n" +
-	"\rmoves_watches\x18\x02 \x01(\bR\fmovesWatches\x12\x18\n" +
-	"\apadding\x18\x0f \x01(\fR\apadding\"\xb0\x01\n" +
+	"\x10compact_revision\x18\x01 \x01(\x03R\x0fcompactRevision\x12\x18\n" +
+	"\apadding\x18\x0f \x01(\fR\apadding\"\\\n" +
 	"\fPingResponse\x12\x1a\n" +
 	"\bnewcomer\x18\x01 \x01(\fR\bnewcomer\x120\n" +
-	"\x06report\x18\x02 \x01(\v2\x18.quorumkv.peer.v1.ReportR\x06report\x12-\n" +
-	"\x12resumable_revision\x18\x03 \x01(\x03R\x11resumableRevision\x12#\n" +
-	"\rauth_revision\x18\x04 \x01(\x04R\fauthRevision\"\x92\x05\n" +
+	"\x06report\x18\x02 \x01(\v2\x18.quorumkv.peer.v1.ReportR\x06report\"\x92\x05\n" +
 	"\x06Report\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x19\n" +
 	"\bcan_lead\x18\x02 \x01(\bR\acanLead\x12P\n" +

@@ -2,7 +2,9 @@ package failover
 
 import (
 	"context"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -57,14 +59,48 @@ func TestLoginsOfTheKeepAliveLoopAreRedirected(t *testing.T) {
 	}
 }
 
-func TestOneEvictionPerFault(t *testing.T) {
-	const states, evictions = "..rrr..r.", "..e....e."
-	r := NewRedirector(nil)
-	for i, state := range states {
-		next := r.next.Load()
-		r.Observe(time.Now(), state == 'r')
-		if evicted := next.Err() != nil; evicted != (evictions[i] == 'e') {
-			t.Errorf("after %s: evicted: %t", states[:i+1], evicted)
+func TestEvictions(t *testing.T) {
+	// A character is a second. The member is healthy (.), paused (_), redirects (r), or shares its trouble (s).
+	for states, want := range map[string][]string{
+		"....rrrrrrrrr....r": {"watches", "watches"},
+		"....ssss.":          nil,
+		"....ssssr":          {"reads"},
+		"....rrrr.r":         {"watches", "reads"},
+		"....___r":           {"reads"},
+		"....___.r":          {"reads"},
+		".r":                 {"reads"},
+	} {
+		r, now := NewRedirector(time.Second, nil), time.Now()
+		var got []string
+		for _, state := range states {
+			next := r.next.Load()
+			if now = now.Add(time.Second); state != '_' {
+				r.Observe(now, state != '.', state == 'r')
+			}
+			if _, moves := r.CompactedElsewhere(now, 0); moves {
+				got = append(got, "watches")
+			} else if next.Err() != nil {
+				got = append(got, "reads")
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: evicted %q, want %q", states, got, want)
 		}
 	}
+}
+
+func TestCompactionWaitsForMovingWatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, now := NewRedirector(time.Second, nil), time.Now()
+		for i := range time.Duration(5) {
+			r.Observe(now.Add((i-4)*time.Second), i == 4, i == 4)
+		}
+		for _, want := range []time.Duration{0, resumeElections * time.Second, 0} {
+			start := time.Now()
+			if r.Compacting(t.Context(), 5); time.Since(start) != want {
+				t.Errorf("waited for %v, want %v", time.Since(start), want)
+			}
+			r.CompactedElsewhere(time.Now(), 0)
+		}
+	})
 }

@@ -4,6 +4,7 @@ package failover
 import (
 	"context"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,16 +18,31 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// retryDelay keeps a client with a short backoff from using up its attempts before its call is accepted.
-const retryDelay = 10 * time.Millisecond
+const (
+	// retryDelay keeps a client with a short backoff from using up its attempts before its call is accepted.
+	retryDelay = 10 * time.Millisecond
+	// detectionElections is the number of election timeouts within which a member notices that it is cut off.
+	detectionElections = 3
+	// resumeElections bounds a watch's move. A client with a password and one endpoint waits for this member to regain its leader.
+	resumeElections = 3
+	// MoveElections is the number of election timeouts after the loss of contact within which a member may move watches.
+	MoveElections = detectionElections + 1
+)
 
 // Redirector decides which calls an impaired member refuses with [apiext.ErrRedirect]. A nil Redirector refuses none.
 type Redirector struct {
-	count   prometheus.Counter
-	retries retries
-	next    atomic.Pointer[eviction]
+	election time.Duration
+	count    prometheus.Counter
+	retries  retries
+	next     atomic.Pointer[eviction]
 
-	redirects bool // at the last call of Observe
+	mu         sync.Mutex
+	redirects  bool
+	observed   time.Time // the last call of Observe
+	outOfTouch time.Time // when the member was last impaired, paused or not running, and may have missed a compaction
+	movesUntil time.Time
+	resumedBy  time.Time // when the watches that have moved will have resumed
+	announced  int64     // the highest revision at which a member has been about to compact
 }
 
 // eviction is a context that ends when the member begins to redirect.
@@ -41,22 +57,56 @@ func newEviction() *eviction {
 }
 
 // NewRedirector returns a Redirector that counts its refusals.
-func NewRedirector(count prometheus.Counter) *Redirector {
-	r := &Redirector{count: count}
+func NewRedirector(electionTimeout time.Duration, count prometheus.Counter) *Redirector {
+	r := &Redirector{election: electionTimeout, count: count}
 	r.next.Store(newEviction())
 	return r
 }
 
 // Observe takes the member's state, several times per election timeout. It evicts the running calls once for each fault.
-func (r *Redirector) Observe(now time.Time, redirects bool) {
+func (r *Redirector) Observe(now time.Time, impaired, redirects bool) {
 	if r == nil {
 		return
 	}
 	r.retries.expire(now)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	paused := now.Sub(r.observed) > r.election
 	if redirects && !r.redirects {
+		if !paused && now.Sub(r.outOfTouch) >= detectionElections*r.election {
+			r.movesUntil = now.Add(r.election)
+		}
 		r.next.Swap(newEviction()).begin()
 	}
-	r.redirects = redirects
+	if impaired || paused {
+		r.outOfTouch = now
+	}
+	r.observed, r.redirects = now, redirects
+}
+
+// Compacting records that a member is about to propose a compaction. It returns when the watches that are moving have had time to resume.
+func (r *Redirector) Compacting(ctx context.Context, revision int64) {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	r.announced = max(r.announced, revision)
+	ctx, cancel := context.WithDeadline(ctx, r.resumedBy)
+	r.mu.Unlock()
+	defer cancel()
+	<-ctx.Done()
+}
+
+// CompactedElsewhere returns an upper bound of the other members' compact revision, given this member's. The bound is known only just
+// after an eviction, while a member that could not announce its compaction to this one still holds it back. Later announcements wait
+// for the caller's watches.
+func (r *Redirector) CompactedElsewhere(now time.Time, own int64) (revision int64, known bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if known = now.Before(r.movesUntil); known {
+		r.resumedBy = now.Add(resumeElections * r.election)
+	}
+	return max(own, r.announced), known
 }
 
 // Evicted returns a channel that is closed when a running call should end with [apiext.ErrRedirect]. It is nil if the client would not retry.

@@ -38,6 +38,7 @@ type Leadership struct {
 // leaderStream is one stream that lives only as long as there is a leader.
 type leaderStream struct {
 	cancel context.CancelCauseFunc
+	watch  bool // it also ends on a member that has a leader, but is stuck behind the others
 }
 
 const (
@@ -66,12 +67,12 @@ func (l *Leadership) Run(ctx context.Context) {
 	defer ticker.Stop()
 	start := time.Now()
 	tenure := tenure{election: l.election}
-	serving := false
+	serving, redirecting := false, 0
 	defer l.serving(false)
 	l.restartGrace() // a member that has just started needs time to find the leader
 	for {
 		s := l.node.Status()
-		l.redirector.Observe(time.Now(), s.Redirects)
+		l.redirector.Observe(time.Now(), s.Impaired, s.Redirects)
 		leader := s.Leader != 0
 		if leader {
 			l.restartGrace()
@@ -81,8 +82,12 @@ func (l *Leadership) Run(ctx context.Context) {
 			serving = now
 			l.serving(serving)
 		}
-		if abandoned {
-			l.cancelStreams()
+		if redirecting++; !s.Redirects {
+			redirecting = 0
+		}
+		// After a pause or a partition, a member looks stuck until the leader has heard from it.
+		if abandoned || redirecting > observationsPerElection && Stuck(l.node) != nil {
+			l.cancelStreams(!abandoned)
 		}
 		select {
 		case <-ctx.Done():
@@ -162,9 +167,9 @@ func (l *Leadership) nextLeader() <-chan struct{} {
 
 // Attach returns a context for a stream that ends, with "no leader" as its cause, after StreamGrace without a leader.
 // detach must be called when the stream has ended.
-func (l *Leadership) Attach(ctx context.Context) (_ context.Context, detach func()) {
+func (l *Leadership) Attach(ctx context.Context, watch bool) (_ context.Context, detach func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	s := &leaderStream{cancel}
+	s := &leaderStream{cancel, watch}
 	l.mu.Lock()
 	l.streams[s] = struct{}{}
 	l.mu.Unlock()
@@ -176,11 +181,13 @@ func (l *Leadership) Attach(ctx context.Context) (_ context.Context, detach func
 	}
 }
 
-func (l *Leadership) cancelStreams() {
+func (l *Leadership) cancelStreams(onlyWatches bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for s := range l.streams {
-		s.cancel(rpctypes.ErrGRPCNoLeader)
+		if s.watch || !onlyWatches {
+			s.cancel(rpctypes.ErrGRPCNoLeader)
+		}
 	}
 }
 

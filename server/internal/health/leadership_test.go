@@ -70,9 +70,9 @@ func TestLeadershipRun(t *testing.T) {
 		done := make(chan struct{})
 		go func() { l.Run(ctx); close(done) }()
 
-		stream, detach := l.Attach(ctx)
+		stream, detach := l.Attach(ctx, true)
 		defer detach()
-		other, leave := l.Attach(ctx)
+		other, leave := l.Attach(ctx, true)
 		leave()
 		wait := func(d time.Duration, leader uint64) {
 			time.Sleep(d)

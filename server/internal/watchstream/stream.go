@@ -64,7 +64,8 @@ type Server struct {
 	Callers    *limits.Callers
 	Responses  *limits.Budget
 	Redirector *failover.Redirector // nil if clients are not redirected
-	Moves      *failover.Moves
+	// Isolated reports whether the member is cut off from the majority.
+	Isolated func() bool
 	// AwaitTurn waits until a stream may read that many bytes of history from the state file.
 	AwaitTurn func(ctx context.Context, bytes int64) (*admission.Read, error)
 	// WatcherMemory limits the memory of all watchers together, in bytes.
@@ -114,11 +115,11 @@ func (w *Server) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.Watch
 	for {
 		select {
 		case <-evicted:
-			if evicted, s.permit = w.Redirector.Evicted(ctx), w.Moves.Begin(); s.canMove(ctx) {
+			if evicted = w.Redirector.Evicted(ctx); s.canMove(ctx) {
 				return apiext.ErrRedirect
 			}
 			// A progress notification lets idle watchers resume after a compaction, but only watchers that have asked for them may get one.
-			if s.mayMove(ctx) && !slices.ContainsFunc(feed.watchers(ctx), func(p watch.Position) bool { return !p.Spec.Has(watch.Notify) }) {
+			if s.leaving = !slices.ContainsFunc(feed.watchers(ctx), func(p watch.Position) bool { return !p.Spec.Has(watch.Notify) }); s.leaving {
 				feed.post(feed.stream.AskProgress)
 			}
 		case <-recheck:
@@ -129,7 +130,7 @@ func (w *Server) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.Watch
 			notifies := work.Progress
 			if err := s.carryOut(ctx, work); err != nil {
 				return rpc.ToStatus(err)
-			} else if notifies && s.canMove(ctx) {
+			} else if notifies && s.leaving && s.canMove(ctx) {
 				return apiext.ErrRedirect
 			}
 		case err := <-received:
@@ -174,19 +175,27 @@ type watchStream struct {
 	// progress is the revision of the last progress notification for the whole stream, and allNotified is set if no watcher is newer.
 	progress    int64
 	allNotified bool
-	permit      failover.Permit // from the last eviction
+	leaving     bool // the stream tries to move again after a progress notification
 }
 
-// mayMove reports whether the client could open a new stream before a compaction. With a token it has to log in first, and only the
-// login of a stream that requires a leader cannot last as long as the fault.
-func (s *watchStream) mayMove(ctx context.Context) bool {
-	return time.Now().Before(s.permit.Expires) && (!authz.HasToken(ctx) || s.permit.UsersCurrent && failover.RequiresLeader(ctx))
+// worthMoving weighs the risk that a move lasts as long as the fault, so that a compaction overtakes it. With a token, the client has to
+// log in first. The client of an isolated member may reach no other member. A plain stream takes neither risk. A stream that requires a
+// leader would soon end here, so it takes one of them.
+func (s *watchStream) worthMoving(ctx context.Context) bool {
+	if authz.HasToken(ctx) {
+		return failover.RequiresLeader(ctx) && !s.Isolated()
+	}
+	return failover.RequiresLeader(ctx) || !s.Isolated()
 }
 
 // canMove reports whether clientv3 would resume all watchers on a new stream without the application noticing.
 func (s *watchStream) canMove(ctx context.Context) bool {
-	v, compacted := s.Node.View(), s.permit.Compacted
-	return v != nil && s.mayMove(ctx) && !slices.ContainsFunc(s.feed.watchers(ctx), func(p watch.Position) bool {
+	v := s.Node.View()
+	if v == nil || !s.worthMoving(ctx) {
+		return false
+	}
+	compacted, known := s.Redirector.CompactedElsewhere(time.Now(), v.KV.CompactRevision())
+	return known && !slices.ContainsFunc(s.feed.watchers(ctx), func(p watch.Position) bool {
 		if s.progress == 0 || p.Resume > s.progress+1 {
 			return !p.ResumesExactly(v.KV, compacted)
 		}
