@@ -22,7 +22,7 @@ func newWatchServer(a *api) *watchstream.Server {
 	return &watchstream.Server{
 		Node: a.node, Header: &a.header, Authorizer: a.authz, Callers: a.callers, Responses: a.responses, Redirector: a.redirector,
 		AwaitTurn: a.awaitCatchUp, WatcherMemory: resources.Limit() / watcherShare, FragmentBytes: a.cfg.maxMessageBytes(),
-		Isolated: func() bool { return false }, Metrics: a.metrics, Logger: a.logger,
+		Isolated: func() bool { return false }, HasOtherEndpoint: a.redirector.HasOtherEndpoint, Metrics: a.metrics, Logger: a.logger,
 	}
 }
 

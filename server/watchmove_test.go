@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -49,9 +50,9 @@ func TestWhichWatchesMove(t *testing.T) {
 		"login watch event":        false,
 		"login leader watch event": true,
 
-		"isolated watch event":              false,
-		"isolated leader watch event":       true,
-		"isolated login leader watch event": false,
+		"isolated watch event":                  false,
+		"isolated leader watch event":           true,
+		"one-endpoint login leader watch event": false,
 	} {
 		t.Run(script, func(t *testing.T) {
 			if got := watchMoves(t, script); got != moves {
@@ -68,6 +69,7 @@ func watchMoves(t *testing.T, script string) bool {
 	redirector := failover.NewRedirector(time.Hour, nil)
 	e.api.watches.Redirector = redirector
 	e.api.watches.Isolated = func() bool { return strings.Contains(script, "isolated") }
+	e.api.watches.HasOtherEndpoint = func(context.Context) bool { return !strings.Contains(script, "one-endpoint") }
 	caller := ctx
 	if strings.Contains(script, "login") {
 		caller = tokenFor(t, e.dial(t), "root")

@@ -41,6 +41,26 @@ func TestGrayFailureDependsOnRedirects(t *testing.T) {
 	}
 }
 
+// A watch with a token moves only after the member has seen that its client has other endpoints.
+func TestGrayFailureWithPassword(t *testing.T) {
+	c := cluster.Start(t, cluster.Config{
+		InMemory: true, Program: cluster.QuorumKV(t), Flags: []string{"--enable-drills", "--drills-token=" + token, "--bcrypt-cost=4"},
+	})
+	for _, n := range c.Nodes { // a member that has just started moves no watches
+		n.AwaitMetric("etcd_network_peer_round_trip_time_seconds_count", func(pings float64) bool { return pings >= 8 })
+	}
+	must := func(_ any, err error) { t.Helper(); testkit.Must(t, err) }
+	must(c.Client().UserAdd(t.Context(), "root", "secret"))
+	must(c.Client().UserGrantRole(t.Context(), "root", "root"))
+	must(c.Client().AuthEnable(t.Context()))
+	dir := reportDir(t)
+	got := quorumctl(t, "drill", "gray-failure", "--endpoints", c.Endpoints()[0], "--drills-token", token, "--user", "root:secret",
+		"--rounds", "2", "--duration", "1s", "--clients", "2", "--report", dir)
+	if !acceptable(readReport(t, dir)) {
+		t.Errorf("the client has not recovered:\n%s%s", got.stderr, got.stdout)
+	}
+}
+
 // A member of an older release accepts the rule that blocks bulk connections, and ignores it.
 func TestGrayFailureNeedsItsFault(t *testing.T) {
 	c, err := localcluster.Start(t.Context(), localcluster.Config{

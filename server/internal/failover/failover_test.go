@@ -20,7 +20,7 @@ func TestReturningCallIsAccepted(t *testing.T) {
 	var r retries
 	now := time.Now()
 	id := rangeUntil(now.Add(time.Minute))
-	for attempt := 1; r.arrive(now, id) != persistent; attempt++ {
+	for attempt := 1; r.arrive(now, id, nil) != persistent; attempt++ {
 		if attempt > 10 {
 			t.Fatal("the call is still redirected")
 		}
@@ -31,7 +31,7 @@ func TestReturningCallIsAccepted(t *testing.T) {
 	if r.expire(now); len(r.calls) > 0 {
 		t.Error("the record has not expired")
 	}
-	if r.persist(now, id); r.arrive(now, id) != persistent {
+	if r.persist(now, id); r.arrive(now, id, nil) != persistent {
 		t.Error("the attempt after a timeout was redirected")
 	}
 }
@@ -40,7 +40,7 @@ func TestEqualCallsAreAllRedirected(t *testing.T) {
 	var r retries
 	now := time.Now()
 	for i := range 5000 {
-		if now = now.Add(time.Millisecond); r.arrive(now, rangeUntil(now.Add(time.Second))) == persistent {
+		if now = now.Add(time.Millisecond); r.arrive(now, rangeUntil(now.Add(time.Second)), nil) == persistent {
 			t.Fatalf("call %d was taken for a retry", i)
 		}
 	}
@@ -51,11 +51,33 @@ func TestLoginsOfTheKeepAliveLoopAreRedirected(t *testing.T) {
 	now := time.Now()
 	id := identify(context.Background(), pb.Auth_Authenticate_FullMethodName, &pb.AuthenticateRequest{Name: "app"})
 	for i := range 5 {
-		if r.arrive(now, id) == persistent {
+		if r.arrive(now, id, nil) == persistent {
 			t.Fatalf("login %d was taken for a retry", i)
 		}
 		now = now.Add(500 * time.Millisecond)
 		r.expire(now)
+	}
+}
+
+func TestWhichClientsHaveLeft(t *testing.T) {
+	for _, tc := range []struct {
+		attempts         int
+		timeout, silence time.Duration
+		left             bool
+	}{
+		{1, time.Minute, persistence, true},
+		{1, time.Minute, persistence / 2, false},
+		{1, persistence / 2, persistence, false},
+		{minAttempts, time.Minute, persistence, false},
+	} {
+		var r retries
+		now := time.Now()
+		for range tc.attempts {
+			r.arrive(now, rangeUntil(now.Add(tc.timeout)), nil)
+		}
+		if r.expire(now.Add(tc.silence)); r.hasLeft(nil) != tc.left {
+			t.Errorf("%+v: got the opposite", tc)
+		}
 	}
 }
 

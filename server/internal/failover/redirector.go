@@ -23,7 +23,7 @@ const (
 	retryDelay = 10 * time.Millisecond
 	// detectionElections is the number of election timeouts within which a member notices that it is cut off.
 	detectionElections = 3
-	// resumeElections bounds a watch's move. A client with a password and one endpoint waits for this member to regain its leader.
+	// resumeElections bounds a watch's move.
 	resumeElections = 3
 	// MoveElections is the number of election timeouts after the loss of contact within which a member may move watches.
 	MoveElections = detectionElections + 1
@@ -109,6 +109,19 @@ func (r *Redirector) CompactedElsewhere(now time.Time, own int64) (revision int6
 	return max(own, r.announced), known
 }
 
+// HasOtherEndpoint reports whether the caller has taken a redirected call to another member. It waits for that while watches may move.
+func (r *Redirector) HasOtherEndpoint(ctx context.Context) bool {
+	r.mu.Lock()
+	until := r.movesUntil
+	r.mu.Unlock()
+	for ; time.Now().Before(until) && ctx.Err() == nil; time.Sleep(r.election / 20) {
+		if r.retries.hasLeft(port.VisitorOf(ctx)) {
+			return true
+		}
+	}
+	return false
+}
+
 // Evicted returns a channel that is closed when a running call should end with [apiext.ErrRedirect]. It is nil if the client would not retry.
 func (r *Redirector) Evicted(ctx context.Context) <-chan struct{} {
 	if r == nil || !FromGoClient(ctx) {
@@ -145,7 +158,7 @@ func (r *Redirector) Admit(ctx context.Context, method string, request any) (fai
 		return func() {}, nil
 	}
 	id := identify(ctx, method, request)
-	switch r.retries.arrive(time.Now(), id) {
+	switch r.retries.arrive(time.Now(), id, port.VisitorOf(ctx)) {
 	case persistent:
 		return func() { r.retries.persist(time.Now(), id) }, nil
 	case repeated:

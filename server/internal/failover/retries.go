@@ -32,6 +32,7 @@ const (
 type retries struct {
 	mu    sync.Mutex
 	calls map[callID]attempts
+	left  map[*port.Visitor]bool // connections whose redirected calls do not return, as of the last expire
 }
 
 // callID is what the attempts of one call have in common. A collision only makes a call wait.
@@ -47,6 +48,7 @@ type callID struct {
 type attempts struct {
 	first, last time.Time
 	count       int
+	from        *port.Visitor // of the last attempt
 }
 
 // arrival classifies an attempt.
@@ -74,7 +76,7 @@ func identify(ctx context.Context, method string, request any) callID {
 	return id
 }
 
-func (r *retries) arrive(now time.Time, id callID) arrival {
+func (r *retries) arrive(now time.Time, id callID, from *port.Visitor) arrival {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	a, known := r.calls[id]
@@ -82,12 +84,12 @@ func (r *retries) arrive(now time.Time, id callID) arrival {
 	case !known && len(r.calls) >= maxCalls:
 		return persistent
 	case !known:
-		r.store(id, attempts{now, now, 1})
+		r.store(id, attempts{now, now, 1, from})
 		return initial
 	case now.Sub(a.first) >= persistence && a.count >= minAttempts:
 		return persistent // the record expires, so that equal calls without a deadline are redirected again
 	}
-	r.store(id, attempts{a.first, now, a.count + 1})
+	r.store(id, attempts{a.first, now, a.count + 1, from})
 	return repeated
 }
 
@@ -95,7 +97,7 @@ func (r *retries) arrive(now time.Time, id callID) arrival {
 func (r *retries) persist(now time.Time, id callID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.store(id, attempts{now.Add(-persistence), now, minAttempts})
+	r.store(id, attempts{now.Add(-persistence), now, minAttempts, nil})
 }
 
 func (r *retries) store(id callID, a attempts) {
@@ -110,6 +112,21 @@ func (r *retries) expire(now time.Time) {
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.calls, func(_ callID, a attempts) bool { return now.Sub(a.last) > retryGap })
 	if len(r.calls) == 0 {
-		r.calls = nil
+		r.calls, r.left = nil, nil
+		return
 	}
+	r.left = map[*port.Visitor]bool{}
+	for id, a := range r.calls {
+		if _, decided := r.left[a.from]; a.count >= minAttempts {
+			r.left[a.from] = false
+		} else if !decided && now.Sub(a.last) >= persistence && now.UnixMilli() < id.deadline {
+			r.left[a.from] = true
+		}
+	}
+}
+
+func (r *retries) hasLeft(from *port.Visitor) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.left[from]
 }

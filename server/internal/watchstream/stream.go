@@ -66,6 +66,8 @@ type Server struct {
 	Redirector *failover.Redirector // nil if clients are not redirected
 	// Isolated reports whether the member is cut off from the majority.
 	Isolated func() bool
+	// HasOtherEndpoint reports whether a client is known to use another member too. It may wait.
+	HasOtherEndpoint func(context.Context) bool
 	// AwaitTurn waits until a stream may read that many bytes of history from the state file.
 	AwaitTurn func(ctx context.Context, bytes int64) (*admission.Read, error)
 	// WatcherMemory limits the memory of all watchers together, in bytes.
@@ -179,19 +181,19 @@ type watchStream struct {
 }
 
 // worthMoving weighs the risk that a move lasts as long as the fault, so that a compaction overtakes it. With a token, the client has to
-// log in first. The client of an isolated member may reach no other member. A plain stream takes neither risk. A stream that requires a
-// leader would soon end here, so it takes one of them.
+// log in first, which this member cannot serve. The client of an isolated member may reach no other member. Only a stream that requires a
+// leader takes any risk, because it would soon end here.
 func (s *watchStream) worthMoving(ctx context.Context) bool {
 	if authz.HasToken(ctx) {
-		return failover.RequiresLeader(ctx) && !s.Isolated()
+		return failover.RequiresLeader(ctx) && s.HasOtherEndpoint(ctx)
 	}
 	return failover.RequiresLeader(ctx) || !s.Isolated()
 }
 
 // canMove reports whether clientv3 would resume all watchers on a new stream without the application noticing.
 func (s *watchStream) canMove(ctx context.Context) bool {
-	v := s.Node.View()
-	if v == nil || !s.worthMoving(ctx) {
+	worth, v := s.worthMoving(ctx), s.Node.View() // in this order, so that no view is held during a wait
+	if v == nil || !worth {
 		return false
 	}
 	compacted, known := s.Redirector.CompactedElsewhere(time.Now(), v.KV.CompactRevision())
