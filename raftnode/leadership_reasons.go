@@ -48,9 +48,10 @@ func (l *leadership) unfit() (why string, better []uint64) {
 	return why, better
 }
 
-// commitDeadline is the time by which the commit index has to advance.
+// commitDeadline is the time by which the commit index has to advance, or a voter has to get closer to it.
 type commitDeadline struct {
 	term, commit uint64
+	missing      uint64 // the committed entries that the voters lack, in total
 	at           time.Duration
 	idleAt       time.Duration // when a quorum of followers was last idle
 }
@@ -70,12 +71,17 @@ func (l *leadership) cannotCommit(backoff int) bool {
 	} else if !idle { // short writes only pause the timeout, because their acknowledgements may be what is lost
 		d.at += l.cfg.Tick
 		return false
-	} else if d.term != l.term || d.commit != commit {
+	}
+	var missing uint64
+	for _, id := range l.core.Voters() {
+		missing += commit - min(commit, l.live.Match(id))
+	}
+	if d.term != l.term || d.commit != commit || missing < d.missing {
 		timeout := commitElections*l.live.Unit() + l.backlogTime() + commitRoundTrips*l.live.RoundTrip(l.env.Clock.Now(), l.core.Voters(), 0)
 		if last > l.core.LastDurable().Index { // the size of these entries is not known
 			timeout = l.cfg.requestTimeout()
 		}
-		*d = commitDeadline{term: l.term, commit: commit, at: now + min(timeout, l.cfg.requestTimeout())<<backoff}
+		*d = commitDeadline{term: l.term, commit: commit, missing: missing, at: now + min(timeout, l.cfg.requestTimeout())<<backoff}
 	}
 	d.idleAt = now
 	return now >= d.at
