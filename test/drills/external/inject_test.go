@@ -119,7 +119,10 @@ func onHosts(t *testing.T, cfg cluster.Config) (c *cluster.Cluster, partition st
 func TestNftablesExample(t *testing.T) {
 	nightly(t)
 	c, partition := onHosts(t, cluster.Config{Nodes: 5})
-	start(t, c, partition).ends(0, "10 of 10 guarantees held", "client with all endpoints: Round 3")
+	r := start(t, c, partition).ends(0, "10 of 10 guarantees held", "client with all endpoints: Round 3")
+	if strings.Contains(strings.Join(r.Experiences, ""), "the watch stopped") {
+		t.Errorf("a watch that requires a leader has not left the minority: %q", r.Experiences)
+	}
 }
 
 // TestEtcd looks for false violations. A slow election may abort a run, whose history is still checked.
