@@ -19,6 +19,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -178,6 +179,8 @@ type watchStream struct {
 	progress    int64
 	allNotified bool
 	leaving     bool // the stream tries to move again after a progress notification
+	// Whether the client has ever requested progress, and ever created a watcher without progress notifications.
+	askedProgress, createdQuiet atomic.Bool
 }
 
 // worthMoving weighs the risk that a move lasts as long as the fault, so that a compaction overtakes it. With a token, the client has to
@@ -237,6 +240,9 @@ func (s *watchStream) operation(ctx context.Context, r *pb.WatchRequest) func(*w
 	case *pb.WatchRequest_CreateRequest:
 		if c := r.CreateRequest; c != nil {
 			spec := watchSpec(c)
+			if !c.ProgressNotify {
+				s.createdQuiet.Store(true)
+			}
 			if err := s.Authorizer.PermitWatch(ctx, &spec); err != nil {
 				return func(w *watch.Stream) { w.Refuse(err) }
 			}
@@ -247,6 +253,7 @@ func (s *watchStream) operation(ctx context.Context, r *pb.WatchRequest) func(*w
 			return func(w *watch.Stream) { w.Cancel(c.WatchId) }
 		}
 	case *pb.WatchRequest_ProgressRequest:
+		s.askedProgress.Store(true)
 		return func(w *watch.Stream) { w.AskProgress() }
 	}
 	return nil
@@ -339,7 +346,9 @@ func (s *watchStream) send(b *encodedBatch) error {
 	start, events := time.Now(), 0
 	for rest := b.responses; len(rest) > 0; {
 		r, n := &rest[0], 1
-		if len(r.messages) == 0 {
+		// The notification of an eviction must not reach a watcher that was created in the meantime, and expects none.
+		unrequested := r.id == watch.NoWatcher && s.createdQuiet.Load() && !s.askedProgress.Load()
+		if len(r.messages) == 0 && !unrequested {
 			if err := s.sendWithoutEvents(r, b.revision); err != nil {
 				return err
 			}
