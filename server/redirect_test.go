@@ -211,6 +211,22 @@ func TestWatchThatRequiresLeaderEndsOnStuckMember(t *testing.T) {
 	}
 }
 
+func TestWatchThatRequiresLeaderStaysWhileEventsArrive(t *testing.T) {
+	t.Parallel()
+	for _, obstacle := range []peerpb.Obstacle{peerpb.Obstacle_NOT_FORWARDING, peerpb.Obstacle_NOT_COMMITTING} {
+		n, cfg := newSoloNode(t), testConfig()
+		cfg.ElectionTimeout = 50 * time.Millisecond
+		events := serve(t, n, cfg).client(t).Watch(clientv3.WithRequireLeader(testContext(t)), "k", clientv3.WithCreatedNotify())
+		<-events
+		n.change(func(s *raftnode.Status) { s.Impaired, s.Redirects, s.Obstacle = true, true, obstacle })
+		select {
+		case r := <-events:
+			t.Errorf("%v: the watch ended with %v", obstacle, r.Err())
+		case <-time.After(10 * cfg.ElectionTimeout):
+		}
+	}
+}
+
 // After a short cut, members stop redirecting before they have a leader. A watch that is still moving must not end earlier for that.
 func TestMovingWatchOutlastsElectionGrace(t *testing.T) {
 	t.Parallel()

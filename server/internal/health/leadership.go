@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/server/internal/failover"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 // Leadership tracks whether this member has a leader. It hides short elections from gRPC health checks, and from the requests and
@@ -85,8 +86,10 @@ func (l *Leadership) Run(ctx context.Context) {
 		if redirecting++; !s.Redirects {
 			redirecting = 0
 		}
+		// With these obstacles, the member still delivers every committed event.
+		current := s.Obstacle == peerpb.Obstacle_NOT_FORWARDING || s.Obstacle == peerpb.Obstacle_NOT_COMMITTING
 		// After a pause or a partition, a member looks stuck until the leader has heard from it.
-		if abandoned || redirecting > observationsPerElection && Stuck(l.node) != nil {
+		if abandoned || redirecting > observationsPerElection && Stuck(l.node) != nil && !current {
 			l.cancelStreams(!abandoned)
 		}
 		select {
