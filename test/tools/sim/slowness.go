@@ -68,6 +68,7 @@ func (f *slowness) trial(w *world) {
 		limit += 3 * electionTimeout
 	}
 	start, open := w.queue.now, 0
+	due, expired := start+w.onSlowClock(slowLeaseTTL), lead.stat.Leases.Expired
 	for w.failure == "" && (!abandoned.gone || w.queue.now < start+2*slowLeaseTTL) {
 		w.load.attempt(w.nodes[w.rng.IntN(len(w.nodes))], opUnique)
 		for _, n := range w.nodes {
@@ -77,7 +78,11 @@ func (f *slowness) trial(w *world) {
 			w.wait(exponential(w.rng, electionTimeout/10))
 		}
 		w.wait(keepAliveEvery)
-		if !abandoned.gone && w.queue.now > start+w.onSlowClock(slowLeaseTTL)+leaseSlack {
+		// The log holds one batch of revocations at a time, so this one has had to wait for the leases that earlier trials left behind.
+		if lead.stat.Leases.Expired > expired {
+			due, expired = max(due, w.queue.now), lead.stat.Leases.Expired
+		}
+		if !abandoned.gone && w.queue.now > due+leaseSlack {
 			w.violation("lease %d of %v has not expired after %v of slow links or disks", abandoned.id, abandoned.ttl, w.queue.now-start)
 		}
 	}
