@@ -63,3 +63,23 @@ func TestWritesExceedTheWindowOnlyWhenCompactionIsBehind(t *testing.T) {
 		t.Errorf("%d writes removed %d rows after a second compaction", writes, rows)
 	}
 }
+
+func TestFlushBehindIsPublished(t *testing.T) {
+	c, n := alone(t, raftnode.Config{})
+	n.held["flush"] = true
+	if n.fill(2, 1<<20); n.stat.FlushBehind {
+		t.Error("two large values hold up bulk writes")
+	}
+	for range 10 {
+		for range 1000 {
+			n.propose("", putRequest("k", "v"))
+		}
+		c.settle()
+	}
+	c.take()
+	during := n.stat.FlushBehind
+	n.held["flush"] = false
+	if c.settle(); !during || n.stat.FlushBehind {
+		t.Errorf("FlushBehind is %t during the commit, and %t after it:\n%s", during, n.stat.FlushBehind, c.take())
+	}
+}

@@ -21,6 +21,9 @@ const (
 	writeShare    = 16
 	// Each operation of a transaction adds operationBytes to its cost. A bulk write costs more than SmallBytes.
 	operationBytes = 1 << 10
+	// A bulk write waits at most maxFlushWait for a flush, which may hang, and at most its remaining time divided by flushWaitShare.
+	maxFlushWait   = time.Second
+	flushWaitShare = 4
 
 	// The pause before a write is proposed again doubles from firstRetryDelay to maxRetryDelay.
 	firstRetryDelay = 5 * time.Millisecond
@@ -32,16 +35,18 @@ const (
 // WriteQueue makes writes wait for the node's queue of proposals, which rejects at once what does not fit. The node's request timeout
 // starts only when a write enters that queue, so a burst that takes a slow disk longer than the timeout still succeeds.
 type WriteQueue struct {
-	proposing *Budget
-	window    writeWindow
+	proposing   *Budget
+	window      writeWindow
+	flushBehind func() bool
 }
 
-// NewWriteQueue returns an empty queue for a node that was configured with that many bytes of memory.
-func NewWriteQueue(memory int64) *WriteQueue {
+// NewWriteQueue returns an empty queue for a node that was configured with that many bytes of memory. Bulk writes wait while
+// flushBehind returns true.
+func NewWriteQueue(memory int64, flushBehind func() bool) *WriteQueue {
 	limit := min(maxWriteBytes, memory/writeShare)
 	b := newBudget("writes", min(initialWindow, limit), writeShare, new(Callers), prometheus.NewRegistry())
 	b.Available = func(int64) int64 { return math.MaxInt64 / 2 } // the writes are in memory already
-	return &WriteQueue{b, writeWindow{budget: b, limit: limit}}
+	return &WriteQueue{b, writeWindow{budget: b, limit: limit}, flushBehind}
 }
 
 // Do calls propose when it is the turn of a write of that size, and again for as long as the node or the leader rejects the write with
@@ -60,11 +65,18 @@ func (q *WriteQueue) Do(ctx context.Context, bytes, operations int, propose func
 	began := time.Now()
 	err := q.proposing.acquire(ctx, r, true)
 	defer r.Release()
+	deadline, hasDeadline := ctx.Deadline()
+	wait := maxFlushWait
+	if hasDeadline {
+		wait = min(wait, time.Until(deadline)/flushWaitShare)
+	}
+	for admitted := time.Now(); err == nil && q.flushBehind() && time.Since(admitted) < wait; {
+		err = Backoff(ctx, firstRetryDelay)
+	}
 	timing.Of(ctx).Waited(timing.Queue, began)
 	if err != nil {
 		return cmp.Or(ctx.Err(), raftnode.ErrTooManyRequests)
 	}
-	_, hasDeadline := ctx.Deadline()
 	began = time.Now()
 	for delay := firstRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
 		err := q.window.measure(r.bytes, propose)

@@ -16,7 +16,7 @@ func TestBurstOfWritesWaits(t *testing.T) {
 	const memory, nodeQueue = 64 << 20, 8 << 20
 	for _, size := range []int{SmallBytes, 1 << 20} {
 		synctest.Test(t, func(t *testing.T) {
-			q := NewWriteQueue(memory)
+			q := NewWriteQueue(memory, neverBehind)
 			var queued, rejected, applied atomic.Int64
 			var wg sync.WaitGroup
 			const writes = 150
@@ -47,7 +47,7 @@ func TestBurstOfWritesWaits(t *testing.T) {
 
 func TestRetriesOfAWriteEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, full := NewWriteQueue(1<<30), func() error { return raftnode.ErrTooManyRequests }
+		q, full := NewWriteQueue(1<<30, neverBehind), func() error { return raftnode.ErrTooManyRequests }
 		ctx, cancel := context.WithTimeout(t.Context(), 2*retryTimeout)
 		defer cancel()
 		if err := q.Do(ctx, 1, 0, full); err != context.DeadlineExceeded {
@@ -71,7 +71,7 @@ func TestBulkWritesKeepTheLogBusyAndShort(t *testing.T) {
 	const writers, service, length = 200, 10 * time.Millisecond, 20 * time.Second
 	for _, delay := range []time.Duration{time.Millisecond, 50 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
-			q, began := NewWriteQueue(1<<30), time.Now()
+			q, began := NewWriteQueue(1<<30, neverBehind), time.Now()
 			log := make(chan struct{}, 1)
 			write := func(operations int, work time.Duration) {
 				_ = q.Do(t.Context(), 256*operations, operations, func() error {
@@ -108,7 +108,7 @@ func TestBulkWritesKeepTheLogBusyAndShort(t *testing.T) {
 func TestBulkWritesDoNotWaitOnASlowDisk(t *testing.T) {
 	for _, latency := range []time.Duration{50 * time.Millisecond, 3 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			q := NewWriteQueue(1 << 30)
+			q := NewWriteQueue(1<<30, neverBehind)
 			var wg sync.WaitGroup
 			for range 8 {
 				wg.Go(func() {
@@ -125,4 +125,24 @@ func TestBulkWritesDoNotWaitOnASlowDisk(t *testing.T) {
 			wg.Wait()
 		})
 	}
+}
+
+func neverBehind() bool { return false }
+
+func TestOnlyBulkWritesWaitForAFlush(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewWriteQueue(1<<30, func() bool { return true })
+		for _, c := range []struct {
+			size          int
+			timeout, want time.Duration
+		}{{SmallBytes, time.Minute, 0}, {1 << 20, time.Minute, maxFlushWait}, {1 << 20, 400 * time.Millisecond, 100 * time.Millisecond}} {
+			ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
+			began := time.Now()
+			err := q.Do(ctx, c.size, 0, ctx.Err)
+			cancel()
+			if waited := time.Since(began); err != nil || waited < c.want || waited > 2*c.want {
+				t.Errorf("%+v: waited %v for a flush that hangs: %v", c, waited, err)
+			}
+		}
+	})
 }
