@@ -90,6 +90,7 @@ func (f *Sealed) AddTo(b *backend.Batch) {
 	block := slices.Grow(f.block[:0], size)
 	f.block = block
 	cut := func(from int) []byte { return block[from:len(block):len(block)] }
+	shortLived := f.shortLived()
 	for i := range f.rows {
 		e := &f.rows[i]
 		if e.packed != nil {
@@ -106,6 +107,9 @@ func (f *Sealed) AddTo(b *backend.Batch) {
 			block = appendRowValue(block, key, e)
 		}
 		b.Put(backend.Key, key, cut(from))
+		if shortLived[e.Rev] {
+			b.Delete(backend.Key, key) // the second delete below has no effect
+		}
 	}
 	// Deletes come last: a row may be put and compacted within one flush.
 	for _, d := range f.deletes {
@@ -116,6 +120,22 @@ func (f *Sealed) AddTo(b *backend.Batch) {
 	if f.meta {
 		f.putMeta(b)
 	}
+}
+
+// shortLived returns the rows that a large flush both puts and deletes. bbolt keeps the appended rows of a transaction in one slice, so
+// each must be deleted while it is the last. Deleting them afterwards would take quadratic time.
+func (f *Sealed) shortLived() map[Revision]bool {
+	const largeFlush = 1024
+	if len(f.rows) < largeFlush {
+		return nil
+	}
+	rows := map[Revision]bool{}
+	for _, d := range f.deletes {
+		if d.rev.Main >= f.rows[0].Rev.Main {
+			rows[d.rev] = true
+		}
+	}
+	return rows
 }
 
 // putMeta adds the meta records to b.
