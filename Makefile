@@ -343,7 +343,7 @@ fuzz fuzz-quick:
 	    echo "ok   $$0 $$f $$(echo "$$out" | grep -Eo "execs: [0-9]+" | tail -n 1 | grep . || echo "seeds only")"; \
 	  done'
 
-bench: build ## benchmark QuorumKV and etcd, and update docs/benchmarks.md (20 min); options: BENCH='-rows put-1000', BENCH=-all, BENCH=-resume
+bench: build ## benchmark QuorumKV and etcd, and update docs/benchmarks.md (20 min); options: BENCH='-rows put-1000', BENCH=-all, BENCH=-cloud, BENCH=-resume
 	cd test && $(GO) run -exec '$(CGROUP_EXEC)' ./bench -results ../bench-results -document ../docs/benchmarks.md $(BENCH)
 
 bench-quick: build ## run the first few benchmarks on QuorumKV and etcd (2 min)

@@ -67,6 +67,8 @@ func inCloud(disk cluster.DiskLimits, r row) row {
 func explainCloud(w io.Writer, z size) {
 	fmt.Fprintf(w, "Rows with disk limits add %v to each sync and %v to each round trip between members. The Kubernetes load runs for %v.\n\n",
 		cloudSync, cloudRoundTrip, z.kubernetes.duration)
+	fmt.Fprintf(w, "In the details, the slowest put is %q and the duration is %q. Errors are requests that were rejected or timed out. "+
+		"These rows have no echo server to compare with.\n\n", longestWrite, heavyTime)
 }
 
 // slowSyncs returns a command that runs a member with delayed syncs.
