@@ -15,3 +15,15 @@ func TestLeaderStaysWhileQuorumCatchesUp(t *testing.T) {
 	}
 	s.expectLeader(t, 1, "release; tick all n=5")
 }
+
+// A new leader commits nothing until a quorum has stored all entries that it has inherited.
+func TestLeaderStaysWhileQuorumStoresInheritedEntries(t *testing.T) {
+	s := elected(t, "nodes=5")
+	s.play(t, "hold type=MsgApp to=3; hold type=MsgApp to=4; hold type=MsgApp to=5")
+	s.c.node(1).fill(40, 500_000)
+	s.play(t, "crash 1; hold type=MsgPreVote from=3; hold type=MsgPreVote from=4; hold type=MsgPreVote from=5")
+	s.play(t, "lose type=MsgApp from=1; tick all n=15")
+	for range 30 {
+		s.expectLeader(t, 2, "step type=MsgApp to=3 n=3; step type=MsgApp to=4 n=3; tick all n=5")
+	}
+}

@@ -48,10 +48,11 @@ func (l *leadership) unfit() (why string, better []uint64) {
 	return why, better
 }
 
-// commitDeadline is the time by which the commit index has to advance, or a voter has to get closer to it.
+// commitDeadline is the time by which the commit index has to advance, or a voter has to get closer to goal.
 type commitDeadline struct {
 	term, commit uint64
-	missing      uint64 // the committed entries that the voters lack, in total
+	goal         uint64 // the end of the entries that a voter must store before its acknowledgements can commit anything
+	missing      uint64 // how many of these the voters lack, in total
 	at           time.Duration
 	idleAt       time.Duration // when a quorum of followers was last idle
 }
@@ -72,16 +73,22 @@ func (l *leadership) cannotCommit(backoff int) bool {
 		d.at += l.cfg.Tick
 		return false
 	}
-	var missing uint64
+	goal, missing := commit, uint64(0)
+	if d.term == l.term && d.commit == commit {
+		goal = d.goal
+	} else if l.core.Committed().Term < l.term { // entries of earlier terms are not committed one by one
+		goal = last - 1
+	}
 	for _, id := range l.core.Voters() {
-		missing += commit - min(commit, l.live.Match(id))
+		missing += goal - min(goal, l.live.Match(id))
 	}
 	if d.term != l.term || d.commit != commit || missing < d.missing {
 		timeout := commitElections*l.live.Unit() + l.backlogTime() + commitRoundTrips*l.live.RoundTrip(l.env.Clock.Now(), l.core.Voters(), 0)
 		if last > l.core.LastDurable().Index { // the size of these entries is not known
 			timeout = l.cfg.requestTimeout()
 		}
-		*d = commitDeadline{term: l.term, commit: commit, missing: missing, at: now + min(timeout, l.cfg.requestTimeout())<<backoff}
+		*d = commitDeadline{term: l.term, commit: commit, goal: goal, missing: missing}
+		d.at = now + min(timeout, l.cfg.requestTimeout())<<backoff
 	}
 	d.idleAt = now
 	return now >= d.at
