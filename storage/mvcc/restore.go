@@ -302,8 +302,10 @@ func outOfOrder(w row, kv *mvccpb.KeyValue) error {
 // continues reports whether a row may be the next one of a key, it being the history so far. The oldest row left by
 // compactions may be any.
 func continues(it *item, w row, kv *mvccpb.KeyValue) bool {
+	// A compaction removes the superseded puts of a revision before its tombstones, so puts may be missing after such a tombstone.
+	sameRevision := it != nil && it.newest.main == w.main
 	if w.tombstone() {
-		return len(kv.Key) > 0 && kv.Version == 0 && kv.CreateRevision == 0 && (it == nil || it.version > 0)
+		return len(kv.Key) > 0 && kv.Version == 0 && kv.CreateRevision == 0 && (it == nil || it.version > 0 || sameRevision)
 	}
 	if len(kv.Key) == 0 || kv.ModRevision != w.main || kv.Version <= 0 || kv.CreateRevision > w.main {
 		return false
@@ -314,5 +316,5 @@ func continues(it *item, w row, kv *mvccpb.KeyValue) bool {
 	case it.version > 0:
 		return kv.CreateRevision == it.created && kv.Version == it.version+1
 	}
-	return kv.CreateRevision == w.main && kv.Version == 1
+	return kv.CreateRevision == w.main && (kv.Version == 1 || sameRevision)
 }

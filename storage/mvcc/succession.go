@@ -50,7 +50,7 @@ type half struct {
 // keySum stands for a key. It is long enough that no two keys have the same.
 type keySum [16]byte
 
-// stage is how far a key has come. Both numbers are 0 when it is deleted.
+// stage is how far a key has come. For a deleted key, version is 0 and created is the revision of the deletion.
 type stage struct{ created, version int64 }
 
 // Row takes the next row of another bbolt file.
@@ -138,6 +138,9 @@ func (s *Succession) take(which byte) {
 		}
 		was, known := h.keys[n.sum]
 		it := &item{created: was.created, version: was.version}
+		if was.version == 0 && n.mayFollowAnything { // only stored rows can have gaps
+			it.newest.main = was.created
+		}
 		if !known && n.mayFollowAnything {
 			it = nil
 		}
@@ -145,6 +148,9 @@ func (s *Succession) take(which byte) {
 		if !continues(it, n.row, &kv) {
 			h.err = cmp.Or(h.err, outOfOrder(n.row, &kv))
 			return
+		}
+		if n.row.tombstone() {
+			n.to.created = n.row.main
 		}
 		h.keys[n.sum] = n.to
 		switch {
