@@ -5,13 +5,15 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+
+	"github.com/quorumkv/quorumkv/internal/local"
 )
 
 // inTheWay returns the first name that says that a folder has another use. What file systems, file servers, desktops and
-// editors leave in any folder does not.
+// editors leave in any folder does not, nor does the temporary file of an interrupted first start.
 func inTheWay(entries []fs.DirEntry) string {
 	for _, e := range entries {
-		if n := e.Name(); n != "lost+found" && !strings.HasPrefix(n, ".") && !strings.HasSuffix(n, "~") {
+		if n := e.Name(); n != "lost+found" && n != layoutFile+local.TempSuffix && !strings.HasPrefix(n, ".") && !strings.HasSuffix(n, "~") {
 			return n
 		}
 	}

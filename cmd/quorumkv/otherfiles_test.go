@@ -13,6 +13,7 @@ func TestFolderOfACluster(t *testing.T) {
 		want  string // in the refusal, empty if the folder is taken
 	}{
 		{nil, ""},
+		{[]string{"cluster.json.tmp"}, ""},
 		{[]string{"lost+found", ".snapshot", ".Trash-1000", ".DS_Store", ".notes.swp", "notes~"}, ""},
 		{[]string{"lost+found", "thesis.tex"}, "contains other files (thesis.tex): choose an empty or new directory"},
 		{[]string{"n1.yaml", "n2.yaml"}, `recreate DIR/cluster.json as {"nodes":3,"port":2379}`},
