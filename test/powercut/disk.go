@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -54,7 +55,7 @@ func New(t testing.TB, dir, fileSystem string) *Disk {
 	}})
 	testkit.Must(t, err)
 	d.unmountAtExit()
-	d.run("mkfs."+fileSystem, append(strings.Fields(mkfsOptions[fileSystem]), d.newDevice(Image{}))...)
+	d.format()
 	d.device.mu.Lock()
 	formatted := d.device.image
 	d.device.mu.Unlock()
@@ -62,6 +63,23 @@ func New(t testing.TB, dir, fileSystem string) *Disk {
 	testkit.Must(t, os.Chmod(dir, 0o700))
 	d.Sync()
 	return d
+}
+
+// mountTable keeps disks mounted while mkfs.btrfs runs, which fails if a loop device in the mount table disappears.
+var mountTable sync.RWMutex
+
+func (d *Disk) format() {
+	if d.fileSystem == "btrfs" {
+		mountTable.Lock()
+		defer mountTable.Unlock()
+	}
+	d.run("mkfs."+d.fileSystem, append(strings.Fields(mkfsOptions[d.fileSystem]), d.newDevice(Image{}))...)
+}
+
+func (d *Disk) tryUnmount() error {
+	mountTable.RLock()
+	defer mountTable.RUnlock()
+	return unix.Unmount(d.dir, 0)
 }
 
 // Require skips the test if this machine or user cannot have such a disk. With QUORUMKV_NO_SKIP it fails the test instead.
@@ -106,7 +124,7 @@ func (d *Disk) unmountAtExit() {
 		exited <- shell.Run()
 	}()
 	d.t.Cleanup(func() {
-		unix.Unmount(d.dir, 0) // if it is not busy, this spares the kernel's log the I/O errors
+		d.tryUnmount() // if it is not busy, this spares the kernel's log the I/O errors
 		testkit.Must(d.t, errors.Join(input.Close(), <-exited))
 	})
 }
@@ -132,7 +150,7 @@ func (d *Disk) Unmount() Recording {
 	d.t.Helper()
 	var err error
 	testkit.Eventually(d.t, "no process uses "+d.dir, func() bool {
-		err = unix.Unmount(d.dir, 0)
+		err = d.tryUnmount()
 		return err != unix.EBUSY
 	})
 	testkit.Must(d.t, err)
