@@ -237,11 +237,13 @@ drills: build ## run every drill at full length, and write the reports to drills
 memory-limit: build ## test heavy clients against members limited to 512 MiB; CASE=NAME selects cases; needs cgroups (6 min)
 	cd test && QUORUMKV_MEMORY_LIMIT=1 $(GO) test -count=1 -timeout 40m -v -exec '$(CGROUP_EXEC)' -run '^TestMemoryLimit$$/($(CASE))' ./memorylimit
 
-POWER_LOSS = etcd=$$($(PROGRAMS) etcd) && released=$$($(PROGRAMS) 0fd1b59c) && \
+POWER_LOSS = etcd=$$($(PROGRAMS) etcd) && etcdutl=$$($(PROGRAMS) etcdutl) && \
+	released=$$($(PROGRAMS) 0fd1b59c) && uncompressed=$$($(PROGRAMS) c4c9b72) && \
 	server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && \
 	$(GO) test -C test -count=1 -exec '$(CGROUP_EXEC)' ./powercut && \
-	ETCD_BIN=$$etcd QUORUMKV_BIN=$$server QUORUMCTL_BIN=$${server%/*}/quorumctl \
-	$(GO) test -C test -count=1 -timeout 150m -parallel 4 -v -exec '$(CGROUP_EXEC)' -run '/$(CASE)' ./powerloss -cuts=$(CUTS) -released="$$released"
+	ETCD_BIN=$$etcd ETCDUTL_BIN=$$etcdutl QUORUMKV_BIN=$$server QUORUMCTL_BIN=$${server%/*}/quorumctl \
+	$(GO) test -C test -count=1 -timeout 150m -parallel 4 -v -exec '$(CGROUP_EXEC)' -run '/$(CASE)' ./powerloss -cuts=$(CUTS) \
+	  -released="$$released" -uncompressed="$$uncompressed"
 
 power-loss: CUTS = 20
 power-loss: export QUORUMKV_NO_SKIP := 1
@@ -250,7 +252,7 @@ power-loss: build ## cut the power below ext4, XFS and btrfs; options: CUTS, CAS
 	unsynced=$$($(PROGRAMS) unsynced-wal) && $(POWER_LOSS) -unsynced="$$unsynced" -arm64='$(CURDIR)/bin/arm64/quorumkv'
 
 power-loss-quick: CUTS = 3
-power-loss-quick: build ## run a sample of make power-loss; needs root and FUSE (1 min)
+power-loss-quick: build ## run a sample of make power-loss; needs root and FUSE (2 min)
 	$(POWER_LOSS) -quick
 
 endurance: DURATION = 2h
@@ -343,7 +345,7 @@ fuzz fuzz-quick:
 	    echo "ok   $$0 $$f $$(echo "$$out" | grep -Eo "execs: [0-9]+" | tail -n 1 | grep . || echo "seeds only")"; \
 	  done'
 
-bench: build ## benchmark QuorumKV and etcd, and update docs/benchmarks.md (20 min); options: BENCH='-rows put-1000', BENCH=-all, BENCH=-cloud, BENCH=-resume
+bench: build ## benchmark QuorumKV and etcd, and update docs/benchmarks.md; needs root (40 min); options: BENCH='-rows put-1000', BENCH=-all, BENCH=-cloud, BENCH=-resume
 	cd test && $(GO) run -exec '$(CGROUP_EXEC)' ./bench -results ../bench-results -document ../docs/benchmarks.md $(BENCH)
 
 bench-quick: build ## run the first few benchmarks on QuorumKV and etcd (2 min)

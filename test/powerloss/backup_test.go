@@ -7,6 +7,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"testing"
 	"time"
 
 	"filippo.io/age"
@@ -43,15 +44,34 @@ func (r *rig) restoreFlags() string {
 // copiedRestore is the manual's restore: the directories are created elsewhere, and copied to the members.
 func copiedRestore(r *rig) {
 	r.save(r.startSource(), "saved.db")
+	r.restoreAndCopy("saved.db")
+}
+
+func (r *rig) restoreAndCopy(backup string) {
 	target := "restored"
 	if len(r.Nodes) == 1 {
 		target += "/n1"
 	}
-	r.sh("quorumctl snapshot restore saved.db --data-dir %s %s", target, r.restoreFlags())
+	r.sh("quorumctl snapshot restore %s --data-dir %s %s", backup, target, r.restoreFlags())
 	for _, n := range r.Nodes {
 		r.sh("mkdir -m 700 %s/data; cp -r restored/%[1]s/* %[1]s/data", n.Name)
 	}
 	r.resume()
+}
+
+// pointInTime undoes the deletion of all keys.
+func pointInTime(r *rig) {
+	source := r.startSource()
+	running := r.startBackup(source, "backup")
+	running.catchUp()
+	r.putTo(source.Client(), 20)
+	running.catchUp()
+	good := time.Now().Truncate(time.Second).Add(time.Second)
+	testkit.Eventually(r.t, "the second to restore is over", func() bool { return time.Since(good) > time.Second })
+	r.sh("quorumctl --endpoints %s del --prefix key/", source.Endpoints()[0])
+	running.catchUp()
+	running.End(unix.SIGTERM)
+	r.restoreAndCopy("backup --time " + good.Format(time.RFC3339))
 }
 
 // restore allows an interrupted restore to leave nothing, or a directory that is refused. A member must never serve a part of the data.
@@ -114,7 +134,7 @@ func snapshotSave(r *rig) {
 
 // backup cuts the power of the backup host. The backup must restore what its metrics have reported, and catch up when it runs again.
 func backup(r *rig, encrypted bool) {
-	source, metrics := r.startSource(), fmt.Sprint("127.0.0.1:", cluster.ReservePort(r.t))
+	source := r.startSource()
 	write, read := "n1/backup", "n1/backup"
 	if encrypted {
 		identity, err := age.GenerateX25519Identity()
@@ -123,25 +143,12 @@ func backup(r *rig, encrypted bool) {
 		write += " --interval 1s --history-key-file n1/history.key --recipient " + identity.Recipient().String()
 		read += " --identity key"
 	}
-	var running *cluster.Command
-	start := func() {
-		running = r.background("quorumctl --endpoints %s backup run --listen-metrics %s --to %s", source.Endpoints()[0], metrics, write)
-	}
-	catchUp := func() {
-		complete := fmt.Sprintf("\nquorumkv_backup_complete_revision %d\n", source.Revision(0))
-		testkit.Eventually(r.t, "the backup catches up", func() bool {
-			if !running.Running() {
-				r.t.Fatalf("the backup has exited:\n%s", strings.Join(running.Lines(), "\n"))
-			}
-			return strings.Contains(scrape(metrics), complete)
-		})
-	}
 	r.begin()
-	start()
+	running := r.startBackup(source, write)
 	var reported time.Time
 	for range 5 {
 		r.putTo(source.Client(), 10)
-		catchUp()
+		running.catchUp()
 		reported = r.backedUp(reported)
 	}
 	running.End(unix.SIGKILL)
@@ -154,14 +161,39 @@ func backup(r *rig, encrypted bool) {
 		if *quick { // a restarted backup can wait half a minute for its predecessor
 			return nil
 		}
-		start()
-		catchUp()
+		running := r.startBackup(source, write)
+		running.catchUp()
 		running.End(unix.SIGTERM)
 		if status := r.sh("quorumctl backup status %s", read); strings.Contains(status, "DAMAGED") {
 			return fmt.Errorf("backup status:\n%s", status)
 		}
 		return r.checkRestore(read, time.Now())
 	}
+}
+
+// backupRun is the process of a continuous backup.
+type backupRun struct {
+	*cluster.Command
+	t       *testing.T
+	source  *cluster.Cluster
+	metrics string
+}
+
+func (r *rig) startBackup(source *cluster.Cluster, to string) backupRun {
+	metrics := fmt.Sprint("127.0.0.1:", cluster.ReservePort(r.t))
+	command := r.background("quorumctl --endpoints %s backup run --listen-metrics %s --to %s", source.Endpoints()[0], metrics, to)
+	return backupRun{command, r.t, source, metrics}
+}
+
+// catchUp waits until the backup reports that it has all writes of its source.
+func (b backupRun) catchUp() {
+	complete := fmt.Sprintf("\nquorumkv_backup_complete_revision %d\n", b.source.Revision(0))
+	testkit.Eventually(b.t, "the backup catches up", func() bool {
+		if !b.Running() {
+			b.t.Fatalf("the backup has exited:\n%s", strings.Join(b.Lines(), "\n"))
+		}
+		return strings.Contains(scrape(b.metrics), complete)
+	})
 }
 
 // scrape returns the metrics at an address, or "".

@@ -4,6 +4,9 @@
 // test then rebuilds all disks as they could have been just before that moment. The members must start without help, have every write that
 // was acknowledged by then, accept a new write, have equal hashes, and report no corruption. Some scenarios have checks of their own.
 //
+// The procedures for Kubernetes run with processes in place of pods. Under kubeadm they are the takeover, the migrations, the upgrade, the
+// replacement and the certificate renewal.
+//
 // TestControls shows that these checks can fail. The options of the make target are:
 //
 //	CUTS=20          the most cuts for each scenario and file system

@@ -16,11 +16,12 @@ import (
 
 // The test runs as root, so it is given the programs and builds nothing.
 var (
-	cuts     = flag.Int("cuts", 0, "the most cuts for each scenario and file system; 0 skips the tests")
-	quick    = flag.Bool("quick", false, "run each scenario on one random file system")
-	released = flag.String("released", "", "the server of commit 0fd1b59c")
-	unsynced = flag.String("unsynced", "", "a server that does not sync its WAL")
-	arm64    = flag.String("arm64", "", "a server for arm64")
+	cuts         = flag.Int("cuts", 0, "the most cuts for each scenario and file system; 0 skips the tests")
+	quick        = flag.Bool("quick", false, "run each scenario on one random file system")
+	released     = flag.String("released", "", "the server of commit 0fd1b59c")
+	uncompressed = flag.String("uncompressed", "", "a server that predates compression")
+	unsynced     = flag.String("unsynced", "", "a server that does not sync its WAL")
+	arm64        = flag.String("arm64", "", "a server for arm64")
 )
 
 func TestMain(m *testing.M) {
@@ -49,10 +50,17 @@ var scenarios = map[string]scenario{
 	"takeover-abandon":  {1, abandonedTakeover},
 	"takeover-rollback": {1, takeoverRollback},
 	"etcd-loses-power":  {1, etcdLosesPower},
+	"back-to-etcd":      {1, func(r *rig) { backToEtcd(r, false) }},
+	"back-to-etcd-wal":  {1, func(r *rig) { backToEtcd(r, true) }},
+	"migrate-from-etcd": {3, migrateFromEtcd},
+	"migrate-to-etcd":   {1, migrateToEtcd},
 
 	"join":           {1, join},
 	"replace":        {3, replace},
 	"remove":         {3, removeMembers},
+	"standby":        {3, promoteStandby},
+	"pod-volume":     {3, podLosesVolume},
+	"pod-restore":    {3, restoreStatefulSet},
 	"change-address": {3, changeAddress},
 	"upgrade":        {3, upgrade},
 	"moved":          {1, movedDirectory},
@@ -65,17 +73,20 @@ var scenarios = map[string]scenario{
 	"copied-cluster": {3, copiedRestore},
 
 	"rollback":        {3, rollback},
+	"compression":     {3, enableCompression},
 	"site-failover":   {1, siteFailover},
 	"site-switchover": {1, siteSwitchover},
 	"reset-password":  {1, resetPassword},
 	"edited-config":   {1, editedConfig},
 	"enable-tls":      {3, enableTLS},
+	"client-tls":      {1, enableClientTLS},
 	"renew-revoke":    {3, renewAndRevoke},
 	"rotate-ca":       {3, rotateCA},
 
 	"restore":          {1, func(r *rig) { restore(r, "quorumctl") }},
 	"restore-etcdutl":  {1, func(r *rig) { restore(r, "etcdutl") }},
 	"restore-in-place": {1, func(r *rig) { r.sh("mkdir -m 700 n1/data"); restore(r, "quorumctl") }},
+	"point-in-time":    {1, pointInTime},
 	"snapshot-save":    {1, snapshotSave},
 	"backup":           {1, func(r *rig) { backup(r, false) }},
 	"backup-encrypted": {1, func(r *rig) { backup(r, true) }},

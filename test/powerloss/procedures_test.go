@@ -1,9 +1,9 @@
 package powerloss
 
 import (
-	"crypto/tls"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -65,6 +65,36 @@ func removeMembers(r *rig) {
 	r.putTo(client, 3)
 }
 
+// promoteStandby makes the two changes of an automatic replacement, without its wait of an hour. The two members that remain have no
+// quorum if they forget the promotion.
+func promoteStandby(r *rig) {
+	r.start()
+	r.put(30)
+	dead := r.MemberIDs()[2]
+	r.Add("--join="+r.Nodes[0].ClientURL(), "--data-dir=n4/data")
+	r.addDisk("n4")
+	r.start()
+	r.Nodes[2].Kill()
+	r.Nodes = slices.Delete(r.Nodes, 2, 3)
+	r.put(1)
+	r.sh("quorumctl --endpoints %s --command-timeout 1m member remove %x", r.Nodes[0].ClientURL(), dead)
+	r.awaitVoters()
+	r.Nodes[1].Kill()
+	r.Nodes = slices.Delete(r.Nodes, 1, 2)
+	r.put(1)
+	r.begin()
+	r.put(3)
+}
+
+func (r *rig) awaitVoters() {
+	for i, n := range r.Nodes {
+		testkit.Eventually(r.t, n.Name+" is a voter", func() bool {
+			status, err := r.Status(i)
+			return err == nil && !status.IsLearner
+		})
+	}
+}
+
 func changeAddress(r *rig) {
 	r.start()
 	r.put(30)
@@ -93,6 +123,28 @@ func (r *rig) changeVersion(from, to cluster.Program) {
 		n.Stop()
 		n.Restart()
 		r.put(3)
+	}
+}
+
+// enableCompression cuts the power while the members raise the format of their files.
+func enableCompression(r *rig) {
+	ctl := "quorumctl --command-timeout 1m --endpoints " + r.Nodes[0].ClientURL()
+	r.changeVersion(program(r.t, *uncompressed), r.Program)
+	before := r.sh("%s compression status", ctl)
+	r.begin()
+	r.sh("%s compression enable", ctl)
+	r.sh("%s put compressible %s", ctl, strings.Repeat("x", 4096))
+	enabled := time.Now()
+	r.put(3)
+	r.check = func(cut time.Time) error {
+		if err := r.checkMembers(cut); err != nil || cut.Before(enabled) {
+			return err
+		}
+		if r.sh("%s compression status", ctl) == before {
+			return fmt.Errorf("the status is still %q", before)
+		}
+		r.sh("%s get compressible | grep -Ex 'x{4096}'", ctl)
+		return nil
 	}
 }
 
@@ -204,109 +256,4 @@ func localCluster(r *rig) {
 	r.begin()
 	testkit.Must(r.t, run(func() error { r.putTo(client, 10); return nil }))
 	r.check = func(cut time.Time) error { return run(func() error { return r.verify(client, cut) }) }
-}
-
-// certificates requires that finished commands keep their files, and that the interrupted command can be repeated.
-func certificates(r *rig) {
-	steps := []string{"init", "member kv1 127.0.0.1", "client alice", "member kv1", "revoke n1/a/tls/client-alice.crt"}
-	var finished []time.Time
-	r.begin()
-	for _, step := range steps {
-		r.sh("quorumctl cert %s --dir n1/a/tls", step)
-		finished = append(finished, time.Now())
-	}
-	r.check = func(cut time.Time) error {
-		for i, step := range steps {
-			if finished[i].After(cut) {
-				r.sh("quorumctl cert %s --dir n1/a/tls", step)
-			}
-		}
-		r.sh("cd n1/a/tls; %s kv1.crt; %[1]s client-alice.crt 2>&1 | grep revoked", "openssl verify -CAfile ca.crt -CRLfile ca.crl -crl_check")
-		_, err := tls.LoadX509KeyPair(r.path("n1/a/tls/kv1.crt"), r.path("n1/a/tls/kv1.key"))
-		return err
-	}
-}
-
-// enableTLS moves the peers of a running cluster to mTLS. The files of n1 are in "etc-n1", a disk that no WAL sync flushes.
-func enableTLS(r *rig) {
-	r.start()
-	r.put(20)
-	r.sh("quorumctl cert init")
-	for _, n := range r.Nodes {
-		r.addDisk("etc-" + n.Name)
-	}
-	r.onMembers("quorumctl cert member $n 127.0.0.1; cp tls/ca.crt tls/ca.crl tls/$n.crt tls/$n.key etc-$n")
-	r.rollingRestart(func(n *cluster.Node) {
-		dir := "etc-" + n.Name + "/"
-		n.Set("--peer-cert-file="+dir+n.Name+".crt", "--peer-key-file="+dir+n.Name+".key", "--peer-trusted-ca-file="+dir+"ca.crt",
-			"--peer-crl-file="+dir+"ca.crl", "--peer-client-cert-auth=true", "--listen-peer-urls="+n.PeerURL()+",https://"+n.PeerAddr)
-	})
-	r.rollingRestart(func(n *cluster.Node) {
-		for _, arg := range n.Args() {
-			if strings.HasPrefix(arg, "--initial-") {
-				n.Set(strings.ReplaceAll(arg, "http://", "https://"))
-			}
-		}
-		n.Set("--listen-peer-urls=https://" + n.PeerAddr)
-	})
-	r.finishTLS()
-}
-
-func renewAndRevoke(r *rig) {
-	enableTLS(r)
-	r.sh("sync -f etc-*; quorumctl cert client alice; quorumctl cert revoke tls/client-alice.crt")
-	r.reload("quorumctl cert member $n; cp tls/ca.crl tls/$n.crt etc-$n")
-	r.finishTLS()
-}
-
-func rotateCA(r *rig) {
-	enableTLS(r)
-	r.sh("sync -f etc-*; quorumctl cert init --dir tls-new")
-	r.reload("for f in ca.crl ca.crt; do cat tls/$f tls-new/$f >etc-$n/$f; done")
-	r.reload("quorumctl cert member --dir tls-new $n 127.0.0.1; cp tls-new/$n.key tls-new/$n.crt etc-$n")
-	r.reload("cp tls-new/ca.crt tls-new/ca.crl etc-$n")
-	r.sh("mv tls tls-old; mv tls-new tls")
-	r.rollingRestart(func(*cluster.Node) {})
-	r.finishTLS()
-}
-
-// onMembers runs a command for each member, whose name is in $n.
-func (r *rig) onMembers(command string) {
-	for _, n := range r.Nodes {
-		r.sh("n=%s; %s", n.Name, command)
-	}
-}
-
-// reload runs a command that changes the TLS files of member $n, and waits until each member has loaded them. The member is paused
-// meanwhile, so that it finds all changes at once.
-func (r *rig) reload(command string) {
-	for _, n := range r.Nodes {
-		reloads := func() int { return strings.Count(serverLog(n), "reloaded TLS certificate files") }
-		before := reloads()
-		n.Pause()
-		r.sh("n=%s; %s", n.Name, command)
-		n.Continue()
-		testkit.Eventually(r.t, n.Name+" reloads its TLS files", func() bool { return reloads() > before })
-	}
-}
-
-func (r *rig) rollingRestart(change func(*cluster.Node)) {
-	for _, n := range r.Nodes {
-		n.Stop()
-		change(n)
-		r.start()
-	}
-}
-
-// finishTLS requires that the members come back with the newest TLS files, because older ones would accept revoked certificates.
-func (r *rig) finishTLS() {
-	r.begin()
-	r.put(3)
-	r.check = func(cut time.Time) error {
-		if err := r.checkMembers(cut); err != nil {
-			return err
-		}
-		r.onMembers("for f in ca.crt ca.crl $n.crt $n.key; do cmp tls/$f etc-$n/$f; done")
-		return nil
-	}
 }

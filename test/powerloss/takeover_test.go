@@ -70,3 +70,47 @@ func etcdLosesPower(r *rig) {
 	r.begin()
 	r.underLoad(func() { r.awaitWrites(40) })
 }
+
+// backToEtcd cuts the power after the manual's rollback, when etcd has acknowledged new writes.
+func backToEtcd(r *rig, separateWAL bool) {
+	var flags []string
+	blocks := testkit.ShellBlocks(r.t, "../../docs/migrate-from-etcd.md", "Roll back a takeover")
+	rollback := blocks[0]
+	if separateWAL {
+		r.addDisk("fast")
+		flags, rollback = []string{"--wal-dir=fast/wal"}, blocks[1]
+	}
+	r.startEtcd(flags...)
+	r.KillAll()
+	r.start()
+	r.StopAll()
+	r.sh("WAL=$PWD/fast/wal; cd n1/data\n%s", rollback)
+	r.resumeEtcd()
+}
+
+// resumeEtcd is resume for a procedure that ends with etcd.
+func (r *rig) resumeEtcd() {
+	r.use(cluster.Etcd(r.t))
+	r.resume()
+	r.check = func(cut time.Time) error {
+		if err := r.tryStart(); err != nil {
+			return err
+		}
+		return r.verify(r.Client(0), cut)
+	}
+}
+
+// migrateFromEtcd migrates with a snapshot on the same machines, as the procedure for kubeadm does.
+func migrateFromEtcd(r *rig) {
+	r.startEtcd()
+	r.save(r.Cluster, "etcd.db")
+	r.KillAll()
+	r.onMembers("mv $n/data $n/data.old")
+	r.restoreAndCopy("etcd.db")
+}
+
+func migrateToEtcd(r *rig) {
+	r.save(r.startSource(), "saved.db")
+	r.sh("%s snapshot restore saved.db --data-dir n1/data --bump-revision 1000000000 --mark-compacted %s", cluster.Etcdutl(r.t), r.restoreFlags())
+	r.resumeEtcd()
+}
