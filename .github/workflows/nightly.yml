@@ -63,3 +63,9 @@ jobs:
         with:
           name: conditions-logs
           path: ${{ env.QUORUMKV_CONDITIONS_LOGS }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: lifecycle-logs-${{ strategy.job-index }}
+          path: /tmp/quorumkv-lifecycle-*
+          if-no-files-found: ignore

@@ -64,6 +64,8 @@
 //	QUORUMKV_LIFECYCLE_STEP=site-failover QUORUMKV_LIFECYCLE_SEEDS=30 go test ...      # only seeds that have this step
 //	go run ./zoo -detector lifecycle                                                  # the planted bugs
 //
+// A failed run keeps its violation, its commands and the log of every process in $TMPDIR/quorumkv-lifecycle-SEED-*.
+//
 // To add a procedure, define a kind in the file of its family and list it in plan.go. That changes the plan of every seed, and
 // TestCISeedsCoverEverything proposes new seeds for CI.
 package lifecycle

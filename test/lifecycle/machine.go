@@ -206,7 +206,7 @@ func (r *run) launch(m *machine) {
 	flags := r.flags(m)
 	m.commandLine = m.server + " " + strings.Join(flags, " ")
 	r.operator.record("start %s on %s", m, m.dataDir)
-	m.process = cluster.Background(r.t, m.server, flags)
+	m.process = r.background(m.name, m.server, flags)
 }
 
 // interruptStart starts a server and kills it after a number of log lines. A quiet process is killed after the limit, wherever it is.

@@ -58,6 +58,7 @@ func TestPlantedBugIsFound(t *testing.T) {
 	if failure.Check != check || len(failure.Plan.steps)-1 != at {
 		t.Fatalf("%s\n%vwant a violation of %q at step %d", failure.Logs, failure, check, at)
 	}
+	testkit.Must(t, os.RemoveAll(failure.Evidence))
 	t.Logf("found: seed %d, step %d violates %q: %s", plan.Seed, at, failure.Check, failure.Text) // test/zoo reads this line
 }
 

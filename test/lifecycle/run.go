@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/quorumkv/quorumkv/test/cluster"
@@ -16,8 +15,6 @@ const (
 	timeout        = 60 * time.Second
 	requestTimeout = 5 * time.Second
 	pollInterval   = 25 * time.Millisecond
-	// logLines is how much of each server log a failure includes.
-	logLines = 40
 )
 
 // PreviousRelease is the commit from which clusters are upgraded.
@@ -34,6 +31,8 @@ type Failure struct {
 	Plan Plan
 	// Logs has the last commands, and the command line and last log lines of each process.
 	Logs string
+	// Evidence is a directory that outlives the test. It has the violation, all commands, and the log of every process of the run.
+	Evidence string
 }
 
 func (f *Failure) Error() string {
@@ -50,11 +49,12 @@ type run struct {
 	current, previous Programs
 	etcd              string // the program, once a step has used it
 
-	machines map[string]*machine
-	operator operator
-	pki      pki
-	backups  backups
-	workload *workload // nil while the writers are stopped
+	machines  map[string]*machine
+	processes []process // including those that have ended
+	operator  operator
+	pki       pki
+	backups   backups
+	workload  *workload // nil while the writers are stopped
 
 	// clusterID is 0 while a new cluster starts.
 	clusterID uint64
@@ -72,10 +72,15 @@ func Run(t cluster.T, plan Plan, programs Programs) (failure *Failure) {
 	defer func() {
 		switch v := recover().(type) {
 		case nil:
+			if t.Failed() {
+				r.keepEvidence(fmt.Sprintf("seed %d, step %d: see the output of the test", plan.Seed, begun-1))
+			}
 		case *Failure:
 			failure = v
 			failure.Plan, failure.Logs = Plan{Seed: plan.Seed, steps: plan.steps[:begun]}, r.logs()
+			failure.Evidence = r.keepEvidence(failure.Error())
 		default:
+			r.keepEvidence(fmt.Sprintf("seed %d, step %d: panic: %v", plan.Seed, begun-1, v))
 			panic(v)
 		}
 		r.close()
@@ -157,23 +162,6 @@ func (r *run) freshPath(name string) string {
 	dir, err := os.MkdirTemp(r.dir, name+"-")
 	r.must(err)
 	return filepath.Join(dir, name)
-}
-
-func (r *run) logs() string {
-	var b strings.Builder
-	section := func(title string, lines []string) {
-		fmt.Fprintf(&b, "=== %s\n%s\n", title, strings.Join(lines[max(0, len(lines)-logLines):], "\n"))
-	}
-	section("commands", r.operator.transcript)
-	if r.backups.process != nil {
-		section("continuous backup", r.backups.process.Lines())
-	}
-	for _, name := range sortedKeys(r.machines) {
-		if m := r.machines[name]; m.process != nil {
-			section(fmt.Sprintf("%s (running: %t) %s", name, m.process.Running(), m.commandLine), m.process.Lines())
-		}
-	}
-	return b.String()
 }
 
 // close ends the clients. The harness kills the processes when the test ends.

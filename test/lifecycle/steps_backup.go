@@ -102,7 +102,7 @@ func (r *run) launchBackup() {
 	b := &r.backups
 	b.command = r.backupCommand()
 	r.operator.record("start %s", b.command)
-	b.process = cluster.Background(r.t, r.operator.quorumctl, b.command.args)
+	b.process = r.background("backup", r.operator.quorumctl, b.command.args)
 }
 
 // reconfigureBackup restarts the continuous backup if a step has changed its endpoints, certificate or password.
