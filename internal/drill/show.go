@@ -112,7 +112,7 @@ func (s *show) update(line string) {
 	p.WritesPerSecond, p.ReadsPerSecond = rate(totals.Writes, old.Writes), rate(totals.Reads, old.Reads)
 	p.ErrorsPerSecond = rate(totals.Errors, old.Errors)
 	if totals.LastWrite > 0 && !p.LoadEnded {
-		s.longest = max(s.longest, now-totals.LastWrite)
+		s.longest = max(s.longest, totals.LongestGap, now-totals.LastWrite)
 	}
 	p.LongestGap = s.longest
 	looks := s.run.rec.Look()

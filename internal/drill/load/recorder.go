@@ -44,7 +44,9 @@ type Totals struct {
 	LastNoSpace time.Duration
 	// LastWrite is when a write was acknowledged last.
 	LastWrite time.Duration
-	Members   map[string]MemberTotals
+	// LongestGap is the longest time between two acknowledged writes.
+	LongestGap time.Duration
+	Members    map[string]MemberTotals
 }
 
 // MemberTotals is what clients of one member got.
@@ -95,7 +97,10 @@ func (r *Recorder) End(op *history.Op) {
 	case op.Kind.Writes():
 		r.totals.Writes++
 		m.OK++
-		r.totals.LastWrite, m.LastWrite = op.End, op.End
+		if last := r.totals.LastWrite; last > 0 {
+			r.totals.LongestGap = max(r.totals.LongestGap, op.End-last)
+		}
+		r.totals.LastWrite, m.LastWrite = max(r.totals.LastWrite, op.End), op.End
 	default:
 		r.totals.Reads++
 		m.OK++
