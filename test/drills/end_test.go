@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
@@ -78,6 +80,13 @@ func TestKilledDrill(t *testing.T) {
 	}
 	c.Leader()
 	c.AwaitHealthy()
+	// Each expiry deletes a key, and AwaitEqual requires that nothing writes.
+	await(t, "the leases of the drill expire", limit, func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
+		defer cancel()
+		r, err := c.Client().Get(ctx, drill.Prefix, clientv3.WithPrefix())
+		return err == nil && !slices.ContainsFunc(r.Kvs, func(kv *mvccpb.KeyValue) bool { return kv.Lease != 0 })
+	})
 	c.AwaitEqual()
 }
 
