@@ -11,7 +11,7 @@ import (
 )
 
 func TestEveryFailureIsReported(t *testing.T) {
-	const fakeMake = `case $0 in bad*) echo "--- FAIL: Test$0"; printf "    --- FAIL: Test$0/%s\n" x y; exit 1;; esac`
+	const fakeMake = `case $0 in bad*) echo "--- FAIL: Test$0"; printf "    --- FAIL: Test$0/%s\n        a_test.go:1: why\n" x y; exit 1;; esac`
 	for _, c := range []struct {
 		targets, background string
 		passes              bool
@@ -19,7 +19,7 @@ func TestEveryFailureIsReported(t *testing.T) {
 	}{
 		{"a b", "a", true, `ok +make a .*ok +make b .*PASSED: 2 of 2`},
 		{"bad1 a bad2", "", false, `FAIL +make bad1 .*Testbad1.*ok +make a .*FAIL +make bad2 .*Testbad2.*FAILED: 2 of 3`},
-		{"bad a", "bad", false, `FAIL +make bad .*Testbad/x\nok +make a .*FAILED: 1 of 2`},
+		{"bad a", "bad", false, `FAIL +make bad .*Testbad/x\n +a_test.go:1: why\nok +make a .*FAILED: 1 of 2`},
 	} {
 		out, err := os.Create(filepath.Join(t.TempDir(), "out"))
 		testkit.Must(t, err)

@@ -18,7 +18,7 @@ type result struct {
 	notable   []string // lines that the summary repeats
 }
 
-const maxNotable = 12
+const maxNotable = 20
 
 // notable matches the lines that name a failed test or package, or something that was skipped.
 var notable = regexp.MustCompile(`^(--- (FAIL|SKIP): |FAIL\s+\S|panic: |\S+: skipped)`)
@@ -26,6 +26,14 @@ var notable = regexp.MustCompile(`^(--- (FAIL|SKIP): |FAIL\s+\S|panic: |\S+: ski
 // firstFailedSubtest reports whether line names the first failed subtest of a test. Further subtests would displace other tests.
 func (r result) firstFailedSubtest(line string) bool {
 	return strings.HasPrefix(line, "    --- FAIL: ") && len(r.notable) > 0 && strings.HasPrefix(r.notable[len(r.notable)-1], "--- FAIL: ")
+}
+
+// testMessage matches the first line of a message that a test logged.
+var testMessage = regexp.MustCompile(`^ +\w+\.go:\d+: `)
+
+// firstMessage reports whether line is the first message of a failed test. CI systems may keep only the end of a long log.
+func (r result) firstMessage(line string) bool {
+	return testMessage.MatchString(line) && len(r.notable) > 0 && strings.Contains(r.notable[len(r.notable)-1], "--- FAIL: ")
 }
 
 // runStep runs a command and copies its output. Whenever the command has been silent for the given time, it prints a progress line.
@@ -56,8 +64,8 @@ func runStep(out io.Writer, target string, command []string, silence time.Durati
 			if !strings.HasSuffix(line, "[no test files]") {
 				fmt.Fprintln(out, line)
 			}
-			if (notable.MatchString(line) || res.firstFailedSubtest(line)) && len(res.notable) < maxNotable {
-				res.notable = append(res.notable, line)
+			if (notable.MatchString(line) || res.firstFailedSubtest(line) || res.firstMessage(line)) && len(res.notable) < maxNotable {
+				res.notable = append(res.notable, fmt.Sprintf("%.300s", line))
 			}
 		}
 	}
