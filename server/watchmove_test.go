@@ -43,6 +43,9 @@ func TestWhichWatchesMove(t *testing.T) {
 		"watch other compact other progress":       true,
 		"watch other progress other other compact": false,
 
+		"watch other compact other progress refused": true,
+		"watch other compact other progress watch":   false,
+
 		"watch-notify other compact other":       true,
 		"watch-notify other compact":             false,
 		"watch-notify watch other compact other": false,
@@ -81,6 +84,7 @@ func watchMoves(t *testing.T, script string) bool {
 	}
 	stream, err := pb.NewWatchClient(e.dial(t)).Watch(metadata.AppendToOutgoingContext(caller, rpctypes.MetadataClientAPIVersionKey, "3.4"))
 	testkit.Must(t, err)
+	refused := create(&pb.WatchCreateRequest{StartRevision: -1})
 	exchange := func(r *pb.WatchRequest) { request(t, stream, r); must(stream.Recv()) }
 	for step := range strings.FieldsSeq(script) {
 		switch revision := n.View().KV.Revision(); step {
@@ -92,6 +96,8 @@ func watchMoves(t *testing.T, script string) bool {
 			exchange(create(&pb.WatchCreateRequest{Key: key, ProgressNotify: true}))
 		case "watch-deletes":
 			exchange(create(&pb.WatchCreateRequest{Key: key, Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}}))
+		case "refused":
+			exchange(refused)
 		case "progress":
 			exchange(askProgress)
 		case "put", "event":
@@ -112,7 +118,7 @@ func watchMoves(t *testing.T, script string) bool {
 	}
 	// The stream chooses at random between the eviction and its next reply.
 	for range 32 {
-		_ = stream.Send(create(&pb.WatchCreateRequest{StartRevision: -1})) // Recv returns the reason of a failure
+		_ = stream.Send(refused) // Recv returns the reason of a failure
 		if r, err := stream.Recv(); errors.Is(err, apiext.ErrRedirect) {
 			return true
 		} else if !r.GetCreated() && (err != nil || !strings.HasPrefix(script, "watch-notify other")) {

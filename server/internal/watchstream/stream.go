@@ -288,7 +288,9 @@ func (s *watchStream) carryOut(ctx context.Context, work *watch.Work) error {
 		return err
 	}
 	for _, r := range work.Replies {
-		s.allNotified = s.allNotified && !r.Created
+		if r.Created && !r.Canceled { // a refusal has both flags, and adds no watcher
+			s.allNotified = false
+		}
 		if err := s.sendMsg(s.reply(r)); err != nil {
 			return err
 		}
