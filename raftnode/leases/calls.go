@@ -14,8 +14,8 @@ type Call struct {
 	ID int64
 	// Look leaves the lease as it is.
 	Look bool
-	// FailFast ends the call after an election timeout if this member is impaired or has no contact with a quorum. It is for a client
-	// that then tries another member.
+	// FailFast lets the call end after an election timeout if this member is impaired or has no contact with a quorum. It is for a
+	// client that then tries another member.
 	FailFast bool
 	// Done gets the time to live in seconds, or what remains of it in milliseconds for a look; NoLease when there is no
 	// such lease. With an error the lease may have been renewed or not.
@@ -175,11 +175,28 @@ func (q *callQueue) expire(now time.Duration, why func(started time.Duration) er
 	}
 }
 
-// failFast ends the calls with [Call.FailFast] that started no later than a moment.
-func (q *callQueue) failFast(started time.Duration, why func(started time.Duration) error) {
-	for _, c := range q.order {
-		if c != nil && c.FailFast && !c.finished && c.started <= started { // finish clears finished calls in q.order
-			q.finish(c, 0, why(c.started))
+// shortLeaseElections is the TTL, in election timeouts, below which a keep-alive cannot wait for its member to become impaired.
+const shortLeaseElections = 10
+
+// holdElections limits that wait, because a follower with intermittent contact may never become impaired.
+const holdElections = 4
+
+// failFast ends the calls with [Call.FailFast] that have waited for an election timeout, if another member is likely to do better.
+// A follower that has only just lost contact keeps its calls where their TTL allows: the fault may be the leader's, and the client may
+// reopen its stream there.
+func (l *Lessor) failFast(now time.Duration) {
+	s := l.host.Standing()
+	if !s.Impaired && !l.clock.stopped {
+		return
+	}
+	for _, c := range l.calls.order {
+		if c == nil || !c.FailFast || c.finished || now-c.started < l.cfg.Election { // finish clears finished calls in the slice
+			continue
+		}
+		e, found := l.get(c.ID)
+		canWait := found && e.ttl >= shortLeaseElections*l.cfg.Election && now-c.started < holdElections*l.cfg.Election
+		if s.Impaired || s.Leads || !canWait {
+			l.calls.finish(c, 0, l.host.Timeout(c.started))
 		}
 	}
 }

@@ -273,9 +273,7 @@ func (l *Lessor) Turn() {
 func (l *Lessor) Tick(now time.Duration) {
 	l.stepClock(now)
 	l.calls.expire(now, l.host.Timeout)
-	if l.clock.stopped || l.host.Standing().Impaired {
-		l.calls.failFast(now-l.cfg.Election, l.host.Timeout)
-	}
+	l.failFast(now)
 	l.retryCalls(now)
 	if l.lead != nil {
 		l.dropOldItems(now)

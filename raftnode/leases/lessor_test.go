@@ -225,23 +225,44 @@ type contact bool
 func (c *contact) HasQuorum() bool { return bool(*c) }
 
 func TestFailFastOnlyWithoutAQuorum(t *testing.T) {
-	c := newCluster()
-	c.cut = 2
-	m, quorum := c.members[2], contact(true)
-	m.cfg.Patience, m.cfg.Contact = 70*tick, &quorum
-	var fast error
-	m.Call(&Call{ID: 7, FailFast: true, Done: func(_ int64, err error) { fast = err }})
-	held := m.renew()
-	if c.pass(20 * tick); fast != nil {
-		t.Fatalf("a slow call fails although the member has a quorum: %v", fast)
-	}
-	quorum = false
-	if c.pass(tick); !errors.Is(fast, errTimeout) {
-		t.Errorf("without a quorum: %v", fast)
-	}
-	c.cut, quorum = 0, true
-	c.pass(5 * tick)
-	if value, err := held(); value != ttl || err != nil {
-		t.Errorf("the other call: %d, %v", value, err)
+	const short, unknown = 8, 9
+	for name, tc := range map[string]struct {
+		member uint64
+		lease  int64
+		ticks  time.Duration // for which the call has waited
+		waits  bool          // until the member is impaired
+	}{
+		"leader":                  {1, 7, 20, false},
+		"follower":                {2, 7, 20, true},
+		"follower, long wait":     {2, 7, 40, false},
+		"follower, short lease":   {2, short, 20, false},
+		"follower, unknown lease": {2, unknown, 20, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster()
+			c.cut = tc.member
+			m, quorum := c.members[tc.member], contact(true)
+			m.cfg.Patience, m.cfg.Contact, m.cfg.MaxCalls = 70*tick, &quorum, 100
+			m.Applied([]apply.LeaseChange{{Index: 5, Lease: lease.Lease{ID: short, TTL: ttl - 1}}})
+			var fast error
+			m.Call(&Call{ID: tc.lease, FailFast: true, Done: func(_ int64, err error) { fast = err }})
+			held := m.renew()
+			if c.pass(tc.ticks * tick); fast != nil {
+				t.Fatalf("a slow call fails although the member has a quorum: %v", fast)
+			}
+			quorum = false
+			if c.pass(tick); (fast == nil) != tc.waits {
+				t.Errorf("without a quorum: %v", fast)
+			}
+			m.standing.Impaired = true
+			if c.pass(tick); !errors.Is(fast, errTimeout) {
+				t.Errorf("on an impaired member: %v", fast)
+			}
+			c.cut, quorum = 0, true
+			c.pass(5 * tick)
+			if value, err := held(); value != ttl || err != nil {
+				t.Errorf("the other call: %d, %v", value, err)
+			}
+		})
 	}
 }
