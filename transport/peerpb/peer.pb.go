@@ -2391,6 +2391,7 @@ type Message struct {
 	Manual        bool           `protobuf:"varint,24,opt,name=manual,proto3" json:"manual,omitempty"`                                    // with MsgTimeoutNow: an operator has requested the transfer
 	Condition     *Condition     `protobuf:"bytes,25,opt,name=condition,proto3" json:"condition,omitempty"`                               // with a heartbeat or its response; absent in older builds
 	Forwarded     uint64         `protobuf:"varint,26,opt,name=forwarded,proto3" json:"forwarded,omitempty"`                              // with a heartbeat: the highest Forward.sequence that has arrived from the receiver
+	SlowAlone     bool           `protobuf:"varint,27,opt,name=slow_alone,json=slowAlone,proto3" json:"slow_alone,omitempty"`             // with a Raft message to the leader: it responds slowly to the sender's pings, and a quorum does not
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2642,6 +2643,13 @@ func (x *Message) GetForwarded() uint64 {
 		return x.Forwarded
 	}
 	return 0
+}
+
+func (x *Message) GetSlowAlone() bool {
+	if x != nil {
+		return x.SlowAlone
+	}
+	return false
 }
 
 type isMessage_Body interface {
@@ -4145,7 +4153,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x05Event\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
-	"\amembers\x18\x03 \x03(\x06R\amembers\"\xd4\n" +
+	"\amembers\x18\x03 \x03(\x06R\amembers\"\xf3\n" +
 	"\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x06R\x04from\x12\x0e\n" +
@@ -4179,7 +4187,9 @@ const file_peer_proto_rawDesc = "" +
 	"\rresigned_term\x18\x17 \x01(\x04R\fresignedTerm\x12\x16\n" +
 	"\x06manual\x18\x18 \x01(\bR\x06manual\x129\n" +
 	"\tcondition\x18\x19 \x01(\v2\x1b.quorumkv.peer.v1.ConditionR\tcondition\x12\x1c\n" +
-	"\tforwarded\x18\x1a \x01(\x04R\tforwardedB\x06\n" +
+	"\tforwarded\x18\x1a \x01(\x04R\tforwarded\x12\x1d\n" +
+	"\n" +
+	"slow_alone\x18\x1b \x01(\bR\tslowAloneB\x06\n" +
 	"\x04body\"\xfb\x01\n" +
 	"\tCondition\x12\x15\n" +
 	"\x06wal_ms\x18\x01 \x01(\x03R\x05walMs\x12\x19\n" +

@@ -3,6 +3,9 @@ package peers
 import (
 	"slices"
 	"time"
+
+	"github.com/quorumkv/quorumkv/raftnode/internal/work"
+	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
 // ReportUnits is for how many units a response to a ping counts.
@@ -26,6 +29,32 @@ func (t *Table) RoundTrip(now time.Duration, ids []uint64, except uint64) (longe
 	}
 	return longest
 }
+
+// SlowAlone reports whether a ping to a peer is slow, and pings to a quorum that were sent no earlier were much faster. The order rules out
+// that all links have become slow at once.
+func (t *Table) SlowAlone(now time.Duration, id uint64, voters apply.Voters) bool {
+	sent, took, responded := t.lastPing(id)
+	if next := sent + took + t.Unit(); now-next > took { // the next ping is overdue
+		sent, took = next, now-next
+	}
+	return responded && took >= t.election/work.FasterFactor && voters.Elect(func(voter uint64) bool {
+		otherSent, otherTook, responded := t.lastPing(voter)
+		return voter == t.self || responded && otherSent >= sent && work.FasterFactor*otherTook <= took
+	})
+}
+
+// lastPing describes the last ping to which a peer has responded, if there is one.
+func (t *Table) lastPing(id uint64) (sent, took time.Duration, responded bool) {
+	r := t.records[id]
+	if r == nil || len(r.ping.RoundTrips) == 0 {
+		return 0, 0, false
+	}
+	took = r.ping.RoundTrips[len(r.ping.RoundTrips)-1]
+	return r.ping.At - took, took, true
+}
+
+// Blames reports whether [Table.SlowAlone] has recently been true of this member on a peer.
+func (t *Table) Blames(id uint64) bool { return t.get(id).blames.within(t.Unit(), t.clock()) }
 
 // LastHeard returns the monotonic time of a peer's last message, or 0 if there was none.
 func (t *Table) LastHeard(id uint64) time.Duration { return t.get(id).heardMonotonic.at }

@@ -36,6 +36,7 @@ type record struct {
 	ping   Ping
 	pinged moment
 	exited bool
+	blames moment // its last message with SlowAlone
 
 	// The latest heartbeat or heartbeat response.
 	heartbeat        moment
@@ -84,6 +85,9 @@ func (t *Table) Received(now time.Duration, m *peerpb.Message) {
 	r := t.get(m.GetFrom())
 	r.heard, r.heardMonotonic = moment{t.clock(), true}, moment{now, true}
 	r.forwarded = max(r.forwarded, m.GetForward().GetSequence())
+	if m.GetSlowAlone() {
+		r.blames = r.heard
+	}
 	if raft := m.GetRaft(); raft != nil {
 		r.raft, r.responded = r.heard, true
 		if raft.GetType() == raftpb.MsgAppResp && !raft.GetReject() {

@@ -107,7 +107,7 @@ func (w *world) beginGrayFailure(preferred *node) *grayFailure {
 func (g *grayFailure) end() {
 	w := g.world
 	w.net.heal()
-	w.net.lose, w.slowDisk, w.net.congested = nil, nil, 0
+	w.net.lose, w.slowDisk, w.net.congested, w.net.pingsStuck = nil, nil, 0, false
 	w.within(w.opt.Heal, func() bool {
 		return w.converged() && w.everyNode(func(n *node) bool { return !n.stat.Impaired })
 	}, "a gray failure has ended, and the nodes did not all recover")
@@ -193,11 +193,17 @@ func (g *grayFailure) slowLeader() {
 	g.expectChanges(placementLimit, 1, 1)
 }
 
-// congestedLeader has to hand over before the ordinary waiting period ends.
+// congestedLeader has to hand over before the ordinary waiting period ends, also if the congestion holds up its pings.
 func (g *grayFailure) congestedLeader() {
 	g.net.congested = g.lead.id
-	g.wait(3 * electionTimeout)
-	for range 40 {
+	stuck := g.seed%8 == 3 && g.opt.MaxPending != 1 // with one write at a time, the leader is not congested between writes
+	idle, puts := 3*electionTimeout, 40
+	if stuck { // only the followers' findings make it resign this soon
+		idle, puts = electionTimeout, 30
+	}
+	g.wait(idle)
+	g.net.pingsStuck = stuck
+	for range puts {
 		g.put(g.lead)
 		g.wait(electionTimeout / 10)
 	}

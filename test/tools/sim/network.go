@@ -31,7 +31,8 @@ type network struct {
 	// constant replaces the random delay of messages in a trial, unless it is 0.
 	constant time.Duration
 	// congested is the node whose messages queue for congestionDelay in a trial, or 0.
-	congested uint64
+	congested  uint64
+	pingsStuck bool // the pings of that node get no response
 	// dropUntil says until when a link loses the messages of one type in the first phase.
 	dropUntil map[flow]time.Duration
 	lastDrop  time.Duration // the latest time in dropUntil

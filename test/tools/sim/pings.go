@@ -9,8 +9,9 @@ import (
 func (n *node) ping(life int) {
 	w := n.w
 	roundTrip := 2 * cmp.Or(w.net.constant, w.opt.DelayMean)
+	stuck := w.net.pingsStuck && n.id == w.net.congested
 	for _, peer := range w.nodes {
-		if peer.id != n.id && peer.raft != nil && !peer.paused && !w.net.cut[link{n.id, peer.id}] {
+		if !stuck && peer.id != n.id && peer.raft != nil && !peer.paused && !w.net.cut[link{n.id, peer.id}] {
 			n.raft.PeerPinged(peer.id, roundTrip+w.net.congestion(link{n.id, peer.id})+w.net.congestion(link{peer.id, n.id}), peer.report)
 		}
 	}
