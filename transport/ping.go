@@ -2,15 +2,14 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/fault"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -21,7 +20,7 @@ func (s *sender) ping(ctx context.Context, conn *grpc.ClientConn) error {
 	client, every := peerpb.NewPeerClient(conn), s.t.timing.pingEvery
 	for {
 		start := time.Now()
-		call, cancel := context.WithTimeout(ctx, s.t.timing.pingTimeout)
+		call, cancel := withPauseSafeTimeout(ctx, s.t.timing.pingTimeout)
 		report, err := s.pingOnce(call, client, &peerpb.PingRequest{})
 		cancel()
 		switch {
@@ -35,7 +34,7 @@ func (s *sender) ping(ctx context.Context, conn *grpc.ClientConn) error {
 			if s.t.cfg.Pinged != nil {
 				s.t.cfg.Pinged(s.peer.id, took, report)
 			}
-		case status.Code(err) == codes.DeadlineExceeded:
+		case errors.Is(context.Cause(call), context.DeadlineExceeded):
 			err = fmt.Errorf("no response to a ping for %s", s.t.timing.pingTimeout)
 			s.peer.cut(err)
 			return err
@@ -46,6 +45,22 @@ func (s *sender) ping(ctx context.Context, conn *grpc.ClientConn) error {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// withPauseSafeTimeout is like [context.WithTimeout], but a pause of this process uses up at most a tenth of the timeout. A member that is
+// short of CPU time would otherwise close working connections, and lack the time to open new ones. Only [context.Cause] shows the expiry.
+func withPauseSafeTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	const steps = 10
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		for range steps {
+			if !pause(ctx, timeout/steps, nil) {
+				return
+			}
+		}
+		cancel(context.DeadlineExceeded)
+	}()
+	return ctx, func() { cancel(nil) }
 }
 
 func (s *sender) pingOnce(ctx context.Context, client peerpb.PeerClient, r *peerpb.PingRequest) (*peerpb.Report, error) {

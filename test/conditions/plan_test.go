@@ -118,6 +118,8 @@ var namedFaultSeeds = map[uint64]string{
 	5:     "5 members, values of 2000 bytes: CPU starvation (50 ms pauses) on every member, then inbound MTU black hole on the leader",
 	3830:  "3 members, values of 2000 bytes: slow syncs (1200 ms) on every member",
 	11896: "5 members, values of 2000 bytes: low disk (24 MiB free) on follower 1, then SIGTERM on the leader for 6s",
+
+	4288349674: "5 members, values of 2000 bytes: no new peer connections on follower 1, then CPU starvation (1200 ms pauses) on every member",
 }
 
 func TestNamedFaultSeeds(t *testing.T) {
