@@ -75,6 +75,7 @@ func (twists) trial(w *world) {
 	if w.opt.CheckEvery > 0 && len(w.nodes) > 1 {
 		w.twistTrial(true)
 		w.twistTrial(false)
+		w.twistPairTrial()
 	}
 }
 
@@ -304,4 +305,25 @@ func (w *world) twistTrial(leader bool) {
 	w.within(stallLimit, w.writes(trialWrites, n), "a node has diverged, and writes through the others were not accepted")
 	w.within(w.opt.CheckEvery+fullLimit, func() bool { return w.count.Rebuilt > rebuilt && n.stat.Ready && w.settled() },
 		"a node that had diverged was not rebuilt")
+}
+
+// twistPairTrial lets two of five nodes diverge at the same entry. Neither may rebuild its state from the other's.
+func (w *world) twistPairTrial() {
+	if w.seed%8 != 6 || len(w.nodes) < 5 || w.failure != "" {
+		return
+	}
+	w.wait(w.opt.CheckEvery + electionTimeout) // until earlier wrong reports have their verdict
+	w.trace.event(w.queue.now, 0, "trial: two twists")
+	pair, write := w.nodes[:2], w.writes(1<<30, nil)
+	for _, n := range pair {
+		if n.arm(); n.twist.armed {
+			n.twist.kind = otherValue
+		}
+	}
+	w.within(fullLimit, func() bool {
+		write()
+		return !pair[0].twist.armed && !pair[1].twist.armed
+	}, "two nodes should have applied something else than the others")
+	w.within(2*w.opt.CheckEvery+fullLimit, func() bool { return !pair[0].twist.harms() && !pair[1].twist.harms() && w.settled() },
+		"two nodes that had diverged were not both rebuilt")
 }
