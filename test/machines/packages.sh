@@ -73,6 +73,7 @@ fi
 
 echo "packages: the page"
 boot page 10.0.0.3
+on page "dpkg --purge --force-depends etcd-client etcd-server >/dev/null 2>&1" # inherited from this host; quorumkv-etcd conflicts with them
 cp -r bin dist "$work/page/root/root/"
 # typed ANCHOR TEXT prints a code block of docs/install.md for a root user who has already built everything.
 typed() {
