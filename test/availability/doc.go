@@ -12,7 +12,7 @@
 //
 //	make availability SCENARIOS='isolate-*,mtu-leader' MEMBERS=3 SYSTEMS=quorumkv LOGS=logs
 //
-//	SCENARIOS     names or patterns, or the groups "faults" (the default) and "stability"
+//	SCENARIOS     names or patterns, or the groups "faults" (the default), "stability" and "published"
 //	MEMBERS       cluster sizes; default 3,5
 //	SYSTEMS       default quorumkv,etcd
 //	PARALLEL      rows that run at a time; default 3. A row runs its systems at the same time
@@ -40,9 +40,9 @@
 //
 // # Publishing
 //
-// "make availability MEMBERS=3 PUBLISH=1" writes docs/benchmarks/availability.csv, and from that file the table in docs/benchmarks.md and
-// the chart docs/images/availability.svg. Earlier results of the same versions are kept unless they are measured again, so SCENARIOS can
-// repeat an aborted scenario. publish_test.go selects the published scenarios. To write the table and the chart without measuring, run:
+// "make availability MEMBERS=3 PUBLISH=1 SCENARIOS=published" adds a run to docs/benchmarks/availability.csv, and drops the runs of other
+// versions. Once the file has three runs of each scenario in publish_test.go, their medians are written to the table in docs/benchmarks.md
+// and the chart docs/images/availability.svg. To write the table and the chart without measuring, run:
 //
 //	UPDATE_DOCS=1 go test -C test -count=1 -run TestPublishedFiguresAreCurrent ./availability
 //

@@ -96,7 +96,7 @@ func TestUnmetExpectations(t *testing.T) {
 		"failure in the second half": {masked, 3, failed, "bad requests"},
 		"slow request":               {masked, 3, slow, "bad requests"},
 		"no requests":                {masked, 3, result{experience: history{}.experience(at(0), at(20))}, "bad requests"},
-		"lost lease":                 {masked, 3, observed(history{leaseLosses: []time.Time{at(8)}}), "leases lost"},
+		"lost lease":                 {masked, 3, observed(history{leaseLosses: []leaseLoss{{at: at(8)}}}), "leases lost"},
 		"no guarantee":               {safetyOnly, 3, failed, ""},
 		"slowness is allowed":        {noFailures, 3, slow, ""},
 		"failure is not allowed":     {noFailures, 3, failed, "failed requests"},

@@ -11,7 +11,12 @@ type history struct {
 	requests    []request // in the order of their ends
 	watches     []watch
 	watchEnds   int
-	leaseLosses []time.Time
+	leaseLosses []leaseLoss
+}
+
+type leaseLoss struct {
+	at     time.Time
+	member uint64 // which confirmed the last renewal; 0 with Python
 }
 
 type request struct {

@@ -60,7 +60,7 @@ func (s *system) saveTrace(file string, l *load) {
 	}
 	h := l.snapshot()
 	for _, lost := range h.leaseLosses {
-		fmt.Fprintf(&trace, "# lease lost at %s\n", clock(lost))
+		fmt.Fprintf(&trace, "# lease lost at %s, last renewed through %s\n", clock(lost.at), names[lost.member])
 	}
 	trace.WriteString("# start, seconds into the fault, latency, method, key, member, revision, error\n")
 	for _, r := range h.requests {

@@ -47,7 +47,7 @@ func selectRows(t *testing.T) (rows []*row) {
 	patterns := strings.Split(*scenarioList, ",")
 	for _, pattern := range patterns {
 		if !slices.ContainsFunc(scenarios, func(sc scenario) bool { return sc.matches(pattern) }) {
-			t.Fatalf("SCENARIOS has %q: want %s, %s or some of %v", pattern, faults, stability, scenarios)
+			t.Fatalf("SCENARIOS has %q: want %s, %s, %s or some of %v", pattern, faults, stability, published, scenarios)
 		}
 	}
 	for size := range strings.SplitSeq(*memberList, ",") {
@@ -68,11 +68,14 @@ func selectRows(t *testing.T) (rows []*row) {
 }
 
 // The groups of scenarios.
-const faults, stability = "faults", "stability"
+const faults, stability, published = "faults", "stability", "published"
 
 func (sc scenario) matches(pattern string) bool {
 	if pattern == faults || pattern == stability {
 		return sc.stable == (pattern == stability)
+	}
+	if pattern == published {
+		return sc.isPublished()
 	}
 	matched, _ := path.Match(pattern, sc.name) // a malformed pattern matches nothing
 	return matched

@@ -2,7 +2,10 @@ package availability
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +17,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/bench/chart"
 	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/haproxy"
 	"github.com/quorumkv/quorumkv/test/internal/publish"
 )
 
@@ -23,25 +27,44 @@ const (
 	publishedChart = "images/availability.svg" // relative to benchmarks.md
 )
 
-// publishedScenarios are the rows of the table, for three members. The chart has those that are marked.
-var publishedScenarios = []struct {
+// publishedRuns is the least number of runs behind a published median.
+const publishedRuns = 3
+
+var errTooFewRuns = fmt.Errorf("the table and the chart are unchanged until %s has %d runs of each scenario", publishedData, publishedRuns)
+
+// publishedScenario is a row of the table, for three members.
+type publishedScenario struct {
 	name, label string
 	charted     bool
-}{
-	{"kill-leader", "Leader crashes", true},
-	{"isolate-leader", "Leader is cut off from its peers", true},
-	{"isolate-follower", "Follower is cut off from its peers", true},
-	{"broken-link", "One link to the leader breaks", true},
-	{"port-follower", "Follower's peer port is blocked", false},
-	{"loss-15", "Leader's links drop 15% of packets", true},
-	{"bandwidth-leader", "Leader's uplink is congested", true},
-	{"stall-disk-leader", "Leader's disk stalls", true},
-	{"slow-disk-leader", "Leader's disk is slow", true},
-	{"new-address", "Leader restarts at a new address", true},
-	{"vanish-leader", "Leader's host vanishes", true},
-	{"stop-leader", "Leader's process freezes", true},
-	{"restart-all", "All members restart", false},
-	{"partition-60", "All links fail", false},
+	route       route // "": the client has all endpoints
+	python      bool
+}
+
+// The chart has the rows that are marked, and the row with the worst loss in percentage points.
+var publishedScenarios = []publishedScenario{
+	{name: "kill-leader", label: "Leader crashes", charted: true},
+	{name: "isolate-leader", label: "Leader is cut off from its peers", charted: true},
+	{name: "setups-isolate-leader", label: "Leader is cut off, Python client uses HAProxy", route: onePort, python: true},
+	{name: "isolate-follower", label: "Follower is cut off from its peers"},
+	{name: "setups-isolate-follower", label: "Follower is cut off, Python client uses HAProxy", route: onePort, python: true},
+	{name: "broken-link", label: "One link to the leader breaks", charted: true},
+	{name: "port-follower", label: "Follower's peer port is blocked"},
+	{name: "loss-15", label: "Leader's links drop 15% of packets", charted: true},
+	{name: "bandwidth-leader", label: "Leader's uplink is congested", charted: true},
+	{name: "stall-disk-leader", label: "Leader's disk stalls", charted: true},
+	{name: "slow-disk-leader", label: "Leader's disk is slow", charted: true},
+	{name: "new-address", label: "Leader restarts at a new address"},
+	{name: "vanish-leader", label: "Leader's host vanishes", charted: true},
+	{name: "setups-vanish-leader", label: "Leader's host vanishes, client uses HAProxy", charted: true, route: threePorts},
+	{name: "stop-leader", label: "Leader's process freezes"},
+	{name: "restart-all", label: "All members restart"},
+	{name: "partition-60", label: "All links fail"},
+}
+
+// isPublished also includes the scenarios behind the text below the table, and behind the table of docs/clients.md.
+func (sc scenario) isPublished() bool {
+	return slices.Contains([]string{"repeated-kills", "setups-observer-link"}, sc.name) ||
+		slices.ContainsFunc(publishedScenarios, func(p publishedScenario) bool { return p.name == sc.name })
 }
 
 // publishedColumns are the columns of the table, by their titles in the data file.
@@ -49,8 +72,6 @@ var publishedColumns = []struct {
 	source, title string
 	decimals      int
 }{{badColumn, "Failed or slow, %", 0}, {pauseColumn, "Pause, s", 1}, {"Plain watch, s", "Watch delay, s", 1}, {"Leases lost", "Leases lost", 0}}
-
-const badColumn, pauseColumn = "Bad, %", "Pause, s"
 
 // checkPublishable rejects the options that change what benchmarks.md describes.
 func checkPublishable(t *testing.T, programs []cluster.Program) {
@@ -67,43 +88,10 @@ func publishResults(t *testing.T, programs []cluster.Program, rows []*row) {
 		versions[program.Name] = version
 	}
 	testkit.Must(t, saveResults(publishedPage, programs, versions, rows))
-	testkit.Must(t, renderResults(publishedPage))
-}
-
-// saveResults writes the data file. It keeps the records of the same versions that were not measured again.
-func saveResults(page string, programs []cluster.Program, versions map[string]string, rows []*row) error {
-	records, err := publish.Read(page, publishedData)
-	if err != nil && !os.IsNotExist(err) {
-		return err
-	}
-	if slices.ContainsFunc(records, func(old publish.Record) bool { return old["version"] != versions[old["system"]] }) {
-		records = nil
-	}
-	for _, r := range rows {
-		for i, res := range r.results {
-			system := programs[i].Name
-			records = slices.DeleteFunc(records, isRecordOf(r.name, r.members, system))
-			if res == nil {
-				continue
-			}
-			record := publish.Record{"date": time.Now().UTC().Format(time.DateOnly), "system": system, "version": versions[system],
-				"scenario": r.name, "members": strconv.Itoa(r.members)}
-			for _, column := range columns {
-				record[column.title] = column.cell(res)
-			}
-			records = append(records, record)
-		}
-	}
-	titles := []string{"scenario", "members"}
-	for _, column := range columns {
-		titles = append(titles, column.title)
-	}
-	return publish.Write(page, publishedData, titles, records)
-}
-
-func isRecordOf(scenario string, members int, system string) func(publish.Record) bool {
-	return func(r publish.Record) bool {
-		return r["scenario"] == scenario && r["members"] == strconv.Itoa(members) && r["system"] == system
+	if err := renderResults(publishedPage); errors.Is(err, errTooFewRuns) {
+		fmt.Println(err)
+	} else {
+		testkit.Must(t, err)
 	}
 }
 
@@ -114,21 +102,18 @@ func renderResults(page string) error {
 		return err
 	}
 	var missing []string
-	pair := func(scenario, column string) (values [2]float64) {
+	pair := func(sc publishedScenario, column string) (values [2]float64) {
 		for i, system := range []string{"quorumkv", "etcd"} {
-			var record publish.Record
-			if at := slices.IndexFunc(records, isRecordOf(scenario, 3, system)); at >= 0 {
-				record = records[at]
-			}
-			var err error
-			if values[i], err = strconv.ParseFloat(record[column], 64); err != nil && !slices.Contains(missing, scenario) {
-				missing = append(missing, scenario)
+			if values[i] = medianOf(sc.runs(records, system), column); math.IsNaN(values[i]) && !slices.Contains(missing, sc.name) {
+				missing = append(missing, sc.name)
 			}
 		}
 		return values
 	}
+	loss := func(sc publishedScenario) float64 { bad := pair(sc, badColumn); return bad[0] - bad[1] }
+	worst := slices.MaxFunc(publishedScenarios, func(a, b publishedScenario) int { return cmp.Compare(loss(a), loss(b)) })
 
-	bars := chart.Bars{Title: "Requests that fail or take over 1 s", Subtitle: "One run; three members; Go client without pings",
+	bars := chart.Bars{Title: "Requests that fail or take over 1 s", Subtitle: "Medians; three members; Go client unless noted; no pings",
 		Names: [2]string{"QuorumKV", "etcd"}}
 	titles := []string{"Failure"}
 	for _, column := range publishedColumns {
@@ -138,18 +123,17 @@ func renderResults(page string) error {
 	for _, sc := range publishedScenarios {
 		cells := []string{sc.label}
 		for _, column := range publishedColumns {
-			cells = append(cells, pairCell(pair(sc.name, column.source), column.decimals))
+			cells = append(cells, pairCell(pair(sc, column.source), column.decimals))
 		}
 		text += tableLine(cells)
-		if sc.charted {
-			bars.Pairs = append(bars.Pairs, chart.Pair{Label: sc.label, Percent: pair(sc.name, badColumn)})
+		if sc.charted || sc == worst {
+			bars.Pairs = append(bars.Pairs, chart.Pair{Label: sc.label, Percent: pair(sc, badColumn)})
 		}
 	}
-	pause := pair("repeated-kills", pauseColumn)
+	pause := pair(publishedScenario{name: "repeated-kills"}, pauseColumn)
 	text += fmt.Sprintf("\nOver %d crashes of the leader, the median pause was %.2f s with QuorumKV and %.2f s with etcd.\n", defaultKills, pause[0], pause[1])
 	if len(missing) > 0 {
-		return fmt.Errorf("%s lacks results, so the table and the chart are unchanged.\nRun: make availability MEMBERS=3 PUBLISH=1 SCENARIOS=%s",
-			publishedData, strings.Join(missing, ","))
+		return fmt.Errorf("%w.\nRun: make availability MEMBERS=3 PUBLISH=1 SCENARIOS=%s", errTooFewRuns, strings.Join(missing, ","))
 	}
 	if err := publish.Replace(page, "availability", text); err != nil {
 		return err
@@ -160,10 +144,12 @@ func renderResults(page string) error {
 	return os.WriteFile(filepath.Join(filepath.Dir(page), publishedChart), bars.SVG(), 0o666)
 }
 
-// pairCell shows QuorumKV's value and etcd's, in bold if QuorumKV's is higher after rounding.
+// pairCell shows QuorumKV's value and etcd's, in bold if QuorumKV's is over 5% higher, and differs after rounding.
 func pairCell(values [2]float64, decimals int) string {
-	own, base := strconv.FormatFloat(values[0], 'f', decimals, 64), strconv.FormatFloat(values[1], 'f', decimals, 64)
-	if own != base && values[0] > values[1] {
+	scale := math.Pow10(decimals)
+	format := func(v float64) string { return strconv.FormatFloat(math.Round(v*scale)/scale, 'f', decimals, 64) }
+	own, base := format(values[0]), format(values[1])
+	if own != base && values[0] > 1.05*values[1] {
 		return "**" + own + " / " + base + "**"
 	}
 	return own + " / " + base
@@ -198,7 +184,7 @@ func TestPublishedFiguresAreCurrent(t *testing.T) {
 	}
 }
 
-// TestPublishAbortedScenario publishes a new build in two runs, because etcd's part of one scenario is aborted in the first.
+// TestPublishAbortedScenario needs a fourth run of one scenario, because etcd's part is aborted in the third.
 func TestPublishAbortedScenario(t *testing.T) {
 	page := copyPublishedPage(t)
 	programs, versions := []cluster.Program{{Name: "quorumkv"}, {Name: "etcd"}}, map[string]string{"quorumkv": "new", "etcd": "3"}
@@ -208,6 +194,17 @@ func TestPublishAbortedScenario(t *testing.T) {
 	for _, sc := range scenarios {
 		rows = append(rows, &row{scenario: sc, members: 3, results: []*result{own, base}})
 	}
+	through := func(check string, bad float64) []setupResult {
+		e := experience{badPercent: bad}
+		return []setupResult{{setup: setup{threePorts, false, check}, experience: e}, {setup: setup{onePort, true, check}, experience: e}}
+	}
+	own.setups, base.setups = through(haproxy.Serving, 1), slices.Concat(through("/livez", 9), through("/readyz", 4))
+	restart := rows[slices.IndexFunc(rows, func(r *row) bool { return r.name == "restart-all" })]
+	restart.results[0] = &result{experience: experience{badPercent: 50}} // the worst loss
+	for _, own.badPercent = range []float64{90, 1} {
+		testkit.Must(t, saveResults(page, programs, versions, rows))
+	}
+	own.badPercent = 7
 	aborted := rows[slices.IndexFunc(rows, func(r *row) bool { return r.name == "kill-leader" })]
 	aborted.results[1] = nil
 	testkit.Must(t, saveResults(page, programs, versions, rows))
@@ -219,12 +216,12 @@ func TestPublishAbortedScenario(t *testing.T) {
 	testkit.Must(t, saveResults(page, programs, versions, []*row{aborted}))
 	testkit.Must(t, renderResults(page))
 	texts := readPageAndChart(t, page)
-	for _, want := range []string{"| Leader crashes | **7 / 5** | 1.0 / 2.0 | 0.0 / 0.0 | 0 / 0 |\n", "with QuorumKV new and etcd 3."} {
+	for _, want := range []string{"| Leader crashes | **7 / 5** | 1.0 / 2.0 | 0.0 / 0.0 | 0 / 0 |\n", "HAProxy | 1 / 4 |", "with QuorumKV new and etcd 3."} {
 		if !bytes.Contains(texts[0], []byte(want)) {
 			t.Errorf("benchmarks.md lacks %q:\n%s", want, texts[0])
 		}
 	}
-	if !bytes.Contains(texts[1], []byte(">7% QuorumKV<")) {
-		t.Errorf("the chart lacks the new result:\n%s", texts[1])
+	if !bytes.Contains(texts[1], []byte(">7% QuorumKV<")) || !bytes.Contains(texts[1], []byte("All members restart")) {
+		t.Errorf("the chart lacks the new result or the worst loss:\n%s", texts[1])
 	}
 }

@@ -84,7 +84,7 @@ func (p *pythonClient) receive(output *json.Decoder, l *load, ready chan<- bool)
 		case "watch ended":
 			l.recordWatchEnd()
 		case "lease lost":
-			l.recordLeaseLoss()
+			l.recordLeaseLoss(0)
 		}
 	}
 }

@@ -49,16 +49,17 @@ func (l *load) holdLeases(members []*member) {
 		lessor := clientv3.NewLease(l.client)
 		renewals, err := lessor.KeepAlive(l.t.Context(), leases[0])
 		testkit.Must(l.t, err)
-		if first := <-renewals; first == nil || claim(first.MemberId) == nil {
+		last := <-renewals
+		if last == nil || claim(last.MemberId) == nil {
 			lessor.Close()
 			return
 		}
 		leases = leases[1:]
 		go func() {
 			defer lessor.Close()
-			for range renewals {
+			for last = range renewals {
 			}
-			l.recordLeaseLoss()
+			l.recordLeaseLoss(last.MemberId)
 		}()
 	})
 }
@@ -115,10 +116,10 @@ func (l *load) recordWatchEnd() {
 	l.history.watchEnds++
 }
 
-func (l *load) recordLeaseLoss() {
+func (l *load) recordLeaseLoss(member uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.history.leaseLosses = append(l.history.leaseLosses, time.Now())
+	l.history.leaseLosses = append(l.history.leaseLosses, leaseLoss{time.Now(), member})
 }
 
 // watchedRevision returns the revision that all watches have reached.

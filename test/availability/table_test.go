@@ -23,13 +23,15 @@ type result struct {
 	setups         []setupResult
 }
 
+const badColumn, pauseColumn, sentColumn = "Bad, %", "Pause, s", "Sent, kB"
+
 // A column's cell is empty if the figure does not apply.
 var columns = []struct {
 	title string
 	cell  func(*result) string
 }{
-	{"Pause, s", pauseCell},
-	{"Bad, %", func(r *result) string { return fmt.Sprintf("%.0f", r.badPercent) }},
+	{pauseColumn, pauseCell},
+	{badColumn, func(r *result) string { return fmt.Sprintf("%.1f", r.badPercent) }},
 	{"Bad in second half, %", func(r *result) string { return fmt.Sprintf("%.1f", r.lateBadPercent) }},
 	{"Median put, ms", func(r *result) string { return fmt.Sprint(r.latePut.Milliseconds()) }},
 	{"Leader changes", func(r *result) string { return fmt.Sprint(r.leaderChanges) }},
@@ -43,7 +45,7 @@ var columns = []struct {
 	{"Failed, %", func(r *result) string { return fmt.Sprintf("%.1f", r.failedPercent) }},
 	{"Catch-up", func(r *result) string { return r.catchUp.String() }},
 	{"Served again, s", func(r *result) string { return seconds(r.servedAgain, 1) }},
-	{"Sent, kB", func(r *result) string { return fmt.Sprint(r.sentBytes / 1000) }},
+	{sentColumn, func(r *result) string { return fmt.Sprint(r.sentBytes / 1000) }},
 }
 
 func seconds(d time.Duration, decimals int) string { return fmt.Sprintf("%.*f", decimals, d.Seconds()) }

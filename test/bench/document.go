@@ -14,7 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/publish"
 )
 
-// publishedSize fits the published rows into 20 minutes on two cores.
+// publishedSize fits the published rows into 40 minutes on two cores.
 func publishedSize() size {
 	z := fullSize
 	z.rounds, z.longRounds = 3, 2
@@ -51,6 +51,9 @@ var tables = []table{
 	{section: "streams", entries: []entry{
 		{"Events to 1,000 watchers", "watch-fanout", rate},
 		{"p99 event latency at 5,000 puts/s", "watch-latency", p99},
+		{"CPU time of 200 watches that resume 10 events behind", "resume-small", totalCPU},
+		{"The same, 2,000 scattered events behind", "resume-events", totalCPU},
+		{"The same, 20,000 events behind", "resume-busy", totalCPU},
 		{"Keep-alives for 10,000 leases", "keep-alive", rate},
 		{"Memory per idle member, a million keys", "memory", heapMemory},
 		{"Follower restart, a million keys", "restart", readyTime},
@@ -71,15 +74,32 @@ var tables = []table{
 		{"Database size", "k8s-random", fileAtEnd},
 		{"Failed writes", "k8s-random", failedWrites},
 	}},
+	{section: "cloud", entries: []entry{
+		{"1,000 Kubernetes nodes, 3,000 IOPS: median write", "cloud-k8s", p50},
+		{"Their p99", "cloud-k8s", p99},
+		{"200 Kubernetes nodes, 500 IOPS: median write", "cloud-k8s-500", p50},
+		{"Their p99", "cloud-k8s-500", p99},
+		{"Compaction, 3,000 IOPS", "cloud-compact", heavyTime},
+		{"Slowest put during it", "cloud-compact", longestWrite},
+		{"Compaction, 500 IOPS", "cloud-compact-500", heavyTime},
+		{"Slowest put during it", "cloud-compact-500", longestWrite},
+		{"Defragmentation, 500 IOPS", "cloud-defragment", heavyTime},
+		{"Slowest put during it", "cloud-defragment", longestWrite},
+		{"Bulk writes of 500 KB, 20 MB/s", "cloud-bulk", rate},
+		{"p99 of small puts beside them", "cloud-bulk", p99},
+		{"Bulk writes of 128 puts, unlimited disk", "bulk", rate},
+		{"p99 of small puts beside them", "bulk", p99},
+	}},
 }
 
 // headline is the table of the README.
 var headline = table{section: "headline", entries: []entry{
 	{"Puts, 1,000 clients of etcd's `benchmark` tool", "tool-put-1000", rate},
 	{"Linearizable reads, same tool", "tool-range-1000", rate},
-	{"p99 latency of small writes while 20 clients list 60 MB each", "noisy-lists", smallWriteP99},
+	{"p99 write latency of 1,000 simulated Kubernetes nodes, disk limited to 3,000 IOPS", "cloud-k8s", p99},
 	{"Memory per idle member with a million keys", "memory", heapMemory},
-	{"Memory of a new cluster under 300 clients' transactions", "tool-txn-memory", heapMemory},
+	{"Slowest put during a compaction, 3,000 IOPS", "cloud-compact", longestWrite},
+	{"Duration of a defragmentation under load, 500 IOPS (the worst loss)", "cloud-defragment", heavyTime},
 }}
 
 func timesOf(operations []string) (entries []entry) {
@@ -89,9 +109,9 @@ func timesOf(operations []string) (entries []entry) {
 	return entries
 }
 
-// publishedRows returns the names of the rows that the tables show.
+// publishedRows returns the names of the rows that the tables show, and of the other rows of -cloud, which only results.csv has.
 func publishedRows() []string {
-	names := namesOf(variantRows)
+	names := namesOf(slices.Concat(variantRows, cloudRows, resumeRows))
 	for _, t := range tables {
 		for _, e := range t.entries {
 			if !slices.Contains(names, e.row) {
@@ -104,9 +124,9 @@ func publishedRows() []string {
 
 // publish writes the raw results, the tables of the document, and the headline of the README in the directory above the document.
 func (r *report) publish(document string) error {
-	if len(r.missing) > 0 {
-		return fmt.Errorf("%s is unchanged, because these rows failed: %s\nRun the command again with -resume to measure only these rows",
-			document, strings.Join(r.missing, ", "))
+	if missing := slices.DeleteFunc(publishedRows(), func(row string) bool { return r.resultsOf(row) != nil }); len(missing) > 0 {
+		return fmt.Errorf("%s is unchanged, because these rows failed or were skipped: %s\n"+
+			"Run the command again with -resume to measure only these rows", document, strings.Join(missing, ", "))
 	}
 	if err := publish.Write(document, "results.csv", []string{"benchmark", "round", "metric", "value"}, r.records()); err != nil {
 		return err
@@ -184,21 +204,24 @@ func (l line) verdict(found results) string {
 	if l.total {
 		return []string{"better", "equal", "**worse**"}[1+cmp.Compare(total(own, l.figure), total(base, l.figure))]
 	}
-	l.unpaired = true // readers expect the quotient of the two medians beside it
-	ratio := l.compare(found)
-	if ratio.median == 0 {
+	a, b := spreadOf(figures(own, l.figure)), spreadOf(figures(base, l.figure))
+	if a.median == 0 || b.median == 0 {
 		return ""
 	}
-	factor := max(ratio.median, 1/ratio.median)
+	ratio := l.unit.rounded(a.median) / l.unit.rounded(b.median) // readers divide the two printed figures
+	factor := max(ratio, 1/ratio)
 	if factor < 1.05 {
 		return "equal"
 	}
-	text, varies := fmt.Sprintf("%.1f×", factor), only(ratio.least < 1 && ratio.most > 1, " (varies)")
+	if a.least <= b.most && b.least <= a.most {
+		return "equal (noisy)"
+	}
+	text := fmt.Sprintf("%.1f×", factor)
 	if factor >= 10 {
 		text = fmt.Sprintf("%.0f×", factor)
 	}
-	if l.small == (ratio.median < 1) {
-		return text + " better" + varies
+	if l.small == (ratio < 1) {
+		return text + " better"
 	}
-	return "**" + text + " worse**" + varies
+	return "**" + text + " worse**"
 }

@@ -76,7 +76,7 @@ func TestPublish(t *testing.T) {
 func TestFailedRunIsNotPublished(t *testing.T) {
 	_, page := copyPages(t)
 	before, r := readFile(t, page), publishedReport()
-	r.missing = []string{"restart"}
+	r.rows = r.rows[1:]
 	if err := r.publish(page); err == nil || readFile(t, page) != before {
 		t.Errorf("benchmarks.md must stay unchanged, with an error: %v", err)
 	}
@@ -89,16 +89,20 @@ func TestVerdict(t *testing.T) {
 		}
 		return all
 	}
-	latency, throughput, incidents := lower("", mean, seconds, 0), line{figure: mean}, counted("", mean)
+	latency, throughput, incidents := lower("", mean, seconds, 0), line{figure: mean, unit: perSecond}, counted("", mean)
 	for _, tt := range []struct {
 		line      line
 		own, base []sample
 		want      string
 	}{
 		{latency, rounds(1), rounds(100), "100× better"},
-		{latency, rounds(1, 4, 5), rounds(2, 2, 10), "**2.0× worse** (varies)"},
+		{latency, rounds(1, 4, 5), rounds(2, 2, 10), "equal (noisy)"},
+		{latency, rounds(3, 4, 9), rounds(1, 2, 2), "**2.0× worse**"},
+		{latency, rounds(0.1586), rounds(0.596), "3.7× better"}, // 159 ms
+		{latency, rounds(0.0005), rounds(2), "4000× better"},
+		{lower("", mean, inBytes, 0), rounds(1 << 29), rounds(1 << 30), "2.0× better"},
 		{latency, rounds(1.04), rounds(1), "equal"},
-		{latency, rounds(0.9, 1.4, 1.9), rounds(1, 1, 1), "**1.4× worse** (varies)"},
+		{latency, rounds(0.9, 1.4, 1.9), rounds(1, 1, 1), "equal (noisy)"},
 		{latency, rounds(1), []sample{{failedRuns: 1}}, ""},
 		{throughput, rounds(1), rounds(2), "**2.0× worse**"},
 		{incidents, rounds(0, 0, 1), rounds(0, 0, 0), "**worse**"},

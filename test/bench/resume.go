@@ -27,7 +27,7 @@ type resumption struct {
 
 func (r resumption) row(name, what string) row {
 	return row{name: name, what: "200 watches resume: " + what, fresh: true, nodes: 1, most: largeRounds, measure: r.measure,
-		lines: []line{lower("Server CPU", totalCPU, cpuSeconds, 1)}}
+		lines: []line{lower("Server CPU", totalCPU, seconds, 1)}}
 }
 
 func (r resumption) measure(t *turn) sample {

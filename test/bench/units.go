@@ -63,6 +63,16 @@ func inBytes(v float64) string {
 	}
 }
 
+// rounded returns v with the precision with which u prints it.
+func (u unit) rounded(v float64) float64 {
+	var suffix string
+	_, _ = fmt.Sscanf(u(v), "%f %s", &v, &suffix) // the suffix is optional
+	if scale, ok := map[string]float64{"µs": 1e-6, "ms": 1e-3, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}[suffix]; ok {
+		return v * scale
+	}
+	return v
+}
+
 // unitOf is that of a figure which no line of the table names.
 var unitOf = map[string]unit{
 	rate: plain, megabytes: plain, errorCount: plain,

@@ -3,6 +3,7 @@ package chart
 import (
 	"bytes"
 	"fmt"
+	"math"
 )
 
 // Bars is a chart of horizontal bars in pairs, which show percentages on a scale from 0 to 100.
@@ -41,7 +42,7 @@ func (c Bars) SVG() []byte {
 		for j, percent := range pair.Percent {
 			top, length := y+19+float64(j*(thickness+2)), max(1, percent/100*fullBar) // a hairline marks zero
 			fmt.Fprintf(&b, `<rect x="%d" y="%.0f" width="%.1f" height="%d" fill="%s"/>`+"\n", margin, top, length, thickness, barColors[j])
-			label := fmt.Sprintf("%.0f%%", percent)
+			label := fmt.Sprintf("%.0f%%", math.Round(percent))
 			if i == 0 {
 				label += " " + c.Names[j]
 			}
