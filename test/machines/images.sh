@@ -56,7 +56,7 @@ project_image() {
 }
 
 build_images() {
-	local image name tools=("$work"/{sh,tar,test,mkdir,mv})
+	local image name tools=("$work"/{sh,tar,test,mkdir,mv,sync})
 	for image in $("$cache/kubeadm" config images list --kubernetes-version "$release"); do
 		name=$(basename "${image%:*}")
 		[ "$name" != pause ] || pause=$image
@@ -74,7 +74,7 @@ build_images() {
 	program_image docker.io/library/busybox:1 '["sh"]' "${tools[@]}"
 	program_image registry.example.com/etcd-with-shell:1 '["etcd"]' "$cache/etcd" "$cache/etcdctl" "${tools[@]}"
 	# The names that the manual uses, and a second image for the chart's upgrade.
-	project_image registry.example.com/quorumkv/etcd:0.2.1 deploy/kubeadm/Dockerfile
+	project_image registry.example.com/quorumkv/etcd:0.3.0 deploy/kubeadm/Dockerfile
 	project_image registry.example.com/quorumkv:1 deploy/Dockerfile
 	project_image registry.example.com/quorumkv:2 deploy/Dockerfile --label upgraded=true
 }
