@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"os"
@@ -35,19 +36,24 @@ func (s site) host(t *testing.T, env []string) host {
 	return newHost(t, env).near(s.cluster).with("QUORUMCTL_RECIPIENT="+s.recipient, "QUORUMCTL_IDENTITY="+s.identity, "QUORUMCTL_INTERVAL=1s")
 }
 
-// keepWriting adds keys until the end of the test.
-func (s site) keepWriting(t *testing.T) {
+// keepWriting adds keys until the end of the test, or until stopWriting is called, which waits for the last put.
+func (s site) keepWriting(t *testing.T) (stopWriting func()) {
 	client := s.cluster.Client()
+	writing, cancel := context.WithCancel(t.Context())
 	var writer sync.WaitGroup
 	t.Cleanup(writer.Wait)
 	writer.Go(func() {
-		for i := 0; t.Context().Err() == nil; i++ {
+		for i := 0; writing.Err() == nil; i++ {
 			if _, err := client.Put(t.Context(), fmt.Sprint("key", i), "value"); err != nil && t.Context().Err() == nil {
 				t.Error(err)
 			}
 			time.Sleep(50 * time.Millisecond) // sets the rate
 		}
 	})
+	return func() {
+		cancel()
+		writer.Wait()
+	}
 }
 
 // cutAt returns a proxy that applies a fault to request n and drops all later ones. The channel is closed by the first later one.
@@ -150,9 +156,11 @@ func expectAgreement(t *testing.T, h host, url string) (restorable bool) {
 func TestEveryDownloadIsCut(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	s.keepWriting(t)
-	s.backUp(t, s.host(t, s.bucket.Env()), "backup", 2)
-	url := s.bucket.URL("backup")
+	stopWriting := s.keepWriting(t)
+	direct, url := s.host(t, s.bucket.Env()), s.bucket.URL("backup")
+	s.backUp(t, direct, "backup", 2)
+	stopWriting()
+	direct.catchUp(url) // a restore warns about writes that the backup saw but did not receive before it was stopped
 	for _, c := range []struct {
 		name string
 		run  func(host) cluster.Result

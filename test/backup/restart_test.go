@@ -171,6 +171,7 @@ func testSharedDirectory(t *testing.T, old cluster.Release) {
 		}
 		previous = run
 	}
+	awaitComplete(t, folder)
 	stop(t, previous, unix.SIGTERM)
 	if chains, _ := filepath.Glob(filepath.Join(folder, "2*")); len(chains) != 1 {
 		t.Errorf("the chains are %v", chains)
