@@ -198,6 +198,26 @@ func TestLateAcknowledgementConfirms(t *testing.T) {
 	}
 }
 
+// TestWaitingRenewalSurvivesAPause pauses the leader while a renewal waits for the next round. The follower does not repeat it, because
+// with recurring pauses each repetition would arrive at the same point.
+func TestWaitingRenewalSurvivesAPause(t *testing.T) {
+	c := newCluster()
+	leader := c.members[1]
+	leader.renew()
+	answer := c.members[2].renew()
+	c.step(0) // the leader starts a round, and the follower sends its renewal
+	c.step(0)
+	if waiting := len(leader.lead.waiting); waiting != 1 {
+		t.Fatalf("%d renewals wait for the next round, want 1", waiting)
+	}
+	c.now += leader.cfg.Election + tick
+	leader.Tick(c.now)
+	c.deliver()
+	if value, err := answer(); value != ttl || err != nil {
+		t.Errorf("after the pause: %d, %v", value, err)
+	}
+}
+
 func TestLateSurveyResponsesCount(t *testing.T) {
 	c := newCluster()
 	for _, m := range c.members[1:] {

@@ -12,7 +12,7 @@ type question struct {
 	from uint64
 	id   *peerpb.RequestID
 	look bool
-	came time.Duration
+	came time.Duration // on the pause-safe clock
 	// after is the index up to which this member must have applied or scanned its log before it responds. It covers every grant and
 	// revocation that was acknowledged to any client when the question came.
 	after uint64
@@ -52,7 +52,7 @@ func (l *Lessor) takeQuestion(from uint64, m *peerpb.LeaseRenew) {
 		return
 	}
 	q := &question{
-		from: from, id: m.GetId(), look: m.GetLook(), came: l.cfg.Clock.Now(), after: max(m.GetApplied(), l.host.Answered()),
+		from: from, id: m.GetId(), look: m.GetLook(), came: l.clock.steady.Now(), after: max(m.GetApplied(), l.host.Answered()),
 	}
 	for place, id := range m.GetLeases() {
 		d.waiting = append(d.waiting, item{question: q, place: uint32(place), lease: id})
@@ -262,14 +262,16 @@ func (l *Lessor) releaseHeld(e *leased) {
 }
 
 // dropOldItems forgets the rounds whose calls have timed out. It also forgets the items that have not got into a round for an election
-// timeout: a call that still waits has been repeated by then.
+// timeout: a call that still waits has been repeated by then. Pauses do not count, or a leader that is short of CPU time could drop every
+// repetition of a call.
 func (l *Lessor) dropOldItems(now time.Duration) {
 	d := l.lead
 	for len(d.rounds) > 0 && now-d.rounds[0].started > l.cfg.Patience {
 		d.items -= len(d.rounds[0].items)
 		d.rounds = slices.Delete(d.rounds, 0, 1)
 	}
-	abandoned := func(it item) bool { return now-it.came > l.cfg.Election }
+	oldest := l.clock.steady.Now() - l.cfg.Election
+	abandoned := func(it item) bool { return it.came < oldest }
 	before := len(d.waiting) + len(d.deferred)
 	d.waiting, d.deferred = slices.DeleteFunc(d.waiting, abandoned), slices.DeleteFunc(d.deferred, abandoned)
 	d.items -= before - len(d.waiting) - len(d.deferred)
