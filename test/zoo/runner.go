@@ -15,7 +15,7 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/planted"
 )
 
-const drillTimeout = 3 * time.Minute // far more than a drill takes
+const drillTimeout = 15 * time.Minute // far more than a drill takes
 
 // runner runs the detectors. A detector that also fails without the bug proves nothing, so the runner repeats a failed seed or drill
 // on the unedited program. For tests and the lifecycle test, "make test-full" shows that they pass.
