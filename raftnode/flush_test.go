@@ -161,7 +161,7 @@ func TestCorruptLastWriteIsDetectedBeforeTheFlush(t *testing.T) {
 	}
 }
 
-// A member that resumes leaves the WAL free for waiting entries. If there are none, it seals on the next tick, even after another pause.
+// A member that resumes leaves the WAL free for waiting entries. If no entry comes, it seals on the next tick, even after another pause.
 func TestPauseDefersTheSealByOneTick(t *testing.T) {
 	c, n, _ := rarelyFlushing(t, raftnode.Config{})
 	n.propose("put", putRequest("k", "canary"))
