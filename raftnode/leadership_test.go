@@ -167,6 +167,19 @@ func TestHungFlushIsDiskStall(t *testing.T) {
 	}
 }
 
+// A follower whose seal hangs cannot tell whether an idle leader's disk hangs too.
+func TestHungSealImpairsOnlyAfterAWrite(t *testing.T) {
+	s := elected(t, "nodes=3")
+	s.play(t, "put 1 a=1; hold-lane 3 wal; tick all n=30")
+	if st := s.c.node(3).raft.Status(); st.DiskStall == 0 || st.Impaired {
+		t.Errorf("beside an idle leader: stall %v, impaired %t; want only a stall", st.DiskStall, st.Impaired)
+	}
+	s.play(t, "put 1 b=1; tick all n=3")
+	if !s.c.node(3).raft.Status().Impaired {
+		t.Error("the follower is not impaired, although the other members have stored a write")
+	}
+}
+
 func TestLostForwards(t *testing.T) {
 	s := elected(t, "nodes=3")
 	expect := func(commands string, impaired bool, obstacle peerpb.Obstacle) {

@@ -118,6 +118,10 @@ func (w *workMonitor) walHangs() bool {
 
 // lateAlone reports whether this follower's WAL or applies are far overdue, while the leader is much faster.
 func (w *workMonitor) lateAlone() bool {
+	// The leader may have written its own seal just before all disks became slow. Only a later write shows that it is faster.
+	if w.log.sealing() && w.leaders() != nil && w.leaders().GetApplied() <= min(w.applied, w.core.LastDurable().Index) {
+		return false
+	}
 	return w.walHangs() && w.walStall >= max(impairedElections*w.cfg.electionTimeout(), work.FasterFactor*w.leaders().WAL()) ||
 		w.leaders() != nil && w.apply.Age(w.live.now()) >= max(impairedElections*w.apply.Limit, work.FasterFactor*w.leaders().Oldest())
 }
