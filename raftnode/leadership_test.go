@@ -167,7 +167,7 @@ func TestHungFlushIsDiskStall(t *testing.T) {
 	}
 }
 
-// A follower whose seal hangs cannot tell whether an idle leader's disk hangs too.
+// An idle leader gives a follower whose seal hangs no evidence that its own disk is faster.
 func TestHungSealImpairsOnlyAfterAWrite(t *testing.T) {
 	s := elected(t, "nodes=3")
 	s.play(t, "put 1 a=1; hold-lane 3 wal; tick all n=30")
