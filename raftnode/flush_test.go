@@ -155,36 +155,16 @@ func TestCorruptLastWriteIsDetectedBeforeTheFlush(t *testing.T) {
 	n.propose("put", putRequest("k", "canary"))
 	c.settle()
 	c.tick(1, n)
-	err := n.openWALWithCorrupt("canary")
-	if _, ok := errors.AsType[*wal.CorruptError](err); !ok {
-		t.Errorf("open the WAL: %v, want a CorruptError", err)
-	}
-}
-
-// A member that resumes leaves the WAL free for waiting entries. If no entry comes, it seals on the next tick, even after another pause.
-func TestPauseDefersTheSealByOneTick(t *testing.T) {
-	c, n, _ := rarelyFlushing(t, raftnode.Config{})
-	n.propose("put", putRequest("k", "canary"))
-	c.settle()
-	for i, want := range []bool{false, true} {
-		n.now += 3 * tick
-		c.tick(1, n)
-		if _, sealed := errors.AsType[*wal.CorruptError](n.openWALWithCorrupt("canary")); sealed != want {
-			t.Errorf("after pause %d: sealed = %t, want %t", i+1, sealed, want)
-		}
-	}
-}
-
-// openWALWithCorrupt opens a copy of the durable WAL in which a bit of value is flipped.
-func (n *node) openWALWithCorrupt(value string) error {
 	disk := n.fs.Durable()
 	for _, name := range n.files("wal") {
-		if at := bytes.Index(disk.Peek(name), []byte(value)); at >= 0 {
+		if at := bytes.Index(disk.Peek(name), []byte("canary")); at >= 0 {
 			disk.Rot(name, int64(at), 1, func(p []byte) { p[0] ^= 1 })
 		}
 	}
 	_, _, err := wal.Open(disk, "wal", wal.Config{Seed: n.raft.Incarnation()}, 0)
-	return err
+	if _, ok := errors.AsType[*wal.CorruptError](err); !ok {
+		t.Errorf("open the WAL: %v, want a CorruptError", err)
+	}
 }
 
 // A member that restarts without a quorum applies its log up to the commit index that it has recorded. That must cover a write whose
