@@ -19,14 +19,6 @@ import (
 // This file leads from the services to the node. Every write of keys passes propose, and every read of keys passes view. Watches, leases
 // and membership changes have their own methods in [node].
 
-// write proposes a put, a delete or a transaction. mem gets the reservation for a response that contains key-value pairs.
-func (a *api) write(ctx context.Context, r *pb.InternalRaftRequest, m *metrics.Latency, mem *responseMemory) (apply.Response, error) {
-	if r.Txn != nil || r.Put.GetPrevKv() || r.DeleteRange.GetPrevKv() {
-		return a.writeWithReads(ctx, r, m, mem)
-	}
-	return a.propose(ctx, r, m)
-}
-
 // propose sends a write through the log. The node bounds the time that it may take. m may be nil.
 func (a *api) propose(ctx context.Context, r *pb.InternalRaftRequest, m *metrics.Latency) (apply.Response, error) {
 	start := time.Now()

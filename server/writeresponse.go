@@ -25,9 +25,6 @@ const responseReadBytes = 16 << 20
 // memoryRetryDelay is the pause after the queue for the response budget has overflowed.
 const memoryRetryDelay = 100 * time.Millisecond
 
-// storedCopies is how often a new value is in memory until it is flushed: in the overlay, in the flush, and in bbolt's dirty pages.
-const storedCopies = 3
-
 // writeWithReads proposes a transaction, or a put or a delete with prev_kv, and returns its complete response. It first reserves the memory
 // for ranges and previous pairs, so a write whose response cannot fit is refused before it reaches the Raft log.
 func (a *api) writeWithReads(
@@ -83,23 +80,6 @@ func hasKeyRange(t *pb.TxnRequest) bool {
 		return len(op.GetRequestRange().GetRangeEnd()) > 0 || len(op.GetRequestDeleteRange().GetRangeEnd()) > 0 || op.GetRequestTxn() != nil
 	}
 	return slices.ContainsFunc(t.Compare, compares) || slices.ContainsFunc(t.Success, reads) || slices.ContainsFunc(t.Failure, reads)
-}
-
-// keptValueBytes is the size of the values that puts with ignore_value store again, in the branch that has more of them. A transaction
-// of a few kilobytes can make every member copy hundreds of megabytes.
-func keptValueBytes(v *mvcc.View, t *pb.TxnRequest) (most int64) {
-	for _, ops := range [...][]*pb.RequestOp{t.GetSuccess(), t.GetFailure()} {
-		bytes := int64(0)
-		for _, op := range ops {
-			if p := op.GetRequestPut(); p.GetIgnoreValue() {
-				bytes += v.Estimate(p.GetKey(), nil, mvcc.RangeOptions{}).Bytes
-			} else if nested := op.GetRequestTxn(); nested != nil {
-				bytes += keptValueBytes(v, nested)
-			}
-		}
-		most = max(most, bytes)
-	}
-	return most
 }
 
 // completeResponse runs the reads that the apply lane has deferred. The write saw a later state than its reservation did. If the
