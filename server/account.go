@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/server/internal/authz"
 	"github.com/quorumkv/quorumkv/server/internal/bootstrap"
 	"github.com/quorumkv/quorumkv/server/internal/health"
@@ -18,7 +19,7 @@ import (
 // newUI returns the web UI of this member.
 func newUI(a *api) *ui.UI {
 	c := ui.Config{
-		Member: &observed{a, a.node}, Calls: a.self.conn, Caller: authz.FromHTTP, Permit: a.permitUser, PermitAll: a.permitRoot,
+		Member: &observed{a, a.node}, Calls: a.self.conn, Caller: uiCaller, Permit: a.permitUser, PermitAll: a.permitRoot,
 		Watches: a.watches.List, Writes: a.cfg.UIWrites, TLS: a.clientTLS.Dialer(), Revocations: bootstrap.Certificates(a.clientTLS),
 		Hosts:    slices.DeleteFunc(slices.Clone(a.cfg.HostWhitelist), func(h string) bool { return h == "*" }),
 		Reporter: a.reporter, SlowRequests: a.slow.Recent,
@@ -28,6 +29,9 @@ func newUI(a *api) *ui.UI {
 	}
 	return ui.New(c)
 }
+
+// uiCaller returns the context for the calls of a request to the web UI, which also shows the keys of a member that has not caught up.
+func uiCaller(r *http.Request) context.Context { return apiext.WithStaleReads(authz.FromHTTP(r)) }
 
 // permitUser lets every user pass, as Status does.
 func (a *api) permitUser(ctx context.Context) (user string, err error) {

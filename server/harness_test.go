@@ -478,3 +478,9 @@ func rangeOp(r *pb.RangeRequest) *pb.RequestOp {
 }
 
 func (n *soloNode) AwaitReplay(context.Context) error { return nil }
+
+func (n *soloNode) CaughtUp() <-chan struct{} {
+	done := make(chan struct{})
+	close(done)
+	return done
+}

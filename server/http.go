@@ -16,6 +16,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/server/internal/authz"
 	"github.com/quorumkv/quorumkv/server/internal/gateway"
+	"github.com/quorumkv/quorumkv/server/internal/health"
 	"github.com/quorumkv/quorumkv/server/internal/profiles"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 	"github.com/quorumkv/quorumkv/server/port"
@@ -147,6 +148,8 @@ func (a *api) serveServing(w http.ResponseWriter, _ *http.Request) {
 	switch s := a.node.Status(); {
 	case !s.Ready:
 		http.Error(w, "this member is starting or restoring its data", http.StatusServiceUnavailable)
+	case a.catchUp.closed():
+		http.Error(w, health.ErrCatchingUp.Error(), http.StatusServiceUnavailable)
 	case s.Redirects:
 		http.Error(w, "this member is not making progress, and others may be", http.StatusServiceUnavailable)
 	default:

@@ -29,6 +29,9 @@ func (k *kvServer) RangeStream(r *pb.RangeRequest, out grpc.ServerStreamingServe
 	if err := checkRangeStream(r); err != nil {
 		return err
 	}
+	if err := k.catchUp.holdRead(out.Context(), pb.KV_RangeStream_FullMethodName, r); err != nil {
+		return err
+	}
 	s := rangeStream{api: k.api, ctx: authz.WithNeeds(out.Context(), apply.NeedsOfRange(r)), local: r.Serializable, rest: proto.CloneOf(r), send: out.SendMsg}
 	s.mem.budget = k.responses
 	defer s.mem.release()

@@ -5,6 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 )
 
 // getFlags are the flags of get, on the command line and on a line of a transaction. How to print and how to ask
@@ -87,15 +90,23 @@ func newGet(run *program.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		printer, s, err := connection.Open(run, cmd, f.printer)
+		printer, settings, err := connection.Prepare(run, cmd, f.printer)
 		if err != nil {
 			return err
+		}
+		var trailer metadata.MD
+		s, failure := settings.Open(settings.Spec.Endpoints, grpc.WithDefaultCallOptions(grpc.Trailer(&trailer)))
+		if failure != nil {
+			return failure
 		}
 		defer s.Close()
 		f.warnIgnored(run, args)
 		r, err := f.send(s, key, opts)
 		if err != nil {
 			return s.Explain(err)
+		}
+		for _, warning := range apiext.Warnings(trailer) {
+			run.Warnf("%s", warning)
 		}
 		return printer.Get(r)
 	}
@@ -105,6 +116,7 @@ func newGet(run *program.Run) *cobra.Command {
 func (f *getFlags) send(s *connection.Session, key string, opts []clientv3.OpOption) (*clientv3.GetResponse, error) {
 	ctx, cancel := s.Context()
 	defer cancel()
+	ctx = apiext.WithStaleReads(ctx) // an operator must be able to read the data of a member that has no quorum
 	if !f.stream {
 		return s.Get(ctx, key, opts...)
 	}

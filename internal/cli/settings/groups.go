@@ -26,7 +26,7 @@ var FlagGroups = []FlagGroup{
 	}},
 	{Title: "Client request", Flags: []string{
 		"max-request-bytes", "max-txn-ops", "max-concurrent-streams", "grpc-keepalive-min-time", "grpc-keepalive-interval",
-		"grpc-keepalive-timeout", "watch-progress-notify-interval", "redirect-clients",
+		"grpc-keepalive-timeout", "watch-progress-notify-interval", "redirect-clients", "serve-before-catch-up",
 	}},
 	{Title: "Client TLS", Flags: []string{
 		"cert-file", "key-file", "trusted-ca-file", "client-cert-auth", "client-crl-file", "client-cert-allowed-cn",

@@ -18,6 +18,7 @@ import (
 const (
 	authOnlyKey  = "quorumkv-snapshot-auth-only" // Snapshot request
 	standbyKey   = "quorumkv-standby"            // MemberAdd request and trailer
+	staleKey     = "quorumkv-stale-reads"        // Range, RangeStream and Txn request
 	warningKey   = "quorumkv-warning-bin"        // any trailer; binary, because file names need not be ASCII
 	quotaUsedKey = "quorumkv-quota-used"         // Status trailer
 	silentKey    = "quorumkv-silent"             // Status trailer of a leader
@@ -38,6 +39,17 @@ func WithAuthOnly(ctx context.Context) context.Context {
 // AuthOnly reports whether an incoming call was made with [WithAuthOnly].
 func AuthOnly(ctx context.Context) bool {
 	return len(metadata.ValueFromIncomingContext(ctx, authOnlyKey)) > 0
+}
+
+// WithStaleReads returns a context for serializable reads that do not wait until a member has caught up after its start. Such a member
+// adds a warning to its response.
+func WithStaleReads(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, staleKey, "true")
+}
+
+// StaleReads reports whether an incoming call was made with [WithStaleReads].
+func StaleReads(ctx context.Context) bool {
+	return len(metadata.ValueFromIncomingContext(ctx, staleKey)) > 0
 }
 
 // AddStandby adds a learner, and reports whether the server has made it a standby learner. etcd and earlier builds add an ordinary one.

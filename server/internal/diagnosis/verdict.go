@@ -40,7 +40,7 @@ func Verdict(c *Cluster) uiapi.Health {
 	switch {
 	case q.lost:
 		v.State, v.Headline = uiapi.Down, "Quorum lost: "+unreachable
-		v.Meaning = c.Self + " accepts no writes and serves only serializable reads, which may be stale: " + hints.Majority + "."
+		v.Meaning = c.Self + " accepts no writes and serves at most serializable reads, which may be stale: " + hints.Majority + "."
 	case !q.leader:
 		v.State, v.Headline = uiapi.Down, "The cluster has no leader"
 		v.Meaning = "An election takes a second or two. Writes wait until it finishes."

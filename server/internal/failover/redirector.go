@@ -154,7 +154,15 @@ func (r *Redirector) Evictable(method string, request any) bool {
 // Admit decides on a new call to an impaired member, before its handler runs. The request of a stream is nil. If Admit accepts the call,
 // the caller invokes failed if the call fails, so that its next attempt is accepted too.
 func (r *Redirector) Admit(ctx context.Context, method string, request any) (failed func(), err error) {
-	if r == nil || !needsQuorum(method, request) || !FromGoClient(ctx) {
+	if !needsQuorum(method, request) {
+		return func() {}, nil
+	}
+	return r.Divert(ctx, method, request)
+}
+
+// Divert is like [Redirector.Admit], but also refuses calls that need no quorum.
+func (r *Redirector) Divert(ctx context.Context, method string, request any) (failed func(), err error) {
+	if r == nil || !FromGoClient(ctx) {
 		return func() {}, nil
 	}
 	id := identify(ctx, method, request)

@@ -10,8 +10,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 )
+
+// ErrCatchingUp is the reason why a member fails readiness checks between its start and its first catch-up.
+var ErrCatchingUp = errors.New("this member has not caught up since it started")
 
 // check is one part of a probe.
 type check struct {
@@ -24,12 +29,12 @@ type check struct {
 // The NOSPACE alarm does not make a member unready, because reads and deletes still work, and deletes are needed then.
 func (c *Checker) Handlers() map[string]http.HandlerFunc {
 	handlers := map[string]http.HandlerFunc{"/health": c.serveHealth}
-	serializable := check{"serializable_read", func(ctx context.Context) error { return c.Read(ctx, true) }}
-	c.addProbe(handlers, "livez", []check{serializable})
+	// A member that is catching up is alive: a restart would only delay it.
+	c.addProbe(handlers, "livez", []check{{"serializable_read", func(ctx context.Context) error { return c.Read(ctx, true) }}})
 	c.addProbe(handlers, "readyz", []check{
 		// A member that finds corruption stops serving, so a member that responds has nothing to report.
 		{"data_corruption", func(context.Context) error { return nil }},
-		serializable,
+		{"serializable_read", c.checkClientRead},
 		{"linearizable_read", c.checkQuorum},
 		// A learner that is ready serves the same requests as a voter.
 		{"non_learner", func(context.Context) error { return nil }},
@@ -39,6 +44,17 @@ func (c *Checker) Handlers() map[string]http.HandlerFunc {
 		c.serveProbe(w, r, "readyz", []check{{"non_learner", c.checkVoter}})
 	}
 	return handlers
+}
+
+// checkClientRead fails unless a client's serializable read would be served now.
+func (c *Checker) checkClientRead(ctx context.Context) error {
+	if err := c.Read(ctx, true); err != nil {
+		return err
+	}
+	if c.CatchingUp() {
+		return ErrCatchingUp
+	}
+	return nil
 }
 
 // checkQuorum fails if writes are stuck, or if no quorum confirms that this member has all committed entries. It does not wait until they
@@ -71,12 +87,15 @@ func (c *Checker) addProbe(to map[string]http.HandlerFunc, kind string, checks [
 // serveProbe runs checks and writes "ok". After a failure, or with ?verbose, it lists each result, injected faults and cluster conflicts.
 func (c *Checker) serveProbe(w http.ResponseWriter, r *http.Request, kind string, checks []check) {
 	var report strings.Builder
-	failed := false
+	failed, level := false, hclog.Debug
 	for _, one := range checks {
 		err := one.run(r.Context())
 		c.Metrics.CountProbe(kind, one.name, err == nil)
 		if err != nil {
 			failed = true
+			if !errors.Is(err, ErrCatchingUp) { // each proxy would have it logged twice a second, and the member reports the cause itself
+				level = hclog.Warn
+			}
 			fmt.Fprintf(&report, "[-]%s failed: %s\n", one.name, rpc.ErrorText(err))
 			continue
 		}
@@ -89,7 +108,7 @@ func (c *Checker) serveProbe(w http.ResponseWriter, r *http.Request, kind string
 		fmt.Fprintf(&report, "[!]%s\n", conflict)
 	}
 	if failed {
-		c.Logger.Warn("probe failed", "probe", kind, "report", report.String())
+		c.Logger.Log(level, "probe failed", "probe", kind, "report", report.String())
 		http.Error(w, report.String(), http.StatusServiceUnavailable)
 		return
 	}

@@ -53,8 +53,10 @@ type Checker struct {
 	// Read reads a key as a client would. /health waits for it for at most ReadTimeout.
 	Read        func(ctx context.Context, serializable bool) error
 	ReadTimeout time.Duration
-	Metrics     *metrics.Metrics
-	Logger      hclog.Logger
+	// CatchingUp reports whether clients' serializable reads wait for the first catch-up after a start. Read does not wait for it.
+	CatchingUp func() bool
+	Metrics    *metrics.Metrics
+	Logger     hclog.Logger
 }
 
 // Problems returns the errors of a Status response.
