@@ -281,6 +281,10 @@ survival: build ## compare with etcd which watches, lock waits and elections sur
 	QUORUMKV_BIN=$$server QUORUMKV_SURVIVAL=1 QUORUMKV_NO_SKIP=1 QUORUMKV_SURVIVAL_SEEDS='$(if $(filter file,$(origin SEEDS)),,$(SEEDS))' \
 	$(GO) test -count=1 -timeout 0 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./survival
 
+patroni: build ## check that Patroni keeps its primary beside a member with old data; option: COMMIT; needs root, patroni, python3-etcd and postgresql (2 min)
+	server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
+	QUORUMKV_BIN=$$server QUORUMKV_PATRONI=1 $(GO) test -count=1 -timeout 20m -v -exec '$(CGROUP_EXEC)' ./patroni
+
 availability: OLD = e3aa914e
 availability: build ## measure what a client experiences during faults, on QuorumKV and etcd; options: see test/availability/doc.go; needs root (30 min)
 	etcd=$$($(PROGRAMS) etcd) && server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && \
@@ -385,4 +389,4 @@ clean: ## remove bin/ and the data of make run
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
 	test-full programs unit-short e2e-short package-tests conditions survival can-stop availability restore-at-scale endurance placement models \
-	power-loss power-loss-quick
+	power-loss power-loss-quick patroni

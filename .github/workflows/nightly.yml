@@ -35,6 +35,7 @@ jobs:
           - conditions
           - can-stop
           - survival
+          - patroni
           - endurance
     env:
       QUORUMKV_SEED_BASE: nightly-${{ github.run_id }}
@@ -57,6 +58,8 @@ jobs:
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends haproxy
       - if: matrix.target == 'survival'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends golang-etcd-server-dev
+      - if: matrix.target == 'patroni'
+        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends patroni python3-etcd postgresql
       - run: make ${{ matrix.target }}
       - if: failure() && matrix.target == 'conditions'
         uses: actions/upload-artifact@v4
