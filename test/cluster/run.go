@@ -95,6 +95,9 @@ func (c *Command) Signal(s unix.Signal) {
 	}
 }
 
+// PID returns the process ID.
+func (c *Command) PID() int { return c.p.cmd.Process.Pid }
+
 // Running reports whether the command has not exited yet.
 func (c *Command) Running() bool { return c.p.running() }
 

@@ -44,10 +44,16 @@ type Proxy struct {
 	*cluster.Command
 	Endpoints []string
 	members   []*cluster.Node
+	config    string // the path of the file
 }
 
 // Start runs a proxy that checks a path on three members, which need [MemberFlag]. Its first connection goes to the first member.
 func Start(t *testing.T, check string, members []*cluster.Node) *Proxy {
+	t.Helper()
+	return startFrom(t, configFile, check, members)
+}
+
+func startFrom(t *testing.T, configFile, check string, members []*cluster.Node) *Proxy {
 	t.Helper()
 	Require(t)
 	text, err := os.ReadFile(configFile)
@@ -74,15 +80,10 @@ func Start(t *testing.T, check string, members []*cluster.Node) *Proxy {
 	}
 	// This port shows that the proxy has started. A connection to the other ports would take a turn in the balancing.
 	started := fmt.Sprintf("127.0.0.1:%d", cluster.ReservePort(t))
-	path := filepath.Join(t.TempDir(), "haproxy.cfg")
-	testkit.Must(t, os.WriteFile(path, []byte(config+"frontend started\n bind "+started+"\n"), 0o600))
+	p.config = filepath.Join(t.TempDir(), "haproxy.cfg")
+	testkit.Must(t, os.WriteFile(p.config, []byte(config+"frontend started\n bind "+started+"\n"), 0o600))
 
-	p.Command = cluster.Background(t, "haproxy", []string{"-db", "-dW", "-f", path}) // -dW makes warnings about the file fatal
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("=== haproxy\n%s", strings.Join(p.Lines(), "\n"))
-		}
-	})
+	p.launch(t)
 	testkit.Eventually(t, "HAProxy listens", func() bool {
 		if !p.Running() {
 			t.Fatal("HAProxy has exited")
@@ -91,6 +92,23 @@ func Start(t *testing.T, check string, members []*cluster.Node) *Proxy {
 		return err == nil && conn.Close() == nil
 	})
 	return p
+}
+
+func (p *Proxy) launch(t *testing.T, flags ...string) {
+	process := cluster.Background(t, "haproxy", append([]string{"-db", "-dW", "-f", p.config}, flags...)) // -dW makes warnings about the file fatal
+	p.Command = process
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("=== haproxy\n%s", strings.Join(process.Lines(), "\n"))
+		}
+	})
+}
+
+// reload starts a new process, which tells the running one to stop gracefully, as "systemctl reload haproxy" does.
+func (p *Proxy) reload(t *testing.T) {
+	old := p.Command
+	p.launch(t, "-sf", fmt.Sprint(old.PID()))
+	old.AwaitLine("Proxy quorumkv stopped", testkit.Timeout)
 }
 
 func checkPort(t *testing.T, m *cluster.Node) string {

@@ -133,6 +133,56 @@ func TestFailoverThroughHAProxy(t *testing.T) {
 	app.awaitServed("after the quorum returned")
 }
 
+func TestFailoverAfterReload(t *testing.T) {
+	Require(t)
+	t.Parallel()
+	c := startSecureCluster(t)
+	ids, proxy := c.MemberIDs(), Start(t, Serving, c.Nodes)
+	app := c.connect(proxy.Endpoints[0])
+	member := c.Nodes[slices.Index(ids, app.awaitServed("before the reload"))]
+	proxy.reload(t)
+	member.Pause()
+	app.awaitServed("after its member froze")
+}
+
+// Operators upgrade members and proxies separately, so the configuration of 0.3.0 must keep clients away from old data too.
+func TestRestartedMemberBehindHAProxy(t *testing.T) {
+	Require(t)
+	t.Parallel()
+	for name, file := range map[string]string{"current": configFile, "0.3.0": "testdata/haproxy-0.3.0.cfg"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startSecureCluster(t)
+			proxy := startFrom(t, file, Serving, c.Nodes)
+			app := c.connect(proxy.Endpoints[0])
+			app.awaitServed("at first")
+			c.AwaitEqual()
+			c.Nodes[0].Stop()
+			app.awaitServed("while a member is down")
+			c.KillAll()
+			c.Nodes[0].Start()
+			testkit.Eventually(t, "the restarted member is alive", func() bool {
+				_, err := c.Nodes[0].Get("/livez")
+				return err == nil
+			})
+
+			// This outlasts the checks, so the proxy has admitted the member if it ever does.
+			ctx, cancel := context.WithTimeout(t.Context(), 2*attemptTimeout)
+			defer cancel()
+			for ctx.Err() == nil {
+				if r, err := app.client.Get(ctx, key, clientv3.WithSerializable()); err == nil {
+					t.Fatalf("without a quorum, the restarted member served %q", r.Kvs[0].Value)
+				}
+			}
+			if admitted := proxy.Prints(ctx, "Server alive/kv1 is UP", 1); admitted && file == configFile {
+				t.Error("the proxy uses a member that has not caught up")
+			}
+			c.StartAll()
+			app.awaitServed("after the quorum returned")
+		})
+	}
+}
+
 func TestFailoverThroughObserver(t *testing.T) {
 	t.Parallel()
 	c := startSecureCluster(t)
