@@ -3,7 +3,7 @@
 #
 # Builds these files in dist/; see docs/releasing.md.
 #
-#   quorumkv-VERSION-OS-CPU.tar.gz            both programs, manual pages, shell completion, the systemd units
+#   quorumkv-VERSION-OS-CPU.tar.gz            both programs, manual pages, shell completion, the systemd units, needrestart.conf
 #   quorumctl-VERSION-windows-amd64.exe
 #   .deb and .rpm packages for Linux          quorumkv, and quorumkv-etcd with the links etcd, etcdctl and etcdutl
 #   quorumkv-VERSION-linux-CPU-image.tar.gz   container images for docker load
@@ -97,6 +97,7 @@ for platform in $platforms; do
   cp -r "$work/$os-$cpu"/* "$work"/shared/{man,completion} LICENSE CHANGELOG.md "$work/$name/"
   if [ "$os" = linux ]; then
     cp deploy/quorumkv*.{service,timer} deploy/package/config.yaml "$work/$name/"
+    cp deploy/needrestart/quorumkv.conf "$work/$name/needrestart.conf"
   fi
   tar --create --directory "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=go+rX,go-w "$name" |
     gzip -9n >"dist/$name.tar.gz"

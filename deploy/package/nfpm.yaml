@@ -27,6 +27,7 @@ contents:
   - {src: "${SHARED}/completion/_quorumctl", dst: /usr/share/zsh/site-functions/_quorumctl, packager: rpm, expand: true}
   - {src: LICENSE, dst: /usr/share/doc/quorumkv/copyright, file_info: {mode: 0644}}
   - {src: deploy/package/sysusers.conf, dst: /usr/lib/sysusers.d/quorumkv.conf, file_info: {mode: 0644}}
+  - {src: deploy/needrestart/quorumkv.conf, dst: /etc/needrestart/conf.d/quorumkv.conf, type: "config|noreplace", file_info: {mode: 0644}}
   - {src: deploy/package/default, dst: /etc/default/quorumkv, type: "config|noreplace", file_info: {mode: 0644}}
   - {src: deploy/package/config.yaml, dst: /etc/quorumkv/config.yaml, type: "config|noreplace", file_info: {mode: 0644}}
 

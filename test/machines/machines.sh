@@ -7,6 +7,7 @@ cd "$(dirname "$0")/../.."
 . test/machines/boot.sh
 . test/machines/cluster.sh
 . test/machines/unit.sh
+. test/machines/crashes.sh
 
 echo "machines: three members"
 bootstrap
@@ -45,6 +46,9 @@ on kv3 "$(page membership.md#replace-a-member "systemctl stop")
 expect $'fruit\napple' "$(on kv3 "$variables; quorumctl --endpoints https://10.0.0.3:2379 get fruit")"
 on kv1 "$variables; quorumctl member remove kv3"
 on kv3 "timeout 60 sh -c 'until [ \$(systemctl is-active quorumkv) = inactive ]; do sleep 0.2; done'"
+echo "machines: a removed member stays down, also after a reboot"
+on kv3 'if systemctl start quorumkv; then exit 1; fi
+	test "$(systemctl is-active quorumkv)" = failed # and not "activating", as before a restart'
 
 etcd=${XDG_CACHE_HOME:-$HOME/.cache}/quorumkv-test # where the other tests build it
 if [ ! -x "$etcd/etcd" ] || [ ! -x "$etcd/etcdutl" ]; then

@@ -62,6 +62,25 @@ cp "$before"/packages/*.deb "$work/deb/root/root/before.deb"
 cp "$deb" "$work/deb/root/root/quorumkv.deb"
 try deb "dpkg --install before.deb" "dpkg --install quorumkv.deb" "dpkg --purge quorumkv"
 
+echo "packages: needrestart leaves a member alone after an upgrade, under both unit names"
+boot needrestart 10.0.0.6
+cp "$deb" dist/quorumkv-etcd_*.deb "$work/needrestart/root/root/"
+(cd "$work/needrestart/root/root" && apt-get download -qq needrestart gettext-base lib{intl,proc-processtable,sort-naturally,term-readkey,module-find}-perl)
+on needrestart "dpkg --purge --force-depends etcd-client etcd-server >/dev/null 2>&1
+	dpkg --install *.deb >/dev/null
+	printf '[Service]\nType=notify\nExecStart=/usr/bin/etcd --data-dir /root/etcd --listen-client-urls %s --advertise-client-urls %s %s\n' \
+		http://127.0.0.1:3379 http://127.0.0.1:3379 '--listen-peer-urls http://127.0.0.1:3380' >/etc/systemd/system/etcd.service
+	systemctl daemon-reload; systemctl start quorumkv etcd
+	processes() { systemctl show --value --property MainPID quorumkv etcd | grep .; }
+	processes >before
+	dpkg --install quorumkv_*.deb >/dev/null
+	needrestart -l -r a
+	processes | cmp - before
+
+	rm /etc/needrestart/conf.d/quorumkv.conf # without the exception, it restarts both
+	needrestart -l -r a
+	test -z \"\$(processes | grep -Fxf before)\""
+
 if command -v rpm >/dev/null; then
 	boot rpm 10.0.0.2
 	cp "$before"/packages/*.rpm "$work/rpm/root/root/before.rpm"

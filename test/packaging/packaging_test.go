@@ -23,6 +23,9 @@ func TestUnitSettings(t *testing.T) {
 		"NoNewPrivileges=yes":     "the service can gain privileges",
 		"PrivateTmp=yes":          "the service has no writable /tmp",
 
+		"RestartPreventExitStatus=0":   "a removed member that is started again restarts forever",
+		"TimeoutStartFailureMode=kill": "a member whose start has timed out exits with 0, and stays down",
+
 		"AssertPathIsMountPoint=!/var/lib/private/quorumkv": "a member whose disk is mounted at the old path starts without its data",
 	} {
 		if !slices.Contains(lines, setting) {
@@ -31,6 +34,32 @@ func TestUnitSettings(t *testing.T) {
 	}
 	if slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, "DynamicUser=") }) {
 		t.Error("with DynamicUser, neither a restored directory nor a disk mounted at /var/lib/quorumkv can be used")
+	}
+}
+
+// The Go runtime ends a crashed program with exit status 2, and systemd takes SIGHUP and SIGPIPE for a clean exit.
+func TestUnitsRestartAfterCrashes(t *testing.T) {
+	for _, unit := range []string{"quorumkv.service", "quorumkv-backup.service"} {
+		settings := unitSettings(t, unit)
+		values := func(name string) []string { return strings.Fields(strings.Join(settings[name], " ")) }
+		if slices.Contains(values("RestartPreventExitStatus"), "2") {
+			t.Errorf("%s stays down after a panic", unit)
+		}
+		for _, signal := range []string{"SIGHUP", "SIGPIPE"} {
+			if !slices.Contains(values("RestartForceExitStatus"), signal) {
+				t.Errorf("%s stays down after %s", unit, signal)
+			}
+		}
+	}
+}
+
+func TestPackageHasNeedrestartException(t *testing.T) {
+	contents, err := os.ReadFile("../../deploy/package/nfpm.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(string(contents), "src: deploy/needrestart/quorumkv.conf, dst: /etc/needrestart/conf.d/") {
+		t.Error("after an upgrade with apt, needrestart restarts the members on all hosts together")
 	}
 }
 
