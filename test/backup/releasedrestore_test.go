@@ -13,10 +13,10 @@ import (
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
-// forEachRelease runs a test with 0.1.0 and with 0.2.0, in parallel.
+// forEachRelease runs a test with 0.1.0, 0.2.0 and 0.3.0, in parallel.
 func forEachRelease(t *testing.T, test func(*testing.T, cluster.Release)) {
 	t.Parallel()
-	for _, commit := range []string{"e3aa914e", "0fd1b59c"} {
+	for _, commit := range []string{"e3aa914e", "0fd1b59c", "f55bf04e"} {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			old, err := cluster.Released(commit)

@@ -18,7 +18,14 @@ import (
 // In each cluster, the first member runs a different build than the other two.
 func TestLeaderIsReplacedInAMixedCluster(t *testing.T) {
 	t.Parallel()
-	old, current := releasedAt(t, latestRelease).Server, cluster.QuorumKV(t)
+	for _, commit := range []string{release020, latestRelease} {
+		t.Run(commit, func(t *testing.T) { testLeaderIsReplacedBeside(t, commit) })
+	}
+}
+
+func testLeaderIsReplacedBeside(t *testing.T, commit string) {
+	t.Parallel()
+	old, current := releasedAt(t, commit).Server, cluster.QuorumKV(t)
 	for name, builds := range map[string][]cluster.Program{"old majority": {current, old, old}, "new majority": {old, current, current}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -44,7 +51,7 @@ func TestLeaderIsReplacedInAMixedCluster(t *testing.T) {
 					awaitLowSpace(t, c, n, false)
 					c.AwaitEqual()
 				}
-				if builds[leader].Path == current.Path { // an old leader raises its alarm instead
+				if builds[leader].Path == current.Path || commit != release020 { // a leader of 0.2.0 raises its alarm instead
 					replace("full", disk(fault.DiskFull), disk(fault.DiskWell))
 				}
 				replace("stalled", disk(fault.DiskStall), disk(fault.DiskWell))

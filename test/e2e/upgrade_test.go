@@ -18,8 +18,10 @@ const (
 	firstRelease = "80772fc"
 	// release010 is version 0.1.0, which has no fence file and installs snapshots through snap/.
 	release010 = "e3aa914e"
+	// release020 is version 0.2.0, which has the earlier rules of leadership.
+	release020 = "0fd1b59c"
 	// latestRelease is the newest of the earlier builds.
-	latestRelease = "0fd1b59c"
+	latestRelease = "f55bf04e"
 )
 
 func released(t *testing.T) cluster.Release {
@@ -43,7 +45,7 @@ func releasedAt(t *testing.T, commit string) cluster.Release {
 // TestUpgradeMemberByMember exchanges the program of one member after the other, the leader's last, under load. No write is
 // lost, no request fails while all members run, watchers miss nothing, and a lease that is kept alive lives on.
 func TestUpgradeMemberByMember(t *testing.T) {
-	for _, commit := range []string{firstRelease, release010, latestRelease} {
+	for _, commit := range []string{firstRelease, release010, release020, latestRelease} {
 		t.Run(commit, func(t *testing.T) { testUpgrade(t, releasedAt(t, commit)) })
 	}
 }
