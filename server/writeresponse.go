@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/internal/metrics"
 	"github.com/quorumkv/quorumkv/server/internal/timing"
@@ -40,16 +39,6 @@ func (a *api) writeWithReads(
 		reads = &pb.RangeRequest{Key: r.DeleteRange.Key, RangeEnd: r.DeleteRange.RangeEnd}
 	}
 	if v := a.node.View(); v != nil {
-		if bytes := storedCopies * keptValueBytes(v.KV, r.Txn); bytes > limits.SmallBytes {
-			kept, err := a.keptValues.Reserve(ctx, bytes)
-			if err != nil {
-				return apply.Response{}, err
-			}
-			defer kept.Release()
-			if v = a.node.View(); v == nil { // the first view must not stay in memory during the wait
-				return apply.Response{}, raftnode.ErrNotReady
-			}
-		}
 		var measuring mvcc.Cost
 		if r.Txn == nil || hasKeyRange(r.Txn) {
 			measuring.Keys = costOf(v.KV, reads).Keys

@@ -85,13 +85,13 @@ type authState struct {
 type authPart struct {
 	value[*authState]
 	// rows are those of users and roles that the file lacks; taken are in the batch of the last save.
-	rows, taken []auth.Row
+	rows, taken authRows
 }
 
 // change takes the place of the users and roles.
 func (p *authPart) change(c auth.Change) {
 	p.set(&authState{c.State, p.get().keys})
-	p.rows = append(p.rows, c.Rows...)
+	p.rows.add(c.Rows)
 }
 
 // reset keeps users and roles, which belong to the keys. Nobody has a token of the new members.
@@ -115,8 +115,8 @@ func (p *authPart) sum() uint32 {
 }
 
 func (p *authPart) save(b *backend.Batch) {
-	p.taken, p.rows = p.rows, nil
-	for _, r := range p.taken {
+	p.taken, p.rows = p.rows, authRows{}
+	for _, r := range p.taken.all() {
 		if r.Value == nil {
 			b.Delete(r.Bucket, r.Key)
 		} else {
@@ -133,12 +133,13 @@ func (p *authPart) save(b *backend.Batch) {
 }
 
 func (p *authPart) saved() {
-	p.taken = nil
+	p.taken = authRows{}
 	p.value.saved()
 }
 
 func (p *authPart) notSaved() {
-	p.rows, p.taken = append(p.taken, p.rows...), nil
+	p.taken.add(p.rows.all())
+	p.rows, p.taken = p.taken, authRows{}
 	p.value.notSaved()
 }
 

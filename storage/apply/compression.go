@@ -1,10 +1,6 @@
 package apply
 
 import (
-	"slices"
-
-	"go.etcd.io/raft/v3/raftpb"
-
 	"github.com/quorumkv/quorumkv/internal/wire/compression"
 )
 
@@ -75,13 +71,4 @@ func (m *Machine) executeCompressed(request []byte, want bool) (Response, error)
 		return Response{}, ErrMalformedRequest
 	}
 	return m.executeRequest(r, want)
-}
-
-// hasCompressed reports whether an entry has a compressed request, and may therefore take far more memory than its size.
-func hasCompressed(e *raftpb.Entry) bool {
-	if e.GetType() != raftpb.EntryNormal {
-		return false
-	}
-	commands, _ := DecodeBatch(e.GetData()) // an error means that the entry has none
-	return slices.ContainsFunc(commands, func(c Command) bool { return IsCompressed(c.Request) })
 }

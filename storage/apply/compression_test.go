@@ -160,7 +160,7 @@ func TestCompressedEntriesWaitForAFlush(t *testing.T) {
 	for i := range uint64(10) {
 		entries = append(entries, entry(index+1+i, term, EncodeBatch([]Command{r.command(compressed(t, putOf("k", largeValue)))})))
 	}
-	limit := &Backlog{Ops: 1000, Bytes: 3 * len(largeValue)}
+	limit := &Backlog{Ops: 1000, Bytes: len(largeValue)}
 	for _, want := range []uint64{3, 6, 9, 10} {
 		applied, _ := r.m.Applied()
 		out, err := r.m.ApplyWithin(entries[applied-index:], r.self, limit)

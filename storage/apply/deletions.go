@@ -57,12 +57,6 @@ func appendDeletedRanges(ranges []mvcc.KeyRange, ops []*pb.RequestOp) []mvcc.Key
 	return ranges
 }
 
-// reached reports whether the rows that are not in the state file, or their bytes, have reached a limit.
-func (m *Machine) reached(limit *Backlog) bool {
-	rows, bytes := m.kv.Unflushed()
-	return rows >= limit.Ops || bytes >= limit.Bytes
-}
-
 // deletesSeveral reports whether the next entry has a command that may delete more than one key by range or by lease.
 func (m *Machine) deletesSeveral(e *raftpb.Entry) bool {
 	if e.GetType() != raftpb.EntryNormal {

@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/invariant"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
@@ -45,8 +46,32 @@ func (m *Machine) freshOps() int { return m.kv.FreshOps() + m.leases.Fresh() }
 
 // Backlog returns how much has come since the last Seal.
 func (m *Machine) Backlog() Backlog {
-	return Backlog{Ops: m.freshOps(), Bytes: m.kv.FreshBytes(), Entries: m.index - m.sealed,
+	return Backlog{Ops: m.freshOps(), Bytes: m.kv.FreshBytes() + m.auth.rows.bytes, Entries: m.index - m.sealed,
 		RemovedBytes: m.removedBytes, RewrittenBytes: m.kv.RewrittenBytes()}
+}
+
+// backlogsInMemory is how many times the limit of [Machine.ApplyWithin] may be unflushed before every entry waits. The flush under way and
+// the next flush may each hold the limit, and the batches of entries that exceed it add less than another. So entries that store only what
+// they carry are still applied during a flush.
+const backlogsInMemory = 3
+
+// waitsForFlush reports whether the next entry has to wait for a flush. The size of an entry says nothing about what it stores: it may be
+// compressed, store existing values again, or change a large role. So this measures what the entries before it have left in memory.
+//
+// A single delete can take most of the memory, and therefore waits sooner.
+func (m *Machine) waitsForFlush(e *raftpb.Entry, limit *Backlog) bool {
+	rows, bytes := m.kv.Unflushed()
+	bytes += m.auth.rows.bytes + m.auth.taken.bytes
+	reached := rows >= limit.Ops || bytes >= limit.Bytes
+	full := bytes >= backlogsInMemory*limit.Bytes
+	if waits := full || reached && m.deletesSeveral(e); !waits {
+		return false
+	}
+	// The caller starts a flush if Backlog has reached the limit. Otherwise the entry would wait forever.
+	fresh, flushing := m.Backlog(), m.batch.Len() > 0
+	invariant.Check(flushing || fresh.Ops >= limit.Ops || fresh.Bytes >= limit.Bytes,
+		"entry %d waits for a flush that is not due: backlog %+v, limit %+v", e.GetIndex(), fresh, *limit)
+	return true
 }
 
 // Seal begins a flush of everything applied so far.

@@ -123,8 +123,9 @@ func (m *Machine) Apply(entries []*raftpb.Entry, self RequestID) (Outcome, error
 	return m.ApplyWithin(entries, self, nil)
 }
 
-// ApplyWithin is Apply, but it stops before an entry that deletes several keys by range or by lease, or that has a compressed request,
-// if the rows or the bytes that are not flushed have reached limit. The outcome's view tells how far it came. A nil limit never stops it.
+// ApplyWithin is Apply, but it stops when too much is not flushed: before an entry that deletes several keys by range or by lease if the
+// rows or the bytes have reached limit, and before any entry if the bytes have reached three times the limit. The outcome's view tells how
+// far it came. A nil limit never stops it.
 func (m *Machine) ApplyWithin(entries []*raftpb.Entry, self RequestID, limit *Backlog) (Outcome, error) {
 	if m.err != nil {
 		return Outcome{}, m.err
@@ -132,10 +133,7 @@ func (m *Machine) ApplyWithin(entries []*raftpb.Entry, self RequestID, limit *Ba
 	m.reads.spent = 0
 	var results []Result
 	for _, e := range entries {
-		if limit != nil && m.reached(limit) && m.deletesSeveral(e) {
-			break
-		}
-		if limit != nil && m.reached(limit) && hasCompressed(e) {
+		if limit != nil && m.waitsForFlush(e, limit) {
 			break
 		}
 		var err error

@@ -11,7 +11,8 @@ import (
 //
 // A new part is also a field of [state] and the last entry of [state.parts]. [Machine.execute] calls its commands, or
 // [Machine.executeOwn] if etcd does not have them. New errors get a number in outcomes, new records of the history hash a tag in hash.go,
-// and what readers may see gets a field of [View].
+// and what readers may see gets a field of [View]. If the part's unflushed changes can be much larger than their commands, their size
+// belongs in [Machine.Backlog] and [Machine.waitsForFlush].
 type part interface {
 	// load reads what the last flush wrote. It returns [backend.ErrDamaged] if the sum of that is another one. The bucket meta
 	// exists.

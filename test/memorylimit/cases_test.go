@@ -8,6 +8,7 @@ var (
 	smallLeased   = dataSet{members: 1, keys: 800_000, valueSize: 16, leased: true} // 512 MiB allow about 990,000 on one lease
 	smallIn128MiB = dataSet{members: 1, keys: 750_000, valueSize: 16}
 	objectsOf3    = dataSet{members: 3, keys: 50_000, valueSize: 6000}
+	values4MBOf3  = dataSet{members: 3, keys: 4, valueSize: 1_000_000}
 	values30MB    = dataSet{members: 1, keys: 300, valueSize: 100_000}
 	values128MB   = dataSet{members: 1, keys: maxTxnOps, valueSize: 1_000_000}
 	values600MB   = dataSet{members: 1, keys: 6000, valueSize: 100_000}
@@ -50,6 +51,9 @@ var cases = []testCase{
 	{name: "flood-of-puts", data: empty, load: putLargeValues(250, 2, false), want: someResults},
 	{name: "compressible-puts", data: emptyOf3, load: putLargeValues(4, 150, true)},
 	{name: "ignore-value", data: values128MB, flags: quota512MiB, load: putIgnoringValues(4, 2), want: resultOrLimit},
+	{name: "ignore-value-burst", data: values4MBOf3, limit: 256 << 20, load: touchKeys(500, 1, 4)},
+	{name: "ignore-value-catch-up", data: values4MBOf3, limit: 256 << 20, load: touchKeys(1, 500, 4), catchUp: true},
+	{name: "grants-to-one-role", data: emptyOf3, limit: 256 << 20, load: grantPermissions(32, 10, 6000), catchUp: true},
 	{name: "churn", data: empty, load: churn(3, 100_000)},
 	{name: "sustained-writes", data: empty, flags: quota256MiB, load: sustainWrites(16, 256, 15), want: resultsOrQuota},
 	{name: "sustained-small-writes", data: empty, flags: quota256MiB, load: sustainWrites(128, 16, 6), want: resultsOrQuota},

@@ -26,6 +26,8 @@ type testCase struct {
 	want  expectation
 	// keepsData says that the load leaves the keys of the data set unchanged, so that the next case can use the same files.
 	keepsData bool
+	// catchUp says that a follower is down during the load, and catches up afterwards.
+	catchUp bool
 }
 
 func TestMemoryLimit(t *testing.T) {
@@ -62,7 +64,16 @@ func (tc testCase) run(t *testing.T, cgroups *cluster.Cgroups, cache *dataCache)
 	}
 
 	memory.begin("load")
-	tc.load(newSession(t, c, &outcome))
+	s := newSession(t, c, &outcome)
+	if tc.catchUp {
+		follower := c.Nodes[c.Followers()[0]]
+		follower.Kill()
+		tc.load(s)
+		memory.begin("catch-up")
+		follower.Start()
+	} else {
+		tc.load(s)
+	}
 	awaitApplied(t, c)
 	if err := outcome.check(tc.want); err != nil {
 		t.Error(err)

@@ -28,6 +28,7 @@ type session struct {
 
 // client is one connection. It uses the gRPC services directly, because etcd's client would hide failures by retrying.
 type client struct {
+	pb.AuthClient
 	pb.KVClient
 	pb.LeaseClient
 	pb.WatchClient
@@ -46,7 +47,7 @@ func (s *session) connect() client {
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
 	s.must(err)
 	s.t.Cleanup(func() { conn.Close() })
-	return client{pb.NewKVClient(conn), pb.NewLeaseClient(conn), pb.NewWatchClient(conn)}
+	return client{pb.NewAuthClient(conn), pb.NewKVClient(conn), pb.NewLeaseClient(conn), pb.NewWatchClient(conn)}
 }
 
 // must ends the test if a step that prepares the load has failed.

@@ -66,6 +66,20 @@ func putIgnoringValues(clients, times int) func(*session) {
 	return repeat(clients, times, func(int) *pb.TxnRequest { return puts(0, maxTxnOps, &pb.PutRequest{IgnoreValue: true}) })
 }
 
+// touchKeys sends plain puts that each store the value of one of the keys again.
+func touchKeys(clients, times, keys int) func(*session) {
+	return func(s *session) {
+		s.writes(func(record func(error)) {
+			s.start(clients, func(i int, c client) {
+				for range times {
+					_, err := c.Put(s.ctx, &pb.PutRequest{Key: key(i % keys), IgnoreValue: true})
+					record(err)
+				}
+			})()
+		})
+	}
+}
+
 // churn writes new keys in each round, deletes them and compacts.
 func churn(rounds, keys int) func(*session) {
 	return func(s *session) {

@@ -100,10 +100,12 @@ func NewRequestBudget(size int64, r prometheus.Registerer) *Budget {
 }
 
 // Nested returns a budget of half the size for calls that may hold a reservation of b already. If they waited for b itself, they could
-// deadlock. Its refusals count as refusals of b.
+// deadlock. Its refusals count as refusals of b. Its queue never overflows: the concurrency limit bounds the calls that wait, and b their
+// large requests.
 func (b *Budget) Nested() *Budget {
 	nested := newBudget(b.name, (b.fixed.Load()+1)/2, 2*b.share, b.callers, prometheus.NewRegistry())
 	nested.refusals, nested.Available = b.refusals, func(need int64) int64 { return b.Available(need) }
+	nested.QueueLimit = func() (calls int, bytes int64) { return math.MaxInt, math.MaxInt64 }
 	return nested
 }
 

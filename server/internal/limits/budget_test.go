@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/sys/resources"
 	"github.com/quorumkv/quorumkv/server/port"
 )
 
@@ -150,4 +151,12 @@ func newVisitor(t *testing.T) *port.Visitor {
 	near, far := net.Pipe()
 	t.Cleanup(func() { far.Close() })
 	return port.NewPlaces(port.Share{Clients: 1, Operators: 1, Waiting: 1}, "client", prometheus.NewRegistry()).Enter(near)
+}
+
+// The calls that wait for a nested budget hold no memory that another limit does not cover, so none of them is refused.
+func TestNestedBudgetQueuesEveryCall(t *testing.T) {
+	b := NewRequestBudget(200, prometheus.NewRegistry()).Nested()
+	if calls, _ := b.QueueLimit(); calls <= goroutinesFor(resources.Limit()) {
+		t.Errorf("only %d calls may wait, fewer than the concurrency limit admits", calls)
+	}
 }

@@ -4,7 +4,8 @@
 // A call meets the limits in this order:
 //
 //  1. The [ConcurrencyLimit] sheds load when the process has too many goroutines. It decides before the request is read.
-//  2. A large request takes a [Reservation] from the request [Budget], and releases it when its handler returns.
+//  2. A large request takes a [Reservation] from the request [Budget], and releases it when its handler returns. A write with
+//     ignore_value then reserves the values that it stores again, from a nested budget.
 //  3. A large response takes a [ResponseReservation] from the response [Budget] before it is built. The reservation is the pool of the
 //     buffers that gRPC sends, so it shrinks as the client reads, and ends with the last buffer.
 //  4. A large write, or a write that the node has rejected because its queue is full, waits in the [WriteQueue].

@@ -22,6 +22,7 @@ type backpressure struct {
 const (
 	sustainedTrials     = "sustained writes with compactions"
 	slowFollowersTrials = "followers that stop applying"
+	keptValuesTrials    = "followers that cannot flush puts with ignore_value"
 )
 
 // scarceMemory is so little that the few writes of a run fill a node's buffers whenever a lane stalls.
@@ -31,6 +32,7 @@ func (*backpressure) floors() []floor {
 	return []floor{
 		{24, sustainedTrials, 100, func(c *Counts) int { return c.Faults[sustainedTrials] }},
 		{24, slowFollowersTrials, 100, func(c *Counts) int { return c.Faults[slowFollowersTrials] }},
+		{24, keptValuesTrials, 100, func(c *Counts) int { return c.Faults[keptValuesTrials] }},
 	}
 }
 
@@ -73,6 +75,7 @@ func (f *backpressure) trial(w *world) {
 		f.sustainedTrial(w)
 	case w.leaderNode().stat.Voters >= 3:
 		f.slowFollowerTrial(w)
+		f.keptValuesTrial(w)
 	}
 }
 
@@ -137,6 +140,51 @@ func (f *backpressure) slowFollowerTrial(w *world) {
 	delete(slow.stalled, "apply")
 	slow.proceed("apply")
 	w.within(fullLimit, w.settled, "a follower applies again, and did not catch up")
+}
+
+// keptValuesTrial gives a follower small entries that each store a large value again, while its flushes hang. The follower must stop
+// applying them, and must catch up afterwards.
+func (f *backpressure) keptValuesTrial(w *world) {
+	const writes, valueBytes, mostApplied = 6, scarceMemory / 32, 2 // two values exceed what may be unflushed
+	w.within(fullLimit, func() bool { return w.leaderNode() != nil }, "no leader that all follow")
+	if w.failure != "" {
+		return
+	}
+	leader := w.leaderNode()
+	slow := w.another(leader)
+	w.trace.event(w.queue.now, slow.id, "trial: kept values")
+	w.load.next++
+	key, value := fmt.Sprintf("kept%d", w.load.next), fmt.Sprintf("v%d", w.load.next)+strings.Repeat(".", valueBytes)
+	write := func(kind opKind) {
+		op := &operation{kind: kind, key: key, value: value}
+		w.load.send(leader, op, func() {})
+		f.await(w, op)
+		// A follower that lags could get a snapshot, which needs no flush.
+		w.within(fullLimit, func() bool { return slow.stat.Last >= leader.stat.Applied }, "a follower did not store a small entry")
+	}
+	write(opPut)
+	w.within(fullLimit, w.settled, "a put, and the nodes did not all apply it")
+	slow.stall("apply", w.opt.Heal)
+	slow.stall("flush", w.opt.Heal)
+	for i := 0; i < writes && w.failure == ""; i++ {
+		write(opKeep)
+	}
+	resume := func(lane string) {
+		delete(slow.stalled, lane)
+		slow.proceed(lane)
+	}
+	resume("apply")
+	waited := false
+	w.queue.after(200*time.Millisecond, func() { waited = true })
+	w.within(fullLimit, func() bool { return waited }, "time stands still")
+	if versions := w.check.model.keys[key]; w.failure == "" && len(versions) > 1+mostApplied {
+		w.count.Faults[keptValuesTrials]++
+		if tooFar := versions[1+mostApplied].revision; slow.view.KV.Revision() >= tooFar {
+			w.violation("node %d cannot flush, and still applied more than %d puts with ignore_value", slow.id, mostApplied)
+		}
+	}
+	resume("flush")
+	w.within(fullLimit, w.settled, "a follower flushes again, and did not catch up")
 }
 
 func (*backpressure) await(w *world, ops ...*operation) {

@@ -122,10 +122,16 @@ func (m *model) record(changes ...change) {
 	m.changes[m.revision] = changes
 }
 
-// put makes the change of a put, unless its lease does not exist.
+// put makes the change of a put, unless its lease, or the value that it keeps, does not exist.
 func (m *model) put(r *pb.PutRequest) {
-	if r.Lease == 0 || m.leases[r.Lease] != nil {
-		m.record(change{key: string(r.Key), value: string(r.Value), lease: r.Lease})
+	value, found := string(r.Value), true
+	if r.IgnoreValue {
+		var before change
+		before, found = m.at(string(r.Key), m.revision)
+		value = before.value
+	}
+	if found && (r.Lease == 0 || m.leases[r.Lease] != nil) {
+		m.record(change{key: string(r.Key), value: value, lease: r.Lease})
 	}
 }
 
@@ -304,10 +310,11 @@ func (m *model) contradicts(o *operation) string {
 		made = all[0]
 	}
 	wrote := made.key == o.key && !made.deleted && made.value == o.value
+	alwaysPuts := slices.Contains([]opKind{opPut, opUnique, opAttach, opKeep, opPast}, o.kind)
 	switch {
 	case o.revision > m.revision:
 		return "no such revision is in the log"
-	case (o.kind == opPut || o.kind == opUnique || o.kind == opAttach || o.kind == opPast || o.swapped && o.kind != opMany) && !wrote:
+	case (alwaysPuts || o.swapped && o.kind != opMany) && !wrote:
 		return "the log made another change there"
 	case o.kind == opPast:
 		if then, ok := m.at(o.pastKey, o.past); !o.excused && (o.found != ok || o.modRevision != then.revision || o.got != then.value) {

@@ -58,6 +58,7 @@ const (
 	opPast    opKind = "put with a read of the past" // unless that is compacted, or yet to come
 	opTake    opKind = "lock"                        // put if the key does not exist
 	opMany    opKind = "many puts"                   // in one transaction, to keys that are never written again: the first is the operation's
+	opKeep    opKind = "put with ignore_value"       // the operation's value is the one that the key has
 	opGuarded opKind = "guarded write"               // put if the lock is the one that the client took
 )
 
@@ -222,6 +223,8 @@ func (l *workload) request(op *operation) *pb.InternalRaftRequest {
 			txn.Success = append(txn.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: one}})
 		}
 		return &pb.InternalRaftRequest{Txn: txn}
+	case opKeep:
+		put.Value, put.IgnoreValue = nil, true
 	case opPast:
 		return l.pastTxn(op)
 	case opCompact:

@@ -1,0 +1,111 @@
+package apply
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/quorumkv/quorumkv/internal/env"
+)
+
+// Raft bounds a batch of entries by their size, so the machine has to bound what small entries store.
+func TestSmallEntriesWithLargeEffectsWaitForAFlush(t *testing.T) {
+	const count, size = 10, 20_000
+	large := strings.Repeat("v", size)
+	keep := &pb.PutRequest{Key: []byte("k"), IgnoreValue: true}
+	inTxn := func(op *pb.RequestOp) *pb.TxnRequest { return &pb.TxnRequest{Success: []*pb.RequestOp{op}} }
+	txn := inTxn(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: keep}})
+	nested := inTxn(&pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: txn}})
+	for name, request := range map[string]func(i int) *pb.InternalRaftRequest{
+		"put":                func(int) *pb.InternalRaftRequest { return &pb.InternalRaftRequest{Put: keep} },
+		"transaction":        func(int) *pb.InternalRaftRequest { return &pb.InternalRaftRequest{Txn: txn} },
+		"nested transaction": func(int) *pb.InternalRaftRequest { return &pb.InternalRaftRequest{Txn: nested} },
+		"large roles":        func(i int) *pb.InternalRaftRequest { return permitOf(fmt.Sprint(i), "k", "") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, RequestID{Member: 1, Epoch: 1})
+			r.raise(levelUsers)
+			r.commit(putOf("k", large))
+			for i := range count {
+				r.commit(addRoleOf(fmt.Sprint(i)), permitOf(fmt.Sprint(i), large, ""))
+			}
+			r.flush()
+			index, term := r.m.Applied()
+			var entries []*raftpb.Entry
+			for i := range count {
+				entries = append(entries, entry(index+1+uint64(i), term, EncodeBatch([]Command{r.command(mustMarshal(request(i)))})))
+			}
+			appliesUpTo := func(want uint64) {
+				t.Helper()
+				out, err := r.m.ApplyWithin(entries[r.m.index-index:], r.self, &Backlog{Ops: 1000, Bytes: size})
+				if err != nil || out.View.Index != index+want {
+					t.Fatalf("%d entries are applied, %v; want %d", r.m.index-index, err, want)
+				}
+			}
+			for _, want := range []uint64{3, 6, 9} {
+				appliesUpTo(want)
+				if b := r.m.Backlog(); b.Bytes < 3*size {
+					t.Fatalf("a backlog of %d bytes would not start the flush that the entries wait for", b.Bytes)
+				}
+				r.flushStep(nil)
+				appliesUpTo(want) // the sealed changes are still in memory
+				r.flushStep(env.ErrNoSpace)
+				appliesUpTo(want)
+				r.flush()
+			}
+			appliesUpTo(count)
+		})
+	}
+}
+
+// Every change encodes the whole user or role. Keeping all these versions until the flush would take quadratic memory.
+func TestOnlyTheNewestVersionOfAUserOrRoleIsKept(t *testing.T) {
+	const count, size = 300, 1000
+	name := func(i int) string { return fmt.Sprintf("%0*d", size, i) }
+	for kind, request := range map[string]func(i int) *pb.InternalRaftRequest{
+		"role": func(i int) *pb.InternalRaftRequest { return permitOf("role", name(i), "") },
+		"user": func(i int) *pb.InternalRaftRequest { return grantRoleOf("user", name(i)) },
+	} {
+		t.Run(kind, func(t *testing.T) {
+			r := newRig(t, RequestID{Member: 1, Epoch: 1})
+			r.raise(levelUsers)
+			r.commit(addUserOf("user"), addRoleOf("role"))
+			var requests []*pb.InternalRaftRequest
+			for i := range count {
+				r.commit(addRoleOf(name(i)))
+				requests = append(requests, request(i))
+			}
+			r.flush()
+			before := heapAfterCollection()
+			r.commit(requests...)
+			if grown := heapAfterCollection() - before; grown > 10*count*size {
+				t.Errorf("a %s of %d bytes takes %d bytes of memory", kind, count*size, grown)
+			}
+			if b := r.m.Backlog(); b.Bytes < count*size || b.Bytes > 2*count*size {
+				t.Errorf("a %s of %d bytes makes a backlog of %d bytes", kind, count*size, b.Bytes)
+			}
+		})
+	}
+}
+
+// A flush that finds the disk full must not bring back a version that was replaced or deleted meanwhile.
+func TestFailedFlushKeepsTheNewestUsersAndRoles(t *testing.T) {
+	r := newRig(t, RequestID{Member: 1, Epoch: 1})
+	r.raise(levelUsers)
+	r.commit(addRoleOf("same"), addUserOf("same"), addRoleOf("changed"), addRoleOf("deleted"))
+	r.flushStep(nil)
+	r.commit(permitOf("changed", "k", ""), &pb.InternalRaftRequest{AuthRoleDelete: &pb.AuthRoleDeleteRequest{Role: "deleted"}})
+	r.flushStep(env.ErrNoSpace)
+	r.flush()
+	if b := r.m.Backlog(); b != (Backlog{}) {
+		t.Errorf("backlog after the flush: %+v", b)
+	}
+	r.reopen()
+	a := r.m.View().Auth
+	if got := fmt.Sprint(a.Users(), a.Roles()); got != "[same] [changed same]" || len(a.Role("changed").Permissions()) != 1 {
+		t.Errorf("users and roles after a restart: %s", got)
+	}
+}
