@@ -24,7 +24,8 @@ import (
 // Their address does not, since clients often run on the member's own machine. They need no place for long, so the newest
 // takes the oldest's.
 type Places struct {
-	share Share
+	share    Share
+	forPeers bool
 
 	mu sync.Mutex
 	// at has the connections of each standing, those that came first in front.
@@ -58,8 +59,9 @@ const (
 // hearing is how long a connection may at least take for its first request, however many others want its room.
 const hearing = 500 * time.Millisecond
 
+// NewPlaces returns the limit for the connections of a kind, which is "client" or "peer".
 func NewPlaces(s Share, kind string, r prometheus.Registerer) *Places {
-	p := &Places{share: s}
+	p := &Places{share: s, forPeers: kind == "peer"}
 	labels := prometheus.Labels{"kind": kind}
 	counter := func(name, help string) prometheus.Counter {
 		c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help, ConstLabels: labels})
@@ -182,6 +184,9 @@ func (p *Places) seat(v *Visitor, as standing) bool {
 
 // full says what a client that gets no place is told.
 func (p *Places) full() string {
+	if p.forPeers {
+		return peerPortFull(p.share)
+	}
 	return fmt.Sprintf("too many connections: the limit of %d, derived from the open file limit (ulimit -n), is reached; "+
 		"try another member, or close connections that are not needed", p.share.Clients)
 }

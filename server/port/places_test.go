@@ -23,7 +23,7 @@ import (
 
 func TestShareOut(t *testing.T) {
 	for descriptors, want := range map[int]struct{ clients, own int }{
-		16: {6, 8}, 256: {104, 128}, 1024: {816, 128}, 20_000: {19_792, 128}, 1 << 20: {1<<20 - 128 - 80, 128},
+		16: {6, 8}, 256: {104, 128}, 1024: {816, 128}, 4096: {3504, 512}, 20_000: {19_280, 640}, 1 << 20: {1<<20 - 640 - 80, 640},
 	} {
 		peers, clients := ShareOut(descriptors)
 		if clients.Clients != want.clients || descriptors-clients.total() != want.own || peers.total() > want.own/2 {
