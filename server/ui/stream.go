@@ -30,7 +30,7 @@ const (
 func (u *UI) serveStream(w http.ResponseWriter, r *http.Request, inside bool) {
 	ctx := u.Caller(r)
 	if _, err := u.Permit(ctx); err != nil {
-		refuse(w, err)
+		refuseWith(w, err, streamProblemOf(err, inside))
 		return
 	}
 	var wants uiapi.StreamRequest
@@ -66,7 +66,7 @@ func (u *UI) serveStream(w http.ResponseWriter, r *http.Request, inside bool) {
 		now, users := u.feed.latest(), u.Member.UsersChange()
 		drill, drillChanged := u.rehearsal.latest()
 		if _, err := u.Permit(ctx); err != nil {
-			send("refused", encode(problemOf(err)))
+			send("refused", encode(streamProblemOf(err, inside)))
 			return
 		}
 		if string(now.picture) != string(sent.picture) && !send("picture", now.picture) ||
@@ -138,11 +138,25 @@ func problemOf(err error) uiapi.Error {
 	return uiapi.Error{Message: s.Message(), Login: login}
 }
 
-func refuse(w http.ResponseWriter, err error) {
+// streamProblem is why a stream is refused.
+type streamProblem struct {
+	uiapi.Error
+	// Elsewhere says that this port has no login, so the page must not ask for a password.
+	Elsewhere bool `json:"elsewhere,omitempty"`
+}
+
+func streamProblemOf(err error, inside bool) streamProblem {
+	p := problemOf(err)
+	return streamProblem{p, p.Login && !inside}
+}
+
+func refuse(w http.ResponseWriter, err error) { refuseWith(w, err, problemOf(err)) }
+
+func refuseWith(w http.ResponseWriter, err error, problem any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(runtime.HTTPStatusFromCode(status.Code(err)))
-	_, _ = w.Write(encode(problemOf(err)))
+	_, _ = w.Write(encode(problem))
 }
 
 func encode(what any) []byte {

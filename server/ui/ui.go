@@ -121,15 +121,16 @@ func (u *UI) Examine(ctx context.Context, largest func() *diagrpc.Entry) (*diagr
 // Watch is a client that watches keys, through this member.
 type Watch = uiapi.Watch
 
-// Handler serves the page at [Path]. Only with inside set it shows what clients have stored.
+// Handler serves the page at [Path]. Only with inside set does it show what clients have stored, and check passwords: the metrics port
+// may be reachable without TLS or a client certificate.
 func (u *UI) Handler(inside bool) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET "+Path, http.StripPrefix(Path, files))
 	// quorumctl 0.2 and earlier load the field names from the member.
 	mux.HandleFunc("GET "+Path+"kubernetes.json", func(w http.ResponseWriter, _ *http.Request) { reply(w, json.RawMessage(kubeobject.FieldNames)) })
 	mux.HandleFunc("POST "+Path+"stream", func(w http.ResponseWriter, r *http.Request) { u.serveStream(w, r, inside) })
-	mux.HandleFunc("POST "+Path+"login", u.serveLogin)
 	if inside {
+		mux.HandleFunc("POST "+Path+"login", u.serveLogin)
 		mux.HandleFunc("POST "+Path+"keys", u.serveKeys)
 		mux.HandleFunc("POST "+Path+"history", u.serveHistory)
 		mux.HandleFunc("POST "+Path+"leases", u.serveLeases)

@@ -112,6 +112,19 @@ function showLost(why) {
     last.members.filter((m) => m.url && m.name !== last.self).flatMap((m, i) => [i ? ", " : "", element("a", {href: m.url}, m.name)])));
 }
 
+// showLoginElsewhere replaces the login form on the metrics port, to which no password should be sent.
+function showLoginElsewhere() {
+  showView();
+  const verdict = {
+    state: "down", headline: "Authentication is required",
+    meaning: "This is the metrics port, which has no login. Open the web UI on the client port.",
+  };
+  showVerdict(verdict);
+  setLeaderKnown(false);
+  announceCluster(verdict, "");
+  document.body.classList.toggle("old", Boolean(last));
+}
+
 async function loggedIn() {
   if (view) { // a screen reader may miss the move of the focus while all that it was reading goes away
     announce("Authentication is required. Log in to continue.");
@@ -156,6 +169,11 @@ for (;;) {
     withClients = looksAtClients();
     await follow({clients: withClients}, show);
   } catch (error) {
+    if (error instanceof Refused && error.elsewhere) {
+      showLoginElsewhere();
+      await pause(5000);
+      continue;
+    }
     if (error instanceof Refused && error.login) {
       token.set("");
       await loggedIn();

@@ -10,11 +10,12 @@ export const token = {
 // may says what this member lets the page do.
 export const may = {writes: false, scenarios: null};
 
-// Refused is an answer that says no. With login set, a name and a password may help.
+// Refused is an answer that says no. With login set, a name and a password may help. With elsewhere set too, this port accepts none.
 export class Refused extends Error {
-  constructor({message, login}) {
+  constructor({message, login, elsewhere}) {
     super(message);
     this.login = login;
+    this.elsewhere = elsewhere;
   }
 }
 
