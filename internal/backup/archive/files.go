@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"path"
+	"sync"
 
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
@@ -27,9 +28,11 @@ type files struct {
 	store objstore.Store
 	chain chain.Chain
 
-	number             int // of the newest file of revisions
 	revisions, journal appendFile
 	hasAncestry        bool // the files lineage and origin are written
+
+	mu     sync.Mutex // held while a file of revisions is created, so that isTakenOver never sees the file without its number
+	number int        // of the newest file of revisions, which may have no segment yet
 }
 
 // appendFile is a file of which size bytes are durable.
@@ -67,6 +70,8 @@ func (l *files) putSegment(_ context.Context, s chain.Segment, _ string, _ int64
 
 // nextFile begins a file of revisions. That tells an earlier writer that the chain is taken over.
 func (l *files) nextFile() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	name := chain.RevsName(l.number + 1)
 	file, err := os.OpenFile(l.tempFile(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
@@ -121,8 +126,10 @@ func (l *files) putManifest(ctx context.Context, m *Manifest) (err error) {
 	return err
 }
 
-func (l *files) isTakenOver(_ context.Context, m *Manifest) bool {
-	_, err := os.Lstat(l.tempFile(chain.RevsName(fileNumber(m.LastSegment) + 1)))
+func (l *files) isTakenOver(context.Context, *Manifest) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, err := os.Lstat(l.tempFile(chain.RevsName(l.number + 1)))
 	return err == nil
 }
 
