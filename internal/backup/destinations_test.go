@@ -347,6 +347,7 @@ func TestSnapshotCutOff(t *testing.T) {
 			if heads := a.heads(a.repo); len(heads) != 0 {
 				a.Errorf("after %d messages: %+v", n, heads)
 			}
+			a.expectLog(p, "is deleted: it was not completed", int(p.Chains.Load()))
 			p.end(a.T)
 		}
 		a.start(Config{})
@@ -425,7 +426,7 @@ func TestRetention(t *testing.T) {
 			p = a.startFor(sample.NewCluster(id), config)
 			time.Sleep(6 * time.Minute)
 			p.end(a.T)
-			if slices.ContainsFunc(heads, func(h Head) bool { return !a.has(h.Name) }) || !strings.Contains(p.text(), "is deleted") {
+			if slices.ContainsFunc(heads, func(h Head) bool { return !a.has(h.Name) }) || !strings.Contains(p.text(), "is deleted: it ended") {
 				a.Errorf("the backup of cluster %x has left the chains %v\n%s", id, Lineages(a.heads(a.repo)), p.text())
 			}
 		}

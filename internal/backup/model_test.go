@@ -161,7 +161,7 @@ func (m *model) end(t *testing.T) {
 	for _, r := range m.runs {
 		r.stop()
 		<-r.ended
-		m.retired += strings.Count(r.text(), "is deleted")
+		m.retired += strings.Count(r.text(), "is deleted: it ended")
 		if r.err == nil {
 			clean++
 		} else if !errors.Is(r.err, ErrTakenOver) {

@@ -251,7 +251,7 @@ func (r *run) abandon(ctx context.Context, err error) error {
 	return &SnapshotError{err, pause}
 }
 
-// discard deletes a new chain unless it has a mark. It ignores a failure: retention deletes the rest a day later.
+// discard deletes a new chain unless it has a mark. It ignores a failure: retention deletes the rest later.
 func (r *run) discard(ctx context.Context) {
 	o := r.pending
 	if r.pending = nil; o == nil {
@@ -262,7 +262,7 @@ func (r *run) discard(ctx context.Context) {
 	if !o.hasMark() && (r.Keep != Forever || r.To.Dir != "") {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), uploadLimit)
 		defer cancel()
-		_ = archive.Delete(ctx, r.To.Store, o.Chain)
+		_ = r.delete(ctx, o.Chain, "it was not completed")
 	}
 }
 

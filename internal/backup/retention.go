@@ -62,15 +62,16 @@ func Unproven(heads []Head) (names []string) {
 	return names
 }
 
-// retire deletes the oldest chains of newest's lineage, if they ended longer than keep ago, and returns their names. Other lineages and
-// unproven chains stay: they may be the only backup of the real data, or of another cluster with the same ID.
-func (r Repository) retire(ctx context.Context, newest chain.Chain, keep time.Duration, now time.Time) (retired []string, err error) {
-	if keep == Forever {
-		return nil, nil
+// retire deletes the oldest chains of newest's lineage, if they ended longer than keep ago, and old orphans. Other lineages and unproven
+// chains stay: they may be the only backup of the real data, or of another cluster with the same ID.
+func (r *run) retire(ctx context.Context, newest chain.Chain) error {
+	if r.Keep == Forever {
+		return nil
 	}
-	heads, err := r.Heads(ctx)
+	now := r.now()
+	heads, err := r.To.Heads(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	kept := Unproven(heads)
 	for _, lineage := range Lineages(heads) {
@@ -86,24 +87,44 @@ func (r Repository) retire(ctx context.Context, newest chain.Chain, keep time.Du
 		if h.hasMark() {
 			ended = h.Mark.Time
 		}
-		_, noBase := os.Lstat(r.Path(path.Join(h.Name, chain.BaseName))) // a restore accepts a named plain chain without a mark
+		_, noBase := os.Lstat(r.To.Path(path.Join(h.Name, chain.BaseName))) // a restore accepts a named plain chain without a mark
 		switch {
 		case h.ClusterID != newest.ClusterID, !h.Began.Before(newest.Began), slices.Contains(kept, h.Name):
 		case h.Damage != nil: // its age is unknown
 		case !h.hasMark() && (h.Archived || errors.Is(noBase, os.ErrNotExist)):
-			if now.Sub(h.Began) > orphanAge {
-				err = archive.Delete(ctx, r.Store, h.Chain)
-			}
-		case now.Sub(ended) <= keep:
+			err = r.retireOrphan(ctx, h.Chain, now.Sub(h.Began))
+		case now.Sub(ended) <= r.Keep:
 			limit = 0 // a later chain with an earlier end was written with a wrong clock
-		case len(retired) < limit:
-			if err = archive.Delete(ctx, r.Store, h.Chain); err == nil {
-				retired = append(retired, h.Name)
-			}
+		case limit > 0:
+			limit--
+			err = r.delete(ctx, h.Chain, "it ended before the retention period (--keep)")
 		}
 		if err != nil {
-			return retired, err
+			return err
 		}
 	}
-	return retired, nil
+	return nil
+}
+
+// retireOrphan deletes a chain without a mark if it is old enough. A chain that has a snapshot may have been complete and have lost only
+// its manifest, so it stays for the retention period after the day that it can cover.
+func (r *run) retireOrphan(ctx context.Context, c chain.Chain, age time.Duration) error {
+	if age <= orphanAge {
+		return nil
+	}
+	entries, err := r.To.Store.List(ctx, c.Name)
+	isRetained := archive.HasSnapshot(entries) && age-chainAge <= r.Keep
+	if err != nil || isRetained {
+		return err
+	}
+	return r.delete(ctx, c, "it is incomplete, and cannot be restored")
+}
+
+// delete deletes a chain, and reports that with the reason.
+func (r *run) delete(ctx context.Context, c chain.Chain, reason string) error {
+	err := archive.Delete(ctx, r.To.Store, c)
+	if err == nil {
+		r.Report("%s is deleted: %s", c.Name, reason)
+	}
+	return err
 }

@@ -172,11 +172,7 @@ func (s *session) replace(ctx context.Context) {
 	s.flush(ctx)
 	s.active, s.next, s.verdict = s.next, nil, nil
 	s.setCurrent(s.pending)
-	retired, err := s.To.retire(ctx, s.current.Chain, s.Keep, s.now())
-	for _, name := range retired {
-		s.Report("%s is deleted: it ended before the retention period (--keep)", name)
-	}
-	if err != nil && ctx.Err() == nil {
+	if err := s.retire(ctx, s.current.Chain); err != nil && ctx.Err() == nil {
 		s.Warn("expired chains were not deleted, and the backup continues: %v. If a lifecycle rule deletes them, use --keep forever", err)
 	}
 }

@@ -1,6 +1,11 @@
 package archive
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
 	"path"
 	"slices"
 
@@ -42,6 +47,37 @@ func CheckListing(c chain.Chain, m *Manifest, entries []objstore.Entry) error {
 		return changed("a segment")
 	}
 	return nil
+}
+
+// errListed is the cause of a failure to read an object that exists.
+var errListed = fmt.Errorf("%w: the object is listed, but a request for it returns \"not found\"", objstore.ErrUnreachable)
+
+// openObject opens an object of a chain. It returns missing(object) only if the listing lacks the object too: a proxy without a route
+// also responds with 404, and some servers deny access to a missing object.
+func openObject(ctx context.Context, store objstore.Store, c chain.Chain, object string) (content io.ReadCloser, size int64, err error) {
+	name := path.Join(c.Name, object)
+	for range 2 { // the object may also have been stored between the request and the listing
+		content, size, err = store.Open(ctx, name)
+		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, objstore.ErrDenied) {
+			return content, size, err
+		}
+		entries, listErr := store.List(ctx, c.Name)
+		if listErr != nil {
+			return nil, 0, listErr
+		}
+		if sizeOf(entries, object) < 0 {
+			return nil, 0, missing(object)
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = &objstore.Error{Op: "read", URL: store.Path(name), Err: errListed, Hint: "check the proxy in front of the S3 server, and try again"}
+	}
+	return nil, 0, err
+}
+
+// HasSnapshot reports whether the listing of a chain has a snapshot, encrypted or not.
+func HasSnapshot(entries []objstore.Entry) bool {
+	return sizeOf(entries, chain.BaseName) >= 0 || sizeOf(entries, chain.BaseName+encryptedSuffix) >= 0
 }
 
 // sizeOf returns -1 for an object that is not listed.

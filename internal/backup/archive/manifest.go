@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
@@ -88,13 +87,8 @@ func (m *Manifest) encode() ([]byte, error) {
 // ReadManifest returns nil for a chain without a manifest. The error matches [chain.ErrDamaged] or [chain.ErrNewer] if the manifest is
 // there and cannot be used.
 func ReadManifest(ctx context.Context, store objstore.Store, c chain.Chain) (*Manifest, error) {
-	content, _, err := store.Open(ctx, manifestName(c))
-	if errors.Is(err, objstore.ErrDenied) { // some servers respond so for a missing object
-		if entries, listErr := store.List(ctx, c.Name); listErr == nil && sizeOf(entries, chain.CompleteName) < 0 {
-			return nil, nil
-		}
-	}
-	if errors.Is(err, fs.ErrNotExist) {
+	content, _, err := openObject(ctx, store, c, chain.CompleteName)
+	if errors.Is(err, missing(chain.CompleteName)) {
 		return nil, nil
 	}
 	if err != nil {

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path"
 	"slices"
 
@@ -85,17 +84,9 @@ func asDamage(err error, object string) error {
 	return err
 }
 
-func (r Reader) open(ctx context.Context, object string) (io.ReadCloser, int64, error) {
-	content, size, err := r.Store.Open(ctx, path.Join(r.Chain.Name, object))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, missing(object)
-	}
-	return content, size, err
-}
-
 func (r Reader) readBase(ctx context.Context, consume func(io.Reader) error) error {
 	object := path.Base(baseName(r.Chain, r.Manifest.Encrypted()))
-	content, size, err := r.open(ctx, object)
+	content, size, err := openObject(ctx, r.Store, r.Chain, object)
 	if err != nil {
 		return err
 	}
@@ -155,7 +146,7 @@ type download struct {
 func (r Reader) download(ctx context.Context, object string) <-chan download {
 	done := make(chan download, 1)
 	go func() {
-		content, _, err := r.open(ctx, object)
+		content, _, err := openObject(ctx, r.Store, r.Chain, object)
 		var stored []byte
 		if err == nil {
 			stored, err = io.ReadAll(io.TeeReader(content, r.Progress))
