@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -23,10 +22,16 @@ before a command that has flags of its own. The command gets these environment v
   ETCD_LOCK_KEY    the key that represents the lock
   ETCD_LOCK_REV    the revision at which the lock was acquired
 
+While the command runs, quorumctl forwards SIGTERM to it, and only SIGKILL ends quorumctl itself. After a signal
+such as SIGTERM, SIGINT, SIGHUP or SIGQUIT, the lock is held until the command and all processes that it started
+have ended. Those processes get no signal from quorumctl. Without a signal, the lock is released when the command
+ends, even if it leaves a daemon behind. On systems other than Linux, quorumctl waits only for the command itself.
+On Windows, nothing is forwarded, and closing the console ends quorumctl.
+
 Without a command, quorumctl prints the lock's key and holds the lock until it is interrupted.
 
 The lock is tied to a lease with a TTL of --ttl seconds, which quorumctl keeps alive. If no server can be reached
-for that long, the lock is lost and another client can acquire it.`
+for that long, or quorumctl is suspended, the lock is lost and another client can acquire it.`
 
 func newLock(run *program.Run) *cobra.Command {
 	ttl := 10
@@ -61,12 +66,14 @@ func newLock(run *program.Run) *cobra.Command {
 		}
 		stop := run.UntilSignal()
 		defer stop.Release()
+		job := newJob(args[1:])
+		defer job.restoreSignals() // only after the lock is released
 		claim, err := claim(stop.Ctx, s, ttl)
 		if err != nil {
 			return err
 		}
 		defer release(s, claim)
-		return hold(run, s, claim, args[0], args[1:], printer, stop)
+		return hold(run, s, claim, args[0], job, printer, stop)
 	}
 	return cmd
 }
@@ -83,15 +90,16 @@ func lockFlagError(cmd *cobra.Command, err error) error {
 }
 
 // hold acquires the lock and keeps it until the command has run or, without one, until the user has enough.
-func hold(run *program.Run, s *connection.Session, claim *concurrency.Session, name string, command []string, printer output.KV,
+func hold(run *program.Run, s *connection.Session, claim *concurrency.Session, name string, job *job, printer output.KV,
 	stop *program.StopSignal) error {
 	lock := concurrency.NewMutex(claim, name)
 	if err := await(s, stop, lock.Lock); err != nil {
 		return s.Explain(err)
 	}
 	var err error
-	if len(command) > 0 {
-		err = runLocked(run, lock, claim, command, stop)
+	if len(job.words) > 0 {
+		cmd := run.Subprocess(job.words, "ETCD_LOCK_KEY="+lock.Key(), fmt.Sprintf("ETCD_LOCK_REV=%d", lock.Header().GetRevision()))
+		err = job.run(run, cmd, stop, claim.Done())
 	} else {
 		err = waitLocked(run, s, lock, claim, printer, stop)
 	}
@@ -113,33 +121,6 @@ func waitLocked(run *program.Run, s *connection.Session, lock *concurrency.Mutex
 		return nil
 	case <-claim.Done():
 		return exit.Errorf(exit.Failure, "session expired").Hint("the lock was lost because its lease could not be renewed")
-	}
-}
-
-// runLocked runs a command while the lock is held. A terminal sends its interrupt to the command too. A SIGTERM
-// reaches only this process, so it is passed on.
-func runLocked(run *program.Run, lock *concurrency.Mutex, claim *concurrency.Session, words []string,
-	stop *program.StopSignal) error {
-	cmd := run.Subprocess(words, "ETCD_LOCK_KEY="+lock.Key(), fmt.Sprintf("ETCD_LOCK_REV=%d", lock.Header().GetRevision()))
-	if err := cmd.Start(); err != nil {
-		return exit.Errorf(exit.Failure, "%w", err).Hint("the command is %q; nothing was run", words[0])
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	stopped, lost := stop.Ctx.Done(), claim.Done()
-	for {
-		select {
-		case <-stopped:
-			stopped = nil
-			if stop.Got == syscall.SIGTERM {
-				cmd.Process.Signal(syscall.SIGTERM)
-			}
-		case <-lost:
-			lost = nil
-			run.Warnf("the lock was lost because its lease could not be renewed; the command is still running")
-		case err := <-ended:
-			return commandFailure(err)
-		}
 	}
 }
 
