@@ -50,10 +50,11 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 			Why: fmt.Sprintf("The next round did not finish: %v.", r.stuck),
 		})
 	}
+	const whyHistory = "Lost writes can be found only in the history that the cluster has kept."
 	if h.Last == 0 {
-		out.Marks = append(out.Marks, report.Mark{
-			Name: "final history", Value: "not read", Bound: "read", Why: "Lost writes can be found only in the history that the cluster has kept.",
-		})
+		out.Marks = append(out.Marks, report.Mark{Name: "final history", Value: "not read", Bound: "read", Why: whyHistory})
+	} else if out.Figures.NotChecked {
+		out.Marks = append(out.Marks, report.Mark{Name: "final history", Value: "incomplete", Bound: "complete", Why: whyHistory})
 	}
 	out.Verdict, out.Summary = verdict(out, interrupted)
 	if aborted && out.Verdict == report.Missed {
@@ -86,7 +87,7 @@ func verdict(r *report.Report, interrupted bool) (report.Verdict, string) {
 	case interrupted:
 		return report.Interrupted, fmt.Sprintf("The drill was interrupted. No guarantee was violated in the %s recorded.", operations)
 	case r.Figures.NotChecked:
-		return report.Missed, "The cluster's history could not be read at the end, so it is unknown whether writes were lost."
+		return report.Missed, "The cluster's history could not be read in full at the end, so it is unknown whether writes were lost."
 	case len(missed) > 0:
 		return report.Missed, fmt.Sprintf("Nothing was lost, but a threshold was missed. %s: %s (threshold: %s).",
 			missed[0].Name, missed[0].Value, missed[0].Bound)

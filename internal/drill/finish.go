@@ -42,6 +42,10 @@ func (r *run) finish(ctx context.Context) {
 	}
 	r.show.change(func(p *Progress) { p.LoadEnded = true }, "")
 	r.load.StopRequests()
+	if other := r.load.OtherCluster(); other != 0 {
+		r.note("The cluster ID changed from %x to %x during the drill, as it does in a restore. The leaders of the new cluster were not checked.",
+			r.clusterID, other)
+	}
 	r.show.phase("reading the history")
 	last, err := r.mark(ctx)
 	if err != nil {

@@ -146,7 +146,7 @@ func (r *run) healthy(ctx context.Context) error {
 		}
 		leader, cluster, follows = s.Leader, s.Header.ClusterId, m.Name
 	}
-	r.versions, r.learners = versions, learners
+	r.versions, r.learners, r.clusterID = versions, learners, cluster
 	for i := range r.members {
 		if _, err := r.ask(ctx, i); err != nil {
 			return err

@@ -62,6 +62,7 @@ type run struct {
 	crashed  []int         // members whose connection broke beside a heavy client
 	etcd     bool          // all members are etcd; set only with external faults
 
+	clusterID     uint64 // at the start
 	placement     placement
 	settled       time.Duration // when the initial leader placement had ended
 	outages       []string      // the zone that each round of zone-outage takes down; "" for a link between zones
@@ -107,7 +108,7 @@ func Run(ctx context.Context, c Cluster, s Scenario, o Options, obs Observer) (*
 	r.rec = load.NewRecorder(r.prefix, r.names(), first, r.live)
 	r.show.begin()
 	r.load = load.Start(load.Config{
-		Targets: r.targets(), Prefix: r.prefix, Clients: o.Clients, Interval: r.interval(), Timeout: requestTimeout,
+		Targets: r.targets(), Cluster: r.clusterID, Prefix: r.prefix, Clients: o.Clients, Interval: r.interval(), Timeout: requestTimeout,
 		Leases: leaseCount, LeaseTTL: r.scaled(leaseTTL), Seed: o.Seed, UnknownRestarts: r.protects() || r.external(),
 	}, r.rec)
 	if r.external() {

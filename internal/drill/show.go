@@ -131,7 +131,7 @@ func (s *show) update(line string) {
 	if s.run.live.violation() != nil {
 		p.Violations = 1
 	}
-	if line == "" && leads >= 0 && (leads != s.leads || p.Term != s.term) {
+	if isNewLeader := leads != s.leads || p.Term != s.term; line == "" && leads >= 0 && p.Term != 0 && isNewLeader {
 		p.Line = fmt.Sprintf("%s is leader in term %d", p.Leader, p.Term)
 	}
 	if leads >= 0 {

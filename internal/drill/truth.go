@@ -29,12 +29,12 @@ func (r *run) truth(ctx context.Context, h *history.History, last int64) (err er
 		if from == base+1 {
 			return nil
 		}
-		if earlier, ok := watched(h, min(from-1, last)); ok {
+		if earlier, ok := watched(h, min(from-1, last)); ok && r.load.OtherCluster() == 0 {
 			h.Truth = append(earlier, events...)
 			r.note("The store was compacted at revision %d during the drill, so the earlier changes were taken from a watcher.", from-1)
 		} else {
 			h.Compacted = from - 1
-			r.note("The store was compacted at revision %d during the drill, so earlier revisions cannot be checked.", from-1)
+			r.note("The store was compacted or restored at revision %d during the drill, so earlier revisions cannot be checked.", from-1)
 		}
 		return nil
 	}
@@ -62,19 +62,25 @@ func (r *run) readChanges(ctx context.Context, i int, from, last int64) (events 
 	return events, cmp.Or(context.Cause(ctx), err)
 }
 
-// watched returns the changes up to a revision, if a watcher has received all of them. A write that was lost after its event then shows
-// in the later reads, versions and final keys that contradict it.
-func watched(h *history.History, upTo int64) ([]history.Event, bool) {
-	for watcher := 1; watcher <= len(h.Members)+1; watcher++ { // those with higher numbers began after a compaction
-		var events []history.Event
-		for _, w := range h.Watches {
-			for i := 0; w.Watcher == watcher && i < len(w.Batches); i++ {
-				events = append(events, w.Batches[i].Events...)
+// watched returns the changes up to a revision, if the watchers together have received all of them. A write that was lost after its event
+// then shows in the later reads, versions and final keys that contradict it. No watcher receives the revisions that a restore skips.
+func watched(h *history.History, upTo int64) (events []history.Event, ok bool) {
+	covered := h.First
+	for _, w := range slices.SortedStableFunc(slices.Values(h.Watches), func(a, b history.Watch) int { return cmp.Compare(a.From, b.From) }) {
+		if w.From > covered+1 {
+			break
+		}
+		known := covered
+		for _, b := range w.Batches {
+			if len(b.Events) == 0 {
+				covered = max(covered, b.Revision)
+			}
+			for _, e := range b.Events {
+				if covered = max(covered, e.Revision); e.Revision > known && e.Revision <= upTo {
+					events = append(events, e)
+				}
 			}
 		}
-		if len(events) > 0 && events[len(events)-1].Revision >= upTo {
-			return slices.DeleteFunc(events, func(e history.Event) bool { return e.Revision > upTo }), true
-		}
 	}
-	return nil, false
+	return events, covered >= upTo
 }

@@ -16,7 +16,7 @@
 // judges a sample again, so that the judge is judged too.
 //
 // Not checked: that an answer came at all, or in time; keys outside the drill's prefix; and below a compaction by somebody
-// else, contents.
+// else, contents. An acknowledged write below such a compaction leaves "no lost write" not checked.
 package check
 
 import (
@@ -25,6 +25,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/drill/history"
 	"github.com/quorumkv/quorumkv/internal/drill/report"
 )
@@ -113,6 +114,9 @@ func (c *checker) whyNotChecked(promise string) string {
 		return "the store's history was not read"
 	case c.store.compacted && c.store.base >= c.store.last:
 		return "the store's history was compacted"
+	case promise == NoLostWrite && c.compactedWrites > 0:
+		return "the history was compacted or restored, so " + display.Several(c.compactedWrites, "acknowledged write", "acknowledged writes") +
+			" cannot be verified"
 	case promise == ReplicasAgree && len(c.h.Dumps) < 2:
 		return "fewer than two members could be read"
 	}
@@ -139,6 +143,9 @@ type checker struct {
 	total        map[string]int
 	looked       map[string]string
 	crossChecked bool
+	// compactedWrites counts the acknowledged writes from before the store's history begins. A restore that raises the revision looks
+	// like a compaction, so they may be lost.
+	compactedWrites int
 }
 
 // broken notes a violation. The request that it is about comes first among ops; nil ones are left out.

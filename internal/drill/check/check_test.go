@@ -62,3 +62,12 @@ func TestUnreadHistoryIsNotChecked(t *testing.T) {
 		t.Errorf("with a history of etcd that lacks the write: %+v", c)
 	}
 }
+
+// A restore that raises the revision leaves the same history as a compaction.
+func TestCompactedWritesAreNotChecked(t *testing.T) {
+	h := generate(1, 1000)
+	compact(h)
+	if c := All(h).Checks[0]; c.Promise != NoLostWrite || !c.NotChecked {
+		t.Errorf("%+v", c)
+	}
+}

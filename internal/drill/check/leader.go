@@ -37,8 +37,8 @@ type reign struct {
 }
 
 func polled(p *history.Poll) (reign, bool) {
-	return reign{p.ID, p.Term, fmt.Sprintf("the status of %s at %s", p.Member, seconds(p.At))},
-		p.Error == "" && p.ID != 0 && p.Leader == p.ID
+	leads, isSameCluster := p.Error == "" && p.ID != 0 && p.Leader == p.ID, p.Term != 0
+	return reign{p.ID, p.Term, fmt.Sprintf("the status of %s at %s", p.Member, seconds(p.At))}, leads && isSameCluster
 }
 
 func (c *checker) reigns(known map[uint64]reign, r reign) {

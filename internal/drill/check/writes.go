@@ -27,7 +27,9 @@ func (c *checker) writes() {
 		op := &c.h.Ops[i]
 		_, took := c.took[op]
 		switch {
-		case changes(op) && (!c.store.compacted || op.Revision > c.store.base):
+		case changes(op) && c.store.compacted && op.Revision <= c.store.base:
+			c.compactedWrites++
+		case changes(op):
 			acknowledged++
 			c.survived(op)
 		case op.Outcome == history.Unknown && op.Kind.Writes():

@@ -117,7 +117,7 @@ type Poll struct {
 	Member  string        `json:"member"`
 	ID      uint64        `json:"id"`     // the member's
 	Leader  uint64        `json:"leader"` // whom it follows; itself: it leads
-	Term    uint64        `json:"term"`
+	Term    uint64        `json:"term"`   // 0 if the member now belongs to another cluster, whose terms are not comparable
 	Applied uint64        `json:"applied"`
 	Learner bool          `json:"learner,omitempty"` // it does not vote
 	Error   string        `json:"error,omitempty"`   // nothing else is set then

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -25,6 +26,7 @@ type Target struct {
 // Config describes the load. All fields are required but those that say otherwise.
 type Config struct {
 	Targets []Target
+	Cluster uint64 // optional: the ID that the targets had at the start
 	Prefix  string // of all keys
 	// Clients is the number of clients: one half stays with one member each, the other half moves on when a member fails.
 	// Besides, each member is probed by clients of one kind of request each, that wait no longer than a second: they find out
@@ -65,6 +67,7 @@ type Load struct {
 
 	stopRequests, stopWatchers, stopPollers context.CancelFunc
 	following                               []*watcher
+	otherCluster                            atomic.Uint64
 }
 
 // Start lets the clients run.
