@@ -141,7 +141,7 @@ func problemOf(err error) uiapi.Error {
 // streamProblem is why a stream is refused.
 type streamProblem struct {
 	uiapi.Error
-	// Elsewhere says that this port has no login, so the page must not ask for a password.
+	// Elsewhere says that this port has no login, so the web UI must not ask for a password.
 	Elsewhere bool `json:"elsewhere,omitempty"`
 }
 

@@ -121,7 +121,7 @@ func (u *UI) Examine(ctx context.Context, largest func() *diagrpc.Entry) (*diagr
 // Watch is a client that watches keys, through this member.
 type Watch = uiapi.Watch
 
-// Handler serves the page at [Path]. Only with inside set does it show what clients have stored, and check passwords: the metrics port
+// Handler serves the web UI at [Path]. Only with inside set does it show what clients have stored, and check passwords: the metrics port
 // may be reachable without TLS or a client certificate.
 func (u *UI) Handler(inside bool) http.Handler {
 	mux := http.NewServeMux()
