@@ -12,6 +12,9 @@ const (
 	commitElections  = 2
 	commitRoundTrips = 8
 	slowLinkByte     = time.Second / (32 << 10)
+
+	// blockedUnits is for how long a leader may block an unheard quorum. If a silent voter is down, the followers' reports show that sooner.
+	blockedUnits = peers.ReportUnits + 1
 )
 
 // canLead reports whether this member is fit to lead.
@@ -92,6 +95,27 @@ func (l *leadership) cannotCommit(backoff int) bool {
 	}
 	d.idleAt = now
 	return now >= d.at
+}
+
+// blockage is a period in which a leader's commit index stands still beside a quorum that may be able to work without it.
+type blockage struct {
+	term, commit uint64
+	since        time.Duration
+}
+
+// blocksUnheardQuorum reports whether this leader has unfinished entries and commits nothing, while its heartbeats keep a follower from
+// electing a leader with voters that this member does not hear. A hung disk is enough for that, because a leader must save the run of a
+// restarted follower before it hears that follower. The other reasons need evidence from a whole quorum, which then never arrives.
+//
+// The timeout does not depend on placement or on the successor's past. It grows only with this member's own backoff, as for a handover.
+func (l *leadership) blocksUnheardQuorum(backoff int) bool {
+	now, commit, b := l.live.now(), l.core.Status().Commit, &l.blocked
+	unfinished := min(l.applied, l.core.LastDurable().Index) < l.core.LastIndex()
+	advanced := b.term != l.term || b.commit != commit
+	if advanced || !unfinished || !l.live.UnheardQuorum(l.env.Clock.Now(), l.core.Voters(), commit) {
+		*b = blockage{term: l.term, commit: commit, since: now}
+	}
+	return now-b.since >= max(blockedUnits*l.live.Unit(), l.cfg.electionTimeout()<<backoff)
 }
 
 // congested reports whether a commit takes so long that no follower could catch up for a transfer, and leases are in danger. A large

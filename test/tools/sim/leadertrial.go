@@ -77,6 +77,11 @@ func longLog(c *raftnode.Config) {
 	c.Memory = 0 // it limits the log too
 }
 
+func longLogAndManualPlacement(c *raftnode.Config) {
+	longLog(c)
+	manualPlacement(c)
+}
+
 // rareMaintenance avoids a flush, a log compaction or a scrub after every few writes. A slow disk delays each of their jobs here, even
 // one that syncs nothing, which would multiply the time that a write takes.
 func rareMaintenance(c *raftnode.Config) {
@@ -86,7 +91,7 @@ func rareMaintenance(c *raftnode.Config) {
 
 func leaderFloors() []floor {
 	floors := []floor{faultFloor(53, unfitLeaders, 500)}
-	for _, s := range slices.Concat(leaderScenarios, removalScenarios) {
+	for _, s := range slices.Concat(leaderScenarios, removalScenarios, quorumScenarios) {
 		floors = append(floors, faultFloor(s.row, s.name, 8))
 	}
 	return floors
@@ -99,6 +104,9 @@ func (w *world) leaderTrial() {
 		s = leaderScenarios[w.seed/4%uint64(len(leaderScenarios))]
 	case w.seed%16 == 9 && w.operator != nil:
 		s = removalScenarios[w.seed/16%uint64(len(removalScenarios))]
+		w.runUntil(w.queue.now+w.opt.Heal, w.converged) // after healthTrial
+	case w.seed%16 == 1, w.seed%16 == 13:
+		s = quorumScenarios[w.seed/16%uint64(len(quorumScenarios))]
 		w.runUntil(w.queue.now+w.opt.Heal, w.converged) // after healthTrial
 	default:
 		return

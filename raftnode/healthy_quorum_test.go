@@ -1,0 +1,263 @@
+package raftnode_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+// cutBoth returns the commands that cut the links between node 1 and other nodes.
+func cutBoth(ids ...int) (commands string) {
+	for _, id := range ids {
+		commands += fmt.Sprintf("cut from=1 to=%[1]d; cut from=%[1]d to=1;", id)
+	}
+	return commands
+}
+
+// expectWriteWithin sends a put through a node once a second, until one succeeds.
+func (s *script) expectWriteWithin(t *testing.T, through, seconds int) {
+	t.Helper()
+	var out string
+	for second := range seconds {
+		if out += s.play(t, fmt.Sprintf("put %d probe=1; tick all n=10", through)); strings.Contains(out, "put probe: done") {
+			t.Logf("a write succeeded within %d s", second+1)
+			return
+		}
+	}
+	t.Fatalf("a healthy quorum accepted no write within %d s:\n%s%s%s", seconds, out, s.play(t, "status all"), s.warnings)
+}
+
+// In each case, node 3 belongs to a healthy, connected quorum, of which node 1, the leader, does not hear every member.
+//
+// A leader with a hung disk cannot admit a restarted follower. The harness admits each message separately, so a cut stands for that.
+func TestLeaderDoesNotBlockUnheardQuorum(t *testing.T) {
+	// Node 3 leads three times and restarts each time, so placement waits for 30 minutes before it chooses that node.
+	restarts := strings.Repeat(`transfer 1 to=3; tick all n=10; crash 3; gone node=3 for=1; gone node=3 for=2; tick all n=30
+		open 3; tick all n=30;`, 3)
+	histories := map[string]struct{ settings, commands string }{
+		"after restarts":    {"pings=1", restarts},
+		"after move-leader": {"pings=1", "transfer 1 to=2; tick all n=10; transfer 2 to=1; tick all n=10"},
+		"manual placement":  {"pings=1 manual-placement=1", ""},
+		"without pings":     {"", ""},
+	}
+	for fault, tc := range map[string]struct{ settings, commands string }{
+		"hung leader":                 {"nodes=3", cutBoth(2) + "tick all n=12; hold-lane 1 wal"},
+		"hung leader of five":         {"nodes=5", "crash 5;" + cutBoth(2) + "tick all n=12; hold-lane 1 wal"},
+		"hung leader after a commit":  {"nodes=3", "hold-lane 1 wal; put 1 a=1;" + cutBoth(2)},
+		"hung follower":               {"nodes=5", "hold-lane 2 wal; put 3 a=1; tick all n=30;" + cutBoth(4, 5)},
+		"hung follower, one-way cuts": {"nodes=5", "hold-lane 2 wal; put 3 a=1; tick all n=30; cut from=1 to=4; cut from=1 to=5"},
+		"full follower":               {"nodes=5", "fail 2 kind=write name=wal full; put 3 a=1; tick all n=30;" + cutBoth(4, 5)},
+	} {
+		for name, history := range histories {
+			t.Run(fault+"/"+name, func(t *testing.T) {
+				s := elected(t, tc.settings+" "+history.settings)
+				s.play(t, history.commands)
+				if n := s.c.node(1); n.stat.Leader != 1 {
+					t.Fatalf("before the fault, n1 %s", role(n.stat))
+				}
+				s.play(t, tc.commands)
+				s.expectWriteWithin(t, 3, 10)
+			})
+		}
+	}
+}
+
+func TestLeaderWithHungApplyDoesNotBlockUnheardQuorum(t *testing.T) {
+	elected(t, "nodes=3 pings=1 manual-placement=1").expectLeader(t, 3, cutBoth(2)+"hold-lane 1 apply; put 1 a=1; tick all n=100")
+}
+
+// A leader that cannot commit still serves reads, so it stays if the other voters could not do better.
+func TestLeaderStaysWithoutUnheardQuorum(t *testing.T) {
+	const hang = "hold-lane 1 wal; put 1 a=1;"
+	slowWrites := "hold-lane 1 wal;" + strings.Repeat("put 1 a=1; tick all n=8; step-lane 1 wal;", 30)
+	for name, tc := range map[string]struct{ settings, fault string }{
+		"voter is down":          {"nodes=3", "crash 2; tick all n=50;" + hang},
+		"voter goes down":        {"nodes=3", "crash 2;" + hang},
+		"voter is isolated":      {"nodes=3", "cut from=2; cut to=2;" + hang},
+		"follower hangs too":     {"nodes=3", cutBoth(2) + "hold-lane 3 wal;" + hang},
+		"applies hang":           {"nodes=3", cutBoth(2) + holdEverywhere("apply") + "put 1 a=1"},
+		"too few unheard voters": {"nodes=5", cutBoth(5) + "hold-lane 2 wal; hold-lane 3 wal; put 1 a=1"},
+		"nothing to commit":      {"nodes=3", cutBoth(2)},
+		"commits advance":        {"nodes=3", cutBoth(2) + slowWrites + "release-lane 1 wal"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := elected(t, tc.settings+" pings=1 manual-placement=1")
+			s.play(t, "tick all n=50")
+			out := s.play(t, tc.fault+"; tick all n=300")
+			if n := s.c.node(1); n.stat.Leader != 1 || n.stat.Term != 2 {
+				t.Errorf("n1 %s, want it to keep term 2:\n%s%s", role(n.stat), out, s.warnings)
+			}
+		})
+	}
+}
+
+// A voter that repairs its WAL responds to pings but not to heartbeats. It cannot vote, and may need the leader for its repair.
+func TestLeaderStaysForRepairingVoter(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1 manual-placement=1")
+	s.play(t, "cut type=MsgHeartbeat to=2; cut type=MsgApp to=2; cut type=MsgPreVote from=2; hold-lane 1 wal; put 1 a=1")
+	for range 30 {
+		port{s.c.node(2)}.Send(1, &peerpb.Message{From: 2, To: 1, Body: &peerpb.Message_LogFetch{LogFetch: &peerpb.LogFetch{}}})
+		s.play(t, "tick all n=10")
+	}
+	if n := s.c.node(1); n.stat.Leader != 1 || n.stat.Term != 2 {
+		t.Errorf("n1 %s, want it to keep term 2:\n%s", role(n.stat), s.warnings)
+	}
+}
+
+// slowDisks makes each job of the disk lanes take a number of ticks.
+type slowDisks struct {
+	s     *script
+	ticks func(*node) int
+	ages  map[*lane]int
+}
+
+// run lets time pass, with a put through one node after the other at an interval. It returns the number of terms that have begun.
+func (d *slowDisks) run(t *testing.T, ticks, putEvery int) (terms int) {
+	c := d.s.c
+	before := c.highestTerm()
+	d.ages = map[*lane]int{}
+	for i := range ticks {
+		up := c.up()
+		for _, n := range up {
+			d.advance(n, "wal")
+			d.advance(n, "flush")
+		}
+		if i%putEvery == 0 {
+			d.s.play(t, fmt.Sprintf("put %d a=1", up[i/putEvery%len(up)].id))
+		}
+		c.tick(1, up...)
+	}
+	return int(c.highestTerm() - before)
+}
+
+func (d *slowDisks) advance(n *node, name string) {
+	n.held[name] = d.ticks(n) > 0
+	l := n.lanes[name]
+	if len(l.jobs) == 0 {
+		return
+	}
+	if d.ages[l]++; d.ages[l] >= d.ticks(n) {
+		d.ages[l] = 0
+		n.runJob(name)
+	}
+}
+
+func (c *cluster) highestTerm() (term uint64) {
+	for _, n := range c.up() {
+		term = max(term, n.stat.Term)
+	}
+	return term
+}
+
+// No other leader would do better if all disks are slow, even if the leader does not hear every voter.
+func TestSlowDisksOnAllMembersCauseNoElection(t *testing.T) {
+	const fiveMinutes = 3000
+	for _, tc := range []struct{ name, settings, fault string }{
+		{"three", "nodes=3 pings=1", ""},
+		{"three, one down", "nodes=3 pings=1", "crash 3"},
+		{"three, one down, no pings", "nodes=3", "crash 3"},
+		{"three, one unheard", "nodes=3 pings=1 manual-placement=1", cutBoth(3)},
+		{"five", "nodes=5 pings=1", ""},
+		{"five, one down", "nodes=5 pings=1", "crash 5"},
+		{"five, two down", "nodes=5 pings=1", "crash 4; crash 5"},
+		{"five, two unheard", "nodes=5 pings=1 manual-placement=1", cutBoth(4, 5)},
+	} {
+		for _, sync := range []int{20, 100} {
+			for _, putEvery := range []int{5, 170} {
+				t.Run(fmt.Sprintf("%s/sync=%d/put=%d", tc.name, sync, putEvery), func(t *testing.T) {
+					s := elected(t, tc.settings+" flush-ticks=300")
+					s.play(t, tc.fault)
+					// The small differences move the members' jobs out of phase.
+					disks := slowDisks{s: s, ticks: func(n *node) int { return sync + int(n.id)%3 }}
+					if terms := disks.run(t, fiveMinutes, putEvery); terms > 0 {
+						t.Errorf("%d terms have begun, want none", terms)
+					}
+				})
+			}
+		}
+	}
+}
+
+// Node 3 has links to the others, but takes no part in Raft, and leading makes a disk stall. Each leader then has a reason to resign, and
+// only the backoff limits the elections.
+func TestResignationsForUnheardQuorumBackOff(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1 manual-placement=1 flush-ticks=300")
+	s.play(t, "cut type=MsgHeartbeat to=3; cut type=MsgApp to=3; cut type=MsgPreVote to=3; cut type=MsgVote to=3; cut type=MsgPreVote from=3")
+	disks := slowDisks{s: s, ticks: func(n *node) int {
+		if n.stat.Leader == n.id {
+			return 100
+		}
+		return 0
+	}}
+	disks.run(t, 1200, 5)
+	if terms := disks.run(t, 1800, 5); terms > 0 {
+		t.Errorf("%d terms have begun after two minutes, when each leader should wait for longer than its sync takes", terms)
+	}
+}
+
+// In each case a member raises its alarm, and cannot apply that entry.
+func TestLeaderClearsAlarmOfDispensableMember(t *testing.T) {
+	const restart = "put 1 a=1; tick all n=100; crash 3; tick all n=30; open 3"
+	for name, tc := range map[string]struct{ settings, fault string }{
+		"full follower":           {"nodes=3", "disk 2 free=19999; fail 2 kind=write name=wal full;" + restart},
+		"full follower of five":   {"nodes=5", "disk 2 free=19999; fail 2 kind=write name=wal full; crash 5;" + restart},
+		"follower does not apply": {"nodes=3", "disk 2 free=19999; hold-lane 2 apply;" + restart},
+		"full leader":             {"nodes=3 manual-placement=1", "disk 1 free=19999; fail 1 kind=write name=wal full; put 3 a=1; tick all n=10"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := elected(t, tc.settings)
+			s.play(t, tc.fault)
+			if out := s.play(t, "tick all n=15; status 3"); !strings.Contains(out, "alarms NOSPACE") {
+				t.Fatalf("no alarm was raised:\n%s", out)
+			}
+			s.expectWriteWithin(t, 3, 8)
+			s.expectStableAlarms(t, 3, 0)
+		})
+	}
+}
+
+// expectStableAlarms checks that a node has a number of alarms after every tick of a minute.
+func (s *script) expectStableAlarms(t *testing.T, id uint64, want int) {
+	t.Helper()
+	for i := range 600 {
+		s.play(t, "tick all")
+		if alarms := s.c.node(id).view.Alarms; len(alarms) != want {
+			t.Fatalf("after %d ticks the alarms are %v, want %d of them:\n%s", i, alarms, want, s.warnings)
+		}
+	}
+}
+
+func TestLeaderKeepsOtherAlarms(t *testing.T) {
+	const allLow = "disk 1 free=19999; disk 2 free=19999; disk 3 free=19999; tick all n=30;"
+	const fullFollower = "disk 2 free=19999; fail 2 kind=write name=wal full; put 1 a=1; tick all n=100;"
+	for name, tc := range map[string]struct {
+		fault  string
+		alarms int
+	}{
+		"operator's alarm":                   {fullFollower + "alarm 1 ACTIVATE of=0", 1},
+		"operator's alarm for a hung member": {"hold-lane 2 wal; alarm 1 ACTIVATE of=2", 1},
+		"needed member":                      {"disk 2 free=19999; hold-lane 2 apply; crash 3; tick all n=30", 1},
+		"all disks":                          {allLow, 3},
+		"all disks, and a full WAL":          {allLow + "fail 2 kind=write name=wal full; delete 1 a", 3},
+		"all disks, and a new leader":        {allLow + "fail 2 kind=write name=wal full; delete 1 a; transfer 1 to=3; tick all n=50", 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := elected(t, "nodes=3")
+			s.play(t, tc.fault)
+			s.expectStableAlarms(t, 1, tc.alarms)
+			if strings.Contains(s.warnings.String(), "does not need") {
+				t.Errorf("the leader has cleared an alarm:\n%s", s.warnings)
+			}
+		})
+	}
+}
+
+// A restarted member seems to have space until its first check.
+func TestRestartClearsNoAlarmWhileAllDisksAreFull(t *testing.T) {
+	s := elected(t, "nodes=3")
+	s.play(t, "disk 1 free=19999; disk 2 free=19999; disk 3 free=19999; tick all n=30; hold-lane 2 snap; crash 3; tick all n=70")
+	s.play(t, "open 3; hold-lane 3 snap; tick all n=15; release-lane 3 snap; tick all n=20")
+	s.expectStableAlarms(t, 1, 3)
+}
