@@ -10,8 +10,9 @@ import (
 // they are flushed. A member that catches up or replays its WAL gets many such entries in one message, and would need memory for all of
 // them at once, although the leader needed it for one at a time.
 //
-// So the apply lane stops before such an entry while much is unflushed. That ends a round: the rest of the message, and the messages that
-// are already queued on the lane, come back to the loop in order. The next round begins with them when the flush has ended.
+// So the apply lane stops before such an entry while much is unflushed, and before any entry while far more is (apply.Machine.ApplyWithin).
+// That ends a round: the rest of the message, and the messages that are already queued on the lane, come back to the loop in order. The
+// next round begins with them when the flush has ended.
 type deferral struct {
 	round    uint64
 	messages []*raftpb.Message

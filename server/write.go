@@ -13,8 +13,8 @@ import (
 // storedCopies is how often a new value is in memory until it is flushed: in the overlay, in the flush, and in bbolt's dirty pages.
 const storedCopies = 3
 
-// smallKeptBytes is the memory up to which a write with ignore_value needs no reservation. It is less than for a request, because one
-// Raft entry can hold thousands of such writes.
+// smallKeptBytes is the memory up to which a write with ignore_value needs no reservation. It is less than for a request, because
+// thousands of such writes can be in flight.
 const smallKeptBytes = 8 << 10
 
 // write proposes a put, a delete or a transaction. mem gets the reservation for a response that contains key-value pairs.
@@ -33,7 +33,7 @@ func (a *api) write(ctx context.Context, r *pb.InternalRaftRequest, m *metrics.L
 }
 
 // keptMemory estimates the memory for the values that a write with ignore_value stores again. A request of a few bytes can make every
-// member copy a large value. Concurrent writes share a Raft entry, and applying can pause for a flush only between entries.
+// member copy a large value. Such writes wait here, because in the Raft log they would delay all later writes.
 func (a *api) keptMemory(r *pb.InternalRaftRequest) int64 {
 	if r.Txn == nil && !r.Put.GetIgnoreValue() {
 		return 0

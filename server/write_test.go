@@ -11,8 +11,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
-// Concurrent writes share a Raft entry, which a member must apply and flush as a whole. So puts with ignore_value wait for the memory of
-// the values that they store again, however many of them there are.
+// Puts with ignore_value wait for the memory of the values that they store again, however many of them there are.
 func TestPutsWithIgnoreValueWaitForMemory(t *testing.T) {
 	const puts, admitted = 20, 4
 	for _, size := range []int{4 << 10, 256 << 10} {
