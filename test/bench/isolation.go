@@ -62,6 +62,7 @@ func guarded(length func(size) time.Duration, measure func(*turn) sample) func(*
 		newHost(outer.h.out).run(func(h *host) {
 			t.ctx, t.h = ctx, h
 			for _, n := range t.s.cluster.Nodes {
+				n.MayExit()       // the sample records it
 				if !n.Running() { // it died in an earlier row
 					n.Start()
 				}

@@ -16,6 +16,8 @@
 // Every failure inside the harness ends the test through T.Fatalf, so callers on the test's own goroutine need no error
 // handling; none of the methods that can fail may be called from another goroutine.
 //
+// A member of QuorumKV that panics, reports a broken invariant, or exits without the test's doing fails the test (exits.go).
+//
 // Processes never outlive the test. Cleanup kills them; if the test binary itself dies, by timeout or by signal, the
 // kernel does (Pdeathsig, see launch.go).
 //

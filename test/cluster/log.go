@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"io"
 	"strings"
@@ -18,6 +19,7 @@ type outputLog struct {
 	dropped int           // lines no longer held, before lines[0]
 	changed chan struct{} // closed and replaced at every line and at the end
 	done    bool
+	crash   string // the first result of FindCrash, which may be among the dropped lines
 }
 
 func newOutputLog() *outputLog { return &outputLog{changed: make(chan struct{})} }
@@ -29,6 +31,7 @@ func (l *outputLog) fill(r io.Reader) {
 		line, err := in.ReadString('\n')
 		l.mu.Lock()
 		if line != "" {
+			l.crash = cmp.Or(l.crash, FindCrash(line))
 			l.lines = append(l.lines, strings.TrimRight(line, "\n"))
 			if len(l.lines) > 2*keepLines {
 				n := len(l.lines) - keepLines
@@ -72,6 +75,12 @@ func (l *outputLog) await(ctx context.Context, text string, count int) (string, 
 			return "", false
 		}
 	}
+}
+
+func (l *outputLog) firstCrash() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.crash
 }
 
 // tail returns the last n lines.

@@ -40,6 +40,7 @@ type Node struct {
 	proc       *process // nil before the first start
 	earlier    []string // what earlier processes printed last
 	paused     bool
+	mayExit    bool
 	generation atomic.Int64 // see Generation
 }
 
@@ -98,6 +99,7 @@ func (n *Node) Start() {
 	if n.Running() {
 		n.t.Fatalf("start %s: it runs already", n.Name)
 	}
+	n.judgeExit()
 	if n.proc != nil {
 		n.earlier = append(n.earlier, n.proc.output.tail(30)...)
 		n.earlier = append(n.earlier, "--- process ended: "+n.proc.state.String())
@@ -114,7 +116,7 @@ func (n *Node) Start() {
 	if err != nil {
 		n.t.Fatalf("start %s: %v", n.Name, err)
 	}
-	n.proc = proc
+	n.proc, proc.isEtcd = proc, n.program.IsEtcd()
 	n.generation.Add(1)
 }
 
@@ -168,7 +170,11 @@ func (n *Node) Stop() Exit {
 }
 
 // Terminate sends SIGTERM and returns at once.
-func (n *Node) Terminate() { n.t.Helper(); n.signal(unix.SIGTERM) }
+func (n *Node) Terminate() {
+	n.t.Helper()
+	n.signal(unix.SIGTERM)
+	n.proc.endExpected = true
+}
 
 // AwaitExit waits until the process has ended, whoever ended it.
 func (n *Node) AwaitExit(since time.Time, timeout time.Duration) Exit {
@@ -179,6 +185,7 @@ func (n *Node) AwaitExit(since time.Time, timeout time.Duration) Exit {
 	if !n.proc.wait(timeout) {
 		n.t.Fatalf("await exit of %s: still running after %v", n.Name, timeout)
 	}
+	n.proc.endExpected = true
 	if n.generation.Load()%2 == 1 {
 		n.generation.Add(1)
 	}
@@ -229,12 +236,16 @@ func (n *Node) Log(lines int) []string {
 	return n.proc.output.tail(lines)
 }
 
-// end is the cleanup: nothing survives it, and nothing in it can fail the test.
+// end is the cleanup, which no process survives.
 func (n *Node) end() {
 	if n.Running() {
+		n.proc.endExpected = true
 		n.proc.signal(unix.SIGKILL)
-		n.proc.wait(stopTimeout)
+		if !n.proc.wait(stopTimeout) {
+			return // a process on a frozen volume ends only after the thaw
+		}
 	}
+	n.judgeExit()
 }
 
 // story is what the node printed, for a failed test.

@@ -18,6 +18,11 @@ type process struct {
 	exited  chan struct{}    // closed by the waiter once state and output are complete
 	state   *os.ProcessState // after exited
 	ended   time.Time        // after exited
+
+	// For a node's process; see exits.go.
+	isEtcd      bool
+	endExpected bool // the test has told it to end, or has waited for its end
+	judged      bool
 }
 
 func spawn(path string, args []string, dir string) (*process, error) {

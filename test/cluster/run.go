@@ -40,6 +40,7 @@ func RunWithInput(t T, path string, args []string, input string, timeout time.Du
 	timer := time.AfterFunc(timeout, func() { cmd.Process.Kill() })
 	cmd.Wait() // the state says how it ended
 	late = !timer.Stop()
+	judgeCommand(t, cmd.Args, FindCrash(stderr.String()))
 	return Result{Stdout: stdout.String(), Stderr: stderr.String(), Code: cmd.ProcessState.ExitCode(), TimedOut: late}
 }
 
@@ -61,6 +62,7 @@ func Background(t T, path string, args []string) *Command {
 	t.Cleanup(func() {
 		c.p.signal(unix.SIGKILL) // an error means that it has ended
 		c.p.wait(stopTimeout)
+		judgeCommand(t, p.cmd.Args, p.output.firstCrash())
 	})
 	return c
 }

@@ -192,6 +192,7 @@ func TestForceBesideStarvedMembers(t *testing.T) {
 	if _, ok := n.AwaitLog("of its 3 voters are running", time.Minute); !ok {
 		t.Fatal("the member does not refuse")
 	}
+	n.AwaitExit(time.Now(), time.Minute)
 }
 
 func TestWALDir(t *testing.T) {

@@ -38,6 +38,7 @@ func (s *site) expectNoTakeover(n *cluster.Node, reason string) {
 	s.KillAll()
 	s.useQuorumKV()
 	for _, n := range s.Nodes {
+		n.MayExit() // each may refuse the takeover
 		n.Start()
 	}
 	line, ok := n.AwaitLog(reason, timeout)
