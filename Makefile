@@ -12,6 +12,7 @@ HOST_OS  := $(shell uname -s)
 
 SIM      = $(GO) run -C test/tools ./sim/cmd/sim -quiet
 LINT_NEW = $(GO) run -C test/tools ./vet/cmd/lintnew
+PROTOGEN = $(GO) run -C test/tools ./protogen
 RUN_STEPS = $(GO) run -C test/tools ./steps
 # Builds external programs and earlier releases. A target calls it before its tests, whose timeouts would otherwise include the builds.
 PROGRAMS = $(GO) run -C test ./internal/programs
@@ -61,6 +62,9 @@ package-tests: ## test the image builder of make dist
 docs: ## regenerate docs/reference from the code
 	UPDATE_DOCS=1 $(GO) test -count=1 -run 'ReferenceIsCurrent$$' ./cmd/quorumkv ./cmd/quorumctl ./server
 
+generate: ## regenerate the Go code of the .proto files
+	$(PROTOGEN)
+
 TEST_STEPS := format-check unit-short sim-short e2e-short
 FULL_STEPS := check programs unit race-quick sim models e2e-main e2e-drills compare bench-rows fuzz-quick chart package-tests memory-limit power-loss-quick drills-docker
 STEPS      := $(FULL_STEPS)
@@ -78,7 +82,7 @@ quick: format-check vet unit-short sim-short ## run go vet, and make test withou
 programs: ## build etcd, an S3 server and earlier releases for the end-to-end tests
 	$(PROGRAMS) etcd etcdctl etcdutl s3server 80772fc c4c9b72 e3aa914e 0fd1b59c f55bf04e clientv3.5 clientv3.6 clientv3.7
 
-check: format-check vet ## run the static checks: gofmt, go vet, staticcheck, determinism, API compatibility, type sizes, links, other platforms
+check: format-check vet ## run the static checks: gofmt, go vet, staticcheck, determinism, API compatibility, type sizes, links, other platforms, generated code
 	$(LINT_NEW) .
 	$(LINT_NEW) test/tools
 	$(LINT_NEW) test
@@ -89,6 +93,7 @@ check: format-check vet ## run the static checks: gofmt, go vet, staticcheck, de
 	$(GO) run -C test/tools ./vet/cmd/methods
 	$(GO) run -C test/tools ./vet/cmd/links
 	$(GO) run -C test/tools ./vet/cmd/systems
+	$(PROTOGEN) -check
 
 format-check:
 	@out=$$(gofmt -l .) || exit 1; if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
@@ -385,7 +390,7 @@ lint-workflows: ## check the GitHub workflows with actionlint
 clean: ## remove bin/ and the data of make run
 	rm -rf bin cluster.quorumkv
 
-.PHONY: help build run image image-kubeadm dist release docs quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
+.PHONY: help build run image image-kubeadm dist release docs generate quick test check format-check vet unit sim sim-short soak zoo e2e e2e-main e2e-drills \
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
 	test-full programs unit-short e2e-short package-tests conditions survival can-stop availability restore-at-scale endurance placement models \

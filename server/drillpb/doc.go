@@ -3,5 +3,3 @@
 //
 // This package is meant for users, and later releases keep it compatible.
 package drillpb
-
-//go:generate sh -c "protoc -I . --go_out=. --go_opt=paths=source_relative --go-grpc_out=. --go-grpc_opt=paths=source_relative drill.proto"

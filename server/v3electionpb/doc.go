@@ -3,6 +3,3 @@
 //
 // This package is meant for users, and later releases keep it compatible.
 package v3electionpb
-
-//go:generate sh -c "cd .. && protoc -I . -I v3lockpb --go_out=. --go_opt=paths=source_relative --go-grpc_out=. --go-grpc_opt=paths=source_relative v3electionpb/election.proto"
-//go:generate sh ../internal/privateproto/patch.sh election.pb.go

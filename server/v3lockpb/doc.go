@@ -5,6 +5,3 @@
 //
 // The descriptors are not in protobuf's global registries, so that a program can also link etcd's copy, which has the same names.
 package v3lockpb
-
-//go:generate sh -c "cd .. && protoc -I . -I v3lockpb --go_out=. --go_opt=paths=source_relative --go-grpc_out=. --go-grpc_opt=paths=source_relative v3lockpb/lock.proto"
-//go:generate sh ../internal/privateproto/patch.sh lock.pb.go

@@ -10,7 +10,7 @@ import (
 const root = "../../../"
 
 // forPeople are the targets that test nothing, or only a part of what other targets test.
-var forPeople = strings.Fields("help run clean docs manifests quick e2e")
+var forPeople = strings.Fields("help run clean docs generate manifests quick e2e")
 
 // words returns the words that the first group of a pattern matches anywhere in a text.
 func words(pattern, text string) (found []string) {
