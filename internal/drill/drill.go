@@ -59,6 +59,12 @@ type Processes interface {
 	Log(i int) string
 }
 
+// ExitRecorder is implemented by [Processes] that notice when one of them ends without being told to.
+type ExitRecorder interface {
+	// UnexpectedExits describes each such exit so far, in a sentence without a period.
+	UnexpectedExits() []string
+}
+
 // Observer hears how the drill goes, from one goroutine, about four times a second and at every change of phase.
 type Observer interface {
 	Observe(Progress)

@@ -1,6 +1,7 @@
 package drills
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,15 +15,27 @@ func acceptable(r *report.Report) bool {
 	return r.Verdict == report.Passed || !timelimit.Enforced() && onlySlow(r)
 }
 
-// onlySlow reports whether the drill missed thresholds, and each of them is a duration that was measured but too long. The value
-// "never" is not a matter of speed.
+// loadDependent are the thresholds, other than durations, that a sound cluster misses if the machine is busy: a member without CPU time
+// loses its leadership, and writes less.
+var loadDependent = []string{"elections", "changes of the leader", "throughput of the others"}
+
+// isAboutSpeed reports whether other work on the machine can explain a missed threshold. The value "never" is not a matter of speed.
+func isAboutSpeed(m report.Mark) bool {
+	if name, _, _ := strings.Cut(m.Name, " (round "); slices.Contains(loadDependent, name) {
+		return true
+	}
+	_, err := time.ParseDuration(strings.ReplaceAll(m.Value, " ", ""))
+	return err == nil && strings.HasPrefix(m.Bound, "<= ")
+}
+
+// onlySlow reports whether the drill missed thresholds, and each of them is about speed.
 func onlySlow(r *report.Report) bool {
 	missed := 0
 	for _, m := range r.Marks {
 		if m.Kept {
 			continue
 		}
-		if _, err := time.ParseDuration(strings.ReplaceAll(m.Value, " ", "")); err != nil || !strings.HasPrefix(m.Bound, "<= ") {
+		if !isAboutSpeed(m) {
 			return false
 		}
 		missed++
@@ -30,7 +43,7 @@ func onlySlow(r *report.Report) bool {
 	return r.Verdict == report.Missed && len(r.Violations) == 0 && missed > 0
 }
 
-func TestOnlyDurationsAreExcused(t *testing.T) {
+func TestOnlySpeedIsExcused(t *testing.T) {
 	slow := report.Mark{Value: "2.50 s", Bound: "<= 2.00 s"}
 	for _, tc := range []struct {
 		name  string
@@ -43,6 +56,10 @@ func TestOnlyDurationsAreExcused(t *testing.T) {
 		{"never recovered", []report.Mark{{Value: "never", Bound: "<= 2.00 s"}}, "", false},
 		{"slow, and a count is too high", []report.Mark{slow, {Value: "1", Bound: "0"}}, "", false},
 		{"a count is too low", []report.Mark{{Value: "0", Bound: ">= 1"}}, "", false},
+		{"an election", []report.Mark{{Name: "elections", Value: "1", Bound: "0"}}, "", true},
+		{"an election, with limits enforced", []report.Mark{{Name: "elections", Value: "1", Bound: "0"}}, "1", false},
+		{"less throughput", []report.Mark{{Name: "throughput of the others (round 2)", Value: "80 %", Bound: ">= 90 %"}}, "", true},
+		{"a lost lease", []report.Mark{{Name: "leases lost", Value: "1", Bound: "0"}}, "", false},
 		{"no threshold explains the verdict", nil, "", false},
 	} {
 		t.Setenv(timelimit.Env, tc.env)

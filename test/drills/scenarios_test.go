@@ -37,10 +37,6 @@ var quick = map[string][]string{
 // fullEnv names a folder that gets the reports; scenarios then run at full length.
 const fullEnv = "QUORUMKV_DRILLS"
 
-// attempts is how often a drill is repeated that misses a mark: others' load on the machine is no fault of the cluster's. A
-// broken promise is never excused.
-const attempts = 3
-
 // TestScenarios runs every scenario on a cluster of its own.
 func TestScenarios(t *testing.T) {
 	for _, s := range drill.Scenarios() {
@@ -85,28 +81,31 @@ func passes(t *testing.T, scenario, members string, short []string, always ...st
 	} else if scenario != "observe" {
 		short = nil
 	}
-	seed := fmt.Sprint(testkit.Seed(t))
-	for n := 1; ; n++ {
-		dir := filepath.Join(reports, fmt.Sprintf("%s-%s%s-%d", scenario, members, strings.Join(always, ""), n))
-		args := append([]string{"drill", scenario, "--local", members, "--report", dir, "--seed", seed}, slices.Concat(always, short)...)
-		got := quorumctl(t, args...)
-		if got.code == 0 || got.code == 1 && acceptable(readReport(t, dir)) {
-			r := readReport(t, dir)
-			if (r.Verdict == report.Passed) != (got.code == 0) || len(r.Violations) > 0 || r.Counts.OK == 0 {
-				t.Errorf("exit code %d, and the report says %s", got.code, r.Verdict)
-			}
-			if r.Observed && len(r.Rounds) == 0 && !strings.HasPrefix(r.Summary, "No failure was tested") {
-				t.Errorf("summary without a disturbance: %s", r.Summary)
-			}
-			checkNeighbors(t, r.Neighbors)
-			for _, m := range r.Marks {
-				t.Logf("%s: %s (%s)", m.Name, m.Value, m.Bound)
-			}
-			return dir
+	dir := filepath.Join(reports, fmt.Sprintf("%s-%s%s", scenario, members, strings.Join(always, "")))
+	args := slices.Concat([]string{"drill", scenario, "--local", members, "--report", dir, "--seed", fmt.Sprint(testkit.Seed(t))}, always, short)
+	got := quorumctl(t, args...)
+	defer func() {
+		if t.Failed() {
+			t.Logf("quorumctl %v: exit code %d\n%s\n%s", args, got.code, got.stderr, got.stdout)
 		}
-		t.Logf("quorumctl %v: exit code %d\n%s\n%s", args, got.code, got.stderr, got.stdout)
-		if got.code != 1 || n == attempts || readReport(t, dir).Verdict != report.Missed {
-			t.FailNow()
-		}
+	}()
+	r := readReport(t, dir)
+	if !acceptable(r) {
+		t.Fatalf("%s: %s", r.Verdict, r.Summary)
 	}
+	wantCode := 1
+	if r.Verdict == report.Passed {
+		wantCode = 0
+	}
+	if got.code != wantCode || len(r.Violations) > 0 || r.Counts.OK == 0 {
+		t.Errorf("exit code %d, and the report says %s", got.code, r.Verdict)
+	}
+	if r.Observed && len(r.Rounds) == 0 && !strings.HasPrefix(r.Summary, "No failure was tested") {
+		t.Errorf("summary without a disturbance: %s", r.Summary)
+	}
+	checkNeighbors(t, r.Neighbors)
+	for _, m := range r.Marks {
+		t.Logf("%s: %s (%s)", m.Name, m.Value, m.Bound)
+	}
+	return dir
 }

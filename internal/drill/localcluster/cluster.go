@@ -49,6 +49,7 @@ type Cluster struct {
 	clients   []*clientv3.Client
 	setFaults SetFaults
 	token     string
+	exits     exits
 }
 
 var _ drill.Cluster = (*Cluster)(nil)
@@ -63,11 +64,17 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	for i := range nodes {
 		nodes[i].Settings = cfg.Layout.Settings(i, cfg.Settings)
 	}
-	processes, err := local.New(local.Config{Server: cfg.Server, Writer: "quorumctl drill", Nodes: nodes, TLS: cfg.TLS, Died: cfg.Died})
+	c := &Cluster{setFaults: cfg.SetFaults, token: cfg.Token}
+	died := func(e local.Exit) {
+		c.exits.add(e)
+		if cfg.Died != nil {
+			cfg.Died(e)
+		}
+	}
+	c.local, err = local.New(local.Config{Server: cfg.Server, Writer: "quorumctl drill", Nodes: nodes, TLS: cfg.TLS, Died: died})
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{local: processes, setFaults: cfg.SetFaults, token: cfg.Token}
 	if err := c.start(ctx, cfg.Progress); err != nil {
 		if ctx.Err() == nil {
 			c.Keep()
@@ -132,7 +139,7 @@ func (c *Cluster) SetFaults(ctx context.Context, i int, rules fault.Rules, ttl t
 func (c *Cluster) ComingChange(context.Context) (string, error) { return "", nil }
 
 // Processes implements drill.Cluster.
-func (c *Cluster) Processes() drill.Processes { return processes{c.local.Nodes()} }
+func (c *Cluster) Processes() drill.Processes { return processes{c.local.Nodes(), &c.exits} }
 
 // Dir is the folder of the members' data, logs and configuration files.
 func (c *Cluster) Dir() string { return c.local.Dir() }

@@ -3,6 +3,8 @@ package localcluster
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/local"
@@ -12,7 +14,28 @@ import (
 const stopLimit = 15 * time.Second
 
 // processes implements drill.Processes.
-type processes struct{ nodes []*local.Node }
+type processes struct {
+	nodes []*local.Node
+	*exits
+}
+
+// exits implements drill.ExitRecorder.
+type exits struct {
+	mu   sync.Mutex
+	list []string
+}
+
+func (x *exits) add(e local.Exit) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.list = append(x.list, fmt.Sprintf("%s exited unexpectedly (%s)", e.Node.Name, e.Reason))
+}
+
+func (x *exits) UnexpectedExits() []string {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return slices.Clone(x.list)
+}
 
 func (p processes) Kill(i int) error     { return p.nodes[i].Kill() }
 func (p processes) Start(i int) error    { return p.nodes[i].Start() }
