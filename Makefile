@@ -13,6 +13,7 @@ HOST_OS  := $(shell uname -s)
 SIM      = $(GO) run -C test/tools ./sim/cmd/sim -quiet
 LINT_NEW = $(GO) run -C test/tools ./vet/cmd/lintnew
 PROTOGEN = $(GO) run -C test/tools ./protogen
+RETEST   = $(GO) run -C test/tools ./retest
 RUN_STEPS = $(GO) run -C test/tools ./steps
 # Builds external programs and earlier releases. A target calls it before its tests, whose timeouts would otherwise include the builds.
 PROGRAMS = $(GO) run -C test ./internal/programs
@@ -26,7 +27,7 @@ export GOFLAGS     := -trimpath $(GOFLAGS)
 # One step at a time, also with -j: other work on the machine disturbs the end-to-end tests.
 .NOTPARALLEL:
 
-MAIN_TARGETS := build run test test-full check sim bench dist
+MAIN_TARGETS := build run test presubmit stress test-full check sim bench dist
 
 help: ## list the targets
 	@awk -F ':.*## ' -v main='$(MAIN_TARGETS)' ' \
@@ -66,16 +67,26 @@ generate: ## regenerate the Go code of the .proto files
 	$(PROTOGEN)
 
 TEST_STEPS := format-check unit-short sim-short e2e-short
-FULL_STEPS := check programs unit race-quick sim models e2e-main e2e-drills compare bench-rows fuzz-quick chart package-tests memory-limit power-loss-quick drills-docker
-STEPS      := $(FULL_STEPS)
+# CI runs both stages. No step repeats a test of another step at the same size.
+FIRST_STAGE  := test sim-first check unit-rest race-quick models compare
+SECOND_STAGE := programs sim-rest e2e-main e2e-drills bench-rows fuzz-quick chart package-tests memory-limit power-loss-quick drills-docker
+STEPS        := $(FIRST_STAGE) $(SECOND_STAGE)
 
 test: export QUORUMKV_SEED_BASE :=
 test: build ## run the unit tests, simulator seeds, and clusters and drills with real processes; needs only Go (5 min)
 	@$(RUN_STEPS) $(TEST_STEPS)
 
 # The simulator does not read the real clock, so it can use the CPU time that the other steps leave idle.
-test-full: ## run the static checks and all tests that gate a change, at full size; STEPS='unit sim' selects steps (50 min)
-	@$(RUN_STEPS) -background sim -budget 1h $(STEPS)
+presubmit: ## run the first stage of CI, which is the check before a submission; also needs spin and a C compiler (20 min)
+	@$(RUN_STEPS) -background sim-first -budget 25m $(FIRST_STAGE)
+
+test-full: ## run both stages of CI; STEPS='unit sim' selects steps (60 min)
+	@$(RUN_STEPS) -background sim,sim-first,sim-rest -budget 1h $(STEPS)
+
+stress: SINCE = main
+stress: COUNT = 10
+stress: build ## repeat the tests that differ from SINCE=main COUNT=10 times, while all processors are busy
+	$(RETEST) changed '$(SINCE)' -count=$(COUNT) -failfast -vet=off -parallel 4 -timeout 0
 
 quick: format-check vet unit-short sim-short ## run go vet, and make test without the tests with real processes (3 min)
 
@@ -118,14 +129,30 @@ unit: ## run the unit tests at full size
 # Package server starts first, because it takes longest. The tests of the other tools are left out, because they compile programs.
 unit-short:
 	$(UNIT) -short ./server ./...
-	cd test/tools && $(UNIT) -short ./sim/... ./internal/...
+	cd test/tools && $(UNIT) $(QUICK_TOOLS)
 	cd test && $(UNIT) -short ./internal/planted
+
+QUICK_TOOLS := ./sim/... ./internal/...
+
+unit-rest: ## run the part of make unit that make test shrinks or leaves out
+	$(RETEST) sized -count=1 -vet=off -parallel 8 -timeout 30m
+	cd test/tools && $(UNIT) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(QUICK_TOOLS))")
 
 sim: ## run the simulator on the regression seeds and on SEEDS=1..3000, and check their coverage (12 min)
 	$(SIM) -corpus -seeds $(SEEDS) -floor
 
 sim-short:
 	$(SIM) -corpus -seeds 1..30 -counts=false
+
+# The seeds up to 400, and the later ones that are known to detect a planted bug.
+sim-first:
+	$(SIM) -seeds 31..400 -counts=false
+	for seed in $$(awk '$$1 == "detector:" && $$2 == "sim" && $$3 > 400 { print $$3 }' test/zoo/bugs/*/*.txt | sort -u); do \
+	  $(SIM) -seed $$seed -counts=false || exit 1; \
+	done
+
+sim-rest:
+	$(SIM) -seeds 401..3000 -floor
 
 models: ## check the models of elections, leases and reads exhaustively; needs spin and a C compiler (1 min)
 	test/models/check.sh
@@ -144,14 +171,16 @@ zoo: build programs ## check that the simulator, the tests and the drills find e
 # runs alone at the end.
 E2E = cd test && $(GO) test -count=1 -p 3 -parallel 4 -timeout 45m
 
-# These tests need no other server: golden files hold etcd's responses.
-SHORT_E2E    := HealthAndStatus|LocalClusterIsResized|KVScripts|Quorumctl|Gateway|KillUnderLoad|SnapshotCatchUp
+# The tests of make test need no other server: golden files hold etcd's responses. It runs SHORT_E2E and SHORT_DRILLS at full size, so
+# e2e-main and e2e-drills skip them, and SHRUNK_E2E at a smaller size.
+SHORT_E2E    := HealthAndStatus|LocalClusterIsResized|Quorumctl|Gateway|SnapshotCatchUp
+SHRUNK_E2E   := KVScripts|KillUnderLoad
 SHORT_DRILLS := ^TestScenarios$$/^failover$$|^TestFiveMembers$$/^split-brain$$
 
 # A drill that only misses a threshold passes here, because the machine may be busy.
 e2e-short: build
 ifeq ($(HOST_OS),Linux)
-	$(E2E) -vet=off -short -run '^Test($(SHORT_E2E))$$' ./e2e
+	$(E2E) -vet=off -short -run '^Test($(SHORT_E2E)|$(SHRUNK_E2E))$$' ./e2e
 	$(E2E) -vet=off -short -run '$(SHORT_DRILLS)' ./drills
 else
 	@echo "e2e-short: skipped the end-to-end tests, which need Linux; the failover and split-brain drills run in their place"
@@ -160,13 +189,13 @@ else
 	done && rm -r "$$tmp"
 endif
 
-e2e: e2e-main e2e-drills ## run all end-to-end tests, with real processes and etcd's own clients
+e2e: e2e-short e2e-main e2e-drills ## run all end-to-end tests, with real processes and etcd's own clients
 
-e2e-main: build programs ## run the end-to-end tests except those of e2e-drills
-	$(E2E) ./e2e ./differential ./tls ./backup ./lifecycle $$($(GO) list ./... | grep -vE '/test/(drills|browser|powercut|powerloss)$$')
+e2e-main: build programs ## run the end-to-end tests except those of make test and e2e-drills
+	$(E2E) -skip '^Test($(SHORT_E2E))$$' ./e2e ./differential ./tls ./backup ./lifecycle $$($(GO) list ./... | grep -vE '/test/(drills|browser|powercut|powerloss)$$')
 
-e2e-drills: build ## run the end-to-end tests of the drills and the web UI
-	$(E2E) ./drills ./browser
+e2e-drills: build ## run the end-to-end tests of the drills and the web UI, except those of make test
+	$(E2E) -skip '$(SHORT_DRILLS)' ./drills ./browser
 
 # See internal/dev/timelimit. Only the packages that import it are tested.
 TIMED = $$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | grep '\[.*/timelimit' | cut -d ' ' -f 1)
@@ -177,7 +206,7 @@ time-limits: build programs ## run the tests that have time limits, one at a tim
 	$(GO) test -count=1 -p 1 -parallel 1 $(TIMED)
 	cd test && $(GO) test -count=1 -p 1 -parallel 1 -timeout 90m $(TIMED)
 
-compare: build programs ## compare the responses to 52,000 random requests with etcd's, and quorumctl with etcdctl (2 min)
+compare: build ## compare the responses to 52,000 random requests with etcd's, and quorumctl with etcdctl (2 min)
 	etcd=$$($(PROGRAMS) etcd) && etcdctl=$$($(PROGRAMS) etcdctl) && \
 	REFERENCE_ETCD=$$etcd REFERENCE_ETCDCTL=$$etcdctl $(GO) test -count=1 -run '^Test(AgainstEtcdctl|Scripts)$$' ./cmd/quorumctl
 	cd test && QUORUMKV_DIFFERENTIAL_REQUESTS=52000 $(GO) test -count=1 -run '^TestDifferential$$' ./differential
@@ -206,7 +235,8 @@ manifests: chart ## regenerate deploy/kubernetes from deploy/chart
 pods: build ## test the StatefulSet of deploy/kubernetes, with processes in place of pods (1 min)
 	cd test && QUORUMKV_PODS=1 $(GO) test -count=1 -v -run '^TestPods' ./e2e
 
-kubernetes: build ## test a real kube-apiserver on QuorumKV (7 min; the first run also builds Kubernetes)
+kubernetes: export QUORUMKV_TIME_LIMITS := 1
+kubernetes: build ## test a real kube-apiserver on QuorumKV, with time limits; needs an idle machine (7 min; the first run also builds Kubernetes)
 	@echo "The programs of Kubernetes are built first, unless they are there: that takes minutes without output."
 	$(PROGRAMS) kube-apiserver kubectl kubeadm etcd etcdctl etcdutl 3f7baac
 	$(LINT_NEW) test/kubernetes
@@ -394,4 +424,4 @@ clean: ## remove bin/ and the data of make run
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
 	test-full programs unit-short e2e-short package-tests conditions survival can-stop availability restore-at-scale endurance placement models \
-	power-loss power-loss-quick patroni
+	power-loss power-loss-quick patroni presubmit stress unit-rest sim-first sim-rest

@@ -23,15 +23,16 @@ jobs:
       matrix:
         target:
           - test
+          - sim-first
           - check
-          - programs
-          - unit
+          - unit-rest
           - race-quick
-          - sim
           - models
+          - compare
+          - programs
+          - sim-rest
           - e2e-main
           - e2e-drills
-          - compare
           - bench-rows
           - fuzz-quick
           - chart
@@ -41,7 +42,6 @@ jobs:
           - drills-docker
           - lint-workflows
     env:
-      QUORUMKV_SEED_BASE: ${{ github.sha }}
       QUORUMKV_NO_SKIP: "1"
       CGROUP_EXEC: sudo --preserve-env systemd-run --scope --property Delegate=yes # for the tests that need root
     steps:

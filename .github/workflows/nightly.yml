@@ -19,6 +19,7 @@ jobs:
       matrix:
         target:
           - test-full
+          - unit
           - time-limits
           - soak
           - zoo

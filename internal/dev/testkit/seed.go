@@ -16,7 +16,7 @@ import (
 const (
 	// SeedEnv is the environment variable that makes a randomized test run one given seed.
 	SeedEnv = "QUORUMKV_SEED"
-	// BaseEnv is the environment variable from which seeds are derived. Any text will do: CI uses the commit hash.
+	// BaseEnv is the environment variable from which seeds are derived. Any text will do. It is empty in CI, and new in each nightly run.
 	BaseEnv = "QUORUMKV_SEED_BASE"
 )
 

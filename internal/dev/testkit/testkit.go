@@ -25,7 +25,7 @@ func Size[N any](short, full N) N {
 	return full
 }
 
-// SkipIfShort leaves a test to "make test-full". The reason says what makes the test expensive.
+// SkipIfShort leaves a test out of "make test". The reason says what makes the test expensive.
 func SkipIfShort(t testing.TB, reason string) {
 	t.Helper()
 	if testing.Short() {

@@ -1,6 +1,6 @@
 // Command steps runs make targets one after another, continues after a failure, and ends with a summary.
 //
-//	go run -C test/tools ./steps [-background TARGET] [-budget DURATION] TARGET...
+//	go run -C test/tools ./steps [-background TARGET,...] [-budget DURATION] TARGET...
 package main
 
 import (
@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 func main() {
 	repository.Enter()
 	r := runner{out: os.Stdout, make: []string{cmp.Or(os.Getenv("MAKE"), "make"), "--no-print-directory"}}
-	flag.StringVar(&r.background, "background", "", "run this target beside those after it, at the lowest priority")
+	flag.StringVar(&r.background, "background", "", "run these targets, separated by commas, beside those after them, at the lowest priority")
 	flag.DurationVar(&r.budget, "budget", 0, "warn if all targets together take longer")
 	flag.Parse()
 	if flag.NArg() == 0 {
@@ -46,7 +47,7 @@ func (r runner) run(targets []string) bool {
 	for i, target := range targets {
 		command := slices.Concat(r.make, []string{target})
 		fmt.Fprintf(r.out, "\n=== [%d/%d] make %s\n", i+1, len(targets), target)
-		if target == r.background {
+		if slices.Contains(strings.Split(r.background, ","), target) {
 			fmt.Fprintln(r.out, "This step runs in the background.")
 			background.Go(func() {
 				results[i] = runStep(r.out, target, slices.Concat([]string{"nice", "-n", "19"}, command), 10*time.Minute)

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"io/fs"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,7 +12,7 @@ import (
 const root = "../../../"
 
 // forPeople are the targets that test nothing, or only a part of what other targets test.
-var forPeople = strings.Fields("help run clean docs generate manifests quick e2e")
+var forPeople = strings.Fields("help run clean docs generate manifests quick e2e presubmit stress sim")
 
 // words returns the words that the first group of a pattern matches anywhere in a text.
 func words(pattern, text string) (found []string) {
@@ -27,7 +29,7 @@ func workflowTargets(t *testing.T, name string) []string {
 func TestEveryTargetIsInAWorkflow(t *testing.T) {
 	makefile := read(t, root+"Makefile")
 	run := workflowTargets(t, "change")
-	for _, step := range append(words(`^FULL_STEPS +:= (.*)`, makefile), "test") {
+	for _, step := range words(`^(?:FIRST|SECOND)_STAGE +:= (.*)`, makefile) {
 		if !slices.Contains(run, step) {
 			t.Errorf(".ci/run has the step %s, and change.yml does not", step)
 		}
@@ -44,6 +46,33 @@ func TestEveryTargetIsInAWorkflow(t *testing.T) {
 	for _, target := range targets {
 		if !slices.Contains(run, target) && !slices.Contains(forPeople, target) {
 			t.Errorf("no workflow runs make %s", target)
+		}
+	}
+}
+
+// A time limit fails only if its environment variable is set. make time-limits sets it for the product's module and for the module test,
+// but does not reach the modules below test.
+func TestEveryTimeLimitIsEnforced(t *testing.T) {
+	enforcing := words(`^([a-z0-9-]+): export QUORUMKV_TIME_LIMITS := 1$`, read(t, root+"Makefile"))
+	release, modules := read(t, root+"docs/releasing.md"), os.DirFS(root+"test")
+	targets := map[string]bool{"time-limits": true}
+	err := fs.WalkDir(modules, ".", func(file string, _ fs.DirEntry, err error) error {
+		top, _, _ := strings.Cut(file, "/")
+		_, notAModule := fs.Stat(modules, top+"/go.mod")
+		if notAModule == nil && strings.HasSuffix(file, ".go") && strings.Contains(read(t, root+"test/"+file), "/timelimit\"\n") {
+			targets[top] = true
+		}
+		return err
+	})
+	if err != nil || !targets["kubernetes"] {
+		t.Fatalf("found time limits for %v: %v", targets, err)
+	}
+	for target := range targets {
+		if !slices.Contains(enforcing, target) {
+			t.Errorf("make %s does not enforce its time limits", target)
+		}
+		if !strings.Contains(release, "`make "+target+"`") {
+			t.Errorf("a release does not require make %s", target)
 		}
 	}
 }
