@@ -32,6 +32,12 @@ func IsSYN(packet []byte) bool {
 	return ok && segment[flagsOffset]&syn != 0
 }
 
+// NewConnectionsTo returns a filter for [Link.Drop] that acts as a stateful firewall in front of a TCP port.
+func NewConnectionsTo(port uint16) func(packet []byte) bool {
+	toPort := ToPort(port)
+	return func(packet []byte) bool { return IsSYN(packet) && toPort(packet) }
+}
+
 func tcpSegment(packet []byte) (segment []byte, ok bool) {
 	const protocolOffset = 9
 	segment = packet[4*int(packet[0]&0x0f):]
