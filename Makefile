@@ -294,26 +294,31 @@ endurance: DURATION = 2h
 endurance: build ## run one cluster for DURATION=2h with backups and leader kills, and check that its use of resources levels off
 	cd test && QUORUMKV_ENDURANCE=$(DURATION) $(GO) test -count=1 -timeout 0 -v ./endurance
 
-# The test runs as root, so it is given the paths of the programs and builds nothing itself.
+# The suites of test/testbed run as root, so they build nothing themselves. build-releases builds the commits on which the plans in a
+# directory fail. suite-environment enters the module test, and passes the programs and options to the suite that a variable enables.
+build-releases = $(if $(filter release,$(STORED)),$(PROGRAMS) $$(sed -n 's/^fails-on: //p' $(1)/*.yaml | sort -u))
+suite-environment = server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
+	QUORUMKV_BIN=$$server QUORUMCTL_BIN=$${server%/*}/quorumctl QUORUMKV_COMMIT='$(COMMIT)' QUORUMKV_STORED='$(STORED)' \
+	$(1)=1 $(1)_SEEDS='$(if $(filter file,$(origin SEEDS)),,$(SEEDS))' $(1)_PLANS='$(PLANS)'
+
 conditions: PARALLEL = 2
-conditions: build ## compare QuorumKV with etcd in poor conditions and random faults; options: SEEDS, FAULT_SEEDS, PARALLEL, COMMIT; needs root (40 min)
-	etcd=$$($(PROGRAMS) etcd) && server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
-	ETCD_BIN=$$etcd QUORUMKV_BIN=$$server QUORUMKV_CONDITIONS=1 QUORUMKV_CONDITIONS_SEEDS='$(if $(filter file,$(origin SEEDS)),,$(SEEDS))' \
-	QUORUMKV_CONDITIONS_FAULT_SEEDS='$(FAULT_SEEDS)' \
-	$(GO) test -count=1 -timeout 0 -p 1 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./hosts ./conditions
+conditions: build ## compare QuorumKV with etcd in poor conditions and random faults; options: SEEDS, PLANS, FAULT_SEEDS, FAULT_PLANS, STORED, PARALLEL, COMMIT; needs root (60 min)
+	$(call build-releases,test/conditions/testdata/*)
+	etcd=$$($(PROGRAMS) etcd) && $(call suite-environment,QUORUMKV_CONDITIONS) ETCD_BIN=$$etcd \
+	QUORUMKV_CONDITIONS_FAULT_SEEDS='$(FAULT_SEEDS)' QUORUMKV_CONDITIONS_FAULT_PLANS='$(FAULT_PLANS)' \
+	$(GO) test -count=1 -timeout 0 -p 1 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./hosts ./testbed ./conditions
 
 can-stop: PARALLEL = 8
-can-stop: build ## ask status --can-stop under random faults, then stop the member and check the answer; options: SEEDS, PARALLEL, COMMIT; needs root (10 min)
-	server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
-	QUORUMKV_BIN=$$server QUORUMCTL_BIN=$${server%/*}/quorumctl QUORUMKV_CAN_STOP=1 QUORUMKV_NO_SKIP=1 \
-	QUORUMKV_CAN_STOP_SEEDS='$(if $(filter file,$(origin SEEDS)),,$(SEEDS))' \
+can-stop: build ## ask status --can-stop under random faults, then stop the member and check the answer; options: SEEDS, PLANS, STORED, PARALLEL, COMMIT; needs root (10 min)
+	$(call build-releases,test/canstop/testdata)
+	$(call suite-environment,QUORUMKV_CAN_STOP) QUORUMKV_NO_SKIP=1 \
 	$(GO) test -count=1 -timeout 0 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./canstop
 
 survival: PARALLEL = 4
-survival: build ## compare with etcd which watches, lock waits and elections survive random faults; options: SEEDS, PARALLEL, COMMIT; needs root and golang-etcd-server-dev (10 min)
+survival: build ## compare with etcd which watches, lock waits and elections survive random faults; options: SEEDS, PLANS, STORED, PARALLEL, COMMIT; needs root and golang-etcd-server-dev (10 min)
 	$(PROGRAMS) etcd application3.5 application3.6 application3.7
-	server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
-	QUORUMKV_BIN=$$server QUORUMKV_SURVIVAL=1 QUORUMKV_NO_SKIP=1 QUORUMKV_SURVIVAL_SEEDS='$(if $(filter file,$(origin SEEDS)),,$(SEEDS))' \
+	$(call build-releases,test/survival/testdata)
+	$(call suite-environment,QUORUMKV_SURVIVAL) QUORUMKV_NO_SKIP=1 \
 	$(GO) test -count=1 -timeout 0 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./survival
 
 patroni: build ## check that Patroni keeps its primary beside a member with old data; option: COMMIT; needs root, patroni, python3-etcd and postgresql (2 min)
@@ -325,6 +330,7 @@ availability: build ## measure what a client experiences during faults, on Quoru
 	etcd=$$($(PROGRAMS) etcd) && server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && \
 	$(if $(MIXED),old=$$($(PROGRAMS) $(OLD)) &&) cd test/availability && \
 	ETCD_BIN=$$etcd QUORUMKV_BIN=$$server QUORUMCTL_BIN=$${server%/*}/quorumctl QUORUMKV_AVAILABILITY=1 QUORUMKV_NO_SKIP=1 \
+	QUORUMKV_COMMIT='$(COMMIT)' QUORUMKV_OLD='$(if $(MIXED),$(OLD))' \
 	$(GO) test -timeout 0 -args $(SCENARIOS:%='-scenarios=%') $(MEMBERS:%=-members=%) $(SYSTEMS:%=-systems=%) $(PARALLEL:%=-rows=%) \
 	  $(DURATION:%=-duration=%) $(KILLS:%=-kills=%) $(SECURE:%=-secure=%) $(KEEPALIVE:%=-keepalive=%) $(MIXED:%=-mixed=% -old="$$old") \
 	  $(PUBLISH:%=-publish=%) -logs='$(abspath $(LOGS))'

@@ -5,16 +5,14 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
-	"github.com/quorumkv/quorumkv/test/hosts"
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 const (
@@ -40,80 +38,59 @@ const (
 	needlessRefusal outcome = "needless refusal"
 )
 
-var suite = hosts.Suite{Target: "can-stop", Env: "QUORUMKV_CAN_STOP"}
+var suite = testbed.Suite[plan]{Target: "can-stop", Env: "QUORUMKV_CAN_STOP", Dir: "testdata", Draw: drawPlan, Seeds: 100}
 
 func TestMain(m *testing.M) { suite.Main(m) }
 
 func TestCanStop(t *testing.T) {
-	seeds := suite.Seeds(t)
-	if len(seeds) == 0 {
-		seeds = slices.AppendSeq(slices.Sorted(maps.Keys(namedSeeds)), testkit.Seeds(t, 100))
-	}
-	outcomes := make([]outcome, len(seeds))
-	t.Cleanup(func() { summarize(t, seeds, outcomes) })
-	for i, seed := range seeds {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			t.Parallel()
-			p := drawPlan(seed)
-			t.Cleanup(func() {
-				if t.Failed() {
-					t.Logf("%v\nrepeat with: make can-stop SEEDS=%d", p, seed)
-				}
-			})
-			outcomes[i] = run(t, p)
-			if outcomes[i] == wrongApproval {
-				t.Errorf("the stop was approved, but no member accepted writes steadily within %v", outageLimit)
-			} else if len(p.faults) == 0 && outcomes[i] != rightApproval {
-				t.Error("the stop was refused without a fault")
-			}
-		})
-	}
-}
-
-func summarize(t *testing.T, seeds []uint64, outcomes []outcome) {
+	cases := suite.Select(t)
+	var mu sync.Mutex
 	all, faultless := map[outcome]int{}, map[outcome]int{}
-	for i, o := range outcomes {
-		all[o]++
-		if len(drawPlan(seeds[i]).faults) == 0 {
+	t.Cleanup(func() {
+		for _, o := range []outcome{rightApproval, wrongApproval, rightRefusal, needlessRefusal} {
+			t.Logf("%ss: %d of %d cases, %d of them without a fault", o, all[o], len(cases), faultless[o])
+		}
+	})
+	suite.Run(t, cases, func(t *testing.T, p plan, programs cluster.Release) []string {
+		t.Parallel()
+		o := run(t, p, programs)
+		mu.Lock()
+		defer mu.Unlock()
+		if all[o]++; len(p.Steps) == 0 {
 			faultless[o]++
 		}
-	}
-	for _, o := range []outcome{rightApproval, wrongApproval, rightRefusal, needlessRefusal} {
-		t.Logf("%ss: %d of %d cases, %d of them without a fault", o, all[o], len(seeds), faultless[o])
-	}
+		switch {
+		case o == wrongApproval:
+			return []string{fmt.Sprint("the stop was approved, but no member accepted writes steadily within ", outageLimit)}
+		case len(p.Steps) == 0 && o != rightApproval:
+			return []string{"the stop was refused without a fault"}
+		}
+		return nil
+	})
 }
 
-func run(t *testing.T, p plan) outcome {
-	b := startTestbed(t, p)
+func run(t *testing.T, p plan, programs cluster.Release) outcome {
+	c := startCluster(t, p, programs.Server)
 	var load sync.WaitGroup
 	t.Cleanup(load.Wait)
-	if !p.idle {
-		load.Go(func() { b.members[0].writeFor(t.Context(), time.Hour) })
+	if !p.Idle {
+		load.Go(func() { writeFor(t.Context(), c.Members[0], time.Hour) })
 	}
 	time.Sleep(warmUp)
-	for _, f := range p.faults {
-		f.inject(b.members[f.member], b.members[f.peer])
-	}
-	time.Sleep(p.faultAge)
+	c.Play(p.Steps)
+	time.Sleep(p.LastStart() + p.AskAfter)
 
-	approved, reason := b.ask(t, p)
-	for i := 1; i < questions && !approved && len(p.faults) > 0; i++ {
+	approved, reason := c.ask(t, p, programs.Quorumctl)
+	for i := 1; i < questions && !approved && len(p.Steps) > 0; i++ {
 		time.Sleep(time.Second)
-		approved, reason = b.ask(t, p)
+		approved, reason = c.ask(t, p, programs.Quorumctl)
 	}
-	var stopped, survivors []*member
+	o := judge(approved, writesContinue(t.Context(), c.stop(t, p)))
 	var names []string
-	for i, m := range b.members {
+	for i, m := range c.Members {
 		names = append(names, fmt.Sprint(i, "=", m.Name))
-		if i == p.target || p.zone && m.zone == b.members[p.target].zone {
-			stopped = append(stopped, m)
-		} else {
-			survivors = append(survivors, m)
-		}
 	}
-	stop(stopped, p.method)
-	o := judge(approved, writesContinue(t.Context(), survivors))
-	t.Logf("%s: %s: %v; %v %q", t.Name(), o, p, names, reason)
+	t.Logf("%s: %s: %s; %s of %d, whole zone: %t; %v %q", t.Name(), o, p.Describe(), p.StopWith, p.Stop, p.WholeZone, names, reason)
 	return o
 }
 
@@ -130,15 +107,17 @@ func judge(approved, continued bool) outcome {
 }
 
 // ask runs --can-stop. Clients reach every member under every fault, so the command must give an answer.
-func (b *testbed) ask(t *testing.T, p plan) (approved bool, reason string) {
-	endpoints, target := strings.Join(b.cluster.Endpoints(), ","), b.members[p.target].Name
-	if p.asked != allMembers {
-		endpoints = b.members[p.asked].ClientURL()
+func (c zonedCluster) ask(t *testing.T, p plan, quorumctl string) (approved bool, reason string) {
+	var endpoints []string
+	for _, i := range p.Ask.Among(p.Members) {
+		endpoints = append(endpoints, c.Members[i].ClientURL())
 	}
-	if p.zone {
-		target = "zone=" + b.members[p.target].zone
+	slices.Sort(endpoints) // the leader is not always the first
+	target := c.Members[p.Stop].Name
+	if p.WholeZone {
+		target = "zone=" + c.zones[c.Members[p.Stop]]
 	}
-	r := cluster.Run(t, cluster.Quorumctl(t), []string{"--endpoints", endpoints, "status", "--can-stop", target, "-w", "json"}, time.Minute)
+	r := cluster.Run(t, quorumctl, []string{"--endpoints", strings.Join(endpoints, ","), "status", "--can-stop", target, "-w", "json"}, time.Minute)
 	var answer struct {
 		CanStop bool
 		Reason  string
@@ -149,14 +128,14 @@ func (b *testbed) ask(t *testing.T, p plan) (approved bool, reason string) {
 	return answer.CanStop, answer.Reason
 }
 
-func writesContinue(ctx context.Context, survivors []*member) bool {
+func writesContinue(ctx context.Context, survivors []*testbed.Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, outageLimit)
 	defer cancel()
 	steady := make([]bool, len(survivors))
 	var writers sync.WaitGroup
 	for i, m := range survivors {
 		writers.Go(func() {
-			if steady[i] = m.writeFor(ctx, steadyPeriod); steady[i] {
+			if steady[i] = writeFor(ctx, m, steadyPeriod); steady[i] {
 				cancel()
 			}
 		})
@@ -166,12 +145,12 @@ func writesContinue(ctx context.Context, survivors []*member) bool {
 }
 
 // writeFor puts incompressible values until all puts have succeeded for a period. It returns false if ctx ends first.
-func (m *member) writeFor(ctx context.Context, period time.Duration) bool {
-	value := make([]byte, valueBytes)
+func writeFor(ctx context.Context, m *testbed.Member, period time.Duration) bool {
+	client, value := m.Client(), make([]byte, valueBytes)
 	for since := (time.Time{}); ctx.Err() == nil; time.Sleep(putInterval) {
 		rand.Read(value)
 		request, cancel := context.WithTimeout(ctx, putTimeout)
-		_, err := m.client.Put(request, m.Name, string(value))
+		_, err := client.Put(request, m.Name, string(value))
 		cancel()
 		switch {
 		case err != nil:

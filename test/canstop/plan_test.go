@@ -1,87 +1,78 @@
 package canstop
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
-// A plan is one test case. It numbers the members from the first leader, which is 0.
+// A plan is one test case. Of five members, 0 and 1 share a zone, as do 2 and 3. Any other member has a zone of its own.
 type plan struct {
-	members  int
-	faults   []fault
-	idle     bool          // no client writes before the stop, so no request reveals a fault
-	faultAge time.Duration // when the question is asked
-	asked    int           // the only endpoint of quorumctl, or allMembers
-	target   int
-	zone     bool // stop the target's whole zone
-	method   stopMethod
+	testbed.Plan `yaml:",inline"`
+	Idle         bool          `yaml:"idle,omitempty"` // no client writes before the stop, so no request reveals a fault
+	AskAfter     time.Duration `yaml:"ask-after"`      // from the start of the last step
+	Ask          testbed.Set   `yaml:"ask"`            // the endpoints of quorumctl
+	Stop         int           `yaml:"stop"`
+	WholeZone    bool          `yaml:"whole-zone,omitempty"`
+	StopWith     string        `yaml:"stop-with"` // one of stopMethods
 }
 
-const allMembers = -1
+var stopMethods = []string{testbed.Terminate.Name, testbed.Kill.Name, testbed.PowerOff.Name}
 
-type stopMethod string
-
-const (
-	terminate stopMethod = "SIGTERM"
-	kill      stopMethod = "SIGKILL"
-	powerOff  stopMethod = "power-off" // the peers see no connection close
-)
-
-type fault struct {
-	*faultKind
-	member, peer int
+func (p plan) Validate() error {
+	switch {
+	case p.Members != 3 && p.Members != 5:
+		return errors.New("members must be 3 or 5")
+	case p.Ask == 0 || !p.Ask.Fits(p.Members):
+		return errors.New("ask must name members")
+	case p.Stop < 0 || p.Stop >= p.Members:
+		return errors.New("stop must name a member")
+	case !slices.Contains(stopMethods, p.StopWith):
+		return fmt.Errorf("stop-with must be one of %v", stopMethods)
+	}
+	return p.Plan.Validate()
 }
 
-func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }
+// settleTime lets a restarted member catch up before the next step.
+const settleTime = 8 * time.Second
 
 func drawPlan(seed uint64) plan {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	p := plan{members: pick(rng, 3, 3, 5), idle: pick(rng, false, true), method: pick(rng, terminate, kill, powerOff)}
-	p.faultAge = pick(rng, 5*time.Second, 15*time.Second)
-	p.asked = pick(rng, allMembers, rng.IntN(p.members))
-	p.target = pick(rng, 0, rng.IntN(p.members)) // the leader's stop needs the most from the others
-	p.zone = rng.IntN(6) < p.members-1
-	for range pick(rng, 0, 1, 1, 1, 1, 2, 2, p.members/2+1) {
-		f := fault{faultKind: pick(rng, pick(rng, linkFaults, linkFaults, hostFaults, diskFaults, diskFaults)...), member: rng.IntN(p.members)}
-		f.peer = (f.member + 1 + rng.IntN(p.members-1)) % p.members
-		p.faults = append(p.faults, f)
+	p := plan{Plan: testbed.Plan{Members: testbed.Pick(rng, 3, 3, 5)}, Idle: rng.IntN(2) == 0, StopWith: testbed.Pick(rng, stopMethods...)}
+	p.AskAfter = testbed.Pick(rng, 5*time.Second, 15*time.Second)
+	p.Ask = testbed.Pick(rng, testbed.All, testbed.Only(rng.IntN(p.Members)))
+	p.Stop = testbed.Pick(rng, 0, rng.IntN(p.Members)) // the leader's stop needs the most from the others
+	p.WholeZone = rng.IntN(6) < p.Members-1
+
+	var at time.Duration
+	lasting := testbed.Pick(rng, 0, 1, 1, 1, 1, 2, 2, p.Members/2+1)
+	if lasting > 0 && rng.IntN(4) == 0 { // an outage that is over, and that may have changed the leader
+		earlier := testbed.Pick(rng, testbed.Drawn(testbed.Outage)...).Draw(rng, testbed.Only(testbed.Pick(rng, 0, rng.IntN(p.Members))))
+		earlier.For, at = 3*time.Second, settleTime
+		p.TryAdd(earlier)
+	}
+	for count := len(p.Steps) + lasting; len(p.Steps) < count; {
+		step := drawSteadyStep(rng, p.Members)
+		step.At = at
+		p.TryAdd(step)
 	}
 	return p
 }
 
-func (p plan) String() string {
-	parts := []string{fmt.Sprint(p.members, " members")}
-	if p.idle {
-		parts[0] += ", idle"
+// drawSteadyStep draws a fault whose effect does not change, because the answer could otherwise be outdated by the time of the stop.
+func drawSteadyStep(rng *rand.Rand, members int) testbed.Step {
+	part := testbed.Pick(rng, testbed.OneLink, testbed.OneLink, testbed.AllLinks, testbed.Disk, testbed.Disk)
+	member := rng.IntN(members)
+	step := testbed.Pick(rng, testbed.Drawn(testbed.Steady, part)...).Draw(rng, testbed.Only(member))
+	if part == testbed.OneLink {
+		step.To = testbed.Only((member + 1 + rng.IntN(members-1)) % members)
 	}
-	for _, f := range p.faults {
-		parts = append(parts, strings.NewReplacer("$member", fmt.Sprint(f.member), "$peer", fmt.Sprint(f.peer)).Replace(f.name))
-	}
-	asked, target := "all", fmt.Sprint(p.target)
-	if p.asked != allMembers {
-		asked = fmt.Sprint(p.asked)
-	}
-	if p.zone {
-		target = "the zone of " + target
-	}
-	return fmt.Sprintf("%s; ask %s after %v; %s of %s", strings.Join(parts, "; "), asked, p.faultAge, p.method, target)
+	return step
 }
 
-// namedSeeds are regression cases. All but seed 5 lead to wrong approvals on 0.2.0.
-var namedSeeds = map[uint64]string{
-	5:  "3 members; syncs of 1.2 s on 2; ask 2 after 5s; SIGKILL of 0",
-	9:  "3 members, idle; hung syncs on 0; frozen volume on 2; ask all after 5s; SIGTERM of 0",
-	20: "3 members, idle; frozen data volume on 2, WAL elsewhere; ask all after 15s; SIGKILL of 0",
-	24: "3 members, idle; 2 cannot dial 1; ask all after 15s; SIGTERM of the zone of 0",
-}
-
-func TestNamedSeedsKeepTheirPlans(t *testing.T) {
-	for seed, want := range namedSeeds {
-		if got := drawPlan(seed).String(); got != want {
-			t.Errorf("seed %d is now %q; find a new seed for %q", seed, got, want)
-		}
-	}
-}
+func TestPlans(t *testing.T) { suite.CheckPlans(t) }

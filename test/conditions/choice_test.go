@@ -1,11 +1,14 @@
 package conditions
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 const (
@@ -15,22 +18,30 @@ const (
 
 // conditions are the same for both systems. A zero value means that there is no such limit.
 type conditions struct {
-	members             int
-	heartbeat, election time.Duration
-	secure              bool // mTLS on both ports, and authentication with a password
+	Members   int           `yaml:"members"`
+	Heartbeat time.Duration `yaml:"heartbeat"`
+	Election  time.Duration `yaml:"election"`
+	Secure    bool          `yaml:"secure,omitempty"` // mTLS on both ports, and authentication with a password
 
 	// Between members only.
-	roundTrip     time.Duration
-	bitsPerSecond int64
-	loss          float64
+	RoundTrip     time.Duration `yaml:"round-trip,omitempty"`
+	BitsPerSecond int64         `yaml:"bits-per-second,omitempty"`
+	Loss          float64       `yaml:"loss,omitempty"`
 
-	memory int64
-	volume int64
-	tmpfs  bool
+	Memory int64 `yaml:"memory-bytes,omitempty"`
+	Volume int64 `yaml:"volume-bytes,omitempty"`
+	Tmpfs  bool  `yaml:"tmpfs,omitempty"`
 
 	// The workload is smaller if a limit requires that.
-	burstValue  int // bytes
-	historyTxns int
+	BurstValue  int `yaml:"burst-value-bytes"`
+	HistoryTxns int `yaml:"history-transactions"`
+}
+
+func (c conditions) Validate() error {
+	if c.Heartbeat <= 0 || c.Election <= 0 {
+		return errors.New("heartbeat and election must be positive")
+	}
+	return testbed.Plan{Members: c.Members}.Validate()
 }
 
 // A hardship is one way in which conditions are poor. It leaves them unchanged if it conflicts with an earlier one.
@@ -42,8 +53,8 @@ var hardships = []hardship{delay, narrowLink, smallVolume, packetLoss, memoryLim
 func choose(seed uint64) conditions {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	c := conditions{
-		heartbeat: 100 * time.Millisecond, election: time.Second,
-		secure: rng.IntN(3) == 0, burstValue: pick(rng, 10_000, 100_000, 1_000_000),
+		Heartbeat: 100 * time.Millisecond, Election: time.Second,
+		Secure: rng.IntN(3) == 0, BurstValue: testbed.Pick(rng, 10_000, 100_000, 1_000_000),
 	}
 	hardships[seed%uint64(len(hardships))](&c, rng)
 	for _, h := range hardships {
@@ -51,86 +62,84 @@ func choose(seed uint64) conditions {
 			h(&c, rng)
 		}
 	}
-	if c.volume > 0 && c.memory > 0 { // etcd keeps the recent writes in memory, and needs this much to fill the volume
-		c.memory = 512 * mib
+	if c.Volume > 0 && c.Memory > 0 { // etcd keeps the recent writes in memory, and needs this much to fill the volume
+		c.Memory = 512 * mib
 	}
-	if c.members = pick(rng, 1, 3, 3, 3, 5); c.members == 1 && c.poorLinks() {
-		c.members = 3
+	if c.Members = testbed.Pick(rng, 1, 3, 3, 3, 5); c.Members == 1 && c.poorLinks() {
+		c.Members = 3
 	}
-	c.historyTxns = pick(rng, 20, 20, 20, 600) // a long history takes much CPU time
+	c.HistoryTxns = testbed.Pick(rng, 20, 20, 20, 600) // a long history takes much CPU time
 	return c
 }
 
-func pick[T any](rng *rand.Rand, values ...T) T { return values[rng.IntN(len(values))] }
-
-func (c conditions) poorLinks() bool { return c.roundTrip > 0 || c.bitsPerSecond > 0 || c.loss > 0 }
+func (c conditions) poorLinks() bool { return c.RoundTrip > 0 || c.BitsPerSecond > 0 || c.Loss > 0 }
 
 func delay(c *conditions, rng *rand.Rand) {
-	if c.volume == 0 && c.roundTrip == 0 {
-		c.roundTrip = min(pick[time.Duration](rng, 30, 120, 320, 400)*time.Millisecond, c.election*2/5)
+	if c.Volume == 0 && c.RoundTrip == 0 {
+		c.RoundTrip = min(testbed.Pick[time.Duration](rng, 30, 120, 320, 400)*time.Millisecond, c.Election*2/5)
 	}
 }
 
 func longDelay(c *conditions, rng *rand.Rand) {
-	if c.volume == 0 && c.roundTrip == 0 {
-		c.roundTrip = pick[time.Duration](rng, 420, 650, 1100) * time.Millisecond
-		c.heartbeat, c.election = pick[time.Duration](rng, 100, 500)*time.Millisecond, 5*time.Second
+	if c.Volume == 0 && c.RoundTrip == 0 {
+		c.RoundTrip = testbed.Pick[time.Duration](rng, 420, 650, 1100) * time.Millisecond
+		c.Heartbeat, c.Election = testbed.Pick[time.Duration](rng, 100, 500)*time.Millisecond, 5*time.Second
 	}
 }
 
 func narrowLink(c *conditions, rng *rand.Rand) {
-	if c.volume == 0 && c.bitsPerSecond == 0 {
-		c.bitsPerSecond = pick[int64](rng, 1, 2, 3, 10) * 1e6
+	if c.Volume == 0 && c.BitsPerSecond == 0 {
+		c.BitsPerSecond = testbed.Pick[int64](rng, 1, 2, 3, 10) * 1e6
 	}
 }
 
 func packetLoss(c *conditions, rng *rand.Rand) {
-	if c.volume == 0 && c.loss == 0 {
-		c.loss = pick(rng, 0.005, 0.02, 0.05)
+	if c.Volume == 0 && c.Loss == 0 {
+		c.Loss = testbed.Pick(rng, 0.005, 0.02, 0.05)
 	}
 }
 
 // smallVolume needs good links, because the store that fills half of the volume would take too long to replicate.
 func smallVolume(c *conditions, rng *rand.Rand) {
-	if !c.poorLinks() && !c.tmpfs && c.volume == 0 {
-		c.volume = pick[int64](rng, 448, 480) * mib
+	if !c.poorLinks() && !c.Tmpfs && c.Volume == 0 {
+		c.Volume = testbed.Pick[int64](rng, 448, 480) * mib
 	}
 }
 
 func memoryLimit(c *conditions, rng *rand.Rand) {
-	if c.memory == 0 {
-		c.memory = pick[int64](rng, 128, 256, 512) * mib
+	if c.Memory == 0 {
+		c.Memory = testbed.Pick[int64](rng, 128, 256, 512) * mib
 	}
 }
 
 // tmpfs always comes with a memory limit, which has to hold the files too.
 func tmpfs(c *conditions, rng *rand.Rand) {
-	if c.volume == 0 && !c.tmpfs {
-		c.tmpfs, c.memory = true, pick[int64](rng, 256, 512)*mib
+	if c.Volume == 0 && !c.Tmpfs {
+		c.Tmpfs, c.Memory = true, testbed.Pick[int64](rng, 256, 512)*mib
 	}
 }
 
 func otherTimeouts(c *conditions, rng *rand.Rand) {
-	t := pick(rng, [2]time.Duration{50, 500}, [2]time.Duration{250, 2500}, [2]time.Duration{100, 5000}, [2]time.Duration{500, 5000})
-	if election := t[1] * time.Millisecond; c.roundTrip <= election*2/5 {
-		c.heartbeat, c.election = t[0]*time.Millisecond, election
+	t := testbed.Pick(rng, [2]time.Duration{50, 500}, [2]time.Duration{250, 2500}, [2]time.Duration{100, 5000}, [2]time.Duration{500, 5000})
+	if election := t[1] * time.Millisecond; c.RoundTrip <= election*2/5 {
+		c.Heartbeat, c.Election = t[0]*time.Millisecond, election
 	}
 }
 
 func (c conditions) String() string {
-	parts := []string{fmt.Sprintf("members %d, heartbeat %v, election timeout %v", c.members, c.heartbeat, c.election)}
+	parts := []string{fmt.Sprintf("members %d, heartbeat %v, election timeout %v", c.Members, c.Heartbeat, c.Election)}
 	add := func(present bool, format string, args ...any) {
 		if present {
 			parts = append(parts, fmt.Sprintf(format, args...))
 		}
 	}
-	add(c.roundTrip > 0, "round trip %v", c.roundTrip)
-	add(c.bitsPerSecond > 0, "bandwidth %d Mbit/s", c.bitsPerSecond/1e6)
-	add(c.loss > 0, "loss %g %%", 100*c.loss)
-	add(c.memory > 0, "memory %d MiB", c.memory/mib)
-	add(c.volume > 0, "volume %d MiB", c.volume/mib)
-	add(c.tmpfs, "tmpfs")
-	add(c.secure, "mTLS and authentication")
+	add(c.RoundTrip > 0, "round trip %v", c.RoundTrip)
+	add(c.BitsPerSecond > 0, "bandwidth %d Mbit/s", c.BitsPerSecond/1e6)
+	add(c.Loss > 0, "loss %g %%", 100*c.Loss)
+	add(c.Memory > 0, "memory %d MiB", c.Memory/mib)
+	add(c.Volume > 0, "volume %d MiB", c.Volume/mib)
+	add(c.Tmpfs, "tmpfs")
+	add(c.Secure, "mTLS and authentication")
 	return strings.Join(parts, ", ")
 }
 
@@ -141,7 +150,7 @@ func TestChoice(t *testing.T) {
 		if c != choose(seed) {
 			t.Fatalf("seed %d does not determine its conditions", seed)
 		}
-		if c.roundTrip > c.election/2 || c.members == 1 && c.poorLinks() || c.volume > 0 && (c.tmpfs || c.poorLinks()) {
+		if c.RoundTrip > c.Election/2 || c.Members == 1 && c.poorLinks() || c.Volume > 0 && (c.Tmpfs || c.poorLinks()) {
 			t.Errorf("seed %d has conflicting conditions: %v", seed, c)
 		}
 		if seed < 40 {

@@ -10,6 +10,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 // The steps of applications.
@@ -23,10 +25,10 @@ const (
 func (s *system) puts(ctx context.Context) error {
 	return parallel(ctx, 20, 5, func(ctx context.Context, i int) error {
 		key := fmt.Sprint("put/", i)
-		if err := s.put(ctx, s.each[i%s.members], key, key); err != nil {
+		if err := s.put(ctx, s.each[i%s.Members], key, key); err != nil {
 			return err
 		}
-		r, err := s.get(ctx, (i+1)%s.members, key)
+		r, err := s.get(ctx, (i+1)%s.Members, key)
 		if err == nil && (len(r.Kvs) != 1 || string(r.Kvs[0].Value) != key) {
 			return fmt.Errorf("get %s after its put: %v", key, r.Kvs)
 		}
@@ -84,8 +86,8 @@ func (s *system) leases(ctx context.Context) error {
 	if _, err := s.putLeased(ctx, s.all, "lease/abandoned", leaseTTL); err != nil {
 		return err
 	}
-	err := parallel(ctx, s.members, s.members, func(ctx context.Context, i int) error {
-		return s.withLease(ctx, s.each[i], "lease/"+s.name(i), leaseTTL, func() error { return sleep(ctx, 2*leaseTTL) })
+	err := parallel(ctx, s.Members, s.Members, func(ctx context.Context, i int) error {
+		return s.withLease(ctx, s.each[i], "lease/"+s.name(i), leaseTTL, func() error { return testbed.Sleep(ctx, 2*leaseTTL) })
 	})
 	if err != nil {
 		return err
@@ -147,7 +149,7 @@ func (s *system) withLease(ctx context.Context, client *clientv3.Client, key str
 func (s *system) locks(ctx context.Context) error {
 	var holders atomic.Int32
 	return parallel(ctx, 3, 3, func(ctx context.Context, i int) error {
-		client := s.each[i%s.members]
+		client := s.each[i%s.Members]
 		id, err := s.grant(ctx, client, leaseTTL)
 		if err != nil {
 			return err

@@ -4,23 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
-	"github.com/quorumkv/quorumkv/test/hosts"
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 const (
-	enableEnv     = "QUORUMKV_CONDITIONS"
-	seedsEnv      = "QUORUMKV_CONDITIONS_SEEDS"
-	faultSeedsEnv = "QUORUMKV_CONDITIONS_FAULT_SEEDS"
-	logsEnv       = "QUORUMKV_CONDITIONS_LOGS"
+	logsEnv = "QUORUMKV_CONDITIONS_LOGS"
 
 	// stepTimeout is several times as long as etcd needs for the longest step.
 	stepTimeout = 3 * time.Minute
@@ -48,68 +43,45 @@ var steps = []step{
 	{"catch-up", (*system).catchUp, 3},
 }
 
-func TestMain(m *testing.M) {
-	if os.Getenv(enableEnv) != "" {
-		hosts.Isolate()
-	}
-	os.Exit(m.Run())
+var conditionsSuite = testbed.Suite[conditions]{
+	Target: "conditions", Env: "QUORUMKV_CONDITIONS", Dir: "testdata/conditions", Draw: choose, Seeds: 2 * len(hardships),
 }
 
-// selectedSeeds returns the seeds in an environment variable. It skips the test if only seeds of the other kind are selected.
-func selectedSeeds(t *testing.T, env string) []uint64 {
-	if os.Getenv(enableEnv) == "" {
-		t.Skip("takes minutes for each seed: run make conditions")
-	}
-	seeds, err := testkit.ParseSeeds(os.Getenv(env))
-	if err != nil {
-		t.Fatalf("%s: %v", env, err)
-	}
-	if os.Getenv(env) == "" && os.Getenv(seedsEnv)+os.Getenv(faultSeedsEnv) != "" {
-		t.Skip("only seeds of the other kind are selected")
-	}
-	hosts.Require(t)
-	return seeds
-}
+func TestMain(m *testing.M) { conditionsSuite.Main(m) }
+
+func TestConditionsPlans(t *testing.T) { conditionsSuite.CheckPlans(t) }
 
 func TestConditions(t *testing.T) {
-	seeds := selectedSeeds(t, seedsEnv)
+	cases := conditionsSuite.Select(t)
 	cgroups, err := cluster.OwnCgroups(t)
 	if err != nil {
 		t.Fatalf("cannot create memory cgroups: %v", err)
 	}
-	if len(seeds) == 0 {
-		seeds = slices.Collect(testkit.Seeds(t, 2*len(hardships)))
-	}
-	etcd, quorumkv := cluster.Etcd(t), cluster.QuorumKV(t)
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			t.Parallel()
-			c := choose(seed)
-			t.Logf("seed %d: %v; %v", seed, c, c.sizes())
-			// Both systems run at the same time, so that other load on the machine affects both.
-			var theirs, ours []result
-			var running sync.WaitGroup
-			running.Go(func() { t.Run("etcd", func(t *testing.T) { theirs = newSystem(t, etcd, c, cgroups).runSteps() }) })
-			running.Go(func() { t.Run("quorumkv", func(t *testing.T) { ours = newSystem(t, quorumkv, c, cgroups).runSteps() }) })
-			running.Wait()
-			if !t.Failed() {
-				t.Logf("seed %d:\n%s", seed, table(theirs, ours))
-				for _, problem := range compare(theirs, ours) {
-					t.Errorf("seed %d: %s", seed, problem)
-				}
-			}
-			if t.Failed() {
-				t.Logf("repeat with: make conditions SEEDS=%d", seed)
-			}
+	conditionsSuite.Run(t, cases, func(t *testing.T, c conditions, programs cluster.Release) []string {
+		t.Parallel()
+		t.Logf("%v; %v", c, c.sizes())
+		// Both systems run at the same time, so that other load on the machine affects both.
+		var theirs, ours []result
+		var running sync.WaitGroup
+		running.Go(func() {
+			t.Run("etcd", func(t *testing.T) { theirs = newSystem(t, cluster.Etcd(t), c, cgroups).runSteps() })
 		})
-	}
+		running.Go(func() {
+			t.Run("quorumkv", func(t *testing.T) { ours = newSystem(t, programs.Server, c, cgroups).runSteps() })
+		})
+		if running.Wait(); t.Failed() {
+			t.FailNow()
+		}
+		t.Logf("%s:\n%s", t.Name(), table(theirs, ours))
+		return compare(theirs, ours)
+	})
 }
 
 // runSteps returns a result for each step. After a failed step it continues if all members can serve again.
 func (s *system) runSteps() (results []result) {
 	var broken error
 	for _, st := range steps {
-		if s.members < st.minMembers {
+		if s.Members < st.minMembers {
 			continue
 		}
 		if broken == nil && len(results) > 0 && results[len(results)-1].err != nil {
@@ -125,9 +97,6 @@ func (s *system) runSteps() (results []result) {
 			results = append(results, s.runStep(st))
 		}
 	}
-	for _, n := range s.cluster.Nodes {
-		s.saveLog(n)
-	}
 	return results
 }
 
@@ -139,7 +108,7 @@ func (s *system) runStep(st step) result {
 	err := st.run(s, ctx)
 	r := result{step: st.name, err: errors.Join(s.exited(), err), elapsed: time.Since(begin), retries: s.retries.Swap(0), note: s.note}
 	if r.err != nil {
-		for _, n := range s.cluster.Nodes {
+		for _, n := range s.bed.Cluster.Nodes {
 			lines := slices.DeleteFunc(n.Log(1000), func(line string) bool { return strings.Contains(line, "took too long") })
 			r.logs += fmt.Sprintf("\n=== %s\n%s", n.Name, strings.Join(lines[max(0, len(lines)-10):], "\n"))
 		}

@@ -2,14 +2,16 @@
 // does not. It also injects random faults into both, and fails if only etcd keeps serving. It needs root, memory and I/O cgroups,
 // TUN and loop devices, util-linux and mkfs.ext4.
 //
-//	make conditions                              # 16 seeds and 31 fault seeds, derived from QUORUMKV_SEED_BASE, two at a time
+//	make conditions                              # the stored plans, 16 seeds and a fault seed for each fault, two at a time
 //	make conditions SEEDS=3,10..20 PARALLEL=4    # these seeds, four at a time
 //	make conditions FAULT_SEEDS=1..20            # only these fault seeds, which take about 45 s each and little CPU time
-//	make conditions SEEDS=25 COMMIT=e3aa914e     # an earlier build in place of the current one
+//	make conditions FAULT_PLANS='liveness-*'     # stored plans in testdata/faults; PLANS selects from testdata/conditions
 //	QUORUMKV_CONDITIONS_LOGS=logs make conditions SEEDS=3    # keeps the server logs
 //
+// Package testbed describes plans and the other options. The default seeds are derived from QUORUMKV_SEED_BASE.
+//
 // choice_test.go turns a seed into conditions, and sizes_test.go scales the workload to them. system_test.go sets up a cluster on the
-// hosts of package hosts. The steps are in clients_test.go and maintenance_test.go, and verdict_test.go compares their results.
+// testbed. The steps are in clients_test.go and maintenance_test.go, and verdict_test.go compares their results.
 //
 // # Conditions
 //
@@ -34,8 +36,8 @@
 //
 // # Faults
 //
-// A fault seed (plan_test.go) draws 3 or 5 members and one or two of the faults in inject_test.go, which affect processes, links and disks.
-// Each fault has a strength or a duration, and applies to the first leader, a follower or every member. The second begins 5 s after the first.
+// A fault seed (plan_test.go) draws 3 or 5 members and up to four steps from the testbed's faults of processes, links and disks. Each step
+// has a strength or a duration, and applies to the first leader, a follower or every member. The steps begin 5 s apart.
 //
 // Clients with all endpoints send puts, linearizable gets and keep-alives. Clients with one endpoint put on the first leader, and put and
 // watch on a follower, unless a fault singles out that member. Each sends four requests a second with a deadline of 10 s, and the 30 s
@@ -48,18 +50,4 @@
 //
 // known_test.go lists the only exemptions, and every run prints them. If requests failed while the machine stalled the test process
 // for half a second, the seed runs again, at most twice, and its last run decides.
-//
-// # Changing the test
-//
-// Check that "make conditions SEEDS=0,10,25 COMMIT=e3aa914e" still finds these faults of that commit:
-//
-//   - Seed 0, with a round trip of 400 ms: leases expire despite keep-alives.
-//   - Seed 10, with volumes of 480 MiB: the cluster rejects puts with "database space exceeded" during the catch-up.
-//   - Seed 25, with links of 3 Mbit/s: the follower does not catch up.
-//
-// Check the same for "make conditions FAULT_SEEDS=5,3830,11896 COMMIT=0fd1b59c":
-//
-//   - Fault seed 5, in which large packets do not reach the leader: it keeps leading, and forwarded puts time out.
-//   - Fault seed 3830, with syncs of 1.2 s on every member: elections do not end.
-//   - Fault seed 11896, in which the leader restarts: a follower with little free space takes over, and the cluster rejects puts.
 package conditions

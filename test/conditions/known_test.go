@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 // A knownDifference excuses certain errors in certain plans. Those plans still run, and fail on other errors, on a member's exit and
@@ -19,64 +21,75 @@ type knownDifference struct {
 var knownDifferences = []knownDifference{
 	{
 		reason:    "puts are rejected while the quorum needs a member with less free space than twice the ballast (docs/troubleshooting.md)",
-		appliesTo: func(p plan) bool { return p.quorumNeeds(fault.lacksSpace) },
+		appliesTo: func(p plan) bool { return p.quorumNeeds(lacksSpace) },
 		explains:  func(err error) bool { return errors.Is(err, rpctypes.ErrNoSpace) },
 	},
 	{
 		reason:    "requests time out while the quorum needs a link that can be dialed in one direction only (docs/compatibility.md)",
-		appliesTo: func(p plan) bool { return p.quorumNeeds(fault.blocksDials) },
+		appliesTo: func(p plan) bool { return p.quorumNeeds(blocksDials) },
 		explains:  transient,
 	},
 	{
-		// Fault seed 1027. On a fast link, this load makes the leader send 127 kbit/s to each follower, and etcd's leader 113 kbit/s.
+		// On a fast link, this load makes the leader send 127 kbit/s to each follower, and etcd's leader 113 kbit/s.
 		reason: "leaders do not last when all links have 100 kbit/s and the values alone need 64 kbit/s (docs/failover.md)",
 		appliesTo: func(p plan) bool {
-			return p.valueBytes == 2000 && slices.Contains(p.faults, fault{faultKind: narrowLinks, strength: 100, target: everyMember})
+			return p.ValueBytes == 2000 && slices.ContainsFunc(p.Steps, narrowsAllLinks)
 		},
 		explains: func(err error) bool { return transient(err) || errors.Is(err, rpctypes.ErrLeaseNotFound) },
 	},
 }
 
-func (f fault) lacksSpace() bool { return f.faultKind == lowDisk && f.strength < 2*ballastMiB }
-
-func (f fault) blocksDials() bool {
-	return (f.faultKind == oneWayDial || f.faultKind == closedPort) && f.duration == 0
+func lacksSpace(s testbed.Step) bool {
+	return s.Fault == testbed.LowDisk && s.Strength < 2*testbed.BallastMiB && s.Lasts()
 }
 
-// quorumNeeds reports whether the plan has a selected fault, and no member reaches a majority if it avoids those faults and all
+func blocksDials(s testbed.Step) bool {
+	return slices.Contains([]*testbed.Fault{testbed.BlockedDial, testbed.BlockedDials, testbed.BlockedPeerPort}, s.Fault) && s.Lasts()
+}
+
+func narrowsAllLinks(s testbed.Step) bool {
+	s.At = 0
+	return s == testbed.Step{Fault: testbed.NarrowInbound, Strength: 100, On: testbed.All}
+}
+
+// quorumNeeds reports whether the plan has a selected step, and no member reaches a majority if it avoids those steps and all
 // lasting outages.
-func (p plan) quorumNeeds(selected func(fault) bool) bool {
-	for leader := range role(p.members) {
+func (p plan) quorumNeeds(selected func(testbed.Step) bool) bool {
+	avoided := slices.DeleteFunc(slices.Clone(p.Steps), func(s testbed.Step) bool {
+		lastingOutage := s.Fault.Is(testbed.Outage) && s.Lasts()
+		return !selected(s) && !lastingOutage
+	})
+	for leader := range p.Members {
 		reached := 0
-		for r := range role(p.members) {
-			avoided := func(f fault) bool { return (selected(f) || f.outage && f.duration == 0) && p.separates(f, leader, r) }
-			if r == leader || !slices.ContainsFunc(p.faults, avoided) {
+		for member := range p.Members {
+			if member == leader || !slices.ContainsFunc(avoided, func(s testbed.Step) bool { return p.separates(s, leader, member) }) {
 				reached++
 			}
 		}
-		if reached > p.members/2 {
+		if reached > p.Members/2 {
 			return false
 		}
 	}
-	return slices.ContainsFunc(p.faults, selected)
+	return slices.ContainsFunc(p.Steps, selected)
 }
 
-// separates reports whether a fault affects the replication between two members.
-func (p plan) separates(f fault, a, b role) bool {
+// separates reports whether a step affects the replication between two members.
+func (p plan) separates(s testbed.Step, a, b int) bool {
 	switch {
-	case f.oneLink:
-		return f.target.includes(a) && p.next(a) == b || f.target.includes(b) && p.next(b) == a
-	case f.faultKind == star:
-		return f.target != a && f.target != b
+	case s.Fault.Affects == testbed.OneLink:
+		affects := func(from, to int) bool { return s.On.Has(from) && s.Peers(from, p.Members).Has(to) }
+		return affects(a, b) || affects(b, a)
+	case s.Fault == testbed.Star:
+		return s.On&^testbed.Only(a, b) != 0 // a third member is a hub
 	}
-	return f.target.includes(a) || f.target.includes(b)
+	return s.On.Has(a) || s.On.Has(b)
 }
 
-func TestNamedFaultSeedsAreNotExcused(t *testing.T) {
-	for seed := range namedFaultSeeds {
+func TestStoredPlansAreNotExcused(t *testing.T) {
+	for _, c := range faultsSuite.CheckPlans(t) {
 		for _, d := range knownDifferences {
-			if d.appliesTo(drawPlan(seed)) {
-				t.Errorf("seed %d is excused: %s", seed, d.reason)
+			if d.appliesTo(c.Plan) {
+				t.Errorf("%s is excused: %s", c.Name, d.reason)
 			}
 		}
 	}

@@ -12,13 +12,15 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 // The steps of operators.
 
 // bootstrap starts the cluster, and enables authentication if the conditions include it.
 func (s *system) bootstrap(ctx context.Context) error {
-	if err := s.startAll(ctx); err != nil || !s.secure {
+	if err := s.startAll(ctx); err != nil || !s.Secure {
 		return err
 	}
 	for _, send := range []func(context.Context) error{
@@ -48,7 +50,7 @@ func (s *system) bootstrap(ctx context.Context) error {
 
 // snapshot downloads a backup, as "etcdctl snapshot save" does.
 func (s *system) snapshot(ctx context.Context) error {
-	stream, err := s.each[s.members-1].Snapshot(ctx)
+	stream, err := s.each[s.Members-1].Snapshot(ctx)
 	if err != nil {
 		return err
 	}
@@ -90,7 +92,7 @@ func (s *system) compactAndDefragment(ctx context.Context) error {
 	timeout := s.requestTimeout + time.Duration(s.storeBytes()/(4*mib))*time.Second
 	for i, client := range s.each {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
-		_, err := client.Defragment(ctx, s.cluster.Nodes[i].ClientURL())
+		_, err := client.Defragment(ctx, s.bed.Members[i].ClientURL())
 		cancel()
 		if err != nil {
 			return fmt.Errorf("defragment %s with a timeout of %v: %w", s.name(i), timeout, err)
@@ -105,15 +107,15 @@ func (s *system) restart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	next := (leader + 1) % s.members
-	err = s.withLease(ctx, s.all, "lease/restart", 2*leaseTTL+4*s.election, func() error {
-		if err := s.stop(ctx, s.cluster.Nodes[leader]); err != nil {
+	next := (leader + 1) % s.Members
+	err = s.withLease(ctx, s.all, "lease/restart", 2*leaseTTL+4*s.Election, func() error {
+		if err := s.stop(ctx, s.bed.Members[leader]); err != nil {
 			return err
 		}
 		if err := cmp.Or(s.startAll(ctx), s.exited()); err != nil {
 			return err
 		}
-		s.cluster.Nodes[next].Kill()
+		s.bed.Members[next].Kill()
 		return s.startAll(ctx)
 	})
 	if err != nil {
@@ -128,8 +130,8 @@ func (s *system) catchUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	behind := (leader + 1) % s.members
-	follower := s.cluster.Nodes[behind]
+	behind := (leader + 1) % s.Members
+	follower := s.bed.Members[behind]
 	if err := s.stop(ctx, follower); err != nil {
 		return err
 	}
@@ -137,17 +139,17 @@ func (s *system) catchUp(ctx context.Context) error {
 		return err
 	}
 
-	s.start(follower)
+	follower.Start()
 	caughtUp := make(chan error, 1)
 	waiting, cancel := context.WithCancel(ctx)
 	go func() {
 		err := s.awaitRead(waiting, behind)
 		if err == nil {
-			err = sleep(waiting, 3*time.Second) // an alarm takes a moment
+			err = testbed.Sleep(waiting, 3*time.Second) // an alarm takes a moment
 		}
 		caughtUp <- err
 	}()
-	for len(caughtUp) == 0 && err == nil && sleep(ctx, 200*time.Millisecond) == nil {
+	for len(caughtUp) == 0 && err == nil && testbed.Sleep(ctx, 200*time.Millisecond) == nil {
 		err = s.put(ctx, s.each[leader], "catch-up", "")
 	}
 	expired := ctx.Err() != nil
@@ -173,7 +175,7 @@ func (s *system) shortenLog(ctx context.Context, through int) error {
 	const kept = 10
 	write := func(count int) error {
 		for range count { // one at a time, because concurrent puts can share an entry
-			if err := cmp.Or(s.put(ctx, s.each[through], "catch-up", ""), sleep(ctx, max(0, 200*time.Millisecond-s.roundTrip))); err != nil {
+			if err := cmp.Or(s.put(ctx, s.each[through], "catch-up", ""), testbed.Sleep(ctx, max(0, 200*time.Millisecond-s.RoundTrip))); err != nil {
 				return err
 			}
 		}
@@ -183,7 +185,7 @@ func (s *system) shortenLog(ctx context.Context, through int) error {
 		return err
 	}
 	var running []int
-	for i, n := range s.cluster.Nodes {
+	for i, n := range s.bed.Members {
 		n.Set(fmt.Sprint("--snapshot-count=", kept), fmt.Sprint("--snapshot-catchup-entries=", kept))
 		if !n.Running() {
 			continue
@@ -192,7 +194,7 @@ func (s *system) shortenLog(ctx context.Context, through int) error {
 		if err := s.stop(ctx, n); err != nil {
 			return err
 		}
-		s.start(n)
+		n.Start()
 	}
 	for _, i := range running {
 		if err := s.awaitRead(ctx, i); err != nil {

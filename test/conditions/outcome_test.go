@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 // outcome is what one system did during a plan.
@@ -113,32 +115,30 @@ func TestJudge(t *testing.T) {
 	served := func(percent int, err error) outcome {
 		return outcome{series: []series{{"puts", append(make([]error, percent), slices.Repeat([]error{err}, 100-percent)...)}}}
 	}
-	low := func(target role, free int) []fault {
-		return []fault{{faultKind: lowDisk, target: target, strength: free}}
-	}
-	all, leaderKilled := served(100, nil), fault{faultKind: kill, target: firstLeader}
-	oneWay := fault{faultKind: oneWayDial, target: 1}
+	all := served(100, nil)
 	for name, tc := range map[string]struct {
-		faults         []fault
+		steps          string
 		etcd, quorumkv outcome
 		problems       int
 	}{
-		"a few elections":                 {nil, all, served(85, timeout), 0},
-		"one of three members fails":      {nil, all, served(67, timeout), 1},
-		"both are impaired":               {nil, served(67, timeout), served(40, timeout), 0},
-		"only etcd has a quorum":          {nil, served(60, timeout), served(5, timeout), 1},
-		"neither serves":                  {nil, served(20, timeout), served(0, timeout), 0},
-		"an exit":                         {nil, all, outcome{series: all.series, exited: timeout}, 1},
-		"all disks are low":               {low(everyMember, 24), all, served(0, noSpace), 0},
-		"low disks and another error":     {low(everyMember, 24), all, served(0, timeout), 1},
-		"low disks and no recovery":       {low(everyMember, 24), all, outcome{series: all.series, recovery: noSpace}, 1},
-		"disks above the threshold":       {low(everyMember, 64), all, served(0, noSpace), 1},
-		"a low disk beside a quorum":      {low(firstLeader, 24), all, served(0, noSpace), 1},
-		"the quorum needs a low disk":     {append(low(1, 24), leaderKilled), all, served(0, noSpace), 0},
-		"a one-way link beside a quorum":  {[]fault{oneWay}, all, served(0, timeout), 1},
-		"the quorum needs a one-way link": {[]fault{oneWay, leaderKilled}, all, served(0, timeout), 0},
+		"a few elections":                 {"", all, served(85, timeout), 0},
+		"one of three members fails":      {"", all, served(67, timeout), 1},
+		"both are impaired":               {"", served(67, timeout), served(40, timeout), 0},
+		"only etcd has a quorum":          {"", served(60, timeout), served(5, timeout), 1},
+		"neither serves":                  {"", served(20, timeout), served(0, timeout), 0},
+		"an exit":                         {"", all, outcome{series: all.series, exited: timeout}, 1},
+		"all disks are low":               {"low-disk 24MiB on all", all, served(0, noSpace), 0},
+		"low disks and another error":     {"low-disk 24MiB on all", all, served(0, timeout), 1},
+		"low disks and no recovery":       {"low-disk 24MiB on all", all, outcome{series: all.series, recovery: noSpace}, 1},
+		"disks that have space again":     {"low-disk 24MiB on all for 5s", all, served(0, noSpace), 1},
+		"disks above the threshold":       {"low-disk 64MiB on all", all, served(0, noSpace), 1},
+		"a low disk beside a quorum":      {"low-disk 24MiB on 0", all, served(0, noSpace), 1},
+		"the quorum needs a low disk":     {"low-disk 24MiB on 1; sigkill on 0", all, served(0, noSpace), 0},
+		"a one-way link beside a quorum":  {"blocked-dial on 1", all, served(0, timeout), 1},
+		"the quorum needs a one-way link": {"blocked-dial on 1; sigkill on 0", all, served(0, timeout), 0},
 	} {
-		if got, _ := judge(plan{members: 3, faults: tc.faults}, tc.etcd, tc.quorumkv); len(got) != tc.problems {
+		p := plan{Plan: testbed.Plan{Members: 3, Steps: testbed.MustParse(tc.steps)}}
+		if got, _ := judge(p, tc.etcd, tc.quorumkv); len(got) != tc.problems {
 			t.Errorf("%s: got %q, want %d problems", name, got, tc.problems)
 		}
 	}

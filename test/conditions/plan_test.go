@@ -1,152 +1,108 @@
 package conditions
 
 import (
-	"fmt"
+	"errors"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
-// A role is a member's position before the first fault: the leader, and then the followers in the order of their IDs.
-type role int
+const betweenSteps = 5 * time.Second
 
-const (
-	everyMember role = iota - 1
-	firstLeader
-)
-
-func (r role) includes(other role) bool { return r == everyMember || r == other }
-
-func (r role) String() string {
-	switch r {
-	case everyMember:
-		return "every member"
-	case firstLeader:
-		return "the leader"
-	}
-	return fmt.Sprint("follower ", int(r))
-}
-
-type fault struct {
-	*faultKind
-	strength int
-	target   role
-	duration time.Duration // 0: until the end of the measurement
-}
-
-func (f fault) String() string {
-	text := f.name
-	if f.unit != "" {
-		text += fmt.Sprintf(" (%d %s)", f.strength, f.unit)
-	}
-	text += fmt.Sprint(" on ", f.target)
-	if f.duration > 0 {
-		text += fmt.Sprint(" for ", f.duration)
-	}
-	return text
-}
-
-func (f fault) conflictsWith(other fault) bool {
-	return (f.target.includes(other.target) || other.target.includes(f.target)) && f.controls&other.controls != 0
-}
-
-// A plan is what a fault seed determines. It is the same for both systems.
+// A plan is the same for both systems. Its followers are numbered in the order of their IDs.
 type plan struct {
-	members    int
-	valueBytes int
-	faults     []fault
+	testbed.Plan `yaml:",inline"`
+	ValueBytes   int `yaml:"value-bytes"`
+	// MeasureAfter postpones the comparison beyond the start of the last step, for a stored plan in which etcd too needs time to recover.
+	MeasureAfter time.Duration `yaml:"measure-after,omitempty"`
 }
 
-// drawPlan gives each seed one kind of fault in turn, so that consecutive seeds cover all kinds. Most seeds get a second fault at random.
+func (p plan) Validate() error {
+	if p.ValueBytes < 0 || p.MeasureAfter < 0 {
+		return errors.New("value-bytes and measure-after must not be negative")
+	}
+	return p.Plan.Validate()
+}
+
+var drawnFaults = testbed.Drawn(0)
+
+// drawPlan gives each seed one fault in turn, so that consecutive seeds cover all faults. Most seeds get further steps at random.
 func drawPlan(seed uint64) plan {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	p := plan{members: pick(rng, 3, 5), valueBytes: pick(rng, 100, 2000, 2000)}
-	p.faults = []fault{drawFault(rng, faultKinds[seed%uint64(len(faultKinds))])}
-	for count := pick(rng, 1, 2, 2, 2); len(p.faults) < count; {
-		second := drawFault(rng, pick(rng, faultKinds...))
-		if rng.IntN(3) == 0 { // many faults do harm only when a new leader is needed
-			second = drawFault(rng, pick(rng, kill, gracefulStop, vanish))
-			second.target = firstLeader
+	p := plan{Plan: testbed.Plan{Members: testbed.Pick(rng, 3, 5)}, ValueBytes: testbed.Pick(rng, 100, 2000, 2000)}
+	count := testbed.Pick(rng, 1, 2, 2, 2, 3, testbed.MaxSteps)
+	for len(p.Steps) < count {
+		var step testbed.Step
+		switch {
+		case len(p.Steps) == 0:
+			step = drawStep(rng, drawnFaults[seed%uint64(len(drawnFaults))])
+		case rng.IntN(3) == 0: // many faults do harm only when a new leader is needed
+			step = drawStep(rng, testbed.Pick(rng, testbed.Kill, testbed.Terminate, testbed.Vanish))
+			step.On = testbed.Only(0)
+		default:
+			step = drawStep(rng, testbed.Pick(rng, drawnFaults...))
 		}
-		if !second.conflictsWith(p.faults[0]) {
-			p.faults = append(p.faults, second)
+		step.At = time.Duration(len(p.Steps)) * betweenSteps
+		// The last two steps can both last. Earlier ones end, because few clusters could serve with more faults.
+		if remaining := count - len(p.Steps); remaining > 2 && step.Lasts() {
+			step.For = testbed.Pick(rng, betweenSteps, betweenSteps+time.Second, 2*betweenSteps+time.Second)
 		}
+		p.TryAdd(step)
 	}
 	return p
 }
 
-func drawFault(rng *rand.Rand, kind *faultKind) fault {
-	f := fault{faultKind: kind, target: pick(rng, firstLeader, pick[role](rng, 1, 2), everyMember)}
-	if len(kind.strengths) > 0 {
-		f.strength = pick(rng, kind.strengths...)
+func drawStep(rng *rand.Rand, fault *testbed.Fault) testbed.Step {
+	targets := []testbed.Set{testbed.Only(0), testbed.Only(testbed.Pick(rng, 1, 2))}
+	if !fault.Is(testbed.OneMember) {
+		targets = append(targets, testbed.All)
 	}
-	if kind.outage {
-		f.duration = pick(rng, 800*time.Millisecond, 1500*time.Millisecond, 6*time.Second)
-		if f.target != everyMember && rng.IntN(3) > 0 {
-			f.duration = 0
-		}
+	step := fault.Draw(rng, testbed.Pick(rng, targets...))
+	if mustEnd := step.On == testbed.All; fault.Is(testbed.Outage) && (mustEnd || rng.IntN(3) == 0) {
+		step.For = testbed.Pick(rng, 800*time.Millisecond, 1500*time.Millisecond, 6*time.Second)
 	}
-	return f
+	return step
 }
-
-func (p plan) has(kinds ...*faultKind) bool {
-	return slices.ContainsFunc(p.faults, func(f fault) bool { return slices.Contains(kinds, f.faultKind) })
-}
-
-// next returns the other end of a fault that affects one link of a member.
-func (p plan) next(r role) role { return (r + 1) % role(p.members) }
 
 // singlesOut reports whether a fault affects a member more than others. The result of an election can then decide whether it serves.
-func (p plan) singlesOut(r role) bool {
-	return slices.ContainsFunc(p.faults, func(f fault) bool {
-		return f.target == r || f.oneLink && (f.target == everyMember || p.next(f.target) == r)
+func (p plan) singlesOut(member int) bool {
+	return slices.ContainsFunc(p.Steps, func(s testbed.Step) bool {
+		if s.Fault.Affects != testbed.OneLink {
+			return s.On != testbed.All && s.On.Has(member)
+		}
+		isPeer := slices.ContainsFunc(s.On.Among(p.Members), func(on int) bool { return s.Peers(on, p.Members).Has(member) })
+		return s.On.Has(member) || isPeer
 	})
 }
 
-func (p plan) String() string {
-	var faults []string
-	for _, f := range p.faults {
-		faults = append(faults, f.String())
-	}
-	return fmt.Sprintf("%d members, values of %d bytes: %s", p.members, p.valueBytes, strings.Join(faults, ", then "))
-}
-
-// namedFaultSeeds have found faults, which doc.go describes. They are part of every default run.
-var namedFaultSeeds = map[uint64]string{
-	5:     "5 members, values of 2000 bytes: CPU starvation (50 ms pauses) on every member, then inbound MTU black hole on the leader",
-	3830:  "3 members, values of 2000 bytes: slow syncs (1200 ms) on every member",
-	11896: "5 members, values of 2000 bytes: low disk (24 MiB free) on follower 1, then SIGTERM on the leader for 6s",
-
-	4288349674: "5 members, values of 2000 bytes: no new peer connections on follower 1, then CPU starvation (1200 ms pauses) on every member",
-}
-
-func TestNamedFaultSeeds(t *testing.T) {
-	for seed, want := range namedFaultSeeds {
-		if got := drawPlan(seed).String(); got != want {
-			t.Errorf("seed %d now means %q; find a new seed for %q", seed, got, want)
-		}
-	}
-}
-
 func TestPlansCoverAllFaults(t *testing.T) {
-	seen := map[fault]bool{}
-	for seed := range uint64(2000) {
-		for _, f := range drawPlan(seed).faults {
-			f.duration = 0
-			seen[f] = true
+	seen, lengths := map[testbed.Step]bool{}, map[int]bool{}
+	for seed := range uint64(3000) {
+		steps := drawPlan(seed).Steps
+		lengths[len(steps)] = true
+		for _, step := range steps {
+			step.At, step.For = 0, 0
+			seen[step] = true
 		}
 	}
-	for _, kind := range faultKinds {
-		strengths := kind.strengths
+	if len(lengths) != testbed.MaxSteps {
+		t.Errorf("the plans have only these numbers of steps: %v", lengths)
+	}
+	for _, fault := range drawnFaults {
+		strengths, targets := fault.Strengths, []testbed.Set{testbed.Only(0), testbed.Only(1)}
 		if len(strengths) == 0 {
 			strengths = []int{0}
 		}
+		if !fault.Is(testbed.OneMember) {
+			targets = append(targets, testbed.All)
+		}
 		for _, strength := range strengths {
-			for _, target := range []role{everyMember, firstLeader, 1} {
-				if f := (fault{faultKind: kind, strength: strength, target: target}); !seen[f] {
-					t.Errorf("no seed has %v", f)
+			for _, target := range targets {
+				if step := (testbed.Step{Fault: fault, Strength: strength, On: target}); !seen[step] {
+					t.Errorf("no seed has %v", step)
 				}
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 const (
@@ -27,23 +28,23 @@ type probe struct {
 	send func(ctx context.Context, number int) error
 }
 
-func (b *testbed) newProbes() []probe {
+func (tr *trial) newProbes() []probe {
 	dial := func(endpoints ...string) *clientv3.Client {
 		client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()})
-		testkit.Must(b.t, err)
-		b.t.Cleanup(func() { client.Close() })
+		testkit.Must(tr.t, err)
+		tr.t.Cleanup(func() { client.Close() })
 		return client
 	}
-	all := b.cluster.Endpoints()
+	all := tr.bed.Cluster.Endpoints()
 	writer, reader, holder := dial(all...), dial(all...), dial(all...)
 	var lease *clientv3.LeaseGrantResponse
-	testkit.Must(b.t, b.request(b.t.Context(), "grant a lease", func(ctx context.Context) (err error) {
+	testkit.Must(tr.t, tr.request(tr.t.Context(), "grant a lease", func(ctx context.Context) (err error) {
 		lease, err = holder.Grant(ctx, probeLeaseTTL)
 		return err
 	}))
 	probes := []probe{
 		{"puts", func(ctx context.Context, number int) error {
-			_, err := writer.Put(ctx, fmt.Sprint("put/", number), value(number, b.plan.valueBytes))
+			_, err := writer.Put(ctx, fmt.Sprint("put/", number), value(number, tr.plan.ValueBytes))
 			return err
 		}},
 		{"gets", func(ctx context.Context, _ int) error {
@@ -55,16 +56,16 @@ func (b *testbed) newProbes() []probe {
 			return err
 		}},
 	}
-	if !b.plan.singlesOut(firstLeader) {
-		client := dial(b.byRole[firstLeader].ClientURL())
+	if !tr.plan.singlesOut(0) {
+		client := dial(tr.bed.Members[0].ClientURL())
 		probes = append(probes, probe{"leader puts", func(ctx context.Context, _ int) error {
 			_, err := client.Put(ctx, "leader", "")
 			return err
 		}})
 	}
-	followers := b.byRole[1:]
-	if i := slices.IndexFunc(followers, func(m *member) bool { return !b.plan.singlesOut(m.role) }); i >= 0 {
-		client := dial(followers[i].ClientURL())
+	followers := testbed.All.Among(tr.Members)[1:]
+	if unaffected := slices.DeleteFunc(followers, tr.plan.singlesOut); len(unaffected) > 0 {
+		client := dial(tr.bed.Members[unaffected[0]].ClientURL())
 		probes = append(probes, probe{"watched puts", func(ctx context.Context, number int) error {
 			return putAndWatch(ctx, client, fmt.Sprint("watched/", number))
 		}})
@@ -93,7 +94,7 @@ func (p probe) run(ctx context.Context, duration time.Duration) []error {
 	var pending sync.WaitGroup
 	begin := time.Now()
 	for i := range results {
-		sleep(ctx, time.Until(begin.Add(time.Duration(i)*probeInterval)))
+		testbed.Sleep(ctx, time.Until(begin.Add(time.Duration(i)*probeInterval)))
 		pending.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 			defer cancel()

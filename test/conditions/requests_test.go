@@ -13,6 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 // attempts lets a request survive an election, which poor conditions can cause in either system at any time.
@@ -25,7 +27,7 @@ func (s *system) request(ctx context.Context, what string, send func(context.Con
 		if err == nil {
 			return nil
 		}
-		if attempt == attempts || !transient(err) || sleep(ctx, s.election) != nil {
+		if attempt == attempts || !transient(err) || testbed.Sleep(ctx, s.Election) != nil {
 			return fmt.Errorf("%s, attempt %d: %w", what, attempt, err)
 		}
 		s.retries.Add(1)
@@ -39,7 +41,7 @@ func (s *system) await(ctx context.Context, what string, send func(context.Conte
 		if err == nil {
 			return nil
 		}
-		if s.exited() != nil || sleep(ctx, 250*time.Millisecond) != nil {
+		if s.exited() != nil || testbed.Sleep(ctx, 250*time.Millisecond) != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
 	}
@@ -96,12 +98,4 @@ func value(number, size int) string {
 	b := make([]byte, size)
 	rand.NewChaCha8([32]byte{byte(number), byte(number >> 8)}).Read(b)
 	return string(b)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }

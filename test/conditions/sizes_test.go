@@ -26,14 +26,14 @@ type sizes struct {
 // throughput estimates the bytes per second of one TCP connection between two members.
 func (c conditions) throughput() float64 {
 	rate := math.Inf(1)
-	if c.bitsPerSecond > 0 {
-		rate = float64(c.bitsPerSecond) / 8
+	if c.BitsPerSecond > 0 {
+		rate = float64(c.BitsPerSecond) / 8
 	}
-	if c.roundTrip > 0 {
-		rate = min(rate, 256*kib/c.roundTrip.Seconds())
+	if c.RoundTrip > 0 {
+		rate = min(rate, 256*kib/c.RoundTrip.Seconds())
 	}
-	if c.loss > 0 { // the Mathis formula, with an allowance for retransmission timeouts
-		rate = min(rate, hosts.EthernetMTU/((c.roundTrip+20*time.Millisecond).Seconds()*math.Sqrt(c.loss)))
+	if c.Loss > 0 { // the Mathis formula, with an allowance for retransmission timeouts
+		rate = min(rate, hosts.EthernetMTU/((c.RoundTrip+20*time.Millisecond).Seconds()*math.Sqrt(c.Loss)))
 	}
 	return rate
 }
@@ -42,22 +42,22 @@ func (c conditions) sizes() sizes {
 	rate := c.throughput()
 	inSeconds := func(seconds float64, limit int) int { return int(min(rate*seconds, float64(limit))) }
 
-	store, burst := inSeconds(20, 16*mib), inSeconds(3, burstPuts*c.burstValue)
+	store, burst := inSeconds(20, 16*mib), inSeconds(3, burstPuts*c.BurstValue)
 	switch {
-	case c.volume > 0: // with the WAL, this fills a little more than half of the volume
+	case c.Volume > 0: // with the WAL, this fills a little more than half of the volume
 		store, burst = 100*mib, min(burst, mib)
-	case c.tmpfs:
-		store, burst = min(store, int(c.memory/64)), min(burst, int(c.memory/64))
-	case c.memory > 0:
-		burst = min(burst, int(c.memory/32))
+	case c.Tmpfs:
+		store, burst = min(store, int(c.Memory/64)), min(burst, int(c.Memory/64))
+	case c.Memory > 0:
+		burst = min(burst, int(c.Memory/32))
 	}
 	value := min(store/200, 64_000)
 	return sizes{
 		keys: store / value, valueBytes: value,
-		writers:         max(4, inSeconds(0.2+2*c.roundTrip.Seconds(), 16*value)/value),
+		writers:         max(4, inSeconds(0.2+2*c.RoundTrip.Seconds(), 16*value)/value),
 		burstValueBytes: burst / burstPuts,
-		transactions:    max(1, inSeconds(5, c.historyTxns*4*kib)/(4*kib)),
-		requestTimeout:  10*time.Second + 2*c.election + 5*c.roundTrip,
+		transactions:    max(1, inSeconds(5, c.HistoryTxns*4*kib)/(4*kib)),
+		requestTimeout:  10*time.Second + 2*c.Election + 5*c.RoundTrip,
 	}
 }
 

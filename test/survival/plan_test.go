@@ -1,11 +1,14 @@
 package survival
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
+	"testing"
 	"time"
+
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 const (
@@ -18,98 +21,122 @@ var (
 	prefixes = []string{"busy", "rare", "idle"}
 )
 
-// A plan numbers the members from the first leader.
+// A plan has the faults, the requests around them, and the actors. The links between clients and members always work.
 type plan struct {
-	fault     fault
-	faulty    []int
-	duration  time.Duration
-	passwords bool
-	notify    time.Duration // the interval of progress notifications
-	delay     time.Duration // from the start of the fault to its first step
+	testbed.Plan `yaml:",inline"`
+	Duration     time.Duration `yaml:"duration"` // until the cluster is healed
+	Passwords    bool          `yaml:"passwords"`
+	Notify       time.Duration `yaml:"notify"` // the interval of progress notifications
+	Delay        time.Duration `yaml:"delay"`  // from the first step to the first request of During
 
-	before, during, after []string // see testbed.step
-	actors                []actor
+	Before []string `yaml:"before,flow,omitempty"`
+	During []string `yaml:"during,flow,omitempty"`
+	After  []string `yaml:"after,flow,omitempty"`
+	Actors []actor  `yaml:"actors"`
 }
 
-// An actor is one client. The exported fields are the input of the program in clientretry/client/application.
-type actor struct {
-	Name, Kind, Prefix, Options string
-	User, Password              string
-	Endpoints                   []string
-	Revision                    int64
+// The requests that a plan can name. See trial.request.
+var (
+	commonRequests   = []string{"busy", "busy", "busy", "rare", "other", "other", "delete", "election", "compact", "compact-older", "progress"}
+	passwordRequests = []string{"same-password", "add-role"}
+)
 
-	version string
-	member  int
+func (p plan) requests() []string {
+	if p.Passwords {
+		return slices.Concat(commonRequests, passwordRequests)
+	}
+	return commonRequests
 }
 
-func (a actor) has(option string) bool { return strings.Contains(a.Options, option) }
-func (a actor) waits() bool            { return a.Kind == "lock" || a.Kind == "campaign" }
-
-func (a actor) String() string {
-	return fmt.Sprintf("%s %s with clientv3 %s on member %d%s", a.Kind, a.Prefix, a.version, a.member, a.Options)
+func (p plan) Validate() error {
+	if p.Members != members || len(p.Steps) == 0 {
+		return fmt.Errorf("a plan needs %d members and a step", members)
+	}
+	if p.LastStart() >= p.Duration {
+		return errors.New("the last step must begin within the duration")
+	}
+	for _, name := range slices.Concat(p.Before, p.During, p.After) {
+		if !slices.Contains(p.requests(), name) {
+			return fmt.Errorf("unknown request %q: want one of %v", name, p.requests())
+		}
+	}
+	return p.Plan.Validate()
 }
 
-func (p plan) String() string {
-	return fmt.Sprintf("%s %v for %v, passwords: %t, notifications: %v; before: %v; from %v on: %v; after: %v",
-		p.fault.name, p.faulty, p.duration, p.passwords, p.notify, p.before, p.delay, p.during, p.after)
+// faulty returns the members that any step affects.
+func (p plan) faulty() []int {
+	var set testbed.Set
+	for _, step := range p.Steps {
+		set |= step.On
+	}
+	return set.Among(members)
 }
 
-func (p plan) keepsQuorum() bool { return len(p.faulty) == 1 }
+func (p plan) keepsQuorum() bool { return len(p.faulty()) == 1 }
 
-func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
+func (p plan) kills(member int) bool {
+	return slices.ContainsFunc(p.Steps, func(s testbed.Step) bool { return s.Fault == testbed.Kill && s.On.Has(member) })
+}
 
 func drawPlan(seed uint64) plan {
 	r := rand.New(rand.NewPCG(seed, 0))
 	p := plan{
-		fault:     pick(r, isolate, isolate, isolate, kill, kill, freeze, stall, blackHole),
-		faulty:    r.Perm(members)[:pick(r, 1, 1, 1, 2, 2, 3)],
-		duration:  pick[time.Duration](r, 2200, 3000, 6000, 6000, 12000, 22000) * time.Millisecond,
-		passwords: r.IntN(2) == 0,
-		notify:    pick(r, time.Second, time.Hour, time.Hour),
-		delay:     pick[time.Duration](r, 0, 0, 1000, 1900) * time.Millisecond,
+		Plan:      testbed.Plan{Members: members},
+		Duration:  testbed.Pick[time.Duration](r, 2200, 3000, 6000, 6000, 12000, 22000) * time.Millisecond,
+		Passwords: r.IntN(2) == 0,
+		Notify:    testbed.Pick(r, time.Second, time.Hour, time.Hour),
+		Delay:     testbed.Pick[time.Duration](r, 0, 0, 1000, 1900) * time.Millisecond,
 	}
-	steps := []string{"busy", "busy", "busy", "rare", "other", "other", "delete", "election", "compact", "compact-older", "progress"}
-	if p.passwords {
-		steps = append(steps, "same-password", "add-role")
+	faulty := r.Perm(members)[:testbed.Pick(r, 1, 1, 1, 2, 2, 3)]
+	if len(faulty) > 1 && r.IntN(4) == 0 {
+		p.Duration = time.Minute
 	}
+	p.drawSteps(r, faulty)
+
 	draw := func(n int) (drawn []string) {
 		for range n {
-			drawn = append(drawn, pick(r, steps...))
+			drawn = append(drawn, testbed.Pick(r, p.requests()...))
 		}
 		return drawn
 	}
-	p.before, p.after = draw(r.IntN(12)), draw(5)
+	p.Before, p.After = draw(r.IntN(12)), draw(5)
 	if p.keepsQuorum() {
-		p.during = slices.Concat([]string{"other"}, draw(8))
-	} else if r.IntN(4) == 0 {
-		p.duration = time.Minute
+		p.During = slices.Concat([]string{"other"}, draw(8))
 	}
 	for _, version := range versions {
 		for i := range actorsPerVersion {
-			p.actors = append(p.actors, drawActor(r, actor{Name: fmt.Sprint("a", len(p.actors)), version: version, member: i % members}))
+			p.Actors = append(p.Actors, drawActor(r, actor{Name: fmt.Sprint("a", len(p.Actors)), version: version, member: i % members}))
 		}
-	}
-	if p.fault.name == isolate.name && p.keepsQuorum() && p.faulty[0] != 0 && seed%2 == 1 {
-		p.fault = cutLink // unlike an isolated member, this one also moves plain watches
 	}
 	return p
 }
 
-func drawActor(r *rand.Rand, a actor) actor {
-	options := []string{"one-endpoint", "require-leader"}
-	switch a.Kind = pick(r, "watch", "watch", "watch", "watch", "watch", "lock", "campaign", "observe"); a.Kind {
-	case "watch":
-		a.Prefix = pick(r, prefixes...)
-		options = append(options, "revision", "previous", "notify-progress", "request-progress", "created", "fragment", "deletes", "shared")
-	case "observe":
-		a.Prefix = "election"
-	default:
-		a.Prefix = a.Name
+// drawSteps draws one fault for the whole duration. In some of the longer plans, the same members have several, which follow or overlap.
+func (p *plan) drawSteps(r *rand.Rand, faulty []int) {
+	count := 1
+	if p.Duration >= 12*time.Second {
+		count = testbed.Pick(r, 1, 1, 2, testbed.MaxSteps)
 	}
-	for _, option := range options {
-		if r.IntN(4) == 0 {
-			a.Options += ", " + option
+	interval := p.Duration / time.Duration(count)
+	for len(p.Steps) < count {
+		step := drawStep(r, faulty)
+		step.At = time.Duration(len(p.Steps)) * interval
+		if isLast := len(p.Steps) == count-1; !isLast {
+			step.For = testbed.Pick(r, interval, interval*3/2)
 		}
+		p.TryAdd(step)
 	}
-	return a
 }
+
+func drawStep(r *rand.Rand, faulty []int) testbed.Step {
+	// Partitions and kills are the most common reasons for a watch to move.
+	faults := append(testbed.Drawn(testbed.Disables), testbed.Partition, testbed.Partition, testbed.Kill)
+	step := testbed.Pick(r, faults...).Draw(r, testbed.Only(faulty...))
+	oneFollower := len(faulty) == 1 && faulty[0] != 0
+	if step.Fault == testbed.Partition && oneFollower && r.IntN(2) == 0 {
+		step.Fault, step.To = testbed.CutLink, testbed.Only(0) // unlike an isolated member, this one also moves plain watches
+	}
+	return step
+}
+
+func TestPlans(t *testing.T) { suite.CheckPlans(t) }

@@ -8,9 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
-	"github.com/quorumkv/quorumkv/test/hosts"
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 const (
@@ -20,48 +19,43 @@ const (
 	leaderGrace, detection = 2800 * time.Millisecond, 900 * time.Millisecond
 )
 
-var suite = hosts.Suite{Target: "survival", Env: "QUORUMKV_SURVIVAL"}
+var suite = testbed.Suite[plan]{Target: "survival", Env: "QUORUMKV_SURVIVAL", Dir: "testdata", Draw: drawPlan, Seeds: 60}
 
 func TestMain(m *testing.M) { suite.Main(m) }
 
 func TestSurvival(t *testing.T) {
-	seeds := suite.Seeds(t)
-	if len(seeds) == 0 {
-		seeds = slices.Collect(testkit.Seeds(t, 60))
-	}
-	programs := buildApplications(t)
+	cases := suite.Select(t)
+	applications := buildApplications(t)
 	var mu sync.Mutex
 	total := map[string]int{}
 	t.Cleanup(func() { t.Log("total:", total) })
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			t.Parallel()
-			p := drawPlan(seed)
-			counts := compare(t, p, programs)
-			t.Logf("make survival SEEDS=%d: %v: %v", seed, p, counts)
-			mu.Lock()
-			defer mu.Unlock()
-			for outcome, n := range counts {
-				total[outcome] += n
-			}
-		})
-	}
+	suite.Run(t, cases, func(t *testing.T, p plan, programs cluster.Release) []string {
+		t.Parallel()
+		counts, problems := compare(t, p, programs.Server, applications)
+		t.Logf("%s: %v, healed after %v: %v", t.Name(), p.Describe(), p.Duration, counts)
+		mu.Lock()
+		defer mu.Unlock()
+		for outcome, n := range counts {
+			total[outcome] += n
+		}
+		return problems
+	})
 }
 
-// compare runs a plan on both systems, and counts the actors by outcome.
-func compare(t *testing.T, p plan, programs map[string]string) map[string]int {
+// compare runs a plan on both systems. It counts the actors by outcome, and describes those that fared worse on QuorumKV.
+func compare(t *testing.T, p plan, server cluster.Program, applications map[string]string) (counts map[string]int, problems []string) {
 	var etcd, ours map[string]record
 	var left int
 	var runs sync.WaitGroup
 	runs.Go(func() {
-		t.Run("etcd", func(t *testing.T) { etcd, _ = startTestbed(t, p, cluster.Etcd(t)).run(programs) })
+		t.Run("etcd", func(t *testing.T) { etcd, _ = startTrial(t, p, cluster.Etcd(t)).run(applications) })
 	})
-	t.Run("quorumkv", func(t *testing.T) { ours, left = startTestbed(t, p, cluster.QuorumKV(t)).run(programs) })
+	t.Run("quorumkv", func(t *testing.T) { ours, left = startTrial(t, p, server).run(applications) })
 	if runs.Wait(); t.Failed() {
-		return nil
+		t.FailNow()
 	}
-	counts := map[string]int{"watchers that left a running member": left}
-	for _, a := range p.actors {
+	counts = map[string]int{"watchers that left a running member": left}
+	for _, a := range p.Actors {
 		want, got := etcd[a.Name], ours[a.Name]
 		switch reason := exemption(p, a, want, got); {
 		case want.end != survived && got.end == survived:
@@ -75,10 +69,10 @@ func compare(t *testing.T, p plan, programs map[string]string) map[string]int {
 			t.Logf("exempt: %v: ended with %q after %v", a, got.end, got.ended)
 		default:
 			counts["worse"]++
-			t.Errorf("%v: ended with %q after %v\n got %q\nwant %q", a, got.end, got.ended, got.events, want.events)
+			problems = append(problems, fmt.Sprintf("%v: ended with %q after %v\n got %q\nwant %q", a, got.end, got.ended, got.events, want.events))
 		}
 	}
-	return counts
+	return counts, problems
 }
 
 // sameEvents allows a previous value that etcd has lost to a compaction.
@@ -92,12 +86,12 @@ func exemption(p plan, a actor, etcd, ours record) string {
 		return ""
 	}
 	endedWith := func(text string) bool { return strings.Contains(ours.end, text) || ours.end == "observer lost" } // Observe hides errors
-	faulty := slices.Contains(p.faulty, a.member)
-	killed, grace := faulty && p.fault.name == kill.name, leaderGrace
-	if p.fault.name != kill.name {
+	faulty := slices.Contains(p.faulty(), a.member)
+	killed, grace := p.kills(a.member), leaderGrace
+	if p.Steps[0].Fault != testbed.Kill {
 		grace += detection
 	}
-	compacts := slices.ContainsFunc(slices.Concat(p.during, p.after), func(step string) bool { return strings.HasPrefix(step, "compact") })
+	compacts := slices.ContainsFunc(slices.Concat(p.During, p.After), func(name string) bool { return strings.HasPrefix(name, "compact") })
 	switch {
 	// On both systems, the client's own reconnection races with the compaction.
 	case killed && compacts && endedWith("compacted"):

@@ -51,50 +51,50 @@ func buildApplications(t *testing.T) map[string]string {
 }
 
 // startActors starts either the actors that wait for a lock or an election, or the others. It returns when all their watches exist.
-func (b *testbed) startActors(programs map[string]string, waiting bool) {
-	b.catchUp()
+func (tr *trial) startActors(programs map[string]string, waiting bool) {
+	tr.catchUp()
 	byVersion := map[string][]actor{}
-	for _, a := range b.actors {
+	for _, a := range tr.Actors {
 		if a.waits() != waiting {
 			continue
 		}
 		for i := range members {
 			if i == 0 || !a.has("one-endpoint") {
-				a.Endpoints = append(a.Endpoints, b.members[(a.member+i)%members].ClientURL())
+				a.Endpoints = append(a.Endpoints, tr.bed.Members[(a.member+i)%members].ClientURL())
 			}
 		}
-		if a.Revision = b.revision + 1; b.passwords {
+		if a.Revision = tr.revision + 1; tr.Passwords {
 			a.User, a.Password = user, password
 		}
-		if b.members[a.member].watchers++; a.has("shared") {
-			b.members[a.member].watchers++
+		if tr.watchers[a.member]++; a.has("shared") {
+			tr.watchers[a.member]++
 		}
 		byVersion[a.version] = append(byVersion[a.version], a)
 	}
 	for version, actors := range byVersion {
 		encoded, err := json.Marshal(actors)
-		testkit.Must(b.t, err)
-		b.apps = append(b.apps, application{cluster.Background(b.t, programs[version], []string{string(encoded)}), len(actors)})
+		testkit.Must(tr.t, err)
+		tr.apps = append(tr.apps, application{cluster.Background(tr.t, programs[version], []string{string(encoded)}), len(actors)})
 	}
-	for _, m := range b.members {
-		m.AwaitMetric(watchersMetric, func(watchers float64) bool { return watchers == m.watchers })
+	for i, m := range tr.bed.Members {
+		m.AwaitMetric(watchersMetric, func(watchers float64) bool { return watchers == tr.watchers[i] })
 	}
 }
 
-func (b *testbed) signal(s unix.Signal) {
-	for _, app := range b.apps {
+func (tr *trial) signal(s unix.Signal) {
+	for _, app := range tr.apps {
 		app.Signal(s)
 	}
 }
 
 // awaitActors returns the records by name, once all actors have ended or recoveryLimit has passed.
-func (b *testbed) awaitActors(began time.Time) map[string]record {
-	ctx, cancel := context.WithTimeout(b.t.Context(), recoveryLimit)
+func (tr *trial) awaitActors(began time.Time) map[string]record {
+	ctx, cancel := context.WithTimeout(tr.t.Context(), recoveryLimit)
 	defer cancel()
 	seen := map[string]record{}
-	for _, app := range b.apps {
+	for _, app := range tr.apps {
 		if !app.Prints(ctx, " end: ", app.actors) && !app.Running() {
-			b.t.Fatalf("an application has exited:\n%s", strings.Join(app.Lines(), "\n"))
+			tr.t.Fatalf("an application has exited:\n%s", strings.Join(app.Lines(), "\n"))
 		}
 		for _, line := range app.Lines() {
 			fields := strings.SplitN(line, " ", 4)
@@ -104,7 +104,7 @@ func (b *testbed) awaitActors(began time.Time) map[string]record {
 			r := seen[fields[1]]
 			if end, ok := strings.CutPrefix(fields[3], "end: "); ok {
 				at, err := strconv.ParseInt(fields[2], 10, 64)
-				testkit.Must(b.t, err)
+				testkit.Must(tr.t, err)
 				r.end, r.ended = end, time.UnixMilli(at).Sub(began).Round(time.Millisecond)
 			} else {
 				r.events = append(r.events, fields[3])

@@ -1,0 +1,11 @@
+# No write reveals that a remaining voter's data volume is frozen, and its WAL still works.
+fails-on: 0fd1b59c
+fails-with: the stop was approved
+members: 3
+steps:
+  - frozen-data on 2
+idle: true
+ask-after: 15s
+ask: all
+stop: 0
+stop-with: sigkill

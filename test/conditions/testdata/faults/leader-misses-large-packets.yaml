@@ -1,0 +1,8 @@
+# The leader kept leading, and forwarded puts timed out.
+fails-on: 0fd1b59c
+fails-with: of the puts
+members: 5
+value-bytes: 2000
+steps:
+  - cpu-starvation 50ms on all
+  - inbound-mtu-hole on 0 at 5s

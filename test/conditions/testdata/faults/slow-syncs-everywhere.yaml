@@ -1,0 +1,7 @@
+# Elections did not end.
+fails-on: 0fd1b59c
+fails-with: of the puts
+members: 3
+value-bytes: 2000
+steps:
+  - slow-syncs 1200ms on all

@@ -1,0 +1,78 @@
+package conditions
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/testbed"
+)
+
+// A trial runs a plan on one system.
+type trial struct {
+	*system
+	plan      plan
+	firstTerm uint64
+	probes    []probe
+}
+
+// newTrial lays out the hosts and members, and starts nothing.
+func newTrial(t *testing.T, program cluster.Program, p plan, logDir string) *trial {
+	bed := newTestbed(t, testbed.Config{
+		Plan: p.Plan, Cluster: cluster.Config{Program: program}, DNS: true, GracePeriod: gracePeriod, LogDir: logDir,
+	})
+	return &trial{plan: p, system: &system{t: t, bed: bed, conditions: conditions{Members: p.Members}, sizes: sizes{requestTimeout: probeTimeout}}}
+}
+
+func (tr *trial) prepare() {
+	tr.firstTerm = tr.bed.AssignRoles()
+	slices.SortFunc(tr.bed.Members[1:], func(a, b *testbed.Member) int { return cmp.Compare(a.ID, b.ID) }) // IDs break ties between successors
+	tr.probes = tr.newProbes()
+}
+
+// measure plays the plan under load, removes the faults when the last request has finished, and waits for the recovery.
+func (tr *trial) measure() outcome {
+	leadIn := tr.plan.leadIn()
+	o := outcome{firstTerm: tr.firstTerm, begin: time.Now().Add(leadIn), series: make([]series, len(tr.probes))}
+	for _, m := range tr.bed.Members {
+		o.members = append(o.members, m.Name)
+	}
+
+	var load sync.WaitGroup
+	for i, p := range tr.probes {
+		load.Go(func() {
+			o.series[i] = series{p.name, p.run(tr.t.Context(), leadIn+measurement)[leadIn/probeInterval:]}
+		})
+	}
+	// Between two requests, the members' Raft logs are equal, which makes the choice of a new leader repeatable.
+	time.Sleep(warmUp + probeInterval/2)
+	tr.bed.Play(tr.plan.Steps)
+	load.Wait()
+	tr.bed.Heal()
+	o.exited = tr.exited()
+	o.lastTerm, o.recovery = tr.awaitServing()
+	return o
+}
+
+// awaitServing starts the members that are not running, waits until all serve reads and writes, and returns the term.
+func (tr *trial) awaitServing() (term uint64, err error) {
+	ctx, cancel := context.WithTimeout(tr.t.Context(), recoveryTimeout)
+	defer cancel()
+	tr.all = nil // new connections have no retransmission backoff
+	err = tr.startAll(ctx)
+	for i := 0; i < tr.Members && err == nil; i++ {
+		err = tr.await(ctx, "put on "+tr.name(i), func(ctx context.Context) error {
+			response, err := tr.each[i].Put(ctx, "serving", "")
+			if err == nil {
+				term = response.Header.RaftTerm
+			}
+			return err
+		})
+	}
+	return term, errors.Join(tr.exited(), err)
+}
