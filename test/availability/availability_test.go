@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/test/cluster"
 	"github.com/quorumkv/quorumkv/test/hosts"
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 const enableEnv = "QUORUMKV_AVAILABILITY"
@@ -88,18 +89,26 @@ func (r *row) compareTraffic(t *testing.T, sentToEtcd int64) {
 	for _, res := range r.results {
 		if r.enforced(*mixed, cmp.Or(*duration, r.length()))&fewRetries != 0 && res.sentBytes > maxTrafficFactor*sentToEtcd {
 			t.Errorf("%s-%d: the client sent %d bytes, want at most %d times etcd's %d", r.name, r.members, res.sentBytes, maxTrafficFactor, sentToEtcd)
+			r.explainFailure(t)
 		}
 	}
 }
 
+func (r *row) explainFailure(t *testing.T) {
+	if t.Failed() {
+		t.Logf("the plan: %s\nrepeat with: make availability SCENARIOS=%s MEMBERS=%d%s", r.describe(), r.name, r.members, otherOptions())
+	}
+}
+
 func (r *row) measure(t *testing.T, program cluster.Program) *result {
+	t.Cleanup(func() { r.explainFailure(t) })
 	s := startSystem(t, program, r)
 	s.load = startLoad(s, cmp.Or(r.deadline, requestDeadline))
-	firstTerm := s.assignRoles()
+	firstTerm := s.AssignRoles()
 	s.leaders = observeLeaders(s, firstTerm)
 	var clients []*setupClient
 	if r.setups != "" {
-		clients = s.startSetups(s.members[r.victim])
+		clients = s.startSetups(s.Members[r.victim])
 		time.Sleep(rand.N(time.Second)) // any phase of the health checks, and of the leader's check of its quorum
 	}
 
@@ -112,7 +121,12 @@ func (r *row) measure(t *testing.T, program cluster.Program) *result {
 		findings = s.askDoctorAfter(length / 2)
 	}
 	s.load.traffic.sent.Store(0)
-	r.inject(s)
+	for _, step := range testbed.MustParse(r.steps) {
+		s.Begin(step)
+	}
+	if r.script != nil {
+		r.script(s)
+	}
 	time.Sleep(time.Until(s.end))
 	res := &result{failovers: s.failovers, catchUp: s.catchUp, leaderReplaced: s.leaders.replaced()}
 	s.end, res.sentBytes = time.Now(), s.load.traffic.sent.Load()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/test/hosts"
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 const catchUpLimit = time.Minute
@@ -29,20 +30,19 @@ func (c catchUp) String() string {
 
 // returnAfterOutage keeps a follower down for the duration of the fault, and then lets it catch up over a slow link.
 func returnAfterOutage(s *system) {
-	link := hosts.Link{BitsPerSecond: 10e6, Delay: 20 * time.Millisecond}
-	s.network.SetAll(link)
+	s.Shape(hosts.Link{BitsPerSecond: 10e6, Delay: 20 * time.Millisecond}, testbed.EveryLink)
 	defer s.addWrites(leader, 20e3)()
-	m := s.members[follower]
-	m.Kill()
+	m := s.Members[follower]
+	restart := s.inject(testbed.Kill, follower)
 	time.Sleep(time.Until(s.end))
 
 	var bytes atomic.Int64
-	link.Drop = func(packet []byte) bool {
+	count := func(packet []byte) bool {
 		bytes.Add(int64(len(packet)))
 		return false
 	}
-	inboundLinks(follower, link)(s)
-	s.start(m)
+	s.Shape(hosts.Link{Drop: count}, func(_, to int) bool { return to == follower })
+	restart()
 	for started := time.Now(); !s.catchUp.served && s.catchUp.took < catchUpLimit; time.Sleep(50 * time.Millisecond) {
 		s.catchUp = catchUp{served: s.serves(m), took: time.Since(started), bytes: bytes.Load()}
 	}

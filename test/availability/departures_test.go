@@ -14,6 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/test/cluster"
 	"github.com/quorumkv/quorumkv/test/hosts"
 	"github.com/quorumkv/quorumkv/test/internal/planted"
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 var measureDepartures = flag.Bool("departures", false, "measure the gain of the optional departures from etcd's Raft")
@@ -124,13 +125,13 @@ func (p followerPuts) String() string {
 func (c condition) measure(t *testing.T, program cluster.Program) followerPuts {
 	const length, interval = 30 * time.Second, 40 * time.Millisecond
 	s := startSystem(t, program, &row{members: 3, scenario: scenario{roundTrip: c.roundTrip}, prepare: func(s *system, _ cluster.Program) {
-		for _, m := range s.members {
+		for _, m := range s.Members {
 			m.Set(fmt.Sprint("--auto-leader-placement=", !c.pinned))
 		}
 	}})
-	first, term := s.cluster.LeaderAfter(0)
+	first, term := s.Cluster.LeaderAfter(0)
 	through, spare := (first+1)%3, (first+2)%3
-	s.members[first].syncDelay.Set(c.leaderSync)
+	s.Begin(testbed.Step{Fault: testbed.SlowSyncs, Strength: int(c.leaderSync.Milliseconds()), On: testbed.Only(first)})
 
 	var (
 		latencies  = make([]time.Duration, length/interval)
@@ -144,14 +145,14 @@ func (c condition) measure(t *testing.T, program cluster.Program) followerPuts {
 		time.Sleep(time.Until(begin.Add(time.Duration(i) * interval)))
 		if seenTerm.Load() > term {
 			var elected int
-			if elected, term = s.cluster.LeaderAfter(term); elected == through {
+			if elected, term = s.Cluster.LeaderAfter(term); elected == through {
 				through, spare = spare, through
 			}
 			if beforeMove == 0 {
 				beforeMove = i
 			}
 		}
-		client := s.cluster.Client(through)
+		client := s.Cluster.Client(through)
 		puts.Go(func() {
 			ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 			defer cancel()

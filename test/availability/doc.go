@@ -2,8 +2,9 @@
 // "make availability". It needs root, Linux 5.19, TUN and loop devices, util-linux, e2fsprogs, haproxy and python3-etcd3.
 // docs/internals/testing.md#availability describes the load.
 //
-// scenarios_test.go lists the faults, which act on the cluster of system_test.go. load_test.go and streams_test.go are the client, and
-// record a history. history_test.go measures that history, safety_test.go checks it, and table_test.go formats the results.
+// scenarios_test.go lists the scenarios, whose steps inject the faults of package testbed into the cluster of system_test.go. load_test.go
+// and streams_test.go are the client, and record a history. history_test.go measures that history, safety_test.go checks it, and
+// table_test.go formats the results.
 //
 // A run fails if a result is wrong, if a cluster does not recover, or if QuorumKV misses its scenario's expectation, such as no bad request
 // in the second half of the fault and no lost lease; see expectations_test.go. With MIXED or a shorter DURATION, a miss is only printed.

@@ -10,15 +10,16 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 // askDoctorAfter schedules "quorumctl doctor" at the leader and at the last follower, with the delay as its timeout. The returned
 // function waits for the findings.
 func (s *system) askDoctorAfter(delay time.Duration) (findings func() string) {
 	quorumctl, verdicts := cluster.Quorumctl(s.t), make(chan string, 2)
-	for _, m := range []*member{s.members[leader], s.members[len(s.members)-1]} {
+	for _, m := range []*testbed.Member{s.Members[leader], s.Members[len(s.Members)-1]} {
 		s.background.Go(func() {
-			if sleep(s.t.Context(), delay) {
+			if testbed.Sleep(s.t.Context(), delay) == nil {
 				verdicts <- s.askDoctor(quorumctl, m, delay)
 			}
 		})
@@ -27,12 +28,12 @@ func (s *system) askDoctorAfter(delay time.Duration) (findings func() string) {
 }
 
 // askDoctor returns the rules that have findings, or nothing if the member does not respond in time.
-func (s *system) askDoctor(quorumctl string, m *member, timeout time.Duration) string {
+func (s *system) askDoctor(quorumctl string, m *testbed.Member, timeout time.Duration) string {
 	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
 	defer cancel()
 	args := append([]string{"doctor", "--write-out=json", "--endpoints=" + m.ClientURL()}, s.ctlFlags...)
 	output, _ := exec.CommandContext(ctx, quorumctl, args...).Output() // findings also make the command fail
-	s.appendLog(m.Name+".doctor.json", "%s", output)
+	s.AppendLog(m.Name+".doctor.json", "%s", output)
 	var report struct{ Findings []struct{ Rule string } }
 	if json.Unmarshal(output, &report) != nil {
 		return ""

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 // expectation is a set of outcomes that QuorumKV must have in a scenario. They follow from docs/failover.md and docs/guarantees.md.
@@ -72,6 +74,14 @@ func TestEveryScenarioHasAnExpectation(t *testing.T) {
 	for _, sc := range scenarios {
 		if sc.expect == 0 || sc.stable && sc.expect&keepsLeader == 0 {
 			t.Errorf("%s lacks its expectation", sc)
+		}
+	}
+}
+
+func TestScenariosHaveValidSteps(t *testing.T) {
+	for _, sc := range scenarios {
+		if err := (testbed.Plan{Members: max(3, sc.minMembers), Steps: testbed.MustParse(sc.steps)}).Validate(); err != nil {
+			t.Errorf("%s: %v", sc, err)
 		}
 	}
 }

@@ -3,6 +3,8 @@ package availability
 import (
 	"math/rand/v2"
 	"time"
+
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 // failover is the outcome of one of the repeated kills or freezes.
@@ -11,29 +13,29 @@ type failover struct {
 	splitVotes uint64
 }
 
-func killRepeatedly(s *system) { s.failRepeatedly("killed", (*member).Kill, s.start) }
+func killRepeatedly(s *system) { s.failRepeatedly("killed", testbed.Kill) }
 
-func freezeRepeatedly(s *system) { s.failRepeatedly("froze", (*member).Pause, (*member).Continue) }
+func freezeRepeatedly(s *system) { s.failRepeatedly("froze", testbed.Pause) }
 
 // failRepeatedly makes each leader fail in turn, and repairs it once its successor serves. The number of kills determines its duration.
-func (s *system) failRepeatedly(verb string, fail, repair func(*member)) {
+func (s *system) failRepeatedly(verb string, fault *testbed.Fault) {
 	for range *kills {
-		term := s.assignRoles()
-		victim := s.members[leader]
+		term := s.AssignRoles()
+		victim := s.Members[leader]
 		s.load.dense.Store(true)
 		time.Sleep(200*time.Millisecond + rand.N(100*time.Millisecond)) // any phase of the heartbeat
 		failed := time.Now()
-		fail(victim)
+		repair := s.inject(fault, leader)
 		resumed := s.load.awaitPut(anyMember)
 		s.load.dense.Store(false)
 
 		newTerm := s.leaders.await(term)
 		f := failover{pause: s.load.snapshot().pause(failed, resumed), splitVotes: newTerm - term - 1}
 		s.failovers = append(s.failovers, f)
-		s.appendLog("kills.txt", "%s %s %s in term %d: pause %v, %d split votes\n", clock(failed), verb, victim.Name, term, f.pause, f.splitVotes)
+		s.AppendLog("kills.txt", "%s %s %s in term %d: pause %v, %d split votes\n", clock(failed), verb, victim.Name, term, f.pause, f.splitVotes)
 
-		repair(victim)
-		s.load.awaitPut(victim.id)         // otherwise the client's reconnect backoff could be part of the next pause
+		repair()
+		s.load.awaitPut(victim.ID)         // otherwise the client's reconnect backoff could be part of the next pause
 		time.Sleep(500 * time.Millisecond) // the members have reconnected to each other too
 	}
 	s.end = time.Now()

@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 // leaderObserver polls the members for the leader of each term. The servers' own counters of leader changes do not survive a restart.
@@ -21,11 +22,11 @@ type leaderObserver struct {
 }
 
 func observeLeaders(s *system, term uint64) *leaderObserver {
-	o := &leaderObserver{cluster: s.cluster, firstTerm: term, leaders: map[uint64]*cluster.Node{term: s.members[leader].Node}}
-	for i, node := range s.cluster.Nodes {
-		client := pb.NewMaintenanceClient(s.cluster.Client(i).ActiveConnection()) // clientv3's Status dials for each call
+	o := &leaderObserver{cluster: s.Cluster, firstTerm: term, leaders: map[uint64]*cluster.Node{term: s.Members[leader].Node}}
+	for i, node := range s.Cluster.Nodes {
+		client := pb.NewMaintenanceClient(s.Cluster.Client(i).ActiveConnection()) // clientv3's Status dials for each call
 		s.background.Go(func() {
-			for sleep(s.t.Context(), 500*time.Millisecond) {
+			for testbed.Sleep(s.t.Context(), 500*time.Millisecond) == nil {
 				if status, err := client.Status(s.t.Context(), &pb.StatusRequest{}); err == nil && status.Leader == status.Header.MemberId {
 					o.record(status.RaftTerm, node)
 				}

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 const (
@@ -59,7 +60,7 @@ func startLoad(s *system, deadline time.Duration) *load {
 }
 
 // connectGo creates a Go client, with watches and leases on each of the members that its endpoints lead to.
-func (l *load) connectGo(config clientv3.Config, members []*member) {
+func (l *load) connectGo(config clientv3.Config, members []*testbed.Member) {
 	config.DialOptions = []grpc.DialOption{grpc.WithStatsHandler(&l.traffic)}
 	client, err := clientv3.New(config)
 	testkit.Must(l.t, err)
@@ -104,7 +105,7 @@ func (l *load) start() {
 }
 
 func (l *load) generate(ctx context.Context) {
-	for i, next := 0, time.Now(); sleep(ctx, time.Until(next)); i++ {
+	for i, next := 0, time.Now(); testbed.Sleep(ctx, time.Until(next)) == nil; i++ {
 		interval, send := l.interval, func() { l.put(i) }
 		if l.dense.Load() {
 			interval = denseInterval

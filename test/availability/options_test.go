@@ -2,6 +2,8 @@ package availability
 
 import (
 	"flag"
+	"fmt"
+	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -28,6 +30,21 @@ var (
 	publishing   = flag.Bool("publish", false, "write the results into the manual")
 	logDir       = flag.String("logs", "", "directory for server logs and request traces")
 )
+
+// otherOptions returns the options of the make target that were given, and that affect the result of a row.
+func otherOptions() (options string) {
+	flag.Visit(func(f *flag.Flag) {
+		if slices.Contains([]string{"systems", "duration", "kills", "secure", "keepalive", "mixed"}, f.Name) {
+			options += fmt.Sprintf(" %s=%s", strings.ToUpper(f.Name), f.Value)
+		}
+	})
+	for _, name := range []string{"COMMIT", "OLD"} {
+		if commit := os.Getenv("QUORUMKV_" + name); commit != "" {
+			options += fmt.Sprintf(" %s=%s", name, commit)
+		}
+	}
+	return options
+}
 
 func selectPrograms(t *testing.T) (programs []cluster.Program) {
 	for name := range strings.SplitSeq(*systemList, ",") {
@@ -57,7 +74,7 @@ func selectRows(t *testing.T) (rows []*row) {
 		}
 		for _, sc := range scenarios {
 			if members >= sc.minMembers && (sc.setups == "" || members == 3) && slices.ContainsFunc(patterns, sc.matches) {
-				rows = append(rows, &row{scenario: sc, members: members, prepare: sc.volumes})
+				rows = append(rows, &row{scenario: sc, members: members})
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 // debianPython finds the package python3-etcd3, which another interpreter in PATH may not.
@@ -31,7 +32,7 @@ type pythonReport struct {
 }
 
 // connectPython starts a Python client with a watch and leases. With SECURE=1, it is a certificate user.
-func (l *load) connectPython(s *system, endpoint string, origin *member) {
+func (l *load) connectPython(s *system, endpoint string, origin *testbed.Member) {
 	address, err := url.Parse(endpoint)
 	testkit.Must(l.t, err)
 	client := map[string]any{"host": address.Hostname(), "port": address.Port(), "timeout": l.deadline.Seconds()}

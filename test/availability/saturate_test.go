@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 // saturate overwrites keys as fast as the cluster allows, and compacts the history so that it stays within the quota.
@@ -16,7 +18,7 @@ func saturate(s *system) {
 	const writers, valueBytes, compactionInterval = 256, 1024, 5 * time.Second
 	ctx, cancel := context.WithDeadline(s.t.Context(), s.end)
 	defer cancel()
-	client := s.cluster.Client()
+	client := s.Cluster.Client()
 	var running sync.WaitGroup
 	var puts atomic.Int64
 	var full atomic.Bool
@@ -32,7 +34,7 @@ func saturate(s *system) {
 			}
 		})
 	}
-	for sleep(ctx, compactionInterval) {
+	for testbed.Sleep(ctx, compactionInterval) == nil {
 		client.Compact(ctx, s.load.watchedRevision()) // the next compaction makes up for a failure
 	}
 	running.Wait()

@@ -12,6 +12,7 @@ import (
 	"github.com/quorumkv/quorumkv/test/cluster"
 	"github.com/quorumkv/quorumkv/test/haproxy"
 	"github.com/quorumkv/quorumkv/test/hosts"
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 // A route leads from a client to the cluster.
@@ -77,17 +78,17 @@ type setupResult struct {
 }
 
 // startSetups starts a client for each setup. A single connection starts on the member that will fail, which is the worst case.
-func (s *system) startSetups(victim *member) (clients []*setupClient) {
-	ordered := append([]*member{victim}, slices.DeleteFunc(slices.Clone(s.voters()), func(m *member) bool { return m == victim })...)
+func (s *system) startSetups(victim *testbed.Member) (clients []*setupClient) {
+	ordered := append([]*testbed.Member{victim}, slices.DeleteFunc(slices.Clone(s.voters()), func(m *testbed.Member) bool { return m == victim })...)
 	var nodes []*cluster.Node
 	var addresses []*hosts.Host
 	for _, m := range ordered {
-		nodes, addresses = append(nodes, m.Node), append(addresses, m.host)
+		nodes, addresses = append(nodes, m.Node), append(addresses, m.Host)
 	}
-	s.network.PublishAll(s.sharedName(), addresses)
+	s.Network.PublishAll(s.sharedName(), addresses)
 
 	var starting sync.WaitGroup
-	for _, u := range setupsOf(s.cluster.Program) {
+	for _, u := range setupsOf(s.Cluster.Program) {
 		c := &setupClient{setup: u, load: &load{t: s.t, prefix: u.String() + "/", interval: 2 * requestInterval, deadline: requestDeadline}}
 		config, reached := s.clientConfig, ordered[:1]
 		if u.check != "" {
@@ -95,13 +96,13 @@ func (s *system) startSetups(victim *member) (clients []*setupClient) {
 		}
 		switch u.route {
 		case sharedName:
-			config.Endpoints = []string{strings.Replace(victim.ClientURL(), victim.host.Name, s.sharedName(), 1)}
+			config.Endpoints = []string{strings.Replace(victim.ClientURL(), victim.Host.Name, s.sharedName(), 1)}
 		case threePorts:
 			config.Endpoints, reached = c.proxy.Endpoints, ordered
 		case onePort:
 			config.Endpoints = c.proxy.Endpoints[:1]
 		case localObserver:
-			config.Endpoints, reached = []string{s.members[observer].ClientURL()}, s.members[observer:]
+			config.Endpoints, reached = []string{s.Members[observer].ClientURL()}, s.Members[observer:]
 		}
 		clients = append(clients, c)
 		starting.Go(func() {
@@ -111,7 +112,7 @@ func (s *system) startSetups(victim *member) (clients []*setupClient) {
 				c.load.connectGo(config, reached)
 			}
 			c.load.start()
-			c.load.awaitPut(reached[0].id)
+			c.load.awaitPut(reached[0].ID)
 		})
 	}
 	if starting.Wait(); s.t.Failed() {
@@ -137,7 +138,7 @@ func (c *setupClient) inspect(s *system, sc scenario) setupResult {
 		defer cancel()
 		_, _, r.readError = c.load.call(ctx, operation{key: "any", serializable: true})
 	}
-	s.appendLog(c.String()+".log", "%s\n", strings.Join(c.proxy.Lines(), "\n"))
+	s.AppendLog(c.String()+".log", "%s\n", strings.Join(c.proxy.Lines(), "\n"))
 	return r
 }
 

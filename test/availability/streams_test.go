@@ -8,6 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 const (
@@ -18,13 +19,13 @@ const (
 
 // placeStreams calls open until the client's round-robin balancer has put one stream on each member. The client may move them later.
 // open must close its stream unless claim returns a member.
-func (l *load) placeStreams(members []*member, open func(claim claimFunc)) {
-	vacant := map[uint64]*member{}
+func (l *load) placeStreams(members []*testbed.Member, open func(claim claimFunc)) {
+	vacant := map[uint64]*testbed.Member{}
 	for _, m := range members {
-		vacant[m.id] = m
+		vacant[m.ID] = m
 	}
 	testkit.Eventually(l.t, "a stream on each member", func() bool {
-		open(func(id uint64) *member {
+		open(func(id uint64) *testbed.Member {
 			defer delete(vacant, id)
 			return vacant[id]
 		})
@@ -33,10 +34,10 @@ func (l *load) placeStreams(members []*member, open func(claim claimFunc)) {
 }
 
 // A claimFunc returns the member with an ID, or nil if that member already has its stream.
-type claimFunc func(id uint64) *member
+type claimFunc func(id uint64) *testbed.Member
 
 // holdLeases keeps one new lease alive through each member.
-func (l *load) holdLeases(members []*member) {
+func (l *load) holdLeases(members []*testbed.Member) {
 	ctx, cancel := context.WithTimeout(l.t.Context(), testkit.Timeout)
 	defer cancel()
 	var leases []clientv3.LeaseID
@@ -65,7 +66,7 @@ func (l *load) holdLeases(members []*member) {
 }
 
 // openWatches opens one watch on each member.
-func (l *load) openWatches(members []*member, requireLeader bool) {
+func (l *load) openWatches(members []*testbed.Member, requireLeader bool) {
 	ctx := l.t.Context()
 	if requireLeader {
 		ctx = clientv3.WithRequireLeader(ctx)
@@ -96,7 +97,7 @@ func (l *load) follow(ctx context.Context, watcher clientv3.Watcher, responses c
 			}
 		}
 		l.recordWatchEnd()
-		if !sleep(ctx, reopenDelay) {
+		if testbed.Sleep(ctx, reopenDelay) != nil {
 			return
 		}
 		responses = watcher.Watch(ctx, l.prefix, clientv3.WithPrefix(), clientv3.WithRev(last+1))

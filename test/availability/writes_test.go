@@ -2,15 +2,15 @@ package availability
 
 import (
 	"context"
-	"slices"
 	"time"
+
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
-// withWrites adds writes through one member to a fault.
-func withWrites(role, bytesPerSecond int, inject fault) fault {
+// writeThrough returns a script that adds writes through one member for the duration of the fault.
+func writeThrough(role, bytesPerSecond int) script {
 	return func(s *system) {
 		defer s.addWrites(role, bytesPerSecond)()
-		inject(s)
 		time.Sleep(time.Until(s.end))
 	}
 }
@@ -18,10 +18,10 @@ func withWrites(role, bytesPerSecond int, inject fault) fault {
 // addWrites overwrites a key through one member at a fixed rate. These writes are not part of the history, and may fail with the fault.
 func (s *system) addWrites(role, bytesPerSecond int) (stop func()) {
 	const putsPerSecond = 10
-	client := s.cluster.Client(slices.Index(s.cluster.Nodes, s.members[role].Node))
+	client := s.Members[role].Client()
 	ctx, stop := context.WithCancel(s.t.Context())
 	s.background.Go(func() {
-		for next := time.Now(); sleep(ctx, time.Until(next)); next = next.Add(time.Second / putsPerSecond) {
+		for next := time.Now(); testbed.Sleep(ctx, time.Until(next)) == nil; next = next.Add(time.Second / putsPerSecond) {
 			s.background.Go(func() {
 				ctx, cancel := context.WithTimeout(ctx, requestDeadline)
 				defer cancel()

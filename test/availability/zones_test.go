@@ -14,6 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 	"github.com/quorumkv/quorumkv/test/hosts"
+	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
 var placement = flag.Bool("placement", false, "measure leader placement with a distant tie-breaker")
@@ -88,26 +89,21 @@ func placementRow(program cluster.Program, results []placementResult) string {
 
 func startSites(t *testing.T, program cluster.Program) *system {
 	return startSystem(t, program, &row{members: len(siteOf), prepare: func(s *system, program cluster.Program) {
-		for a, m := range s.members {
+		for a, m := range s.Members {
 			if !program.IsEtcd() {
 				m.Set("--zone="+siteOf[a], "--leader-priority=east=2,cloud=0")
 			}
-			for b := range a {
-				if a == tieBreaker {
-					s.connect(a, b, hosts.Link{Delay: distantRoundTrip / 2})
-				} else if siteOf[a] != siteOf[b] {
-					s.connect(a, b, hosts.Link{Delay: siteRoundTrip / 2})
-				}
-			}
 		}
+		s.Shape(hosts.Link{Delay: siteRoundTrip / 2}, func(from, to int) bool { return siteOf[from] != siteOf[to] })
+		s.Shape(hosts.Link{Delay: distantRoundTrip / 2}, func(from, to int) bool { return from == tieBreaker || to == tieBreaker })
 	}})
 }
 
 // awaitLeaderInTheEast moves etcd's leader there, and waits until QuorumKV has moved its own.
 func (s *system) awaitLeaderInTheEast(program cluster.Program) (leader int) {
 	testkit.Eventually(s.t, "a member in the east leads", func() bool {
-		if leader = s.cluster.Leader(); siteOf[leader] != "east" && program.IsEtcd() {
-			_, _ = s.cluster.Client(leader).MoveLeader(s.t.Context(), s.members[0].id) // a failure is retried
+		if leader = s.Cluster.Leader(); siteOf[leader] != "east" && program.IsEtcd() {
+			_, _ = s.Cluster.Client(leader).MoveLeader(s.t.Context(), s.Members[0].ID) // a failure is retried
 		}
 		return siteOf[leader] == "east"
 	})
@@ -117,9 +113,9 @@ func (s *system) awaitLeaderInTheEast(program cluster.Program) (leader int) {
 func killPreferredLeader(t *testing.T, program cluster.Program) (r placementResult) {
 	s := startSites(t, program)
 	victim := s.awaitLeaderInTheEast(program)
-	_, term := s.cluster.LeaderAfter(0)
+	_, term := s.Cluster.LeaderAfter(0)
 	survivor := 1 - victim
-	client := s.cluster.Client(survivor)
+	client := s.Cluster.Client(survivor)
 	put := func() time.Duration {
 		ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 		defer cancel()
@@ -131,16 +127,16 @@ func killPreferredLeader(t *testing.T, program cluster.Program) (r placementResu
 	put()
 
 	killed := time.Now()
-	s.members[victim].Kill()
-	r.elected, _ = s.cluster.LeaderAfter(term)
-	for time.Since(killed) < returnLimit && sleep(t.Context(), 100*time.Millisecond) {
+	s.inject(testbed.Kill, victim)
+	r.elected, _ = s.Cluster.LeaderAfter(term)
+	for time.Since(killed) < returnLimit && testbed.Sleep(t.Context(), 100*time.Millisecond) == nil {
 		status, err := pb.NewMaintenanceClient(client.ActiveConnection()).Status(t.Context(), &pb.StatusRequest{})
-		if err == nil && status.Leader == s.members[survivor].id && r.returned == 0 {
+		if err == nil && status.Leader == s.Members[survivor].ID && r.returned == 0 {
 			r.returned = time.Since(killed)
 		}
 	}
-	if r.led = s.cluster.Leader(); (r.led != survivor || r.returned == 0) && !program.IsEtcd() {
-		t.Errorf("%v after the kill, %s leads in zone %s", returnLimit, s.members[r.led].Name, siteOf[r.led])
+	if r.led = s.Cluster.Leader(); (r.led != survivor || r.returned == 0) && !program.IsEtcd() {
+		t.Errorf("%v after the kill, %s leads in zone %s", returnLimit, s.Members[r.led].Name, siteOf[r.led])
 	}
 	puts := make([]time.Duration, 50)
 	for i := range puts {
@@ -160,17 +156,13 @@ func TestLinkBetweenSites(t *testing.T) {
 	program := cluster.QuorumKV(t)
 	s := startSites(t, program)
 	s.awaitLeaderInTheEast(program)
-	for east := range 2 {
-		for west := 2; west < 4; west++ {
-			s.connect(east, west, hosts.Link{Loss: 1})
-		}
-	}
+	s.Begin(testbed.Step{Fault: testbed.CutLink, On: testbed.Only(0, 1), To: testbed.Only(2, 3)})
 	cut := time.Now()
 	for _, i := range []int{2, 3, 0, 1} {
-		testkit.Eventually(t, s.members[i].Name+" accepts a write", func() bool {
+		testkit.Eventually(t, s.Members[i].Name+" accepts a write", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			_, err := s.cluster.Client(i).Put(ctx, "key", "value")
+			_, err := s.Cluster.Client(i).Put(ctx, "key", "value")
 			return err == nil
 		})
 	}
