@@ -16,7 +16,12 @@ const betweenSteps = 5 * time.Second
 type plan struct {
 	testbed.Plan `yaml:",inline"`
 	ValueBytes   int `yaml:"value-bytes"`
-	// MeasureAfter postpones the comparison beyond the start of the last step, for a stored plan in which etcd too needs time to recover.
+
+	// Only stored plans have these settings.
+
+	// BulkMiB is written as fast as possible, between the first step and the last.
+	BulkMiB int `yaml:"bulk-mib,omitempty"`
+	// MeasureAfter postpones the comparison beyond the start of the last step, if etcd too needs time to recover.
 	MeasureAfter time.Duration `yaml:"measure-after,omitempty"`
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/hosts"
 	"github.com/quorumkv/quorumkv/test/testbed"
 )
 
@@ -23,9 +24,11 @@ type trial struct {
 
 // newTrial lays out the hosts and members, and starts nothing.
 func newTrial(t *testing.T, program cluster.Program, p plan, logDir string) *trial {
-	bed := newTestbed(t, testbed.Config{
-		Plan: p.Plan, Cluster: cluster.Config{Program: program}, DNS: true, GracePeriod: gracePeriod, LogDir: logDir,
-	})
+	config := testbed.Config{Plan: p.Plan, Cluster: cluster.Config{Program: program}, DNS: true, GracePeriod: gracePeriod, LogDir: logDir}
+	if p.BulkMiB > 0 {
+		config.MTU = hosts.LargeMTU
+	}
+	bed := newTestbed(t, config)
 	return &trial{plan: p, system: &system{t: t, bed: bed, conditions: conditions{Members: p.Members}, sizes: sizes{requestTimeout: probeTimeout}}}
 }
 
@@ -52,11 +55,26 @@ func (tr *trial) measure() outcome {
 	// Between two requests, the members' Raft logs are equal, which makes the choice of a new leader repeatable.
 	time.Sleep(warmUp + probeInterval/2)
 	tr.bed.Play(tr.plan.Steps)
+	tr.writeBulk()
 	load.Wait()
 	tr.bed.Heal()
 	o.exited = tr.exited()
 	o.lastTerm, o.recovery = tr.awaitServing()
 	return o
+}
+
+// writeBulk overwrites a key until the plan's amount is written. If that takes until the last step, the run would prove nothing.
+func (tr *trial) writeBulk() {
+	const valueBytes = 512 * kib
+	ctx, cancel := context.WithTimeout(tr.t.Context(), tr.plan.LastStart())
+	defer cancel()
+	client := tr.bed.Members[0].Client()
+	for written := 0; written < tr.plan.BulkMiB*mib; written += valueBytes {
+		if err := tr.put(ctx, client, "bulk", value(written/valueBytes, valueBytes)); err != nil {
+			tr.t.Errorf("%s has accepted only %d MiB of the bulk writes: %v", tr.bed.Cluster.Program.Name, written/mib, err)
+			return
+		}
+	}
 }
 
 // awaitServing starts the members that are not running, waits until all serve reads and writes, and returns the term.
