@@ -1,6 +1,6 @@
 # Elections did not end.
 fails-on: 0fd1b59c
-fails-with: of the puts
+fails-with: etcd served
 members: 3
 value-bytes: 2000
 steps:
