@@ -1,6 +1,6 @@
 # Leases expired despite keep-alives.
 fails-on: e3aa914e
-fails-with: although the client sent keep-alives
+fails-with: sent keep-alives
 members: 3
 heartbeat: 100ms
 election: 1s
