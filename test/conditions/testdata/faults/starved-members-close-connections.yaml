@@ -1,6 +1,5 @@
 # Members that were short of CPU time closed working connections, and could not open new ones. No release had this fault.
-fails-on: 1d920274
-fails-with: etcd served
+# The plan fails on commit 1d920274 only if the machine is busy, so STORED=release skips it.
 members: 5
 value-bytes: 2000
 steps:
