@@ -106,6 +106,8 @@ func TestCheckPages(t *testing.T) {
 	if faults := check(); len(faults) != 0 {
 		t.Fatalf("a sound file: %v", faults)
 	}
+	// An open writes the freelist. Without one, bbolt abandons a goroutine at the first fault, which can crash the process at any time.
+	mustClose(t, mustOpen(t, fsys))
 	whole, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
