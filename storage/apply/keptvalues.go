@@ -32,5 +32,11 @@ func txnKeepsValues(txn []byte) bool {
 
 func opKeepsValues(f protofield.Field) bool {
 	const tagOpTxn = 4<<3 | 2
-	return f.Tag == tagOpPut && putKeepsValue(f.Bytes) || f.Tag == tagOpTxn && txnKeepsValues(f.Bytes)
+	switch f.Tag {
+	case tagOpPut:
+		return putKeepsValue(f.Bytes)
+	case tagOpTxn:
+		return txnKeepsValues(f.Bytes)
+	}
+	return false
 }
