@@ -407,12 +407,17 @@ func testAPI(t testing.TB, n node, cfg edgeConfig) *api {
 // serve starts an edge. It is stopped, and waited for, when the test ends.
 func serve(t testing.TB, n node, cfg edgeConfig, register ...func(*grpc.Server)) *edge {
 	t.Helper()
-	a := cfg.newAPI(n)
-	g := newGRPCServer(a, register...)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	return serveOn(t, l, n, cfg, register...)
+}
+
+// serveOn is serve with the caller's listener.
+func serveOn(t testing.TB, l net.Listener, n node, cfg edgeConfig, register ...func(*grpc.Server)) *edge {
+	a := cfg.newAPI(n)
+	g := newGRPCServer(a, register...)
 	e := &edge{api: a, port: newClientPort(a, g, newHTTPServer(a)), addr: l.Addr().String()}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
