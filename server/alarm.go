@@ -5,7 +5,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/quorumkv/quorumkv/server/internal/health"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
@@ -15,7 +14,7 @@ import (
 func (m *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if r.Action == pb.AlarmRequest_GET {
 		// etcd sends this request through the Raft log, so it is how `endpoint health` finds out whether writes work.
-		if err := health.Stuck(m.node); err != nil {
+		if err := m.gate.Condition().Stuck; err != nil {
 			return nil, err
 		}
 		v, err := m.view(ctx, false)

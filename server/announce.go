@@ -22,7 +22,9 @@ func (s *Server) announce(ctx context.Context) {
 			err = s.announcePeerPorts(ctx, v)
 		}
 		if err == nil && s.known(v) {
-			close(s.ready)
+			if s.api.gate.AwaitReady(ctx) == nil {
+				close(s.ready)
+			}
 			return
 		}
 		if err == nil {

@@ -36,7 +36,6 @@ type restartedNode struct {
 func newRestartedNode(t *testing.T) restartedNode {
 	n := restartedNode{caughtUp: make(chan struct{}), soloNode: newSoloNode(t,
 		apply.Member{ID: testMember, PeerURLs: []string{"http://a:2380"}}, apply.Member{ID: 2, PeerURLs: []string{"http://b:2380"}})}
-	n.change(func(s *raftnode.Status) { s.Ready = true })
 	n.set(t, "old")
 	return n
 }

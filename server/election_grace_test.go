@@ -9,6 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/failover"
 )
 
 // During an election, streams that require a leader open, and an unconfirmed keep-alive ends with an error that clientv3 retries.
@@ -35,7 +36,7 @@ func TestKeepAliveWithoutLeader(t *testing.T) {
 	n.renewError = raftnode.ErrNoLeader
 	n.change(func(s *raftnode.Status) { s.Leader = 0 })
 	e := serve(t, n, testConfig())
-	stream, detach := e.api.leadership.Attach(testContext(t), true)
+	stream, detach := e.api.gate.Attach(testContext(t), failover.Call{Kind: failover.Watch, RequiresLeader: true})
 	defer detach()
 	<-stream.Done()
 	s, err := pb.NewLeaseClient(e.dial(t)).LeaseKeepAlive(testContext(t))

@@ -106,7 +106,7 @@ func newSoloNode(t testing.TB, members ...apply.Member) *soloNode {
 	n.view.Store(machine.View())
 	n.status.Store(&raftnode.Status{
 		MemberID: testMember, Leader: testMember, Role: raft.StateLeader, Term: testTerm, Commit: n.index, Applied: n.index,
-		FileBytes: 65536, FileBytesInUse: 32768,
+		Ready: true, FileBytes: 65536, FileBytesInUse: 32768,
 	})
 	return n
 }
@@ -390,6 +390,7 @@ type noPeers struct{}
 func (noPeers) members() []apply.Member                                 { return nil }
 func (noPeers) withEffectiveURLs(members []apply.Member) []apply.Member { return members }
 func (noPeers) connected(uint64) bool                                   { return false }
+func (noPeers) reachesQuorum() bool                                     { return true }
 func (noPeers) pingPadded(uint64) error                                 { return nil }
 func (noPeers) disk() (free, size uint64)                               { return 0, 0 }
 
@@ -421,7 +422,8 @@ func serveOn(t testing.TB, l net.Listener, n node, cfg edgeConfig, register ...f
 	e := &edge{api: a, port: newClientPort(a, g, newHTTPServer(a)), addr: l.Addr().String()}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
-	wg.Go(func() { a.leadership.Run(ctx) })
+	wg.Go(func() { a.gate.Run(ctx) })
+	wg.Go(func() { a.grpcHealth.Run(ctx) })
 	wg.Go(func() { a.watches.Run(ctx) })
 	wg.Go(func() {
 		if err := e.port.ServeSelf(); err != nil {
@@ -482,10 +484,8 @@ func rangeOp(r *pb.RangeRequest) *pb.RequestOp {
 	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: r}}
 }
 
-func (n *soloNode) AwaitReplay(context.Context) error { return nil }
+// reached is a closed channel.
+var reached = closedIf(true)
 
-func (n *soloNode) CaughtUp() <-chan struct{} {
-	done := make(chan struct{})
-	close(done)
-	return done
-}
+func (n *soloNode) Replayed() <-chan struct{} { return reached }
+func (n *soloNode) CaughtUp() <-chan struct{} { return reached }

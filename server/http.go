@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/server/internal/authz"
+	"github.com/quorumkv/quorumkv/server/internal/failover"
 	"github.com/quorumkv/quorumkv/server/internal/gateway"
-	"github.com/quorumkv/quorumkv/server/internal/health"
 	"github.com/quorumkv/quorumkv/server/internal/profiles"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 	"github.com/quorumkv/quorumkv/server/port"
@@ -145,16 +145,11 @@ func (a *api) observation() routes {
 // serveServing tells a load balancer whether clients should use this member. Unlike /readyz, it neither waits nor fails during an election,
 // which would close the connections to all members. It logs nothing, because each proxy asks several times a second.
 func (a *api) serveServing(w http.ResponseWriter, _ *http.Request) {
-	switch s := a.node.Status(); {
-	case !s.Ready:
-		http.Error(w, "this member is starting or restoring its data", http.StatusServiceUnavailable)
-	case a.catchUp.closed():
-		http.Error(w, health.ErrCatchingUp.Error(), http.StatusServiceUnavailable)
-	case s.Redirects:
-		http.Error(w, "this member is not making progress, and others may be", http.StatusServiceUnavailable)
-	default:
-		_, _ = w.Write([]byte("ok\n")) // the client is gone if this fails
+	if err := a.gate.Condition().Probe(failover.BalancerProbe); err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
 	}
+	_, _ = w.Write([]byte("ok\n")) // the client is gone if this fails
 }
 
 // forRoot serves an HTTP request only to the role root while authentication is on.

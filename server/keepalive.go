@@ -15,7 +15,7 @@ import (
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/raftnode/leases"
 	"github.com/quorumkv/quorumkv/server/internal/authz"
-	"github.com/quorumkv/quorumkv/server/internal/health"
+	"github.com/quorumkv/quorumkv/server/internal/failover"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 )
 
@@ -76,8 +76,8 @@ func reopensStream(ctx context.Context) bool {
 func (k *keepAliveStream) receive() error {
 	for first := true; ; first = false {
 		r, err := k.Recv()
-		if err == nil && first && !k.failFast && k.node.Status().Redirects { // KeepAliveOnce retries only if it could send its request
-			_, err = k.redirector.Admit(k.Context(), pb.Lease_LeaseKeepAlive_FullMethodName, r)
+		if err == nil && first && !k.failFast { // KeepAliveOnce retries only if it could send its request
+			_, err = k.gate.Admit(k.Context(), failover.Call{Kind: failover.Write}, pb.Lease_LeaseKeepAlive_FullMethodName, r)
 		}
 		if err != nil {
 			return err
@@ -154,9 +154,8 @@ func (k *keepAliveStream) answer() error {
 	for done := false; !done || len(k.flying) > 0; {
 		select {
 		case a := <-k.answers:
-			if errors.Is(a.err, raftnode.ErrNoLeader) && k.leadership.HadLeaderWithin(health.StreamGrace) {
-				// On "no leader" clientv3 gives up the leases that require a leader. After a timeout it reconnects and keeps them.
-				return raftnode.ErrTimeoutLeaderLost
+			if errors.Is(a.err, raftnode.ErrNoLeader) {
+				return k.gate.Condition().RenewalError()
 			}
 			if k.waitsForApply(a) {
 				k.begin(a.resp.ID)

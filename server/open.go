@@ -249,7 +249,6 @@ func (s *Server) openServices(e env.Env) (err error) {
 		s.member.announceCompaction = s.announceCompaction
 	}
 	s.api = newAPI(s.member, &s.cfg, s.components, s.logger.Named("server"))
-	s.api.watches.Isolated = s.isolated
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumkv/quorumkv/server/internal/authz"
+	"github.com/quorumkv/quorumkv/server/internal/failover"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
@@ -29,9 +30,12 @@ func (k *kvServer) RangeStream(r *pb.RangeRequest, out grpc.ServerStreamingServe
 	if err := checkRangeStream(r); err != nil {
 		return err
 	}
-	if err := k.catchUp.holdRead(out.Context(), pb.KV_RangeStream_FullMethodName, r); err != nil {
+	const method = pb.KV_RangeStream_FullMethodName
+	call := failover.Call{Kind: failover.KindOf(out.Context(), method, r), Stream: true}
+	if _, err := k.gate.Admit(out.Context(), call, method, r); err != nil {
 		return err
 	}
+	k.warnOfStaleRead(out.Context(), call.Kind)
 	s := rangeStream{api: k.api, ctx: authz.WithNeeds(out.Context(), apply.NeedsOfRange(r)), local: r.Serializable, rest: proto.CloneOf(r), send: out.SendMsg}
 	s.mem.budget = k.responses
 	defer s.mem.release()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -17,7 +18,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/raftnode"
-	"github.com/quorumkv/quorumkv/server/internal/health"
+	"github.com/quorumkv/quorumkv/server/internal/failover"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -69,11 +70,13 @@ func TestWhichCallsAreRedirected(t *testing.T) {
 
 // clientv3 logs in with the metadata of the keep-alive stream that it is about to open, and pauses for 0.5 s after any other error.
 func TestLoginThatRequiresLeaderIsRedirected(t *testing.T) {
+	synctest.Test(t, testLoginThatRequiresLeader)
+}
+
+func testLoginThatRequiresLeader(t *testing.T) {
 	n := newSoloNode(t)
-	cfg := redirectConfig()
-	cfg.ElectionTimeout = 5 * time.Second // the grace period outlasts the start of the first login
-	e := serve(t, n, cfg)
-	ctx, auth := clientv3.WithRequireLeader(asGoClient(t)), pb.NewAuthClient(e.dial(t))
+	_, _, conn := serveInMemory(t, n, redirectConfig())
+	ctx, auth := clientv3.WithRequireLeader(asGoClient(t)), pb.NewAuthClient(conn)
 	login := func() error {
 		_, err := auth.Authenticate(ctx, &pb.AuthenticateRequest{Name: "root"})
 		return err
@@ -81,7 +84,7 @@ func TestLoginThatRequiresLeaderIsRedirected(t *testing.T) {
 	n.change(func(s *raftnode.Status) { s.Leader = 0 })
 	waiting := make(chan error, 1)
 	go func() { waiting <- login() }()
-	testkit.Eventually(t, "the login waits for a leader", e.api.leadership.Awaited)
+	synctest.Wait() // the login waits for a leader
 	n.change(impair)
 	if err := <-waiting; !errors.Is(err, apiext.ErrRedirect) {
 		t.Errorf("a login that waited for a leader ended with %v", err)
@@ -180,8 +183,9 @@ func TestWaitingCallsAreRedirected(t *testing.T) {
 }
 
 func TestWritesAreNotEvictable(t *testing.T) {
-	r, put := serve(t, newSoloNode(t), redirectConfig()).api.redirector, &pb.PutRequest{Key: []byte("k")}
-	if r.Evictable(pb.KV_Put_FullMethodName, put) || r.Evictable(pb.KV_Txn_FullMethodName, &pb.TxnRequest{Failure: []*pb.RequestOp{putOp(put)}}) {
+	evictable := func(method string, r any) bool { return failover.KindOf(t.Context(), method, r).Evictable() }
+	put := &pb.PutRequest{Key: []byte("k")}
+	if evictable(pb.KV_Put_FullMethodName, put) || evictable(pb.KV_Txn_FullMethodName, &pb.TxnRequest{Failure: []*pb.RequestOp{putOp(put)}}) {
 		t.Error("a write can be redirected after its proposal")
 	}
 }
@@ -235,7 +239,7 @@ func TestMovingWatchOutlastsElectionGrace(t *testing.T) {
 	conn, ctx := serve(t, n, cfg).dial(t), clientv3.WithRequireLeader(context.WithoutCancel(asGoClient(t)))
 	check := func(_ any, err error) {
 		t.Helper()
-		if errors.Is(err, rpctypes.ErrGRPCNoLeader) && time.Since(start) < health.StreamGrace*cfg.ElectionTimeout {
+		if errors.Is(err, rpctypes.ErrGRPCNoLeader) && time.Since(start) < failover.StreamGrace*cfg.ElectionTimeout {
 			t.Errorf("%v after only %v", err, time.Since(start))
 		}
 	}

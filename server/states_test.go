@@ -79,15 +79,7 @@ type situatedNode struct {
 }
 
 func (n situatedNode) CaughtUp() <-chan struct{} { return n.caughtUp }
-
-func (n situatedNode) AwaitReplay(ctx context.Context) error {
-	select {
-	case <-n.replayed:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+func (n situatedNode) Replayed() <-chan struct{} { return n.replayed }
 
 func closedIf(closed bool) chan struct{} {
 	c := make(chan struct{})
@@ -283,6 +275,8 @@ func outcomeOf(ctx context.Context, conn *grpc.ClientConn, c stateCall) string {
 		outcome = "redirected"
 	case strings.Contains(outcome, "waiting for the applied index"):
 		outcome = "not ready"
+	case strings.HasPrefix(outcome, "request timed out"):
+		outcome = "timeout"
 	}
 	if delay := time.Since(start).Round(time.Second); delay > 0 {
 		return fmt.Sprint(outcome, " after ", delay)

@@ -22,7 +22,7 @@ func newWatchServer(a *api) *watchstream.Server {
 	return &watchstream.Server{
 		Node: a.node, Header: &a.header, Authorizer: a.authz, Callers: a.callers, Responses: a.responses, Redirector: a.redirector,
 		AwaitTurn: a.awaitCatchUp, WatcherMemory: resources.Limit() / watcherShare, FragmentBytes: a.cfg.maxMessageBytes(),
-		Isolated: func() bool { return false }, HasOtherEndpoint: a.redirector.HasOtherEndpoint, Metrics: a.metrics, Logger: a.logger,
+		Condition: a.gate.Condition, HasOtherEndpoint: a.redirector.HasOtherEndpoint, Metrics: a.metrics, Logger: a.logger,
 	}
 }
 
@@ -50,18 +50,4 @@ func (s *Server) announceCompaction(ctx context.Context, revision int64) {
 	}
 	s.api.redirector.Compacting(ctx, revision)
 	s.transport.AnnounceCompaction(ctx, revision, failover.MoveElections*s.cfg.ElectionTimeout)
-}
-
-// isolated reports whether this member has no leader, and reaches no majority of the voters.
-func (s *Server) isolated() bool {
-	voters, reached := 0, 0
-	for _, m := range s.members() {
-		if m.Learner {
-			continue
-		}
-		if voters++; m.ID == s.memberID || s.transport.Responds(m.ID) {
-			reached++
-		}
-	}
-	return reached <= voters/2 && s.member.Status().Leader == 0
 }

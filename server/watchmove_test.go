@@ -71,7 +71,12 @@ func watchMoves(t *testing.T, script string) bool {
 	must := func(_ any, err error) { t.Helper(); testkit.Must(t, err) }
 	redirector := failover.NewRedirector(time.Hour, nil)
 	e.api.watches.Redirector = redirector
-	e.api.watches.Isolated = func() bool { return strings.Contains(script, "isolated") }
+	e.api.watches.Condition = func() failover.Condition {
+		if strings.Contains(script, "isolated") {
+			return failover.Condition{State: failover.Isolated}
+		}
+		return failover.Condition{State: failover.CutOff}
+	}
 	e.api.watches.HasOtherEndpoint = func(context.Context) bool { return !strings.Contains(script, "one-endpoint") }
 	caller := ctx
 	if strings.Contains(script, "login") {

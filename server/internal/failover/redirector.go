@@ -1,21 +1,16 @@
-// Package failover sends the clients of an impaired member to other members; see docs/decisions/0021-redirecting-clients.md.
 package failover
 
 import (
 	"context"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/metadata"
 
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/server/port"
-	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
 const (
@@ -29,7 +24,7 @@ const (
 	MoveElections = detectionElections + 1
 )
 
-// Redirector decides which calls an impaired member refuses with [apiext.ErrRedirect]. A nil Redirector refuses none.
+// Redirector carries out redirects with [apiext.ErrRedirect]. It is nil if clients are not redirected.
 type Redirector struct {
 	election time.Duration
 	count    prometheus.Counter
@@ -132,6 +127,9 @@ func (r *Redirector) Evicted(ctx context.Context) <-chan struct{} {
 
 // UntilEvicted returns a context that an eviction cancels with the cause [apiext.ErrRedirect], until stop is called.
 func (r *Redirector) UntilEvicted(ctx context.Context) (_ context.Context, stop func() bool) {
+	if r == nil {
+		return ctx, func() bool { return false }
+	}
 	evictable, cancel := context.WithCancelCause(ctx)
 	return evictable, context.AfterFunc(r.next.Load(), func() {
 		if FromGoClient(ctx) {
@@ -140,71 +138,18 @@ func (r *Redirector) UntilEvicted(ctx context.Context) (_ context.Context, stop 
 	})
 }
 
-// Evictable reports whether a request waits for a quorum, and is safe to repeat after its handler has begun.
-func (r *Redirector) Evictable(method string, request any) bool {
-	switch request := request.(type) {
-	case *pb.TxnRequest:
-		return r != nil && apply.TxnIsReadOnly(request) && needsQuorum(method, request)
-	case *pb.RangeRequest, *pb.AuthenticateRequest, *pb.MemberListRequest, *pb.LeaseTimeToLiveRequest:
-		return r != nil && needsQuorum(method, request)
-	}
-	return false
-}
-
-// Admit decides on a new call to an impaired member, before its handler runs. The request of a stream is nil. If Admit accepts the call,
-// the caller invokes failed if the call fails, so that its next attempt is accepted too.
-func (r *Redirector) Admit(ctx context.Context, method string, request any) (failed func(), err error) {
-	if !needsQuorum(method, request) {
-		return func() {}, nil
-	}
-	return r.Divert(ctx, method, request)
-}
-
-// Divert is like [Redirector.Admit], but also refuses calls that need no quorum.
-func (r *Redirector) Divert(ctx context.Context, method string, request any) (failed func(), err error) {
-	if r == nil || !FromGoClient(ctx) {
-		return func() {}, nil
-	}
+// divert refuses a call, unless it keeps returning. If such a call fails, the caller invokes failed, so that its next attempt is accepted too.
+func (r *Redirector) divert(ctx context.Context, method string, request any) (failed func(), err error) {
 	id := identify(ctx, method, request)
 	switch r.retries.arrive(time.Now(), id, port.VisitorOf(ctx)) {
 	case persistent:
+		if method == pb.Auth_Authenticate_FullMethodName {
+			return func() {}, nil // clientv3 does not repeat a failed login, so the next one is a new call
+		}
 		return func() { r.retries.persist(time.Now(), id) }, nil
 	case repeated:
 		time.Sleep(retryDelay)
 	}
 	r.count.Inc()
 	return nil, apiext.ErrRedirect
-}
-
-// FromGoClient recognizes clientv3. An in-process call does not count even with its caller's metadata, because the lock service may already
-// have proposed something for that caller.
-func FromGoClient(ctx context.Context) bool {
-	agent := metadata.ValueFromIncomingContext(ctx, "user-agent")
-	return port.VisitorOf(ctx) != nil && len(agent) > 0 && strings.Contains(agent[0], "grpc-go/") &&
-		len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) > 0
-}
-
-// RequiresLeader reports whether a call was made with clientv3.WithRequireLeader.
-func RequiresLeader(ctx context.Context) bool {
-	v := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey)
-	return len(v) > 0 && v[0] == rpctypes.MetadataHasLeader
-}
-
-// needsQuorum reports whether a call would wait, or go stale, on an impaired member. A keep-alive stream is judged by its requests.
-func needsQuorum(method string, request any) bool {
-	switch r := request.(type) {
-	case nil:
-		return method == pb.Watch_Watch_FullMethodName
-	case *pb.RangeRequest:
-		return !r.Serializable
-	case *pb.TxnRequest:
-		return !apply.TxnIsSerializable(r)
-	case *pb.MemberListRequest:
-		return r.Linearizable
-	}
-	switch service, _, _ := strings.Cut(method[1:], "/"); service {
-	case "etcdserverpb.KV", "etcdserverpb.Lease", "etcdserverpb.Auth", "etcdserverpb.Cluster", "v3lockpb.Lock", "v3electionpb.Election":
-		return true
-	}
-	return false
 }

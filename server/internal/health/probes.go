@@ -12,11 +12,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/quorumkv/quorumkv/server/internal/failover"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 )
-
-// ErrCatchingUp is the reason why a member fails readiness checks between its start and its first catch-up.
-var ErrCatchingUp = errors.New("this member has not caught up since it started")
 
 // check is one part of a probe.
 type check struct {
@@ -29,8 +27,7 @@ type check struct {
 // The NOSPACE alarm does not make a member unready, because reads and deletes still work, and deletes are needed then.
 func (c *Checker) Handlers() map[string]http.HandlerFunc {
 	handlers := map[string]http.HandlerFunc{"/health": c.serveHealth}
-	// A member that is catching up is alive: a restart would only delay it.
-	c.addProbe(handlers, "livez", []check{{"serializable_read", func(ctx context.Context) error { return c.Read(ctx, true) }}})
+	c.addProbe(handlers, "livez", []check{{"serializable_read", c.checkAlive}})
 	c.addProbe(handlers, "readyz", []check{
 		// A member that finds corruption stops serving, so a member that responds has nothing to report.
 		{"data_corruption", func(context.Context) error { return nil }},
@@ -46,21 +43,26 @@ func (c *Checker) Handlers() map[string]http.HandlerFunc {
 	return handlers
 }
 
+// checkAlive fails if a restart may help.
+func (c *Checker) checkAlive(ctx context.Context) error {
+	if err := c.Read(ctx, true); err != nil {
+		return err
+	}
+	return c.Condition().Probe(failover.LiveProbe)
+}
+
 // checkClientRead fails unless a client's serializable read would be served now.
 func (c *Checker) checkClientRead(ctx context.Context) error {
 	if err := c.Read(ctx, true); err != nil {
 		return err
 	}
-	if c.CatchingUp() {
-		return ErrCatchingUp
-	}
-	return nil
+	return c.Condition().Probe(failover.ReadProbe)
 }
 
 // checkQuorum fails if writes are stuck, or if no quorum confirms that this member has all committed entries. It does not wait until they
 // are applied, because a long apply would then fail the probes of all members at once.
 func (c *Checker) checkQuorum(ctx context.Context) error {
-	if err := Stuck(c.Node); err != nil {
+	if err := c.Condition().Probe(failover.WriteProbe); err != nil {
 		return err
 	}
 	_, err := c.Node.ReadAuth(ctx)
@@ -93,7 +95,7 @@ func (c *Checker) serveProbe(w http.ResponseWriter, r *http.Request, kind string
 		c.Metrics.CountProbe(kind, one.name, err == nil)
 		if err != nil {
 			failed = true
-			if !errors.Is(err, ErrCatchingUp) { // each proxy would have it logged twice a second, and the member reports the cause itself
+			if !errors.Is(err, failover.ErrCatchingUp) { // each proxy would have it logged twice a second, and the member reports the cause itself
 				level = hclog.Warn
 			}
 			fmt.Fprintf(&report, "[-]%s failed: %s\n", one.name, rpc.ErrorText(err))
@@ -153,16 +155,25 @@ func (c *Checker) unhealthy(ctx context.Context, serializable bool, excluded []s
 			return "ALARM " + alarm.Type.String()
 		}
 	}
-	if !serializable && c.Node.Status().Leader == 0 {
-		return strings.Join(append([]string{"RAFT NO LEADER"}, c.SplitGuard.Problems()...), "; ")
-	}
-	if err := Stuck(c.Node); !serializable && err != nil {
-		return rpc.ErrorText(err)
-	}
 	ctx, cancel := context.WithTimeout(ctx, c.ReadTimeout)
 	defer cancel()
-	if err := c.Read(ctx, serializable); err != nil {
-		return "RANGE ERROR:" + rpc.ErrorText(err)
+	if serializable {
+		return rangeError(c.checkAlive(ctx))
 	}
-	return ""
+	condition := c.Condition()
+	if condition.Leader != failover.LeaderKnown {
+		return strings.Join(append([]string{"RAFT NO LEADER"}, c.SplitGuard.Problems()...), "; ")
+	}
+	if err := condition.Probe(failover.WriteProbe); err != nil {
+		return rpc.ErrorText(err)
+	}
+	return rangeError(c.Read(ctx, false))
+}
+
+// rangeError is etcd's reason for a failed read. It is "" if err is nil.
+func rangeError(err error) string {
+	if err == nil {
+		return ""
+	}
+	return "RANGE ERROR:" + rpc.ErrorText(err)
 }

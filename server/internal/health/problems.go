@@ -22,6 +22,7 @@ import (
 	"github.com/quorumkv/quorumkv/server/audit"
 	"github.com/quorumkv/quorumkv/server/internal/bootstrap"
 	"github.com/quorumkv/quorumkv/server/internal/diagnosis"
+	"github.com/quorumkv/quorumkv/server/internal/failover"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/internal/metrics"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
@@ -53,10 +54,10 @@ type Checker struct {
 	// Read reads a key as a client would. /health waits for it for at most ReadTimeout.
 	Read        func(ctx context.Context, serializable bool) error
 	ReadTimeout time.Duration
-	// CatchingUp reports whether clients' serializable reads wait for the first catch-up after a start. Read does not wait for it.
-	CatchingUp func() bool
-	Metrics    *metrics.Metrics
-	Logger     hclog.Logger
+	// Condition says which probes fail. Read does not pass the gate.
+	Condition func() failover.Condition
+	Metrics   *metrics.Metrics
+	Logger    hclog.Logger
 }
 
 // Problems returns the errors of a Status response.

@@ -65,8 +65,7 @@ type Server struct {
 	Callers    *limits.Callers
 	Responses  *limits.Budget
 	Redirector *failover.Redirector // nil if clients are not redirected
-	// Isolated reports whether the member is cut off from the majority.
-	Isolated func() bool
+	Condition  func() failover.Condition
 	// HasOtherEndpoint reports whether a client is known to use another member too. It may wait.
 	HasOtherEndpoint func(context.Context) bool
 	// AwaitTurn waits until a stream may read that many bytes of history from the state file.
@@ -183,14 +182,10 @@ type watchStream struct {
 	askedProgress, createdQuiet atomic.Bool
 }
 
-// worthMoving weighs the risk that a move lasts as long as the fault, so that a compaction overtakes it. With a token, the client has to
-// log in first, which this member cannot serve. The client of an isolated member may reach no other member. Only a stream that requires a
-// leader takes any risk, because it would soon end here.
+// worthMoving carries out [failover.Condition.MoveOf].
 func (s *watchStream) worthMoving(ctx context.Context) bool {
-	if authz.HasToken(ctx) {
-		return failover.RequiresLeader(ctx) && s.HasOtherEndpoint(ctx)
-	}
-	return failover.RequiresLeader(ctx) || !s.Isolated()
+	move := s.Condition().MoveOf(failover.RequiresLeader(ctx), authz.HasToken(ctx))
+	return move == failover.Moves || move == failover.MovesIfOtherEndpoint && s.HasOtherEndpoint(ctx)
 }
 
 // canMove reports whether clientv3 would resume all watchers on a new stream without the application noticing.

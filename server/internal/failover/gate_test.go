@@ -1,4 +1,4 @@
-package health
+package failover
 
 import (
 	"context"
@@ -10,14 +10,11 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-
-	"github.com/quorumkv/quorumkv/raftnode"
-	"github.com/quorumkv/quorumkv/server/internal/rpc"
 )
 
 // One character is one tenth of an election timeout: L with a leader, . without. Below it what follows: S serving,
 // _ not; ! streams are cancelled.
-func TestTenure(t *testing.T) {
+func TestMachineFollowsTheLeader(t *testing.T) {
 	for name, tc := range map[string][2]string{
 		"leader from the start": {"LLLL", "SSSS"},
 		"first leader at once":  {"....LL", "____SS"},
@@ -31,14 +28,15 @@ func TestTenure(t *testing.T) {
 			"SSSSSSSSSSS" + strings.Repeat("_", 49)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			tr := tenure{election: 10}
+			m := NewMachine(10)
 			var got strings.Builder
 			for i, c := range tc[0] {
-				serving, abandoned := tr.observe(time.Duration(1000+i), c == 'L')
+				var condition Condition
+				m, condition = m.Next(time.Duration(1000+i), servingFacts(c == 'L'))
 				switch {
-				case abandoned:
+				case condition.Ends(Call{RequiresLeader: true}) != nil:
 					got.WriteByte('!')
-				case serving:
+				case condition.SteadyLeader:
 					got.WriteByte('S')
 				default:
 					got.WriteByte('_')
@@ -51,28 +49,41 @@ func TestTenure(t *testing.T) {
 	}
 }
 
-// fakeLeader is a node of which only the status is asked.
-type fakeLeader struct {
-	rpc.Node
-	leader atomic.Uint64
+func servingFacts(hasLeader bool) Facts {
+	return Facts{Replayed: true, HasData: true, CaughtUp: true, HasLeader: hasLeader}
 }
 
-func (f *fakeLeader) Status() raftnode.Status { return raftnode.Status{Leader: f.leader.Load()} }
+// fakeLeader is a member that has caught up.
+type fakeLeader struct{ leader atomic.Uint64 }
 
-func TestLeadershipRun(t *testing.T) {
+func (f *fakeLeader) Facts() Facts                                     { return servingFacts(f.leader.Load() != 0) }
+func (f *fakeLeader) Milestones() (replayed, caughtUp <-chan struct{}) { return nil, nil }
+
+func TestGateRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &fakeLeader{}
-		l := NewLeadership(n, time.Second, nil)
+		l := NewGate(n, time.Second, nil)
 		start := time.Now()
 		var events []string
-		l.serving = func(serving bool) { events = append(events, fmt.Sprint(time.Since(start), " ", serving)) }
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
-		go func() { l.Run(ctx); close(done) }()
+		go l.Run(ctx)
+		go func() {
+			defer close(done)
+			for steady := false; ctx.Err() == nil; {
+				select {
+				case <-l.Observed():
+				case <-ctx.Done():
+				}
+				if now := l.Condition().SteadyLeader; now != steady {
+					steady, events = now, append(events, fmt.Sprint(time.Since(start), " ", now))
+				}
+			}
+		}()
 
-		stream, detach := l.Attach(ctx, true)
+		stream, detach := l.Attach(ctx, Call{Kind: Watch, RequiresLeader: true})
 		defer detach()
-		other, leave := l.Attach(ctx, true)
+		other, leave := l.Attach(ctx, Call{Kind: Watch, RequiresLeader: true})
 		leave()
 		wait := func(d time.Duration, leader uint64) {
 			time.Sleep(d)
@@ -96,7 +107,7 @@ func TestLeadershipRun(t *testing.T) {
 		wait(2*time.Second, 1)
 		cancel()
 		<-done
-		want := "[200ms true 2.2s false 5.3s true 6.25s false]"
+		want := "[200ms true 2.2s false 5.3s true]"
 		if got := fmt.Sprint(events); got != want {
 			t.Errorf("health %s, want %s", got, want)
 		}
@@ -113,7 +124,7 @@ func TestAwaitLeader(t *testing.T) {
 	}{
 		"election":               {0, 500 * time.Millisecond, never, true, 550 * time.Millisecond},
 		"split vote":             {0, 1800 * time.Millisecond, never, true, 1850 * time.Millisecond},
-		"quorum is lost":         {time.Second, never, never, false, 1950 * time.Millisecond},
+		"quorum is lost":         {time.Second, never, never, false, 2050 * time.Millisecond},
 		"after the grace period": {5 * time.Second, never, never, false, 5 * time.Second},
 		"short deadline":         {0, never, time.Second, false, 900 * time.Millisecond},
 	} {
@@ -121,7 +132,7 @@ func TestAwaitLeader(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := &fakeLeader{}
 				n.leader.Store(1)
-				l := NewLeadership(n, time.Second, nil)
+				l := NewGate(n, time.Second, nil)
 				go l.Run(t.Context())
 				time.Sleep(time.Minute + 50*time.Millisecond) // between two observations
 				n.leader.Store(0)
@@ -130,7 +141,7 @@ func TestAwaitLeader(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), tc.deadline)
 				defer cancel()
 				time.Sleep(tc.begins)
-				if got := l.Await(ctx); got != tc.want || time.Since(lost) != tc.ends {
+				if got := l.AwaitLeader(ctx); got != tc.want || time.Since(lost) != tc.ends {
 					t.Errorf("%t after %s, want %t after %s", got, time.Since(lost), tc.want, tc.ends)
 				}
 			})
@@ -138,17 +149,21 @@ func TestAwaitLeader(t *testing.T) {
 	}
 }
 
-// Run may restart the grace period after a request has begun to wait. The request must not be rejected while later ones are accepted.
+// A leader may come and go between two observations of a waiting request. The request must not be rejected while later ones are accepted.
 func TestWaitFollowsARestartedGracePeriod(t *testing.T) {
-	n := &fakeLeader{}
 	synctest.Test(t, func(t *testing.T) {
-		l := NewLeadership(n, time.Second, nil)
-		time.AfterFunc(time.Second, l.restartGrace)
-		if l.Await(t.Context()) {
+		g := NewGate(new(fakeLeader), time.Second, nil)
+		go g.Run(t.Context())
+		time.AfterFunc(1050*time.Millisecond, func() {
+			last := g.last.Load()
+			machine, _ := last.machine.Next(time.Since(g.start), servingFacts(true))
+			g.last.Store(&observation{machine, last.superseded})
+		})
+		if g.AwaitLeader(t.Context()) {
 			t.Fatal("await returned true although the member has no leader")
 		}
-		if l.HadLeaderWithin(ElectionGrace) {
-			t.Error("await gave up before the grace period ended")
+		if waited := time.Since(g.start); waited != 3100*time.Millisecond {
+			t.Errorf("await gave up after %v, but the grace period began again after 1.1 s", waited)
 		}
 	})
 }

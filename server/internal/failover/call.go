@@ -1,0 +1,130 @@
+package failover
+
+import (
+	"context"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
+	"github.com/quorumkv/quorumkv/server/port"
+	"github.com/quorumkv/quorumkv/storage/apply"
+)
+
+// Kind is a group of calls or probes that a member treats alike.
+type Kind uint8
+
+const (
+	// Write needs a quorum, and must not be repeated once its handler has begun.
+	Write Kind = iota
+	// Read needs a quorum, and can be repeated at any time.
+	Read
+	// Login is a Read. clientv3 logs in before it opens a stream, with that stream's metadata.
+	Login
+	// LocalRead is a serializable read.
+	LocalRead
+	// StaleRead is a serializable read with [apiext.WithStaleReads].
+	StaleRead
+	// Watch is a stream of watches.
+	Watch
+	// KeepAlive is a stream of lease renewals.
+	KeepAlive
+	// Maintenance is about this member, and has a revision in its response header.
+	Maintenance
+	// Other is any other call. It needs nothing, or it makes calls of the kinds above.
+	Other
+
+	// LiveProbe asks whether the member should keep running: /livez and /health?serializable=true.
+	LiveProbe
+	// ReadProbe asks whether it serves serializable reads: /readyz/serializable_read.
+	ReadProbe
+	// BalancerProbe asks whether a proxy should keep clients on it: /readyz/serving.
+	BalancerProbe
+	// WriteProbe asks whether it completes writes: /readyz/linearizable_read, /health and grpc.health.v1.
+	WriteProbe
+	// ReadyNotice is the notification that a start has succeeded, in the server log and to systemd.
+	ReadyNotice
+
+	kindCount
+)
+
+// Call is what the table needs to know about a call.
+type Call struct {
+	Kind           Kind
+	Stream         bool
+	RequiresLeader bool
+	// Redirectable is set if the client repeats the call at its next endpoint after [apiext.ErrRedirect].
+	Redirectable bool
+	// Returned is set if the call keeps coming back after redirects: its client has no other endpoint, or none that serves.
+	Returned bool
+}
+
+// KindOf classifies a call. The request of a stream is nil until the stream's handler has received it.
+func KindOf(ctx context.Context, method string, request any) Kind {
+	switch r := request.(type) {
+	case nil:
+		return kindOfStream(method)
+	case *pb.RangeRequest:
+		return kindOfRead(ctx, r.Serializable)
+	case *pb.TxnRequest:
+		if !apply.TxnIsReadOnly(r) {
+			return Write
+		}
+		return kindOfRead(ctx, apply.TxnIsSerializable(r))
+	case *pb.AuthenticateRequest:
+		return Login
+	case *pb.LeaseTimeToLiveRequest:
+		return Read
+	case *pb.MemberListRequest:
+		if r.Linearizable {
+			return Read
+		}
+		return Maintenance
+	}
+	switch service, _, _ := strings.Cut(method[1:], "/"); service {
+	case "etcdserverpb.KV", "etcdserverpb.Lease", "etcdserverpb.Auth", "etcdserverpb.Cluster", "v3lockpb.Lock", "v3electionpb.Election":
+		return Write
+	case "etcdserverpb.Maintenance":
+		return Maintenance
+	}
+	return Other
+}
+
+func kindOfStream(method string) Kind {
+	switch method {
+	case pb.Watch_Watch_FullMethodName:
+		return Watch
+	case pb.Lease_LeaseKeepAlive_FullMethodName:
+		return KeepAlive
+	}
+	return Other
+}
+
+func kindOfRead(ctx context.Context, serializable bool) Kind {
+	switch {
+	case !serializable:
+		return Read
+	case apiext.StaleReads(ctx):
+		return StaleRead
+	}
+	return LocalRead
+}
+
+// Evictable reports whether a call waits for a quorum, and can be redirected after its handler has begun.
+func (k Kind) Evictable() bool { return k == Read || k == Login }
+
+// FromGoClient recognizes clientv3. An in-process call does not count even with its caller's metadata, because the lock service may already
+// have proposed something for that caller.
+func FromGoClient(ctx context.Context) bool {
+	agent := metadata.ValueFromIncomingContext(ctx, "user-agent")
+	return port.VisitorOf(ctx) != nil && len(agent) > 0 && strings.Contains(agent[0], "grpc-go/") &&
+		len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) > 0
+}
+
+// RequiresLeader reports whether a call was made with clientv3.WithRequireLeader.
+func RequiresLeader(ctx context.Context) bool {
+	v := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey)
+	return len(v) > 0 && v[0] == rpctypes.MetadataHasLeader
+}

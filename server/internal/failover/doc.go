@@ -1,0 +1,11 @@
+// Package failover decides whether a member serves a call, from its start to its stop.
+//
+//   - [Machine] (state.go) derives the member's [State] from [Facts]. It has no clock, and does no I/O.
+//   - The table (table.go) maps a state and a [Kind] of call or probe to an [Action].
+//   - [Gate] feeds the machine, and carries out its actions for the gRPC interceptors. The gateway and the lock service call through these
+//     interceptors too.
+//   - [Redirector] recognizes the retries of a redirected call, and keeps compactions from overtaking a watch that moves; see
+//     docs/decisions/0021-redirecting-clients.md.
+//
+// docs/failover.md shows the table to operators. Change both together.
+package failover

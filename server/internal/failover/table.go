@@ -1,0 +1,192 @@
+package failover
+
+import (
+	"errors"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// Action is what a member does with a call.
+type Action uint8
+
+const (
+	// Serve passes the call to its handler, which may still wait for a quorum, or fail. A probe goes on to its own checks.
+	Serve Action = iota
+	// Wait holds the call until the action changes. As with etcd, only the client limits the wait.
+	Wait
+	// Redirect sends etcd's Go client to its next endpoint.
+	Redirect
+	// End fails the call or the probe.
+	End
+)
+
+// rule is a cell of the table.
+type rule struct {
+	redirects bool   // a call that can be redirected is
+	otherwise Action // for all other calls
+}
+
+var (
+	wait            = rule{false, Wait}
+	end             = rule{false, End}
+	redirectOrServe = rule{true, Serve}
+	redirectOrWait  = rule{true, Wait}
+)
+
+// row has the rules of one state. A kind that it omits is served.
+type row [kindCount]rule
+
+// impaired is the row of a member whose clients are better off elsewhere. It serves stale reads, as etcd does.
+var impaired = row{
+	Write: redirectOrServe, Read: redirectOrServe, Login: redirectOrServe, Watch: redirectOrServe,
+	BalancerProbe: end,
+}
+
+// table maps a state and a kind of call to its rule.
+//
+// etcd serves no client until it has caught up, and programs such as Patroni, which act on serializable reads and watches, rely on that.
+// Writes and linearizable reads need not wait here, because they wait for the Raft log anyway. Maintenance calls are served early, so that
+// operators can inspect and repair the member.
+var table = [stateCount]row{
+	Starting: {
+		Write: redirectOrWait, Read: redirectOrWait, Login: redirectOrWait,
+		LocalRead: redirectOrWait, StaleRead: redirectOrWait, Watch: redirectOrWait, Maintenance: wait,
+		LiveProbe: end, ReadProbe: end, BalancerProbe: end, ReadyNotice: wait,
+	},
+	Restoring: {
+		Write: redirectOrServe, Read: redirectOrServe, Login: redirectOrServe,
+		LocalRead: redirectOrWait, StaleRead: redirectOrServe, Watch: redirectOrWait,
+		LiveProbe: end, ReadProbe: end, BalancerProbe: end, ReadyNotice: wait,
+	},
+	CatchingUp: {
+		Write: redirectOrServe, Read: redirectOrServe, Login: redirectOrServe,
+		LocalRead: redirectOrWait, StaleRead: redirectOrServe, Watch: redirectOrWait,
+		ReadProbe: end, BalancerProbe: end, ReadyNotice: wait,
+	},
+	Serving:  {},
+	NoQuorum: {},
+	Stalled:  impaired,
+	CutOff:   impaired,
+	Isolated: impaired,
+	Repairing: {
+		Write: redirectOrServe, Read: redirectOrServe, Login: redirectOrServe, Watch: redirectOrServe,
+		LiveProbe: end, ReadProbe: end, BalancerProbe: end, ReadyNotice: wait,
+	},
+}
+
+// Decide returns the action for a new call, or for one that waits. The error is the status of a call that ends.
+func (c Condition) Decide(call Call) (Action, error) {
+	r := table[c.State][call.Kind]
+	redirects := r.redirects && call.Redirectable && !c.alone
+	forLeader := c.leaderAction(call)
+	// etcd responds with "no leader", and clients depend on that. But etcd accepts no call before it has caught up, and the error of a login
+	// would fail a stream that is bound for another member.
+	noLeaderFirst := forLeader != Serve && !c.State.beforeCatchUp() && call.Kind != Login
+	switch {
+	case redirects && !call.Returned && !noLeaderFirst:
+		return Redirect, nil
+	case redirects && call.Kind == Watch && r.otherwise == Wait:
+		// "No leader" would end the watch. Its client may have another endpoint after all, because the watches of one client look alike.
+		return Wait, nil
+	case forLeader == End:
+		return End, c.noLeader(call.Kind)
+	case forLeader == Wait:
+		return Wait, nil
+	}
+	return r.otherwise, nil
+}
+
+// leaderAction applies a call's demand for a leader.
+func (c Condition) leaderAction(call Call) Action {
+	mayHaveMoved := call.Kind == Watch && c.State != Serving // such a watch lasts as long as one that has stayed
+	switch {
+	case !call.RequiresLeader || c.Leader == LeaderKnown:
+		return Serve
+	case c.Leader == LeaderElecting && !call.Stream:
+		return Wait
+	case c.Leader == LeaderElecting, c.Leader == LeaderOverdue && mayHaveMoved:
+		return Serve
+	}
+	return End
+}
+
+// Ends returns the status with which an open stream ends, or nil if the stream continues.
+func (c Condition) Ends(call Call) error {
+	outdated := call.Kind == Watch && c.staleWatches
+	if call.RequiresLeader && (c.Leader == LeaderLost || outdated) {
+		return c.noLeader(call.Kind)
+	}
+	return nil
+}
+
+// noLeader returns the status of a call that ends for lack of a leader. On "no leader", clientv3 gives up the leases that require one. After
+// a timeout it reconnects and keeps them, and a member that has never served must not cost it any.
+func (c Condition) noLeader(kind Kind) error {
+	if kind == KeepAlive && c.State.beforeCatchUp() {
+		return rpctypes.ErrGRPCTimeoutDueToLeaderFail
+	}
+	return rpctypes.ErrGRPCNoLeader
+}
+
+// RenewalError returns the status of a keep-alive stream whose renewal has failed for lack of a leader.
+func (c Condition) RenewalError() error {
+	if c.Leader != LeaderLost {
+		return rpctypes.ErrGRPCTimeoutDueToLeaderFail
+	}
+	return c.noLeader(KeepAlive)
+}
+
+// Move says whether a watch stream should move to another member, provided that it can resume there exactly.
+type Move uint8
+
+const (
+	// Stays: the stream remains on this member.
+	Stays Move = iota
+	// Moves: the stream ends with a redirect.
+	Moves
+	// MovesIfOtherEndpoint: it moves if its client is known to use another member too.
+	MovesIfOtherEndpoint
+)
+
+// MoveOf weighs the risk that a move lasts as long as the fault, so that a compaction overtakes it. With a token, the client has to log in
+// first, which this member cannot serve. Only a stream that requires a leader takes any risk, because it would soon end here.
+func (c Condition) MoveOf(requiresLeader, hasToken bool) Move {
+	switch {
+	case requiresLeader && hasToken:
+		return MovesIfOtherEndpoint
+	case requiresLeader:
+		return Moves
+	case hasToken, c.State == Isolated:
+		return Stays
+	}
+	return Moves
+}
+
+// The reasons why probes fail.
+var (
+	// ErrCatchingUp lasts from the start to the first catch-up.
+	ErrCatchingUp = errors.New("this member has not caught up since it started")
+	errNoData     = errors.New("this member is starting or restoring its data")
+	errImpaired   = errors.New("this member is not making progress, and others may be")
+)
+
+// Probe returns why a probe fails, or nil.
+func (c Condition) Probe(kind Kind) error {
+	if table[c.State][kind].otherwise == End {
+		return c.State.reason()
+	}
+	if kind == WriteProbe {
+		return c.Stuck
+	}
+	return nil
+}
+
+func (s State) reason() error {
+	switch s {
+	case Starting, Restoring, Repairing:
+		return errNoData
+	case CatchingUp:
+		return ErrCatchingUp
+	}
+	return errImpaired
+}
