@@ -61,6 +61,42 @@ func TestSmallEntriesWithLargeEffectsWaitForAFlush(t *testing.T) {
 	}
 }
 
+func TestPutsDoNotWaitForTheFlushOfALargeDelete(t *testing.T) {
+	limit := &Backlog{Ops: 1000, Bytes: 1000}
+	r := newRig(t, RequestID{Member: 1, Epoch: 1})
+	for i := range 10 {
+		r.commit(putOf(fmt.Sprintf("k%0*d", limit.Bytes, i), "v"))
+	}
+	r.flush()
+	r.commit(&pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}})
+	applies := func(value string) bool {
+		t.Helper()
+		index, term := r.m.Applied()
+		put := entry(index+1, term, EncodeBatch([]Command{r.command(mustMarshal(putOf("other", value)))}))
+		out, err := r.m.ApplyWithin([]*raftpb.Entry{put}, r.self, limit)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return out.View.Index > index
+	}
+	for _, step := range []struct {
+		when string
+		next func()
+	}{
+		{"before the flush", func() { r.flushStep(nil) }},
+		{"during the flush", func() { r.flushStep(env.ErrNoSpace) }},
+		{"after a failed flush", r.flush},
+	} {
+		if !applies("v") {
+			t.Errorf("a put waits %s", step.when)
+		}
+		step.next()
+	}
+	if large := strings.Repeat("v", backlogsInMemory*limit.Bytes); !applies(large) || applies("v") {
+		t.Error("after the flush of the delete, the limit is not the same as before")
+	}
+}
+
 // Every change encodes the whole user or role. Keeping all these versions until the flush would take quadratic memory.
 func TestOnlyTheNewestVersionOfAUserOrRoleIsKept(t *testing.T) {
 	const count, size = 300, 1000

@@ -58,12 +58,12 @@ const backlogsInMemory = 3
 // waitsForFlush reports whether the next entry has to wait for a flush. The size of an entry says nothing about what it stores: it may be
 // compressed, store existing values again, or change a large role. So this measures what the entries before it have left in memory.
 //
-// A single delete can take most of the memory, and therefore waits sooner.
+// A single delete can take most of the memory, and therefore waits sooner. That bounds the tombstones, so they do not delay other entries.
 func (m *Machine) waitsForFlush(e *raftpb.Entry, limit *Backlog) bool {
 	rows, bytes := m.kv.Unflushed()
 	bytes += m.auth.rows.bytes + m.auth.taken.bytes
 	reached := rows >= limit.Ops || bytes >= limit.Bytes
-	full := bytes >= backlogsInMemory*limit.Bytes
+	full := bytes-m.kv.UnflushedTombstoneBytes() >= backlogsInMemory*limit.Bytes
 	if waits := full || reached && m.deletesSeveral(e); !waits {
 		return false
 	}

@@ -124,8 +124,8 @@ func (m *Machine) Apply(entries []*raftpb.Entry, self RequestID) (Outcome, error
 }
 
 // ApplyWithin is Apply, but it stops when too much is not flushed: before an entry that deletes several keys by range or by lease if the
-// rows or the bytes have reached limit, and before any entry if the bytes have reached three times the limit. The outcome's view tells how
-// far it came. A nil limit never stops it.
+// rows or the bytes have reached limit, and before any entry if the bytes without tombstones have reached three times the limit. The
+// outcome's view tells how far it came. A nil limit never stops it.
 func (m *Machine) ApplyWithin(entries []*raftpb.Entry, self RequestID, limit *Backlog) (Outcome, error) {
 	if m.err != nil {
 		return Outcome{}, m.err

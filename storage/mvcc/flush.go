@@ -20,8 +20,8 @@ type Sealed struct {
 	revision, compact, finished int64
 	fileRows                    int64
 	// What the store takes back if the flush comes to nothing.
-	rowCount, rowBytes, deleteBytes int
-	metaDirty                       bool
+	rowCount, rowBytes, tombstoneBytes, deleteBytes int
+	metaDirty                                       bool
 	// block is memory for the rows as they are stored, the store's from flush to flush while it is busy.
 	block    []byte
 	compress bool
@@ -53,6 +53,14 @@ func (s *Store) Unflushed() (rows, bytes int) {
 	return rows + s.freshRows, bytes + s.freshBytes
 }
 
+// UnflushedTombstoneBytes returns the part of the size from Unflushed that deletions have added.
+func (s *Store) UnflushedTombstoneBytes() int {
+	if s.flush == nil {
+		return s.freshTombstoneBytes
+	}
+	return s.flush.tombstoneBytes + s.freshTombstoneBytes
+}
+
 // Seal begins a flush: it takes everything fresh. The store may change at once, but the next flush begins only after
 // Flushed or NotFlushed.
 func (s *Store) Seal() *Sealed {
@@ -72,6 +80,7 @@ func (s *Store) Seal() *Sealed {
 	}
 	f.fileRows = s.rows + int64(f.rowCount-len(f.deletes))
 	s.freshRows = 0
+	f.tombstoneBytes, s.freshTombstoneBytes = s.freshTombstoneBytes, 0
 	s.sealed, s.freshBytes = len(s.overlay), 0
 	s.sealedDeletes, s.freshDeleteBytes, s.rewrittenBytes = len(s.deletes), 0, 0
 	s.metaDirty = false
@@ -166,6 +175,7 @@ func (s *Store) NotFlushed() {
 	f := s.endFlush()
 	s.sealed, s.freshBytes = s.flushed, s.freshBytes+f.rowBytes
 	s.freshRows += f.rowCount
+	s.freshTombstoneBytes += f.tombstoneBytes
 	s.sealedDeletes, s.freshDeleteBytes = 0, s.freshDeleteBytes+f.deleteBytes
 	s.metaDirty = s.metaDirty || f.metaDirty
 }

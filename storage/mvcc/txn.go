@@ -143,6 +143,9 @@ func (t *WriteTxn) count(rev Revision, size int, tombstone bool) row {
 	s.freshRows++
 	s.overlayBytes += size
 	s.freshBytes += size
+	if tombstone {
+		s.freshTombstoneBytes += size
+	}
 	s.bytes += int64(size)
 	return newRow(rev, size, tombstone)
 }
