@@ -56,7 +56,7 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 	} else if out.Figures.NotChecked {
 		out.Marks = append(out.Marks, report.Mark{Name: "final history", Value: "incomplete", Bound: "complete", Why: whyHistory})
 	}
-	r.reportExits(out)
+	exits := r.reportExits(out)
 	out.Verdict, out.Summary = verdict(out, interrupted)
 	if aborted && out.Verdict == report.Missed {
 		out.Aborted = r.stuck.Error()
@@ -64,22 +64,25 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 	} else if r.stuck != nil && r.external() && out.Verdict == report.Missed {
 		out.Summary = fmt.Sprintf("The drill ended early in %v.", r.stuck)
 	}
+	if len(exits) > 0 { // an exit is the likely cause of whatever else went wrong
+		out.Summary = exits[0] + ". " + out.Summary
+	}
 	return out
 }
 
 // reportExits keeps a drill from passing if a member has exited by itself, even if the cluster has tolerated that or the drill has started
-// the member again. The threshold comes first, so that the summary names it.
-func (r *run) reportExits(out *report.Report) {
-	recorder, ok := r.cluster.Processes().(ExitRecorder)
-	if !ok {
-		return
+// the member again. It returns the exits.
+func (r *run) reportExits(out *report.Report) (exits []string) {
+	if recorder, ok := r.cluster.Processes().(ExitRecorder); ok {
+		exits = recorder.UnexpectedExits()
 	}
-	if exits := recorder.UnexpectedExits(); len(exits) > 0 {
+	if len(exits) > 0 {
 		out.Marks = slices.Insert(out.Marks, 0, none("members that exited unexpectedly", len(exits), "The drill did not cause these exits."))
-		for _, exit := range exits {
-			out.Notes = append(out.Notes, exit+". The report's directory has its server log.")
-		}
 	}
+	for _, exit := range exits {
+		out.Notes = append(out.Notes, exit+". The report's directory has its server log.")
+	}
+	return exits
 }
 
 // marks are those of the scenario. An interrupted round is left out: the cluster had no time to recover from its fault.
