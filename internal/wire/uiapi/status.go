@@ -38,6 +38,8 @@ type Health struct {
 	Headline string `json:"headline"`
 	Meaning  string `json:"meaning"` // the effect on clients
 	Tasks    []Task `json:"tasks"`
+	// Delayed is set in the state Attention if the cluster is not known to complete writes.
+	Delayed bool `json:"delayed,omitempty"`
 
 	QuorumLost bool `json:"-"`
 }

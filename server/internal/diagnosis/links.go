@@ -82,6 +82,9 @@ func brokenLinks(c *Cluster) (found []finding) {
 			}
 			name, next := peer.Name, "Both members are running, and each must be able to dial the other. Check the network and the firewall "+
 				"between their peer ports, and look for TLS errors in their server logs."
+			if m.diskHangs() || peer.diskHangs() {
+				next = "A member cannot accept a restarted peer while its disk hangs, so check that disk first. " + next
+			}
 			if peer.Leads {
 				name, next = "the leader "+name, next+c.suggestLeader()
 			}

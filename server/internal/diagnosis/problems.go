@@ -77,6 +77,11 @@ func (m Member) pendingVolumes(age time.Duration) string {
 	return display.List(names)
 }
 
+// diskHangs reports whether a write of the member, or a test write, has taken too long.
+func (m Member) diskHangs() bool {
+	return m.reports(peerpb.Problem_DISK_STALL) || m.pendingVolumes(vitals.ProbeTimeout) != ""
+}
+
 func (m Member) reports(kind peerpb.Problem_Kind) bool {
 	return slices.ContainsFunc(m.problems(), func(p *peerpb.Problem) bool { return p.Kind == kind })
 }

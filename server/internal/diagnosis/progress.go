@@ -72,11 +72,12 @@ func (c *Cluster) keepsUp(m Member) bool {
 	return why == ""
 }
 
-// commits reports whether the leader says that a quorum keeps up with it.
+// commits reports whether the leader says that a quorum keeps up with it. Without writes, a voter with a hung disk would seem to.
 func (c *Cluster) commits() bool {
 	leader, current := c.leader(), 0
 	for _, m := range c.Members {
-		if _, lags := leader.Account.GetLagging()[m.RaftID]; m.Votes && !lags {
+		_, lags := leader.Account.GetLagging()[m.RaftID]
+		if m.Votes && !lags && !m.diskHangs() {
 			current++
 		}
 	}

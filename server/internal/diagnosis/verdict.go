@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -13,12 +14,9 @@ import (
 // Verdict summarizes the findings by their effect on clients. The cluster is healthy only if every member keeps up and there are no findings.
 func Verdict(c *Cluster) uiapi.Health {
 	q, findings := c.quorum(), Findings(c)
-	v := uiapi.Health{State: uiapi.Attention, Meaning: "Requests are being served. " + q.margin(), Tasks: []uiapi.Task{}, QuorumLost: q.lost}
-	if !c.leader().Answers {
-		v.Meaning = "The leader does not respond, so writes may wait for an election. " + q.margin()
-	} else if !c.commits() {
-		v.Meaning = "Too few voters are known to keep up with the leader, so writes may be delayed. " + q.margin()
-	}
+	delay := c.delay()
+	v := uiapi.Health{State: uiapi.Attention, Tasks: []uiapi.Task{}, QuorumLost: q.lost}
+	v.Meaning = cmp.Or(delay, "Requests are being served.") + " " + q.margin()
 	for _, f := range findings {
 		v.Tasks = append(v.Tasks, uiapi.Task{Who: f.Member, What: f.Problem, Do: f.Next, Link: f.Link})
 	}
@@ -43,7 +41,7 @@ func Verdict(c *Cluster) uiapi.Health {
 		v.Meaning = c.Self + " accepts no writes and serves at most serializable reads, which may be stale: " + hints.Majority + "."
 	case !q.leader:
 		v.State, v.Headline = uiapi.Down, "The cluster has no leader"
-		v.Meaning = "An election takes a second or two. Writes wait until it finishes."
+		v.Meaning = "Writes wait until a quorum of voters has elected one, which normally takes a second or two."
 	case slices.ContainsFunc(findings, func(f finding) bool { return f.Rule == "disk-full" }):
 		v.State, v.Headline = uiapi.Down, "Out of space: writes that need more space are rejected"
 		v.Meaning = "Reads, deletes and compactions work."
@@ -74,6 +72,7 @@ func Verdict(c *Cluster) uiapi.Health {
 		v.State, v.Headline = uiapi.Well, "The cluster is healthy"
 		v.Meaning = fmt.Sprintf("All %d members are reachable. %s", len(c.Members), q.margin())
 	}
+	v.Delayed = v.State == uiapi.Attention && delay != ""
 	if v.State != uiapi.Down {
 		v.Meaning += c.zoneSummary()
 	}
@@ -81,6 +80,19 @@ func Verdict(c *Cluster) uiapi.Health {
 		v.Meaning += " A drill is running: its faults are intentional and expire automatically."
 	}
 	return v
+}
+
+// delay returns the reason to doubt that the cluster completes writes, or "".
+func (c *Cluster) delay() string {
+	switch leader := c.leader(); {
+	case !leader.Answers:
+		return "The leader does not respond, so writes may wait for an election."
+	case leader.diskHangs(), leader.Account.GetObstacle().Stuck():
+		return "The leader does not finish its own work, so writes may wait for another leader."
+	case !c.commits():
+		return "Too few voters are known to keep up with the leader, so writes may be delayed."
+	}
+	return ""
 }
 
 func (q quorum) margin() string {

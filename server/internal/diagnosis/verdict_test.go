@@ -9,6 +9,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/cli/hints"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/storage/apply"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 func TestVerdict(t *testing.T) {
@@ -82,5 +83,41 @@ func TestVerdict(t *testing.T) {
 		if v.State != c.state || !strings.HasPrefix(v.Headline, c.headline) || !strings.Contains(said, c.says) {
 			t.Errorf("%s: %s, %q, %q", c.name, v.State, v.Headline, said)
 		}
+	}
+}
+
+// In each outage a healthy quorum exists, but the leader completes no write.
+func TestVerdictDuringOutages(t *testing.T) {
+	stalled := []*peerpb.Problem{{Kind: peerpb.Problem_DISK_STALL, Text: "disk stalled for 3.0 s"}}
+	lags := func(c *Cluster, id uint64) { c.Members[0].Account.Lagging = map[uint64]int64{id: 2} }
+	for name, outage := range map[string]func(c *Cluster){
+		"the leader's WAL hangs": func(c *Cluster) {
+			c.Members[0].Account.TypedProblems = stalled
+		},
+		"the leader's volume is frozen": func(c *Cluster) {
+			c.Members[0].vitals().PendingWrites = map[string]int64{"data directory": 2000}
+		},
+		"the leader applies nothing": func(c *Cluster) {
+			c.Members[0].Account.Obstacle = peerpb.Obstacle_NOT_APPLYING
+		},
+		"the leader needs a follower whose volume is frozen": func(c *Cluster) {
+			lags(c, 2)
+			c.Members[1].vitals().PendingWrites = map[string]int64{"data directory": 2000}
+		},
+		"a new leader has heard from no follower": func(c *Cluster) {
+			c.Members[0].Account.Lagging = map[uint64]int64{1: 0, 2: 0}
+		},
+	} {
+		c := healthy()
+		outage(c)
+		v := Verdict(c)
+		if strings.Contains(v.Meaning, "being served") || !v.Delayed && v.State != uiapi.Down {
+			t.Errorf("%s: %+v", name, v)
+		}
+	}
+	c := healthy()
+	lags(c, 2)
+	if v := Verdict(c); !strings.Contains(v.Meaning, "being served") || v.Delayed {
+		t.Errorf("one follower lags: %+v", v)
 	}
 }

@@ -23,10 +23,10 @@ let told; // {verdict, leader}
 let newest, waiting;
 
 // announceCluster tells a verdict that is new, and a new leader. leader is the name of one that answers, or "" while there may be an election.
-export function announceCluster({state, headline, meaning}, leader) {
+export function announceCluster({state, headline, meaning, delayed}, leader) {
   newest = {verdict: `${headline}. ${meaning}`, leader};
   told ??= {verdict: state === "well" ? newest.verdict : "", leader};
-  if (leader) {
+  if (leader && !delayed) { // a new leader has not heard from its followers yet
     tell();
   } else {
     waiting ??= setTimeout(tell, election);
