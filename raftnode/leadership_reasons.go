@@ -3,7 +3,9 @@ package raftnode
 import (
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/timeouts"
 	"github.com/quorumkv/quorumkv/raftnode/internal/peers"
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 )
 
 const (
@@ -14,14 +16,19 @@ const (
 	slowLinkByte     = time.Second / (32 << 10)
 
 	// blockedUnits is for how long a leader may block an unheard quorum. If a silent voter is down, the followers' reports show that sooner.
-	blockedUnits = peers.ReportUnits + 1
+	blockedUnits = timeouts.LinkUnits
+
+	// congestedBacklog is the size of the uncommitted entries, as a time on a slow link, from which they explain slow commits.
+	congestedBacklog = 5 * time.Second
 )
 
 // canLead reports whether this member is fit to lead.
 func (l *leadership) canLead(s *Status) bool {
 	now := l.live.now()
-	return s.Ready && s.Damage == "" && !s.LowOnSpace && l.work.walAge() <= l.work.wal.Limit && !l.work.flush.Late(now) &&
-		l.work.apply.Age(now) <= l.cfg.electionTimeout() && !l.progress.forwards.late()
+	intact := s.Ready && s.Damage == ""
+	diskWorks := !s.LowOnSpace && l.work.walAge() <= l.work.wal.Limit && !l.work.flush.Late(now)
+	timely := l.work.apply.Age(now) <= l.cfg.electionTimeout() && !l.progress.forwards.late()
+	return intact && diskWorks && timely
 }
 
 // unfit returns why this leader should give way, and the voters that would do better. The reason is empty unless they can win without
@@ -45,7 +52,7 @@ func (l *leadership) unfit() (why string, better []uint64) {
 	case l.live.Led(l.term) >= l.cfg.electionTimeout() && found(l.live.CannotForward): // earlier reports are about the previous leader
 		why = "the followers' writes do not arrive; check the MTU and the firewall of this host"
 	// Members notice a shared lack of space, and its end, up to one interval apart.
-	case l.space.low && now-l.space.aloneSince >= spaceInterval*3/2 && !l.cfg.ManualPlacement && found(l.live.HasSpace):
+	case l.space.low && now.Sub(l.space.aloneSince) >= spaceInterval*3/2 && !l.cfg.ManualPlacement && found(l.live.HasSpace):
 		why = "this member's disk is nearly full"
 	}
 	return why, better
@@ -56,8 +63,8 @@ type commitDeadline struct {
 	term, commit uint64
 	goal         uint64 // the end of the entries that a voter must store before its acknowledgements can commit anything
 	missing      uint64 // how many of these the voters lack, in total
-	at           time.Duration
-	idleAt       time.Duration // when a quorum of followers was last idle
+	at           steady.Time
+	idleAt       steady.Time // when a quorum of followers was last idle
 }
 
 // cannotCommit reports whether this leader's heartbeats arrive while its entries do not, as with a wrong MTU. Unless the idle followers are
@@ -69,11 +76,11 @@ func (l *leadership) cannotCommit(backoff int) bool {
 		last = l.core.LastIndex()
 	}
 	idle := l.core.Voters().Elect(l.live.Idle)
-	if commit >= last || !idle && now-d.idleAt > l.cfg.electionTimeout()/2 {
+	if commit >= last || !idle && now.Sub(d.idleAt) > l.cfg.electionTimeout()/2 {
 		*d = commitDeadline{}
 		return false
 	} else if !idle { // short writes only pause the timeout, because their acknowledgements may be what is lost
-		d.at += l.cfg.Tick
+		d.at = d.at.Add(l.cfg.Tick)
 		return false
 	}
 	goal, missing := commit, uint64(0)
@@ -91,7 +98,7 @@ func (l *leadership) cannotCommit(backoff int) bool {
 			timeout = l.cfg.requestTimeout()
 		}
 		*d = commitDeadline{term: l.term, commit: commit, goal: goal, missing: missing}
-		d.at = now + min(timeout, l.cfg.requestTimeout())<<backoff
+		d.at = now.Add(min(timeout, l.cfg.requestTimeout()) << backoff)
 	}
 	d.idleAt = now
 	return now >= d.at
@@ -100,7 +107,7 @@ func (l *leadership) cannotCommit(backoff int) bool {
 // blockage is a period in which a leader's commit index stands still beside a quorum that may be able to work without it.
 type blockage struct {
 	term, commit uint64
-	since        time.Duration
+	since        steady.Time
 }
 
 // blocksUnheardQuorum reports whether this leader has unfinished entries and commits nothing, while its heartbeats keep a follower from
@@ -115,14 +122,14 @@ func (l *leadership) blocksUnheardQuorum(backoff int) bool {
 	if advanced || !unfinished || !l.live.UnheardQuorum(l.env.Clock.Now(), l.core.Voters(), commit) {
 		*b = blockage{term: l.term, commit: commit, since: now}
 	}
-	return now-b.since >= max(blockedUnits*l.live.Unit(), l.cfg.electionTimeout()<<backoff)
+	return now.Sub(b.since) >= max(blockedUnits*l.live.Unit(), l.cfg.electionTimeout()<<backoff)
 }
 
 // congested reports whether a commit takes so long that no follower could catch up for a transfer, and leases are in danger. A large
 // backlog does not count: it explains the delay, and would have to cross the same links again.
 func (l *leadership) congested() bool {
 	q := &l.work.commit
-	return q.Busy() && q.Recent(l.live.now()) >= q.Limit && l.backlogTime() < requestTimeoutBase
+	return q.Busy() && q.Recent(l.live.now()) >= q.Limit && l.backlogTime() < congestedBacklog
 }
 
 // backlogTime returns how long the uncommitted entries take on a slow link.

@@ -17,9 +17,9 @@ type liveness struct {
 	*peers.Table
 	clock steady.Clock
 
-	lastLeader time.Duration // the last message from a leader of the current or a later term, on the pause-safe clock
-	hearing    *Hearing      // nil unless this node leads
-	silent     []uint64      // as of that report
+	lastLeader steady.Time // the last message from a leader of the current or a later term
+	hearing    *Hearing    // nil unless this node leads
+	silent     []uint64    // as of that report
 }
 
 func newLiveness(r *replica) *liveness {
@@ -29,7 +29,10 @@ func newLiveness(r *replica) *liveness {
 }
 
 // now returns the time on the pause-safe clock.
-func (l *liveness) now() time.Duration { return l.clock.Now() }
+func (l *liveness) now() steady.Time { return l.clock.Now() }
+
+// since returns how much time has passed on the pause-safe clock.
+func (l *liveness) since(t steady.Time) time.Duration { return l.now().Sub(t) }
 
 // stepped records a message that is passed to raft, if a current leader sent it.
 func (l *liveness) stepped(m *raftpb.Message) {
@@ -42,11 +45,11 @@ func (l *liveness) stepped(m *raftpb.Message) {
 }
 
 // leaderActive reports whether a leader has sent a message within the last election timeout.
-func (l *liveness) leaderActive() bool { return l.now()-l.lastLeader < l.cfg.electionTimeout() }
+func (l *liveness) leaderActive() bool { return l.since(l.lastLeader) < l.cfg.electionTimeout() }
 
 // recently returns the time since which a working peer has sent a message.
-func (l *liveness) recently() time.Duration {
-	return l.now() - max(l.cfg.electionTimeout()/3, 2*l.cfg.Tick)
+func (l *liveness) recently() steady.Time {
+	return l.now().Add(-max(l.cfg.electionTimeout()/3, 2*l.cfg.Tick))
 }
 
 // hasQuorum reports whether a leader has recently heard from a quorum, or a follower from its leader. Raft itself takes up to two election

@@ -29,7 +29,8 @@ type Silence struct {
 
 // tick updates the report. [Status] values are compared with ==, so an unchanged report keeps its address.
 func (l *liveness) tick() {
-	if l.silent = nil; !l.leads() {
+	l.silent = nil
+	if !l.leads() {
 		l.hearing = nil
 		return
 	}

@@ -2,8 +2,8 @@ package raftnode
 
 import (
 	"slices"
-	"time"
 
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -57,9 +57,9 @@ type membership struct {
 
 	changes     changeQueue
 	delay       changeDelay
-	binding     bool                     // a command that binds a data directory is in flight
-	automatic   *Proposal                // the automatic change in flight, or nil
-	readySince  map[uint64]time.Duration // learners that are ready to vote, on the pause-safe clock
+	binding     bool                   // a command that binds a data directory is in flight
+	automatic   *Proposal              // the automatic change in flight, or nil
+	readySince  map[uint64]steady.Time // learners that are ready to vote
 	twoVoters   twoVoters
 	replacement replacement
 }

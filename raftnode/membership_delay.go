@@ -6,6 +6,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 )
 
 // SettlingPatience is the time after which the server log and the status name the members that a configuration change is waiting for.
@@ -15,7 +17,7 @@ const SettlingPatience = 10 * time.Second
 // to learn which member is not storing its entries.
 type changeDelay struct {
 	index        uint64        // log index of the change; 0 without a change
-	since        time.Duration // when this node first saw the change, on the pause-safe clock
+	since        steady.Time   // when this node first saw the change
 	elapsed      time.Duration // since then, in whole seconds
 	waitingFor   string        // the lagging members, on the leader and after SettlingPatience
 	logged       uint64        // the index of the last change that was logged as slow
@@ -47,7 +49,7 @@ func (m *membership) trackDelay() {
 	if index == 0 {
 		return
 	}
-	d.elapsed = (now - d.since).Truncate(time.Second)
+	d.elapsed = now.Sub(d.since).Truncate(time.Second)
 	if d.elapsed < SettlingPatience || !m.leads() {
 		return
 	}

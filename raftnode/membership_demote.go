@@ -5,6 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -19,9 +20,9 @@ const demoteAfter = 10 * time.Second
 // Any other two-voter configuration stays, because an operator has asked for it: with MemberAdd or MemberPromote, or by removing the third
 // voter. Writes have then been stored on at least two disks, and must not silently drop to one.
 type twoVoters struct {
-	known  bool          // second is valid
-	second uint64        // the member whose promotion made two voters; 0 without such a promotion
-	since  time.Duration // since when the leader has been free to promote a third voter; 0 if it is not
+	known  bool        // second is valid
+	second uint64      // the member whose promotion made two voters; 0 without such a promotion
+	since  steady.Time // since when the leader has been free to promote a third voter; 0 if it is not
 }
 
 // votersChanged records a change that altered the set of voters.
@@ -68,7 +69,7 @@ func (m *membership) demoteSecondVoter() {
 		t.since = 0
 	case t.since == 0:
 		t.since = now
-	case now-t.since >= demoteAfter:
+	case now.Sub(t.since) >= demoteAfter:
 		t.since = 0
 		m.changeAutomatically(&apply.Change{Kind: apply.DemoteMember, Member: t.second},
 			"demoted a voter to learner until a third member can vote")

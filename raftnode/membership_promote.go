@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -40,7 +41,7 @@ func (m *membership) promoteDueLearner() {
 }
 
 // dueLearners updates readySince, and returns the learners that have been ready for promoteAfter, by target role.
-func (m *membership) dueLearners(now time.Duration) (voters, standbys []uint64) {
+func (m *membership) dueLearners(now steady.Time) (voters, standbys []uint64) {
 	for _, s := range m.view.Roster.Seats {
 		if s.Aim == apply.AimLearner || m.core.Voters().Has(s.Member) || m.checkLearner(s.Member, readyTimeout) != nil {
 			delete(m.readySince, s.Member)
@@ -49,7 +50,7 @@ func (m *membership) dueLearners(now time.Duration) (voters, standbys []uint64) 
 		if _, ok := m.readySince[s.Member]; !ok {
 			m.readySince[s.Member] = now
 		}
-		switch due := now-m.readySince[s.Member] >= promoteAfter; {
+		switch due := now.Sub(m.readySince[s.Member]) >= promoteAfter; {
 		case due && s.Aim == apply.AimVoter:
 			voters = append(voters, s.Member)
 		case due:

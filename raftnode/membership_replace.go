@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -16,18 +17,18 @@ const (
 	standbyReadyFor = 5 * time.Minute
 )
 
-// replacement holds the evidence for and against replacing a dead voter. Its times are on the pause-safe clock.
+// replacement holds the evidence for and against replacing a dead voter.
 //
 // With Config.ExchangeDeadAfter, the leader removes a dead voter, and the usual promotion then fills the gap with a standby learner. The
 // leader cannot tell a dead member from a partitioned one, and a removed member can never return under its ID. So the leader acts only if
 // exactly one voter is silent and replacementBlocker finds nothing.
 type replacement struct {
-	term  uint64        // in which this leader observed dead
-	dead  uint64        // the only silent voter; 0 unless exactly one voter is silent
-	since time.Duration // when dead became the only silent voter
+	term  uint64      // in which this leader observed dead
+	dead  uint64      // the only silent voter; 0 unless exactly one voter is silent
+	since steady.Time // when dead became the only silent voter
 	// lastRemoval is when a voter was last removed. A boot or a snapshot counts as a removal, because it hides when the last one was.
-	lastRemoval   time.Duration
-	lastLogFetch  time.Duration // when a peer last requested entries to repair its WAL
+	lastRemoval   steady.Time
+	lastLogFetch  steady.Time // when a peer last requested entries to repair its WAL
 	loggedBlocker string
 	removal       *Proposal // the most recent removal that this node requested
 }
@@ -48,31 +49,31 @@ func (m *membership) replaceDeadVoter() {
 			m.cancelAutomatic() // the silent voter or the term has changed
 		}
 	}
-	if dead == 0 || now-r.since < m.cfg.ExchangeDeadAfter || !m.mayChangeAutomatically() {
+	if dead == 0 || now.Sub(r.since) < m.cfg.ExchangeDeadAfter || !m.mayChangeAutomatically() {
 		return
 	}
 	if blocker := m.replacementBlocker(now); blocker != "" {
 		if blocker != r.loggedBlocker {
 			r.loggedBlocker = blocker
 			m.logger.Warn("automatic replacement of an unreachable voter is blocked: "+blocker,
-				"member", m.nameOf(dead), "member-id", hex(dead), "silent-for", now-r.since)
+				"member", m.nameOf(dead), "member-id", hex(dead), "silent-for", now.Sub(r.since))
 		}
 		return
 	}
 	m.logger.Warn("replacing an unreachable voter with a standby learner",
-		"member", m.nameOf(dead), "member-id", hex(dead), "silent-for", now-r.since)
+		"member", m.nameOf(dead), "member-id", hex(dead), "silent-for", now.Sub(r.since))
 	r.since = now // if the removal is rejected, the whole wait starts again
 	m.changeAutomatically(&apply.Change{Kind: apply.RemoveMember, Member: dead}, "removed an unreachable voter")
 	r.removal = m.automatic
 }
 
 // replacementBlocker returns the reason not to replace a dead voter, or "".
-func (m *membership) replacementBlocker(now time.Duration) string {
+func (m *membership) replacementBlocker(now steady.Time) string {
 	r := &m.replacement
 	switch {
-	case now-r.lastRemoval < replacementInterval:
+	case now.Sub(r.lastRemoval) < replacementInterval:
 		return "less than an hour has passed since a voter was removed, or since this leader started or installed a snapshot"
-	case r.lastLogFetch > 0 && now-r.lastLogFetch < m.cfg.ExchangeDeadAfter:
+	case r.lastLogFetch > 0 && now.Sub(r.lastLogFetch) < m.cfg.ExchangeDeadAfter:
 		return "a member has lost WAL entries, and the unreachable voter may have the last copy"
 	case m.histories.dispute != "":
 		return m.histories.dispute
@@ -84,7 +85,7 @@ func (m *membership) replacementBlocker(now time.Duration) string {
 	return ""
 }
 
-func (m *membership) stableStandby(s apply.Seat, now time.Duration) bool {
+func (m *membership) stableStandby(s apply.Seat, now steady.Time) bool {
 	since, ready := m.readySince[s.Member]
-	return s.Aim == apply.AimSpare && !m.core.Voters().Has(s.Member) && ready && now-since >= standbyReadyFor
+	return s.Aim == apply.AimSpare && !m.core.Voters().Has(s.Member) && ready && now.Sub(since) >= standbyReadyFor
 }

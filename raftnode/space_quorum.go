@@ -31,7 +31,7 @@ type spaceQuorum struct {
 // stopsWrites reports whether this member's disk is a reason to reject requests that grow the store.
 func (q *spaceQuorum) stopsWrites() bool {
 	if q.space.low && q.leads() {
-		overdue := q.live.now()-q.space.aloneSince > handoverUnits*q.live.Unit()
+		overdue := q.live.since(q.space.aloneSince) > handoverUnits*q.live.Unit()
 		return q.cfg.ManualPlacement || overdue || !q.dispensable(q.self.Member)
 	}
 	return q.space.low && q.needed

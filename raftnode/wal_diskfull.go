@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 )
 
 // fullDisk is a write that waits for disk space. It keeps the WAL, and is retried every spaceInterval. The node drops the leader's entries
@@ -14,8 +15,8 @@ import (
 // Votes must not wait, or a cluster that needs this node's vote would have no leader. The hard state is overwritten in place and needs no
 // space, so votes overtake the write. [consensus.Core.Votes] says why that is safe.
 type fullDisk struct {
-	retry    func()        // nil while the retry is running
-	since    time.Duration // the first failure, on the pause-safe clock
+	retry    func()      // nil while the retry is running
+	since    steady.Time // the first failure
 	failedAt time.Duration
 	saving   bool // votes are being saved
 }

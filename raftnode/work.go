@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/timeouts"
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 	"github.com/quorumkv/quorumkv/raftnode/internal/work"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -42,7 +44,7 @@ func newWorkMonitor(n *Node) *workMonitor {
 type timedLane struct {
 	env.Lane
 	queue *work.Queue
-	now   func() time.Duration
+	now   func() steady.Time
 }
 
 func (l timedLane) Do(job func() error, done func(error)) {
@@ -61,11 +63,12 @@ func (w *workMonitor) tick() {
 	now, commit := w.live.now(), w.core.Status().Commit
 	w.apply.Follow(now, w.applied, commit)
 	w.flushed.Update(now, w.state.durable, w.state.durable+1, 0)
-	if w.commit.Follow(now, commit, w.core.LastDurable().Index); !w.leads() {
+	w.commit.Follow(now, commit, w.core.LastDurable().Index)
+	if !w.leads() {
 		w.commit.Reset()
 	}
 	// Flushes are rare. If the leader's takes long, a flush of this member shows whether it shares the trouble.
-	if age := w.leaders().Flush(); age >= w.flush.Limit/2 && now-w.flushed.Moved >= w.flush.Limit/2 {
+	if age := w.leaders().Flush(); age >= w.flush.Limit/2 && now.Sub(w.flushed.Moved) >= w.flush.Limit/2 {
 		w.state.flushSoon()
 	}
 }
@@ -73,7 +76,7 @@ func (w *workMonitor) tick() {
 // walAge includes the wait of a write that has found the disk full.
 func (w *workMonitor) walAge() time.Duration {
 	if w.log.diskFull() {
-		return w.live.now() - w.log.full.since
+		return w.live.since(w.log.full.since)
 	}
 	return w.wal.Age(w.live.now())
 }
@@ -81,7 +84,8 @@ func (w *workMonitor) walAge() time.Duration {
 // checkStall logs and counts disk stalls.
 func (w *workMonitor) checkStall() {
 	previous, what := w.stall, "a WAL write"
-	if w.walStall = w.walAge(); w.walStall <= w.cfg.stallTimeout() {
+	w.walStall = w.walAge()
+	if w.walStall <= w.cfg.stallTimeout() {
 		w.walStall = 0
 	}
 	w.stall = w.walStall
@@ -118,12 +122,13 @@ func (w *workMonitor) walHangs() bool {
 
 // lateAlone reports whether this follower's WAL or applies are far overdue, while the leader is much faster.
 func (w *workMonitor) lateAlone() bool {
-	// The leader may have written its own seal just before all disks became slow. Only a later write shows that it is faster.
-	if w.log.sealing() && w.leaders() != nil && w.leaders().GetApplied() <= min(w.applied, w.core.LastDurable().Index) {
-		return false
-	}
-	return w.walHangs() && w.walStall >= max(impairedElections*w.cfg.electionTimeout(), work.FasterFactor*w.leaders().WAL()) ||
-		w.leaders() != nil && w.apply.Age(w.live.now()) >= max(impairedElections*w.apply.Limit, work.FasterFactor*w.leaders().Oldest())
+	leader := w.leaders()
+	return work.Comparison{
+		WAL: w.walStall, WALLimit: timeouts.BehindElections * w.cfg.electionTimeout(), WALHangs: w.walHangs(), Sealing: w.log.sealing(),
+		Apply: w.apply.Age(w.live.now()), ApplyLimit: timeouts.BehindElections * w.apply.Limit,
+		LeaderReports: leader != nil, LeaderWAL: leader.WAL(), LeaderOldest: leader.Oldest(),
+		LeaderAhead: leader.GetApplied() > min(w.applied, w.core.LastDurable().Index),
+	}.LateAlone()
 }
 
 // sharesSlowWAL reports whether a follower's WAL is slow, and this leader's is not much faster. A few jobs then explain a long lag.
@@ -144,7 +149,7 @@ func (w *workMonitor) condition() *peerpb.Condition {
 	now := w.live.now()
 	return &peerpb.Condition{
 		WalMs: max(w.wal.Recent(now), w.walAge()).Milliseconds(), FlushMs: w.flush.Recent(now).Milliseconds(),
-		ApplyMs: w.apply.Recent(now).Milliseconds(), SinceFlushMs: (now - w.flushed.Moved).Milliseconds(),
+		ApplyMs: w.apply.Recent(now).Milliseconds(), SinceFlushMs: now.Sub(w.flushed.Moved).Milliseconds(),
 		Applied: w.applied, CommitsLate: w.commit.Late(now),
 	}
 }

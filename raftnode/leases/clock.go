@@ -20,13 +20,13 @@ func (c *leaseClock) now() time.Duration {
 	if c.stopped {
 		return c.stepped
 	}
-	return c.steady.Now() - c.skipped
+	return c.steady.Elapsed() - c.skipped
 }
 
 // step advances the clock, and stops or starts it.
 func (c *leaseClock) step(monotonic time.Duration, stop bool) {
 	c.steady.Step(monotonic)
-	now := c.steady.Now()
+	now := c.steady.Elapsed()
 	if c.stopped {
 		c.skipped, c.stoppedAt = now-c.stepped, c.stepped
 	}

@@ -52,7 +52,7 @@ func (l *Lessor) takeQuestion(from uint64, m *peerpb.LeaseRenew) {
 		return
 	}
 	q := &question{
-		from: from, id: m.GetId(), look: m.GetLook(), came: l.clock.steady.Now(), after: max(m.GetApplied(), l.host.Answered()),
+		from: from, id: m.GetId(), look: m.GetLook(), came: l.clock.steady.Elapsed(), after: max(m.GetApplied(), l.host.Answered()),
 	}
 	for place, id := range m.GetLeases() {
 		d.waiting = append(d.waiting, item{question: q, place: uint32(place), lease: id})
@@ -270,7 +270,7 @@ func (l *Lessor) dropOldItems(now time.Duration) {
 		d.items -= len(d.rounds[0].items)
 		d.rounds = slices.Delete(d.rounds, 0, 1)
 	}
-	oldest := l.clock.steady.Now() - l.cfg.Election
+	oldest := l.clock.steady.Elapsed() - l.cfg.Election
 	abandoned := func(it item) bool { return it.came < oldest }
 	before := len(d.waiting) + len(d.deferred)
 	d.waiting, d.deferred = slices.DeleteFunc(d.waiting, abandoned), slices.DeleteFunc(d.deferred, abandoned)

@@ -4,20 +4,19 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/timeouts"
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 	"github.com/quorumkv/quorumkv/raftnode/internal/work"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// ReportUnits is for how many units a response to a ping counts.
-const ReportUnits = 3
-
-// Unit is the election timeout, but at least the interval of the pings.
-func (t *Table) Unit() time.Duration { return max(t.election, time.Second) }
+// Unit returns [timeouts.Unit] for this member's election timeout.
+func (t *Table) Unit() time.Duration { return timeouts.Unit(t.election) }
 
 // Ping returns the results of the pings to a peer, and whether the peer still responds to them.
 func (t *Table) Ping(now time.Duration, id uint64) (p Ping, fresh bool) {
 	p = t.get(id).ping
-	return p, len(p.RoundTrips) > 0 && now-p.At <= ReportUnits*t.Unit()
+	return p, len(p.RoundTrips) > 0 && now-p.At <= timeouts.ReportUnits*t.Unit()
 }
 
 // RoundTrip returns the longest round trip to the given members that still respond, except one.
@@ -37,9 +36,11 @@ func (t *Table) SlowAlone(now time.Duration, id uint64, voters apply.Voters) boo
 	if next := sent + took + t.Unit(); now-next > took { // the next ping is overdue
 		sent, took = next, now-next
 	}
-	return responded && took >= t.election/work.FasterFactor && voters.Elect(func(voter uint64) bool {
+	slow := responded && took >= t.election/work.FasterFactor
+	return slow && voters.Elect(func(voter uint64) bool {
 		otherSent, otherTook, responded := t.lastPing(voter)
-		return voter == t.self || responded && otherSent >= sent && work.FasterFactor*otherTook <= took
+		faster := responded && otherSent >= sent && work.FasterFactor*otherTook <= took
+		return voter == t.self || faster
 	})
 }
 
@@ -81,7 +82,7 @@ func (t *Table) Alive(id uint64) bool {
 }
 
 // AliveSince reports whether a member has taken part in Raft at or after a time.
-func (t *Table) AliveSince(id uint64, since time.Duration) bool {
+func (t *Table) AliveSince(id uint64, since steady.Time) bool {
 	return id == t.self || t.get(id).raft.at >= since
 }
 
@@ -95,7 +96,8 @@ func (t *Table) Starting(id uint64, period, now time.Duration) bool {
 }
 
 // Leaderless reports whether a peer has exited, or has reported recently, and after a given time, that it has no leader.
-func (t *Table) Leaderless(id uint64, since time.Duration) bool {
+func (t *Table) Leaderless(id uint64, since steady.Time) bool {
 	r := t.get(id)
-	return r.exited || r.ping.Report.GetLeaderless() && r.pinged.at >= since && r.pinged.within(ReportUnits*t.Unit(), t.clock())
+	current := r.pinged.at >= since && r.pinged.within(timeouts.ReportUnits*t.Unit(), t.clock())
+	return r.exited || current && r.ping.Report.GetLeaderless()
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -23,7 +24,7 @@ func TestSlowAlone(t *testing.T) {
 		"other pings are older":     {pings{leader: {1000, 400}, 3: {900, 1}, 4: {950, 1}}, false},
 		"all responses are overdue": {pings{leader: {100, 1}, 3: {200, 1}, 4: {300, 1}}, false},
 	} {
-		table := New(self, time.Second, func() time.Duration { return 0 }, nil)
+		table := New(self, time.Second, func() steady.Time { return 0 }, nil)
 		for id, p := range tc.pings {
 			table.Pinged((p.sent+p.took)*ms, id, p.took*ms, nil)
 		}

@@ -5,30 +5,29 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/timeouts"
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 	"github.com/quorumkv/quorumkv/raftnode/internal/work"
 )
-
-// BehindElections is the number of election timeouts after which a follower is left behind.
-const BehindElections = 2
 
 // ledTerm is the last term that this member has led.
 type ledTerm struct {
 	term          uint64
-	since, ticked time.Duration               // the first and the last call of Lead
-	samples       [BehindElections + 1]sample // one per election timeout, the newest first
+	since, ticked steady.Time                          // the first and the last call of Lead
+	samples       [timeouts.BehindElections + 1]sample // one per election timeout, the newest first
 }
 
 // sample is the state of the leader's log at one time.
 type sample struct {
-	at           time.Duration
+	at           steady.Time
 	last, commit uint64
 }
 
 // follower is what a leader learns about a member during one term.
 type follower struct {
 	stored      work.Cursor
-	keptUp      time.Duration // when it last kept up, or was first seen
-	silentSince time.Duration // 0 while it sends messages
+	keptUp      steady.Time // when it last kept up, or was first seen
+	silentSince steady.Time // 0 while it sends messages
 }
 
 // Lead records that this member leads a term, and the state of its log. The leader calls it on every tick.
@@ -41,7 +40,7 @@ func (t *Table) Lead(term, last, commit uint64) {
 			t.records[id].follower = follower{}
 		}
 	}
-	if s := t.led.samples[:]; now-s[0].at >= t.election {
+	if s := t.led.samples[:]; now.Sub(s[0].at) >= t.election {
 		copy(s[1:], s)
 		s[0] = sample{now, last, commit}
 	}
@@ -59,7 +58,7 @@ func (t *Table) Led(term uint64) time.Duration {
 	if t.led.term != term {
 		return 0
 	}
-	return t.clock() - t.led.since
+	return t.clock().Sub(t.led.since)
 }
 
 // Track records whether a follower stores the committed entries. timeout is the threshold of Stuck. The leader calls it on every tick.
@@ -87,9 +86,16 @@ func (t *Table) KeepsUp(id uint64) bool {
 // LeftBehind reports whether a follower is silent, or lacks entries that the others have committed long ago.
 func (t *Table) LeftBehind(id uint64) bool {
 	r := t.get(id)
-	s, distant := r.follower.stored, len(r.ping.RoundTrips) > 0 && slices.Min(r.ping.RoundTrips) >= t.election
-	return s.Moved != 0 && (t.clock()-min(s.Moved, max(r.raft.at, t.led.since)) >= BehindElections*t.election ||
-		!r.starting && !distant && s.Index < t.led.samples[BehindElections].commit)
+	stored := r.follower.stored
+	if stored.Moved == 0 { // not tracked yet
+		return false
+	}
+	lastActive := min(stored.Moved, max(r.raft.at, t.led.since))
+	inactive := t.clock().Sub(lastActive) >= timeouts.BehindElections*t.election
+	lacksOldEntries := stored.Index < t.led.samples[timeouts.BehindElections].commit
+	distant := len(r.ping.RoundTrips) > 0 && slices.Min(r.ping.RoundTrips) >= t.election
+	lagExplained := r.starting || distant
+	return inactive || lacksOldEntries && !lagExplained
 }
 
 // Stuck reports whether a follower has stored no committed entry for so long that its requests have failed.
@@ -107,7 +113,7 @@ func (t *Table) Lag(id uint64) time.Duration {
 	if t.KeepsUp(id) || f.keptUp == 0 {
 		f.keptUp = now
 	}
-	return now - f.keptUp
+	return now.Sub(f.keptUp)
 }
 
 // Silence reports whether a member has sent nothing for an election timeout, and for how long in this term. The leader calls it on every
@@ -119,5 +125,5 @@ func (t *Table) Silence(id uint64) (length time.Duration, silent bool) {
 		return 0, false
 	}
 	r.follower.silentSince = cmp.Or(r.follower.silentSince, max(cmp.Or(r.heard.at, t.led.ticked), t.led.since))
-	return now - r.follower.silentSince, true
+	return now.Sub(r.follower.silentSince), true
 }

@@ -1,7 +1,7 @@
 // Package peers holds what a member knows about each of its peers, and defines the predicates on that knowledge. It has no side effects.
 //
-// Times are on the pause-safe clock, so that a member whose own process was paused does not conclude that its peers have failed. Where a
-// wrong "no" costs little, a method instead takes the monotonic time as its argument now.
+// Most times are on the pause-safe clock, so that a member whose own process was paused does not conclude that its peers have failed. Where
+// a wrong "no" costs little, a method instead takes the monotonic time as its argument now.
 package peers
 
 import (
@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 	"github.com/quorumkv/quorumkv/raftnode/internal/work"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -19,7 +20,7 @@ import (
 type Table struct {
 	self     uint64
 	election time.Duration
-	clock    func() time.Duration
+	clock    func() steady.Time
 	match    func(id uint64) uint64
 	records  map[uint64]*record
 	led      ledTerm
@@ -27,19 +28,20 @@ type Table struct {
 
 type record struct {
 	// Contact.
-	heard, heardMonotonic moment // the last message of any kind
-	raft                  moment // the last Raft message of the running process
-	responded             bool   // with a Raft message, since BeginRollCall
-	booted                moment // monotonic
-	starting              bool   // it has not acknowledged an append since it booted
+	heard          moment[steady.Time]   // the last message of any kind
+	heardMonotonic moment[time.Duration] // the same
+	raft           moment[steady.Time]   // the last Raft message of the running process
+	responded      bool                  // with a Raft message, since BeginRollCall
+	booted         moment[time.Duration]
+	starting       bool // it has not acknowledged an append since it booted
 
 	ping   Ping
-	pinged moment
+	pinged moment[steady.Time]
 	exited bool
-	blames moment // its last message with SlowAlone
+	blames moment[steady.Time] // its last message with SlowAlone
 
 	// The latest heartbeat or heartbeat response.
-	heartbeat        moment
+	heartbeat        moment[steady.Time]
 	condition        *peerpb.Condition
 	busy, lowOnSpace bool
 
@@ -48,13 +50,20 @@ type record struct {
 	follower  follower
 }
 
+// reading is a time on the pause-safe clock or on the monotonic clock.
+type reading interface{ steady.Time | time.Duration }
+
 // moment is a time that may be unset.
-type moment struct {
-	at  time.Duration
+type moment[T reading] struct {
+	at  T
 	set bool
 }
 
-func (m moment) within(period, now time.Duration) bool { return m.set && now-m.at < period }
+func at[T reading](now T) moment[T] { return moment[T]{now, true} }
+
+func (m moment[T]) within(period time.Duration, now T) bool {
+	return m.set && time.Duration(now-m.at) < period
+}
 
 // Ping is what the pings to a peer have returned.
 type Ping struct {
@@ -64,7 +73,7 @@ type Ping struct {
 }
 
 // New returns the Table of a member. clock is the pause-safe clock, and match returns the last index that raft knows a follower to have.
-func New(self uint64, electionTimeout time.Duration, clock func() time.Duration, match func(id uint64) uint64) *Table {
+func New(self uint64, electionTimeout time.Duration, clock func() steady.Time, match func(id uint64) uint64) *Table {
 	return &Table{self: self, election: electionTimeout, clock: clock, match: match, records: map[uint64]*record{}}
 }
 
@@ -83,7 +92,7 @@ func (t *Table) ids() []uint64 { return slices.Sorted(maps.Keys(t.records)) }
 // Received records a message from a peer.
 func (t *Table) Received(now time.Duration, m *peerpb.Message) {
 	r := t.get(m.GetFrom())
-	r.heard, r.heardMonotonic = moment{t.clock(), true}, moment{now, true}
+	r.heard, r.heardMonotonic = at(t.clock()), at(now)
 	r.forwarded = max(r.forwarded, m.GetForward().GetSequence())
 	if m.GetSlowAlone() {
 		r.blames = r.heard
@@ -99,27 +108,27 @@ func (t *Table) Received(now time.Duration, m *peerpb.Message) {
 // Heartbeat records what a peer says about itself with a heartbeat or a heartbeat response.
 func (t *Table) Heartbeat(m *peerpb.Message) {
 	r := t.get(m.GetFrom())
-	r.heartbeat, r.condition, r.busy, r.lowOnSpace = moment{t.clock(), true}, m.GetCondition(), m.GetBusy(), m.GetLowOnSpace()
+	r.heartbeat, r.condition, r.busy, r.lowOnSpace = at(t.clock()), m.GetCondition(), m.GetBusy(), m.GetLowOnSpace()
 }
 
 // Pinged records a peer's response to a ping.
 func (t *Table) Pinged(now time.Duration, id uint64, roundTrip time.Duration, report *peerpb.Report) {
 	r := t.get(id)
-	r.ping.At, r.ping.Report, r.pinged, r.exited = now, report, moment{t.clock(), true}, false
+	r.ping.At, r.ping.Report, r.pinged, r.exited = now, report, at(t.clock()), false
 	r.ping.RoundTrips.Add(roundTrip)
 }
 
 // Booted records that a peer has started a new process, which gets a whole timeout to catch up.
 func (t *Table) Booted(now time.Duration, id uint64) {
 	r := t.get(id)
-	r.booted, r.starting, r.follower.stored = moment{now, true}, true, work.Cursor{}
+	r.booted, r.starting, r.follower.stored = at(now), true, work.Cursor{}
 	r.forwarded, r.sent, r.exited = 0, sentAppend{}, false
 }
 
 // Exited records that a peer's process has ended.
 func (t *Table) Exited(id uint64) {
 	r := t.get(id)
-	r.raft, r.responded, r.starting = moment{}, false, false
+	r.raft, r.responded, r.starting = moment[steady.Time]{}, false, false
 	r.exited = r.pinged.within(2*t.Unit(), t.clock()) // after a longer silence, it may be a firewall that refuses connections
 }
 

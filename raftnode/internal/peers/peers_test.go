@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -22,7 +23,7 @@ type leader struct {
 
 func newLeader() *leader {
 	l := &leader{now: time.Minute, stored: 10}
-	l.Table = New(1, 10*tick, func() time.Duration { return l.now }, func(uint64) uint64 { return l.stored })
+	l.Table = New(1, 10*tick, func() steady.Time { return steady.Time(l.now) }, func(uint64) uint64 { return l.stored })
 	return l
 }
 

@@ -6,12 +6,13 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/raftnode/internal/raftmsg"
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 )
 
 // sentAppend is the last MsgApp with entries that a follower has been sent, unless it has accepted an append since.
 type sentAppend struct {
 	term, after uint64
-	at          time.Duration
+	at          steady.Time
 }
 
 // Append returns what to send instead of a MsgApp: the message itself, a copy without entries, or nil.
@@ -25,7 +26,7 @@ func (t *Table) Append(m *raftpb.Message, interval time.Duration) *raftpb.Messag
 	}
 	r, now := t.get(m.GetTo()), t.clock()
 	switch {
-	case r.sent.term != m.GetTerm() || r.sent.after != m.GetIndex(), r.busy && now-r.sent.at >= interval:
+	case r.sent.term != m.GetTerm() || r.sent.after != m.GetIndex(), r.busy && now.Sub(r.sent.at) >= interval:
 		r.sent = sentAppend{term: m.GetTerm(), after: m.GetIndex(), at: now}
 		return m
 	case r.busy:

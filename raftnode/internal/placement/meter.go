@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/timeouts"
 	"github.com/quorumkv/quorumkv/raftnode/internal/peers"
 	"github.com/quorumkv/quorumkv/raftnode/internal/work"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -47,9 +48,12 @@ func (m *meter) measure(now time.Duration, s State) *peerpb.Report {
 		}
 		back, mutual := p.Report.GetRoundTripsNs()[m.self]
 		roundTrip := p.RoundTrips.High()
-		if !fresh {
-			roundTrip = peers.ReportUnits * m.peers.Unit()
-		} else if r.RoundTripsNs[id] = int64(roundTrip); mutual || p.Report == nil {
+		if fresh {
+			r.RoundTripsNs[id] = int64(roundTrip)
+		} else {
+			roundTrip = timeouts.ReportUnits * m.peers.Unit()
+		}
+		if olderBuild := p.Report == nil; fresh && (mutual || olderBuild) {
 			r.Links = append(r.Links, id)
 		}
 		if pessimistic {

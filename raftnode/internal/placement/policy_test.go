@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/raftnode/internal/peers"
+	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -44,7 +45,7 @@ func newCluster(size uint64) *cluster {
 }
 
 func (c *cluster) newPolicy(id uint64) *Policy {
-	return NewPolicy(id, peers.New(id, time.Second, func() time.Duration { return c.now }, func(uint64) uint64 { return 0 }))
+	return NewPolicy(id, peers.New(id, time.Second, func() steady.Time { return steady.Time(c.now) }, func(uint64) uint64 { return 0 }))
 }
 
 func (c *cluster) elect(id uint64) { c.leader, c.term = id, c.term+1 }

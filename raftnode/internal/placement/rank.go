@@ -33,7 +33,10 @@ func (p *Policy) merits(now time.Duration, ids []uint64, ready func(id uint64) b
 	}
 	return func(id uint64) []int64 {
 		r := p.report(now, id)
-		canLead := id == p.self && (r == nil || r.CanLead) || id != p.self && p.peers.CanLead(id)
+		canLead := r == nil || r.CanLead
+		if id != p.self {
+			canLead = p.peers.CanLead(id) // heartbeats may be newer than the report
+		}
 		m := []int64{bit(canLead), int64(len(r.GetLinks())), bit(!slower(r.GetMeasuredLatencyNs(), fastest)), int64(r.GetPriority())}
 		if ready != nil {
 			m = slices.Concat([]int64{bit(ready(id))}, m, []int64{int64(p.peers.Match(id)), -r.GetLatencyNs()})

@@ -5,13 +5,14 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/quorumkv/quorumkv/internal/timeouts"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
 // The scenarios in this file check L1 while a disk fault lasts, and that the rules which keep L1 do nothing without a healthy quorum.
 
 // writeLimit is the bound of L1.
-const writeLimit = 10 * electionTimeout
+const writeLimit = timeouts.WriteElections * electionTimeout
 
 // Seeds 16i+1 and 16i+13 run the scenario at index i, modulo their number.
 var quorumScenarios = []leaderScenario{

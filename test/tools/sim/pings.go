@@ -2,7 +2,8 @@ package sim
 
 import (
 	"cmp"
-	"time"
+
+	"github.com/quorumkv/quorumkv/internal/timeouts"
 )
 
 // ping does what the transport does once a second: it fetches the report of each peer that the node can reach.
@@ -15,5 +16,5 @@ func (n *node) ping(life int) {
 			n.raft.PeerPinged(peer.id, roundTrip+w.net.congestion(link{n.id, peer.id})+w.net.congestion(link{peer.id, n.id}), peer.report)
 		}
 	}
-	w.queue.after(time.Second+roundTrip, n.living(life, func() { n.ping(life) }))
+	w.queue.after(timeouts.PingInterval+roundTrip, n.living(life, func() { n.ping(life) }))
 }

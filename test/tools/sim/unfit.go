@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/timeouts"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -20,7 +21,7 @@ func hangThreshold(lane string) time.Duration {
 	case "wal":
 		return electionTimeout
 	case "flush":
-		return 5*time.Second + 2*electionTimeout // the request timeout
+		return timeouts.Request(electionTimeout)
 	}
 	return 3 * electionTimeout
 }
