@@ -104,6 +104,7 @@ func TestFreePagesEndTheAlarm(t *testing.T) {
 	n.raft.CheckSpace()
 	n.held["apply"] = false
 	c.settle()
+	c.tick(1, n)
 	if !n.view.NoSpace() {
 		t.Fatal("no alarm")
 	}

@@ -16,6 +16,10 @@ func cutBoth(ids ...int) (commands string) {
 	return commands
 }
 
+// Node 3 leads three times and restarts each time, so placement waits for 30 minutes before it chooses that node.
+var restartsOfThirdNode = strings.Repeat(`transfer 1 to=3; tick all n=10; crash 3; gone node=3 for=1; gone node=3 for=2; tick all n=30
+	open 3; tick all n=30;`, 3)
+
 // expectWriteWithin sends a put through a node once a second, until one succeeds.
 func (s *script) expectWriteWithin(t *testing.T, through, seconds int) {
 	t.Helper()
@@ -33,11 +37,8 @@ func (s *script) expectWriteWithin(t *testing.T, through, seconds int) {
 //
 // A leader with a hung disk cannot admit a restarted follower. The harness admits each message separately, so a cut stands for that.
 func TestLeaderDoesNotBlockUnheardQuorum(t *testing.T) {
-	// Node 3 leads three times and restarts each time, so placement waits for 30 minutes before it chooses that node.
-	restarts := strings.Repeat(`transfer 1 to=3; tick all n=10; crash 3; gone node=3 for=1; gone node=3 for=2; tick all n=30
-		open 3; tick all n=30;`, 3)
 	histories := map[string]struct{ settings, commands string }{
-		"after restarts":    {"pings=1", restarts},
+		"after restarts":    {"pings=1", restartsOfThirdNode},
 		"after move-leader": {"pings=1", "transfer 1 to=2; tick all n=10; transfer 2 to=1; tick all n=10"},
 		"manual placement":  {"pings=1 manual-placement=1", ""},
 		"without pings":     {"", ""},
@@ -66,6 +67,69 @@ func TestLeaderDoesNotBlockUnheardQuorum(t *testing.T) {
 
 func TestLeaderWithHungApplyDoesNotBlockUnheardQuorum(t *testing.T) {
 	elected(t, "nodes=3 pings=1 manual-placement=1").expectLeader(t, 3, cutBoth(2)+"hold-lane 1 apply; put 1 a=1; tick all n=100")
+}
+
+// These faults let commits advance, or give the leader nothing to commit.
+func TestLeaderHandsOverToUnheardQuorum(t *testing.T) {
+	for name, tc := range map[string]struct{ settings, fault string }{
+		"leader is low on space":    {"nodes=3", cutBoth(2) + "disk 1 free=19999"},
+		"follower is low on space":  {"nodes=5 manual-placement=1", cutBoth(4, 5) + "disk 2 free=19999"},
+		"forwarded writes are lost": {"nodes=3 manual-placement=1", cutBoth(2) + "cut type=Forward to=1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := elected(t, tc.settings+" pings=1")
+			s.play(t, restartsOfThirdNode+tc.fault+"; tick all n=15")
+			s.expectWriteWithin(t, 3, 8)
+		})
+	}
+}
+
+// Each handover doubles the wait before the next, and the bound does not depend on that.
+func TestBoundHoldsAfterRepeatedHandovers(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1")
+	for range 8 {
+		s.play(t, "tick all n=50; hold-lane 1 wal; put 1 a=1")
+		s.expectWriteWithin(t, 3, 6)
+		s.play(t, fmt.Sprintf("release-lane 1 wal; tick all n=50; transfer %d to=1; tick all n=10", s.c.node(3).stat.Leader))
+	}
+}
+
+// Nodes 1 and 2 have the lowest IDs, and their entries do not arrive. Nothing else distinguishes them from the other voters.
+func TestFaultyLeadersDoNotSucceedEachOther(t *testing.T) {
+	s := elected(t, "nodes=5 pings=1")
+	s.c.cfg.Tick = tick / 10 // the turns are less than a tick apart
+	out := s.play(t, "cut type=MsgAppResp to=1; cut type=MsgAppResp to=2; put 3 a=1; tick all n=650")
+	if !strings.Contains(out, "put a: done") {
+		t.Errorf("the write did not succeed:\n%s", out)
+	}
+}
+
+// The quorum needs a follower that gets no snapshot. On a narrow link a chunk may take 30 s, so only a fetch that times out shows that.
+func TestLeaderDoesNotWithholdSnapshots(t *testing.T) {
+	const behind = "crash 4; crash 5; tick all n=20; fill 1 n=40 bytes=3000; tick all n=20;"
+	const settings = "nodes=5 pings=1 snapshot-entries=20 catch-up-entries=5 chunk-bytes=12000"
+	for _, fault := range []string{"hold-lane 1 snap", "cut from=1 type=SnapshotChunk", "cut to=1 type=SnapshotFetch"} {
+		t.Run(fault, func(t *testing.T) {
+			s := elected(t, settings)
+			s.play(t, behind+fault+"; open 4; open 5; crash 3")
+			s.expectWriteWithin(t, 2, 40)
+		})
+	}
+	t.Run("narrow link", func(t *testing.T) {
+		s := elected(t, settings)
+		s.play(t, behind+"hold type=SnapshotChunk; open 4; open 5; crash 3")
+		for range 4 {
+			s.expectLeader(t, 1, "put 2 a=1; tick all n=290; step type=SnapshotChunk to=4; step type=SnapshotChunk to=5")
+		}
+	})
+}
+
+// Node 2 has lost its state and asks node 3 first, whose disk hangs. The leader has no quorum without node 2.
+func TestHungDonorIsGivenUp(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1 snapshot-entries=20 catch-up-entries=5")
+	s.play(t, `fill 1 n=40; tick all n=20; fill 1 n=200 bytes=2000; tick all n=30
+		hold-lane 3 snap; crash 2; remove 2 state; tick all n=5; open 2; cut from=3 type=MsgAppResp`)
+	s.expectWriteWithin(t, 1, 40)
 }
 
 // A leader that cannot commit still serves reads, so it stays if the other voters could not do better.
@@ -195,69 +259,4 @@ func TestResignationsForUnheardQuorumBackOff(t *testing.T) {
 	if terms := disks.run(t, 1800, 5); terms > 0 {
 		t.Errorf("%d terms have begun after two minutes, when each leader should wait for longer than its sync takes", terms)
 	}
-}
-
-// In each case a member raises its alarm, and cannot apply that entry.
-func TestLeaderClearsAlarmOfDispensableMember(t *testing.T) {
-	const restart = "put 1 a=1; tick all n=100; crash 3; tick all n=30; open 3"
-	for name, tc := range map[string]struct{ settings, fault string }{
-		"full follower":           {"nodes=3", "disk 2 free=19999; fail 2 kind=write name=wal full;" + restart},
-		"full follower of five":   {"nodes=5", "disk 2 free=19999; fail 2 kind=write name=wal full; crash 5;" + restart},
-		"follower does not apply": {"nodes=3", "disk 2 free=19999; hold-lane 2 apply;" + restart},
-		"full leader":             {"nodes=3 manual-placement=1", "disk 1 free=19999; fail 1 kind=write name=wal full; put 3 a=1; tick all n=10"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := elected(t, tc.settings)
-			s.play(t, tc.fault)
-			if out := s.play(t, "tick all n=15; status 3"); !strings.Contains(out, "alarms NOSPACE") {
-				t.Fatalf("no alarm was raised:\n%s", out)
-			}
-			s.expectWriteWithin(t, 3, 8)
-			s.expectStableAlarms(t, 3, 0)
-		})
-	}
-}
-
-// expectStableAlarms checks that a node has a number of alarms after every tick of a minute.
-func (s *script) expectStableAlarms(t *testing.T, id uint64, want int) {
-	t.Helper()
-	for i := range 600 {
-		s.play(t, "tick all")
-		if alarms := s.c.node(id).view.Alarms; len(alarms) != want {
-			t.Fatalf("after %d ticks the alarms are %v, want %d of them:\n%s", i, alarms, want, s.warnings)
-		}
-	}
-}
-
-func TestLeaderKeepsOtherAlarms(t *testing.T) {
-	const allLow = "disk 1 free=19999; disk 2 free=19999; disk 3 free=19999; tick all n=30;"
-	const fullFollower = "disk 2 free=19999; fail 2 kind=write name=wal full; put 1 a=1; tick all n=100;"
-	for name, tc := range map[string]struct {
-		fault  string
-		alarms int
-	}{
-		"operator's alarm":                   {fullFollower + "alarm 1 ACTIVATE of=0", 1},
-		"operator's alarm for a hung member": {"hold-lane 2 wal; alarm 1 ACTIVATE of=2", 1},
-		"needed member":                      {"disk 2 free=19999; hold-lane 2 apply; crash 3; tick all n=30", 1},
-		"all disks":                          {allLow, 3},
-		"all disks, and a full WAL":          {allLow + "fail 2 kind=write name=wal full; delete 1 a", 3},
-		"all disks, and a new leader":        {allLow + "fail 2 kind=write name=wal full; delete 1 a; transfer 1 to=3; tick all n=50", 3},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := elected(t, "nodes=3")
-			s.play(t, tc.fault)
-			s.expectStableAlarms(t, 1, tc.alarms)
-			if strings.Contains(s.warnings.String(), "does not need") {
-				t.Errorf("the leader has cleared an alarm:\n%s", s.warnings)
-			}
-		})
-	}
-}
-
-// A restarted member seems to have space until its first check.
-func TestRestartClearsNoAlarmWhileAllDisksAreFull(t *testing.T) {
-	s := elected(t, "nodes=3")
-	s.play(t, "disk 1 free=19999; disk 2 free=19999; disk 3 free=19999; tick all n=30; hold-lane 2 snap; crash 3; tick all n=70")
-	s.play(t, "open 3; hold-lane 3 snap; tick all n=15; release-lane 3 snap; tick all n=20")
-	s.expectStableAlarms(t, 1, 3)
 }

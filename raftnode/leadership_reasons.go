@@ -3,23 +3,19 @@ package raftnode
 import (
 	"time"
 
-	"github.com/quorumkv/quorumkv/internal/timeouts"
+	"github.com/quorumkv/quorumkv/raftnode/internal/leading"
 	"github.com/quorumkv/quorumkv/raftnode/internal/peers"
-	"github.com/quorumkv/quorumkv/raftnode/internal/steady"
 )
 
 const (
-	// A leader cannot commit if it has not done so for commitElections election timeouts, plus the time that a slow link needs:
-	// commitRoundTrips for probing and TCP's slow start, and slowLinkByte for each uncommitted byte.
-	commitElections  = 2
+	// A slow link needs commitRoundTrips for probing and TCP's slow start, and slowLinkByte for each uncommitted byte.
 	commitRoundTrips = 8
 	slowLinkByte     = time.Second / (32 << 10)
 
-	// blockedUnits is for how long a leader may block an unheard quorum. If a silent voter is down, the followers' reports show that sooner.
-	blockedUnits = timeouts.LinkUnits
-
 	// congestedBacklog is the size of the uncommitted entries, as a time on a slow link, from which they explain slow commits.
 	congestedBacklog = 5 * time.Second
+	// spaceDelay allows for members that notice a shared lack of space, or its end, up to one interval apart.
+	spaceDelay = spaceInterval * 3 / 2
 )
 
 // canLead reports whether this member is fit to lead.
@@ -51,78 +47,39 @@ func (l *leadership) unfit() (why string, better []uint64) {
 		why = "this member does not apply committed entries"
 	case l.live.Led(l.term) >= l.cfg.electionTimeout() && found(l.live.CannotForward): // earlier reports are about the previous leader
 		why = "the followers' writes do not arrive; check the MTU and the firewall of this host"
-	// Members notice a shared lack of space, and its end, up to one interval apart.
-	case l.space.low && now.Sub(l.space.aloneSince) >= spaceInterval*3/2 && !l.cfg.ManualPlacement && found(l.live.HasSpace):
-		why = "this member's disk is nearly full"
+	case l.live.since(l.spaceElsewhereSince) >= spaceDelay && found(l.live.HasSpace):
+		why = "this member's disk, or that of a follower which it needs, is nearly full"
 	}
 	return why, better
 }
 
-// commitDeadline is the time by which the commit index has to advance, or a voter has to get closer to goal.
-type commitDeadline struct {
-	term, commit uint64
-	goal         uint64 // the end of the entries that a voter must store before its acknowledgements can commit anything
-	missing      uint64 // how many of these the voters lack, in total
-	at           steady.Time
-	idleAt       steady.Time // when a quorum of followers was last idle
+// watchSpace measures for how long a successor could have accepted the puts that this leader rejects, or soon will.
+func (l *leadership) watchSpace(now time.Duration) {
+	ownDisk := l.space.low && !l.cfg.ManualPlacement
+	lacksSpace := l.leads() && (ownDisk || l.space.quorum.needsLowFollower())
+	if !lacksSpace || len(l.live.Electable(now, l.core.Voters(), l.live.HasSpace)) == 0 {
+		l.spaceElsewhereSince = l.live.now()
+	}
 }
 
-// cannotCommit reports whether this leader's heartbeats arrive while its entries do not, as with a wrong MTU. Unless the idle followers are
-// a quorum, they are the cause, or could not elect a leader. Nothing shows whether their own entries would arrive, so the timeout doubles
-// with the backoff.
-func (l *leadership) cannotCommit(backoff int) bool {
-	now, commit, last, d := l.live.now(), l.core.Status().Commit, l.core.LastDurable().Index, &l.committing
-	if l.work.walStall > 0 {
-		last = l.core.LastIndex()
+// watchProgress gives the watchdog the state of this leader. queued is set if commands wait to be proposed.
+func (l *leadership) watchProgress(now time.Duration, queued bool) leading.Stall {
+	if !l.leads() {
+		return ""
 	}
-	idle := l.core.Voters().Elect(l.live.Idle)
-	if commit >= last || !idle && now.Sub(d.idleAt) > l.cfg.electionTimeout()/2 {
-		*d = commitDeadline{}
-		return false
-	} else if !idle { // short writes only pause the timeout, because their acknowledgements may be what is lost
-		d.at = d.at.Add(l.cfg.Tick)
-		return false
+	voters, ownWALWorks := l.core.Voters(), l.work.walAge() < l.cfg.electionTimeout()
+	state := leading.Leader{
+		Now: l.live.now(), Election: l.cfg.electionTimeout(), Term: l.term, Queued: queued,
+		Applied: l.applied, Commit: l.core.Status().Commit, Durable: l.core.LastDurable().Index, Last: l.core.LastIndex(),
+		Transit:     l.backlogTime() + commitRoundTrips*l.live.RoundTrip(now, voters, 0),
+		QuorumReady: voters.Elect(func(id uint64) bool { return l.live.Works(id) || id == l.self.Member && ownWALWorks }),
+		Backoff:     l.policy.ResignationBackoff(now),
 	}
-	goal, missing := commit, uint64(0)
-	if d.term == l.term && d.commit == commit {
-		goal = d.goal
-	} else if l.core.Committed().Term < l.term { // entries of earlier terms are not committed one by one
-		goal = last - 1
+	state.Replaceable, state.Confirmed = l.live.Replaceable(now, voters)
+	for _, id := range voters {
+		state.Matches = append(state.Matches, l.live.Match(id))
 	}
-	for _, id := range l.core.Voters() {
-		missing += goal - min(goal, l.live.Match(id))
-	}
-	if d.term != l.term || d.commit != commit || missing < d.missing {
-		timeout := commitElections*l.live.Unit() + l.backlogTime() + commitRoundTrips*l.live.RoundTrip(l.env.Clock.Now(), l.core.Voters(), 0)
-		if last > l.core.LastDurable().Index { // the size of these entries is not known
-			timeout = l.cfg.requestTimeout()
-		}
-		*d = commitDeadline{term: l.term, commit: commit, goal: goal, missing: missing}
-		d.at = now.Add(min(timeout, l.cfg.requestTimeout()) << backoff)
-	}
-	d.idleAt = now
-	return now >= d.at
-}
-
-// blockage is a period in which a leader's commit index stands still beside a quorum that may be able to work without it.
-type blockage struct {
-	term, commit uint64
-	since        steady.Time
-}
-
-// blocksUnheardQuorum reports whether this leader has unfinished entries and commits nothing, while its heartbeats keep a follower from
-// electing a leader with voters that this member does not hear. A hung disk is enough for that, because a leader must save the run of a
-// restarted follower before it hears that follower. The other reasons need evidence from a whole quorum, which then never arrives.
-//
-// The timeout does not depend on placement or on the successor's past. It grows only with this member's own backoff, as for a handover.
-func (l *leadership) blocksUnheardQuorum(backoff int) bool {
-	now, commit, b := l.live.now(), l.core.Status().Commit, &l.blocked
-	unfinished := min(l.applied, l.core.LastDurable().Index) < l.core.LastIndex()
-	advanced := b.term != l.term || b.commit != commit
-	if advanced || !unfinished || !l.live.UnheardQuorum(l.env.Clock.Now(), l.core.Voters(), commit) {
-		*b = blockage{term: l.term, commit: commit, since: now}
-	}
-	return now.Sub(b.since) >= max(blockedUnits*l.live.Unit(), l.cfg.electionTimeout()<<backoff)
+	return l.watchdog.Observe(state)
 }
 
 // congested reports whether a commit takes so long that no follower could catch up for a transfer, and leases are in danger. A large
@@ -134,5 +91,5 @@ func (l *leadership) congested() bool {
 
 // backlogTime returns how long the uncommitted entries take on a slow link.
 func (l *leadership) backlogTime() time.Duration {
-	return time.Duration(l.core.Size(l.core.Status().Commit, l.core.LastDurable().Index)) * slowLinkByte
+	return time.Duration(l.core.UncommittedBytes()) * slowLinkByte
 }

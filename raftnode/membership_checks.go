@@ -95,13 +95,6 @@ func (m *membership) transferFirst() error {
 	return errNotYet
 }
 
-// leaving reports whether a waiting request removes or demotes a member.
-func (m *membership) leaving(id uint64) bool {
-	return slices.ContainsFunc(m.changes.waiting, func(r changeRequest) bool {
-		return r.change != nil && r.change.Member == id && (r.change.Kind == apply.RemoveMember || r.change.Kind == apply.DemoteMember)
-	})
-}
-
 // checkLearner returns nil if a learner is ready to vote: its data directory is bound to its ID, it keeps up, and its state hash matches.
 func (m *membership) checkLearner(id uint64, waited time.Duration) error {
 	notReady := ErrLearnerNotReady

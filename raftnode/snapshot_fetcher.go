@@ -52,6 +52,8 @@ type snapshotFetcher struct {
 	canceledAt time.Duration
 	// These chunks must not bind the next fetch to a stream that the leader of a term has closed.
 	closedTerm, closedStream uint64
+
+	silentTerm uint64 // whose leader has let a fetch time out, and has sent no chunk since
 }
 
 // fetcherHost is what the snapshotFetcher needs from the node.
@@ -94,6 +96,10 @@ func (f *fetch) retryInterval() time.Duration { return snapshotRetry << f.backof
 
 // idle reports whether no snapshot is being fetched or is staged.
 func (s *snapshotFetcher) idle() bool { return s.current == nil && s.staged == nil }
+
+// expectsChunks reports whether a fetch is running that may be merely slow. The leader waits for such a follower, so a leader that has
+// already let one fetch time out must not get that benefit again.
+func (s *snapshotFetcher) expectsChunks() bool { return s.current != nil && s.silentTerm != s.term }
 
 // offered handles a MsgSnap from the leader.
 func (s *snapshotFetcher) offered(m *raftpb.Message) {
@@ -174,6 +180,10 @@ func (s *snapshotFetcher) receiveChunk(from uint64, c *peerpb.SnapshotChunk) {
 	if f == nil || from != f.from {
 		return
 	}
+	if f.accepted && len(c.GetData()) == 0 {
+		return // a sender whose disk hangs still responds to each retry with an empty chunk
+	}
+	s.silentTerm = 0
 	now := s.env.Clock.Now()
 	silence := now - f.lastHeard
 	f.accepted, f.lastHeard, f.retryDelay = true, now, f.retryInterval()-snapshotRetry
@@ -254,6 +264,7 @@ func (s *snapshotFetcher) tick(now time.Duration) {
 		s.cancel("already caught up from the leader's log")
 	case f.writing > 0:
 	case now-f.lastHeard >= s.cfg.questions(f.timeout()):
+		s.silentTerm = f.offer.GetTerm()
 		s.fail("no response")
 	case now-max(f.lastRequest, f.lastHeard) >= f.retryInterval():
 		if f.accepted {

@@ -1,10 +1,10 @@
 package raftnode
 
 import (
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"slices"
+
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -25,13 +25,15 @@ type spaceQuorum struct {
 	space    *diskSpace
 	sender   *snapshotSender
 
-	needed bool // from the latest heartbeat
+	// From the latest heartbeat.
+	needed      bool
+	olderLeader bool // it leaves each alarm to its member
 }
 
 // stopsWrites reports whether this member's disk is a reason to reject requests that grow the store.
 func (q *spaceQuorum) stopsWrites() bool {
 	if q.space.low && q.leads() {
-		overdue := q.live.since(q.space.aloneSince) > handoverUnits*q.live.Unit()
+		overdue := q.live.since(q.space.leadsLowSince) > handoverUnits*q.live.Unit()
 		return q.cfg.ManualPlacement || overdue || !q.dispensable(q.self.Member)
 	}
 	return q.space.low && q.needed
@@ -41,11 +43,26 @@ func (q *spaceQuorum) dispensable(member uint64) bool {
 	return q.core.Voters().Elect(func(id uint64) bool { return id != member && q.stores(id) })
 }
 
+// provenDispensable is like dispensable, but does not count on voters that a new leader has not heard yet.
+func (q *spaceQuorum) provenDispensable(member uint64) bool {
+	return q.core.Voters().Elect(func(id uint64) bool {
+		heard := id == q.self.Member || q.live.Responds(id)
+		return id != member && heard && q.stores(id)
+	})
+}
+
+// needsLowFollower reports whether this leader has no quorum without a follower that is low on space.
+func (q *spaceQuorum) needsLowFollower() bool {
+	return slices.ContainsFunc(q.core.Voters(), func(id uint64) bool {
+		return q.live.Responds(id) && q.live.LowOnSpace(id) && !q.dispensable(id)
+	})
+}
+
 // annotate adds this member's knowledge to an outgoing heartbeat or heartbeat response.
 func (q *spaceQuorum) annotate(envelope *peerpb.Message) {
 	switch m := envelope.GetRaft(); m.GetType() {
 	case raftpb.MsgHeartbeat:
-		envelope.Dispensable = q.dispensable(m.GetTo())
+		envelope.Dispensable, envelope.OwnsAlarms = q.dispensable(m.GetTo()), true
 	case raftpb.MsgHeartbeatResp:
 		envelope.LowOnSpace = q.space.low
 	}
@@ -56,15 +73,16 @@ func (q *spaceQuorum) stores(id uint64) bool {
 	if id == q.self.Member {
 		return true // a leader without space raises its own alarm if it is needed
 	}
-	return (q.live.Alive(id) || !q.live.conclusive()) && !q.live.LowOnSpace(id) && q.progress.obstacleOf(id, q.term) == peerpb.Obstacle_NONE &&
-		!q.view.HasAlarm(apply.Alarm{Member: id, Type: pb.AlarmType_NOSPACE})
+	mayBeAlive := q.live.Alive(id) || !q.live.conclusive()
+	hasSpace := !q.live.LowOnSpace(id) && !q.view.HasAlarm(noSpaceAlarm(id))
+	return mayBeAlive && hasSpace && q.progress.obstacleOf(id, q.term) == peerpb.Obstacle_NONE
 }
 
 func (q *spaceQuorum) received(envelope *peerpb.Message) {
 	switch m := envelope.GetRaft(); {
 	case m.GetTerm() < q.term:
 	case m.GetType() == raftpb.MsgHeartbeat:
-		q.needed = !envelope.GetDispensable()
+		q.needed, q.olderLeader = !envelope.GetDispensable(), !envelope.GetOwnsAlarms()
 	case m.GetType() == raftpb.MsgHeartbeatResp:
 		if q.live.LowOnSpace(m.GetFrom()) && !envelope.GetLowOnSpace() {
 			q.sender.retryFailed(m.GetFrom())

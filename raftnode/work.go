@@ -30,6 +30,7 @@ type workMonitor struct {
 
 	walStall, stall time.Duration // of the WAL, and of the WAL or a flush; 0 without a stall
 	flushed         work.Cursor
+	written         work.Cursor // on the leader: the end of its durable log
 }
 
 func newWorkMonitor(n *Node) *workMonitor {
@@ -63,9 +64,13 @@ func (w *workMonitor) tick() {
 	now, commit := w.live.now(), w.core.Status().Commit
 	w.apply.Follow(now, w.applied, commit)
 	w.flushed.Update(now, w.state.durable, w.state.durable+1, 0)
-	w.commit.Follow(now, commit, w.core.LastDurable().Index)
-	if !w.leads() {
+	if w.leads() {
+		durable := w.core.LastDurable().Index
+		w.written.Update(now, durable, durable+1, 0)
+		w.commit.FollowSince(now, commit, durable, w.written.Moved)
+	} else {
 		w.commit.Reset()
+		w.written = work.Cursor{}
 	}
 	// Flushes are rare. If the leader's takes long, a flush of this member shows whether it shares the trouble.
 	if age := w.leaders().Flush(); age >= w.flush.Limit/2 && now.Sub(w.flushed.Moved) >= w.flush.Limit/2 {
@@ -141,7 +146,7 @@ func (w *workMonitor) sharesSlowWAL(id uint64) bool {
 // sharesLateApply reports whether late applies hold up a follower, this leader and its commits. The follower only pushed back first.
 func (w *workMonitor) sharesLateApply(id uint64) bool {
 	now := w.live.now()
-	return w.commit.Late(now) && w.apply.Late(now) && w.live.Condition(id).GetApplyMs() > w.apply.Limit.Milliseconds()
+	return w.commit.Late(now) && w.apply.Late(now) && w.live.Condition(id).Apply() > w.apply.Limit
 }
 
 // condition returns the ages for the peers.

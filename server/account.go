@@ -72,7 +72,7 @@ func (o *observed) Account() *peerpb.Account {
 	}
 	if v := o.View(); v != nil {
 		account.QuotaUsed, account.Quota = limits.QuotaUsed(v), max(0, o.cfg.QuotaBackendBytes)
-		account.Keys, account.Revision = int64(v.KV.Keys()), v.KV.Revision()
+		account.Keys, account.Revision, account.NoSpace = int64(v.KV.Keys()), v.KV.Revision(), v.NoSpace()
 	}
 	account.DiskFree, account.DiskSize = o.surroundings.disk()
 	for _, side := range o.certificates() {

@@ -8,6 +8,9 @@ func (c *Condition) WAL() time.Duration { return time.Duration(c.GetWalMs()) * t
 // Flush returns the age of the sender's flushes.
 func (c *Condition) Flush() time.Duration { return time.Duration(c.GetFlushMs()) * time.Millisecond }
 
+// Apply returns the age of the sender's applies.
+func (c *Condition) Apply() time.Duration { return time.Duration(c.GetApplyMs()) * time.Millisecond }
+
 // Disk returns the higher age of the sender's WAL writes and flushes.
 func (c *Condition) Disk() time.Duration { return max(c.WAL(), c.Flush()) }
 

@@ -1214,6 +1214,7 @@ type Account struct {
 	Supersedes     []uint64         `protobuf:"fixed64,51,rep,packed,name=supersedes,proto3" json:"supersedes,omitempty"` // as in IntroduceResponse
 	Zone           string           `protobuf:"bytes,52,opt,name=zone,proto3" json:"zone,omitempty"`
 	LeaderPriority *uint32          `protobuf:"varint,53,opt,name=leader_priority,json=leaderPriority,proto3,oneof" json:"leader_priority,omitempty"`
+	NoSpace        bool             `protobuf:"varint,54,opt,name=no_space,json=noSpace,proto3" json:"no_space,omitempty"` // a NOSPACE alarm is active in this member's state
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1484,6 +1485,13 @@ func (x *Account) GetLeaderPriority() uint32 {
 		return *x.LeaderPriority
 	}
 	return 0
+}
+
+func (x *Account) GetNoSpace() bool {
+	if x != nil {
+		return x.NoSpace
+	}
+	return false
 }
 
 // Problem is something that a member has found for an operator to correct.
@@ -2392,6 +2400,7 @@ type Message struct {
 	Condition     *Condition     `protobuf:"bytes,25,opt,name=condition,proto3" json:"condition,omitempty"`                               // with a heartbeat or its response; absent in older builds
 	Forwarded     uint64         `protobuf:"varint,26,opt,name=forwarded,proto3" json:"forwarded,omitempty"`                              // with a heartbeat: the highest Forward.sequence that has arrived from the receiver
 	SlowAlone     bool           `protobuf:"varint,27,opt,name=slow_alone,json=slowAlone,proto3" json:"slow_alone,omitempty"`             // with a Raft message to the leader: it responds slowly to the sender's pings, and a quorum does not
+	OwnsAlarms    bool           `protobuf:"varint,28,opt,name=owns_alarms,json=ownsAlarms,proto3" json:"owns_alarms,omitempty"`          // with a heartbeat: the leader raises and clears the receiver's NOSPACE alarm; older builds leave that to the receiver
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2648,6 +2657,13 @@ func (x *Message) GetForwarded() uint64 {
 func (x *Message) GetSlowAlone() bool {
 	if x != nil {
 		return x.SlowAlone
+	}
+	return false
+}
+
+func (x *Message) GetOwnsAlarms() bool {
+	if x != nil {
+		return x.OwnsAlarms
 	}
 	return false
 }
@@ -3996,7 +4012,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x04past\x18\x02 \x01(\bR\x04past\x12\x18\n" +
 	"\abusiest\x18\x03 \x01(\bR\abusiest\x12\x16\n" +
 	"\x06leases\x18\n" +
-	" \x03(\x03R\x06leases\"\x99\n" +
+	" \x03(\x03R\x06leases\"\xb4\n" +
 	"\n" +
 	"\aAccount\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x18\n" +
@@ -4037,7 +4053,8 @@ const file_peer_proto_rawDesc = "" +
 	"supersedes\x183 \x03(\x06R\n" +
 	"supersedes\x12\x12\n" +
 	"\x04zone\x184 \x01(\tR\x04zone\x12,\n" +
-	"\x0fleader_priority\x185 \x01(\rH\x00R\x0eleaderPriority\x88\x01\x01\x1a:\n" +
+	"\x0fleader_priority\x185 \x01(\rH\x00R\x0eleaderPriority\x88\x01\x01\x12\x19\n" +
+	"\bno_space\x186 \x01(\bR\anoSpace\x1a:\n" +
 	"\fLaggingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x12\n" +
@@ -4153,8 +4170,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x05Event\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
-	"\amembers\x18\x03 \x03(\x06R\amembers\"\xf3\n" +
-	"\n" +
+	"\amembers\x18\x03 \x03(\x06R\amembers\"\x94\v\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x06R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x06R\x02to\x12%\n" +
@@ -4189,7 +4205,9 @@ const file_peer_proto_rawDesc = "" +
 	"\tcondition\x18\x19 \x01(\v2\x1b.quorumkv.peer.v1.ConditionR\tcondition\x12\x1c\n" +
 	"\tforwarded\x18\x1a \x01(\x04R\tforwarded\x12\x1d\n" +
 	"\n" +
-	"slow_alone\x18\x1b \x01(\bR\tslowAloneB\x06\n" +
+	"slow_alone\x18\x1b \x01(\bR\tslowAlone\x12\x1f\n" +
+	"\vowns_alarms\x18\x1c \x01(\bR\n" +
+	"ownsAlarmsB\x06\n" +
 	"\x04body\"\xfb\x01\n" +
 	"\tCondition\x12\x15\n" +
 	"\x06wal_ms\x18\x01 \x01(\x03R\x05walMs\x12\x19\n" +

@@ -49,7 +49,7 @@ func newAlarmDisarm(run *program.Run) *cobra.Command {
 		Short: "Clear all alarms",
 		Long: `Clear all alarms, and list the alarms that were active.
 
-A member whose disk is still full raises its alarm again within a second.`,
+A member whose disk is still full gets its alarm again within a second.`,
 		Example:           `  quorumctl alarm disarm`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}

@@ -53,6 +53,20 @@ func (c *Core) Size(after, upTo uint64) uint64 {
 	return c.log.offsetAfter(max(after, upTo)) - c.log.offsetAfter(after)
 }
 
+// UncommittedBytes returns the size of a leader's uncommitted entries, including those that are not durable yet.
+func (c *Core) UncommittedBytes() uint64 {
+	commit := c.Status().Commit
+	size := c.Size(commit, c.log.last())
+	for _, b := range c.queue {
+		for _, e := range b.Entries {
+			if e.GetIndex() > commit {
+				size += uint64(len(e.GetData()))
+			}
+		}
+	}
+	return size
+}
+
 // Has reports whether an entry is in the durable log, or is its base. Only the committed prefix is certain to stay there.
 func (c *Core) Has(id EntryID) bool {
 	term, err := c.log.Term(id.Index)

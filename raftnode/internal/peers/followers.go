@@ -101,9 +101,6 @@ func (t *Table) LeftBehind(id uint64) bool {
 // Stuck reports whether a follower has stored no committed entry for so long that its requests have failed.
 func (t *Table) Stuck(id uint64) bool { return t.get(id).follower.stored.Stuck }
 
-// Idle reports whether a follower responds, and has nothing to store or apply.
-func (t *Table) Idle(id uint64) bool { return id != t.self && t.Alive(id) && !t.get(id).busy }
-
 // LowOnSpace reports whether a follower's disk is nearly full.
 func (t *Table) LowOnSpace(id uint64) bool { return t.get(id).lowOnSpace }
 

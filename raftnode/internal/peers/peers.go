@@ -44,6 +44,7 @@ type record struct {
 	heartbeat        moment[steady.Time]
 	condition        *peerpb.Condition
 	busy, lowOnSpace bool
+	busySince        steady.Time
 
 	forwarded uint64 // the highest sequence number of its Forward messages
 	sent      sentAppend
@@ -108,6 +109,9 @@ func (t *Table) Received(now time.Duration, m *peerpb.Message) {
 // Heartbeat records what a peer says about itself with a heartbeat or a heartbeat response.
 func (t *Table) Heartbeat(m *peerpb.Message) {
 	r := t.get(m.GetFrom())
+	if !r.busy {
+		r.busySince = t.clock()
+	}
 	r.heartbeat, r.condition, r.busy, r.lowOnSpace = at(t.clock()), m.GetCondition(), m.GetBusy(), m.GetLowOnSpace()
 }
 

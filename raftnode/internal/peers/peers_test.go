@@ -131,6 +131,49 @@ func TestElectable(t *testing.T) {
 	}
 }
 
+func TestReplaceable(t *testing.T) {
+	busy := &peerpb.Message{Busy: true}
+	slow := &peerpb.Message{Condition: &peerpb.Condition{WalMs: 1000}}
+	for name, tc := range map[string]struct {
+		ticks               int             // for which member 3 is as described
+		response            *peerpb.Message // nil if it sends none
+		repairs             bool
+		links               []uint64 // of member 2; nil without a report
+		possible, confirmed bool
+	}{
+		"idle":                  {ticks: 50, response: &peerpb.Message{}, possible: true, confirmed: true},
+		"short write":           {ticks: 4, response: busy, possible: true, confirmed: true},
+		"long write":            {ticks: 7, response: busy},
+		"slow write has ended":  {ticks: 1, response: slow},
+		"followers are cut":     {ticks: 50, response: &peerpb.Message{}, links: []uint64{1, 2}},
+		"just fallen silent":    {ticks: 20, links: []uint64{1, 2, 3}, possible: true},
+		"unheard, but linked":   {ticks: 50, links: []uint64{1, 2, 3}, possible: true, confirmed: true},
+		"unheard, no report":    {ticks: 50, possible: true, confirmed: true},
+		"down":                  {ticks: 50, links: []uint64{1, 2}},
+		"linked, but repairing": {ticks: 50, repairs: true, links: []uint64{1, 2, 3}},
+	} {
+		l := newLeader()
+		l.receive(3, raftpb.MsgHeartbeatResp, &peerpb.Message{})
+		for range tc.ticks {
+			l.now += tick
+			l.receive(2, raftpb.MsgHeartbeatResp, &peerpb.Message{})
+			if tc.response != nil {
+				l.receive(3, raftpb.MsgHeartbeatResp, tc.response)
+				l.Pinged(l.now, 3, tick, &peerpb.Report{Links: []uint64{1, 3}})
+			}
+			if tc.repairs {
+				l.Received(l.now, &peerpb.Message{From: 3})
+			}
+			if tc.links != nil {
+				l.Pinged(l.now, 2, tick, &peerpb.Report{Links: tc.links})
+			}
+		}
+		if possible, confirmed := l.Replaceable(l.now, apply.Voters{1, 2, 3}); possible != tc.possible || confirmed != tc.confirmed {
+			t.Errorf("%s: possible %t, confirmed %t", name, possible, confirmed)
+		}
+	}
+}
+
 func TestRepeatedAppend(t *testing.T) {
 	busy := func(l *leader, _ *raftpb.Message) { l.receive(2, raftpb.MsgHeartbeatResp, &peerpb.Message{Busy: true}) }
 	for name, tc := range map[string]struct {

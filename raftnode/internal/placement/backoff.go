@@ -21,13 +21,17 @@ var waitingUnits = [...]time.Duration{5, 30, 300, 1800}
 type loss struct {
 	member, term uint64
 	at           time.Duration
+	resigned     bool
 }
 
 // lost records a loss, unless a drill may have caused it.
 func (p *Policy) lost(now time.Duration, member, term uint64) {
-	if !p.drilled {
-		p.losses = append(slices.DeleteFunc(p.losses, func(x loss) bool { return now-x.at > lossMemory }), loss{member, term, now})
+	if p.drilled {
+		return
 	}
+	resigned := member != gaveWay && term != 0 && term == p.state.ResignedTerm
+	p.losses = slices.DeleteFunc(p.losses, func(x loss) bool { return now-x.at > lossMemory })
+	p.losses = append(p.losses, loss{member: member, term: term, at: now, resigned: resigned})
 }
 
 // forgive removes the losses of a term that ended without a real fault.
@@ -55,6 +59,22 @@ func (p *Policy) GaveWay(now time.Duration) { p.lost(now, gaveWay, p.term) }
 // Backoff returns how often this member has recently given way.
 func (p *Policy) Backoff(now time.Duration) int {
 	return min(p.countLosses(gaveWay, now-gaveWayMemory), maxBackoff)
+}
+
+// ResignationBackoff is like Backoff, but also grows with every second resignation of another member. Voters take turns after
+// resignations, so a fault that they all share would otherwise cause more elections in a larger cluster.
+func (p *Policy) ResignationBackoff(now time.Duration) int {
+	return max(p.Backoff(now), min(len(p.resigners(now))/2, maxBackoff))
+}
+
+// resigners returns the leaders that have recently resigned, once for each term, and the latest one last.
+func (p *Policy) resigners(now time.Duration) (members []uint64) {
+	for _, x := range p.losses {
+		if x.resigned && now-x.at <= gaveWayMemory {
+			members = append(members, x.member)
+		}
+	}
+	return members
 }
 
 // Failed records that a target has not taken over. All waiting periods start again, because the attempt has paused writes.

@@ -18,6 +18,17 @@ func (p *Policy) Rank(now time.Duration, ids []uint64, ready func(id uint64) boo
 	})
 }
 
+// AfterResignation moves the members that have recently resigned to the end of a ranking. Their faults may show only while they lead, and two
+// such members would otherwise succeed each other indefinitely.
+func (p *Policy) AfterResignation(now time.Duration, ranked []uint64) []uint64 {
+	for _, member := range p.resigners(now) {
+		if i := slices.Index(ranked, member); i >= 0 {
+			ranked = append(slices.Delete(ranked, i, i+1), member)
+		}
+	}
+	return ranked
+}
+
 // Outranked reports whether the first member of a ranking precedes this one for a better reason than its ID.
 func (p *Policy) Outranked(now time.Duration, ranked []uint64) bool {
 	merits := p.merits(now, ranked, nil)

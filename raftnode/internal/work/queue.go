@@ -37,13 +37,16 @@ func (q *Queue) End(now steady.Time) {
 
 // Follow replaces Begin and End for an index that has to reach a moving target. A job ends when the index reaches the target that it had
 // when the job began, so a backlog ages although the index advances.
-func (q *Queue) Follow(now steady.Time, index, target uint64) {
+func (q *Queue) Follow(now steady.Time, index, target uint64) { q.FollowSince(now, index, target, now) }
+
+// FollowSince is like Follow, but a job ages from when its target was set, which may be before the previous job ended.
+func (q *Queue) FollowSince(now steady.Time, index, target uint64, set steady.Time) {
 	if q.Busy() && index >= min(q.awaited, target) {
 		q.End(now)
 	}
 	if !q.Busy() && index < target {
 		q.awaited = target
-		q.Begin(now)
+		q.Begin(set)
 	}
 }
 

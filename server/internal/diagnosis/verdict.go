@@ -42,7 +42,7 @@ func Verdict(c *Cluster) uiapi.Health {
 	case !q.leader:
 		v.State, v.Headline = uiapi.Down, "The cluster has no leader"
 		v.Meaning = "Writes wait until a quorum of voters has elected one, which normally takes a second or two."
-	case slices.ContainsFunc(findings, func(f finding) bool { return f.Rule == "disk-full" }):
+	case c.leader().Account.GetNoSpace(), slices.ContainsFunc(findings, func(f finding) bool { return f.Rule == "disk-full" }):
 		v.State, v.Headline = uiapi.Down, "Out of space: writes that need more space are rejected"
 		v.Meaning = "Reads, deletes and compactions work."
 	case c.anyReports(peerpb.Problem_QUOTA):

@@ -104,6 +104,9 @@ func TestVerdictDuringOutages(t *testing.T) {
 			lags(c, 2)
 			c.Members[1].vitals().PendingWrites = map[string]int64{"data directory": 2000}
 		},
+		"the reporting member is too full to apply its alarm": func(c *Cluster) {
+			c.Self, c.Members[0].Account.NoSpace = "n2", true
+		},
 		"a new leader has heard from no follower": func(c *Cluster) {
 			c.Members[0].Account.Lagging = map[uint64]int64{1: 0, 2: 0}
 		},

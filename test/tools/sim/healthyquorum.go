@@ -5,14 +5,10 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/quorumkv/quorumkv/internal/timeouts"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
 // The scenarios in this file check L1 while a disk fault lasts, and that the rules which keep L1 do nothing without a healthy quorum.
-
-// writeLimit is the bound of L1.
-const writeLimit = timeouts.WriteElections * electionTimeout
 
 // Seeds 16i+1 and 16i+13 run the scenario at index i, modulo their number.
 var quorumScenarios = []leaderScenario{
@@ -44,8 +40,8 @@ func (t *leaderTrial) unheardQuorum() {
 	t.expectNoElection(impairedLimit)
 }
 
-// hungLeaderBesideRestarts starts followers that the leader cannot admit. Cuts stand for that, because the simulated network admits each
-// message separately. While those followers are down, the leader has to stay and serve reads.
+// hungLeaderBesideRestarts starts followers that the leader cannot admit. While those followers are down, the leader has to stay
+// and serve reads.
 func (t *leaderTrial) hungLeaderBesideRestarts() {
 	t.pass(impairedLimit) // the links of a member that has just booted are not known yet
 	down := t.spare(t.followers())
@@ -53,11 +49,11 @@ func (t *leaderTrial) hungLeaderBesideRestarts() {
 		n.kill()
 	}
 	t.pass(uniform(t.rng, 0, impairedLimit))
+	t.lead.stall(peersLane, time.Hour)
 	t.hangLeader("wal")
 	t.load = electionTimeout / 2
 	t.expectNoElection(writeLimit)
 	for _, n := range down {
-		t.cutFromLeader(n)
 		n.frozen = false
 		n.start()
 	}

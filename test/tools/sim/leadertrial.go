@@ -21,7 +21,7 @@ const (
 	noLoad     = time.Hour
 )
 
-// leaderTrial checks when leadership moves, where it moves, and which members redirect their clients. It ends a run.
+// leaderTrial checks when leadership moves, where it moves, and which members redirect their clients.
 type leaderTrial struct {
 	*grayFailure
 	load    time.Duration // the mean interval between puts
@@ -90,7 +90,7 @@ func rareMaintenance(c *raftnode.Config) {
 }
 
 func leaderFloors() []floor {
-	floors := []floor{faultFloor(53, unfitLeaders, 500)}
+	floors := []floor{faultFloor(53, unfitLeaders, 500), faultFloor(59, lastingFaultRounds, 1500), faultFloor(59, longOutages, 300)}
 	for _, s := range slices.Concat(leaderScenarios, removalScenarios, quorumScenarios) {
 		floors = append(floors, faultFloor(s.row, s.name, 8))
 	}

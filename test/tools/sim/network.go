@@ -61,6 +61,9 @@ func (n *network) send(sender *node, to uint64, m *peerpb.Message) {
 	}
 	n.w.check.sent(sender, m)
 	n.w.votes.sent(m)
+	if term := m.GetResignedTerm(); term != 0 {
+		n.w.check.quorum.resignedTerms[term] = true
+	}
 	if !n.w.check.tellsOn(sender, m) {
 		return
 	}
@@ -142,6 +145,8 @@ func (n *network) deliver(e envelope) {
 	}
 	sender, life := e.sender, target.life
 	switch {
+	case sender.keepsStream(e.to, life):
+		n.receive(e, target)
 	case sender.life == e.life && sender.raft != nil && !sender.paused:
 		sender.guard(func() {
 			sender.raft.Admit(target.id, target.raft.Hello(), func(err error) {
@@ -185,6 +190,10 @@ func (n *network) receive(e envelope, target *node) {
 // admit lets a node decide whether it listens to a process that has called it.
 func (n *network) admit(e envelope, target *node, then func(error)) {
 	target.guard(func() {
+		if target.keepsStream(e.from, e.life) {
+			then(nil)
+			return
+		}
 		seen := n.w.check.members.admits(target, e.from)
 		target.raft.Admit(e.from, e.hello, func(err error) {
 			seen(err)
@@ -201,6 +210,12 @@ func (n *network) admit(e envelope, target *node, then func(error)) {
 			then(err)
 		})
 	})
+}
+
+// keepsStream reports whether a node that cannot admit any peer now still has a stream with a peer's process. This network repeats the
+// handshake for each message, whereas the transport needs one only for a new stream.
+func (n *node) keepsStream(peer uint64, life int) bool {
+	return n.hangs(peersLane) && n.met[peer] == life
 }
 
 // disown tells a process that a peer does not take it for who it says it is, if it is still there to hear it.

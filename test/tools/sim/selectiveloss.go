@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -73,4 +74,10 @@ func (n *network) drops(l link, m *peerpb.Message) bool {
 		n.w.count.Faults[droppedOthers]++
 	}
 	return true
+}
+
+// dropsSome reports whether a link loses the messages of any type.
+func (n *network) dropsSome(l link) bool {
+	drops := func(messageType string) bool { return n.dropUntil[flow{l, messageType}] > n.w.queue.now }
+	return len(n.dropUntil) > 0 && (drops("MsgApp") || slices.ContainsFunc(droppableTypes, drops))
 }

@@ -5,6 +5,9 @@ import "time"
 // lanes are the names of a node's lanes.
 var lanes = [...]string{"wal", "apply", "flush", "snap"}
 
+// peersLane saves the runs of the peers that a node admits. It stalls only in trials.
+const peersLane = "peers"
+
 // stalls make a lane hang for some seconds, as a disk does.
 type stalls struct{ noFault }
 
@@ -18,6 +21,7 @@ func (stalls) calm(n *node) {
 	for _, lane := range lanes {
 		n.proceed(lane)
 	}
+	n.proceed(peersLane)
 }
 
 func (stalls) plan(w *world) {

@@ -265,6 +265,7 @@ func (l *workload) writeDone(op *operation, r apply.Response, err error) {
 	}
 	l.w.count.AckedWrites++
 	l.w.check.wrote(op, r)
+	l.w.check.quorum.wrote(op)
 }
 
 // readFrom reads as the server does: a view that was overtaken is exchanged for the newest.

@@ -1,0 +1,103 @@
+package peers
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumkv/quorumkv/internal/timeouts"
+	"github.com/quorumkv/quorumkv/storage/apply"
+)
+
+// The methods in this file tell a leader what the other voters could do without it.
+//
+// A voter that the leader does not hear provides no evidence, and may still be healthy: a link may be broken, or the leader's disk may hang
+// while it saves that voter's new run. The followers' reports show whether they reach such a voter. The leader needs no other report,
+// because it would not lead unless it heard a member of every quorum.
+
+// Electable returns the better leaders that reach a quorum of supporters without this member. An unheard supporter counts only if the
+// candidate reports a link to it.
+func (t *Table) Electable(now time.Duration, voters apply.Voters, evidence Evidence) []uint64 {
+	return slices.DeleteFunc(slices.Clone(voters), func(candidate uint64) bool {
+		supporter := func(id uint64) bool {
+			_, supports := evidence(id)
+			if t.longUnheard(id) {
+				listed, _ := t.listsLink(now, candidate, id)
+				return supports && listed
+			}
+			return supports && t.Responds(id) && !t.cut(now, candidate, id)
+		}
+		better, supports := evidence(candidate)
+		eligible := better && supports && t.Responds(candidate)
+		return !eligible || !voters.Elect(supporter)
+	})
+}
+
+// Replaceable reports whether the other voters may have a healthy, connected quorum. Each voter counts unless there is evidence against it.
+// confirmed leaves out the voters that have fallen silent so recently that the reports cannot show yet whether they are down.
+func (t *Table) Replaceable(now time.Duration, voters apply.Voters) (possible, confirmed bool) {
+	quorumWith := func(unheard func(id uint64) bool) bool {
+		return slices.ContainsFunc(voters, func(candidate uint64) bool {
+			return t.Works(candidate) && voters.Elect(func(id uint64) bool {
+				if unheard(id) {
+					listed, reported := t.listsLink(now, candidate, id)
+					return listed || !reported
+				}
+				return t.Works(id) && !t.cut(now, candidate, id)
+			})
+		})
+	}
+	return quorumWith(t.unheard), quorumWith(t.longUnheard)
+}
+
+// Responds reports whether a peer has responded to one of this leader's heartbeats within the last election timeout.
+func (t *Table) Responds(id uint64) bool {
+	heartbeat := t.get(id).heartbeat
+	recent := heartbeat.within(t.election, t.clock()) && heartbeat.at >= t.led.since
+	return id != t.self && recent && t.Alive(id)
+}
+
+// Works reports whether a follower responds, and is ready to store and apply new entries quickly.
+func (t *Table) Works(id uint64) bool {
+	r := t.get(id)
+	occupied := r.busy && t.clock().Sub(r.busySince) >= t.election/2 // a short write does not count
+	slow := max(r.condition.WAL(), r.condition.Apply()) >= t.election
+	return t.Responds(id) && !occupied && !slow
+}
+
+// unheard reports whether a peer does not respond to heartbeats, for an unknown reason.
+func (t *Table) unheard(id uint64) bool {
+	r, now, period := t.get(id), t.clock(), timeouts.LinkUnits*t.Unit()
+	// The peer has just exited, or it repairs its WAL, for which it may need a leader.
+	cannotVote := r.heard.within(period, now) && !r.raft.within(period, now)
+	return id != t.self && !t.Responds(id) && !cannotVote
+}
+
+// longUnheard reports whether a peer has been unheard for so long that the followers' reports show whether they still reach it.
+func (t *Table) longUnheard(id uint64) bool {
+	since := max(t.get(id).heartbeat.at, t.led.since)
+	return t.unheard(id) && t.clock().Sub(since) >= timeouts.LinkUnits*t.Unit()
+}
+
+// listsLink reports whether a peer's report lists its link to another, and whether there is a recent report at all.
+func (t *Table) listsLink(now time.Duration, from, to uint64) (listed, reported bool) {
+	ping, fresh := t.Ping(now, from)
+	reported = fresh && ping.Report != nil
+	return reported && slices.Contains(ping.Report.Links, to), reported
+}
+
+// cut reports whether a peer is known to have no link to another. After a boot, a link takes a few pings to appear.
+func (t *Table) cut(now time.Duration, from, to uint64) bool {
+	listed, reported := t.listsLink(now, from, to)
+	missing := reported && !listed
+	restored := t.hears(now, from, to) && t.hears(now, to, from)
+	settling := timeouts.LinkUnits * t.Unit()
+	justBooted := t.get(from).booted.within(settling, now) || t.get(to).booted.within(settling, now)
+	return missing && !restored && !justBooted
+}
+
+// hears reports whether a peer gets responses to its pings from another. That shows a restored link one ping earlier than its Links do.
+func (t *Table) hears(now time.Duration, id, other uint64) bool {
+	ping, fresh := t.Ping(now, id)
+	_, ok := ping.Report.GetRoundTripsNs()[other]
+	return fresh && ok
+}

@@ -1,0 +1,82 @@
+package raftnode
+
+import (
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/internal/invariant"
+	"github.com/quorumkv/quorumkv/storage/apply"
+)
+
+// diskAlarms keeps the NOSPACE alarm of each member raised for as long as that member is low on space and the cluster needs it.
+//
+// The leader owns these alarms. An alarm stops all puts, so clearing it must not depend on the member concerned, which may be down or unable
+// to store the entry that raised it. An alarm whose ID belongs to no member was raised by an operator, and stays.
+//
+// An older leader leaves each alarm to its member, so a follower then owns its own. An older follower also changes its own alarm, but
+// follows the leader's decision in doing so (spaceQuorum.annotate).
+type diskAlarms struct {
+	*replica
+	host   interface{ Propose(*Proposal) }
+	live   *liveness
+	quorum *spaceQuorum
+
+	proposing bool // a change of an alarm is in flight
+}
+
+// tick proposes the next change that is due.
+func (d *diskAlarms) tick() {
+	knowsAlarms := d.core.Running() && d.view != nil && d.applied >= d.caughtUp
+	if !knowsAlarms || d.proposing {
+		return
+	}
+	for _, m := range d.view.Members {
+		alarm := noSpaceAlarm(m.ID)
+		if wanted, known := d.wanted(m.ID); known && wanted != d.view.HasAlarm(alarm) {
+			d.propose(alarm, wanted)
+			return
+		}
+	}
+}
+
+// wanted reports whether a member's alarm should be raised. known is false if this node does not own the alarm, or lacks evidence.
+func (d *diskAlarms) wanted(id uint64) (wanted, known bool) {
+	if id == d.self.Member {
+		return d.quorum.stopsWrites(), d.leads() || d.leader != 0 && d.quorum.olderLeader
+	}
+	if !d.leads() {
+		return false, false
+	}
+	responds, low := d.live.Responds(id), d.live.LowOnSpace(id)
+	switch {
+	case responds && !low:
+		return false, d.live.Condition(id) != nil // older builds may not report their space, and clear their alarms themselves
+	case responds && !d.quorum.dispensable(id):
+		return true, true
+	}
+	return false, d.quorum.provenDispensable(id)
+}
+
+func (d *diskAlarms) propose(a apply.Alarm, raise bool) {
+	action := pb.AlarmRequest_DEACTIVATE
+	if raise {
+		action = pb.AlarmRequest_ACTIVATE
+	}
+	request, err := proto.Marshal(&pb.InternalRaftRequest{
+		Header: apply.ByMember(),
+		Alarm:  &pb.AlarmRequest{Action: action, MemberID: a.Member, Alarm: a.Type},
+	})
+	invariant.Check(err == nil, "encode an alarm: %v", err)
+	d.logger.Info("updating the NOSPACE alarm of a member", "member", d.nameOf(a.Member), "member-id", hex(a.Member), "raised", raise)
+	d.proposing = true
+	d.host.Propose(&Proposal{Request: request, Done: func(_ apply.Response, err error) {
+		d.proposing = false
+		if err != nil && !d.stopped {
+			d.logger.Warn("failed to update an alarm; will retry", "action", action, "error", err)
+		}
+	}})
+}
+
+func noSpaceAlarm(member uint64) apply.Alarm {
+	return apply.Alarm{Member: member, Type: pb.AlarmType_NOSPACE}
+}

@@ -1,0 +1,141 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumkv/quorumkv/raftnode"
+)
+
+const (
+	lastingFaultRounds = "rounds of lasting faults beside a healthy quorum"
+	// lasting is longer than any trial.
+	lasting = time.Hour
+)
+
+// lastingFaultTrial draws a quorum, and gives the other nodes random faults that do not end. The quorumChecker requires writes
+// throughout. Later rounds meet the backoffs and waiting periods that the earlier ones have left.
+func (w *world) lastingFaultTrial() {
+	const rounds = 3
+	if w.seed%4 != 0 && w.seed%4 != 3 { // the trials of the other seeds may leave a cluster that cannot converge
+		return
+	}
+	manual, snapshots := w.rng.IntN(3) == 0, w.rng.IntN(4) == 0
+	w.configure = func(c *raftnode.Config) {
+		c.BallastBytes, c.ManualPlacement = trialBallast, manual
+		if !snapshots {
+			longLog(c)
+		}
+	}
+	t := &leaderTrial{grayFailure: w.beginGrayFailure(nil), load: noLoad}
+	if t.grayFailure == nil {
+		return
+	}
+	clear(w.net.dropUntil)
+	for round := 0; round < rounds && w.failure == ""; round++ {
+		w.check.quorum.inTrial, w.net.lose = true, w.net.drops
+		t.changeLeaders()
+		t.injectLastingFaults()
+		t.awaitWrites()
+		w.check.quorum.inTrial = false
+		clear(w.net.dropUntil)
+		t.repair()
+		w.within(w.opt.Heal, func() bool { return w.leaderNode() != nil && w.converged() }, "lasting faults have ended, and the nodes did not converge")
+		w.count.Faults[lastingFaultRounds]++
+	}
+	w.net.constant = 0
+}
+
+// changeLeaders restarts the leader or moves leadership a few times, as a rolling restart does.
+func (t *leaderTrial) changeLeaders() {
+	for range t.rng.IntN(3) {
+		t.lead = t.newestLeader()
+		switch {
+		case t.lead == nil:
+		case t.rng.IntN(2) == 0:
+			t.transfer(t.another(t.lead).id)
+		default:
+			t.lead.crash(false)
+			t.lead.start()
+		}
+		t.pass(uniform(t.rng, electionTimeout, 3*electionTimeout))
+	}
+	t.pass(uniform(t.rng, 0, 5*electionTimeout))
+}
+
+// injectLastingFaults applies the faults one by one, in random order. A member of the quorum may restart in between.
+func (t *leaderTrial) injectLastingFaults() {
+	nodes := shuffled(t.rng, t.nodes)
+	if i := slices.Index(nodes, t.newestLeader()); i >= 0 && t.rng.IntN(4) > 0 {
+		nodes[0], nodes[i] = nodes[i], nodes[0]
+	}
+	victims, quorum := t.spare(nodes), nodes[(len(nodes)-1)/2:]
+	var steps []func()
+	for _, n := range victims {
+		steps = append(steps, t.drawNodeFaults(n)...)
+		steps = append(steps, t.drawLinkFaults(n, quorum)...)
+	}
+	steps = shuffled(t.rng, steps)
+	if t.rng.IntN(2) == 0 {
+		n, down := pick(t.rng, quorum), t.rng.IntN(len(steps)+1)
+		up := down + t.rng.IntN(len(steps)+1-down)
+		steps = slices.Insert(steps, up, func() { n.frozen = false; n.start() })
+		steps = slices.Insert(steps, down, n.kill)
+	}
+	t.trace.event(t.queue.now, victims[0].id, "trial: lasting faults", uint64(len(steps)))
+	for _, step := range steps {
+		step()
+		t.pass(exponential(t.rng, 3*electionTimeout/2))
+	}
+}
+
+func (t *leaderTrial) drawNodeFaults(n *node) []func() {
+	hang := func(lanes ...string) func() {
+		return func() {
+			for _, lane := range lanes {
+				t.trace.event(t.queue.now, n.id, "stall "+lane)
+				n.stall(lane, lasting)
+			}
+		}
+	}
+	runLow := func() {
+		t.trace.event(t.queue.now, n.id, "low on space")
+		t.low, n.fullUntil = append(t.low, n), t.queue.now+lasting
+	}
+	volume := hang(append(lanes[:], peersLane)...)
+	return pick(t.rng, [][]func(){
+		nil, nil, nil, nil,
+		{volume}, {volume}, {hang("wal")}, {hang(pick(t.rng, lanes[:]))},
+		{runLow}, {runLow, hang("wal")}, {runLow, hang("apply")},
+		{pick(t.rng, []func(){n.kill, func() { n.pause(lasting) }})},
+	})
+}
+
+// drawLinkFaults leaves a node at least one link to the quorum, because an isolated node cannot disturb it.
+func (t *leaderTrial) drawLinkFaults(n *node, quorum []*node) (steps []func()) {
+	if t.rng.IntN(2) == 0 {
+		peers, directions := shuffled(t.rng, quorum)[:1+t.rng.IntN(len(quorum)-1)], 1+t.rng.IntN(3)
+		steps = append(steps, func() {
+			for _, peer := range peers {
+				t.trace.event(t.queue.now, n.id, "cut", peer.id, uint64(directions))
+				t.net.cut[link{n.id, peer.id}], t.net.cut[link{peer.id, n.id}] = directions&1 != 0, directions&2 != 0
+			}
+		})
+	}
+	if t.rng.IntN(4) == 0 {
+		messageType := pick(t.rng, []string{"MsgApp", "MsgAppResp", "Forward", pick(t.rng, droppableTypes)})
+		steps = append(steps, func() {
+			for _, l := range t.net.linksOf(n) {
+				t.net.drop(l, messageType, lasting)
+			}
+		})
+	}
+	return steps
+}
+
+// awaitWrites lets the faults last until puts succeed, at a time when the leader must have noticed all of them.
+func (t *leaderTrial) awaitWrites() {
+	t.pass(impairedLimit + reportLimit)
+	since := t.queue.now
+	t.eventually(2*t.opt.Heal, func() bool { return t.check.quorum.lastWrite > since || t.check.quorum.fullLeaderMayStay() }, "no put succeeded")
+}
