@@ -302,9 +302,10 @@ suite-environment = server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bi
 	$(1)=1 $(1)_SEEDS='$(if $(filter file,$(origin SEEDS)),,$(SEEDS))' $(1)_PLANS='$(PLANS)'
 
 conditions: PARALLEL = 2
-conditions: build ## compare QuorumKV with etcd in poor conditions and random faults; options: SEEDS, PLANS, FAULT_SEEDS, FAULT_PLANS, STORED, PARALLEL, COMMIT; needs root (60 min)
+conditions: build ## compare QuorumKV with etcd in poor conditions and random faults; options: SEEDS, PLANS, FAULT_SEEDS, FAULT_PLANS, STORED, PARALLEL, COMMIT, OLD; needs root (60 min)
 	$(call build-releases,test/conditions/testdata/*)
-	etcd=$$($(PROGRAMS) etcd) && $(call suite-environment,QUORUMKV_CONDITIONS) ETCD_BIN=$$etcd \
+	etcd=$$($(PROGRAMS) etcd) && $(if $(OLD),old=$$($(PROGRAMS) $(OLD)) &&) $(call suite-environment,QUORUMKV_CONDITIONS) ETCD_BIN=$$etcd \
+	QUORUMKV_CONDITIONS_OLD='$(OLD)' QUORUMKV_CONDITIONS_OLD_BIN=$$old \
 	QUORUMKV_CONDITIONS_FAULT_SEEDS='$(FAULT_SEEDS)' QUORUMKV_CONDITIONS_FAULT_PLANS='$(FAULT_PLANS)' \
 	$(GO) test -count=1 -timeout 0 -p 1 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./hosts ./testbed ./conditions
 

@@ -6,6 +6,7 @@
 //	make conditions SEEDS=3,10..20 PARALLEL=4    # these seeds, four at a time
 //	make conditions FAULT_SEEDS=1..20            # only these fault seeds, which take about 45 s each and little CPU time
 //	make conditions FAULT_PLANS='liveness-*'     # stored plans in testdata/faults; PLANS selects from testdata/conditions
+//	make conditions FAULT_SEEDS=1..10 OLD=f55bf04e    # compares that release, instead of etcd, with a cluster that mixes both
 //	QUORUMKV_CONDITIONS_LOGS=logs make conditions SEEDS=3    # keeps the server logs
 //
 // Package testbed describes plans and the other options. The default seeds are derived from QUORUMKV_SEED_BASE.

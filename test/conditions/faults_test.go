@@ -22,6 +22,9 @@ const (
 
 	overloadStall = 500 * time.Millisecond // half of the election timeout
 	maxRuns       = 3
+
+	olderReleaseEnv = "QUORUMKV_CONDITIONS_OLD"
+	olderServerEnv  = "QUORUMKV_CONDITIONS_OLD_BIN"
 )
 
 var faultsSuite = testbed.Suite[plan]{
@@ -55,7 +58,7 @@ func comparePlan(t *testing.T, p plan, server cluster.Program, logs string) []st
 		}
 		problems, notes := judge(p, theirs, ours)
 		notes = append(notes, fmt.Sprint("longest stall of the test process: ", stall.Round(time.Millisecond)))
-		t.Logf("%s: %v\netcd: %vQuorumKV: %v%s", t.Name(), p.Describe(), theirs, ours, strings.Join(notes, "\n"))
+		t.Logf("%s: %v\n%v%v%s", t.Name(), p.Describe(), theirs, ours, strings.Join(notes, "\n"))
 		onlyRequestsFailed := len(problems) > 0 && ours.exited == nil && ours.recovery == nil
 		if overloaded := stall >= overloadStall; !onlyRequestsFailed || !overloaded || run == maxRuns {
 			return problems
@@ -94,19 +97,36 @@ func keepLogsOnFailure(t *testing.T) string {
 	return dir
 }
 
+// A lineup has the programs of one cluster. Its members take them in turn.
+type lineup struct {
+	name     string
+	programs []cluster.Program
+}
+
+// lineups returns etcd and the server under test. With an older release, it returns that release and a cluster that mixes the two.
+func lineups(t *testing.T, server cluster.Program) (reference, tested lineup) {
+	commit := os.Getenv(olderReleaseEnv)
+	if commit == "" {
+		return lineup{"etcd", []cluster.Program{cluster.Etcd(t)}}, lineup{"QuorumKV", []cluster.Program{server}}
+	}
+	older := cluster.Program{Name: server.Name, Path: os.Getenv(olderServerEnv)}
+	return lineup{commit, []cluster.Program{older}}, lineup{"the mixed cluster", []cluster.Program{server, older}}
+}
+
 // runPlan runs both systems at the same time, so that other load on the machine affects both.
 func runPlan(t *testing.T, p plan, server cluster.Program, logs string) (theirs, ours outcome, stall time.Duration) {
-	etcd := newTrial(t, cluster.Etcd(t), p, filepath.Join(logs, "etcd"))
-	quorumkv := newTrial(t, server, p, filepath.Join(logs, "quorumkv"))
-	etcd.bed.Start()
+	referenceLineup, testedLineup := lineups(t, server)
+	reference := newTrial(t, referenceLineup, p, filepath.Join(logs, referenceLineup.name))
+	quorumkv := newTrial(t, testedLineup, p, filepath.Join(logs, "quorumkv"))
+	reference.bed.Start()
 	quorumkv.bed.Start()
 	var running sync.WaitGroup
-	running.Go(etcd.prepare)
+	running.Go(reference.prepare)
 	running.Go(quorumkv.prepare)
 	if running.Wait(); t.Failed() {
 		t.FailNow()
 	}
-	running.Go(func() { theirs = etcd.measure() })
+	running.Go(func() { theirs = reference.measure() })
 	running.Go(func() { ours = quorumkv.measure() })
 	stall = longestStall(p.leadIn() + measurement)
 	running.Wait()

@@ -15,6 +15,7 @@ import (
 
 // outcome is what one system did during a plan.
 type outcome struct {
+	name                string
 	members             []string  // by role
 	begin               time.Time // of the series
 	series              []series
@@ -23,8 +24,8 @@ type outcome struct {
 }
 
 func (o outcome) String() string {
-	text := fmt.Sprintf("leader %s, followers %v, term %d to %d, successes per second from %s\n",
-		o.members[0], o.members[1:], o.firstTerm, o.lastTerm, o.begin.Format(time.TimeOnly))
+	text := fmt.Sprintf("%s: leader %s, followers %v, term %d to %d, successes per second from %s\n",
+		o.name, o.members[0], o.members[1:], o.firstTerm, o.lastTerm, o.begin.Format(time.TimeOnly))
 	for _, s := range o.series {
 		text += fmt.Sprintf("  %v\n", s)
 	}
@@ -78,12 +79,13 @@ func requiredPercent(etcd int) int {
 	return 0
 }
 
-// judge reports where etcd kept serving and QuorumKV did not. The notes say what was excused or not compared.
-func judge(p plan, etcd, quorumkv outcome) (problems, notes []string) {
-	for i, theirs := range etcd.series {
+// judge reports where the reference, which is normally etcd, kept serving and QuorumKV did not. The notes say what was excused or
+// not compared.
+func judge(p plan, reference, quorumkv outcome) (problems, notes []string) {
+	for i, theirs := range reference.series {
 		ours, required := quorumkv.series[i], requiredPercent(theirs.percentServed())
 		if required == 0 {
-			notes = append(notes, fmt.Sprintf("%s are not compared, because etcd served only %d %%", theirs.name, theirs.percentServed()))
+			notes = append(notes, fmt.Sprintf("%s are not compared, because %s served only %d %%", theirs.name, reference.name, theirs.percentServed()))
 		}
 		if ours.percentServed() >= required {
 			continue
@@ -97,15 +99,15 @@ func judge(p plan, etcd, quorumkv outcome) (problems, notes []string) {
 			}
 		}
 		if ours.percentWithout(failed) < required {
-			problems = append(problems,
-				fmt.Sprintf("etcd served %d %% of the %s, and QuorumKV %d %%", theirs.percentServed(), ours.name, ours.percentServed()))
+			problems = append(problems, fmt.Sprintf("%s served %d %% of the %s, and %s %d %%",
+				reference.name, theirs.percentServed(), ours.name, quorumkv.name, ours.percentServed()))
 		}
 	}
-	if quorumkv.exited != nil && etcd.exited == nil {
-		problems = append(problems, fmt.Sprintf("etcd kept running, and QuorumKV did not: %v", quorumkv.exited))
+	if quorumkv.exited != nil && reference.exited == nil {
+		problems = append(problems, fmt.Sprintf("%s kept running, and %s did not: %v", reference.name, quorumkv.name, quorumkv.exited))
 	}
 	if quorumkv.recovery != nil {
-		problems = append(problems, fmt.Sprintf("QuorumKV did not recover after the faults: %v", quorumkv.recovery))
+		problems = append(problems, fmt.Sprintf("%s did not recover after the faults: %v", quorumkv.name, quorumkv.recovery))
 	}
 	return problems, notes
 }

@@ -17,19 +17,24 @@ import (
 // A trial runs a plan on one system.
 type trial struct {
 	*system
+	lineup    lineup
 	plan      plan
 	firstTerm uint64
 	probes    []probe
 }
 
 // newTrial lays out the hosts and members, and starts nothing.
-func newTrial(t *testing.T, program cluster.Program, p plan, logDir string) *trial {
-	config := testbed.Config{Plan: p.Plan, Cluster: cluster.Config{Program: program}, DNS: true, GracePeriod: gracePeriod, LogDir: logDir}
+func newTrial(t *testing.T, l lineup, p plan, logDir string) *trial {
+	config := testbed.Config{Plan: p.Plan, Cluster: cluster.Config{Program: l.programs[0]}, DNS: true, GracePeriod: gracePeriod, LogDir: logDir}
 	if p.BulkMiB > 0 {
 		config.MTU = hosts.LargeMTU
 	}
 	bed := newTestbed(t, config)
-	return &trial{plan: p, system: &system{t: t, bed: bed, conditions: conditions{Members: p.Members}, sizes: sizes{requestTimeout: probeTimeout}}}
+	for i, m := range bed.Members {
+		m.Use(l.programs[i%len(l.programs)])
+	}
+	s := &system{t: t, bed: bed, conditions: conditions{Members: p.Members}, sizes: sizes{requestTimeout: probeTimeout}}
+	return &trial{lineup: l, plan: p, system: s}
 }
 
 func (tr *trial) prepare() {
@@ -41,7 +46,7 @@ func (tr *trial) prepare() {
 // measure plays the plan under load, removes the faults when the last request has finished, and waits for the recovery.
 func (tr *trial) measure() outcome {
 	leadIn := tr.plan.leadIn()
-	o := outcome{firstTerm: tr.firstTerm, begin: time.Now().Add(leadIn), series: make([]series, len(tr.probes))}
+	o := outcome{name: tr.lineup.name, firstTerm: tr.firstTerm, begin: time.Now().Add(leadIn), series: make([]series, len(tr.probes))}
 	for _, m := range tr.bed.Members {
 		o.members = append(o.members, m.Name)
 	}
