@@ -138,7 +138,7 @@ unit-rest: ## run the part of make unit that make test shrinks or leaves out
 	$(RETEST) sized -count=1 -vet=off -parallel 8 -timeout 30m
 	cd test/tools && $(UNIT) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(QUICK_TOOLS))")
 
-sim: ## run the simulator on the regression seeds and on SEEDS=1..3000, and check their coverage (12 min)
+sim: ## run the simulator on the seeds of corpus.txt and on SEEDS=1..3000, and check their coverage (12 min)
 	$(SIM) -corpus -seeds $(SEEDS) -floor
 
 sim-short:
