@@ -132,6 +132,19 @@ func TestHungDonorIsGivenUp(t *testing.T) {
 	s.expectWriteWithin(t, 1, 40)
 }
 
+// In an idle cluster, only a new entry shows that a voter's disk hangs. After the change, nothing but that disk could resume the writes.
+func TestChangeDoesNotDependOnHungVoter(t *testing.T) {
+	s := elected(t, "nodes=3")
+	out := s.play(t, "add-user 1 u; tick all n=50; hold-lane 3 wal; tick all n=100; remove-member 1 2; tick all n=30")
+	if !strings.Contains(out, "unhealthy") {
+		t.Errorf("the removal of the healthy follower was not rejected:\n%s", out)
+	}
+	s.expectWriteWithin(t, 1, 1)
+	if out := s.play(t, "remove-member 1 3; tick all n=10"); !strings.Contains(out, "remove-member 3: done") {
+		t.Errorf("the hung follower was not removed:\n%s", out)
+	}
+}
+
 // A leader that cannot commit still serves reads, so it stays if the other voters could not do better.
 func TestLeaderStaysWithoutUnheardQuorum(t *testing.T) {
 	const hang = "hold-lane 1 wal; put 1 a=1;"

@@ -23,8 +23,8 @@ import (
 // (enqueue), and handles one change at a time (advance, in membership_change.go):
 //
 //  1. Check. The leader verifies that the change is valid and, unless it adds a member, that the voters before and after it each have a
-//     live quorum (membership_checks.go). If the change removes or demotes the leader, the leader transfers leadership and its successor
-//     starts over.
+//     quorum that stores a new entry (membership_checks.go). If the change removes or demotes the leader, the leader transfers leadership
+//     and its successor starts over.
 //  2. Drain. The leader holds other proposals back until it has applied its whole log. The last check therefore sees exactly the state to
 //     which the change will be applied.
 //  3. Change. The leader proposes the ConfChange, and a quorum of the old voters commits it.
@@ -52,7 +52,6 @@ type membership struct {
 	histories *historyChecker
 	peers     knownPeers
 	refused   newestIDs
-	reads     interface{ broadcastHeartbeat() }
 	leases    interface{ Settled() bool } // no change begins before a new leader has collected the lease deadlines
 
 	changes     changeQueue

@@ -17,7 +17,8 @@ const (
 
 // check returns nil if a change may be proposed now, errNotYet if it has to wait, and otherwise the reason to reject it. waited is how long
 // the request has been in the queue.
-func (m *membership) check(c *apply.Change, waited time.Duration) error {
+func (m *membership) check(r changeRequest, waited time.Duration) error {
+	c := r.change
 	switch err := m.view.Admits(c); {
 	case err == nil:
 	case !errors.Is(err, apply.ErrLastVoter) || c.Kind != apply.RemoveMember:
@@ -60,9 +61,13 @@ func (m *membership) check(c *apply.Change, waited time.Duration) error {
 	default:
 		return m.noQuorum()
 	}
-	// A member that has just died counts as alive for another election timeout, and a change that depends on it would never finish. So both
-	// quorums must also have responded since the request arrived.
-	if !old.Elect(m.live.Responded) || !voters.Elect(m.live.Responded) {
+	// A member that has just died counts as alive for another election timeout, and in an idle cluster a hung disk goes unnoticed. A change
+	// that depends on such a member would never finish. So both quorums must also have stored an entry since the request arrived.
+	stored := func(id uint64) bool { return m.live.Match(id) > r.logEnd }
+	if !old.Elect(stored) || !voters.Elect(stored) {
+		if m.core.LastIndex() == r.logEnd {
+			_ = m.core.Propose(nil) // if raft drops it, the next turn tries again
+		}
 		return errNotYet
 	}
 	if old.Has(m.self.Member) && !voters.Has(m.self.Member) && m.successor(c) == 0 {

@@ -86,9 +86,6 @@ func (t *Table) AliveSince(id uint64, since steady.Time) bool {
 	return id == t.self || t.get(id).raft.at >= since
 }
 
-// Responded reports whether a member has sent a Raft message since BeginRollCall.
-func (t *Table) Responded(id uint64) bool { return id == t.self || t.get(id).responded }
-
 // Starting reports whether a peer has booted within a period, and has not acknowledged an append yet. It may be fetching a snapshot.
 func (t *Table) Starting(id uint64, period, now time.Duration) bool {
 	r := t.get(id)

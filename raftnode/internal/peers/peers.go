@@ -31,7 +31,6 @@ type record struct {
 	heard          moment[steady.Time]   // the last message of any kind
 	heardMonotonic moment[time.Duration] // the same
 	raft           moment[steady.Time]   // the last Raft message of the running process
-	responded      bool                  // with a Raft message, since BeginRollCall
 	booted         moment[time.Duration]
 	starting       bool // it has not acknowledged an append since it booted
 
@@ -99,7 +98,7 @@ func (t *Table) Received(now time.Duration, m *peerpb.Message) {
 		r.blames = r.heard
 	}
 	if raft := m.GetRaft(); raft != nil {
-		r.raft, r.responded = r.heard, true
+		r.raft = r.heard
 		if raft.GetType() == raftpb.MsgAppResp && !raft.GetReject() {
 			r.starting, r.sent = false, sentAppend{}
 		}
@@ -132,16 +131,9 @@ func (t *Table) Booted(now time.Duration, id uint64) {
 // Exited records that a peer's process has ended.
 func (t *Table) Exited(id uint64) {
 	r := t.get(id)
-	r.raft, r.responded, r.starting = moment[steady.Time]{}, false, false
+	r.raft, r.starting = moment[steady.Time]{}, false
 	r.exited = r.pinged.within(2*t.Unit(), t.clock()) // after a longer silence, it may be a firewall that refuses connections
 }
 
 // Remove forgets a member that has left the cluster.
 func (t *Table) Remove(id uint64) { delete(t.records, id) }
-
-// BeginRollCall makes Responded count only the messages that arrive from now on.
-func (t *Table) BeginRollCall() {
-	for _, id := range t.ids() {
-		t.records[id].responded = false
-	}
-}
