@@ -84,6 +84,15 @@ func TestLeaderHandsOverToUnheardQuorum(t *testing.T) {
 	}
 }
 
+// The leader hears node 2 too rarely to count on it, and too often to be sure that it is cut off.
+func TestFullLeaderHandsOverBesideFlappingLink(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1")
+	out := s.play(t, "disk 1 free=19999;"+strings.Repeat(cutBoth(2)+"tick all n=28; heal; tick all n=2;", 2))
+	if leader := s.c.node(3).stat.Leader; leader == 1 {
+		t.Errorf("n1 still leads:\n%s", out)
+	}
+}
+
 // Each handover doubles the wait before the next, and the bound does not depend on that.
 func TestBoundHoldsAfterRepeatedHandovers(t *testing.T) {
 	s := elected(t, "nodes=3 pings=1")

@@ -1,6 +1,8 @@
 package raftnode
 
 import (
+	"slices"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
@@ -11,7 +13,7 @@ import (
 // diskAlarms keeps the NOSPACE alarm of each member raised for as long as that member is low on space and the cluster needs it.
 //
 // The leader owns these alarms. An alarm stops all puts, so clearing it must not depend on the member concerned, which may be down or unable
-// to store the entry that raised it. An alarm whose ID belongs to no member was raised by an operator, and stays.
+// to store the entry that raised it. An alarm whose ID has never belonged to a member was raised by an operator, and stays.
 //
 // An older leader leaves each alarm to its member, so a follower then owns its own. An older follower also changes its own alarm, but
 // follows the leader's decision in doing so (spaceQuorum.annotate).
@@ -34,6 +36,13 @@ func (d *diskAlarms) tick() {
 		alarm := noSpaceAlarm(m.ID)
 		if wanted, known := d.wanted(m.ID); known && wanted != d.view.HasAlarm(alarm) {
 			d.propose(alarm, wanted)
+			return
+		}
+	}
+	// A removal deletes the member's alarm, but not one that was proposed while the removal was in flight.
+	for _, alarm := range d.view.AlarmsOf(pb.AlarmType_NOSPACE) {
+		if d.leads() && slices.Contains(d.view.Roster.Removed, alarm.Member) {
+			d.propose(alarm, false)
 			return
 		}
 	}

@@ -62,6 +62,15 @@ func TestLeaderClearsAlarmOfDispensableMember(t *testing.T) {
 	}
 }
 
+// The leader comes to need node 2 while its removal is in flight, and queues the alarm behind the removal.
+func TestAlarmOfRemovedMemberIsCleared(t *testing.T) {
+	s := elected(t, "nodes=3")
+	s.play(t, `add-user 1 u; disk 2 free=19999; tick all n=20
+		hold type=MsgAppResp; remove-member 1 2; step type=MsgAppResp n=2; pause 3; tick 1 2 n=12; resume 3; release`)
+	s.awaitAlarm(t, 1)
+	s.expectWriteWithin(t, 1, 2)
+}
+
 func TestLeaderKeepsOtherAlarms(t *testing.T) {
 	const allLow = "disk 1 free=19999; disk 2 free=19999; disk 3 free=19999; tick all n=30;"
 	const fullFollower = "disk 2 free=19999; fail 2 kind=write name=wal full; put 1 a=1; tick all n=100;"

@@ -20,7 +20,7 @@ func (t *Table) Electable(now time.Duration, voters apply.Voters, evidence Evide
 	return slices.DeleteFunc(slices.Clone(voters), func(candidate uint64) bool {
 		supporter := func(id uint64) bool {
 			_, supports := evidence(id)
-			if t.longUnheard(id) {
+			if t.unheard(id) {
 				listed, _ := t.listsLink(now, candidate, id)
 				return supports && listed
 			}

@@ -83,7 +83,7 @@ func newChecker(w *world) *checker {
 	c.refusals = &refusalChecker{c: c, refused: map[commandTerm]bool{}}
 	c.reads = &readChecker{c: c, requests: map[string]uint64{}, leaderAcks: map[uint64]uint64{}}
 	c.fitness = &fitnessChecker{w: w, terms: map[process]int{}}
-	c.quorum = &quorumChecker{w: w, resignedTerms: map[uint64]bool{}}
+	c.quorum = &quorumChecker{w: w, attempts: map[uint64]attempt{}}
 	c.model.ended = func(id int64, byLeader bool, revision int64) { w.hold.check.ended(id, byLeader, revision) }
 	return c
 }

@@ -93,7 +93,7 @@ func (w *world) beginGrayFailure(preferred *node) *grayFailure {
 	for _, n := range w.nodes { // resets the backoffs of the first phase
 		n.crash(false)
 	}
-	clear(w.check.quorum.resignedTerms)
+	clear(w.check.quorum.attempts)
 	for _, n := range w.nodes {
 		n.start()
 	}

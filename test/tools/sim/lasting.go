@@ -115,10 +115,17 @@ func (t *leaderTrial) drawNodeFaults(n *node) []func() {
 func (t *leaderTrial) drawLinkFaults(n *node, quorum []*node) (steps []func()) {
 	if t.rng.IntN(2) == 0 {
 		peers, directions := shuffled(t.rng, quorum)[:1+t.rng.IntN(len(quorum)-1)], 1+t.rng.IntN(3)
-		steps = append(steps, func() {
+		setCut := func(cut bool) {
 			for _, peer := range peers {
-				t.trace.event(t.queue.now, n.id, "cut", peer.id, uint64(directions))
-				t.net.cut[link{n.id, peer.id}], t.net.cut[link{peer.id, n.id}] = directions&1 != 0, directions&2 != 0
+				t.net.cut[link{n.id, peer.id}], t.net.cut[link{peer.id, n.id}] = cut && directions&1 != 0, cut && directions&2 != 0
+			}
+		}
+		flaps := t.rng.IntN(4) == 0
+		steps = append(steps, func() {
+			t.trace.event(t.queue.now, n.id, "cut", uint64(len(peers)), uint64(directions))
+			setCut(true)
+			if flaps {
+				t.flap(setCut, uniform(t.rng, electionTimeout, 4*electionTimeout))
 			}
 		})
 	}
@@ -131,6 +138,24 @@ func (t *leaderTrial) drawLinkFaults(n *node, quorum []*node) (steps []func()) {
 		})
 	}
 	return steps
+}
+
+// flap restores cut links for a moment after each interval, until the round ends.
+func (t *leaderTrial) flap(setCut func(bool), interval time.Duration) {
+	round := t.count.Faults[lastingFaultRounds]
+	inRound := func() bool { return t.check.quorum.inTrial && t.count.Faults[lastingFaultRounds] == round }
+	t.queue.after(interval, func() {
+		if !inRound() {
+			return
+		}
+		setCut(false)
+		t.queue.after(electionTimeout/5, func() {
+			if inRound() {
+				setCut(true)
+				t.flap(setCut, interval)
+			}
+		})
+	})
 }
 
 // awaitWrites lets the faults last until puts succeed, at a time when the leader must have noticed all of them.

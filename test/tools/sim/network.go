@@ -61,9 +61,7 @@ func (n *network) send(sender *node, to uint64, m *peerpb.Message) {
 	}
 	n.w.check.sent(sender, m)
 	n.w.votes.sent(m)
-	if term := m.GetResignedTerm(); term != 0 {
-		n.w.check.quorum.resignedTerms[term] = true
-	}
+	n.w.check.quorum.sent(sender, m)
 	if !n.w.check.tellsOn(sender, m) {
 		return
 	}

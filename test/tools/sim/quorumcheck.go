@@ -1,11 +1,15 @@
 package sim
 
 import (
+	"maps"
 	"slices"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/quorumkv/quorumkv/internal/timeouts"
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 const (
@@ -34,7 +38,40 @@ type quorumChecker struct {
 	probed    time.Duration
 	grace     time.Duration // what L1's exception for repeated attempts adds to the bound
 
-	resignedTerms map[uint64]bool
+	attempts map[uint64]attempt // by term, since all nodes last restarted
+}
+
+// attempt is a leader's attempt to give up its term without an operator's request.
+type attempt struct {
+	by       process
+	resigned bool
+}
+
+// sent records the attempts that a message shows.
+func (c *quorumChecker) sent(sender *node, m *peerpb.Message) {
+	term, kind := m.GetRaft().GetTerm(), m.GetRaft().GetType()
+	resigns := term != 0 && m.GetResignedTerm() == term && kind != raftpb.MsgPreVote // a pre-vote only passes the news on
+	if resigns || kind == raftpb.MsgTimeoutNow && !m.GetManual() {
+		c.attempts[term] = attempt{by: process{sender.id, sender.life}, resigned: resigns}
+	}
+}
+
+// backoff returns the number of attempts that count for a leader.
+func (c *quorumChecker) backoff(lead *node) int {
+	own, resignations := 0, 0
+	for _, term := range slices.Sorted(maps.Keys(c.attempts)) {
+		a := c.attempts[term]
+		if term == lead.stat.Term {
+			break
+		}
+		if a.by == (process{lead.id, lead.life}) {
+			own++
+		}
+		if a.resigned {
+			resignations++
+		}
+	}
+	return max(own, resignations/2)
 }
 
 // wrote records an acknowledged write. A NOSPACE alarm lets deletes pass, so only puts count.
@@ -89,7 +126,7 @@ func (c *quorumChecker) fullLeaderMayStay() bool {
 	return lead != nil && lead.manualPlacement && lead.fullUntil > 0
 }
 
-// backoffGrace is L1's exception. A leader that may have given way repeatedly keeps its term for longer if its messages are lost, if the
+// backoffGrace is L1's exception. After repeated attempts, a leader keeps its term for longer if its messages are lost, if the
 // cluster lacks space, or if the outage began with its term.
 func (c *quorumChecker) backoffGrace() time.Duration {
 	w, fitness := c.w, c.w.check.fitness
@@ -97,15 +134,15 @@ func (c *quorumChecker) backoffGrace() time.Duration {
 	if lead == nil {
 		return 0
 	}
-	backoff := max(fitness.backoff(lead), shortestTerm(len(c.resignedTerms)/2))
+	backoff := c.backoff(lead)
 	losesMessages := slices.ContainsFunc(w.net.linksOf(lead), w.net.dropsSome)
-	lacksSpace := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.fullUntil > 0 })
+	lacksSpace := lead.fullUntil > 0 || lead.view != nil && lead.view.NoSpace()
 	newTerm := c.lastWrite < fitness.termSince+w.onSlowClock(timeouts.LinkUnits*electionTimeout)
-	repeated, backsOff := backoff >= shortestTerm(2), losesMessages || lacksSpace || newTerm
+	repeated, backsOff := backoff >= 2, losesMessages || lacksSpace || newTerm
 	if !repeated || !backsOff {
 		return 0
 	}
-	return 2 * backoff
+	return 2 * shortestTerm(backoff)
 }
 
 // begin looks for a healthy quorum if no put has succeeded for a while.
