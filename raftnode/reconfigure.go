@@ -29,6 +29,7 @@ func (n *Node) reconfigure(entries []*raftpb.Entry) {
 		old := n.core.Voters()
 		n.core.ApplyConfChange(e.GetIndex(), change)
 		n.membership.configChanged(apply.ChangeIn(e.GetData()), old)
+		n.alarms.withdraw()
 		changed = changed || change.GetNodeId() != 0
 	}
 	if changed {

@@ -1,8 +1,6 @@
 package raftnode
 
 import (
-	"slices"
-
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
@@ -13,23 +11,26 @@ import (
 // diskAlarms keeps the NOSPACE alarm of each member raised for as long as that member is low on space and the cluster needs it.
 //
 // The leader owns these alarms. An alarm stops all puts, so clearing it must not depend on the member concerned, which may be down or unable
-// to store the entry that raised it. An alarm whose ID has never belonged to a member was raised by an operator, and stays.
+// to store the entry that raised it. An alarm whose ID belongs to no member was raised by an operator, and stays.
 //
 // An older leader leaves each alarm to its member, so a follower then owns its own. An older follower also changes its own alarm, but
 // follows the leader's decision in doing so (spaceQuorum.annotate).
 type diskAlarms struct {
 	*replica
-	host   interface{ Propose(*Proposal) }
+	host interface {
+		Propose(*Proposal)
+		Cancel(*Proposal)
+	}
 	live   *liveness
 	quorum *spaceQuorum
 
-	proposing bool // a change of an alarm is in flight
+	proposal *Proposal // the change in flight, or nil
 }
 
 // tick proposes the next change that is due.
 func (d *diskAlarms) tick() {
 	knowsAlarms := d.core.Running() && d.view != nil && d.applied >= d.caughtUp
-	if !knowsAlarms || d.proposing {
+	if !knowsAlarms || d.newLeader() || d.proposal != nil { // a new leader may have inherited a removal
 		return
 	}
 	for _, m := range d.view.Members {
@@ -39,12 +40,14 @@ func (d *diskAlarms) tick() {
 			return
 		}
 	}
-	// A removal deletes the member's alarm, but not one that was proposed while the removal was in flight.
-	for _, alarm := range d.view.AlarmsOf(pb.AlarmType_NOSPACE) {
-		if d.leads() && slices.Contains(d.view.Roster.Removed, alarm.Member) {
-			d.propose(alarm, false)
-			return
-		}
+}
+
+// withdraw cancels a change that is not in the Raft log yet, when the members or the leader change. A removal deletes the member's alarm,
+// so an alarm that followed the removal into the log would stay.
+func (d *diskAlarms) withdraw() {
+	if p := d.proposal; p != nil {
+		d.proposal = nil
+		d.host.Cancel(p)
 	}
 }
 
@@ -77,13 +80,14 @@ func (d *diskAlarms) propose(a apply.Alarm, raise bool) {
 	})
 	invariant.Check(err == nil, "encode an alarm: %v", err)
 	d.logger.Info("updating the NOSPACE alarm of a member", "member", d.nameOf(a.Member), "member-id", hex(a.Member), "raised", raise)
-	d.proposing = true
-	d.host.Propose(&Proposal{Request: request, Done: func(_ apply.Response, err error) {
-		d.proposing = false
-		if err != nil && !d.stopped {
+	d.proposal = &Proposal{Request: request, Done: func(_ apply.Response, err error) {
+		withdrawn := d.proposal == nil
+		d.proposal = nil
+		if err != nil && !withdrawn && !d.stopped {
 			d.logger.Warn("failed to update an alarm; will retry", "action", action, "error", err)
 		}
-	}})
+	}}
+	d.host.Propose(d.proposal)
 }
 
 func noSpaceAlarm(member uint64) apply.Alarm {

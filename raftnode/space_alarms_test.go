@@ -44,7 +44,7 @@ func TestLeaderClearsAlarmOfDispensableMember(t *testing.T) {
 		"follower does not apply": {"nodes=3", "disk 2 free=19999; hold-lane 2 apply;" + needed, "open 3", 1},
 		"hung follower has space": {"nodes=3", "disk 2 free=19999; hold-lane 2 apply;" + needed, "disk 2 free=90000; open 3", 1},
 		"follower goes down":      {"nodes=3", "disk 2 free=19999;" + needed, "open 3; crash 2", 1},
-		"full leader":             {"nodes=3 manual-placement=1", "disk 1 free=19999; fail 1 kind=write name=wal full; put 3 a=1", "", 3},
+		"full leader":             {"nodes=3 manual-placement=1", "disk 1 free=19999", "fail 1 kind=write name=wal full; delete 3 a", 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := elected(t, tc.settings)
@@ -63,12 +63,13 @@ func TestLeaderClearsAlarmOfDispensableMember(t *testing.T) {
 }
 
 // The leader comes to need node 2 while its removal is in flight, and queues the alarm behind the removal.
-func TestAlarmOfRemovedMemberIsCleared(t *testing.T) {
+func TestAlarmDoesNotFollowItsMembersRemoval(t *testing.T) {
 	s := elected(t, "nodes=3")
 	s.play(t, `add-user 1 u; disk 2 free=19999; tick all n=20
 		hold type=MsgAppResp; remove-member 1 2; step type=MsgAppResp n=2; pause 3; tick 1 2 n=12; resume 3; release`)
-	s.awaitAlarm(t, 1)
-	s.expectWriteWithin(t, 1, 2)
+	if view := s.c.node(1).view; len(view.Members) != 2 || view.NoSpace() {
+		t.Errorf("the members are %v, and the alarms %v", view.Members, view.Alarms)
+	}
 }
 
 func TestLeaderKeepsOtherAlarms(t *testing.T) {
