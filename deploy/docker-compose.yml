@@ -18,8 +18,8 @@ x-member: &member
   pull_policy: never # built by `make image`; a registry may have an unrelated image with this name
   # Restart after a crash or a reboot of the host, but not after `stop`.
   restart: unless-stopped
-  # A member needs up to 1.5 s to transfer leadership and finish requests. SIGKILL loses no acknowledged write.
-  stop_grace_period: 10s
+  # A member needs up to 10 s to transfer leadership and finish requests. SIGKILL loses no acknowledged write.
+  stop_grace_period: 30s
   # A member writes only to its volume.
   read_only: true
   cap_drop: [ALL]

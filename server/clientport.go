@@ -5,18 +5,22 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/server/bdp"
+	"github.com/quorumkv/quorumkv/server/internal/bootstrap"
 	"github.com/quorumkv/quorumkv/server/port"
 )
 
 // clientPort serves gRPC and HTTP to clients, on any number of listeners, and the member's services to itself.
 type clientPort struct {
 	port.Doors
+	// probes are the listeners of the metrics server. They close last, because a proxy cuts its connections to a member whose check fails.
+	probes  port.Doors
+	drain   func(ctx context.Context, closed <-chan struct{})
 	grpc    *grpc.Server
 	http    *http.Server
 	metrics *http.Server // serves metrics and health alone
@@ -35,11 +39,14 @@ const farewellLimit = 200 * time.Millisecond
 
 // newClientPort returns a port that serves clients with g and h.
 func newClientPort(a *api, g *grpc.Server, h *http.Server) *clientPort {
-	p := &clientPort{
-		Doors: port.Doors{
-			Places: a.places, Logger: a.logger,
+	doors := func() port.Doors {
+		return port.Doors{
+			Places: a.places, Certificates: bootstrap.Certificates(a.clientTLS), Logger: a.logger,
 			ForOperators: func(path string) bool { return kindOf(path) == forOperators },
-		},
+		}
+	}
+	p := &clientPort{
+		Doors: doors(), probes: doors(), drain: a.drain,
 		grpc: g, http: h, metrics: newMetricsServer(a), own: newInProcessServer(a), self: a.self,
 	}
 	p.base, p.endBase = context.WithCancel(context.Background())
@@ -58,7 +65,7 @@ func (p *clientPort) ServeHTTP(l net.Listener) error { return p.Doors.Serve(l, n
 
 // ServeMetrics serves only metrics and health on l.
 func (p *clientPort) ServeMetrics(l net.Listener) error {
-	return p.Doors.Serve(l, nil, p.metrics.Serve)
+	return p.probes.Serve(l, nil, p.metrics.Serve)
 }
 
 func (p *clientPort) serveCalls(l net.Listener) error { return p.grpc.Serve(bdp.Listener(l)) }
@@ -71,35 +78,31 @@ func (p *clientPort) ServeSelf() error {
 	return nil
 }
 
-// Shutdown stops accepting and lets requests finish until ctx ends; then, or at once if there are none, it closes every
-// connection, the member's own last. Watches never finish, so ctx needs a deadline. No gRPC handler runs any more when
-// it returns.
+// Shutdown stops accepting connections, and lets the accepted calls finish, at most until ctx ends. Then it closes every connection, the
+// member's own last. No gRPC handler runs any more when it returns.
 func (p *clientPort) Shutdown(ctx context.Context) {
 	p.Shut()
-	defer p.metrics.Close()
-	over := make(chan struct{})
-	defer context.AfterFunc(ctx, func() {
-		farewell := time.AfterFunc(farewellLimit, p.own.Stop)
-		<-over
-		farewell.Stop()
-	})()
-	defer close(over)
+	ctx, cut := context.WithCancel(ctx)
+	defer cut()
+	var servers sync.WaitGroup
+	servers.Go(func() { _ = p.http.Shutdown(ctx) }) // fails only if connections remain
+	servers.Go(p.grpc.GracefulStop)
+	closed := make(chan struct{})
+	go func() {
+		servers.Wait()
+		close(closed)
+	}()
+	p.drain(ctx, closed)
 
-	var group errgroup.Group
-	group.Go(func() error {
-		defer p.endBase()
-		defer p.http.Close()
-		return p.http.Shutdown(ctx)
-	})
-	group.Go(func() error {
-		stop := context.AfterFunc(ctx, p.grpc.Stop)
-		defer stop()
-		p.grpc.GracefulStop()
-		return nil
-	})
-	if err := group.Wait(); err != nil {
-		p.Logger.Debug("requests were interrupted by the shutdown", "error", err)
-	}
+	cut()
+	farewell := time.AfterFunc(farewellLimit, p.own.Stop)
+	defer farewell.Stop()
+	_ = p.http.Close() // its listeners are closed already
+	p.endBase()
+	p.grpc.Stop()
+	<-closed
 	p.own.GracefulStop()
 	p.self.close()
+	p.probes.Shut()
+	_ = p.metrics.Close()
 }

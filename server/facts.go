@@ -13,9 +13,10 @@ func (m memberFacts) Milestones() (replayed, caughtUp <-chan struct{}) {
 	return m.node.Replayed(), m.node.CaughtUp()
 }
 
-func (m memberFacts) Facts() failover.Facts {
+func (m memberFacts) Facts(stopping bool) failover.Facts {
 	// The milestones come first, so that the status is no older than they are.
 	f := failover.Facts{Replayed: isClosed(m.node.Replayed()), CaughtUp: m.cfg.ServeBeforeCatchUp || isClosed(m.node.CaughtUp())}
+	f.Stopping = stopping
 	s := m.node.Status()
 	f.HasData, f.HasLeader, f.Impaired, f.Redirects = s.Ready, s.Leader != 0, s.Impaired, s.Redirects
 	if s.Obstacle.Stuck() {
@@ -27,7 +28,8 @@ func (m memberFacts) Facts() failover.Facts {
 	if !f.CaughtUp || !f.HasData {
 		f.Alone = len((&observed{m.api, m.node}).Members()) <= 1
 	}
-	if follows := f.HasLeader && s.Leader != m.memberID; f.Redirects && !follows {
+	follows := f.HasLeader && s.Leader != m.memberID
+	if !follows && (f.Redirects || stopping) {
 		f.Isolated = !m.surroundings.reachesQuorum()
 	}
 	return f

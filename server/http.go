@@ -125,10 +125,10 @@ func (a *api) endpoints() routes {
 		}
 	}
 	if a.cfg.EnableGRPCGateway {
-		r["/v3/"] = gateway.New(gateway.Config{
+		r["/v3/"] = a.accepted.countHTTP(gateway.New(gateway.Config{
 			Conn: a.self.conn, Paths: pathsOf, MaxMessageBytes: a.cfg.maxMessageBytes(), BodyTimeout: a.bodyTimeout,
 			Requests: a.requests, Concurrency: a.concurrency, Guard: a.guard,
-		})
+		}))
 	}
 	return r
 }

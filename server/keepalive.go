@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"sync"
 	"time"
 
@@ -22,6 +23,10 @@ import (
 // maxStreamKeepAlives is how many keep-alives of one stream may be on their way. While there are so many, the stream is
 // not read.
 const maxStreamKeepAlives = 256
+
+// renewalGrace is how long a stop keeps a keep-alive stream open. Many clients open a stream for each renewal, and would see a failed
+// request if the stream ended before they have sent the renewal and closed the stream.
+const renewalGrace = 200 * time.Millisecond
 
 // keepAliveStream is one call of LeaseKeepAlive. Any number of its keep-alives are on their way at a time, so that a client
 // with a thousand leases on one stream does not wait a thousand times; each is answered as soon as it is confirmed.
@@ -151,8 +156,21 @@ func (k *keepAliveStream) waitsForApply(a keepAlive) bool {
 func (k *keepAliveStream) answer() error {
 	received, evicted := k.received, k.redirector.Evicted(k.Context())
 	client := &renewer{address: authz.Address(k.Context()), user: authz.User(k.Context())}
+	stopped := k.gate.Stopped()
+	var graceOver <-chan time.Time
+	owed := math.MaxInt // how many responses are still sent before a stop ends the stream
 	for done := false; !done || len(k.flying) > 0; {
+		if owed == 0 && !done {
+			return rpc.ErrStopping
+		}
 		select {
+		case <-stopped:
+			if k.failFast { // the client repeats its renewals on the next stream
+				return rpc.ErrStopping
+			}
+			stopped, graceOver = nil, time.After(renewalGrace)
+		case <-graceOver:
+			owed = len(k.flying)
 		case a := <-k.answers:
 			if errors.Is(a.err, raftnode.ErrNoLeader) {
 				return k.gate.Condition().RenewalError()
@@ -168,6 +186,7 @@ func (k *keepAliveStream) answer() error {
 				return err
 			}
 			<-k.flying
+			owed--
 			if a.resp.TTL > 0 {
 				k.metrics.LeaseRenewed.Inc()
 				if v := k.node.View(); v != nil {

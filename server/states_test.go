@@ -185,12 +185,15 @@ func TestCallsInEachState(t *testing.T) {
 // serveInMemory starts an edge that works with a simulated clock, and returns a connection to it.
 func serveInMemory(t *testing.T, n node, cfg edgeConfig) (*edge, port.Local, *grpc.ClientConn) {
 	l := port.NewLocal()
-	e := serveOn(t, l, n, cfg)
+	return serveOn(t, l, n, cfg), l, dialInMemory(t, l.Dial)
+}
+
+func dialInMemory(t *testing.T, dial func(context.Context) (net.Conn, error)) *grpc.ClientConn {
 	conn, err := grpc.NewClient("passthrough:///member", grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return l.Dial(ctx) }))
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return dial(ctx) }))
 	testkit.Must(t, err)
 	t.Cleanup(func() { conn.Close() })
-	return e, l, conn
+	return conn
 }
 
 func twoMembers() []apply.Member {

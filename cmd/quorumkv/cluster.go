@@ -150,7 +150,7 @@ func runCluster(dir string, want shape, zoned zones.Layout, given func(flag stri
 	s := &supervisor{
 		Cluster: cluster, exits: exits, command: os.Args[0], token: token, out: said,
 		layout: l, count: count, settings: settings,
-		healthLimit: 2 * time.Minute, leaveLimit: 30 * time.Second, minorityLimit: 10 * time.Second, stopLimit: 10 * time.Second,
+		healthLimit: 2 * time.Minute, leaveLimit: 30 * time.Second, minorityLimit: 10 * time.Second, stopLimit: 15 * time.Second,
 	}
 	return errors.Join(s.run(stop, hurry), cluster.Close())
 }

@@ -26,8 +26,8 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # A member transfers leadership and exits within 1.5 s. SIGKILL loses no acknowledged write.
-      terminationGracePeriodSeconds: 10
+      # A member needs up to 10 s to transfer leadership and finish requests. SIGKILL loses no acknowledged write.
+      terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
         {{- if not .Values.omitUserIDs }}

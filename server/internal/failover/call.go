@@ -6,10 +6,12 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/server/port"
+	"github.com/quorumkv/quorumkv/server/v3electionpb"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -31,6 +33,8 @@ const (
 	Watch
 	// KeepAlive is a stream of lease renewals.
 	KeepAlive
+	// Subscription is any other stream that lasts as long as its client likes.
+	Subscription
 	// Maintenance is about this member, and has a revision in its response header.
 	Maintenance
 	// Other is any other call. It needs nothing, or it makes calls of the kinds above.
@@ -98,6 +102,8 @@ func kindOfStream(method string) Kind {
 		return Watch
 	case pb.Lease_LeaseKeepAlive_FullMethodName:
 		return KeepAlive
+	case v3electionpb.Election_Observe_FullMethodName, healthpb.Health_Watch_FullMethodName:
+		return Subscription
 	}
 	return Other
 }
@@ -114,6 +120,9 @@ func kindOfRead(ctx context.Context, serializable bool) Kind {
 
 // Evictable reports whether a call waits for a quorum, and can be redirected after its handler has begun.
 func (k Kind) Evictable() bool { return k == Read || k == Login }
+
+// OpenEnded reports whether only its client ends a call. A wait for a lock is no such call: it ends with the watch that it has opened.
+func (k Kind) OpenEnded() bool { return k == Watch || k == KeepAlive || k == Subscription }
 
 // FromGoClient recognizes clientv3. An in-process call does not count even with its caller's metadata, because the lock service may already
 // have proposed something for that caller.

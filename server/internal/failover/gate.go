@@ -19,8 +19,8 @@ const observationsPerElection = 10
 
 // Member is what a [Gate] observes.
 type Member interface {
-	// Facts is called for every call, so it must be cheap on a member that serves.
-	Facts() Facts
+	// Facts is called for every call, so it must be cheap on a member that serves. It leaves [Facts.Failed] to the gate.
+	Facts(stopping bool) Facts
 	// Milestones returns channels that are closed when [Facts.Replayed] and [Facts.CaughtUp] become true.
 	Milestones() (replayed, caughtUp <-chan struct{})
 }
@@ -32,6 +32,9 @@ type Gate struct {
 	redirector *Redirector
 	start      time.Time
 	last       atomic.Pointer[observation]
+
+	stopping, failed atomic.Bool
+	stopped          chan struct{}
 
 	mu      sync.Mutex
 	streams map[Call]*streamGroup
@@ -52,6 +55,7 @@ type streamGroup struct {
 // NewGate returns a gate that the caller has to Run. The redirector is nil if clients are not redirected.
 func NewGate(m Member, electionTimeout time.Duration, redirector *Redirector) *Gate {
 	g := &Gate{member: m, election: electionTimeout, redirector: redirector, start: time.Now(), streams: map[Call]*streamGroup{}}
+	g.stopped = make(chan struct{})
 	g.last.Store(&observation{NewMachine(electionTimeout), make(chan struct{})})
 	return g
 }
@@ -78,7 +82,7 @@ func (g *Gate) Run(ctx context.Context) {
 func (g *Gate) observe() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	now, facts, last := time.Now(), g.member.Facts(), g.last.Load()
+	now, facts, last := time.Now(), g.facts(), g.last.Load()
 	machine, condition := last.machine.Next(now.Sub(g.start), facts)
 	g.last.Store(&observation{machine, make(chan struct{})})
 	g.redirector.Observe(now, facts.Impaired, facts.Redirects)
@@ -91,9 +95,29 @@ func (g *Gate) observe() {
 	}
 }
 
+func (g *Gate) facts() Facts {
+	f := g.member.Facts(g.stopping.Load())
+	f.Failed = g.failed.Load()
+	return f
+}
+
+// Fail records that the member has failed or was removed, so that its stop waits for no call.
+func (g *Gate) Fail() { g.failed.Store(true) }
+
+// Stop records that the client ports are closed, and ends the open-ended calls. Further calls do nothing.
+func (g *Gate) Stop() {
+	if !g.stopping.Swap(true) {
+		close(g.stopped)
+		g.observe()
+	}
+}
+
+// Stopped returns a channel that Stop closes.
+func (g *Gate) Stopped() <-chan struct{} { return g.stopped }
+
 // Condition returns the member's condition from its present facts.
 func (g *Gate) Condition() Condition {
-	_, c := g.last.Load().machine.Next(time.Since(g.start), g.member.Facts())
+	_, c := g.last.Load().machine.Next(time.Since(g.start), g.facts())
 	return c
 }
 

@@ -56,7 +56,7 @@ func servingFacts(hasLeader bool) Facts {
 // fakeLeader is a member that has caught up.
 type fakeLeader struct{ leader atomic.Uint64 }
 
-func (f *fakeLeader) Facts() Facts                                     { return servingFacts(f.leader.Load() != 0) }
+func (f *fakeLeader) Facts(bool) Facts                                 { return servingFacts(f.leader.Load() != 0) }
 func (f *fakeLeader) Milestones() (replayed, caughtUp <-chan struct{}) { return nil, nil }
 
 func TestGateRun(t *testing.T) {

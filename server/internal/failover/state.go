@@ -24,6 +24,10 @@ const (
 	Isolated
 	// Repairing: it has no data to serve, because it rebuilds its state or installs a snapshot.
 	Repairing
+	// Stopping: it has closed its client ports in a planned stop, and finishes the calls that it has accepted.
+	Stopping
+	// Leaving is Stopping for a member that has failed, was removed, or could not serve when it was told to stop.
+	Leaving
 
 	stateCount
 )
@@ -65,6 +69,8 @@ type Facts struct {
 	Redirects bool // see raftnode.Status
 	Isolated  bool // it neither follows a leader nor reaches a quorum
 	Alone     bool // it is the only member, so a redirect would only delay a call
+	Stopping  bool // it has closed its client ports
+	Failed    bool // the reason of its stop is a failure or its removal
 	// Stuck says why writes have made no progress for a request timeout. It is nil otherwise.
 	Stuck error
 	// MissesEvents is set if the member is stuck in storing or applying committed entries.
@@ -72,7 +78,12 @@ type Facts struct {
 }
 
 func (f Facts) state() State {
+	serves := f.Replayed && f.CaughtUp && f.HasData && !f.Redirects
 	switch {
+	case f.Stopping && serves && !f.Failed:
+		return Stopping
+	case f.Stopping:
+		return Leaving
 	case !f.Replayed:
 		return Starting
 	case !f.CaughtUp && !f.HasData:
@@ -102,6 +113,8 @@ type Condition struct {
 	SteadyLeader bool
 	// Stuck is [Facts.Stuck].
 	Stuck error
+	// Drains is set while a stop should wait for the accepted calls: it is planned, and the member may still have a quorum.
+	Drains bool
 
 	alone        bool
 	staleWatches bool // the member has a fault that keeps events from its watches
@@ -154,5 +167,7 @@ func (m Machine) Next(now time.Duration, f Facts) (Machine, Condition) {
 	default:
 		c.Leader = LeaderLost
 	}
+	quorumLost := f.Isolated || c.Leader >= LeaderOverdue
+	c.Drains = f.Stopping && !f.Failed && !quorumLost
 	return m, c
 }

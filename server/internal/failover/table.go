@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/quorumkv/quorumkv/server/internal/rpc"
 )
 
 // Action is what a member does with a call.
@@ -72,6 +74,16 @@ var table = [stateCount]row{
 		Write: redirectOrServe, Read: redirectOrServe, Login: redirectOrServe, Watch: redirectOrServe,
 		LiveProbe: end, ReadProbe: end, BalancerProbe: end, ReadyNotice: wait,
 	},
+	// New calls were on their way when the stop began, or are made by accepted calls. A proxy that saw a failing probe would cut them off.
+	Stopping: {
+		Watch: end, Subscription: end,
+		WriteProbe: end, ReadyNotice: end,
+	},
+	Leaving: {
+		Write: redirectOrServe, Read: redirectOrServe, Login: redirectOrServe,
+		LocalRead: end, Watch: end, Subscription: end,
+		ReadProbe: end, BalancerProbe: end, WriteProbe: end, ReadyNotice: end,
+	},
 }
 
 // Decide returns the action for a new call, or for one that waits. The error is the status of a call that ends.
@@ -83,6 +95,8 @@ func (c Condition) Decide(call Call) (Action, error) {
 	// would fail a stream that is bound for another member.
 	noLeaderFirst := forLeader != Serve && !c.State.beforeCatchUp() && call.Kind != Login
 	switch {
+	case r.otherwise == End:
+		return End, c.State.reason()
 	case redirects && !call.Returned && !noLeaderFirst:
 		return Redirect, nil
 	case redirects && call.Kind == Watch && r.otherwise == Wait:
@@ -110,8 +124,12 @@ func (c Condition) leaderAction(call Call) Action {
 	return End
 }
 
-// Ends returns the status with which an open stream ends, or nil if the stream continues.
+// Ends returns the status with which an open stream ends, or nil if the stream continues. A keep-alive stream ends itself
+// at a stop, after its pending renewals; see [Gate.Stopped].
 func (c Condition) Ends(call Call) error {
+	if table[c.State][call.Kind].otherwise == End {
+		return c.State.reason()
+	}
 	outdated := call.Kind == Watch && c.staleWatches
 	if call.RequiresLeader && (c.Leader == LeaderLost || outdated) {
 		return c.noLeader(call.Kind)
@@ -187,6 +205,8 @@ func (s State) reason() error {
 		return errNoData
 	case CatchingUp:
 		return ErrCatchingUp
+	case Stopping, Leaving:
+		return rpc.ErrStopping
 	}
 	return errImpaired
 }

@@ -72,7 +72,7 @@ func streamRoute[T any, Req message[T], Resp any](
 			return err
 		}
 		ctx = runtime.NewServerMetadataContext(ctx, runtime.ServerMetadata{HeaderMD: header})
-		runtime.ForwardResponseStream(ctx, rt.mux, out, w, r, func() (proto.Message, error) {
+		rt.forwardStream(ctx, out, w, r, func() (proto.Message, error) {
 			resp, err := stream.Recv()
 			return any(resp).(proto.Message), err
 		})

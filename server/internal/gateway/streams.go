@@ -12,6 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/server/internal/rpc"
 )
 
 // bidiPaths has the paths of the bidirectional streaming methods. All other methods take one request.
@@ -73,11 +75,27 @@ func bidiRoute[T, Resp any, Req message[T]](
 			return withCause(err)
 		}
 		ctx = runtime.NewServerMetadataContext(ctx, runtime.ServerMetadata{HeaderMD: header})
-		runtime.ForwardResponseStream(ctx, rt.mux, out, w, r, func() (proto.Message, error) {
+		rt.forwardStream(ctx, out, w, r, func() (proto.Message, error) {
 			resp, err := stream.Recv()
 			return any(resp).(proto.Message), withCause(err)
 		})
 		return nil
+	})
+}
+
+// forwardStream writes the responses of a streaming call. If the member stops after the first of them, it aborts the HTTP response: clients
+// reconnect after a broken connection, but may take a complete response for the regular end of their stream.
+func (rt router) forwardStream(
+	ctx context.Context, out runtime.Marshaler, w http.ResponseWriter, r *http.Request, receive func() (proto.Message, error),
+) {
+	begun := false
+	runtime.ForwardResponseStream(ctx, rt.mux, out, w, r, func() (proto.Message, error) {
+		resp, err := receive()
+		if begun && errors.Is(err, rpc.ErrStopping) {
+			panic(http.ErrAbortHandler)
+		}
+		begun = true
+		return resp, err
 	})
 }
 

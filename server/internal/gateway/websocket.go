@@ -42,6 +42,7 @@ func (b *socketBridge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 
 	body, requests := io.Pipe()
+	defer body.Close() // for a handler that aborts
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, r.URL.String(), body)
 	if err != nil {
 		return

@@ -95,7 +95,8 @@ func (c *Checker) serveProbe(w http.ResponseWriter, r *http.Request, kind string
 		c.Metrics.CountProbe(kind, one.name, err == nil)
 		if err != nil {
 			failed = true
-			if !errors.Is(err, failover.ErrCatchingUp) { // each proxy would have it logged twice a second, and the member reports the cause itself
+			// Each proxy would have these logged twice a second, and the member reports the cause itself.
+			if !errors.Is(err, failover.ErrCatchingUp) && !errors.Is(err, rpc.ErrStopping) {
 				level = hclog.Warn
 			}
 			fmt.Fprintf(&report, "[-]%s failed: %s\n", one.name, rpc.ErrorText(err))

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 
 	"github.com/quorumkv/quorumkv/internal/wire/buffers"
@@ -18,6 +20,7 @@ type Reservation struct {
 	reader *port.Visitor // the connection that has to read the response; nil for a request, and for the member itself
 	owner  *port.Visitor // the connection that is charged in the fair queue; nil for the member itself
 	holds  int64         // memory that the call takes while it waits
+	watch  bool          // it is for the events of a watch
 	ready  chan error    // receives once each time that the call may stop waiting
 
 	// Guarded by budget.mu.
@@ -68,7 +71,7 @@ func (b *Budget) ReserveResponseNow(ctx context.Context, bytes int64) (*Response
 }
 
 func (b *Budget) reserveResponse(ctx context.Context, bytes int64, wait bool) (*ResponseReservation, error) {
-	r := &Reservation{budget: b, reader: port.VisitorOf(ctx), bytes: bytes}
+	r := &Reservation{budget: b, reader: port.VisitorOf(ctx), bytes: bytes, watch: isWatch(ctx)}
 	caller := b.callers.of(ctx)
 	if caller != nil {
 		r.reader, r.bytes = port.VisitorOf(caller), InProcessCopies*bytes
@@ -88,7 +91,7 @@ func (b *Budget) reserveResponse(ctx context.Context, bytes int64, wait bool) (*
 // TryReserveResponse is ReserveResponse for a response that can do with less memory. It never waits, and returns nil unless the queue is
 // empty and the budget stays at most half used.
 func (b *Budget) TryReserveResponse(ctx context.Context, bytes int64) *ResponseReservation {
-	r := &Reservation{budget: b, reader: port.VisitorOf(ctx), owner: port.VisitorOf(ctx), bytes: bytes}
+	r := &Reservation{budget: b, reader: port.VisitorOf(ctx), owner: port.VisitorOf(ctx), bytes: bytes, watch: isWatch(ctx)}
 	b.mu.Lock()
 	granted := b.queue.Len() == 0 && b.fits(r, b.size/2)
 	if granted {
@@ -99,6 +102,23 @@ func (b *Budget) TryReserveResponse(ctx context.Context, bytes int64) *ResponseR
 		return nil
 	}
 	return r.forResponse()
+}
+
+func isWatch(ctx context.Context) bool {
+	method, _ := grpc.Method(ctx)
+	return method == pb.Watch_Watch_FullMethodName
+}
+
+// HoldsResponses reports whether a large response, other than the events of a watch, has not been sent completely.
+func (b *Budget) HoldsResponses() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for r := range b.granted {
+		if !r.watch {
+			return true
+		}
+	}
+	return false
 }
 
 // forResponse wraps r, and arranges its release when the client's connection ends: gRPC then drops what it has not sent.

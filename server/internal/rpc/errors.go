@@ -21,6 +21,10 @@ import (
 // errTransferTimeout is the one text of etcd's that its own package of texts does not have.
 var errTransferTimeout = status.Error(codes.Unknown, "etcdserver: request timed out, leader transfer took too long")
 
+// ErrStopping ends the open-ended calls of a member that stops. Its code is the one of a closed connection, after which clients resume their
+// watches and keep-alives on another member.
+var ErrStopping = status.Error(codes.Unavailable, "this member is stopping: use another member")
+
 // statuses maps what a request can end with to what the client sees. Clients recognise an error by its text and decide
 // by its code whether to try again, so both are part of the API.
 //

@@ -34,7 +34,7 @@ const (
 const SampleAll = 1_000_000
 
 const (
-	// flushLimit is how long Close waits for the collector. A member has to stop within 1.5 s.
+	// flushLimit is how long Close waits for the collector. An idle member has to stop within 1.5 s.
 	flushLimit = 300 * time.Millisecond
 	// warnInterval is the least time between two warnings about the collector.
 	warnInterval = time.Minute
