@@ -68,6 +68,24 @@ func TestWhichCallsAreRedirected(t *testing.T) {
 	expect(rpctypes.ErrGRPCNoLeader, "leader required")(kv.Put(clientv3.WithRequireLeader(ctx), put))
 }
 
+// The alert on failed requests subtracts this counter from the failed unary calls, so it must count exactly the redirects among them.
+func TestUnaryRedirectsAreCounted(t *testing.T) {
+	t.Parallel()
+	e := serve(t, cutOffNode{newSoloNode(t)}, redirectConfig())
+	conn := e.dial(t)
+	_, err := pb.NewKVClient(conn).Range(asGoClient(t), &pb.RangeRequest{Key: []byte("k")}) // it is evicted while it waits
+	checkStatus(t, err, apiext.ErrRedirect)
+	_, err = pb.NewKVClient(conn).Put(asGoClient(t), &pb.PutRequest{Key: []byte("k")})
+	checkStatus(t, err, apiext.ErrRedirect)
+	_, err = localReads(conn)["watch"](asGoClient(t))
+	checkStatus(t, err, apiext.ErrRedirect)
+	_, err = pb.NewKVClient(conn).Put(testContext(t), &pb.PutRequest{})
+	checkStatus(t, err, rpctypes.ErrGRPCEmptyKey)
+	if got := scrapeMetrics(t, e)["quorumkv_unary_redirects_total"]; got != "2" {
+		t.Errorf("counted %q redirects, want 2", got)
+	}
+}
+
 // clientv3 logs in with the metadata of the keep-alive stream that it is about to open, and pauses for 0.5 s after any other error.
 func TestLoginThatRequiresLeaderIsRedirected(t *testing.T) {
 	synctest.Test(t, testLoginThatRequiresLeader)

@@ -182,15 +182,22 @@ groups:
             minutes ago.
           runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvmemberbehind
 
-      # Client errors have other status codes.
+      # Client errors have other status codes. A redirect is no failure, because the client repeats the call on another member. The "or"
+      # is for clusters of 0.3.0 and earlier, which do not count redirects.
       - alert: QuorumKVRequestsFail
         expr: |
-          sum by (job, namespace, cluster) (rate(grpc_server_handled_total{
+          (
+            sum by (job, namespace, cluster) (rate(grpc_server_handled_total{
               job=~".*quorumkv.*", grpc_type="unary",
               grpc_code=~"Unknown|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"
             }[5m]))
-            / sum by (job, namespace, cluster) (rate(grpc_server_handled_total{job=~".*quorumkv.*", grpc_type="unary"}[5m]))
-            > 0.05
+            - sum by (job, namespace, cluster) (rate(quorumkv_unary_redirects_total{job=~".*quorumkv.*"}[5m])
+              or 0 * grpc_server_handled_total{job=~".*quorumkv.*", grpc_type="unary", grpc_code="OK"})
+          ) / (
+            sum by (job, namespace, cluster) (rate(grpc_server_handled_total{job=~".*quorumkv.*", grpc_type="unary"}[5m]))
+            - sum by (job, namespace, cluster) (rate(quorumkv_unary_redirects_total{job=~".*quorumkv.*"}[5m])
+              or 0 * grpc_server_handled_total{job=~".*quorumkv.*", grpc_type="unary", grpc_code="OK"})
+          ) > 0.05
         for: 10m
         labels:
           severity: critical

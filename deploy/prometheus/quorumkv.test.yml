@@ -281,7 +281,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVMemberBehind", cluster="bad"}', value: 1}
 
-  # Client errors do not count.
+  # Client errors and redirects do not count. The cluster "bad" runs a release without the counter of redirects.
   - name: QuorumKVRequestsFail
     interval: 1m
     input_series:
@@ -295,6 +295,19 @@ tests:
         values: 0+2x20
       - series: grpc_server_handled_total{job="quorumkv", cluster="good", instance="a", grpc_type="unary", grpc_code="InvalidArgument"}
         values: 0+50x20
+      - series: grpc_server_handled_total{job="quorumkv", cluster="redirects", instance="a", grpc_type="unary", grpc_code="OK"}
+        values: 0+150x20
+      - series: grpc_server_handled_total{job="quorumkv", cluster="redirects", instance="b", grpc_type="unary", grpc_code="Unavailable"}
+        values: 0+73x20
+      - series: quorumkv_unary_redirects_total{job="quorumkv", cluster="redirects", instance="b"}
+        values: 0+73x20
+      # Many redirects must not hide the failures.
+      - series: grpc_server_handled_total{job="quorumkv", cluster="both", instance="a", grpc_type="unary", grpc_code="OK"}
+        values: 0+90x20
+      - series: grpc_server_handled_total{job="quorumkv", cluster="both", instance="b", grpc_type="unary", grpc_code="Unavailable"}
+        values: 0+910x20
+      - series: quorumkv_unary_redirects_total{job="quorumkv", cluster="both", instance="b"}
+        values: 0+900x20
     promql_expr_test:
       - expr: *firing
         eval_time: 9m
@@ -302,6 +315,7 @@ tests:
         eval_time: 16m
         exp_samples:
           - {labels: '{alertname="QuorumKVRequestsFail", cluster="bad"}', value: 1}
+          - {labels: '{alertname="QuorumKVRequestsFail", cluster="both"}', value: 1}
 
   # All members report the same alarm, which must produce one alert.
   - name: QuorumKVWritesRefused

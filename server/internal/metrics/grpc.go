@@ -2,12 +2,15 @@ package metrics
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 )
 
 // callMetrics count gRPC calls under the names of go-grpc-middleware, which etcd uses. That library looks up a method's counters with
@@ -15,12 +18,14 @@ import (
 type callMetrics struct {
 	started, handled, received, sent *prometheus.CounterVec
 	seconds                          *prometheus.HistogramVec // nil without Config.LatencyHistograms
+	unaryRedirects                   prometheus.Counter
 }
 
 // methodMetrics are the counters of one method.
 type methodMetrics struct {
 	started, received, sent prometheus.Counter
 	handled                 [codes.Unauthenticated + 1]prometheus.Counter // by code; Unauthenticated is the highest
+	unaryRedirects          prometheus.Counter                            // shared by all methods
 	seconds                 prometheus.Observer                           // nil without Config.LatencyHistograms
 }
 
@@ -41,6 +46,11 @@ func newCallMetrics(r prometheus.Registerer, latencyHistograms bool) *callMetric
 		received: vec("grpc_server_msg_received_total", "Total number of RPC stream messages received on the server."),
 		sent:     vec("grpc_server_msg_sent_total", "Total number of gRPC stream messages sent by the server."),
 	}
+	m.unaryRedirects = prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "quorumkv_unary_redirects_total",
+		Help: "Unary calls that ended with a redirect. grpc_server_handled_total counts them as Unavailable, although the client repeats them.",
+	})
+	r.MustRegister(m.unaryRedirects)
 	if latencyHistograms {
 		m.seconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "grpc_server_handling_seconds",
@@ -68,6 +78,8 @@ func (m *callMetrics) method(service string, info grpc.MethodInfo) *methodMetric
 		started:  m.started.WithLabelValues(labels...),
 		received: m.received.WithLabelValues(labels...),
 		sent:     m.sent.WithLabelValues(labels...),
+
+		unaryRedirects: m.unaryRedirects,
 	}
 	for code := range mm.handled {
 		mm.handled[code] = m.handled.WithLabelValues(append(labels, codes.Code(code).String())...)
@@ -99,6 +111,8 @@ func (t MethodTable) Unary(next grpc.UnaryServerInterceptor) grpc.UnaryServerInt
 		resp, err := next(ctx, req, info, handler)
 		if err == nil {
 			m.sent.Inc()
+		} else if errors.Is(err, apiext.ErrRedirect) {
+			m.unaryRedirects.Inc()
 		}
 		m.end(began, err)
 		return resp, err
