@@ -52,6 +52,8 @@ type Summary struct {
 	Content *Content
 	// NoSpace is set if the cluster has a NOSPACE alarm.
 	NoSpace bool
+	// OlderAuthRules is set if authentication is enabled in a cluster that is older than etcd 3.7.
+	OlderAuthRules bool
 }
 
 // Dir is an open data directory of etcd. It is not safe for concurrent use.
@@ -85,6 +87,7 @@ func (d *Dir) open(f Files) (err error) {
 		return err
 	}
 	d.summary = Summary{Content: d.db.content, NoSpace: d.db.alarms[pb.AlarmType_NOSPACE]}
+	d.summary.OlderAuthRules = d.db.authEnabled && minorOf(d.db.clusterVersion) < 7
 	if f.WAL == nil {
 		return d.db.check(true)
 	}

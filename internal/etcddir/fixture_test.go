@@ -107,6 +107,15 @@ func TestKilledEtcd(t *testing.T) {
 	})
 }
 
+// Both fixtures have authentication enabled.
+func TestOlderAuthRules(t *testing.T) {
+	for version, want := range map[string]bool{"3.4": true, "3.7": false} {
+		if got := open(t, filesOf(t, filepath.Join(unpack(t, version), "killed"))).Summary().OlderAuthRules; got != want {
+			t.Errorf("etcd %s: got %t", version, got)
+		}
+	}
+}
+
 func TestRestoredByEtcd(t *testing.T) {
 	eachFixture(t, func(t *testing.T, dir string) {
 		d := open(t, filesOf(t, filepath.Join(dir, "restored")))

@@ -2,13 +2,24 @@ package takeover
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/etcddir"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 )
+
+func TestWarningAboutCallsThatNeedALogin(t *testing.T) {
+	for _, older := range []bool{false, true} {
+		warnings := strings.Join(dataWarnings(etcddir.Summary{OlderAuthRules: older}), "\n")
+		if strings.Contains(warnings, "Status and MemberList") != older {
+			t.Errorf("older rules: %t, warnings: %q", older, warnings)
+		}
+	}
+}
 
 func TestCheckOfARestoredMember(t *testing.T) {
 	dir := t.TempDir()

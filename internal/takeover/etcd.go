@@ -154,6 +154,11 @@ func dataWarnings(s etcddir.Summary) (warnings []string) {
 		warnings = append(warnings, "etcd has a NOSPACE alarm. The takeover is refused if etcd's WAL ends with a write that etcd may have "+
 			"rejected. Free space in etcd, and run `etcdctl alarm disarm`")
 	}
+	if s.OlderAuthRules {
+		warnings = append(warnings, "authentication is enabled, and this etcd is older than 3.7. Like etcd 3.7, QuorumKV requires a login for "+
+			"Status and MemberList. Programs that call them without one, such as RabbitMQ's peer discovery and Patroni 3.0.2, will fail. "+
+			"Test or upgrade your clients first")
+	}
 	return warnings
 }
 
