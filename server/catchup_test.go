@@ -145,6 +145,22 @@ func TestOperatorsNeedNoCatchUp(t *testing.T) {
 	}
 }
 
+func TestStatusReportsTheCatchUp(t *testing.T) {
+	t.Parallel()
+	n := newRestartedNode(t)
+	maintenance := pb.NewMaintenanceClient(serve(t, n, testConfig()).dial(t))
+	check := func(want bool) {
+		t.Helper()
+		r, err := maintenance.Status(testContext(t), &pb.StatusRequest{})
+		if testkit.Must(t, err); strings.Contains(strings.Join(r.Errors, ""), "has not caught up") != want {
+			t.Errorf("the status has the errors %q", r.Errors)
+		}
+	}
+	check(true)
+	n.catchUp(t)
+	check(false)
+}
+
 func TestStaleReadBeforeCatchUpHasWarning(t *testing.T) {
 	t.Parallel()
 	n := newRestartedNode(t)

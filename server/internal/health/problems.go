@@ -76,7 +76,10 @@ func (c *Checker) Problems(s raftnode.Status) (found []string) {
 
 // OwnProblems leaves out the obstacle and the alarms. Older builds classify these problems by the beginning of their texts.
 func (c *Checker) OwnProblems(s raftnode.Status) []*peerpb.Problem {
-	stall, space := "", ""
+	stall, space, behind := "", "", ""
+	if c.Condition().State == failover.CatchingUp {
+		behind = "has not caught up since it started, so serializable reads and watches wait"
+	}
 	if v := c.Node.View(); s.LowOnSpace && (v == nil || !v.HasAlarm(apply.Alarm{Member: s.MemberID, Type: pb.AlarmType_NOSPACE})) {
 		space = "disk is nearly full"
 	}
@@ -92,7 +95,7 @@ func (c *Checker) OwnProblems(s raftnode.Status) []*peerpb.Problem {
 		ProblemsOf(peerpb.Problem_DRILL, c.Drill()),
 		ProblemsOf(peerpb.Problem_SPLIT_CLUSTER, c.SplitGuard.Problems()...),
 		ProblemsOf(peerpb.Problem_CERTIFICATE, c.CertificateProblems()...),
-		ProblemsOf(peerpb.Problem_OTHER, c.FenceProblem),
+		ProblemsOf(peerpb.Problem_OTHER, behind, c.FenceProblem),
 		ProblemsOf(peerpb.Problem_OTHER, c.Audit.Problems()...),
 		ProblemsOf(peerpb.Problem_OTHER, c.Tokens.Problems()...),
 	)
