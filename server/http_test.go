@@ -107,8 +107,10 @@ func TestHTTPWhenThingsFail(t *testing.T) {
 	n.readError = errors.New(`a "quoted" reason`)
 	check("/health", 503, `{"health":"false","reason":"RANGE ERROR:a \"quoted\" reason"}`+"\n")
 	n.view.Store(nil)
-	check("/livez", 503,
+	n.change(func(s *raftnode.Status) { s.Ready = false }) // a repair
+	check("/readyz/serializable_read", 503,
 		"[-]serializable_read failed: etcdserver: request timed out, waiting for the applied index took too long\n\n")
+	check("/livez", 200, "ok\n")
 }
 
 func TestServingCheck(t *testing.T) {

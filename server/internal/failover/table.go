@@ -48,7 +48,7 @@ var impaired = row{
 //
 // etcd serves no client until it has caught up, and programs such as Patroni, which act on serializable reads and watches, rely on that.
 // Writes and linearizable reads need not wait here, because they wait for the Raft log anyway. Maintenance calls are served early, so that
-// operators can inspect and repair the member.
+// operators can inspect and repair the member. A member that fetches its data is alive, because a restart would begin the transfer again.
 var table = [stateCount]row{
 	Starting: {
 		Write: redirectOrWait, Read: redirectOrWait, Login: redirectOrWait,
@@ -58,7 +58,7 @@ var table = [stateCount]row{
 	Restoring: {
 		Write: redirectOrServe, Read: redirectOrServe, Login: redirectOrServe,
 		LocalRead: redirectOrWait, StaleRead: redirectOrServe, Watch: redirectOrWait,
-		LiveProbe: end, ReadProbe: end, BalancerProbe: end, ReadyNotice: wait,
+		ReadProbe: end, BalancerProbe: end, ReadyNotice: wait,
 	},
 	CatchingUp: {
 		Write: redirectOrServe, Read: redirectOrServe, Login: redirectOrServe,
@@ -72,7 +72,7 @@ var table = [stateCount]row{
 	Isolated: impaired,
 	Repairing: {
 		Write: redirectOrServe, Read: redirectOrServe, Login: redirectOrServe, Watch: redirectOrServe,
-		LiveProbe: end, ReadProbe: end, BalancerProbe: end, ReadyNotice: wait,
+		ReadProbe: end, BalancerProbe: end, ReadyNotice: wait,
 	},
 	// New calls were on their way when the stop began, or are made by accepted calls. A proxy that saw a failing probe would cut them off.
 	Stopping: {

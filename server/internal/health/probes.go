@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/failover"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 )
@@ -43,9 +44,9 @@ func (c *Checker) Handlers() map[string]http.HandlerFunc {
 	return handlers
 }
 
-// checkAlive fails if a restart may help.
+// checkAlive fails if the member cannot read the data that it has. Whether it may be without data depends on its state.
 func (c *Checker) checkAlive(ctx context.Context) error {
-	if err := c.Read(ctx, true); err != nil {
+	if err := c.Read(ctx, true); err != nil && !errors.Is(err, raftnode.ErrNotReady) {
 		return err
 	}
 	return c.Condition().Probe(failover.LiveProbe)
