@@ -326,6 +326,11 @@ patroni: build ## check that Patroni keeps its primary beside a member with old 
 	server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
 	QUORUMKV_BIN=$$server QUORUMKV_PATRONI=1 $(GO) test -count=1 -timeout 20m -v -exec '$(CGROUP_EXEC)' ./patroni
 
+states: export QUORUMKV_TIME_LIMITS := 1
+states: build ## compare starting and stopping members with etcd's, and restart members under load; option: COMMIT; needs haproxy and python3-etcd3 (3 min)
+	server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
+	QUORUMKV_BIN=$$server QUORUMKV_STATES=1 QUORUMKV_NO_SKIP=1 $(GO) test -count=1 -timeout 20m -parallel 4 -v ./states
+
 availability: OLD = e3aa914e
 availability: build ## measure what a client experiences during faults, on QuorumKV and etcd; options: see test/availability/doc.go; needs root (30 min)
 	etcd=$$($(PROGRAMS) etcd) && server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && \
@@ -431,4 +436,4 @@ clean: ## remove bin/ and the data of make run
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
 	test-full programs unit-short e2e-short package-tests conditions survival can-stop availability restore-at-scale endurance placement models \
-	power-loss power-loss-quick patroni presubmit stress unit-rest sim-first sim-rest
+	power-loss power-loss-quick patroni states presubmit stress unit-rest sim-first sim-rest

@@ -37,6 +37,7 @@ jobs:
           - can-stop
           - survival
           - patroni
+          - states
           - endurance
     env:
       QUORUMKV_SEED_BASE: nightly-${{ github.run_id }}
@@ -61,6 +62,8 @@ jobs:
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends golang-etcd-server-dev
       - if: matrix.target == 'patroni'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends patroni python3-etcd postgresql
+      - if: matrix.target == 'states'
+        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends haproxy python3-etcd3
       - run: make ${{ matrix.target }}
       - if: failure() && matrix.target == 'conditions'
         uses: actions/upload-artifact@v4
