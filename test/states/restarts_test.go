@@ -119,15 +119,16 @@ func TestIdleMemberWithWatchesStopsQuickly(t *testing.T) {
 	timelimit.Check(t, "the stop", took, 300*time.Millisecond) // for which 0.3.0 waited
 }
 
+// The scenario restart-all of package availability measures the pause after SIGKILL, which depends on random election timeouts.
 func TestRestartOfAllMembersPausesNoLongerThanEtcd(t *testing.T) {
 	requireSuite(t)
-	pauseOf := func(program cluster.Program, stopAll func(*cluster.Cluster)) time.Duration {
+	pauseOf := func(program cluster.Program) time.Duration {
 		c := cluster.Start(t, cluster.Config{Program: program, InMemory: true})
 		defer c.KillAll()
 		client := c.Client()
 		return median(5, func() time.Duration {
 			start := time.Now()
-			stopAll(c)
+			c.StopAll()
 			for _, n := range c.Nodes {
 				n.Start()
 			}
@@ -140,9 +141,7 @@ func TestRestartOfAllMembersPausesNoLongerThanEtcd(t *testing.T) {
 			return time.Since(start)
 		})
 	}
-	for signal, stopAll := range map[string]func(*cluster.Cluster){"SIGTERM": (*cluster.Cluster).StopAll, "SIGKILL": (*cluster.Cluster).KillAll} {
-		etcd, own := pauseOf(cluster.Etcd(t), stopAll), pauseOf(cluster.QuorumKV(t), stopAll)
-		t.Logf("after %s, writes pause for %v, and for %v with etcd", signal, own, etcd)
-		timelimit.Check(t, "the pause after "+signal, own, etcd)
-	}
+	etcd, own := pauseOf(cluster.Etcd(t)), pauseOf(cluster.QuorumKV(t))
+	t.Logf("writes pause for %v, and for %v with etcd", own, etcd)
+	timelimit.Check(t, "the pause", own, etcd)
 }
