@@ -43,7 +43,7 @@ func (l *leadership) unfit() (why string, better []uint64) {
 		why = "this member's WAL is stalled"
 	case w.flush.Late(now) && found(l.live.FlushesFaster(w.flush.Age(now))):
 		why = "this member's state file is stalled"
-	case w.apply.Late(now) && l.lost.reason == "" && found(l.live.AppliesFaster(w.apply.Age(now), l.applied)):
+	case w.apply.Late(now) && found(l.live.AppliesFaster(w.apply.Age(now), l.applied)):
 		why = "this member does not apply committed entries"
 	case l.live.Led(l.term) >= l.cfg.electionTimeout() && found(l.live.CannotForward): // earlier reports are about the previous leader
 		why = "the followers' writes do not arrive; check the MTU and the firewall of this host"

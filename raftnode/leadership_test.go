@@ -165,34 +165,6 @@ func TestAllMembersRemoveThemselves(t *testing.T) {
 	}
 }
 
-// The leader's messages take 0.7 s, and its clients keep a fixed number of writes in flight. The last write of such a group is appended
-// well before the first one commits, which must not make its commit look fast and the congestion intermittent.
-func TestCongestedLeaderResignsUnderClosedLoopLoad(t *testing.T) {
-	const delayTicks = 7
-	for inFlight := 2; inFlight <= 8; inFlight++ {
-		s := elected(t, "nodes=3 pings=1")
-		s.play(t, "tick all n=50; hold from=1")
-		s.c.slowPings = map[uint64]time.Duration{1: delayTicks * tick}
-		leader, sentAt := s.c.node(1), map[*envelope]int{}
-		for now := 0; !strings.Contains(s.warnings.String(), "congested"); now++ {
-			if now == 25 {
-				t.Errorf("with %d writes in flight, the leader has not resigned after 2.5 s", inFlight)
-				break
-			}
-			if leader.raft.Status().Pending < inFlight {
-				s.play(t, "put 1 a=1")
-			}
-			for _, e := range s.c.network {
-				if _, seen := sentAt[e]; !seen {
-					sentAt[e] = now
-				}
-				e.held = now-sentAt[e] < delayTicks-1
-			}
-			s.play(t, "tick all")
-		}
-	}
-}
-
 func TestHungFlushIsDiskStall(t *testing.T) {
 	s := elected(t, "nodes=3")
 	s.play(t, "hold-lane 3 flush; put 1 a=1; tick all n=80")

@@ -113,10 +113,14 @@ func TestElectable(t *testing.T) {
 		fault func(*leader)
 		want  []uint64
 	}{
-		"no fault":          {func(*leader) {}, []uint64{2, 3}},
-		"supporter exited":  {func(l *leader) { l.Exited(4) }, nil},
-		"stale responses":   {func(l *leader) { l.now += 10 * tick }, nil},
-		"broken link":       {cut, []uint64{3}},
+		"no fault":         {func(*leader) {}, []uint64{2, 3}},
+		"supporter exited": {func(l *leader) { l.Exited(4) }, nil},
+		"stale responses":  {func(l *leader) { l.now += 10 * tick }, nil},
+		"broken link":      {cut, []uint64{3}},
+		"restored link": {func(l *leader) {
+			l.Pinged(l.now, 2, tick, &peerpb.Report{Links: []uint64{1, 2, 3, 5}, RoundTripsNs: map[uint64]int64{4: 1}})
+			l.Pinged(l.now, 4, tick, &peerpb.Report{Links: []uint64{1, 3, 4, 5}, RoundTripsNs: map[uint64]int64{2: 1}})
+		}, []uint64{2, 3}},
 		"link after a boot": {func(l *leader) { cut(l); l.Booted(l.now, 4) }, []uint64{2, 3}},
 	} {
 		l, voters := newLeader(), apply.Voters{1, 2, 3, 4, 5}
