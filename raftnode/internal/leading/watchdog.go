@@ -61,11 +61,8 @@ type Watchdog struct {
 	quietSince  steady.Time
 
 	progress progress
-	since    steady.Time // the start of the stall
-
-	lost      bool // during that stall, a ready quorum leaves entries uncommitted
-	lostSince steady.Time
-	transit   time.Duration // as of lostSince, so that later entries do not extend the timeout
+	since    steady.Time   // the start of the stall
+	transit  time.Duration // at that time, so that later entries do not extend the timeout
 }
 
 // progress changes whenever replication or applying advances.
@@ -73,19 +70,21 @@ type progress struct {
 	term, commit, applied uint64
 	// caughtUp sums up the voters' logs. It ignores new entries, which a minority could keep storing while nothing commits.
 	caughtUp uint64
+	// uncommitted makes the wait for a commit begin when there is something to commit.
+	uncommitted bool
 }
 
 // Observe takes the leader's state on every tick, and returns the reason why the leader has to resign now, if there is one.
 func (w *Watchdog) Observe(l Leader) Stall {
 	w.track(l)
-	switch {
-	case !l.Confirmed:
-	case w.lost && l.Now.Sub(w.lostSince) >= w.lostTimeout(l):
-		return EntriesLost
-	case !w.lost && l.Now.Sub(w.since) >= w.blockedTimeout(l):
-		return Blocked
+	stall, timeout := Blocked, w.blockedTimeout(l)
+	if l.Commit < l.Last && l.QuorumReady {
+		stall, timeout = EntriesLost, w.lostTimeout(l)
 	}
-	return ""
+	if !l.Confirmed || l.Now.Sub(w.since) < timeout {
+		return ""
+	}
+	return stall
 }
 
 // lostTimeout always backs off, because nothing shows whether a successor's entries would arrive.
@@ -111,13 +110,8 @@ func (w *Watchdog) track(l Leader) {
 	writesWait := min(l.Commit, l.Durable) < l.Last || l.Queued
 	stalled := writesWait && w.progress == previous && l.Replaceable
 	if !stalled {
-		w.since = l.Now
+		w.since, w.transit = l.Now, l.Transit
 	}
-	if !w.lost {
-		w.lostSince, w.transit = l.Now, l.Transit
-	}
-	w.lost = stalled && l.Commit < l.Last && l.QuorumReady
-
 	if l.Now.Sub(w.since) >= l.Election {
 		w.quietSince = l.Now
 	}
@@ -125,7 +119,7 @@ func (w *Watchdog) track(l Leader) {
 }
 
 func (w *Watchdog) measure(l Leader) progress {
-	p := progress{term: l.Term, commit: l.Commit, applied: l.Applied}
+	p := progress{term: l.Term, commit: l.Commit, applied: l.Applied, uncommitted: l.Commit < l.Last}
 	goal := max(l.Commit, w.inherited) // entries of earlier terms are not committed one by one
 	for _, match := range l.Matches {
 		p.caughtUp += min(match, goal)

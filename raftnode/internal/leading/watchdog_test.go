@@ -34,8 +34,8 @@ func TestWatchdog(t *testing.T) {
 		"a minority stores new entries": {
 			faults: faults{func(l *Leader) { l.Last++; l.Durable++; l.Matches[1]++ }}, want: Blocked, after: 4 * s,
 		},
-		"the quorum is ready now and then": {
-			faults: faults{needsSlowVoter, func(l *Leader) { l.QuorumReady = l.Now.Sub(0)%s != 0 }}, want: Blocked, after: 4 * s,
+		"entries are lost, and a voter is heard now and then": {
+			faults: faults{lost, func(l *Leader) { l.QuorumReady = l.Now.Sub(0)%s == 0; l.Confirmed = l.QuorumReady }}, want: EntriesLost, after: 3 * s,
 		},
 		"a voter catches up":           {faults: faults{func(l *Leader) { l.Last, l.Commit = 9001, 9000; l.Matches[2]++ }}},
 		"the leader applies":           {faults: faults{func(l *Leader) { l.Queued = true; l.Applied++ }}},
