@@ -97,8 +97,8 @@ func TestFullLeaderHandsOverBesideFlappingLink(t *testing.T) {
 func TestBoundHoldsAfterRepeatedHandovers(t *testing.T) {
 	s := elected(t, "nodes=3 pings=1")
 	for range 8 {
-		s.play(t, "tick all n=50; hold-lane 1 wal; put 1 a=1")
-		s.expectWriteWithin(t, 3, 6)
+		s.play(t, "tick all n=50; hold-lane 1 wal; put 1 a=1; tick all n=12")
+		s.expectWriteWithin(t, 3, 4)
 		s.play(t, fmt.Sprintf("release-lane 1 wal; tick all n=50; transfer %d to=1; tick all n=10", s.c.node(3).stat.Leader))
 	}
 }
@@ -107,7 +107,7 @@ func TestBoundHoldsAfterRepeatedHandovers(t *testing.T) {
 func TestFaultyLeadersDoNotSucceedEachOther(t *testing.T) {
 	s := elected(t, "nodes=5 pings=1")
 	s.c.cfg.Tick = tick / 10 // the turns are less than a tick apart
-	out := s.play(t, "cut type=MsgAppResp to=1; cut type=MsgAppResp to=2; put 3 a=1; tick all n=650")
+	out := s.play(t, "cut type=MsgApp from=1; cut type=MsgApp from=2; put 3 a=1; tick all n=650")
 	if !strings.Contains(out, "put a: done") {
 		t.Errorf("the write did not succeed:\n%s", out)
 	}

@@ -23,6 +23,7 @@ func (d *congestion) tick(t *testing.T, s *script) {
 			e.held = d.ages[e] < congestionTicks
 		}
 	}
+	s.c.settle()
 	s.play(t, "tick all")
 }
 
@@ -31,8 +32,9 @@ func (d *congestion) tick(t *testing.T, s *script) {
 func TestCongestedLeaderResignsUnderClosedLoopLoad(t *testing.T) {
 	for inFlight := 2; inFlight <= 8; inFlight++ {
 		s := elected(t, "nodes=3 pings=1")
-		s.play(t, "tick all n=50; hold from=1")
+		s.play(t, "tick all n=50")
 		s.c.slowPings = map[uint64]time.Duration{1: congestionTicks * tick}
+		s.play(t, "tick all n=10; hold from=1")
 		leader, link := s.c.node(1), congestion{filter{from: 1}, map[*envelope]int{}}
 		for ticks := 0; !strings.Contains(s.warnings.String(), "congested"); ticks++ {
 			if ticks == 25 {
@@ -81,8 +83,8 @@ func TestLostAnnouncementIsRepeated(t *testing.T) {
 // The leader that has resigned has the longest log and the shortest election timeout.
 func TestResignedLeaderDoesNotWinAfterFailedElection(t *testing.T) {
 	s := elected(t, "nodes=3")
-	out := s.play(t, `cut type=MsgApp from=1; cut type=MsgVoteResp; put 1 a=1; tick all n=25
-		heal; cut type=MsgApp from=1; tick all n=25`)
+	out := s.play(t, `cut type=MsgApp from=1; cut type=MsgVoteResp; put 1 a=1; tick all n=50
+		heal; cut type=MsgApp from=1; tick all n=20`)
 	if strings.Contains(out, "n1: leads") || !strings.Contains(out, "leads") {
 		t.Errorf("want another leader:\n%s", out)
 	}
