@@ -8,11 +8,10 @@ import (
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
-const congestionTicks = 7
-
-// congestion delays the held messages that match a filter by congestionTicks.
+// congestion delays the held messages that match a filter.
 type congestion struct {
 	filter filter
+	ticks  int
 	ages   map[*envelope]int
 }
 
@@ -20,7 +19,7 @@ func (d *congestion) tick(t *testing.T, s *script) {
 	for _, e := range s.c.network {
 		if d.filter.matches(e) {
 			d.ages[e]++
-			e.held = d.ages[e] < congestionTicks
+			e.held = d.ages[e] < d.ticks
 		}
 	}
 	s.c.settle()
@@ -30,12 +29,13 @@ func (d *congestion) tick(t *testing.T, s *script) {
 // The leader's clients keep a fixed number of writes in flight. The last write of such a group is appended well before the first one
 // commits, which must not make its commit look fast and the congestion intermittent.
 func TestCongestedLeaderResignsUnderClosedLoopLoad(t *testing.T) {
+	const delayTicks = 7
 	for inFlight := 2; inFlight <= 8; inFlight++ {
 		s := elected(t, "nodes=3 pings=1")
 		s.play(t, "tick all n=50")
-		s.c.slowPings = map[uint64]time.Duration{1: congestionTicks * tick}
+		s.c.slowPings = map[uint64]time.Duration{1: delayTicks * tick}
 		s.play(t, "tick all n=10; hold from=1")
-		leader, link := s.c.node(1), congestion{filter{from: 1}, map[*envelope]int{}}
+		leader, link := s.c.node(1), congestion{filter{from: 1}, delayTicks, map[*envelope]int{}}
 		for ticks := 0; !strings.Contains(s.warnings.String(), "congested"); ticks++ {
 			if ticks == 25 {
 				t.Fatalf("with %d writes in flight, the leader has not resigned after 2.5 s", inFlight)
@@ -54,7 +54,7 @@ func TestCongestedLeaderResignsUnderClosedLoopLoad(t *testing.T) {
 
 // On narrow links, forwarded writes are late for the same reason as commits, and would be late for any leader.
 func TestLateForwardsBesideLateCommitsMoveNoLeader(t *testing.T) {
-	s, links := elected(t, "nodes=3"), congestion{filter{kind: "MsgAppResp"}, map[*envelope]int{}}
+	s, links := elected(t, "nodes=3"), congestion{filter{kind: "MsgAppResp"}, 9, map[*envelope]int{}}
 	s.play(t, "hold type=MsgAppResp; hold type=Forward; put 2 a=1; put 3 b=1")
 	for range 60 {
 		s.play(t, "put 1 c=1")
