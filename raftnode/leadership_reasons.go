@@ -48,7 +48,7 @@ func (l *leadership) unfit() (why string, better []uint64) {
 	case l.live.Led(l.term) >= l.cfg.electionTimeout() && found(l.live.CannotForward): // earlier reports are about the previous leader
 		why = "the followers' writes do not arrive; check the MTU and the firewall of this host"
 	case l.live.since(l.spaceElsewhereSince) >= spaceDelay && found(l.live.HasSpace):
-		why = "this member's disk, or that of a follower which it needs, is nearly full"
+		why = "this member's disk, or a needed follower's disk, is nearly full"
 	}
 	return why, better
 }

@@ -2,7 +2,7 @@ package work
 
 import "time"
 
-// Comparison has the ages of a follower's unfinished work, beside those of its leader.
+// Comparison has the ages of the unfinished work of a follower and its leader.
 type Comparison struct {
 	WAL, WALLimit     time.Duration
 	Apply, ApplyLimit time.Duration

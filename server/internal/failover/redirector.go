@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/quorumkv/quorumkv/internal/timeouts"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/server/port"
 )
@@ -16,12 +17,10 @@ import (
 const (
 	// retryDelay keeps a client with a short backoff from using up its attempts before its call is accepted.
 	retryDelay = 10 * time.Millisecond
-	// detectionElections is the number of election timeouts within which a member notices that it is cut off.
-	detectionElections = 3
 	// resumeElections bounds a watch's move.
 	resumeElections = 3
 	// MoveElections is the number of election timeouts after the loss of contact within which a member may move watches.
-	MoveElections = detectionElections + 1
+	MoveElections = timeouts.DetectionElections + 1
 )
 
 // Redirector carries out redirects with [apiext.ErrRedirect]. It is nil if clients are not redirected.
@@ -68,7 +67,7 @@ func (r *Redirector) Observe(now time.Time, impaired, redirects bool) {
 	defer r.mu.Unlock()
 	paused := now.Sub(r.observed) > r.election
 	if redirects && !r.redirects {
-		if !paused && now.Sub(r.outOfTouch) >= detectionElections*r.election {
+		if !paused && now.Sub(r.outOfTouch) >= timeouts.DetectionElections*r.election {
 			r.movesUntil = now.Add(r.election)
 		}
 		r.next.Swap(newEviction()).begin()
