@@ -34,6 +34,9 @@ func Verdict(c *Cluster) uiapi.Health {
 			stalled++
 		}
 	}
+	stalledQuorum := q.surplus < 0 && q.surplus+stalled >= 0
+	// A member with a hung disk cannot reach a restarted peer, which another leader may be using.
+	servedElsewhere := delay == "" && c.leader().Name != c.Self
 	unreachable := display.List(silent) + display.Plural(len(silent), " is", " are") + " unreachable"
 	switch {
 	case q.lost:
@@ -48,9 +51,9 @@ func Verdict(c *Cluster) uiapi.Health {
 	case c.anyReports(peerpb.Problem_QUOTA):
 		v.State, v.Headline = uiapi.Down, "Quota reached: writes that do not fit are rejected"
 		v.Meaning = "Reads, deletes and compactions work."
-	case q.surplus < 0 && q.surplus+stalled >= 0:
+	case stalledQuorum && !servedElsewhere, c.leader().Account.GetObstacle() == peerpb.Obstacle_DISK_STALLED:
 		v.State, v.Headline = uiapi.Down, "Disk stalled: writes are blocked"
-		v.Meaning = "Too few voters can write to their disks to form a quorum."
+		v.Meaning = "The leader, or a voter that its quorum needs, cannot write to its disk."
 	case c.leader().Account.GetObstacle() == peerpb.Obstacle_NOT_COMMITTING:
 		v.State, v.Headline = uiapi.Down, "The leader cannot commit: writes are blocked"
 		v.Meaning = "Too few voters store the leader's entries to form a quorum."

@@ -124,3 +124,20 @@ func TestVerdictDuringOutages(t *testing.T) {
 		t.Errorf("one follower lags: %+v", v)
 	}
 }
+
+// n1's disk hangs, and n1 does not reach n3.
+func TestVerdictOfMemberWithHungDisk(t *testing.T) {
+	c := healthy()
+	n1, n2, n3 := &c.Members[0], &c.Members[1], &c.Members[2]
+	n1.Account.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_DISK_STALL, Text: "disk stalled for 9.0 s"}}
+	n1.Account.Obstacle, n2.Account.Obstacle = peerpb.Obstacle_DISK_STALLED, peerpb.Obstacle_NOT_COMMITTING
+	n3.Answers, n3.Account = false, nil
+	if v := Verdict(c); v.State != uiapi.Down || !strings.HasPrefix(v.Headline, "Disk stalled") {
+		t.Errorf("while n1 leads: %+v", v)
+	}
+	n1.Leads, n2.Leads = false, true
+	n2.Account.Obstacle, n2.Account.Lagging = peerpb.Obstacle_NONE, map[uint64]int64{n1.RaftID: 5}
+	if v := Verdict(c); v.State != uiapi.Attention || v.Delayed {
+		t.Errorf("after n2 has taken over: %+v", v)
+	}
+}
