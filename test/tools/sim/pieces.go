@@ -116,6 +116,7 @@ func (brokenTransfers) trial(w *world) {
 	if w.opt.PieceTrouble == 0 || w.opt.SnapshotEntries >= fewEntries || len(w.nodes) == 1 {
 		return
 	}
+	w.awaitSpace()
 	w.within(fullLimit, func() bool { return w.leaderNode() != nil && w.settled() }, "no leader that all follow")
 	if w.failure != "" {
 		return

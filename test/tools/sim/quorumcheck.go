@@ -36,7 +36,7 @@ type quorumChecker struct {
 	quorum    []process     // that has been healthy since began; nil if none is being tried
 	began     time.Duration // the first probe
 	probed    time.Duration
-	grace     time.Duration // what L1's exception for repeated attempts adds to the bound
+	grace     time.Duration // what L1's exceptions add to the bound
 
 	attempts map[uint64]attempt // by term, since all nodes last restarted
 }
@@ -99,7 +99,7 @@ func (c *quorumChecker) sample() {
 	if c.quorum == nil && !c.begin() {
 		return
 	}
-	c.grace = max(c.grace, c.backoffGrace())
+	c.grace = max(c.grace, c.backoffGrace()+c.snapshotGrace())
 	if now-c.began > w.onSlowClock(writeLimit+c.grace)+trialHops*w.opt.DelayMean {
 		w.violation("the quorum %v has been healthy for %v, and the cluster accepted no put: %s", c.quorum, now-c.began, w.check.describe())
 	}
@@ -126,7 +126,7 @@ func (c *quorumChecker) fullLeaderMayStay() bool {
 	return lead != nil && lead.manualPlacement && lead.fullUntil > 0
 }
 
-// backoffGrace is L1's exception. After repeated attempts, a leader keeps its term for longer if its messages are lost, if the
+// backoffGrace is one of L1's exceptions. After repeated attempts, a leader keeps its term for longer if its messages are lost, if the
 // cluster lacks space, or if the outage began with its term.
 func (c *quorumChecker) backoffGrace() time.Duration {
 	w, fitness := c.w, c.w.check.fitness
@@ -143,6 +143,24 @@ func (c *quorumChecker) backoffGrace() time.Duration {
 		return 0
 	}
 	return 2 * shortestTerm(backoff)
+}
+
+// snapshotGrace is another exception: a member of the quorum waits for a snapshot that a fault keeps the leader from delivering.
+func (c *quorumChecker) snapshotGrace() time.Duration {
+	const chunkTimeout = 30 * time.Second
+	w, lead := c.w, c.w.newestLeader()
+	if lead == nil {
+		return 0
+	}
+	cannotRead := lead.hangs("snap") || lead.hangs("flush") || lead.hangs("apply")
+	for _, p := range c.quorum {
+		needsSnapshot := w.node(p.member).stat.Last+1 < lead.stat.First
+		connected := w.net.healthy(link{lead.id, p.member}) && w.net.healthy(link{p.member, lead.id})
+		if needsSnapshot && (cannotRead || !connected) {
+			return chunkTimeout
+		}
+	}
+	return 0
 }
 
 // begin looks for a healthy quorum if no put has succeeded for a while.
