@@ -203,7 +203,9 @@ type slowDisks struct {
 func (d *slowDisks) run(t *testing.T, ticks, putEvery int) (terms int) {
 	c := d.s.c
 	before := c.highestTerm()
-	d.ages = map[*lane]int{}
+	if d.ages == nil { // a job that spans two runs must not start again
+		d.ages = map[*lane]int{}
+	}
 	for i := range ticks {
 		up := c.up()
 		for _, n := range up {
