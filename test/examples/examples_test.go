@@ -51,6 +51,19 @@ var languages = []language{
 	},
 }
 
+// build compiles the programs, if the language needs that, and returns the output directory.
+func (l language) build(t *testing.T) string {
+	t.Helper()
+	out := t.TempDir()
+	if l.compile != nil {
+		command := strings.Split(strings.ReplaceAll(strings.Join(l.compile, "\n"), "OUT", out), "\n")
+		if r := cluster.Run(t, command[0], command[1:], 5*patience); r.Code != 0 {
+			t.Fatalf("%q: exit code %d\n%s%s", command, r.Code, r.Stdout, r.Stderr)
+		}
+	}
+	return out
+}
+
 func TestPrograms(t *testing.T) {
 	for _, l := range languages {
 		t.Run(l.name, func(t *testing.T) {
@@ -58,13 +71,7 @@ func TestPrograms(t *testing.T) {
 			if _, err := exec.LookPath(l.program); err != nil {
 				t.Skipf("%s is not installed: %s", l.program, l.install)
 			}
-			out := t.TempDir()
-			if l.compile != nil {
-				command := strings.Split(strings.ReplaceAll(strings.Join(l.compile, "\n"), "OUT", out), "\n")
-				if r := cluster.Run(t, command[0], command[1:], 5*patience); r.Code != 0 {
-					t.Fatalf("%q: exit code %d\n%s%s", command, r.Code, r.Stdout, r.Stderr)
-				}
-			}
+			out := l.build(t)
 			ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 			defer cancel()
 			c := cluster.Start(t, cluster.Config{InMemory: true})

@@ -2,8 +2,10 @@ package locks
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
@@ -35,7 +37,7 @@ func claim(ctx context.Context, s *connection.Session, ttl int) (*concurrency.Se
 // answer for ever where no server is left.
 func await(s *connection.Session, stop *program.StopSignal, acquire func(context.Context) error) error {
 	acquired := make(chan error, 1)
-	go func() { acquired <- acquire(stop.Ctx) }()
+	go func() { acquired <- outlastCompactions(stop.Ctx, acquire) }()
 	select {
 	case err := <-acquired:
 		return err
@@ -46,6 +48,15 @@ func await(s *connection.Session, stop *program.StopSignal, acquire func(context
 		return err
 	case <-time.After(s.Settings.CommandTimeout):
 		return stop.Ctx.Err()
+	}
+}
+
+// outlastCompactions repeats a wait whose watch could not resume after a reconnection, because its start revision had been compacted.
+func outlastCompactions(ctx context.Context, acquire func(context.Context) error) error {
+	for {
+		if err := acquire(ctx); !errors.Is(err, rpctypes.ErrCompacted) {
+			return err
+		}
 	}
 }
 

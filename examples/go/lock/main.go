@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
@@ -48,7 +49,11 @@ func report(client *clientv3.Client) error {
 
 	lock := concurrency.NewMutex(session, "locks/report")
 	fmt.Println("waiting for the lock")
-	if err := lock.Lock(session.Ctx()); err != nil {
+	err = lock.Lock(session.Ctx())
+	for errors.Is(err, rpctypes.ErrCompacted) { // the wait is a watch, which may be unable to resume after a reconnection
+		err = lock.Lock(session.Ctx())
+	}
+	if err != nil {
 		return err
 	}
 	fmt.Println("locked")
