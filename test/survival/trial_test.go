@@ -78,6 +78,7 @@ func (tr *trial) run(programs map[string]string) (seen map[string]record, left i
 	tr.write(hold...)
 	tr.startActors(programs, true) // these write, so they must not race with the creation of watches
 	tr.requests("election", "rare", "busy")
+	tr.catchUp() // a watch without a start revision would get these writes from a member that has not applied them yet
 	tr.startActors(programs, false)
 	tr.signal(unix.SIGUSR1)
 	tr.requests(tr.Before...)
