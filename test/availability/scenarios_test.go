@@ -86,6 +86,12 @@ var scenarios = []scenario{
 	{name: "mtu-follower", expect: masked | keepsLeader, steps: "mtu-hole on 1"},
 	{name: "mtu-outbound-follower", expect: masked | keepsLeader, steps: "outbound-mtu-hole on 1"},
 
+	// No leader can do better in these, so compare their terms with those of the last release.
+	{name: "all-links-mtu", expect: safetyOnly, steps: "mtu-hole on all", duration: time.Minute},
+	{name: "all-links-mtu-one-down", expect: safetyOnly, steps: "sigkill on 2; mtu-hole on all", duration: time.Minute},
+	{name: "all-links-narrow", expect: safetyOnly, steps: "narrow-inbound 100kbit/s on all", duration: time.Minute},
+	{name: "all-links-narrow-one-down", expect: safetyOnly, steps: "sigkill on 2; narrow-inbound 100kbit/s on all", duration: time.Minute},
+
 	{name: "slow-disk-leader", expect: onlySlow | othersServe | replacesLeader, steps: "slow-syncs 700ms on 0"},
 	{name: "slow-disk-follower", expect: onlySlow | othersServe | keepsLeader, steps: "slow-syncs 700ms on 1"},
 	{name: "slow-disk-all", expect: onlySlow | keepsLeader, steps: "slow-syncs 300ms on all"},
