@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -90,6 +91,82 @@ func TestFullLeaderHandsOverBesideFlappingLink(t *testing.T) {
 	out := s.play(t, "disk 1 free=19999;"+strings.Repeat(cutBoth(2)+"tick all n=28; heal; tick all n=2;", 2))
 	if leader := s.c.node(3).stat.Leader; leader == 1 {
 		t.Errorf("n1 still leads:\n%s", out)
+	}
+}
+
+// Node 2 is stuck only because this leader's entries do not reach it.
+func TestFullLeaderHandsOverBesideLostEntries(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1")
+	s.play(t, "cut type=MsgApp from=1 to=2; put 1 a=1; tick all n=100; disk 1 free=19999; tick all n=15")
+	s.expectWriteWithin(t, 3, 8)
+}
+
+// Node 2 has space again, which the leader cannot learn. The alarm rejects puts, so no write waits that would start the watchdog.
+func TestAlarmOfUnheardMemberDoesNotBlockQuorum(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1 manual-placement=1")
+	s.play(t, "cut type=MsgApp from=1 to=3; put 1 a=1; tick all n=100; disk 2 free=19999")
+	s.awaitAlarm(t, 1)
+	s.play(t, cutBoth(2)+"disk 2 free=90000; tick all n=90")
+	s.expectWriteWithin(t, 3, 1)
+}
+
+// Node 3 is the only healthy follower that the leader hears, and has a WAL write in progress at every heartbeat.
+func TestLoadDoesNotHideHealthyFollower(t *testing.T) {
+	s := elected(t, "nodes=5 pings=1 manual-placement=1")
+	s.play(t, "hold-lane 2 wal; put 3 a=1; tick all n=30; hold-lane 3 wal;"+cutBoth(4, 5))
+	s.play(t, strings.Repeat("put 1 a=1; tick all; step-lane 3 wal;", 90)+"release-lane 3 wal")
+	s.expectWriteWithin(t, 3, 1)
+}
+
+// The leader never hears nodes 4 and 5 together, and neither is silent for long.
+func TestLeaderResignsBesideAlternatingLinks(t *testing.T) {
+	s := elected(t, "nodes=5 pings=1 manual-placement=1")
+	hears := func(id int) string {
+		const lost = "heal; cut type=MsgApp from=1;"
+		return lost + cutBoth(4+5-id) + "tick all n=2;" + lost + cutBoth(4, 5) + "tick all n=13;"
+	}
+	s.play(t, "hold-lane 2 wal; put 3 a=1; tick all n=30;"+hears(5)+"put 1 a=1;"+strings.Repeat(hears(4)+hears(5), 3))
+	s.expectWriteWithin(t, 3, 1)
+}
+
+// The leader's entries do not reach node 3, and no put waits on the leader, so its watchdog sees no stall.
+func TestLeaderGivesWayToStarvedFollower(t *testing.T) {
+	for name, fault := range map[string]string{
+		"its forwarded writes are lost": "cut type=Forward to=1;" + cutBoth(2),
+		"the leader is low on space":    "disk 1 free=19999; disk 2 free=19999; tick all n=50;" + cutBoth(2) + "disk 2 free=90000",
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := elected(t, "nodes=3 pings=1")
+			s.play(t, "cut type=MsgApp from=1 to=3; put 1 a=1;"+fault)
+			s.expectWriteWithin(t, 3, 10)
+		})
+	}
+}
+
+// The leader receives no Raft message from node 2, but its forwarded writes. That is no sign of a repair.
+func TestForwardingVoterCountsAsUnheard(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1 manual-placement=1")
+	s.play(t, "cut type=MsgHeartbeatResp from=2 to=1; tick all n=50; cut type=MsgApp from=1")
+	s.expectWriteWithin(t, 2, 10)
+}
+
+// The only follower that the leader hears falls silent again and again, too briefly for raft's own check of the quorum.
+func TestShortSilencesDoNotResetWatchdog(t *testing.T) {
+	for phase := range 10 {
+		s := elected(t, "nodes=3 pings=1 manual-placement=1")
+		s.play(t, cutBoth(2)+fmt.Sprintf("tick all n=%d; hold-lane 1 wal", 50+phase))
+		s.play(t, strings.Repeat("put 3 a=1; tick all n=20; cut from=3 to=1; tick all n=10; heal;"+cutBoth(2), 3))
+		s.expectWriteWithin(t, 3, 1)
+	}
+}
+
+// On congested links, the last report remains the best evidence that node 3 is down.
+func TestLatePingsDoNotReviveVoter(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1")
+	s.play(t, "crash 3; tick all n=100")
+	s.c.slowPings = map[uint64]time.Duration{1: 20 * time.Second, 2: 20 * time.Second}
+	if s.play(t, "cut type=MsgApp; put 1 a=1; tick all n=600"); s.c.highestTerm() != 2 {
+		t.Errorf("term %d, want no election:\n%s", s.c.highestTerm(), s.warnings)
 	}
 }
 

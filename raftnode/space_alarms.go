@@ -65,6 +65,9 @@ func (d *diskAlarms) wanted(id uint64) (wanted, known bool) {
 		return false, d.live.Condition(id) != nil // older builds may not report their space, and clear their alarms themselves
 	case responds && !d.quorum.dispensable(id):
 		return true, true
+	case d.live.LongUnheard(id) && !d.quorum.stopsWrites():
+		// The member may have space again. Its alarm would keep puts from waiting, and so hide a stall from the watchdog.
+		return false, true
 	}
 	return false, d.quorum.provenDispensable(id)
 }

@@ -81,7 +81,10 @@ func (w *Watchdog) Observe(l Leader) Stall {
 	if l.Commit < l.Last && l.QuorumReady {
 		stall, timeout = EntriesLost, w.lostTimeout(l)
 	}
-	if !l.Confirmed || l.Now.Sub(w.since) < timeout {
+	if !l.Confirmed { // flapping links can keep the evidence incomplete indefinitely
+		timeout += timeouts.LinkUnits * timeouts.Unit(l.Election)
+	}
+	if l.Now.Sub(w.since) < timeout {
 		return ""
 	}
 	return stall

@@ -41,7 +41,7 @@ func TestWatchdog(t *testing.T) {
 		"the leader applies":           {faults: faults{func(l *Leader) { l.Queued = true; l.Applied++ }}},
 		"the leader commits":           {faults: faults{func(l *Leader) { l.Commit++; l.Last = l.Commit + 1 }}},
 		"the others have no quorum":    {faults: faults{lost, func(l *Leader) { l.Replaceable = false }}},
-		"a silent voter may be down":   {faults: faults{ownWALHangs, func(l *Leader) { l.Confirmed = false }}},
+		"a silent voter may be down":   {faults: faults{ownWALHangs, func(l *Leader) { l.Confirmed = false }}, want: Blocked, after: 8 * s},
 		"only the leader's apply lags": {faults: faults{func(l *Leader) { l.Applied = 5 }}},
 	} {
 		l := Leader{

@@ -31,6 +31,7 @@ type record struct {
 	heard          moment[steady.Time]   // the last message of any kind
 	heardMonotonic moment[time.Duration] // the same
 	raft           moment[steady.Time]   // the last Raft message of the running process
+	absent         moment[steady.Time]   // the last sign that its raft may not run: an exit, or a repair, for which it may need a leader
 	booted         moment[time.Duration]
 	starting       bool // it has not acknowledged an append since it booted
 
@@ -43,7 +44,7 @@ type record struct {
 	heartbeat        moment[steady.Time]
 	condition        *peerpb.Condition
 	busy, lowOnSpace bool
-	busySince        steady.Time
+	busySince        steady.Time // since when it has been busy without acknowledging a new entry
 
 	forwarded uint64 // the highest sequence number of its Forward messages
 	sent      sentAppend
@@ -97,11 +98,22 @@ func (t *Table) Received(now time.Duration, m *peerpb.Message) {
 	if m.GetSlowAlone() {
 		r.blames = r.heard
 	}
+	if m.GetLogFetch() != nil || m.GetSnapshotFetch() != nil {
+		r.absent = r.heard
+	}
 	if raft := m.GetRaft(); raft != nil {
 		r.raft = r.heard
 		if raft.GetType() == raftpb.MsgAppResp && !raft.GetReject() {
-			r.starting, r.sent = false, sentAppend{}
+			r.acknowledges(t.clock(), raft.GetIndex())
 		}
+	}
+}
+
+// acknowledges records that a follower has accepted an append.
+func (r *record) acknowledges(now steady.Time, index uint64) {
+	r.starting, r.sent = false, sentAppend{}
+	if index > r.follower.acknowledged {
+		r.follower.acknowledged, r.busySince = index, now
 	}
 }
 
@@ -131,7 +143,7 @@ func (t *Table) Booted(now time.Duration, id uint64) {
 // Exited records that a peer's process has ended.
 func (t *Table) Exited(id uint64) {
 	r := t.get(id)
-	r.raft, r.starting = moment[steady.Time]{}, false
+	r.absent, r.raft, r.starting = r.heard, moment[steady.Time]{}, false
 	r.exited = r.pinged.within(2*t.Unit(), t.clock()) // after a longer silence, it may be a firewall that refuses connections
 }
 

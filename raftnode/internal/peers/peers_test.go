@@ -166,7 +166,7 @@ func TestReplaceable(t *testing.T) {
 				l.Pinged(l.now, 3, tick, &peerpb.Report{Links: []uint64{1, 3}})
 			}
 			if tc.repairs {
-				l.Received(l.now, &peerpb.Message{From: 3})
+				l.Received(l.now, &peerpb.Message{From: 3, Body: &peerpb.Message_LogFetch{LogFetch: &peerpb.LogFetch{}}})
 			}
 			if tc.links != nil {
 				l.Pinged(l.now, 2, tick, &peerpb.Report{Links: tc.links})

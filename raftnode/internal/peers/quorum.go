@@ -39,14 +39,21 @@ func (t *Table) Replaceable(now time.Duration, voters apply.Voters) (possible, c
 		return slices.ContainsFunc(voters, func(candidate uint64) bool {
 			return t.Works(candidate) && voters.Elect(func(id uint64) bool {
 				if unheard(id) {
-					listed, reported := t.listsLink(now, candidate, id)
-					return listed || !reported
+					return t.mayReach(candidate, id)
 				}
 				return t.Works(id) && !t.cut(now, candidate, id)
 			})
 		})
 	}
-	return quorumWith(t.unheard), quorumWith(t.longUnheard)
+	silence := voters.Elect(t.unheard) // it can be too short for raft's own check, and is no evidence either
+	return silence || quorumWith(t.unheard), quorumWith(t.LongUnheard)
+}
+
+// mayReach reports whether a peer's last report, if there is one, lists its link to another. An old report counts, because congestion that
+// all members share can delay the pings indefinitely.
+func (t *Table) mayReach(from, to uint64) bool {
+	report := t.get(from).ping.Report
+	return report == nil || slices.Contains(report.Links, to)
 }
 
 // Responds reports whether a peer has responded to one of this leader's heartbeats within the last election timeout.
@@ -59,7 +66,7 @@ func (t *Table) Responds(id uint64) bool {
 // Works reports whether a follower responds, and is ready to store and apply new entries quickly.
 func (t *Table) Works(id uint64) bool {
 	r := t.get(id)
-	occupied := r.busy && t.clock().Sub(r.busySince) >= t.election/2 // a short write does not count
+	occupied := r.busy && t.clock().Sub(r.busySince) >= t.election/2 // short writes do not count, even in a series
 	slow := max(r.condition.WAL(), r.condition.Apply()) >= t.election
 	return t.Responds(id) && !occupied && !slow
 }
@@ -67,13 +74,12 @@ func (t *Table) Works(id uint64) bool {
 // unheard reports whether a peer does not respond to heartbeats, for an unknown reason.
 func (t *Table) unheard(id uint64) bool {
 	r, now, period := t.get(id), t.clock(), timeouts.LinkUnits*t.Unit()
-	// The peer has just exited, or it repairs its WAL, for which it may need a leader.
-	cannotVote := r.heard.within(period, now) && !r.raft.within(period, now)
+	cannotVote := r.absent.within(period, now) && !r.raft.within(period, now)
 	return id != t.self && !t.Responds(id) && !cannotVote
 }
 
-// longUnheard reports whether a peer has been unheard for so long that the followers' reports show whether they still reach it.
-func (t *Table) longUnheard(id uint64) bool {
+// LongUnheard reports whether a peer has been unheard for so long that the followers' reports show whether they still reach it.
+func (t *Table) LongUnheard(id uint64) bool {
 	since := max(t.get(id).heartbeat.at, t.led.since)
 	return t.unheard(id) && t.clock().Sub(since) >= timeouts.LinkUnits*t.Unit()
 }

@@ -36,7 +36,9 @@ func (w *world) lastingFaultTrial() {
 		w.check.quorum.inTrial, w.net.lose = true, w.net.drops
 		t.changeLeaders()
 		t.injectLastingFaults()
+		t.drawLoad()
 		t.awaitWrites()
+		t.load = noLoad
 		w.check.quorum.inTrial = false
 		clear(w.net.dropUntil)
 		t.repair()
@@ -115,29 +117,53 @@ func (t *leaderTrial) drawNodeFaults(n *node) []func() {
 func (t *leaderTrial) drawLinkFaults(n *node, quorum []*node) (steps []func()) {
 	if t.rng.IntN(2) == 0 {
 		peers, directions := shuffled(t.rng, quorum)[:1+t.rng.IntN(len(quorum)-1)], 1+t.rng.IntN(3)
-		setCut := func(cut bool) {
-			for _, peer := range peers {
-				t.net.cut[link{n.id, peer.id}], t.net.cut[link{peer.id, n.id}] = cut && directions&1 != 0, cut && directions&2 != 0
+		flaps, interval := t.rng.IntN(4) == 0, uniform(t.rng, electionTimeout, 4*electionTimeout)
+		// Links that fail in separate steps flap out of phase.
+		for group := range slices.Chunk(peers, 1+t.rng.IntN(len(peers))) {
+			setCut := func(cut bool) {
+				for _, peer := range group {
+					t.net.cut[link{n.id, peer.id}], t.net.cut[link{peer.id, n.id}] = cut && directions&1 != 0, cut && directions&2 != 0
+				}
 			}
+			steps = append(steps, func() {
+				t.trace.event(t.queue.now, n.id, "cut", uint64(len(group)), uint64(directions))
+				setCut(true)
+				if flaps {
+					t.flap(setCut, interval)
+				}
+			})
 		}
-		flaps := t.rng.IntN(4) == 0
-		steps = append(steps, func() {
-			t.trace.event(t.queue.now, n.id, "cut", uint64(len(peers)), uint64(directions))
-			setCut(true)
-			if flaps {
-				t.flap(setCut, uniform(t.rng, electionTimeout, 4*electionTimeout))
-			}
-		})
 	}
-	if t.rng.IntN(4) == 0 {
+	if t.rng.IntN(3) == 0 {
 		messageType := pick(t.rng, []string{"MsgApp", "MsgAppResp", "Forward", pick(t.rng, droppableTypes)})
-		steps = append(steps, func() {
-			for _, l := range t.net.linksOf(n) {
-				t.net.drop(l, messageType, lasting)
-			}
-		})
+		links := t.net.linksOf(n)
+		if t.rng.IntN(2) == 0 {
+			links = shuffled(t.rng, links)[:len(links)/2]
+		}
+		steps = append(steps, t.dropping(messageType, links))
+		if t.rng.IntN(4) == 0 { // a second type, which carries writes
+			steps = append(steps, t.dropping(pick(t.rng, []string{"MsgApp", "Forward"}), t.net.linksOf(n)))
+		}
 	}
 	return steps
+}
+
+// dropping returns a step that makes links lose one type of message.
+func (t *leaderTrial) dropping(messageType string, links []link) func() {
+	return func() {
+		for _, l := range links {
+			t.net.drop(l, messageType, lasting)
+		}
+	}
+}
+
+// drawLoad sometimes sends puts faster than a healthy disk syncs them, so that the followers are never idle.
+func (t *leaderTrial) drawLoad() {
+	const syncTime = electionTimeout / 20
+	if t.rng.IntN(8) == 0 {
+		t.trace.event(t.queue.now, 0, "trial: steady load")
+		t.load, t.syncTime = syncTime*2/3, func(*node) time.Duration { return syncTime }
+	}
 }
 
 // flap restores cut links for a moment after each interval, until the round ends.
