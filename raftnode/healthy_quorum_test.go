@@ -170,6 +170,23 @@ func TestLatePingsDoNotReviveVoter(t *testing.T) {
 	}
 }
 
+func TestFullLeaderHandsOverDespiteLatePings(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1")
+	s.play(t, "tick all n=50")
+	s.c.slowPings = map[uint64]time.Duration{1: 20 * time.Second}
+	s.play(t, cutBoth(2)+"tick all n=50; disk 1 free=19999; tick all n=60")
+	s.expectWriteWithin(t, 3, 4)
+}
+
+// The leader needs node 2, which is low on space, and hears it only for a moment at a time.
+func TestLeaderHandsOverBesideFlappingLowFollower(t *testing.T) {
+	const lost = "cut type=MsgApp from=1 to=4; cut type=MsgApp from=1 to=5;"
+	s := elected(t, "nodes=5 pings=1 manual-placement=1")
+	s.play(t, lost+"put 1 a=1; tick all n=100;"+cutBoth(2)+"disk 2 free=19999; tick all n=20")
+	s.play(t, strings.Repeat("heal;"+lost+"tick all n=3;"+cutBoth(2)+"tick all n=25;", 3))
+	s.expectWriteWithin(t, 3, 1)
+}
+
 // Each handover doubles the wait before the next, and the bound does not depend on that.
 func TestBoundHoldsAfterRepeatedHandovers(t *testing.T) {
 	s := elected(t, "nodes=3 pings=1")

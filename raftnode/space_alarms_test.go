@@ -93,6 +93,21 @@ func TestLeaderKeepsOtherAlarms(t *testing.T) {
 	}
 }
 
+// No leader's entries reach nodes 4 and 5, so every leader needs node 2, also before it knows that they are stuck.
+func TestNewLeaderKeepsAlarmBesideStuckVoters(t *testing.T) {
+	s := elected(t, "nodes=5 pings=1")
+	s.play(t, "cut type=MsgApp to=4; cut type=MsgApp to=5; put 1 a=1; tick all n=100; disk 2 free=19999")
+	s.awaitAlarm(t, 3)
+	for i := range 600 {
+		if s.play(t, "tick all"); !s.c.node(3).view.NoSpace() {
+			t.Fatalf("the alarm was cleared after %d ticks", i)
+		}
+	}
+	if terms := s.c.highestTerm() - 2; terms == 0 || terms > 7 {
+		t.Errorf("%d terms have begun, want 1 to 7", terms)
+	}
+}
+
 // A restarted member must not seem to have space until its first periodic check.
 func TestRestartClearsNoAlarmWhileAllDisksAreFull(t *testing.T) {
 	s := elected(t, "nodes=3")

@@ -43,18 +43,20 @@ func (q *spaceQuorum) dispensable(member uint64) bool {
 	return q.core.Voters().Elect(func(id uint64) bool { return id != member && q.stores(id) })
 }
 
-// provenDispensable is like dispensable, but does not count on voters that a new leader has not heard yet.
+// provenDispensable is like dispensable, but does not count on voters that a new leader has not heard yet, or that have accepted
+// none of its appends.
 func (q *spaceQuorum) provenDispensable(member uint64) bool {
 	return q.core.Voters().Elect(func(id uint64) bool {
-		heard := id == q.self.Member || q.live.Responds(id)
-		return id != member && heard && q.stores(id)
+		proven := id == q.self.Member || q.live.Responds(id) && q.live.Match(id) > 0
+		return id != member && proven && q.stores(id)
 	})
 }
 
 // needsLowFollower reports whether this leader has no quorum without a follower that is low on space.
 func (q *spaceQuorum) needsLowFollower() bool {
 	return slices.ContainsFunc(q.core.Voters(), func(id uint64) bool {
-		return q.live.Responds(id) && q.live.LowOnSpace(id) && !q.dispensable(id)
+		wasNeeded := q.view != nil && q.view.HasAlarm(noSpaceAlarm(id)) // this outlasts a gap in its responses
+		return q.live.LowOnSpace(id) && (q.live.Responds(id) || wasNeeded) && !q.dispensable(id)
 	})
 }
 

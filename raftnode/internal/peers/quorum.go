@@ -21,7 +21,7 @@ func (t *Table) Electable(now time.Duration, voters apply.Voters, evidence Evide
 		supporter := func(id uint64) bool {
 			_, supports := evidence(id)
 			if t.unheard(id) {
-				listed, _ := t.listsLink(now, candidate, id)
+				listed, _ := t.listsLink(candidate, id)
 				return supports && listed
 			}
 			return supports && t.Responds(id) && !t.cut(now, candidate, id)
@@ -39,7 +39,8 @@ func (t *Table) Replaceable(now time.Duration, voters apply.Voters) (possible, c
 		return slices.ContainsFunc(voters, func(candidate uint64) bool {
 			return t.Works(candidate) && voters.Elect(func(id uint64) bool {
 				if unheard(id) {
-					return t.mayReach(candidate, id)
+					listed, reported := t.listsLink(candidate, id)
+					return listed || !reported
 				}
 				return t.Works(id) && !t.cut(now, candidate, id)
 			})
@@ -47,13 +48,6 @@ func (t *Table) Replaceable(now time.Duration, voters apply.Voters) (possible, c
 	}
 	silence := voters.Elect(t.unheard) // it can be too short for raft's own check, and is no evidence either
 	return silence || quorumWith(t.unheard), quorumWith(t.LongUnheard)
-}
-
-// mayReach reports whether a peer's last report, if there is one, lists its link to another. An old report counts, because congestion that
-// all members share can delay the pings indefinitely.
-func (t *Table) mayReach(from, to uint64) bool {
-	report := t.get(from).ping.Report
-	return report == nil || slices.Contains(report.Links, to)
 }
 
 // Responds reports whether a peer has responded to one of this leader's heartbeats within the last election timeout.
@@ -84,17 +78,18 @@ func (t *Table) LongUnheard(id uint64) bool {
 	return t.unheard(id) && t.clock().Sub(since) >= timeouts.LinkUnits*t.Unit()
 }
 
-// listsLink reports whether a peer's report lists its link to another, and whether there is a recent report at all.
-func (t *Table) listsLink(now time.Duration, from, to uint64) (listed, reported bool) {
-	ping, fresh := t.Ping(now, from)
-	reported = fresh && ping.Report != nil
-	return reported && slices.Contains(ping.Report.Links, to), reported
+// listsLink reports whether a peer's last report lists its link to another, and whether there is a report at all. An old report counts,
+// because congestion can delay the pings indefinitely.
+func (t *Table) listsLink(from, to uint64) (listed, reported bool) {
+	report := t.get(from).ping.Report
+	return slices.Contains(report.GetLinks(), to), report != nil
 }
 
 // cut reports whether a peer is known to have no link to another. After a boot, a link takes a few pings to appear.
 func (t *Table) cut(now time.Duration, from, to uint64) bool {
-	listed, reported := t.listsLink(now, from, to)
-	missing := reported && !listed
+	listed, reported := t.listsLink(from, to)
+	_, fresh := t.Ping(now, from)
+	missing := fresh && reported && !listed
 	restored := t.hears(now, from, to) && t.hears(now, to, from)
 	settling := timeouts.LinkUnits * t.Unit()
 	justBooted := t.get(from).booted.within(settling, now) || t.get(to).booted.within(settling, now)
