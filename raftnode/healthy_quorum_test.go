@@ -112,10 +112,12 @@ func TestAlarmOfUnheardMemberDoesNotBlockQuorum(t *testing.T) {
 
 // Node 3 is the only healthy follower that the leader hears, and has a WAL write in progress at every heartbeat.
 func TestLoadDoesNotHideHealthyFollower(t *testing.T) {
-	s := elected(t, "nodes=5 pings=1 manual-placement=1")
-	s.play(t, "hold-lane 2 wal; put 3 a=1; tick all n=30; hold-lane 3 wal;"+cutBoth(4, 5))
-	s.play(t, strings.Repeat("put 1 a=1; tick all; step-lane 3 wal;", 90)+"release-lane 3 wal")
-	s.expectWriteWithin(t, 3, 1)
+	for _, lostAcknowledgements := range []string{"", "cut type=MsgAppResp to=1"} {
+		s := elected(t, "nodes=5 pings=1 manual-placement=1")
+		s.play(t, "hold-lane 2 wal; put 3 a=1; tick all n=30; hold-lane 3 wal;"+cutBoth(4, 5)+lostAcknowledgements)
+		s.play(t, strings.Repeat("put 1 a=1; tick all; step-lane 3 wal;", 90)+"release-lane 3 wal")
+		s.expectWriteWithin(t, 3, 1)
+	}
 }
 
 // The leader never hears nodes 4 and 5 together, and neither is silent for long.

@@ -152,9 +152,13 @@ func (w *workMonitor) sharesLateApply(id uint64) bool {
 // condition returns the ages for the peers.
 func (w *workMonitor) condition() *peerpb.Condition {
 	now := w.live.now()
-	return &peerpb.Condition{
+	c := &peerpb.Condition{
 		WalMs: max(w.wal.Recent(now), w.walAge()).Milliseconds(), FlushMs: w.flush.Recent(now).Milliseconds(),
 		ApplyMs: w.apply.Recent(now).Milliseconds(), SinceFlushMs: now.Sub(w.flushed.Moved).Milliseconds(),
 		Applied: w.applied, CommitsLate: w.commit.Late(now),
 	}
+	if w.core.Running() {
+		c.Durable = w.core.LastDurable().Index
+	}
+	return c
 }

@@ -2773,6 +2773,7 @@ type Condition struct {
 	CanLead       bool                   `protobuf:"varint,6,opt,name=can_lead,json=canLead,proto3" json:"can_lead,omitempty"`
 	CommitsLate   bool                   `protobuf:"varint,7,opt,name=commits_late,json=commitsLate,proto3" json:"commits_late,omitempty"`    // from a leader: its entries wait for a quorum
 	ForwardsLate  bool                   `protobuf:"varint,8,opt,name=forwards_late,json=forwardsLate,proto3" json:"forwards_late,omitempty"` // from a follower: the leader does not receive its writes
+	Durable       uint64                 `protobuf:"varint,9,opt,name=durable,proto3" json:"durable,omitempty"`                               // the last index in the sender's WAL; 0 from 0.3.1 and earlier
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2861,6 +2862,13 @@ func (x *Condition) GetForwardsLate() bool {
 		return x.ForwardsLate
 	}
 	return false
+}
+
+func (x *Condition) GetDurable() uint64 {
+	if x != nil {
+		return x.Durable
+	}
+	return 0
 }
 
 // RequestID names one client command for ever: the epoch grows at each boot of the member, the counter within it.
@@ -4208,7 +4216,7 @@ const file_peer_proto_rawDesc = "" +
 	"slow_alone\x18\x1b \x01(\bR\tslowAlone\x12\x1f\n" +
 	"\vowns_alarms\x18\x1c \x01(\bR\n" +
 	"ownsAlarmsB\x06\n" +
-	"\x04body\"\xfb\x01\n" +
+	"\x04body\"\x95\x02\n" +
 	"\tCondition\x12\x15\n" +
 	"\x06wal_ms\x18\x01 \x01(\x03R\x05walMs\x12\x19\n" +
 	"\bflush_ms\x18\x02 \x01(\x03R\aflushMs\x12\x19\n" +
@@ -4217,7 +4225,8 @@ const file_peer_proto_rawDesc = "" +
 	"\aapplied\x18\x05 \x01(\x04R\aapplied\x12\x19\n" +
 	"\bcan_lead\x18\x06 \x01(\bR\acanLead\x12!\n" +
 	"\fcommits_late\x18\a \x01(\bR\vcommitsLate\x12#\n" +
-	"\rforwards_late\x18\b \x01(\bR\fforwardsLate\"S\n" +
+	"\rforwards_late\x18\b \x01(\bR\fforwardsLate\x12\x18\n" +
+	"\adurable\x18\t \x01(\x04R\adurable\"S\n" +
 	"\tRequestID\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +

@@ -25,10 +25,9 @@ type sample struct {
 
 // follower is what a leader learns about a member during one term.
 type follower struct {
-	acknowledged uint64 // the highest index in its responses to appends
-	stored       work.Cursor
-	keptUp       steady.Time // when it last kept up, or was first seen
-	silentSince  steady.Time // 0 while it sends messages
+	stored      work.Cursor
+	keptUp      steady.Time // when it last kept up, or was first seen
+	silentSince steady.Time // 0 while it sends messages
 }
 
 // Lead records that this member leads a term, and the state of its log. The leader calls it on every tick.

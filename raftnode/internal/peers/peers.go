@@ -44,7 +44,7 @@ type record struct {
 	heartbeat        moment[steady.Time]
 	condition        *peerpb.Condition
 	busy, lowOnSpace bool
-	busySince        steady.Time // since when it has been busy without acknowledging a new entry
+	busySince        steady.Time // since when it has been busy without storing a new entry
 
 	forwarded uint64 // the highest sequence number of its Forward messages
 	sent      sentAppend
@@ -104,23 +104,16 @@ func (t *Table) Received(now time.Duration, m *peerpb.Message) {
 	if raft := m.GetRaft(); raft != nil {
 		r.raft = r.heard
 		if raft.GetType() == raftpb.MsgAppResp && !raft.GetReject() {
-			r.acknowledges(t.clock(), raft.GetIndex())
+			r.starting, r.sent = false, sentAppend{}
 		}
-	}
-}
-
-// acknowledges records that a follower has accepted an append.
-func (r *record) acknowledges(now steady.Time, index uint64) {
-	r.starting, r.sent = false, sentAppend{}
-	if index > r.follower.acknowledged {
-		r.follower.acknowledged, r.busySince = index, now
 	}
 }
 
 // Heartbeat records what a peer says about itself with a heartbeat or a heartbeat response.
 func (t *Table) Heartbeat(m *peerpb.Message) {
 	r := t.get(m.GetFrom())
-	if !r.busy {
+	advanced := m.GetCondition().GetDurable() != r.condition.GetDurable() // its acknowledgements may be what gets lost
+	if !r.busy || advanced {
 		r.busySince = t.clock()
 	}
 	r.heartbeat, r.condition, r.busy, r.lowOnSpace = at(t.clock()), m.GetCondition(), m.GetBusy(), m.GetLowOnSpace()
