@@ -82,6 +82,13 @@ func sameEvents(etcd, ours []string) bool {
 
 // exemption says why an actor that survived on etcd may differ here, or returns "".
 func exemption(p plan, a actor, etcd, ours record) string {
+	// clientv3 resumes a watch that has neither a start revision nor a response at the revision of its creation, and so receives a write
+	// that precedes the watch. An application loses nothing if that happens only on etcd.
+	early := len(eventsBeforeWatches)
+	etcdWentBack := !a.has("revision") && len(etcd.events) >= early && slices.Equal(etcd.events[:early], eventsBeforeWatches)
+	if etcdWentBack && ours.end == survived && sameEvents(etcd.events[early:], ours.events) {
+		return "etcd delivered a write from before the watch"
+	}
 	if len(ours.events) > len(etcd.events) || !sameEvents(etcd.events[:len(ours.events)], ours.events) {
 		return ""
 	}

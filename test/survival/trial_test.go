@@ -27,6 +27,9 @@ const (
 	recoveryLimit = 90 * time.Second
 )
 
+// eventsBeforeWatches are the events of the last write that all members have applied before the watches begin.
+var eventsBeforeWatches = []string{"PUT busy/1=3", "PUT busy/2=3"}
+
 // A trial runs a plan on one system.
 type trial struct {
 	plan
