@@ -6,7 +6,7 @@
 // What is kept is what this member would lead with, had it been elected: its state, and every entry of its log, committed
 // or not, up to the first that cannot be read. No entry among them that was acknowledged is lost thereby, and one that was
 // not may take effect, which is what its client was told to expect. What others acknowledged beyond this log is lost, and
-// cannot be known.
+// cannot be known. A [Scope] can give up more.
 //
 // The new cluster has another cluster id, member id and incarnation, drawn at random, so that members of the old one
 // and the new one refuse each other in the first words they exchange. Its log begins after the last entry that was kept,
@@ -74,6 +74,8 @@ type Plan struct {
 	// CutOff is a write at the log's end that cannot be read and is not kept. A crash leaves such a thing, and then it was
 	// never acknowledged; so does a disk that lost the log's last write.
 	CutOff string `json:"cutOff,omitempty"`
+	// Omitted are the intact entries that are not replayed. They can include acknowledged writes.
+	Omitted *Range `json:"omitted,omitempty"`
 	// LostFence says why the new cluster does not fence the clusters that earlier recoveries replaced.
 	LostFence string `json:"lostFence,omitempty"`
 
@@ -106,6 +108,7 @@ var (
 
 // Source is a data directory to recover from, opened for reading. Its user holds the directory's lock.
 type Source struct {
+	scope   Scope
 	id      wal.Identity
 	hard    wal.HardState
 	db      *backend.DB
@@ -119,11 +122,21 @@ type Source struct {
 	plan    Plan
 }
 
+// Scope says what a recovery may give up besides unreadable WAL entries.
+type Scope struct {
+	// StopBefore, unless it is 0, is the index of the first WAL entry to omit. All later entries are omitted too, because their
+	// outcomes can depend on that entry.
+	StopBefore uint64
+}
+
 // Open reads a data directory and plans its recovery. Nothing is changed in it. The error matches ErrStateUnusable if
 // there is no whole state, fs.ErrNotExist or wal.ErrIdentityLost if it is not known whose data it is, fs.ErrPermission if
 // some of it must not be read.
-func Open(fsys env.FS) (*Source, error) {
-	s := &Source{}
+func Open(fsys env.FS) (*Source, error) { return Scope{}.Open(fsys) }
+
+// Open is the function [Open] within this scope.
+func (scope Scope) Open(fsys env.FS) (*Source, error) {
+	s := &Source{scope: scope}
 	if err := s.open(fsys); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -176,33 +189,13 @@ func (s *Source) open(fsys env.FS) (err error) {
 			s.plan.Damaged.Last = bad.Last
 		}
 	}
-	if err := s.takeEntries(&log, applied); err != nil {
+	if err := s.selectEntries(&log, applied); err != nil {
+		return err
+	}
+	if err := s.applyTo(s.machine); err != nil {
 		return err
 	}
 	return s.describe(&log, applied)
-}
-
-// takeEntries applies what the log has behind the state.
-func (s *Source) takeEntries(log *wal.Inspection, applied uint64) error {
-	base := log.Base.Index
-	if base+uint64(len(log.Entries)) <= applied {
-		return nil
-	}
-	s.entries = log.Entries[applied-base:]
-	return s.applyTo(s.machine)
-}
-
-// applyTo applies the entries in slices, as the apply lane does.
-func (s *Source) applyTo(m *apply.Machine) error {
-	const slice = 1000
-	for rest := s.entries; len(rest) > 0; {
-		n := min(slice, len(rest))
-		if _, err := m.Apply(rest[:n], apply.RequestID{}); err != nil {
-			return fmt.Errorf("apply the WAL entries: %w", err)
-		}
-		rest = rest[n:]
-	}
-	return nil
 }
 
 // describe fills the plan.

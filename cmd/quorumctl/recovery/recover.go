@@ -5,6 +5,7 @@ package recovery
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -45,12 +46,17 @@ index.
 --raise-revision starts the new cluster above every revision of the old one, and compacts the history, so that
 watching clients notice the loss and read all keys again. It is the default for a learner or an observer.
 
+--stop-before-index is the last resort if all members crash on the same WAL entry, even with more memory. It drops
+that entry and all later ones, including acknowledged writes, and raises the revision by default. Without the flag,
+--plan names the entry at which the replay fails.
+
 The exit code is 0 if the plan or the recovery succeeded, and 2 otherwise.`
 
 // New returns the command recover.
 func New(run *program.Run) *cobra.Command {
 	var plan, raise bool
 	var token, to string
+	var stopBefore uint64
 	cmd := &cobra.Command{
 		Use:   "recover <data directory> --plan | --accept-loss <token> [--to <directory>]",
 		Short: "Create a new cluster from one member's data after quorum is lost",
@@ -63,7 +69,8 @@ func New(run *program.Run) *cobra.Command {
 	cmd.Flags().StringVar(&token, "accept-loss", "", "run the recovery, accepting the losses of the plan that printed this token")
 	cmd.Flags().StringVar(&to, "to", "", "data directory to create (default: the old directory's name with the suffix .recovered)")
 	cmd.Flags().BoolVar(&raise, "raise-revision", false, "start at a revision derived from the clock, and compact the history "+
-		"(default: true for a learner)")
+		"(default: true for a learner, and if the plan omits data)")
+	cmd.Flags().Uint64Var(&stopBefore, "stop-before-index", 0, "drop the WAL entry with this `index` and all later entries")
 	cmd.RunE = datadir.Command(func(cmd *cobra.Command, args []string) error {
 		dir, err := datadir.Argument(cmd, args)
 		if err != nil {
@@ -73,7 +80,12 @@ func New(run *program.Run) *cobra.Command {
 			return exit.Errorf(datadir.ExitNotDone, "either --plan or --accept-loss must be given").
 				Hint("show the plan first: quorumctl recover %s --plan", dir)
 		}
-		return recover(run, cmd, recoverRun{dir: dir, to: to, token: token, raise: raise, raiseGiven: cmd.Flags().Changed("raise-revision")})
+		if stopBefore == 0 && cmd.Flags().Changed("stop-before-index") {
+			return exit.Errorf(datadir.ExitNotDone, "--stop-before-index must be greater than 0")
+		}
+		return recover(run, cmd, recoverRun{
+			dir: dir, to: to, token: token, stopBefore: stopBefore, raise: raise, raiseGiven: cmd.Flags().Changed("raise-revision"),
+		})
 	})
 	return cmd
 }
@@ -84,6 +96,15 @@ type recoverRun struct {
 	subdir         string // that has the member's files, in both directories
 	raise          bool
 	raiseGiven     bool // --raise-revision is on the command line
+	stopBefore     uint64
+}
+
+// stopFlag repeats --stop-before-index for a suggested command.
+func (r recoverRun) stopFlag() string {
+	if r.stopBefore == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" --stop-before-index %d", r.stopBefore)
 }
 
 func recover(run *program.Run, cmd *cobra.Command, r recoverRun) error {
@@ -104,13 +125,13 @@ func recover(run *program.Run, cmd *cobra.Command, r recoverRun) error {
 	if r.to, err = newFolder(r.dir, r.to); err != nil {
 		return err
 	}
-	source, err := recovery.Open(files)
+	source, err := recovery.Scope{StopBefore: r.stopBefore}.Open(files)
 	if err != nil {
 		return r.explain(err)
 	}
 	defer source.Close()
 	if !r.raiseGiven {
-		r.raise = source.Plan().Learner
+		r.raise = source.Plan().Learner || source.Plan().Omitted != nil
 	}
 	if r.token == "" {
 		return printer.Print(struct {
@@ -165,7 +186,13 @@ func realPath(name string) (string, error) {
 
 func (r recoverRun) explain(err error) error {
 	f := exit.Errorf(datadir.ExitNotDone, "%w", err)
+	replay, replayFailed := errors.AsType[*recovery.ReplayError](err)
 	switch {
+	case replayFailed && !errors.Is(err, backend.ErrDamaged):
+		return f.Hint("please report this as a bug. If no member can apply the entry, the last resort is to drop it and all later entries: "+
+			"quorumctl recover %s --plan --stop-before-index %d", r.dir, replay.Index)
+	case errors.Is(err, recovery.ErrStopIndex):
+		return f.Hint("choose a WAL entry after the state's applied index; to see both: quorumctl check files %s", r.dir)
 	case errors.Is(err, fs.ErrPermission):
 		return f.Hint("%s", datadir.AsServersUser)
 	case errors.Is(err, recovery.ErrStateUnusable):
@@ -232,7 +259,7 @@ func carryOut(run *program.Run, r recoverRun, printer output.Report, source *rec
 	if err = errors.Join(err, target.Close()); err != nil {
 		err = errors.Join(err, os.RemoveAll(unfinished))
 		if errors.Is(err, recovery.ErrToken) {
-			return exit.Errorf(datadir.ExitNotDone, "%w", err).Hint("review the current plan: quorumctl recover %s --plan", r.dir)
+			return exit.Errorf(datadir.ExitNotDone, "%w", err).Hint("review the current plan: quorumctl recover %s --plan%s", r.dir, r.stopFlag())
 		}
 		return err
 	}

@@ -47,23 +47,30 @@ func (t planText) write(w io.Writer) {
 			"  among them may take effect, as after a request that timed out\n", datadir.Indexes(u.First, u.Last))
 	}
 	t.writeLoss(w)
-	if !t.run.raise && (len(t.Dropped) > 0 || t.Damaged != nil) {
+	if !t.run.raise && t.mayLoseWrites() {
 		fmt.Fprintf(w, "\nThe revisions of lost writes will be issued again, so a client that saw them can miss events.\n"+
 			"Recommended: add --raise-revision, which prevents that and compacts the history.\n")
 	}
 	fmt.Fprintf(w, "\nA backup can be newer than this member. If `quorumctl backup status` or `quorumctl snapshot status` shows a revision\n"+
 		"of this cluster above %d, restore that backup instead.\n", t.Revision)
-	flag := ""
+	flags := t.run.stopFlag()
 	if t.run.raiseGiven {
-		flag = fmt.Sprintf(" --raise-revision=%t", t.run.raise)
+		flags += fmt.Sprintf(" --raise-revision=%t", t.run.raise)
 	}
-	fmt.Fprintf(w, "\nTo do it: quorumctl recover %s --accept-loss %s --to %s%s\n", t.run.dir, t.Token, t.run.to, flag)
+	fmt.Fprintf(w, "\nTo do it: quorumctl recover %s --accept-loss %s --to %s%s\n", t.run.dir, t.Token, t.run.to, flags)
+}
+
+func (t planText) mayLoseWrites() bool {
+	return len(t.Dropped) > 0 || t.Damaged != nil || t.Omitted != nil
 }
 
 func (t planText) writeLoss(w io.Writer) {
 	fmt.Fprintf(w, "\nLost\n")
 	for _, m := range t.Dropped {
 		fmt.Fprintf(w, "  member %s (%s) at %s is not part of the new cluster\n", m.ID, m.Name, strings.Join(m.PeerURLs, ","))
+	}
+	if o := t.Omitted; o != nil {
+		fmt.Fprintf(w, "  %s of the WAL, including any acknowledged changes of keys, leases, users and roles\n", datadir.Indexes(o.First, o.Last))
 	}
 	if d := t.Damaged; d != nil {
 		follows := ""
@@ -89,7 +96,7 @@ func (t planText) writeLoss(w io.Writer) {
 	}
 	if t.run.raise {
 		fmt.Fprintf(w, "  the history, which is compacted: the revision is raised, so that watching clients read all keys again\n")
-	} else if len(t.Dropped) == 0 && t.Damaged == nil && t.CutOff == "" && t.Alarms == 0 && t.LostFence == "" {
+	} else if !t.mayLoseWrites() && t.CutOff == "" && t.Alarms == 0 && t.LostFence == "" {
 		fmt.Fprintf(w, "  nothing\n")
 	}
 }
