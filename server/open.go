@@ -70,6 +70,7 @@ func Open(ctx context.Context, cfg Config, logger hclog.Logger) (_ *Server, err 
 		return nil, errors.Join(startProblems(err)...)
 	}
 	e.FS = s.start.Dir.Files
+	s.replay = bootstrap.BeginReplay(e.FS, logger)
 	s.clusterID, s.memberID, s.fenceProblem = s.start.Cluster, s.start.ID, s.start.Fence.Problem
 	s.schemes = newPeerSchemes(&s.cfg, s.start.First)
 	s.attributes = apply.Member{ID: s.memberID, Name: cfg.Name, ClientURLs: announced(cfg.AdvertiseClientURLs, s.clients)}

@@ -88,7 +88,7 @@ func (d disk) finishFlat() error {
 			return err
 		}
 	}
-	for _, name := range []string{datadir.Ballast, datadir.Creating, datadir.Restoring, datadir.AuthOff, datadir.Etcd} {
+	for _, name := range []string{datadir.Ballast, datadir.Creating, datadir.Restoring, datadir.AuthOff, datadir.Replay1, datadir.Replay2, datadir.Etcd} {
 		if err := env.RemoveAll(d.data, name); err != nil {
 			return err
 		}

@@ -85,6 +85,10 @@ func Run(fsys env.FS, o Options) (Report, error) {
 	if c.incomplete != nil {
 		return Report{}, fmt.Errorf("the check is incomplete, which is no sign of corruption: %w", c.incomplete)
 	}
+	if has(datadir.Replay2) {
+		c.note(Finding{Part: "wal", File: datadir.Replay2, What: "at least two consecutive starts crashed or were killed during the replay " +
+			"of the WAL, or soon after it; see docs/disaster-recovery.md#end-a-crash-loop"})
+	}
 	if !has(datadir.Ballast) {
 		c.note(Finding{Part: "ballast", File: datadir.Ballast, What: "the file that reserves disk space is missing; the member creates " +
 			"it when there is enough space, unless the reserve is disabled"})
