@@ -27,6 +27,9 @@ func FindCrash(output string) string {
 // the test. A test that expects one particular exit calls [Node.AwaitExit] instead.
 func (n *Node) MayExit() { n.mayExit = true }
 
+// MayPanic lets the node's processes panic with this text, which the test has planted. Any other crash still fails the test.
+func (n *Node) MayPanic(text string) { n.plantedCrash = "panic: " + text }
+
 // judgeExit fails the test if the node's process, which has ended, crashed or exited without the test's doing.
 func (n *Node) judgeExit() {
 	n.t.Helper()
@@ -35,7 +38,8 @@ func (n *Node) judgeExit() {
 		return
 	}
 	p.judged = true
-	if crash := p.output.firstCrash(); crash != "" {
+	crash := p.output.firstCrash()
+	if planted := n.plantedCrash != "" && strings.HasPrefix(crash, n.plantedCrash); crash != "" && !planted {
 		n.t.Errorf("%s has crashed: %s", n.Name, crash)
 		return
 	}

@@ -42,6 +42,8 @@ type Node struct {
 	paused     bool
 	mayExit    bool
 	generation atomic.Int64 // see Generation
+
+	plantedCrash string // see MayPanic
 }
 
 const advertise = "--advertise-client-urls="
