@@ -35,6 +35,7 @@ import (
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/internal/readerr"
+	"github.com/quorumkv/quorumkv/storage/mvcc"
 	"github.com/quorumkv/quorumkv/storage/wal"
 )
 
@@ -76,6 +77,8 @@ type Plan struct {
 	CutOff string `json:"cutOff,omitempty"`
 	// Omitted are the intact entries that are not replayed. They can include acknowledged writes.
 	Omitted *Range `json:"omitted,omitempty"`
+	// CorruptRows are the rows of the state file that a salvage omits.
+	CorruptRows []mvcc.CorruptRow `json:"corruptRows,omitempty"`
 	// LostFence says why the new cluster does not fence the clusters that earlier recoveries replaced.
 	LostFence string `json:"lostFence,omitempty"`
 
@@ -127,6 +130,8 @@ type Scope struct {
 	// StopBefore, unless it is 0, is the index of the first WAL entry to omit. All later entries are omitted too, because their
 	// outcomes can depend on that entry.
 	StopBefore uint64
+	// Salvage allows omitting the corrupt rows of the key space if no state is intact.
+	Salvage bool
 }
 
 // Open reads a data directory and plans its recovery. Nothing is changed in it. The error matches ErrStateUnusable if

@@ -39,6 +39,9 @@ func (s *Source) selectEntries(log *wal.Inspection, applied uint64) error {
 	case stop > last:
 		return fmt.Errorf("%w %d: the last readable entry has index %d", ErrStopIndex, stop, last)
 	}
+	if s.plan.MayLackKeys() {
+		stop = applied + 1
+	}
 	if stop <= last {
 		s.entries = s.entries[:stop-applied-1]
 		s.plan.Omitted = &Range{stop, last}

@@ -46,6 +46,9 @@ func (s *Source) Run(to env.FS, token string, o Options) (Founded, error) {
 	if token != s.plan.Token {
 		return Founded{}, fmt.Errorf("%w: got %q, but the plan's token is %q", ErrToken, token, s.plan.Token)
 	}
+	if len(s.plan.CorruptRows) > 0 && o.Revision <= s.plan.Revision {
+		return Founded{}, ErrMustRaise
+	}
 	self := s.self
 	self.Learner = false
 	cluster := founding.Draw(o.Rand, []apply.Member{self})

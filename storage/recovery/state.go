@@ -20,7 +20,8 @@ var unlessDiverged = backend.Options{Recheck: apply.Recheckable}
 // errNotContinued rejects an intact state.
 var errNotContinued = errors.New("the WAL does not continue it")
 
-// openState loads the current state or, if that is lost, the newest other state that is intact and that the WAL continues.
+// openState loads the current state or, if that is lost, the newest other state that is intact and that the WAL continues. A salvage
+// comes last, because it loses data.
 func (s *Source) openState(fsys env.FS) error {
 	db, cause := unlessDiverged.OpenReadOnly(fsys, datadir.State)
 	if cause == nil {
@@ -31,6 +32,11 @@ func (s *Source) openState(fsys env.FS) error {
 	}
 	if lost(cause) {
 		if err := s.openFallback(fsys); !lost(err) {
+			return err
+		}
+	}
+	if lost(cause) && s.scope.Salvage {
+		if err := s.openSalvaged(fsys); !lost(err) {
 			return err
 		}
 	}
@@ -83,6 +89,11 @@ func (s *Source) load(fsys env.FS, db *backend.DB) (err error) {
 		return err
 	}
 	applied, _ := s.machine.Applied()
+	return s.readLog(fsys, applied)
+}
+
+// readLog reads the WAL for a state that ends at the given index.
+func (s *Source) readLog(fsys env.FS, applied uint64) error {
 	s.log, s.logErr = wal.Inspect(fsys, datadir.WAL, wal.Config{Seed: s.id.Incarnation}, applied, nil)
 	if readerr.Inconclusive(s.logErr) {
 		return s.logErr

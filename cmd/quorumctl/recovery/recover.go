@@ -50,6 +50,9 @@ watching clients notice the loss and read all keys again. It is the default for 
 that entry and all later ones, including acknowledged writes, and raises the revision by default. Without the flag,
 --plan names the entry at which the replay fails.
 
+If the state file has corrupt rows and no intact state exists, the plan lists those rows and the keys that are
+dropped with them. The revision is then always raised.
+
 The exit code is 0 if the plan or the recovery succeeded, and 2 otherwise.`
 
 // New returns the command recover.
@@ -125,13 +128,17 @@ func recover(run *program.Run, cmd *cobra.Command, r recoverRun) error {
 	if r.to, err = newFolder(r.dir, r.to); err != nil {
 		return err
 	}
-	source, err := recovery.Scope{StopBefore: r.stopBefore}.Open(files)
+	source, err := recovery.Scope{StopBefore: r.stopBefore, Salvage: true}.Open(files)
 	if err != nil {
 		return r.explain(err)
 	}
 	defer source.Close()
+	salvaged := len(source.Plan().CorruptRows) > 0
 	if !r.raiseGiven {
-		r.raise = source.Plan().Learner || source.Plan().Omitted != nil
+		r.raise = source.Plan().Learner || source.Plan().Omitted != nil || salvaged
+	}
+	if salvaged && !r.raise {
+		return exit.Errorf(datadir.ExitNotDone, "%w", recovery.ErrMustRaise).Hint("remove --raise-revision=false")
 	}
 	if r.token == "" {
 		return printer.Print(struct {

@@ -69,6 +69,7 @@ func (t planText) writeLoss(w io.Writer) {
 	for _, m := range t.Dropped {
 		fmt.Fprintf(w, "  member %s (%s) at %s is not part of the new cluster\n", m.ID, m.Name, strings.Join(m.PeerURLs, ","))
 	}
+	t.writeCorruptRows(w)
 	if o := t.Omitted; o != nil {
 		fmt.Fprintf(w, "  %s of the WAL, including any acknowledged changes of keys, leases, users and roles\n", datadir.Indexes(o.First, o.Last))
 	}
