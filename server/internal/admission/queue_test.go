@@ -66,3 +66,25 @@ func TestQueueForgetsClients(t *testing.T) {
 		t.Errorf("%d clients are remembered for one request", len(q.clients))
 	}
 }
+
+// In whichever order requests are withdrawn, the others are served as if those had never been queued.
+func TestQueueRefundsWithdrawnRequests(t *testing.T) {
+	for _, withdrawals := range [][]int{{0, 1, 2}, {2, 1, 0}, {1, 0, 2}, {1, 2, 0}} {
+		var q Queue[string]
+		burst := []*Entry[string]{q.Add("a", 1000, ""), q.Add("a", 1000, ""), q.Add("a", 1000, "")}
+		for _, name := range []string{"a1", "a2", "b1", "b2", "b3"} {
+			q.Add(name[0:1], 100, name)
+		}
+		for _, i := range withdrawals {
+			q.Withdraw(burst[i], 1000)
+		}
+		q.Add("a", 99, "a3")
+		var got []string
+		for ; q.Len() > 0; q.Remove(q.At(0)) {
+			got = append(got, q.At(0).Value)
+		}
+		if want := []string{"a1", "b1", "a2", "b2", "a3", "b3"}; !slices.Equal(got, want) {
+			t.Errorf("after the withdrawals %v: order %v, want %v", withdrawals, got, want)
+		}
+	}
+}

@@ -80,7 +80,7 @@ func (s *Scheduler) shed() {
 	for i := s.queue.Len() - 1; i >= 0 && s.queue.Len() > s.cfg.MaxReads; i-- {
 		if r := s.queue.At(i).Value; r.state == queued {
 			r.state = ended
-			s.queue.Remove(r.entry)
+			s.queue.Withdraw(r.entry, r.left)
 			r.wake <- ErrOverloaded
 		}
 	}
@@ -176,7 +176,7 @@ func (r *Read) become(next state) {
 		s.running--
 	}
 	if r.state = next; next == ended {
-		s.queue.Remove(r.entry)
+		s.queue.Withdraw(r.entry, max(r.left, 0))
 	}
 	s.dispatch()
 }

@@ -187,3 +187,22 @@ func TestCancelledReadsLeaveNothingBehind(t *testing.T) {
 		wantReads(t, s, 0, 0)
 	})
 }
+
+func TestUnservedReadsLeaveNoDebt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := oneSlot(3)
+		running := start(t.Context(), s, "other", 100)
+		start(t.Context(), s, "other", 100)
+		ctx, cancel := context.WithCancel(t.Context())
+		start(ctx, s, "client", 1000)
+		if shed := start(ctx, s, "client", 1000); shed.waits() {
+			t.Fatal("the queue did not overflow")
+		}
+		cancel()
+		synctest.Wait()
+		page := start(t.Context(), s, "client", 10)
+		if running.read.End(); page.waits() {
+			t.Error("a cheap read waits because of reads that never ran")
+		}
+	})
+}

@@ -220,7 +220,7 @@ func (b *Budget) acquire(ctx context.Context, r *Reservation, wait bool) error {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.remove(r)
-		b.dequeue(r)
+		b.dequeue(r, r.bytes)
 		b.dispatch() // r may have blocked smaller reservations that fit
 	}
 	return err
@@ -348,7 +348,7 @@ func (b *Budget) shed() {
 	calls, bytes := b.QueueLimit()
 	for i := b.queue.Len() - 1; i > 0 && (b.queue.Len() > calls || b.held > bytes); i-- {
 		if r := b.queue.At(i).Value; r.holds > 0 || b.queue.Len() > calls {
-			b.dequeue(r)
+			b.dequeue(r, r.bytes)
 			b.refusals.Inc()
 			r.ready <- b.Refusal(r.bytes)
 		}
@@ -367,18 +367,18 @@ func (b *Budget) mayOverdraw(r *Reservation) bool {
 	return b.overdrawn[r.owner]+r.bytes <= b.size/clientOverdraftShare && b.fits(r, b.size+b.size/overdraftShare)
 }
 
-// dequeue does nothing if r is not queued.
-func (b *Budget) dequeue(r *Reservation) {
+// dequeue refunds the unserved bytes to the client in the fair queue. It does nothing if r is not queued.
+func (b *Budget) dequeue(r *Reservation, unserved int64) {
 	if r.entry != nil {
 		b.queued, b.held = b.queued-r.bytes, b.held-r.holds
-		b.queue.Remove(r.entry)
+		b.queue.Withdraw(r.entry, unserved)
 		r.entry = nil
 	}
 }
 
 func (b *Budget) grantQueued(r *Reservation) {
 	b.queue.Served(r.bytes)
-	b.dequeue(r)
+	b.dequeue(r, 0)
 	b.grant(r)
 	r.ready <- nil
 }

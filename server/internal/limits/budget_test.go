@@ -160,3 +160,18 @@ func TestNestedBudgetQueuesEveryCall(t *testing.T) {
 		t.Errorf("only %d calls may wait, fewer than the concurrency limit admits", calls)
 	}
 }
+
+func TestUngrantedReservationsLeaveNoDebt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewResponseBudget(100, new(Callers), prometheus.NewRegistry())
+		_, _ = b.Reserve(t.Context(), 80)
+		later(func() error { _, err := b.Reserve(t.Context(), 40); return err })
+		client := port.WithVisitor(t.Context(), newVisitor(t))
+		if _, err := b.ReserveResponseNow(client, 50); err != ErrWouldWait {
+			t.Fatal(err)
+		}
+		if err := b.acquire(client, &Reservation{budget: b, bytes: 10}, false); err != nil {
+			t.Errorf("the smallest reservation is not first in the queue: %v", err)
+		}
+	})
+}
