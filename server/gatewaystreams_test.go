@@ -1,6 +1,10 @@
 package server
 
 import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -98,5 +102,40 @@ func say(t *testing.T, conn *websocket.Conn, message string) {
 	t.Helper()
 	if err := conn.Write(testContext(t), websocket.MessageText, []byte(message)); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// Over HTTP/1.1, the requests that arrive after the first response are served too.
+func TestStreamReadsItsBodyWhileItResponds(t *testing.T) {
+	const requests = 300
+	for path, request := range map[string]string{"/v3/watch": `{"create_request":{"key":"Zm9v"}}`, "/v3/lease/keepalive": `{"ID":"1"}`} {
+		e, ctx := serve(t, newSoloNode(t), testConfig()), testContext(t)
+		conn := e.connect(t, fmt.Sprintf("POST %s HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s", path, (requests+1)*len(request), request))
+		context.AfterFunc(ctx, func() { conn.Close() })
+		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.WriteString(conn, strings.Repeat(request, requests-1)); err != nil {
+			t.Fatal(err)
+		}
+		lines := bufio.NewReader(resp.Body)
+		for i := range requests {
+			if line, err := lines.ReadString('\n'); !strings.Contains(line, `"result"`) {
+				t.Fatalf("%s: response %d is %q, %v", path, i, line, err)
+			}
+		}
+		e.api.gate.Stop() // while the handler waits for the last request
+		if _, _ = io.Copy(io.Discard, lines); ctx.Err() != nil {
+			t.Errorf("%s: the response did not end with its call", path)
+		}
+	}
+}
+
+func TestRenewalKeepsItsHTTPConnection(t *testing.T) {
+	e := serve(t, newSoloNode(t), testConfig())
+	conn := e.connect(t, "POST /v3/lease/keepalive HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\n\r\n"+`{"ID":"1"}`)
+	if resp, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || resp.Close {
+		t.Errorf("%+v, %v", resp, err)
 	}
 }

@@ -27,6 +27,7 @@ func (l *bodyLimiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !bidiPaths[r.URL.Path] && r.ContentLength != 0 {
 		control := http.NewResponseController(w)
 		_ = control.SetReadDeadline(time.Now().Add(l.timeout)) // fails for a WebSocket, which has no deadline
+		// After the body, the deadline would cancel a call that waits for its response. An expired deadline stays, so later reads fail too.
 		r.Body = &notifyingBody{r.Body, func() { _ = control.SetReadDeadline(time.Time{}) }}
 		if size := l.size(r); size > limits.SmallBytes {
 			_ = control.SetReadDeadline(time.Time{}) // the client does not cause this wait
@@ -76,8 +77,7 @@ func (l *bodyLimiter) size(r *http.Request) int64 {
 	return l.maxBytes
 }
 
-// notifyingBody calls atEOF, which clears the read deadline: otherwise the deadline would cancel a call that waits for its response.
-// An expired deadline is not cleared, so that later reads fail too.
+// notifyingBody calls atEOF when the body has been read completely.
 type notifyingBody struct {
 	io.ReadCloser
 	atEOF func()

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"sync/atomic"
+	"time"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -45,7 +47,9 @@ func bidiRoute[T, Resp any, Req message[T]](
 	call func(context.Context, ...grpc.CallOption) (grpc.BidiStreamingClient[T, Resp], error), check func(Req) error,
 ) error {
 	return rt.handle(method, func(ctx context.Context, in, out runtime.Marshaler, w http.ResponseWriter, r *http.Request) error {
-		requests := requestReader[T, Req]{decoder: in.NewDecoder(r.Body), check: check}
+		var bodyEnded atomic.Bool
+		body := &notifyingBody{r.Body, func() { bodyEnded.Store(true) }}
+		requests := requestReader[T, Req]{decoder: in.NewDecoder(body), check: check}
 		first, err := requests.next()
 		if first == nil && err == nil {
 			err = check(nil)
@@ -59,7 +63,9 @@ func bidiRoute[T, Resp any, Req message[T]](
 		if err != nil {
 			return err
 		}
+		forwarded := make(chan struct{})
 		go func() {
+			defer close(forwarded)
 			if err := requests.forward(first, stream); err != nil {
 				cancel(err)
 			}
@@ -71,6 +77,12 @@ func bidiRoute[T, Resp any, Req message[T]](
 			return err
 		}
 		header, err := stream.Header()
+		if !bodyEnded.Load() && enableFullDuplex(w, r) {
+			defer func() {
+				cancel(nil)
+				interruptRead(w, forwarded)
+			}()
+		}
 		if err != nil {
 			return withCause(err)
 		}
@@ -81,6 +93,26 @@ func bidiRoute[T, Resp any, Req message[T]](
 		})
 		return nil
 	})
+}
+
+// enableFullDuplex keeps HTTP/1.1 from discarding the rest of the body when the response begins. The call may then end in the middle of
+// the body, so the connection is not reused. It reports false for HTTP/2 and WebSockets, which are always full duplex.
+func enableFullDuplex(w http.ResponseWriter, r *http.Request) bool {
+	if r.ProtoMajor != 1 || http.NewResponseController(w).EnableFullDuplex() != nil {
+		return false
+	}
+	w.Header().Set("Connection", "close")
+	return true
+}
+
+// interruptRead makes reads of the body fail until done is closed. net/http then discards the rest of the body, which keeps a TCP reset
+// from overtaking the response. That gets a deadline, because the client may never end its body.
+func interruptRead(w http.ResponseWriter, done <-chan struct{}) {
+	const linger = 100 * time.Millisecond
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Unix(1, 0)) // fails only on a closed connection, whose reads fail too
+	<-done
+	_ = control.SetReadDeadline(time.Now().Add(linger))
 }
 
 // forwardStream writes the responses of a streaming call. If the member stops after the first of them, it aborts the HTTP response: clients
@@ -118,8 +150,7 @@ func (q *requestReader[T, Req]) next() (*T, error) {
 	switch {
 	case err == nil:
 		return req, q.check(req)
-	case errors.Is(err, io.EOF), errors.Is(err, http.ErrBodyReadAfterClose):
-		// HTTP/1.1 closes the rest of the body when the response begins.
+	case errors.Is(err, io.EOF):
 		return nil, nil
 	}
 	return nil, status.Error(codes.InvalidArgument, err.Error())
