@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // watchOn returns a stream with one watcher, which lasts until its context ends.
@@ -50,7 +52,7 @@ func TestConcurrencyLimit(t *testing.T) {
 			e.api.concurrency.Guaranteed = func() int { return guaranteed }
 			e.api.concurrency.SpareMemory = func() bool { return c.memory }
 			for range 1000 { // the limit counts the goroutines only after a number of calls
-				if err := e.api.concurrency.Admit("/health"); err != nil {
+				if err := e.api.concurrency.Admit(t.Context(), "/health"); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -75,5 +77,47 @@ func TestConcurrencyLimit(t *testing.T) {
 				t.Errorf("metrics lack %s", want)
 			}
 		})
+	}
+}
+
+// Under overload, leases are still renewed. A connection that leaks keep-alive streams is refused before ordinary calls are.
+func TestKeepAlivesAreRefusedLast(t *testing.T) {
+	renew := func(ctx context.Context, conn *grpc.ClientConn) error {
+		stream, err := pb.NewLeaseClient(conn).LeaseKeepAlive(ctx)
+		if err != nil {
+			return err
+		}
+		_ = stream.Send(&pb.LeaseKeepAliveRequest{ID: 1}) // Recv returns the error
+		return errorOf(stream.Recv())
+	}
+	for percent, want := range map[int]struct{ leak, put, renewal codes.Code }{
+		106: {},
+		119: {leak: codes.Unavailable},
+		137: {leak: codes.Unavailable, put: codes.ResourceExhausted},
+		200: {codes.Unavailable, codes.ResourceExhausted, codes.Unavailable},
+	} {
+		e, ctx := serve(t, newSoloNode(t), testConfig()), testContext(t)
+		e.api.concurrency.Guaranteed = func() int { return 100 }
+		e.api.concurrency.Goroutines = func() int { return percent }
+		e.api.concurrency.SpareMemory = func() bool { return false }
+		for range 1000 { // the limit counts the goroutines only after a number of calls
+			_ = e.api.concurrency.Admit(ctx, "/health")
+		}
+		leaking, other := e.dial(t), e.dial(t)
+		leak, endLeak := context.WithCancel(ctx)
+		for range 10 {
+			_ = renew(leak, leaking)
+		}
+		got := want
+		got.leak, got.put, got.renewal = status.Code(renew(leak, leaking)), status.Code(putOn(t, other)), status.Code(renew(ctx, other))
+		if got != want {
+			t.Fatalf("at %d %% of the limit: got %+v, want %+v", percent, got, want)
+		}
+		code, body, err := post(ctx, httpClient(t, false), e, "/v3/lease/keepalive", `{"ID":"1"}`)
+		if (code == http.StatusOK) != (want.renewal == codes.OK) {
+			t.Errorf("at %d %% of the limit, through the gateway: %d %s, %v", percent, code, body, err)
+		}
+		endLeak()
+		testkit.Eventually(t, "closed streams no longer count", func() bool { return status.Code(renew(ctx, leaking)) == want.renewal })
 	}
 }

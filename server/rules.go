@@ -28,6 +28,7 @@ type kind = limits.Class
 const (
 	ordinary     = limits.Ordinary
 	lasting      = limits.LongLived
+	renewing     = limits.KeepAlive
 	forOperators = limits.Operator
 )
 
@@ -51,7 +52,7 @@ var methodRules = map[string]methodRule{
 
 	pb.Lease_LeaseGrant_FullMethodName:      {ordinary, authz.ByUser, "/v3/lease/grant"},
 	pb.Lease_LeaseRevoke_FullMethodName:     {ordinary, authz.ByLease, "/v3/lease/revoke /v3/kv/lease/revoke"},
-	pb.Lease_LeaseKeepAlive_FullMethodName:  {lasting, authz.ByLease, "/v3/lease/keepalive"},
+	pb.Lease_LeaseKeepAlive_FullMethodName:  {renewing, authz.ByLease, "/v3/lease/keepalive"},
 	pb.Lease_LeaseTimeToLive_FullMethodName: {ordinary, authz.ByLease, "/v3/lease/timetolive /v3/kv/lease/timetolive"},
 	pb.Lease_LeaseLeases_FullMethodName:     {ordinary, authz.ByLease, "/v3/lease/leases /v3/kv/lease/leases"},
 

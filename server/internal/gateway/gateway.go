@@ -85,7 +85,7 @@ func mustRegister(err error) {
 // limitConcurrency responds with status 503 to the requests that the concurrency limit refuses.
 func limitConcurrency(limit *limits.ConcurrencyLimit, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := limit.Admit(r.URL.Path); err != nil {
+		if err := limit.Admit(r.Context(), r.URL.Path); err != nil {
 			http.Error(w, status.Convert(err).Message(), http.StatusServiceUnavailable)
 			return
 		}
