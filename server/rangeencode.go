@@ -118,6 +118,9 @@ func (c *rangeEncoder) finish(more bool, count int64) rpc.Encoded {
 		return rpc.AppendVarint(b, fieldCount, uint64(count))
 	})
 	c.put()
+	if c.reservation != nil {
+		c.full = c.reservation.Track(c.full)
+	}
 	return rpc.Encoded(c.full)
 }
 

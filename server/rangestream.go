@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/server/internal/authz"
 	"github.com/quorumkv/quorumkv/server/internal/failover"
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
@@ -37,6 +38,7 @@ func (k *kvServer) RangeStream(r *pb.RangeRequest, out grpc.ServerStreamingServe
 	}
 	k.warnOfStaleRead(out.Context(), call.Kind)
 	s := rangeStream{api: k.api, ctx: authz.WithNeeds(out.Context(), apply.NeedsOfRange(r)), local: r.Serializable, rest: proto.CloneOf(r), send: out.SendMsg}
+	s.ctx, _ = limits.WithProgress(s.ctx)
 	s.mem.budget = k.responses
 	defer s.mem.release()
 	return rpc.ToStatus(k.reportDamage(s.run(r)))

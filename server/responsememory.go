@@ -6,6 +6,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumkv/quorumkv/server/internal/limits"
@@ -136,5 +137,5 @@ func (r *responseMemory) seal(resp proto.Message, err error) (any, error) {
 	reservation := r.reservation
 	r.reservation = nil
 	reservation.ShrinkTo(int64(size))
-	return rpc.Encoded{reservation.Buffer(&b)}, nil
+	return rpc.Encoded(reservation.Track(mem.BufferSlice{reservation.Buffer(&b)})), nil
 }

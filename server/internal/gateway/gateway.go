@@ -71,7 +71,7 @@ func New(cfg Config) http.Handler {
 	mustRegister(routes.addLocksAndElections(cfg.Conn))
 	mustRegister(routes.addBidiStreams(cfg.Conn))
 
-	bodies := &bodyLimiter{next: mux, budget: cfg.Requests, maxBytes: limit, timeout: cfg.BodyTimeout}
+	bodies := &bodyLimiter{next: trackProgress(mux), budget: cfg.Requests, maxBytes: limit, timeout: cfg.BodyTimeout}
 	return limitConcurrency(cfg.Concurrency, &socketBridge{next: bodies, limit: limit, guard: cfg.Guard})
 }
 

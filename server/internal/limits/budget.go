@@ -38,10 +38,6 @@ const (
 )
 
 const (
-	// stallTimeout is how long a client may read nothing of a large response while others wait for memory.
-	stallTimeout = 30 * time.Second
-	// stallCheckInterval is how often a call that waits looks for such clients.
-	stallCheckInterval = 5 * time.Second
 	// maxWaiting bounds the calls that wait for one budget. A member with little memory allows fewer.
 	maxWaiting = 1 << 16
 	// One client may exceed a budget by the budget's size divided by clientOverdraftShare, and all clients together by its size divided
@@ -54,7 +50,7 @@ const (
 // ask for the whole store at once, from exhausting the process's memory.
 //
 // A reservation that does not fit waits in a fair queue until its context ends. If the queue overflows, the heaviest client's newest
-// reservation is refused. A client that reads nothing while others wait loses its connection. Two kinds of reservation may exceed the budget:
+// reservation is refused. A client that stops reading can lose its connection (stalls.go). Two kinds of reservation may exceed the budget:
 //
 //   - One oversized reservation, of more than half the budget, at a time, if the process has that much memory available. So a store can
 //     be read in one request for as long as it fits into memory.
@@ -81,8 +77,9 @@ type Budget struct {
 	draining  bool                    // the oversized reservation waits until the others fit below the ceiling
 	overdrawn map[*port.Visitor]int64 // by owner
 	queue     admission.Queue[*Reservation]
-	queued    int64 // bytes that the queue waits for
-	held      int64 // bytes that the calls in the queue hold already
+	queued    int64     // bytes that the queue waits for
+	held      int64     // bytes that the calls in the queue hold already
+	checked   time.Time // when a waiting call last looked for stalled clients
 }
 
 // NewResponseBudget returns the budget for large responses. A size of 0 means a quarter of the process's memory. Its refusals have the
@@ -237,9 +234,7 @@ func (b *Budget) await(ctx context.Context, r *Reservation, wait bool) error {
 		return ErrWouldWait
 	}
 	for {
-		for _, conn := range b.stalledClients() {
-			_ = conn.Close()
-		}
+		b.disconnectStalled()
 		select {
 		case err := <-r.ready:
 			return err
@@ -249,25 +244,6 @@ func (b *Budget) await(ctx context.Context, r *Reservation, wait bool) error {
 		case <-time.After(stallCheckInterval):
 		}
 	}
-}
-
-// stalledClients returns the clients that hold a reservation and have read nothing for stallTimeout. Progress is sampled only here, so
-// a client is never disconnected unless another call waits.
-func (b *Budget) stalledClients() (stalled []*port.Visitor) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	now := time.Now()
-	for r := range b.granted {
-		if r.reader == nil {
-			continue
-		}
-		if written := r.reader.Written(); r.lastProgress.IsZero() || written != r.written {
-			r.written, r.lastProgress = written, now
-		} else if now.Sub(r.lastProgress) > stallTimeout {
-			stalled = append(stalled, r.reader)
-		}
-	}
-	return stalled
 }
 
 // awaitCeiling waits until the process has the memory for the oversized reservation r, and keeps later reservations from taking it.

@@ -26,7 +26,7 @@ func TestStalledClientIsDisconnected(t *testing.T) {
 		t.Errorf("closed at once: %v", stalled)
 	}
 	for r := range b.granted {
-		r.lastProgress = r.lastProgress.Add(-2 * stallTimeout)
+		r.written.since = r.written.since.Add(-2 * stallTimeout)
 	}
 	p, err := b.ReserveResponse(t.Context(), 30)
 	if err != nil {

@@ -3,7 +3,6 @@ package limits
 import (
 	"context"
 	"runtime"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -23,14 +22,16 @@ type Reservation struct {
 	watch  bool          // it is for the events of a watch
 	ready  chan error    // receives once each time that the call may stop waiting
 
+	progress *Progress // of the call; nil for a request
+
 	// Guarded by budget.mu.
-	entry        *admission.Entry[*Reservation] // nil unless it is queued
-	bytes        int64
-	overdraft    int64     // its part of budget.overdrawn
-	oversized    bool      // it was granted outside the budget
-	buffers      int       // that gRPC has not returned yet
-	written      uint64    // bytes sent to reader at the last sample
-	lastProgress time.Time // when a sample last found that written had changed
+	entry     *admission.Entry[*Reservation] // nil unless it is queued
+	bytes     int64
+	overdraft int64  // its part of budget.overdrawn
+	oversized bool   // it was granted outside the budget
+	buffers   int    // that gRPC has not returned yet
+	written   sample // of the bytes sent to reader
+	sent      sample // of progress
 }
 
 // Release returns the reservation to its budget. Further calls do nothing.
@@ -59,7 +60,7 @@ type ResponseReservation struct {
 var _ mem.BufferPool = (*ResponseReservation)(nil)
 
 // ReserveResponse waits for the memory of a large response to the call of ctx. It fails as [Budget.Reserve] does. The caller
-// either hands buffers to gRPC with [ResponseReservation.Buffer], or releases the reservation.
+// either hands buffers to gRPC with [ResponseReservation.Buffer] and [ResponseReservation.Track], or releases the reservation.
 func (b *Budget) ReserveResponse(ctx context.Context, bytes int64) (*ResponseReservation, error) {
 	return b.reserveResponse(ctx, bytes, true)
 }
@@ -71,10 +72,10 @@ func (b *Budget) ReserveResponseNow(ctx context.Context, bytes int64) (*Response
 }
 
 func (b *Budget) reserveResponse(ctx context.Context, bytes int64, wait bool) (*ResponseReservation, error) {
-	r := &Reservation{budget: b, reader: port.VisitorOf(ctx), bytes: bytes, watch: isWatch(ctx)}
+	r := &Reservation{budget: b, reader: port.VisitorOf(ctx), bytes: bytes, watch: isWatch(ctx), progress: progressOf(ctx)}
 	caller := b.callers.of(ctx)
 	if caller != nil {
-		r.reader, r.bytes = port.VisitorOf(caller), InProcessCopies*bytes
+		r.reader, r.bytes, r.progress = port.VisitorOf(caller), InProcessCopies*bytes, progressOf(caller)
 	}
 	if err := b.acquire(ctx, r, wait); err != nil {
 		return nil, err
@@ -83,7 +84,7 @@ func (b *Budget) reserveResponse(ctx context.Context, bytes int64, wait bool) (*
 		return r.forResponse(), nil
 	}
 	context.AfterFunc(caller, r.Release)
-	response := (&Reservation{budget: b}).forResponse()
+	response := (&Reservation{budget: b, progress: new(Progress)}).forResponse()
 	response.caller = r
 	return response, nil
 }
@@ -91,7 +92,8 @@ func (b *Budget) reserveResponse(ctx context.Context, bytes int64, wait bool) (*
 // TryReserveResponse is ReserveResponse for a response that can do with less memory. It never waits, and returns nil unless the queue is
 // empty and the budget stays at most half used.
 func (b *Budget) TryReserveResponse(ctx context.Context, bytes int64) *ResponseReservation {
-	r := &Reservation{budget: b, reader: port.VisitorOf(ctx), owner: port.VisitorOf(ctx), bytes: bytes, watch: isWatch(ctx)}
+	client := port.VisitorOf(ctx)
+	r := &Reservation{budget: b, reader: client, owner: client, bytes: bytes, watch: isWatch(ctx), progress: progressOf(ctx)}
 	b.mu.Lock()
 	granted := b.queue.Len() == 0 && b.fits(r, b.size/2)
 	if granted {

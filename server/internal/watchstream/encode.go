@@ -54,6 +54,9 @@ func (c *responseFramer) response(id int64, events *eventBuffer, from, to int, f
 	c.fields = rpc.AppendVarint(c.fields, fieldFragment, protowire.EncodeBool(fragment))
 	first := len(c.buffers)
 	c.buffers = events.appendRange(append(c.buffers, c.header, mem.SliceBuffer(slices.Clip(c.fields[start:]))), from, to)
+	if events.reservation != nil {
+		return rpc.Encoded(events.reservation.Track(c.buffers[first:]))
+	}
 	return slices.Clip(c.buffers[first:])
 }
 

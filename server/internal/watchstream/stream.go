@@ -91,6 +91,7 @@ type openStream struct {
 func (w *Server) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]) error {
 	ctx, cancel := context.WithCancel(w.Authorizer.ForWatch(stream.Context()))
 	defer cancel()
+	ctx, sending := limits.WithProgress(ctx)
 	evicted, recheck := w.Redirector.Evicted(ctx), make(chan struct{}, 1)
 	feed, err := w.Node.Watch(ctx)
 	if err != nil {
@@ -104,10 +105,11 @@ func (w *Server) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.Watch
 	feed.post(func() { feed.stream.LimitMemory(w.WatcherMemory) })
 	relay := w.Callers.RelayOf(ctx)
 	s := &watchStream{
-		Server: w, feed: feed, stream: stream, sendMsg: stream.SendMsg, sent: make(chan struct{}, 1), batches: newBatchReader(w, relay),
+		Server: w, feed: feed, stream: stream, write: stream.SendMsg, sending: sending, sent: make(chan struct{}, 1),
+		batches: newBatchReader(w, relay),
 	}
 	if relay != nil {
-		s.sendMsg = limits.Lockstep(stream, relay)
+		s.write = limits.Lockstep(stream, relay)
 	}
 	defer s.batches.reserved.release()
 	received := make(chan error, 1) // the end of receive, sent once
@@ -170,7 +172,8 @@ type watchStream struct {
 	*Server
 	feed    *Feed
 	stream  grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
-	sendMsg func(any) error
+	write   func(any) error
+	sending *limits.Progress
 	// sent tells receive, which waits if too many replies do, that some have gone. carryOut never waits for it.
 	sent    chan struct{}
 	batches *batchReader
@@ -308,6 +311,13 @@ func (s *watchStream) carryOut(ctx context.Context, work *watch.Work) error {
 	}
 	s.feed.report(work)
 	return nil
+}
+
+// sendMsg sends a message. Even a small one can block while the stream holds a reservation.
+func (s *watchStream) sendMsg(m any) error {
+	s.sending.Begin()
+	defer s.sending.End()
+	return s.write(m)
 }
 
 // reply answers the creation or the end of a watcher.

@@ -4,11 +4,12 @@ import (
 	"testing"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/storage/watch"
 )
 
 func TestNoNotificationForWatcherCreatedDuringEviction(t *testing.T) {
-	s := &watchStream{leaving: true, sendMsg: func(m any) error {
+	s := &watchStream{leaving: true, sending: new(limits.Progress), write: func(m any) error {
 		t.Errorf("unrequested response: %v", m)
 		return nil
 	}}

@@ -1,0 +1,147 @@
+package limits
+
+import (
+	"time"
+
+	"github.com/quorumkv/quorumkv/server/port"
+)
+
+const (
+	// stallTimeout is how long a client may read nothing of a large response while others wait for memory.
+	stallTimeout = 30 * time.Second
+	// stallCheckInterval is how often a call that waits looks for such clients.
+	stallCheckInterval = 5 * time.Second
+	// minCheckInterval keeps thousands of waiting calls from each looking at all reservations.
+	minCheckInterval = time.Second
+)
+
+// sample is the last value of a counter, and when that value was first seen.
+type sample struct {
+	value uint64
+	since time.Time
+}
+
+// stalled records a value, and reports whether it has not changed for stallTimeout.
+func (s *sample) stalled(value uint64, now time.Time) bool {
+	if s.since.IsZero() || value != s.value {
+		*s = sample{value, now}
+	}
+	return now.Sub(s.since) > stallTimeout
+}
+
+// disconnectStalled closes the connections of stalled clients, which releases their reservations. A handler cannot make gRPC drop the
+// queued data of a single stream.
+func (b *Budget) disconnectStalled() {
+	b.mu.Lock()
+	due := time.Since(b.checked) >= minCheckInterval
+	if due {
+		b.checked = time.Now()
+	}
+	b.mu.Unlock()
+	if due {
+		for _, conn := range b.stalledClients() {
+			_ = conn.Close()
+		}
+	}
+}
+
+// stalledClients returns the clients that hold a reservation and have read nothing at all for stallTimeout. A client that has only left
+// some calls unread has more to lose. Such clients are returned only until the waiting calls fit, beginning with the one that holds most.
+//
+// Progress is sampled only here, so a client is never disconnected unless another call waits.
+func (b *Budget) stalledClients() (stalled []*port.Visitor) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	now, unread := time.Now(), unreadMemory{byClient: map[*port.Visitor]int64{}}
+	for r := range b.granted {
+		switch {
+		case r.reader == nil:
+		case r.written.stalled(r.reader.Written(), now):
+			stalled = append(stalled, r.reader)
+		case !r.isUnread(now):
+		case r.oversized:
+			unread.oversized = r.reader
+		default:
+			unread.byClient[r.reader] += r.bytes
+			unread.bytes += r.bytes
+		}
+	}
+	for client := b.blocker(&unread); client != nil; client = b.blocker(&unread) {
+		stalled = append(stalled, client)
+		unread.forget(client)
+	}
+	return stalled
+}
+
+// isUnread reports whether r's call has had data to send for stallTimeout, and has sent none.
+func (r *Reservation) isUnread(now time.Time) bool {
+	ended := r.progress.ended.Load()
+	if r.progress.begun.Load() == ended {
+		r.sent = sample{}
+		return false
+	}
+	return r.sent.stalled(ended, now)
+}
+
+// unreadMemory is what the unread calls of live connections hold.
+type unreadMemory struct {
+	bytes     int64 // without the oversized reservation
+	byClient  map[*port.Visitor]int64
+	oversized *port.Visitor // nil unless the oversized reservation is unread
+}
+
+func (u *unreadMemory) heaviest() (heaviest *port.Visitor) {
+	for client, bytes := range u.byClient {
+		if bytes > u.byClient[heaviest] {
+			heaviest = client
+		}
+	}
+	return heaviest
+}
+
+func (u *unreadMemory) forget(client *port.Visitor) {
+	u.bytes -= u.byClient[client]
+	delete(u.byClient, client)
+	if u.oversized == client {
+		u.oversized = nil
+	}
+}
+
+// blocker returns a client whose unread calls would keep a call waiting even after all other reservations have ended, or nil. It follows
+// the rules of dispatch, and requires b.mu.
+func (b *Budget) blocker(unread *unreadMemory) *port.Visitor {
+	heaviest := unread.heaviest()
+	exceedsCeiling := func(bytes int64) bool { return unread.bytes+bytes > b.ceiling-b.oversized.bytes }
+	var ofOversized, ofQueue *port.Visitor // the clients that keep the oversized reservation from ending, and the queue from moving
+	if ofOversized = unread.oversized; b.draining && exceedsCeiling(0) {
+		if ofOversized = heaviest; b.oversized.isHarmedBy(heaviest) {
+			return heaviest
+		}
+	}
+	for i := range b.queue.Len() {
+		r := b.queue.At(i).Value
+		beyondBudget, beyondCeiling := unread.bytes+r.bytes > b.size, ofOversized != nil && exceedsCeiling(r.bytes)
+		switch {
+		case ofQueue != nil, !beyondBudget && !beyondCeiling:
+		case r.bytes > b.size/2:
+			if r.isHarmedBy(ofOversized) {
+				return ofOversized
+			}
+		case beyondBudget:
+			ofQueue = heaviest
+		default:
+			ofQueue = ofOversized
+		}
+		if r.isHarmedBy(ofQueue) {
+			return ofQueue
+		}
+	}
+	return nil
+}
+
+// isHarmedBy reports whether r's wait for a client, which may be nil, justifies a disconnection. A watch that waits for its own client
+// is ordinary backpressure.
+func (r *Reservation) isHarmedBy(client *port.Visitor) bool {
+	ownWatch := r.watch && r.reader == client
+	return client != nil && !ownWatch
+}

@@ -1,0 +1,148 @@
+package server
+
+import (
+	"context"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"runtime/debug"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/server/port"
+)
+
+// These tests run on a simulated clock.
+
+// readerRig is a member whose clients have the smallest flow-control windows.
+type readerRig struct {
+	*edge
+	t        *testing.T
+	node     *soloNode
+	listener port.Local
+	slow     bool // new connections receive 8 KiB in a second
+}
+
+func testReaders(t *testing.T, name string, budget int64, test func(*testing.T, *readerRig)) {
+	t.Run(name, func(t *testing.T) {
+		defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the cleanup of a reservation would run outside the bubble
+		synctest.Test(t, func(t *testing.T) {
+			r, cfg := &readerRig{t: t, node: newSoloNode(t)}, testConfig()
+			cfg.responseMemory = budget
+			r.edge, r.listener, _ = serveInMemory(t, r.node, cfg)
+			r.api.responses.Available = func(int64) int64 { return math.MaxInt32 }
+			test(t, r)
+		})
+	})
+}
+
+// required returns the result of a call, and ends the test if the call has failed.
+func required[T any](result T, err error) func(*testing.T) T {
+	return func(t *testing.T) T {
+		t.Helper()
+		testkit.Must(t, err)
+		return result
+	}
+}
+
+type trickle struct {
+	net.Conn
+	ended <-chan struct{}
+}
+
+func (c trickle) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	select {
+	case <-time.After(time.Duration(n) * time.Second >> 13):
+	case <-c.ended:
+	}
+	return n, err
+}
+
+func (r *readerRig) socket(ctx context.Context, _ string) (net.Conn, error) {
+	conn, err := r.listener.Dial(ctx)
+	if r.slow {
+		conn = trickle{conn, r.t.Context().Done()}
+	}
+	return conn, err
+}
+
+func (r *readerRig) grpcConn() *grpc.ClientConn {
+	return (&edge{addr: "passthrough:///member"}).dial(r.t, grpc.WithContextDialer(r.socket), grpc.WithStaticStreamWindowSize(64<<10))
+}
+
+// largeCall asks for the key "k00000", whose value is large. read receives the response, and ping makes a small call on the same connection.
+type largeCall func(*readerRig) (read, ping func() error)
+
+func largeGRPCCall(method string, request, response any) largeCall {
+	return func(r *readerRig) (read, ping func() error) {
+		conn := r.grpcConn()
+		stream := required(conn.NewStream(r.t.Context(), &grpc.StreamDesc{ServerStreams: true}, method))(r.t)
+		testkit.Must(r.t, stream.SendMsg(request))
+		if method == pb.Watch_Watch_FullMethodName {
+			testkit.Must(r.t, stream.RecvMsg(response)) // created
+		}
+		return func() error { return stream.RecvMsg(response) },
+			func() error {
+				return errorOf(pb.NewKVClient(conn).Range(r.t.Context(), &pb.RangeRequest{Key: []byte("x")}))
+			}
+	}
+}
+
+func largeHTTP2Call(r *readerRig) (read, ping func() error) {
+	client := httpClient(r.t, true)
+	transport := client.Transport.(*http.Transport)
+	transport.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) { return r.socket(ctx, address) }
+	transport.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: 64 << 10}
+	resp := required(client.Post("http://member/v3/kv/range", "application/json", strings.NewReader(`{"key":"azAwMDAw"}`)))(r.t)
+	return func() error { return errorOf(io.Copy(io.Discard, resp.Body)) }, func() error {
+		_, _, err := post(r.t.Context(), client, r.edge, "/v3/kv/range", `{"key":"eA=="}`)
+		return err
+	}
+}
+
+// A call that is not read gives up its memory although its connection has other traffic. A call that is read slowly does not.
+func TestUnreadCallOnLiveConnection(t *testing.T) {
+	get := &pb.RangeRequest{Key: []byte("k00000")}
+	watch := create(&pb.WatchCreateRequest{Key: get.Key, StartRevision: 1})
+	for name, call := range map[string]largeCall{
+		"range":       largeGRPCCall(pb.KV_Range_FullMethodName, get, &pb.RangeResponse{}),
+		"stream":      largeGRPCCall(pb.KV_RangeStream_FullMethodName, get, &pb.RangeStreamResponse{}),
+		"transaction": largeGRPCCall(pb.KV_Txn_FullMethodName, &pb.TxnRequest{Success: []*pb.RequestOp{rangeOp(get)}}, &pb.TxnResponse{}),
+		"watch":       largeGRPCCall(pb.Watch_Watch_FullMethodName, watch, &pb.WatchResponse{}),
+		"gateway":     largeHTTP2Call,
+	} {
+		for reader, slow := range map[string]bool{"slow": true, "stalled": false} {
+			const budget = 128 << 10
+			testReaders(t, name+", "+reader, budget, func(t *testing.T, r *readerRig) {
+				r.node.fill(t, "k", 1, 600<<10) // 75 s for the slow reader
+				r.slow = slow
+				read, ping := call(r)
+				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+				defer cancel()
+				pings := time.Tick(5 * time.Second)
+				<-pings
+				waiter := make(chan error, 1)
+				go func() { waiter <- errorOf(r.api.responses.Reserve(ctx, 2*budget)) }()
+				if synctest.Wait(); len(waiter) > 0 {
+					t.Fatal("the response holds no memory")
+				}
+				for !slow && len(waiter) == 0 {
+					_ = ping() // fails when the connection is closed
+					<-pings
+				}
+				if err := read(); (err == nil) != slow {
+					t.Errorf("the response ended with %v", err)
+				}
+				testkit.Must(t, <-waiter)
+			})
+		}
+	}
+}
