@@ -146,3 +146,59 @@ func TestUnreadCallOnLiveConnection(t *testing.T) {
 		}
 	}
 }
+
+// Streams that are not read hold one batch each, and all together no more than the limits. They lose no event, and delay no other stream.
+func TestUnreadSmallBatchesAreBounded(t *testing.T) {
+	const window, batchMemory, budget = 64 << 10, 128 << 10, 256 << 10
+	for name, tc := range map[string]struct{ streams, puts, valueBytes, limit int }{
+		"tiny events":  {1, 500, 200, 8 << 10},
+		"one stream":   {1, 6, 30 << 10, 31 << 10},
+		"many streams": {60, 4, 50 << 10, batchMemory + budget + budget/8},
+	} {
+		testReaders(t, name, budget, func(t *testing.T, r *readerRig) {
+			r.api.watches.BatchMemory = batchMemory
+			conn, streams := r.grpcConn(), make([]pb.Watch_WatchClient, tc.streams)
+			for i := range streams {
+				streams[i] = required(watchOn(testContext(t), conn))(t)
+			}
+			put := func(key string, bytes int) {
+				required(r.node.Propose(t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: make([]byte, bytes)}}))(t)
+				<-time.After(20 * time.Millisecond) // streams rest after an event for many watchers
+				synctest.Wait()
+			}
+			for range tc.puts {
+				put("k", tc.valueBytes)
+			}
+			if unsent := int(counted(t, r.api.metrics.SentBytes)) - tc.streams*window; unsent > tc.limit {
+				t.Errorf("at least %d bytes are encoded and unsent, want at most %d", unsent, tc.limit)
+			}
+
+			other := required(watchOn(testContext(t), r.grpcConn()))(t)
+			put("k", 1)
+			nextResponse(t, other)
+
+			results := make(chan error, len(streams))
+			for _, stream := range streams {
+				go func() {
+					var m *pb.WatchResponse
+					var err error
+					for events := 0; events <= tc.puts && err == nil; events += len(m.GetEvents()) {
+						m, err = stream.Recv()
+					}
+					results <- err
+				}()
+			}
+			for range streams {
+				testkit.Must(t, <-results)
+			}
+			if synctest.Wait(); r.api.responses.Reserved() != 0 {
+				t.Errorf("%d bytes stay reserved", r.api.responses.Reserved())
+			}
+			required(r.api.responses.Reserve(t.Context(), budget))(t)
+			put("k", tc.valueBytes) // needs no reservation, unless a charge has leaked
+			if waiting := r.api.responses.Queued(); tc.streams == 1 && waiting > 0 {
+				t.Errorf("a small batch waits for %d bytes", waiting)
+			}
+		})
+	}
+}

@@ -14,6 +14,8 @@ import (
 const (
 	// watcherShare is the divisor of the process's memory that all watchers together may take.
 	watcherShare = 4
+	// batchShare is the same for the small batches of events that clients have not read.
+	batchShare = 8
 	// catchUpRetryDelay is how long a watch waits after it has found the queue of readers full.
 	catchUpRetryDelay = 100 * time.Millisecond
 )
@@ -21,8 +23,9 @@ const (
 func newWatchServer(a *api) *watchstream.Server {
 	return &watchstream.Server{
 		Node: a.node, Header: &a.header, Authorizer: a.authz, Callers: a.callers, Responses: a.responses, Redirector: a.redirector,
-		AwaitTurn: a.awaitCatchUp, WatcherMemory: resources.Limit() / watcherShare, FragmentBytes: a.cfg.maxMessageBytes(),
-		Condition: a.gate.Condition, HasOtherEndpoint: a.redirector.HasOtherEndpoint, Metrics: a.metrics, Logger: a.logger,
+		AwaitTurn: a.awaitCatchUp, WatcherMemory: resources.Limit() / watcherShare, BatchMemory: resources.Limit() / batchShare,
+		FragmentBytes: a.cfg.maxMessageBytes(),
+		Condition:     a.gate.Condition, HasOtherEndpoint: a.redirector.HasOtherEndpoint, Metrics: a.metrics, Logger: a.logger,
 	}
 }
 

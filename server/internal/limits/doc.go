@@ -13,7 +13,8 @@
 //
 // The storage [Quota] is checked just before step 5.
 //
-// Requests and responses of at most [SmallBytes] skip both budgets, so an ordinary Put or Range takes no lock in this package.
+// Requests and responses of at most [SmallBytes] skip both budgets, so an ordinary Put or Range takes no lock in this package. Package
+// watchstream limits the small responses of watches.
 //
 // The JSON gateway and the lock and election services call the member through an in-process gRPC connection. There the memory is not
 // free when gRPC has sent a response, but when the caller is done with it. [Callers] links such a call to its caller, so that the

@@ -31,6 +31,7 @@ type batchReader struct {
 	relay    context.Context // nil unless the stream is relayed
 	turn     readerTurn
 	reserved reservation
+	backlog  backlog
 	behind   bool   // the last batch left history unread
 	wanted   demand // of a large revision that the last batch has left out
 }
@@ -42,7 +43,7 @@ type demand struct {
 }
 
 func newBatchReader(s *Server, relay context.Context) *batchReader {
-	return &batchReader{Server: s, relay: relay, turn: readerTurn{server: s}}
+	return &batchReader{Server: s, relay: relay, turn: readerTurn{server: s}, backlog: backlog{server: s, relayed: relay != nil}}
 }
 
 // read returns the responses for a work. They refer to no view of the store, because sending them may block indefinitely.
@@ -52,6 +53,7 @@ func (r *batchReader) read(ctx context.Context, work *watch.Work) (*encodedBatch
 	defer r.turn.release()
 	b := &encodedBatch{}
 	err := r.fill(ctx, b, work)
+	r.backlog.hold(b)
 	if errors.Is(err, backend.ErrDamaged) {
 		r.Logger.Error("watch failed: the state file may be corrupt", "error", err)
 		r.Node.Damaged(err)
@@ -71,7 +73,8 @@ func (r *batchReader) fill(ctx context.Context, b *encodedBatch, work *watch.Wor
 			r.reserved = reservation{memory: p, bytes: catchUpBytes}
 		}
 	}
-	limit := min(max(r.reserved.bytes, limits.SmallBytes), catchUpBytes)
+	b.unreserved = r.backlog.admit()
+	limit := min(max(r.reserved.bytes, b.unreserved), catchUpBytes)
 	found, err := watch.Read(work, limit, func(bytes int) error { return r.turn.yield(ctx, bytes) })
 	if err != nil {
 		return err
@@ -205,10 +208,12 @@ func (r *reservation) release() {
 
 // encodedBatch is the responses to one work.
 type encodedBatch struct {
-	revision  int64
-	responses []encodedResponse
-	events    eventBuffer
-	relayed   reservation
+	revision   int64
+	responses  []encodedResponse
+	events     eventBuffer
+	held       reservation // ends when the batch is freed
+	unreserved int         // the size up to which the events need no reservation
+	small      bool        // the events are in one plain buffer
 }
 
 // encodedResponse has events, or a reason why the watcher ends, or is a progress notification.
@@ -294,14 +299,19 @@ func (b *encodedBatch) addLarge(large *watch.Large, reserved *reservation) error
 }
 
 // allocate prepares for events of at most so many bytes. More than limits.SmallBytes take over the reservation, which then ends as gRPC
-// sends them. A relayed reservation ends when the batch is freed.
+// sends them. The reservation of a small or relayed batch ends when the batch is freed.
 func (b *encodedBatch) allocate(reserved *reservation, bytes int) {
-	switch {
-	case bytes <= limits.SmallBytes:
+	if b.small = bytes <= limits.SmallBytes; b.small {
 		b.events.open = new(make([]byte, 0, bytes))
+	}
+	switch {
+	case bytes <= b.unreserved:
 		return
 	case reserved.relayed:
-		b.relayed = *reserved
+		b.held = *reserved
+	case b.small:
+		reserved.memory.ShrinkTo(int64(bytes))
+		b.held = *reserved
 	default:
 		b.events.reservation = reserved.memory
 	}
@@ -310,6 +320,6 @@ func (b *encodedBatch) allocate(reserved *reservation, bytes int) {
 
 // free drops the batch's references to its events. gRPC holds its own until it has sent them.
 func (b *encodedBatch) free() {
-	b.relayed.release()
+	b.held.release()
 	b.events.free()
 }

@@ -8,7 +8,8 @@
 //
 //   - A stream holds neither a view of the store nor a turn to read while it sends or waits for memory. So a client that stops reading
 //     pins no old revisions and delays no other stream.
-//   - A batch larger than [limits.SmallBytes] is reserved in the memory budget for responses before it is encoded.
+//   - A batch larger than [limits.SmallBytes] is reserved in the memory budget for responses before it is encoded. Smaller batches
+//     have a common limit (backlog.go).
 //   - Permissions are checked after a batch is read and before it is sent.
 package watchstream
 
@@ -72,12 +73,15 @@ type Server struct {
 	AwaitTurn func(ctx context.Context, bytes int64) (*admission.Read, error)
 	// WatcherMemory limits the memory of all watchers together, in bytes.
 	WatcherMemory int64
+	// BatchMemory limits the unsent batches of all streams that have no reservation, in bytes.
+	BatchMemory int64
 	// FragmentBytes is the size at which a response is split, if its watcher allows fragments.
 	FragmentBytes int
 	Metrics       *metrics.Metrics
 	Logger        hclog.Logger
 
-	open sync.Map // from the *Feed of each open stream to its *openStream
+	open       sync.Map     // from the *Feed of each open stream to its *openStream
+	batchBytes atomic.Int64 // of the small batches that are being read or sent
 }
 
 // openStream is what other goroutines use of a stream.
@@ -112,6 +116,7 @@ func (w *Server) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.Watch
 		s.write = limits.Lockstep(stream, relay)
 	}
 	defer s.batches.reserved.release()
+	defer s.batches.backlog.charge(0)
 	received := make(chan error, 1) // the end of receive, sent once
 	go func() {
 		received <- rpc.Recovering(w.Logger, pb.Watch_Watch_FullMethodName, func() error { return s.receive(ctx) })
@@ -302,7 +307,12 @@ func (s *watchStream) carryOut(ctx context.Context, work *watch.Work) error {
 	if err := s.send(batch); err != nil {
 		return err
 	}
+	batch.events.free()
+	if err := s.batches.backlog.awaitSent(ctx, s.feed, s.sending); err != nil {
+		return err
+	}
 	batch.free()
+	s.batches.backlog.charge(0)
 	if work.Last {
 		return raftnode.ErrNotReady // the client opens another stream for its next watches
 	}
