@@ -118,7 +118,8 @@ func costOf(v *mvcc.View, request any) mvcc.Cost {
 			return apply.RangeCost(v, r)
 		}
 	case *pb.TxnRequest:
-		return apply.TxnCost(v, r)
+		_, cost := likelyReads(v, r, smallWork)
+		return cost
 	case *pb.HashKVRequest:
 		return mvcc.Cost{Bytes: v.LiveBytes()}
 	}

@@ -95,7 +95,7 @@ func (r *responseMemory) coverRead(ctx context.Context, v *mvcc.View, request an
 	case *pb.RangeRequest:
 		size, err = apply.RangeSize(v, request)
 	case *pb.TxnRequest:
-		size, err = apply.TxnSize(v, request)
+		size, err = r.txnSize(ctx, v, request)
 	}
 	if err != nil {
 		return err

@@ -40,8 +40,12 @@ func (a *api) writeWithReads(
 	}
 	if v := a.node.View(); v != nil {
 		var measuring mvcc.Cost
-		if r.Txn == nil || hasKeyRange(r.Txn) {
+		if r.Txn == nil {
 			measuring.Keys = costOf(v.KV, reads).Keys
+		} else if hasKeyRange(r.Txn) {
+			// A branch that the apply lane would read at once is reserved even if it is unlikely, because the lane cannot wait for memory.
+			likely, cost := likelyReads(v.KV, r.Txn, responseReadBytes)
+			reads, measuring.Keys = likely, cost.Keys
 		}
 		_, err := scheduled(ctx, a, v, measuring, func(ctx context.Context, v *apply.View) (struct{}, error) {
 			return struct{}{}, mem.coverRead(ctx, v.KV, reads)

@@ -24,6 +24,43 @@ func TxnCost(v *mvcc.View, req *pb.TxnRequest) mvcc.Cost {
 	return cost
 }
 
+// ComparesCost estimates the work of [TakenBranch]: the compares of a transaction, and of all transactions nested in it.
+func ComparesCost(v *mvcc.View, req *pb.TxnRequest) (cost mvcc.Cost) {
+	for _, c := range req.GetCompare() {
+		cost = addCosts(cost, v.Estimate(c.GetKey(), c.GetRangeEnd(), compareOptions(c)))
+	}
+	for _, ops := range [...][]*pb.RequestOp{req.GetSuccess(), req.GetFailure()} {
+		for _, op := range ops {
+			if t := op.GetRequestTxn(); t != nil {
+				cost = addCosts(cost, ComparesCost(v, t))
+			}
+		}
+	}
+	return cost
+}
+
+// TakenBranch evaluates the compares of a transaction on v, and returns the chosen operations as a transaction without compares or
+// nesting, for [TxnCost] and [TxnSize].
+func TakenBranch(v *mvcc.View, req *pb.TxnRequest) (*pb.TxnRequest, error) {
+	b, err := decide(v, req)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.TxnRequest{Success: b.appendOps(nil)}, nil
+}
+
+func (b *branch) appendOps(ops []*pb.RequestOp) []*pb.RequestOp {
+	for _, op := range b.ops {
+		if op.GetRequestTxn() == nil {
+			ops = append(ops, op)
+		}
+	}
+	for i := range b.nested {
+		ops = b.nested[i].appendOps(ops)
+	}
+	return ops
+}
+
 func opsCost(v *mvcc.View, ops []*pb.RequestOp) (cost mvcc.Cost) {
 	for _, op := range ops {
 		if r := responseRange(op); r != nil {

@@ -106,6 +106,14 @@ func (b *Budget) TryReserveResponse(ctx context.Context, bytes int64) *ResponseR
 	return r.forResponse()
 }
 
+// MayBeOversized reports whether a response of that size may have to exceed the budget, and so may be refused.
+func (b *Budget) MayBeOversized(ctx context.Context, bytes int64) bool {
+	if b.callers.InProcess(ctx) {
+		bytes *= InProcessCopies
+	}
+	return bytes > b.Size()/2
+}
+
 func isWatch(ctx context.Context) bool {
 	method, _ := grpc.Method(ctx)
 	return method == pb.Watch_Watch_FullMethodName
