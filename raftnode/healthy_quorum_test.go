@@ -189,6 +189,13 @@ func TestLeaderHandsOverBesideFlappingLowFollower(t *testing.T) {
 	s.expectWriteWithin(t, 3, 1)
 }
 
+// Node 2 has recovered from a long hang. Its later applies end between two ticks, so none of them is timed.
+func TestRecoveredFollowerCountsAsHealthy(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1")
+	s.play(t, "hold-lane 2 apply; put 1 a=1; tick all n=300; release-lane 2 apply; put 1 b=1; tick all n=10; cut type=MsgApp from=1")
+	s.expectWriteWithin(t, 3, 10)
+}
+
 // Each handover doubles the wait before the next, and the bound does not depend on that.
 func TestBoundHoldsAfterRepeatedHandovers(t *testing.T) {
 	s := elected(t, "nodes=3 pings=1")

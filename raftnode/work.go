@@ -69,6 +69,7 @@ func (w *workMonitor) tick() {
 		w.written.Update(now, durable, durable+1, 0)
 		w.commit.FollowSince(now, commit, durable, w.written.Moved)
 	} else {
+		w.apply.PeerReached(w.leaders().GetApplied())
 		w.commit.Reset()
 		w.written = work.Cursor{}
 	}

@@ -50,6 +50,14 @@ func (q *Queue) FollowSince(now steady.Time, index, target uint64, set steady.Ti
 	}
 }
 
+// PeerReached takes the index of the member with which a followed queue is compared. Once that member has finished the last job too,
+// Recent remembers the job only for Limit. Otherwise a long hang would count for as long again, because Follow misses short jobs.
+func (q *Queue) PeerReached(index uint64) {
+	if !q.Busy() && index >= q.awaited {
+		q.took = 0
+	}
+}
+
 // Reset forgets all jobs.
 func (q *Queue) Reset() { *q = Queue{Limit: q.Limit} }
 
