@@ -14,6 +14,9 @@ import (
 //     it slows down the writes that make it necessary.
 //   - Slices of their own remove the rest, one at a time. They pause while small requests are delayed (package pacing), and while
 //     the flushes do not keep up.
+//
+// Both remove rows from the index. A commit deletes only as many of them from the file as fit into its window, and postpones the others.
+// Flushes then take the place of the slices, with the same pauses, until no row is postponed.
 
 // compaction follows the removal of compacted rows.
 type compaction struct {
@@ -37,6 +40,27 @@ type compactionStep struct {
 	leftBytes             int64
 }
 
+// removalProgress describes what a flush has left of a compaction.
+type removalProgress struct {
+	leftRows   int
+	leftBytes  int64
+	unfinished bool // the commit has postponed rows
+	noSpace    bool // the commit had no disk space to delete any row
+	complete   bool // the file has no compacted row any more
+}
+
+// progressAfter runs on the apply lane, at the end of a flush.
+func progressAfter(f *apply.Flush, m *apply.Machine) removalProgress {
+	b := m.Backlog()
+	p := removalProgress{
+		leftRows: m.Compactable(), leftBytes: m.CompactableBytes(),
+		unfinished: b.Postponed > 0, noSpace: b.Postponed > 0 && f.Removal.Rows == 0,
+	}
+	p.complete = p.leftRows == 0 && b.RemovedBytes == 0
+	invariant.Check(!p.noSpace || f.ShortOfSpace, "a commit with enough space deleted none of %d compacted rows", b.Postponed)
+	return p
+}
+
 // measureCompaction runs remove, on the apply lane, and describes its effect on m.
 func measureCompaction(m *apply.Machine, now func() time.Duration, remove func()) compactionStep {
 	rows, start := m.Compactable(), now()
@@ -57,13 +81,26 @@ func (c *compaction) record(s compactionStep, n *Node) {
 			c.removing, c.began = true, s.start
 		}
 	}
-	if s.leftRows == 0 {
-		n.state.removalWindow = 0
-	}
-	if s.leftRows == 0 && c.removing {
-		c.removing = false
+	if s.leftRows == 0 && s.removedRows > 0 {
 		n.state.flushNow() // frees the pages and the memory of the last rows, even if nothing more is written
-		observe(n.cfg.Observe.Compaction, s.start+s.took-c.began)
+	}
+}
+
+// flushed updates the backlog and the metrics after a flush.
+func (c *compaction) flushed(p removalProgress, n *Node) {
+	if c.rows != p.leftRows {
+		n.schedule() // publishes the backlog
+	}
+	c.rows, c.bytes = p.leftRows, p.leftBytes
+	switch {
+	case p.unfinished:
+		c.done = false
+	case !c.removing:
+	case p.complete:
+		c.removing, n.state.removalWindow = false, 0
+		observe(n.cfg.Observe.Compaction, n.env.Clock.Now()-c.began)
+	case p.leftRows == 0:
+		n.state.flushNow()
 	}
 }
 
@@ -78,13 +115,18 @@ func (n *Node) compactPhysically() {
 	if n.phase() != running || c.stepping || (c.done && len(c.waiters) == 0) {
 		return
 	}
-	if n.state.holdsUpCompaction() {
+	needsFlush := n.state.removal.unfinished
+	if n.state.holdsUpCompaction() || needsFlush && n.state.flushing {
 		c.postponed = true
 		n.cfg.Pacer.Pause(pacing.Maintenance, 0)
 		return
 	}
 	c.stepping = true
-	waiters, rewrites := c.waiters, n.state.removalWindow.bytes(n.cfg.Memory)
+	if needsFlush {
+		n.state.startFlush(nil, func(err error) { c.paceFlushes(err, n) })
+		return
+	}
+	waiters := c.waiters
 	c.waiters = nil
 	var (
 		finished bool
@@ -93,15 +135,12 @@ func (n *Node) compactPhysically() {
 	)
 	n.do(n.state.lane, func() error {
 		m := n.state.machine
-		m.LimitRewrites(rewrites)
-		full := m.Backlog().RewrittenBytes >= rewrites
 		step = measureCompaction(m, n.env.Clock.Now, func() { finished = m.CompactStep() })
 		invariant.Check(finished || step.removedRows > 0, "a compaction slice removed none of %d rows", step.leftRows)
-		invariant.Check(!full || step.removedRows <= 1, "a compaction slice added %d rows to a full flush window", step.removedRows)
 		backlog = m.Backlog()
 		return nil
 	}, func(error) {
-		c.stepping, c.done = false, finished
+		c.stepping, c.done = false, finished && backlog.Postponed == 0
 		c.record(step, n)
 		switch {
 		case !c.done:
@@ -114,6 +153,20 @@ func (n *Node) compactPhysically() {
 			n.paceCompaction(step.took)
 		}
 	})
+}
+
+// paceFlushes continues after a flush that has taken the place of a slice.
+func (c *compaction) paceFlushes(err error, n *Node) {
+	next := func() {
+		if c.stepping = false; !n.stopped {
+			n.paceCompaction(0)
+		}
+	}
+	if err != nil || n.state.removal.noSpace {
+		n.env.Clock.After(spaceInterval, next)
+		return
+	}
+	n.do(n.state.lane, barrier, func(error) { next() }) // the jobs that wait for the file go first
 }
 
 // paceCompaction starts the next slice when the pacer allows it. The wait for a flush counts as work, because most of the cost of a removed
@@ -138,7 +191,7 @@ func (n *Node) compacted(waiters []func(), err error) {
 	c := &n.compaction
 	switch {
 	case n.stopped:
-	case err != nil:
+	case err != nil, n.state.removal.unfinished:
 		c.waiters = append(waiters, c.waiters...)
 	default:
 		for _, w := range waiters {

@@ -119,7 +119,7 @@ func (d *defragmenter) obstacle() error {
 		return ErrStopped
 	case !d.host.canPinState() || !d.fetcher.idle():
 		return ErrDefragmentState
-	case d.state.diskFull():
+	case d.state.diskFull(), d.state.removal.noSpace:
 		return ErrDefragmentNoSpace
 	}
 	return nil

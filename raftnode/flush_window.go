@@ -1,10 +1,6 @@
 package raftnode
 
-import (
-	"time"
-
-	"github.com/quorumkv/quorumkv/storage/apply"
-)
+import "time"
 
 // A commit hands all its pages to the disk at once, and the next WAL write waits behind them. Commits are therefore sized to take
 // commitTarget. The time of commitSyncs of the fastest recent WAL writes comes on top, because a smaller commit has no fewer syncs.
@@ -30,9 +26,17 @@ func (w *flushWindow) adjust(bytes int, took, target time.Duration, growth float
 }
 
 // adjustWindows takes the content and the duration of a commit.
-func (s *stateStore) adjustWindows(b apply.Backlog, took time.Duration) {
+func (s *stateStore) adjustWindows(f *flush) {
 	target := commitTarget + commitSyncs*s.fastestSync.Get()
-	s.window.adjust(b.Bytes+b.RewrittenBytes, took, target, 2)
-	s.removalWindow.adjust(b.RewrittenBytes, took, target, 1.125) // slowly, because a disk allows short bursts above its limit
-	s.flushedOps = b.Ops
+	removal := f.sealed.Removal
+	s.window.adjust(f.content.Bytes+removal.DirtyBytes, f.took, target, 2)
+	used := removal.DirtyBytes
+	if f.removal.unfinished { // the next leaf did not fit, so the window must be able to grow by a leaf
+		used = max(used, min(2*used, s.removalWindow.bytes(s.cfg.Memory)))
+	}
+	s.removalWindow.adjust(used, f.took, target, 1.125) // slowly, because a disk allows short bursts above its limit
+	if f.sealed.ShortOfSpace {
+		s.removalWindow = 0
+	}
+	s.flushedOps = f.content.Ops + f.content.Postponed - f.backlog.Postponed
 }

@@ -21,7 +21,7 @@ const (
 // compaction forgets history before a revision. Readers see it at once; the revisions themselves go in slices, by
 // [Machine.CompactStep], at each replica's own pace. Physical compaction is for the server to wait for.
 func (m *Machine) compaction(req *pb.CompactionRequest, want bool) (Response, error) {
-	waiting := m.kv.Compactable()
+	waiting := m.Compactable()
 	if err := m.kv.Compact(req.GetRevision()); err != nil {
 		return Response{}, err
 	}
@@ -34,19 +34,30 @@ func (m *Machine) compaction(req *pb.CompactionRequest, want bool) (Response, er
 	return resp, nil
 }
 
-// LimitRewrites suspends physical compaction while [Backlog.RewrittenBytes] has reached a limit, where 0 means none. CompactStep still
-// removes one row. CompactAfter ignores the limit once the removal is a whole compaction behind.
+// LimitRewrites sets how many bytes of pages a commit should dirty to delete compacted rows, where 0 means the maximum. The share of
+// CompactAfter may exceed this limit, but not the maximum, once the removal is a whole compaction behind.
 func (m *Machine) LimitRewrites(bytes int) { m.rewriteLimit = bytes }
 
-func (m *Machine) mayRewrite() bool {
-	return m.rewriteLimit == 0 || m.kv.RewrittenBytes() < m.rewriteLimit
+func (m *Machine) postponed() int {
+	rows, _ := m.kv.Postponed()
+	return rows
 }
 
-// CompactStep does a slice of physical compaction, to be made durable by the next flush, and reports whether that was
+// settleOwedRows takes the result of a commit. Slowing down writes does not help on a full disk, so nothing is owed then.
+func (m *Machine) settleOwedRows(f *Flush) {
+	left := min(max(f.limit.owedRows-f.Removal.Rows, 0), f.rows.Postponed())
+	if f.ShortOfSpace {
+		left = 0
+	}
+	m.owedRows += left - f.limit.owedRows
+	m.overdue = left > 0
+}
+
+// CompactStep does a slice of physical compaction, to be made durable by the next flushes, and reports whether that was
 // the last.
 func (m *Machine) CompactStep() (done bool) {
 	return m.removeWhile(func(rows, bytes uint64) bool {
-		return rows == 0 || rows < compactKeys && bytes < compactBytes && m.mayRewrite()
+		return rows < compactKeys && bytes < compactBytes
 	})
 }
 
@@ -56,13 +67,16 @@ func (m *Machine) CompactStep() (done bool) {
 func (m *Machine) CompactAfter(applied Operations) {
 	wantRows, leastBytes := compactRatio*(applied.Puts+applied.Deletes), compactRatio*applied.PutBytes
 	mostBytes := max(leastBytes, wantRows*compactRowBytes)
-	before, ahead := m.kv.CompactableBytes(), m.removedAhead
+	before, rowsBefore, ahead := m.kv.CompactableBytes(), m.kv.Compactable(), m.removedAhead
 	m.removeWhile(func(rows, bytes uint64) bool {
-		if !m.overtaken && !m.mayRewrite() {
+		if !m.overtaken && m.postponed() > 0 {
 			return false
 		}
 		return ahead+bytes < leastBytes || rows < wantRows && ahead+bytes < mostBytes
 	})
+	if m.overtaken {
+		m.owedRows += rowsBefore - m.kv.Compactable()
+	}
 	ahead += uint64(before - m.kv.CompactableBytes())
 	m.removedAhead = ahead - min(ahead, mostBytes)
 }
@@ -82,11 +96,14 @@ func (m *Machine) removeWhile(more func(rows, bytes uint64) bool) (done bool) {
 	return done
 }
 
-// Compactable is how many rows physical compaction has left to remove.
-func (m *Machine) Compactable() int { return m.kv.Compactable() }
+// Compactable is how many rows physical compaction has left to remove, including those that a commit has postponed.
+func (m *Machine) Compactable() int { return m.kv.Compactable() + m.postponed() }
 
 // CompactableBytes is the size of the rows that physical compaction has left to remove.
-func (m *Machine) CompactableBytes() int64 { return m.kv.CompactableBytes() }
+func (m *Machine) CompactableBytes() int64 {
+	_, postponed := m.kv.Postponed()
+	return m.kv.CompactableBytes() + postponed
+}
 
 // CompactionLeft is about how many slices of physical compaction are left, the last of which may be a small one.
 //

@@ -55,10 +55,9 @@ func TestDeletionsFitTheirEstimate(t *testing.T) {
 				t.Fatal(err)
 			}
 			f.rows.AddTo(f.batch)
-			f.rows = nil
 			var committing int64
 			f.batch.PutAll(backend.Key, func(func(key, value []byte) bool) { committing = heapAfterCollection() - before }, 0, 0)
-			if err := r.m.Flushed(f, f.Commit()); err != nil {
+			if err := r.m.Flushed(f, r.db.Commit(f.batch)); err != nil {
 				t.Fatal(err)
 			}
 			committing += r.db.InUse() - fileBefore // bbolt holds all new pages in memory before it writes them

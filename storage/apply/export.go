@@ -44,8 +44,12 @@ func (x *Export) Mapping() backend.Mapping { return x.pin.Mapping() }
 func (f *Flush) content() []backend.Content {
 	leases, compact, users := f.leases, f.view.KV.CompactRevision(), f.view.Auth.Summary()
 	index, term := f.Index, f.Term
+	keys := mvcc.NewExport(f.view.KV)
+	if f.rows != nil {
+		keys.Postponed = f.rows.Postponed()
+	}
 	content := []backend.Content{
-		{Bucket: backend.Key, Rows: mvcc.NewExport(f.view.KV).Rows},
+		{Bucket: backend.Key, Rows: keys.Rows},
 		{Bucket: backend.Lease, Rows: func(tx *bbolt.Tx, _ bool, add func(key, value []byte) error) error {
 			count, err := lease.Export(tx, add)
 			if err == nil && count != leases {

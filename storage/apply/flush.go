@@ -21,11 +21,15 @@ type Flush struct {
 	// Index and Term are those of the entry, ConfState is raft's configuration after it.
 	Index, Term uint64
 	ConfState   *raftpb.ConfState
+	// Removal describes the compacted rows in the last attempt to commit. ShortOfSpace says that an attempt with such rows found the disk full.
+	Removal      backend.Removal
+	ShortOfSpace bool
 
+	limit  removalLimit
 	db     *backend.DB
 	view   *View          // of the state after the entry
 	leases int            // that there are then
-	rows   *mvcc.Sealed   // nil once they are in the batch
+	rows   *mvcc.Sealed   // nil if batch is
 	batch  *backend.Batch // the machine's, nil if the file has everything already
 }
 
@@ -35,19 +39,25 @@ type Backlog struct {
 	Entries    uint64
 	// RemovedBytes is the size of the compacted rows that the flush deletes. Bytes counts only their keys.
 	RemovedBytes int
-	// RewrittenBytes estimates how much the flush writes to delete these rows.
+	// RewrittenBytes is always 0.
+	//
+	// Deprecated: Only the commit knows what it writes. Use [Flush.Removal].
 	RewrittenBytes int
+	// Postponed is the number of compacted rows that the last commit has left to the next one. The other fields do not count them.
+	Postponed int
+	// RemovalOverdue says that writes must slow down, or the commits would not keep up with the compactions.
+	RemovalOverdue bool
 }
 
 // Pending reports whether the next Seal has anything to take.
-func (m *Machine) Pending() bool { return m.index != m.sealed || m.freshOps() > 0 }
+func (m *Machine) Pending() bool { return m.index != m.sealed || m.freshOps() > 0 || m.postponed() > 0 }
 
 func (m *Machine) freshOps() int { return m.kv.FreshOps() + m.leases.Fresh() }
 
 // Backlog returns how much has come since the last Seal.
 func (m *Machine) Backlog() Backlog {
 	return Backlog{Ops: m.freshOps(), Bytes: m.kv.FreshBytes() + m.auth.rows.bytes, Entries: m.index - m.sealed,
-		RemovedBytes: m.removedBytes, RewrittenBytes: m.kv.RewrittenBytes()}
+		RemovedBytes: m.removedBytes, Postponed: m.postponed(), RemovalOverdue: m.overdue}
 }
 
 // backlogsInMemory is how many times the limit of [Machine.ApplyWithin] may be unflushed before every entry waits. The flush under way and
@@ -68,8 +78,8 @@ func (m *Machine) waitsForFlush(e *raftpb.Entry, limit *Backlog) bool {
 		return false
 	}
 	// The caller starts a flush if Backlog has reached the limit. Otherwise the entry would wait forever.
-	fresh, flushing := m.Backlog(), m.batch.Len() > 0
-	invariant.Check(flushing || fresh.Ops >= limit.Ops || fresh.Bytes >= limit.Bytes,
+	fresh := m.Backlog()
+	invariant.Check(m.flushing || fresh.Ops >= limit.Ops || fresh.Bytes >= limit.Bytes,
 		"entry %d waits for a flush that is not due: backlog %+v, limit %+v", e.GetIndex(), fresh, *limit)
 	return true
 }
@@ -98,21 +108,9 @@ func (m *Machine) seal() *Flush {
 	if m.roster.get().Level >= levelCompression {
 		f.rows.Compress()
 	}
+	f.limit, m.flushing = m.removalLimit(), true
 	m.sealed, m.removedBytes = m.index, 0
 	return f
-}
-
-// Commit writes the flush to the file and returns once it is durable. After env.ErrNoSpace nothing is written, and it may be
-// tried again.
-func (f *Flush) Commit() error {
-	if f.batch == nil {
-		return nil
-	}
-	if f.rows != nil {
-		f.rows.AddTo(f.batch)
-		f.rows = nil
-	}
-	return f.db.Commit(f.batch)
 }
 
 // Flushed ends a flush, whose Commit returned err. After env.ErrNoSpace nothing is lost: the next flush repeats this one. After any
@@ -125,6 +123,8 @@ func (m *Machine) Flushed(f *Flush, err error) error {
 		return nil
 	}
 	m.batch.Reset()
+	m.flushing = false
+	m.settleOwedRows(f)
 	switch {
 	case errors.Is(err, env.ErrNoSpace):
 		m.kv.NotFlushed()
@@ -144,11 +144,15 @@ func (m *Machine) Flushed(f *Flush, err error) error {
 	return err
 }
 
-// Flush does all three steps at once.
+// Flush does all three steps at once, and repeats them until no compacted row is postponed.
 func (m *Machine) Flush() error {
-	f, err := m.Seal()
-	if err != nil {
-		return err
+	for {
+		f, err := m.Seal()
+		if err != nil {
+			return err
+		}
+		if err := m.Flushed(f, f.Commit()); err != nil || m.postponed() == 0 {
+			return err
+		}
 	}
-	return m.Flushed(f, f.Commit())
 }

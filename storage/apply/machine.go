@@ -27,6 +27,10 @@ type Machine struct {
 	removedAhead uint64
 	rewriteLimit int  // see LimitRewrites
 	overtaken    bool // the last compaction came before the rows of the previous one were removed
+	// owedRows is how many rows writes have removed while overtaken, less the rows that commits have deleted since.
+	owedRows int
+	overdue  bool // the last commit has postponed owed rows
+	flushing bool // between Seal and Flushed
 	// err is the first failure. From then on memory and peers may disagree, so nothing is applied or flushed any more.
 	err error
 

@@ -50,6 +50,18 @@ func (b *Batch) Len() int { return b.len }
 // Bytes is the size of all keys and values in the batch.
 func (b *Batch) Bytes() int { return b.bytes }
 
+// Savepoint is a position in a batch.
+type Savepoint struct{ ops, len, bytes int }
+
+// Savepoint returns the end of the batch.
+func (b *Batch) Savepoint() Savepoint { return Savepoint{len(b.ops), b.len, b.bytes} }
+
+// RollbackTo drops the changes that were added after a savepoint.
+func (b *Batch) RollbackTo(s Savepoint) {
+	clear(b.ops[s.ops:])
+	b.ops, b.len, b.bytes = b.ops[:s.ops], s.len, s.bytes
+}
+
 // Reset empties the batch. It keeps the memory for the next one, unless the batch was unusually large.
 func (b *Batch) Reset() {
 	ops := b.ops

@@ -69,5 +69,6 @@
 // What the buckets hold is a function of the batches; how the file holds it is not, because bbolt walks Go maps when it
 // merges and writes out nodes, and when it takes pages from its hash map free list. (The array free list has a fixed order, but
 // its cost per commit grows with the file.) So Size, InUse and the length and bytes of a copy differ from run to run, and from
-// replica to replica. No replicated or simulated decision may depend on them.
+// replica to replica. No replicated or simulated decision may depend on them. The same holds for [DB.PlanRemoval], except with
+// [Options.IgnoreLayout].
 package backend

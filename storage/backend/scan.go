@@ -1,7 +1,6 @@
 package backend
 
 import (
-	"bytes"
 	"os" //determinism:ok bbolt maps a real file and takes an *os.File
 	"unsafe"
 
@@ -31,16 +30,12 @@ const prefetchBytes = 16 << 10
 // clusterBytes is the part of the file that is read at once when a commit deletes rows from two of its pages.
 const clusterBytes = 128 << 10
 
-// prefetchDeletes has the system read what a commit needs to delete rows from the bucket Key. tx must not have changed anything yet.
+// prefetchingSeek returns a Cursor.Seek that has the system read what a commit needs to delete the row.
 //
 // Rows are deleted in the order in which they were written, so their pages tend to be neighbors. A cluster is read only at its second page,
 // which keeps scattered deletes from reading much more than they need. A leaf has at least two rows, so the commit also copies the
 // large values next to a large row.
-func (h *handle) prefetchDeletes(tx *bbolt.Tx, b *Batch) {
-	bucket := tx.Bucket(Key)
-	if bucket == nil {
-		return
-	}
+func (h *handle) prefetchingSeek(tx *bbolt.Tx, bucket *bbolt.Bucket) func(target []byte) (key, value []byte) {
 	cursor, mapped := bucket.Cursor(), h.bolt.Info().Data
 	prefetch := func(_, value []byte) {
 		if len(value) >= prefetchBytes {
@@ -49,11 +44,8 @@ func (h *handle) prefetchDeletes(tx *bbolt.Tx, b *Batch) {
 	}
 	const requested = -1
 	firstPage := map[int64]int64{} // by cluster
-	for _, o := range b.ops {
-		if !o.delete || !bytes.Equal(o.bucket, Key) {
-			continue
-		}
-		key, value := cursor.Seek(o.key)
+	return func(target []byte) (key, value []byte) {
+		key, value = cursor.Seek(target)
 		if offset := uintptr(unsafe.Pointer(unsafe.SliceData(key))) - mapped; offset < uintptr(tx.Size()) { // a small bucket is a copy
 			cluster, page := int64(offset)/clusterBytes, int64(offset)/int64(h.pageSize)
 			if first, seen := firstPage[cluster]; !seen {
@@ -63,12 +55,12 @@ func (h *handle) prefetchDeletes(tx *bbolt.Tx, b *Batch) {
 				bringIn(h.file, cluster*clusterBytes, clusterBytes)
 			}
 		}
-		if len(value) < h.pageSize {
-			continue
+		if len(value) >= h.pageSize {
+			prefetch(cursor.Prev())
+			cursor.Seek(target)
+			prefetch(cursor.Next())
 		}
-		prefetch(cursor.Prev())
-		cursor.Seek(o.key)
-		prefetch(cursor.Next())
+		return key, value
 	}
 }
 

@@ -127,6 +127,16 @@ func TestDeletesReadInBlocks(t *testing.T) {
 		var b Batch
 		for i := range rows {
 			if change(&b, fmt.Appendf(nil, "%08d", i), i); i%perCommit == perCommit-1 {
+				deleted := func(yield func([]byte) bool) {
+					for _, o := range b.ops {
+						if o.delete && !yield(o.key) {
+							return
+						}
+					}
+				}
+				if _, err := d.PlanRemoval(deleted, func(Removal) bool { return true }); err != nil {
+					t.Fatal(err)
+				}
 				if err := d.Commit(&b); err != nil {
 					t.Fatal(err)
 				}

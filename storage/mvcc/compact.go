@@ -53,27 +53,14 @@ func (s *Store) hasCompactable() bool {
 	return s.compacting.len() > 0 || s.index.past.hasUpTo(s.compact)
 }
 
-// RewrittenBytes estimates what bbolt has to write for the removals since the last Seal. It frees the pages of consecutive rows without
-// writing them, but copies the rows that remain between two removed ones, up to a page.
-func (s *Store) RewrittenBytes() int { return s.rewrittenBytes }
-
-// rewrittenBetween assumes that the rows between two removed rows are as large as the second one.
-func rewrittenBetween(previous Revision, w compactedRow) int {
-	const pageBytes = 4096
-	next := w.revision()
-	rows := next.Sub - previous.Sub - 1
-	if next.Main != previous.Main {
-		rows = next.Main - previous.Main - 1 + next.Sub
-	}
-	return int(min(max(rows, 0)*int64(w.bytes()), max(pageBytes, int64(w.bytes()))))
-}
+// RewrittenBytes returns 0.
+//
+// Deprecated: The store does not know what a removal writes. Use backend.DB.PlanRemoval.
+func (s *Store) RewrittenBytes() int { return 0 }
 
 // remove notes a row for the next Seal. With a deletion its key goes, unless it was put again.
 func (s *Store) remove(w compactedRow) {
-	if n := len(s.deletes); n > 0 {
-		s.rewrittenBytes += rewrittenBetween(s.deletes[n-1].rev, w)
-	}
-	s.deletes = append(s.deletes, deletedRow{rev: w.revision(), tombstone: w.tombstone()})
+	s.deletes = append(s.deletes, w.row)
 	s.freshDeleteBytes += revisionKeyBytes(w.tombstone())
 	if !w.tombstone() {
 		return

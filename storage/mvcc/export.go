@@ -15,6 +15,9 @@ import (
 // Rows that the newest compaction has given up are left out, also while they are still in the file. Which these are only the index
 // knows. The first run asks it and takes notes, so that no memory is held for as long as a client reads.
 type Export struct {
+	// Postponed is the number of rows in the file that the index has already dropped, perhaps with their keys; see [Store.Postponed].
+	Postponed int
+
 	db   *backend.DB
 	view *View // of the same state as the file; nil after the first run
 	// leftOut has a bit for each row up to the compact revision, in order: set if it was given up. Empty if no such row is left.
@@ -101,11 +104,11 @@ func (x *Export) judge(at int, v *View, k, stored []byte) error {
 	if _, err := decodeFields(value, &kv); err != nil {
 		return err
 	}
-	it := v.index.get(alias(kv.Key)).it
-	if it == nil {
-		return fmt.Errorf("row %v of key %q, which was never put: %w", r, kv.Key, backend.ErrDamaged)
-	}
-	if w, ok := v.index.at(it, v.compact); ok && w.revision() == r || tombstone && r.Main == v.compact {
+	if it := v.index.get(alias(kv.Key)).it; it == nil {
+		if x.Postponed--; x.Postponed < 0 {
+			return fmt.Errorf("row %v of key %q, which was never put: %w", r, kv.Key, backend.ErrDamaged)
+		}
+	} else if w, ok := v.index.at(it, v.compact); ok && w.revision() == r || tombstone && r.Main == v.compact {
 		return nil
 	}
 	for len(x.leftOut) <= at/64 {

@@ -9,13 +9,14 @@ import (
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
-// Sealed is what one flush takes to the file: all that was fresh when it was sealed. It never changes, so that another
-// goroutine can write it while the store goes on.
+// Sealed is what one flush takes to the file: all that was fresh when it was sealed. The store never changes it, so that
+// another goroutine can write it while the store goes on.
 type Sealed struct {
-	rows    []Event
-	deletes []deletedRow
+	rows []Event
+	// deletes is the prefix of removable that the flush deletes.
+	removable, deletes []row
 	// meta says that the records of the bucket meta are written, with the revisions of that moment and the number of rows
-	// that the file then has.
+	// that the file then has, before the deletes.
 	meta                        bool
 	revision, compact, finished int64
 	fileRows                    int64
@@ -66,9 +67,9 @@ func (s *Store) UnflushedTombstoneBytes() int {
 func (s *Store) Seal() *Sealed {
 	invariant.Check(!s.txn && s.flush == nil, "seal: open transaction %t, flush under way %t", s.txn, s.flush != nil)
 	f := &Sealed{
-		meta:        s.FreshOps() > 0,
+		meta:        s.FreshOps() > 0 || s.postponed > 0,
 		rows:        s.overlay[s.sealed:len(s.overlay):len(s.overlay)],
-		deletes:     s.deletes[:len(s.deletes):len(s.deletes)],
+		removable:   s.deletes[:len(s.deletes):len(s.deletes)],
 		revision:    s.revision,
 		compact:     s.compact,
 		finished:    s.finished,
@@ -78,19 +79,19 @@ func (s *Store) Seal() *Sealed {
 		metaDirty:   s.metaDirty,
 		block:       s.block,
 	}
-	f.fileRows = s.rows + int64(f.rowCount-len(f.deletes))
+	f.deletes, f.fileRows = f.removable, s.rows+int64(f.rowCount)
 	s.freshRows = 0
 	f.tombstoneBytes, s.freshTombstoneBytes = s.freshTombstoneBytes, 0
 	s.sealed, s.freshBytes = len(s.overlay), 0
-	s.sealedDeletes, s.freshDeleteBytes, s.rewrittenBytes = len(s.deletes), 0, 0
+	s.sealedDeletes, s.freshDeleteBytes = len(s.deletes), 0
 	s.metaDirty = false
 	s.flush, s.block = f, nil
 	return f
 }
 
-// AddTo adds the changes to a batch. What it adds is valid until Flushed or NotFlushed.
+// AddTo adds the changes to a batch. What it adds is valid until the next AddTo, Flushed or NotFlushed.
 func (f *Sealed) AddTo(b *backend.Batch) {
-	size := f.rowBytes + f.deleteBytes
+	size := f.rowBytes + len(f.deletes)*tombstoneBytes
 	for i := range f.rows {
 		if p := f.rows[i].packed; p != nil {
 			size -= p.rowBytes
@@ -123,7 +124,7 @@ func (f *Sealed) AddTo(b *backend.Batch) {
 	// Deletes come last: a row may be put and compacted within one flush.
 	for _, d := range f.deletes {
 		from := len(block)
-		block = appendRevisionKey(block, d.rev, d.tombstone)
+		block = appendRevisionKey(block, d.revision(), d.tombstone())
 		b.Delete(backend.Key, cut(from))
 	}
 	if f.meta {
@@ -140,8 +141,8 @@ func (f *Sealed) shortLived() map[Revision]bool {
 	}
 	rows := map[Revision]bool{}
 	for _, d := range f.deletes {
-		if d.rev.Main >= f.rows[0].Rev.Main {
-			rows[d.rev] = true
+		if d.main >= f.rows[0].Rev.Main {
+			rows[d.revision()] = true
 		}
 	}
 	return rows
@@ -152,21 +153,21 @@ func (f *Sealed) putMeta(b *backend.Batch) {
 	if f.compact != noCompaction {
 		b.Put(backend.Meta, scheduledKey, appendRevisionKey(nil, Revision{Main: f.compact}, false))
 	}
-	if f.finished != noCompaction {
+	if f.finished != noCompaction && f.Postponed() == 0 {
 		b.Put(backend.Meta, finishedKey, appendRevisionKey(nil, Revision{Main: f.finished}, false))
 	}
 	v := binary.BigEndian.AppendUint64(make([]byte, 0, currentBytes), uint64(f.revision))
 	v = binary.BigEndian.AppendUint64(v, uint64(f.compact))
-	v = binary.BigEndian.AppendUint64(v, uint64(f.fileRows))
+	v = binary.BigEndian.AppendUint64(v, uint64(f.fileRows-int64(len(f.deletes))))
 	b.Put(backend.Meta, currentKey, binary.BigEndian.AppendUint32(v, crc32.Checksum(v, castagnoli)))
 }
 
 // Flushed says that what the last Seal took is committed.
 func (s *Store) Flushed() {
 	f := s.endFlush()
-	s.rows = f.fileRows
+	s.rows = f.fileRows - int64(len(f.deletes))
 	s.flushed = s.sealed
-	s.deletes, s.sealedDeletes = append([]deletedRow(nil), s.deletes[s.sealedDeletes:]...), 0
+	s.forgetDeleted(f)
 	s.trim()
 }
 
@@ -176,7 +177,7 @@ func (s *Store) NotFlushed() {
 	s.sealed, s.freshBytes = s.flushed, s.freshBytes+f.rowBytes
 	s.freshRows += f.rowCount
 	s.freshTombstoneBytes += f.tombstoneBytes
-	s.sealedDeletes, s.freshDeleteBytes = 0, s.freshDeleteBytes+f.deleteBytes
+	s.sealedDeletes, s.freshDeleteBytes = s.postponed, s.freshDeleteBytes+f.deleteBytes
 	s.metaDirty = s.metaDirty || f.metaDirty
 }
 

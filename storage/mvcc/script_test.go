@@ -228,7 +228,7 @@ func (s *script) rows() {
 		s.say("pending %s %s", revisionText(e.Rev, e.Delete), e.KV.Key)
 	}
 	for _, w := range s.store.deletes {
-		s.say("pending removal of %s", revisionText(w.rev, w.tombstone))
+		s.say("pending removal of %s", revisionText(w.revision(), w.tombstone()))
 	}
 }
 

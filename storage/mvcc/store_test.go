@@ -183,10 +183,10 @@ func TestCompactionFollowsTheFile(t *testing.T) {
 	if n := len(r.store.deletes); n != compactionBatchRows+999 {
 		t.Fatalf("%d rows deleted", n)
 	}
-	byRevision := func(a, b deletedRow) int { return a.rev.Compare(b.rev) }
-	for _, part := range [][]deletedRow{r.store.deletes[:compactionBatchRows], r.store.deletes[compactionBatchRows:]} {
+	byRevision := func(a, b row) int { return a.revision().Compare(b.revision()) }
+	for _, part := range [][]row{r.store.deletes[:compactionBatchRows], r.store.deletes[compactionBatchRows:]} {
 		if !slices.IsSortedFunc(part, byRevision) {
-			t.Errorf("%d rows from %v to %v are not in order", len(part), part[0].rev, part[len(part)-1].rev)
+			t.Errorf("%d rows from %v to %v are not in order", len(part), part[0].revision(), part[len(part)-1].revision())
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestSparseCompaction removes rows that each rewrite a page. A node whose commit hangs must stop at its flush window and keep applying.
-// It must finish the removal when the commit ends, or after a crash.
+// TestSparseCompaction removes rows that each rewrite a page. A commit must stop at its flush window. A node whose next commit hangs
+// must keep applying, and must finish the removal when the commit ends, or after a crash.
 func TestSparseCompaction(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { compactSparsely(t, seed) })
@@ -55,8 +55,12 @@ func compactSparsely(t *testing.T, seed uint64) {
 	}
 
 	slow := w.another(leader)
+	w.load.send(leader, &operation{kind: opCompact}, func() {})
+	await(func() bool {
+		s := slow.raft.Status()
+		return s.RowsCompacted >= rows-1 && s.CompactionRows > 0
+	}, "no commit postponed a removal")
 	slow.stall("flush", w.opt.Heal)
-	send(&operation{kind: opCompact})
 	await(func() bool { return leader.stat.CompactionRows == 0 }, "the leader did not remove its compacted rows")
 	for range 10 {
 		put("overwritten", valueBytes/2)

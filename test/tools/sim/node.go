@@ -184,7 +184,7 @@ func (n *node) config(life int) raftnode.Config {
 		ScrubInterval:   n.w.opt.ScrubEvery,
 		// Short, so that notices come in the middle of everything.
 		ProgressInterval: time.Second,
-		Backend:          backend.Options{MapBytes: 64 << 20, StepBytes: defragmentStepBytes, NoSync: true},
+		Backend:          backend.Options{MapBytes: 64 << 20, StepBytes: defragmentStepBytes, NoSync: true, IgnoreLayout: true},
 		Publish: func(s raftnode.Status, v *apply.View) {
 			if n.life == life {
 				old := n.stat
