@@ -2,8 +2,11 @@ package apply
 
 import (
 	"fmt"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
+	"weak"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
@@ -143,5 +146,30 @@ func TestFailedFlushKeepsTheNewestUsersAndRoles(t *testing.T) {
 	a := r.m.View().Auth
 	if got := fmt.Sprint(a.Users(), a.Roles()); got != "[same] [changed same]" || len(a.Role("changed").Permissions()) != 1 {
 		t.Errorf("users and roles after a restart: %s", got)
+	}
+}
+
+// The budgets count what a command stores, so the state must not keep the rest of its entry in memory.
+func TestStateDoesNotKeepRaftEntries(t *testing.T) {
+	r := newRig(t, RequestID{Member: 1, Epoch: 1})
+	r.raise(levelUsers)
+	leased := &pb.PutRequest{Key: []byte("leased"), Value: []byte("v"), Lease: 1}
+	for _, request := range []*pb.InternalRaftRequest{
+		putOf("k", "v"), putOf("empty", ""), {Put: &pb.PutRequest{Key: []byte("k"), IgnoreValue: true}}, grantOf(1, 10),
+		{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: leased}}}}},
+		{DeleteRange: &pb.DeleteRangeRequest{Key: []byte("k")}},
+		addUserOf("user"), addRoleOf("role"), permitOf("role", "a", "b"), grantRoleOf("user", "role"),
+	} {
+		data := slices.Grow(EncodeBatch([]Command{r.command(mustMarshal(request))}), 1<<10)
+		kept := weak.Make(&data[0])
+		if err := r.replay([]*raftpb.Entry{entry(r.m.index+1, r.m.term, data)})[0].Err; err != nil {
+			t.Fatal(err)
+		}
+		// A collection that preempts a goroutine scans its frame conservatively, and may keep garbage.
+		for collections := 0; kept.Value() != nil; collections++ {
+			if runtime.GC(); collections == 100 {
+				t.Fatalf("the entry with %v stays in memory", request)
+			}
+		}
 	}
 }

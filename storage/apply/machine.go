@@ -195,6 +195,7 @@ func (m *Machine) applyBatch(data []byte, term uint64, self RequestID, results [
 	}
 	clear(m.commands) // lets go of data
 	m.putRequest.Reset()
+	m.usual.Txn = nil
 	return results, nil
 }
 

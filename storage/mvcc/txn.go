@@ -63,7 +63,8 @@ func (t *WriteTxn) next() Revision {
 	return Revision{Main: t.s.revision + 1, Sub: int64(t.changes)}
 }
 
-// Put sets a key. The slices are kept, not copied: they must never change again.
+// Put sets a key. The slices are kept, not copied: they must never change again. Only their length is accounted for, so they must not be
+// part of a much larger allocation.
 func (t *WriteTxn) Put(key, value []byte, lease int64) {
 	s, rev := t.s, t.next()
 	kv := &mvccpb.KeyValue{
