@@ -17,11 +17,12 @@ import (
 type lessorHost struct{ n *Node }
 
 func (n *Node) newLessor() *leases.Lessor {
+	state := lessorState{committedLog{&n.replica}}
 	l := leases.New(lessorHost{n}, leases.Config{
 		Clock: n.env.Clock, Self: n.self, Tick: n.cfg.Tick, Election: n.cfg.electionTimeout(), Patience: n.cfg.requestTimeout(),
 		Contact:  lessorHost{n},
 		MaxCalls: n.cfg.MaxLeaseCalls, Overloaded: ErrTooManyRequests, Logger: n.logger,
-		State: lessorState{committedLog{&n.replica}},
+		State: state, KeyBytes: state.keyBytes, ExpiryBytes: int64(unflushedBudget.of(n.cfg.Memory)),
 	})
 	l.UseCheckpoints(n.cfg.LeaseCheckpoints)
 	return l
@@ -60,6 +61,11 @@ func (s lessorState) Entry(index uint64) *raftpb.Entry { return s.core.LeaderEnt
 func (s lessorState) Keys(id int64) int {
 	keys, _ := s.view.Leases.Held(id)
 	return keys.Len()
+}
+
+func (s lessorState) keyBytes(id int64) int64 {
+	keys, _ := s.view.Leases.Held(id)
+	return keys.Bytes()
 }
 
 // LeaseStatus is what is known of a lease.

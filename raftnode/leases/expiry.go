@@ -16,7 +16,7 @@ const (
 	minExpiring, maxExpiring = 64, 2048
 	// expiryPace is the longest that it should take to apply them.
 	expiryPace = 100 * time.Millisecond
-	// expiryKeys is the number of attached keys at which a batch of revocations is full.
+	// expiryKeys limits a batch of revocations to the memory for deleting that many empty keys.
 	expiryKeys = 100_000
 )
 
@@ -48,12 +48,29 @@ func (l *Lessor) dequeue(e *leased) {
 	}
 }
 
+// expiryBudget is the memory for a batch of revocations. Admission checks each lease alone, and applying cannot pause within an entry.
+func (l *Lessor) expiryBudget() int64 {
+	most := apply.Deletions{Keys: expiryKeys}.Memory()
+	return min(most, cmp.Or(l.cfg.ExpiryBytes, most))
+}
+
+func (l *Lessor) revocationMemory(id int64) int64 {
+	var d apply.Deletions
+	if l.cfg.State != nil {
+		d.Keys = l.cfg.State.Keys(id)
+	}
+	if l.cfg.KeyBytes != nil {
+		d.KeyBytes = l.cfg.KeyBytes(id)
+	}
+	return d.Memory()
+}
+
 // expired takes the next batch of leases that have outlived their deadlines out of the queue.
 func (l *Lessor) expired() (batch []*leased) {
-	d, now, keys := l.lead, l.Now(), 0
+	d, now, free := l.lead, l.Now(), l.expiryBudget()
 	for range maxAsked {
 		first, ok := d.expiry.Min()
-		if !ok || first.at > now || len(batch) == d.window || keys >= expiryKeys {
+		if !ok || first.at > now || len(batch) == d.window {
 			return batch
 		}
 		e, _ := l.get(first.id)
@@ -64,11 +81,11 @@ func (l *Lessor) expired() (batch []*leased) {
 		if l.mayBeReplaced(e.id) { // a revocation names only the ID
 			return batch
 		}
+		if free -= l.revocationMemory(e.id); free < 0 && len(batch) > 0 {
+			return batch
+		}
 		l.dequeue(e)
 		batch = append(batch, e)
-		if l.cfg.State != nil {
-			keys += l.cfg.State.Keys(e.id)
-		}
 	}
 	l.host.Schedule() // more may be due
 	return batch
