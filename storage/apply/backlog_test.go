@@ -173,3 +173,33 @@ func TestStateDoesNotKeepRaftEntries(t *testing.T) {
 		}
 	}
 }
+
+func TestTombstonesAreBoundedWhateverDeletesThem(t *testing.T) {
+	const count, size = 10, 10_000
+	for name, c := range map[string]struct {
+		keys    int // of each delete
+		padding int
+		applied uint64
+	}{
+		"one long key":           {keys: 1, applied: 1 + backlogsInMemory},
+		"compressed transaction": {keys: 2, padding: size, applied: 1},
+	} {
+		r := newRig(t, RequestID{Member: 1, Epoch: 1})
+		r.raise(levelCompression)
+		for i := range count * c.keys {
+			r.commit(putOf(fmt.Sprintf("%d/%0*d", i/c.keys, size, i), "v"))
+		}
+		r.flush()
+		index, term := r.m.Applied()
+		var entries []*raftpb.Entry
+		for i := range uint64(count) {
+			prefix := &pb.DeleteRangeRequest{Key: fmt.Appendf(nil, "%d/", i), RangeEnd: fmt.Appendf(nil, "%d0%*s", i, c.padding, "")}
+			txn := &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: prefix}}}}
+			request := r.m.View().Compress(mustMarshal(&pb.InternalRaftRequest{Txn: txn}))
+			entries = append(entries, entry(index+1+i, term, EncodeBatch([]Command{r.command(request)})))
+		}
+		if _, err := r.m.ApplyWithin(entries, r.self, &Backlog{Ops: 1000, Bytes: size}); err != nil || r.m.index != index+c.applied {
+			t.Errorf("%s: %d entries are applied, %v; want %d", name, r.m.index-index, err, c.applied)
+		}
+	}
+}

@@ -65,6 +65,9 @@ func (m *Machine) deletesSeveral(e *raftpb.Entry) bool {
 	commands, _ := DecodeBatch(e.GetData()) // an error means that the entry has none
 	for i := range commands {
 		c := &commands[i]
+		if followsDelete := m.kv.UnflushedTombstoneBytes() > 0; followsDelete && IsCompressed(c.Request) { // spares a load of puts the work
+			c.Request, _ = Expand(c.Request) // a malformed request deletes nothing
+		}
 		if c.IsCheck() || isOwn(c.Request) {
 			continue
 		}

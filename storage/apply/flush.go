@@ -68,12 +68,13 @@ const backlogsInMemory = 3
 // waitsForFlush reports whether the next entry has to wait for a flush. The size of an entry says nothing about what it stores: it may be
 // compressed, store existing values again, or change a large role. So this measures what the entries before it have left in memory.
 //
-// A single delete can take most of the memory, and therefore waits sooner. That bounds the tombstones, so they do not delay other entries.
+// A single delete can take most of the memory, and therefore waits sooner. The tombstones of the largest delete do not delay other
+// entries. All further tombstones do, so the bound holds even for a delete that deletesSeveral does not foresee.
 func (m *Machine) waitsForFlush(e *raftpb.Entry, limit *Backlog) bool {
 	rows, bytes := m.kv.Unflushed()
 	bytes += m.auth.rows.bytes + m.auth.taken.bytes
 	reached := rows >= limit.Ops || bytes >= limit.Bytes
-	full := bytes-m.kv.UnflushedTombstoneBytes() >= backlogsInMemory*limit.Bytes
+	full := bytes-max(m.largestDelete.fresh, m.largestDelete.sealed) >= backlogsInMemory*limit.Bytes
 	if waits := full || reached && m.deletesSeveral(e); !waits {
 		return false
 	}
@@ -108,6 +109,7 @@ func (m *Machine) seal() *Flush {
 	if m.roster.get().Level >= levelCompression {
 		f.rows.Compress()
 	}
+	m.largestDelete.sealed, m.largestDelete.fresh = max(m.largestDelete.sealed, m.largestDelete.fresh), 0
 	f.limit, m.flushing = m.removalLimit(), true
 	m.sealed, m.removedBytes = m.index, 0
 	return f
@@ -134,6 +136,7 @@ func (m *Machine) Flushed(f *Flush, err error) error {
 		m.kv.Flushed()
 		m.saved()
 		m.durable = f.Index
+		m.largestDelete.sealed = 0
 		m.publish() // lets go of the overlay
 		return nil
 	}

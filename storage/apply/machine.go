@@ -31,6 +31,8 @@ type Machine struct {
 	owedRows int
 	overdue  bool // the last commit has postponed owed rows
 	flushing bool // between Seal and Flushed
+	// largestDelete is the most bytes of unflushed tombstones that one entry has added, after the last Seal and before it.
+	largestDelete struct{ fresh, sealed int }
 	// err is the first failure. From then on memory and peers may disagree, so nothing is applied or flushed any more.
 	err error
 
@@ -128,8 +130,8 @@ func (m *Machine) Apply(entries []*raftpb.Entry, self RequestID) (Outcome, error
 }
 
 // ApplyWithin is Apply, but it stops when too much is not flushed: before an entry that deletes several keys by range or by lease if the
-// rows or the bytes have reached limit, and before any entry if the bytes without tombstones have reached three times the limit. The
-// outcome's view tells how far it came. A nil limit never stops it.
+// rows or the bytes have reached limit, and before any entry if the bytes without the largest delete have reached three times the limit.
+// The outcome's view tells how far it came. A nil limit never stops it.
 func (m *Machine) ApplyWithin(entries []*raftpb.Entry, self RequestID, limit *Backlog) (Outcome, error) {
 	if m.err != nil {
 		return Outcome{}, m.err
@@ -140,11 +142,13 @@ func (m *Machine) ApplyWithin(entries []*raftpb.Entry, self RequestID, limit *Ba
 		if limit != nil && m.waitsForFlush(e, limit) {
 			break
 		}
+		tombstones := m.kv.UnflushedTombstoneBytes()
 		var err error
 		if results, err = m.applyEntry(e, self, results); err != nil {
 			m.err = fmt.Errorf("apply entry %d of term %d: %w", e.GetIndex(), e.GetTerm(), err)
 			return Outcome{}, m.err
 		}
+		m.largestDelete.fresh = max(m.largestDelete.fresh, m.kv.UnflushedTombstoneBytes()-tombstones)
 	}
 	m.publish()
 	out := Outcome{View: m.view, Results: results, Leases: m.leaseChanges, Conf: m.confChanged, Work: m.work}
