@@ -87,7 +87,7 @@ func (f *Defragmentation) Step() (ready bool, err error) {
 
 func (f *Defragmentation) fail(err error) {
 	if err != nil {
-		f.err = noSpace(classify(err))
+		f.err = classifyWrite(err)
 	}
 }
 

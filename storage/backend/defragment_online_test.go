@@ -284,6 +284,10 @@ func TestDefragmentGivesUp(t *testing.T) {
 			*writeHook(&DB{handle: r.f.spare}) = noSpaceLeft
 			r.commit()
 		}, env.ErrNoSpace},
+		"a write to the copy fails": {func(r *online) {
+			*writeHook(&DB{handle: r.f.spare}) = func([]byte, int64) (int, error) { return 0, syscall.EIO }
+			r.commit()
+		}, syscall.EIO},
 		"a sync fails once": {func(r *online) {
 			r.fs.SetHook(func(op memfs.Op) error {
 				if op.Kind != memfs.OpSync {
@@ -314,6 +318,9 @@ func TestDefragmentGivesUp(t *testing.T) {
 			}
 			if _, again := r.f.Step(); !errors.Is(err, c.want) || !errors.Is(again, c.want) {
 				t.Fatalf("got %v and then %v, want %v", err, again, c.want)
+			}
+			if errors.Is(err, ErrDamaged) {
+				t.Errorf("a fault of the copy is reported as corruption: %v", err)
 			}
 			r.cleanUp(1)
 		})
