@@ -13,6 +13,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/storage/backend/internal/boltfile"
@@ -210,4 +211,36 @@ func TestFullDiskAtTheGrowth(t *testing.T) {
 	if !refusedForSpace(fmt.Errorf("commit: "+growthFailed+"%s", full)) {
 		t.Fatal("a file that cannot grow for want of space")
 	}
+}
+
+// The pages of a commit that did not fit must not keep the space that the WAL needs.
+func TestFailedCommitReturnsItsSpace(t *testing.T) {
+	fsys := newFS(t)
+	d := mustCreate(t, fsys, many(1))
+	path, size := d.bolt.Path(), d.Size()
+	check := func(when string) {
+		t.Helper()
+		info, err := os.Stat(path)
+		testkit.Must(t, err)
+		if n, _ := keys(t, d); n != 500 || info.Size() != d.Size() {
+			t.Errorf("%s: %d keys, and a file of %d bytes for a state of %d", when, n, info.Size(), d.Size())
+		}
+		testkit.Must(t, d.Close())
+	}
+	onWrite(d, func(off int64) error {
+		if off < size {
+			return nil
+		}
+		return &os.PathError{Op: "write", Path: "db", Err: syscall.ENOSPC}
+	})
+	if err := d.Commit(many(2)); !errors.Is(err, env.ErrNoSpace) {
+		t.Fatal(err)
+	}
+	check("after the commit")
+
+	testkit.Must(t, os.Truncate(path, 2*size)) // as earlier builds leave it
+	fsys.SetCapacity(fsys.Used())
+	d, err := Open(fsys, dir, options())
+	testkit.Must(t, err)
+	check("after a start")
 }
