@@ -80,7 +80,7 @@ func (f *osFS) Create(name string, size int64) (File, error) {
 	if err != nil {
 		file.Close()
 		os.Remove(p)
-		return nil, noSpace(fmt.Errorf("preallocate %s: %w", p, err))
+		return nil, noSpace(fmt.Errorf("preallocate %s (%d bytes): %w", p, size, err))
 	}
 	return &osFile{file}, nil
 }

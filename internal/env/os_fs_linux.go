@@ -1,6 +1,7 @@
 package env
 
 import (
+	"errors"
 	"os"
 	"syscall"
 
@@ -23,6 +24,20 @@ func reserve(file *os.File, size int64) error {
 		return nil
 	}
 	return err
+}
+
+func (f *osFS) PunchHole(name string, off, length int64) error {
+	file, err := f.open(name)
+	if err != nil {
+		return err
+	}
+	err = control(file, func(fd int) error {
+		return unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, length)
+	})
+	if err == nil {
+		err = file.Sync() // a journaling file system reuses the blocks only after its next commit
+	}
+	return errors.Join(err, file.Close())
 }
 
 // forget asks for the pages to be dropped that are not dirty. Whether they are is of no consequence. The kernel would keep a page

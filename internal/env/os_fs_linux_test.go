@@ -1,6 +1,9 @@
 package env
 
 import (
+	"bytes"
+	"errors"
+	"os"
 	"syscall"
 	"testing"
 )
@@ -19,5 +22,22 @@ func TestBlockSize(t *testing.T) {
 		if got := blockSize(&syscall.Statfs_t{Bsize: c.like, Frsize: c.count}); got != c.want {
 			t.Errorf("size liked %d, counted %d: blocks of %d bytes, want %d", c.like, c.count, got, c.want)
 		}
+	}
+}
+
+func TestPunchHoleKeepsTheRestOfTheFile(t *testing.T) {
+	const part = 64 << 10
+	f, _ := newFS(t)
+	want := bytes.Repeat([]byte{1}, 2*part)
+	if err := errors.Join(f.MkdirAll("dir"), os.WriteFile(f.MapPath("dir/file"), want, fileMode)); err != nil {
+		t.Fatal(err)
+	}
+	err := Sub(f, "dir").(HolePuncher).PunchHole("file", part, part)
+	if errors.Is(err, syscall.EOPNOTSUPP) {
+		t.Skip(err)
+	}
+	clear(want[part:])
+	if got, readErr := os.ReadFile(f.MapPath("dir/file")); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("the file has other content: %v, %v", err, readErr)
 	}
 }

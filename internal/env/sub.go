@@ -1,6 +1,9 @@
 package env
 
-import "path"
+import (
+	"errors"
+	"path"
+)
 
 // Sub returns the part of files that is below dir.
 func Sub(files FS, dir string) FS {
@@ -34,3 +37,10 @@ func (s subFS) Free(dir string) (uint64, error)     { return s.parent.Free(s.in(
 func (s subFS) InMemory(dir string) bool            { return s.parent.InMemory(s.in(dir)) }
 func (s subFS) Capacity(dir string) (uint64, error) { return s.parent.Capacity(s.in(dir)) }
 func (s subFS) MapPath(name string) string          { return s.parent.MapPath(s.in(name)) }
+
+func (s subFS) PunchHole(name string, off, length int64) error {
+	if parent, ok := s.parent.(HolePuncher); ok {
+		return parent.PunchHole(s.in(name), off, length)
+	}
+	return errors.ErrUnsupported
+}

@@ -14,6 +14,7 @@ type segment struct {
 	header segmentHeader
 	start  int64 // the offset of the first frame
 	added  bool  // set by the replay if the segment has content other than a boot copy
+	end    int64 // the offset after the last frame; 0 unless the scan has ended there without damage
 }
 
 func (s *segment) isBootCopy(h frameHeader) bool {
@@ -92,6 +93,7 @@ func (s *scanner) scanFile(f env.FS, progress func(bytes int64)) error {
 // resynchronizes at the next valid frame header.
 func (s *scanner) next() (more bool, err error) {
 	if s.end.reached(s.r.seq) {
+		s.seg.end = max(s.off, s.seg.header.born)
 		return false, nil
 	}
 	h, ok, err := s.headerAt(s.off)
@@ -105,6 +107,8 @@ func (s *scanner) next() (more bool, err error) {
 		}
 		if !s.atCleanEnd(g) {
 			s.reportGap(g)
+		} else {
+			s.seg.end = s.off
 		}
 		if !g.found {
 			s.off = s.w.size
