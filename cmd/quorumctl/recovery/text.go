@@ -86,8 +86,12 @@ func (t planText) writeLoss(w io.Writer) {
 			"the disk lost it\n", t.CutOff)
 	}
 	if len(t.Dropped) > 0 {
+		last := t.Index
+		if t.Omitted != nil {
+			last = t.Omitted.Last
+		}
 		fmt.Fprintf(w, "  any writes that the other members acknowledged after index %d; this data directory has no "+
-			"record of them\n", t.Index)
+			"record of them\n", last)
 	}
 	if t.LostFence != "" {
 		fmt.Fprintf(w, "  the fence against the clusters that earlier recoveries replaced: %s\n", t.LostFence)
