@@ -112,28 +112,41 @@ func (u *unreadMemory) forget(client *port.Visitor) {
 func (b *Budget) blocker(unread *unreadMemory) *port.Visitor {
 	heaviest := unread.heaviest()
 	exceedsCeiling := func(bytes int64) bool { return unread.bytes+bytes > b.ceiling-b.oversized.bytes }
-	var ofOversized, ofQueue *port.Visitor // the clients that keep the oversized reservation from ending, and the queue from moving
-	if ofOversized = unread.oversized; b.draining && exceedsCeiling(0) {
-		if ofOversized = heaviest; b.oversized.isHarmedBy(heaviest) {
-			return heaviest
+
+	// oversizedBlocker keeps the oversized reservation from ending: it does not read that response, or holds the memory to build it.
+	oversizedBlocker := unread.oversized
+	oversizedCannotStart := b.draining && exceedsCeiling(0)
+	if oversizedCannotStart {
+		oversizedBlocker = heaviest
+		if b.oversized.isHarmedBy(oversizedBlocker) {
+			return oversizedBlocker
 		}
 	}
+
+	// queueBlocker keeps a reservation in the queue waiting, and with it all later reservations.
+	var queueBlocker *port.Visitor
 	for i := range b.queue.Len() {
 		r := b.queue.At(i).Value
-		beyondBudget, beyondCeiling := unread.bytes+r.bytes > b.size, ofOversized != nil && exceedsCeiling(r.bytes)
+		beyondBudget := unread.bytes+r.bytes > b.size
+		beyondCeiling := oversizedBlocker != nil && exceedsCeiling(r.bytes)
+		fits := !beyondBudget && !beyondCeiling
+		wouldBeOversized := r.bytes > b.size/2
+
+		var waitsFor *port.Visitor
 		switch {
-		case ofQueue != nil, !beyondBudget && !beyondCeiling:
-		case r.bytes > b.size/2:
-			if r.isHarmedBy(ofOversized) {
-				return ofOversized
-			}
+		case queueBlocker != nil:
+			waitsFor = queueBlocker
+		case fits:
+			continue
+		case wouldBeOversized: // later reservations may pass r
+			waitsFor = oversizedBlocker
 		case beyondBudget:
-			ofQueue = heaviest
-		default:
-			ofQueue = ofOversized
+			waitsFor, queueBlocker = heaviest, heaviest
+		case beyondCeiling:
+			waitsFor, queueBlocker = oversizedBlocker, oversizedBlocker
 		}
-		if r.isHarmedBy(ofQueue) {
-			return ofQueue
+		if r.isHarmedBy(waitsFor) {
+			return waitsFor
 		}
 	}
 	return nil
