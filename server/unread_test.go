@@ -161,20 +161,15 @@ func TestUnreadSmallBatchesAreBounded(t *testing.T) {
 			for i := range streams {
 				streams[i] = required(watchOn(testContext(t), conn))(t)
 			}
-			put := func(key string, bytes int) {
-				required(r.node.Propose(t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: make([]byte, bytes)}}))(t)
-				<-time.After(20 * time.Millisecond) // streams rest after an event for many watchers
-				synctest.Wait()
-			}
 			for range tc.puts {
-				put("k", tc.valueBytes)
+				r.put("k", tc.valueBytes)
 			}
 			if unsent := int(counted(t, r.api.metrics.SentBytes)) - tc.streams*window; unsent > tc.limit {
 				t.Errorf("at least %d bytes are encoded and unsent, want at most %d", unsent, tc.limit)
 			}
 
 			other := required(watchOn(testContext(t), r.grpcConn()))(t)
-			put("k", 1)
+			r.put("k", 1)
 			nextResponse(t, other)
 
 			results := make(chan error, len(streams))
@@ -195,10 +190,69 @@ func TestUnreadSmallBatchesAreBounded(t *testing.T) {
 				t.Errorf("%d bytes stay reserved", r.api.responses.Reserved())
 			}
 			required(r.api.responses.Reserve(t.Context(), budget))(t)
-			put("k", tc.valueBytes) // needs no reservation, unless a charge has leaked
+			r.put("k", tc.valueBytes) // needs no reservation, unless a charge has leaked
 			if waiting := r.api.responses.Queued(); tc.streams == 1 && waiting > 0 {
 				t.Errorf("a small batch waits for %d bytes", waiting)
 			}
 		})
 	}
+}
+
+// The responses of a connection take turns, so on a slow link each of them can go without progress for longer than the timeout.
+func TestConcurrentResponsesOnSlowLink(t *testing.T) {
+	const calls, valueBytes, budget = 40, 100 << 10, 6 << 20
+	testReaders(t, "range", budget, func(t *testing.T, r *readerRig) {
+		r.node.fill(t, "k", 1, valueBytes)
+		r.slow = true
+		kv, results := pb.NewKVClient(r.grpcConn()), make(chan error, calls)
+		for range calls {
+			go func() { results <- errorOf(kv.Range(t.Context(), &pb.RangeRequest{Key: []byte("k00000")})) }()
+		}
+		<-time.After(10 * time.Second)
+		if held := r.api.responses.Reserved(); held <= budget/2 {
+			t.Fatalf("the responses hold only %d bytes", held)
+		}
+		required(r.api.responses.Reserve(t.Context(), budget/2))(t)
+		for range calls {
+			testkit.Must(t, <-results)
+		}
+	})
+}
+
+// Other traffic does not make unread calls look as if they were waiting for their turn.
+func TestUnreadCallsBesideOtherTraffic(t *testing.T) {
+	const streams, budget = 150, 24 << 20
+	for name, tc := range map[string]struct {
+		getBytes int
+		interval time.Duration
+	}{
+		"little traffic": {100, 5 * time.Second},
+		"much traffic":   {50 << 10, 250 * time.Millisecond},
+	} {
+		testReaders(t, name, budget, func(t *testing.T, r *readerRig) {
+			r.put("x", tc.getBytes)
+			conn := r.grpcConn()
+			for range streams {
+				required(watchOn(t.Context(), conn))(t)
+			}
+			r.put("k", 150<<10)
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+			defer cancel()
+			waiter := make(chan error, 1)
+			go func() { waiter <- errorOf(r.api.responses.Reserve(ctx, budget/2)) }()
+			if synctest.Wait(); len(waiter) > 0 {
+				t.Fatal("the streams hold too little memory")
+			}
+			for gets := time.Tick(tc.interval); len(waiter) == 0; <-gets {
+				_, _ = pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("x")}) // fails when the connection is closed
+			}
+			testkit.Must(t, <-waiter)
+		})
+	}
+}
+
+func (r *readerRig) put(key string, bytes int) {
+	required(r.node.Propose(r.t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: make([]byte, bytes)}}))(r.t)
+	<-time.After(20 * time.Millisecond) // streams rest after an event for many watchers
+	synctest.Wait()
 }

@@ -32,6 +32,7 @@ type Reservation struct {
 	buffers   int    // that gRPC has not returned yet
 	written   sample // of the bytes sent to reader
 	sent      sample // of progress
+	round     round  // since sent last changed
 }
 
 // Release returns the reservation to its budget. Further calls do nothing.

@@ -13,6 +13,9 @@ const (
 	stallCheckInterval = 5 * time.Second
 	// minCheckInterval keeps thousands of waiting calls from each looking at all reservations.
 	minCheckInterval = time.Second
+	// turnBytes bounds what a connection sends for one call while another call completes a piece. That is the largest piece, and a margin
+	// because pieces are not aligned with HTTP/2 frames.
+	turnBytes = 3 * PieceBytes
 )
 
 // sample is the last value of a counter, and when that value was first seen.
@@ -21,9 +24,11 @@ type sample struct {
 	since time.Time
 }
 
+func (s *sample) isNew(value uint64) bool { return s.since.IsZero() || value != s.value }
+
 // stalled records a value, and reports whether it has not changed for stallTimeout.
 func (s *sample) stalled(value uint64, now time.Time) bool {
-	if s.since.IsZero() || value != s.value {
+	if s.isNew(value) {
 		*s = sample{value, now}
 	}
 	return now.Sub(s.since) > stallTimeout
@@ -53,12 +58,16 @@ func (b *Budget) stalledClients() (stalled []*port.Visitor) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now, unread := time.Now(), unreadMemory{byClient: map[*port.Visitor]int64{}}
+	responses := map[*port.Visitor]uint64{}
+	for r := range b.granted {
+		responses[r.reader]++
+	}
 	for r := range b.granted {
 		switch {
 		case r.reader == nil:
 		case r.written.stalled(r.reader.Written(), now):
 			stalled = append(stalled, r.reader)
-		case !r.isUnread(now):
+		case !r.isUnread(now, responses[r.reader]):
 		case r.oversized:
 			unread.oversized = r.reader
 		default:
@@ -73,14 +82,29 @@ func (b *Budget) stalledClients() (stalled []*port.Visitor) {
 	return stalled
 }
 
-// isUnread reports whether r's call has had data to send for stallTimeout, and has sent none.
-func (r *Reservation) isUnread(now time.Time) bool {
-	ended := r.progress.ended.Load()
+// round is what a connection has done since one of its calls last made progress.
+type round struct {
+	start     uint64 // the bytes that the connection had written then
+	responses uint64 // the most reservations that it has held at once
+	traffic   sample // of its written bytes, in units of PieceBytes
+}
+
+// isUnread reports whether r's call has had data to send for stallTimeout, and has sent none although it could have. A connection sends
+// its responses round-robin, which can take longer than that on a slow link. So the connection must also be almost idle, or have written
+// enough for a turn of each response.
+func (r *Reservation) isUnread(now time.Time, responses uint64) bool {
+	written, ended := r.reader.Written(), r.progress.ended.Load()
 	if r.progress.begun.Load() == ended {
 		r.sent = sample{}
 		return false
 	}
-	return r.sent.stalled(ended, now)
+	if r.sent.isNew(ended) {
+		r.round = round{start: written}
+	}
+	r.round.responses = max(r.round.responses, responses)
+	almostIdle := r.round.traffic.stalled(written/PieceBytes, now)
+	missedTurn := written-r.round.start > r.round.responses*turnBytes
+	return r.sent.stalled(ended, now) && (almostIdle || missedTurn)
 }
 
 // unreadMemory is what the unread calls of live connections hold.
