@@ -14,6 +14,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/server/port"
@@ -255,4 +257,38 @@ func (r *readerRig) put(key string, bytes int) {
 	required(r.node.Propose(r.t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: make([]byte, bytes)}}))(r.t)
 	<-time.After(20 * time.Millisecond) // streams rest after an event for many watchers
 	synctest.Wait()
+}
+
+// A small batch does not wait indefinitely for the leaked streams of its own connection. The connection is closed, and the watch can resume.
+func TestSmallBatchBehindOwnUnreadStreams(t *testing.T) {
+	testReaders(t, "watch", 256<<10, func(t *testing.T, r *readerRig) {
+		r.api.watches.BatchMemory = 128 << 10
+		conn := r.grpcConn()
+		for range 20 {
+			required(watchOn(t.Context(), conn))(t)
+		}
+		for range 3 {
+			r.put("k", 50<<10)
+		}
+		r.put("healthy", 10<<10)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		watch := func() pb.Watch_WatchClient {
+			stream := required(pb.NewWatchClient(conn).Watch(ctx))(t)
+			testkit.Must(t, stream.Send(create(&pb.WatchCreateRequest{Key: []byte("healthy"), StartRevision: 1})))
+			nextResponse(t, stream) // created
+			return stream
+		}
+		healthy, result := watch(), make(chan error, 1)
+		go func() { result <- errorOf(healthy.Recv()) }()
+		for gets := time.Tick(5 * time.Second); len(result) == 0; <-gets {
+			_, _ = pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("x")}) // fails when the connection is closed
+		}
+		if err := <-result; status.Code(err) != codes.Unavailable {
+			t.Fatalf("the wait ended with %v, want Unavailable", err)
+		}
+		if events := nextResponse(t, watch()).Events; len(events) != 1 {
+			t.Errorf("the resumed watch got %d events, want 1", len(events))
+		}
+	})
 }

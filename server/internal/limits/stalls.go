@@ -177,8 +177,8 @@ func (b *Budget) blocker(unread *unreadMemory) *port.Visitor {
 }
 
 // isHarmedBy reports whether r's wait for a client, which may be nil, justifies a disconnection. A watch that waits for its own client
-// is ordinary backpressure.
+// is ordinary backpressure, unless its batch is small: leaked streams must not silently stop the ordinary events of a healthy stream.
 func (r *Reservation) isHarmedBy(client *port.Visitor) bool {
-	ownWatch := r.watch && r.reader == client
+	ownWatch := r.watch && r.reader == client && r.bytes > SmallBytes
 	return client != nil && !ownWatch
 }
