@@ -22,7 +22,7 @@ func (n *Node) newLessor() *leases.Lessor {
 		Clock: n.env.Clock, Self: n.self, Tick: n.cfg.Tick, Election: n.cfg.electionTimeout(), Patience: n.cfg.requestTimeout(),
 		Contact:  lessorHost{n},
 		MaxCalls: n.cfg.MaxLeaseCalls, Overloaded: ErrTooManyRequests, Logger: n.logger,
-		State: state, KeyBytes: state.keyBytes, ExpiryBytes: int64(unflushedBudget.of(n.cfg.Memory)),
+		State: state, Sizes: state, ExpiryBytes: int64(unflushedBudget.of(n.cfg.Memory)),
 	})
 	l.UseCheckpoints(n.cfg.LeaseCheckpoints)
 	return l
@@ -63,7 +63,7 @@ func (s lessorState) Keys(id int64) int {
 	return keys.Len()
 }
 
-func (s lessorState) keyBytes(id int64) int64 {
+func (s lessorState) KeyBytes(id int64) int64 {
 	keys, _ := s.view.Leases.Held(id)
 	return keys.Bytes()
 }

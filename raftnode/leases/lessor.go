@@ -66,8 +66,8 @@ type Config struct {
 	Logger     hclog.Logger
 	// State lets a leader confirm renewals during a slow apply. If it is nil, they wait for the apply.
 	State State
-	// KeyBytes returns the total length of the keys attached to a lease. It may be nil.
-	KeyBytes func(id int64) int64
+	// Sizes reports the total length of the keys attached to a lease. It may be nil.
+	Sizes interface{ KeyBytes(id int64) int64 }
 	// ExpiryBytes lowers the memory that the revocations in one entry may need, unless it is 0. A larger lease gets an entry of its own.
 	ExpiryBytes int64
 }
