@@ -5,6 +5,8 @@ VERSION  ?=
 RELEASE   = $(shell deploy/package/version.sh --release)
 LDFLAGS  := -s -w -X main.version=$(VERSION)
 SEEDS    ?= 1..3000
+# Other targets than sim have their own default seeds.
+GIVEN_SEEDS = $(if $(filter file,$(origin SEEDS)),,$(SEEDS))
 SOAK     ?= 30m
 FUZZTIME ?= 10s
 # The tests with real processes need Linux. HOST_OS=Darwin runs what other systems run in their place.
@@ -158,11 +160,12 @@ models: ## check the models of elections, leases and reads exhaustively; needs s
 	test/models/check.sh
 
 soak: export QUORUMKV_SEED_BASE := $(shell date +%s)
-soak: build programs ## run the simulator, the comparison with etcd, and the lifecycle and lock tests on new seeds, for SOAK=30m each
+soak: build programs ## run the simulator, the comparison with etcd, and the lifecycle and lock tests on new seeds, for SOAK=30m each, and 200 skewed histories
 	$(SIM) -for $(SOAK) -seeds $$(date +%s)000.. -coverage
 	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -v -run TestDifferential ./differential
 	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -parallel 3 -v -run TestNewSeeds ./lifecycle
 	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -v -run TestMutualExclusion ./e2e
+	cd test && QUORUMKV_SKEWED_SEEDS=$(QUORUMKV_SEED_BASE)000..$(QUORUMKV_SEED_BASE)199 $(GO) test -count=1 -timeout 0 -parallel 4 ./skewed
 
 zoo: build programs ## check that the simulator, the tests and the drills find every planted bug; options: ZOO='-since main' (about 1 h)
 	$(GO) run -C test ./zoo $(ZOO)
@@ -269,8 +272,9 @@ drills: build ## run every drill at full length, and write the reports to drills
 	  -exec '$(CGROUP_EXEC) env "PATH=$(PATH)"' ./drills/external
 
 # With cgroup v2, CGROUP_EXEC must start the test in a delegated cgroup; see docs/internals/testing.md.
-memory-limit: build ## test heavy clients against members limited to 512 MiB; CASE=NAME selects cases; needs cgroups (6 min)
-	cd test && QUORUMKV_MEMORY_LIMIT=1 $(GO) test -count=1 -timeout 40m -v -exec '$(CGROUP_EXEC)' -run '^TestMemoryLimit$$/($(CASE))' ./memorylimit
+memory-limit: build ## test heavy clients against members limited to 512 MiB; options: CASE=NAME, and SEEDS for the drawn cases; needs cgroups (6 min)
+	cd test && QUORUMKV_MEMORY_LIMIT=1 QUORUMKV_MEMORY_LIMIT_SEEDS='$(GIVEN_SEEDS)' \
+	$(GO) test -count=1 -timeout 40m -v -exec '$(CGROUP_EXEC)' -run '^TestMemoryLimit$$/($(CASE))' ./memorylimit
 
 POWER_LOSS = etcd=$$($(PROGRAMS) etcd) && etcdutl=$$($(PROGRAMS) etcdutl) && \
 	released=$$($(PROGRAMS) 0fd1b59c) && uncompressed=$$($(PROGRAMS) c4c9b72) && \
@@ -299,7 +303,7 @@ endurance: build ## run one cluster for DURATION=2h with backups and leader kill
 build-releases = $(if $(filter release,$(STORED)),$(PROGRAMS) $$(sed -n 's/^fails-on: //p' $(1)/*.yaml | sort -u))
 suite-environment = server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
 	QUORUMKV_BIN=$$server QUORUMCTL_BIN=$${server%/*}/quorumctl QUORUMKV_COMMIT='$(COMMIT)' QUORUMKV_STORED='$(STORED)' \
-	$(1)=1 $(1)_SEEDS='$(if $(filter file,$(origin SEEDS)),,$(SEEDS))' $(1)_PLANS='$(PLANS)'
+	$(1)=1 $(1)_SEEDS='$(GIVEN_SEEDS)' $(1)_PLANS='$(PLANS)'
 
 conditions: PARALLEL = 2
 conditions: build ## compare QuorumKV with etcd in poor conditions and random faults; options: SEEDS, PLANS, FAULT_SEEDS, FAULT_PLANS, STORED, PARALLEL, COMMIT, OLD; needs root (60 min)

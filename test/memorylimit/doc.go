@@ -7,5 +7,9 @@
 // rejection. A response that can never fit must be rejected, and a request that fits must succeed for at least one client. A write that
 // outlasts the request timeout on a busy machine counts as a result only if it was applied. cases_test.go lists the cases with their sizes.
 //
+// The cases drawn-SEED play a history of package skewed while a follower is down, and compact it. Their requests may be refused or time out:
+//
+//	make memory-limit CASE=drawn SEEDS=100..129
+//
 // The test creates its cgroups below its own, and removes them afterwards. docs/internals/testing.md#memory-limit-test says what that requires.
 package memorylimit

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -42,7 +43,7 @@ func TestMemoryLimit(t *testing.T) {
 		t.Skipf("cannot create memory cgroups: %v", err)
 	}
 	cache := &dataCache{dir: t.TempDir()}
-	for _, tc := range cases {
+	for _, tc := range slices.Concat(cases, drawnCases(t)) {
 		t.Run(tc.name, func(t *testing.T) { tc.run(t, cgroups, cache) })
 	}
 }

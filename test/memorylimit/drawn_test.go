@@ -1,0 +1,51 @@
+package memorylimit
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/skewed"
+)
+
+const (
+	seedsEnv = "QUORUMKV_MEMORY_LIMIT_SEEDS"
+	ciSeeds  = "2,21"
+)
+
+// drawnCases returns a case for each seed. One burst of its history moves more data than fits into a member's memory.
+func drawnCases(t *testing.T) (drawn []testCase) {
+	seeds, err := testkit.ParseSeeds(cmp.Or(os.Getenv(seedsEnv), ciSeeds))
+	testkit.Must(t, err)
+	for _, seed := range seeds {
+		limit := 256 << 20
+		if seed%4 == 0 {
+			limit = 512 << 20
+		}
+		scale := skewed.Scale{Requests: 16_000, Bytes: 2 * limit, Resident: limit / 8}
+		drawn = append(drawn, testCase{
+			name: fmt.Sprint("drawn-", seed), data: emptyOf3, limit: int64(limit), load: playAndCompact(seed, scale), catchUp: true,
+		})
+	}
+	return drawn
+}
+
+func playAndCompact(seed uint64, scale skewed.Scale) func(*session) {
+	return func(s *session) {
+		history := skewed.Draw(seed, scale)
+		s.t.Logf("to repeat: make memory-limit CASE=drawn SEEDS=%d\n%v", seed, history)
+		client, err := cluster.NewClient(s.address)
+		s.must(err)
+		defer client.Close()
+		result, err := history.Play(s.ctx, client)
+		s.t.Logf("%+v", result)
+		s.must(err)
+		_, err = s.Compact(s.ctx, &pb.CompactionRequest{Revision: result.Newest, Physical: true})
+		s.outcome.record(err)
+	}
+}
