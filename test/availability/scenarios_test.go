@@ -86,7 +86,7 @@ var scenarios = []scenario{
 	{name: "mtu-follower", expect: masked | keepsLeader, steps: "mtu-hole on 1"},
 	{name: "mtu-outbound-follower", expect: masked | keepsLeader, steps: "outbound-mtu-hole on 1"},
 
-	// No leader can do better in these, so compare their terms with those of the last release.
+	// No leader can do better in these, so compare the number of terms with the last release.
 	{name: "all-links-mtu", expect: safetyOnly, steps: "mtu-hole on all", duration: time.Minute},
 	{name: "all-links-mtu-one-down", expect: safetyOnly, steps: "sigkill on 2; mtu-hole on all", duration: time.Minute},
 	{name: "all-links-narrow", expect: safetyOnly, steps: "narrow-inbound 100kbit/s on all", duration: time.Minute},
