@@ -120,6 +120,9 @@ func Stage(fsys env.FS, dir string, o Options, content io.Reader) (*Staged, erro
 // because the crash may have come before [Staged.Finish]. The error matches fs.ErrNotExist if there is no such generation.
 func Restage(fsys env.FS, dir string, o Options) (*Staged, error) {
 	g, err := nominatedGeneration(fsys, dir)
+	if err == nil {
+		err = g.syncNomination()
+	}
 	if err != nil {
 		return nil, fmt.Errorf("open staged state: %w", err)
 	}
