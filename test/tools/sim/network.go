@@ -148,7 +148,9 @@ func (n *network) deliver(e envelope) {
 	case sender.life == e.life && sender.raft != nil && !sender.paused:
 		sender.guard(func() {
 			sender.raft.Admit(target.id, target.raft.Hello(), func(err error) {
-				if (err == nil || errors.Is(err, raftnode.ErrStopped)) && target.life == life {
+				// A node that stops completes no handshake, but its open streams deliver what it has sent.
+				hadStream := errors.Is(err, raftnode.ErrStopped) && (e.reached == life || sender.met[e.to] == life)
+				if (err == nil || hadStream) && target.life == life {
 					sender.met[e.to] = life
 					n.receive(e, target)
 				}

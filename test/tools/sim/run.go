@@ -42,6 +42,11 @@ func Run(seed uint64, horizon time.Duration, out io.Writer) (Result, error) {
 		return Result{}, err
 	}
 	defer w.close()
+	defer func() {
+		if cause := recover(); cause != nil {
+			panic(fmt.Sprintf("seed %d: %v", seed, cause))
+		}
+	}()
 	defer seedRaft(seed)()
 	w.trace.note(0, "options %+v", opt)
 	w.run()
