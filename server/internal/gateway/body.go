@@ -28,7 +28,7 @@ func (l *bodyLimiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		control := http.NewResponseController(w)
 		_ = control.SetReadDeadline(time.Now().Add(l.timeout)) // fails for a WebSocket, which has no deadline
 		// After the body, the deadline would cancel a call that waits for its response. An expired deadline stays, so later reads fail too.
-		r.Body = &notifyingBody{r.Body, func() { _ = control.SetReadDeadline(time.Time{}) }}
+		r.Body = &notifyingBody{ReadCloser: r.Body, atEOF: func() { _ = control.SetReadDeadline(time.Time{}) }}
 		if size := l.size(r); size > limits.SmallBytes {
 			_ = control.SetReadDeadline(time.Time{}) // the client does not cause this wait
 			reservation, err := l.reserve(r, limits.InProcessCopies*size)
@@ -77,15 +77,21 @@ func (l *bodyLimiter) size(r *http.Request) int64 {
 	return l.maxBytes
 }
 
-// notifyingBody calls atEOF when the body has been read completely.
+// notifyingBody calls atEOF when the body has been read completely. It then keeps returning io.EOF: a JSON decoder reads again after its
+// buffered values, and HTTP/1.1 may have closed the body by then.
 type notifyingBody struct {
 	io.ReadCloser
 	atEOF func()
+	ended bool
 }
 
 func (b *notifyingBody) Read(p []byte) (int, error) {
+	if b.ended {
+		return 0, io.EOF
+	}
 	n, err := b.ReadCloser.Read(p)
-	if err == io.EOF {
+	if errors.Is(err, io.EOF) {
+		b.ended = true
 		b.atEOF()
 	}
 	return n, err

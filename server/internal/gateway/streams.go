@@ -48,7 +48,7 @@ func bidiRoute[T, Resp any, Req message[T]](
 ) error {
 	return rt.handle(method, func(ctx context.Context, in, out runtime.Marshaler, w http.ResponseWriter, r *http.Request) error {
 		var bodyEnded atomic.Bool
-		body := &notifyingBody{r.Body, func() { bodyEnded.Store(true) }}
+		body := &notifyingBody{ReadCloser: r.Body, atEOF: func() { bodyEnded.Store(true) }}
 		requests := requestReader[T, Req]{decoder: in.NewDecoder(body), check: check}
 		first, err := requests.next()
 		if first == nil && err == nil {
