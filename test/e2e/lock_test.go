@@ -83,8 +83,9 @@ func TestLockExcludes(t *testing.T) {
 func TestWaitingForALockEnds(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Config{Nodes: 1})
+	const timeout = "--command-timeout=4s" // it also bounds the grant of the command's lease, which must succeed
 	for _, args := range [][]string{{"lock", "front-door"}, {"elect", "chair", "me"}} {
-		waiting := exec.Command(quorumctlPath(t), append([]string{"--endpoints=" + c.Nodes[0].ClientAddr, "--command-timeout=300ms"}, args...)...)
+		waiting := exec.Command(quorumctlPath(t), append([]string{"--endpoints=" + c.Nodes[0].ClientAddr, timeout}, args...)...)
 		lease := clientv3.WithLease(clientv3.LeaseID(grant(t, c, 0)))
 		if _, err := c.Client(0).Put(t.Context(), args[1]+"/1", "somebody else", lease); err != nil {
 			t.Fatal(err)
@@ -93,8 +94,13 @@ func TestWaitingForALockEnds(t *testing.T) {
 			t.Fatal(err)
 		}
 		ended := make(chan error, 1)
-		go func() { ended <- waiting.Wait() }()
-		for change := range c.Client(0).Watch(t.Context(), args[1]+"/", clientv3.WithPrefix(), clientv3.WithRev(1)) {
+		running, exited := context.WithCancel(t.Context())
+		go func() {
+			defer exited()
+			ended <- waiting.Wait()
+		}()
+		for change := range c.Client(0).Watch(running, args[1]+"/", clientv3.WithPrefix(), clientv3.WithRev(1)) {
+			testkit.Must(t, change.Err())
 			if last := change.Events[len(change.Events)-1]; string(last.Kv.Key) != args[1]+"/1" {
 				break // it is in the queue
 			}
