@@ -2,11 +2,13 @@ package memorylimit
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
@@ -46,6 +48,13 @@ func playAndCompact(seed uint64, scale skewed.Scale) func(*session) {
 		s.t.Logf("%+v", result)
 		s.must(err)
 		_, err = s.Compact(s.ctx, &pb.CompactionRequest{Revision: result.Newest, Physical: true})
+		if isServerTimeout(err) { // the burst has left a backlog, so wait for it, and check that the compaction was applied
+			s.revision()
+			_, tooOld := s.Range(s.ctx, &pb.RangeRequest{Key: []byte("any"), Revision: result.Newest - 1})
+			if errors.Is(tooOld, rpctypes.ErrGRPCCompacted) {
+				err = nil
+			}
+		}
 		s.outcome.record(err)
 	}
 }
