@@ -18,7 +18,7 @@ import (
 // threshold and the compares are cheap, and otherwise t.
 func likelyReads(v *mvcc.View, t *pb.TxnRequest, threshold int64) (*pb.TxnRequest, mvcc.Cost) {
 	cost := apply.TxnCost(v, t)
-	if workOf(cost) <= threshold {
+	if workOf(cost) <= threshold || !hasBranches(t) {
 		return t, cost
 	}
 	taken, compares := cheaplyTaken(v, t)
