@@ -15,7 +15,7 @@ import (
 const replayAftermath = time.Minute
 
 const crashLoopWarning = "possible crash loop: at least two consecutive starts crashed or were killed during the replay of the WAL, " +
-	"or within a minute after it. Look for the OOM killer, a panic or a liveness probe. Keep the data directory. If all members crash, " +
+	"or within a minute after it. Look for the OOM killer, a stack trace or a liveness probe. Keep the data directory. If all members crash, " +
 	"stop the client that caused it, and raise their memory limit. The last resort, which loses writes, is quorumctl recover " +
 	"--stop-before-index. See docs/disaster-recovery.md#end-a-crash-loop"
 
