@@ -65,7 +65,7 @@ func (t *leaderTrial) changeLeaders() {
 	t.pass(uniform(t.rng, 0, 5*electionTimeout))
 }
 
-// injectLastingFaults applies the faults one by one, in random order. A member of the quorum may restart in between.
+// injectLastingFaults applies the faults one by one, in random order. Members of the quorum may restart or lack space in between.
 func (t *leaderTrial) injectLastingFaults() {
 	nodes := shuffled(t.rng, t.nodes)
 	if i := slices.Index(nodes, t.newestLeader()); i >= 0 && t.rng.IntN(4) > 0 {
@@ -79,15 +79,38 @@ func (t *leaderTrial) injectLastingFaults() {
 	}
 	steps = shuffled(t.rng, steps)
 	if t.rng.IntN(2) == 0 {
-		n, down := pick(t.rng, quorum), t.rng.IntN(len(steps)+1)
-		up := down + t.rng.IntN(len(steps)+1-down)
-		steps = slices.Insert(steps, up, func() { n.frozen = false; n.start() })
-		steps = slices.Insert(steps, down, n.kill)
+		n := pick(t.rng, quorum)
+		steps = t.withPassingFault(steps, n.kill, func() { n.frozen = false; n.start() })
+	}
+	if t.rng.IntN(4) == 0 {
+		low := shuffled(t.rng, quorum)[:1+t.rng.IntN(len(quorum))]
+		steps = t.withPassingFault(steps, func() { t.takeSpace(low...) }, func() { t.returnSpace(low...) })
 	}
 	t.trace.event(t.queue.now, victims[0].id, "trial: lasting faults", uint64(len(steps)))
 	for _, step := range steps {
 		step()
 		t.pass(exponential(t.rng, 3*electionTimeout/2))
+	}
+}
+
+// withPassingFault inserts the beginning and the end of a fault at random positions.
+func (t *leaderTrial) withPassingFault(steps []func(), begin, end func()) []func() {
+	first := t.rng.IntN(len(steps) + 1)
+	last := first + t.rng.IntN(len(steps)+1-first)
+	return slices.Insert(slices.Insert(steps, last, end), first, begin)
+}
+
+func (t *leaderTrial) takeSpace(nodes ...*node) {
+	for _, n := range nodes {
+		t.trace.event(t.queue.now, n.id, "low on space")
+		t.low, n.fullUntil = append(t.low, n), t.queue.now+lasting
+	}
+}
+
+func (t *leaderTrial) returnSpace(nodes ...*node) {
+	t.low = slices.DeleteFunc(t.low, func(n *node) bool { return slices.Contains(nodes, n) })
+	for _, n := range nodes {
+		n.free()
 	}
 }
 
@@ -100,10 +123,7 @@ func (t *leaderTrial) drawNodeFaults(n *node) []func() {
 			}
 		}
 	}
-	runLow := func() {
-		t.trace.event(t.queue.now, n.id, "low on space")
-		t.low, n.fullUntil = append(t.low, n), t.queue.now+lasting
-	}
+	runLow := func() { t.takeSpace(n) }
 	volume := hang(append(lanes[:], peersLane)...)
 	return pick(t.rng, [][]func(){
 		nil, nil, nil, nil,
