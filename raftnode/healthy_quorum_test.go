@@ -67,7 +67,15 @@ func TestLeaderDoesNotBlockUnheardQuorum(t *testing.T) {
 }
 
 func TestLeaderWithHungApplyDoesNotBlockUnheardQuorum(t *testing.T) {
-	elected(t, "nodes=3 pings=1 manual-placement=1").expectLeader(t, 3, cutBoth(2)+"hold-lane 1 apply; put 1 a=1; tick all n=100")
+	for _, load := range []string{"put 1 a=1; tick all n=100", strings.Repeat("put 3 a=1; tick all n=10;", 10)} {
+		elected(t, "nodes=3 pings=1 manual-placement=1").expectLeader(t, 3, cutBoth(2)+"hold-lane 1 apply;"+load)
+	}
+}
+
+// The state files of all members hang, and the leader is only the first whose applies wait for that.
+func TestLeaderStaysWhileAllStateFilesHang(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1 flush-ticks=10")
+	s.expectLeader(t, 1, holdEverywhere("flush")+"put 1 a=1; tick all n=30; hold-lane 1 apply; put 1 b=1; tick all n=300")
 }
 
 // These faults let commits advance, or give the leader nothing to commit.
@@ -108,6 +116,62 @@ func TestAlarmOfUnheardMemberDoesNotBlockQuorum(t *testing.T) {
 	s.awaitAlarm(t, 1)
 	s.play(t, cutBoth(2)+"disk 2 free=90000; tick all n=90")
 	s.expectWriteWithin(t, 3, 1)
+}
+
+// Nodes 4 and 5 get entries but no heartbeats. Their pre-votes make them look alive, which is too little evidence to clear the alarm.
+func TestKeptAlarmCausesHandover(t *testing.T) {
+	s := elected(t, "nodes=5 pings=1 manual-placement=1")
+	s.play(t, "cut type=MsgHeartbeat from=1 to=4; cut type=MsgHeartbeat from=1 to=5; disk 2 free=19999")
+	s.awaitAlarm(t, 1)
+	s.expectWriteWithin(t, 3, 10)
+}
+
+// Node 3 has missed the end of the alarms. If it rejected the puts itself, nothing would show that the leader cannot serve it.
+func TestStaleAlarmDoesNotBlockQuorum(t *testing.T) {
+	for _, fault := range []string{cutBoth(2), "cut type=Forward to=1; put 2 a=1"} {
+		s := elected(t, "nodes=3 pings=1 manual-placement=1")
+		s.play(t, "disk 2 free=19999; disk 3 free=19999")
+		s.awaitAlarm(t, 3)
+		s.play(t, "cut type=MsgApp from=1 to=3; disk 2 free=90000; disk 3 free=90000; tick all n=400;"+fault)
+		s.expectWriteWithin(t, 3, 10)
+	}
+}
+
+// Node 3 is behind, and so leaves a put to the leader. It then becomes the leader itself.
+func TestNewLeaderChecksItsPutsAgainstAlarm(t *testing.T) {
+	s := elected(t, "nodes=3")
+	out := s.play(t, `alarm 1 ACTIVATE of=0; tick all n=5; hold-lane 3 apply; delete 1 a; tick all n=3
+		cut type=Forward; put 3 b=1; release-lane 3 apply; transfer 1 to=3; tick all n=10; get 3 b`)
+	if !strings.Contains(out, "get b: none") {
+		t.Errorf("the put has passed the alarm:\n%s", out)
+	}
+}
+
+// A client that logs in or reads before its put sends no write while node 3 is behind and node 2 has no leader.
+func TestIdleLeaderDoesNotKeepQuorumBehind(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1 manual-placement=1")
+	s.play(t, "cut type=MsgApp from=1 to=3; put 1 a=1; tick all n=400")
+	if out := s.play(t, cutBoth(2)+"tick all n=90; get 3 a"); !strings.Contains(out, "at revision 2") {
+		t.Errorf("node 3 serves no read:\n%s", out)
+	}
+}
+
+// Node 1 applies nothing in its term, so it clears no alarm. Node 3 gets no entries, so it cannot show that it applies faster.
+func TestHungApplyDoesNotKeepAlarm(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1 manual-placement=1")
+	s.play(t, "transfer 1 to=3; tick all n=10; disk 3 free=19999")
+	s.awaitAlarm(t, 1)
+	s.play(t, "tick all n=400; hold-lane 1 apply; cut type=MsgApp from=1 to=3; transfer 3 to=1; tick all n=5;"+cutBoth(2)+"disk 3 free=90000")
+	s.expectWriteWithin(t, 3, 10)
+}
+
+// The followers reject puts for an alarm that the leader has committed but never applies.
+func TestUnappliedAlarmDoesNotBlockQuorum(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1 manual-placement=1")
+	s.play(t, "tick all n=400; hold-lane 1 apply; cut type=MsgAppResp from=3; disk 2 free=19999; disk 3 free=19999")
+	s.awaitAlarm(t, 3)
+	s.play(t, cutBoth(2)+"disk 2 free=90000; disk 3 free=90000")
+	s.expectWriteWithin(t, 3, 10)
 }
 
 // Node 3 is the only healthy follower that the leader hears, and has a WAL write in progress at every heartbeat.

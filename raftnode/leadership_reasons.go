@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quorumkv/quorumkv/raftnode/internal/leading"
@@ -53,10 +54,11 @@ func (l *leadership) unfit() (why string, better []uint64) {
 	return why, better
 }
 
-// watchSpace measures for how long a successor could have accepted the puts that this leader rejects, or soon will.
+// watchSpace measures for how long a successor could have accepted the puts that this leader rejects, or soon will. A rejected put
+// does not start the watchdog, so every disk alarm must either count here, or be about to be cleared by a write that the watchdog sees.
 func (l *leadership) watchSpace(now time.Duration) {
 	ownDisk := l.space.low && !l.cfg.ManualPlacement
-	lacksSpace := l.leads() && (ownDisk || l.space.quorum.needsLowFollower())
+	lacksSpace := l.leads() && (ownDisk || l.space.quorum.keepsFollowersAlarm())
 	if !lacksSpace || len(l.live.Electable(now, l.core.Voters(), l.live.HasSpace)) == 0 {
 		l.spaceElsewhereSince = l.live.now()
 	}
@@ -75,6 +77,10 @@ func (l *leadership) watchProgress(now time.Duration, queued bool) leading.Stall
 		QuorumReady: voters.Elect(func(id uint64) bool { return l.live.Works(id) || id == l.self.Member && ownWALWorks }),
 		Backoff:     l.policy.ResignationBackoff(now),
 	}
+	state.QuorumBehind = !voters.Elect(func(id uint64) bool {
+		return id == l.self.Member || l.live.Responds(id) && l.live.Match(id) >= state.Commit
+	})
+	state.FollowerCouldApply = slices.ContainsFunc(voters, l.live.CouldApply)
 	state.Replaceable, state.Confirmed = l.live.Replaceable(now, voters)
 	for _, id := range voters {
 		state.Matches = append(state.Matches, l.live.Match(id))

@@ -5,6 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
@@ -40,23 +41,30 @@ func (q *spaceQuorum) stopsWrites() bool {
 }
 
 func (q *spaceQuorum) dispensable(member uint64) bool {
-	return q.core.Voters().Elect(func(id uint64) bool { return id != member && q.stores(id) })
+	return q.storesWithout(member, func(uint64) bool { return true })
 }
 
 // provenDispensable is like dispensable, but does not count on voters that a new leader has not heard yet, or that have accepted
 // none of its appends.
 func (q *spaceQuorum) provenDispensable(member uint64) bool {
+	return q.storesWithout(member, func(id uint64) bool { return q.live.Responds(id) && q.live.Match(id) > 0 })
+}
+
+// storesWithout reports whether this leader and the selected followers can store new entries on a quorum that excludes a member.
+func (q *spaceQuorum) storesWithout(member uint64, selected func(id uint64) bool) bool {
 	return q.core.Voters().Elect(func(id uint64) bool {
-		proven := id == q.self.Member || q.live.Responds(id) && q.live.Match(id) > 0
-		return id != member && proven && q.stores(id)
+		counts := id == q.self.Member || selected(id)
+		return id != member && counts && q.stores(id)
 	})
 }
 
-// needsLowFollower reports whether this leader has no quorum without a follower that is low on space.
-func (q *spaceQuorum) needsLowFollower() bool {
-	return slices.ContainsFunc(q.core.Voters(), func(id uint64) bool {
-		wasNeeded := q.view != nil && q.view.HasAlarm(noSpaceAlarm(id)) // this outlasts a gap in its responses
-		return q.live.LowOnSpace(id) && (q.live.Responds(id) || wasNeeded) && !q.dispensable(id)
+// keepsFollowersAlarm reports whether this leader rejects puts because of an alarm of another member that it cannot clear. It counts on
+// a responding voter that has accepted no append yet, because that voter soon either accepts one or is stuck.
+func (q *spaceQuorum) keepsFollowersAlarm() bool {
+	return q.view != nil && slices.ContainsFunc(q.view.Members, func(m apply.Member) bool {
+		raised := m.ID != q.self.Member && q.view.HasAlarm(noSpaceAlarm(m.ID))
+		mayHaveSpace := q.live.Responds(m.ID) && !q.live.LowOnSpace(m.ID) || q.live.LongUnheard(m.ID)
+		return raised && !mayHaveSpace && !q.storesWithout(m.ID, q.live.Responds)
 	})
 }
 

@@ -40,12 +40,24 @@ type Leader struct {
 
 	// QuorumReady is set if the voters that are known to work, which may include the leader, are a quorum.
 	QuorumReady bool
+	// QuorumBehind is set unless the leader and the responding voters that have all committed entries are a quorum.
+	QuorumBehind bool
+	// FollowerCouldApply is set if a voter reports nothing that would hold up its applies. The leader hears a member of every quorum.
+	FollowerCouldApply bool
 	// Replaceable is set unless the leader has evidence that the other voters lack a healthy, connected quorum. Confirmed is set if such
 	// evidence has had time to arrive.
 	Replaceable, Confirmed bool
 
 	// Backoff is the number of times that the timeout has doubled because of earlier attempts.
 	Backoff int
+}
+
+// hasWork reports whether a write has yet to take effect on the leader or on a quorum. Committed writes count too: a member with an old
+// state can reject a put, or fail the login before it, so that the leader never sees that put.
+func (l Leader) hasWork() bool {
+	writesWait := min(l.Commit, l.Durable) < l.Last || l.Queued
+	applyWaits := l.Applied < l.Commit && l.FollowerCouldApply
+	return writesWait || applyWaits || l.QuorumBehind
 }
 
 // Watchdog bounds the time for which a leader that completes no write keeps the other voters from electing a successor (guarantee L1).
@@ -110,8 +122,7 @@ func (w *Watchdog) track(l Leader) {
 	}
 	previous := w.progress
 	w.progress = w.measure(l)
-	writesWait := min(l.Commit, l.Durable) < l.Last || l.Queued
-	stalled := writesWait && w.progress == previous && l.Replaceable
+	stalled := l.hasWork() && w.progress == previous && l.Replaceable
 	if !stalled {
 		w.since, w.transit = l.Now, l.Transit
 	}

@@ -37,12 +37,13 @@ func TestWatchdog(t *testing.T) {
 		"entries are lost, and a voter is heard now and then": {
 			faults: faults{lost, func(l *Leader) { l.QuorumReady = l.Now.Sub(0)%s == 0; l.Confirmed = l.QuorumReady }}, want: EntriesLost, after: 3 * s,
 		},
-		"a voter catches up":           {faults: faults{func(l *Leader) { l.Last, l.Commit = 9001, 9000; l.Matches[2]++ }}},
-		"the leader applies":           {faults: faults{func(l *Leader) { l.Queued = true; l.Applied++ }}},
-		"the leader commits":           {faults: faults{func(l *Leader) { l.Commit++; l.Last = l.Commit + 1 }}},
-		"the others have no quorum":    {faults: faults{lost, func(l *Leader) { l.Replaceable = false }}},
-		"a silent voter may be down":   {faults: faults{ownWALHangs, func(l *Leader) { l.Confirmed = false }}, want: Blocked, after: 8 * s},
-		"only the leader's apply lags": {faults: faults{func(l *Leader) { l.Applied = 5 }}},
+		"a voter catches up":             {faults: faults{func(l *Leader) { l.Last, l.Commit = 9001, 9000; l.Matches[2]++ }}},
+		"the leader applies":             {faults: faults{func(l *Leader) { l.Queued = true; l.Applied++ }}},
+		"the leader commits":             {faults: faults{func(l *Leader) { l.Commit++; l.Last = l.Commit + 1 }}},
+		"the others have no quorum":      {faults: faults{lost, func(l *Leader) { l.Replaceable = false }}},
+		"a silent voter may be down":     {faults: faults{ownWALHangs, func(l *Leader) { l.Confirmed = false }}, want: Blocked, after: 8 * s},
+		"no follower could apply sooner": {faults: faults{func(l *Leader) { l.Applied = 5 }}},
+		"only the leader's apply hangs":  {faults: faults{func(l *Leader) { l.Applied, l.FollowerCouldApply = 5, true }}, want: Blocked, after: 4 * s},
 	} {
 		l := Leader{
 			Election: s, Term: 2, Applied: 10, Commit: 10, Durable: 10, Last: 10, Matches: []uint64{10, 10, 10},

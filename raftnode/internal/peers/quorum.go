@@ -65,6 +65,12 @@ func (t *Table) Works(id uint64) bool {
 	return t.Responds(id) && !occupied && !slow
 }
 
+// CouldApply reports whether a follower works, and has no slow commits of its state file either. Older builds do not say.
+func (t *Table) CouldApply(id uint64) bool {
+	c := t.Condition(id)
+	return c != nil && t.Works(id) && c.Flush() < t.election
+}
+
 // unheard reports whether a peer does not respond to heartbeats, for an unknown reason.
 func (t *Table) unheard(id uint64) bool {
 	r, now, period := t.get(id), t.clock(), timeouts.LinkUnits*t.Unit()
