@@ -63,13 +63,15 @@ func (o *observed) Ask(ctx context.Context, member uint64, q *peerpb.TellRequest
 
 func (o *observed) Account() *peerpb.Account {
 	s := o.Status()
-	problems := append(o.health.OwnProblems(s), health.ProblemsOf(peerpb.Problem_EXPIRY, o.health.CertificateWarnings()...)...)
+	pendingWrites, problems := o.monitor.volumes.Probe()
+	problems = slices.Concat(problems, o.health.OwnProblems(s), health.ProblemsOf(peerpb.Problem_EXPIRY, o.health.CertificateWarnings()...))
 	account := &peerpb.Account{
 		Member: o.memberID, Version: o.cfg.Version, Leader: s.Leader, Term: s.Term, Commit: s.Commit, Applied: s.Applied,
 		Learner: s.Learner, Ready: s.Ready, FileBytes: s.FileBytes, Load: o.Load(),
 		Problems: health.Texts(problems), TypedProblems: problems, Obstacle: s.Obstacle, Vitals: o.vitals(s), Time: time.Now().UnixMilli(),
 		Zone: o.cfg.Zone, LeaderPriority: new(o.cfg.leaderPriority()),
 	}
+	account.Vitals.PendingWrites = pendingWrites
 	if v := o.View(); v != nil {
 		account.QuotaUsed, account.Quota = limits.QuotaUsed(v), max(0, o.cfg.QuotaBackendBytes)
 		account.Keys, account.Revision, account.NoSpace = int64(v.KV.Keys()), v.KV.Revision(), v.NoSpace()

@@ -110,7 +110,7 @@ func (s *Server) listen() (err error) {
 
 // openNode recovers the Raft node from the data directory.
 func (s *Server) openNode(e env.Env) (err error) {
-	s.monitor = newMonitor(&s.cfg, e.FS)
+	s.monitor = newMonitor(&s.cfg)
 	s.monitor.zones.set(s.memberID, s.cfg.Zone)
 	s.quota = limits.NewQuota(s.cfg.QuotaBackendBytes, int64(s.cfg.MaxRequestBytes), s.logger.Named("server"))
 	s.member = newMember(e.Post, &s.cfg, s.quota)
@@ -162,6 +162,7 @@ func (s *Server) openNode(e env.Env) (err error) {
 	if err != nil {
 		return err
 	}
+	s.monitor.volumes.Watch(e.FS, s.cfg.ElectionTimeout)
 	s.member.attach(s.raft, s.os.ClockOrigin(), s.os.Crowd)
 	if err := s.start.BlockEtcd(); err != nil {
 		return err

@@ -23,6 +23,8 @@ func (s *Server) connected(member uint64) bool {
 
 func (s *Server) pingPadded(member uint64) error { return s.transport.PingPadded(member) }
 
+func (s *Server) redial(member uint64) error { return s.transport.Redial(member) }
+
 func (s *Server) askAccount(ctx context.Context, member uint64, q *peerpb.TellRequest) (*peerpb.Account, error) {
 	return s.transport.AskAccount(ctx, member, q)
 }

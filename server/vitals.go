@@ -11,14 +11,12 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/pacing"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/compactor"
 	"github.com/quorumkv/quorumkv/server/internal/authz"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/internal/vitals"
-	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -28,15 +26,14 @@ type monitor struct {
 	vitals.Recorder
 	pacer          pacing.Pacer
 	zones          zoneDirectory
-	volumes        map[string]func() error // the test writes, by the volumes' names in findings
-	writes         vitals.Probes[string]
-	pings          vitals.Probes[uint64]
+	volumes        vitals.Volumes
+	links          vitals.Links
 	settings       map[string]string
 	autoCompaction bool
 }
 
 // newMonitor takes a valid configuration. Every user may see the settings, so they must not include a secret or a path.
-func newMonitor(cfg *Config, files env.FS) *monitor {
+func newMonitor(cfg *Config) *monitor {
 	keep, _ := compactor.ParseRetention(cfg.AutoCompactionMode, cfg.AutoCompactionRetention)
 	retention := keep.String()
 	if keep.None() {
@@ -53,13 +50,6 @@ func newMonitor(cfg *Config, files env.FS) *monitor {
 		"max-txn-ops":               fmt.Sprint(cfg.MaxTxnOps),
 		"quota-backend-bytes":       fmt.Sprint(max(cfg.QuotaBackendBytes, -1)),
 	}}
-	// Saving a vote takes two syncs, and a candidate starts a new term after one or two election timeouts, so a slower voter misses
-	// the first campaign, and every campaign of 0.2.0. The minimum allows for scheduling delays.
-	syncLimit := max(cfg.ElectionTimeout*3/4, 250*time.Millisecond)
-	m.volumes = map[string]func() error{
-		"data directory": func() error { return vitals.Touch(files.MapPath(""), syncLimit) },
-		"WAL":            func() error { return vitals.Touch(files.MapPath(datadir.WAL), syncLimit) },
-	}
 	if list := cfg.priorities().List(); list != "" { // a single number is meant to differ between members
 		m.settings["leader-priority"] = list
 	}
@@ -90,14 +80,14 @@ func (m *monitor) withElections(r *peerpb.Report) *peerpb.Report {
 }
 
 func (a *api) vitals(s raftnode.Status) *peerpb.Vitals {
-	pings := map[uint64]func() error{}
+	var voters []uint64
 	for _, m := range (&observed{a, a.node}).Members() {
 		if !s.Learner && !m.Learner && a.surroundings.connected(m.ID) {
-			pings[m.ID] = func() error { return a.surroundings.pingPadded(m.ID) }
+			voters = append(voters, m.ID)
 		}
 	}
 	v := a.monitor.Vitals()
-	v.PendingWrites, v.PendingPings = a.monitor.writes.Pending(a.monitor.volumes), a.monitor.pings.Pending(pings)
+	a.monitor.links.Probe(v, voters, a.surroundings.pingPadded, a.surroundings.redial)
 	v.ElectionsKnown = int64(len(a.monitor.Elections()))
 	v.Settings, v.AutoCompaction, v.LastCompaction = a.monitor.settings, a.monitor.autoCompaction, 1000*s.LastCompaction
 	if a.drills.injector().ActiveWithin(2 * vitals.InterruptionWindow) { // a drill interrupts links on purpose

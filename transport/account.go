@@ -2,6 +2,9 @@ package transport
 
 import (
 	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -13,6 +16,7 @@ import (
 var (
 	errNotConnected = status.Error(codes.Unavailable, "not connected to that member")
 	errNoAccount    = status.Error(codes.Unimplemented, "this member does not report its status")
+	errOtherProcess = errors.New("another process responds at the peer URL of that member")
 )
 
 // pingPadding exceeds the size of a jumbo frame.
@@ -40,6 +44,34 @@ func (t *Transport) PingPadded(id uint64) error {
 		_, err = client.Ping(ctx, &peerpb.PingRequest{Padding: make([]byte, pingPadding)})
 	}
 	return err
+}
+
+// Redial tests whether this member could reconnect to a peer. Open connections outlive changes of firewalls, DNS and certificates, so it
+// sends a ping on a new connection, which it then closes.
+func (t *Transport) Redial(id uint64) error {
+	p := (*t.peers.Load())[id]
+	if p == nil {
+		return errNotConnected
+	}
+	ctx, cancel := withPauseSafeTimeout(p.ctx, t.timing.handshake)
+	defer cancel()
+	if err := t.awaitFaults(ctx, id, fault.Out); err != nil {
+		return err
+	}
+	resp, err := call(ctx, t.dialer(), p.addressOf(control), new(atomic.Bool), peerpb.PeerClient.Ping, &peerpb.PingRequest{})
+	otherMember := resp.GetMember() != 0 && resp.GetMember() != id
+	switch {
+	case isPortFull(err): // the peer has responded, and a reconnection would first free this member's own connections
+		return nil
+	case otherMember, len(resp.GetNewcomer()) > 0:
+		return errOtherProcess
+	}
+	return err
+}
+
+// isPortFull recognizes the response of a peer port at its connection limit. Released builds send no code of its own for that.
+func isPortFull(err error) bool {
+	return strings.HasPrefix(status.Convert(err).Message(), "too many connections")
 }
 
 // AskAccount requests the status of a peer. It uses the connection of the control stream, and fails at once if that stream is down.

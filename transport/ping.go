@@ -88,7 +88,7 @@ func (s *service) Ping(ctx context.Context, r *peerpb.PingRequest) (*peerpb.Ping
 	if r.GetCompactRevision() > 0 && s.t.cfg.Compacting != nil {
 		s.t.cfg.Compacting(ctx, r.GetCompactRevision())
 	}
-	resp := &peerpb.PingResponse{}
+	resp := &peerpb.PingResponse{Member: s.t.cfg.MemberID}
 	if s.t.cfg.Report != nil {
 		resp.Report = s.t.cfg.Report()
 	}

@@ -21,7 +21,7 @@ func linksShown(members int, exceptions ...string) string {
 		.join() === %s`, members*(members-1), quoted(strings.Join(exceptions, ",")))
 }
 
-// One follower cannot dial another. The web UI and `status --links` both show that direction as broken, and no other.
+// No member can dial one follower. The web UI and `status --links` both show those directions as broken, and no other.
 func TestLinkMatrix(t *testing.T) {
 	t.Parallel()
 	for _, members := range []int{3, 5} {
@@ -35,16 +35,22 @@ func TestLinkMatrix(t *testing.T) {
 			p.await(t, displayed("links", "")+" && "+linksShown(members))
 			p.screenshots(t, fmt.Sprint("links-", members))
 
-			// Established connections survive the renaming of a Unix socket, so only the restarted member is affected.
+			// Established connections survive the renaming of a Unix socket, so only the restarted member loses its connections.
 			socket := filepath.Join(filepath.Dir(to.Dir), to.PeerAddr)
 			testkit.Must(t, os.Rename(socket, socket+".hidden"))
 			from.Stop()
 			from.Restart()
-			p.await(t, linksShown(members, from.Name+" "+to.Name+" broken"))
+			var broken []string
+			for _, n := range c.Nodes {
+				if n != to {
+					broken = append(broken, n.Name+" "+to.Name+" broken")
+				}
+			}
+			p.await(t, linksShown(members, broken...))
 			p.screenshots(t, fmt.Sprint("links-", members, "-broken"))
 			r := cluster.Run(t, cluster.Quorumctl(t), []string{"--endpoints", address, "status", "--links"}, time.Minute)
-			if !regexp.MustCompile(`(?m)^`+from.Name+` .*BROKEN`).MatchString(r.Stdout) || strings.Count(r.Stdout, "BROKEN") != 1 {
-				t.Errorf("status --links must show one broken link, from %s: %+v", from.Name, r)
+			if !regexp.MustCompile(`(?m)^`+from.Name+` .*BROKEN`).MatchString(r.Stdout) || strings.Count(r.Stdout, "BROKEN") != len(broken) {
+				t.Errorf("status --links must show only the links to %s as broken: %+v", to.Name, r)
 			}
 			testkit.Must(t, p.look(views[2]))
 			if !evaluate[bool](t, p, `document.getElementById("links").getBoundingClientRect().right <= 390`) {

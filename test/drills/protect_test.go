@@ -96,7 +96,7 @@ func TestIntendedOutageRunsWithPasswords(t *testing.T) {
 	}
 }
 
-// One follower cannot dial the other. All members serve, but only under this leader.
+// No member can dial one follower. All members serve, but the cluster cannot do without either of the other two.
 func TestDrillRefusesBrokenLink(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Config{Program: cluster.QuorumKV(t), Movable: true, Flags: drillFlags})
@@ -110,8 +110,9 @@ func TestDrillRefusesBrokenLink(t *testing.T) {
 
 	got := quorumctl(t, "drill", "failover", "--drills-token", token, "--report", reportDir(t), "--endpoints", strings.Join(c.Endpoints(), ","))
 	t.Log(got.stderr, got.stdout)
-	if want := "may not tolerate a fault on " + c.Nodes[c.Leader()].Name; got.code != 2 || !strings.Contains(got.stderr, want) {
-		t.Errorf("exit code %d, want 2 and %q", got.code, want)
+	refuses := func(n *cluster.Node) bool { return strings.Contains(got.stderr, "may not tolerate a fault on "+n.Name) }
+	if refused := refuses(c.Nodes[c.Leader()]) || refuses(from); got.code != 2 || !refused {
+		t.Errorf("exit code %d, want 2 and a refusal of the leader or %s", got.code, from.Name)
 	}
 }
 

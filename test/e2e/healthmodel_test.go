@@ -83,6 +83,25 @@ func TestHealthOfAFaultyFollower(t *testing.T) {
 	awaitOutput(t, append(separate.Endpoints(), all...), "doctor", 3, `^CRITICAL \[split-cluster\]`)
 }
 
+func TestReplacedDataDirectory(t *testing.T) {
+	t.Parallel()
+	onlyQuorumKV(t)
+	c := cluster.Start(t, cluster.Config{InMemory: true})
+	faulty, other, all := c.Nodes[0], c.Nodes[1], c.Endpoints()
+	awaitOutput(t, all, "doctor", 0, "No problems found")
+
+	original := faulty.Dir + ".moved"
+	faulty.Pause()
+	testkit.Must(t, os.Rename(faulty.Dir, original))
+	testkit.Must(t, os.CopyFS(faulty.Dir, os.DirFS(original)))
+	faulty.Continue()
+	awaitOutput(t, all, "doctor", 3, `CRITICAL \[data-directory\] `+faulty.Name+" has lost its data directory")
+	awaitOutput(t, all, "status --can-stop "+other.Name, 3, faulty.Name+" has lost its data directory")
+	awaitOutput(t, all, "status --can-stop "+faulty.Name, 0, "can be stopped")
+	awaitBody(t, faulty, "/livez", "^ok") // a restart would lose the open files
+	faulty.Kill()
+}
+
 func TestBrokenLinkBetweenFollowers(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)

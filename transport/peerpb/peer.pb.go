@@ -151,24 +151,28 @@ const (
 	Problem_MEMBERSHIP_CHANGE Problem_Kind = 4
 	Problem_SPLIT_CLUSTER     Problem_Kind = 5
 	Problem_CORRUPTION        Problem_Kind = 6
-	Problem_CERTIFICATE       Problem_Kind = 7 // a TLS file cannot be used
-	Problem_EXPIRY            Problem_Kind = 8 // a TLS file expires soon
-	Problem_LOW_SPACE         Problem_Kind = 9 // the disk is nearly full, and the member has raised no alarm
+	Problem_CERTIFICATE       Problem_Kind = 7  // a TLS file cannot be used
+	Problem_EXPIRY            Problem_Kind = 8  // a TLS file expires soon
+	Problem_LOW_SPACE         Problem_Kind = 9  // the disk is nearly full, and the member has raised no alarm
+	Problem_FILES_LOST        Problem_Kind = 10 // files of the running member were deleted or replaced
+	Problem_UNWRITABLE        Problem_Kind = 11 // a test write has failed
 )
 
 // Enum value maps for Problem_Kind.
 var (
 	Problem_Kind_name = map[int32]string{
-		0: "OTHER",
-		1: "QUOTA",
-		2: "DISK_STALL",
-		3: "DRILL",
-		4: "MEMBERSHIP_CHANGE",
-		5: "SPLIT_CLUSTER",
-		6: "CORRUPTION",
-		7: "CERTIFICATE",
-		8: "EXPIRY",
-		9: "LOW_SPACE",
+		0:  "OTHER",
+		1:  "QUOTA",
+		2:  "DISK_STALL",
+		3:  "DRILL",
+		4:  "MEMBERSHIP_CHANGE",
+		5:  "SPLIT_CLUSTER",
+		6:  "CORRUPTION",
+		7:  "CERTIFICATE",
+		8:  "EXPIRY",
+		9:  "LOW_SPACE",
+		10: "FILES_LOST",
+		11: "UNWRITABLE",
 	}
 	Problem_Kind_value = map[string]int32{
 		"OTHER":             0,
@@ -181,6 +185,8 @@ var (
 		"CERTIFICATE":       7,
 		"EXPIRY":            8,
 		"LOW_SPACE":         9,
+		"FILES_LOST":        10,
+		"UNWRITABLE":        11,
 	}
 )
 
@@ -513,6 +519,7 @@ type PingResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Newcomer      []byte                 `protobuf:"bytes,1,opt,name=newcomer,proto3" json:"newcomer,omitempty"` // the token of a process that wants to become a member; members have none
 	Report        *Report                `protobuf:"bytes,2,opt,name=report,proto3" json:"report,omitempty"`     // absent in older builds
+	Member        uint64                 `protobuf:"fixed64,3,opt,name=member,proto3" json:"member,omitempty"`   // that responds; 0 from older builds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -559,6 +566,13 @@ func (x *PingResponse) GetReport() *Report {
 		return x.Report
 	}
 	return nil
+}
+
+func (x *PingResponse) GetMember() uint64 {
+	if x != nil {
+		return x.Member
+	}
+	return 0
 }
 
 // Report is what a leader needs in order to decide whether the sender would be a better leader.
@@ -1570,7 +1584,8 @@ type Vitals struct {
 	PendingWrites       map[string]int64 `protobuf:"bytes,17,rep,name=pending_writes,json=pendingWrites,proto3" json:"pending_writes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by volume: for how many milliseconds a test write has not succeeded
 	ElectionsKnown      int64            `protobuf:"varint,18,opt,name=elections_known,json=electionsKnown,proto3" json:"elections_known,omitempty"`                                                                        // like elections_won, but of all members, and also from before the start
 	LeaseBytes          int64            `protobuf:"varint,19,opt,name=lease_bytes,json=leaseBytes,proto3" json:"lease_bytes,omitempty"`                                                                                    // the part of Account.quota_used that leases take
-	PendingPings        map[uint64]int64 `protobuf:"bytes,20,rep,name=pending_pings,json=pendingPings,proto3" json:"pending_pings,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`  // by voter: for how many milliseconds a padded ping has not returned
+	PendingPings        map[uint64]int64 `protobuf:"bytes,20,rep,name=pending_pings,json=pendingPings,proto3" json:"pending_pings,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`  // by voter: for how many milliseconds a padded ping has not returned, or pending_dials if that is more
+	PendingDials        map[uint64]int64 `protobuf:"bytes,21,rep,name=pending_dials,json=pendingDials,proto3" json:"pending_dials,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`  // by voter: for how many milliseconds no new connection could be opened
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -1741,6 +1756,13 @@ func (x *Vitals) GetLeaseBytes() int64 {
 func (x *Vitals) GetPendingPings() map[uint64]int64 {
 	if x != nil {
 		return x.PendingPings
+	}
+	return nil
+}
+
+func (x *Vitals) GetPendingDials() map[uint64]int64 {
+	if x != nil {
+		return x.PendingDials
 	}
 	return nil
 }
@@ -3953,10 +3975,11 @@ const file_peer_proto_rawDesc = "" +
 	"\x0eMessagesClosed\"R\n" +
 	"\vPingRequest\x12)\n" +
 	"\x10compact_revision\x18\x01 \x01(\x03R\x0fcompactRevision\x12\x18\n" +
-	"\apadding\x18\x0f \x01(\fR\apadding\"\\\n" +
+	"\apadding\x18\x0f \x01(\fR\apadding\"t\n" +
 	"\fPingResponse\x12\x1a\n" +
 	"\bnewcomer\x18\x01 \x01(\fR\bnewcomer\x120\n" +
-	"\x06report\x18\x02 \x01(\v2\x18.quorumkv.peer.v1.ReportR\x06report\"\x92\x05\n" +
+	"\x06report\x18\x02 \x01(\v2\x18.quorumkv.peer.v1.ReportR\x06report\x12\x16\n" +
+	"\x06member\x18\x03 \x01(\x06R\x06member\"\x92\x05\n" +
 	"\x06Report\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x19\n" +
 	"\bcan_lead\x18\x02 \x01(\bR\acanLead\x12P\n" +
@@ -4066,10 +4089,10 @@ const file_peer_proto_rawDesc = "" +
 	"\fLaggingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x12\n" +
-	"\x10_leader_priority\"\xf1\x01\n" +
+	"\x10_leader_priority\"\x91\x02\n" +
 	"\aProblem\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.quorumkv.peer.v1.Problem.KindR\x04kind\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"\x9d\x01\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\xbd\x01\n" +
 	"\x04Kind\x12\t\n" +
 	"\x05OTHER\x10\x00\x12\t\n" +
 	"\x05QUOTA\x10\x01\x12\x0e\n" +
@@ -4083,7 +4106,12 @@ const file_peer_proto_rawDesc = "" +
 	"\vCERTIFICATE\x10\a\x12\n" +
 	"\n" +
 	"\x06EXPIRY\x10\b\x12\r\n" +
-	"\tLOW_SPACE\x10\t\"\xbe\f\n" +
+	"\tLOW_SPACE\x10\t\x12\x0e\n" +
+	"\n" +
+	"FILES_LOST\x10\n" +
+	"\x12\x0e\n" +
+	"\n" +
+	"UNWRITABLE\x10\v\"\xd0\r\n" +
 	"\x06Vitals\x124\n" +
 	"\bwal_sync\x18\x01 \x01(\v2\x19.quorumkv.peer.v1.LatencyR\awalSync\x12I\n" +
 	"\vround_trips\x18\x02 \x03(\v2(.quorumkv.peer.v1.Vitals.RoundTripsEntryR\n" +
@@ -4110,7 +4138,8 @@ const file_peer_proto_rawDesc = "" +
 	"\x0felections_known\x18\x12 \x01(\x03R\x0eelectionsKnown\x12\x1f\n" +
 	"\vlease_bytes\x18\x13 \x01(\x03R\n" +
 	"leaseBytes\x12O\n" +
-	"\rpending_pings\x18\x14 \x03(\v2*.quorumkv.peer.v1.Vitals.PendingPingsEntryR\fpendingPings\x1aX\n" +
+	"\rpending_pings\x18\x14 \x03(\v2*.quorumkv.peer.v1.Vitals.PendingPingsEntryR\fpendingPings\x12O\n" +
+	"\rpending_dials\x18\x15 \x03(\v2*.quorumkv.peer.v1.Vitals.PendingDialsEntryR\fpendingDials\x1aX\n" +
 	"\x0fRoundTripsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12/\n" +
 	"\x05value\x18\x02 \x01(\v2\x19.quorumkv.peer.v1.LatencyR\x05value:\x028\x01\x1a;\n" +
@@ -4130,6 +4159,9 @@ const file_peer_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a?\n" +
 	"\x11PendingPingsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a?\n" +
+	"\x11PendingDialsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"Z\n" +
 	"\x0ePreferredVoter\x12\x16\n" +
@@ -4367,7 +4399,7 @@ func file_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
+var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_peer_proto_goTypes = []any{
 	(Obstacle)(0),              // 0: quorumkv.peer.v1.Obstacle
 	(JoinRequest_Aim)(0),       // 1: quorumkv.peer.v1.JoinRequest.Aim
@@ -4427,9 +4459,10 @@ var file_peer_proto_goTypes = []any{
 	nil,                        // 55: quorumkv.peer.v1.Vitals.InterruptionsEntry
 	nil,                        // 56: quorumkv.peer.v1.Vitals.PendingWritesEntry
 	nil,                        // 57: quorumkv.peer.v1.Vitals.PendingPingsEntry
-	(*raftpb.Message)(nil),     // 58: raftpb.Message
-	(*raftpb.ConfState)(nil),   // 59: raftpb.ConfState
-	(*raftpb.Entry)(nil),       // 60: raftpb.Entry
+	nil,                        // 58: quorumkv.peer.v1.Vitals.PendingDialsEntry
+	(*raftpb.Message)(nil),     // 59: raftpb.Message
+	(*raftpb.ConfState)(nil),   // 60: raftpb.ConfState
+	(*raftpb.Entry)(nil),       // 61: raftpb.Entry
 }
 var file_peer_proto_depIdxs = []int32{
 	10, // 0: quorumkv.peer.v1.PingResponse.report:type_name -> quorumkv.peer.v1.Report
@@ -4459,54 +4492,55 @@ var file_peer_proto_depIdxs = []int32{
 	22, // 24: quorumkv.peer.v1.Vitals.preferred_voter:type_name -> quorumkv.peer.v1.PreferredVoter
 	56, // 25: quorumkv.peer.v1.Vitals.pending_writes:type_name -> quorumkv.peer.v1.Vitals.PendingWritesEntry
 	57, // 26: quorumkv.peer.v1.Vitals.pending_pings:type_name -> quorumkv.peer.v1.Vitals.PendingPingsEntry
-	58, // 27: quorumkv.peer.v1.Message.raft:type_name -> raftpb.Message
-	34, // 28: quorumkv.peer.v1.Message.forward:type_name -> quorumkv.peer.v1.Forward
-	35, // 29: quorumkv.peer.v1.Message.forward_refused:type_name -> quorumkv.peer.v1.ForwardRefused
-	36, // 30: quorumkv.peer.v1.Message.snapshot_fetch:type_name -> quorumkv.peer.v1.SnapshotFetch
-	37, // 31: quorumkv.peer.v1.Message.snapshot_chunk:type_name -> quorumkv.peer.v1.SnapshotChunk
-	38, // 32: quorumkv.peer.v1.Message.snapshot_failed:type_name -> quorumkv.peer.v1.SnapshotFailed
-	41, // 33: quorumkv.peer.v1.Message.lease_renew:type_name -> quorumkv.peer.v1.LeaseRenew
-	42, // 34: quorumkv.peer.v1.Message.lease_renewed:type_name -> quorumkv.peer.v1.LeaseRenewed
-	43, // 35: quorumkv.peer.v1.Message.lease_round:type_name -> quorumkv.peer.v1.LeaseRound
-	44, // 36: quorumkv.peer.v1.Message.lease_round_ack:type_name -> quorumkv.peer.v1.LeaseRoundAck
-	45, // 37: quorumkv.peer.v1.Message.lease_survey:type_name -> quorumkv.peer.v1.LeaseSurvey
-	46, // 38: quorumkv.peer.v1.Message.lease_table:type_name -> quorumkv.peer.v1.LeaseTable
-	39, // 39: quorumkv.peer.v1.Message.log_fetch:type_name -> quorumkv.peer.v1.LogFetch
-	40, // 40: quorumkv.peer.v1.Message.log_piece:type_name -> quorumkv.peer.v1.LogPiece
-	47, // 41: quorumkv.peer.v1.Message.committed:type_name -> quorumkv.peer.v1.Committed
-	0,  // 42: quorumkv.peer.v1.Message.obstacle:type_name -> quorumkv.peer.v1.Obstacle
-	32, // 43: quorumkv.peer.v1.Message.condition:type_name -> quorumkv.peer.v1.Condition
-	33, // 44: quorumkv.peer.v1.ForwardRefused.ids:type_name -> quorumkv.peer.v1.RequestID
-	3,  // 45: quorumkv.peer.v1.ForwardRefused.reason:type_name -> quorumkv.peer.v1.ForwardRefused.Reason
-	59, // 46: quorumkv.peer.v1.SnapshotChunk.conf_state:type_name -> raftpb.ConfState
-	33, // 47: quorumkv.peer.v1.LogFetch.id:type_name -> quorumkv.peer.v1.RequestID
-	33, // 48: quorumkv.peer.v1.LogPiece.id:type_name -> quorumkv.peer.v1.RequestID
-	4,  // 49: quorumkv.peer.v1.LogPiece.source:type_name -> quorumkv.peer.v1.LogPiece.Source
-	60, // 50: quorumkv.peer.v1.LogPiece.entries:type_name -> raftpb.Entry
-	33, // 51: quorumkv.peer.v1.LeaseRenew.id:type_name -> quorumkv.peer.v1.RequestID
-	33, // 52: quorumkv.peer.v1.LeaseRenewed.id:type_name -> quorumkv.peer.v1.RequestID
-	33, // 53: quorumkv.peer.v1.LeaseSurvey.id:type_name -> quorumkv.peer.v1.RequestID
-	33, // 54: quorumkv.peer.v1.LeaseTable.id:type_name -> quorumkv.peer.v1.RequestID
-	23, // 55: quorumkv.peer.v1.Vitals.RoundTripsEntry.value:type_name -> quorumkv.peer.v1.Latency
-	31, // 56: quorumkv.peer.v1.Peer.Messages:input_type -> quorumkv.peer.v1.Message
-	8,  // 57: quorumkv.peer.v1.Peer.Ping:input_type -> quorumkv.peer.v1.PingRequest
-	11, // 58: quorumkv.peer.v1.Peer.Introduce:input_type -> quorumkv.peer.v1.IntroduceRequest
-	14, // 59: quorumkv.peer.v1.Peer.Join:input_type -> quorumkv.peer.v1.JoinRequest
-	16, // 60: quorumkv.peer.v1.Peer.Found:input_type -> quorumkv.peer.v1.FoundRequest
-	18, // 61: quorumkv.peer.v1.Peer.Tell:input_type -> quorumkv.peer.v1.TellRequest
-	5,  // 62: quorumkv.peer.v1.Peer.Takeover:input_type -> quorumkv.peer.v1.TakeoverRequest
-	7,  // 63: quorumkv.peer.v1.Peer.Messages:output_type -> quorumkv.peer.v1.MessagesClosed
-	9,  // 64: quorumkv.peer.v1.Peer.Ping:output_type -> quorumkv.peer.v1.PingResponse
-	12, // 65: quorumkv.peer.v1.Peer.Introduce:output_type -> quorumkv.peer.v1.IntroduceResponse
-	15, // 66: quorumkv.peer.v1.Peer.Join:output_type -> quorumkv.peer.v1.JoinResponse
-	17, // 67: quorumkv.peer.v1.Peer.Found:output_type -> quorumkv.peer.v1.FoundResponse
-	19, // 68: quorumkv.peer.v1.Peer.Tell:output_type -> quorumkv.peer.v1.Account
-	6,  // 69: quorumkv.peer.v1.Peer.Takeover:output_type -> quorumkv.peer.v1.TakeoverResponse
-	63, // [63:70] is the sub-list for method output_type
-	56, // [56:63] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	58, // 27: quorumkv.peer.v1.Vitals.pending_dials:type_name -> quorumkv.peer.v1.Vitals.PendingDialsEntry
+	59, // 28: quorumkv.peer.v1.Message.raft:type_name -> raftpb.Message
+	34, // 29: quorumkv.peer.v1.Message.forward:type_name -> quorumkv.peer.v1.Forward
+	35, // 30: quorumkv.peer.v1.Message.forward_refused:type_name -> quorumkv.peer.v1.ForwardRefused
+	36, // 31: quorumkv.peer.v1.Message.snapshot_fetch:type_name -> quorumkv.peer.v1.SnapshotFetch
+	37, // 32: quorumkv.peer.v1.Message.snapshot_chunk:type_name -> quorumkv.peer.v1.SnapshotChunk
+	38, // 33: quorumkv.peer.v1.Message.snapshot_failed:type_name -> quorumkv.peer.v1.SnapshotFailed
+	41, // 34: quorumkv.peer.v1.Message.lease_renew:type_name -> quorumkv.peer.v1.LeaseRenew
+	42, // 35: quorumkv.peer.v1.Message.lease_renewed:type_name -> quorumkv.peer.v1.LeaseRenewed
+	43, // 36: quorumkv.peer.v1.Message.lease_round:type_name -> quorumkv.peer.v1.LeaseRound
+	44, // 37: quorumkv.peer.v1.Message.lease_round_ack:type_name -> quorumkv.peer.v1.LeaseRoundAck
+	45, // 38: quorumkv.peer.v1.Message.lease_survey:type_name -> quorumkv.peer.v1.LeaseSurvey
+	46, // 39: quorumkv.peer.v1.Message.lease_table:type_name -> quorumkv.peer.v1.LeaseTable
+	39, // 40: quorumkv.peer.v1.Message.log_fetch:type_name -> quorumkv.peer.v1.LogFetch
+	40, // 41: quorumkv.peer.v1.Message.log_piece:type_name -> quorumkv.peer.v1.LogPiece
+	47, // 42: quorumkv.peer.v1.Message.committed:type_name -> quorumkv.peer.v1.Committed
+	0,  // 43: quorumkv.peer.v1.Message.obstacle:type_name -> quorumkv.peer.v1.Obstacle
+	32, // 44: quorumkv.peer.v1.Message.condition:type_name -> quorumkv.peer.v1.Condition
+	33, // 45: quorumkv.peer.v1.ForwardRefused.ids:type_name -> quorumkv.peer.v1.RequestID
+	3,  // 46: quorumkv.peer.v1.ForwardRefused.reason:type_name -> quorumkv.peer.v1.ForwardRefused.Reason
+	60, // 47: quorumkv.peer.v1.SnapshotChunk.conf_state:type_name -> raftpb.ConfState
+	33, // 48: quorumkv.peer.v1.LogFetch.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 49: quorumkv.peer.v1.LogPiece.id:type_name -> quorumkv.peer.v1.RequestID
+	4,  // 50: quorumkv.peer.v1.LogPiece.source:type_name -> quorumkv.peer.v1.LogPiece.Source
+	61, // 51: quorumkv.peer.v1.LogPiece.entries:type_name -> raftpb.Entry
+	33, // 52: quorumkv.peer.v1.LeaseRenew.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 53: quorumkv.peer.v1.LeaseRenewed.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 54: quorumkv.peer.v1.LeaseSurvey.id:type_name -> quorumkv.peer.v1.RequestID
+	33, // 55: quorumkv.peer.v1.LeaseTable.id:type_name -> quorumkv.peer.v1.RequestID
+	23, // 56: quorumkv.peer.v1.Vitals.RoundTripsEntry.value:type_name -> quorumkv.peer.v1.Latency
+	31, // 57: quorumkv.peer.v1.Peer.Messages:input_type -> quorumkv.peer.v1.Message
+	8,  // 58: quorumkv.peer.v1.Peer.Ping:input_type -> quorumkv.peer.v1.PingRequest
+	11, // 59: quorumkv.peer.v1.Peer.Introduce:input_type -> quorumkv.peer.v1.IntroduceRequest
+	14, // 60: quorumkv.peer.v1.Peer.Join:input_type -> quorumkv.peer.v1.JoinRequest
+	16, // 61: quorumkv.peer.v1.Peer.Found:input_type -> quorumkv.peer.v1.FoundRequest
+	18, // 62: quorumkv.peer.v1.Peer.Tell:input_type -> quorumkv.peer.v1.TellRequest
+	5,  // 63: quorumkv.peer.v1.Peer.Takeover:input_type -> quorumkv.peer.v1.TakeoverRequest
+	7,  // 64: quorumkv.peer.v1.Peer.Messages:output_type -> quorumkv.peer.v1.MessagesClosed
+	9,  // 65: quorumkv.peer.v1.Peer.Ping:output_type -> quorumkv.peer.v1.PingResponse
+	12, // 66: quorumkv.peer.v1.Peer.Introduce:output_type -> quorumkv.peer.v1.IntroduceResponse
+	15, // 67: quorumkv.peer.v1.Peer.Join:output_type -> quorumkv.peer.v1.JoinResponse
+	17, // 68: quorumkv.peer.v1.Peer.Found:output_type -> quorumkv.peer.v1.FoundResponse
+	19, // 69: quorumkv.peer.v1.Peer.Tell:output_type -> quorumkv.peer.v1.Account
+	6,  // 70: quorumkv.peer.v1.Peer.Takeover:output_type -> quorumkv.peer.v1.TakeoverResponse
+	64, // [64:71] is the sub-list for method output_type
+	57, // [57:64] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_peer_proto_init() }
@@ -4538,7 +4572,7 @@ func file_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_peer_proto_rawDesc), len(file_peer_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   53,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -86,6 +86,9 @@ func (r *Reporter) Examine(ctx context.Context, largest func() *diagrpc.Entry) (
 		retry = missing && timedOut && time.Since(start) <= examineTimeout
 	}
 	p.awaitProbes(context.WithoutCancel(ctx))
+	if ctx.Err() == nil { // a dial on a slow link becomes overdue later than a quick check may wait
+		p.awaitProbes(context.WithoutCancel(ctx))
+	}
 	c := p.cluster(time.Now())
 	s := p.status(c)
 	c.Privileged, c.Largest = largest != nil, largest

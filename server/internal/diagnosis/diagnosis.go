@@ -55,7 +55,9 @@ func (c *Cluster) Status() *uiapi.ClusterStatus {
 		s.Members = append(s.Members, m.Member)
 		for _, peer := range c.Members {
 			l := c.link(m, peer)
-			if l.State == uiapi.LinkUp && m.pendingPing(peer, 0) {
+			if c.cannotRedial(m, peer) {
+				l.State, l.RoundTrip = uiapi.LinkDown, 0
+			} else if l.State == uiapi.LinkUp && m.pendingPing(peer, 0) {
 				l.State, l.RoundTrip = uiapi.LinkUnknown, 0
 			}
 			if l.From != l.To && l.State != "" {
@@ -66,7 +68,7 @@ func (c *Cluster) Status() *uiapi.ClusterStatus {
 	return s
 }
 
-// Probing reports whether a test write, or a padded ping between reachable members, has neither finished nor timed out.
+// Probing reports whether a test write, or a test of a link between reachable members, has neither finished nor timed out.
 func (c *Cluster) Probing() bool {
 	return slices.ContainsFunc(c.Members, func(m Member) bool {
 		return m.pendingVolumes(0) != m.pendingVolumes(vitals.ProbeTimeout) || slices.ContainsFunc(c.Members, func(peer Member) bool {
@@ -128,6 +130,7 @@ var manual = map[string]string{
 	"disk-full":         "troubleshooting.md#a-disk-is-full",
 	"disk-low":          "troubleshooting.md#a-disk-is-full",
 	"disk-stall":        "troubleshooting.md#a-disk-hangs",
+	"data-directory":    "troubleshooting.md#a-data-directory-is-deleted-or-unwritable",
 	"corruption":        "troubleshooting.md#corruption",
 	"certificate":       "tls.md#renew-a-certificate",
 	"drill":             "drills.md#on-a-running-cluster",

@@ -83,6 +83,15 @@ func TestRules(t *testing.T) {
 		return on(from, func(m *Member) { m.vitals().LastPings[to] = at })
 	}
 	hung := func(m *Member) { m.vitals().PendingWrites = map[string]int64{"data directory": 2000} }
+	directory := func(kind peerpb.Problem_Kind) func(*Member) {
+		return func(m *Member) {
+			hung(m)
+			m.Account.TypedProblems = []*peerpb.Problem{{Kind: kind, Text: "any text"}}
+		}
+	}
+	firewalled := on(1, func(m *Member) {
+		m.vitals().PendingPings, m.vitals().PendingDials = map[uint64]int64{2: 2000}, map[uint64]int64{2: 2000}
+	})
 	legacy := each(func(m *Member) { m.Ready, m.Account.Time, m.vitals().LastPings = true, 0, nil })
 	silent := on(0, func(m *Member) { m.Account.Silent = []*peerpb.Silence{{Member: 2, Since: 40_000}} })
 	reworded := on(1, func(m *Member) {
@@ -154,6 +163,10 @@ func TestRules(t *testing.T) {
 		"release 0.1.0":            {changes: []change{legacy}},
 		"a link of 0.1.0":          {[]change{legacy, on(1, func(m *Member) { delete(m.vitals().RoundTrips, 2) })}, "partition!", "n2 cannot connect"},
 		"an MTU black hole":        {[]change{on(1, func(m *Member) { m.vitals().PendingPings = map[uint64]int64{2: 2000} })}, "slow-link", "MTU"},
+		"a stateful firewall":      {[]change{firewalled}, "partition!", "n2 cannot open a new connection to n3"},
+		"a dial to a dead member":  {[]change{firewalled, on(2, down)}, "member-down!", "Start n3"},
+		"a deleted directory":      {[]change{on(1, directory(peerpb.Problem_FILES_LOST))}, "data-directory!", "snapshot save"},
+		"an unwritable directory":  {[]change{on(1, directory(peerpb.Problem_UNWRITABLE))}, "data-directory!", "permissions"},
 		"a hung volume":            {[]change{on(1, hung)}, "disk-stall!", "volume of its data directory"},
 		"the leader's volume":      {[]change{on(0, hung)}, "disk-stall!", "move-leader a1"},
 		"a shared client URL":      {[]change{each(func(m *Member) { m.Address = "http://0.0.0.0:2379" })}, "client-url", "n1, n2 and n3 advertise"},
@@ -242,7 +255,11 @@ func TestLeaderMayNotStopWithoutEvidence(t *testing.T) {
 		"n2 cannot connect to n3": func(a *peerpb.Account) { a.Vitals.LastPings[2] = 40_000 },
 		"volume of its WAL":       func(a *peerpb.Account) { a.Vitals.PendingWrites = map[string]int64{"WAL": 100} },
 		"n2 is low on disk space": func(a *peerpb.Account) { a.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_LOW_SPACE}} },
-		"n2 is stuck":             func(a *peerpb.Account) { a.Obstacle = peerpb.Obstacle_NOT_FORWARDING },
+		"n2 cannot connect":       func(a *peerpb.Account) { a.Vitals.PendingDials = map[uint64]int64{2: 2000} },
+		"n2 has lost": func(a *peerpb.Account) {
+			a.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_FILES_LOST, Text: "has lost"}}
+		},
+		"n2 is stuck": func(a *peerpb.Account) { a.Obstacle = peerpb.Obstacle_NOT_FORWARDING },
 	} {
 		c := healthy()
 		for i := range c.Members {
@@ -254,6 +271,25 @@ func TestLeaderMayNotStopWithoutEvidence(t *testing.T) {
 		}
 		if v := Verdict(c); v.State == uiapi.Well || strings.Contains(v.Meaning, "can tolerate") || !strings.Contains(v.Meaning, "Losing z0") {
 			t.Errorf("%s: %+v", reason, v)
+		}
+	}
+}
+
+// n3 is healthy in each case, but could not commit either.
+func TestNoTransferIsSuggestedWithoutAQuorum(t *testing.T) {
+	for name, fault := range map[string]func(*peerpb.Account){
+		"stalled disks": func(a *peerpb.Account) { a.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_DISK_STALL}} },
+		"full disks":    func(a *peerpb.Account) { a.TypedProblems = []*peerpb.Problem{{Kind: peerpb.Problem_LOW_SPACE}} },
+		"slow disks": func(a *peerpb.Account) {
+			a.Vitals.WalSync, a.Vitals.PendingWrites = latency(5*time.Second), map[string]int64{"WAL": 2000}
+		},
+	} {
+		c := healthy()
+		for i, want := range []bool{true, false} {
+			fault(c.Members[i].Account)
+			if said := fmt.Sprint(Findings(c)); strings.Contains(said, "move-leader") != want {
+				t.Errorf("%s on %d members: %s", name, i+1, said)
+			}
 		}
 	}
 }

@@ -50,7 +50,7 @@ func slowDisks(c *Cluster) (found []finding) {
 			continue
 		}
 		next := "Stop other workloads on that disk, or move the WAL to a faster one."
-		if m.Leads && fastest.Votes && sync(m) >= outlierFactor*sync(fastest) {
+		if m.Leads && sync(m) >= outlierFactor*sync(fastest) && c.canTakeOver(fastest) {
 			next += moveLeader(fastest)
 			if m.Account.GetLeaderPriority() > fastest.Account.GetLeaderPriority() && fastest.Priority != nil {
 				next += " Also lower its --leader-priority, or leadership returns after ten minutes."

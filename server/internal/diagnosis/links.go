@@ -51,7 +51,14 @@ func (c *Cluster) running(m Member) bool {
 
 // blocked reports whether a member cannot dial another that is running.
 func (c *Cluster) blocked(from, to Member) bool {
-	return from.ID != to.ID && c.link(from, to).State == uiapi.LinkDown && c.running(to)
+	down := from.ID != to.ID && c.link(from, to).State == uiapi.LinkDown
+	return down && c.running(to) || c.cannotRedial(from, to)
+}
+
+// cannotRedial reports whether a link works only for as long as its connections stay open.
+func (c *Cluster) cannotRedial(from, to Member) bool {
+	overdue := from.vitals().GetPendingDials()[to.RaftID] >= vitals.ProbeTimeout.Milliseconds()
+	return overdue && to.Answers && c.link(from, to).State == uiapi.LinkUp
 }
 
 // cutFromLeader reports whether the leader has lost contact with a running member. The pings show that only later.
@@ -73,7 +80,9 @@ func brokenLinks(c *Cluster) (found []finding) {
 			}
 			var directions []string
 			for _, pair := range [][2]Member{{m, peer}, {peer, m}} {
-				if c.blocked(pair[0], pair[1]) {
+				if c.cannotRedial(pair[0], pair[1]) {
+					directions = append(directions, " "+pair[0].Name+" cannot open a new connection to "+pair[1].Name+".")
+				} else if c.blocked(pair[0], pair[1]) {
 					directions = append(directions, " "+pair[0].Name+" cannot connect to "+pair[1].Name+".")
 				}
 			}
@@ -82,6 +91,9 @@ func brokenLinks(c *Cluster) (found []finding) {
 			}
 			name, next := peer.Name, "Both members are running, and each must be able to dial the other. Check the network and the firewall "+
 				"between their peer ports, and look for TLS errors in their server logs."
+			if c.cannotRedial(m, peer) || c.cannotRedial(peer, m) {
+				next += " Also check DNS and the MTU. The open connections still work, so restart neither member before the link is repaired."
+			}
 			if m.diskHangs() || peer.diskHangs() {
 				next = "A member cannot accept a restarted peer while its disk hangs, so check that disk first. " + next
 			}
@@ -95,7 +107,7 @@ func brokenLinks(c *Cluster) (found []finding) {
 	return found
 }
 
-// pendingPing reports whether a padded ping to a peer has been pending for at least a given time.
+// pendingPing reports whether a padded ping or a dial to a peer has been pending for at least a given time.
 func (m Member) pendingPing(peer Member, age time.Duration) bool {
 	ms, pending := m.vitals().GetPendingPings()[peer.RaftID]
 	return pending && ms >= age.Milliseconds()
@@ -105,7 +117,8 @@ func (m Member) pendingPing(peer Member, age time.Duration) bool {
 func blackHoles(c *Cluster) (found []finding) {
 	for _, from := range c.Members {
 		for _, to := range c.Members {
-			if from.pendingPing(to, vitals.ProbeTimeout) && c.link(from, to).State == uiapi.LinkUp && c.keepsUp(to) {
+			smallPacketsArrive := c.link(from, to).State == uiapi.LinkUp && !c.cannotRedial(from, to)
+			if from.pendingPing(to, vitals.ProbeTimeout) && smallPacketsArrive && c.keepsUp(to) {
 				found = append(found, newFinding(false, "slow-link", from.Name, "sends large packets to "+to.Name+" that arrive late or never.",
 					checkLargePackets+"the link from "+from.Name+" to "+to.Name+"."))
 			}
@@ -114,15 +127,19 @@ func blackHoles(c *Cluster) (found []finding) {
 	return found
 }
 
-// suggestLeader returns the advice to transfer leadership, with a leading space, if a follower keeps up and reaches all running members.
+// suggestLeader returns the advice to transfer leadership, with a leading space, if a follower can take over.
 func (c *Cluster) suggestLeader() string {
-	for _, m := range c.Members {
-		cut := slices.ContainsFunc(c.Members, func(peer Member) bool { return c.blocked(m, peer) || c.blocked(peer, m) })
-		if m.Votes && !m.Leads && c.keepsUp(m) && !cut {
-			return moveLeader(m)
-		}
+	if i := slices.IndexFunc(c.Members, c.canTakeOver); i >= 0 {
+		return moveLeader(c.Members[i])
 	}
 	return ""
+}
+
+// canTakeOver reports whether a follower keeps up, reaches all running members, and would have a quorum that can write.
+func (c *Cluster) canTakeOver(m Member) bool {
+	fitFollower := m.Votes && !m.Leads && c.keepsUp(m)
+	cut := slices.ContainsFunc(c.Members, func(peer Member) bool { return c.blocked(m, peer) || c.blocked(peer, m) })
+	return fitFollower && !cut && c.quorum().surplus >= 0
 }
 
 func moveLeader(to Member) string {

@@ -12,6 +12,12 @@ import (
 
 const checkVolumes = "Check the kernel log, and the volumes of the data directory and the WAL. If the disk does not recover, stop the member."
 
+const (
+	rescueFiles = "A restart would lose the member's data. First run `quorumctl snapshot save`. Then move the original files back, or replace " +
+		"the member."
+	checkPermissions = "Check the owner, permissions and attributes of the directory, the kernel log, and whether the volume is read-only."
+)
+
 const noTestWrite = "has not completed a timely test write to the volume of its "
 
 // problemRules has the finding for each kind of problem that a member reports.
@@ -22,6 +28,8 @@ var problemRules = map[peerpb.Problem_Kind]struct {
 	peerpb.Problem_OTHER:             {false, "member-problem", "See the member's server log."},
 	peerpb.Problem_QUOTA:             {true, "quota", "Free space in the store."},
 	peerpb.Problem_DISK_STALL:        {true, "disk-stall", checkVolumes},
+	peerpb.Problem_FILES_LOST:        {true, "data-directory", rescueFiles},
+	peerpb.Problem_UNWRITABLE:        {true, "data-directory", checkPermissions},
 	peerpb.Problem_LOW_SPACE:         {false, "disk-low", "Free space on its volume. The cluster rejects puts if it comes to depend on this member."},
 	peerpb.Problem_DRILL:             {false, "drill", "Wait for the drill to end."},
 	peerpb.Problem_MEMBERSHIP_CHANGE: {true, "membership-change", "Start the members that the change is waiting for."},
@@ -65,8 +73,11 @@ func hungVolumes(c *Cluster) (found []finding) {
 	return found
 }
 
-// pendingVolumes names the volumes whose test write has been pending for at least a given time.
+// pendingVolumes names the volumes whose test write has been pending for at least a given time, unless the member knows why.
 func (m Member) pendingVolumes(age time.Duration) string {
+	if m.directoryProblem() != "" {
+		return ""
+	}
 	var names []string
 	for name, ms := range m.vitals().GetPendingWrites() {
 		if ms >= age.Milliseconds() {
@@ -76,6 +87,19 @@ func (m Member) pendingVolumes(age time.Duration) string {
 	slices.Sort(names)
 	return display.List(names)
 }
+
+// directoryProblem describes a lost or unwritable directory, or returns "".
+func (m Member) directoryProblem() string {
+	for _, p := range m.problems() {
+		if p.Kind == peerpb.Problem_FILES_LOST || p.Kind == peerpb.Problem_UNWRITABLE {
+			return p.Text
+		}
+	}
+	return ""
+}
+
+// cannotWrite reports whether the member's next write to its disk may hang or fail.
+func (m Member) cannotWrite() bool { return m.diskHangs() || m.reports(peerpb.Problem_UNWRITABLE) }
 
 // diskHangs reports whether a write of the member, or a test write, has taken too long.
 func (m Member) diskHangs() bool {

@@ -53,6 +53,8 @@ func (c *Cluster) unfit(m Member) (why string, failed bool) {
 	switch o := m.Account.GetObstacle(); {
 	case !m.Answers:
 		return "is unreachable", !c.running(m)
+	case m.directoryProblem() != "":
+		return m.directoryProblem(), true
 	case m.reports(peerpb.Problem_LOW_SPACE), slices.Contains(c.Alarms, apply.Alarm{Member: m.RaftID, Type: pb.AlarmType_NOSPACE}):
 		return "is low on disk space", true
 	case m.pendingVolumes(0) != "":
@@ -77,7 +79,7 @@ func (c *Cluster) commits() bool {
 	leader, current := c.leader(), 0
 	for _, m := range c.Members {
 		_, lags := leader.Account.GetLagging()[m.RaftID]
-		if m.Votes && !lags && !m.diskHangs() {
+		if m.Votes && !lags && !m.cannotWrite() {
 			current++
 		}
 	}

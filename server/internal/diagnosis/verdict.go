@@ -90,7 +90,7 @@ func (c *Cluster) delay() string {
 	switch leader := c.leader(); {
 	case !leader.Answers:
 		return "The leader does not respond, so writes may wait for an election."
-	case leader.diskHangs(), leader.Account.GetObstacle().Stuck():
+	case leader.cannotWrite(), leader.Account.GetObstacle().Stuck():
 		return "The leader does not finish its own work, so writes may wait for another leader."
 	case !c.commits():
 		return "Too few voters are known to keep up with the leader, so writes may be delayed."

@@ -2,12 +2,8 @@ package vitals
 
 import (
 	"cmp"
-	"errors"
-	"os"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -27,15 +23,30 @@ type Probes[K comparable] struct {
 	probes map[K]*probe
 }
 
+// A Test is what a probe runs.
+type Test struct {
+	Run func() error
+	// Expected is how long Run takes without a fault. A success counts for that much longer, and the test becomes overdue that much later.
+	Expected time.Duration
+}
+
+// Pending describes a test without a recent success.
+type Pending struct {
+	For time.Duration // for which it has been tried, beyond the expected duration
+	Err error         // of the last attempt in that time; nil if none has ended
+}
+
 type probe struct {
 	done                    chan struct{} // nil unless an attempt is in progress
 	began, ended, succeeded time.Time     // of the latest attempts
 	pendingSince            time.Time     // the first of the recent attempts without a success
+	err                     error         // of the last attempt since then
 }
 
-// Pending runs the tests that are due in the background. It returns those without a recent success, and for how many milliseconds they have
-// been tried.
-func (ps *Probes[K]) Pending(tests map[K]func() error) map[K]int64 {
+func (p *probe) passed(t Test) bool { return time.Since(p.succeeded) < probeValidity+t.Expected }
+
+// Pending runs the tests that are due in the background. It returns the tests without a recent success.
+func (ps *Probes[K]) Pending(tests map[K]Test) map[K]Pending {
 	deadline := time.Now().Add(probeWait)
 	for _, done := range ps.begin(tests) {
 		select {
@@ -45,17 +56,17 @@ func (ps *Probes[K]) Pending(tests map[K]func() error) map[K]int64 {
 	}
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	pending := map[K]int64{}
-	for key := range tests {
-		if p := ps.probes[key]; !p.pendingSince.IsZero() && time.Since(p.succeeded) >= probeValidity {
-			pending[key] = time.Since(p.pendingSince).Milliseconds()
+	pending := map[K]Pending{}
+	for key, test := range tests {
+		if p := ps.probes[key]; !p.pendingSince.IsZero() && !p.passed(test) {
+			pending[key] = Pending{max(0, time.Since(p.pendingSince)-test.Expected), p.err}
 		}
 	}
 	return pending
 }
 
 // begin returns the attempts that the caller has to wait for.
-func (ps *Probes[K]) begin(tests map[K]func() error) (attempts []chan struct{}) {
+func (ps *Probes[K]) begin(tests map[K]Test) (attempts []chan struct{}) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if ps.probes == nil {
@@ -67,11 +78,11 @@ func (ps *Probes[K]) begin(tests map[K]func() error) (attempts []chan struct{}) 
 		if p.done == nil && time.Since(p.began) >= probeInterval {
 			p.done, p.began = make(chan struct{}), time.Now()
 			if p.pendingSince.IsZero() || time.Since(p.ended) >= probeValidity {
-				p.pendingSince = p.began
+				p.pendingSince, p.err = p.began, nil
 			}
-			go func() { ps.end(p, test()) }()
+			go func() { ps.end(p, test.Run()) }()
 		}
-		if p.done != nil && time.Since(p.succeeded) >= probeValidity {
+		if p.done != nil && !p.passed(test) {
 			attempts = append(attempts, p.done)
 		}
 	}
@@ -82,25 +93,8 @@ func (ps *Probes[K]) end(p *probe, err error) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	close(p.done)
-	p.done, p.ended = nil, time.Now()
+	p.done, p.ended, p.err = nil, time.Now(), err
 	if err == nil {
 		p.succeeded, p.pendingSince = p.ended, time.Time{}
 	}
-}
-
-// Touch tests a volume. It durably updates a directory's modification time, which needs no file and no space. It returns only the errors of
-// a failed volume, because some file systems do not support these calls. An update that takes longer than limit fails too.
-func Touch(dir string, limit time.Duration) error {
-	start := time.Now()
-	f, err := os.Open(dir)
-	if err == nil {
-		err = errors.Join(unix.Utimes(dir, nil), f.Sync(), f.Close())
-	}
-	if errors.Is(err, unix.EIO) || errors.Is(err, unix.EROFS) {
-		return err
-	}
-	if time.Since(start) > limit {
-		return os.ErrDeadlineExceeded
-	}
-	return nil
 }

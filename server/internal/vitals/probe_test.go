@@ -1,24 +1,21 @@
 package vitals
 
 import (
-	"os"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 func TestProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		results := make(chan error, 1)
 		var probes Probes[int]
-		tests := map[int]func() error{1: func() error { return <-results }}
+		tests := map[int]Test{1: {Run: func() error { return <-results }}}
 		expect := func(what string, after, want time.Duration) {
 			t.Helper()
 			time.Sleep(after)
-			if got := probes.Pending(tests); got[1] != want.Milliseconds() {
+			if got := probes.Pending(tests); got[1].For != want {
 				t.Errorf("%s: got %v, want %v", what, got, want)
 			}
 		}
@@ -37,14 +34,20 @@ func TestProbes(t *testing.T) {
 	})
 }
 
-func TestTouchWrites(t *testing.T) {
-	dir, old := t.TempDir(), time.Unix(1e9, 0)
-	testkit.Must(t, os.Chtimes(dir, old, old))
-	testkit.Must(t, Touch(dir, time.Hour))
-	if Touch(dir, time.Nanosecond) == nil {
-		t.Error("a write that exceeded its limit counts as a success")
-	}
-	if info, err := os.Stat(dir); err != nil || !info.ModTime().After(old) {
-		t.Errorf("the directory is unchanged: %v", err)
-	}
+// A test that takes longer than a success counts must be neither overdue nor pending between its successes.
+func TestProbeOfASlowLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const dial = probeValidity + time.Second
+		var probes Probes[int]
+		tests := map[int]Test{1: {Expected: dial, Run: func() error {
+			time.Sleep(dial)
+			return nil
+		}}}
+		for start := time.Now(); time.Since(start) < time.Minute; time.Sleep(time.Second) {
+			if p, pending := probes.Pending(tests)[1]; p.For > 0 || pending && time.Since(start) > dial {
+				t.Errorf("after %v, the test has been pending for %v", time.Since(start), p.For)
+			}
+		}
+		time.Sleep(dial)
+	})
 }

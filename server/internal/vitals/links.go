@@ -1,0 +1,37 @@
+package vitals
+
+import (
+	"time"
+
+	"github.com/quorumkv/quorumkv/transport/peerpb"
+)
+
+// dialRoundTrips is the cost of a ping on a new connection: the handshakes of TCP, TLS and HTTP/2, and the ping itself.
+const dialRoundTrips = 4
+
+// Links tests what the periodic pings leave open: whether large packets reach a peer, and whether a new connection does. It opens at
+// most one connection to each peer at a time, however often it is called. The zero value is ready for use.
+type Links struct{ probes Probes[linkTest] }
+
+type linkTest struct {
+	peer uint64
+	dial bool
+}
+
+// Probe sets the pending pings and dials in v, which must have its round trips.
+func (l *Links) Probe(v *peerpb.Vitals, peers []uint64, pingPadded, redial func(peer uint64) error) {
+	tests := map[linkTest]Test{}
+	for _, peer := range peers {
+		roundTrip := time.Duration(v.RoundTrips[peer].GetMedianNs())
+		tests[linkTest{peer: peer}] = Test{Run: func() error { return pingPadded(peer) }}
+		tests[linkTest{peer: peer, dial: true}] = Test{Run: func() error { return redial(peer) }, Expected: dialRoundTrips * roundTrip}
+	}
+	v.PendingPings, v.PendingDials = map[uint64]int64{}, map[uint64]int64{}
+	for test, p := range l.probes.Pending(tests) {
+		// A dial also counts as a ping, so that an older build, which reads only the pings, does not rely on the link either.
+		v.PendingPings[test.peer] = max(v.PendingPings[test.peer], p.For.Milliseconds())
+		if test.dial {
+			v.PendingDials[test.peer] = p.For.Milliseconds()
+		}
+	}
+}
