@@ -38,6 +38,13 @@ func (p plan) Validate() error {
 	return p.Plan.Validate()
 }
 
+// consequences has what each latent fault can turn into at any time. An approval must not rely on the member until then.
+var consequences = map[*testbed.Fault]*testbed.Fault{
+	testbed.DeletedDirectory:    testbed.Kill,
+	testbed.UnwritableDirectory: testbed.Kill,
+	testbed.StatefulFirewall:    testbed.BlockedPeerPort,
+}
+
 // settleTime lets a restarted member catch up before the next step.
 const settleTime = 8 * time.Second
 
@@ -58,8 +65,16 @@ func drawPlan(seed uint64) plan {
 	}
 	for count := len(p.Steps) + lasting; len(p.Steps) < count; {
 		step := drawSteadyStep(rng, p.Members)
+		if rng.IntN(4) == 0 {
+			step = testbed.Pick(rng, testbed.Drawn(testbed.Latent)...).Draw(rng, step.On)
+		}
 		step.At = at
 		p.TryAdd(step)
+	}
+	for _, step := range p.Steps {
+		if consequences[step.Fault] == testbed.Kill && step.On == p.Ask { // the only endpoint may exit before the question
+			p.Ask = testbed.All
+		}
 	}
 	return p
 }
@@ -76,3 +91,17 @@ func drawSteadyStep(rng *rand.Rand, members int) testbed.Step {
 }
 
 func TestPlans(t *testing.T) { suite.CheckPlans(t) }
+
+func TestLatentFaultsAreDrawn(t *testing.T) {
+	drawn := map[*testbed.Fault]bool{}
+	for seed := range uint64(suite.Seeds) {
+		for _, step := range drawPlan(seed).Steps {
+			drawn[step.Fault] = true
+		}
+	}
+	for _, f := range testbed.Drawn(testbed.Latent) {
+		if !drawn[f] || consequences[f] == nil {
+			t.Errorf("%s is not drawn, or has no consequence", f)
+		}
+	}
+}

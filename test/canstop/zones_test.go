@@ -47,8 +47,13 @@ func startCluster(t *testing.T, p plan, server cluster.Program) zonedCluster {
 	return c
 }
 
-// stop stops the plan's member or zone, and returns the other members.
+// stop lets the latent faults take effect, stops the plan's member or zone, and returns the other members.
 func (c zonedCluster) stop(t *testing.T, p plan) (survivors []*testbed.Member) {
+	for _, step := range p.Steps {
+		if consequence := consequences[step.Fault]; consequence != nil {
+			c.Begin(testbed.Step{Fault: consequence, On: step.On})
+		}
+	}
 	var stopped testbed.Set
 	for i, m := range c.Members {
 		if i == p.Stop || p.WholeZone && c.zones[m] == c.zones[c.Members[p.Stop]] {

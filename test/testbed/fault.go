@@ -49,8 +49,9 @@ const (
 	Hangs
 	// OneMember means that the fault makes no sense for several members at once.
 	OneMember
-	// Undrawn means that only explicit plans have the fault, because QuorumKV is known not to handle it yet.
-	Undrawn
+	// Latent means that the member works until it next opens a file or a connection. Only a suite that asks for this trait draws the fault,
+	// because the others expect a fault to have one effect, and every member to survive it.
+	Latent
 )
 
 // A resource is a part of a member that only one fault can control at a time.
@@ -86,7 +87,8 @@ func Named(name string) (*Fault, error) {
 func Drawn(traits Trait, parts ...Part) []*Fault {
 	return slices.DeleteFunc(slices.Clone(faults), func(f *Fault) bool {
 		otherPart := len(parts) > 0 && !slices.Contains(parts, f.Affects)
-		return f.Is(Undrawn) || !f.Is(traits) || otherPart
+		unwanted := f.Is(Latent) && traits&Latent == 0
+		return unwanted || !f.Is(traits) || otherPart
 	})
 }
 

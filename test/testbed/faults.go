@@ -74,7 +74,7 @@ var (
 	NoHandshakes = define(Fault{Name: "no-handshakes", Affects: AllLinks, inject: onLinks(dropHandshakes, fromPeers)})
 	// StatefulFirewall drops only new connections to the member's peer port. The member can still dial its peers.
 	StatefulFirewall = define(Fault{
-		Name: "stateful-firewall", Affects: AllLinks, Traits: Steady | Undrawn, inject: onLinks(dropNewPeerConnections, fromPeers),
+		Name: "stateful-firewall", Affects: AllLinks, Traits: Latent, inject: onLinks(dropNewPeerConnections, fromPeers),
 	})
 
 	// MTUHole is a path MTU black hole: it drops large packets without an ICMP message.
@@ -132,5 +132,9 @@ var (
 		Name: "frozen-data", Affects: Disk, Traits: Outage | Steady | Hangs, inject: freezeVolume, controls: volume, layout: SeparateWAL,
 	})
 	// DeletedDirectory deletes the data directory of a running member. The files do not return when the step ends.
-	DeletedDirectory = define(Fault{Name: "deleted-directory", Affects: Disk, Traits: Steady | Undrawn, inject: deleteDirectory, controls: volume})
+	DeletedDirectory = define(Fault{Name: "deleted-directory", Affects: Disk, Traits: Latent, inject: deleteDirectory, controls: volume})
+	// UnwritableDirectory makes the data directory and its files immutable. The member exits at its next write, and is not started again.
+	UnwritableDirectory = define(Fault{
+		Name: "unwritable-directory", Affects: Disk, Traits: Latent, inject: protectDirectory, controls: volume, layout: OneVolume,
+	})
 )

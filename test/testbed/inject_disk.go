@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"os"
+	"os/exec"
 	"sync"
 	"time"
 )
@@ -62,4 +63,16 @@ func deleteDirectory(m *Member, _ Step) func() {
 		m.bed.t.Errorf("delete the data directory of %s: %v", m.Name, err)
 	}
 	return nil
+}
+
+func protectDirectory(m *Member, _ Step) func() {
+	m.MayExit()
+	chattr := func(attribute string) {
+		// chattr changes a directory before it lists the entries, so the member cannot rename one of them meanwhile.
+		if output, err := exec.Command("chattr", "-R", attribute, m.dataDir).CombinedOutput(); err != nil {
+			m.bed.t.Errorf("chattr %s on the data directory of %s: %v: %s", attribute, m.Name, err, output)
+		}
+	}
+	chattr("+i")
+	return func() { chattr("-i") }
 }

@@ -66,7 +66,7 @@ func TestFaultsAreWellDefined(t *testing.T) {
 		}
 	}
 	for _, f := range Drawn(0) {
-		if f.Is(Undrawn) {
+		if f.Is(Latent) {
 			t.Errorf("%s is drawn", f)
 		}
 	}

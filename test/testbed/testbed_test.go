@@ -154,6 +154,17 @@ func TestDeletedDirectory(t *testing.T) {
 	testkit.Must(t, <-writeInBackground(b.Members[1]))
 }
 
+func TestUnwritableDirectory(t *testing.T) {
+	b, steps := startSleepers(t, "unwritable-directory on 0")
+	b.Play(steps)
+	if err := <-writeInBackground(b.Members[0]); !errors.Is(err, fs.ErrPermission) {
+		t.Errorf("create a file: got %v, want a lack of permission", err)
+	}
+	testkit.Must(t, <-writeInBackground(b.Members[1]))
+	b.Heal()
+	testkit.Must(t, <-writeInBackground(b.Members[0]))
+}
+
 func TestStepsOverlapAndEnd(t *testing.T) {
 	b, steps := startSleepers(t, "sigkill on 0; sigterm on 1 for 1ms; sigkill on 1 at 1ms for 1ms; sigkill on 1 at 1h")
 	first, second := b.Members[0], b.Members[1]
