@@ -22,7 +22,7 @@ func newUI(a *api) *ui.UI {
 		Member: &observed{a, a.node}, Calls: a.self.conn, Caller: uiCaller, Permit: a.permitUser, PermitAll: a.permitRoot,
 		Watches: a.watches.List, Writes: a.cfg.UIWrites, TLS: a.clientTLS.Dialer(), Revocations: bootstrap.Certificates(a.clientTLS),
 		Hosts:    slices.DeleteFunc(slices.Clone(a.cfg.HostWhitelist), func(h string) bool { return h == "*" }),
-		Reporter: a.reporter, SlowRequests: a.slow.Recent,
+		Reporter: a.reporter, SlowRequests: a.slow.Recent, MaySeeAll: a.checkRoot, Forbidden: a.recordForbidden,
 	}
 	if a.drills != nil {
 		c.Drills, c.AdmitDrill = a.cfg.Drills, func(r *http.Request, token string) bool { return a.drills.admits(token, r.RemoteAddr) }
@@ -33,13 +33,23 @@ func newUI(a *api) *ui.UI {
 // uiCaller returns the context for the calls of a request to the web UI, which also shows the keys of a member that has not caught up.
 func uiCaller(r *http.Request) context.Context { return apiext.WithStaleReads(authz.FromHTTP(r)) }
 
-// permitUser lets every user pass, as Status does.
+// permitUser lets every user's HTTP request pass, as Status does. It records only a denial, because a stream asks before each event.
 func (a *api) permitUser(ctx context.Context) (user string, err error) {
-	ctx, err = a.authz.Permit(ctx, authz.ByUser, nil)
+	if ctx, err = a.authz.Permit(ctx, authz.ByUser, nil); err != nil {
+		a.record(ctx, authz.HTTPPath(ctx), nil, nil, err)
+	}
 	return authz.User(ctx), err
 }
 
+// permitRoot decides on an HTTP request that needs the role root, and records the decision.
 func (a *api) permitRoot(ctx context.Context) error {
+	ctx, err := a.authz.Permit(ctx, authz.ByRoot, nil)
+	a.record(ctx, authz.HTTPPath(ctx), nil, nil, err)
+	return err
+}
+
+// checkRoot is permitRoot for the optional parts of a response. Leaving them out denies no request.
+func (a *api) checkRoot(ctx context.Context) error {
 	_, err := a.authz.Permit(ctx, authz.ByRoot, nil)
 	return err
 }

@@ -3,10 +3,13 @@ package server
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/server/audit"
 	"github.com/quorumkv/quorumkv/server/internal/authz"
 	"github.com/quorumkv/quorumkv/storage/auth"
@@ -25,10 +28,24 @@ func (a *api) record(ctx context.Context, method string, req, resp any, err erro
 	a.audit.Record(e)
 }
 
+// recordWatch records the decision on one watcher. A stream carries many of them, and its end says nothing about their permissions.
+func (a *api) recordWatch(ctx context.Context, keys auth.Range, err error) {
+	a.record(ctx, pb.Watch_Watch_FullMethodName, keys, nil, err)
+}
+
+// recordForbidden records an HTTP request that is denied whatever the user's roles are, for example because of its origin.
+func (a *api) recordForbidden(r *http.Request) {
+	if a.audit != nil {
+		a.record(a.authz.Identify(authz.FromHTTP(r)), r.URL.Path, nil, nil, rpctypes.ErrGRPCPermissionDenied)
+	}
+}
+
 // subjectsOf lists what a request is about: keys, or the names of users, roles and members.
 func subjectsOf(req any) []auth.Range {
 	switch r := req.(type) {
-	case *pb.RangeRequest, *pb.PutRequest, *pb.DeleteRangeRequest, *pb.TxnRequest:
+	case auth.Range:
+		return []auth.Range{r}
+	case *pb.RangeRequest, *pb.PutRequest, *pb.DeleteRangeRequest, *pb.TxnRequest, *diagrpc.UsageRequest:
 		n := authz.NeedsOf(r)
 		return append(n.Write, n.Read...)
 	case interface{ GetUser() string }: // also has a role

@@ -82,7 +82,7 @@ func (u *UI) gatherClients(ctx context.Context) (event []byte, pause time.Durati
 	var slow []uiapi.SlowRequest
 	deciding, cancel := context.WithTimeout(ctx, clusterstatus.Timeout) // a refusal needs a majority
 	defer cancel()
-	err := u.PermitAll(deciding)
+	err := u.MaySeeAll(deciding)
 	root := err == nil
 	if root {
 		busiest, watches, slow = u.busiest(ctx), u.Watches(), u.slowRequests()

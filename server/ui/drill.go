@@ -159,6 +159,7 @@ func (u *UI) serveDrill(w http.ResponseWriter, r *http.Request) {
 	case u.Drills == nil:
 		err = errNoDrills
 	case !u.AdmitDrill(r, q.Token):
+		u.Forbidden(r)
 		err = errDrillToken
 	case user != "" && login == "":
 		err = errNoLogin

@@ -34,12 +34,14 @@ func (u *UI) guarded(next http.Handler) http.Handler {
 			w.Header().Set(name, value)
 		}
 		if host := hostOf(r.Host); r.TLS == nil && !u.answersTo(host) {
+			u.Forbidden(r)
 			http.Error(w, fmt.Sprintf("The web UI rejects the unknown host name %q, to prevent DNS rebinding attacks.\n\n"+
 				"Use the IP address, a name from --advertise-client-urls, or https. To allow this name: --host-whitelist '*,%s'\n", host, host),
 				http.StatusMisdirectedRequest)
 			return
 		}
 		if err := origins.Check(r); err != nil {
+			u.Forbidden(r)
 			http.Error(w, "The web UI does not accept cross-origin requests.", http.StatusForbidden)
 			return
 		}

@@ -58,6 +58,10 @@ type Config struct {
 	Permit func(ctx context.Context) (user string, err error)
 	// PermitAll lets only those pass who may see everything.
 	PermitAll func(ctx context.Context) error
+	// MaySeeAll is PermitAll for the parts of a stream that are left out for other users; nil means PermitAll.
+	MaySeeAll func(ctx context.Context) error
+	// Forbidden gets each request that the web UI denies by its own rules, for the audit log; may be nil.
+	Forbidden func(r *http.Request)
 	// Watches lists the open watches.
 	Watches func() []Watch
 	// SlowRequests lists the recent slow requests, newest first; may be nil.
@@ -93,6 +97,12 @@ type UI struct {
 // New returns a page for a member.
 func New(c Config) *UI {
 	u := &UI{Config: c, reporter: c.Reporter, feed: newFeed(), rehearsal: newRehearsal()}
+	if c.MaySeeAll == nil {
+		u.MaySeeAll = c.PermitAll
+	}
+	if c.Forbidden == nil {
+		u.Forbidden = func(*http.Request) {}
+	}
 	if c.Reporter == nil {
 		u.reporter = clusterstatus.New(clusterstatus.Config{Member: c.Member, Connected: c.Connected, Renewals: c.Renewals, LastZone: c.LastZone})
 	}

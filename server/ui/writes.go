@@ -39,6 +39,7 @@ func changing[Q any](u *UI, change func(ctx context.Context, q Q) error) http.Ha
 	return func(w http.ResponseWriter, r *http.Request) {
 		var q Q
 		if !u.Writes {
+			u.Forbidden(r)
 			refuse(w, errReadOnly)
 			return
 		}

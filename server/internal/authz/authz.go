@@ -59,6 +59,8 @@ type Authorizer struct {
 	Tokens token.Tokens
 	// AwaitLeader reports whether the member has a leader. It may wait for an election.
 	AwaitLeader func(ctx context.Context) bool
+	// WatchDecided gets each watcher that is permitted, denied or revoked, for the audit log.
+	WatchDecided func(ctx context.Context, keys auth.Range, err error)
 }
 
 // call describes the caller of a service. The context has one only if authentication was on when the call began.
@@ -99,6 +101,16 @@ func (a *Authorizer) Permit(ctx context.Context, access Access, req any) (contex
 	var err error
 	c.proof, err = a.decide(ctx, c.needs)
 	return ctx, err
+}
+
+// Identify returns a context in which LogName names the caller of a request that is denied without Permit. It does not wait for a quorum.
+func (a *Authorizer) Identify(ctx context.Context) context.Context {
+	if !a.enabled() {
+		return ctx
+	}
+	c := &call{shown: credentialsOf(ctx)}
+	c.proof, _ = a.identify(a.Node.Users(), c) // a caller with invalid credentials has no name
+	return context.WithValue(ctx, callKey{}, c)
 }
 
 // NeedsOf lists the permissions that a request needs. A stream has no request yet: see WithNeeds.

@@ -53,9 +53,18 @@ func commonNameOf(ctx context.Context) string {
 	return name
 }
 
-// FromHTTP returns the context of an HTTP request, with the token of its Authorization header.
+type pathKey struct{}
+
+// HTTPPath returns the path of the request for a context from FromHTTP.
+func HTTPPath(ctx context.Context) string {
+	path, _ := ctx.Value(pathKey{}).(string)
+	return path
+}
+
+// FromHTTP returns the context of an HTTP request, with its path and the token of its Authorization header.
 func FromHTTP(r *http.Request) context.Context {
-	return metadata.AppendToOutgoingContext(r.Context(), rpctypes.TokenFieldNameSwagger, r.Header.Get("Authorization"))
+	ctx := context.WithValue(r.Context(), pathKey{}, r.URL.Path)
+	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameSwagger, r.Header.Get("Authorization"))
 }
 
 // tokenOf returns the token of a gRPC call, or of an HTTP request that is about to become an in-process call.

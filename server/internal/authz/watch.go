@@ -24,12 +24,18 @@ var ErrWithdrawn = status.Error(codes.Unavailable, "etcdserver: a permission or 
 func rangeOf(s *watch.Spec) auth.Range { return auth.Range{Key: []byte(s.Key), End: []byte(s.End)} }
 
 // PermitWatch checks a new watcher.
-func (a *Authorizer) PermitWatch(ctx context.Context, spec *watch.Spec) error {
-	if !a.enabled() || a.Node.View() == nil { // without a state, RecheckWatch decides: a refusal here would end the watch permanently
-		return nil
+func (a *Authorizer) PermitWatch(ctx context.Context, spec *watch.Spec) (err error) {
+	keys := rangeOf(spec)
+	if a.enabled() && a.Node.View() != nil { // without a state, RecheckWatch decides: a refusal here would end the watch permanently
+		_, err = a.decide(ctx, auth.Needs{Read: []auth.Range{keys}})
 	}
-	_, err := a.decide(ctx, auth.Needs{Read: []auth.Range{rangeOf(spec)}})
+	a.WatchDecided(ctx, keys, err)
 	return err
+}
+
+// WatchRevoked reports that a watcher ends because it has failed RecheckWatch.
+func (a *Authorizer) WatchRevoked(ctx context.Context, spec *watch.Spec) {
+	a.WatchDecided(ctx, rangeOf(spec), rpctypes.ErrGRPCPermissionDenied)
 }
 
 // ForWatch returns the context for a watch stream. Ending the stream for an unchanged password would lose the watches that cannot resume.

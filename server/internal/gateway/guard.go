@@ -15,11 +15,13 @@ import (
 type Guard struct {
 	origins, hosts []string // nil: all
 	logger         hclog.Logger
+	forbidden      func(*http.Request)
 }
 
-// NewGuard returns a Guard that allows these origins and hosts. An empty list, or a list with "*", allows all.
-func NewGuard(origins, hosts []string, logger hclog.Logger) Guard {
-	return Guard{allowList(origins), allowList(hosts), logger}
+// NewGuard returns a Guard that allows these origins and hosts. An empty list, or a list with "*", allows all. forbidden gets each
+// refused request.
+func NewGuard(origins, hosts []string, logger hclog.Logger, forbidden func(*http.Request)) Guard {
+	return Guard{allowList(origins), allowList(hosts), logger, forbidden}
 }
 
 // allowList returns nil if names allows everything.
@@ -36,6 +38,7 @@ func (g Guard) Wrap(next http.Handler) http.Handler {
 		// With TLS, the client has verified the server's name.
 		if host := hostname(r.Host); r.TLS == nil && g.hosts != nil && !slices.Contains(g.hosts, host) {
 			g.logger.Warn("request for an unknown host name", "host", host)
+			g.forbidden(r)
 			http.Error(w, misdirected(host), http.StatusMisdirectedRequest)
 			return
 		}
@@ -69,6 +72,7 @@ func (g Guard) refuse(w http.ResponseWriter, r *http.Request) bool {
 	if _, host, _ := strings.Cut(origin, "://"); origin == "" || allowed || host == r.Host {
 		return false
 	}
+	g.forbidden(r)
 	http.Error(w, fmt.Sprintf("Cross-origin requests from %q are not allowed: add the origin to --cors.", origin), http.StatusForbidden)
 	return true
 }

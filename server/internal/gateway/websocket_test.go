@@ -142,7 +142,8 @@ func TestSocketThatIsCutOffSendsNoMore(t *testing.T) {
 }
 
 func TestSocketFromAForeignPage(t *testing.T) {
-	bridge := &socketBridge{next: http.HandlerFunc(echo), limit: 100, guard: NewGuard([]string{"http://good"}, nil, hclog.NewNullLogger())}
+	guard := NewGuard([]string{"http://good"}, nil, hclog.NewNullLogger(), func(*http.Request) {})
+	bridge := &socketBridge{next: http.HandlerFunc(echo), limit: 100, guard: guard}
 	for origin, ok := range map[string]bool{"http://good": true, "http://bad": false, "": true} {
 		h := http.Header{}
 		if origin != "" {

@@ -65,6 +65,9 @@ func (s *watchStream) withholdDenied(ctx context.Context, work *watch.Work, b *e
 // revoke cancels watchers. If no other watcher would remain, it ends the stream instead: clientv3 hides the reason of a cancellation, but
 // reports why it cannot resume a watch.
 func (s *watchStream) revoke(ctx context.Context, denied map[int64]watch.Spec) error {
+	for _, spec := range denied {
+		s.Authorizer.WatchRevoked(ctx, &spec)
+	}
 	if err := s.Authorizer.RecheckStream(ctx); err != nil || len(denied) == 0 {
 		return err
 	}
