@@ -132,3 +132,18 @@ func change(t *testing.T, line string) {
 		t.Fatal(err)
 	}
 }
+
+func TestShowNeedsEvidence(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, step := range [][2]string{
+		{"cert show .", "no files to check"},
+		{"cert init --dir a", "exit code 0"},
+		{"cert init --dir b", "exit code 0"},
+		{"cert show a/ca.crt a/ca.crl", "exit code 0"},
+		{"cert show a/ca.crt b/ca.crl", "not issued by any CA in the given files\nexit code 1"},
+	} {
+		if output := execute(t, step[0], time.Now()); !strings.Contains(output, step[1]) {
+			t.Errorf("%s: want %q in:\n%s", step[0], step[1], output)
+		}
+	}
+}

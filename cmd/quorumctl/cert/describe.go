@@ -27,7 +27,7 @@ func (s *survey) describe() []entry {
 			entries = append(entries, s.key(f.name, k))
 		}
 		for _, l := range f.Lists {
-			entries = append(entries, revocations(f.name, l))
+			entries = append(entries, s.revocations(f.name, l))
 		}
 		for _, r := range f.Requests {
 			entries = append(entries, s.request(f.name, r))
@@ -85,10 +85,18 @@ func (s *survey) key(name string, k crypto.Signer) entry {
 	return e
 }
 
-func revocations(name string, l *x509.RevocationList) entry {
+func (s *survey) revocations(name string, l *x509.RevocationList) entry {
 	e := entry{File: name, Kind: "list of revoked certificates (CRL)", SignedBy: issue.Name(l.Issuer)}
 	for _, r := range l.RevokedCertificateEntries {
 		e.Revoked = append(e.Revoked, fmt.Sprintf("%x", r.SerialNumber))
+	}
+	hasIssuer := func(f file) bool {
+		return slices.ContainsFunc(f.Certificates, func(ca *x509.Certificate) bool {
+			return ca.CheckSignature(l.SignatureAlgorithm, l.RawTBSRevocationList, l.Signature) == nil
+		})
+	}
+	if s.compare && s.named(hasAuthority) && !s.named(hasIssuer) {
+		e.Problems = append(e.Problems, "it was not issued by any CA in the given files")
 	}
 	return e
 }

@@ -47,10 +47,14 @@ The exit code is 1 if a problem is found.`,
 		if len(args) == 0 {
 			args = []string{*dir}
 		}
-		if args, err = expand(args); err != nil {
+		files, err := expand(args)
+		if err != nil {
 			return explainMissing(*dir, err)
 		}
-		s.read(args)
+		if len(files) == 0 {
+			return exit.Errorf(exit.Failure, "there are no files to check in %s", list(args)).Hint("specify files or another directory")
+		}
+		s.read(files)
 		entries := s.describe()
 		if err := printer.Print(entries, func(w io.Writer) { writeEntries(w, entries) }); err != nil {
 			return err

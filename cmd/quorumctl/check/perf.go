@@ -68,7 +68,8 @@ func (c *check) perf(load PerfLoad, duration time.Duration) error {
 	if err := c.tidy(revision); err != nil {
 		return err
 	}
-	if c.judge(s, load.Rate) {
+	passed, cleanedUp := c.judge(s, load.Rate), err == nil
+	if passed && cleanedUp {
 		c.printf("PASS\n")
 		return nil
 	}

@@ -104,12 +104,15 @@ func (s survey) clusterTargets(warnings io.Writer) (members []*pb.Member, urls [
 	return nil, urls, nil
 }
 
-// warnSkipped names each member that a command with --cluster has missed, because another member responded at its client URL. ids has the
-// member that responded at each target, or 0.
+// warnSkipped names each member that a command with --cluster has missed, because it has no client URL or another member responded there.
+// ids has the member that responded at each target, or 0.
 func warnSkipped(w io.Writer, members []*pb.Member, targets []string, ids []uint64) {
 	for _, m := range members {
+		if len(m.ClientURLs) == 0 {
+			fmt.Fprintf(w, "Warning: member %x was skipped, because it has no client URL. It has probably never started\n", m.ID)
+		}
 		for i, url := range targets {
-			if slices.Contains(m.ClientURLs, url) && memberOf(members, ids[i]) != nil && !slices.Contains(ids, m.ID) {
+			if slices.Contains(m.ClientURLs, url) && ids[i] != 0 && !slices.Contains(ids, m.ID) {
 				fmt.Fprintf(w, "Warning: member %q (%x) was skipped, because member %x responded at its client URL %s. "+
 					"Give each member its own --advertise-client-urls\n", m.Name, m.ID, ids[i], url)
 				break

@@ -108,8 +108,7 @@ func hints(err error, r reach) []string {
 		return []string{"--stream reads in key order only; omit it, or omit the flags for sort order and revisions"}
 	case status.Code(err) == codes.Unimplemented && strings.Contains(err.Error(), "RangeStream"):
 		return []string{"--stream needs a server of version 3.7 or newer; omit the flag"}
-	case status.Code(err) == codes.Unimplemented && (strings.Contains(err.Error(), "unknown service etcdserverpb.KV") ||
-		strings.Contains(err.Error(), "unknown service etcdserverpb.Cluster")):
+	case status.Code(err) == codes.Unimplemented && strings.Contains(err.Error(), "unknown service etcdserverpb."):
 		return []string{"the endpoint is not a client port, and may be a member's peer port; check --endpoints"}
 	case status.Code(err) == codes.Unimplemented && strings.Contains(err.Error(), "users and roles are not available"):
 		return []string{"any client that can connect can read and write all keys; let the members listen only on 127.0.0.1 or a " +

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
+	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
 func newDoctor(run *program.Run) *cobra.Command {
@@ -30,8 +31,8 @@ The check covers quorum, replication, disks, links, elections, restarts, clocks,
 settings, versions and heavy clients. All endpoints are asked, one reachable member is enough, and nothing is changed.
 Findings name keys and clients only if you have the root role.
 
-The exit code is 0 without findings, 3 with findings, 1 or 2 if the check could not be run, and 6 if the bundle could
-not be saved.`,
+The exit code is 3 with findings or an outage, 0 without, 1 or 2 if the check could not be run, and 6 if the bundle
+could not be saved.`,
 		Example: `  quorumctl doctor
   quorumctl doctor -w json
   quorumctl doctor --bundle report.json`,
@@ -56,7 +57,7 @@ not be saved.`,
 		}
 		printed := *report
 		printed.Details = nil
-		if !quiet || len(report.Findings) > 0 {
+		if !quiet || hasProblems(report) {
 			if err := printer.Print(printed, func(w io.Writer) { writeReport(w, report) }); err != nil {
 				return err
 			}
@@ -69,13 +70,16 @@ not be saved.`,
 				fmt.Fprintf(run.Stderr, "Saved %s. It contains key names, user names and addresses: review it before you share it.\n", bundle)
 			}
 		}
-		if len(report.Findings) > 0 {
+		if hasProblems(report) {
 			return &exit.Error{Code: exit.InvalidInput}
 		}
 		return nil
 	}
 	return cmd
 }
+
+// hasProblems also covers an outage whose cause the reporting member does not know yet.
+func hasProblems(r *diagrpc.Report) bool { return len(r.Findings) > 0 || r.Status.State == uiapi.Down }
 
 // writeReport escapes every text, because members pass on what their peers and clients have sent.
 func writeReport(w io.Writer, r *diagrpc.Report) {
@@ -86,12 +90,12 @@ func writeReport(w io.Writer, r *diagrpc.Report) {
 		line("  Manual: %s", f.Link)
 		line("")
 	}
-	if len(r.Findings) == 0 {
+	if len(r.Findings) == 0 && r.Status.State == uiapi.Well {
 		line("No problems found. %s", r.Status.Meaning)
 		return
 	}
 	line("%s. %s", r.Status.Headline, r.Status.Meaning)
-	if r.Restricted {
+	if r.Restricted && len(r.Findings) > 0 {
 		line("Keys and clients are not named, because that needs the root role.")
 	}
 }

@@ -29,14 +29,14 @@ func (diagnostics) Usage(_ context.Context, r *diagrpc.UsageRequest) (*diagrpc.U
 // Diagnose has a finding while an alarm is raised.
 func (d diagnostics) Diagnose(ctx context.Context, _ *diagrpc.DiagnoseRequest) (*diagrpc.Report, error) {
 	r := &diagrpc.Report{Findings: []diagrpc.Finding{}}
-	r.Status.Headline, r.Status.Meaning = "The cluster is healthy", "All 3 members are reachable."
+	r.Status.State, r.Status.Headline, r.Status.Meaning = uiapi.Well, "The cluster is healthy", "All 3 members are reachable."
 	r.Status.Leader = &uiapi.Leader{Name: "n1"}
 	for _, name := range []string{"n1", "n2", "n3"} {
 		r.Status.Members = append(r.Status.Members, uiapi.Member{ID: name, Name: name, Leads: name == "n1", Votes: true, Answers: true, KeepsUp: true})
 	}
 	alarms, err := d.maintenance.Alarm(ctx, &pb.AlarmRequest{})
 	for range alarms.GetAlarms() {
-		r.Status.Headline, r.Restricted = "An alarm is active", true
+		r.Status.State, r.Status.Headline, r.Restricted = uiapi.Attention, "An alarm is active", true
 		r.Findings = append(r.Findings, diagrpc.Finding{
 			Severity: diagrpc.Critical, Rule: "disk-full", Member: "n1\x1b[2J", Problem: "is full.\nWARNING", Next: "Free space.", Link: "https://example.com/",
 		})

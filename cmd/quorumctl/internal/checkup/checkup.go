@@ -18,6 +18,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 )
 
@@ -77,7 +78,19 @@ collect:
 	for i, endpoint := range endpoints {
 		dialErrors[i].addTo(report, endpoint)
 	}
+	noteUnchecked(report, endpoints, reports)
 	return report, nil
+}
+
+// noteUnchecked names the endpoints without a report, unless a finding may explain them. Peers cannot tell that a client port is blocked,
+// or that an endpoint belongs to another cluster.
+func noteUnchecked(r *diagrpc.Report, endpoints []string, reports []response) {
+	unchecked := slices.DeleteFunc(slices.Clone(endpoints), func(endpoint string) bool {
+		return slices.ContainsFunc(reports, func(r response) bool { return r.endpoint == endpoint })
+	})
+	if len(unchecked) > 0 && len(r.Findings) == 0 {
+		r.Status.Meaning += " No report arrived from " + display.List(unchecked) + "; see `quorumctl endpoint health`."
+	}
 }
 
 func graceAfter(reports []response, endpoints int, quick bool) time.Duration {
