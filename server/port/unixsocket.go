@@ -1,6 +1,7 @@
 package port
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -44,7 +45,7 @@ func abandoned(path string) bool {
 // removeSocket removes the socket that was found at path. Another process may have put its own there since: so the file is
 // moved out of the way first, looked at, and put back if it is a new one.
 func removeSocket(path string, found fs.FileInfo) error {
-	aside := path + ".old"
+	aside := path + "." + rand.Text() // the rename would replace an existing file
 	if err := os.Rename(path, aside); err != nil {
 		return err
 	}

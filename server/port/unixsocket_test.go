@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/server/port/porttest"
 )
 
@@ -69,5 +70,19 @@ func TestSocketThatIsNewAgain(t *testing.T) {
 	}
 	if s, err := os.Lstat(path); err != nil || s.Mode()&fs.ModeSocket == 0 {
 		t.Errorf("%v, %v", s, err)
+	}
+}
+
+func TestStaleSocketIsTheOnlyFileRemoved(t *testing.T) {
+	t.Chdir(t.TempDir())
+	stale, err := net.ListenUnix("unix", &net.UnixAddr{Name: "socket"})
+	testkit.Must(t, err)
+	defer stale.Close()
+	testkit.Must(t, os.WriteFile("socket.old", nil, 0o600))
+	found, err := os.Lstat("socket")
+	testkit.Must(t, err)
+	testkit.Must(t, removeSocket("socket", found))
+	if left, err := os.ReadDir("."); len(left) != 1 || left[0].Name() != "socket.old" {
+		t.Errorf("the directory has %v (%v), want only socket.old", left, err)
 	}
 }
