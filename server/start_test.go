@@ -152,6 +152,9 @@ func TestDryRunBesideARunningCluster(t *testing.T) {
 		configs[i] = m.cfg
 	}
 	expectReport(t, DryRun(t.Context(), configs[0]), "restart member") // its ports are taken, by itself
+	if r := DryRun(t.Context(), configs[0]); !strings.Contains(fmt.Sprint(r.Facts), "state file were not checked") {
+		t.Errorf("the report does not say what it has skipped: %+v", r)
+	}
 	swapped := configs[0]
 	swapped.DataDir = configs[1].DataDir
 	expectReport(t, DryRun(t.Context(), swapped), "refuse", "is in use by the running member")
@@ -188,5 +191,13 @@ func TestMissingKeyFileIsFoundBeforeTheDirectoryChanges(t *testing.T) {
 	}
 	if files := contentsOf(t, cfg.DataDir); len(files) > 1 {
 		t.Errorf("the start has created %v", files)
+	}
+}
+
+func TestDryRunSaysThatNoPeerResponded(t *testing.T) {
+	cfg := founders(t, 3)[0]
+	cfg.InitialClusterState, cfg.Replace = ClusterStateNew, false
+	if r := DryRun(t.Context(), cfg); len(r.Problems) > 0 || !strings.Contains(fmt.Sprint(r.Facts), "other members were not checked") {
+		t.Errorf("%+v", r)
 	}
 }

@@ -205,6 +205,9 @@ func (s *supervisor) awaitVotes(stop context.Context) error {
 			fmt.Fprintf(s.out, "waiting for the promotion of %s\n", names(learners))
 		}
 	}
+	if !errors.Is(stop.Err(), context.Canceled) {
+		fmt.Fprintln(s.out, "not all members are known to vote yet, so the cluster may tolerate fewer failures; see `quorumctl status`")
+	}
 	return nil
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"maps"
 	"os"
 	"path/filepath"
@@ -154,5 +155,20 @@ func TestClusterWithUsersCannotGrow(t *testing.T) {
 	}
 	if rows, _ := resized(t, dir, 1); len(rows) != 1 {
 		t.Errorf("nodes %v", rows)
+	}
+}
+
+func TestUnconfirmedPromotionIsReported(t *testing.T) {
+	c, err := local.New(local.Config{Dir: t.TempDir(), Nodes: []local.NodeConfig{{Name: "n1"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	var out bytes.Buffer
+	expired, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	s := &supervisor{Cluster: c, out: &out, layout: layout{Changed: true}}
+	if err := s.awaitVotes(expired); err != nil || !strings.Contains(out.String(), "not all members are known to vote") {
+		t.Errorf("got %v and %q", err, &out)
 	}
 }

@@ -173,15 +173,38 @@ func (p *preparation) checkPeers(ctx context.Context, r *Report, own Status, liv
 			return
 		}
 	}
-	compared := slices.DeleteFunc(all, func(r reply) bool { return r.Content == nil })
-	switch err := checkContent(compared); {
+	r.compareKeys(all, len(offer.Voters))
+}
+
+// compareKeys counts a member as compared only if another member has a hash at one of its revisions.
+func (r *Report) compareKeys(replies []reply, voters int) {
+	hashed := slices.DeleteFunc(replies, func(r reply) bool { return r.Content == nil })
+	compared := 0
+	for i, a := range hashed {
+		others := slices.Concat(hashed[:i], hashed[i+1:])
+		if slices.ContainsFunc(others, func(b reply) bool { return shareRevision(a.Content, b.Content) }) {
+			compared++
+		}
+	}
+	switch err := checkContent(hashed); {
 	case err != nil:
 		r.add(err)
-	case len(compared) > 1:
-		r.fact("the keys of %d of %d voters were compared, and match", len(compared), len(offer.Voters))
+	case compared > 0:
+		r.fact("the keys of %d of %d voters were compared, and match", compared, voters)
+	case len(hashed) > 1:
+		r.warn("the members' keys were not compared, because their revisions are too far apart")
 	default:
 		r.warn("the members' keys were not compared, because the other members are not running")
 	}
+}
+
+func shareRevision(a, b *etcddir.Content) bool {
+	for revision := range a.Hashes {
+		if _, shared := b.Hashes[revision]; shared {
+			return true
+		}
+	}
+	return false
 }
 
 // hashEtcd sets the content of running etcd members to their hashes at one revision. It uses the peer port, which needs no password.

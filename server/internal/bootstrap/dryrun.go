@@ -46,6 +46,7 @@ func DryRun(ctx context.Context, c Config, running bool) (r Report) {
 	case Restart:
 		r.NeedsPeers = slices.ContainsFunc(o.Members, func(m apply.Member) bool { return m.ID != o.ID && !m.Learner })
 		r.Action = fmt.Sprintf("restart member %x of cluster %x, which has %s", o.ID, o.Cluster, display.Count(len(o.Members), "member"))
+		r.Facts = append(r.Facts, "the WAL and the state file were not checked; `quorumctl check files` checks a stopped member")
 		if len(o.peerURLs()) == 0 {
 			r.Problems = append(r.Problems, errors.New("this member was removed from its cluster, and would stop at once"))
 		}
@@ -88,6 +89,8 @@ func (s *starter) previewNewMember(ctx context.Context, action Action, r *Report
 			r.add(err)
 		} else if err == nil && found.ID != s.Initial().Cluster {
 			r.add(fmt.Errorf("cluster %x is running, and expects a member at this peer URL. To join it, set --initial-cluster-state existing", found.ID))
+		} else if err != nil {
+			r.Facts = append(r.Facts, "no working cluster responded, so the other members were not checked: "+err.Error())
 		}
 	case err == nil && found.New:
 		r.Action = bootstrap
