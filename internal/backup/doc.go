@@ -11,7 +11,7 @@
 //	Run        finds a member, and waits as a spare while another run works
 //	session    starts and stops keepers
 //	output     a chain with its buffer and the upload of its snapshot; it outlives the keepers
-//	keeper     follow: reads the watch, and asks for the leases that are new
+//	keeper     follow: reads the watch, and looks up leases that get their first key or lose their last
 //	           write:  buffers, and stops reading when the destination is slow
 //	           tend:   stores the buffer, and says up to where the chain is complete
 //	           audit:  checks that the destination still has the chain

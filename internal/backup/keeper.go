@@ -21,10 +21,6 @@ const (
 	finishLimit = 3 * time.Second
 	// readAhead is how many revisions wait for the answers about their leases.
 	readAhead = 32
-	// GuessedLeaseTTL is the time to live, in seconds, of a lease that had ended before anybody could ask for it.
-	GuessedLeaseTTL = 60
-	// knownLeases bounds the memory. A lease may be noted twice.
-	knownLeases = 1 << 20
 )
 
 // keeper writes one chain from one member.
@@ -34,8 +30,9 @@ type keeper struct {
 	src    Source
 	out    *output // nil until there is something to write
 
-	audited        atomic.Bool // the last audit has found the chain intact
-	nudge, drained signal      // to tend when it has work, and from tend when the buffer may have room
+	newest         atomic.Int64 // the source's revision at the last check
+	audited        atomic.Bool  // the last audit has found the chain intact
+	nudge, drained signal       // to tend when it has work, and from tend when the buffer may have room
 
 	events chan<- event  // to the session
 	stop   func()        // called by the session
@@ -124,6 +121,7 @@ func (k *keeper) keep(ctx context.Context, cancel func(), next source.Next, resu
 	marks := make(chan chain.Check, 1)         // from the poller to tend, never closed
 	g.Go(func() error { return k.follow(ctx, next, prepared, poll.wake) })
 	g.Go(func() error { return k.write(ctx, prepared) })
+	g.Go(func() error { return k.watchIdleLeases(ctx) })
 	g.Go(func() error { return poll.run(ctx, marks) })
 	g.Go(func() error { return k.tend(ctx, marks) })
 	g.Go(func() error {
@@ -166,6 +164,9 @@ func (k *keeper) finish(ctx context.Context, poll *poller, users *authSaver) err
 	if err == nil && k.canMark(c) {
 		_ = k.mark(ctx, k.out, c)
 	}
+	if err == nil {
+		k.recordEndedLeases(ctx)
+	}
 	if k.out.LacksAuth() {
 		k.Warn("users or roles have changed, and %s lacks that change until the backup runs again: %v", k.out.Name,
 			cmp.Or(err, errors.New("they changed again during the last download")))
@@ -176,19 +177,12 @@ func (k *keeper) finish(ctx context.Context, poll *poller, users *authSaver) err
 // prepared is a revision with the leases that it needs. Their answers may still be on the way.
 type prepared struct {
 	chain.Record
-	leases []<-chan lookup
-}
-
-// lookup is the answer about a lease.
-type lookup struct {
-	lease   *pb.LeaseGrantRequest
-	guessed bool
-	err     error
+	leases []leaseChange
 }
 
 // follow reads the watch, and calls arrived for each revision.
 func (k *keeper) follow(ctx context.Context, next source.Next, out chan<- prepared, arrived func()) error {
-	known := map[int64]bool{}
+	keys, lookups := newLeasedKeys(), leaseLookups{src: k.src, newest: k.newest.Load}
 	for {
 		r, err := next()
 		if errors.Is(err, source.ErrCompacted) { // the folder or the network is slower than the writes
@@ -199,14 +193,8 @@ func (k *keeper) follow(ctx context.Context, next source.Next, out chan<- prepar
 		}
 		arrived()
 		p := prepared{Record: chain.Record{Time: k.now(), Revision: &pb.WatchResponse{Events: r.Events}}}
-		for _, e := range r.Events {
-			if id := e.GetKv().GetLease(); id != 0 && !known[id] {
-				if len(known) == knownLeases {
-					clear(known)
-				}
-				known[id] = true
-				p.leases = append(p.leases, k.lookUp(ctx, id))
-			}
+		for _, id := range keys.apply(r.Events) {
+			p.leases = append(p.leases, leaseChange{lookups.after(ctx, r.Number, id), keys.has(id)})
 		}
 		select {
 		case out <- p:
@@ -214,16 +202,6 @@ func (k *keeper) follow(ctx context.Context, next source.Next, out chan<- prepar
 			return ctx.Err()
 		}
 	}
-}
-
-// lookUp asks for the time to live of a lease. At most readAhead revisions have such questions.
-func (k *keeper) lookUp(ctx context.Context, id int64) <-chan lookup {
-	answer := make(chan lookup, 1)
-	go func() { // ends with ctx
-		ttl, err := k.src.LeaseTTL(ctx, id)
-		answer <- lookup{&pb.LeaseGrantRequest{ID: id, TTL: cmp.Or(ttl, GuessedLeaseTTL)}, ttl == 0, err}
-	}()
-	return answer
 }
 
 // write buffers the revisions. It waits while the buffer is full, so the keeper stops reading the watch.
@@ -241,15 +219,18 @@ func (k *keeper) write(ctx context.Context, in <-chan prepared) error {
 		case <-k.drained:
 		case p := <-next:
 			records = records[:0]
-			for _, answer := range p.leases {
-				l := <-answer
+			for _, l := range p.leases {
+				<-l.done
 				if l.err != nil {
 					return l.err
 				}
-				records = append(records, chain.Record{Time: p.Time, Lease: l.lease, GuessedTTL: l.guessed})
+				records = append(records, leaseRecord(p.Time, l.id, l.ttl))
 			}
 			if err := k.out.AddRevision(append(records, p.Record)...); err != nil {
 				return err
+			}
+			for _, l := range p.leases {
+				k.out.idle.set(l.id, l.ttl != 0 && !l.hasKeys)
 			}
 		}
 	}

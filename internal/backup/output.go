@@ -22,6 +22,7 @@ type output struct {
 	*archive.Writer
 	written bool  // by this run
 	broken  error // why the chain cannot be continued, whatever the source
+	idle    idleLeases
 
 	// One task runs in the background: it stores the snapshot of a new chain, or verifies the chain of an earlier run.
 	stopTask func()

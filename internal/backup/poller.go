@@ -130,6 +130,7 @@ func (p *poller) read(ctx context.Context) (c chain.Check, denied, err error) {
 		return c, nil, errSourceChanged
 	}
 	c.Revision = at.Revision
+	p.k.newest.Store(at.Revision)
 	c.Auth, err = p.k.src.AuthVersion(ctx)
 	c.Answered = p.k.now()
 	switch last := p.last.Auth; {

@@ -47,6 +47,7 @@ type Source interface {
 	Snapshot(context.Context) (snapfile.Stream, error)
 	HashKV(ctx context.Context, revision int64) (uint32, error)
 	LeaseTTL(ctx context.Context, id int64) (int64, error)
+	Leases(context.Context) ([]int64, error)
 }
 
 // Member is a source that a run follows.

@@ -10,9 +10,17 @@ import (
 	"github.com/quorumkv/quorumkv/storage/lease"
 )
 
-// Repeat makes the next revision, with the changes that a watch has told of, in their order. It is for an adopted state. An error
-// means that they do not follow what is there; the machine is of no further use then.
+// Repeat replays the next revision.
+//
+// Deprecated: Use [Machine.RepeatRevision].
 func (m *Machine) Repeat(events []*mvccpb.Event) error {
+	return m.RepeatRevision(events, func(int64) {})
+}
+
+// RepeatRevision replays the watch events of the next revision on an adopted state. It calls replaced, which must not use the machine,
+// with the lease of each pair that is overwritten or deleted. An error means that the events do not follow from the state, and leaves the
+// machine unusable.
+func (m *Machine) RepeatRevision(events []*mvccpb.Event, replaced func(lease int64)) error {
 	if m.err != nil {
 		return m.err
 	}
@@ -36,6 +44,9 @@ func (m *Machine) Repeat(events []*mvccpb.Event) error {
 			return fmt.Errorf("change %d of revision %d, of key %q, does not follow what is there", i+1, e.GetKv().GetModRevision(),
 				e.GetKv().GetKey())
 		}
+		if id := made[i].PrevLease; id != 0 {
+			replaced(id)
+		}
 	}
 	return nil
 }
@@ -52,4 +63,14 @@ func (m *Machine) RepeatGrant(l lease.Lease) error {
 		m.history.grant(l)
 	}
 	return nil
+}
+
+// RepeatRevoke removes a lease from an adopted state, unless the lease has keys. It reports whether the lease is absent afterwards.
+func (m *Machine) RepeatRevoke(id int64) (absent bool) {
+	keys, exists := m.leases.Held(id)
+	if exists && keys.Len() == 0 {
+		m.leases.Revoke(id)
+		m.history.revoke(id)
+	}
+	return keys.Len() == 0
 }

@@ -19,8 +19,11 @@
 //	4       4     CRC32C of the same
 //	8       1     kind
 //	9       8     time at which it came, in milliseconds since 1970
-//	17            content: kind 1 is a WatchResponse with all events of one revision, kind 2 a LeaseGrantRequest, which comes
-//	              before the first revision that uses the lease. Its field 1000 is 1 if the TTL is a guess
+//	17            content: kind 1 is a WatchResponse with all events of one revision, kind 2 a LeaseGrantRequest
+//
+// A lease record is the result of a look-up. Its field 1000 is 1 if the lease had ended, and the TTL is then a guess. A record precedes
+// each revision that gives a lease its first key or removes its last, as far as the writer knows the lease's keys. Another record follows
+// when a lease ends without keys. Releases up to 0.3.1 write, and use, only the first record of each lease.
 //
 // A crash may cut the last record of a file off, or leave something else in its place. The file then ends before it, and the next
 // file goes on from there.

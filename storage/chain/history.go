@@ -60,7 +60,7 @@ func (h *History) Last() int64 { return h.last }
 // Damage is what the newest file that was read ended with, if not with a whole record. A crash does that to the last file.
 func (h *History) Damage() error { return h.broken }
 
-// Next returns the next revision, or a lease that comes before it. A lease may come more than once: the first counts. The error
+// Next returns the next revision, or a lease that comes before it. A lease may come more than once. The error
 // is io.EOF at the end of the chain, and a GapError where a revision is missing.
 func (h *History) Next() (Record, error) {
 	for {

@@ -42,6 +42,9 @@ func (p *Part) Read() (Record, error) {
 		return Record{}, p.stop(p.Last())
 	}
 	r, err := p.History.Next()
+	for r.Lease != nil && p.isTooLate(r.Time, p.Last()+1) {
+		r, err = p.History.Next()
+	}
 	switch {
 	case errors.Is(err, io.EOF) && p.Last() < p.complete:
 		return r, &GapError{Last: p.Last(), Before: p.Damage()}
@@ -49,7 +52,7 @@ func (p *Part) Read() (Record, error) {
 		return r, fmt.Errorf("%w with revision %d", ErrEnded, p.Last())
 	case err != nil:
 		return r, err
-	case r.Revision != nil && p.isTooLate(r):
+	case r.Revision != nil && p.isTooLate(r.Time, r.Number()):
 		p.Left = r
 		return Record{}, p.stop(r.Number() - 1)
 	case r.Revision != nil:
@@ -59,15 +62,15 @@ func (p *Part) Read() (Record, error) {
 }
 
 // isTooLate reports whether a revision may have been written after the limit of time.
-func (p *Part) isTooLate(r Record) bool {
-	if p.limits.Time.IsZero() || !r.Time.After(p.limits.Time) {
+func (p *Part) isTooLate(received time.Time, revision int64) bool {
+	if p.limits.Time.IsZero() || !received.After(p.limits.Time) {
 		return false
 	}
 	if p.stream != nil && !p.late {
 		p.limits.Written = p.stream.writtenBy(p.limits.Time)
 	}
 	p.late = true
-	return r.Number() > p.limits.Written
+	return revision > p.limits.Written
 }
 
 // stop ends the part at a limit, after the revision last. It returns io.EOF unless a stream has failed. A missing or changed segment

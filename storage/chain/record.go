@@ -38,7 +38,7 @@ type Record struct {
 	Time     time.Time // at which it came, to the millisecond
 	Revision *pb.WatchResponse
 	Lease    *pb.LeaseGrantRequest
-	// GuessedTTL is set for a lease that had ended before the backup could read its TTL.
+	// GuessedTTL is set for a lease that had ended when the backup looked it up.
 	GuessedTTL bool
 }
 

@@ -95,8 +95,8 @@ func (d *DryRun) Known() error { return knownVersion(d.version) }
 // Repeat takes the next record after the snapshot, as a restore does.
 func (d *DryRun) Repeat(r chain.Record) error {
 	if r.Lease != nil {
-		if l := (lease.Lease{ID: r.Lease.GetID(), TTL: r.Lease.GetTTL()}); !l.Valid() {
-			return fmt.Errorf("lease %x has an invalid ID or TTL (%d s)", l.ID, l.TTL)
+		if _, err := recordedLease(r); err != nil {
+			return err
 		}
 		d.leases[r.Lease.GetID()] = struct{}{}
 		return nil

@@ -8,7 +8,6 @@ import (
 
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/chain"
-	"github.com/quorumkv/quorumkv/storage/lease"
 )
 
 // Changes are the revisions after a snapshot, with the leases that they need. The error behind the last one is io.EOF. A
@@ -26,35 +25,24 @@ type BrokenError struct {
 func (e *BrokenError) Error() string { return fmt.Sprintf("after revision %d: %v", e.Last, e.Err) }
 func (e *BrokenError) Unwrap() error { return e.Err }
 
-// repeat makes the changes after the snapshot again. No time passes meanwhile, so no lease ends. It returns the number of leases
-// that have keys in the end and whose TTL is a guess.
+// repeat replays the changes after the snapshot. It returns the number of restored leases whose TTL is a guess.
 func repeat(m *apply.Machine, o Options) (guessedLeases int, err error) {
 	changes, err := o.Later(m.Revision())
 	if err != nil {
 		return 0, err
 	}
-	var guessed []int64
+	replay := newChainReplay(m)
 	for {
 		last := m.Revision()
 		r, err := changes.Read()
 		switch {
 		case errors.Is(err, io.EOF):
-			for _, id := range guessed {
-				if keys, _ := m.LeaseKeys(id); len(keys) > 0 {
-					guessedLeases++
-				}
-			}
-			return guessedLeases, nil
+			return replay.guessedLeases(), nil
 		case err != nil:
 		case r.Lease != nil:
-			if r.GuessedTTL {
-				if _, known := m.LeaseKeys(r.Lease.GetID()); !known {
-					guessed = append(guessed, r.Lease.GetID())
-				}
-			}
-			err = m.RepeatGrant(lease.Lease{ID: r.Lease.GetID(), TTL: r.Lease.GetTTL()})
+			err = replay.lease(r)
 		default:
-			err = m.Repeat(r.Revision.GetEvents())
+			err = replay.revision(r.Revision.GetEvents())
 		}
 		if err != nil {
 			return 0, &BrokenError{last, err}

@@ -90,8 +90,7 @@ func testRestoreFromTheBucketAlone(t *testing.T, server cluster.Program) {
 	ctl(t, restored, 1, "--user", "ann-"+secret+":pw", "get", "bob-"+secret)
 	restored.KillAll()
 	restored = restoreCluster(t, flaky, url)
-	revoked := fmt.Sprintf("lease %x TTL 3600", lease) // a watch reports the deletion of a lease's keys, but not its revocation
-	expectSame(t, "in the newest state", describe(t, restored), slices.Sorted(slices.Values(append(after, revoked))))
+	expectSame(t, "in the newest state", describe(t, restored), after)
 
 	direct.near(restored).run(0, "--user", "root:pw", "snapshot", "save", bucket.URL("clear.db"))
 	if found := filesWith(t, bucket.Dir, secret); len(found) != 1 {

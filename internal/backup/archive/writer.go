@@ -138,7 +138,7 @@ func (w *Writer) addBaseAuth(file string) error {
 	return w.AddAuth(w.Began, users, revision)
 }
 
-// AddRevision buffers a revision and the leases that precede it.
+// AddRevision buffers a revision and the leases that precede it, or only leases.
 func (w *Writer) AddRevision(records ...chain.Record) (err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"slices"
 	"sync"
 
@@ -63,10 +64,16 @@ func (c *Cluster) put(key, value string, lease int64) {
 		}
 	}
 	c.history = append(c.history, source.Revision{Number: n, Events: []*mvccpb.Event{{Kv: kv}}})
-	if lease != 0 {
+	if lease != 0 && c.leases[lease] == 0 {
 		c.leases[lease] = 60 + lease
 	}
 }
+
+// Grant creates a lease. Put creates the leases that it needs by itself.
+func (c *Cluster) Grant(id, ttl int64) { c.change(func() { c.leases[id] = ttl }) }
+
+// Revoke ends a lease that has no keys.
+func (c *Cluster) Revoke(id int64) { c.change(func() { delete(c.leases, id) }) }
 
 // Outrun writes revisions and compacts them before any watch has sent them.
 func (c *Cluster) Outrun() {
@@ -159,6 +166,12 @@ func (c *Connection) LeaseTTL(ctx context.Context, id int64) (int64, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.leases[id], c.failure(ctx, false)
+}
+
+func (c *Connection) Leases(ctx context.Context) ([]int64, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Collect(maps.Keys(c.leases)), c.failure(ctx, false)
 }
 
 // HashKV is not supported, because every revision of this source has a change.

@@ -145,3 +145,12 @@ func (s *Source) LeaseTTL(ctx context.Context, id int64) (int64, error) {
 	}
 	return r.GrantedTTL, nil
 }
+
+// Leases returns the IDs of all leases.
+func (s *Source) Leases(ctx context.Context) (ids []int64, err error) {
+	r, err := s.lease.LeaseLeases(ctx, &pb.LeaseLeasesRequest{}, anySize)
+	for _, l := range r.GetLeases() {
+		ids = append(ids, l.GetID())
+	}
+	return ids, inWords(err)
+}
