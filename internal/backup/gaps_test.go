@@ -1,8 +1,12 @@
 package backup
 
 import (
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
 func TestGaps(t *testing.T) {
@@ -39,6 +43,58 @@ func TestGaps(t *testing.T) {
 		}
 		if before, after := j.WrittenBy(gaps[1].To.Add(-time.Second)), j.WrittenBy(gaps[1].To); before != 9 || after != 10 {
 			t.Errorf("revisions %d and %d around the end of the gap", before, after)
+		}
+	})
+}
+
+func clockSteps(s State) []chain.Gap {
+	return slices.DeleteFunc(slices.Clone(s.Gaps()), func(g chain.Gap) bool { return !g.ClockStep })
+}
+
+func TestClockStepIsAGap(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		everywhere(t, func(a *backupTest) {
+			var ahead atomic.Int64
+			config := Config{now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }}
+			p := a.start(config)
+			a.expectAll()
+			ahead.Store(int64(time.Minute))
+			time.Sleep(2 * pollInterval)
+			a.write(1)
+			if restart {
+				p.end(a.T)
+			}
+			ahead.Store(0)
+			corrected := time.Now()
+			if restart {
+				a.start(config)
+			}
+			a.write(20)
+			s := a.expectAll()
+			views := []State{s}
+			if s.Archived { // without the key, only the manifest can be read
+				views = append(views, State{Head: s.Head, Journal: new(chain.Journal)})
+			}
+			for _, view := range views {
+				steps := clockSteps(view)
+				if len(steps) != 1 || steps[0].From.After(corrected) || steps[0].To.Before(corrected.Add(time.Minute)) {
+					a.Errorf("restart %t: the clock was set back by a minute to %v, and the steps are %+v", restart, corrected, steps)
+				}
+			}
+		})
+	}
+}
+
+func TestTakeoverIsNoClockStep(t *testing.T) {
+	everywhere(t, func(a *backupTest) {
+		first := a.start(Config{})
+		a.expectAll()
+		a.start(Config{})
+		a.write(40)
+		first.kill()
+		a.write(40)
+		if steps := clockSteps(a.expectAll()); len(steps) > 0 {
+			a.Errorf("%+v", steps)
 		}
 	})
 }

@@ -95,9 +95,12 @@ func (p *poller) check(ctx context.Context, force bool) (chain.Check, error) {
 		return c, err
 	}
 	authChanged := c.Auth != p.last.Auth
-	paused := c.Answered.Sub(p.last.Asked).Abs() > chain.MaxPause
+	// Round drops the monotonic reading, which would hide a step of the wall clock.
+	paused := c.Answered.Round(0).Sub(p.last.Asked) > chain.MaxPause
+	discontinuous := c.Resumed || paused || c.IsDatedBefore(p.last)
 	advanced := c.Revision != p.recorded.Revision && c.Asked.Sub(p.recorded.Asked).Abs() >= pollInterval
-	if force || authChanged || paused || advanced || c.Resumed {
+	hasNews := authChanged || discontinuous || advanced
+	if force || hasNews {
 		if p.last != p.recorded { // the lower bound for the time of what has changed
 			err = p.k.out.AddCheck(p.last)
 		}

@@ -44,6 +44,9 @@ func (h Head) InFuture(now time.Time) bool {
 	return h.Began.After(limit) || h.hasMark() && h.Mark.Time.After(limit)
 }
 
+// BeganAfter reports whether the chain may have begun after t. Its name has only whole seconds.
+func (h Head) BeganAfter(t time.Time) bool { return t.Before(h.Began.Add(time.Second)) }
+
 // updated returns when a chain with a mark was last known to have a writer.
 func (h Head) updated() time.Time {
 	if h.Manifest != nil {

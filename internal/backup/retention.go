@@ -38,7 +38,7 @@ func Successors(heads []Head) map[uint64]uint64 {
 	successors := map[uint64]uint64{}
 	for i, h := range firsts {
 		for _, next := range slices.Backward(firsts[i+1:]) {
-			if ended[h.ClusterID].Before(next.Began.Add(time.Second)) { // a name has whole seconds
+			if next.BeganAfter(ended[h.ClusterID]) {
 				successors[h.ClusterID] = next.ClusterID
 			}
 		}

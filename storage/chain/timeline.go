@@ -54,9 +54,11 @@ type Gap struct {
 	Last  int64     `json:"last_revision"`
 	// Unrecorded is set for the period before the journal began. A build without a journal may have followed the source then.
 	Unrecorded bool `json:"-"`
+	// ClockStep is set if the backup's clock was set back, so that the period occurred twice. Such a gap names no revisions.
+	ClockStep bool `json:"clock_step,omitempty"`
 }
 
-// Gaps returns the gaps in the chain, oldest first.
+// Gaps returns the gaps in the chain, oldest first, followed by the clock steps.
 func (j *Journal) Gaps() (gaps []Gap) {
 	checks := j.timeline()
 	for i := 1; i < len(checks); i++ {
@@ -65,7 +67,50 @@ func (j *Journal) Gaps() (gaps []Gap) {
 			gaps = append(gaps, g)
 		}
 	}
-	return gaps
+	return append(gaps, j.clockSteps(checks)...)
+}
+
+// clockSteps finds checks that are dated before a check of a lower revision. The order of checks of one revision proves nothing, because
+// two runs overlap during a takeover.
+func (j *Journal) clockSteps(timeline []Check) (steps []Gap) {
+	var previous, latest, latestBelow Check // latestBelow has a lower revision than the current check
+	for _, c := range timeline {
+		if c == j.base || c.Denied { // their times are not readings of the clock
+			continue
+		}
+		if c.Revision > previous.Revision {
+			latestBelow = latest
+		}
+		if c.IsDatedBefore(latestBelow) {
+			step := clockStep(latest, c)
+			if previous.Asked.Before(step.From) { // the source was idle during the step
+				step.From = previous.Asked
+			}
+			steps = append(steps, step)
+			latest, latestBelow = c, Check{}
+		}
+		if c.Asked.After(latest.Asked) {
+			latest = c
+		}
+		previous = c
+	}
+	return steps
+}
+
+// IsDatedBefore reports whether c ended before another check began, by the wall clock and with the precision of the journal.
+func (c Check) IsDatedBefore(other Check) bool {
+	return c.Answered.UnixMilli() < other.Asked.UnixMilli()
+}
+
+// clockStep adds margins to the period, because the clock also ran between the step and each of the two checks.
+func clockStep(before, c Check) Gap {
+	from, to := c.Answered.Add(-MaxPause), before.Asked.Add(MaxPause)
+	return Gap{From: from, To: to, First: c.Revision + 1, Last: c.Revision, ClockStep: true}
+}
+
+// ClockStepBetween returns the period that occurred twice if the clock was set back between two consecutive checks of one writer.
+func ClockStepBetween(before, c Check) (g Gap, ok bool) {
+	return clockStep(before, c), c.IsDatedBefore(before)
 }
 
 // GapBetween returns the gap between two consecutive checks, if there is one.

@@ -41,6 +41,7 @@ type overwrites struct {
 	began             time.Time
 	keys              int
 	seconds, inSecond int
+	clockError        func(second int) time.Duration // may be nil
 }
 
 var someDay = time.Date(2026, 12, 18, 12, 0, 0, 0, time.UTC)
@@ -49,7 +50,11 @@ var someDay = time.Date(2026, 12, 18, 12, 0, 0, 0, time.UTC)
 func (o overwrites) revisionAt(second int) int64 { return int64(1 + o.keys + second*o.inSecond) }
 
 func (o overwrites) timeAt(second int) time.Time {
-	return o.began.Add(time.Duration(second) * time.Second)
+	at := o.began.Add(time.Duration(second) * time.Second)
+	if o.clockError != nil {
+		return at.Add(o.clockError(second))
+	}
+	return at
 }
 
 type messages []*pb.SnapshotResponse

@@ -21,6 +21,8 @@ type gapReport struct {
 	BetweenChains bool `json:"between_chains,omitempty"`
 	// Unrecorded means that the chain has no journal for the period, so it is unknown whether the backup was running.
 	Unrecorded bool `json:"unrecorded,omitempty"`
+	// ClockStep means that the backup host's clock was set back, so times in the period are ambiguous.
+	ClockStep bool `json:"clock_step,omitempty"`
 }
 
 // findGaps lists the gaps within the complete chains of a folder, and between them.
@@ -62,7 +64,7 @@ func gapBetween(before, after backup.State) []gapReport {
 }
 
 func newGapReport(name string, g chain.Gap) gapReport {
-	r := gapReport{Chain: name, From: g.From, To: g.To, Unrecorded: g.Unrecorded}
+	r := gapReport{Chain: name, From: g.From, To: g.To, Unrecorded: g.Unrecorded, ClockStep: g.ClockStep}
 	if g.First <= g.Last {
 		r.First, r.Last = g.First, g.Last
 	}
@@ -74,6 +76,8 @@ func (g gapReport) write(out io.Writer) {
 	switch {
 	case g.BetweenChains:
 		fmt.Fprintf(out, "no chain covers this period; %s starts after it\n", g.Chain)
+	case g.ClockStep:
+		fmt.Fprintf(out, "the backup host's clock was set back, so these times are ambiguous in %s; restore with --revision\n", g.Chain)
 	case g.First != 0 && g.Unrecorded:
 		fmt.Fprintf(out, "%s was written by an older quorumctl, which did not record gaps; --time selects revisions %d to %d by when "+
 			"the backup received them\n", g.Chain, g.First, g.Last)

@@ -152,7 +152,7 @@ func (r report) write(out io.Writer) {
 			fmt.Fprintf(out, "KEPT: %s may have another history than the newest chain, so retention keeps it (%s)\n", c.Name,
 				display.EtcdctlBytes(c.Bytes))
 		}
-		if s := c.state; s.Archived && s.Mark == nil && s.Head.Damage == nil {
+		if s := c.state; s.Mark == nil && s.Head.Damage == nil {
 			fmt.Fprintf(out, "UNFINISHED: %s is still being uploaded, was interrupted, or has lost its object complete\n", c.Name)
 		}
 		if c.Lacks != "" {

@@ -44,8 +44,8 @@ func (c *chainSource) pathOf(name string) string {
 
 // later gives the revisions after the chain's snapshot.
 func (c *chainSource) later(snapshot int64) (_ convert.Changes, err error) {
-	if c.limits.Revision != 0 && c.limits.Revision < snapshot {
-		return nil, exit.Errorf(exit.Failure, "%s begins with revision %d", c.Name, snapshot).Hint("use an earlier chain")
+	if err := c.checkStart(snapshot); err != nil {
+		return nil, err
 	}
 	var h *chain.History
 	if c.stream != nil {
@@ -72,15 +72,6 @@ func (c *chainSource) Read() (chain.Record, error) {
 	}
 	c.warnings = append(c.warnings, f.Error()+". The restored revisions precede that object")
 	return r, io.EOF
-}
-
-// reachedLimit reports whether what was read proves that no revision before the restore point is missing.
-func (c *chainSource) reachedLimit() bool {
-	checked := c.journal.NewestUntil(c.last())
-	if c.part.Left.Revision != nil {
-		checked = c.journal.Last().Asked
-	}
-	return c.last() == c.limits.Revision || !c.limits.Time.IsZero() && !checked.Before(c.limits.Time)
 }
 
 // auth returns the users that belong to the last restored revision.

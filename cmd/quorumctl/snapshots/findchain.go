@@ -4,11 +4,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/location"
-	"github.com/quorumkv/quorumkv/internal/backup"
 	"github.com/quorumkv/quorumkv/internal/backup/archive"
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/storage/chain"
@@ -53,26 +51,6 @@ func (f *restoreFlags) findChain(fetch *fetcher, name string) (*chainSource, err
 		}
 	}
 	return source, source.open(fetch)
-}
-
-// checkSkipped looks for a chain that would have been chosen if it had a readable mark.
-func (c *chainSource) checkSkipped() error {
-	at := c.limits.Time
-	if !at.IsZero() && !c.Mark.Time.Before(at) {
-		return nil
-	}
-	for _, h := range slices.Backward(c.heads) {
-		switch {
-		case h.Mark != nil, h.ClusterID != c.ClusterID, !h.Began.After(c.Began), !at.IsZero() && h.Began.After(at):
-		case h.Archived && h.Damage != nil:
-			return exit.Errorf(exit.Failure, "%s cannot be restored: %w", c.repo.Path(h.Name), h.Damage).
-				Hint("to restore the older state of the chain before it: quorumctl snapshot restore %s --data-dir DIR", c.repo.Path(c.Name))
-		case h.Archived || h.Damage != nil:
-			c.warnings = append(c.warnings, "the newer chain "+h.Name+" was not used: it is unfinished, or its file complete is missing or "+
-				"corrupt, or cannot be read. Changes after "+backup.Moment(c.Mark.Time)+" may be missing")
-		}
-	}
-	return nil
 }
 
 // open makes the snapshot of the chosen chain a local file in clear text, and prepares to read the rest.

@@ -205,7 +205,7 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 	if chain != nil {
 		result.Chain = chain.restored()
 		file = result.Chain.Folder
-		result.Warnings = slices.Concat(result.Warnings, chain.warnings, chain.keyWarnings(founded))
+		result.Warnings = slices.Concat(result.Warnings, chain.differences(), leaseWarnings(founded))
 		if !f.withoutAuth {
 			result.Warnings = append(result.Warnings, chain.authWarnings(founded)...)
 		}

@@ -50,7 +50,7 @@ func compacted(revision int64) string {
 func (r restored) notes() (notes []string) {
 	s := r.Snapshot
 	if r.Chain != nil {
-		notes = append(notes, r.Chain.note())
+		notes = append(notes, r.Chain.note(), r.Chain.timeNote())
 	}
 	if r.Chain != nil && !r.withoutAuth {
 		notes = append(notes, r.Chain.usersNote(r.Founded))

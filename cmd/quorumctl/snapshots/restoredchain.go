@@ -7,7 +7,6 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/backup"
 	"github.com/quorumkv/quorumkv/internal/cli/display"
-	"github.com/quorumkv/quorumkv/storage/chain"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
@@ -18,6 +17,8 @@ type restoredChain struct {
 	LastTime     *time.Time `json:"lastTime,omitempty"`     // missing if the revision is the snapshot's
 	NextRevision int64      `json:"nextRevision,omitempty"` // the first that --time has left out
 	NextTime     *time.Time `json:"nextTime,omitempty"`
+	// CompleteUntil is the time up to which the result is proven to have every write. It is missing if that time is unknown.
+	CompleteUntil time.Time `json:"completeUntil,omitzero"`
 	// UsersTime is the last time at which the source is known to have had the restored users, roles and authentication setting, but
 	// not after --time unless they include a change that may be later.
 	UsersTime time.Time `json:"usersTime"`
@@ -28,6 +29,7 @@ type restoredChain struct {
 func (c *chainSource) restored() *restoredChain {
 	r := &restoredChain{
 		Folder: c.path(), LastRevision: c.last(), UsersTime: cmp.Or(c.users.AsOf, c.Began), laterUsers: c.users.Later,
+		CompleteUntil: c.completeUntil(),
 	}
 	if at := c.limits.Time; at.Before(r.UsersTime) && !at.Before(c.Began) && !c.users.UnorderedIncluded {
 		r.UsersTime = at.UTC()
@@ -58,6 +60,13 @@ func (r *restoredChain) note() string {
 		text += fmt.Sprintf(". The next revision, received at %s, and all later ones were not restored", backup.Moment(*r.NextTime))
 	}
 	return text
+}
+
+func (r *restoredChain) timeNote() string {
+	if r.CompleteUntil.IsZero() {
+		return "the backup does not show up to which time the result is complete"
+	}
+	return "the result has every write until at least " + backup.Moment(r.CompleteUntil)
 }
 
 func (r *restoredChain) usersNote(f convert.Founded) string {
@@ -93,79 +102,12 @@ func (c *chainSource) authWarnings(f convert.Founded) (warnings []string) {
 	return warnings
 }
 
-// keyWarnings say which writes the restore may lack.
-func (c *chainSource) keyWarnings(f convert.Founded) (warnings []string) {
-	if gap := c.gapWarning(); gap != "" {
-		warnings = append(warnings, gap)
-	}
-	if lacks := backup.LockoutLacks(c.journal, c.mark, c.last()); lacks != "" && c.limits == (chain.Limits{}) {
-		warnings = append(warnings, lacks)
-	}
-	if end := c.endWarning(); end != "" {
-		warnings = append(warnings, end)
-	}
+// leaseWarnings are about leases whose TTL the backup lacks.
+func leaseWarnings(f convert.Founded) (warnings []string) {
 	if f.GuessedLeases > 0 {
 		warnings = append(warnings, fmt.Sprintf("the TTL of %s with keys is unknown, because the lease ended before the backup could read it. "+
 			"Those keys expire %d s after the cluster starts, unless a client renews the lease", display.Count(f.GuessedLeases, "lease"),
 			backup.GuessedLeaseTTL))
 	}
 	return warnings
-}
-
-// gapWarning is for a --time at which the backup was not following its source.
-func (c *chainSource) gapWarning() string {
-	if c.part.Left.Revision == nil {
-		return ""
-	}
-	at, next := c.limits.Time, c.last()+1
-	remedy := fmt.Sprintf("To include such revisions: quorumctl snapshot restore %s --revision N --data-dir DIR", c.path())
-	unrecorded := c.journal.Last().Answered.Before(at) && !c.journal.Confirms(c.mark)
-	for _, gap := range c.journal.Gaps() {
-		if at.After(gap.From) && at.Before(gap.To) && next <= gap.Last {
-			if unrecorded = gap.Unrecorded; unrecorded {
-				break
-			}
-			return fmt.Sprintf("--time is in a gap: the backup was interrupted between %s and %s, and cannot tell when revisions %d to %d were "+
-				"written. They are left out, although some may be from before that time. %s", backup.Moment(gap.From), backup.Moment(gap.To),
-				next, gap.Last, remedy)
-		}
-	}
-	if unrecorded {
-		return fmt.Sprintf("this chain does not record gaps at that time. If the backup was interrupted between %s and %s, revision %d and later ones may "+
-			"be from before --time. They are left out. %s", backup.Moment(cmp.Or(c.part.End.Time, c.Began)), backup.Moment(c.part.Left.Time),
-			next, remedy)
-	}
-	return ""
-}
-
-// endWarning is for a restore that wants more than the chain has.
-func (c *chainSource) endWarning() string {
-	last := c.last()
-	if c.part.Left.Revision != nil || c.limits.Revision != 0 {
-		return ""
-	}
-	until := backup.CompleteUntil(c.journal, c.mark, last)
-	if c.limits.Time.IsZero() {
-		if seen := c.journal.Last(); seen.Revision > last {
-			return fmt.Sprintf("revisions %d to %d are missing: the source had them at %s, and the backup ended before it received them",
-				last+1, seen.Revision, backup.Moment(seen.Answered))
-		}
-		return ""
-	}
-	if !c.limits.Time.After(until) {
-		return ""
-	}
-	if now := time.Now(); c.limits.Time.After(now) {
-		return fmt.Sprintf("--time is in the future, so the newest state was restored, which is complete until %s. A time without a zone is "+
-			"in UTC, and it is now %s", backup.Moment(until), backup.Moment(now))
-	}
-	text := fmt.Sprintf("--time is after the end of %s, which is complete until %s. Changes between then and %s may be missing",
-		c.Name, backup.Moment(until), backup.Moment(c.limits.Time))
-	for _, next := range c.heads {
-		if next.ClusterID == c.ClusterID && next.Began.After(c.Began) {
-			return fmt.Sprintf("%s. The backup has a gap until %s; for the state at the end of the gap, restore %s with --revision and the "+
-				"first revision that `quorumctl backup status` lists for it", text, backup.Moment(next.Began), c.pathOf(next.Name))
-		}
-	}
-	return text
 }

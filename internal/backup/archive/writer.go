@@ -161,9 +161,10 @@ func (w *Writer) AddCheck(c chain.Check) (err error) {
 	defer w.mu.Unlock()
 	if w.manifest.Started.IsZero() {
 		w.manifest.Started = inMillis(c.Asked)
+	} else if g, ok := chain.ClockStepBetween(w.check, c); ok {
+		w.addGap(g)
 	} else if g, ok := chain.GapBetween(w.check, c); ok && !c.Denied {
-		gaps := append(w.manifest.Gaps, chain.Gap{From: inMillis(g.From), To: inMillis(g.To), First: g.First, Last: g.Last})
-		w.manifest.Gaps = gaps[max(0, len(gaps)-maxGaps):]
+		w.addGap(g)
 	}
 	w.hasNews = w.hasNews || w.to.Plain || c.Revision != w.check.Revision || c.Auth != w.check.Auth || c.Denied || c.Resumed
 	if !c.Denied {
@@ -172,6 +173,12 @@ func (w *Writer) AddCheck(c chain.Check) (err error) {
 	w.seenAuth, w.manifest.Lockout = max(w.seenAuth, c.Auth.Revision), time.Time{}
 	w.buffer.Journal, err = c.Append(w.buffer.Journal)
 	return err
+}
+
+func (w *Writer) addGap(g chain.Gap) {
+	g.From, g.To = inMillis(g.From), inMillis(g.To)
+	gaps := append(w.manifest.Gaps, g)
+	w.manifest.Gaps = gaps[max(0, len(gaps)-maxGaps):]
 }
 
 // inMillis rounds a time as the journal does.
