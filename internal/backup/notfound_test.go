@@ -102,7 +102,7 @@ func TestRetentionOfOrphans(t *testing.T) {
 		"snapshot outside keep": {[]string{chain.CompleteName}, keep + orphanAge, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			in(t, destinations[1:], func(a *backupTest) {
+			everywhere(t, func(a *backupTest) {
 				orphan := a.backUp(Config{})
 				for _, pattern := range c.lost {
 					a.delete(a.objects(pattern)...)

@@ -244,6 +244,9 @@ func (r *run) abandon(ctx context.Context, err error) error {
 		err = fmt.Errorf("%s: %w", r.pending.member, err)
 	}
 	r.discard(ctx)
+	if r.current != nil {
+		r.reclaim(ctx, r.current.ClusterID, err)
+	}
 	pause := time.Second
 	if failed := r.Stats.FailedSnapshots.Add(1); failed > 1 && !source.IsDamage(err) {
 		pause = min(retryInterval<<min(2*failed-3, 10), beginAgain)
@@ -263,7 +266,10 @@ func (r *run) discard(ctx context.Context) {
 	if !o.hasMark() && (r.Keep != Forever || r.To.Dir != "") {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), uploadLimit)
 		defer cancel()
-		_ = r.delete(ctx, o.Chain, "it was not completed")
+		// A write of the mark that seemed to fail may have succeeded, and a spare may have continued the chain since.
+		if stored, err := r.To.Head(ctx, o.Chain); err == nil && !stored.wasComplete() {
+			_ = r.delete(ctx, o.Chain, "it was not completed")
+		}
 	}
 }
 

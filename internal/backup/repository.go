@@ -98,8 +98,11 @@ func plainHead(fsys fs.FS, c chain.Chain) (h Head, err error) {
 	if h.Head, err = c.Head(fsys); err != nil && h.Mark == nil {
 		h.Damage, err = err, nil
 	}
-	origin, _ := fs.ReadFile(fsys, path.Join(c.Name, archive.OriginName)) // without it, retention keeps more
+	origin, originErr := fs.ReadFile(fsys, path.Join(c.Name, archive.OriginName))
 	h.Origin = string(origin)
+	if originErr != nil && !errors.Is(originErr, fs.ErrNotExist) {
+		h.Origin = "unreadable-" + c.Name // two unknown origins must not prove a common history
+	}
 	return h, err
 }
 

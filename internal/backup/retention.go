@@ -1,15 +1,16 @@
 package backup
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"fmt"
 	"math"
-	"os"
-	"path"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/backup/archive"
+	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
@@ -62,16 +63,70 @@ func Unproven(heads []Head) (names []string) {
 	return names
 }
 
-// retire deletes the oldest chains of newest's lineage, if they ended longer than keep ago, and old orphans. Other lineages and unproven
-// chains stay: they may be the only backup of the real data, or of another cluster with the same ID.
+// expiry is a chain that retention may delete.
+type expiry struct {
+	chain.Chain
+	reason string
+}
+
+// reclaimer limits the deletions on a full destination, where every failed write asks for more space.
+type reclaimer struct {
+	mu    sync.Mutex
+	spent string // the chain that was the newest when expired chains were last found
+}
+
+// retire deletes expired chains once newest is complete.
 func (r *run) retire(ctx context.Context, newest chain.Chain) error {
+	expired, err := r.expired(ctx, newest)
+	if err != nil {
+		return err
+	}
+	return r.deleteAll(ctx, expired)
+}
+
+// reclaim deletes expired chains if a write has failed for lack of space, because the snapshot that retire waits for may never fit.
+func (r *run) reclaim(ctx context.Context, cluster uint64, failure error) {
+	if !objstore.IsFull(failure) {
+		return
+	}
+	if err := r.retireEarly(ctx, cluster); err != nil && ctx.Err() == nil {
+		r.Warn("the destination is full, and expired chains were not deleted: %v", err)
+	}
+}
+
+// retireEarly is retire without a new snapshot. It first verifies the newest chain, or the expired chains might be the only intact ones.
+func (r *run) retireEarly(ctx context.Context, cluster uint64) error {
+	r.reclaimer.mu.Lock()
+	defer r.reclaimer.mu.Unlock()
+	newest, ok, err := r.To.newest(ctx, cluster, Head.hasMark)
+	if !ok || newest.Name == r.reclaimer.spent {
+		return err
+	}
+	expired, err := r.expired(ctx, newest.Chain)
+	if len(expired) == 0 {
+		return err
+	}
+	s := State{Head: newest}
+	if err := r.To.examine(ctx, &s, ExamineOptions{untried: true, Moves: func() {}}, true); err != nil {
+		return err
+	}
+	r.reclaimer.spent = newest.Name
+	if _, isIntact := s.Current(); !isIntact {
+		return fmt.Errorf("the newest chain, %s, is corrupt: %w", newest.Name, cmp.Or(s.Damage, chain.ErrDamaged))
+	}
+	return r.deleteAll(ctx, expired)
+}
+
+// expired returns the oldest chains of newest's lineage, if they ended longer than keep ago, and old orphans. Other lineages and unproven
+// chains stay: they may be the only backup of the real data, or of another cluster with the same ID.
+func (r *run) expired(ctx context.Context, newest chain.Chain) ([]expiry, error) {
 	if r.Keep == Forever {
-		return nil
+		return nil, nil
 	}
 	now := r.now()
 	heads, err := r.To.Heads(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	kept := Unproven(heads)
 	for _, lineage := range Lineages(heads) {
@@ -81,43 +136,39 @@ func (r *run) retire(ctx context.Context, newest chain.Chain) error {
 			}
 		}
 	}
-	limit := retiredPerChain
+	var withData, empty []expiry
+	inPeriod := false
 	for _, h := range heads {
-		ended := h.Began
-		if h.hasMark() {
-			ended = h.Mark.Time
-		}
-		_, noBase := os.Lstat(r.To.Path(path.Join(h.Name, chain.BaseName))) // a restore accepts a named plain chain without a mark
-		switch {
+		switch age := now.Sub(h.Began); {
 		case h.ClusterID != newest.ClusterID, !h.Began.Before(newest.Began), slices.Contains(kept, h.Name):
 		case h.Damage != nil: // its age is unknown
-		case !h.hasMark() && (h.Archived || errors.Is(noBase, os.ErrNotExist)):
-			err = r.retireOrphan(ctx, h.Chain, now.Sub(h.Began))
-		case now.Sub(ended) <= r.Keep:
-			limit = 0 // a later chain with an earlier end was written with a wrong clock
-		case limit > 0:
-			limit--
-			err = r.delete(ctx, h.Chain, "it ended before the retention period (--keep)")
+		case h.hasMark():
+			inPeriod = inPeriod || now.Sub(h.Mark.Time) <= r.Keep // a later chain with an earlier end was written with a wrong clock
+			if !inPeriod {
+				withData = append(withData, expiry{h.Chain, "it ended before the retention period (--keep)"})
+			}
+		case age > orphanAge:
+			entries, err := r.To.Store.List(ctx, h.Name)
+			switch {
+			case err != nil:
+				return nil, err
+			case !archive.HasSnapshot(entries):
+				empty = append(empty, expiry{h.Chain, "it is incomplete, and cannot be restored"})
+			case age-chainAge > r.Keep: // it may have covered a whole day, and have lost only its mark
+				withData = append(withData, expiry{h.Chain, "it is incomplete, and older than the retention period (--keep)"})
+			}
 		}
-		if err != nil {
+	}
+	return append(empty, withData[:min(len(withData), retiredPerChain)]...), nil
+}
+
+func (r *run) deleteAll(ctx context.Context, expired []expiry) error {
+	for _, e := range expired {
+		if err := r.delete(ctx, e.Chain, e.reason); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// retireOrphan deletes a chain without a mark if it is old enough. A chain that has a snapshot may have been complete and have lost only
-// its manifest, so it stays for the retention period after the day that it can cover.
-func (r *run) retireOrphan(ctx context.Context, c chain.Chain, age time.Duration) error {
-	if age <= orphanAge {
-		return nil
-	}
-	entries, err := r.To.Store.List(ctx, c.Name)
-	isRetained := archive.HasSnapshot(entries) && age-chainAge <= r.Keep
-	if err != nil || isRetained {
-		return err
-	}
-	return r.delete(ctx, c, "it is incomplete, and cannot be restored")
 }
 
 // delete deletes a chain, and reports that with the reason.

@@ -111,6 +111,7 @@ type run struct {
 	nextSnapshot time.Time            // the end of the pause after a failed one
 	idle         time.Time            // of the manifest that was last found to have no writer
 
+	reclaimer    reclaimer
 	own          sync.Map     // names of the chains that this run has begun
 	trouble      atomic.Value // the cause of the newest that was reported
 	writes       atomic.Bool  // whether it has begun to write
@@ -173,7 +174,7 @@ func (r *run) loop(ctx context.Context) error {
 		if err := os.Mkdir(r.To.Dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		if err := probe(r.To.Dir); err != nil {
+		if err := probe(r.To.Dir); err != nil && !objstore.IsFull(err) { // retention may free space
 			return err
 		}
 	}

@@ -107,6 +107,7 @@ func (k *keeper) endure(ctx context.Context, err error) error {
 	}
 	k.Stats.Failures.Add(1)
 	k.report(err)
+	k.reclaim(ctx, k.out.ClusterID, err)
 	return nil
 }
 

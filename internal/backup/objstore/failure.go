@@ -11,7 +11,9 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
+	"syscall"
 	"unicode"
 
 	"github.com/minio/minio-go/v7"
@@ -47,6 +49,14 @@ func (f *failure) isPermanent() bool {
 		return true
 	}
 	return f.permanent || f.kind == errNoObject || f.kind == ErrNoBucket || f.kind == ErrDenied || f.kind == ErrArchived
+}
+
+// IsFull reports whether a write has failed because a file system or a bucket has no space or quota left.
+func IsFull(err error) bool {
+	if f, ok := errors.AsType[*failure](err); ok {
+		return slices.Contains([]string{"QuotaExceeded", "XMinioStorageFull", "XMinioAdminBucketQuotaExceeded"}, f.code)
+	}
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
 type noObject struct{}

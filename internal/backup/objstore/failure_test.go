@@ -184,3 +184,12 @@ func TestRejectionDuringTheBody(t *testing.T) {
 		})
 	}
 }
+
+func TestFullBucket(t *testing.T) {
+	for code, want := range map[string]bool{"QuotaExceeded": true, "AccessDenied": false} {
+		b := mockBucket(t, func(w http.ResponseWriter, _ *http.Request) { respondError(w, http.StatusForbidden, code) })
+		if err := Put(t.Context(), b, "a", nil); IsFull(err) != want {
+			t.Errorf("IsFull(%v) = %t", err, !want)
+		}
+	}
+}
