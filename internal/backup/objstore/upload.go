@@ -2,6 +2,7 @@ package objstore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"crypto/rand"
@@ -122,7 +123,7 @@ func (u *upload) sendPart() {
 		err := u.operation().run(u.ctx, func() error {
 			stored, err := b.client.PutObjectPart(u.ctx, b.name, key, u.id, part.PartNumber, bytes.NewReader(content), int64(len(content)), options)
 			part.ETag = stored.ETag
-			return err
+			return cmp.Or(err, b.requireETag(stored.ETag))
 		})
 		if err != nil {
 			u.end(err)
@@ -153,10 +154,20 @@ func (u *upload) Commit() error {
 func (u *upload) putObject() error {
 	b, sum := u.bucket, contentMD5(u.buffer)
 	return u.operation().run(u.ctx, func() error {
-		_, err := b.client.PutObject(u.ctx, b.name, b.key(u.name), bytes.NewReader(u.buffer), int64(len(u.buffer)), sum, "",
+		stored, err := b.client.PutObject(u.ctx, b.name, b.key(u.name), bytes.NewReader(u.buffer), int64(len(u.buffer)), sum, "",
 			minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: b.options.Encryption})
-		return err
+		return cmp.Or(err, b.requireETag(stored.ETag))
 	})
+}
+
+// requireETag rejects a successful response to a PUT that does not confirm the upload, such as a proxy's default page.
+func (b *bucket) requireETag(etag string) error {
+	if etag != "" {
+		return nil
+	}
+	f := unreachable(maxAttempts, b.client.EndpointURL().Host+" did not confirm the upload with an ETag")
+	f.hint = "check AWS_ENDPOINT_URL, and any proxy in front of the S3 server"
+	return f
 }
 
 func (u *upload) completeMultipart() error {

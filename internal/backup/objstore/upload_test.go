@@ -113,3 +113,25 @@ func TestBufferSizes(t *testing.T) {
 		u.Abort()
 	}
 }
+
+func TestEmptyResponseConfirmsNothing(t *testing.T) {
+	for _, c := range []struct {
+		name, content, method, want string
+		kind                        error
+	}{
+		{"object", "small", http.MethodPut, "ETag", ErrUnreachable},
+		{"part", alphabet, http.MethodPut, "ETag", ErrUnreachable},
+		{"completion", alphabet, http.MethodPost, "HTTP status 200", nil},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			m := &uploadMock{t: t}
+			b := mockBucket(t, func(w http.ResponseWriter, r *http.Request) {
+				if r.Method != c.method || r.URL.Query().Has("uploads") {
+					m.serve(w, r)
+				}
+			})
+			wantError(t, Put(t.Context(), b, "a", []byte(c.content)), c.kind, c.want)
+		})
+	}
+}
