@@ -633,3 +633,24 @@ func TestSegmentsAreCompressed(t *testing.T) {
 		}
 	})
 }
+
+func TestQuickStatusFindsMissingRevisions(t *testing.T) {
+	everywhere(t, func(a *backupTest) {
+		a.backUp(Config{})
+		a.backUp(Config{})
+		damage := func() error {
+			all, err := a.repo.Examine(a.Context(), a.heads(a.repo), ExamineOptions{Quick: true})
+			a.must(err)
+			return all[0].Damage
+		}
+		for _, name := range a.objects("*.revs*") {
+			a.must(damage())
+			content := a.read(name)
+			a.delete(name)
+			if damage() == nil {
+				a.Errorf("the quick status passes without %s", name)
+			}
+			a.put(name, content)
+		}
+	})
+}

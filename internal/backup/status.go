@@ -117,7 +117,7 @@ func (r Repository) examine(ctx context.Context, s *State, o ExamineOptions, isN
 		s.Bytes = s.Manifest.Bytes
 	}
 	if !s.Archived {
-		return s.tryPlain(ctx, r.Dir, o)
+		return s.tryPlain(ctx, r.Dir, o, isNewest)
 	} else if o.Quick || s.Manifest == nil {
 		return nil
 	}
@@ -144,14 +144,17 @@ func (s *State) noteDamage(err error) error {
 	return err
 }
 
-func (s *State) tryPlain(ctx context.Context, dir string, o ExamineOptions) error {
+func (s *State) tryPlain(ctx context.Context, dir string, o ExamineOptions, isNewest bool) error {
 	if journal, err := archive.ReadJournal(os.DirFS(dir), s.Chain); err == nil {
 		s.Journal = journal
 	} else if s.noteDamage(err) != nil {
 		return err
 	}
 	if o.Quick {
-		return nil
+		if !isNewest || s.Damage != nil {
+			return nil
+		}
+		return s.noteDamage(archive.CheckPlainFiles(dir, s.Head.Head))
 	}
 	return s.try(ctx, filepath.Join(dir, s.Name, chain.BaseName), o.Moves, func() (*chain.History, error) {
 		return s.History(os.DirFS(dir), s.Snapshot)

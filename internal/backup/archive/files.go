@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"path"
+	"path/filepath"
 	"sync"
 
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
@@ -147,6 +148,29 @@ func ReadJournal(fsys fs.FS, c chain.Chain) (*chain.Journal, error) {
 		return nil, damageError{"the journal is missing or corrupt, so changes to users and gaps are unknown"}
 	}
 	return j, err
+}
+
+// CheckPlainFiles returns an error that matches [chain.ErrDamaged] if a plain chain with a mark lacks a file of revisions. Nothing records
+// the number of the last file, so the chain's last revision is compared with the mark.
+func CheckPlainFiles(dir string, h chain.Head) error {
+	numbers, err := h.Files(os.DirFS(dir))
+	if err != nil {
+		return err
+	}
+	for i, number := range numbers {
+		if number != i+1 {
+			return missing(chain.RevsName(i + 1))
+		}
+	}
+	_, last, err := h.Ends(os.DirFS(dir), math.MaxInt64)
+	if err != nil || last.Number() >= h.Mark.Revision {
+		return err
+	}
+	snapshot, _, err := convert.Newest(filepath.Join(dir, h.Name, chain.BaseName))
+	if err != nil || snapshot >= h.Mark.Revision {
+		return err
+	}
+	return missing(fmt.Sprintf("revision %d", max(snapshot, last.Number())+1))
 }
 
 // ContinuePlain is [Destination.Continue] for a plain chain, whose files say what a manifest would. If the error matches
