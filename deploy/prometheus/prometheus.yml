@@ -29,3 +29,10 @@ scrape_configs:
   #   static_configs:
   #     - targets: ['127.0.0.1:2382']
   #       labels: {cluster: production}
+
+  # To monitor quorumkv-snapshot.timer, run node_exporter with --collector.systemd on the backup host, and enable this job. Its name must
+  # not contain quorumkv.
+  # - job_name: node
+  #   static_configs:
+  #     - targets: ['127.0.0.1:9100']
+  #       labels: {cluster: production}

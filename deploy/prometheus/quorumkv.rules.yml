@@ -324,7 +324,7 @@ groups:
             The hash comparisons between the members of {{ or $labels.cluster $labels.job }} repeatedly fail to reach a majority.
           runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvhistoriesundecided
 
-      # Every kind of backup takes a snapshot once a day.
+      # Every kind of backup takes a snapshot once a day. Members count the snapshots that they send, whether or not those are stored.
       - alert: QuorumKVNoBackup
         expr: |
           sum by (job, namespace, cluster) (increase(grpc_server_handled_total{
@@ -339,6 +339,39 @@ groups:
           description: >-
             No snapshot of {{ or $labels.cluster $labels.job }} has been taken for 26 hours.
           runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvnobackup
+
+  # Scheduled snapshots, from the metrics of node_exporter's systemd collector and of kube-state-metrics.
+  - name: quorumkv-snapshots
+    rules:
+      # The range keeps the alert firing during the next attempt. Only a run that succeeds leaves the unit inactive.
+      - alert: QuorumKVBackupTimerFails
+        expr: |
+          max without (state) (max_over_time(node_systemd_unit_state{name="quorumkv-snapshot.service", state="failed"}[1h])) == 1
+            unless max without (state) (node_systemd_unit_state{name="quorumkv-snapshot.service", state="inactive"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A scheduled snapshot was not stored.
+          description: >-
+            The last run of quorumkv-snapshot.service on {{ $labels.instance }} has failed.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvbackuptimerfails
+
+      # This also covers a job whose pod never starts, and a CronJob that has never succeeded and so has no time of success.
+      - alert: QuorumKVBackupCronJobFails
+        expr: |
+          max by (cluster, namespace, cronjob) (
+            kube_cronjob_status_last_schedule_time{cronjob=~".*(quorumkv|etcd).*-backup-.+"}
+              unless kube_cronjob_status_last_successful_time >= kube_cronjob_status_last_schedule_time
+          )
+        for: 45m
+        labels:
+          severity: warning
+        annotations:
+          summary: A scheduled snapshot was not stored.
+          description: >-
+            The CronJob {{ $labels.namespace }}/{{ $labels.cronjob }} has not succeeded since it was last scheduled.
+          runbook_url: https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#quorumkvbackupcronjobfails
 
   # Continuous backups, from the metrics of quorumctl backup run --listen-metrics.
   - name: quorumkv-backup

@@ -513,6 +513,68 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorumKVNoBackup", cluster="bad"}', value: 1}
 
+  # The alert lasts through the next attempt, which succeeds after 70 minutes. Neither a long run nor another unit counts.
+  - name: QuorumKVBackupTimerFails
+    interval: 1m
+    input_series:
+      - series: node_systemd_unit_state{job="node", cluster="bad", name="quorumkv-snapshot.service", state="failed"}
+        values: 1x59 0x30
+      - series: node_systemd_unit_state{job="node", cluster="bad", name="quorumkv-snapshot.service", state="inactive"}
+        values: 0x69 1x20
+      - series: node_systemd_unit_state{job="node", cluster="good", name="quorumkv-snapshot.service", state="failed"}
+        values: 0x90
+      - series: node_systemd_unit_state{job="node", cluster="good", name="quorumkv-snapshot.service", state="inactive"}
+        values: 0x69 1x20
+      - series: node_systemd_unit_state{job="node", cluster="good", name="other.service", state="failed"}
+        values: 1x90
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 14m
+      - expr: *firing
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="QuorumKVBackupTimerFails", cluster="bad"}', value: 1}
+      - expr: *firing
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="QuorumKVBackupTimerFails", cluster="bad"}', value: 1}
+      - expr: *firing
+        eval_time: 71m
+
+  # The job of "bad" succeeds in its second run, and the job of "never" has no success at all. Other CronJobs do not count.
+  - name: QuorumKVBackupCronJobFails
+    interval: 1m
+    input_series:
+      - series: kube_cronjob_status_last_schedule_time{cluster="bad", namespace="a", cronjob="quorumkv-backup-hourly"}
+        values: 1000x59 4600x30
+      - series: kube_cronjob_status_last_successful_time{cluster="bad", namespace="a", cronjob="quorumkv-backup-hourly"}
+        values: 10x69 5200x20
+      - series: kube_cronjob_status_last_schedule_time{cluster="never", namespace="a", cronjob="quorumkv-backup-hourly"}
+        values: 1000x90
+      - series: kube_cronjob_status_last_schedule_time{cluster="good", namespace="a", cronjob="quorumkv-backup-hourly"}
+        values: 1000x59 4600x30
+      - series: kube_cronjob_status_last_successful_time{cluster="good", namespace="a", cronjob="quorumkv-backup-hourly"}
+        values: 10x29 2800x60
+      - series: kube_cronjob_status_last_schedule_time{cluster="good", namespace="a", cronjob="mail-backup-daily"}
+        values: 1000x90
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 44m
+      - expr: *firing
+        eval_time: 46m
+        exp_samples:
+          - {labels: '{alertname="QuorumKVBackupCronJobFails", cluster="bad"}', value: 1}
+          - {labels: '{alertname="QuorumKVBackupCronJobFails", cluster="never"}', value: 1}
+      - expr: *firing
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="QuorumKVBackupCronJobFails", cluster="bad"}', value: 1}
+          - {labels: '{alertname="QuorumKVBackupCronJobFails", cluster="never"}', value: 1}
+      - expr: *firing
+        eval_time: 71m
+        exp_samples:
+          - {labels: '{alertname="QuorumKVBackupCronJobFails", cluster="never"}', value: 1}
+
   # The alerts for members ignore a backup process that is down or restarts.
   - name: QuorumKVBackupDown
     interval: 1m
