@@ -42,7 +42,7 @@ func (d *Directory) Test(limit time.Duration) error {
 	if err := d.checkEntries(); err != nil {
 		return err
 	}
-	if err := d.write(); err != nil && !errors.Is(err, unix.ENOSPC) { // the member measures its free space separately
+	if err := d.write(); err != nil && !isFull(err) { // the member reports a lack of space separately
 		return err
 	}
 	if time.Since(start) > limit {
@@ -50,6 +50,8 @@ func (d *Directory) Test(limit time.Duration) error {
 	}
 	return nil
 }
+
+func isFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
 func (d *Directory) checkEntries() error {
 	current, err := os.Stat(d.path)
