@@ -224,14 +224,9 @@ func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, unreadable(err)
 }
 
-// WriteAt reports a full disk as ErrNoSpace only when nothing was written: a write cut in the middle is a failed write
-// like any other.
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 	n, err := f.file.WriteAt(p, off)
-	if err != nil && n == 0 {
-		err = noSpace(err)
-	}
-	return n, err
+	return n, noSpace(err)
 }
 
 // Sync never returns ErrNoSpace, even if that is what the volume said (delayed allocation, quotas): something was

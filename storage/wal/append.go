@@ -32,7 +32,8 @@ const (
 // vanish in a crash, whole, with what follows; the next Append syncs it before it writes (W1).
 //
 // After an error nothing is known about the record, and the log refuses all further work. The exception is
-// env.ErrNoSpace: nothing of the record was written, and the log is as it was.
+// env.ErrNoSpace: the log continues as if the call had not been made, and the next frame overwrites what was written. A crash before
+// then leaves a torn write or the whole record, like a crash during the call.
 func (l *Log) Append(r Record, sync bool) error {
 	if err := l.usable(); err != nil {
 		return err
@@ -137,9 +138,9 @@ func (l *Log) write(h frameHeader, sync bool, written func()) error {
 	if _, err := l.file.WriteAt(l.buf, l.off); err != nil {
 		err = fmt.Errorf("write log segment %d at offset %d (%s): %w", l.number, l.off, h, err)
 		if errors.Is(err, env.ErrNoSpace) {
-			return err // file systems that copy on write need space for what is preallocated, too; nothing was written
+			return err // file systems that copy on write need space for what is preallocated, too
 		}
-		return l.fail(err) // part of the frame may be there: a doubt that only recovery can resolve
+		return l.fail(err) // only recovery can tell what the disk has
 	}
 	if written != nil {
 		written()
