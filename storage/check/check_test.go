@@ -247,6 +247,12 @@ func TestDamage(t *testing.T) {
 		{"log, its newest segments missing", three, func(r *rig) {
 			r.remove("wal/0000000000000003.log")
 			r.remove("wal/0000000000000004.log")
+		}, []string{"repairs wal SEGMENT at 29-0"}, "although it was the newest segment"},
+		{"log, its newest segments and their marker missing", three, func(r *rig) {
+			names := r.fs.PeekDir(datadir.WAL)
+			r.remove(path.Join(datadir.WAL, names[len(names)-1]))
+			r.remove("wal/0000000000000003.log")
+			r.remove("wal/0000000000000004.log")
 		}, []string{"repairs wal SEGMENT at 29-0"}, "the state has applied index 41"},
 		{"log, all of it missing", three, func(r *rig) {
 			names, err := r.fs.List(datadir.WAL)
@@ -489,7 +495,9 @@ func TestUnreadableLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range segments {
-		r.flip(path.Join(datadir.WAL, name), 9)
+		if path.Ext(name) == ".log" {
+			r.flip(path.Join(datadir.WAL, name), 9)
+		}
 	}
 	if l := r.run().Log; l != nil {
 		t.Errorf("log %+v", l)

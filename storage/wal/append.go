@@ -202,7 +202,7 @@ func (l *Log) roll(h frameHeader, r Record) error {
 	if err := old.Close(); err != nil {
 		return l.fail(fmt.Errorf("close log segment %d: %w", next.prev, err))
 	}
-	return nil
+	return l.markNewest()
 }
 
 // use makes a new segment the current one.

@@ -18,6 +18,15 @@ type directory struct {
 	litter []string
 	// spares are the spare files of an earlier process, complete names.
 	spares []string
+	marker marker
+}
+
+// newest is the highest segment number that is known to have been used, or 0.
+func (d directory) newest() uint64 {
+	if len(d.numbers) == 0 {
+		return d.marker.number
+	}
+	return max(d.marker.number, d.numbers[len(d.numbers)-1])
 }
 
 func readDirectory(f env.FS, dir string) (directory, error) {
@@ -29,6 +38,11 @@ func readDirectory(f env.FS, dir string) (directory, error) {
 	for _, name := range names {
 		if n, ok := parseSegmentName(name); ok {
 			d.numbers = append(d.numbers, n)
+		} else if m, ok := parseMarker(name); ok {
+			if d.marker.number != 0 { // an interrupted rename has left both names, and the higher one sorts last
+				d.litter = append(d.litter, d.marker.name(dir))
+			}
+			d.marker = m
 		} else if strings.HasSuffix(name, spareSuffix) {
 			d.spares = append(d.spares, dir+"/"+name)
 		} else if strings.HasSuffix(name, tmpSuffix) && name != nextName {
@@ -49,6 +63,9 @@ type link struct {
 	broken string
 }
 
+// cutShort reports whether the marker shows that the file is truncated or missing.
+func (l *link) cutShort() bool { return l.bytes < l.createdBytes }
+
 // chain follows the segments from the newest back to the oldest, and returns them oldest first, and those that have no
 // place in it: boots that added nothing were replaced by the next one, which took over their predecessor.
 //
@@ -56,10 +73,19 @@ type link struct {
 // becomes a broken link, so that replay can say which entries are behind it.
 func (d directory) chain(f env.FS, dir string, cfg Config, w *window) (links []link, replaced []uint64, err error) {
 	rest := slices.Clone(d.numbers)
+	if newest := d.newest(); !slices.Contains(rest, newest) {
+		links = append(links, link{
+			segment: segment{number: newest, name: segmentName(dir, newest), createdBytes: d.marker.bytes},
+			broken:  "the file is missing, although it was the newest segment",
+		})
+	}
 	for len(rest) > 0 {
 		l, err := readLink(f, dir, cfg, w, rest[len(rest)-1])
 		if err != nil {
 			return nil, nil, err
+		}
+		if isNewest := len(links) == 0; isNewest && l.number == d.marker.number {
+			l.createdBytes = d.marker.bytes
 		}
 		rest = rest[:len(rest)-1]
 		links = append(links, l)

@@ -25,6 +25,9 @@
 // W6: a file is reused only by the process that compacted it, after its old name is durably gone, and under a higher
 // number. So its old frames fail their checksums.
 //
+// W7: the empty file wal/newest-<number>-<size>.tmp names a segment only after that segment's name and size are durable. Segments are
+// never shortened, and the newest is never removed. So a log without that segment or a later one, or with a shorter file, is corrupt.
+//
 // # Recovery
 //
 // A scanner (scan.go) reads the segments in order, and reports valid and damaged parts to a replay (replay.go). The replay rebuilds
@@ -32,7 +35,7 @@
 // determine the state after damage.
 //
 // Was the damaged part synced? Any of these proves it: a valid frame header after it (W1); the next segment's header (W3); its
-// position in a segment's first Born bytes (W3); the applied index (W2); a read error, since what a crash leaves can be read. Without
+// position in a segment's first Born bytes (W3); the applied index (W2); a truncated file (W7); a read error. Without
 // proof it is a torn write, and the log ends before it. One case is undecidable: damage to the last synced frame looks like a torn
 // write until a seal or another frame follows it. A seal is written at the first tick after 50 ms without writes.
 //

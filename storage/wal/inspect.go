@@ -63,7 +63,12 @@ func Inspect(f env.FS, dir string, cfg Config, applied uint64, read func(bytes i
 		return Inspection{}, err
 	}
 	if in.Corrupt != nil {
-		return in, in.salvage(f, dir, cfg, applied)
+		err := in.salvage(f, dir, cfg, applied)
+		if last := &links[len(links)-1]; !in.Whole && last.cutShort() && in.Corrupt.Segment == last.name {
+			// The rest is the log as it once was, and as useful to a recovery as the log of a member that lags.
+			in.Base, in.Entries, in.CommitHint = r.log.base, r.log.entries, r.log.commit()
+		}
+		return in, err
 	}
 	in.Recovered, in.Rotten = r.recovered(in.Torn), r.ignoredSynced
 	return in, nil

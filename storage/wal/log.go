@@ -77,6 +77,7 @@ type Log struct {
 	segments []segmentInfo
 	// spares are the names of compacted segments that wait for reuse; see spare.go.
 	spares []string
+	marker marker
 
 	buf []byte
 	err error // sticky

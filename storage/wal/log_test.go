@@ -14,9 +14,15 @@ import (
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 )
 
+// withoutMarker lists the files of the log that have content.
+func withoutMarker(f env.FS) ([]string, error) {
+	names, err := f.List(testDir)
+	return slices.DeleteFunc(names, func(name string) bool { _, ok := parseMarker(name); return ok }), err
+}
+
 func (s *scripted) files() []string {
 	s.t.Helper()
-	names, err := s.fs.List(testDir)
+	names, err := withoutMarker(s.fs)
 	must(s.t, err)
 	return names
 }

@@ -23,7 +23,7 @@ func TestOriginalOfALostCopyIsSynced(t *testing.T) {
 	}
 	must(t, restart().Append(Record{Entries: run(2, 3, 1)}, false))
 	must(t, restart().Append(Record{Entries: run(4, 4, 1)}, true))
-	names, err := disk.List("wal")
+	names, err := withoutMarker(disk)
 	must(t, err)
 	newest := "wal/" + names[len(names)-1]
 	disk.Rot(newest, segmentHeaderUnit, 8, func(p []byte) { clear(p) })
@@ -58,7 +58,7 @@ func TestOriginalOfALostCopyAfterAFailedSync(t *testing.T) {
 			t.Fatal("the failed sync went unnoticed")
 		}
 		must(t, restart().Append(Record{Entries: run(4, 4, 1)}, true))
-		names, err := disk.List("wal")
+		names, err := withoutMarker(disk)
 		must(t, err)
 		disk.Rot("wal/"+names[len(names)-1], segmentHeaderUnit, 8, func(p []byte) { clear(p) })
 		restart()
@@ -80,7 +80,7 @@ func TestLostCopyWithoutAnOriginal(t *testing.T) {
 	must(t, err)
 	must(t, l.Compact(3))
 	must(t, l.Close())
-	names, err := disk.List("wal")
+	names, err := withoutMarker(disk)
 	must(t, err)
 	disk.Rot("wal/"+names[len(names)-1], segmentHeaderUnit, 8, func(p []byte) { clear(p) })
 	if _, _, err = Open(disk, "wal", cfg, 3); err != nil {
@@ -98,7 +98,7 @@ func TestDamageBeyondALostCopy(t *testing.T) {
 		must(t, l.Append(Record{Entries: entries}, true))
 		must(t, l.Close())
 	}
-	names, err := disk.List("wal")
+	names, err := withoutMarker(disk)
 	must(t, err)
 	newest := "wal/" + names[len(names)-1]
 	const block = 4096

@@ -196,6 +196,9 @@ func (r *replay) onBadCopy(d damage) {
 	}
 }
 
+// onLostSpace handles the loss of preallocated space after the last frame. It changes no state, but no crash causes it.
+func (r *replay) onLostSpace(d damage) { r.ignored, r.ignoredSynced = d.String(), true }
+
 // onEnd handles the end of the WAL, and describes the torn write if there is one. The log must reach the applied index (W2).
 func (r *replay) onEnd(applied uint64) (torn string, loss *CorruptError) {
 	if last := r.log.lastIndex(); applied > last {

@@ -114,10 +114,7 @@ func Rebuild(f env.FS, dir string, cfg Config, base Snapshot, entries []*raftpb.
 	if err != nil {
 		return err
 	}
-	number := uint64(1)
-	if n := len(d.numbers); n > 0 {
-		number = d.numbers[n-1] + 1
-	}
+	number := d.newest() + 1
 	// After a power cut under the first release a prepared file may hold frames, and nothing covers them here.
 	if err := f.Remove(path.Join(dir, nextName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("rebuild log: %w", err)

@@ -15,6 +15,8 @@ type segment struct {
 	start  int64 // the offset of the first frame
 	added  bool  // set by the replay if the segment has content other than a boot copy
 	end    int64 // the offset after the last frame; 0 unless the scan has ended there without damage
+
+	createdBytes int64 // the size according to the marker; 0 if it is unknown
 }
 
 func (s *segment) isBootCopy(h frameHeader) bool {
@@ -109,6 +111,7 @@ func (s *scanner) next() (more bool, err error) {
 			s.reportGap(g)
 		} else {
 			s.seg.end = s.off
+			s.reportShortFile()
 		}
 		if !g.found {
 			s.off = s.w.size
@@ -167,10 +170,26 @@ func (s *scanner) atCleanEnd(g gap) bool {
 	switch h := &s.seg.header; {
 	case g.found || s.end.known || s.off < h.born:
 		return false
+	case s.truncated() && s.off+frameHeaderSize > s.w.size: // another frame may have followed
+		return false
 	case !g.dirty:
 		return true
 	default: // only the old content of a reused file may follow, after an end marker
 		return h.reused && g.dirtyFrom >= s.off+endMarkerSize && s.r.integrity.state == intact && !s.w.unreadable(s.off, s.w.size)
+	}
+}
+
+// truncated reports whether the file is shorter than it was created, which no crash causes (W7).
+func (s *scanner) truncated() bool { return s.w.size < s.seg.createdBytes }
+
+func (s *scanner) describeTruncation() string {
+	return fmt.Sprintf("the file was truncated from %d to %d bytes", s.seg.createdBytes, s.w.size)
+}
+
+// reportShortFile reports a truncation that has removed only unused space.
+func (s *scanner) reportShortFile() {
+	if s.truncated() {
+		s.r.onLostSpace(damage{segment: s.seg.name, what: s.describeTruncation() + ", after the end of the WAL"})
 	}
 }
 
@@ -191,7 +210,7 @@ func (s *scanner) reportGap(g gap) {
 	}
 	born := s.seg.header.born
 	d := s.damage(s.off, to, what)
-	d.unknownFrames, d.openEnded = true, !g.found && g.dirtyTo >= born
+	d.unknownFrames, d.openEnded = true, !g.found && (g.dirtyTo >= born || s.truncated())
 	if !s.r.hasOriginal(s.off) {
 		s.r.onBadHeader(d)
 		return
@@ -212,6 +231,8 @@ func (s *scanner) damage(from, to int64, what string) damage {
 // ownProof returns evidence that damage to the bytes [from, to) is not a torn write, whatever follows them, or "" without such evidence.
 func (s *scanner) ownProof(from, to int64) string {
 	switch {
+	case s.truncated() && to == s.w.size:
+		return s.describeTruncation()
 	case from < s.seg.header.born: // W3
 		return fmt.Sprintf("the first %d bytes of the segment were synced before the file was renamed", s.seg.header.born)
 	case s.w.unreadable(from, to):

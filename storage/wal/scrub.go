@@ -198,7 +198,7 @@ func (l *Log) Renew(base Snapshot, entries []*raftpb.Entry) error {
 	if first != nil {
 		l.advance(first.frameHeader, first.record)
 	}
-	if err := errors.Join(old.Close(), sweep(l.fs, l.dir, nil, replaced)); err != nil {
+	if err := errors.Join(old.Close(), l.markNewest(), sweep(l.fs, l.dir, nil, replaced)); err != nil {
 		return l.fail(fmt.Errorf("rewrite the WAL: %w", err))
 	}
 	return nil

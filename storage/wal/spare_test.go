@@ -192,12 +192,13 @@ func TestOldFramesFailTheirChecksums(t *testing.T) {
 	}
 }
 
-// When all segments are lost, their numbers start again. A spare from before then has valid frames for one of them.
+// When all segments and the marker are lost, the numbers start again. A spare from before then has valid frames for one of them.
 func TestRebuiltLogIgnoresOldSpares(t *testing.T) {
 	s := newScripted(t)
 	s.fill(2)
 	must(t, s.log.Compact(s.log.terms.last))
 	must(t, s.fs.Remove(segmentName(testDir, s.log.number)))
+	must(t, s.fs.Remove(s.log.marker.name(testDir)))
 	must(t, Rebuild(s.fs, testDir, s.cfg, origin, nil, 0))
 	s.reopen(0)
 	s.put("", 2, 60, 2)

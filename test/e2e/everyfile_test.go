@@ -118,7 +118,7 @@ func (m singleMember) remedy(t *testing.T, n *cluster.Node, file, damage, messag
 	says := func(text string) bool { return strings.Contains(message, text) }
 	name := strings.TrimPrefix(file, "member/quorumkv/")
 	if path.Dir(name) == "wal" && damage == "missing" {
-		name = "wal" // no file records the name of the last segment
+		name = "wal" // the error for a WAL without segments names the directory
 	}
 	if !says(name) {
 		t.Errorf("the error does not name %s", name)

@@ -37,7 +37,6 @@ func TestTornWAL(t *testing.T) {
 			}
 			overwrite(t, f.path, f.end, data[last.offset:last.offset+max(last.size/2, 32)])
 		}},
-		{"truncated after the last frame", func(t *testing.T, f walFile) { truncate(t, f.path, f.end) }},
 		{"truncated inside the zeros", func(t *testing.T, f walFile) { truncate(t, f.path, min(f.end+777, f.size)) }},
 		{"an unfinished next segment", func(t *testing.T, f walFile) {
 			write(t, filepath.Join(filepath.Dir(f.path), "next.tmp"), string(noise(rng, 5000)))
@@ -127,6 +126,14 @@ func TestRepair(t *testing.T) {
 		{"the head of the newest segment", "WAL repaired", func(t *testing.T, n *cluster.Node) {
 			files := readWAL(t, n)
 			overwrite(t, files[len(files)-1].path, 0, make([]byte, 512))
+		}},
+		{"the newest segment", "WAL repaired", func(t *testing.T, n *cluster.Node) {
+			files := readWAL(t, n)
+			testkit.Must(t, os.Remove(files[len(files)-1].path))
+		}},
+		{"the end of the newest segment", "WAL repaired", func(t *testing.T, n *cluster.Node) {
+			files := readWAL(t, n)
+			truncate(t, files[len(files)-1].path, files[len(files)-1].end)
 		}},
 		{"all of the log", "WAL repaired", func(t *testing.T, n *cluster.Node) { removeFiles(t, n, "wal", "*.log") }},
 		{"the state's meta pages", "state file is corrupt and will be rebuilt", func(t *testing.T, n *cluster.Node) {

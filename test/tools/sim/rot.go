@@ -49,7 +49,12 @@ func (n *node) rot() {
 		n.rememberLog()
 		n.hurt = n.rotStale() || n.hurt
 	case "log gone":
-		for _, s := range n.segments() {
+		gone := n.segments()
+		if newest := gone[len(gone)-1:]; n.rng.IntN(2) == 0 && n.marked(newest[0]) {
+			n.rememberLog()
+			gone = newest
+		}
+		for _, s := range gone {
 			n.remove("wal/" + s)
 		}
 		if err := n.fs.SyncDir("wal"); err != nil { // or a power cut would bring back some of it, and not the newest
@@ -185,6 +190,12 @@ func (n *node) sizeOf(name string) int64 {
 // segments are the names of the log's files, oldest first.
 func (n *node) segments() []string {
 	return slices.DeleteFunc(n.fs.PeekDir("wal"), func(s string) bool { return !strings.HasSuffix(s, ".log") })
+}
+
+// marked reports whether the WAL's marker names a segment, which is the evidence for its loss.
+func (n *node) marked(segment string) bool {
+	prefix := "newest-" + strings.TrimSuffix(segment, ".log")
+	return slices.ContainsFunc(n.fs.PeekDir("wal"), func(s string) bool { return strings.HasPrefix(s, prefix) })
 }
 
 // rotLog damages a place in the log that has evidence behind it.
