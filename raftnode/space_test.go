@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/raftnode"
 )
@@ -51,5 +52,35 @@ func TestBallastWhereSpaceCannotBeReserved(t *testing.T) {
 		if exists := slices.Contains(n.fs.PeekDir(""), "ballast"); exists != (bytes > 0) {
 			t.Errorf("with the setting %d, the ballast exists: %t", bytes, exists)
 		}
+	}
+}
+
+// The WAL does not record that the last write is committed, and has no space for the entry of the next term.
+func TestStartOnAFullDisk(t *testing.T) {
+	c, n, _ := rarelyFlushing(t, raftnode.Config{BallastBytes: -1})
+	n.propose("put", putRequest("k", "v"))
+	c.settle()
+	want := n.view.KV.Revision()
+	for range 2 {
+		n.crash(true)
+		n.fs.SetCapacity(1)
+		n.fault = func(op memfs.Op) error {
+			if op.Kind == memfs.OpCreate || op.Kind == memfs.OpRename {
+				return env.ErrNoSpace
+			}
+			return nil
+		}
+		n.open()
+		c.tick(3, n)
+		if n.raft == nil || !n.raft.Status().Ready || n.view.KV.Revision() != want {
+			t.Fatalf("the member does not serve revision %d: %s", want, c.take())
+		}
+	}
+	n.fault = nil
+	n.fs.SetCapacity(memfs.Unlimited)
+	c.tick(50, n)
+	n.propose("put", putRequest("k", "w"))
+	if c.settle(); n.view.KV.Revision() != want+1 {
+		t.Errorf("no write succeeds with space: %s", c.take())
 	}
 }

@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -34,18 +35,20 @@ func (f *walFiles) openHardState() (err error) {
 	return nil
 }
 
-// openLog opens the WAL for appending. It reads the WAL first if log is nil.
+// openLog opens the WAL for appending. It reads the WAL first if log is nil. On a full disk, the first write waits for space.
 func (f *walFiles) openLog(log *wal.Reading, applied uint64) (rec wal.Recovered, err error) {
-	err = ballast.Spend(f.fs, func() (err error) {
-		if log == nil {
-			if log, err = wal.Read(f.fs, walDir, f.cfg); err != nil {
-				return err
-			}
+	if log == nil {
+		if log, err = wal.Read(f.fs, walDir, f.cfg); err != nil {
+			return rec, err
 		}
+	}
+	err = ballast.Spend(f.fs, func() (err error) {
 		f.log, rec, err = log.Open(applied)
-		log = nil // a Reading can be opened only once, even if that fails
 		return err
 	})
+	if errors.Is(err, env.ErrNoSpace) {
+		f.log, rec, err = log.OpenWithoutSpace(applied)
+	}
 	return rec, err
 }
 

@@ -35,7 +35,7 @@ const (
 // env.ErrNoSpace: the log continues as if the call had not been made, and the next frame overwrites what was written. A crash before
 // then leaves a torn write or the whole record, like a crash during the call.
 func (l *Log) Append(r Record, sync bool) error {
-	if err := l.usable(); err != nil {
+	if err := l.prepareWrite(); err != nil {
 		return err
 	}
 	h, err := l.frame(r)

@@ -31,7 +31,9 @@ func (l *Log) Compact(index uint64) error {
 // WantsNext says, once for each segment, that half of it is used, or that it is a short one: time for PrepareSegment. It does
 // not while there is a spare.
 func (l *Log) WantsNext() bool {
-	if l.wanted || len(l.spares) > 0 || l.size >= l.cfg.SegmentBytes && l.off < l.size/2 {
+	provided := l.wanted || len(l.spares) > 0
+	halfEmpty := l.size >= l.cfg.SegmentBytes && l.off < l.size/2
+	if provided || halfEmpty || l.AwaitsSpace() {
 		return false
 	}
 	l.wanted = true

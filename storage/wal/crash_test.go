@@ -67,6 +67,7 @@ func crashRun(seed uint64, steps int) (images, torn int, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
+	w.fullStarts = true
 	for i := range steps {
 		var failed error
 		hook := func(op memfs.Op) error {
@@ -210,6 +211,7 @@ func TestFailingDisk(t *testing.T) {
 			t.Error(err)
 			return
 		}
+		w.fullStarts = true
 		for i := range 80 {
 			w.fs.SetHook(faulty(rng))
 			err := w.step()

@@ -18,7 +18,8 @@
 // W4: every boot starts a new segment, whose first frame is a copy of the last frame with content: the boot copy. So nothing is
 // appended after a torn tail, nothing is truncated, and a tail that a failed sync left only in the page cache becomes durable. A
 // segment that holds only a boot copy is replaced by the next boot's, so restarts alone take no space. If the copy is damaged
-// later, the next boot rewrites the original and syncs it.
+// later, the next boot rewrites the original and syncs it. A boot on a full disk does that too, and postpones its segment until
+// the first write.
 //
 // W5: segments are removed oldest first, each removal durable before the next. So those that exist form one chain.
 //

@@ -52,6 +52,9 @@ type Log struct {
 	dir string
 	cfg Config
 
+	// pending is nil once this process has created its first segment. Until then there is no current segment.
+	pending *bootPlan
+
 	// The current segment, and where the next frame goes in it.
 	file   env.File
 	number uint64
@@ -117,6 +120,9 @@ func (l *Log) Close() error {
 		return nil
 	}
 	l.err = errClosed
+	if l.AwaitsSpace() {
+		return nil
+	}
 	if err := l.file.Close(); err != nil {
 		return fmt.Errorf("close log segment: %w", err)
 	}

@@ -105,6 +105,8 @@ type writer struct {
 	// different entries ever share index and term.
 	nextTerm uint64
 	torn     string // what the last open has cut off
+
+	fullStarts bool // some starts have no space for a segment
 }
 
 func (w *writer) now() model { return w.states[len(w.states)-1] }
@@ -122,7 +124,15 @@ func newWriter(fs *memfs.FS, cfg Config, rng *rand.Rand) (*writer, error) {
 
 // open opens the log on w.fs and checks that it is one of the expected states, which then becomes the only one.
 func (w *writer) open() error {
-	log, got, err := Open(w.fs, testDir, w.cfg, w.durable().commit)
+	reading, err := Read(w.fs, testDir, w.cfg)
+	if err != nil {
+		return err
+	}
+	open := reading.Open
+	if w.fullStarts && w.rng.IntN(4) == 0 {
+		open = reading.OpenWithoutSpace
+	}
+	log, got, err := open(w.durable().commit)
 	if err != nil {
 		return err
 	}

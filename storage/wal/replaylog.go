@@ -96,10 +96,10 @@ func (l *replayLog) copyOfTail(seq uint64) *firstFrame {
 	prevTerm, _ := l.terms.at(prev)
 	c := &firstFrame{
 		frameHeader: frameHeader{kind: l.tailKind, seq: seq, first: l.tailFirst, prevTerm: prevTerm, commit: l.hint},
-		record:      Record{Entries: l.entries[prev-l.base.Index:]},
+		record:      Record{Entries: append([]*raftpb.Entry(nil), l.entries[prev-l.base.Index:]...)},
 	}
 	if c.kind == kindReset {
-		c.record.Reset = &l.snap
+		c.record.Reset = new(l.snap)
 	}
 	return c
 }

@@ -16,6 +16,7 @@ type segment struct {
 	added  bool  // set by the replay if the segment has content other than a boot copy
 	end    int64 // the offset after the last frame; 0 unless the scan has ended there without damage
 
+	framesEnd    int64 // the offset after the last frame with a valid header
 	createdBytes int64 // the size according to the marker; 0 if it is unknown
 }
 
@@ -126,6 +127,7 @@ func (s *scanner) next() (more bool, err error) {
 		return false, err
 	}
 	s.off += h.size()
+	s.seg.framesEnd = s.off
 	return true, nil
 }
 

@@ -22,6 +22,9 @@ type Extent struct {
 
 // Extent returns what a Scrub is to find on disk.
 func (l *Log) Extent() Extent {
+	if l.AwaitsSpace() && l.pending.torn { // until the next segment discards the torn write, a scrub would take it for corruption
+		return Extent{Oldest: l.segments[0].number}
+	}
 	x := Extent{Oldest: l.segments[0].number, seq: l.seq, chain: l.chain}
 	for _, s := range l.segments {
 		x.numbers = append(x.numbers, s.number)
@@ -163,7 +166,7 @@ func (s *Scrub) end() error {
 //
 // After env.ErrNoSpace the log is as it was. After any other error it refuses all further work.
 func (l *Log) Renew(base Snapshot, entries []*raftpb.Entry) error {
-	if err := l.usable(); err != nil {
+	if err := l.prepareWrite(); err != nil {
 		return err
 	}
 	last, lastTerm := base.Index, base.Term

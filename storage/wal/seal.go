@@ -4,7 +4,7 @@ package wal
 // before it was synced once, and tells where the log ended; if not, nothing is lost. It does nothing if the last frame
 // is a seal with that commit index, or was not synced and so has nothing to be proven, or if the segment has no room for a second seal.
 func (l *Log) Seal(commit uint64) error {
-	if err := l.usable(); err != nil {
+	if err := l.prepareWrite(); err != nil {
 		return err
 	}
 	if l.sealed && commit <= l.hint {
@@ -25,7 +25,7 @@ func (l *Log) CommitHint() uint64 { return l.hint }
 
 // Sync makes everything durable that was written, including a seal.
 func (l *Log) Sync() error {
-	if err := l.usable(); err != nil {
+	if err := l.prepareWrite(); err != nil {
 		return err
 	}
 	l.unsynced = true

@@ -12,6 +12,8 @@
 package consensus
 
 import (
+	"slices"
+
 	"github.com/hashicorp/go-hclog"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -49,6 +51,16 @@ func (c *Core) LoadHardState(hard wal.HardState, commit uint64) {
 
 // LoadConfig sets the configuration of a state that has applied index.
 func (c *Core) LoadConfig(index uint64, conf *raftpb.ConfState) { c.loading().reconfigure(index, conf) }
+
+// CommitIfSoleVoter commits the loaded log if id is the only voter and no membership change follows. No other member can then lead, so no
+// entry can be replaced. raft would wait for an entry of the next term, which a full disk cannot store.
+func (c *Core) CommitIfSoleVoter(id uint64) {
+	l := c.loading()
+	changes := func(e *raftpb.Entry) bool { return e.GetIndex() > l.confAt && e.GetType() != raftpb.EntryNormal }
+	if slices.Equal(l.conf.GetVoters(), []uint64{id}) && !slices.ContainsFunc(l.entries, changes) {
+		l.commit = l.last()
+	}
+}
 
 func (c *Core) loading() *durableLog {
 	invariant.Check(!c.Running(), "the log is loaded while raft runs")

@@ -95,3 +95,24 @@ func TestOnlyVotesOvertakeTheQueue(t *testing.T) {
 	rest, _ := c.NextBatch()
 	wantForPeers(t, c.Stored(rest), raftpb.MsgVote, raftpb.MsgVote)
 }
+
+func TestCommitIfSoleVoter(t *testing.T) {
+	for _, tc := range []struct {
+		voters []uint64
+		second raftpb.EntryType
+		want   uint64
+	}{
+		{[]uint64{1}, raftpb.EntryNormal, 3},
+		{[]uint64{1}, raftpb.EntryConfChange, 1},
+		{[]uint64{2}, raftpb.EntryNormal, 1},
+		{[]uint64{1, 2}, raftpb.EntryNormal, 1},
+	} {
+		c, log := &Core{}, entries(2, 2, 3)
+		log[0].Type = &tc.second
+		c.Load(wal.Snapshot{Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: tc.voters}}, log)
+		c.LoadHardState(wal.HardState{Term: 2}, 1)
+		if c.CommitIfSoleVoter(1); c.log.commit != tc.want {
+			t.Errorf("%+v: the commit index is %d", tc, c.log.commit)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"os" //determinism:ok the RAM disk for the files that bbolt maps
 	"path"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -125,6 +126,7 @@ func (n *node) start() {
 		n.crashAt(1 + n.rng.IntN(100)) // while booting, or soon after
 	}
 	var opened *raftnode.Node
+	segments := n.segments()
 	crashed, err := memfs.Catch(func() (err error) {
 		opened, err = raftnode.Open(n.env(life), n.config(life))
 		return err
@@ -149,6 +151,9 @@ func (n *node) start() {
 	case err != nil:
 		n.w.violation("node %d does not start: %v", n.id, err)
 		return
+	}
+	if !opened.Status().Restoring && slices.Equal(segments, n.segments()) {
+		n.w.count.NoRoomToStart++ // the first write creates the segment
 	}
 	n.w.check.remembers(n)
 	n.raft, n.peers = opened, addresses{callers: map[uint64]string{}}
