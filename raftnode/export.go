@@ -35,6 +35,8 @@ type Export struct {
 	flushing bool // the state is on its way; until then the node keeps the export, so that somebody closes it
 	given    bool // Ready has run with it
 	over     bool
+
+	unflushed bool // the disk was already full when the state was pinned
 }
 
 const (
@@ -130,20 +132,38 @@ func (x *exporter) pin(e *Export) {
 		e.state, err = f.Export()
 		return err
 	}, func(err error) {
-		e.flushing = false
-		switch {
-		case e.over:
-			e.close()
-			x.forget(e)
-		case errors.Is(err, env.ErrNoSpace):
-			x.recall(e, ErrExportNoSpace)
-		case err != nil:
-			x.recall(e, ErrExportState)
-		default:
-			e.given = true
-			e.Ready(e.state, nil)
+		if errors.Is(err, env.ErrNoSpace) && !e.over && x.refusal() == nil {
+			x.pinUnflushed(e)
+			return
 		}
+		x.deliver(e, err)
 	})
+}
+
+// pinUnflushed gives away the state file together with the changes for which it has no space.
+func (x *exporter) pinUnflushed(e *Export) {
+	e.unflushed = true
+	x.state.betweenFlushes(barrier, func() (err error) {
+		if x.state.machine == nil {
+			return ErrExportState
+		}
+		e.state, err = x.state.machine.ExportUnflushed()
+		return err
+	}, func(err error) { x.deliver(e, err) })
+}
+
+func (x *exporter) deliver(e *Export, err error) {
+	e.flushing = false
+	switch {
+	case e.over:
+		e.close()
+		x.forget(e)
+	case err != nil:
+		x.recall(e, ErrExportState)
+	default:
+		e.given = true
+		e.Ready(e.state, nil)
+	}
 }
 
 func (e *Export) close() {
@@ -180,6 +200,15 @@ func (x *exporter) recall(e *Export, why error) {
 		return
 	}
 	e.Ready(nil, why)
+}
+
+// recallForSpace takes back the states that may have filled the disk.
+func (x *exporter) recallForSpace() {
+	for _, e := range slices.Clone(x.active) {
+		if e.given && !e.unflushed {
+			x.recall(e, ErrExportNoSpace)
+		}
+	}
 }
 
 // recallAll takes back all states that were given away.

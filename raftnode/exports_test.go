@@ -202,9 +202,14 @@ func TestExportsAreRecalled(t *testing.T) {
 		n.propose("compact", compactRequest(1))
 		c.tick(15, n)
 		c.expect("backup recalled: this member's disk is nearly full")
-		n.export("late")
-		c.settle()
-		c.expect("late: this member's disk is nearly full")
+		late := n.export("late")
+		c.tick(25, n) // further commits fail
+		if said := c.take(); !strings.Contains(said, "late: revision 1") || strings.Contains(said, "recalled") {
+			t.Fatalf("want a snapshot from a full disk: %s", said)
+		}
+		if problem := late.read(); problem != "" {
+			t.Error(problem)
+		}
 	})
 	t.Run("a commit waits", func(t *testing.T) {
 		c := newCluster(t, 1, raftnode.Config{BallastBytes: -1})

@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/lease"
@@ -27,12 +28,32 @@ type Export struct {
 }
 
 // Export returns the state that the flush has brought to the file. The file must not have been written since.
-func (f *Flush) Export() (*Export, error) {
+func (f *Flush) Export() (*Export, error) { return f.export(backend.Uncommitted{}) }
+
+// ExportUnflushed returns the applied state without writing, for a disk that is full. The export keeps a copy of the changes that the file
+// lacks. No flush may be under way.
+func (m *Machine) ExportUnflushed() (*Export, error) {
+	f, err := m.Seal()
+	if err != nil {
+		return nil, err
+	}
+	if f.batch == nil {
+		return f.Export()
+	}
+	f.rows.LimitRemovals(0)
+	f.rows.AddTo(f.batch)
+	changes := f.batch.Uncommitted()
+	f.ShortOfSpace = true
+	_ = m.Flushed(f, env.ErrNoSpace) // returns that error, and leaves the changes to the next flush
+	return f.export(changes)
+}
+
+func (f *Flush) export(changes backend.Uncommitted) (*Export, error) {
 	pin, err := f.db.Pin()
 	if err != nil {
 		return nil, err
 	}
-	return &Export{Index: f.Index, Revision: f.view.KV.Revision(), pin: pin, content: f.content()}, nil
+	return &Export{Index: f.Index, Revision: f.view.KV.Revision(), pin: pin, content: f.content(changes)}, nil
 }
 
 // Mapping returns the memory map of the pinned file. Any goroutine may call it.
@@ -41,17 +62,18 @@ func (x *Export) Mapping() backend.Mapping { return x.pin.Mapping() }
 // content lists the buckets of etcd. Of ours it leaves out all that etcd does not know. Some are empty: etcd fills `members`,
 // `members_removed` and `cluster` when it restores the file, and an alarm of this cluster would lock the next one. There is no
 // `storageVersion` in `meta`: without it etcd 3.4 to 3.7 start with the file.
-func (f *Flush) content() []backend.Content {
+func (f *Flush) content(changes backend.Uncommitted) []backend.Content {
 	leases, compact, users := f.leases, f.view.KV.CompactRevision(), f.view.Auth.Summary()
 	index, term := f.Index, f.Term
 	keys := mvcc.NewExport(f.view.KV)
+	keys.Uncommitted = changes
 	if f.rows != nil {
 		keys.Postponed = f.rows.Postponed()
 	}
 	content := []backend.Content{
 		{Bucket: backend.Key, Rows: keys.Rows},
 		{Bucket: backend.Lease, Rows: func(tx *bbolt.Tx, _ bool, add func(key, value []byte) error) error {
-			count, err := lease.Export(tx, add)
+			count, err := lease.ExportWith(tx, changes, add)
 			if err == nil && count != leases {
 				err = fmt.Errorf("%d leases instead of %d: %w", count, leases, backend.ErrDamaged)
 			}
@@ -70,7 +92,7 @@ func (f *Flush) content() []backend.Content {
 	}
 	for _, bucket := range auth.Buckets {
 		content = append(content, backend.Content{Bucket: bucket, Rows: func(tx *bbolt.Tx, _ bool, add func(key, value []byte) error) error {
-			return auth.Export(tx, bucket, users, add)
+			return auth.ExportWith(tx, changes, bucket, users, add)
 		}})
 	}
 	return content

@@ -273,3 +273,36 @@ func TestExportOfManyPages(t *testing.T) {
 		t.Errorf("(-want +got):\n%.2000s", diff)
 	}
 }
+
+// An export from a full disk equals one after a flush, and leaves all changes to the next flush.
+func TestExportUnflushed(t *testing.T) {
+	rng := testkit.Rand(t)
+	for range 40 {
+		entries := (&generator{Rand: rng}).history(1 + rng.IntN(200))
+		at := rng.IntN(len(entries) + 1)
+		r, other := newRig(t, RequestID{}), newRig(t, RequestID{})
+		for i := range at {
+			r.replay(entries[:i+1])
+			switch rng.IntN(30) {
+			case 0:
+				r.flush()
+			case 1, 2, 3:
+				r.m.CompactStep()
+			}
+		}
+		x, err := r.m.ExportUnflushed()
+		testkit.Must(t, err)
+		r.replay(entries)
+		later := r.expected()
+		path, err := exportFile(t, x)
+		testkit.Must(t, err)
+		other.replay(entries[:at])
+		if diff := cmp.Diff(other.expected(), bucketsOf(t, path)); diff != "" {
+			t.Fatalf("the export after %d entries:\n%s", at, diff)
+		}
+		other.replay(entries)
+		if diff := cmp.Diff(other.expected(), later); diff != "" {
+			t.Fatalf("the state file after the export:\n%s", diff)
+		}
+	}
+}

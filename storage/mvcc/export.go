@@ -17,6 +17,8 @@ import (
 type Export struct {
 	// Postponed is the number of rows in the file that the index has already dropped, perhaps with their keys; see [Store.Postponed].
 	Postponed int
+	// Uncommitted has the changes that the file lacks.
+	Uncommitted backend.Uncommitted
 
 	db   *backend.DB
 	view *View // of the same state as the file; nil after the first run
@@ -32,7 +34,7 @@ func NewExport(v *View) *Export { return &Export{db: v.db, view: v} }
 // Rows calls add with each row, in order. The first call must be one without verify: it takes only the sizes for granted.
 func (x *Export) Rows(tx *bbolt.Tx, verify bool, add func(key, value []byte) error) error {
 	var meta Store
-	if err := meta.readMeta(tx); err != nil {
+	if err := meta.readMetaWith(tx, x.Uncommitted); err != nil {
 		return err
 	}
 	view := x.view
@@ -42,8 +44,7 @@ func (x *Export) Rows(tx *bbolt.Tx, verify bool, add func(key, value []byte) err
 			view.revision, view.compact)
 	}
 	rows := int64(0)
-	cursor := x.db.Scan(tx, backend.Key)
-	for k, stored := cursor.First(); k != nil; k, stored = cursor.Next() {
+	err := x.Uncommitted.ForEach(backend.Key, x.db.Scan(tx, backend.Key), func(k, stored []byte) error {
 		at := int(rows)
 		rows++
 		if meta.finished != meta.compact {
@@ -53,16 +54,17 @@ func (x *Export) Rows(tx *bbolt.Tx, verify bool, add func(key, value []byte) err
 				}
 			}
 			if x.isLeftOut(at) {
-				continue
+				return nil
 			}
 		}
 		value, err := x.pair(k, stored, verify)
 		if err != nil {
 			return err
 		}
-		if err := add(k, value); err != nil {
-			return err
-		}
+		return add(k, value)
+	})
+	if err != nil {
+		return err
 	}
 	if rows != meta.rows {
 		return fmt.Errorf("%d rows instead of %d: %w", rows, meta.rows, backend.ErrDamaged)
@@ -108,8 +110,13 @@ func (x *Export) judge(at int, v *View, k, stored []byte) error {
 		if x.Postponed--; x.Postponed < 0 {
 			return fmt.Errorf("row %v of key %q, which was never put: %w", r, kv.Key, backend.ErrDamaged)
 		}
-	} else if w, ok := v.index.at(it, v.compact); ok && w.revision() == r || tombstone && r.Main == v.compact {
-		return nil
+	} else {
+		w, exists := v.index.at(it, v.compact)
+		currentAtCompaction := exists && w.revision() == r
+		deletedAtCompaction := tombstone && r.Main == v.compact
+		if currentAtCompaction || deletedAtCompaction {
+			return nil
+		}
 	}
 	for len(x.leftOut) <= at/64 {
 		x.leftOut = append(x.leftOut, 0)

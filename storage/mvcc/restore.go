@@ -48,9 +48,11 @@ func Open(db *backend.DB, recent Recent) (*Store, error) {
 	return s, nil
 }
 
-func (s *Store) readMeta(tx *bbolt.Tx) (err error) {
+func (s *Store) readMeta(tx *bbolt.Tx) error { return s.readMetaWith(tx, backend.Uncommitted{}) }
+
+func (s *Store) readMetaWith(tx *bbolt.Tx, changes backend.Uncommitted) (err error) {
 	s.revision, s.compact = firstRevision, noCompaction
-	if v := tx.Bucket(backend.Meta).Get(currentKey); v != nil {
+	if v := changes.Get(tx, backend.Meta, currentKey); v != nil {
 		if len(v) != currentBytes ||
 			binary.BigEndian.Uint32(v[24:]) != crc32.Checksum(v[:24], castagnoli) {
 			return fmt.Errorf("record %s: %w", currentKey, backend.ErrDamaged)
@@ -59,11 +61,11 @@ func (s *Store) readMeta(tx *bbolt.Tx) (err error) {
 		s.compact = int64(binary.BigEndian.Uint64(v[8:]))
 		s.rows = int64(binary.BigEndian.Uint64(v[16:]))
 	}
-	scheduled, err := readCompactRevision(tx, scheduledKey)
+	scheduled, err := readCompactRevisionWith(tx, changes, scheduledKey)
 	if err != nil {
 		return err
 	}
-	if s.finished, err = readCompactRevision(tx, finishedKey); err != nil {
+	if s.finished, err = readCompactRevisionWith(tx, changes, finishedKey); err != nil {
 		return err
 	}
 	if scheduled != s.compact || s.finished > s.compact || s.compact > s.revision {
@@ -75,7 +77,11 @@ func (s *Store) readMeta(tx *bbolt.Tx) (err error) {
 
 // readCompactRevision reads one of etcd's two compaction records.
 func readCompactRevision(tx *bbolt.Tx, key []byte) (int64, error) {
-	v := tx.Bucket(backend.Meta).Get(key)
+	return readCompactRevisionWith(tx, backend.Uncommitted{}, key)
+}
+
+func readCompactRevisionWith(tx *bbolt.Tx, changes backend.Uncommitted, key []byte) (int64, error) {
+	v := changes.Get(tx, backend.Meta, key)
 	if v == nil {
 		return noCompaction, nil
 	}
