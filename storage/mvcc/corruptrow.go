@@ -15,7 +15,7 @@ type CorruptRow struct {
 	Key      []byte `json:"key"`
 	// Confirmed is set if the row fits the intact rows of Key. Otherwise it may be a change of any other key.
 	Confirmed bool `json:"keyConfirmed"`
-	// Dropped is set if the row has the newest value of Key, which is therefore removed.
+	// Dropped is set if Key is removed, because the row has its newest value or is an unconfirmed deletion.
 	Dropped bool `json:"keyDropped"`
 }
 
@@ -88,9 +88,10 @@ func (r *storedRow) history() *item {
 // suspectRow is a corrupt row, and the evidence about its key.
 type suspectRow struct {
 	*storedRow
-	// fits and misfits say whether the row continues, or contradicts, a neighbor among the intact rows of its key.
+	// fits and misfits say whether the intact rows confirm or contradict the name of its key.
 	fits, misfits bool
 	superseded    bool
+	previous      *item // the last intact row of its key, or nil
 }
 
 // tryKeyOf takes the key of an intact row if that makes the checksum right. Otherwise a flipped bit in the name would drop the wrong key,
@@ -105,27 +106,37 @@ func (s *suspectRow) tryKeyOf(r *storedRow) {
 	copy(s.kv.Key, r.kv.Key) // changes s.stored
 	if _, err := openRowValue(s.rowKey, s.stored); err != nil {
 		copy(s.kv.Key, read)
+		return
 	}
+	s.fits = true
 }
 
 // follows notes the previous intact row of the key.
 func (s *suspectRow) follows(previous *item) {
-	s.fits = continues(previous, s.row, &s.kv)
-	s.misfits = !s.fits
+	s.previous = previous
+	switch {
+	case !continues(previous, s.row, &s.kv):
+		s.misfits = true
+	case s.kv.Version > 1: // a deletion would fit any put, and a creation any deletion
+		s.fits = true
+	}
 }
 
 // precedes notes the next intact row of the key.
 func (s *suspectRow) precedes(next *storedRow) {
 	s.superseded = true
+	fillsGap := !continues(s.previous, next.row, &next.kv)
 	switch {
 	case !continues(s.history(), next.row, &next.kv):
 		s.misfits = true
-	case next.kv.Version > 1: // a deletion would fit any put, and a creation any deletion
+	case next.kv.Version > 1, fillsGap:
 		s.fits = true
 	}
 }
 
 func (s *suspectRow) describe() CorruptRow {
-	newestValue := !s.superseded && !s.tombstone()
-	return CorruptRow{Revision: s.main, Key: s.kv.Key, Confirmed: s.fits && !s.misfits, Dropped: newestValue && len(s.kv.Key) > 0}
+	confirmed := s.fits && !s.misfits
+	existed := s.previous != nil && s.previous.version > 0
+	mayExist := !s.tombstone() || existed && !confirmed
+	return CorruptRow{Revision: s.main, Key: s.kv.Key, Confirmed: confirmed, Dropped: mayExist && !s.superseded && len(s.kv.Key) > 0}
 }

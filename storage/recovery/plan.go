@@ -189,7 +189,8 @@ func (s *Source) open(fsys env.FS) (err error) {
 	}
 	s.plan.CutOff = log.Torn
 	if bad := log.Corrupt; bad != nil && !log.Whole {
-		s.plan.Damaged, s.plan.Reason = &Range{First: max(bad.First, applied+1)}, bad.Error()
+		kept := max(applied, log.Base.Index+uint64(len(log.Entries)))
+		s.plan.Damaged, s.plan.Reason = &Range{First: kept + 1}, bad.Error()
 		if bad.Last > applied {
 			s.plan.Damaged.Last = bad.Last
 		}

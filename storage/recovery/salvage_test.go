@@ -30,9 +30,11 @@ var salvaging = recovery.Scope{Salvage: true}
 var salvageHistory = []string{"k0=a k1=b", "k0=c", "k2=d", "k2", "k3=e", "k3", "k3=f", "k0=g", "tail=h"}
 
 // salvageSample returns a member whose WAL begins after its state.
-func salvageSample(t *testing.T) *memfs.FS {
+func salvageSample(t *testing.T) *memfs.FS { return sampleOf(t, salvageHistory) }
+
+func sampleOf(t *testing.T, history []string) *memfs.FS {
 	var entries []*raftpb.Entry
-	for i, changes := range salvageHistory {
+	for i, changes := range history {
 		txn := &pb.TxnRequest{}
 		for change := range strings.FieldsSeq(changes) {
 			key, value, isPut := bytes.Cut([]byte(change), []byte("="))
@@ -135,7 +137,7 @@ func TestSalvage(t *testing.T) {
 		"current name":          {[]int{8}, name, "9 k0 true true;", false},
 		"only value":            {[]int{1}, value, "2 k1 false true;", false},
 		"unreadable name":       {[]int{2}, keyTag, "3  false false;", false},
-		"several":               {[]int{0, 7, 8}, value, "2 k0 true false;8 k3 true true;9 k0 true true;", false},
+		"several":               {[]int{0, 7, 8}, value, "2 k0 true false;8 k3 false true;9 k0 true true;", false},
 	} {
 		t.Run(title, func(t *testing.T) {
 			f := salvageSample(t)
@@ -165,6 +167,23 @@ func TestSalvage(t *testing.T) {
 				t.Error("the source has changed")
 			}
 		})
+	}
+}
+
+// Any creation continues a deleted key, and any deletion a live key, so neither confirms a name.
+func TestSalvageOfANameThatBecomesAnotherKey(t *testing.T) {
+	const name, deletedName, checksum = 20, 21, 24
+	for history, flips := range map[string][]int{"k0=a,k0,k1=b": {name}, "k0=a,k1=b,k1": {deletedName, checksum}} {
+		f := sampleOf(t, strings.Split(history+",tail=c", ","))
+		for _, at := range flips {
+			flipInRow(t, f, f.Peek(firstFile), rowsOf(t, f, backend.Key)[2], at, 1)
+		}
+		s, err := salvaging.Open(f)
+		must(t, err)
+		if r := s.Plan().CorruptRows[0]; string(r.Key) != "k0" || r.Confirmed || !r.Dropped {
+			t.Errorf("%s: got %+v, want k0 unconfirmed and dropped", history, r)
+		}
+		must(t, s.Close())
 	}
 }
 

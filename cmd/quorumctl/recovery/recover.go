@@ -110,6 +110,14 @@ func (r recoverRun) stopFlag() string {
 	return fmt.Sprintf(" --stop-before-index %d", r.stopBefore)
 }
 
+// hintAtStopFlag adds a reminder to a failure that a forgotten --stop-before-index would cause. A token does not reveal its flags.
+func (r recoverRun) hintAtStopFlag(f *exit.Error) *exit.Error {
+	if r.token == "" || r.stopBefore != 0 {
+		return f
+	}
+	return f.Hint("if the plan was made with --stop-before-index, repeat that flag")
+}
+
 func recover(run *program.Run, cmd *cobra.Command, r recoverRun) error {
 	printer, err := program.OpenPrinter(run, cmd, output.NewReport)
 	if err != nil {
@@ -196,8 +204,8 @@ func (r recoverRun) explain(err error) error {
 	replay, replayFailed := errors.AsType[*recovery.ReplayError](err)
 	switch {
 	case replayFailed && !errors.Is(err, backend.ErrDamaged):
-		return f.Hint("please report this as a bug. If no member can apply the entry, the last resort is to drop it and all later entries: "+
-			"quorumctl recover %s --plan --stop-before-index %d", r.dir, replay.Index)
+		return r.hintAtStopFlag(f).Hint("please report this as a bug. If no member can apply the entry, the last resort is to drop it and "+
+			"all later entries: quorumctl recover %s --plan --stop-before-index %d", r.dir, replay.Index)
 	case errors.Is(err, recovery.ErrStopIndex):
 		return f.Hint("choose a WAL entry after the state's applied index; to see both: quorumctl check files %s", r.dir)
 	case errors.Is(err, fs.ErrPermission):
@@ -266,7 +274,8 @@ func carryOut(run *program.Run, r recoverRun, printer output.Report, source *rec
 	if err = errors.Join(err, target.Close()); err != nil {
 		err = errors.Join(err, os.RemoveAll(unfinished))
 		if errors.Is(err, recovery.ErrToken) {
-			return exit.Errorf(datadir.ExitNotDone, "%w", err).Hint("review the current plan: quorumctl recover %s --plan%s", r.dir, r.stopFlag())
+			return r.hintAtStopFlag(exit.Errorf(datadir.ExitNotDone, "%w", err)).
+				Hint("review the current plan: quorumctl recover %s --plan%s", r.dir, r.stopFlag())
 		}
 		return err
 	}

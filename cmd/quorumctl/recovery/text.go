@@ -64,6 +64,12 @@ func (t planText) mayLoseWrites() bool {
 	return len(t.Dropped) > 0 || t.Damaged != nil || t.Omitted != nil
 }
 
+func (t planText) losesNothing() bool {
+	keepsWrites := !t.mayLoseWrites() && t.CutOff == ""
+	keepsMetadata := t.Alarms == 0 && t.LostFence == ""
+	return keepsWrites && keepsMetadata
+}
+
 func (t planText) writeLoss(w io.Writer) {
 	fmt.Fprintf(w, "\nLost\n")
 	for _, m := range t.Dropped {
@@ -101,7 +107,7 @@ func (t planText) writeLoss(w io.Writer) {
 	}
 	if t.run.raise {
 		fmt.Fprintf(w, "  the history, which is compacted: the revision is raised, so that watching clients read all keys again\n")
-	} else if !t.mayLoseWrites() && t.CutOff == "" && t.Alarms == 0 && t.LostFence == "" {
+	} else if t.losesNothing() {
 		fmt.Fprintf(w, "  nothing\n")
 	}
 }

@@ -137,7 +137,9 @@ func (d *DirtyPages) readNode(id int64) (*Node, error) {
 		return fmt.Errorf("page %d, kind %x, with %d elements: %w", id, h.kind(), h.elements(), ErrCorrupt)
 	}
 	isBranch := h.kind() == kindBranch && h.elements() > 0
-	if int64(h.id()) != id || id+h.pages() > d.tree.Pages || !isBranch && h.kind() != kindLeaf {
+	isNode := isBranch || h.kind() == kindLeaf
+	inPlace := int64(h.id()) == id && id+h.pages() <= d.tree.Pages
+	if !isNode || !inPlace {
 		return nil, corrupt()
 	}
 	n := &Node{elements: h.elements(), bytes: pageHeaderBytes + h.elements()*elementBytes}
