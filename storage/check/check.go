@@ -76,6 +76,8 @@ func Run(fsys env.FS, o Options) (Report, error) {
 	c.identity()
 	c.refused()
 	c.hardState()
+	c.peers()
+	c.fence()
 	c.state()
 	c.log()
 	c.judgeLog()

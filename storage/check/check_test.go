@@ -503,3 +503,17 @@ func TestUnreadableLog(t *testing.T) {
 		t.Errorf("log %+v", l)
 	}
 }
+
+func TestCorruptPeersAndFence(t *testing.T) {
+	for _, name := range []string{datadir.Peers, datadir.Supersedes} {
+		r := newRig(t, sample.Config{})
+		f, err := r.fs.Create(name, 8192)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Close()
+		if found := r.run().Findings; len(found) == 0 || found[0].File != name || found[0].Start == check.Note {
+			t.Errorf("with zeros in %s: %+v", name, found)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/wire/fencefile"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/wal"
@@ -24,6 +25,28 @@ func (c *checker) memberList() {
 	}
 	if err != nil {
 		c.damage(Finding{Part: "members", File: datadir.Members, What: err.Error()}, c.membersDamaged())
+	}
+}
+
+// peers reads the record by which the member recognizes a peer's wiped or reverted directory. The first start creates it.
+func (c *checker) peers() {
+	switch err := wal.CheckPeers(c.fs); {
+	case errors.Is(err, wal.ErrPeersLost):
+		c.screen(err)
+		c.damage(Finding{Part: "peers", File: datadir.Peers, What: err.Error()}, c.peersLost())
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		c.incomplete = err
+	}
+}
+
+// fence reads the list of the clusters that recoveries have replaced.
+func (c *checker) fence() {
+	if c.id == nil {
+		return
+	}
+	if _, err := fencefile.Load(c.fs, c.id.ClusterID); err != nil {
+		c.screen(err)
+		c.damage(Finding{Part: "supersedes", File: datadir.Supersedes, What: err.Error()}, c.fenceLost())
 	}
 }
 

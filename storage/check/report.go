@@ -94,7 +94,7 @@ const PartRefused = "refused"
 
 // Finding is one thing that was found.
 type Finding struct {
-	// Part is members, identity, hardstate, wal, state, snap, ballast or refused.
+	// Part is members, identity, hardstate, peers, supersedes, wal, state, snap, ballast or refused.
 	Part string `json:"part"`
 	// File is relative to the data directory.
 	File string `json:"file"`

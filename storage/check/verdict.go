@@ -111,9 +111,17 @@ func (c *checker) membersDamaged() verdict {
 	return verdict{Harmless, "the server ignores the file, because the state also contains the member list", []string{c.startIt()}}
 }
 
+func (c *checker) peersLost() verdict {
+	return verdict{Repairs, "the server starts with an empty list of known peers", []string{c.startIt()}}
+}
+
+func (c *checker) fenceLost() verdict {
+	return verdict{Harmless, "the server starts, but does not stop the members of the clusters that a recovery replaced",
+		[]string{"copy the file from another member, or remove it if those members are gone"}}
+}
+
 func (c *checker) damageForgiven() verdict {
-	return verdict{Harmless, "the server ignores the corrupt part, because its content is also stored " +
-		"elsewhere in the WAL", []string{c.startIt()}}
+	return verdict{Harmless, "the server ignores the corrupt part, because no entry is lost with it", []string{c.startIt()}}
 }
 
 // togetherNot is for files that are sound and do not belong together.

@@ -68,6 +68,16 @@ func OpenPeers(f env.FS) (*PeersFile, Peers, error) {
 	return &PeersFile{copies: copies, seq: seq}, known, nil
 }
 
+// CheckPeers reads the file as OpenPeers does, and changes nothing. The error matches fs.ErrNotExist if there is no file.
+func CheckPeers(f env.FS) error {
+	file, err := f.Open(peersName)
+	if err != nil {
+		return fmt.Errorf("open %s: %w", peersName, err)
+	}
+	_, _, err = newestPeers(file)
+	return errors.Join(err, file.Close())
+}
+
 // CreatePeers makes an empty file, durably, replacing one that is there.
 func CreatePeers(f env.FS) (*PeersFile, Peers, error) {
 	copies, err := createTwin(f, peersName, encodePeers(1, Peers{}))
