@@ -276,6 +276,9 @@ memory-limit: build ## test heavy clients against members limited to 512 MiB; op
 	cd test && QUORUMKV_MEMORY_LIMIT=1 QUORUMKV_MEMORY_LIMIT_SEEDS='$(GIVEN_SEEDS)' \
 	$(GO) test -count=1 -timeout 40m -v -exec '$(CGROUP_EXEC)' -run '^TestMemoryLimit$$/($(CASE))' ./memorylimit
 
+full-disk: build ## test starts, reads and snapshots on full ext4 and XFS volumes; needs root (2 min)
+	QUORUMKV_FULL_DISK=1 QUORUMKV_NO_SKIP=1 $(GO) test -C test -count=1 -timeout 20m -v -exec '$(CGROUP_EXEC)' ./fulldisk
+
 POWER_LOSS = etcd=$$($(PROGRAMS) etcd) && etcdutl=$$($(PROGRAMS) etcdutl) && \
 	released=$$($(PROGRAMS) 0fd1b59c) && uncompressed=$$($(PROGRAMS) c4c9b72) && \
 	server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && \
@@ -440,4 +443,4 @@ clean: ## remove bin/ and the data of make run
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
 	test-full programs unit-short e2e-short package-tests conditions survival can-stop availability restore-at-scale endurance placement models \
-	power-loss power-loss-quick patroni states presubmit stress unit-rest sim-first sim-rest
+	full-disk power-loss power-loss-quick patroni states presubmit stress unit-rest sim-first sim-rest

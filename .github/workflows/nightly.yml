@@ -32,6 +32,7 @@ jobs:
           - alerts
           - takeover
           - power-loss
+          - full-disk
           - envtest
           - conditions
           - can-stop
@@ -51,7 +52,7 @@ jobs:
         with:
           go-version: 1.26.x
           cache-dependency-path: "**/go.sum"
-      - if: matrix.target == 'test-full' || matrix.target == 'power-loss'
+      - if: matrix.target == 'test-full' || matrix.target == 'power-loss' || matrix.target == 'full-disk'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends xfsprogs btrfs-progs qemu-user
       - name: Allow the user namespace in which etcd's tests run
         if: matrix.target == 'etcd-tests'

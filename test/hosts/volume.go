@@ -24,6 +24,12 @@ type Volume struct {
 // journal 4 MiB. Its files do not count against a memory limit, as they would on a tmpfs.
 func MountExt4(t cluster.T, dir string, bytes int64) *Volume {
 	t.Helper()
+	return MountVolume(t, dir, bytes, "mkfs.ext4", "-q", "-b", "4096", "-m", "0", "-N", "1024", "-J", "size=4")
+}
+
+// MountVolume is like [MountExt4], with a command that formats the image.
+func MountVolume(t cluster.T, dir string, bytes int64, mkfs ...string) *Volume {
+	t.Helper()
 	mount(t, dir, func() error {
 		image, err := os.CreateTemp(filepath.Dir(dir), "volume")
 		if err != nil {
@@ -33,7 +39,7 @@ func MountExt4(t cluster.T, dir string, bytes int64) *Volume {
 		if err := errors.Join(image.Truncate(bytes), image.Close()); err != nil {
 			return err
 		}
-		if err := run("mkfs.ext4", "-q", "-b", "4096", "-m", "0", "-N", "1024", "-J", "size=4", image.Name()); err != nil {
+		if err := run(append(mkfs, image.Name())...); err != nil {
 			return err
 		}
 		return run("mount", "-o", "loop", image.Name(), dir)
