@@ -84,11 +84,13 @@ func (q *Queue[T]) Remove(e *Entry[T]) { q.Withdraw(e, 0) }
 
 // Withdraw is Remove for an entry that leaves early. Its client is not charged for the unserved part of the cost.
 func (q *Queue[T]) Withdraw(e *Entry[T], unserved int64) {
-	if !q.delete(e) {
+	found := q.delete(e)
+	if !found {
 		return
 	}
 	q.passOn(e, e.refund+unserved)
-	if e.unlink(); e.client.newest == nil {
+	e.unlink()
+	if e.client.newest == nil {
 		q.active--
 	}
 	switch {
@@ -108,7 +110,8 @@ func (q *Queue[T]) passOn(e *Entry[T], refund int64) {
 		e.client.finish -= refund
 		return
 	}
-	if refund = min(refund, next.finish-next.earliest); refund > 0 {
+	refund = min(refund, next.finish-next.earliest)
+	if refund > 0 {
 		q.delete(next)
 		next.finish, next.refund = next.finish-refund, next.refund+refund
 		q.insert(next)
