@@ -54,11 +54,7 @@ func (m *Machine) leaseRevoke(req *pb.LeaseRevokeRequest, want bool) (Response, 
 		return Response{}, ErrLeaseNotFound
 	}
 	w := m.kv.Begin()
-	var buf []byte
-	for key := range m.leases.Drop(id).All() {
-		buf = append(buf[:0], key...)
-		w.DeleteRange(buf, nil)
-	}
+	w.DeleteKeys(m.leases.Drop(id).All())
 	for e := range w.EachChange { // as in finish, but there is no lease left to detach the keys from
 		m.history.change(e)
 	}

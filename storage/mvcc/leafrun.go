@@ -10,6 +10,11 @@ type leafRun struct {
 
 func (r leafRun) len() int { return r.to - r.from }
 
+// isFollowedBy reports whether a key is the next one in the run's leaf.
+func (r leafRun) isFollowedBy(key string) bool {
+	return r.len() > 0 && r.to < r.leaf.names.len() && r.leaf.names.at(r.to) == key
+}
+
 // runOf returns the run that is just one key. It is empty if the tree does not have the key.
 func (t *tree) runOf(key string) leafRun {
 	n := t.root

@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"iter"
 	"math"
 	"slices"
 	"sort"
@@ -82,6 +83,16 @@ func (p *past) push(at Revision, w row, previous int64) (number int64) {
 func (p *past) pushDeleted(at int64, d deletedKey) {
 	p.push(Revision{Main: at}, d.row, 0)
 	p.deleted = append(p.deleted, d.key)
+}
+
+// shareDeleted replaces the keys of the last count deletions with equal strings, which come in the same order.
+func (p *past) shareDeleted(count int, keys iter.Seq[string]) {
+	rest := p.deleted[len(p.deleted)-count:]
+	for key := range keys {
+		if len(rest) > 0 && rest[0] == key {
+			rest[0], rest = key, rest[1:]
+		}
+	}
 }
 
 // farFor returns what a row has as far whose previous pair is given. Ways of equal length are made one, so that the number of steps to any row

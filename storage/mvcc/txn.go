@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"iter"
 	"slices"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -17,6 +18,8 @@ type WriteTxn struct {
 	changes, deletions int
 	// packing takes the next deletion. It is the last element of the overlay, or nil.
 	packing *packedDeletions
+	// given are the keys of the last DeleteKeys, or nil.
+	given iter.Seq[string]
 }
 
 type deletedKey struct {
@@ -93,9 +96,7 @@ func (t *WriteTxn) Put(key, value []byte, lease int64) {
 func (t *WriteTxn) DeleteRange(key, end []byte) int {
 	x, before := &t.s.index, t.deletions
 	if len(end) == 0 {
-		if r := x.live.runOf(alias(key)); r.len() > 0 {
-			x.bury(r, t.recordDeletion)
-		}
+		t.deleteRun(x.live.runOf(alias(key)))
 		return t.deletions - before
 	}
 	s := newSpan(key, end)
@@ -103,6 +104,30 @@ func (t *WriteTxn) DeleteRange(key, end []byte) int {
 		x.bury(r, t.recordDeletion)
 	}
 	return t.deletions - before
+}
+
+// DeleteKeys is DeleteRange for each of the keys. It deletes neighbors together, so that their leaves are not copied for each of them.
+//
+// End iterates over the keys again, and the store keeps these strings until the compaction, instead of copies. The keys of a lease lie
+// scattered on the heap, so freeing them would return little memory, and each expiry would grow the process by its copies.
+func (t *WriteTxn) DeleteKeys(keys iter.Seq[string]) {
+	t.given = keys
+	var r leafRun
+	for key := range keys {
+		if r.isFollowedBy(key) {
+			r.to++
+			continue
+		}
+		t.deleteRun(r)
+		r = t.s.index.live.runOf(key)
+	}
+	t.deleteRun(r)
+}
+
+func (t *WriteTxn) deleteRun(r leafRun) {
+	if r.len() > 0 {
+		t.s.index.bury(r, t.recordDeletion)
+	}
 }
 
 // recordDeletion appends the deletion of a live key to the overlay.
@@ -176,5 +201,8 @@ func (t *WriteTxn) queueTombstones() {
 			d := deletedKey{key: alias(e.KV.Key), row: newRow(e.Rev, e.rowBytes(), true)}
 			s.index.past.pushDeleted(s.revision+1, d)
 		}
+	}
+	if t.given != nil {
+		s.index.past.shareDeleted(t.deletions, t.given)
 	}
 }
