@@ -26,6 +26,8 @@ var (
 	applyingBudget = budget{4 << 20, 128}
 	// unflushedBudget limits the changes that wait while a flush is under way. Applying then pauses.
 	unflushedBudget = budget{maxFlushesBehind * flushBytes, 64}
+	// unflushableBudget replaces unflushedBudget while no flush is possible. All entries wait at three times as much, an eighth of the memory.
+	unflushableBudget = budget{math.MaxInt / 4, 24}
 	// minFlushBudget is the smallest flush window.
 	minFlushBudget = budget{192 << 10, 256}
 	// recentBudget is the default of Config.Recent.Bytes.

@@ -1,6 +1,8 @@
 package raftnode
 
 import (
+	"math"
+
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -21,12 +23,21 @@ type deferral struct {
 }
 
 // deferralLimit returns how much may be unflushed before a delete waits. It is more than makes a flush due, so there is always a flush to
-// wait for, unless the disk is full. Then nothing waits, because deletes are what frees space.
+// wait for, unless the disk is full.
 func deferralLimit(n *Node) *apply.Backlog {
 	if n.state.diskFull() {
-		return nil
+		return limitWithoutFlush(n.cfg.Memory)
 	}
 	return &apply.Backlog{Ops: maxFlushesBehind * n.cfg.FlushOps, Bytes: int(unflushedBudget.of(n.cfg.Memory))}
+}
+
+// limitWithoutFlush is the limit while no flush can release memory. It is as high as the later flush allows, because the entries that
+// wait may be the deletes and the compaction that free a full disk.
+func limitWithoutFlush(memory int64) *apply.Backlog {
+	if memory <= 0 {
+		return nil
+	}
+	return &apply.Backlog{Ops: math.MaxInt, Bytes: int(unflushableBudget.of(memory))}
 }
 
 // stop and hasStopped run on the apply lane.
@@ -42,7 +53,7 @@ func (d *deferral) add(n *Node, m *raftpb.Message) {
 		return
 	}
 	n.do(n.state.lane, barrier, func(error) { // after all other jobs of the round
-		n.state.afterFlush(func() {
+		n.state.afterFlushOrRetry(func() {
 			n.committed, d.messages = append(d.messages, n.committed...), nil
 			d.round++
 			n.applyCommitted()

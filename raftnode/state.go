@@ -66,19 +66,24 @@ type openedState struct {
 	file   fileStats
 }
 
+var errReplayTooLarge = errors.New("the entries after the snapshot do not fit into memory")
+
 // install makes a staged snapshot the state, and applies replay to it. It waits for the queued applies, the current flush and the readers.
-// After env.ErrNoSpace nothing has changed. If the replay fails, done gets only the snapshot's view.
+// After env.ErrNoSpace or errReplayTooLarge the state is unchanged. If the replay fails, done gets only the snapshot's view.
 func (s *stateStore) install(st *staged, replay []*raftpb.Entry, done func(openedState, error)) {
 	var state openedState
 	s.afterReaders(func() {
 		s.do(s.lane, func() error {
+			state.view = st.machine.View()
+			replayErr := s.replayOnto(st, replay)
+			if errors.Is(replayErr, errReplayTooLarge) {
+				return replayErr
+			}
 			if err := s.replace(st); err != nil {
 				return err
 			}
-			if state.view = s.machine.View(); len(replay) > 0 {
-				if _, err := s.machine.Apply(replay, apply.RequestID{}); err != nil { // their clients already have responses
-					return fmt.Errorf("replay the log up to index %d: %w", replay[len(replay)-1].GetIndex(), err)
-				}
+			if replayErr != nil { // only now, because the caller quarantines the current file
+				return replayErr
 			}
 			state = s.describe(st.meta.Index)
 			return nil
@@ -217,6 +222,22 @@ func (s *stateStore) createInitial(members []apply.Member) (err error) {
 	}
 	s.machine, err = s.openMachine(s.db)
 	return err
+}
+
+// replayOnto applies the entries that follow a staged snapshot in memory, unless an earlier attempt to install it has done so.
+func (s *stateStore) replayOnto(st *staged, entries []*raftpb.Entry) error {
+	last := st.meta.Index + uint64(len(entries))
+	if st.machine.View().Index >= last {
+		return nil
+	}
+	out, err := st.machine.ApplyWithin(entries, apply.RequestID{}, limitWithoutFlush(s.cfg.Memory)) // their clients already have responses
+	if err != nil {
+		return fmt.Errorf("replay the log up to index %d: %w", last, err)
+	}
+	if out.View.Index < last {
+		return errReplayTooLarge
+	}
+	return nil
 }
 
 // replace switches to the file of a staged snapshot. Changes that are not flushed yet are dropped with the old file.
