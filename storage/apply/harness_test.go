@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/skew"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/storage/backend"
@@ -235,11 +236,14 @@ type generator struct {
 	*rand.Rand
 	// revision is about the newest, for revisions worth asking for.
 	revision int64
+	skew     *skew.Profile // history draws it
 }
 
 func (g *generator) chance(percent int) bool { return g.IntN(100) < percent }
 
-func (g *generator) key() []byte { return fmt.Appendf(nil, "k%d", g.IntN(12)) }
+func (g *generator) key() []byte { return g.skew.Key(fmt.Appendf(nil, "k%d", g.IntN(12))) }
+
+func (g *generator) value() []byte { return g.skew.Value(fmt.Appendf(nil, "v%d", g.IntN(50))) }
 
 func (g *generator) end() []byte {
 	switch g.IntN(5) {
@@ -289,7 +293,7 @@ func (g *generator) rangeRequest() *pb.RangeRequest {
 }
 
 func (g *generator) putRequest() *pb.PutRequest {
-	p := &pb.PutRequest{Key: g.key(), Value: fmt.Appendf(nil, "v%d", g.IntN(50)), PrevKv: g.chance(30)}
+	p := &pb.PutRequest{Key: g.key(), Value: g.value(), PrevKv: g.chance(30)}
 	if g.chance(10) {
 		p.IgnoreValue, p.Value = true, nil
 	}
@@ -301,7 +305,9 @@ func (g *generator) putRequest() *pb.PutRequest {
 }
 
 // lease is one of few ids, so that grants, revocations and puts meet.
-func (g *generator) lease() int64 { return [...]int64{1, 2, 3, 1 << 40, -1, 0}[g.IntN(6)] }
+func (g *generator) lease() int64 {
+	return g.skew.Lease([...]int64{1, 2, 3, 1 << 40, -1, 0}[g.IntN(6)])
+}
 
 func (g *generator) leaseRequest() *pb.InternalRaftRequest {
 	if g.chance(35) {
@@ -311,7 +317,11 @@ func (g *generator) leaseRequest() *pb.InternalRaftRequest {
 }
 
 func (g *generator) deleteRequest() *pb.DeleteRangeRequest {
-	return &pb.DeleteRangeRequest{Key: g.key(), RangeEnd: g.end(), PrevKv: g.chance(30)}
+	r := &pb.DeleteRangeRequest{Key: g.key(), RangeEnd: g.end(), PrevKv: g.chance(30)}
+	if g.skew.Omits(skew.RangeDeletes) {
+		r.RangeEnd = nil
+	}
+	return r
 }
 
 func (g *generator) compare() *pb.Compare {
@@ -327,7 +337,7 @@ func (g *generator) compare() *pb.Compare {
 	case pb.Compare_MOD:
 		c.TargetUnion = &pb.Compare_ModRevision{ModRevision: g.Int64N(g.revision + 1)}
 	case pb.Compare_VALUE:
-		c.TargetUnion = &pb.Compare_Value{Value: fmt.Appendf(nil, "v%d", g.IntN(50))}
+		c.TargetUnion = &pb.Compare_Value{Value: g.value()}
 	case pb.Compare_LEASE:
 		c.TargetUnion = &pb.Compare_Lease{Lease: g.Int64N(2)}
 	}
@@ -348,7 +358,7 @@ func (g *generator) ops(depth int) []*pb.RequestOp {
 			op.Request = &pb.RequestOp_RequestRange{RequestRange: g.rangeRequest()}
 		case n < 15:
 			op.Request = &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: g.deleteRequest()}
-		case n < 19 && depth > 0:
+		case n < 19 && depth > 0 && !g.skew.Omits(skew.NestedTxns):
 			op.Request = &pb.RequestOp_RequestTxn{RequestTxn: g.txnRequest(depth - 1)}
 		}
 		ops = append(ops, op)
@@ -411,7 +421,7 @@ func (g *generator) raw() []byte {
 // history makes a log: batches of random commands of all members, some of them duplicates, behind empty entries. Every other log
 // raises the level, and then has changes of members, which need not fit. Half of those have users.
 func (g *generator) history(n int) []*raftpb.Entry {
-	g.revision = 1
+	g.revision, g.skew = 1, &skew.Profile{Seed: g.Uint64(), LongestKey: 5000, LargestValue: 20_000}
 	senders := []uint64{1, 2, 0xffee, 1 + g.Uint64N(12)}
 	counters := make([]uint64, len(senders))
 	epochs := make([]uint64, len(senders))

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/skew"
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
@@ -70,6 +71,7 @@ func anyLease(rng *rand.Rand) int64 {
 // anyHistory makes up a history. It needs no model: steps that change nothing are fine.
 func anyHistory(rng *rand.Rand, steps int) []step {
 	deletes := rng.IntN(5) // how many of ten
+	profile := &skew.Profile{Seed: rng.Uint64(), LongestKey: 600, LargestValue: 20_000}
 	history := make([]step, steps)
 	rev := int64(1)
 	for i := range history {
@@ -78,10 +80,10 @@ func anyHistory(rng *rand.Rand, steps int) []step {
 			continue
 		}
 		for range 1 + rng.IntN(4)*rng.IntN(2) {
-			c := change{key: anyKey(rng), value: anyValue(rng), lease: anyLease(rng)}
+			c := change{key: string(profile.Key([]byte(anyKey(rng)))), value: string(profile.Value([]byte(anyValue(rng)))), lease: anyLease(rng)}
 			if rng.IntN(10) < deletes {
 				c.delete = true
-				if rng.IntN(3) == 0 {
+				if rng.IntN(3) == 0 && !profile.Omits(skew.RangeDeletes) {
 					c.key, c.end = anySpan(rng)
 				}
 			}

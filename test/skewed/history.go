@@ -2,12 +2,13 @@ package skewed
 
 import (
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/internal/dev/skew"
 )
 
 // A Scale limits the size of a burst.
@@ -49,22 +50,17 @@ const (
 	leases       feature = "leases"
 )
 
-// maxValue leaves room for the envelope in a request of the default maximum size.
-const maxValue = 1536<<10 - 1024
-
 // source draws the parts of a history.
 type source struct {
 	*rand.Rand
 	features []feature
-	noise    []byte  // incompressible; values are slices of it
 	leases   []int64 // that the history has granted so far
 	names    int
 }
 
 // Draw returns the history of a seed, in which one burst has the given scale.
 func Draw(seed uint64, largest Scale) History {
-	s := &source{Rand: rand.New(rand.NewPCG(seed, 0)), noise: make([]byte, 2*maxValue)}
-	_, _ = rand.NewChaCha8([32]byte{}).Read(s.noise) // never fails
+	s := &source{Rand: rand.New(rand.NewPCG(seed, 0))}
 	for _, f := range []feature{longNames, compressible, deletes, rangeDeletes, reads, options, keptValues, branches, leases} {
 		if s.oneIn(2) {
 			s.features = append(s.features, f)
@@ -104,19 +100,14 @@ func (s *source) oneIn(n int) bool   { return s.IntN(n) == 0 }
 // sometimes is true once in n times if a feature is on.
 func (s *source) sometimes(f feature, n int) bool { return s.has(f) && s.oneIn(n) }
 
-func pick[T any](s *source, values ...T) T { return values[s.IntN(len(values))] }
-
-// between gives each order of magnitude the same probability.
-func (s *source) between(least, most int) int {
-	return int(float64(least) * math.Pow(float64(most)/float64(least), s.Float64()))
-}
+func pick[T any](s *source, values ...T) T { return skew.Pick(s.Rand, values...) }
 
 // name returns a new name for a user or a role, or a new prefix for keys.
 func (s *source) name(longest int) string {
 	s.names++
 	name := fmt.Sprint(s.names, "/")
 	if s.sometimes(longNames, 2) {
-		name += strings.Repeat("n", pick(s, longest, s.between(100, longest), s.between(100, longest))-len(name))
+		name += strings.Repeat("n", skew.NameLength(s.Rand, longest)-len(name))
 	}
 	return name
 }

@@ -6,6 +6,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/internal/dev/skew"
 )
 
 // TTLs in seconds. A lease either outlasts the test, or expires before its burst is over.
@@ -16,7 +18,7 @@ const (
 
 // extremeLeases grants the leases that later puts use.
 func (s *source) extremeLeases() burst {
-	s.leases = []int64{1, -1, math.MaxInt64, math.MinInt64, 1 << 32, -s.Int64N(1<<62) - 2}
+	s.leases = append(skew.LeaseIDs[:], -s.Int64N(1<<62)-2)
 	var grants []proto.Message
 	for _, id := range s.leases {
 		grants = append(grants, &pb.LeaseGrantRequest{ID: id, TTL: pick[int64](s, lastingTTL, math.MaxInt32+1, longestTTL)})

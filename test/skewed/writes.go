@@ -1,13 +1,14 @@
 package skewed
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/internal/dev/skew"
 )
 
 const (
@@ -43,7 +44,7 @@ type operation struct {
 func (s *source) repeatedWrite(scale Scale) burst {
 	newKeys := func() keySet { return keySet{s.name(longestKey), pick(s, 1, 5, alwaysNew, alwaysNew)} }
 	others := pick(s, 0, 1, 1, 1, 2, 3)
-	space, keys := maxValue/(1+others), newKeys()
+	space, keys := skew.MaxValue/(1+others), newKeys()
 	ops := []operation{s.put(keys, space)}
 	for range others {
 		ops = slices.Insert(ops, s.IntN(len(ops)+1), s.operation(newKeys(), keys, space))
@@ -93,12 +94,11 @@ func (s *source) operation(own, other keySet, space int) operation {
 
 func (s *source) put(keys keySet, space int) operation {
 	space -= len(keys.prefix)
-	size := pick(s, 0, s.between(1, 100), s.between(1, 16<<10), s.between(16<<10, space), s.between(16<<10, space), space)
-	data, kind := s.noise, "random"
-	if s.sometimes(compressible, 2) {
-		data, kind = bytes.Repeat(s.noise[:50], size/50+2), "compressible"
+	size, compresses, kind := skew.ValueSize(s.Rand, space), s.sometimes(compressible, 2), "random"
+	if compresses {
+		kind = "compressible"
 	}
-	value := func(i int) []byte { return data[i*7919%(len(data)-size):][:size] }
+	value := func(i int) []byte { return skew.Bytes(size, i, compresses) }
 	exists := keys.size != alwaysNew
 	prevKV, ignoreValue, ignoreLease := s.sometimes(options, 3), exists && s.sometimes(keptValues, 2), exists && s.sometimes(options, 4)
 	var lease int64
