@@ -48,6 +48,7 @@ type campaign struct {
 
 // campaign plays random histories until one is answered differently, or there were enough.
 func (r *runner) campaign(t *testing.T, c campaign) {
+	r.skewed = true
 	requests := setting(t, requestsEnv, c.requests)
 	if testing.Short() {
 		requests = min(requests, shortRequests)
@@ -108,6 +109,7 @@ type runner struct {
 	coverage coverage
 	requests uint64
 	refused  int
+	skewed   bool // each history has the profile of its seed
 }
 
 func newRunner(p *pair) *runner { return &runner{pair: p, coverage: coverage{}} }
@@ -118,6 +120,9 @@ func (r *runner) history(seed uint64, length int, restarts bool) (history, *diff
 	h := history{base: s.base}
 	rng := rand.New(rand.NewPCG(seed, 0))
 	g := &generator{state: s, rng: rng, leases: r.pair.leases, users: r.pair.users}
+	if r.skewed {
+		g.skew = profileOf(seed)
+	}
 	g.skipped = func(request any) bool { return r.pair.exceptions.skipped(s, request) }
 	run := func(st step) *difference {
 		done, found := r.pair.run(s, st, func(c call, a answer) {

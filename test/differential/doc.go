@@ -15,6 +15,8 @@
 // history starts with empty stores; what earlier histories wrote is compacted. Some are interrupted by a restart of both
 // systems, in order or by SIGKILL, and some start with new data directories.
 //
+// The seed of a history switches long keys, skewed values, extreme lease IDs and some kinds of requests on or off (package skew).
+//
 // What need not agree is in the table in decisions.go and is printed by -v, with the number of times that each exception
 // was made. All kinds of requests, options and errors in coverage.go have to occur in a run of full length.
 //

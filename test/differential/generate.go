@@ -8,6 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/quorumkv/quorumkv/internal/dev/skew"
 	"github.com/quorumkv/quorumkv/test/script"
 )
 
@@ -16,10 +17,16 @@ import (
 type generator struct {
 	*state
 	rng     *rand.Rand
-	leases  bool  // may be asked for
-	users   bool  // the same
-	planned []any // what is sent next, one after the other
+	skew    *skew.Profile // may be nil
+	leases  bool          // may be asked for
+	users   bool          // the same
+	planned []any         // what is sent next, one after the other
 	skipped func(request any) bool
+}
+
+// profileOf returns the skew of a history. Its values recur in many requests, so only odd sends values of the maximum size.
+func profileOf(seed uint64) *skew.Profile {
+	return &skew.Profile{Seed: seed, LongestKey: 5000, LargestValue: 70_000}
 }
 
 // step returns requests to be sent at once: a single one of any kind, reads of any kind, or writes and reads whose order
@@ -74,6 +81,8 @@ func (g *generator) any() any {
 		return g.txn(2)
 	case n < 960:
 		return g.odd()
+	case g.skew.Omits(skew.Compactions):
+		return g.put()
 	default:
 		return &pb.CompactionRequest{Revision: g.anyRevision(), Physical: g.chance(3)}
 	}
@@ -81,7 +90,7 @@ func (g *generator) any() any {
 
 // odd returns what would come too seldom by chance.
 func (g *generator) odd() any {
-	key := []byte(keys[g.rng.IntN(len(keys))])
+	key := g.keyAt(g.rng.IntN(len(keys)))
 	put := &pb.PutRequest{Key: key}
 	switch g.rng.IntN(4) {
 	case 0:
@@ -169,18 +178,20 @@ func (g *generator) chance(n int) bool { return g.rng.IntN(n) == 0 }
 
 var keys = []string{"a", "b", "c", "d", "e", "f", "a/1", "a/2", "a/2/x", "b\x00", "\x00", "\xff", "zz"}
 
+func (g *generator) keyAt(i int) []byte { return g.skew.Key([]byte(keys[i])) }
+
 func (g *generator) key() []byte {
 	if g.chance(200) {
 		return nil
 	}
-	return []byte(keys[g.rng.IntN(len(keys))])
+	return g.keyAt(g.rng.IntN(len(keys)))
 }
 
 // end is mostly absent.
 func (g *generator) end() []byte {
 	switch g.rng.IntN(8) {
 	case 0, 1, 2:
-		return []byte(keys[g.rng.IntN(len(keys))])
+		return g.keyAt(g.rng.IntN(len(keys)))
 	case 3:
 		return []byte{0}
 	case 4:
@@ -205,7 +216,7 @@ func (g *generator) value() []byte {
 	case 2: // large, and from a small set, so that compares can hold
 		return largeValue(g.rng.Uint64N(6))
 	default:
-		return fmt.Append(nil, g.rng.IntN(20))
+		return g.skew.Value(fmt.Append(nil, g.rng.IntN(20)))
 	}
 }
 
@@ -271,7 +282,7 @@ func (g *generator) put() *pb.PutRequest {
 
 func (g *generator) deleteRange() *pb.DeleteRangeRequest {
 	r := &pb.DeleteRangeRequest{Key: g.key(), PrevKv: g.chance(2)}
-	if g.chance(3) {
+	if g.chance(3) && !g.skew.Omits(skew.RangeDeletes) {
 		r.RangeEnd = g.end()
 	}
 	return r
@@ -333,7 +344,7 @@ func (g *generator) op(depth int) *pb.RequestOp {
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: g.put()}}
 	case n < 88:
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: g.deleteRange()}}
-	case n < 99 && depth > 0:
+	case n < 99 && depth > 0 && !g.skew.Omits(skew.NestedTxns):
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: g.txn(depth - 1)}}
 	case n == 99 && g.chance(4):
 		return &pb.RequestOp{}

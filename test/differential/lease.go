@@ -41,7 +41,7 @@ func (g *generator) lease() any {
 }
 
 // leaseID is one of those that leases are granted with; 0 is no lease.
-func (g *generator) leaseID() int64 { return g.rng.Int64N(5) - 1 }
+func (g *generator) leaseID() int64 { return g.skew.Lease(g.rng.Int64N(5) - 1) }
 
 // revokeAll leaves a system without leases.
 func revokeAll(s system) {

@@ -115,7 +115,10 @@ func TestScript(t *testing.T) {
 	s := &state{revision: 1000, base: 900, compacted: 950, asked: map[int64]bool{}}
 	g := &generator{state: s, rng: rand.New(rand.NewPCG(seed, 0)), skipped: func(any) bool { return false }}
 	for i := range 10_000 {
-		g.users = i >= 5000
+		g.users, g.skew = i >= 5000, nil
+		if i%10 == 0 {
+			g.skew = profileOf(seed + uint64(i))
+		}
 		for _, request := range g.step() {
 			line := script.Print(request, s.base)
 			back, err := script.Parse(line, s.base)

@@ -113,7 +113,7 @@ func TestPlantedStreams(t *testing.T) {
 				}
 				var err error
 				held = nil
-				acts, base, err = s.random(seed+n, historyActs)
+				acts, base, err = s.random(seed+n, historyActs, nil)
 				sent += len(acts)
 				if held = nil; err != nil {
 					shorter, base, again = s.shrink(acts, base, 3*time.Second)

@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/dev/skew"
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
@@ -55,7 +56,7 @@ func TestStreams(t *testing.T) {
 		if soak == 0 && done < acts {
 			length = min(length, acts-done)
 		}
-		played, base, err := stage.random(seed+n, length)
+		played, base, err := stage.random(seed+n, length, profileOf(seed+n))
 		done += len(played)
 		if err == nil {
 			continue
@@ -180,14 +181,14 @@ func (s *stage) replay(text string) ([]act, int64, error) {
 }
 
 // random plays a random history.
-func (s *stage) random(seed uint64, length int) ([]act, int64, error) {
+func (s *stage) random(seed uint64, length int, profile *skew.Profile) ([]act, int64, error) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	sent := 0
 	return s.run(func(at *state) ([]act, error) {
 		if sent >= length {
 			return nil, nil
 		}
-		g := &generator{state: at, rng: rng, leases: true}
+		g := &generator{state: at, rng: rng, skew: profile, leases: true}
 		g.skipped = func(request any) bool { return s.pair.exceptions.skipped(at, request) }
 		acts := g.act()
 		sent += len(acts)

@@ -171,7 +171,7 @@ func (g *generator) permission() *authpb.Permission {
 	p := &authpb.Permission{PermType: authpb.Permission_Type(g.rng.IntN(3)), Key: g.key(), RangeEnd: g.end()}
 	if g.chance(2) { // a range between two of the letters at the beginning of keys
 		from := g.rng.IntN(5)
-		p.Key, p.RangeEnd = []byte(keys[from]), []byte(keys[from+1+g.rng.IntN(5-from)])
+		p.Key, p.RangeEnd = g.keyAt(from), g.keyAt(from+1+g.rng.IntN(5-from))
 	}
 	return p
 }
