@@ -38,6 +38,7 @@ type operation struct {
 	setup           []proto.Message
 	bytes, resident int // its costs in each request; see Scale
 	build           func(i int) *pb.RequestOp
+	skipped         *operation // the content of a nested transaction that never executes it, or nil
 }
 
 // repeatedWrite repeats a put, or a transaction with a put and up to three other operations.
@@ -160,6 +161,9 @@ func (s *source) read(keys keySet) operation {
 func (s *source) branch(inner operation) operation {
 	holds, onSuccess, op := s.oneIn(2), s.oneIn(2), inner
 	op.shape = fmt.Sprintf("if %t {%s}", holds == onSuccess, inner.shape)
+	if holds != onSuccess && inner.skipped == nil {
+		op.skipped = &inner
+	}
 	op.build = func(i int) *pb.RequestOp {
 		txn := &pb.TxnRequest{Failure: []*pb.RequestOp{inner.build(i)}}
 		if !holds {
@@ -173,6 +177,8 @@ func (s *source) branch(inner operation) operation {
 	return op
 }
 
+// transaction combines operations. Most requests have the skipped ones in their own failure branch, because a member decodes a transaction
+// without nesting in another way.
 func transaction(ops []operation) (txn operation) {
 	for _, op := range ops {
 		txn.shape += op.shape + "; "
@@ -182,7 +188,11 @@ func transaction(ops []operation) (txn operation) {
 	txn.build = func(i int) *pb.RequestOp {
 		r := &pb.TxnRequest{}
 		for _, op := range ops {
-			r.Success = append(r.Success, op.build(i))
+			if op.skipped != nil && i%4 != 0 {
+				r.Failure = append(r.Failure, op.skipped.build(i))
+			} else {
+				r.Success = append(r.Success, op.build(i))
+			}
 		}
 		return txnOp(r)
 	}
