@@ -273,7 +273,7 @@ drills: build ## run every drill at full length, and write the reports to drills
 
 # With cgroup v2, CGROUP_EXEC must start the test in a delegated cgroup; see docs/internals/testing.md.
 memory-limit: build ## test heavy clients against members limited to 512 MiB; options: CASE=NAME, and SEEDS for the drawn cases; needs cgroups (6 min)
-	cd test && QUORUMKV_MEMORY_LIMIT=1 QUORUMKV_MEMORY_LIMIT_SEEDS='$(GIVEN_SEEDS)' \
+	cd test && QUORUMKV_MEMORY_LIMIT=1 QUORUMKV_MEMORY_LIMIT_SEEDS='$(GIVEN_SEEDS)' QUORUMKV_MEMORY_LIMIT_CRASH_LOOPS='$(findstring crash-loop,$(CASE))' \
 	$(GO) test -count=1 -timeout 40m -v -exec '$(CGROUP_EXEC)' -run '^TestMemoryLimit$$/($(CASE))' ./memorylimit
 
 full-disk: build ## test starts, reads and snapshots on full ext4 and XFS volumes; needs root (2 min)

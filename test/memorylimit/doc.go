@@ -11,5 +11,8 @@
 //
 //	make memory-limit CASE=drawn SEEDS=100..129
 //
+// The cases crash-loop-NAME run only with CASE=crash-loop. An earlier release runs out of memory at every start, and this build must open its
+// directory with every acknowledged write.
+//
 // The test creates its cgroups below its own, and removes them afterwards. docs/internals/testing.md#memory-limit-test says what that requires.
 package memorylimit

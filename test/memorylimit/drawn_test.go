@@ -18,6 +18,8 @@ import (
 const (
 	seedsEnv = "QUORUMKV_MEMORY_LIMIT_SEEDS"
 	ciSeeds  = "2,21"
+	// maxGrowth is how many bytes a compaction may add to the state file.
+	maxGrowth = 32 << 20
 )
 
 // drawnCases returns a case for each seed. One burst of its history moves more data than fits into a member's memory.
@@ -47,6 +49,11 @@ func playAndCompact(seed uint64, scale skewed.Scale) func(*session) {
 		result, err := history.Play(s.ctx, client)
 		s.t.Logf("%+v", result)
 		s.must(err)
+		// This removes nothing, but commits the history, which must not count as growth.
+		if _, err := s.Compact(s.ctx, &pb.CompactionRequest{Revision: 1, Physical: true}); !isServerTimeout(err) {
+			s.must(err)
+		}
+		before := s.fileSize()
 		_, err = s.Compact(s.ctx, &pb.CompactionRequest{Revision: result.Newest, Physical: true})
 		if isServerTimeout(err) { // the burst has left a backlog, so wait for it, and check that the compaction was applied
 			s.revision()
@@ -56,5 +63,14 @@ func playAndCompact(seed uint64, scale skewed.Scale) func(*session) {
 			}
 		}
 		s.outcome.record(err)
+		if after := s.fileSize(); after > before+maxGrowth {
+			s.t.Errorf("the compaction grew the state file from %d to %d MiB", before>>20, after>>20)
+		}
 	}
+}
+
+func (s *session) fileSize() int64 {
+	status, err := s.Status(s.ctx, &pb.StatusRequest{})
+	s.must(err)
+	return status.DbSize
 }

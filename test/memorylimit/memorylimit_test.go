@@ -46,6 +46,11 @@ func TestMemoryLimit(t *testing.T) {
 	for _, tc := range slices.Concat(cases, drawnCases(t)) {
 		t.Run(tc.name, func(t *testing.T) { tc.run(t, cgroups, cache) })
 	}
+	if os.Getenv(crashLoopsEnv) != "" {
+		for _, loop := range crashLoops {
+			t.Run(loop.name, func(t *testing.T) { loop.run(t, cgroups) })
+		}
+	}
 }
 
 func (tc testCase) run(t *testing.T, cgroups *cluster.Cgroups, cache *dataCache) {

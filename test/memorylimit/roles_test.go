@@ -14,10 +14,13 @@ func grantPermissions(clients, times, keyBytes int) func(*session) {
 		s.must(err)
 		s.start(clients, func(i int, c client) {
 			for j := range times {
-				permission := &authpb.Permission{Key: fmt.Appendf(nil, "%0*d", keyBytes, i*times+j)}
-				_, err := c.RoleGrantPermission(s.ctx, &pb.AuthRoleGrantPermissionRequest{Name: "role", Perm: permission})
+				_, err := c.RoleGrantPermission(s.ctx, grantRequest(i*times+j, keyBytes))
 				s.outcome.record(err)
 			}
 		})()
 	}
+}
+
+func grantRequest(number, keyBytes int) *pb.AuthRoleGrantPermissionRequest {
+	return &pb.AuthRoleGrantPermissionRequest{Name: "role", Perm: &authpb.Permission{Key: fmt.Appendf(nil, "%0*d", keyBytes, number)}}
 }

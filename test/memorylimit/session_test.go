@@ -31,13 +31,18 @@ type client struct {
 	pb.AuthClient
 	pb.KVClient
 	pb.LeaseClient
+	pb.MaintenanceClient
 	pb.WatchClient
 }
 
 func newSession(t *testing.T, c *cluster.Cluster, outcome *outcomes) *session {
+	return newSessionWith(t, c.Nodes[c.Leader()], outcome)
+}
+
+func newSessionWith(t *testing.T, member *cluster.Node, outcome *outcomes) *session {
 	ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
 	t.Cleanup(cancel)
-	s := &session{t: t, ctx: ctx, address: c.Nodes[c.Leader()].ClientAddr, outcome: outcome}
+	s := &session{t: t, ctx: ctx, address: member.ClientAddr, outcome: outcome}
 	s.client = s.connect()
 	return s
 }
@@ -47,7 +52,7 @@ func (s *session) connect() client {
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
 	s.must(err)
 	s.t.Cleanup(func() { conn.Close() })
-	return client{pb.NewAuthClient(conn), pb.NewKVClient(conn), pb.NewLeaseClient(conn), pb.NewWatchClient(conn)}
+	return client{pb.NewAuthClient(conn), pb.NewKVClient(conn), pb.NewLeaseClient(conn), pb.NewMaintenanceClient(conn), pb.NewWatchClient(conn)}
 }
 
 // must ends the test if a step that prepares the load has failed.
