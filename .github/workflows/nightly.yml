@@ -23,6 +23,8 @@ jobs:
           - time-limits
           - soak
           - zoo
+          - zoo ZOO=-drawn
+          - memory-limit CASE=crash-loop
           - race
           - fuzz FUZZTIME=2m
           - drills

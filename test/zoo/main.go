@@ -7,7 +7,7 @@
 //	go run -C test ./zoo -since main -check                     type-check the bugs in files that differ from a revision
 //	go run -C test ./zoo -bug NAME -- -seed 3 -trace            run the simulator with one bug and these arguments
 //
-// A bug is selected if it matches all of -bug, -file, -since and -detector. The exit code is 1 if a bug is not found or does not compile.
+// A bug is selected if it matches all of -bug, -file, -since, -detector and -drawn. The exit code is 1 if a bug is not found or does not compile.
 package main
 
 import (
@@ -39,6 +39,7 @@ func main() {
 	flag.StringVar(&o.files, "file", "", "select the bugs that edit one of these comma-separated `paths`, or a file below one")
 	flag.StringVar(&o.since, "since", "", "select the bugs that edit a file which differs from this Git `revision`")
 	flag.StringVar(&o.detector, "detector", "", "select the bugs with this `kind` of detector: sim, test, drill or lifecycle")
+	flag.BoolVar(&o.drawn, "drawn", false, "select the bugs that name a seed of drawn data, and run that seed as their detector; needs cgroups")
 	flag.BoolVar(&o.list, "list", false, "only list the bugs")
 	flag.BoolVar(&o.check, "check", false, "only check that the bugs apply and type-check")
 	flag.IntVar(&o.procs, "procs", runtime.NumCPU(), "number of simulator processes")

@@ -25,6 +25,7 @@ type runner struct {
 	reports string
 	procs   int
 	seeds   uint64 // a bug gets the same seeds however busy the machine is
+	drawn   bool   // the drawn seeds replace the detectors
 
 	unedited      map[string]string // the binaries without a bug, by command
 	passingDrills map[string]bool   // the drills that have passed on the unedited server
@@ -32,7 +33,7 @@ type runner struct {
 
 func newRunner(tree planted.Tree, dir string, o options) *runner {
 	return &runner{
-		tree: tree, dir: dir, reports: cmp.Or(o.reports, filepath.Join(dir, "reports")), procs: o.procs, seeds: o.seeds,
+		tree: tree, dir: dir, reports: cmp.Or(o.reports, filepath.Join(dir, "reports")), procs: o.procs, seeds: o.seeds, drawn: o.drawn,
 		unedited: map[string]string{}, passingDrills: map[string]bool{},
 	}
 }
@@ -40,17 +41,20 @@ func newRunner(tree planted.Tree, dir string, o options) *runner {
 func (r *runner) detectAll(ctx context.Context, bugs []planted.Bug) error {
 	var failed []string
 	for _, b := range bugs {
-		start := time.Now()
+		start, detector := time.Now(), b.DetectedBy()
+		if r.drawn {
+			detector = b.Drawn.String()
+		}
 		evidence, err := r.detect(ctx, b)
 		took := time.Since(start).Round(100 * time.Millisecond)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err != nil:
-			fmt.Printf("%s: NOT FOUND by %s after %v: %v\n    %s: %s\n", b.Name, b.DetectedBy(), took, err, b.Position, b.What)
+			fmt.Printf("%s: NOT FOUND by %s after %v: %v\n    %s: %s\n", b.Name, detector, took, err, b.Position, b.What)
 			failed = append(failed, b.Name)
 		default:
-			fmt.Printf("%s: found by %s after %v: %s\n", b.Name, b.DetectedBy(), took, evidence)
+			fmt.Printf("%s: found by %s after %v: %s\n", b.Name, detector, took, evidence)
 		}
 	}
 	return summarize(len(bugs), failed)
@@ -60,6 +64,9 @@ func (r *runner) detectAll(ctx context.Context, bugs []planted.Bug) error {
 func (r *runner) detect(ctx context.Context, b planted.Bug) (evidence string, err error) {
 	dir := filepath.Join(r.dir, "bug")
 	defer os.RemoveAll(dir)
+	if r.drawn {
+		return r.detectInDrawnData(ctx, dir, b)
+	}
 	switch b.Detector {
 	case planted.Sim:
 		return r.detectInSimulator(ctx, dir, b)

@@ -14,7 +14,10 @@ import (
 )
 
 // selection holds the flags that select bugs. An empty field matches every bug.
-type selection struct{ name, files, since, detector string }
+type selection struct {
+	name, files, since, detector string
+	drawn                        bool
+}
 
 // filter returns the selected bugs. An empty result is most likely a typing error, and is accepted only if -since is the reason.
 func (s selection) filter(tree planted.Tree, bugs []planted.Bug) ([]planted.Bug, error) {
@@ -27,6 +30,9 @@ func (s selection) filter(tree planted.Tree, bugs []planted.Bug) ([]planted.Bug,
 			s.files != "" && !editsAny(b, strings.Split(s.files, ",")) ||
 			s.detector != "" && s.detector != string(b.Detector)
 	})
+	if s.drawn {
+		bugs = slices.DeleteFunc(bugs, func(b planted.Bug) bool { return b.Drawn == nil })
+	}
 	if len(bugs) == 0 {
 		return nil, errors.New("no planted bug matches; -list alone shows all bugs")
 	}

@@ -105,6 +105,10 @@ func (b *Bug) setField(line string) error {
 		b.NoOperations = true
 	case key == "scenario":
 		b.Scenario = value
+	case key == "drawn":
+		var err error
+		b.Drawn, err = parseDrawn(value)
+		return err
 	case key == "file":
 		b.Edits = append(b.Edits, Edit{File: value})
 	default:

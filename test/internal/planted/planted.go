@@ -27,6 +27,9 @@
 //	                        operations that prove the violation, unless the bug has the line "operations: none".
 //	lifecycle COMMAND       With the bug in cmd/quorumkv or cmd/quorumctl, the lifecycle test fails the check in the "violates" line,
 //	                        at the first step that completes the bug's "scenario". See test/lifecycle.
+//
+// A bug may also have the line "drawn: PACKAGE SEED MESSAGE". With the bug in the server, that seed of test/skewed or test/memorylimit fails
+// with the message. "zoo -drawn" checks these lines.
 package planted
 
 import (
@@ -78,6 +81,8 @@ type Bug struct {
 	NoOperations bool
 	// Scenario is the combination of steps in which the lifecycle test finds the bug.
 	Scenario string
+	// Drawn is nil unless a seed of drawn data is known to find the bug too.
+	Drawn *Drawn
 }
 
 // DetectedBy returns the detector with its arguments.
