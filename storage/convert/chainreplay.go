@@ -11,25 +11,23 @@ import (
 )
 
 // chainReplay applies the records of a chain, and decides which leases exist. A watch reports neither grants nor revocations, so a lease
-// ends with its last key, unless the backup saw the lease alive afterwards. The backup does not track the keys of the snapshot, so a lease
-// from the snapshot ends only if a record says so.
+// is removed only if it has no keys and its latest record says that it has ended.
 type chainReplay struct {
 	m *apply.Machine
 	// grants includes ended leases, because chains of 0.3.1 and earlier record a lease only before its first key.
 	grants map[int64]grant
-	alive  map[int64]bool // what the lease records since the last revision say
 }
 
 type grant struct {
-	ttl          int64
-	guessed      bool
-	fromSnapshot bool // and not known to have ended
+	ttl     int64
+	guessed bool
+	ended   bool // according to the latest record
 }
 
 func newChainReplay(m *apply.Machine) *chainReplay {
-	c := &chainReplay{m: m, grants: map[int64]grant{}, alive: map[int64]bool{}}
+	c := &chainReplay{m: m, grants: map[int64]grant{}}
 	for _, l := range m.Leases() {
-		c.grants[l.ID] = grant{ttl: l.TTL, fromSnapshot: true}
+		c.grants[l.ID] = grant{ttl: l.TTL}
 	}
 	return c
 }
@@ -41,7 +39,6 @@ func (c *chainReplay) lease(r chain.Record) error {
 		return err
 	}
 	isAlive := !r.GuessedTTL
-	c.alive[l.ID] = isAlive
 	isAbsent := c.m.RepeatRevoke(l.ID)
 	earlier, isKnown := c.grants[l.ID]
 	switch {
@@ -49,9 +46,9 @@ func (c *chainReplay) lease(r chain.Record) error {
 		c.grants[l.ID] = grant{ttl: l.TTL}
 		return c.m.RepeatGrant(l)
 	case !isKnown:
-		c.grants[l.ID] = grant{ttl: l.TTL, guessed: true}
-	case !isAlive:
-		earlier.fromSnapshot = false
+		c.grants[l.ID] = grant{ttl: l.TTL, guessed: true, ended: true}
+	default:
+		earlier.ended = !isAlive
 		c.grants[l.ID] = earlier
 	}
 	return nil
@@ -71,12 +68,9 @@ func (c *chainReplay) revision(events []*mvccpb.Event) error {
 		return err
 	}
 	for _, id := range replaced {
-		if !c.alive[id] && !c.grants[id].fromSnapshot {
+		if c.grants[id].ended {
 			c.m.RepeatRevoke(id)
 		}
-	}
-	if len(c.alive) > 0 {
-		c.alive = map[int64]bool{} // clear would take as long as the largest map so far
 	}
 	return nil
 }

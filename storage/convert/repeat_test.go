@@ -66,7 +66,6 @@ func TestLater(t *testing.T) {
 		change(put("b", 3, 3, 1, 8), put("a", 2, 3, 2, 0)),
 		change(put("c", 4, 4, 1, 0), deleted("c", 4)), // as nested transactions do
 		change(deleted("a", 5), put("a", 5, 5, 1, 7)),
-		granted(8, 60), // it outlives its key
 		change(deleted("b", 6)),
 	}
 	repeats(t, "sound changes", changes...)
@@ -99,17 +98,19 @@ func TestLaterLeases(t *testing.T) {
 		want    string // IDs and TTLs
 		guessed int
 	}{
-		"last key deleted":          {records{ended(7), emptied}, "", 0},
-		"snapshot lease, no record": {records{emptied}, "7:100 ", 0},
-		"last key overwritten":      {records{ended(7), change(put("a", 2, 3, 2, 0))}, "", 0},
-		"another key left":          {records{change(put("b", 3, 3, 1, 7)), ended(7), change(deleted("a", 4))}, "7:100 ", 0},
-		"alive only earlier":        {records{granted(8, 9), change(put("b", 3, 3, 1, 8)), change(deleted("b", 4))}, "7:100 ", 0},
-		"alive afterwards":          {records{granted(7, 100), emptied}, "7:100 ", 0},
-		"ended without keys":        {records{granted(7, 100), emptied, ended(7)}, "", 0},
-		"granted again":             {records{ended(7), emptied, granted(7, 86400), reused}, "7:86400 ", 0},
-		"reused without a record":   {records{ended(7), emptied, reused}, "7:100 ", 0},
-		"a guess replaces no TTL":   {records{emptied, ended(7), reused}, "7:100 ", 0},
-		"ended before its look-up":  {records{ended(8), change(put("a", 2, 3, 2, 8))}, "7:100 8:60 ", 1},
+		"last key deleted":             {records{ended(7), emptied}, "", 0},
+		"snapshot lease, no record":    {records{emptied}, "7:100 ", 0},
+		"last key overwritten":         {records{ended(7), change(put("a", 2, 3, 2, 0))}, "", 0},
+		"another key left":             {records{change(put("b", 3, 3, 1, 7)), ended(7), change(deleted("a", 4))}, "7:100 ", 0},
+		"no record of an end":          {records{granted(8, 9), change(put("b", 3, 3, 1, 8)), change(deleted("b", 4))}, "7:100 8:9 ", 0},
+		"ended before its only record": {records{ended(8), change(put("b", 3, 3, 1, 8)), change(deleted("b", 4))}, "7:100 ", 0},
+		"alive again":                  {records{ended(7), granted(7, 100), emptied}, "7:100 ", 0},
+		"alive afterwards":             {records{granted(7, 100), emptied}, "7:100 ", 0},
+		"ended without keys":           {records{granted(7, 100), emptied, ended(7)}, "", 0},
+		"granted again":                {records{ended(7), emptied, granted(7, 86400), reused}, "7:86400 ", 0},
+		"reused without a record":      {records{ended(7), emptied, reused}, "7:100 ", 0},
+		"a guess replaces no TTL":      {records{emptied, ended(7), reused}, "7:100 ", 0},
+		"ended before its look-up":     {records{ended(8), change(put("a", 2, 3, 2, 8))}, "7:100 8:60 ", 1},
 	} {
 		repeats(t, name, c.changes...)
 		f, m := found(t, open(t, before()), later(c.changes...))
