@@ -177,7 +177,8 @@ func (k *keeper) finish(ctx context.Context, poll *poller, users *authSaver) err
 // prepared is a revision with the leases that it needs. Their answers may still be on the way.
 type prepared struct {
 	chain.Record
-	leases []leaseChange
+	leases  []leaseChange
+	emptied []int64 // the leases that lost their last key
 }
 
 // follow reads the watch, and calls arrived for each revision.
@@ -192,8 +193,9 @@ func (k *keeper) follow(ctx context.Context, next source.Next, out chan<- prepar
 			return err
 		}
 		arrived()
-		p := prepared{Record: chain.Record{Time: k.now(), Revision: &pb.WatchResponse{Events: r.Events}}}
-		for _, id := range keys.apply(r.Events) {
+		changed, emptied := keys.apply(r.Events)
+		p := prepared{Record: chain.Record{Time: k.now(), Revision: &pb.WatchResponse{Events: r.Events}}, emptied: emptied}
+		for _, id := range changed {
 			p.leases = append(p.leases, leaseChange{lookups.after(ctx, r.Number, id), keys.has(id)})
 		}
 		select {
@@ -228,6 +230,9 @@ func (k *keeper) write(ctx context.Context, in <-chan prepared) error {
 			}
 			if err := k.out.AddRevision(append(records, p.Record)...); err != nil {
 				return err
+			}
+			for _, id := range p.emptied {
+				k.out.idle.set(id, true)
 			}
 			for _, l := range p.leases {
 				k.out.idle.set(l.id, l.ttl != 0 && !l.hasKeys)

@@ -43,8 +43,9 @@ func newLeasedKeys() *leasedKeys {
 
 func (l *leasedKeys) has(id int64) bool { return l.counts[id] > 0 }
 
-// apply tracks the events of a revision, and returns the leases that got their first key or lost their last.
-func (l *leasedKeys) apply(events []*mvccpb.Event) (changed []int64) {
+// apply tracks the events of a revision. It returns the leases to look up, and those that lost their last key. A revocation empties only
+// one lease. A range deletion can empty any number, which are left to the poll.
+func (l *leasedKeys) apply(events []*mvccpb.Event) (changed, emptied []int64) {
 	if len(l.leases) >= maxTracked {
 		*l = *newLeasedKeys()
 	}
@@ -63,12 +64,15 @@ func (l *leasedKeys) apply(events []*mvccpb.Event) (changed []int64) {
 			l.counts[before]--
 			if !l.has(before) {
 				delete(l.counts, before)
-				changed = append(changed, before)
+				emptied = append(emptied, before)
 			}
 		}
 	}
+	if len(emptied) == 1 {
+		changed = append(changed, emptied[0])
+	}
 	slices.Sort(changed)
-	return slices.Compact(changed)
+	return slices.Compact(changed), emptied
 }
 
 // leaseChange is a lease that got its first key in a revision, or lost its last.

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
 	"github.com/quorumkv/quorumkv/internal/backup/sample"
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/storage/chain"
@@ -56,6 +58,19 @@ func TestLeaseRecords(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestRangeDeletionStartsNoLookups(t *testing.T) {
+	keys := newLeasedKeys()
+	var deletions []*mvccpb.Event
+	for id := range int64(100) {
+		key := fmt.Append(nil, id)
+		keys.apply([]*mvccpb.Event{{Kv: &mvccpb.KeyValue{Key: key, Lease: id + 1}}})
+		deletions = append(deletions, &mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: key}})
+	}
+	if lookups, emptied := keys.apply(deletions); len(lookups) != 0 || len(emptied) != len(deletions) {
+		t.Errorf("%d look-ups and %d emptied leases, want 0 and %d", len(lookups), len(emptied), len(deletions))
+	}
 }
 
 func TestLookupIsSharedOnlyByEarlierRevisions(t *testing.T) {

@@ -41,6 +41,10 @@ func testRestoredLeases(t *testing.T, server cluster.Program) {
 		use("short", 100+id, 3600)
 		revoke(100 + id)
 	}
+	use("range/a", 10, 3600)
+	use("range/b", 11, 3600)
+	ctl(t, c, 0, "del", "--prefix", "range/")
+	revoke(10)
 	revoke(reused)
 	use("reused", reused, 86400)
 	revoke(closed)
@@ -49,7 +53,7 @@ func testRestoredLeases(t *testing.T, server cluster.Program) {
 	restored, _ := restoreAndStart(t, folder)
 	all, err := restored.Client().Leases(t.Context())
 	must(t, err)
-	want := map[clientv3.LeaseID]int64{reused: 86400, idle: 3600}
+	want := map[clientv3.LeaseID]int64{reused: 86400, idle: 3600, 11: 3600}
 	if len(all.Leases) != len(want) {
 		t.Errorf("%d leases were restored, want %d", len(all.Leases), len(want))
 	}
