@@ -522,3 +522,23 @@ func TestRottenPagesAreFoundFirst(t *testing.T) {
 		}
 	}
 }
+
+// A successful start must forget an earlier crash, or the next single crash would condemn the file.
+func TestOpeningMarkerOnAFullDisk(t *testing.T) {
+	fsys := newFS(t)
+	mustClose(t, mustCreate(t, fsys, put(Key, "a", "1")))
+	const generationDir = dir + "/0000000000000001"
+	if err := writeFile(fsys, path.Join(generationDir, openingName), nil); err != nil {
+		t.Fatal(err)
+	}
+	fsys.SetHook(func(op memfs.Op) error {
+		if op.Kind == memfs.OpRename {
+			return env.ErrNoSpace
+		}
+		return nil
+	})
+	mustClose(t, mustOpen(t, fsys))
+	if names := fsys.PeekDir(generationDir); slices.Contains(names, openingName) {
+		t.Errorf("the marker is left: %v", names)
+	}
+}
