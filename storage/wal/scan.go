@@ -177,7 +177,8 @@ func (s *scanner) atCleanEnd(g gap) bool {
 	case !g.dirty:
 		return true
 	default: // only the old content of a reused file may follow, after an end marker
-		return h.reused && g.dirtyFrom >= s.off+endMarkerSize && s.r.integrity.state == intact && !s.w.unreadable(s.off, s.w.size)
+		hasEndMarker := h.reused && g.dirtyFrom >= s.off+endMarkerSize
+		return hasEndMarker && s.r.integrity.state == intact && !s.w.unreadable(s.off, s.w.size)
 	}
 }
 
