@@ -523,7 +523,7 @@ func TestRottenPagesAreFoundFirst(t *testing.T) {
 	}
 }
 
-// A successful start must forget an earlier crash, or the next single crash would condemn the file.
+// A successful start must forget an earlier crash, or the next single crash would make the file suspect.
 func TestOpeningMarkerOnAFullDisk(t *testing.T) {
 	fsys := newFS(t)
 	mustClose(t, mustCreate(t, fsys, put(Key, "a", "1")))
