@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
@@ -39,6 +40,13 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 		out.Violations[i].Plain = plain(&out.Violations[i], h.Faults)
 	}
 	out.Figures = m.figures(out)
+	if loss := result.Loss; loss.Writes > 0 {
+		out.Figures.WritesLost, out.Figures.LostPeriod = loss.Writes, loss.To-loss.From
+	}
+	out.Premises, out.Done = m.premises(), r.faultsDone()
+	if len(out.Violations) == 0 { // a round without its fault has measured something else than its thresholds say
+		m.rounds = slices.DeleteFunc(m.rounds, func(s struck) bool { return !m.proves(s, r.scenario.premises...) })
+	}
 	_, aborted := errors.AsType[abortError](r.stuck)
 	out.Marks = m.marks(interrupted || aborted)
 	if r.stuck != nil && r.scenario.Observes {
@@ -57,12 +65,17 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 		out.Marks = append(out.Marks, report.Mark{Name: "final history", Value: "incomplete", Bound: "complete", Why: whyHistory})
 	}
 	exits := r.reportExits(out)
-	out.Verdict, out.Summary = verdict(out, interrupted)
-	if aborted && out.Verdict == report.Missed {
+	if aborted {
 		out.Aborted = r.stuck.Error()
-		out.Summary = fmt.Sprintf("The drill was aborted, because %v. Check the cluster with quorumctl doctor.", r.stuck)
-	} else if r.stuck != nil && r.external() && out.Verdict == report.Missed {
-		out.Summary = fmt.Sprintf("The drill ended early in %v.", r.stuck)
+	}
+	out.Verdict, out.Summary = verdict(out, interrupted)
+	if out.Verdict != report.Missed {
+		out.Aborted = ""
+	} else if aborted {
+		out.Summary += " " + r.adviceAfterAbort()
+	}
+	if result.Loss.Writes > 1 && r.external() {
+		out.Summary = r.describeLoss(result.Loss)
 	}
 	if len(exits) > 0 { // an exit is the likely cause of whatever else went wrong
 		out.Summary = exits[0] + ". " + out.Summary
@@ -96,25 +109,50 @@ func (m *measured) marks(interrupted bool) []report.Mark {
 	return m.scenario.marks(m)
 }
 
-// verdict is the worst of what there is to say.
-func verdict(r *report.Report, interrupted bool) (report.Verdict, string) {
-	operations := display.Several(r.Counts.Operations, "operation", "operations")
-	missed := slices.DeleteFunc(slices.Clone(r.Marks), func(m report.Mark) bool { return m.Kept })
+func (r *run) adviceAfterAbort() string {
 	switch {
-	case len(r.Violations) > 0:
-		return report.Violated, r.Violations[0].Plain
-	case interrupted:
-		return report.Interrupted, fmt.Sprintf("The drill was interrupted. No guarantee was violated in the %s recorded.", operations)
-	case r.Figures.NotChecked:
-		return report.Missed, "The cluster's history could not be read in full at the end, so it is unknown whether writes were lost."
-	case len(missed) > 0:
-		return report.Missed, fmt.Sprintf("Nothing was lost, but a threshold was missed. %s: %s (threshold: %s).",
-			missed[0].Name, missed[0].Value, missed[0].Bound)
-	case r.Observed && len(r.Rounds) == 0:
-		return report.Passed, fmt.Sprintf("No failure was tested: the drill saw no disturbance in %s.", operations)
+	case !r.etcd:
+		return "Check the cluster with quorumctl doctor."
+	case errors.Is(r.stuck, errNoWrites):
+		return "If this is normal for your etcd, pass its --election-timeout to the drill, or raise --max-write-gap."
 	}
-	return report.Passed, fmt.Sprintf("%s in %s: nothing was lost, no response was wrong, and all thresholds were met.", operations,
-		r.RoundCount())
+	return "Check the cluster with quorumctl endpoint status --cluster."
+}
+
+// describeLoss tells an operator which writes an external fault or a restore has cost.
+func (r *run) describeLoss(loss check.Loss) string {
+	start := time.Now().Add(-r.rec.Now())
+	text := fmt.Sprintf("The cluster acknowledged these writes between %s and %s, and lacks them at the end of the drill.",
+		start.Add(loss.From).Format(time.TimeOnly), start.Add(loss.To).Format("15:04:05 MST"))
+	if loss.FromStart {
+		text += " They include the drill's first write, so data from before the drill may be lost too."
+	}
+	if r.load.OtherCluster() != 0 {
+		return text + " The cluster ID changed, as it does when a backup is restored."
+	}
+	return text + " Unless older data was restored, check whether the disks ignore flushes."
+}
+
+// faultsDone lists the built-in faults that the rounds have injected.
+func (r *run) faultsDone() string {
+	if r.external() {
+		return ""
+	}
+	var faults []string
+	count := map[string]int{}
+	for _, s := range r.rounds {
+		if count[s.what] == 0 {
+			faults = append(faults, s.what)
+		}
+		count[s.what]++
+	}
+	if len(faults) == 0 {
+		return "No fault was injected."
+	}
+	for i, what := range faults {
+		faults[i] = fmt.Sprintf("%s (%s)", what, display.Several(count[what], "round", "rounds"))
+	}
+	return "Under load, members had these faults: " + strings.Join(faults, "; ") + "."
 }
 
 func (r *run) name(i int) string {

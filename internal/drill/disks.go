@@ -21,6 +21,7 @@ var diskStall = Scenario{
 	Marks: []string{"a new leader is elected within 2.5 s",
 		"while a follower's disk is stalled, the throughput of the other members drops by at most 10 %"},
 	Rounds: 2, Hold: 30 * time.Second, maxGap: electionGap,
+	premises: []premise{disablesTargets, targetLed.inRounds("leader"), leaderReplaced.inRounds("leader")},
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {
@@ -65,6 +66,7 @@ var diskFull = Scenario{
 	Marks: []string{"99 % of reads succeed", "deletes succeed", "writes resume within 5 s after space is freed",
 		"no member exits", "99 % of puts on the other members succeed, unless writes are rejected"},
 	Rounds: 1, Hold: 8 * time.Second,
+	premises: []premise{effect("the full disk caused a leadership transfer or a rejected write"), targetLed},
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {

@@ -58,11 +58,12 @@ func (r *round) awaitEffect(ctx context.Context) error {
 			return err
 		}
 	}
+	r.tookEffect = true
 	return nil
 }
 
 func (r *run) reportsServing(ctx context.Context, i int) bool {
-	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.scaled(healthTimeout))
 	defer cancel()
 	response, _ := healthpb.NewHealthClient(r.client(i).ActiveConnection()).Check(ctx, &healthpb.HealthCheckRequest{})
 	return response.GetStatus() == healthpb.HealthCheckResponse_SERVING

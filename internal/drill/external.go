@@ -32,6 +32,7 @@ func (s Scenario) withInjector() Scenario {
 		"and a new leader has accepted writes, a second command removes the fault."
 	s.NotProved = "That the cluster survives other faults. The drill sees only the effects of the commands."
 	s.AllEndpoints, s.Rounds, s.strike = true, 3, injectAndHeal
+	s.premises = slices.Concat([]premise{commandSucceeded, targetLed}, s.injected, s.lasting)
 	s.marks = func(m *measured) []report.Mark { // etcd promises no time limits
 		return slices.DeleteFunc(builtIn(m), func(k report.Mark) bool { return m.etcd && strings.HasPrefix(k.Bound, "<=") })
 	}
@@ -43,10 +44,6 @@ func injectAndHeal(ctx context.Context, r *round) error {
 	if err != nil {
 		return err
 	}
-	targets := r.scenario.targets(r, leader)
-	if err := r.tolerates(ctx, targets); err != nil {
-		return err
-	}
 	app, err := r.startApplication(ctx, leader)
 	if err != nil {
 		return err
@@ -54,13 +51,18 @@ func injectAndHeal(ctx context.Context, r *round) error {
 	defer func() {
 		r.experiences = append(r.experiences, fmt.Sprintf("Round %d: %s.", r.number, app.stop(ctx, r.struck.begin).withStreams()))
 	}()
+	targets, err := r.chooseTargets(ctx)
+	if err != nil {
+		return err
+	}
 	r.kind, r.maxGap = "minority", electionGap
 	if r.etcd {
 		r.maxGap = defaultMaxGap
 	}
+	errorsBefore := r.rec.Totals().Errors
 	r.begin("target of --inject", targets...)
 	err = r.holdInjected(ctx, targets)
-	r.noEffect = ctx.Err() == nil && r.failing(targets) == 0
+	r.noEffect = ctx.Err() == nil && r.rec.Totals().Errors == errorsBefore
 
 	r.stopGuard()
 	r.healing = r.rec.Now()
@@ -82,6 +84,20 @@ func injectAndHeal(ctx context.Context, r *round) error {
 	return nil
 }
 
+// chooseTargets returns targets whose loss the cluster tolerates. It chooses again if the leadership has moved during that check.
+func (r *round) chooseTargets(ctx context.Context) ([]int, error) {
+	for {
+		leader, err := r.leader(ctx)
+		if err != nil {
+			return nil, err
+		}
+		targets := r.scenario.targets(r, leader)
+		if err := r.tolerates(ctx, targets); err != nil || r.leads(-1) == leader {
+			return targets, err
+		}
+	}
+}
+
 // holdInjected injects the fault, and keeps it until it has had its effect and the planned time has passed. The evidence comes from the
 // history, because a restart may be over when its command returns.
 func (r *round) holdInjected(ctx context.Context, targets []int) error {
@@ -94,20 +110,22 @@ func (r *round) holdInjected(ctx context.Context, targets []int) error {
 	if err := r.options.Injector.Inject(ctx, members(targets), members(r.others(targets...))); err != nil {
 		return err
 	}
-	err := until(ctx, r.scaled(15*time.Second), "the fault to take effect: its targets must fail requests, and another member must lead", func() bool {
-		var election time.Duration
-		r.rec.Edit(func(h *history.History) { election = (&measured{r.run, h}).newLeader(r.struck) })
-		return election >= 0 && r.rec.Totals().LastWrite > r.struckAt+election && r.failing(targets) == len(targets)
+	r.injected = r.rec.Now()
+	r.full()
+	r.phase("waiting for the effect of the fault")
+	limit := max(r.scaled(15*time.Second), r.options.MaxGap+r.scaled(requestTimeout))
+	err := until(ctx, limit, "the fault to take effect", func() (seen bool) {
+		r.rec.Edit(func(h *history.History) {
+			m := &measured{r.run, h}
+			seen = m.resumed(r.struck) != forever && m.proves(r.struck, r.scenario.injected...)
+		})
+		return seen
 	})
 	if err != nil {
 		return err
 	}
+	r.tookEffect = true
 	r.full()
+	r.phase("the fault is in effect")
 	return pass(ctx, r.hold)
-}
-
-// failing counts the targets that have failed a request since the round's fault began.
-func (r *round) failing(targets []int) int {
-	totals := r.rec.Totals()
-	return len(slices.DeleteFunc(r.some(targets), func(name string) bool { return totals.Members[name].LastError < r.struck.begin }))
 }

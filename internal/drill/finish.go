@@ -9,14 +9,12 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/drill/check"
 	"github.com/quorumkv/quorumkv/internal/drill/history"
-	"github.com/quorumkv/quorumkv/internal/drill/load"
 )
 
 const (
@@ -29,13 +27,12 @@ const (
 // finish ends the load and reads what the store says happened: from here on nothing is written.
 func (r *run) finish(ctx context.Context) {
 	r.show.phase("waiting for the last responses")
-	if now := r.rec.Now(); now < r.recoverBy {
+	if now := r.rec.Now(); now < r.recoverBy && r.misrouted.Load() == nil {
 		_ = r.awaitWell(ctx, now, r.recoverBy-now) // Ctrl-C ends this wait, and the next one notes a failure
 	}
 	ctx = context.WithoutCancel(ctx)
-	recovering, stop := context.WithTimeout(ctx, r.scaled(healLimit))
-	defer stop()
-	if r.awaitWell(recovering, r.rec.Now(), forever) != nil { // under load, or the wait would count as a pause
+	r.serving = r.servingMembers(ctx) // under load, or the wait would count as a pause
+	if len(r.serving) < len(r.members) {
 		r.note("Not all members had recovered at the end of the drill.")
 	} else if r.external() {
 		r.allEnded()
@@ -47,7 +44,7 @@ func (r *run) finish(ctx context.Context) {
 			r.clusterID, other)
 	}
 	r.show.phase("reading the history")
-	last, err := r.mark(ctx)
+	last, err := r.readFinalState(ctx)
 	if err != nil {
 		r.note("The last write was not acknowledged, so the final revision of the history is unknown: %v.", err)
 		r.load.Stop()
@@ -62,9 +59,20 @@ func (r *run) finish(ctx context.Context) {
 	if err := r.truth(ctx, r.rec.History(), last); err != nil {
 		r.note("The history could not be read: %v.", err)
 	}
-	for i := range r.members {
-		r.dump(ctx, i, last)
+	if err := r.readReceipts(ctx, r.rec.History()); err != nil {
+		r.note("The receipts of the writes could not be read: %v.", err)
 	}
+}
+
+// servingMembers returns the members that have recovered, after a last wait.
+func (r *run) servingMembers(ctx context.Context) []int {
+	since, serves := r.rec.Now(), make([]bool, len(r.members))
+	r.onAllMembers(func(i int) {
+		if !slices.Contains(r.unrecovered, r.name(i)) {
+			serves[i] = r.awaitServing(ctx, i, since, r.scaled(healLimit)) == nil
+		}
+	})
+	return slices.DeleteFunc(r.others(), func(i int) bool { return !serves[i] })
 }
 
 // claims reads what the logs of our own processes say about leaders.
@@ -100,14 +108,16 @@ func (r *run) mark(ctx context.Context) (revision int64, err error) {
 	key, leader := r.prefix+"end", max(0, r.leads(-1))
 	for n := 1; pass(ctx, lookEvery) == nil; n++ {
 		i := (leader + n - 1) % len(r.members)
-		op := &history.Op{Member: r.members[i].Name, Kind: history.Put, Key: key, Value: fmt.Sprintf("end-%d", n)}
-		asking, cancel := context.WithTimeout(ctx, askLimit)
+		op := &history.Op{Member: r.members[i].Name, Kind: history.Put, Key: key}
+		asking, cancel := context.WithTimeout(ctx, r.scaled(askLimit))
 		r.rec.Begin(op)
+		op.Value = fmt.Sprint("end-", op.ID)
 		var put *clientv3.PutResponse
 		put, err = r.client(i).Put(asking, op.Key, op.Value)
 		cancel()
 		op.Outcome = history.Unknown
 		if err == nil {
+			op.Member = r.load.Responder(op.Member, put.Header)
 			op.Outcome, op.Revision, op.Term = history.OK, put.Header.Revision, put.Header.RaftTerm
 		} else {
 			op.Error = err.Error()
@@ -120,43 +130,15 @@ func (r *run) mark(ctx context.Context) (revision int64, err error) {
 	return 0, cmp.Or(err, ctx.Err())
 }
 
-// dump reads what a member has at a revision, and hashes it.
-func (r *run) dump(ctx context.Context, i int, at int64) {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
-	defer cancel()
-	name := r.members[i].Name
-	g, err := r.client(i).Get(ctx, r.prefix, clientv3.WithPrefix(), clientv3.WithRev(at), clientv3.WithSerializable())
-	if err != nil {
-		r.note("The keys of %s could not be read at the end of the drill: %v.", name, err)
-		return
-	}
-	hash, err := r.client(i).HashKV(ctx, r.client(i).Endpoints()[0], at)
-	if err != nil {
-		r.note("The hash of %s could not be read: %v.", name, err)
-	}
-	r.rec.Edit(func(h *history.History) {
-		if h.Dumps == nil {
-			h.Dumps = map[string][]history.Event{}
-		}
-		h.Dumps[name] = []history.Event{}
-		for _, kv := range g.Kvs {
-			h.Dumps[name] = append(h.Dumps[name], load.EventOf(&mvccpb.Event{Kv: kv}))
-		}
-		if err == nil {
-			h.Hashes = append(h.Hashes, history.Hash{Member: name, Revision: at, Compact: hash.CompactRevision, Hash: hash.Hash})
-		}
-	})
-}
-
 // cleanUp removes what the drill wrote. Leases end by themselves where this fails.
 func (r *run) cleanUp(leases []history.Lease) {
 	r.show.phase("cleaning up")
-	ctx, cancel := context.WithTimeout(context.Background(), cleanLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), r.scaled(cleanLimit))
 	defer cancel()
 	prefix, leader := r.outerPrefix(), max(0, r.leads(-1))
 	var err error
 	for n := 0; n < 2*len(r.members) && ctx.Err() == nil; n++ {
-		asking, stop := context.WithTimeout(ctx, askLimit)
+		asking, stop := context.WithTimeout(ctx, r.scaled(askLimit))
 		_, err = r.client((leader+n)%len(r.members)).Delete(asking, prefix, clientv3.WithPrefix())
 		stop()
 		if err == nil {
@@ -170,7 +152,7 @@ func (r *run) cleanUp(leases []history.Lease) {
 		if err != nil || ctx.Err() != nil {
 			return
 		}
-		asking, stop := context.WithTimeout(ctx, askLimit)
+		asking, stop := context.WithTimeout(ctx, r.scaled(askLimit))
 		_, revokeErr := r.client(leader).Revoke(asking, clientv3.LeaseID(l.ID))
 		stop()
 		if revokeErr != nil && !errors.Is(revokeErr, rpctypes.ErrLeaseNotFound) {

@@ -22,6 +22,7 @@ var grayFailure = Scenario{
 	Marks: []string{"requests fail or take over 1 s only in the first 5 s of a fault", "watch events are at most 5 s late",
 		"0 leases of 10 s lost", "0 puts applied twice"},
 	AllEndpoints: true, Rounds: 3, Hold: 15 * time.Second,
+	premises: []premise{effect("a write through the affected member was delayed")},
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {

@@ -17,7 +17,9 @@ var failover = Scenario{
 	NotProved: "That the cluster survives the loss of a whole site (see zone-outage) or a power failure. The kernel still flushes the " +
 		"files of a killed process.",
 	Marks: []string{"write gap: p50 at most 2 s, p99 at most 3.5 s"}, Rounds: 20, Hold: 1500 * time.Millisecond, maxGap: electionGap,
-	targets: func(_ *round, leader int) []int { return []int{leader} },
+	targets:  func(_ *round, leader int) []int { return []int{leader} },
+	premises: []premise{disablesTargets, targetLed, leaderReplaced},
+	injected: []premise{targetsStruck, leaderReplaced},
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {
@@ -77,6 +79,7 @@ var handover = Scenario{
 	Proves:    "Planned maintenance of the leader causes no election timeout.",
 	NotProved: "How long it takes to replace a failed leader. See failover.",
 	Marks:     []string{"write gap: p50 at most 100 ms, p99 at most 1.5 s"}, Rounds: 20, Hold: time.Second, maxGap: 1500 * time.Millisecond,
+	premises: []premise{effect("the leader confirmed the transfer"), leaderReplaced},
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {

@@ -30,13 +30,17 @@ func (r *run) interval() time.Duration {
 		return interval
 	}
 	longest := min(r.expected()+time.Duration(r.options.Rounds)*r.options.Recovery, MaxDuration+DefaultRecovery)
-	return max(interval, longest*time.Duration(r.options.Clients+3*len(r.members))/time.Duration(r.requestBudget()))
+	senders, shortest := time.Duration(r.options.Clients+3*len(r.members)), interval
+	if r.options.Rate > 0 {
+		shortest = max(shortest, (senders+1)*time.Second/time.Duration(r.options.Rate)) // with the client that has all endpoints
+	}
+	return max(shortest, longest*senders/time.Duration(r.requestBudget()))
 }
 
 // checkQuota returns an error if a member is close to quotaPercent of its quota. A member that does not respond is ignored.
 func (r *run) checkQuota(ctx context.Context) error {
 	for i, m := range r.members {
-		asking, cancel := context.WithTimeout(ctx, time.Second)
+		asking, cancel := context.WithTimeout(ctx, r.scaled(time.Second))
 		used, quota, err := apiext.QuotaUsed(asking, r.client(i).ActiveConnection())
 		cancel()
 		remedy := "compact the store"

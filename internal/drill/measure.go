@@ -76,10 +76,8 @@ func (m *measured) served(s struck, members []int, kinds ...history.Kind) (share
 
 // newLeader is how long it took until another member led, -1 when none did before the heal.
 func (m *measured) newLeader(s struck) time.Duration {
-	for _, p := range m.h.Polls {
-		if p.At > s.struckAt && p.ID != 0 && p.Leader == p.ID && !slices.Contains(m.some(s.whom), p.Member) {
-			return p.At - s.struckAt
-		}
+	if p, found := m.successor(s, s.struckAt); found {
+		return p.At - s.struckAt
 	}
 	return -1
 }

@@ -203,3 +203,13 @@ func TestRoundCutShort(t *testing.T) {
 		t.Errorf("a finished round beside an interrupted one has the marks %+v", marks)
 	}
 }
+
+func TestLeadersWithSlowPollsAndRestore(t *testing.T) {
+	const s = time.Second
+	h := &history.History{Polls: []history.Poll{
+		{At: s, Member: "n1", ID: 1, Leader: 1, Term: 2}, {At: 3 * s, Member: "n1", ID: 1, Leader: 1, Term: 2}, {At: 8 * s, Member: "n2", ID: 9, Leader: 9},
+	}}
+	if got, want := fmt.Sprint(reigns(h, 9*s)), "[{n1 2 {1s 3s}} { 2 {3s 8s}} {n2 0 {8s 9s}}]"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+}

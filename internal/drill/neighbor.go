@@ -36,6 +36,7 @@ var noisyNeighbor = Scenario{
 		"drill's process with the clients that measure it.",
 	Marks:        []string{"0 members lost", "0 elections", "0 leases lost while being renewed"},
 	HeavyClients: true, Rounds: len(heavy.Workloads(heavy.DefaultKeys)), Hold: 5 * time.Second, setup: 3 * time.Second,
+	premises: []premise{heavyClientRan},
 	strike: func(ctx context.Context, r *round) error {
 		ctx, stop := r.monitorMembers(ctx)
 		err := r.runNeighbor(ctx)

@@ -34,7 +34,7 @@ var observe = Scenario{
 		return o.watch(ctx)
 	},
 	marks: func(m *measured) []report.Mark {
-		return []report.Mark{none("members that did not recover", len(m.unrecovered), "Every member must serve again at the end.")}
+		return []report.Mark{none("members that did not recover", len(m.others(m.serving...)), "Every member must serve again at the end.")}
 	},
 }
 
@@ -83,7 +83,7 @@ func (o *observation) symptoms() (symptoms []string, served time.Duration) {
 			symptoms, o.failing = append(symptoms, name+" fails requests"), append(o.failing, name)
 		}
 	}
-	if now-totals.LastWrite > gapShown+o.interval() {
+	if now-totals.LastWrite > o.scaled(gapShown)+o.interval() {
 		symptoms = append(symptoms, "writes pause")
 	}
 	if leader := o.leads(-1); leader >= 0 && polls[o.name(leader)].Term > o.term {

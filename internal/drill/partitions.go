@@ -25,6 +25,11 @@ var splitBrain = Scenario{
 		"write gap on the majority's side at most 3.5 s, in the rounds that cut off a minority",
 		"all members recover within 5 s after the partition ends"},
 	Rounds: 4, localRounds: 1, Hold: 8 * time.Second, targets: (*round).minority,
+	premises: []premise{
+		disablesTargets, targetLed.inRounds("minority"), leaderReplaced.inRounds("minority"), minorityReachable.inRounds("minority"),
+	},
+	injected: []premise{targetsStruck, leaderReplaced, minorityReachable, minorityCutOff},
+	lasting:  []premise{partitionLasted},
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {
@@ -147,6 +152,7 @@ var slowNetwork = Scenario{
 	Proves:    "The cluster keeps its leader and stays consistent, at a higher latency.",
 	NotProved: "What throughput such a network allows. The drill's load is light.",
 	Marks:     []string{"no leader change", "write gap at most 2 s"}, Rounds: 1, Hold: 20 * time.Second, maxGap: 2 * time.Second,
+	premises: []premise{effect("a linearizable read was delayed")},
 	strike: func(ctx context.Context, r *round) error {
 		if _, err := r.leader(ctx); err != nil {
 			return err
@@ -187,6 +193,7 @@ var flappingLink = Scenario{
 		"affected.",
 	NotProved: "That the cluster survives links that corrupt data. Unit tests cover the message checksums.",
 	Marks:     []string{"no leader change", "write gap on the other members at most 1 s"}, Rounds: 1, Hold: 20 * time.Second, maxGap: time.Second,
+	premises: []premise{effect("the follower served no linearizable read while its link was down")},
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {

@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -58,11 +59,12 @@ func (r *run) readSettings(ctx context.Context) bool {
 			r.placement.read(s, r.members)
 		}
 	}
+	r.election = cmp.Or(r.election, r.options.Election)
 	return r.placement.complete
 }
 
 func (r *run) diagnose(ctx context.Context, i int) (*diagrpc.Report, error) {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := context.WithTimeout(ctx, r.askTimeout())
 	defer cancel()
 	return diagrpc.Diagnose(ctx, r.client(i).ActiveConnection(), &diagrpc.DiagnoseRequest{Quick: true})
 }
@@ -112,7 +114,7 @@ func (r *run) restoreLeader(ctx context.Context, first int) {
 	if !r.placement.prefers(first, leader) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.scaled(askLimit))
+	ctx, cancel := context.WithTimeout(ctx, r.askTimeout())
 	defer cancel()
 	if _, err := r.client(leader).MoveLeader(ctx, r.id(first)); err != nil {
 		r.note("Leadership could not be returned to %s: %v. It returns by itself within 30 minutes.", r.name(first), err)

@@ -95,7 +95,7 @@ func (m *measured) figures(r *report.Report) report.Figures {
 	for _, round := range r.Rounds {
 		f.LongestPause = max(f.LongestPause, round.Gap)
 	}
-	if f.Recovery = m.slowestHeal(); r.Observed { // an observer does not know when a fault ended
+	if f.Recovery = m.slowestHeal(); r.Observed || len(m.serving) < len(m.members) { // an observer does not know when a fault ended
 		f.Recovery = -1
 	} else if f.Recovery >= 0 && len(m.rounds) > 0 {
 		f.Recovery = max(f.Recovery, time.Millisecond)

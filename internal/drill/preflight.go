@@ -18,6 +18,9 @@ import (
 // askLimit is how long a member may take to respond.
 const askLimit = 3 * time.Second
 
+// askTimeout is for the requests that the drill does not repeat. The first of them precede its knowledge of the election timeout.
+func (r *run) askTimeout() time.Duration { return max(r.scaled(askLimit), r.options.CommandTimeout) }
+
 // leaderError says that the members do not all follow one leader.
 type leaderError string
 
@@ -89,7 +92,7 @@ func (r *run) acceptsRules(ctx context.Context) error {
 
 // steady refuses a cluster whose members change: nobody would know which of them are a majority.
 func (r *run) steady(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := context.WithTimeout(ctx, r.askTimeout())
 	defer cancel()
 	change, err := r.cluster.ComingChange(ctx)
 	switch {
@@ -104,7 +107,7 @@ func (r *run) steady(ctx context.Context) error {
 // leftovers notes the keys of drills that were killed before they could clean up. Somebody else's drill may be under way, so
 // they are left alone.
 func (r *run) leftovers(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := context.WithTimeout(ctx, r.askTimeout())
 	defer cancel()
 	g, err := r.client(0).Get(ctx, Prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if err != nil {
@@ -138,7 +141,8 @@ func (r *run) healthy(ctx context.Context) error {
 		case i > 0 && s.Header.ClusterId != cluster:
 			return unhealthy(m, fmt.Errorf("it belongs to cluster %x, and %s to %x", s.Header.ClusterId, follows, cluster))
 		case s.Header.MemberId != m.ID:
-			return unhealthy(m, fmt.Errorf("the endpoint belongs to member %x, not %x", s.Header.MemberId, m.ID))
+			return fmt.Errorf("%s leads to member %x instead of %s (%x): give --endpoints the members' own addresses, without a load balancer",
+				m.Endpoint, s.Header.MemberId, m.Name, m.ID)
 		}
 		versions = append(versions, s.Version)
 		if s.IsLearner {
@@ -162,16 +166,22 @@ func unhealthy(m Member, err error) error {
 	return fmt.Errorf("the cluster is not healthy: %s (%s): %w; a drill requires a healthy cluster", m.Name, m.Endpoint, err)
 }
 
+// maintenance uses the load's connection to a member, whereas the client's own methods dial for each call.
+func (r *run) maintenance(i int) clientv3.Maintenance {
+	c := r.client(i)
+	return clientv3.NewMaintenanceFromMaintenanceClient(clientv3.RetryMaintenanceClient(c, c.ActiveConnection()), c)
+}
+
 func (r *run) status(ctx context.Context, i int) (*pb.StatusResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := context.WithTimeout(ctx, r.askTimeout())
 	defer cancel()
-	s, err := r.client(i).Status(ctx, r.client(i).Endpoints()[0])
+	s, err := r.maintenance(i).Status(ctx, "")
 	return (*pb.StatusResponse)(s), err
 }
 
 // ask makes a linearizable read and returns the store's revision.
 func (r *run) ask(ctx context.Context, i int) (revision int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := context.WithTimeout(ctx, r.askTimeout())
 	defer cancel()
 	g, err := r.client(i).Get(ctx, r.prefix)
 	if err != nil {

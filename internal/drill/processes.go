@@ -18,6 +18,7 @@ var rollingRestart = Scenario{
 	NotProved:      "That two versions work together. The drill restarts the same binary.",
 	Marks:          []string{"no request fails if it is retried on the other members", "write gap per member: p50 at most 300 ms"},
 	NeedsProcesses: true, Hold: time.Second, // Rounds: one for each member
+	premises: []premise{effect("the member's process exited")},
 	strike: func(ctx context.Context, r *round) error {
 		i := (r.number - 1) % len(r.members)
 		r.begin("restarted", i)
@@ -48,6 +49,7 @@ var pause = Scenario{
 	NotProved:      "That the cluster tolerates clock drift. The simulator covers clocks that run fast or slow.",
 	Marks:          []string{"0 stale reads", "0 leases lost while being renewed", "write gap at most 3.5 s"},
 	NeedsProcesses: true, Rounds: 3, Hold: 10 * time.Second,
+	premises: []premise{effect("the paused member failed its health check, or all members confirmed the step of their clocks")},
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {
@@ -100,6 +102,7 @@ var minorityDown = Scenario{
 	NotProved: "That the cluster survives the loss of these members' disks. The members return with their data.",
 	Marks:     []string{"write gap at most 3.5 s", "all members recover within 10 s after the fault ends"},
 	Rounds:    2, Hold: 8 * time.Second, maxGap: electionGap,
+	premises: []premise{disablesTargets, targetLed, leaderReplaced},
 	strike: func(ctx context.Context, r *round) error {
 		return r.fellSome(ctx, (len(r.voters())-1)/2)
 	},
@@ -124,6 +127,7 @@ var majorityDown = Scenario{
 	Marks: []string{"0 writes and 0 linearizable reads without a quorum", "99 % of serializable reads succeed",
 		"all members recover within 10 s after the fault ends"},
 	Rounds: 1, Hold: 8 * time.Second, losesQuorum: true,
+	premises: []premise{disablesTargets},
 	strike: func(ctx context.Context, r *round) error {
 		return r.fellSome(ctx, len(r.voters())/2+1)
 	},

@@ -3,6 +3,7 @@ package drill
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -24,6 +25,10 @@ const (
 // abortError is the reason why a drill has stopped itself.
 type abortError struct{ error }
 
+func (e abortError) Unwrap() error { return e.error }
+
+var errNoWrites = errors.New("no member acknowledged a write")
+
 // protects reports whether applications may depend on the cluster. A temporary cluster has none.
 func (r *run) protects() bool { return r.cluster.Processes() == nil }
 
@@ -34,11 +39,11 @@ func (r *round) guardWrites() (stop func()) {
 		return func() {}
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	since, limit := r.rec.Now(), r.scaled(cmp.Or(r.maxGap, defaultMaxGap))
+	since, limit := r.rec.Now(), cmp.Or(r.options.MaxGap, r.scaled(cmp.Or(r.maxGap, defaultMaxGap)))
 	go func() {
 		for pass(ctx, lookEvery) == nil {
 			if r.rec.Now()-max(since, r.rec.Totals().LastWrite) > limit {
-				r.abort(abortError{fmt.Errorf("no member acknowledged a write for more than %s in round %d", display.Delay(limit), r.number)})
+				r.abort(abortError{fmt.Errorf("%w for more than %s in round %d", errNoWrites, display.Delay(limit), r.number)})
 				return
 			}
 		}

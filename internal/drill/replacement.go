@@ -17,6 +17,7 @@ var replaceMember = Scenario{
 	Marks: []string{"write gap at most 3.5 s", "all members recover within 15 s after the command",
 		"the new member is a voter within 25 s after the command"},
 	NeedsProcesses: true, Rounds: 2, Hold: 5 * time.Second,
+	premises: []premise{disablesTargets},
 	strike: func(ctx context.Context, r *round) error {
 		whom, err := r.leader(ctx)
 		if err != nil {

@@ -35,8 +35,14 @@ type struck struct {
 	experience experience
 	// rejected is set if a full disk made the cluster reject writes.
 	rejected bool
-	// noEffect is set if an Injector has failed to disturb any target.
+	// noEffect is set if an Injector has failed to disturb any member.
 	noEffect bool
+
+	term         uint64        // of the leader before the fault
+	injected     time.Duration // when an Injector reported success
+	tookEffect   bool          // the round has seen the effect that it waits for
+	failed       string        // why the round ended early, unless it was stopped
+	lateRecovery error         // why the wait for the members' recovery ended
 }
 
 // round is one injection of a fault: what scenarios are written with. Whatever it does is undone by heal, and by the run in
@@ -68,6 +74,11 @@ func (r *run) awaitLeader(ctx context.Context, not int) (leader int, err error) 
 
 // leads is the member that leads as far as the newest polls say, -1 for none.
 func (r *run) leads(not int) int {
+	leader, _ := r.leaderAndTerm(not)
+	return leader
+}
+
+func (r *run) leaderAndTerm(not int) (int, uint64) {
 	looks := r.rec.Look()
 	best, term := -1, uint64(0)
 	for i, m := range r.members {
@@ -76,7 +87,7 @@ func (r *run) leads(not int) int {
 			best, term = i, p.Term
 		}
 	}
-	return best
+	return best, term
 }
 
 // others are all members but those.
@@ -105,9 +116,11 @@ func (r *round) begin(what string, whom ...int) {
 	now := r.rec.Now()
 	if !r.begun {
 		r.stopGuard = r.guardWrites()
+		leader, term := r.leaderAndTerm(-1)
 		r.struck = struck{
-			number: r.number, begun: true, what: what, whom: whom, leader: r.leads(-1), next: -1, begin: now, struckAt: now, kind: r.kind,
+			number: r.number, begun: true, what: what, whom: whom, leader: leader, next: -1, begin: now, struckAt: now, kind: r.kind,
 		}
+		r.term = term
 	}
 	f := history.Fault{At: now, Round: r.number, Members: r.some(whom), What: what}
 	r.rec.Edit(func(h *history.History) {
@@ -231,9 +244,10 @@ func (r *round) awaitWrite(ctx context.Context, after time.Duration) error {
 	return until(ctx, r.scaled(20*time.Second), "an acknowledged write", func() bool { return r.rec.Totals().LastWrite > after })
 }
 
-// heal undoes everything and waits until all members serve.
+// heal undoes everything and waits until all members serve. A scenario calls it once it has seen the effect of its fault.
 func (r *round) heal(ctx context.Context) error {
 	r.stopGuard()
+	r.tookEffect = true
 	r.healing = cmp.Or(r.healing, r.rec.Now())
 	r.phase("removing the fault")
 	if err := r.undo(ctx); err != nil {
@@ -247,6 +261,9 @@ func (r *round) heal(ctx context.Context) error {
 
 func (r *round) awaitRecovery(ctx context.Context, limit time.Duration) error {
 	if err := r.awaitWell(ctx, r.over, limit); err != nil {
+		if ctx.Err() == nil {
+			r.lateRecovery = err
+		}
 		return err
 	}
 	r.well, r.next = r.rec.Now(), r.leads(-1)
@@ -317,22 +334,25 @@ func (r *run) start(i int, lost bool) error {
 
 // awaitWell waits until every member has answered a linearizable read that began after a time, and all follow one leader.
 func (r *run) awaitWell(ctx context.Context, since, limit time.Duration) error {
-	for i, m := range r.members {
-		err := until(ctx, limit, m.Name+" to recover", func() bool {
-			p := r.rec.Look()[m.Name]
-			if p.At <= since || p.Error != "" || p.Leader == 0 {
-				return false
-			}
-			asking, cancel := context.WithTimeout(ctx, time.Second)
-			defer cancel()
-			_, err := r.client(i).Get(asking, r.prefix)
-			return err == nil
-		})
-		if err != nil {
+	for i := range r.members {
+		if err := r.awaitServing(ctx, i, since, limit); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (r *run) awaitServing(ctx context.Context, i int, since, limit time.Duration) error {
+	return until(ctx, limit, r.name(i)+" to recover", func() bool {
+		p := r.rec.Look()[r.name(i)]
+		if p.At <= since || p.Error != "" || p.Leader == 0 {
+			return false
+		}
+		asking, cancel := context.WithTimeout(ctx, r.scaled(time.Second))
+		defer cancel()
+		_, err := r.client(i).Get(asking, r.prefix)
+		return err == nil
+	})
 }
 
 // healAll is for the end, however it came: it has time of its own.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -78,6 +79,9 @@ type run struct {
 	experiences []string      // of the client with all endpoints, during external faults
 	recoverBy   time.Duration // until when members may recover from the last injected fault
 	unrecovered []string      // the members that failed at the end of an observation
+	serving     []int         // the members that have proven their recovery at the end
+
+	misrouted atomic.Pointer[error] // the first response from a member that was not asked
 }
 
 // Run carries out a scenario and judges it. The error says why there is no result: the cluster is not healthy, faults
@@ -108,8 +112,13 @@ func Run(ctx context.Context, c Cluster, s Scenario, o Options, obs Observer) (*
 	r.rec = load.NewRecorder(r.prefix, r.names(), first, r.live)
 	r.show.begin()
 	r.load = load.Start(load.Config{
-		Targets: r.targets(), Cluster: r.clusterID, Prefix: r.prefix, Clients: o.Clients, Interval: r.interval(), Timeout: requestTimeout,
+		Targets: r.targets(), Cluster: r.clusterID, Prefix: r.prefix, Clients: o.Clients, Interval: r.interval(), Timeout: r.scaled(requestTimeout),
 		Leases: leaseCount, LeaseTTL: r.scaled(leaseTTL), Seed: o.Seed, UnknownRestarts: r.protects() || r.external(),
+		Receipts: r.receiptPrefix(),
+		Misrouted: func(err error) {
+			r.misrouted.CompareAndSwap(nil, &err)
+			cancel(err)
+		},
 	}, r.rec)
 	if r.external() {
 		guarding, stop := context.WithCancel(ctx)
@@ -131,6 +140,7 @@ func Run(ctx context.Context, c Cluster, s Scenario, o Options, obs Observer) (*
 		r.note("The drill ended early: %v.", err)
 	} else if errors.Is(context.Cause(strikes), errViolated) {
 		r.note("The drill stopped at the first violation of a guarantee.")
+		r.recoverBy = r.rec.Now() + o.Recovery // after a restore, the other members may still be starting
 	}
 	if healErr != nil {
 		r.note("The faults could not be removed: %v. Fault rules expire automatically.", healErr)
@@ -208,6 +218,9 @@ func (r *run) strike(ctx context.Context, n int) error {
 		round.healing = r.rec.Now()
 	}
 	round.finished = err == nil
+	if err != nil && ctx.Err() == nil {
+		round.failed = err.Error()
+	}
 	if round.begun {
 		round.stopGuard()
 		r.rounds = append(r.rounds, round.struck)
@@ -223,7 +236,7 @@ func (r *run) names() []string { return r.some(r.others()) }
 
 func (r *run) targets() (targets []load.Target) {
 	for i, m := range r.members {
-		targets = append(targets, load.Target{Name: m.Name, Client: r.client(i)})
+		targets = append(targets, load.Target{Name: m.Name, ID: m.ID, Client: r.client(i)})
 	}
 	return targets
 }

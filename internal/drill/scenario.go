@@ -37,6 +37,8 @@ type Scenario struct {
 	strike func(context.Context, *round) error
 	// targets chooses the members for an Injector. It is nil if the scenario accepts none.
 	targets func(r *round, leader int) []int
+	// premises have to be proven in each round. With an Injector, the drill waits for those in injected, and then also needs those in lasting.
+	premises, injected, lasting []premise
 	// localRounds are added to the default number of rounds on a temporary cluster.
 	localRounds int
 	// marks holds what was measured against the pass marks.
@@ -56,11 +58,16 @@ type Options struct {
 	// Keys is the size of heavy clients, see package heavy. Connector opens their connections.
 	Keys      int
 	Connector Connector
+	// CommandTimeout extends the timeout of the requests with which the drill checks the cluster before a fault.
+	CommandTimeout time.Duration
 
 	Injector Injector        // replaces the built-in faults of an injectable scenario
 	Finish   <-chan struct{} // closing it ends an observation
 	Recovery time.Duration   // how long members may take to recover from an external fault
 	Quota    int64           // of an etcd that does not report its own
+	Election time.Duration   // the election timeout of members that do not report their own
+	MaxGap   time.Duration   // the write gap that aborts the drill
+	Rate     int             // the most requests per second, with external faults
 }
 
 // Scenarios are all there are, in the order in which they are listed.

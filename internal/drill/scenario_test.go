@@ -28,7 +28,7 @@ func TestDocumentation(t *testing.T) {
 	var want strings.Builder
 	want.WriteString("\n| Scenario | What it does | Rounds | Fault |\n|---|---|---|---|\n")
 	for _, s := range Scenarios() {
-		does, rounds := s.Short, fmt.Sprint(s.Rounds)
+		does, rounds, hold := s.Short, fmt.Sprint(s.Rounds), s.Hold.String()
 		if s.NeedsProcesses {
 			does += " (`--local` only)"
 		}
@@ -36,12 +36,12 @@ func TestDocumentation(t *testing.T) {
 			rounds = "one per member"
 		}
 		if s.Observes {
-			continue // has neither rounds nor a fault
+			rounds, hold = "none", "yours"
 		}
 		if s.localRounds > 0 {
 			rounds += fmt.Sprintf(" (`--local`: %d)", s.Rounds+s.localRounds)
 		}
-		fmt.Fprintf(&want, "| [%s](reference/quorumctl.md#quorumctl-drill-%[1]s) | %s | %s | %v |\n", s.Name, does, rounds, s.Hold)
+		fmt.Fprintf(&want, "| [%s](reference/quorumctl.md#quorumctl-drill-%[1]s) | %s | %s | %v |\n", s.Name, does, rounds, hold)
 	}
 	if *update {
 		if err := os.WriteFile(path, []byte(hand+mark+want.String()), 0o644); err != nil {
@@ -71,6 +71,9 @@ func TestScenarios(t *testing.T) {
 		}
 		if len(s.Marks) == 0 || s.Hold < shortestHold || s.strike == nil || s.marks == nil {
 			t.Errorf("%s is not complete", s.Name)
+		}
+		if len(s.premises) == 0 && !s.Observes {
+			t.Errorf("%s has no premise about its fault", s.Name)
 		}
 		if found, ok := Find(s.Name); !ok || found.Name != s.Name {
 			t.Errorf("Find(%q) = %q, %t", s.Name, found.Name, ok)

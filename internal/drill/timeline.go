@@ -76,8 +76,13 @@ func reigns(h *history.History, length time.Duration) (all []report.Reign) {
 		if last > 0 && p.At-last > silence {
 			add("", term, last)
 		}
-		if p.ID == 0 || p.Leader != p.ID || p.Term < term {
+		deposed := p.Term != 0 && p.Term < term // the terms of a restored cluster are 0
+		if p.ID == 0 || p.Leader != p.ID || deposed {
 			continue
+		}
+		if n := len(all); n > 1 && all[n-1].Leader == "" && p.Term == term { // only the status was late: a term has one leader
+			all = all[:n-1]
+			all[n-2].End = length
 		}
 		term, last = p.Term, p.At
 		add(p.Member, p.Term, p.At)

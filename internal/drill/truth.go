@@ -34,7 +34,7 @@ func (r *run) truth(ctx context.Context, h *history.History, last int64) (err er
 			r.note("The store was compacted at revision %d during the drill, so the earlier changes were taken from a watcher.", from-1)
 		} else {
 			h.Compacted = from - 1
-			r.note("The store was compacted or restored at revision %d during the drill, so earlier revisions cannot be checked.", from-1)
+			r.note("The store was compacted or restored at revision %d during the drill, so earlier reads and events cannot be checked.", from-1)
 		}
 		return nil
 	}

@@ -29,6 +29,7 @@ var zoneOutage = Scenario{
 	Marks: []string{"0 zones whose loss stops writes", "0 results that differ from the prediction", "write gap at most 3.5 s",
 		"all members serve despite a broken link between two zones", "all members recover within 10 s after the fault ends"},
 	Zones: true, Rounds: 4, Hold: 8 * time.Second,
+	premises: []premise{effect("the affected members exited, or confirmed the rules that cut their links")},
 	strike: func(ctx context.Context, r *round) error {
 		leader, err := r.leader(ctx)
 		if err != nil {

@@ -30,6 +30,9 @@ func isAboutSpeed(m report.Mark) bool {
 
 // onlySlow reports whether the drill missed thresholds, and each of them is about speed.
 func onlySlow(r *report.Report) bool {
+	if r.Unproven() != nil || r.Unchecked() != nil {
+		return false
+	}
 	missed := 0
 	for _, m := range r.Marks {
 		if m.Kept {

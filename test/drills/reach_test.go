@@ -1,6 +1,7 @@
 package drills
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -62,4 +63,15 @@ func TestEqualNamesBehindLoadBalancer(t *testing.T) {
 	if !acceptable(r) || len(labels) != 3 {
 		t.Errorf("%s on %+v: %s", r.Verdict, r.Cluster.Members, r.Summary)
 	}
+}
+
+// The members advertise addresses that the drill cannot reach.
+func TestLoadBalancerAloneIsRefused(t *testing.T) {
+	t.Parallel()
+	c := cluster.New(t, cluster.Config{InMemory: true, Program: cluster.QuorumKV(t)})
+	for _, n := range c.Nodes {
+		n.Set(fmt.Sprint("--advertise-client-urls=http://127.0.0.1:", cluster.ReservePort(t)))
+	}
+	c.StartAll()
+	refused(t, []string{roundRobin(t, c.Nodes)}, []string{"leads to several members"}, "observe")
 }

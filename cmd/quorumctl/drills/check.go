@@ -62,10 +62,10 @@ func (c *commands) printJudgement(r drillcheck.Result, asJSON bool) error {
 	}
 	w := tabwriter.NewWriter(c.Stdout, 0, 0, 2, ' ', 0)
 	for _, c := range r.Checks {
-		verdict := "held"
+		verdict := "not checked"
 		switch {
-		case c.NotChecked:
-			verdict = "not checked"
+		case c.Result == drillreport.Held:
+			verdict = "held"
 		case c.Violations == 1:
 			verdict = "VIOLATED once"
 		case c.Violations > 1:

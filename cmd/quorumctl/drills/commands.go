@@ -18,8 +18,8 @@ faults and checks the history recorded so far. A second Ctrl-C exits immediately
 The report directory contains report.html, report.json for scripts, and the recorded history in history.jsonl.gz, which
 "quorumctl drill check" can check again. With --local it also contains the members' server logs.
 
-The exit code is 0 if the drill passed, 1 if a guarantee was violated or a threshold was missed, 2 if the drill could not
-run, and 130 if it was interrupted by Ctrl-C without a violation.`
+The exit code is 0 if the drill passed, 1 if a guarantee was violated, a premise was not proven or a threshold was missed,
+2 if the drill could not run, and 130 if it was interrupted by Ctrl-C without a violation.`
 
 func (c *commands) newRun() *cobra.Command {
 	var f flags
@@ -105,6 +105,7 @@ func explain(s drill.Scenario) string {
 	section("What it does", s.Does)
 	section("What passing proves", s.Proves)
 	section("What it does not prove", s.NotProved)
+	section("Premises that it has to prove", strings.Join(s.Premises(), "; "))
 	b.WriteString("\nThe drill passes if no guarantee is violated")
 	if len(s.Marks) > 0 {
 		b.WriteString(" and these thresholds are met")

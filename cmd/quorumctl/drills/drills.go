@@ -33,7 +33,8 @@ other violated guarantees, and writes a report. It runs on a temporary cluster (
 members were started with --enable-drills. It writes only under its own key prefix and deletes those keys afterwards.
 Built-in faults expire automatically, even if quorumctl is killed. For real faults on any cluster, use observe or --inject.
 
-The exit code is 0 if the drill passed, 1 if a guarantee was violated or a threshold was missed, and 2 if it could not run.`
+The exit code is 0 if the drill passed, 1 if a guarantee was violated, a premise was not proven or a threshold was missed,
+and 2 if it could not run.`
 
 const examples = `  quorumctl drill list
   quorumctl drill run failover --local 3

@@ -22,6 +22,9 @@ import (
 // tokenVariable is --drills-token's, after either prefix.
 const tokenVariable = "DRILLS_TOKEN"
 
+// minRate lets each of the default clients send about one request per second.
+const minRate = 20
+
 // flags are the flags of `drill run` and of each drill by its name.
 type flags struct {
 	local    int
@@ -41,6 +44,8 @@ type flags struct {
 	inject, heal          string
 	execTimeout, recovery time.Duration
 	quota                 int64
+	election, maxGap      time.Duration
+	rate                  int
 }
 
 // register adds the flags to a command that can run these scenarios.
@@ -65,10 +70,16 @@ func (f *flags) register(cmd *cobra.Command, scenarios ...drill.Scenario) {
 		fs.StringVar(&f.inject, "inject", "", "failover, split-brain: shell command that causes a real fault on $DRILL_TARGETS")
 		fs.StringVar(&f.heal, "heal", "", "shell command that undoes --inject")
 		fs.DurationVar(&f.execTimeout, "exec-timeout", 2*time.Minute, "timeout of --inject and --heal")
+		fs.DurationVar(&f.maxGap, "max-write-gap", 0, "--inject: abort after this time without a write (default: 3.5 election timeouts, on etcd 5)")
 	}
 	if slices.ContainsFunc(scenarios, func(s drill.Scenario) bool { return s.Observes || s.Injectable() }) {
 		fs.DurationVar(&f.recovery, "recovery-timeout", 0, "observe, --inject: time for members to recover (default: 5m)")
 		fs.Int64Var(&f.quota, "quota-backend-bytes", 0, "observe, --inject: the quota, if etcd reports none (default: 2 GiB)")
+		fs.DurationVar(&f.election, "election-timeout", 0, "observe, --inject: etcd's election timeout, which scales all timeouts (default: 1s)")
+		fs.IntVar(&f.rate, "rate", 0, "observe, --inject: most reads and writes per second (default: depends on the duration)")
+	}
+	if len(scenarios) == 1 && scenarios[0].Observes { // they do not apply, but scripts may pass a token to every drill
+		fs.Lookup("rounds").Hidden, fs.Lookup("drills-token").Hidden = true, true
 	}
 	fs.DurationVar(&f.duration, "duration", 0, "approximate total duration of the load (default: depends on the drill)")
 	fs.Uint64Var(&f.seed, "seed", 0, "random seed, to repeat the choices of an earlier run (default: random)")
@@ -78,7 +89,7 @@ func (f *flags) register(cmd *cobra.Command, scenarios ...drill.Scenario) {
 
 	program.CompleteFlag(cmd, "local", "3", "5")
 	for _, name := range []string{"rounds", "clients", "duration", "seed", "drills-token", "zones", "leader-priority", "keys", "inject", "heal",
-		"exec-timeout", "recovery-timeout", "quota-backend-bytes"} {
+		"exec-timeout", "recovery-timeout", "quota-backend-bytes", "max-write-gap", "election-timeout", "rate"} {
 		if fs.Lookup(name) != nil {
 			program.CompleteFlag(cmd, name)
 		}
@@ -96,7 +107,8 @@ func (f *flags) check(flags *pflag.FlagSet, s drill.Scenario) error {
 		name string
 		ok   bool
 	}{{"rounds", f.rounds > 0}, {"clients", f.clients > 0}, {"duration", f.duration > 0}, {"seed", f.seed > 0},
-		{"exec-timeout", f.execTimeout > 0}, {"recovery-timeout", f.recovery > 0}, {"quota-backend-bytes", f.quota > 0}} {
+		{"exec-timeout", f.execTimeout > 0}, {"recovery-timeout", f.recovery > 0}, {"quota-backend-bytes", f.quota > 0},
+		{"max-write-gap", f.maxGap > 0}, {"election-timeout", f.election > 0}, {"rate", f.rate > 0}} {
 		if given(positive.name) && !positive.ok {
 			return fmt.Errorf("--%s is %s; it must be more than 0", positive.name, flags.Lookup(positive.name).Value)
 		}
@@ -139,9 +151,15 @@ func (f *flags) checkExternal(given func(string) bool, s drill.Scenario) error {
 	case commands && !s.Injectable():
 		return fmt.Errorf("%s runs no commands: use --inject and --heal with failover or split-brain", s.Name)
 	case commands && (strings.TrimSpace(f.inject) == "" || strings.TrimSpace(f.heal) == ""):
-		return fmt.Errorf("--inject and --heal both need a command; for a fault that ends by itself, use --heal true")
+		return fmt.Errorf("--inject and --heal both need a command; for a failover whose fault ends by itself, use --heal true")
 	case !external && (given("recovery-timeout") || given("quota-backend-bytes")):
 		return fmt.Errorf("--recovery-timeout and --quota-backend-bytes require --inject or the drill observe")
+	case !external && (given("election-timeout") || given("rate")):
+		return fmt.Errorf("--election-timeout and --rate require --inject or the drill observe")
+	case !commands && given("max-write-gap"):
+		return fmt.Errorf("--max-write-gap requires --inject")
+	case given("rate") && f.rate < minRate:
+		return fmt.Errorf("--rate is %d; a drill needs at least %d requests per second to see a fault", f.rate, minRate)
 	case external && max(f.duration, f.recovery) > drill.MaxDuration:
 		return fmt.Errorf("--duration and --recovery-timeout are limited to %v, because the history is kept in memory", drill.MaxDuration)
 	case s.Observes && given("rounds"):
@@ -156,7 +174,8 @@ func (f *flags) options(cmd *cobra.Command, s drill.Scenario, version string) dr
 		f.seed = rand.Uint64()
 	}
 	return drill.Options{Rounds: f.rounds, Clients: f.clients, Keys: f.keys, Duration: f.duration, Seed: f.seed,
-		Command: commandLine(cmd.Flags(), s.Name, f.seed), Version: version, Recovery: f.recovery, Quota: f.quota}
+		Command: commandLine(cmd.Flags(), s.Name, f.seed), Version: version, Recovery: f.recovery, Quota: f.quota,
+		Election: f.election, MaxGap: f.maxGap, Rate: f.rate}
 }
 
 // commandLine is the command line of a drill, without secrets, and without what changes only where its results go. The
@@ -170,6 +189,7 @@ func commandLine(flags *pflag.FlagSet, name string, seed uint64) string {
 		case "report", "json", "keep", "seed", "drills-token", "password", "auth-jwt-token", "write-out", "debug", "help":
 			return
 		case "local", "tls", "zones", "leader-priority", "server", "rounds", "clients", "keys", "duration", "exec-timeout", "recovery-timeout":
+		case "max-write-gap", "election-timeout", "rate":
 		case "inject", "heal":
 			value = "COMMAND"
 		case "user":

@@ -42,13 +42,15 @@ func reachMembers(ctx context.Context, s connection.Settings, token string) (*Cl
 	if err != nil {
 		return nil, err
 	}
-	if len(given) != len(list) || len(given) != len(s.Spec.Endpoints) { // unless the user has listed exactly one endpoint for each member
-		preferAdvertised(ctx, s, list, given)
+	advertised := advertisedEndpoints(ctx, s, list)
+	maps.DeleteFunc(given, func(id uint64, _ string) bool { return advertised[id] != "" })
+	if err := refuseLoadBalancers(ctx, s, given); err != nil {
+		return nil, err
 	}
 	slices.SortStableFunc(list, func(a, b *pb.Member) int { return strings.Compare(a.Name, b.Name) })
 	c := &remoteCluster{remote.New(token), s, token == ""}
 	for _, m := range list {
-		if err := c.add(m, given[m.ID]); err != nil {
+		if err := c.add(m, cmp.Or(advertised[m.ID], given[m.ID])); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
 	}
@@ -84,14 +86,15 @@ func (c *remoteCluster) open(endpoint string) (*clientv3.Client, error) {
 	return session.Client, nil
 }
 
-// memberIDs asks every endpoint which member it leads to.
+// memberIDs asks every endpoint which member it leads to, over a new connection.
 func memberIDs(ctx context.Context, s connection.Settings, endpoints []string) ([]uint64, []*exit.Error) {
 	ids, failures := make([]uint64, len(endpoints)), make([]*exit.Error, len(endpoints))
 	var questions sync.WaitGroup
 	for i, endpoint := range endpoints {
 		questions.Go(func() {
 			failures[i] = s.Ask(ctx, []string{endpoint}, func(ctx context.Context, c *connection.Session) error {
-				r, err := c.Status(ctx, endpoint)
+				remote := clientv3.RetryMaintenanceClient(c.Client, c.ActiveConnection()) // c.Status would dial a second connection
+				r, err := clientv3.NewMaintenanceFromMaintenanceClient(remote, c.Client).Status(ctx, endpoint)
 				if err == nil {
 					ids[i] = r.Header.MemberId
 				}
@@ -103,8 +106,26 @@ func memberIDs(ctx context.Context, s connection.Settings, endpoints []string) (
 	return ids, failures
 }
 
-// preferAdvertised replaces the endpoint of a member, which may be a load balancer's, by an advertised URL that leads to that member.
-func preferAdvertised(ctx context.Context, s connection.Settings, members []*pb.Member, endpoints map[uint64]string) {
+// refuseLoadBalancers returns an error if further connections to an endpoint lead to another member. It connects one at a time, because
+// concurrent connections could take the same turns in a round robin as before.
+func refuseLoadBalancers(ctx context.Context, s connection.Settings, endpoints map[uint64]string) error {
+	for id, endpoint := range endpoints {
+		for range 2 {
+			ids, failures := memberIDs(ctx, s, []string{endpoint})
+			if failures[0] != nil {
+				return failures[0]
+			}
+			if ids[0] != id {
+				return fmt.Errorf("%s leads to several members, and member %x is unreachable at its advertised client URLs; "+
+					"give --endpoints the members' own addresses, without a load balancer", endpoint, id)
+			}
+		}
+	}
+	return nil
+}
+
+// advertisedEndpoints returns the advertised URLs that lead to their members, by member ID. The user's endpoints may be a load balancer's.
+func advertisedEndpoints(ctx context.Context, s connection.Settings, members []*pb.Member) map[uint64]string {
 	owners := map[string][]uint64{}
 	for _, m := range members {
 		for _, url := range m.ClientURLs {
@@ -112,13 +133,15 @@ func preferAdvertised(ctx context.Context, s connection.Settings, members []*pb.
 		}
 	}
 	urls := slices.Sorted(maps.Keys(owners))
-	s.CommandTimeout = min(s.CommandTimeout, 2*time.Second) // advertised URLs are often unreachable from outside
+	s.CommandTimeout = min(s.CommandTimeout, max(s.Spec.DialTimeout, 2*time.Second)) // advertised URLs are often unreachable from outside
+	endpoints := map[uint64]string{}
 	ids, _ := memberIDs(ctx, s, urls)
 	for i, url := range urls {
 		if slices.Equal(owners[url], []uint64{ids[i]}) { // a shared URL may lead to another member next time
 			endpoints[ids[i]] = url
 		}
 	}
+	return endpoints
 }
 
 // identify returns the user's endpoints by member ID.

@@ -33,6 +33,7 @@ func (c *commands) rehearse(cmd *cobra.Command, f flags, s drill.Scenario) error
 		return err
 	}
 	options := f.options(cmd, s, c.Version)
+	options.CommandTimeout = set.CommandTimeout
 	folder, err := newReportFolder(f.report, s.Name)
 	if err != nil {
 		return err

@@ -16,10 +16,11 @@
 // judges a sample again, so that the judge is judged too.
 //
 // Not checked: that an answer came at all, or in time; keys outside the drill's prefix; and below a compaction by somebody
-// else, contents. An acknowledged write below such a compaction leaves "no lost write" not checked.
+// else, contents. An acknowledged write below such a compaction needs a receipt (receipts.go), or "no lost write" is not checked.
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -68,15 +69,18 @@ type Result struct {
 	Violations []history.Violation
 	// Checks are all promises, those that held too.
 	Checks []report.Check
+	Loss   Loss
 }
 
 // All judges a history. Equal histories get equal results, except that the cross-check gives up after a few seconds, and
 // says so.
 func All(h *history.History) Result {
 	c := &checker{h: h, found: map[string][]history.Violation{}, total: map[string]int{}, looked: map[string]string{}}
+	c.evidence = map[string]int{}
 	c.store = newStore(c)
 	c.told = newTold(h)
 	c.index()
+	c.receipts()
 	c.writes()
 	c.deletions()
 	c.order()
@@ -87,29 +91,43 @@ func All(h *history.History) Result {
 	c.leaders()
 	c.replicas()
 	c.crossCheck()
-	var r Result
+	r := Result{Loss: c.loss}
 	for _, p := range promises {
-		check := report.Check{Promise: p.name, Means: p.means, Looked: c.looked[p.name]}
-		if why := c.whyNotChecked(p.name); why != "" {
-			check.NotChecked, check.Looked = true, "nothing: "+why
-		} else {
+		result, why := c.result(p.name)
+		check := report.Check{Promise: p.name, Means: p.means, Result: result, Looked: c.looked[p.name]}
+		switch result {
+		case report.Broken:
 			check.Violations, r.Violations = c.total[p.name], append(r.Violations, c.found[p.name]...)
+		case report.Unknown, report.NotApplicable:
+			check.NotChecked, check.Looked = true, "nothing: "+why
 		}
 		r.Checks = append(r.Checks, check)
 	}
 	return r
 }
 
-// whyNotChecked returns "" if the history confirms or violates a guarantee.
-func (c *checker) whyNotChecked(promise string) string {
-	switch {
+// result returns what the history shows about a guarantee, or why it shows nothing.
+func (c *checker) result(promise string) (_ report.Result, why string) {
+	switch missing := c.missingEvidence(promise); {
 	case c.h.Etcd && promise == Leases:
-		return "etcd can confirm a renewal without a quorum, and reports a lease as expired before it deletes the keys"
+		return report.NotApplicable, "etcd can confirm a renewal without a quorum, and reports a lease as expired before it deletes the keys"
 	case c.h.Etcd && promise == OneLeader:
-		return "etcd's status can pair a new leader with an older term"
-	case c.total[promise] > 0, promise == OneLeader, promise == CrossCheck && c.crossChecked:
-	case promise == CrossCheck:
+		return report.NotApplicable, "etcd's status can pair a new leader with an older term"
+	case c.total[promise] > 0:
+		return report.Broken, ""
+	case missing == "" && c.evidence[promise] > 0:
+		return report.Held, ""
+	default:
+		return report.Unknown, cmp.Or(missing, "the drill recorded no response that tests it")
+	}
+}
+
+// missingEvidence says what the check of a guarantee needs and the history lacks, or returns "".
+func (c *checker) missingEvidence(promise string) string {
+	switch {
+	case promise == CrossCheck && c.evidence[promise] == 0:
 		return "porcupine decided no sample"
+	case promise == OneLeader, promise == CrossCheck: // these need no history of the store
 	case !c.store.known:
 		return "the store's history was not read"
 	case c.store.compacted && c.store.base >= c.store.last:
@@ -117,8 +135,8 @@ func (c *checker) whyNotChecked(promise string) string {
 	case promise == NoLostWrite && c.compactedWrites > 0:
 		return "the history was compacted or restored, so " + display.Several(c.compactedWrites, "acknowledged write", "acknowledged writes") +
 			" cannot be verified"
-	case promise == ReplicasAgree && len(c.h.Dumps) < 2:
-		return "fewer than two members could be read"
+	case promise == ReplicasAgree && len(c.h.Dumps) < len(c.h.Members):
+		return fmt.Sprintf("only %d of %d members could be read", len(c.h.Dumps), len(c.h.Members))
 	}
 	return ""
 }
@@ -138,13 +156,17 @@ type checker struct {
 	// ends is the revision at which the keys of a lease were gone, and kept a key of those that have some in the end.
 	ends map[int64]int64
 	kept map[int64]history.Event
+	// outages delay the expiry of leases, as faults do.
+	outages []history.Fault
 
-	found        map[string][]history.Violation
-	total        map[string]int
-	looked       map[string]string
-	crossChecked bool
-	// compactedWrites counts the acknowledged writes from before the store's history begins. A restore that raises the revision looks
-	// like a compaction, so they may be lost.
+	found      map[string][]history.Violation
+	total      map[string]int
+	looked     map[string]string
+	evidence   map[string]int // the number of facts that were checked, by guarantee
+	loss       Loss
+	rolledBack bool // the receipts show a loss
+	// compactedWrites counts the acknowledged writes without a receipt from before the store's history begins. A restore that raises the
+	// revision looks like a compaction, so they may be lost.
 	compactedWrites int
 }
 
@@ -157,7 +179,9 @@ func (c *checker) broken(promise string, ops []*history.Op, events []history.Eve
 	c.found[promise] = append(c.found[promise], *violation(promise, ops, events, format, args...))
 }
 
-func (c *checker) look(promise, format string, args ...any) {
+// look records how many facts a check has examined, and describes them.
+func (c *checker) look(promise string, facts int, format string, args ...any) {
+	c.evidence[promise] = facts
 	c.looked[promise] = fmt.Sprintf(format, args...)
 }
 

@@ -26,7 +26,7 @@ func (c *checker) leaders() {
 		cl := &c.h.Claims[i]
 		c.reigns(reigns, reign{cl.Leader, cl.Term, fmt.Sprintf("the server log of %s", cl.Member)})
 	}
-	c.look(OneLeader, "%s status polls and %s server log lines, with leaders in %s terms", display.Whole(len(c.h.Polls)),
+	c.look(OneLeader, len(reigns), "%s status polls and %s server log lines, with leaders in %s terms", display.Whole(len(c.h.Polls)),
 		display.Whole(len(c.h.Claims)), display.Whole(len(reigns)))
 }
 

@@ -15,6 +15,7 @@ const slack = 10 * time.Second
 // leases holds what members said of leases, and what became of their keys, against what was promised. That a deletion is
 // no lease's end, or one that came too soon, is for deletions.
 func (c *checker) leases() {
+	c.outages = c.findOutages()
 	renewals := 0
 	for i := range c.h.Leases {
 		l := &c.h.Leases[i]
@@ -28,7 +29,7 @@ func (c *checker) leases() {
 		}
 		c.late(l)
 	}
-	c.look(Leases, "%s leases with %s renewals", display.Whole(len(c.h.Leases)), display.Whole(renewals))
+	c.look(Leases, len(c.h.Leases), "%s leases with %s renewals", display.Whole(len(c.h.Leases)), display.Whole(renewals))
 }
 
 // gone is the first answer that there is no such lease. It must not come too soon.
@@ -82,6 +83,24 @@ func (c *checker) late(l *history.Lease) {
 	}
 }
 
+// findOutages returns the long periods in which all writes failed. A lease cannot expire then, even if the drill knows of no fault.
+func (c *checker) findOutages() (outages []history.Fault) {
+	var lastWrite, lastFailure time.Duration
+	for i := range c.h.Ops {
+		switch op := &c.h.Ops[i]; {
+		case !op.Kind.Writes():
+		case op.Outcome != history.OK:
+			lastFailure = op.End
+		default:
+			if lastFailure-lastWrite > slack/2 {
+				outages = append(outages, history.Fault{At: lastWrite, Until: op.End})
+			}
+			lastWrite = op.End
+		}
+	}
+	return outages
+}
+
 // due is when a lease has to be over: its time to live, and the slack, after the last try to renew it; or after a fault
 // that came before, because new leaders give leases their whole time again.
 func (c *checker) due(l *history.Lease) time.Duration {
@@ -91,7 +110,7 @@ func (c *checker) due(l *history.Lease) time.Duration {
 			last = max(last, r.End)
 		}
 	}
-	faults := slices.Clone(c.h.Faults)
+	faults := slices.Concat(c.h.Faults, c.outages)
 	slices.SortStableFunc(faults, func(a, b history.Fault) int { return cmp.Compare(a.At, b.At) })
 	for _, f := range faults {
 		if f.At > last+l.TTL+slack {

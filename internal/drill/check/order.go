@@ -37,7 +37,7 @@ func (c *checker) order() {
 				"%s created revision %d, which was observed before it began: %s", request(op), revision, known)
 		}
 	}
-	c.look(Linearizable, "%s responses, checked against revision order and real time", display.Whole(answers))
+	c.look(Linearizable, answers, "%s responses, checked against revision order and real time", display.Whole(answers))
 }
 
 // beyond finds an answer with a revision that the store had not reached after the last of them.

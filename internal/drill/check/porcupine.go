@@ -22,7 +22,7 @@ const (
 	sampleTime     = 5 * time.Second
 )
 
-// crossCheck gives the beginnings of the histories of some keys to porcupine, which knows nothing of revisions: so the other
+// crossCheck gives the requests on some keys around the faults to porcupine, which knows nothing of revisions: so the other
 // checks, which rest on them, are themselves checked. Keys that leases delete are left out: no request does that.
 func (c *checker) crossCheck() {
 	perKey, leased := map[string][]*history.Op{}, map[string]bool{}
@@ -40,6 +40,9 @@ func (c *checker) crossCheck() {
 	for _, key := range slices.Sorted(maps.Keys(perKey)) {
 		if leased[key] {
 			continue
+		}
+		if faults := c.h.Faults; len(faults) > 0 {
+			perKey[key] = skipTo(perKey[key], faults[keys%len(faults)].At)
 		}
 		ops := sample(perKey[key])
 		if requests += len(ops); requests > sampleRequests {
@@ -59,10 +62,9 @@ func (c *checker) crossCheck() {
 			undecided++
 		}
 	}
-	c.look(CrossCheck, "%s requests on %s keys", display.Whole(requests), display.Whole(keys))
-	c.crossChecked = keys > undecided
+	c.look(CrossCheck, keys-undecided, "%s requests on %s keys", display.Whole(requests), display.Whole(keys))
 	if undecided > 0 {
-		c.look(CrossCheck, "%s requests on %s keys; not decided within %v: %s keys", display.Whole(requests), display.Whole(keys), sampleTime,
+		c.look(CrossCheck, keys-undecided, "%s requests on %s keys; not decided within %v: %s keys", display.Whole(requests), display.Whole(keys), sampleTime,
 			display.Whole(undecided))
 	}
 }
@@ -85,6 +87,27 @@ func (c *checker) unordered(key string, ops []*history.Op) {
 		shown = append(shown, byEnd[i])
 	}
 	c.broken(CrossCheck, shown, nil, "porcupine finds no linearization of the requests on %s up to %s", key, answered(last))
+}
+
+// skipTo drops the beginning of a key's history, so that a sample reaches the given time. The rest starts with an acknowledged put that
+// overlaps no other response, and so determines the value. Earlier writes of unknown outcome are kept, because they can still take effect.
+func skipTo(ops []*history.Op, at time.Duration) []*history.Op {
+	ops = slices.SortedStableFunc(slices.Values(ops), func(a, b *history.Op) int { return cmp.Compare(a.Begin, b.Begin) })
+	target, _ := slices.BinarySearchFunc(ops, at, func(op *history.Op, at time.Duration) int { return cmp.Compare(op.Begin, at) })
+	var pending, kept []*history.Op
+	start, lastEnd := 0, before
+	for i := 0; i < target-sampleOfKey/4 && len(pending) <= sampleUnknown/2; i++ {
+		op := ops[i]
+		if op.Outcome != history.OK {
+			pending = append(pending, op)
+			continue
+		}
+		if op.Kind == history.Put && lastEnd < op.Begin && op.End < ops[i+1].Begin {
+			start, kept = i, pending
+		}
+		lastEnd = max(lastEnd, op.End)
+	}
+	return slices.Concat(kept, ops[start:])
 }
 
 // sample is the beginning of a key's history, until it is too much.

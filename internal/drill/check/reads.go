@@ -19,7 +19,7 @@ func (c *checker) reads() {
 			c.unchanged(op)
 		}
 	}
-	c.look(NoStaleRead, "%s linearizable reads", display.Whole(gets))
+	c.look(NoStaleRead, gets, "%s linearizable reads", display.Whole(gets))
 }
 
 // get judges a linearizable read. One that does not fit is stale if it missed a change that was known when it began.

@@ -27,7 +27,7 @@ func (c *checker) replicas() {
 				h.Member, other.Hash, h.Hash, h.Revision, h.Compact)
 		}
 	}
-	c.look(ReplicasAgree, "%d history hashes, and the keys of %d of %d members", len(c.h.Hashes), len(c.h.Dumps),
+	c.look(ReplicasAgree, len(c.h.Dumps), "%d history hashes, and the keys of %d of %d members", len(c.h.Hashes), len(c.h.Dumps),
 		len(c.h.Members))
 }
 

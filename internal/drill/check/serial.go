@@ -37,7 +37,7 @@ func (c *checker) serializable() {
 		}
 	}
 	if c.h.Etcd {
-		c.look(Serializable, "the contents of %s reads, but not their order, which etcd does not guarantee", display.Whole(reads))
+		c.look(Serializable, reads, "the contents of %s reads, but not their order, which etcd does not guarantee", display.Whole(reads))
 		return
 	}
 	for _, member := range slices.Sorted(maps.Keys(perMember)) {
@@ -45,7 +45,7 @@ func (c *checker) serializable() {
 			c.forward(life)
 		}
 	}
-	c.look(Serializable, "%s reads on %d members", display.Whole(reads), len(perMember))
+	c.look(Serializable, reads, "%s reads on %d members", display.Whole(reads), len(perMember))
 }
 
 // lives parts a member's answers by the process that gave them. What began before a start and was answered after it may be of

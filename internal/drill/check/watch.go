@@ -38,7 +38,7 @@ func (c *checker) watches() {
 			}
 		}
 	}
-	c.look(Watches, "%s events and %s progress notifications, sent to %d watchers over %s connections",
+	c.look(Watches, events, "%s events and %s progress notifications, sent to %d watchers over %s connections",
 		display.Whole(events), display.Whole(notices), len(order), display.Whole(len(c.h.Watches)))
 }
 

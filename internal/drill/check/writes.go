@@ -26,8 +26,11 @@ func (c *checker) writes() {
 	for i := range c.h.Ops {
 		op := &c.h.Ops[i]
 		_, took := c.took[op]
+		compacted := changes(op) && c.store.compacted && op.Revision <= c.store.base
 		switch {
-		case changes(op) && c.store.compacted && op.Revision <= c.store.base:
+		case compacted && c.hasReceipt(op):
+			acknowledged++
+		case compacted:
 			c.compactedWrites++
 		case changes(op):
 			acknowledged++
@@ -42,8 +45,8 @@ func (c *checker) writes() {
 			c.compared(op)
 		}
 	}
-	c.look(NoLostWrite, "%s acknowledged writes, and the final state of %d members", display.Whole(acknowledged), len(c.h.Dumps))
-	c.look(NoInventedWrite, "%s changes in the store, of which %s are writes whose client received no response",
+	c.look(NoLostWrite, acknowledged, "%s acknowledged writes, and the final state of %d members", display.Whole(acknowledged), len(c.h.Dumps))
+	c.look(NoInventedWrite, len(c.store.changes), "%s changes in the store, of which %s are writes whose client received no response",
 		display.Whole(len(c.store.changes)), display.Whole(done))
 }
 
@@ -89,8 +92,7 @@ func (c *checker) survived(op *history.Op) {
 	}
 	if op.Kind == history.Delete {
 		if p < 0 || !there[0].Deleted {
-			c.broken(NoLostWrite, []*history.Op{op}, there, "%s, but the store's history has no deletion of the key at that revision",
-				answered(op))
+			c.notInHistory(op, there, "the store's history has no deletion of the key at that revision")
 		} else if c.changed[p] == nil {
 			c.changed[p], c.took[op] = op, op.Revision
 		}
@@ -98,7 +100,7 @@ func (c *checker) survived(op *history.Op) {
 	}
 	switch took, ok := c.took[op]; {
 	case !ok:
-		c.broken(NoLostWrite, []*history.Op{op}, there, "%s, but the store's history has no such change", answered(op))
+		c.notInHistory(op, there, "the store's history has no such change")
 	case took != op.Revision:
 		c.broken(Linearizable, []*history.Op{op}, []history.Event{s.changes[s.place(op.Key, took)]},
 			"%s, but in the store's history it took effect at revision %d", answered(op), took)

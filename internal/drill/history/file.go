@@ -24,6 +24,8 @@ type header struct {
 	Last      int64    `json:"last"`
 	Compacted int64    `json:"compacted,omitempty"`
 	Etcd      bool     `json:"etcd,omitempty"`
+
+	Receipts map[int]Receipt `json:"receipts,omitzero"`
 }
 
 type line struct {
@@ -49,7 +51,7 @@ func Write(w io.Writer, h *History) error {
 	out := bufio.NewWriter(w)
 	enc := json.NewEncoder(out)
 	enc.SetEscapeHTML(false)
-	err := enc.Encode(header{Format, h.Prefix, h.Members, h.First, h.Last, h.Compacted, h.Etcd})
+	err := enc.Encode(header{Format, h.Prefix, h.Members, h.First, h.Last, h.Compacted, h.Etcd, h.Receipts})
 	put := func(l line) {
 		if err == nil {
 			err = enc.Encode(l)
@@ -135,7 +137,10 @@ func readHeader(text []byte) (*History, error) {
 	case head.Format != Format:
 		return nil, fmt.Errorf("format %d, this program reads %d: use the version that wrote it", head.Format, Format)
 	}
-	return &History{Prefix: head.Prefix, Members: head.Members, First: head.First, Last: head.Last, Compacted: head.Compacted, Etcd: head.Etcd}, nil
+	return &History{
+		Prefix: head.Prefix, Members: head.Members, First: head.First, Last: head.Last, Compacted: head.Compacted, Etcd: head.Etcd,
+		Receipts: head.Receipts,
+	}, nil
 }
 
 func (h *History) readLine(text []byte) error {

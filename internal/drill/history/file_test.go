@@ -31,6 +31,8 @@ func example() *History {
 		Truth:  []Event{e, {Revision: 13, Key: "d/k", Deleted: true}},
 		Dumps:  map[string][]Event{"n1": {e}, "n2": {}},
 		Hashes: []Hash{{Member: "n1", Revision: 13, Compact: 12, Hash: 1<<32 - 1}},
+
+		Receipts: map[int]Receipt{1: {Writes: 2, Last: 3}},
 	}
 }
 

@@ -35,7 +35,7 @@ const (
 type Op struct {
 	ID       int           `json:"id"` // from 1, unique in the history
 	Client   int           `json:"client"`
-	Member   string        `json:"member"` // name of the member that was asked
+	Member   string        `json:"member"` // name of the member that responded, or else was asked
 	Kind     Kind          `json:"kind"`
 	Key      string        `json:"key"`
 	Value    string        `json:"value,omitempty"`    // to write
@@ -55,6 +55,15 @@ type Op struct {
 	ModRevision int64  `json:"mod_revision,omitempty"`
 	// Process is set if the member may have restarted without a Start. Responses with different numbers may be from different processes.
 	Process int `json:"process,omitempty"`
+	// Receipt is the number of the receipt that the write updates if it changes its key, or 0.
+	Receipt int `json:"receipt,omitempty"`
+}
+
+// Receipt is the final state of a key that a series of writes has updated, each in its own transaction. A series belongs to one client, and
+// ends with a failed request or a new connection, so only its last write can have an unknown outcome or follow a restore.
+type Receipt struct {
+	Writes int `json:"writes"` // the key's version
+	Last   int `json:"last"`   // the key's value: the ID of the last write
 }
 
 // Event is a change that a watcher was sent, or that the whole history shows.
@@ -177,6 +186,8 @@ type History struct {
 	Compacted int64 `json:"compacted,omitempty"`
 	// Etcd says that the members are etcd, which has fewer guarantees.
 	Etcd bool `json:"etcd,omitempty"`
+	// Receipts are the stored receipts by number. The map is nil if they were not read.
+	Receipts map[int]Receipt `json:"receipts,omitzero"`
 }
 
 // Base is the revision after which Truth begins, apart from a compaction. It is First, unless the store has gone back even further.

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ type client struct {
 	rng     *rand.Rand
 	writes  int
 	seen    map[string]int64 // mod revision of a key, as last told
+	receipt int              // of the current series of writes; 0 before a new series
+	process int              // of the last request
 }
 
 func (c *client) run(ctx context.Context) {
@@ -101,9 +104,13 @@ func (c *client) send(kind history.Kind, key string) bool {
 	defer cancel()
 	c.load.rec.Begin(op)
 	var server peer.Peer
-	err := do(ctx, t.Client, op, grpc.Peer(&server))
+	c.receipt = cmp.Or(c.receipt, op.ID)
+	err := c.load.perform(ctx, t, op, c.receipt, grpc.Peer(&server))
 	if c.load.cfg.UnknownRestarts {
 		op.Process = c.load.rec.connection(server.LocalAddr)
+	}
+	if err != nil || op.Process != c.process {
+		c.receipt, c.process = 0, op.Process
 	}
 	op.Outcome = outcome(kind, err)
 	if err != nil {
@@ -129,40 +136,36 @@ func (c *client) learn(op *history.Op) {
 
 // do sends a request and fills in the answer. It does so on the bare connection: etcd's client would try again by itself, in
 // its own time.
-func do(ctx context.Context, c *clientv3.Client, op *history.Op, options ...grpc.CallOption) error {
+func do(ctx context.Context, c *clientv3.Client, op *history.Op, options ...grpc.CallOption) (*pb.ResponseHeader, error) {
 	kv, key := pb.NewKVClient(c.ActiveConnection()), []byte(op.Key)
 	switch op.Kind {
 	case history.Put:
 		r, err := kv.Put(ctx, &pb.PutRequest{Key: key, Value: []byte(op.Value), Lease: op.Lease}, options...)
-		if err != nil {
-			return err
-		}
-		answered(op, r.Header)
-	case history.Get, history.Stale:
-		r, err := kv.Range(ctx, &pb.RangeRequest{Key: key, Serializable: op.Kind == history.Stale}, options...)
-		if err != nil {
-			return err
-		}
-		answered(op, r.Header)
-		found(op, r)
+		return r.GetHeader(), err
 	case history.Delete:
 		r, err := kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: key}, options...)
-		if err != nil {
-			return err
-		}
-		answered(op, r.Header)
-		op.Applied = r.Deleted > 0
+		op.Applied = r.GetDeleted() > 0
+		return r.GetHeader(), err
 	case history.Swap:
-		r, err := kv.Txn(ctx, swap(op), options...)
-		if err != nil {
-			return err
-		}
-		answered(op, r.Header)
-		if op.Applied = r.Succeeded; !r.Succeeded {
-			found(op, r.Responses[0].GetResponseRange())
-		}
+		return transact(ctx, c, op, swap(op), options...)
+	default:
+		r, err := kv.Range(ctx, &pb.RangeRequest{Key: key, Serializable: op.Kind == history.Stale}, options...)
+		found(op, r)
+		return r.GetHeader(), err
 	}
-	return nil
+}
+
+// transact is like do, for a write in the form of a transaction.
+func transact(ctx context.Context, c *clientv3.Client, op *history.Op, txn *pb.TxnRequest, options ...grpc.CallOption) (*pb.ResponseHeader, error) {
+	r, err := pb.NewKVClient(c.ActiveConnection()).Txn(ctx, txn, options...)
+	if err != nil {
+		return nil, err
+	}
+	op.Applied = r.Succeeded && op.Kind != history.Put
+	if op.Kind == history.Swap && !r.Succeeded {
+		found(op, r.Responses[0].GetResponseRange())
+	}
+	return r.Header, nil
 }
 
 // swap puts the value if the key's mod revision is as expected, and else reads the key.
@@ -173,15 +176,13 @@ func swap(op *history.Op) *pb.TxnRequest {
 			Key: key, Target: pb.Compare_MOD, Result: pb.Compare_EQUAL,
 			TargetUnion: &pb.Compare_ModRevision{ModRevision: op.Expected},
 		}},
-		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key, Value: []byte(op.Value)}}}},
+		Success: []*pb.RequestOp{putOp(op.Key, op.Value, 0)},
 		Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: key}}}},
 	}
 }
 
-func answered(op *history.Op, h *pb.ResponseHeader) { op.Revision, op.Term = h.Revision, h.RaftTerm }
-
 func found(op *history.Op, r *pb.RangeResponse) {
-	if len(r.Kvs) > 0 {
+	if len(r.GetKvs()) > 0 {
 		op.Found, op.ModRevision = string(r.Kvs[0].Value), r.Kvs[0].ModRevision
 	}
 }

@@ -63,7 +63,7 @@ func (k *keeper) grant(ctx context.Context, key string) (kept, bool) {
 	put, cancelPut := context.WithTimeout(context.Background(), k.load.cfg.Timeout)
 	defer cancelPut()
 	k.load.rec.Begin(op)
-	err = do(put, t.Client, op)
+	err = k.load.perform(put, t, op, op.ID)
 	op.Outcome = outcome(op.Kind, err)
 	if errors.Is(rpctypes.Error(err), rpctypes.ErrLeaseNotFound) {
 		op.Outcome = history.Refused

@@ -20,6 +20,7 @@ import (
 // Target is a member that is asked, by a client of its own that asks nobody else.
 type Target struct {
 	Name   string
+	ID     uint64 // optional
 	Client *clientv3.Client
 }
 
@@ -29,7 +30,7 @@ type Config struct {
 	Cluster uint64 // optional: the ID that the targets had at the start
 	Prefix  string // of all keys
 	// Clients is the number of clients: one half stays with one member each, the other half moves on when a member fails.
-	// Besides, each member is probed by clients of one kind of request each, that wait no longer than a second: they find out
+	// Besides, each member is probed by clients of one kind of request each, with a shorter timeout: they find out
 	// what a member does that can do little.
 	Clients int
 	// Interval is the time between two requests of a client, as long as answers come faster.
@@ -41,20 +42,22 @@ type Config struct {
 	Seed     uint64
 	// UnknownRestarts says that the history may lack starts of members. Each connection then counts as another process.
 	UnknownRestarts bool
+	// Receipts is optional: the prefix, outside Prefix, of the keys that account for the writes. See [history.Receipt].
+	Receipts string
+	// Misrouted is optional. It is called when a target's endpoint responds with the ID of another target.
+	Misrouted func(error)
 }
 
 const (
 	keys = 24
 	// standBack is how long a client waits after an error, lest it hammer on a member that is down.
-	standBack    = 50 * time.Millisecond
-	probeTimeout = time.Second
+	standBack = 50 * time.Millisecond
 	// giveUp is how long a client that moves from member to member tries one request.
 	giveUp = 10 * time.Second
 	// hopEvery is about how long the watcher that changes members stays with one.
 	hopEvery = 5 * time.Second
 	// pollEvery is how often each member is asked for its status.
-	pollEvery   = 100 * time.Millisecond
-	pollTimeout = 500 * time.Millisecond
+	pollEvery = 100 * time.Millisecond
 )
 
 // Load is a running load.
@@ -88,7 +91,7 @@ func Start(cfg Config, rec *Recorder) *Load {
 	for i := range cfg.Targets {
 		for n, kind := range []history.Kind{history.Stale, history.Get, history.Put} {
 			id := cfg.Clients + cfg.Leases + 3*i + n + 1
-			c := &client{load: l, id: id, member: i, only: kind, timeout: probeTimeout, rng: l.rng(4, id), seen: map[string]int64{}}
+			c := &client{load: l, id: id, member: i, only: kind, timeout: l.probeTimeout(), rng: l.rng(4, id), seen: map[string]int64{}}
 			l.requests.Go(func() { c.run(requests) })
 		}
 	}
@@ -116,6 +119,9 @@ func (l *Load) rng(kind, n int) *rand.Rand {
 
 // backoff is the wait after an error. A failing member must not grow the history faster than a healthy one.
 func (l *Load) backoff() time.Duration { return max(standBack, l.cfg.Interval) }
+
+// probeTimeout is the timeout of probes and status requests.
+func (l *Load) probeTimeout() time.Duration { return max(time.Second, l.cfg.Timeout/3) }
 
 func (l *Load) key(n int) string { return fmt.Sprintf("%sk%02d", l.cfg.Prefix, n) }
 

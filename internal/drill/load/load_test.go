@@ -52,7 +52,7 @@ func TestNeverSent(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	op := &history.Op{Kind: history.Put, Key: "k", Value: "v"}
-	if err := do(ctx, c, op); err == nil || outcome(op.Kind, err) != history.Refused {
+	if _, err := do(ctx, c, op); err == nil || outcome(op.Kind, err) != history.Refused {
 		t.Errorf("a write that found nobody ends with %v, which counts as %s", err, outcome(op.Kind, err))
 	}
 }

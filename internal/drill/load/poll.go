@@ -2,7 +2,9 @@ package load
 
 import (
 	"context"
+	"fmt"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/internal/drill/history"
@@ -11,12 +13,27 @@ import (
 // OtherCluster returns the ID of a cluster that has replaced the original one on a target, as after a restore, or 0.
 func (l *Load) OtherCluster() uint64 { return l.otherCluster.Load() }
 
+// Responder returns the name of the member that has sent a response, and calls Config.Misrouted if another member was asked. An unknown ID
+// belongs to the successor of the member that was asked, after a replacement or a restore.
+func (l *Load) Responder(asked string, header *pb.ResponseHeader) string {
+	for _, t := range l.cfg.Targets {
+		if t.ID == 0 || t.ID != header.MemberId {
+			continue
+		}
+		if t.Name != asked && l.cfg.Misrouted != nil {
+			l.cfg.Misrouted(fmt.Errorf("%s responded at the endpoint of %s", t.Name, asked))
+		}
+		return t.Name
+	}
+	return asked
+}
+
 // poll asks a member for its status, again and again.
 func (l *Load) poll(ctx context.Context, t Target) {
 	for {
-		request, cancel := context.WithTimeout(ctx, pollTimeout)
+		request, cancel := context.WithTimeout(ctx, l.probeTimeout())
 		p := history.Poll{Member: t.Name}
-		r, err := t.Client.Status(request, t.Client.Endpoints()[0])
+		r, err := pb.NewMaintenanceClient(t.Client.ActiveConnection()).Status(request, &pb.StatusRequest{}) // clientv3 would dial again
 		cancel()
 		if ctx.Err() != nil {
 			return
@@ -24,10 +41,10 @@ func (l *Load) poll(ctx context.Context, t Target) {
 		if err != nil {
 			p.Error = err.Error()
 		} else {
-			p = l.pollOf(t.Name, r)
+			p = l.pollOf(t.Name, (*clientv3.StatusResponse)(r))
 		}
 		l.rec.Poll(p)
-		if !wait(ctx, pollEvery) {
+		if !wait(ctx, max(pollEvery, l.cfg.Interval)) {
 			return
 		}
 	}
@@ -35,6 +52,9 @@ func (l *Load) poll(ctx context.Context, t Target) {
 
 // pollOf is the history's form of a status.
 func (l *Load) pollOf(member string, r *clientv3.StatusResponse) history.Poll {
+	if responder := l.Responder(member, r.Header); responder != member {
+		return history.Poll{Member: member, Error: responder + " responded instead"}
+	}
 	p := history.Poll{
 		Member: member, ID: r.Header.MemberId, Leader: r.Leader, Term: r.RaftTerm, Applied: r.RaftAppliedIndex, Learner: r.IsLearner,
 	}

@@ -26,3 +26,16 @@ func TestLeadersOfTwoClusters(t *testing.T) {
 		}
 	}
 }
+
+func TestMembersAreKnownByID(t *testing.T) {
+	const replacement = 9
+	for id, want := range map[uint64]string{1: "n1", 2: "n2", replacement: "n1"} {
+		misrouted := false
+		l := &Load{cfg: Config{Targets: []Target{{Name: "n1", ID: 1}, {Name: "n2", ID: 2}}, Misrouted: func(error) { misrouted = true }}}
+		header := &pb.ResponseHeader{MemberId: id}
+		poll := l.pollOf("n1", &clientv3.StatusResponse{Header: header, Leader: id})
+		if got := l.Responder("n1", header); got != want || misrouted != (want != "n1") || misrouted != (poll.Leader == 0) {
+			t.Errorf("ID %d at the endpoint of n1: responder %s, misrouted = %t, %+v", id, got, misrouted, poll)
+		}
+	}
+}

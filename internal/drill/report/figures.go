@@ -12,6 +12,8 @@ type Figures struct {
 	Faults     int  `json:"faults"`
 	WritesLost int  `json:"writes_lost"`                  // of those that were acknowledged
 	NotChecked bool `json:"writes_not_checked,omitempty"` // WritesLost is unknown
+	// LostPeriod is the time between the acknowledgements of the first and the last lost write.
+	LostPeriod time.Duration `json:"lost_period,omitempty"`
 	// LongestPause is the longest time without an acknowledged write, where the cluster must go on.
 	LongestPause time.Duration `json:"longest_pause"`
 	// Recovery is the longest time from the end of a fault until all members served; -1 if that was not seen, as when the drill
@@ -22,9 +24,9 @@ type Figures struct {
 // Figure is one of them as people read it.
 type Figure struct{ Name, Value string }
 
-// List is empty when no fault came to pass.
+// List is empty when no fault occurred and nothing was lost.
 func (f Figures) List() []Figure {
-	if f.Faults == 0 {
+	if f.Faults == 0 && f.WritesLost == 0 {
 		return nil
 	}
 	lost, recovery := display.Whole(f.WritesLost), "not observed"

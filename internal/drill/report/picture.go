@@ -232,7 +232,7 @@ func (p *picture) reigns(leaders []Reign) {
 		}
 		width := max(to-from-1, 1) // the next one keeps off
 		p.rect("reign "+p.members.class(l.Leader), from, p.y, width, reignHeight)
-		name, term := short(l.Leader, 16), fmt.Sprint(l.Term)
+		name, term := short(l.Leader, 16), l.TermText()
 		for _, label := range []string{name + " · term " + term, name + " · " + term, name} {
 			if fits(label, from, to) {
 				p.text("on", "middle", (from+to)/2, p.y+15, label)
@@ -360,7 +360,7 @@ func (c column) text(end time.Duration, leaders []Reign) string {
 		if middle := (c.begin + c.end) / 2; l.Begin <= middle && middle < l.End {
 			leader = " · no leader"
 			if l.Leader != "" {
-				leader = fmt.Sprintf(" · leader %s, term %d", short(l.Leader, 16), l.Term)
+				leader = fmt.Sprintf(" · leader %s, term %s", short(l.Leader, 16), l.TermText())
 			}
 		}
 	}

@@ -13,7 +13,7 @@ type Verdict string
 const (
 	Passed      Verdict = "passed"
 	Violated    Verdict = "violated"    // a promise was broken
-	Missed      Verdict = "missed"      // all promises held, and a figure is beyond its mark
+	Missed      Verdict = "missed"      // no violation was found, but evidence is lacking or a threshold was not met
 	Interrupted Verdict = "interrupted" // nothing was broken so far
 )
 
@@ -26,6 +26,8 @@ type Report struct {
 	Does      string `json:"does,omitempty"`
 	Proves    string `json:"proves,omitempty"`
 	NotProved string `json:"not_proved,omitempty"`
+	// Done lists the built-in faults of this run, which may be fewer than Does describes.
+	Done string `json:"done,omitempty"`
 
 	Verdict  Verdict       `json:"verdict"`
 	Summary  string        `json:"summary"` // one sentence that says why
@@ -37,6 +39,7 @@ type Report struct {
 	Version  string        `json:"version"` // of the tool
 	Cluster  Cluster       `json:"cluster"`
 	Rounds   []Round       `json:"rounds"`
+	Premises []Premise     `json:"premises,omitempty"`
 	Marks    []Mark        `json:"marks"`
 	Counts   Counts        `json:"counts"`
 	Checks   []Check       `json:"checks"`
@@ -94,8 +97,9 @@ type Check struct {
 	Promise    string `json:"promise"` // as in history.Violation
 	Means      string `json:"means"`   // one sentence for people
 	Looked     string `json:"looked"`  // how much it looked at: "12,304 operations"
+	Result     Result `json:"result"`
 	Violations int    `json:"violations"`
-	NotChecked bool   `json:"not_checked,omitempty"` // the check could not run, and Looked says why
+	NotChecked bool   `json:"not_checked,omitempty"` // Result is Unknown or NotApplicable, and Looked says why
 }
 
 // Counts sum up the load.

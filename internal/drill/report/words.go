@@ -2,6 +2,7 @@ package report
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
@@ -14,10 +15,19 @@ func (r *Report) result() (word, sentence string) {
 	case Passed:
 		return word, r.held()
 	case Violated:
+		if f := r.Figures; f.LostPeriod > 0 {
+			return word, display.Whole(f.WritesLost) + " acknowledged writes were lost, from a period of " + display.Duration(f.LostPeriod)
+		}
 		return word, display.Several(len(r.broken()), "guarantee was violated", "guarantees were violated")
 	case Missed:
 		if r.Aborted != "" {
 			return "ABORTED", display.Printable(r.Aborted)
+		}
+		if p := r.Unproven(); p != nil {
+			return word, "the drill could not show that " + display.Printable(p.Claim)
+		}
+		if r.Unchecked() != nil {
+			return word, "not every guarantee could be checked"
 		}
 		return word, display.Several(len(r.missed()), "threshold was not met", "thresholds were not met")
 	case Interrupted:
@@ -35,10 +45,18 @@ func (r *Report) RoundCount() string {
 	return display.Several(len(r.Rounds), "round", "rounds")
 }
 
+// TermText is the term as the page shows it. The terms of a restored cluster are not recorded.
+func (r Reign) TermText() string {
+	if r.Term == 0 {
+		return "unknown"
+	}
+	return strconv.FormatUint(r.Term, 10)
+}
+
 func (r *Report) held() string {
 	var parts []string
 	if n := len(r.Checks); n > 0 {
-		held := len(slices.DeleteFunc(slices.Clone(r.Checks), func(c Check) bool { return c.NotChecked }))
+		held := len(slices.DeleteFunc(slices.Clone(r.Checks), func(c Check) bool { return c.Result != Held }))
 		parts = append(parts, display.Whole(held)+" of "+display.Several(n, "guarantee held", "guarantees held"))
 		if held < n {
 			parts = append(parts, display.Whole(n-held)+" not checked")

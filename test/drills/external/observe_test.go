@@ -57,7 +57,7 @@ func TestPowerCut(t *testing.T) {
 			c.StartAll()
 			if honest {
 				d.ends(0, "10 of 10 guarantees held", "writes lost: 0", "n3 does not respond", "client with all endpoints")
-			} else if r := d.ends(1, "VIOLATED", "that was lost"); r.Figures.WritesLost < 90 {
+			} else if r := d.ends(1, "VIOLATED", "writes were lost"); r.Figures.WritesLost < 90 {
 				t.Errorf("%d writes are reported as lost, want about 100", r.Figures.WritesLost)
 			}
 		})
@@ -86,7 +86,7 @@ func TestOlderCopies(t *testing.T) {
 		testkit.Must(t, os.CopyFS(n.Dir, os.DirFS(filepath.Join(copies, n.Name))))
 	}
 	c.StartAll()
-	if r := d.ends(1, "VIOLATED", "that was lost"); r.Figures.WritesLost < 40 {
+	if r := d.ends(1, "VIOLATED", "writes were lost"); r.Figures.WritesLost < 40 {
 		t.Errorf("%d writes are reported as lost, want at least 40", r.Figures.WritesLost)
 	}
 }
@@ -110,7 +110,7 @@ func TestCompactionWhileMemberIsDown(t *testing.T) {
 func TestMembersNeverReturn(t *testing.T) {
 	nightly(t)
 	for down, want := range map[int][]string{
-		1: {"MISSED", "writes lost: 0", "members that did not recover: 1"},
+		1: {"MISSED", "writes lost: 0", "members that did not recover  1", "n1 did not serve requests"},
 		2: {"MISSED", "writes lost: not checked", "unknown whether writes were lost"},
 	} {
 		c := started(t, cluster.Config{InMemory: true})

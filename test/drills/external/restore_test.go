@@ -66,7 +66,7 @@ func TestRestoreDuringObservation(t *testing.T) {
 			snapshot := filepath.Join(t.TempDir(), "snapshot.db")
 			d := observe(t, members, "")
 			succeed(t, cluster.Quorumctl(t), "snapshot save %s --endpoints %s", snapshot, members.Nodes[0].ClientAddr)
-			awaitWrites(t, members.Client(), 100)
+			awaitWrites(t, members.Client(), 120) // the last of them may not be acknowledged
 			members.KillAll()
 			d.AwaitLine("writes pause", limit)
 			d.pressEnter()
@@ -74,7 +74,7 @@ func TestRestoreDuringObservation(t *testing.T) {
 			members.StartAll()
 
 			r := d.ends(1)
-			if isReported := r.Figures.NotChecked || r.Figures.WritesLost > 0; !isReported || r.Figures.NotChecked != c.raised {
+			if r.Figures.WritesLost < 100 || r.Figures.LostPeriod == 0 || r.Figures.NotChecked {
 				t.Errorf("lost writes are not reported: %+v", r.Figures)
 			}
 			if isNoted := strings.Contains(strings.Join(r.Notes, "\n"), "The cluster ID changed"); isNoted == c.etcd {

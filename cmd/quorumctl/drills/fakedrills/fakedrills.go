@@ -61,9 +61,9 @@ func (d Drills) Engine(t *testing.T, note func(string)) drills.Engine {
 		},
 		Judge: func(*history.History) drillcheck.Result {
 			r := drillcheck.Result{Checks: []drillreport.Check{
-				{Promise: "no lost write", Means: "What was acknowledged is there.", Looked: "12,304 operations"}}}
+				{Promise: "no lost write", Result: drillreport.Held, Means: "What was acknowledged is there.", Looked: "12,304 operations"}}}
 			if d.Verdict == drillreport.Violated {
-				r.Checks[0].Violations = 1
+				r.Checks[0].Result, r.Checks[0].Violations = drillreport.Broken, 1
 				r.Violations = fakeViolations()
 			}
 			return r

@@ -107,6 +107,7 @@ func Violated() *report.Report {
 		},
 	}
 	r.Checks[0].Violations, r.Checks[1].Violations = 1, 50
+	r.Checks[0].Result, r.Checks[1].Result = report.Broken, report.Broken
 	return r
 }
 
@@ -156,7 +157,7 @@ func Odd() *report.Report {
 		&r.Scenario, &r.Title, &r.Explains, &r.Summary, &r.Command, &r.Version, &r.Marks[0].Name, &r.Marks[0].Value,
 		&r.Marks[0].Bound, &r.Marks[0].Why, &r.Checks[0].Promise, &r.Checks[0].Means, &r.Checks[0].Looked,
 		&r.Rounds[0].What, &r.Rounds[0].Leader, &r.Rounds[0].Next, &r.Violations[0].Promise, &r.Violations[0].Text, &r.Violations[0].Plain,
-		&r.Does, &r.Proves, &r.NotProved,
+		&r.Does, &r.Proves, &r.NotProved, &r.Done, &r.Premises[0].Claim, &r.Premises[0].Evidence,
 	} {
 		*s = Hostile
 	}
@@ -229,13 +230,16 @@ func (d drill) run() *report.Report {
 		Seed:     4711,
 		Version:  "v0.9.0",
 		Cluster:  report.Cluster{Local: true},
+		Premises: []report.Premise{
+			{Claim: "another member took over in a higher term", Result: report.Held, Evidence: "In round 1, n2 (ID 8e9e05c52164694d) led in term 3."},
+		},
 		Checks: []report.Check{
-			{Promise: "linearizable", Means: "Every answer fits one order of all operations that keeps real time.",
+			{Promise: "linearizable", Result: report.Held, Means: "Every answer fits one order of all operations that keeps real time.",
 				Looked: "48,210 operations"},
-			{Promise: "no lost write", Means: "What was acknowledged is in the store's history, once.", Looked: "21,004 writes"},
-			{Promise: "watch", Means: "Watchers saw every change once and in order.", Looked: "6 watchers, 126,024 events"},
-			{Promise: "one leader", Means: "No two members led in one term.", Looked: "1,800 polls"},
-			{Promise: "same state", Means: "All members hold the same data.", Looked: "HashKV of all members"},
+			{Promise: "no lost write", Result: report.Held, Means: "What was acknowledged is in the store's history, once.", Looked: "21,004 writes"},
+			{Promise: "watch", Result: report.Held, Means: "Watchers saw every change once and in order.", Looked: "6 watchers, 126,024 events"},
+			{Promise: "one leader", Result: report.Held, Means: "No two members led in one term.", Looked: "1,800 polls"},
+			{Promise: "same state", Result: report.Held, Means: "All members hold the same data.", Looked: "HashKV of all members"},
 		},
 		Marks: []report.Mark{
 			{Name: "write gap, p50", Value: "1.31 s", Bound: "<= 2 s", Kept: true,
