@@ -71,7 +71,7 @@ generate: ## regenerate the Go code of the .proto files
 TEST_STEPS := format-check unit-short sim-short e2e-short
 # CI runs both stages. No step repeats a test of another step at the same size.
 FIRST_STAGE  := test sim-first check unit-rest race-quick models compare
-SECOND_STAGE := programs sim-rest e2e-main e2e-drills bench-rows fuzz-quick chart package-tests memory-limit power-loss-quick drills-docker
+SECOND_STAGE := programs sim-rest e2e-main e2e-drills bench-rows fuzz-quick chart package-tests memory-limit power-loss-quick verdicts-quick drills-docker
 STEPS        := $(FIRST_STAGE) $(SECOND_STAGE)
 
 test: export QUORUMKV_SEED_BASE :=
@@ -322,6 +322,21 @@ can-stop: build ## ask status --can-stop under random faults, then stop the memb
 	$(call suite-environment,QUORUMKV_CAN_STOP) QUORUMKV_NO_SKIP=1 \
 	$(GO) test -count=1 -timeout 0 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./canstop
 
+VERDICTS = etcd=$$($(PROGRAMS) etcd) && etcdutl=$$($(PROGRAMS) etcdutl) && $(call suite-environment,QUORUMKV_VERDICTS) \
+	ETCD_BIN=$$etcd ETCDUTL_BIN=$$etcdutl QUORUMKV_VERDICTS_REPORTS='$(abspath $(REPORTS))' \
+	$(GO) test -count=1 -timeout 0 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' -run '^TestVerdicts$$' ./verdicts
+
+verdicts verdicts-quick: PARALLEL = 8
+verdicts: export QUORUMKV_NO_SKIP := 1
+verdicts: build ## stage drills correctly and wrongly, and check their verdicts; options: SEEDS, PLANS, STORED, PARALLEL, COMMIT, REPORTS; needs root and haproxy (10 min)
+	$(call build-releases,test/verdicts/testdata)
+	$(VERDICTS)
+
+verdicts-quick: GIVEN_SEEDS = 3,9
+verdicts-quick: PLANS = restore,partition-ends-early
+verdicts-quick: build ## run a sample of make verdicts; needs root and haproxy (30 s)
+	$(VERDICTS)
+
 survival: PARALLEL = 4
 survival: build ## compare with etcd which watches, lock waits and elections survive random faults; options: SEEDS, PLANS, STORED, PARALLEL, COMMIT; needs root and golang-etcd-server-dev (10 min)
 	$(PROGRAMS) etcd application3.5 application3.6 application3.7
@@ -443,4 +458,4 @@ clean: ## remove bin/ and the data of make run
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
 	test-full programs unit-short e2e-short package-tests conditions survival can-stop availability restore-at-scale endurance placement models \
-	full-disk power-loss power-loss-quick patroni states presubmit stress unit-rest sim-first sim-rest
+	full-disk power-loss power-loss-quick patroni states presubmit stress unit-rest sim-first sim-rest verdicts verdicts-quick

@@ -39,6 +39,7 @@ jobs:
           - package-tests
           - memory-limit
           - power-loss-quick
+          - verdicts-quick
           - drills-docker
           - lint-workflows
     env:
@@ -54,7 +55,7 @@ jobs:
           cache-dependency-path: "**/go.sum"
       - if: matrix.target == 'models'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends spin
-      - if: matrix.target == 'e2e-main'
+      - if: matrix.target == 'e2e-main' || matrix.target == 'verdicts-quick'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends haproxy
       - if: matrix.target == 'power-loss-quick'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends xfsprogs btrfs-progs

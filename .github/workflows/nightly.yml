@@ -38,6 +38,7 @@ jobs:
           - envtest
           - conditions
           - can-stop
+          - verdicts
           - survival
           - patroni
           - states
@@ -59,7 +60,7 @@ jobs:
       - name: Allow the user namespace in which etcd's tests run
         if: matrix.target == 'etcd-tests'
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - if: matrix.target == 'test-full' || matrix.target == 'kubernetes'
+      - if: matrix.target == 'test-full' || matrix.target == 'kubernetes' || matrix.target == 'verdicts'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends haproxy
       - if: matrix.target == 'survival'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends golang-etcd-server-dev

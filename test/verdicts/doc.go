@@ -1,0 +1,16 @@
+// Package verdicts tests the verdicts of drills. It plays an operator who causes the faults of `quorumctl drill`, correctly or not, and compares
+// each report with what has really happened. A plan draws:
+//
+//   - the drill: observe, or failover or split-brain with --inject;
+//   - the staging: the right fault, none, a partial one, one that ends early, or one on the wrong member;
+//   - the aftermath: a full recovery, a dead member, a restore, or older copies of the data directories;
+//   - the setting: QuorumKV or etcd, HAProxy, TLS with passwords, foreign writes with compactions, and round trips of up to 200 ms.
+//
+// A drill must report a violation exactly if writes were lost, and must count them. Otherwise it must pass exactly if the fault was staged
+// correctly and all members recovered. A missed threshold for a duration is accepted, because the machine may be busy.
+//
+//	make verdicts SEEDS=1..100 PARALLEL=8
+//	make verdicts PLANS=restore REPORTS=/tmp/reports
+//
+// Package testbed describes the other options. The test needs root and HAProxy.
+package verdicts
