@@ -50,7 +50,7 @@ func (r *run) finish(ctx context.Context) {
 		r.load.Stop()
 		return
 	}
-	caughtUp, stop := context.WithTimeout(ctx, askLimit+7*time.Second)
+	caughtUp, stop := context.WithTimeout(ctx, r.scaled(10*time.Second))
 	if behind := r.load.AwaitWatchers(caughtUp, last); behind > 0 {
 		r.note("%s had not received all events when the drill ended.", display.Several(behind, "watcher", "watchers"))
 	}
@@ -103,7 +103,7 @@ func readClaims(path string) ([]history.Claim, error) {
 
 // mark writes the last change of the drill, as often as it takes, and returns its revision.
 func (r *run) mark(ctx context.Context) (revision int64, err error) {
-	ctx, stop := context.WithTimeout(ctx, finishLimit)
+	ctx, stop := context.WithTimeout(ctx, r.scaled(finishLimit))
 	defer stop()
 	key, leader := r.prefix+"end", max(0, r.leads(-1))
 	for n := 1; pass(ctx, lookEvery) == nil; n++ {

@@ -149,7 +149,7 @@ func (r *run) admitHeavyClients(ctx context.Context) error {
 		needed += r.options.workload(n + 1).Bytes()
 	}
 	for i, m := range r.members {
-		asking, cancel := context.WithTimeout(ctx, askLimit)
+		asking, cancel := context.WithTimeout(ctx, r.askTimeout())
 		used, quota, err := apiext.QuotaUsed(asking, r.client(i).ActiveConnection())
 		cancel()
 		if err != nil {

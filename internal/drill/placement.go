@@ -46,7 +46,11 @@ func (r *run) readSettings(ctx context.Context) bool {
 	r.older, r.etcd = nil, r.external()
 	r.placement = placement{zones: make([]string, len(r.members)), priorities: make([]uint32, len(r.members))}
 	for i := range r.members {
-		report, err := r.diagnose(ctx, i)
+		limit := r.askTimeout()
+		if r.election == 0 {
+			limit = max(limit, firstReportLimit)
+		}
+		report, err := r.diagnose(ctx, i, limit)
 		r.etcd = r.etcd && status.Code(err) == codes.Unimplemented
 		if status.Code(err) == codes.Unimplemented || err == nil && report.ElectionTimeout == 0 {
 			r.older = append(r.older, i)
@@ -63,8 +67,12 @@ func (r *run) readSettings(ctx context.Context) bool {
 	return r.placement.complete
 }
 
-func (r *run) diagnose(ctx context.Context, i int) (*diagrpc.Report, error) {
-	ctx, cancel := context.WithTimeout(ctx, r.askTimeout())
+// firstReportLimit is generous, because a report takes several round trips between the members, and the first one has the election
+// timeout by which the drill scales its other timeouts.
+const firstReportLimit = time.Minute
+
+func (r *run) diagnose(ctx context.Context, i int, limit time.Duration) (*diagrpc.Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return diagrpc.Diagnose(ctx, r.client(i).ActiveConnection(), &diagrpc.DiagnoseRequest{Quick: true})
 }

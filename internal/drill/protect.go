@@ -79,7 +79,7 @@ func (r *run) objection(ctx context.Context, groups [][]int) error {
 	s, _ := r.status(ctx, 0) // without a known leader, any order will do
 	leader := max(0, slices.IndexFunc(r.members, func(m Member) bool { return m.ID == s.GetLeader() }))
 	for _, i := range append([]int{leader}, r.others(leader)...) {
-		report, err := r.diagnose(ctx, i)
+		report, err := r.diagnose(ctx, i, r.askTimeout())
 		if status.Code(err) == codes.Unimplemented && len(r.older) < len(r.members) {
 			continue // a build before 0.1.0, which the other reports cover
 		}

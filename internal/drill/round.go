@@ -83,7 +83,9 @@ func (r *run) leaderAndTerm(not int) (int, uint64) {
 	best, term := -1, uint64(0)
 	for i, m := range r.members {
 		p, done := looks[m.Name], r.done.get(i)
-		if i != not && !done.down && !done.paused && p.ID != 0 && p.Leader == p.ID && p.Term >= term {
+		eligible := i != not && !done.down && !done.paused
+		claimsToLead := p.ID != 0 && p.Leader == p.ID
+		if eligible && claimsToLead && p.Term >= term {
 			best, term = i, p.Term
 		}
 	}
