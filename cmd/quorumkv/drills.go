@@ -96,6 +96,7 @@ func (v *drillView) Observe(p drill.Progress) {
 func (v *drillView) judged(r *report.Report) error {
 	d := &v.now
 	d.Verdict, d.Summary, d.Notes, d.Lost = string(r.Verdict), r.Summary, r.Notes, r.Figures.WritesLost
+	d.LostUnknown = r.Figures.NotChecked
 	d.Gap = max(d.Gap, r.Figures.LongestPause.Milliseconds())
 	for _, m := range r.Marks {
 		d.Marks = append(d.Marks, ui.Mark{Name: m.Name, Value: m.Value, Bound: m.Bound, Kept: m.Kept})

@@ -36,7 +36,7 @@ func TestDrillFromThePage(t *testing.T) {
 	p.await(t, says("drill", "cut off from all other members"))
 	p.screenshots(t, "drill")
 	// On a busy machine the cluster may take longer than the marks allow.
-	p.await(t, says("drill", "Failover passed")+" || "+says("drill", "Failover missed a threshold"))
+	p.await(t, says("drill", "Failover passed")+" || "+says("drill", "Failover did not pass"))
 	p.await(t, `[...document.querySelectorAll("#drill dl > div")].some((e) => e.textContent === "Writes lost0")`)
 	p.screenshots(t, "verdict")
 	result := evaluate[string](t, p, `document.querySelector("#drill h1").textContent`)
@@ -45,7 +45,7 @@ func TestDrillFromThePage(t *testing.T) {
 		!strings.HasPrefix(told[2], result) {
 		t.Errorf("a screen reader should say the start, the fault and the result, and says %q", told)
 	}
-	p.hears(t, map[string]string{"Failover passed": `StaticText "met:"`, "Failover missed a threshold": `StaticText "missed:"`}[result])
+	p.hears(t, map[string]string{"Failover passed": `StaticText "met:"`, "Failover did not pass": `StaticText "missed:"`}[result])
 
 	p.startDrill(t, "Majority down", "1", drillsToken)
 	p.await(t, says("drill", "cut off from all other members")+" && "+says("headline", "Quorum lost"))

@@ -37,7 +37,7 @@ func drillHeadline(d *uiapi.Drill) (style, string) {
 	case d.Verdict == "passed":
 		return good, d.Title + " passed"
 	case d.Verdict == "missed":
-		return warning, d.Title + " missed a threshold"
+		return warning, d.Title + " did not pass"
 	case d.Verdict == "violated":
 		return bad, d.Title + " failed"
 	case d.Verdict == "interrupted":
@@ -54,6 +54,9 @@ func writeDrill(s *sheet, d *uiapi.Drill) {
 	s.say("%s", cmp.Or(d.Failure, d.Summary, d.Fault, sentence(d.Phase)))
 	s.gap()
 	rate, lost := "", fmt.Sprint(d.Lost)
+	if d.LostUnknown {
+		lost = "not checked"
+	}
 	if !d.Over {
 		done := int(min(max(0, d.Elapsed*progressCells/max(1, d.Expected)), progressCells))
 		s.say("%s%s %s of about %s", strings.Repeat("█", done), strings.Repeat("░", progressCells-done), inSeconds(d.Elapsed), inSeconds(d.Expected))

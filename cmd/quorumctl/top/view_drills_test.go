@@ -65,7 +65,9 @@ func TestDrillOfSomebodyElse(t *testing.T) {
 			t.Error("the drill goes on")
 		}
 		u.hearsOf(object{"title": "Failover", "over": true, "verdict": "missed", "marks": []object{{"name": "gap", "value": "3 s", "bound": "<= 2 s"}}})
-		u.sees("Failover missed a threshold", "MISSED gap: 3 s (at most 2 s)")
+		u.sees("Failover did not pass", "MISSED gap: 3 s (at most 2 s)")
+		u.hearsOf(object{"title": "Failover", "over": true, "verdict": "missed", "summary": "n1 did not serve requests.", "lostUnknown": true})
+		u.sees("Failover did not pass", "n1 did not serve requests.", "not checked", "!threshold")
 		u.press("s").sees("The report is in drill-")
 		names, _ := filepath.Glob("drill-*.html")
 		if report, err := os.ReadFile(strings.Join(names, "")); string(report) != "<html>" {

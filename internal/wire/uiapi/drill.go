@@ -42,7 +42,9 @@ type Drill struct {
 	Lost    int      `json:"lost"` // acknowledged writes that were lost
 	Marks   []Mark   `json:"marks"`
 	Notes   []string `json:"notes"`
-	Report  []byte   `json:"-"` // HTML, served at drill/report
+	// LostUnknown says that the drill could not check for lost writes.
+	LostUnknown bool   `json:"lostUnknown,omitempty"`
+	Report      []byte `json:"-"` // HTML, served at drill/report
 }
 
 // News is a line of a drill's timeline.

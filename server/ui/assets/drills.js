@@ -52,11 +52,12 @@ async function start(s) {
   }
 }
 
-const words = {passed: ["passed", "well"], missed: ["missed a threshold", "attention"], violated: ["failed", "down"], interrupted: ["ended early", ""]};
+const words = {passed: ["passed", "well"], missed: ["did not pass", "attention"], violated: ["failed", "down"], interrupted: ["ended early", ""]};
 
 export function showDrill(d) {
   const [word, state] = d.failure ? ["could not run", "down"] : words[d.verdict] ?? ["", ""];
   const title = d.over ? `${d.title} ${word}` : `${d.title} is running`;
+  const lost = d.lostUnknown ? "not checked" : number(d.lost ?? 0);
   announceDrill(d, title);
   running = !d.over;
   showDrills();
@@ -67,7 +68,7 @@ export function showDrill(d) {
     ...d.over ? [] : [element("progress", {max: d.expected, value: Math.min(d.elapsed, d.expected), "aria-label": "Progress"})],
     ...d.failure ? [] : [element("dl", {class: "results"},
       figure("Writes acknowledged", number(d.writes), d.over ? "" : `${number(d.perSecond)}/s`),
-      figure("Writes lost", d.over ? number(d.lost) : d.broken ? "a guarantee was violated" : "none so far"),
+      figure("Writes lost", d.over ? lost : d.broken ? "a guarantee was violated" : "none so far"),
       figure("Longest write gap", milliseconds(d.gap)))],
     ...d.marks?.length ? [element("ul", {class: "marks"}, d.marks.map((m) => element("li", {class: m.kept ? "" : "warn"},
       element("span", {"aria-hidden": "true"}, m.kept ? "✓ " : "✕ "), unseen(m.kept ? "met: " : "missed: "),
