@@ -45,7 +45,7 @@ func (r *Report) RoundCount() string {
 	return display.Several(len(r.Rounds), "round", "rounds")
 }
 
-// TermText is the term as the page shows it. The terms of a restored cluster are not recorded.
+// TermText is the term as the report shows it. The terms of a restored cluster are not recorded.
 func (r Reign) TermText() string {
 	if r.Term == 0 {
 		return "unknown"
