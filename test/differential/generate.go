@@ -20,7 +20,7 @@ type generator struct {
 	skew    *skew.Profile // may be nil
 	leases  bool          // may be asked for
 	users   bool          // the same
-	planned []any         // what is sent next, one after the other
+	planned []any         // what is sent next, one at a time
 	skipped func(request any) bool
 }
 
