@@ -54,6 +54,9 @@ func (t planText) write(w io.Writer) {
 	fmt.Fprintf(w, "\nA backup can be newer than this member. If `quorumctl backup status` or `quorumctl snapshot status` shows a revision\n"+
 		"of this cluster above %d, restore that backup instead.\n", t.Revision)
 	flags := t.run.stopFlag()
+	if flags != "" {
+		fmt.Fprintf(w, "Such a backup can contain the write that --stop-before-index drops, so try it on a test member first.\n")
+	}
 	if t.run.raiseGiven {
 		flags += fmt.Sprintf(" --raise-revision=%t", t.run.raise)
 	}
