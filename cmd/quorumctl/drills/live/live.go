@@ -35,7 +35,10 @@ func load(p drill.Progress) string {
 func standing(p drill.Progress) string {
 	text := "no leader"
 	if p.Leader != "" {
-		text = fmt.Sprintf("%s is leader in term %d", p.Leader, p.Term)
+		text = p.Leader + " is leader"
+		if p.Term != 0 { // the drill does not record the terms of a restored cluster
+			text += fmt.Sprintf(" in term %d", p.Term)
+		}
 	}
 	return text + ", longest gap " + display.Elapsed(p.LongestGap)
 }
