@@ -69,7 +69,9 @@ func protectDirectory(m *Member, _ Step) func() {
 	m.MayExit()
 	chattr := func(attribute string) {
 		// chattr changes a directory before it lists the entries, so the member cannot rename one of them meanwhile.
-		if output, err := exec.Command("chattr", "-R", attribute, m.dataDir).CombinedOutput(); err != nil {
+		// chattr -R would fail at the symbolic link to a separate WAL volume.
+		chattr := exec.Command("find", m.dataDir, "!", "-type", "l", "-exec", "chattr", attribute, "{}", "+")
+		if output, err := chattr.CombinedOutput(); err != nil {
 			m.bed.t.Errorf("chattr %s on the data directory of %s: %v: %s", attribute, m.Name, err, output)
 		}
 	}
