@@ -63,7 +63,9 @@ func playAndCompact(seed uint64, scale skewed.Scale) func(*session) {
 			}
 		}
 		s.outcome.record(err)
-		if after := s.fileSize(); after > before+maxGrowth {
+		after := s.fileSize()
+		s.t.Logf("state file: %d MiB before the compaction, %d MiB after it", before>>20, after>>20)
+		if after > before+maxGrowth {
 			s.t.Errorf("the compaction grew the state file from %d to %d MiB", before>>20, after>>20)
 		}
 	}

@@ -25,7 +25,8 @@ func parseDrawn(text string) (*Drawn, error) {
 	pkg, rest, _ := strings.Cut(text, " ")
 	number, failure, _ := strings.Cut(rest, " ")
 	seed, err := strconv.ParseUint(number, 10, 64)
-	if known := pkg == Skewed || pkg == MemoryLimit; !known || err != nil || failure == "" {
+	known := pkg == Skewed || pkg == MemoryLimit
+	if !known || err != nil || failure == "" {
 		return nil, fmt.Errorf(`"drawn" needs %s or %s, a seed and a message`, Skewed, MemoryLimit)
 	}
 	return &Drawn{Package: pkg, Seed: seed, Failure: failure}, nil
