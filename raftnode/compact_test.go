@@ -46,6 +46,16 @@ func TestCompactionFlushesWhileIdle(t *testing.T) {
 	}
 }
 
+func TestStatusIsCurrentAfterPhysicalCompaction(t *testing.T) {
+	c, n := compactedCluster(t, 100, 4<<10)
+	var published int64
+	n.raft.AwaitCompaction(func() { published = n.stat.FileBytesInUse })
+	c.tick(5, n)
+	if final := n.stat.FileBytesInUse; published != final {
+		t.Errorf("the status had %d bytes in use at the response, and %d later", published, final)
+	}
+}
+
 // compactedCluster returns a single node with rows of the given size that wait for removal.
 func compactedCluster(t *testing.T, rows, size int) (*cluster, *node) {
 	t.Helper()

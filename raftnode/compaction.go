@@ -194,6 +194,7 @@ func (n *Node) compacted(waiters []func(), err error) {
 	case err != nil, n.state.removal.unfinished:
 		c.waiters = append(waiters, c.waiters...)
 	default:
+		n.publish() // the client's next status request must see the new size of the file
 		for _, w := range waiters {
 			w()
 		}
