@@ -226,6 +226,17 @@ func TestShortSilencesDoNotResetWatchdog(t *testing.T) {
 	}
 }
 
+func TestShortSilencesDoNotResetHandoverForSpace(t *testing.T) {
+	for phase := range 10 {
+		s := elected(t, "nodes=3 pings=1")
+		s.play(t, fmt.Sprintf("tick all n=%d; disk 1 free=19999", 50+phase))
+		out := s.play(t, strings.Repeat("cut from=2 to=1; cut from=3 to=1; tick all n=10; heal; tick all n=5;", 5))
+		if s.c.node(3).stat.Leader == 1 {
+			t.Errorf("phase %d: n1 still leads:\n%s", phase, out)
+		}
+	}
+}
+
 // On congested links, the last report remains the best evidence that node 3 is down.
 func TestLatePingsDoNotReviveVoter(t *testing.T) {
 	s := elected(t, "nodes=3 pings=1")

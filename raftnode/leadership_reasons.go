@@ -59,9 +59,14 @@ func (l *leadership) unfit() (why string, better []uint64) {
 func (l *leadership) watchSpace(now time.Duration) {
 	ownDisk := l.space.low && !l.cfg.ManualPlacement
 	lacksSpace := l.leads() && (ownDisk || l.space.quorum.keepsFollowersAlarm())
-	if !lacksSpace || len(l.live.Electable(now, l.core.Voters(), l.live.HasSpace)) == 0 {
+	if !lacksSpace || !l.othersMayHaveSpace(now) {
 		l.spaceElsewhereSince = l.live.now()
 	}
+}
+
+func (l *leadership) othersMayHaveSpace(now time.Duration) bool {
+	voters := l.core.Voters()
+	return l.live.QuorumUnheard(voters) || len(l.live.Electable(now, voters, l.live.HasSpace)) > 0
 }
 
 // watchProgress gives the watchdog the state of this leader. queued is set if commands wait to be proposed.

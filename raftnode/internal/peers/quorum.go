@@ -46,9 +46,12 @@ func (t *Table) Replaceable(now time.Duration, voters apply.Voters) (possible, c
 			})
 		})
 	}
-	silence := voters.Elect(t.unheard) // it can be too short for raft's own check, and is no evidence either
-	return silence || quorumWith(t.unheard), quorumWith(t.LongUnheard)
+	return t.QuorumUnheard(voters) || quorumWith(t.unheard), quorumWith(t.LongUnheard)
 }
+
+// QuorumUnheard reports whether a whole quorum is silent. Such a silence can be too short for raft's own check, and says nothing about the
+// health of these voters, so it must not restart a wait.
+func (t *Table) QuorumUnheard(voters apply.Voters) bool { return voters.Elect(t.unheard) }
 
 // Responds reports whether a peer has responded to one of this leader's heartbeats within the last election timeout.
 func (t *Table) Responds(id uint64) bool {

@@ -20,13 +20,22 @@ func (p *Policy) Rank(now time.Duration, ids []uint64, ready func(id uint64) boo
 
 // AfterResignation moves the members that have recently resigned to the end of a ranking. Their faults may show only while they lead, and two
 // such members would otherwise succeed each other indefinitely.
-func (p *Policy) AfterResignation(now time.Duration, ranked []uint64) []uint64 {
-	for _, member := range p.resigners(now) {
+//
+// Even the last turn is too early if the other voters learn of the resignation later. Such a member is therefore excluded from the turns if a
+// quorum precedes it.
+func (p *Policy) AfterResignation(now time.Duration, ranked []uint64, quorum int) (order, excluded []uint64) {
+	resigners := p.resigners(now)
+	for _, member := range resigners {
 		if i := slices.Index(ranked, member); i >= 0 {
 			ranked = append(slices.Delete(ranked, i, i+1), member)
 		}
 	}
-	return ranked
+	for rank, member := range ranked {
+		if rank >= quorum && slices.Contains(resigners, member) {
+			excluded = append(excluded, member)
+		}
+	}
+	return ranked, excluded
 }
 
 // Outranked reports whether the first member of a ranking precedes this one for a better reason than its ID.
