@@ -237,6 +237,18 @@ func TestShortSilencesDoNotResetHandoverForSpace(t *testing.T) {
 	}
 }
 
+// In one of the phases, the transfer fails during a silence.
+func TestShortSilenceDoesNotCancelResignation(t *testing.T) {
+	for phase := range 30 {
+		s := elected(t, "nodes=3 pings=1")
+		s.play(t, fmt.Sprintf("tick all n=50; cut type=MsgTimeoutNow from=1; disk 1 free=19999; tick all n=%d", 15+phase))
+		out := s.play(t, "cut from=2 to=1; cut from=3 to=1; tick all n=10; heal; cut type=MsgTimeoutNow from=1")
+		if out += s.play(t, fmt.Sprintf("tick all n=%d", 30-phase)); s.c.node(3).stat.Leader == 1 {
+			t.Errorf("phase %d: n1 still leads:\n%s%s", phase, out, s.warnings)
+		}
+	}
+}
+
 // On congested links, the last report remains the best evidence that node 3 is down.
 func TestLatePingsDoNotReviveVoter(t *testing.T) {
 	s := elected(t, "nodes=3 pings=1")

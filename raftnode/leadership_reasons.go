@@ -54,6 +54,13 @@ func (l *leadership) unfit() (why string, better []uint64) {
 	return why, better
 }
 
+// mayStillBeUnfit reports whether this leader has a reason to give way, or cannot tell because a quorum is silent.
+func (l *leadership) mayStillBeUnfit() bool {
+	why, _ := l.unfit()
+	cannotTell := !l.stopped && l.leads() && l.live.QuorumUnheard(l.core.Voters())
+	return why != "" || cannotTell
+}
+
 // watchSpace measures for how long a successor could have accepted the puts that this leader rejects, or soon will. A rejected put
 // does not start the watchdog, so every disk alarm must either count here, or be about to be cleared by a write that the watchdog sees.
 func (l *leadership) watchSpace(now time.Duration) {

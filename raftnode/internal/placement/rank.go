@@ -22,8 +22,8 @@ func (p *Policy) Rank(now time.Duration, ids []uint64, ready func(id uint64) boo
 // such members would otherwise succeed each other indefinitely.
 //
 // Even the last turn is too early if the other voters learn of the resignation later. Such a member is therefore excluded from the turns if a
-// quorum precedes it.
-func (p *Policy) AfterResignation(now time.Duration, ranked []uint64, quorum int) (order, excluded []uint64) {
+// quorum does not need it. spare is the number of followers beyond a quorum.
+func (p *Policy) AfterResignation(now time.Duration, ranked []uint64, spare int) (order, excluded []uint64) {
 	resigners := p.resigners(now)
 	for _, member := range resigners {
 		if i := slices.Index(ranked, member); i >= 0 {
@@ -31,7 +31,7 @@ func (p *Policy) AfterResignation(now time.Duration, ranked []uint64, quorum int
 		}
 	}
 	for rank, member := range ranked {
-		if rank >= quorum && slices.Contains(resigners, member) {
+		if rank >= len(ranked)-spare && slices.Contains(resigners, member) {
 			excluded = append(excluded, member)
 		}
 	}

@@ -23,7 +23,7 @@ func TestTurnsAfterResignation(t *testing.T) {
 			p.losses = append(p.losses, loss{member: member, resigned: true})
 		}
 		voters := len(tc.ranked) + 1
-		order, excluded := p.AfterResignation(tc.age, tc.ranked, voters/2+1)
+		order, excluded := p.AfterResignation(tc.age, tc.ranked, len(tc.ranked)-(voters/2+1))
 		if !slices.Equal(order, tc.order) || !slices.Equal(excluded, tc.excluded) {
 			t.Errorf("%s: order %v without %v, want %v without %v", tc.name, order, excluded, tc.order, tc.excluded)
 		}
