@@ -73,6 +73,7 @@ backup:
     hourly: "10 * * * *"
     daily: "20 3 * * *"
     weekly: "30 4 * * 0"
+  deadlineSeconds: 10800 # a job that takes longer is stopped, so that its schedule continues
   size: 10Gi # must hold one snapshot per schedule, plus one
   className: "" # if empty, storage.className. An existing volume keeps its class
   # nodeSelector: {} # replaces the nodeSelector above for the backup jobs

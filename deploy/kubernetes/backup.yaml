@@ -28,6 +28,8 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
+      # A job whose pod cannot start never fails by itself, and would block the schedule even after the CronJob is corrected.
+      activeDeadlineSeconds: 10800
       template:
         metadata:
           labels:
@@ -78,6 +80,8 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
+      # A job whose pod cannot start never fails by itself, and would block the schedule even after the CronJob is corrected.
+      activeDeadlineSeconds: 10800
       template:
         metadata:
           labels:
@@ -128,6 +132,8 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
+      # A job whose pod cannot start never fails by itself, and would block the schedule even after the CronJob is corrected.
+      activeDeadlineSeconds: 10800
       template:
         metadata:
           labels:

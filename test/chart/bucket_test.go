@@ -171,6 +171,7 @@ func TestMissingBucketValues(t *testing.T) {
 
 func TestWrongBucketValues(t *testing.T) {
 	for want, backup := range map[string]values{
+		"/deadlineSeconds":  {"deadlineSeconds": 0},
 		"Set backup.s3.url": {"continuous": values{"enabled": true}},
 		"/s3/url":           {"s3": values{"url": "bucket/prefix"}},
 		"/s3/endpoint":      {"s3": values{"url": "s3://b", "endpoint": "s3.example"}},

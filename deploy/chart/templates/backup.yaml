@@ -47,6 +47,8 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
+      # A job whose pod cannot start never fails by itself, and would block the schedule even after the CronJob is corrected.
+      activeDeadlineSeconds: {{ .Values.backup.deadlineSeconds | default 10800 | int }}
       template:
         {{- include "backupPod" . | nindent 8 }}
           containers:

@@ -45,23 +45,21 @@ spec:
           labelSelector:
             matchLabels:
               {{- include "memberLabels" . | nindent 14 }}
+        {{- /* Helm 3 and kubectl apply merge this list by topologyKey, so each key may appear only once. */}}
         - topologyKey: topology.kubernetes.io/zone
-          maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              {{- include "memberLabels" . | nindent 14 }}
-        {{- if .Values.requireZones }}
-        # No zone gets more members than the cluster can lose. With minDomains as high as the number of members, the skew of a zone is
-        # its number of members, so the limit is the same while another zone is down.
-        - topologyKey: topology.kubernetes.io/zone
+          {{- if .Values.requireZones }}
+          # No zone gets more members than the cluster can lose. With minDomains as high as the number of members, the skew of a zone is
+          # its number of members, so the limit is the same while another zone is down.
           maxSkew: {{ div (sub .Values.replicas 1) 2 | max 1 }}
           minDomains: {{ .Values.replicas }}
           whenUnsatisfiable: DoNotSchedule
+          {{- else }}
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          {{- end }}
           labelSelector:
             matchLabels:
               {{- include "memberLabels" . | nindent 14 }}
-        {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector:
         {{- toYaml . | nindent 8 }}

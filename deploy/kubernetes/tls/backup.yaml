@@ -28,6 +28,8 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
+      # A job whose pod cannot start never fails by itself, and would block the schedule even after the CronJob is corrected.
+      activeDeadlineSeconds: 10800
       template:
         metadata:
           labels:
@@ -91,6 +93,8 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
+      # A job whose pod cannot start never fails by itself, and would block the schedule even after the CronJob is corrected.
+      activeDeadlineSeconds: 10800
       template:
         metadata:
           labels:
@@ -154,6 +158,8 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
+      # A job whose pod cannot start never fails by itself, and would block the schedule even after the CronJob is corrected.
+      activeDeadlineSeconds: 10800
       template:
         metadata:
           labels:
