@@ -31,7 +31,9 @@ func NewStatus(run *program.Run) *cobra.Command {
 
 All endpoints are asked at once, and one is enough. The exit code is 0 whenever a status is printed; doctor has an exit
 code for problems. With --can-stop, it is 0 only if the cluster would keep serving without that member or zone, and 3
-if not, or if that is unknown.`,
+if not, or if that is unknown.
+
+--can-stop reserves nothing. For hosts that restart independently, see docs/production.md#stop-a-member.`,
 		Example: `  quorumctl status
   quorumctl status -w json
   quorumctl status --links
