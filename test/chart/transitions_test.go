@@ -3,6 +3,7 @@ package chart
 import (
 	"encoding/json"
 	"reflect"
+	"slices"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -62,6 +63,22 @@ func TestTransitions(t *testing.T) {
 				checkUpgrade(t, cronJobs(t, old)[0], cronJobs(t, wanted)[0])
 			})
 		}
+	}
+}
+
+// TestUpgradeFromTwoZoneConstraints follows docs/upgrades.md, "From 0.3.1". With requireZones, that chart also had the default constraint.
+func TestUpgradeFromTwoZoneConstraints(t *testing.T) {
+	wanted := memberSet(t, render(t, values{"requireZones": true}))
+	byDefault, required := memberTemplate(t, nil).Spec.TopologySpreadConstraints, wanted.Spec.Template.Spec.TopologySpreadConstraints
+	old := wanted.DeepCopy()
+	old.Spec.Template.Spec.TopologySpreadConstraints = slices.Concat(byDefault, required[1:])
+
+	live := upgraded(t, old, old, wanted)
+	if got := live.Spec.Template.Spec.TopologySpreadConstraints; !reflect.DeepEqual(got, required[:1]) {
+		t.Errorf("after the first upgrade: got %s, want only the constraint for nodes", toJSON(t, got))
+	}
+	if live = upgraded(t, live, wanted, wanted); !reflect.DeepEqual(live, wanted) {
+		t.Errorf("after the second upgrade: %s", toJSON(t, live))
 	}
 }
 
