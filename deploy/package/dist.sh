@@ -7,6 +7,7 @@
 #   quorumctl-VERSION-windows-amd64.exe
 #   .deb and .rpm packages for Linux          quorumkv, and quorumkv-etcd with the links etcd, etcdctl and etcdutl
 #   quorumkv-VERSION-linux-CPU-image.tar.gz   container images for docker load
+#   quorumkv-cluster-VERSION.tar.gz           the Ansible collection
 #   NAME.cdx.json                             the SBOM of a program (CycloneDX)
 #   RELEASE_NOTES.md                          with --release: this version's section of CHANGELOG.md
 #   SHA256SUMS
@@ -128,6 +129,8 @@ if [[ $platforms == *linux/* ]]; then
     VERSION=$version "$work/tools/nfpm" package --config deploy/package/nfpm-etcd.yaml --packager $format --target dist/ >/dev/null
   done
 fi
+
+deploy/package/collection.sh "$version" dist
 
 [ -z "$notes" ] || echo "$notes" >dist/RELEASE_NOTES.md
 (cd dist && sha256sum -- * >"$work/sums" && mv "$work/sums" SHA256SUMS)

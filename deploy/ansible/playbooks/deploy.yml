@@ -1,0 +1,89 @@
+---
+# Brings the cluster to the state that the inventory describes. A failure on a member ends the run.
+- name: Check the inventory
+  hosts: all
+  gather_facts: false
+  tasks:
+    - name: Require all members
+      ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: inventory}
+
+- name: Prepare the members
+  hosts: quorumkv
+  gather_facts: false
+  become: true
+  any_errors_fatal: true
+  timeout: &task_timeout "{{ quorumkv_task_timeout | default(900) }}"
+  roles: [quorumkv.cluster.member]
+
+# The pattern '!all' selects no host, without the warning about a missing group.
+- name: Repair unhealthy members
+  hosts: "{{ groups.quorumkv_to_repair | default('!all') }}"
+  gather_facts: false
+  become: true
+  serial: 1
+  timeout: *task_timeout
+  tasks:
+    - name: Update the member
+      ansible.builtin.import_role: {name: quorumkv.cluster.member, tasks_from: update}
+
+- name: Add new members
+  hosts: "{{ groups.quorumkv_to_join | default('!all') }}"
+  gather_facts: false
+  become: true
+  serial: 1
+  timeout: *task_timeout
+  tasks:
+    - name: Join the cluster
+      ansible.builtin.import_role: {name: quorumkv.cluster.member, tasks_from: join}
+
+- name: Update the followers
+  hosts: "{{ groups.quorumkv_to_update | default('!all') }}"
+  gather_facts: false
+  become: true
+  serial: 1
+  timeout: *task_timeout
+  tasks:
+    - name: Leave the leader for the next play
+      ansible.builtin.import_role: {name: quorumkv.cluster.member, tasks_from: defer_leader}
+      vars: {quorumkv_later: quorumkv_update_last}
+    - name: Update the member
+      ansible.builtin.import_role: {name: quorumkv.cluster.member, tasks_from: update}
+      when: not quorumkv_turn.leads
+
+- name: Update the leader
+  hosts: "{{ groups.quorumkv_update_last | default('!all') }}"
+  gather_facts: false
+  become: true
+  serial: 1
+  timeout: *task_timeout
+  tasks:
+    - name: Update the member
+      ansible.builtin.import_role: {name: quorumkv.cluster.member, tasks_from: update}
+
+- name: Set up the continuous backup
+  hosts: "{{ groups.quorumkv_backup | default('!all', true) }}"
+  gather_facts: false
+  become: true
+  timeout: *task_timeout
+  roles: [quorumkv.cluster.backup]
+
+- name: Write the files for Prometheus
+  hosts: "{{ groups.quorumkv_prometheus | default('!all', true) }}"
+  gather_facts: false
+  become: true
+  timeout: *task_timeout
+  roles: [quorumkv.cluster.prometheus]
+
+- name: Set up HAProxy
+  hosts: "{{ groups.quorumkv_haproxy | default('!all', true) }}"
+  gather_facts: false
+  become: true
+  timeout: *task_timeout
+  roles: [quorumkv.cluster.haproxy]
+
+- name: Report
+  hosts: quorumkv[0]
+  gather_facts: false
+  tasks:
+    - name: Show the status
+      ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: status}

@@ -1,0 +1,49 @@
+---
+# Reboots the members' hosts one at a time, the leader's last. A failure ends the run.
+- name: Check the inventory
+  hosts: all
+  gather_facts: false
+  tasks:
+    - name: Require all members
+      ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: inventory}
+
+- name: Check the members
+  hosts: quorumkv
+  gather_facts: false
+  become: true
+  any_errors_fatal: true
+  timeout: &task_timeout "{{ quorumkv_task_timeout | default(900) }}"
+  tasks:
+    - name: Require a healthy cluster
+      ansible.builtin.import_role: {name: quorumkv.cluster.member, tasks_from: before_reboot}
+
+- name: Reboot the followers
+  hosts: quorumkv
+  gather_facts: false
+  become: true
+  serial: 1
+  timeout: *task_timeout
+  tasks:
+    - name: Leave the leader for the next play
+      ansible.builtin.import_role: {name: quorumkv.cluster.member, tasks_from: defer_leader}
+      vars: {quorumkv_later: quorumkv_reboot_last}
+    - name: Reboot the host
+      ansible.builtin.import_role: {name: quorumkv.cluster.member, tasks_from: reboot}
+      when: not quorumkv_turn.leads
+
+- name: Reboot the leader
+  hosts: "{{ groups.quorumkv_reboot_last | default('!all') }}"
+  gather_facts: false
+  become: true
+  serial: 1
+  timeout: *task_timeout
+  tasks:
+    - name: Reboot the host
+      ansible.builtin.import_role: {name: quorumkv.cluster.member, tasks_from: reboot}
+
+- name: Report
+  hosts: quorumkv[0]
+  gather_facts: false
+  tasks:
+    - name: Show the status
+      ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: status}

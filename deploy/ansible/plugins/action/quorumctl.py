@@ -1,0 +1,30 @@
+"""Runs quorumctl as the administrator, and repeats it for up to `wait` seconds until it succeeds.
+
+An error that contains the text `accept` counts as a success without a change. `advice` is added to a failure.
+"""
+
+import json
+
+from ..plugin_utils.admin import AdminAction, Failure, attempts
+
+
+class ActionModule(AdminAction):
+    ARGUMENTS = {
+        "argv": {"type": "list", "elements": "str", "required": True},
+        "wait": {"type": "int", "default": 0},
+        "accept": {},
+        "advice": {"type": "list", "default": []},
+    }
+
+    def act(self, argv, wait, accept, advice):
+        if self._task.check_mode:
+            return {"changed": True}
+        client = self.client(self.variable("quorumkv_members"))
+        for _ in attempts(wait):
+            done = client(*argv)
+            if done.returncode == 0:
+                parsed = json.loads(done.stdout) if "--write-out=json" in argv else {}
+                return {"changed": True, "stdout_lines": done.stdout.splitlines(), "json": parsed}
+            if accept and accept in done.stderr:
+                return {"changed": False, "stdout_lines": [], "json": {}}
+        raise Failure(f"`quorumctl {' '.join(argv)}` did not succeed within {wait} s.", *(done.stdout + done.stderr).splitlines(), *advice)

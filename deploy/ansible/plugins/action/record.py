@@ -1,0 +1,17 @@
+"""Writes cluster.json, the workstation's record of the cluster."""
+
+import json
+from pathlib import Path
+
+from ..plugin_utils.admin import AdminAction, write_atomically
+
+
+class ActionModule(AdminAction):
+    ARGUMENTS = {"content": {"type": "dict", "required": True}}
+
+    def act(self, content):
+        path = Path(self.variable("quorumkv_admin")["dir"], "cluster.json")
+        changed = not path.exists() or json.loads(path.read_bytes()) != content
+        if changed and not self._task.check_mode:
+            write_atomically(path, json.dumps(content, indent=2).encode() + b"\n", 0o600)
+        return {"changed": changed}

@@ -1,0 +1,54 @@
+"""Reports the CA and the record in the cluster's directory `dir`, which it does not change.
+
+Without `program`, it unpacks quorumctl from `dist` into ~/.quorumkv/.programs, also in check mode.
+"""
+
+import json
+import platform
+import shutil
+import tarfile
+from pathlib import Path
+
+from ..plugin_utils.admin import AdminAction, Failure, checksum, show_certificates, write_atomically
+from ..plugin_utils.dist import find
+
+
+def unpack_quorumctl(dist):
+    cpu = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
+    archive = find(dist, f"quorumkv-*-{platform.system().lower()}-{cpu}.tar.gz", "quorumkv_ctl")
+    program = Path.home() / ".quorumkv/.programs" / checksum(archive)[:12] / "quorumctl"
+    if not program.exists():
+        with tarfile.open(archive) as tar:
+            entry = next(entry for entry in tar if Path(entry.name).name == "quorumctl")
+            write_atomically(program, tar.extractfile(entry).read(), 0o755)
+    return program
+
+
+def read_record(path):
+    try:
+        return json.loads(path.read_bytes()) if path.exists() else {}
+    except ValueError as error:
+        raise Failure(f"{path} is corrupt: {error}.", "Restore it from your copy.") from error
+
+
+class ActionModule(AdminAction):
+    ARGUMENTS = {
+        "cluster": {"required": True},
+        "dir": {"type": "path", "required": True},
+        "dist": {"type": "path", "required": True},
+        "program": {"type": "path"},
+    }
+
+    def act(self, cluster, dir, dist, program):
+        directory, dist = Path(dir).absolute(), Path(dist).absolute()
+        program = Path(shutil.which(program) or program).absolute() if program else unpack_quorumctl(dist)
+        ca = directory / "tls/ca.crt"
+        return {
+            "cluster": cluster,
+            "dir": str(directory),
+            "dist": str(dist),
+            "program": str(program),
+            "record": read_record(directory / "cluster.json"),
+            "ca_names": [entry.get("name", "unreadable") for entry in show_certificates(program, ca)],
+            "ca_checksum": checksum(ca) if ca.exists() else "",
+        }

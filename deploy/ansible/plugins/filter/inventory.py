@@ -1,0 +1,62 @@
+"""Filters that derive addresses and files from the inventory."""
+
+import re
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from ansible.errors import AnsibleFilterError
+from ansible.module_utils.parsing.convert_bool import boolean
+
+from ..module_utils.host import DEFAULT_DATA_DIR
+from ..plugin_utils.dist import find
+
+
+def urls(value):
+    return re.findall(r"[^,\s]+", value) if isinstance(value, str) else list(value or [])
+
+
+def member(settings, host, given_keys):
+    """Returns what other hosts need to know about a member. It has no secrets."""
+    client_urls, peer_urls = urls(settings["advertise-client-urls"]), urls(settings["initial-advertise-peer-urls"])
+    metrics_urls = urls(settings["listen-metrics-urls"])
+    name, data_dir, wal_dir = str(settings["name"]), settings.get("data-dir") or DEFAULT_DATA_DIR, settings.get("wal-dir") or ""
+    return {
+        "host": host,
+        "name": name,
+        "given_keys": given_keys,
+        "identity": {"name": name, "data-dir": data_dir, "wal-dir": wal_dir, "initial-advertise-peer-urls": ",".join(peer_urls)},
+        "other_dirs": [d for d in (data_dir, wal_dir) if d and not d.startswith("/var/lib/quorumkv/")],
+        "observer": boolean(settings.get("observer", False)),
+        "client_url": client_urls[0],
+        "client_address": urlsplit(client_urls[0]).netloc,
+        "peer_urls": peer_urls,
+        "metrics_port": urlsplit(metrics_urls[0]).port if metrics_urls else None,
+        "hosts": sorted({urlsplit(url).hostname.rstrip(".") for url in client_urls + peer_urls}),
+    }
+
+
+def package_file(given, dist, pattern):
+    return str(Path(given).expanduser().absolute() if given else find(dist, pattern, "quorumkv_package"))
+
+
+def backup_target(variables):
+    """Returns a backup host's metrics address. It reads only the inventory, because --limit may exclude that host."""
+    address = variables.get("quorumkv_address") or variables.get("ansible_host") or variables["inventory_hostname"]
+    return f"[{address}]:2382" if ":" in address else f"{address}:2382"
+
+
+def haproxy_servers(config, members):
+    """Replaces each list of servers in deploy/haproxy/haproxy.cfg, with its first line as the pattern."""
+    if not all(m["metrics_port"] for m in members):
+        raise AnsibleFilterError("HAProxy checks the members' metrics port. Remove the empty listen-metrics-urls from the settings.")
+
+    def line(pattern, m):
+        values = {"kv1": m["name"], "10.0.0.1:2379": m["client_address"], "2381": str(m["metrics_port"])}
+        return re.sub("|".join(map(re.escape, values)), lambda found: values[found[0]], pattern)
+
+    return re.sub(r"(?m)^( +server kv1.*)(\n +server .*)*", lambda servers: "\n".join(line(servers[1], m) for m in members), config)
+
+
+class FilterModule:
+    def filters(self):
+        return {f.__name__: f for f in (member, package_file, backup_target, haproxy_servers)}

@@ -1,0 +1,30 @@
+"""The commands for a deb or an rpm file of QuorumKV."""
+
+from .host import run
+
+
+class Deb:
+    install = ("dpkg", "--force-confold", "--install")
+    unpack = 'dpkg-deb --extract "$1" "$2"'
+
+    @staticmethod
+    def is_installed(path):
+        wanted = run("dpkg-deb", "--show", "--showformat=installed ${Version}", path)
+        found = run("dpkg-query", "--show", "--showformat=${db:Status-Status} ${Version}", "quorumkv")
+        # Builds with uncommitted changes share a version.
+        return wanted == found and run("dpkg-deb", "--info", path, "md5sums") == run("dpkg-query", "--control-show", "quorumkv", "md5sums")
+
+
+class Rpm:
+    install = ("rpm", "--upgrade", "--force")
+    unpack = 'rpm2archive - <"$1" | tar --extract --gzip --directory "$2"'
+
+    @staticmethod
+    def is_installed(path):
+        query = ("rpm", "--query", "--nosignature", "--queryformat", "%{NEVRA} [%{FILEDIGESTS}]")
+        found = run(*query, "quorumkv")
+        return found[0] == 0 and found == run(*query, "--package", path)
+
+
+def format_of(path):
+    return Rpm if path.endswith(".rpm") else Deb

@@ -1,0 +1,86 @@
+"""The base of the actions that run on the workstation, which alone has the CA and the administrator's key."""
+
+import hashlib
+import json
+import os
+import subprocess
+import time
+from pathlib import Path
+
+from ansible.plugins.action import ActionBase
+
+COMMAND_TIMEOUT = 60
+
+
+class Failure(Exception):
+    """Fails the task. Each argument is a line of the message."""
+
+
+def quorumctl(program, *argv):
+    # The playbook may run in the admin shell of another cluster.
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(("ETCDCTL_", "QUORUMCTL_"))}
+    try:
+        return subprocess.run([program, *argv], env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                              timeout=COMMAND_TIMEOUT, check=False)
+    except subprocess.TimeoutExpired as timeout:
+        return subprocess.CompletedProcess(argv, 1, "", str(timeout))
+
+
+def show_certificates(program, path):
+    """Returns the entries of quorumctl cert show, or none if the path does not exist."""
+    if not path.exists():
+        return []
+    shown = quorumctl(program, "cert", "show", "--write-out=json", path)
+    if not shown.stdout:
+        raise Failure(*shown.stderr.splitlines())
+    return json.loads(shown.stdout)
+
+
+def checksum(path):
+    return hashlib.sha256(path.read_bytes()).hexdigest()
+
+
+def write_atomically(path, content, mode):
+    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    temporary = path.with_name(f".{path.name}.{os.getpid()}")
+    with open(temporary, "wb") as file:
+        temporary.chmod(mode)
+        file.write(content)
+        file.flush()
+        os.fsync(file.fileno())
+    temporary.replace(path)
+
+
+def attempts(seconds):
+    """Yields at once, and then every second until the time is over."""
+    deadline = time.monotonic() + seconds
+    yield
+    while time.monotonic() < deadline:
+        time.sleep(1)
+        yield
+
+
+class AdminAction(ActionBase):
+    """A subclass has ARGUMENTS, which is an argument spec, and the method act, which takes those arguments and returns the result."""
+
+    _requires_connection = False
+
+    def run(self, tmp=None, task_vars=None):
+        super().run(tmp, task_vars)
+        self._variables = task_vars
+        try:
+            return self.act(**self.validate_argument_spec(self.ARGUMENTS)[1])
+        except Failure as failure:
+            return {"failed": True, "msg": failure.args[0], "details": list(failure.args[1:]), "_ansible_verbose_always": True}
+        except OSError as error:
+            return {"failed": True, "msg": f"On the workstation: {error}"}
+
+    def variable(self, name):
+        return self._templar.template(self._variables[name])
+
+    def client(self, members):
+        """Returns a function that runs quorumctl as root, with these members as its endpoints."""
+        admin = self.variable("quorumkv_admin")
+        tls = Path(admin["dir"], "tls")
+        return lambda *argv: quorumctl(admin["program"], *argv, "--endpoints", ",".join(m["client_url"] for m in members),
+                                       "--cacert", tls / "ca.crt", "--cert", tls / "client-root.crt", "--key", tls / "client-root.key")

@@ -1,0 +1,13 @@
+"""Finds the files of make dist."""
+
+from pathlib import Path
+
+from ansible.errors import AnsibleError
+
+
+def find(dist, pattern, alternative):
+    found = sorted(Path(dist).glob(pattern))
+    if len(found) != 1:
+        raise AnsibleError(f"{dist} must have exactly one file {pattern}, but has {len(found)}. "
+                           f"Set quorumkv_dist to the directory that `make dist` wrote, or set {alternative}.")
+    return found[0]

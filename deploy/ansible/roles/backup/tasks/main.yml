@@ -1,0 +1,82 @@
+---
+- name: End the preview of a bootstrap
+  ansible.builtin.meta: end_play
+  when: quorumkv_previews_bootstrap
+
+- name: Protect another backup's configuration
+  ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: claim}
+  vars: {quorumkv_file: /etc/quorumkv/backup.env}
+
+- name: Inspect the host
+  quorumkv.cluster.host_info:
+  register: quorumkv_host
+
+- name: Refuse another cluster's member
+  ansible.builtin.assert:
+    that: inventory_hostname in groups.quorumkv or not (quorumkv_host.has_data or quorumkv_host.has_join)
+    fail_msg: This host has a member that is not in the group quorumkv, and whose package and CA would be replaced. Use another backup host.
+    quiet: true
+
+- name: Create the user backup
+  ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: root_user}
+  vars: {quorumkv_user: backup}
+
+- name: Upload the package
+  ansible.builtin.copy:
+    src: "{{ quorumkv_package_source }}"
+    dest: "{{ quorumkv_package_copy }}"
+    mode: "0644"
+  diff: false
+
+- name: Install the package
+  quorumkv.cluster.package_file:
+    path: "{{ quorumkv_package_copy }}"
+
+- name: Install the certificates
+  ansible.builtin.copy:
+    src: "{{ quorumkv_tls }}/{{ item }}"
+    dest: /etc/quorumkv/{{ item }}
+    group: quorumkv
+    mode: "{{ '0640' if item.endswith('.key') else '0644' }}"
+  loop: [ca.crt, client-backup.key, client-backup.crt]
+  diff: false
+  when: not ansible_check_mode or (quorumkv_tls ~ '/' ~ item) is exists
+
+- name: Write the environment, which can contain credentials
+  ansible.builtin.template:
+    src: backup.env.j2
+    dest: /etc/quorumkv/backup.env
+    mode: "0600"
+  diff: false
+
+- name: Run the backup
+  ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: service}
+  vars:
+    quorumkv_unit: quorumkv-backup
+    quorumkv_unit_files: [/usr/bin/quorumctl, /etc/quorumkv/backup.env, /etc/quorumkv/ca.crt, /etc/quorumkv/client-backup.crt]
+
+# The unit counts as started as soon as its process exists, even if the settings are wrong.
+- name: Wait until the backup is current
+  ansible.builtin.command:
+    argv:
+      - systemd-run
+      - --quiet
+      - --pipe
+      - --collect
+      - --uid=quorumkv
+      - --property=EnvironmentFile=/etc/quorumkv/backup.env
+      - --property=RuntimeMaxSec={{ quorumkv_timeout }}
+      - /bin/sh
+      - -c
+      - until sleep 2 && systemctl is-active quorumkv-backup && quorumctl backup status --quick "$0"; do :; done
+      - "{{ quorumkv_backup_environment.BACKUP_TO | default('/var/lib/quorumkv-backup') }}"
+  register: quorumkv_backup_status
+  changed_when: false
+  failed_when: false
+
+- name: Report a backup that does not work
+  ansible.builtin.assert:
+    that: quorumkv_backup_status.rc == 0
+    fail_msg: The backup is not current. Read `journalctl -u quorumkv-backup` and `quorumctl backup status` on this host.
+    quiet: true
+  when: not ansible_check_mode

@@ -1,0 +1,9 @@
+---
+galaxy_info:
+  description: Runs HAProxy for the QuorumKV clients of a host
+  author: QuorumKV maintainers
+  license: Apache-2.0
+  min_ansible_version: "2.14"
+  platforms: [{name: Debian}]
+dependencies:
+  - role: quorumkv.cluster.common

@@ -1,0 +1,30 @@
+---
+- name: Describe the member
+  ansible.builtin.set_fact:
+    quorumkv_member: "{{ quorumkv_all_settings | quorumkv.cluster.member(inventory_hostname, quorumkv_given_settings | list) }}"
+
+- name: Inspect the host
+  quorumkv.cluster.host_info:
+    data_dir: "{{ quorumkv_member.identity['data-dir'] }}"
+  register: quorumkv_host
+  ignore_unreachable: true
+
+- name: Inspect the workstation
+  quorumkv.cluster.workstation:
+    cluster: "{{ quorumkv_cluster }}"
+    dir: "{{ quorumkv_admin_dir }}"
+    dist: "{{ quorumkv_dist }}"
+    program: "{{ quorumkv_ctl }}"
+  register: quorumkv_workstation
+  run_once: true
+
+- name: Decide whether to bootstrap
+  ansible.builtin.set_fact:
+    quorumkv_plan: "{{ quorumkv_members | quorumkv.cluster.cluster_plan(quorumkv_hosts, quorumkv_admin, quorumkv_adopt) }}"
+  run_once: true
+
+- name: Refuse what could harm a cluster
+  ansible.builtin.assert:
+    that: quorumkv_plan.problems == []
+    fail_msg: "{{ quorumkv_plan.problems + ['Nothing was changed.'] }}"
+  run_once: true

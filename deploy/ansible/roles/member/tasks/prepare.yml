@@ -1,0 +1,66 @@
+---
+- name: Upload the package
+  ansible.builtin.copy:
+    src: "{{ quorumkv_package_source }}"
+    dest: "{{ quorumkv_package_copy }}"
+    mode: "0644"
+  diff: false
+  register: quorumkv_upload
+
+- name: Install the package on a new host
+  quorumkv.cluster.package_file:
+    path: "{{ quorumkv_package_copy }}"
+  when: not quorumkv_host.installed
+
+- name: Create the member's directories
+  ansible.builtin.file:
+    path: "{{ item }}"
+    state: directory
+    owner: quorumkv
+    group: quorumkv
+    mode: "0700"
+  loop: "{{ ['/var/lib/quorumkv', '/var/log/quorumkv'] + quorumkv_member.other_dirs }}"
+  when: not (quorumkv_host.has_data and quorumkv_host.enabled)
+
+# With a trailing slash in dest, the module creates the directory, and names the file after the template.
+- name: Extend the systemd unit
+  ansible.builtin.template:
+    src: ansible.conf
+    dest: /etc/systemd/system/quorumkv.service.d/
+    mode: "0644"
+
+- name: Install the certificates, which needs no restart
+  ansible.builtin.copy:
+    src: "{{ quorumkv_tls }}/{{ item.src }}"
+    dest: /etc/quorumkv/{{ item.dest }}
+    group: quorumkv
+    mode: "{{ item.mode }}"
+  loop:
+    - {src: ca.crt, dest: ca.crt, mode: "0644"}
+    - {src: ca.crl, dest: ca.crl, mode: "0644"}
+    - {src: "{{ quorumkv_member.name }}.key", dest: member.key, mode: "0640"}
+    - {src: "{{ quorumkv_member.name }}.crt", dest: member.crt, mode: "0644"}
+  loop_control:
+    label: "{{ item.dest }}"
+  diff: false
+  when:
+    - item.src in quorumkv_certificates.checksums # a preview issues none
+    - quorumkv_certificates.checksums[item.src] != quorumkv_host.checksums.get(item.dest) or not quorumkv_host.active
+
+- name: Try the package and the settings with --dry-run
+  quorumkv.cluster.member_config:
+    settings: "{{ quorumkv_all_settings | combine(quorumkv_join) }}"
+    secret: "{{ quorumkv_secret }}"
+    try_package: "{{ omit if ansible_check_mode and quorumkv_upload.changed else quorumkv_package_copy }}"
+    cluster_id: "{{ quorumkv_plan.record.id | default(omit) }}"
+  check_mode: true
+  register: quorumkv_validation
+
+- name: Refuse what the dry run rejects
+  ansible.builtin.assert:
+    that: quorumkv_validation.problems == []
+    fail_msg: "{{ quorumkv_validation.problems + ['No member was restarted. Correct the inventory or the host, and run the playbook again.'] }}"
+
+- name: Note whether the service is out of date
+  ansible.builtin.set_fact:
+    quorumkv_pending: "{{ quorumkv_validation.outdated or not quorumkv_host.enabled or (ansible_check_mode and quorumkv_upload.changed) }}"

@@ -1,0 +1,17 @@
+---
+- name: Issue and renew the certificates
+  quorumkv.cluster.certificates:
+    clients: "{{ ['root'] + (['backup'] if groups.quorumkv_backup | default([]) else [])
+      + (['prometheus'] if groups.quorumkv_prometheus | default([]) else []) }}"
+    renew_days: "{{ quorumkv_renew_days }}"
+  register: quorumkv_certificates
+  run_once: true
+
+- name: Write the file for the admin shell
+  ansible.builtin.template:
+    src: admin.sh.j2
+    dest: "{{ quorumkv_admin.dir }}/admin.sh"
+    mode: "0600"
+  delegate_to: localhost
+  vars: {ansible_become: false}
+  run_once: true

@@ -1,0 +1,1 @@
+../../../../prometheus/quorumkv.rules.yml

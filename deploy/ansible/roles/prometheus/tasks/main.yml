@@ -1,0 +1,39 @@
+---
+- name: Protect another configuration
+  ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: claim}
+  vars:
+    quorumkv_file: "{{ quorumkv_prometheus_dir }}/scrape.yml"
+
+- name: Install the alert rules
+  ansible.builtin.copy:
+    src: quorumkv.rules.yml
+    dest: "{{ quorumkv_prometheus_dir }}/"
+    mode: "0644"
+    directory_mode: "0755"
+
+- name: Install the certificates
+  ansible.builtin.copy:
+    src: "{{ quorumkv_tls }}/{{ item }}"
+    dest: "{{ quorumkv_prometheus_dir }}/{{ item }}"
+    group: "{{ quorumkv_prometheus_group }}"
+    mode: "0640"
+  loop: [ca.crt, client-prometheus.key, client-prometheus.crt]
+  diff: false
+  when: not ansible_check_mode or (quorumkv_tls ~ '/' ~ item) is exists
+
+- name: Write the targets
+  ansible.builtin.copy:
+    content: "{{ [{'targets': item.targets, 'labels': {'cluster': quorumkv_admin.cluster}}] | to_nice_json }}"
+    dest: "{{ quorumkv_prometheus_dir }}/{{ item.file }}"
+    mode: "0644"
+  loop:
+    - file: members.json
+      targets: "{{ quorumkv_members | map(attribute='client_address') | list }}"
+    - file: backups.json
+      targets: "{{ groups.quorumkv_backup | default([]) | map('extract', hostvars) | map('quorumkv.cluster.backup_target') | list }}"
+
+- name: Write the scrape configuration
+  ansible.builtin.template:
+    src: scrape.yml.j2
+    dest: "{{ quorumkv_prometheus_dir }}/scrape.yml"
+    mode: "0644"

@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# Builds the collection, installs it outside the checkout, lints that copy, and runs the unit tests. test/machines/ansible.sh runs the playbooks.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+if ! lint=$(command -v ansible-lint); then
+	echo "ansible-lint: skipped: there is no ansible-lint"
+	[ -z "${QUORUMKV_NO_SKIP:-}" ]
+	exit
+fi
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+PATH=$(dirname "$lint"):$PATH # ansible-lint rejects another installation's Ansible
+export LC_ALL=C.UTF-8 ANSIBLE_HOME=$work ANSIBLE_COLLECTIONS_PATH=$work/collections XDG_CACHE_HOME=$work/cache
+
+python3 -B tests/test_plan.py
+../package/collection.sh "$(../package/version.sh)" "$work"
+ansible-galaxy collection install "$work"/*.tar.gz
+ansible-galaxy collection verify --offline quorumkv.cluster
+cp -r "$work/collections/ansible_collections/quorumkv/cluster" "$work/copy"
+cp .ansible-lint "$work/copy"
+cd "$work/copy"
+ansible-lint --nocolor --strict playbooks/*.yml roles/* meta/runtime.yml inventory.example.yml
