@@ -53,7 +53,7 @@ TAG ?= $(RELEASE)$(shell TZ=UTC git log -1 --format=-%cd --date=format-local:%Y%
 image-kubeadm: build ## build the container image quorumkv/etcd:TAG, which replaces etcd under kubeadm
 	docker build -t quorumkv/etcd:$(TAG) -f deploy/kubeadm/Dockerfile bin
 
-dist: ## build archives, packages, images, SBOMs and checksums in dist/; options: PLATFORMS=linux/amd64, IMAGES=no
+dist: ## build archives, packages, images, the Ansible collection, SBOMs and checksums in dist/; options: PLATFORMS=linux/amd64, IMAGES=no
 	GO='$(GO)' deploy/package/dist.sh '$(VERSION)'
 
 release: package-tests ## build the files of make dist as a release, with release notes; see docs/releasing.md
@@ -71,7 +71,7 @@ generate: ## regenerate the Go code of the .proto files
 TEST_STEPS := format-check unit-short sim-short e2e-short
 # CI runs both stages. No step repeats a test of another step at the same size.
 FIRST_STAGE  := test sim-first check unit-rest race-quick models compare
-SECOND_STAGE := programs sim-rest e2e-main e2e-drills bench-rows fuzz-quick chart package-tests memory-limit power-loss-quick verdicts-quick drills-docker
+SECOND_STAGE := programs sim-rest e2e-main e2e-drills bench-rows fuzz-quick chart package-tests ansible-lint memory-limit power-loss-quick verdicts-quick drills-docker
 STEPS        := $(FIRST_STAGE) $(SECOND_STAGE)
 
 test: export QUORUMKV_SEED_BASE :=
@@ -378,6 +378,14 @@ machines: build ## run the commands of the operations pages in systemd container
 packages: build dist ## install, upgrade and remove the packages in systemd containers; needs root and systemd-nspawn
 	test/machines/packages.sh
 
+ansible: export PLATFORMS = linux/$(shell $(GO) env GOARCH)
+ansible: export IMAGES = no
+ansible: dist ## run the Ansible collection over ssh in systemd containers; option: SCENARIOS; needs root and the programs in test/machines/ansible.sh (30 min)
+	test/machines/ansible.sh $(SCENARIOS)
+
+ansible-lint: ## build, install and lint the Ansible collection, and test its decisions; needs ansible-lint (30 s)
+	deploy/ansible/tests/check.sh
+
 race race-quick: export CGO_ENABLED := 1
 
 race: ## run all unit tests with the race detector (5 min)
@@ -458,4 +466,4 @@ clean: ## remove bin/ and the data of make run
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
 	test-full programs unit-short e2e-short package-tests conditions survival can-stop availability restore-at-scale endurance placement models \
-	full-disk power-loss power-loss-quick patroni states presubmit stress unit-rest sim-first sim-rest verdicts verdicts-quick
+	full-disk power-loss power-loss-quick patroni states presubmit stress unit-rest sim-first sim-rest verdicts verdicts-quick ansible ansible-lint

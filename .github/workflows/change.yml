@@ -37,6 +37,7 @@ jobs:
           - fuzz-quick
           - chart
           - package-tests
+          - ansible-lint
           - memory-limit
           - power-loss-quick
           - verdicts-quick
@@ -53,6 +54,8 @@ jobs:
         with:
           go-version: 1.26.x
           cache-dependency-path: "**/go.sum"
+      - if: matrix.target == 'ansible-lint'
+        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends ansible-lint
       - if: matrix.target == 'models'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends spin
       - if: matrix.target == 'e2e-main' || matrix.target == 'verdicts-quick'

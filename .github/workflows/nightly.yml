@@ -43,6 +43,7 @@ jobs:
           - patroni
           - states
           - endurance
+          - ansible
     env:
       QUORUMKV_SEED_BASE: nightly-${{ github.run_id }}
       QUORUMKV_CONDITIONS_LOGS: /tmp/conditions-logs
@@ -68,7 +69,13 @@ jobs:
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends patroni python3-etcd postgresql
       - if: matrix.target == 'states'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends haproxy python3-etcd3
-      - run: make ${{ matrix.target }}
+      - if: matrix.target == 'ansible'
+        run: |
+          sudo apt-get update
+          sudo apt-get install -y --no-install-recommends systemd-container ansible-core openssh-server nftables haproxy prometheus jq rpm
+          sudo --preserve-env env "PATH=$PATH" QUORUMKV_NO_SKIP=1 QUORUMKV_TIME_LIMITS=1 make ansible
+      - if: matrix.target != 'ansible'
+        run: make ${{ matrix.target }}
       - if: failure() && matrix.target == 'conditions'
         uses: actions/upload-artifact@v4
         with:

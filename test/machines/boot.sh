@@ -76,14 +76,19 @@ boot() {
 	done
 	printf '[Unit]\nRequires=basic.target dbus.service\nAfter=basic.target dbus.service\nAllowIsolate=yes\n' >"$units/machine.target"
 	ln -sfn machine.target "$units/default.target"
+	power_on "$1" "${@:3}"
+}
 
+# power_on NAME [OPTION...] starts a machine whose files and network exist.
+power_on() {
+	local at=$work/$1 space=$net-$1
 	(
 		for cgroup in "${cgroups[@]}"; do
 			mkdir -p "$cgroup/$net/$1"
 			echo $BASHPID >"$cgroup/$net/$1/cgroup.procs"
 		done
 		exec systemd-nspawn --quiet --directory "$at/root" --machine "$net-$1" --network-namespace-path "/run/netns/$space" \
-			--register=no --keep-unit --boot "${@:3}"
+			--register=no --keep-unit --boot "${@:2}"
 	) </dev/null >"$at/console" 2>&1 &
 	container[$1]=$!
 	for _ in $(seq 100); do

@@ -1,6 +1,8 @@
 # The cluster of docs/production.md, for machines.sh and production.sh. The members kv1 to kv3 and the backup and monitoring host, "other",
 # have the addresses of the manual. The workstation is a directory on this machine, with an address in their network.
 
+. test/machines/assert.sh
+
 mkdir "$work/workstation"
 cp -r bin deploy "$work/workstation"
 ip -netns "$net" address add 10.0.0.10/24 dev bridge
@@ -43,21 +45,6 @@ everywhere() {
 	for n in "${jobs[@]}"; do wait "$n"; done
 }
 
-# expect WANT GOT
-expect() {
-	[ "$1" = "$2" ] || { printf 'line %s: want\n%s\ngot\n%s\n' "$(caller)" "$1" "$2" >&2; return 1; }
-}
-
-# eventually COMMAND... repeats the command until it succeeds, for at most three minutes.
-eventually() {
-	local deadline=$((SECONDS + 180)) output
-	until output=$("$@" 2>&1); do
-		[ $SECONDS -lt $deadline ] || { printf 'line %s: timed out: %s\n%s\n' "$(caller)" "$*" "$output" >&2; return 1; }
-		sleep 1
-	done
-	[ -z "$output" ] || echo "$output"
-}
-
 setup=production.md#bootstrap-a-three-member-cluster
 variables=$(page $setup "endpoint health" | grep '^export') # for quorumctl on a member
 
@@ -65,7 +52,7 @@ variables=$(page $setup "endpoint health" | grep '^export') # for quorumctl on a
 install_member() {
 	on "kv$1" "$(page $setup useradd)"
 	on "kv$1" "$(page $setup name=kv1 | sed "s/^name=kv1/name=kv$1/")"
-	page $setup client-transport-security | sed "1,5 { s/10.0.0.1/10.0.0.$1/g; s/kv1/kv$1/ }" >"$work/kv$1/root/etc/quorumkv/config.yaml"
+	page $setup client-transport-security | sed "1,6 { s/10.0.0.1/10.0.0.$1/g; s/kv1/kv$1/ }" >"$work/kv$1/root/etc/quorumkv/config.yaml"
 }
 
 bootstrap() {

@@ -22,15 +22,6 @@ as() {
 	admin "ETCDCTL_CERT=tls/client-$1.crt ETCDCTL_KEY=tls/client-$1.key quorumctl ${*:2}"
 }
 
-# fails_with TEXT COMMAND...
-fails_with() {
-	local output
-	if output=$("${@:2}" 2>&1) || [[ $output != *"$1"* ]]; then
-		printf 'line %s: want a failure with "%s", got\n%s\n' "$(caller)" "$1" "$output" >&2
-		return 1
-	fi
-}
-
 # enforces_rbac N checks the permissions of the user billing through kvN.
 enforces_rbac() {
 	local member="--endpoints https://10.0.0.$1:2379"
