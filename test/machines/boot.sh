@@ -63,7 +63,8 @@ boot() {
 	ip -netns "$net" link set "$1" master bridge up
 	ip -netns "$space" address add "$2/24" dev eth0
 	ip -netns "$space" link set lo up
-	ip -netns "$space" link set eth0 up
+	# A new machine at the same address must match the others' ARP caches.
+	ip -netns "$space" link set eth0 address "$(printf 02:00:00:00:00:%02x "${2##*.}")" up
 
 	mkdir "$at"
 	mount -t tmpfs -o size=2g tmpfs "$at"

@@ -16,8 +16,8 @@
   roles: [quorumkv.cluster.member]
 
 # The pattern '!all' selects no host, without the warning about a missing group.
-- name: Repair unhealthy members
-  hosts: "{{ groups.quorumkv_to_repair | default('!all') }}"
+- name: Repair unhealthy members, the stopped ones first
+  hosts: "{{ groups.quorumkv_to_start | default([]) + groups.quorumkv_to_repair | default([]) or '!all' }}"
   gather_facts: false
   become: true
   serial: 1

@@ -52,6 +52,7 @@ class ClusterPlan(unittest.TestCase):
             ("restore a backup", plan([UNMOUNTED] * 3, {})),
             ("There is no CA", plan([MEMBER] * 3, {}, ca=[])),
             ("There is no CA", plan([BARE] * 3, RECORDED, ca=[])),
+            ("needs sudo", plan([BARE, BARE, {"failed": True}], {})),
             ("another CA", plan([MEMBER] * 3, RECORDED, ca=["new"])),
             ("quorumkv_adopt=" + OTHER, plan([FOREIGN] * 3, RECORDED)),
             ("kv3 has the data", plan([FOREIGN, FOREIGN, MEMBER], RECORDED, adopt=OTHER)),

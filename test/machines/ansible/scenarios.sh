@@ -51,7 +51,10 @@ scenario_refusals() {
 	cluster 3
 	cp "$home/inventory.yml" "$work/inventory.yml"
 	refused 'without --limit' --limit kv1
-	refused 'unknown key.*quota-backend-bytes' -e '{quorumkv_settings: {quota-backend-byte: 1}}'
+	settings 'max-learners: 8' # would restart the other members
+	sed -i 's/kv3:/kv3: {quorumkv_host_settings: {quota-backend-byte: 1}}/' "$home/inventory.yml"
+	refused 'unknown key.*quota-backend-bytes'
+	settings
 	refused 'Remove force-new-cluster' -e '{quorumkv_settings: {force-new-cluster: true, replace: true}}'
 	said 'Remove replace'
 	refused "kv1 has name 'kv1'" -e '{quorumkv_name: "new-{{ inventory_hostname }}", quorumkv_settings: {data-dir: /srv/data}}'
@@ -139,7 +142,8 @@ scenario_certificates() {
 	cluster 3
 	admin 'cd tls; sha256sum ca.* *.key kv2.crt >~/unchanged
 		for name in kv1 client-root; do
-			openssl x509 -in $name.crt -CA ca.crt -CAkey ca.key -set_serial $RANDOM -days 20 -out short; mv short $name.crt
+			openssl x509 -x509toreq -in $name.crt -key $name.key -copy_extensions copy -out ~/request
+			openssl req -in ~/request -CA ca.crt -CAkey ca.key -config /dev/null -copy_extensions copy -days 20 -out $name.crt
 		done
 		ssh kv1 sudo tee /etc/quorumkv/member.crt <kv1.crt >/dev/null'
 	eventually fails_with 'will expire' serves_certificate_for 30
@@ -306,6 +310,7 @@ scenario_custom() {
 	bare_hosts kv4
 	on kv1 'echo deployer:sesame | chpasswd; sed -i s/NOPASSWD:// /etc/sudoers.d/deployer'
 	local options=(-e "quorumkv_package=$(ls dist/quorumkv-*."$(uname -m)".rpm)" -e ansible_become_password=sesame)
+	deploy_fails 'kv1 could not be inspected.*--ask-become-pass'
 	settings 'data-dir: /srv/my data' 'wal-dir: /mnt/wal'
 	deploy "${options[@]}" -e quorumkv_auth=false
 	expect null "$(admin 'quorumctl auth status -w json' | jq .enabled)"

@@ -25,7 +25,7 @@ def member(settings, host, given_keys):
         "name": name,
         "given_keys": given_keys,
         "identity": {"name": name, "data-dir": data_dir, "wal-dir": wal_dir, "initial-advertise-peer-urls": ",".join(peer_urls)},
-        "other_dirs": [d for d in (data_dir, wal_dir) if d and not d.startswith("/var/lib/quorumkv/")],
+        "other_dirs": [d for d in (data_dir, wal_dir) if d not in ("", DEFAULT_DATA_DIR)],
         "observer": boolean(settings.get("observer", False)),
         "client_url": client_urls[0],
         "client_address": urlsplit(client_urls[0]).netloc,

@@ -41,6 +41,8 @@ def unreachable_problems(pairs):
         if host.get("unreachable"):
             yield (f"{m['host']} is unreachable. Check that ssh logs in without a prompt, and run the playbook again. If the host is "
                    f"permanently lost, put a new host in the inventory instead, and run `quorumctl member remove {m['name']}`.")
+        elif host.get("failed"):
+            yield f"{m['host']} could not be inspected. It needs sudo, Python 3 and systemd. If sudo needs a password, add --ask-become-pass."
 
 
 def host_problems(pairs):

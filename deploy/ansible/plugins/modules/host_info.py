@@ -7,6 +7,7 @@ description: Gathers in one call what the filter cluster_plan needs. It changes 
 author: QuorumKV maintainers
 options:
   data_dir: {description: The data directory that the inventory asks for., type: path, default: /var/lib/quorumkv/data}
+  directories: {description: The directories to which the member will write., type: list, elements: path, default: []}
 """
 
 import glob
@@ -42,6 +43,11 @@ def etcd_directories(data_dirs):
     return sorted(d for d in candidates if os.path.isdir(d + "/member/snap") and not has_data(d))
 
 
+def is_new(directory):
+    """Reports whether a directory is missing or a fresh volume. Any other may be shared, and must keep its owner."""
+    return not os.path.exists(directory) or os.stat(directory).st_uid == 0 and set(os.listdir(directory)) <= {"lost+found"}
+
+
 def overrides():
     """Returns what would take precedence over the package or the configuration file."""
     files = [path for path in ("/usr/local/bin/quorumkv", "/etc/systemd/system/quorumkv.service") if os.path.lexists(path)]
@@ -59,7 +65,10 @@ def package_pattern():
 
 
 def main():
-    module = AnsibleModule({"data_dir": {"type": "path", "default": DEFAULT_DATA_DIR}}, supports_check_mode=True)
+    module = AnsibleModule({
+        "data_dir": {"type": "path", "default": DEFAULT_DATA_DIR},
+        "directories": {"type": "list", "elements": "path", "default": []},
+    }, supports_check_mode=True)
     unit, config = unit_properties("quorumkv"), read(CONFIG)
     identity = {key: setting(config, key) for key in ("name", "data-dir", "wal-dir", "initial-advertise-peer-urls")}
     identity["data-dir"] = identity["data-dir"] or DEFAULT_DATA_DIR
@@ -76,6 +85,7 @@ def main():
         has_join=bool(re.search("(?m)^join:", config)),
         bootstrap_token=setting(config, "initial-cluster-token"),
         has_data=any(map(has_data, data_dirs)),
+        new_dirs=list(filter(is_new, module.params["directories"])),
         etcd_dirs=etcd_directories(data_dirs),
         would_restart=bool(start and start.code == 0),
         cluster_id=start.cluster_id if start else "",

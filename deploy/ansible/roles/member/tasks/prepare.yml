@@ -19,8 +19,7 @@
     owner: quorumkv
     group: quorumkv
     mode: "0700"
-  loop: "{{ ['/var/lib/quorumkv', '/var/log/quorumkv'] + quorumkv_member.other_dirs }}"
-  when: not (quorumkv_host.has_data and quorumkv_host.enabled)
+  loop: "{{ quorumkv_host.new_dirs }}"
 
 # With a trailing slash in dest, the module creates the directory, and names the file after the template.
 - name: Extend the systemd unit

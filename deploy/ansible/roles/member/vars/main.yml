@@ -29,4 +29,7 @@ quorumkv_healths: "{{ groups.quorumkv | map('extract', hostvars, 'quorumkv_healt
 quorumkv_has_leader: "{{ quorumkv_healths | map(attribute='has_leader') is any }}"
 quorumkv_is_member: "{{ quorumkv_host.has_data or quorumkv_plan.bootstrap }}"
 quorumkv_step: >-
-  {{ 'join' if not quorumkv_is_member else 'repair' if not quorumkv_health.healthy else 'update' if quorumkv_pending else 'keep' }}
+  {{ 'join' if not quorumkv_is_member
+     else ('repair' if quorumkv_validation.active else 'start') if not quorumkv_health.healthy
+     else 'update' if quorumkv_pending
+     else 'keep' }}
