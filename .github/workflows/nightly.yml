@@ -72,7 +72,7 @@ jobs:
       - if: matrix.target == 'ansible'
         run: |
           sudo apt-get update
-          sudo apt-get install -y --no-install-recommends systemd-container ansible-core openssh-server nftables haproxy prometheus jq rpm
+          sudo apt-get install -y --no-install-recommends systemd-container ansible-core openssh-server nftables haproxy prometheus jq rpm age
           sudo --preserve-env env "PATH=$PATH" QUORUMKV_NO_SKIP=1 QUORUMKV_TIME_LIMITS=1 make ansible
       - if: matrix.target != 'ansible'
         run: make ${{ matrix.target }}

@@ -10,7 +10,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-all=(bootstrap setting refusals halt quota certificates drills reboot grow replace restore five groups upgrade interrupt custom)
+all=(bootstrap setting refusals halt quota certificates drills reboot grow replace restore adopt five groups upgrade interrupt custom)
 if [ "${1:-}" = hosts ]; then
 	[[ ${2:-} == [1-7] ]] || { echo "ansible: hosts needs a count from 1 to 7" >&2; exit 2; }
 else
@@ -21,10 +21,11 @@ fi
 compgen -G 'dist/quorumkv-cluster-*.tar.gz' >/dev/null || { echo "ansible: run make dist first" >&2; exit 1; }
 
 . test/machines/boot.sh
-for program in ansible-playbook sshd ssh sudo shutdown jq openssl nft haproxy prometheus promtool rpm; do
+for program in ansible-playbook sshd ssh sudo shutdown jq openssl nft haproxy prometheus promtool rpm age-keygen; do
 	command -v $program >/dev/null || skip "there is no $program"
 done
 . test/machines/assert.sh
+. test/machines/member.sh
 . test/machines/ansible/hosts.sh
 . test/machines/ansible/playbook.sh
 . test/machines/ansible/scenarios.sh

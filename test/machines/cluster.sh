@@ -2,6 +2,7 @@
 # have the addresses of the manual. The workstation is a directory on this machine, with an address in their network.
 
 . test/machines/assert.sh
+. test/machines/member.sh
 
 mkdir "$work/workstation"
 cp -r bin deploy "$work/workstation"
@@ -45,15 +46,7 @@ everywhere() {
 	for n in "${jobs[@]}"; do wait "$n"; done
 }
 
-setup=production.md#bootstrap-a-three-member-cluster
 variables=$(page $setup "endpoint health" | grep '^export') # for quorumctl on a member
-
-# install_member N installs and configures kvN from the files that were copied to it.
-install_member() {
-	on "kv$1" "$(page $setup useradd)"
-	on "kv$1" "$(page $setup name=kv1 | sed "s/^name=kv1/name=kv$1/")"
-	page $setup client-transport-security | sed "1,6 { s/10.0.0.1/10.0.0.$1/g; s/kv1/kv$1/ }" >"$work/kv$1/root/etc/quorumkv/config.yaml"
-}
 
 bootstrap() {
 	local n

@@ -3,13 +3,14 @@
 declare -A address=([app1]=10.0.0.8 [other]=10.0.0.9 [workstation]=10.0.0.10)
 for n in {1..7}; do address[kv$n]=10.0.0.$n; done
 home=$work/workstation/root/home/deployer
+nspawn_options=(--resolv-conf off --capability CAP_NET_ADMIN) # for nft in the machine's own network
 ssh-keygen -q -t ed25519 -N '' -f "$work/user-key"
 ssh-keygen -q -t ed25519 -N '' -f "$work/host-key"
 
 # start_machine NAME. As after Debian's installation, its own name resolves to a loopback address.
 start_machine() {
 	local name
-	boot "$1" "${address[$1]}" --resolv-conf off
+	boot "$1" "${address[$1]}" "${nspawn_options[@]}"
 	for name in "${!address[@]}"; do echo "${address[$name]} $name"; done |
 		sed "s/.* $1\$/127.0.1.1 $1 $net-$1/; 1 i 127.0.0.1 localhost" >"$work/$1/root/etc/hosts"
 	on "$1" "echo $1 >/etc/hostname; hostname $1
@@ -38,12 +39,18 @@ bare_hosts() {
 		on "$name" 'echo "deployer ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/deployer
 			echo "HostKey /etc/ssh/host-key" >/etc/ssh/sshd_config.d/test.conf
 			cd /etc/systemd/system
-			ln -s multi-user.target.wants machine.target.wants # so that enabled units start after a reboot
+			echo Wants=multi-user.target >>machine.target # so that enabled units start after a reboot
 			rm -f ssh.service ssh.socket
-			systemctl --quiet add-wants multi-user.target ssh.service systemd-user-sessions.service
+			systemctl --quiet add-wants multi-user.target ssh.service
 			systemctl start ssh'
 	done
 	user 'rm -rf .ansible/cp' # shared ssh connections to the former hosts
+}
+
+# allow_root NAME... lets the workstation log in as root, as the manual's own commands do.
+allow_root() {
+	local name
+	for name; do on "$name" 'install -D -m 600 ~deployer/.ssh/authorized_keys .ssh/authorized_keys'; done
 }
 
 # user COMMANDS runs them on the workstation.
@@ -56,7 +63,7 @@ allow_reboots_while() {
 	local name
 	while "$@" 2>/dev/null; do
 		for name in "${!leader[@]}"; do
-			kill -0 "${container[$name]}" 2>/dev/null || power_on "$name" --resolv-conf off
+			kill -0 "${container[$name]}" 2>/dev/null || power_on "$name" "${nspawn_options[@]}"
 		done
 		sleep 0.5
 	done

@@ -181,13 +181,14 @@ scenario_groups() {
 		systemctl --quiet unmask prometheus; systemctl start prometheus"
 	eventually targets_up 4
 	changes_nothing
+	deploy -e "{quorumkv_backup_environment: {BACKUP_TO: /var/lib/quorumkv-backup/encrypted, QUORUMCTL_RECIPIENT: $(age-keygen 2>/dev/null | age-keygen -y)}}"
 	deploy_fails 'The backup is not current' -e '{quorumkv_timeout: 10, quorumkv_backup_environment: {BACKUP_TO: /usr/backup}}'
 }
 
 scenario_drills() {
 	cluster 3
-	local name example
-	for name in "${members[@]}"; do on "$name" 'install -D -m 600 ~deployer/.ssh/authorized_keys .ssh/authorized_keys'; done
+	local example
+	allow_root "${members[@]}"
 	for example in systemd nftables; do
 		next_log
 		admin "$(page drills.md#$example --inject)" >"$log" 2>&1 || complain "the drill failed"
@@ -243,6 +244,17 @@ scenario_replace() {
 	changes_nothing -e quorumkv_replace=kv2,kv3
 }
 
+# adopt confirms the ID of a cluster without authentication.
+adopt() {
+	deploy_fails 'pass -e quorumkv_adopt='
+	local option
+	option=$(grep -oE 'quorumkv_adopt=\w+' "$log")
+	deploy -e "$option" --check --diff
+	deploy -e "$option"
+	said 'Authentication stays disabled'
+	expect null "$(admin 'quorumctl auth status -w json' | jq .enabled)"
+}
+
 # All disks are unmounted, return, and are finally lost.
 scenario_restore() {
 	cluster 3
@@ -262,11 +274,46 @@ scenario_restore() {
 		cp -r "$home/.quorumkv/production/restored/$name" "$work/$name/root/var/lib/quorumkv/data"
 		on "$name" 'chown -R quorumkv: /var/lib/quorumkv'
 	done
-	deploy_fails 'pass -e quorumkv_adopt='
-	deploy -e "$(grep -oE 'quorumkv_adopt=\w+' "$log")"
-	said 'Authentication stays disabled'
-	expect null "$(admin 'quorumctl auth status -w json' | jq .enabled)"
+	adopt
 	expect restored "$(admin 'quorumctl get greeting --print-value-only')"
+}
+
+# Adopts the cluster of the manual steps, and then recovers from the loss of its CA, both as in the collection's README.
+scenario_adopt() {
+	local n step
+	begin 3
+	allow_root "${members[@]}"
+	install -D deploy/quorumkv.service "$home/deploy/quorumkv.service"
+	user "mkdir -p bin .quorumkv/production; tar -xzf dist/quorumkv-*-linux-$(dpkg --print-architecture).tar.gz --strip-components 1 -C bin
+		$(page $setup 'cert init' | grep -vx 'make build')
+		mv tls .quorumkv/production" >/dev/null
+	for n in 1 2 3; do
+		install_member $n
+		on kv$n 'systemctl daemon-reload; systemctl --quiet enable --now --no-block quorumkv'
+	done
+	eventually on kv1 "$(page $setup 'endpoint health')" >/dev/null
+
+	sed -i -E 's/kv(.):/& {ansible_host: 10.0.0.\1}/; s/auto-compaction-retention.*/quota-backend-bytes: 2147483648/' "$home/inventory.yml"
+	deploy_fails 'kv1 has /usr/local/bin/quorumkv'
+	for n in 1 2 3; do
+		cp dist/quorumkv_*_"$(dpkg --print-architecture)".deb "$work/kv$n/root/root/"
+		on kv$n 'dpkg --force-confold --install *.deb 2>&1
+			rm /usr/local/bin/quorum{kv,ctl} /etc/systemd/system/quorumkv.service
+			systemctl reenable quorumkv 2>&1' >/dev/null
+	done
+	adopt
+	expect 'initial-cluster initial-cluster-token join' "$(on kv2 '/usr/bin/python3 - /etc/quorumkv/config.yaml{,.*~}' <<-'EOF'
+		import sys, yaml
+		playbook, manual = (yaml.safe_load(open(name)) for name in sys.argv[1:])
+		print(*sorted(key for key in {**playbook, **manual} if playbook.get(key) != manual.get(key)))
+	EOF
+	)"
+
+	user 'cd .quorumkv/production; rm -r ./*; mkdir tls; scp "root@kv1:/etc/quorumkv/ca.cr?" tls; ln -s ~/bin .'
+	for step in 'cert init' 'cert member' 'mv tls'; do
+		user "cd .quorumkv/production; $(page tls.md#rotate-the-ca "$step")" >/dev/null
+	done
+	adopt
 }
 
 scenario_upgrade() {
@@ -276,7 +323,12 @@ scenario_upgrade() {
 	repack old.deb 'cp "$server" "${server%/*}/quorumctl" usr/bin/; cp "$work/quorumkv.service" usr/lib/systemd/system/
 		sed -i "s/^Version:.*/Version: 0.3.0/" DEBIAN/control'
 	begin 3
+	# A first run that leaves the members running, but unreachable, must be repairable too.
+	deploy_fails 'this workstation reach port 2379' -e quorumkv_package=old.deb \
+		-e '{quorumkv_timeout: 5, quorumkv_settings: {listen-client-urls: "https://127.0.0.1:2379"}}'
 	deploy -e quorumkv_package=old.deb
+	undisturbed deploy --check --diff
+	said 'kv1: update'
 	status_is true 'all(.members[]; .version | startswith("0.3.0"))'
 	observed deploy
 	status_is false 'any(.members[]; .version | startswith("0.3.0"))'

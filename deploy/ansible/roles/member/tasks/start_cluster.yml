@@ -6,8 +6,10 @@
   when: quorumkv_plan.bootstrap
   run_once: true
 
-- name: Start the members that are down
-  when: quorumkv_is_member and not quorumkv_validation.active
+- name: Start the members that are down, or with which the bootstrap has failed
+  when:
+    - quorumkv_is_member and not quorumkv_health.healthy
+    - quorumkv_plan.bootstrap or not quorumkv_validation.active
   block:
     - name: Install the package and the configuration
       ansible.builtin.import_tasks: install.yml
