@@ -380,10 +380,10 @@ packages: build dist ## install, upgrade and remove the packages in systemd cont
 
 ansible: export PLATFORMS = linux/$(shell $(GO) env GOARCH)
 ansible: export IMAGES = no
-ansible: dist ## run the Ansible collection over ssh in systemd containers; option: SCENARIOS; needs root and the programs in test/machines/ansible.sh (30 min)
+ansible: dist ## run the Ansible collection over ssh in systemd containers; option: SCENARIOS; needs root and the programs in test/machines/ansible.sh (45 min)
 	test/machines/ansible.sh $(SCENARIOS)
 
-ansible-lint: ## build, install and lint the Ansible collection, and test its decisions; needs ansible-lint (30 s)
+ansible-lint: ## build, install and lint the Ansible collection, and test its decisions; needs ansible-lint (15 s)
 	deploy/ansible/tests/check.sh
 
 race race-quick: export CGO_ENABLED := 1
