@@ -151,8 +151,8 @@ func (k *keeper) watchIdleLeases(ctx context.Context) error {
 	}
 }
 
-// recordEndedLeases records the idle leases that the source no longer lists. A failure must not stop the backup of keys, so it only
-// leaves them for the next call.
+// recordEndedLeases records the idle leases that are missing from the source's list. A failure must not stop the backup of keys, so it
+// only leaves them for the next call.
 func (k *keeper) recordEndedLeases(ctx context.Context) {
 	ended := k.out.idle.clone()
 	if len(ended) == 0 {
