@@ -2,11 +2,13 @@ package backup
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"github.com/quorumkv/quorumkv/test/cluster"
@@ -76,4 +78,54 @@ func testRestoredLeases(t *testing.T, server cluster.Program) {
 			t.Errorf("restored %+v, want revision %d", got, c.Revision(0))
 		}
 	})
+}
+
+// TestEndedLeasesDoNotFillTheQuota ends more leases than the quota holds, and reuses the ID of a short lease for a long one.
+func TestEndedLeasesDoNotFillTheQuota(t *testing.T) {
+	t.Parallel()
+	const leases, reused, day = 20_000, 7, 86400
+	config := cluster.Config{Nodes: 1, Program: cluster.QuorumKV(t), InMemory: true, Flags: []string{"--quota-backend-bytes=4000000"}}
+	c, folder := cluster.Start(t, config), filepath.Join(t.TempDir(), "backups")
+	ctx, client := t.Context(), c.Client()
+	use := func(id clientv3.LeaseID, ttl int64) error {
+		_, err := pb.NewLeaseClient(client.ActiveConnection()).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: int64(id), TTL: ttl})
+		if err == nil {
+			_, err = client.Put(ctx, fmt.Sprint(id), "v", clientv3.WithLease(id))
+		}
+		return err
+	}
+	useAndRevoke := func(id clientv3.LeaseID, ttl int64) error {
+		err := use(id, ttl)
+		if err == nil {
+			_, err = client.Revoke(ctx, id)
+		}
+		return err
+	}
+	run := follow(t, c, folder)
+	run.AwaitLine("is up to date", patience)
+	must(t, useAndRevoke(reused, 5))
+	var clients errgroup.Group
+	clients.SetLimit(32)
+	for id := range clientv3.LeaseID(leases) {
+		clients.Go(func() error { return useAndRevoke(100+id, 3600) })
+	}
+	must(t, clients.Wait())
+	must(t, use(reused, day))
+	awaitComplete(t, folder)
+	stop(t, run, unix.SIGTERM)
+
+	restored := cluster.New(t, config)
+	n := restored.Nodes[0]
+	ctl(t, restored, 0, "snapshot", "restore", folder, "--data-dir", n.Dir, "--initial-cluster", n.Name+"="+n.PeerURL())
+	restored.StartAll()
+	all, err := restored.Client().Leases(ctx)
+	must(t, err)
+	if len(all.Leases) != 1 {
+		t.Errorf("%d leases were restored, want 1", len(all.Leases))
+	}
+	got, err := restored.Client().TimeToLive(ctx, reused, clientv3.WithAttachedKeys())
+	if err != nil || got.GrantedTTL != day || len(got.Keys) != 1 {
+		t.Errorf("the reused lease is %+v, %v; want one key and a TTL of a day", got, err)
+	}
+	put(t, restored, "after", "v")
 }
