@@ -487,7 +487,7 @@ func TestChainFromTheFuture(t *testing.T) {
 	})
 }
 
-// TestSecondRun: the second run replaces the first in a plain directory, and is a spare elsewhere. One chain is enough for both.
+// TestSecondRun: the first run becomes the spare in a plain directory, and the second run elsewhere. One chain is enough for both.
 func TestSecondRun(t *testing.T) {
 	everywhere(t, func(a *backupTest) {
 		first := a.start(Config{})
@@ -496,10 +496,7 @@ func TestSecondRun(t *testing.T) {
 		a.write(100)
 		got := a.expectSame(s, second)
 		if a.isPlain() {
-			if <-first.ended; !errors.Is(first.err, ErrTakenOver) {
-				a.Errorf("the first run ended with %v", first.err)
-			}
-			return
+			first, second = second, first
 		}
 		if !second.Spare.Load() || second.Complete.Load().Revision != got.Last {
 			a.Fatalf("the second run is not the spare:\n%s", second.text())
@@ -520,10 +517,11 @@ func TestTwoRunsThatStartTogether(t *testing.T) {
 			one, other := a.start(Config{}), a.start(Config{})
 			a.write(200)
 			a.expectAll()
-			writes := func(p process) bool { p.stop(); <-p.ended; return p.err == nil }
-			if one.Spare.Load() == other.Spare.Load() && !a.isPlain() || (writes(one) == writes(other)) == a.isPlain() || len(a.heads(a.repo)) > 2 {
+			if one.Spare.Load() == other.Spare.Load() || len(a.heads(a.repo)) > 2 {
 				a.Errorf("want one writer:\n%s\n\n%s", one.text(), other.text())
 			}
+			one.end(a.T)
+			other.end(a.T)
 		}
 	})
 }

@@ -31,9 +31,9 @@ func unproven(format string, args ...any) error {
 }
 
 // recognise proves that a source has the history of a chain, which ends with the revision tail and whose last check is seen. It returns
-// the watch of the later revisions, which ends with ctx. cancel must end ctx.
+// the watch of the later revisions, which ends with ctx. cancel must end ctx. limit bounds the wait for a revision that the source has.
 func recognise(ctx context.Context, cancel func(), src Source, key archive.HistoryKey, c chain.Chain, tail archive.Fingerprint,
-	seen chain.Check) (source.Next, error) {
+	seen chain.Check, limit time.Duration) (source.Next, error) {
 	at, err := src.Newest(ctx)
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func recognise(ctx context.Context, cancel func(), src Source, key archive.Histo
 	case auth.Revision != 0 && auth.Compare(seen.Auth) < 0:
 		return nil, diverged("the source has older users than the backup")
 	case tail.Revision == 1: // every history begins so
-		next, err := src.Follow(ctx, 2, false)
+		next, err := startWatch(ctx, cancel, src, 2)
 		if errors.Is(err, source.ErrCompacted) {
 			err = unfit(err)
 		}
@@ -67,17 +67,22 @@ func recognise(ctx context.Context, cancel func(), src Source, key archive.Histo
 		} else if key.StateFingerprint(tail.Revision, hash) != tail {
 			return nil, unproven("the hash of revision %d differs from the snapshot's", tail.Revision)
 		}
-		return src.Follow(ctx, tail.Revision+1, false)
+		return startWatch(ctx, cancel, src, tail.Revision+1)
 	}
-	late := time.AfterFunc(CallTimeout, cancel)
-	next, err := src.Follow(ctx, tail.Revision, false)
+	// A compaction can remove all events of the newest revision, so a silent watch has stalled only if there is a later revision.
+	mayBeEmpty := at.Revision == tail.Revision
+	if mayBeEmpty {
+		limit = CallTimeout
+	}
+	next, err := startWatch(ctx, cancel, src, tail.Revision)
 	var there source.Revision
 	if err == nil {
-		there, err = next()
+		there, err = within(limit, cancel, fmt.Sprint("revision ", tail.Revision), next)
+		if mayBeEmpty && errors.Is(err, ErrStalled) {
+			return nil, unproven("the source did not return revision %d in time", tail.Revision)
+		}
 	}
 	switch {
-	case !late.Stop():
-		return nil, unproven("the source did not return revision %d in time", tail.Revision)
 	case errors.Is(err, source.ErrCompacted):
 		return nil, unproven("revision %d is compacted", tail.Revision)
 	case err != nil:

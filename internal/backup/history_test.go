@@ -24,7 +24,7 @@ func TestRevisionWithoutChangesNeedsTheSameHash(t *testing.T) {
 	src, err := cluster.Connect()
 	testkit.Must(t, err)
 	for src, want := range map[Source]error{sourceWithHash{src, 1}: nil, sourceWithHash{src, 2}: errUnproven, src: errUnproven} {
-		_, err := recognise(t.Context(), func() {}, src, key, chain.Chain{ClusterID: 7}, key.StateFingerprint(2, 1), chain.Check{})
+		_, err := recognise(t.Context(), func() {}, src, key, chain.Chain{ClusterID: 7}, key.StateFingerprint(2, 1), chain.Check{}, stallLimit)
 		if !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}

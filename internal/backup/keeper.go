@@ -31,6 +31,7 @@ type keeper struct {
 	out    *output // nil until there is something to write
 
 	newest         atomic.Int64 // the source's revision at the last check
+	awaited        atomic.Int64 // the revision for which follow waits; 0 while it waits for the destination
 	audited        atomic.Bool  // the last audit has found the chain intact
 	nudge, drained signal       // to tend when it has work, and from tend when the buffer may have room
 
@@ -54,7 +55,7 @@ func (k *keeper) resume(ctx context.Context, o *output) error {
 	seen.Revision = max(seen.Revision, o.Manifest().Revision)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	next, err := recognise(ctx, cancel, k.src, k.HistoryKey, o.Chain, tail, seen)
+	next, err := recognise(ctx, cancel, k.src, k.HistoryKey, o.Chain, tail, seen, k.watchLimit())
 	if err == nil && o.broken != nil {
 		err = unfit(o.broken)
 	}
@@ -76,14 +77,12 @@ func (k *keeper) begin(ctx, lasting context.Context, verdict error, sole bool) e
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	next, err := k.src.Follow(ctx, at.Revision+1, false)
+	next, err := startWatch(ctx, cancel, k.src, at.Revision+1)
 	if err != nil {
 		return err
 	}
-	begun := new(begunStream)
-	if begun.Stream, err = k.src.Snapshot(ctx); err == nil {
-		begun.first, err = begun.Stream.Recv()
-	}
+	limit := doubled(snapfile.Patience, k.Stats.FailedSnapshots.Load())
+	begun, err := within(limit, cancel, "the snapshot", func() (*begunStream, error) { return beginSnapshot(ctx, k.src) })
 	if err == nil {
 		k.out, err = k.create(ctx, at, verdict)
 	}
@@ -99,6 +98,15 @@ func (k *keeper) begin(ctx, lasting context.Context, verdict error, sole bool) e
 type begunStream struct {
 	snapfile.Stream
 	first *pb.SnapshotResponse
+}
+
+func beginSnapshot(ctx context.Context, src Source) (*begunStream, error) {
+	stream, err := src.Snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	first, err := stream.Recv()
+	return &begunStream{stream, first}, err
 }
 
 func (s *begunStream) Recv() (*pb.SnapshotResponse, error) {
@@ -121,6 +129,7 @@ func (k *keeper) keep(ctx context.Context, cancel func(), next source.Next, resu
 	marks := make(chan chain.Check, 1)         // from the poller to tend, never closed
 	g.Go(func() error { return k.follow(ctx, next, prepared, poll.wake) })
 	g.Go(func() error { return k.write(ctx, prepared) })
+	g.Go(func() error { return k.detectStall(ctx) })
 	g.Go(func() error { return k.watchIdleLeases(ctx) })
 	g.Go(func() error { return poll.run(ctx, marks) })
 	g.Go(func() error { return k.tend(ctx, marks) })
@@ -184,8 +193,12 @@ type prepared struct {
 // follow reads the watch, and calls arrived for each revision.
 func (k *keeper) follow(ctx context.Context, next source.Next, out chan<- prepared, arrived func()) error {
 	keys, lookups := newLeasedKeys(), leaseLookups{src: k.src, newest: k.newest.Load}
-	for {
+	tail, _ := k.out.End()
+	for last := tail.Revision; ; {
+		k.awaited.Store(last + 1)
 		r, err := next()
+		k.awaited.Store(0)
+		last = r.Number
 		if errors.Is(err, source.ErrCompacted) { // the folder or the network is slower than the writes
 			return unfit(err)
 		}

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -155,21 +154,11 @@ func (m *model) changeUsers() {
 	}
 }
 
-// end ends all runs. Those that were taken over have ended by themselves.
+// end ends all runs.
 func (m *model) end(t *testing.T) {
-	clean := 0
 	for _, r := range m.runs {
-		r.stop()
-		<-r.ended
+		r.end(t)
 		m.retired += strings.Count(r.text(), "is deleted: it ended")
-		if r.err == nil {
-			clean++
-		} else if !errors.Is(r.err, ErrTakenOver) {
-			t.Errorf("a run ended with %v", r.err)
-		}
-	}
-	if clean == 0 {
-		t.Error("all runs have ended by themselves")
 	}
 	m.runs = nil
 }

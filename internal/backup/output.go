@@ -88,7 +88,7 @@ func (r *run) claim(ctx context.Context, src Source, cluster uint64) error {
 	}
 	r.setCurrent(nil)
 	h, ok, err := r.To.newest(ctx, cluster, Head.hasMark)
-	if ok && !r.dest.Plain {
+	if ok {
 		h, ok, err = r.waitAsSpare(ctx, src, h)
 	}
 	if !ok {
@@ -277,6 +277,7 @@ func (r *run) mark(ctx context.Context, o *output, c chain.Check) error {
 	err := o.Publish(ctx, r.now(), c, false)
 	if err == nil {
 		r.worked.Store(true)
+		r.stalls.Store(0)
 		r.Stats.noteMark(chain.Mark{Revision: c.Revision, Time: c.Asked})
 	}
 	return err

@@ -70,8 +70,8 @@ type Config struct {
 
 	Stats *Stats // may be nil
 
-	// Connect finds a member that answers. One that is damaged is for when there is no other.
-	Connect func(ctx context.Context, damaged func(member string) bool) (Member, error)
+	// Connect finds a member that answers. It returns a member to avoid only if there is no other.
+	Connect func(ctx context.Context, avoid func(member string) bool) (Member, error)
 	// Report is told what has happened, and Trouble what is in the way, once for each reason. Both may be called at the same time.
 	Report  func(format string, args ...any)
 	Trouble func(error)
@@ -108,6 +108,8 @@ type run struct {
 	pending      *output              // a new chain, until it is complete
 	failures     int                  // since a chain was last complete
 	damaged      map[string]time.Time // members whose snapshot could not be restored, and when to ask them again
+	stalled      map[string]time.Time // members whose watch or snapshot has stalled, and until when others are preferred
+	displaced    bool                 // another run has taken over from this one
 	nextSnapshot time.Time            // the end of the pause after a failed one
 	idle         time.Time            // of the manifest that was last found to have no writer
 
@@ -116,6 +118,7 @@ type run struct {
 	trouble      atomic.Value // the cause of the newest that was reported
 	writes       atomic.Bool  // whether it has begun to write
 	worked       atomic.Bool  // whether it has made a mark
+	stalls       atomic.Int64 // since the last mark
 	noAuthStatus sync.Once    // warns of a source that does not report changes of users
 }
 
@@ -131,7 +134,7 @@ func Run(ctx context.Context, c Config) error {
 	if len(c.HistoryKey) == 0 {
 		c.HistoryKey = []byte(rand.Text())
 	}
-	r := &run{Config: c, damaged: map[string]time.Time{}}
+	r := &run{Config: c, damaged: map[string]time.Time{}, stalled: map[string]time.Time{}}
 	r.dest = archive.Destination{Store: c.To.Store, Recipients: c.Recipients, Key: c.HistoryKey}
 	stopLimit := finishLimit + 3*uploadLimit
 	if c.To.Dir != "" && len(c.Recipients.Names) == 0 {
@@ -190,9 +193,8 @@ func (r *run) loop(ctx context.Context) error {
 		case errors.Is(err, ErrTakenOver):
 			r.discard(ctx)
 			r.Stats.FailedSnapshots.Store(0)
-			if r.setCurrent(nil); r.dest.Plain {
-				return err
-			}
+			r.setCurrent(nil)
+			r.displaced = true
 			r.Report("%v", err)
 			continue // as a spare
 		}
@@ -201,7 +203,7 @@ func (r *run) loop(ctx context.Context) error {
 		if r.failures++; r.failures > 1 {
 			pause = retryInterval
 		}
-		if _, snapshot := errors.AsType[*SnapshotError](err); snapshot || r.failures > 1 {
+		if _, snapshot := errors.AsType[*SnapshotError](err); snapshot || errors.Is(err, ErrStalled) || r.failures > 1 {
 			r.report(err)
 		}
 		if sleep(ctx, pause) != nil {
@@ -272,7 +274,7 @@ func (r *run) once(ctx context.Context) error {
 	if r.failures > 1 {
 		r.flush(ctx)
 	}
-	m, err := r.Connect(ctx, func(member string) bool { return time.Now().Before(r.damaged[member]) })
+	m, err := r.Connect(ctx, r.avoids)
 	if err != nil {
 		return err
 	}
@@ -281,5 +283,13 @@ func (r *run) once(ctx context.Context) error {
 	err = s.follow(ctx)
 	s.leave(s.active)
 	s.leave(s.next)
+	if errors.Is(err, ErrStalled) {
+		r.stalls.Add(1)
+		r.stalled[m.Name] = time.Now().Add(beginAgain)
+	}
 	return err
+}
+
+func (r *run) avoids(member string) bool {
+	return time.Now().Before(r.damaged[member]) || time.Now().Before(r.stalled[member])
 }

@@ -61,7 +61,7 @@ func (r *runner) text() string {
 func start(t *testing.T, c *sample.Cluster, config Config) *runner {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &runner{stop: cancel, ended: make(chan struct{})}
-	config.Connect = func(_ context.Context, damaged func(string) bool) (Member, error) {
+	connect := func(_ context.Context, damaged func(string) bool) (Member, error) {
 		conn, err := c.Connect()
 		if err != nil {
 			return Member{}, err
@@ -71,6 +71,9 @@ func start(t *testing.T, c *sample.Cluster, config Config) *runner {
 			name += "m"
 		}
 		return Member{conn, name, func() {}}, nil
+	}
+	if config.Connect == nil {
+		config.Connect = connect
 	}
 	config.Report = func(format string, args ...any) { r.note(fmt.Sprintf(format, args...)) }
 	config.Warn = config.Report
@@ -179,7 +182,7 @@ func damage(t *testing.T, path string, at int) {
 	}
 }
 
-// TestTakenOver starts a second run on the same folder: the first ends, and says why.
+// TestTakenOver starts a second run on the same folder: the first becomes the spare, and says why.
 func TestTakenOver(t *testing.T) {
 	folder := backups(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -194,15 +197,10 @@ func TestTakenOver(t *testing.T) {
 			c.Put("b", "1", 0) // both write it
 			time.Sleep(time.Second)
 		}
-		select {
-		case <-first.ended:
-			if !errors.Is(first.err, ErrTakenOver) {
-				t.Errorf("the first run ended with %v", first.err)
-			}
-		default:
-			t.Error("the first run goes on")
+		if text := first.text(); !strings.Contains(text, ErrTakenOver.Error()) || !strings.Contains(text, "waits as a spare") {
+			t.Errorf("the first run is not the spare:\n%s", text)
 		}
-		first.stop()
+		first.end(t)
 		time.Sleep(settled)
 		expectAll(t, folder, c)
 		second.end(t)

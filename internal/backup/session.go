@@ -156,7 +156,8 @@ func (s *session) failed(ctx context.Context, err error) error {
 	} else if _, requested := errors.AsType[*SnapshotError](err); !requested && s.active == nil {
 		return err
 	}
-	if err = s.abandon(ctx, err); s.active == nil || source.IsDamage(err) {
+	needsOtherMember := source.IsDamage(err) || errors.Is(err, ErrStalled)
+	if err = s.abandon(ctx, err); s.active == nil || needsOtherMember {
 		return err
 	}
 	s.again = time.After(beginAgain)

@@ -16,20 +16,33 @@ const (
 	queuedMarks = 4
 )
 
-// waitAsSpare returns the newest complete chain of h's cluster once no run writes to it. It keeps waiting if the last writer had
-// another source: two clusters have the same ID if their configuration was copied, and neither may displace the other's backup.
+// isFree reports whether a run may continue a chain without watching it first. A plain chain does not record that its writer has
+// stopped, so a run that starts takes it at once. A displaced run knows of another writer, and must not take the chain back because
+// their clocks differ.
+func (r *run) isFree(h Head) bool {
+	hasNoWriter := h.Manifest != nil && h.Manifest.Stopped || h.updated().Equal(r.idle)
+	seemsAbandoned := r.dest.Plain || r.now().Sub(h.updated()) > staleAge
+	return hasNoWriter || seemsAbandoned && !r.displaced
+}
+
+// waitAsSpare returns the newest complete chain of h's cluster once no run writes to it. It waits for staleAge if the last writer had
+// another source: two clusters have the same ID if their configuration was copied, and a restart must not cost one of them its backup.
 func (r *run) waitAsSpare(ctx context.Context, src Source, h Head) (_ Head, ok bool, err error) {
-	isIdle := func() bool {
-		return h.Manifest != nil && h.Manifest.Stopped || r.now().Sub(h.updated()) > staleAge || h.updated().Equal(r.idle)
-	}
-	if isIdle() {
+	if r.isFree(h) {
 		return h, true, nil
 	}
 	defer r.Stats.Spare.Store(false)
 	r.Report("Watching %s for %v, in case another run is writing it", h.Name, spareWait)
 	var reached []int64 // the source's revision after each new mark of the chain
 	var verdict error
-	for changed := time.Now(); errors.Is(verdict, errDiverged) || !isIdle() && time.Since(changed) < spareWait; {
+	changed := time.Now()
+	mayTakeOver := func() bool {
+		if errors.Is(verdict, errDiverged) {
+			return time.Since(changed) >= staleAge
+		}
+		return r.isFree(h) || time.Since(changed) >= spareWait
+	}
+	for !mayTakeOver() {
 		if err := sleep(ctx, markInterval); err != nil {
 			return h, false, err
 		}
@@ -72,7 +85,9 @@ func (r *run) compare(ctx context.Context, src Source, h Head, reached []int64) 
 	if err != nil {
 		return nil, err
 	}
-	if reached = append(reached[max(0, len(reached)-queuedMarks):], at.Revision); len(reached) > queuedMarks && h.Mark.Revision < reached[0] {
+	reached = append(reached[max(0, len(reached)-queuedMarks):], at.Revision)
+	markIsBehind := len(reached) > queuedMarks && h.Mark.Revision < reached[0]
+	if markIsBehind || h.Mark.Revision > at.Revision {
 		return reached, errDiverged
 	}
 	if h.Manifest == nil {
@@ -82,6 +97,6 @@ func (r *run) compare(ctx context.Context, src Source, h Head, reached []int64) 
 	defer cancel()
 	tail := h.Manifest.Tail
 	tail.State = "" // the source would hash all its data for every mark
-	_, err = recognise(ctx, cancel, src, r.HistoryKey, h.Chain, tail, h.Manifest.Check())
+	_, err = recognise(ctx, cancel, src, r.HistoryKey, h.Chain, tail, h.Manifest.Check(), r.watchLimit())
 	return reached, err
 }

@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -164,7 +165,10 @@ func testSharedDirectory(t *testing.T, old cluster.Release) {
 		run.AwaitLine("is up to date", patience)
 		asRoot(t, c, 0, "role add "+strings.Repeat("r", i+1))
 		put(t, c, "last", "v")
-		if previous != nil {
+		if program == old.Quorumctl {
+			previous.AwaitLine("waits as a spare", 2*patience)
+			stop(t, previous, unix.SIGTERM)
+		} else if previous != nil {
 			if code, output := previous.AwaitExit(patience); code != 5 {
 				t.Errorf("the replaced process has exit code %d\n%s", code, output)
 			}
@@ -211,4 +215,26 @@ func TestStatusOfOddChains(t *testing.T) {
 
 	must(t, os.Remove(filepath.Join(chains[0], "base.db")))
 	expectText(t, h.run(1, "backup", "status", folder, "--quick").Stdout, "DAMAGED: .* base.db is missing", "LATE")
+}
+
+func TestClosedOutputAndHangup(t *testing.T) {
+	t.Parallel()
+	c, folder := single(t, cluster.QuorumKV(t)), filepath.Join(t.TempDir(), "backups")
+	reader, writer, err := os.Pipe()
+	must(t, err)
+	defer writer.Close()
+	must(t, reader.Close())
+	// Under nohup, the backup would inherit an ignored SIGHUP.
+	run := exec.CommandContext(t.Context(), "env", "--default-signal=HUP", cluster.Quorumctl(t), "--endpoints", c.Endpoints()[0],
+		"backup", "run", "--to", folder)
+	run.Stdout, run.Stderr = writer, writer
+	must(t, run.Start())
+	awaitComplete(t, folder)
+	addRoot(t, c)
+	must(t, run.Process.Signal(unix.SIGHUP))
+	if err := run.Wait(); err == nil || err.Error() != "signal: hangup" {
+		t.Errorf("the backup ended with %v", err)
+	}
+	restored, _ := restoreAndStart(t, folder)
+	expectUsers(t, restored, false, "root")
 }

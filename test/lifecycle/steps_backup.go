@@ -17,8 +17,6 @@ import (
 const (
 	snapshotFile = "snapshot.db"
 	backupFolder = "backup"
-	// takenOver is the exit code of "backup run" when a second run uses its folder.
-	takenOver = 5
 )
 
 // backups is the state of the machine that keeps the backups.
@@ -88,8 +86,11 @@ var startBackup = kind{
 			r.awaitBackup(r.writeProbe(r.members()[0]), time.Time{})
 			if first := r.backups.process; c.mistake == twice {
 				r.launchBackup()
-				if code, output := first.AwaitExit(timeout); code != takenOver {
-					r.failf(Procedure, "the first of two backup runs exited with code %d, want %d:\n%s", code, takenOver, output)
+				ctx, cancel := context.WithTimeout(context.Background(), timeout)
+				defer cancel()
+				yielded := first.Prints(ctx, "in case another run is writing", 1)
+				if code, output := first.End(unix.SIGTERM); !yielded || code != 0 {
+					r.failf(Procedure, "the first of two backup runs did not wait as a spare until SIGTERM; exit code %d:\n%s", code, output)
 				}
 			}
 		}

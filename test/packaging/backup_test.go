@@ -78,3 +78,10 @@ func TestPackageHasAllUnits(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupUnitAlwaysRestarts(t *testing.T) {
+	settings := unitSettings(t, "quorumkv-backup.service")
+	if restart, except := settings["Restart"], settings["RestartPreventExitStatus"]; !slices.Equal(restart, []string{"always"}) || except != nil {
+		t.Errorf("the backup can stay down: Restart=%v, except after %v", restart, except)
+	}
+}

@@ -46,7 +46,7 @@ func TestUnitsRestartAfterCrashes(t *testing.T) {
 			t.Errorf("%s stays down after a panic", unit)
 		}
 		for _, signal := range []string{"SIGHUP", "SIGPIPE"} {
-			if !slices.Contains(values("RestartForceExitStatus"), signal) {
+			if !slices.Contains(values("Restart"), "always") && !slices.Contains(values("RestartForceExitStatus"), signal) {
 				t.Errorf("%s stays down after %s", unit, signal)
 			}
 		}

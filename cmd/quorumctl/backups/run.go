@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -41,7 +43,7 @@ requires a temporary snapshot, so the directory or --temp-dir needs space for on
 enabled, the command needs a user with the root role.
 
 Without --recipient, the backup contains every value in clear text. A directory is then at most two seconds behind,
-and if a second command is started on it, the second takes over and the first exits with code 5.
+and if a second command is started on it, the second takes over and the first waits as a spare.
 
 With --recipient or a bucket, revisions are stored every --interval, and a second command waits as a spare while the
 first one works. To continue an encrypted chain, the command needs the --history-key-file of the previous run.
@@ -163,7 +165,8 @@ func (f runFlags) config(run *program.Run, tlsKey string) (c backup.Config, err 
 
 // follow runs the backup until a signal arrives.
 func follow(run *program.Run, set connection.Settings, c backup.Config, to string) error {
-	stop := run.UntilSignal()
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the backup outlasts the reader of its messages
+	stop := run.UntilSignalOrHangup()
 	defer stop.Release()
 	var printing sync.Mutex
 	c.Report = func(format string, args ...any) {
@@ -176,8 +179,8 @@ func follow(run *program.Run, set connection.Settings, c backup.Config, to strin
 	c.Progress = logProgress(run.Stderr, c.To)
 	var member atomic.Value // that was asked last
 	member.Store("")
-	c.Connect = func(ctx context.Context, damaged func(string) bool) (backup.Member, error) {
-		m, err := connect(ctx, set, damaged)
+	c.Connect = func(ctx context.Context, avoid func(string) bool) (backup.Member, error) {
+		m, err := connect(ctx, set, avoid)
 		member.Store(m.Name)
 		return m, err
 	}
@@ -198,12 +201,15 @@ func follow(run *program.Run, set connection.Settings, c backup.Config, to strin
 		return explain(err, to)
 	}
 	c.Report("Stopped. To resume, run the same command again")
+	if stop.Got == syscall.SIGHUP { // a supervisor may not restart the backup after exit code 0
+		run.EndedBy = stop.Got
+	}
 	return nil
 }
 
-// connect finds a member that knows a leader, one that is not damaged if possible.
-func connect(ctx context.Context, set connection.Settings, damaged func(endpoint string) bool) (backup.Member, error) {
-	m, failed := set.Without(damaged).Choose(ctx)
+// connect finds a member that knows a leader, if possible one that need not be avoided.
+func connect(ctx context.Context, set connection.Settings, avoid func(endpoint string) bool) (backup.Member, error) {
+	m, failed := set.Without(avoid).Choose(ctx)
 	if failed != nil {
 		m, failed = set.Choose(ctx)
 	}
@@ -232,6 +238,8 @@ func inWords(member string, err error) string {
 		return "no member responded in time. Diagnosis: " + strings.Join(f.Hints, "; ")
 	case errors.As(err, &f) && len(f.Hints) > 0:
 		return err.Error() + ": " + strings.Join(f.Hints, "; ")
+	case errors.Is(err, backup.ErrStalled):
+		return member + ": " + err.Error() + "; another member is used if there is one"
 	case errors.As(err, new(rpctypes.EtcdError)):
 	case source.Code(err) == codes.DeadlineExceeded, errors.Is(err, context.DeadlineExceeded):
 		return member + " does not respond"
@@ -251,8 +259,6 @@ func explain(err error, folder string) error {
 	f := exit.Errorf(exit.Failure, "%w", err)
 	var file *fs.PathError
 	switch {
-	case errors.Is(err, backup.ErrTakenOver):
-		f.WithCode(exit.Interrupted).Hint("the other `backup run` continues the backup; stop it before you start this one again")
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		f.Hint("free disk space, or use a directory on another disk")
 	case errors.As(err, &file) && errors.Is(err, fs.ErrNotExist):
