@@ -240,6 +240,13 @@ func compareWith(t *testing.T, program string, f *fakeserver.Server, places map[
 	want := transcript{f.Take(), stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}.normal(places)
 	// In some builds of a program, protobuf's text format deliberately puts two spaces between fields.
 	want.stdout = strings.ReplaceAll(want.stdout, "  alarm:", " alarm:")
+	if slices.Contains(args, "make-mirror") { // etcdctl's mirror requests no progress notifications
+		for i, request := range want.requests {
+			if strings.HasPrefix(request, "Watch ") {
+				want.requests[i] += " progress_notify:true"
+			}
+		}
+	}
 	for _, x := range []*transcript{&want, &got} {
 		lines := strings.SplitAfter(x.stderr, "\n")
 		lines = slices.DeleteFunc(lines, func(l string) bool { return !strings.HasPrefix(l, "Error:") })

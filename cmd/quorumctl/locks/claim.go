@@ -2,10 +2,7 @@ package locks
 
 import (
 	"context"
-	"errors"
-	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
@@ -24,40 +21,9 @@ func claim(ctx context.Context, s *connection.Session, ttl int) (*concurrency.Se
 	defer cancel()
 	lease, err := s.Grant(ctx, int64(ttl))
 	if err != nil {
-		return nil, s.Explain(err)
+		return nil, err
 	}
-	claim, err := concurrency.NewSession(s.Client, concurrency.WithLease(lease.ID))
-	if err != nil {
-		return nil, s.Explain(err)
-	}
-	return claim, nil
-}
-
-// await waits for a lock or a leadership until the first signal. Then etcd's package gives up its place in the queue, and would wait for the
-// answer for ever where no server is left.
-func await(s *connection.Session, stop *program.StopSignal, acquire func(context.Context) error) error {
-	acquired := make(chan error, 1)
-	go func() { acquired <- outlastCompactions(stop.Ctx, acquire) }()
-	select {
-	case err := <-acquired:
-		return err
-	case <-stop.Ctx.Done():
-	}
-	select {
-	case err := <-acquired:
-		return err
-	case <-time.After(s.Settings.CommandTimeout):
-		return stop.Ctx.Err()
-	}
-}
-
-// outlastCompactions repeats a wait whose watch could not resume after a reconnection, because its start revision had been compacted.
-func outlastCompactions(ctx context.Context, acquire func(context.Context) error) error {
-	for {
-		if err := acquire(ctx); !errors.Is(err, rpctypes.ErrCompacted) {
-			return err
-		}
-	}
+	return concurrency.NewSession(s.Client, concurrency.WithLease(lease.ID))
 }
 
 // release revokes the lease of a claim, which deletes its key. If no server can be reached, the lease expires.

@@ -1,10 +1,16 @@
 package locks
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
@@ -19,7 +25,11 @@ With a proposal, the command waits until it is elected, prints its key and propo
 is interrupted. With -l, it prints the key and proposal of the current leader and of every later leader.
 
 Leadership is tied to a lease with a TTL of 60 seconds, which the command keeps alive. If no server can be reached
-for that long, the next candidate becomes the leader.`
+for that long, the next candidate becomes the leader. A candidate that is still waiting warns and queues again.
+With -l, the command also outlasts outages, but can miss a leader that came and went during one.`
+
+// observePause is the time before an observer restarts its watch.
+const observePause = time.Second
 
 func newElect(run *program.Run) *cobra.Command {
 	var listen bool
@@ -49,43 +59,66 @@ func newElect(run *program.Run) *cobra.Command {
 		defer s.Close()
 		stop := run.UntilSignal()
 		defer stop.Release()
-		claim, err := claim(stop.Ctx, s, defaultTTL)
+		if listen {
+			return observe(stop.Ctx, run, s, args[0], printer)
+		}
+		var election *concurrency.Election
+		claim, err := queue(stop.Ctx, run, s, defaultTTL, func(ctx context.Context, claim *concurrency.Session) error {
+			election = concurrency.NewElection(claim, args[0])
+			return election.Campaign(ctx, args[1])
+		})
 		if err != nil {
 			return err
 		}
 		defer release(s, claim)
-		election := concurrency.NewElection(claim, args[0])
-		if listen {
-			return observe(run, election, printer, stop)
-		}
-		return campaign(run, s, election, args[1], printer, stop, claim.Done())
+		return lead(run, s, election, printer, stop, claim.Done())
 	}
 	return cmd
 }
 
-// observe prints leaders until the user has enough.
-func observe(run *program.Run, election *concurrency.Election, printer output.KV, stop *program.StopSignal) error {
-	for leader := range election.Observe(stop.Ctx) {
-		if err := printer.Get(leader); err != nil {
-			return err
-		}
-		if err := run.Stdout.Flush(); err != nil {
-			return err
-		}
-	}
-	if stop.Ctx.Err() == nil {
-		return exit.Errorf(exit.Failure, "elect: observer lost").
-			Hint("the watch on the election ended; check the cluster with `quorumctl endpoint health`")
-	}
-	return nil
-}
-
-// campaign waits to be elected and leads until the user has enough.
-func campaign(run *program.Run, s *connection.Session, election *concurrency.Election, proposal string, printer output.KV,
-	stop *program.StopSignal, lost <-chan struct{}) error {
-	if err := await(s, stop, func(ctx context.Context) error { return election.Campaign(ctx, proposal) }); err != nil {
+// observe prints leaders until ctx ends.
+func observe(ctx context.Context, run *program.Run, s *connection.Session, name string, printer output.KV) error {
+	claim, err := claim(ctx, s, defaultTTL)
+	if err != nil {
 		return s.Explain(err)
 	}
+	defer release(s, claim)
+	defer s.WarnOfOutages(run, "the cluster")()
+	ctx = clientv3.WithRequireLeader(ctx) // a partitioned member would stay silent
+	election := concurrency.NewElection(claim, name)
+	var printed *mvccpb.KeyValue
+	for {
+		for leader := range election.Observe(ctx) {
+			if proto.Equal(leader.Kvs[0], printed) {
+				continue
+			}
+			printed = leader.Kvs[0]
+			if err := cmp.Or(printer.Get(leader), run.Stdout.Flush()); err != nil {
+				return err
+			}
+		}
+		// Observe hides why it has ended, so a read decides whether to continue.
+		err := connection.Retry(ctx, run, "reading the election", func() error {
+			_, err := election.Leader(ctx)
+			return err
+		})
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err != nil && !errors.Is(err, concurrency.ErrElectionNoLeader):
+			return s.Explain(err).Because("elect: observer lost").Hint("reading the election failed: %v", err)
+		}
+		run.Warnf("the watch on the election has ended, and restarts at the current leader")
+		select {
+		case <-time.After(observePause):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// lead keeps the leadership until a signal arrives.
+func lead(run *program.Run, s *connection.Session, election *concurrency.Election, printer output.KV, stop *program.StopSignal,
+	lost <-chan struct{}) error {
 	const expired = "elect: session expired"
 	if err := printKey(stop.Ctx, run, s, election.Key(), printer, expired); err != nil {
 		return err // the end of the lease is the end of the leadership

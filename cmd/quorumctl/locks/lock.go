@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os/exec"
@@ -31,7 +32,8 @@ On Windows, nothing is forwarded, and closing the console ends quorumctl.
 Without a command, quorumctl prints the lock's key and holds the lock until it is interrupted.
 
 The lock is tied to a lease with a TTL of --ttl seconds, which quorumctl keeps alive. If no server can be reached
-for that long, or quorumctl is suspended, the lock is lost and another client can acquire it.`
+for that long, or quorumctl is suspended, the lock is lost and another client can acquire it. If quorumctl is
+still waiting for the lock, it warns and queues again.`
 
 func newLock(run *program.Run) *cobra.Command {
 	ttl := 10
@@ -68,12 +70,16 @@ func newLock(run *program.Run) *cobra.Command {
 		defer stop.Release()
 		job := newJob(args[1:])
 		defer job.restoreSignals() // only after the lock is released
-		claim, err := claim(stop.Ctx, s, ttl)
+		var lock *concurrency.Mutex
+		claim, err := queue(stop.Ctx, run, s, ttl, func(ctx context.Context, claim *concurrency.Session) error {
+			lock = concurrency.NewMutex(claim, args[0])
+			return lock.Lock(ctx)
+		})
 		if err != nil {
 			return err
 		}
 		defer release(s, claim)
-		return hold(run, s, claim, args[0], job, printer, stop)
+		return hold(run, s, claim, lock, job, printer, stop)
 	}
 	return cmd
 }
@@ -89,13 +95,9 @@ func lockFlagError(cmd *cobra.Command, err error) error {
 	return err
 }
 
-// hold acquires the lock and keeps it until the command has run or, without one, until the user has enough.
-func hold(run *program.Run, s *connection.Session, claim *concurrency.Session, name string, job *job, printer output.KV,
+// hold keeps the lock until the command has run or, without one, until the user has enough.
+func hold(run *program.Run, s *connection.Session, claim *concurrency.Session, lock *concurrency.Mutex, job *job, printer output.KV,
 	stop *program.StopSignal) error {
-	lock := concurrency.NewMutex(claim, name)
-	if err := await(s, stop, lock.Lock); err != nil {
-		return s.Explain(err)
-	}
 	var err error
 	if len(job.words) > 0 {
 		cmd := run.Subprocess(job.words, "ETCD_LOCK_KEY="+lock.Key(), fmt.Sprintf("ETCD_LOCK_REV=%d", lock.Header().GetRevision()))
@@ -105,7 +107,11 @@ func hold(run *program.Run, s *connection.Session, claim *concurrency.Session, n
 	}
 	ctx, cancel := s.Context()
 	defer cancel()
-	if unlockErr := lock.Unlock(ctx); unlockErr != nil && err == nil {
+	switch unlockErr := lock.Unlock(ctx); {
+	case unlockErr == nil:
+	case len(job.words) > 0: // the exit code is the command's
+		run.Warnf("the lock could not be released, and ends when its lease expires: %v", unlockErr)
+	case err == nil:
 		return s.Explain(unlockErr).Hint("the lock is released when its lease expires")
 	}
 	return err

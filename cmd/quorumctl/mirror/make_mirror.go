@@ -23,8 +23,12 @@ Values are copied; leases and history are not. The changes of one revision are w
 transaction, unless there are more than --max-txn-ops of them. Every 30 seconds, the command prints the number of
 keys that it has written or deleted.
 
-The command runs until it is stopped or fails. If it has mirrored a change, it then prints the --rev value with
-which to resume.`
+The command runs until it is stopped or fails permanently. If the initial copy was complete, it then prints the --rev
+value with which to resume. While a cluster is unreachable, has no leader or is full, the command warns and retries.
+A write to the destination has a time limit only if --command-timeout is set.
+
+A retried write can be applied twice. If a frozen member applies the first attempt late, that can undo a later change
+to the same keys, so compare the clusters before you switch to a destination for which writes were retried.`
 
 type flags struct {
 	prefix       string
@@ -32,6 +36,7 @@ type flags struct {
 	maxTxnOps    uint
 	destPrefix   string
 	noDestPrefix bool
+	limited      bool // --command-timeout is set
 
 	destination    clientv3.SecureConfig
 	user, password string
@@ -86,6 +91,9 @@ func New(run *program.Run) *cobra.Command {
 			return err
 		}
 		defer destination.Close()
+		defer source.WarnOfOutages(run, "the source")()
+		defer destination.WarnOfOutages(run, "the destination")()
+		f.limited = cmd.Flags().Changed("command-timeout")
 		stop := run.UntilSignal()
 		defer stop.Release()
 		return newMirrorer(run, f, source, destination).run(stop)

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,16 +23,19 @@ import (
 // countInterval is the time between two lines on standard output that say how many changes were mirrored.
 const countInterval = 30 * time.Second
 
+const staleKeysHint = "a new copy does not remove keys that the source has deleted; first delete the mirrored keys at the destination"
+
 // mirrorer copies from one cluster to another: first the keys as they are at one revision, then all changes since, in
 // the order of their revisions and one revision in one transaction where that fits.
 type mirrorer struct {
 	program             *program.Run
 	source, destination *connection.Session
 	prefix, destPrefix  string // of a key there and here
-	start               int64  // mirror the changes after this revision; 0: copy everything first
+	limited             bool   // --command-timeout bounds each write
 	maxTxnOps           int    // 0: no limit
 
 	total int64            // keys written or deleted
+	base  int64            // revision of the initial copy; every attempt uses the same, or it would miss deletions
 	done  int64            // revision up to which the destination is known to be complete, 0 when it is not known
 	bar   *pb.ProgressBar  // total for a person
 	tick  <-chan time.Time // when to print total
@@ -42,10 +46,9 @@ func newMirrorer(run *program.Run, f flags, source, destination *connection.Sess
 	if destPrefix == "" && !f.noDestPrefix {
 		destPrefix = f.prefix
 	}
-	start := max(f.rev-1, 0)
 	return &mirrorer{
 		program: run, source: source, destination: destination, prefix: f.prefix, destPrefix: destPrefix,
-		start: start, done: start, maxTxnOps: int(f.maxTxnOps),
+		done: max(f.rev-1, 0), limited: f.limited, maxTxnOps: int(f.maxTxnOps),
 	}
 }
 
@@ -58,8 +61,13 @@ func (m *mirrorer) run(stop *program.StopSignal) error {
 		f = exit.Errorf(stop.ExitCode(), "interrupted") // whatever it broke off
 		m.program.EndedBy = stop.Got                    // as etcdctl's, which knows no signals
 	}
-	if m.done > 0 && !errors.Is(f, rpctypes.ErrCompacted) {
+	if errors.Is(f, rpctypes.ErrCompacted) {
+		f.Hints = []string{"the source has compacted revisions that were not mirrored yet; run the command without --rev to " +
+			"copy all keys again", staleKeysHint}
+	} else if m.done > 0 {
 		f.Hint("to resume: --rev %d", m.done+1)
+	} else if m.total > 0 {
+		f.Hint(staleKeysHint)
 	}
 	return f
 }
@@ -68,18 +76,42 @@ func (m *mirrorer) mirror(ctx context.Context) *exit.Error {
 	ticker := time.NewTicker(countInterval)
 	defer ticker.Stop()
 	m.tick = ticker.C
-	syncer := mirror.NewSyncer(m.source.Client, m.prefix, m.start)
-	if m.start == 0 {
-		if f := m.copyAll(ctx, syncer); f != nil {
+	if m.done == 0 {
+		if f := m.read(ctx, m.copyAll); f != nil {
 			return f
 		}
 	}
-	return m.follow(ctx, syncer.SyncUpdates(ctx))
+	return m.read(ctx, m.follow)
 }
 
-// copyAll writes all keys as they are at a revision that the syncer chooses, and then begins its updates with.
-func (m *mirrorer) copyAll(ctx context.Context, syncer mirror.Syncer) *exit.Error {
-	pages, failed := syncer.SyncBase(ctx)
+// read repeats a phase after a transient failure of the source. A phase returns the source's errors as they are, and an [exit.Error]
+// to end the mirror.
+func (m *mirrorer) read(ctx context.Context, phase func(context.Context) error) (final *exit.Error) {
+	err := connection.Retry(ctx, m.program, "reading the source", func() error {
+		ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx)) // a partitioned member would stay silent
+		defer cancel()
+		if err := phase(ctx); !errors.As(err, &final) {
+			return err
+		}
+		return nil
+	})
+	if err != nil {
+		return m.source.Explain(err)
+	}
+	return final
+}
+
+// copyAll writes all keys as they are at one revision.
+func (m *mirrorer) copyAll(ctx context.Context) error {
+	if m.base == 0 {
+		r, err := m.source.Get(ctx, cmp.Or(m.prefix, "\x00"), clientv3.WithCountOnly())
+		if err != nil {
+			return err
+		}
+		m.base = r.Header.GetRevision()
+	}
+	m.bar = nil
+	pages, failed := mirror.NewSyncer(m.source.Client, m.prefix, m.base).SyncBase(ctx)
 	for page := range pages {
 		if m.bar == nil { // the count of the first page is that of all keys
 			m.bar = m.program.Progress("copied keys:", page.Count)
@@ -92,13 +124,16 @@ func (m *mirrorer) copyAll(ctx context.Context, syncer mirror.Syncer) *exit.Erro
 		}
 	}
 	if err := <-failed; err != nil {
-		return m.source.Explain(err)
+		return err
 	}
+	m.done = m.base
 	return nil
 }
 
-// follow repeats changes until the source or the destination fails.
-func (m *mirrorer) follow(ctx context.Context, updates clientv3.WatchChan) *exit.Error {
+// follow repeats changes until the source or the destination fails. Without progress notifications, the watch of an idle prefix would
+// resume at its last change, which may be compacted.
+func (m *mirrorer) follow(ctx context.Context) error {
+	updates := m.source.Watch(ctx, m.prefix, clientv3.WithPrefix(), clientv3.WithRev(m.done+1), clientv3.WithProgressNotify())
 	m.bar = m.program.Progress("mirrored changes:", 0)
 	defer m.bar.Finish()
 	for {
@@ -110,22 +145,15 @@ func (m *mirrorer) follow(ctx context.Context, updates clientv3.WatchChan) *exit
 				return exit.Errorf(exit.Failure, "the source ended the watch")
 			}
 			if err := r.Err(); err != nil {
-				return m.lost(err)
+				return err
 			}
-			if f := m.repeat(ctx, r.Events); f != nil {
+			if r.IsProgressNotify() {
+				m.done = max(m.done, r.Header.GetRevision())
+			} else if f := m.repeat(ctx, r.Events); f != nil {
 				return f
 			}
 		}
 	}
-}
-
-func (m *mirrorer) lost(err error) *exit.Error {
-	f := m.source.Explain(err)
-	if errors.Is(err, rpctypes.ErrCompacted) {
-		f.Hints = []string{"the source has compacted revisions that were not mirrored yet; run the command without --rev to " +
-			"copy all keys again"}
-	}
-	return f
 }
 
 // repeat makes the changes of whole revisions in the destination.
@@ -158,9 +186,7 @@ func (m *mirrorer) write(ctx context.Context, keys int, op clientv3.Op) *exit.Er
 	if ctx.Err() != nil {
 		return m.source.Explain(ctx.Err())
 	}
-	request, cancel := m.destination.Context()
-	defer cancel()
-	if _, err := m.destination.Do(request, op); err != nil {
+	if err := m.send(ctx, op); err != nil {
 		return m.destination.Explain(err)
 	}
 	m.total += int64(keys)
@@ -171,6 +197,25 @@ func (m *mirrorer) write(ctx context.Context, keys int, op clientv3.Op) *exit.Er
 	default:
 	}
 	return nil
+}
+
+// send repeats a write until the destination accepts it. It never abandons an attempt for another, because the first could still be
+// applied after later writes. Once ctx has ended, the write has --command-timeout to finish.
+func (m *mirrorer) send(ctx context.Context, op clientv3.Op) error {
+	timeout := m.destination.Settings.CommandTimeout
+	request, abandon := context.WithCancel(context.Background())
+	defer abandon()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(timeout, abandon) })()
+	if m.limited {
+		var cancel func()
+		request, cancel = context.WithTimeout(request, timeout)
+		defer cancel()
+	}
+	defer m.program.WarnWhenLate("the mirror makes no progress, because the destination has not accepted a write").Stop()
+	return connection.Retry(request, m.program, "a write to the destination", func() error {
+		_, err := m.destination.Do(request, op)
+		return err
+	})
 }
 
 func (m *mirrorer) printTotal() {
