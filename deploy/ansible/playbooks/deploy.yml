@@ -1,8 +1,10 @@
 ---
 # Brings the cluster to the state that the inventory describes. A failure on a member ends the run.
+# Each play names its strategy, because ansible.cfg may select free, which ignores run_once and any_errors_fatal.
 - name: Check the inventory
   hosts: all
   gather_facts: false
+  strategy: linear
   tasks:
     - name: Require all members
       ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: inventory}
@@ -10,6 +12,7 @@
 - name: Prepare the members
   hosts: quorumkv
   gather_facts: false
+  strategy: linear
   become: true
   any_errors_fatal: true
   timeout: &task_timeout "{{ quorumkv_task_timeout | default(900) }}"
@@ -19,6 +22,7 @@
 - name: Repair unhealthy members, the stopped ones first
   hosts: "{{ groups.quorumkv_to_start | default([]) + groups.quorumkv_to_repair | default([]) or '!all' }}"
   gather_facts: false
+  strategy: linear
   become: true
   serial: 1
   timeout: *task_timeout
@@ -29,6 +33,7 @@
 - name: Add new members
   hosts: "{{ groups.quorumkv_to_join | default('!all') }}"
   gather_facts: false
+  strategy: linear
   become: true
   serial: 1
   timeout: *task_timeout
@@ -39,6 +44,7 @@
 - name: Update the followers
   hosts: "{{ groups.quorumkv_to_update | default('!all') }}"
   gather_facts: false
+  strategy: linear
   become: true
   serial: 1
   timeout: *task_timeout
@@ -53,6 +59,7 @@
 - name: Update the leader
   hosts: "{{ groups.quorumkv_update_last | default('!all') }}"
   gather_facts: false
+  strategy: linear
   become: true
   serial: 1
   timeout: *task_timeout
@@ -63,6 +70,7 @@
 - name: Set up the continuous backup
   hosts: "{{ groups.quorumkv_backup | default('!all', true) }}"
   gather_facts: false
+  strategy: linear
   become: true
   timeout: *task_timeout
   roles: [quorumkv.cluster.backup]
@@ -70,6 +78,7 @@
 - name: Write the files for Prometheus
   hosts: "{{ groups.quorumkv_prometheus | default('!all', true) }}"
   gather_facts: false
+  strategy: linear
   become: true
   timeout: *task_timeout
   roles: [quorumkv.cluster.prometheus]
@@ -77,6 +86,7 @@
 - name: Set up HAProxy
   hosts: "{{ groups.quorumkv_haproxy | default('!all', true) }}"
   gather_facts: false
+  strategy: linear
   become: true
   timeout: *task_timeout
   roles: [quorumkv.cluster.haproxy]
@@ -84,6 +94,7 @@
 - name: Report
   hosts: quorumkv[0]
   gather_facts: false
+  strategy: linear
   tasks:
     - name: Show the status
       ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: status}

@@ -1,8 +1,10 @@
 ---
 # Reboots the members' hosts one at a time, the leader's last. A failure ends the run.
+# Each play names its strategy, because ansible.cfg may select free, which ignores run_once and any_errors_fatal.
 - name: Check the inventory
   hosts: all
   gather_facts: false
+  strategy: linear
   tasks:
     - name: Require all members
       ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: inventory}
@@ -10,6 +12,7 @@
 - name: Check the members
   hosts: quorumkv
   gather_facts: false
+  strategy: linear
   become: true
   any_errors_fatal: true
   timeout: &task_timeout "{{ quorumkv_task_timeout | default(900) }}"
@@ -20,6 +23,7 @@
 - name: Reboot the followers
   hosts: quorumkv
   gather_facts: false
+  strategy: linear
   become: true
   serial: 1
   timeout: *task_timeout
@@ -34,6 +38,7 @@
 - name: Reboot the leader
   hosts: "{{ groups.quorumkv_reboot_last | default('!all') }}"
   gather_facts: false
+  strategy: linear
   become: true
   serial: 1
   timeout: *task_timeout
@@ -44,6 +49,7 @@
 - name: Report
   hosts: quorumkv[0]
   gather_facts: false
+  strategy: linear
   tasks:
     - name: Show the status
       ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: status}
