@@ -64,12 +64,12 @@
       - --pipe
       - --collect
       - --uid=quorumkv
+      - --setenv=BACKUP_TO=/var/lib/quorumkv-backup # the environment file takes precedence
       - --property=EnvironmentFile=/etc/quorumkv/backup.env
       - --property=RuntimeMaxSec={{ quorumkv_timeout }}
       - /bin/sh
       - -c
-      - until sleep 2 && systemctl is-active quorumkv-backup && quorumctl backup status --quick "$0"; do :; done
-      - "{{ quorumkv_backup_environment.BACKUP_TO | default('/var/lib/quorumkv-backup') }}"
+      - until sleep 2 && systemctl is-active quorumkv-backup && quorumctl backup status --quick "$BACKUP_TO"; do :; done
   register: quorumkv_backup_status
   changed_when: false
   failed_when: false
