@@ -383,7 +383,7 @@ ansible: export IMAGES = no
 ansible: dist ## run the Ansible collection over ssh in systemd containers; option: SCENARIOS; needs root and the programs in test/machines/ansible.sh (45 min)
 	test/machines/ansible.sh $(SCENARIOS)
 
-ansible-lint: ## build, install and lint the Ansible collection, and test its decisions; needs ansible-lint (15 s)
+ansible-lint: ## build, install and lint the Ansible collection, and test its decisions; needs ansible-lint and mypy (20 s)
 	deploy/ansible/tests/check.sh
 
 race race-quick: export CGO_ENABLED := 1

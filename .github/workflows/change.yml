@@ -55,7 +55,7 @@ jobs:
           go-version: 1.26.x
           cache-dependency-path: "**/go.sum"
       - if: matrix.target == 'ansible-lint'
-        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends ansible-lint
+        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends ansible-lint mypy
       - if: matrix.target == 'models'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends spin
       - if: matrix.target == 'e2e-main' || matrix.target == 'verdicts-quick'

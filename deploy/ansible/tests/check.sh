@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Builds the collection, installs it outside the checkout, lints that copy, and runs the unit tests. test/machines/ansible.sh runs the playbooks.
+# Builds the collection, installs it outside the checkout, lints that copy, checks the types, and runs the unit tests.
+# test/machines/ansible.sh runs the playbooks.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-if ! lint=$(command -v ansible-lint); then
-	echo "ansible-lint: skipped: there is no ansible-lint"
+if ! lint=$(command -v ansible-lint) || ! command -v mypy >/dev/null; then
+	echo "ansible-lint: skipped: it needs ansible-lint and mypy"
 	[ -z "${QUORUMKV_NO_SKIP:-}" ]
 	exit
 fi
@@ -13,7 +14,9 @@ trap 'rm -rf "$work"' EXIT
 PATH=$(dirname "$lint"):$PATH # ansible-lint rejects another installation's Ansible
 export LC_ALL=C.UTF-8 ANSIBLE_HOME=$work ANSIBLE_COLLECTIONS_PATH=$work/collections XDG_CACHE_HOME=$work/cache
 
-python3 -B tests/test_plan.py
+python3 -B -m unittest tests/test_*.py
+# Ansible has no type information.
+mypy --strict --ignore-missing-imports --allow-subclassing-any --explicit-package-bases --cache-dir=/dev/null plugins
 ../package/collection.sh "$(../package/version.sh)" "$work"
 ansible-galaxy collection install "$work"/*.tar.gz
 ansible-galaxy collection verify --offline quorumkv.cluster

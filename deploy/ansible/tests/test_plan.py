@@ -1,12 +1,9 @@
 """Tests of the decisions to bootstrap, add and replace."""
 
 import itertools
-import sys
 import unittest
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).parent.parent / "plugins/filter"))
-from plan import cluster_plan, membership_plan
+from plugins.filter.plan import cluster_plan, membership_plan
 
 OURS, OTHER = "0" + "a" * 15, "b" * 16
 NAMES = ["kv1", "kv2", "kv3"]
@@ -28,9 +25,9 @@ def member(name, keys=()):
             "identity": {"name": name, "data-dir": "/data"}}
 
 
-def plan(hosts, record, names=NAMES, keys=(), ca=("CA",), adopt=""):
-    members = [member(name, keys) for name in names]
-    admin = {"cluster": "production", "dir": "/admin", "record": record, "ca_names": list(ca), "ca_checksum": "sum"}
+def plan(hosts, record, names=NAMES, keys=(), ca=("CA",), adopt="", cluster="production", dirs=()):
+    members = [dict(member(name, keys), other_dirs=dirs) for name in names]
+    admin = {"cluster": cluster, "dir": "/admin", "record": record, "ca_names": list(ca), "ca_checksum": "sum"}
     return cluster_plan(members, [{"identity": m["identity"], **host} for m, host in zip(members, hosts)], admin, adopt)
 
 
@@ -60,6 +57,10 @@ class ClusterPlan(unittest.TestCase):
             ("unfinished bootstrap", plan([STARTED, BARE, BARE], BEGUN, names=["kv1", "kv2", "kv4"])),
             ("cannot have the name root", plan([BARE] * 3, {}, names=["kv1", "kv2", "root"])),
             ("shares its name", plan([BARE] * 3, {}, names=["kv1", "kv2", "kv2"])),
+            ("on one line", plan([BARE] * 3, {}, cluster="two\nlines")),
+            *[("cannot contain", plan([BARE] * 3, {}, dirs=[d])) for d in ('/a"b', "/a\nb", "/a\\b", "/$HOME")],
+            ("Remove force-new-cluster", plan([MEMBER] * 3, RECORDED, keys=["force-new-cluster"])),
+            ("does not rename", plan([dict(MEMBER, identity={"name": "old", "data-dir": "/data"})] * 3, RECORDED)),
             ("lower case", plan([BARE] * 3, {}, keys=["Force-New-Cluster"])),
             ("stop the service", plan([MEMBER, MEMBER, dict(UNMOUNTED, active=True)], RECORDED)),
         ]:
@@ -89,7 +90,3 @@ class MembershipPlan(unittest.TestCase):
             with self.subTest(host=host, listed=listed, replace=replace):
                 result = membership_plan([member("kv1")], [host], listed, replace, False)
                 self.assertEqual(want, None if result["problems"] else (result["remove"], result["add"]))
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -5,13 +5,16 @@ Unlike with endpoint health, a full quota does not make a member unhealthy.
 """
 
 import json
+from subprocess import CompletedProcess
+from typing import Optional
 
 from ..plugin_utils.admin import AdminAction, Failure, attempts
+from ..plugin_utils.facts import Json, Member
 
 SILENT = {"healthy": False, "leads": False, "has_leader": False, "cluster_id": "", "member_id": ""}
 
 
-def health(done, observer):
+def health(done: CompletedProcess[str], observer: bool) -> Json:
     if done.returncode != 0:
         return dict(SILENT, reason="does not respond: " + done.stderr.strip())
     status = json.loads(done.stdout)
@@ -35,10 +38,10 @@ class ActionModule(AdminAction):
         "advice": {"type": "list", "default": ["Run `quorumctl doctor` in the admin shell."]},
     }
 
-    def act(self, running, wait, advice):
+    def act(self, running: bool, wait: Optional[int], advice: list[str]) -> Json:
         if not running:
             return dict(SILENT)
-        member = self.variable("quorumkv_member")
+        member: Member = self.variable("quorumkv_member")
         client = self.client([member])
         for _ in attempts(wait or 0):
             found = health(client("status", "--write-out=json"), member["observer"])

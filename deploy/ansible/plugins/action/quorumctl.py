@@ -4,8 +4,10 @@ An error that contains the text `accept` counts as a success without a change. `
 """
 
 import json
+from typing import Optional
 
 from ..plugin_utils.admin import AdminAction, Failure, attempts
+from ..plugin_utils.facts import Json
 
 
 class ActionModule(AdminAction):
@@ -16,7 +18,7 @@ class ActionModule(AdminAction):
         "advice": {"type": "list", "default": []},
     }
 
-    def act(self, argv, wait, accept, advice):
+    def act(self, argv: list[str], wait: int, accept: Optional[str], advice: list[str]) -> Json:
         if self._task.check_mode:
             return {"changed": True}
         client = self.client(self.variable("quorumkv_members"))

@@ -4,12 +4,13 @@ import json
 from pathlib import Path
 
 from ..plugin_utils.admin import AdminAction, write_atomically
+from ..plugin_utils.facts import Json, Record
 
 
 class ActionModule(AdminAction):
     ARGUMENTS = {"content": {"type": "dict", "required": True}}
 
-    def act(self, content):
+    def act(self, content: Record) -> Json:
         path = Path(self.variable("quorumkv_admin")["dir"], "cluster.json")
         changed = not path.exists() or json.loads(path.read_bytes()) != content
         if changed and not self._task.check_mode:

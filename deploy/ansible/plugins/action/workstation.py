@@ -8,25 +8,29 @@ import platform
 import shutil
 import tarfile
 from pathlib import Path
+from typing import Optional, cast
 
 from ..plugin_utils.admin import AdminAction, Failure, checksum, show_certificates, write_atomically
 from ..plugin_utils.dist import find
+from ..plugin_utils.facts import Admin, Record
 
 
-def unpack_quorumctl(dist):
+def unpack_quorumctl(dist: Path) -> Path:
     cpu = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
     archive = find(dist, f"quorumkv-*-{platform.system().lower()}-{cpu}.tar.gz", "quorumkv_ctl")
     program = Path.home() / ".quorumkv/.programs" / checksum(archive)[:12] / "quorumctl"
     if not program.exists():
         with tarfile.open(archive) as tar:
-            entry = next(entry for entry in tar if Path(entry.name).name == "quorumctl")
-            write_atomically(program, tar.extractfile(entry).read(), 0o755)
+            file = next((tar.extractfile(entry) for entry in tar if Path(entry.name).name == "quorumctl"), None)
+            if not file:
+                raise Failure(f"{archive} has no quorumctl.", "Run `make dist` again, or set quorumkv_ctl.")
+            write_atomically(program, file.read(), 0o755)
     return program
 
 
-def read_record(path):
+def read_record(path: Path) -> Record:
     try:
-        return json.loads(path.read_bytes()) if path.exists() else {}
+        return cast(Record, json.loads(path.read_bytes())) if path.exists() else {}
     except ValueError as error:
         raise Failure(f"{path} is corrupt: {error}.", "Restore it from your copy.") from error
 
@@ -39,16 +43,16 @@ class ActionModule(AdminAction):
         "program": {"type": "path"},
     }
 
-    def act(self, cluster, dir, dist, program):
-        directory, dist = Path(dir).absolute(), Path(dist).absolute()
-        program = Path(shutil.which(program) or program).absolute() if program else unpack_quorumctl(dist)
+    def act(self, cluster: str, dir: str, dist: str, program: Optional[str]) -> Admin:
+        directory, dist_dir = Path(dir).absolute(), Path(dist).absolute()
+        ctl = Path(shutil.which(program) or program).absolute() if program else unpack_quorumctl(dist_dir)
         ca = directory / "tls/ca.crt"
         return {
             "cluster": cluster,
             "dir": str(directory),
-            "dist": str(dist),
-            "program": str(program),
+            "dist": str(dist_dir),
+            "program": str(ctl),
             "record": read_record(directory / "cluster.json"),
-            "ca_names": [entry.get("name", "unreadable") for entry in show_certificates(program, ca)],
+            "ca_names": [entry.get("name", "unreadable") for entry in show_certificates(str(ctl), ca)],
             "ca_checksum": checksum(ca) if ca.exists() else "",
         }

@@ -2,6 +2,7 @@
 
 import re
 from pathlib import Path
+from typing import Mapping, Union
 from urllib.parse import urlsplit
 
 from ansible.errors import AnsibleFilterError
@@ -9,13 +10,21 @@ from ansible.module_utils.parsing.convert_bool import boolean
 
 from ..module_utils.host import DEFAULT_DATA_DIR
 from ..plugin_utils.dist import find
+from ..plugin_utils.facts import Json, Member
 
 
-def urls(value):
+def urls(value: Union[str, list[str], None]) -> list[str]:
     return re.findall(r"[^,\s]+", value) if isinstance(value, str) else list(value or [])
 
 
-def member(settings, host, given_keys):
+def url_host(url: str) -> str:
+    host = urlsplit(url).hostname
+    if not host:
+        raise AnsibleFilterError(f"The advertised URL '{url}' has no scheme or no host. Write it as https://HOST:PORT.")
+    return host.rstrip(".")
+
+
+def member(settings: Json, host: str, given_keys: list[object]) -> Member:
     """Returns what other hosts need to know about a member. It has no secrets."""
     client_urls, peer_urls = urls(settings["advertise-client-urls"]), urls(settings["initial-advertise-peer-urls"])
     metrics_urls = urls(settings["listen-metrics-urls"])
@@ -31,26 +40,26 @@ def member(settings, host, given_keys):
         "client_address": urlsplit(client_urls[0]).netloc,
         "peer_urls": peer_urls,
         "metrics_port": urlsplit(metrics_urls[0]).port if metrics_urls else None,
-        "hosts": sorted({urlsplit(url).hostname.rstrip(".") for url in client_urls + peer_urls}),
+        "hosts": sorted({url_host(url) for url in client_urls + peer_urls}),
     }
 
 
-def package_file(given, dist, pattern):
+def package_file(given: str, dist: str, pattern: str) -> str:
     return str(Path(given).expanduser().absolute() if given else find(dist, pattern, "quorumkv_package"))
 
 
-def backup_target(variables):
+def backup_target(variables: Mapping[str, str]) -> str:
     """Returns a backup host's metrics address. It reads only the inventory, because --limit may exclude that host."""
     address = variables.get("quorumkv_address") or variables.get("ansible_host") or variables["inventory_hostname"]
     return f"[{address}]:2382" if ":" in address else f"{address}:2382"
 
 
-def haproxy_servers(config, members):
+def haproxy_servers(config: str, members: list[Member]) -> str:
     """Replaces each list of servers in deploy/haproxy/haproxy.cfg, with its first line as the pattern."""
     if not all(m["metrics_port"] for m in members):
         raise AnsibleFilterError("HAProxy checks the members' metrics port. Remove the empty listen-metrics-urls from the settings.")
 
-    def line(pattern, m):
+    def line(pattern: str, m: Member) -> str:
         values = {"kv1": m["name"], "10.0.0.1:2379": m["client_address"], "2381": str(m["metrics_port"])}
         return re.sub("|".join(map(re.escape, values)), lambda found: values[found[0]], pattern)
 
@@ -58,5 +67,5 @@ def haproxy_servers(config, members):
 
 
 class FilterModule:
-    def filters(self):
+    def filters(self) -> dict[str, object]:
         return {f.__name__: f for f in (member, package_file, backup_target, haproxy_servers)}

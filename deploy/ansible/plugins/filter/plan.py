@@ -1,11 +1,15 @@
 """Decides whether a run may bootstrap, add or replace. These filters have no side effects.
 
-`members` are the results of the filter member, `hosts` the results of the module host_info in the same order, and `admin` is the result of
-the action workstation. The workstation's record has `bootstrap` if the playbook created the cluster, and `id` once the cluster has run.
+`members` and `hosts` have the same order.
 """
 
 import re
 import secrets
+from typing import Iterator, Union
+
+from ..plugin_utils.facts import Admin, Host, Json, Member, Record
+
+Pairs = list[tuple[Member, Host]]
 
 MANAGED = "The playbook decides how a member finds its cluster."
 REFUSED_SETTINGS = {
@@ -20,7 +24,9 @@ REFUSED_SETTINGS = {
 }
 
 
-def inventory_problems(members):
+def inventory_problems(members: list[Member], cluster: str) -> Iterator[str]:
+    if not cluster or not cluster.isprintable():  # it appears in comments in scripts and units
+        yield "quorumkv_cluster must be a name on one line."
     for key in sorted({str(key) for m in members for key in m["given_keys"]}):
         if key in REFUSED_SETTINGS:
             yield f"Remove {key} from the settings. {REFUSED_SETTINGS[key]}"
@@ -34,9 +40,11 @@ def inventory_problems(members):
             yield f"{m['host']} shares its name or address with another host. Give each its own quorumkv_name and quorumkv_address."
         if not all(d.startswith("/") for d in m["other_dirs"]):
             yield f"{m['host']}: data-dir and wal-dir must be absolute paths."
+        if any(re.search(r"[\x00-\x1f\"'\\$]", d) for d in m["other_dirs"]):  # systemd or Ansible would interpret them
+            yield f"{m['host']}: data-dir and wal-dir cannot contain quotes, backslashes, dollar signs or control characters."
 
 
-def unreachable_problems(pairs):
+def unreachable_problems(pairs: Pairs) -> Iterator[str]:
     for m, host in pairs:
         if host.get("unreachable"):
             yield (f"{m['host']} is unreachable. Check that ssh logs in without a prompt, and run the playbook again. If the host is "
@@ -45,7 +53,7 @@ def unreachable_problems(pairs):
             yield f"{m['host']} could not be inspected. It needs sudo, Python 3 and systemd. If sudo needs a password, add --ask-become-pass."
 
 
-def host_problems(pairs):
+def host_problems(pairs: Pairs) -> Iterator[str]:
     for m, host in pairs:
         for directory in host["etcd_dirs"]:
             yield f"{m['host']} has etcd's data in {directory}. Follow docs/migrate-from-etcd.md, or use another host."
@@ -55,7 +63,7 @@ def host_problems(pairs):
             yield f"{m['host']} runs a member, but has no data in {host['identity']['data-dir']}. Check its disk, and stop the service."
 
 
-def ca_problems(pairs, admin):
+def ca_problems(pairs: Pairs, admin: Admin) -> Iterator[str]:
     trusting = [(m, host) for m, host in pairs if host["ca_names"]]
     if not admin["ca_names"]:
         if admin["record"] or trusting:
@@ -70,7 +78,7 @@ def ca_problems(pairs, admin):
                    "inventory. If you are rotating the CA, finish that first.")
 
 
-def data_problems(pairs, admin, record, initial_cluster):
+def data_problems(pairs: Pairs, admin: Admin, record: Record, initial_cluster: str) -> Iterator[str]:
     holders = [(m, host) for m, host in pairs if host["has_data"]]
     has_run = "id" in record or any(host["has_join"] for _, host in pairs)
     if has_run and not holders:
@@ -94,7 +102,7 @@ def data_problems(pairs, admin, record, initial_cluster):
                "the service and move the data directory aside on each.")
 
 
-def identity_problems(pairs):
+def identity_problems(pairs: Pairs) -> Iterator[str]:
     for m, host in pairs:
         configured = host["identity"]["name"] or host["cluster_id"]  # a reinstalled host may have kept only its data
         for key, wanted in m["identity"].items():
@@ -103,21 +111,21 @@ def identity_problems(pairs):
                        "or move a member. Restore the value in the inventory, or see docs/membership.md.")
 
 
-def adoption_problems(hosts, admin, cluster_id):
+def adoption_problems(hosts: list[Host], admin: Admin, cluster_id: str) -> Iterator[str]:
     if not any(host["cluster_id"] == cluster_id for host in hosts):
         yield f"No host has the data of cluster {cluster_id}. Correct quorumkv_adopt."
     elif not admin["ca_names"]:
         yield f"Only a cluster with mTLS can be adopted. Enable it as in docs/tls.md, and copy the CA to {admin['dir']}/tls."
 
 
-def cluster_plan(members, hosts, admin, adopt):
+def cluster_plan(members: list[Member], hosts: list[Host], admin: Admin, adopt: Union[str, int]) -> Json:
     """Returns the `problems` that forbid the run, whether it has to `bootstrap`, and the `record` that the workstation should have."""
     pairs, record = list(zip(members, hosts)), admin["record"]
     initial_cluster = ",".join(sorted(f"{m['name']}={url}" for m in members for url in m["peer_urls"]))
     if adopt and str(adopt).zfill(16) != record.get("id"):
         record = {"id": str(adopt).zfill(16)}
     # Each check relies on the earlier ones.
-    for check in (inventory_problems(members), unreachable_problems(pairs), host_problems(pairs), ca_problems(pairs, admin),
+    for check in (inventory_problems(members, admin["cluster"]), unreachable_problems(pairs), host_problems(pairs), ca_problems(pairs, admin),
                   adoption_problems(hosts, admin, record["id"]) if adopt else [],
                   data_problems(pairs, admin, record, initial_cluster), identity_problems(pairs)):
         if problems := list(check):
@@ -129,7 +137,7 @@ def cluster_plan(members, hosts, admin, adopt):
     return {"problems": [], "bootstrap": "id" not in record, "record": record}
 
 
-def membership_plan(members, hosts, listed, replace, bootstrapped):
+def membership_plan(members: list[Member], hosts: list[Host], listed: list[Json], replace: Union[str, list[str]], bootstrapped: bool) -> Json:
     """Compares the inventory with quorumctl member list. Returns `problems`, `notes`, the IDs to `remove` and the hosts to `add`."""
     replace = re.findall(r"[^,\s]+", replace) if isinstance(replace, str) else replace
     problems = [f"quorumkv_replace names {name}, which is not a member in the inventory."
@@ -159,5 +167,5 @@ def membership_plan(members, hosts, listed, replace, bootstrapped):
 
 
 class FilterModule:
-    def filters(self):
+    def filters(self) -> dict[str, object]:
         return {"cluster_plan": cluster_plan, "membership_plan": membership_plan}

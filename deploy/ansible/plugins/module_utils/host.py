@@ -3,6 +3,7 @@
 import os
 import re
 import subprocess
+from typing import Dict, Tuple  # hosts may have a Python before 3.9
 
 PROGRAM = "/usr/bin/quorumkv"
 CONFIG = "/etc/quorumkv/config.yaml"
@@ -10,14 +11,14 @@ DEFAULT_DATA_DIR = "/var/lib/quorumkv/data"
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 
 
-def run(*argv, **environment):
+def run(*argv: str, **environment: str) -> Tuple[int, str]:
     """Returns the exit code and the output of a command, which may take two minutes."""
     done = subprocess.run(("timeout", "--verbose", "--kill-after=5", "120") + argv, env=dict(environment, PATH=PATH), cwd="/", check=False,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     return done.returncode, done.stdout.decode(errors="replace")
 
 
-def read(path):
+def read(path: str) -> str:
     """Returns the text of a file, which is empty if the file does not exist."""
     try:
         with open(path, encoding="utf-8", errors="replace") as file:
@@ -26,21 +27,21 @@ def read(path):
         return ""
 
 
-def unit_properties(name):
+def unit_properties(name: str) -> Dict[str, str]:
     code, output = run("systemctl", "show", "--property=LoadState,ActiveState,UnitFileState,MainPID,ExecMainStartTimestampMonotonic", name)
     if code != 0:
         raise RuntimeError("this host needs systemd: " + output)
     return dict(re.findall(r"(?m)^(\w+)=(.*)", output))
 
 
-def has_data(directory):
+def has_data(directory: str) -> bool:
     return any(os.path.exists(os.path.join(directory, name)) for name in ("identity", "member/quorumkv"))
 
 
 class DryRun:
     """The result of quorumkv --dry-run, as the service's user. The IDs are empty unless a start would restart a member."""
 
-    def __init__(self, program, config):
+    def __init__(self, program: str, config: str) -> None:
         self.code, self.output = run("runuser", "-u", "quorumkv", "--", program, "--dry-run", "--config-file", config,
                                      QUORUMKV_DEFAULT_DATA_DIR=DEFAULT_DATA_DIR)
         ids = re.search(r"(?m)^A start would: +restart member (\w+) of cluster (\w+)", self.output)

@@ -1,5 +1,7 @@
 """The commands for a deb or an rpm file of QuorumKV."""
 
+from typing import Type, Union
+
 from .host import run
 
 
@@ -8,7 +10,7 @@ class Deb:
     unpack = 'dpkg-deb --extract "$1" "$2"'
 
     @staticmethod
-    def is_installed(path):
+    def is_installed(path: str) -> bool:
         wanted = run("dpkg-deb", "--show", "--showformat=installed ${Version}", path)
         found = run("dpkg-query", "--show", "--showformat=${db:Status-Status} ${Version}", "quorumkv")
         # Builds with uncommitted changes share a version.
@@ -20,11 +22,11 @@ class Rpm:
     unpack = 'rpm2archive - <"$1" | tar --extract --gzip --directory "$2"'
 
     @staticmethod
-    def is_installed(path):
+    def is_installed(path: str) -> bool:
         query = ("rpm", "--query", "--nosignature", "--queryformat", "%{NEVRA} [%{FILEDIGESTS}]")
         found = run(*query, "quorumkv")
         return found[0] == 0 and found == run(*query, "--package", path)
 
 
-def format_of(path):
+def format_of(path: str) -> Union[Type[Deb], Type[Rpm]]:
     return Rpm if path.endswith(".rpm") else Deb

@@ -15,6 +15,7 @@ import json
 import os
 import platform
 import re
+from typing import List
 
 from ansible.module_utils.basic import AnsibleModule
 
@@ -23,13 +24,13 @@ from ..module_utils.host import CONFIG, DEFAULT_DATA_DIR, PROGRAM, DryRun, has_d
 CA = "/etc/quorumkv/ca.crt"
 
 
-def setting(config, key):
+def setting(config: str, key: str) -> str:
     """Returns a top-level scalar. Hosts need not have a YAML library."""
     found = re.search(r"(?m)^%s: *(\"[^\"]*\"|'[^']*'|.*?)(?: +#.*)? *$" % key, config)
     return found.group(1).strip("\"'") if found else ""
 
 
-def ca_names():
+def ca_names() -> List[str]:
     if not read(CA):
         return []
     try:
@@ -38,17 +39,17 @@ def ca_names():
         return ["unknown"]
 
 
-def etcd_directories(data_dirs):
+def etcd_directories(data_dirs: List[str]) -> List[str]:
     candidates = set(data_dirs + ["/var/lib/etcd"] + glob.glob("/var/lib/etcd/*"))
     return sorted(d for d in candidates if os.path.isdir(d + "/member/snap") and not has_data(d))
 
 
-def is_new(directory):
+def is_new(directory: str) -> bool:
     """Reports whether a directory is missing or a fresh volume. Any other may be shared, and must keep its owner."""
     return not os.path.exists(directory) or os.stat(directory).st_uid == 0 and set(os.listdir(directory)) <= {"lost+found"}
 
 
-def overrides():
+def overrides() -> List[str]:
     """Returns what would take precedence over the package or the configuration file."""
     files = [path for path in ("/usr/local/bin/quorumkv", "/etc/systemd/system/quorumkv.service") if os.path.lexists(path)]
     harmless = "QUORUMKV_DRILLS_TOKEN=|QUORUMKV_CONFIG_FILE=[\"']?" + CONFIG
@@ -57,14 +58,14 @@ def overrides():
     return files + ["%s in %s" % (name, source) for source, text in sources.items() for name in re.findall(pattern, text)]
 
 
-def package_pattern():
+def package_pattern() -> str:
     cpu = platform.machine()
     if os.path.exists("/etc/debian_version"):
         return "quorumkv_*_%s.deb" % {"x86_64": "amd64", "aarch64": "arm64"}.get(cpu, cpu)
     return "quorumkv-*.%s.rpm" % cpu
 
 
-def main():
+def main() -> None:
     module = AnsibleModule({
         "data_dir": {"type": "path", "default": DEFAULT_DATA_DIR},
         "directories": {"type": "list", "elements": "path", "default": []},

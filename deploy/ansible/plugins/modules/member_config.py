@@ -25,6 +25,7 @@ import os
 import re
 import shutil
 import tempfile
+from typing import Any, Dict, List, Optional
 
 from ansible.module_utils.basic import AnsibleModule
 
@@ -36,7 +37,7 @@ STARTED_WITH = "/run/quorumkv/config.yaml"  # the unit copies the configuration 
 FIRST_START_ONLY = ("join:", "observer:", "initial-cluster:", "initial-cluster-token:")
 
 
-def render(settings):
+def render(settings: Dict[str, Any]) -> str:
     """Returns YAML with one line for each setting. Lists are written as for flags."""
     config = HEADER
     for key, value in sorted(settings.items()):
@@ -47,15 +48,16 @@ def render(settings):
     return config
 
 
-def without_first_start(config):
+def without_first_start(config: str) -> str:
     return "".join(line for line in config.splitlines(True) if not line.startswith(FIRST_START_ONLY + ("#",)))
 
 
-def redact(config):
-    return re.sub(r"(?mi)(drills-token\W*?:).*", r"\1 (hidden)", config)
+def redact(config: str) -> str:
+    """Hides the token, which a handwritten file may spell differently or continue on indented lines."""
+    return re.sub(r"(?i)(drills[-_]token\W*?:).*(\n+[ \t].*)*", r"\1 (hidden)", config)
 
 
-def write(path, config):
+def write(path: str, config: str) -> None:
     with tempfile.NamedTemporaryFile("w", encoding="utf-8", dir=os.path.dirname(path), delete=False) as file:
         shutil.chown(file.name, group="quorumkv")
         os.chmod(file.name, 0o640)
@@ -65,7 +67,7 @@ def write(path, config):
     os.replace(file.name, path)
 
 
-def runs_with(pid, config):
+def runs_with(pid: str, config: str) -> bool:
     try:
         program = os.readlink("/proc/%s/exe" % pid)  # ends in "(deleted)" once a package has replaced it
     except FileNotFoundError:
@@ -73,7 +75,7 @@ def runs_with(pid, config):
     return program == PROGRAM and without_first_start(read(STARTED_WITH)) == without_first_start(config)
 
 
-def validate(settings, new_package, cluster_id, unit):
+def validate(settings: Dict[str, Any], new_package: Optional[str], cluster_id: Optional[str], unit: Dict[str, str]) -> List[str]:
     """Returns the problems that a dry run finds, with the server of new_package or else the installed one."""
     empty = not has_data(settings.get("data-dir") or DEFAULT_DATA_DIR)
     with tempfile.TemporaryDirectory(prefix="quorumkv-dry-run-", dir="/var/cache") as scratch:  # /tmp may forbid programs
@@ -94,7 +96,7 @@ def validate(settings, new_package, cluster_id, unit):
     return []
 
 
-def main():
+def main() -> None:
     module = AnsibleModule({
         "settings": {"type": "dict", "required": True},
         "secret": {"no_log": True},

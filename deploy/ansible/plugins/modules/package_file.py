@@ -22,7 +22,7 @@ from ..module_utils.package import format_of
 LOCK_TIMEOUT = 300  # automatic updates hold the package manager's lock, especially on a new host
 
 
-def main():
+def main() -> None:
     module = AnsibleModule({"path": {"type": "path", "required": True}}, supports_check_mode=True)
     path = module.params["path"]
     package = format_of(path)

@@ -18,7 +18,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.host import unit_properties
 
 
-def main():
+def main() -> None:
     module = AnsibleModule({"name": {"required": True}, "files": {"type": "list", "elements": "path", "required": True}},
                            supports_check_mode=True)
     unit = unit_properties(module.params["name"])

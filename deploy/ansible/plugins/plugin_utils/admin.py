@@ -6,8 +6,11 @@ import os
 import subprocess
 import time
 from pathlib import Path
+from typing import Any, Callable, Iterator, Mapping, Optional, Union, cast
 
 from ansible.plugins.action import ActionBase
+
+from .facts import Admin, Json, Member
 
 COMMAND_TIMEOUT = 60
 
@@ -16,7 +19,7 @@ class Failure(Exception):
     """Fails the task. Each argument is a line of the message."""
 
 
-def quorumctl(program, *argv):
+def quorumctl(program: str, *argv: Union[str, Path]) -> subprocess.CompletedProcess[str]:
     # The playbook may run in the admin shell of another cluster.
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("ETCDCTL_", "QUORUMCTL_"))}
     try:
@@ -26,21 +29,21 @@ def quorumctl(program, *argv):
         return subprocess.CompletedProcess(argv, 1, "", str(timeout))
 
 
-def show_certificates(program, path):
+def show_certificates(program: str, path: Path) -> list[Json]:
     """Returns the entries of quorumctl cert show, or none if the path does not exist."""
     if not path.exists():
         return []
     shown = quorumctl(program, "cert", "show", "--write-out=json", path)
     if not shown.stdout:
         raise Failure(*shown.stderr.splitlines())
-    return json.loads(shown.stdout)
+    return cast(list[Json], json.loads(shown.stdout))
 
 
-def checksum(path):
+def checksum(path: Path) -> str:
     return hashlib.sha256(path.read_bytes()).hexdigest()
 
 
-def write_atomically(path, content, mode):
+def write_atomically(path: Path, content: bytes, mode: int) -> None:
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     temporary = path.with_name(f".{path.name}.{os.getpid()}")
     with open(temporary, "wb") as file:
@@ -51,7 +54,7 @@ def write_atomically(path, content, mode):
     temporary.replace(path)
 
 
-def attempts(seconds):
+def attempts(seconds: int) -> Iterator[None]:
     """Yields at once, and then every second until the time is over."""
     deadline = time.monotonic() + seconds
     yield
@@ -63,11 +66,12 @@ def attempts(seconds):
 class AdminAction(ActionBase):
     """A subclass has ARGUMENTS, which is an argument spec, and the method act, which takes those arguments and returns the result."""
 
+    act: Callable[..., Mapping[str, object]]
     _requires_connection = False
 
-    def run(self, tmp=None, task_vars=None):
+    def run(self, tmp: None = None, task_vars: Optional[Json] = None) -> Mapping[str, object]:
         super().run(tmp, task_vars)
-        self._variables = task_vars
+        self._variables = task_vars or {}
         try:
             return self.act(**self.validate_argument_spec(self.ARGUMENTS)[1])
         except Failure as failure:
@@ -75,12 +79,12 @@ class AdminAction(ActionBase):
         except OSError as error:
             return {"failed": True, "msg": f"On the workstation: {error}"}
 
-    def variable(self, name):
+    def variable(self, name: str) -> Any:
         return self._templar.template(self._variables[name])
 
-    def client(self, members):
+    def client(self, members: list[Member]) -> Callable[..., subprocess.CompletedProcess[str]]:
         """Returns a function that runs quorumctl as root, with these members as its endpoints."""
-        admin = self.variable("quorumkv_admin")
+        admin: Admin = self.variable("quorumkv_admin")
         tls = Path(admin["dir"], "tls")
         return lambda *argv: quorumctl(admin["program"], *argv, "--endpoints", ",".join(m["client_url"] for m in members),
                                        "--cacert", tls / "ca.crt", "--cert", tls / "client-root.crt", "--key", tls / "client-root.key")

@@ -1,11 +1,12 @@
 """Finds the files of make dist."""
 
 from pathlib import Path
+from typing import Union
 
 from ansible.errors import AnsibleError
 
 
-def find(dist, pattern, alternative):
+def find(dist: Union[str, Path], pattern: str, alternative: str) -> Path:
     found = sorted(Path(dist).glob(pattern))
     if len(found) != 1:
         raise AnsibleError(f"{dist} must have exactly one file {pattern}, but has {len(found)}. "

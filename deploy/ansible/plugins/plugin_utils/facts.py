@@ -1,0 +1,57 @@
+"""The types of the values that the playbooks pass from one plugin to another."""
+
+from typing import Any, Optional, TypedDict
+
+Json = dict[str, Any]
+
+
+class Member(TypedDict):
+    """The result of the filter member."""
+
+    host: str
+    name: str
+    given_keys: list[object]
+    identity: dict[str, str]
+    other_dirs: list[str]
+    observer: bool
+    client_url: str
+    client_address: str
+    peer_urls: list[str]
+    metrics_port: Optional[int]
+    hosts: list[str]
+
+
+class Host(TypedDict, total=False):
+    """What the plan reads from the module host_info. A host that is unreachable or has failed has no other fields."""
+
+    unreachable: bool
+    failed: bool
+    active: bool
+    overrides: list[str]
+    identity: dict[str, str]
+    has_join: bool
+    bootstrap_token: str
+    has_data: bool
+    etcd_dirs: list[str]
+    cluster_id: str
+    ca_names: list[str]
+    checksums: dict[str, Optional[str]]
+
+
+class Record(TypedDict, total=False):
+    """The file cluster.json. It has `bootstrap` if the playbook created the cluster, and `id` once the cluster has run."""
+
+    bootstrap: dict[str, str]
+    id: str
+
+
+class Admin(TypedDict):
+    """The result of the action workstation."""
+
+    cluster: str
+    dir: str
+    dist: str
+    program: str
+    record: Record
+    ca_names: list[str]
+    ca_checksum: str
