@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
@@ -65,7 +66,11 @@ func newElect(run *program.Run) *cobra.Command {
 		var election *concurrency.Election
 		claim, err := queue(stop.Ctx, run, s, defaultTTL, func(ctx context.Context, claim *concurrency.Session) error {
 			election = concurrency.NewElection(claim, args[0])
-			return election.Campaign(ctx, args[1])
+			for { // a compaction leaves the key alone, so the candidate can keep its place
+				if err := election.Campaign(ctx, args[1]); !errors.Is(err, rpctypes.ErrCompacted) {
+					return err
+				}
+			}
 		})
 		if err != nil {
 			return err

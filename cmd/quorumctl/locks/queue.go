@@ -16,29 +16,52 @@ import (
 type acquirer func(context.Context, *concurrency.Session) error
 
 // queue waits for a lock or a leadership until ctx ends, and returns the claim that has it. A waiter holds nothing yet, so it
-// queues again if it loses its lease.
+// queues again if it loses its lease, or if its watch cannot resume after a compaction.
+//
+// Each attempt has its own lease, and therefore its own key. A failed attempt to lock deletes its key unconditionally, and that
+// request can take effect after a later attempt has succeeded.
 func queue(ctx context.Context, run *program.Run, s *connection.Session, ttl int, acquire acquirer) (*concurrency.Session, error) {
 	c, err := claim(ctx, s, ttl)
 	if err != nil {
 		return nil, s.Explain(err)
 	}
 	defer s.WarnOfOutages(run, "the cluster")()
-	for err == nil {
-		err = connection.Retry(ctx, run, "waiting in the queue", func() error { return await(ctx, s, c, acquire) })
-		leaseIsLost := c.Ctx().Err() != nil || errors.Is(err, concurrency.ErrSessionExpired) || errors.Is(err, rpctypes.ErrLeaseNotFound)
-		if err == nil && !leaseIsLost {
-			return c, nil
-		}
-		release(s, c)
-		if leaseIsLost {
-			run.Warnf("the lease was lost during the wait; the command queues again with a new lease")
-			err = connection.Retry(ctx, run, "granting a lease", func() (err error) {
-				c, err = claim(ctx, s, ttl)
+	used := false
+	err = connection.Retry(ctx, run, "waiting in the queue", func() error {
+		for {
+			if used {
+				next, err := replace(ctx, s, c, ttl)
+				if err != nil {
+					return err
+				}
+				c = next
+			}
+			used = true
+			err := await(ctx, s, c, acquire)
+			leaseIsLost := c.Ctx().Err() != nil || errors.Is(err, concurrency.ErrSessionExpired) || errors.Is(err, rpctypes.ErrLeaseNotFound)
+			if leaseIsLost {
+				run.Warnf("the lease was lost during the wait; the command queues again with a new lease")
+			} else if !errors.Is(err, rpctypes.ErrCompacted) {
 				return err
-			})
+			}
 		}
+	})
+	if err != nil {
+		release(s, c)
+		return nil, s.Explain(err)
 	}
-	return nil, s.Explain(err)
+	return c, nil
+}
+
+// replace revokes the lease of a claim, whose key could block the queue, and returns a new claim.
+func replace(ctx context.Context, s *connection.Session, old *concurrency.Session, ttl int) (*concurrency.Session, error) {
+	old.Orphan()
+	request, cancel := context.WithTimeout(ctx, s.Settings.CommandTimeout)
+	defer cancel()
+	if _, err := s.Revoke(request, old.Lease()); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+		return nil, err
+	}
+	return claim(ctx, s, ttl)
 }
 
 // await runs acquire until ctx or the claim ends. etcd's package then gives up its place in the queue, and would wait forever for the
@@ -48,7 +71,7 @@ func await(ctx context.Context, s *connection.Session, c *concurrency.Session, a
 	defer cancel()
 	defer context.AfterFunc(c.Ctx(), cancel)()
 	acquired := make(chan error, 1)
-	go func() { acquired <- outlastCompactions(waiting, c, acquire) }()
+	go func() { acquired <- acquire(waiting, c) }()
 	select {
 	case err := <-acquired:
 		return err
@@ -59,14 +82,5 @@ func await(ctx context.Context, s *connection.Session, c *concurrency.Session, a
 		return err
 	case <-time.After(s.Settings.CommandTimeout):
 		return ctx.Err()
-	}
-}
-
-// outlastCompactions repeats a wait whose watch could not resume after a reconnection, because its start revision had been compacted.
-func outlastCompactions(ctx context.Context, c *concurrency.Session, acquire acquirer) error {
-	for {
-		if err := acquire(ctx, c); !errors.Is(err, rpctypes.ErrCompacted) {
-			return err
-		}
 	}
 }
