@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/cheggaaa/pb/v3"
@@ -212,10 +213,23 @@ func (m *mirrorer) send(ctx context.Context, op clientv3.Op) error {
 		defer cancel()
 	}
 	defer m.program.WarnWhenLate("the mirror makes no progress, because the destination has not accepted a write").Stop()
+	warn := sync.OnceFunc(func() {
+		m.program.Warnf("a write with an unknown outcome is repeated; if the earlier attempt is applied late, it can undo a later change\n" +
+			"Hint: compare the clusters before you switch to the destination")
+	})
+	var err error
 	return connection.Retry(request, m.program, "a write to the destination", func() error {
-		_, err := m.destination.Do(request, op)
+		if err != nil && !isRejection(err) {
+			warn()
+		}
+		_, err = m.destination.Do(request, op)
 		return err
 	})
+}
+
+// isRejection reports whether a write that failed with a transient error cannot take effect later.
+func isRejection(err error) bool {
+	return errors.Is(err, rpctypes.ErrNoSpace) || errors.Is(err, rpctypes.ErrTooManyRequests) || errors.Is(err, rpctypes.ErrAuthOldRevision)
 }
 
 func (m *mirrorer) printTotal() {
