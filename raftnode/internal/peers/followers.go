@@ -75,7 +75,7 @@ func (t *Table) Forwarded(id uint64) uint64 { return t.get(id).forwarded }
 // A follower falls behind in three steps. The more a reaction costs, the later it comes:
 //
 //	not KeepsUp  one election timeout   no membership change, failure tolerance or transfer counts on it
-//	LeftBehind   two election timeouts  it redirects its clients
+//	LeftBehind   two election timeouts  it redirects its clients and, if it is idle, may succeed a leader without space
 //	Stuck        the request timeout    it fails its health checks, and the cluster needs the disk space of the others
 
 // KeepsUp reports whether a member is alive, and has stored everything that the leader's log had an election timeout ago.
