@@ -59,6 +59,21 @@ dist: ## build archives, packages, images, the Ansible collection, SBOMs and che
 release: package-tests ## build the files of make dist as a release, with release notes; see docs/releasing.md
 	GO='$(GO)' deploy/package/dist.sh --release
 
+# With QUORUMKV_NO_SKIP, each of these suites must fail if the machine cannot run it. The first line needs an idle machine.
+RELEASE_SUITES := time-limits states kubernetes drills
+RELEASE_SUITES += can-stop survival verdicts patroni full-disk alerts pods etcd-tests takeover machines packages ansible
+RELEASE_SUITES += power-loss conditions soak endurance
+
+GIVEN_VARIABLES = $(foreach name,$(sort $(.VARIABLES)),$(if $(findstring command line,$(origin $(name))),$(name)))
+RECORDED_STEPS  = $(RUN_STEPS) -records suite-results -since '$(or $(SINCE),HEAD)'
+
+release-tests: export SUITE_OPTIONS = $(foreach name,$(filter-out SUITES SINCE,$(GIVEN_VARIABLES)),$(name)=$($(name)))
+release-tests: ## run or resume the long suites of a release; options: SUITES, SINCE; needs root; see docs/releasing.md (over 8 h)
+	@$(RECORDED_STEPS) -options "$$SUITE_OPTIONS" -repeat '$(SUITES)' $(RELEASE_SUITES)
+
+release-results: ## print the commit, result and duration of each suite of make release-tests; option: SINCE
+	@$(RECORDED_STEPS) -print $(RELEASE_SUITES)
+
 package-tests: ## test the image builder of make dist
 	cd deploy/package && $(GO) vet ./... && $(GO) test -count=1 ./...
 
@@ -371,6 +386,7 @@ drills-docker: build ## run the split-brain drill in containers; needs Docker (1
 	test/drills/docker.sh
 
 machines: build ## run the commands of the operations pages in systemd containers; needs root and systemd-nspawn
+	$(PROGRAMS) etcd etcdutl
 	test/machines/machines.sh
 	test/machines/production.sh
 	test/machines/debian.sh
@@ -466,4 +482,5 @@ clean: ## remove bin/ and the data of make run
 	time-limits compare etcd-tests takeover chart manifests pods kubernetes envtest kubeadm alerts drills memory-limit drills-docker machines packages \
 	race race-quick fuzz fuzz-quick bench bench-quick bench-rows bench-growth capacity bench-kubernetes bench-paths vulncheck lint-workflows clean \
 	test-full programs unit-short e2e-short package-tests conditions survival can-stop availability restore-at-scale endurance placement models \
-	full-disk power-loss power-loss-quick patroni states presubmit stress unit-rest sim-first sim-rest verdicts verdicts-quick ansible ansible-lint
+	full-disk power-loss power-loss-quick patroni states presubmit stress unit-rest sim-first sim-rest verdicts verdicts-quick ansible ansible-lint \
+	release-tests release-results

@@ -1,17 +1,25 @@
 // Command steps runs make targets one after another, continues after a failure, and ends with a summary.
 //
 //	go run -C test/tools ./steps [-background TARGET,...] [-budget DURATION] TARGET...
+//
+// With -records, it runs the long suites of a release, and resumes an earlier run; see docs/releasing.md.
+//
+//	go run -C test/tools ./steps -records DIRECTORY [-since COMMIT] [-options TEXT] [-repeat 'TARGET...' | -print] TARGET...
 package main
 
 import (
 	"cmp"
+	"context"
 	"flag"
 	"fmt"
 	"io"
+	"log"
 	"os"
+	"os/signal"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/quorumkv/quorumkv/test/tools/internal/repository"
@@ -22,14 +30,49 @@ func main() {
 	r := runner{out: os.Stdout, make: []string{cmp.Or(os.Getenv("MAKE"), "make"), "--no-print-directory"}}
 	flag.StringVar(&r.background, "background", "", "run these targets, separated by commas, beside those after them, at the lowest priority")
 	flag.DurationVar(&r.budget, "budget", 0, "warn if all targets together take longer")
+	records := flag.String("records", "", "keep the results in this directory, and run only the targets that have not passed")
+	since := flag.String("since", "HEAD", "-records: accept the results of this commit and of later commits")
+	options := flag.String("options", "", "-records: show these options of make beside the results")
+	repeat := flag.String("repeat", "", "-records: run only these targets, separated by spaces, even if they have passed")
+	printOnly := flag.Bool("print", false, "-records: print the results, and run nothing")
 	flag.Parse()
 	if flag.NArg() == 0 {
 		flag.Usage()
 		os.Exit(2)
 	}
-	if !r.run(flag.Args()) {
+	if *records == "" {
+		exit(r.run(flag.Args()), nil)
+	}
+	suites := suiteRunner{out: r.out, make: r.make, records: recordDir(*records), since: *since, options: *options}
+	var err error
+	switch {
+	case *printOnly:
+	case *repeat != "":
+		err = suites.repeat(untilSignal(), strings.Fields(*repeat), flag.Args())
+	default:
+		err = suites.resume(untilSignal(), flag.Args())
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+	exit(printTable(r.out, suites.records, flag.Args(), *since))
+}
+
+func exit(passed bool, err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+	if !passed {
 		os.Exit(1)
 	}
+	os.Exit(0)
+}
+
+// untilSignal returns a context that SIGINT or SIGTERM cancels. The running suite gets the signal through the process group, and this
+// process must keep reading its output, or SIGPIPE would end the suite's cleanup of containers and mounts.
+func untilSignal() context.Context {
+	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	return ctx
 }
 
 type runner struct {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"os/exec"
@@ -16,12 +17,21 @@ type result struct {
 	err       error
 	took, cpu time.Duration
 	notable   []string // lines that the summary repeats
+	skipped   bool     // a script or recipe said that it skipped its tests
 }
+
+// signaled reports whether a signal ended the command.
+func (r result) signaled() bool {
+	exited, ok := errors.AsType[*exec.ExitError](r.err)
+	return ok && !exited.Exited()
+}
+
+var skipMessage = regexp.MustCompile(`^\S+: skipped`)
 
 const maxNotable = 20
 
 // notable matches the lines that name a failed test or package, or something that was skipped.
-var notable = regexp.MustCompile(`^(--- (FAIL|SKIP): |FAIL\s+\S|panic: |\S+: skipped)`)
+var notable = regexp.MustCompile(`^(--- (FAIL|SKIP): |FAIL\s+\S|panic: )|` + skipMessage.String())
 
 // firstFailedSubtest reports whether line names the first failed subtest of a test. Further subtests would displace other tests.
 func (r result) firstFailedSubtest(line string) bool {
@@ -64,6 +74,7 @@ func runStep(out io.Writer, target string, command []string, silence time.Durati
 			if !strings.HasSuffix(line, "[no test files]") {
 				fmt.Fprintln(out, line)
 			}
+			res.skipped = res.skipped || skipMessage.MatchString(line)
 			if (notable.MatchString(line) || res.firstFailedSubtest(line) || res.firstMessage(line)) && len(res.notable) < maxNotable {
 				res.notable = append(res.notable, fmt.Sprintf("%.300s", line))
 			}

@@ -12,7 +12,7 @@ import (
 const root = "../../../"
 
 // forPeople are the targets that test nothing, or only a part of what other targets test.
-var forPeople = strings.Fields("help run clean docs generate manifests quick e2e presubmit stress sim")
+var forPeople = strings.Fields("help run clean docs generate manifests quick e2e presubmit stress sim release-tests release-results")
 
 // words returns the words that the first group of a pattern matches anywhere in a text.
 func words(pattern, text string) (found []string) {
@@ -50,11 +50,26 @@ func TestEveryTargetIsInAWorkflow(t *testing.T) {
 	}
 }
 
+func releaseSuites(t *testing.T) []string {
+	return words(`^RELEASE_SUITES +[:+]= (.*)`, read(t, root+"Makefile"))
+}
+
+// make succeeds without running anything for a phony target that has no rule, and for a name that is an existing directory.
+func TestReleaseSuitesArePhonyTargets(t *testing.T) {
+	makefile := read(t, root+"Makefile")
+	described, phony := words(`^([a-z0-9-]+):.*## `, makefile), words(`^\.PHONY:((?:.*\\\n)*.*)`, makefile)
+	for _, suite := range releaseSuites(t) {
+		if !slices.Contains(described, suite) || !slices.Contains(phony, suite) {
+			t.Errorf("the suite %s is not a phony target that make help lists", suite)
+		}
+	}
+}
+
 // A time limit fails only if its environment variable is set. make time-limits sets it for the product's module and for the module test,
 // but does not reach the modules below test.
 func TestEveryTimeLimitIsEnforced(t *testing.T) {
 	enforcing := words(`^([a-z0-9-]+): export QUORUMKV_TIME_LIMITS := 1$`, read(t, root+"Makefile"))
-	release, modules := read(t, root+"docs/releasing.md"), os.DirFS(root+"test")
+	release, modules := releaseSuites(t), os.DirFS(root+"test")
 	targets := map[string]bool{"time-limits": true}
 	err := fs.WalkDir(modules, ".", func(file string, _ fs.DirEntry, err error) error {
 		top, _, _ := strings.Cut(file, "/")
@@ -71,7 +86,7 @@ func TestEveryTimeLimitIsEnforced(t *testing.T) {
 		if !slices.Contains(enforcing, target) {
 			t.Errorf("make %s does not enforce its time limits", target)
 		}
-		if !strings.Contains(release, "`make "+target+"`") {
+		if !slices.Contains(release, target) {
 			t.Errorf("a release does not require make %s", target)
 		}
 	}

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+type outcome string
+
+const (
+	suiteNotRun     outcome = "not run"
+	suiteUnfinished outcome = "unfinished" // interrupted, or still running
+	suiteSkipped    outcome = "SKIPPED"
+	suiteFailed     outcome = "FAILED"
+	suitePassed     outcome = "passed"
+)
+
+// record describes the latest run of a suite.
+type record struct {
+	checkout
+	Outcome  outcome
+	Took     time.Duration
+	Options  string   // the variables on make's command line, which can shrink a suite
+	FailedAt []string // the commits of all failed runs, so that a retry hides no failure
+}
+
+func (r record) passedAtOneOf(commits []string) bool {
+	return r.Outcome == suitePassed && !r.Dirty && slices.Contains(commits, r.Commit)
+}
+
+// recordDir is a directory with the record of each suite, and the log of each run.
+type recordDir string
+
+func (d recordDir) path(suite string) string { return filepath.Join(string(d), suite+".json") }
+
+func (d recordDir) load(suite string) (r record, err error) {
+	text, err := os.ReadFile(d.path(suite))
+	if errors.Is(err, fs.ErrNotExist) {
+		return record{Outcome: suiteNotRun}, nil
+	}
+	if err != nil {
+		return r, err
+	}
+	if err := json.Unmarshal(text, &r); err != nil {
+		return r, fmt.Errorf("read %s: %w\nDelete the file to run the suite again", d.path(suite), err)
+	}
+	return r, nil
+}
+
+// save replaces a suite's record, but keeps the list of failed runs.
+func (d recordDir) save(suite string, r record) error {
+	previous, err := d.load(suite)
+	if err != nil {
+		return err
+	}
+	r.FailedAt = previous.FailedAt
+	if r.Outcome == suiteFailed && !r.Dirty {
+		r.FailedAt = append(r.FailedAt, r.Commit)
+	}
+	text, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(string(d), 0o777); err != nil {
+		return err
+	}
+	temporary := d.path(suite) + ".tmp"
+	if err := os.WriteFile(temporary, text, 0o666); err != nil {
+		return err
+	}
+	return os.Rename(temporary, d.path(suite))
+}
+
+func (d recordDir) createLog(suite string) (*os.File, error) {
+	return os.Create(filepath.Join(string(d), suite+time.Now().Format("-20060102-150405.000")+".log"))
+}

@@ -1,0 +1,167 @@
+//go:build unix
+
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+)
+
+const asCommandEnv = "STEPS_TEST_AS_COMMAND"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(asCommandEnv) != "" {
+		main()
+		return
+	}
+	os.Exit(m.Run())
+}
+
+// fakeSuites follows the real Makefile. The suite b runs the script in the environment variable B.
+const fakeSuites = `
+RELEASE_SUITES := a b c
+RUN_STEPS = "$$` + asCommandEnv + `"
+a c: ; @echo ran $@
+b: ; @echo ran $@; eval "$$B"
+`
+
+// fakeProject is a git repository whose suites end at once.
+type fakeProject struct {
+	t   *testing.T
+	dir string
+}
+
+func newFakeProject(t *testing.T) fakeProject {
+	p := fakeProject{t, t.TempDir()}
+	for name, text := range map[string]string{
+		"Makefile":   read(t, root+"Makefile") + fakeSuites,
+		".gitignore": read(t, root+".gitignore"),
+		"go.mod":     "module github.com/quorumkv/quorumkv\n",
+	} {
+		testkit.Must(t, os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o666))
+	}
+	p.succeeds("git init && git config user.name Test && git config user.email test@example.com && git add . && git commit -m first", "")
+	return p
+}
+
+func (p fakeProject) command(script string) *exec.Cmd {
+	self, err := os.Executable()
+	testkit.Must(p.t, err)
+	cmd := exec.Command("sh", "-c", script)
+	cmd.Dir, cmd.Env = p.dir, []string{"PATH=" + os.Getenv("PATH"), asCommandEnv + "=" + self}
+	return cmd
+}
+
+func (p fakeProject) succeeds(script, ran string, lines ...string) string {
+	p.t.Helper()
+	return p.expect(true, script, ran, lines)
+}
+
+func (p fakeProject) fails(script, ran string, lines ...string) {
+	p.t.Helper()
+	p.expect(false, script, ran, lines)
+}
+
+// expect checks a script's success, the suites that it ran, and patterns for whole lines, in which a space matches any padding.
+func (p fakeProject) expect(success bool, script, ran string, lines []string) string {
+	p.t.Helper()
+	output, err := p.command(script).CombinedOutput()
+	if got := strings.Join(words(`^ran (.)$`, string(output)), " "); got != ran || (err == nil) != success {
+		p.t.Fatalf("%s ran %q with error %v, want %q and success=%t:\n%s", script, got, err, ran, success, output)
+	}
+	for _, line := range lines {
+		if !regexp.MustCompile(`(?m)^` + strings.ReplaceAll(line, " ", " +") + ` *$`).Match(output) {
+			p.t.Fatalf("%s printed no line %q:\n%s", script, line, output)
+		}
+	}
+	return strings.TrimSpace(string(output))
+}
+
+func (p fakeProject) commit() string {
+	return p.succeeds("git commit -q --allow-empty -m fix && git rev-parse --short=8 HEAD", "")
+}
+
+// interrupt signals the process group of a script while the suite b runs, and returns the output.
+func (p fakeProject) interrupt(script string, signal syscall.Signal) string {
+	cmd := p.command(script)
+	cmd.Env = append(cmd.Env, `B=trap 'echo cleaned up; exit 0' INT TERM; sh -c 'echo waiting; exec tail -f /dev/null'`)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	pipe, err := cmd.StdoutPipe()
+	testkit.Must(p.t, err)
+	testkit.Must(p.t, cmd.Start())
+	var output strings.Builder
+	for lines := bufio.NewScanner(pipe); lines.Scan(); {
+		fmt.Fprintln(&output, lines.Text())
+		if lines.Text() == "waiting" {
+			testkit.Must(p.t, syscall.Kill(-cmd.Process.Pid, signal))
+		}
+	}
+	if cmd.Wait() == nil {
+		p.t.Fatalf("the interrupted command succeeded:\n%s", &output)
+	}
+	return output.String()
+}
+
+func TestSuitesResumeAfterAnInterruption(t *testing.T) {
+	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGKILL} {
+		t.Run(signal.String(), func(t *testing.T) {
+			p := newFakeProject(t)
+			output := p.interrupt("make release-tests", signal)
+			if signal != syscall.SIGKILL && !regexp.MustCompile(`(?s)cleaned up.*NOT PASSED`).MatchString(output) {
+				t.Errorf("want the suite's cleanup and then the table:\n%s", output)
+			}
+			p.fails("make release-results", "", `a \w{8} passed \d+s`, `b \w{8} unfinished`, `c not run`)
+			p.succeeds("make release-tests", "b c", `b \w{8} passed \d+s`, "PASSED: 3 of 3 suites")
+			p.succeeds("make release-tests", "")
+		})
+	}
+}
+
+func TestOnlyACleanPassIsAccepted(t *testing.T) {
+	for script, row := range map[string]string{
+		`exit 1`:                          `b \w{8} FAILED \d+s`,
+		`test -z "$QUORUMKV_NO_SKIP"`:     `b \w{8} FAILED \d+s`,
+		`echo b: skipped: no Docker`:      `b \w{8} SKIPPED \d+s`,
+		`touch new.go`:                    `b \w{8}-dirty passed \d+s not accepted: the files .*`,
+		`git commit --allow-empty -m fix`: `b \w{8}-dirty passed \d+s not accepted: the files .*`,
+	} {
+		newFakeProject(t).fails("B='"+script+"' make release-tests", "a b c", row, `NOT PASSED: .*\bb\b.*`)
+	}
+}
+
+func TestUncommittedChanges(t *testing.T) {
+	p := newFakeProject(t)
+	p.succeeds("make release-tests", "a b c")
+	p.fails("echo >>go.mod && make release-results", "", "NOT PASSED: the checkout has uncommitted changes")
+	p.fails("make release-tests SUITES=b", "b", `b \w{8}-dirty passed .*`)
+	p.succeeds("git checkout go.mod && make release-tests", "b")
+}
+
+func TestTableShowsRetriesAndOptions(t *testing.T) {
+	p := newFakeProject(t)
+	p.fails("B='echo the cause; false' make release-tests", "a b c")
+	p.succeeds("make release-tests SOAK=1s", "b", `b \w{8} passed \d+s failed before at this commit; with SOAK=1s`)
+	p.succeeds("grep 'the cause' suite-results/b-*.log", "")
+}
+
+func TestSuitesAfterALateFix(t *testing.T) {
+	p := newFakeProject(t)
+	first := p.commit()
+	p.succeeds("make release-tests", "a b c")
+	fix, since := p.commit(), " SINCE="+first
+	p.fails("make release-results", "", "a "+first+` passed \d+s not accepted: another commit`)
+	p.fails("make release-tests SUITES='a typo'", "", `.*unknown suite "typo".*`)
+	p.fails("make release-tests SINCE=typo", "")
+	p.interrupt("make release-tests SUITES='b c'"+since, syscall.SIGKILL)
+	p.succeeds("make release-tests"+since, "b c", "a "+first+` passed \d+s another commit`, "c "+fix+` passed \d+s`)
+	p.succeeds("make release-tests", "a")
+}
