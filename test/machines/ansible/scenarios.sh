@@ -187,11 +187,14 @@ scenario_groups() {
 
 scenario_drills() {
 	cluster 3
-	local example
+	local example drill
 	allow_root "${members[@]}"
-	for example in systemd nftables; do
+	for example in systemd:stop systemd:kill nftables:nft systemd:reboot; do
 		next_log
-		admin "$(page drills.md#$example --inject)" >"$log" 2>&1 || complain "the drill failed"
+		admin "$(page "drills.md#${example%:*}" "${example#*:}")" >"$log" 2>&1 &
+		drill=$!
+		allow_reboots_while kill -0 $drill
+		wait $drill || complain "the drill failed"
 		grep ^PASSED "$log"
 	done
 }
