@@ -149,9 +149,11 @@ func bulkRow(puts, valueBytes int) func(*turn) sample {
 	return func(t *turn) sample {
 		t.age()
 		t.size.duration *= bulkPhase
+		unobserved := *t
+		unobserved.observer = nil // the slowest request is a small put
 		var bulk sample
 		found := t.putsBeside(func() {
-			bulk = t.drive(bulkWriters, 0, func(c client) call {
+			bulk = unobserved.drive(bulkWriters, 0, func(c client) call {
 				request := putsOf(keysUnder("bulk/"), c.number*puts, (c.number+1)*puts, randomValue(valueBytes), 0)
 				return func(then func(error)) { c.conn.Call(txnMethod, request, done{}, then) }
 			})

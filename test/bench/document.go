@@ -152,9 +152,13 @@ func (r *report) records() (records []publish.Record) {
 		for _, system := range []string{quorumKV, etcd} {
 			for round, found := range s.Results[system] {
 				for _, metric := range slices.Sorted(maps.Keys(found)) {
+					bits := 32
+					if strings.HasSuffix(metric, startedAt) {
+						bits = 64 // keeps the milliseconds
+					}
 					records = append(records, publish.Record{
 						"date": s.Finished.Format(time.DateOnly), "system": system, "version": version[system], "benchmark": s.Row,
-						"round": strconv.Itoa(round + 1), "metric": metric, "value": strconv.FormatFloat(found[metric], 'f', -1, 32),
+						"round": strconv.Itoa(round + 1), "metric": metric, "value": strconv.FormatFloat(found[metric], 'f', -1, bits),
 					})
 				}
 			}

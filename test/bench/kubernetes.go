@@ -130,6 +130,7 @@ func profileRow(v variant) func(*turn) sample {
 		peaks := t.startMonitor(func(error) {}) // guarded reports a member that died
 		cpu, own := t.s.cpu(), ownCPU()
 
+		t.observer.follow(load)
 		t.check("start the load", load.Start(t.ctx))
 		begin, probe := time.Now(), t.startFsyncProbe(disk.disk)
 		var profiles *profiling

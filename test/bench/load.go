@@ -69,9 +69,9 @@ func (t *turn) driveOn(pool []*h2.Conn, clients, limit int, newCall func(client)
 		}
 	})()
 
-	run := func(length time.Duration, limit int) (*tally, time.Duration) {
+	run := func(length time.Duration, limit int, o *observer) (*tally, time.Duration) {
 		begin := time.Now()
-		l := &load{ctx: ctx, end: begin.Add(length), limit: int64(limit)}
+		l := &load{ctx: ctx, end: begin.Add(length), limit: int64(limit), observer: o}
 		workers := make([]worker, clients)
 		l.busy.Add(clients)
 		for i := range workers {
@@ -86,30 +86,33 @@ func (t *turn) driveOn(pool []*h2.Conn, clients, limit int, newCall func(client)
 		return &all, elapsed
 	}
 	if limit == 0 {
-		run(time.Duration(warmup*float64(t.size.duration)), 0)
+		run(time.Duration(warmup*float64(t.size.duration)), 0, nil)
 	}
 	runtime.GC() // what is left of the last measurement is none of this one's cost
 	before, own := t.s.cpu(), ownCPU()
-	all, elapsed := run(t.size.duration, limit)
+	t.observer.endSetup()
+	all, elapsed := run(t.size.duration, limit, t.observer)
 	return all.sample(t, elapsed, t.s.cpu()-before, ownCPU()-own)
 }
 
 // load is what the clients of a measurement have in common.
 type load struct {
-	ctx     context.Context
-	end     time.Time
-	limit   int64 // of calls; 0 is none
-	started atomic.Int64
-	busy    sync.WaitGroup
+	ctx      context.Context
+	end      time.Time
+	limit    int64 // of calls; 0 is none
+	observer *observer
+	started  atomic.Int64
+	busy     sync.WaitGroup
 }
 
 // worker is one client. It is no goroutine: an answer leads to the next call.
 type worker struct {
 	*load
-	call call
-	then func(error) // answered, made once
-	at   time.Time   // when the call began
-	own  tally
+	call    call
+	then    func(error) // answered, made once
+	at      time.Time   // when the call began
+	own     tally
+	longest time.Duration // of its calls; spares most calls the observer's lock
 }
 
 func (w *worker) begin(l *load, call call) {
@@ -128,7 +131,12 @@ func (w *worker) next(now time.Time) {
 
 func (w *worker) answered(err error) {
 	now := time.Now()
-	w.own.count(now.Sub(w.at), err)
+	latency := now.Sub(w.at)
+	w.own.count(latency, err)
+	if latency > w.longest {
+		w.longest = latency
+		w.observer.note(period{w.at, latency})
+	}
 	if err == nil {
 		w.next(now)
 		return
@@ -215,6 +223,7 @@ func (t *turn) paced(ctx context.Context, perSecond, workers int, do func(ctx co
 		n  int
 		at time.Time
 	}
+	t.observer.endSetup()
 	queue := make(chan due, 20*perSecond) // to the workers, closed by this goroutine; holds 20 s
 	var all tally
 	var mu sync.Mutex // of all
@@ -229,7 +238,9 @@ func (t *turn) paced(ctx context.Context, perSecond, workers int, do func(ctx co
 			var own tally
 			for d := range queue {
 				err := do(ctx, i, d.n)
-				own.count(time.Since(d.at), err)
+				request := periodSince(d.at)
+				own.count(request.Length, err)
+				t.observer.note(request)
 			}
 			mu.Lock()
 			defer mu.Unlock()

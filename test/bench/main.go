@@ -24,12 +24,14 @@ type options struct {
 	results  string  // directory
 	document string  // file
 	profiles string  // directory
+	traces   string  // directory
 	capacity float64 // GB
 	members  int     // of the capacity test
 }
 
 func main() {
 	runJobIfChild()
+	runProbesIfChild()
 	o, err := parse(os.Args[1:])
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "bench: %v\n", err)
@@ -68,7 +70,7 @@ func parse(args []string) (options, error) {
 	everyday := flags.Bool("everyday", false, "only the rows with ordinary operations")
 	secure := flags.Bool("secure", false, "with -everyday: use mTLS and authentication")
 	systems := flags.String("systems", strings.Join(allSystems, ","), "systems to measure; ratios need all, profiles only one")
-	rounds := flags.Int("rounds", 0, "measurements of each system (5; published rows, -quick and -growth: 3; at most 3 with large stores)")
+	rounds := flags.Int("rounds", 0, "measurements of each system (5; published rows, -quick and -growth: 3; long rows have fewer, unless -rows names them)")
 	duration := flags.Duration("duration", 0, "length of one measurement (3s; -quick: 1.5s, -growth: 2s)")
 	large := flags.Int("large", 0, "keys of large stores (1000000); a follower misses half as many writes")
 	profile := flags.Duration("profile-duration", fullSize.kubernetes.duration,
@@ -80,6 +82,7 @@ func parse(args []string) (options, error) {
 	flags.StringVar(&o.document, "document", "",
 		"page that the published rows with default settings update, such as ../docs/benchmarks.md; data and charts go to benchmarks/ next to it")
 	flags.StringVar(&o.profiles, "profiles", "", "directory for profiles of QuorumKV, such as ../profiles; costs some speed")
+	flags.StringVar(&o.traces, "traces", "", "directory for execution traces and logs of QuorumKV at each round's slowest request; costs CPU")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
@@ -157,6 +160,7 @@ func parse(args []string) (options, error) {
 	}
 	if *rounds > 0 {
 		o.size.rounds, o.size.longRounds = *rounds, 0
+		o.size.uncapped = *names != ""
 	}
 	if *duration > 0 {
 		o.size.duration = *duration
@@ -167,13 +171,16 @@ func parse(args []string) (options, error) {
 	if o.resume && o.results == "" {
 		return o, fmt.Errorf("-resume: say with -results where the measurements are")
 	}
+	if o.traces != "" {
+		o.document, o.results, o.resume = "", "", false // tracing slows only QuorumKV
+	}
 	return o, nil
 }
 
 // compare measures the rows, reports them, and fails in the end if a row did.
 func compare(ctx context.Context, h *host, o options) {
 	b := newBench(ctx, h, o.size)
-	b.profiles, b.systems = o.profiles, o.systems
+	b.profiles, b.traces, b.systems = o.profiles, o.traces, o.systems
 	all, err := groups(o.rows)
 	if err != nil {
 		h.Fatalf("%v", err)

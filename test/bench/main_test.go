@@ -10,6 +10,7 @@ import (
 
 func TestMain(m *testing.M) {
 	runJobIfChild()
+	runProbesIfChild()
 	m.Run()
 }
 

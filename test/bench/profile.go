@@ -66,24 +66,29 @@ func (p *profiling) end() {
 
 // fetch writes a profile to ROW-ROUND-ROLE-KIND.pb.gz.
 func (p *profiling) fetch(ctx context.Context, n *cluster.Node, role, kind, path string) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, n.ClientURL()+"/debug/pprof/"+path, nil)
+	body, err := download(ctx, http.DefaultClient, n.ClientURL()+"/debug/pprof/"+path)
 	if err != nil {
 		return err
 	}
-	response, err := http.DefaultClient.Do(request)
+	name := fmt.Sprintf("%s-%d-%s-%s.pb.gz", p.t.row, p.t.round+1, role, kind)
+	return os.WriteFile(filepath.Join(p.t.profiles, name), body, 0o666)
+}
+
+func download(ctx context.Context, client *http.Client, url string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return err
+		return nil, err
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, err
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	if err == nil && response.StatusCode != http.StatusOK {
 		err = fmt.Errorf("%s: %s", response.Status, body)
 	}
-	if err != nil {
-		return err
-	}
-	name := fmt.Sprintf("%s-%d-%s-%s.pb.gz", p.t.row, p.t.round+1, role, kind)
-	return os.WriteFile(filepath.Join(p.t.profiles, name), body, 0o666)
+	return body, err
 }

@@ -263,7 +263,8 @@ func others(rounds []sample) string {
 	var names []string
 	for _, s := range rounds { // a failed round has other figures
 		for name := range s {
-			if !slices.Contains(columns, name) && !slices.Contains(names, name) {
+			hasMedian := !strings.HasSuffix(name, startedAt)
+			if hasMedian && !slices.Contains(columns, name) && !slices.Contains(names, name) {
 				names = append(names, name)
 			}
 		}

@@ -21,6 +21,9 @@ type turn struct {
 
 	profiles  string             // directory for profiles of this system; none when empty
 	throttles *cluster.Throttles // for rows with a throttled disk
+	traces    string             // directory for execution traces of this system; none when empty
+	quietDisk bool               // see row
+	observer  *observer          // receives the measured requests; may be nil
 }
 
 // wait lets time pass where a server does not say when it is done.
@@ -31,6 +34,7 @@ type size struct {
 	duration      time.Duration // of one measurement
 	rounds        int           // measurements of each system
 	longRounds    int           // if not 0, a further limit on the rounds of rows that have row.most
+	uncapped      bool          // row.most is ignored
 	value         int           // bytes, unless the row says otherwise
 	keys          int           // of small stores
 	most          int           // clients, unless the row has fewer
@@ -99,6 +103,8 @@ type row struct {
 	flags []string
 	// disk limits each member's disk during the measurement. Such a row needs cgroups, and is skipped without them.
 	disk cluster.DiskLimits
+	// quietDisk turns the fsync probe off, for a row that writes so little that the probe would distort the disk's counters.
+	quietDisk bool
 	// syncDelay is added to each sync. Such a row needs root.
 	syncDelay time.Duration
 	// distance is how long a message takes from member to member.
@@ -361,7 +367,7 @@ var quickRows = []string{"put-1000", "put-1", "range-1000", "range-serializable-
 
 // rounds of a row.
 func (z size) roundsOf(r row) int {
-	if r.most > 0 {
+	if r.most > 0 && !z.uncapped {
 		return min(z.rounds, r.most, cmp.Or(z.longRounds, r.most))
 	}
 	if z.once {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -24,6 +25,7 @@ type bench struct {
 	systems  []string
 	shared   bool   // one set of systems serves all rows: small sizes only
 	profiles string // directory for profiles of QuorumKV; none when empty
+	traces   string // the same for execution traces
 
 	programs  map[string]cluster.Program
 	security  *security          // made when it is needed first
@@ -68,8 +70,8 @@ func (b *bench) open(h *host, name string, r row) *system {
 	}
 	program := b.program(name)
 	flags := slices.Clone(r.flags)
-	if b.profiles != "" && name == quorumKV {
-		flags = append(flags, "--enable-pprof")
+	if needsPprof := b.profiles != "" || b.traces != ""; needsPprof && name == quorumKV {
+		flags = append(flags, pprofFlag)
 	}
 	if !b.shared || r.flags != nil {
 		return start(b.ctx, h, program, nodes, secure, delays{r.distance, r.syncDelay}, b.size, flags...)
@@ -172,19 +174,20 @@ func (b *bench) measure(h *host, r row, s *system, round int) sample {
 	// What one system left to be written must not meet the other's syncs.
 	unix.Sync()
 	runtime.GC()
-	t := &turn{ctx: b.ctx, h: h, s: s, size: b.size, row: r.name, round: round}
+	t := &turn{ctx: b.ctx, h: h, s: s, size: b.size, row: r.name, round: round, quietDisk: r.quietDisk}
 	if r.disk.IOPS > 0 {
 		t.throttles = b.throttles.With(r.disk)
 	}
 	if s.name == quorumKV {
-		t.profiles = b.profiles
+		t.profiles, t.traces = b.profiles, b.traces
 	}
-	if t.profiles == "" || r.fresh {
-		return r.measure(t)
+	if t.profiles != "" && !r.fresh {
+		defer t.profile(t.size.duration).end()
 	}
-	p := t.profile(t.size.duration)
-	defer p.end()
-	return r.measure(t)
+	t.observer = t.observe(fmt.Sprintf("%s-%d", r.name, round+1))
+	found := r.measure(t)
+	maps.Copy(found, t.observer.end())
+	return found
 }
 
 // summary is what the progress says of a sample: the figures that the table will have.

@@ -25,9 +25,10 @@ const (
 
 // storageRows measure single aspects of storing Kubernetes objects.
 var storageRows = []row{
-	{name: "put-trickle", what: "Five small puts per second", fresh: true, most: 1, flags: largeQuota, measure: trickleRow, lines: []line{
-		lower("Bytes written per member and second", deviceWrites, inBytes, 0.4),
-	}},
+	{name: "put-trickle", what: "Five small puts per second", fresh: true, most: 1, flags: largeQuota, quietDisk: true,
+		measure: trickleRow, lines: []line{
+			lower("Bytes written per member and second", deviceWrites, inBytes, 0.4),
+		}},
 	{name: "list", what: "List of 20,000 pods", fresh: true, most: largeRounds, flags: largeQuota, measure: listRow, lines: []line{
 		lower("Server CPU per list", listCPU, seconds, 0.6),
 		lower("Time per list", listTime, seconds, 0),
@@ -98,6 +99,7 @@ func defragmentRow(t *turn) sample {
 	t.wait(t.size.settle)
 	t.check("start the load", load.Start(t.ctx))
 	t.wait(t.size.settle)
+	t.observer.follow(load)
 	calm := time.Now()
 	t.wait(listPhase * t.size.duration)
 

@@ -57,6 +57,7 @@ func runTool(clients, requests int, args ...string) func(*turn) sample {
 			"--endpoints=" + strings.Join(endpoints, ","), "--clients=" + strconv.Itoa(clients), "--conns=" + strconv.Itoa(min(max(clients/10, 1), toolConns)),
 			"--total=" + strconv.Itoa(total), "--precise",
 		}, args...)...)
+		t.observer.endSetup()
 		before := t.s.cpu()
 		report, err := cmd.Output() // its log is long, and goes with the error
 		if err != nil {

@@ -50,6 +50,11 @@ func seconds(v float64) string {
 	}
 }
 
+// clock formats seconds since 1970 as the time of day in UTC.
+func clock(v float64) string {
+	return time.UnixMilli(int64(math.Round(v * 1e3))).UTC().Format(clockFormat)
+}
+
 func inBytes(v float64) string {
 	switch {
 	case math.Abs(v) >= 1<<30:
@@ -92,6 +97,9 @@ var unitOf = map[string]unit{
 	leaseP50: seconds, leaseP99: seconds, podP50: seconds, podP99: seconds, relistTime: seconds, serverCores: plain, clientCores: plain,
 	deviceWrites: inBytes, writeOperations: plain, processWrites: inBytes, throttledShare: quotient, directorySize: inBytes,
 	settledMemory: inBytes, operationTime: seconds, stalls: whole, ownStalls: whole, longestWrite: seconds, longestProbe: seconds,
+	slowestRequest: seconds, idleStall: seconds, plainSync: seconds, stealTime: seconds,
+	slowestRequest + startedAt: clock, idleStall + startedAt: clock, plainSync + startedAt: clock,
+	idleStall + duringSlowest: seconds, plainSync + duringSlowest: seconds, stealTime + duringSlowest: seconds,
 	failedWrites: whole, wrongEvents: whole, wrongKeys: whole,
 	listCPU: seconds, listTime: seconds, defragmentP99: seconds, defragmentSlowdown: times, defragmentTime: seconds, fileShrink: times,
 }

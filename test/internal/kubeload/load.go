@@ -256,3 +256,17 @@ func (l *Load) Writes(from, to time.Time, of ...Kind) (latencies []time.Duration
 	}
 	return latencies, failed
 }
+
+// Slowest returns the slowest write of some kinds that has ended since a time, whether it failed or not. The latency is 0 if there is none.
+func (l *Load) Slowest(since time.Time, of ...Kind) (due time.Time, latency time.Duration) {
+	l.mu.Lock()
+	samples := l.samples // only ever appended to
+	l.mu.Unlock()
+	first := since.Sub(epoch)
+	for _, s := range samples {
+		if ended := s.due + s.latency; ended >= first && s.latency > latency && slices.Contains(of, s.kind) {
+			due, latency = epoch.Add(s.due), s.latency
+		}
+	}
+	return due, latency
+}
