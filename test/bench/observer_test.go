@@ -1,0 +1,70 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+)
+
+func millis(start, length int64) period {
+	return period{time.UnixMilli(start), time.Duration(length) * time.Millisecond}
+}
+
+func TestStallsDuringTheSlowestRequest(t *testing.T) {
+	o := &observer{}
+	for _, request := range []period{millis(2000, 10), millis(5000, 100), millis(6000, 99)} {
+		o.note(request)
+	}
+	log := probeLog{
+		Oversleeps: []period{millis(0, 900), millis(2000, 300), millis(4990, 40), millis(5050, 2)},
+		Syncs:      []period{millis(4900, 5), millis(5101, 7)},
+		Steals:     []steal{{millis(0, 100), time.Second}, {millis(3000, 100), 30 * time.Millisecond}, {millis(5050, 100), 20 * time.Millisecond}},
+	}
+	const want = "slowest request 100 ms at 00:00:05.000Z (during it: idle oversleep 40.0 ms, plain fsync not sampled, CPU steal 20.0 ms); " +
+		"whole round: idle oversleep 300 ms at 00:00:02.000Z, plain fsync 7.00 ms at 00:00:05.101Z, CPU steal 50.0 ms"
+	if got := stallText(stallFigures(log, millis(1000, 9000), o.slowest())); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestProbeProcess(t *testing.T) {
+	run := func(file string) (probeLog, error) {
+		stop, err := startProbes(filepath.Join(t.TempDir(), file))
+		testkit.Must(t, err)
+		return stop()
+	}
+	if log, err := run("probe"); err != nil || len(log.Syncs) == 0 {
+		t.Errorf("got %+v, %v, want an fsync", log, err)
+	}
+	if _, err := run("missing/probe"); err == nil || !strings.Contains(err.Error(), "missing/probe") {
+		t.Errorf("got %v, want an error that names the file", err)
+	}
+}
+
+func TestReadSteal(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "stat")
+	testkit.Must(t, os.WriteFile(path, []byte("cpu  1 2 3 4 5 6 7 80 9 10\ncpu0 1 2 3 4 5 6 7 40 9 10\n"), 0o600))
+	if got, err := readSteal(path); err != nil || got != 800*time.Millisecond {
+		t.Errorf("got %v, %v, want 800ms", got, err)
+	}
+}
+
+func TestPruneKeepsSlowestAndRecentWindows(t *testing.T) {
+	m := &memberTraces{}
+	for _, second := range []int64{0, 2, 4, 6, 8, 70, 90} {
+		m.windows = append(m.windows, traceWindow{period: millis(1000*second, 2000)})
+	}
+	m.prune(millis(4100, 2000), time.Unix(100, 0))
+	var got []int64
+	for _, w := range m.windows {
+		got = append(got, w.Start.Unix())
+	}
+	if want := []int64{2, 4, 6, 90}; !slices.Equal(got, want) {
+		t.Errorf("kept the windows at %v, want %v", got, want)
+	}
+}
