@@ -35,6 +35,29 @@
 //   - The echo server is etcd's KV service with nothing behind it, which shows the cost of gRPC alone. Its heap is small and is collected
 //     often, so its throughput varies more than a real store's. The bare cluster adds only round trips and syncs. See package echo.
 //
+// # Updating published rows
+//
+//	make bench BENCH='-update -rows cloud-compact,cloud-bulk -rounds 5'
+//
+// This measures the rows at the published size, replaces them in results.csv, and regenerates the tables from that file. Without -rows,
+// nothing is measured. If the rows are from several builds, each table names its builds. "Equal" means that the medians are within 5%.
+// Otherwise a comparison is "inconclusive" if the ranges of the rounds overlap.
+//
+// # Stalls and execution traces
+//
+// Beside each round, a separate process without disk limits sleeps for 10 ms at a time, writes and syncs one block every 200 ms, and reads
+// the CPU steal time every 100 ms. The round reports its slowest request, and the longest oversleep, the longest fsync and the steal time,
+// both during that request and overall. Times of day are in UTC. The probes share the CPUs and the device with the members, so a slow
+// probe may also be an effect of the load.
+//
+//   - Beside bulk writers and heavy clients, only the small requests count.
+//   - Rows with etcd's tool, and other rows that do not time each request, have no slowest request and no traces.
+//   - put-trickle has no fsync probe. In other rows, the counters of the block device include it.
+//
+// With -traces DIR, QuorumKV's members record consecutive execution traces of 2 s, with a short gap between them. The traces that show the
+// slowest request or the 500 ms before it are saved in DIR/ROW-ROUND/TIME with the server logs. slowest.txt locates the request in each
+// trace. Tracing costs CPU time, so the results of such a run are neither kept nor published.
+//
 // # Isolation rows
 //
 //   - The heavy clients use etcd's Go client in a separate process. Each has its own connection, and they are spread over the members.

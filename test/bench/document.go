@@ -14,6 +14,8 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/publish"
 )
 
+const resultsFile = "results.csv"
+
 // publishedSize fits the published rows into 40 minutes on two cores.
 func publishedSize() size {
 	z := fullSize
@@ -40,7 +42,10 @@ var tables = []table{
 		{"Puts, 1,000 clients", "tool-put-1000", rate},
 		{"p99 latency of these puts", "tool-put-1000", p99},
 		{"Linearizable reads, 1,000 clients", "tool-range-1000", rate},
+		{"p99 latency of these reads", "tool-range-1000", p99},
 		{"Compare-and-swap, 300 clients", "client-txn-300", rate},
+		{"p99 latency of compare-and-swap", "client-txn-300", p99},
+		{"p99 latency of `txn-put` on a new cluster, 300 clients", "tool-txn-memory", p99},
 		{"Mean put latency, one client", "tool-put-1", mean},
 		{"Mean read latency, one client", "tool-range-1", mean},
 		{"Memory of a new cluster under puts", "tool-put-memory", heapMemory},
@@ -124,17 +129,26 @@ func publishedRows() []string {
 
 // publish writes the raw results, the tables of the document, and the headline of the README in the directory above the document.
 func (r *report) publish(document string) error {
+	var hardware string
+	if len(r.rows) > 0 {
+		hardware = r.rows[0].Machine.hardware()
+	}
+	return r.writePages(document, hardware)
+}
+
+// writePages is publish with a given text for the section "machine".
+func (r *report) writePages(document, machines string) error {
 	if missing := slices.DeleteFunc(publishedRows(), func(row string) bool { return r.resultsOf(row) != nil }); len(missing) > 0 {
 		return fmt.Errorf("%s is unchanged, because these rows failed or were skipped: %s\n"+
 			"Run the command again with -resume to measure only these rows", document, strings.Join(missing, ", "))
 	}
-	if err := publish.Write(document, "results.csv", []string{"benchmark", "round", "metric", "value"}, r.records()); err != nil {
+	if err := publish.Write(document, resultsFile, []string{"benchmark", "round", "metric", "value"}, r.records()); err != nil {
 		return err
 	}
 	if err := publish.StateBuild(document); err != nil {
 		return err
 	}
-	if err := publish.Replace(document, "machine", r.rows[0].Machine.hardware()); err != nil {
+	if err := publish.Replace(document, "machine", machines); err != nil {
 		return err
 	}
 	for _, t := range tables {
@@ -172,11 +186,16 @@ func (r *report) markdown(t table) string {
 	if t.explain != nil {
 		t.explain(&text, r.size)
 	}
+	builds := r.buildsOf(t.variants, t.entries...)
+	mixed := len(builds) > 1
+	if !mixed && slices.ContainsFunc(r.rows, func(s saved) bool { return s.Machine.QuorumKV != builds[0] }) {
+		fmt.Fprintf(&text, "Measured with QuorumKV %s.\n\n", builds[0])
+	}
 	text.WriteString("| | QuorumKV | etcd | QuorumKV is |")
 	for _, v := range t.variants {
 		fmt.Fprintf(&text, " With %s |", v.what)
 	}
-	fmt.Fprintf(&text, "\n|---|---:|---:|---|%s\n", strings.Repeat("---|", len(t.variants)))
+	fmt.Fprintf(&text, "%s\n|---|---:|---:|---|%s\n", only(mixed, " Build |"), strings.Repeat("---|", len(t.variants))+only(mixed, "---|"))
 	for _, e := range t.entries {
 		row, found := rowOf(e.row), r.resultsOf(e.row)
 		l := row.lines[slices.IndexFunc(row.lines, func(l line) bool { return l.figure == e.figure })]
@@ -184,9 +203,29 @@ func (r *report) markdown(t table) string {
 		for _, v := range t.variants {
 			fmt.Fprintf(&text, " %s |", l.verdict(r.resultsOf(e.row+v.suffix)))
 		}
+		if mixed {
+			fmt.Fprintf(&text, " %s |", strings.Join(r.buildsOf(t.variants, e), ", "))
+		}
 		text.WriteString("\n")
 	}
 	return text.String()
+}
+
+// buildsOf returns the distinct versions of QuorumKV with which entries and their variants were measured.
+func (r *report) buildsOf(variants []everydayVariant, entries ...entry) (builds []string) {
+	var names []string
+	for _, e := range entries {
+		names = append(names, e.row)
+		for _, v := range variants {
+			names = append(names, e.row+v.suffix)
+		}
+	}
+	for _, s := range r.rows {
+		if slices.Contains(names, s.Row) && !slices.Contains(builds, s.Machine.QuorumKV) {
+			builds = append(builds, s.Machine.QuorumKV)
+		}
+	}
+	return builds
 }
 
 // resultsOf returns nil for a row that was not measured.
@@ -218,7 +257,7 @@ func (l line) verdict(found results) string {
 		return "equal"
 	}
 	if a.least <= b.most && b.least <= a.most {
-		return "equal (noisy)"
+		return fmt.Sprintf("inconclusive (%s–%s against %s–%s)", l.unit(a.least), l.unit(a.most), l.unit(b.least), l.unit(b.most))
 	}
 	text := fmt.Sprintf("%.1f×", factor)
 	if factor >= 10 {

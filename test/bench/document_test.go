@@ -96,13 +96,13 @@ func TestVerdict(t *testing.T) {
 		want      string
 	}{
 		{latency, rounds(1), rounds(100), "100× better"},
-		{latency, rounds(1, 4, 5), rounds(2, 2, 10), "equal (noisy)"},
+		{latency, rounds(1, 4, 5), rounds(2, 2, 10), "inconclusive (1.00 s–5.00 s against 2.00 s–10.0 s)"},
 		{latency, rounds(3, 4, 9), rounds(1, 2, 2), "**2.0× worse**"},
 		{latency, rounds(0.1586), rounds(0.596), "3.7× better"}, // 159 ms
 		{latency, rounds(0.0005), rounds(2), "4000× better"},
 		{lower("", mean, inBytes, 0), rounds(1 << 29), rounds(1 << 30), "2.0× better"},
 		{latency, rounds(1.04), rounds(1), "equal"},
-		{latency, rounds(0.9, 1.4, 1.9), rounds(1, 1, 1), "equal (noisy)"},
+		{latency, rounds(0.9, 1.4, 1.9), rounds(1, 1, 1), "inconclusive (900 ms–1.90 s against 1.00 s–1.00 s)"},
 		{latency, rounds(1), []sample{{failedRuns: 1}}, ""},
 		{throughput, rounds(1), rounds(2), "**2.0× worse**"},
 		{incidents, rounds(0, 0, 1), rounds(0, 0, 0), "**worse**"},

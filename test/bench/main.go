@@ -20,6 +20,7 @@ type options struct {
 	quick    bool
 	growth   bool
 	list     bool
+	update   bool
 	resume   bool
 	results  string  // directory
 	document string  // file
@@ -49,6 +50,10 @@ func main() {
 			}
 		case o.capacity > 0:
 			testCapacity(ctx, h, os.Stdout, capacityOf(o.capacity, o.members))
+		case o.update && len(o.rows) == 0:
+			if err := new(report).update(o.document); err != nil {
+				h.Fatalf("%v", err)
+			}
 		case o.growth:
 			measureGrowth(ctx, h, o)
 		default:
@@ -81,6 +86,7 @@ func parse(args []string) (options, error) {
 	flags.BoolVar(&o.resume, "resume", false, "take rows from -results that have the same programs and settings")
 	flags.StringVar(&o.document, "document", "",
 		"page that the published rows with default settings update, such as ../docs/benchmarks.md; data and charts go to benchmarks/ next to it")
+	flags.BoolVar(&o.update, "update", false, "replace only -rows in -document, at the published size; without -rows, only regenerate its tables")
 	flags.StringVar(&o.profiles, "profiles", "", "directory for profiles of QuorumKV, such as ../profiles; costs some speed")
 	flags.StringVar(&o.traces, "traces", "", "directory for execution traces and logs of QuorumKV at each round's slowest request; costs CPU")
 	if err := flags.Parse(args); err != nil {
@@ -94,6 +100,8 @@ func parse(args []string) (options, error) {
 	published := false
 	o.size, o.rows = fullSize, rowNames()
 	switch {
+	case o.update:
+		o.size, o.rows, published = publishedSize(), nil, true
 	case o.growth:
 		o.size, o.rows = growthSize(), growthNames()
 	case o.quick:
@@ -142,8 +150,12 @@ func parse(args []string) (options, error) {
 	if o.growth {
 		complete = !slices.ContainsFunc(growthNames(), func(name string) bool { return !slices.Contains(o.rows, name) })
 	}
-	if o.quick || !complete {
-		o.document = "" // benchmarks.md describes one build and one set of sizes
+	if o.update {
+		if err := checkUpdate(o, given); err != nil {
+			return o, err
+		}
+	} else if o.quick || !complete {
+		o.document = "" // benchmarks.md describes one set of sizes
 	}
 	if *rounds < 0 || *duration < 0 || *large < 0 {
 		return o, fmt.Errorf("-rounds %d, -duration %v, -large %d: must be positive", *rounds, *duration, *large)
@@ -177,6 +189,24 @@ func parse(args []string) (options, error) {
 	return o, nil
 }
 
+// checkUpdate rejects options with which the new rows would not match the document's description.
+func checkUpdate(o options, given map[string]bool) error {
+	if o.document == "" {
+		return fmt.Errorf("-update needs -document")
+	}
+	for name := range given {
+		if !slices.Contains([]string{"update", "document", "rows", "rounds", "results", "resume"}, name) {
+			return fmt.Errorf("-update uses the published settings, and cannot be combined with -%s", name)
+		}
+	}
+	for _, name := range o.rows {
+		if !slices.Contains(publishedRows(), name) {
+			return fmt.Errorf("-update: row %s is not published", name)
+		}
+	}
+	return nil
+}
+
 // compare measures the rows, reports them, and fails in the end if a row did.
 func compare(ctx context.Context, h *host, o options) {
 	b := newBench(ctx, h, o.size)
@@ -187,6 +217,7 @@ func compare(ctx context.Context, h *host, o options) {
 	}
 	report := &report{size: o.size}
 	keep := keeper{store: store{o.results}, resume: o.resume, like: b.likeness()}
+	var skipped []string
 	begin := time.Now()
 	for i, group := range all {
 		rest := keep.take(h, group, report)
@@ -195,6 +226,7 @@ func compare(ctx context.Context, h *host, o options) {
 		}
 		if err := b.prepare(rest[0]); err != nil {
 			h.Logf("%s is skipped: %v", rest[0].name, err)
+			skipped = append(skipped, namesOf(rest)...)
 			continue
 		}
 		progress := fmt.Sprintf("[%d/%d %s]", i+1, len(all), elapsed(begin))
@@ -219,7 +251,11 @@ func compare(ctx context.Context, h *host, o options) {
 	if o.document == "" {
 		return
 	}
-	if err := report.publish(o.document); err != nil {
+	write := report.publish
+	if o.update {
+		write, report.missing = report.update, append(report.missing, skipped...)
+	}
+	if err := write(o.document); err != nil {
 		h.Fatalf("%v", err)
 	}
 }

@@ -216,6 +216,7 @@ var speedRows = []row{
 	{name: "tool-range-1000", what: "Linearizable read with the benchmark tool, 1,000 clients",
 		echo: true, measure: toolRow(1000, 100_000, "range", "00000000"), lines: []line{
 			faster(1.45, 0),
+			lower("p99 latency", p99, seconds, 0),
 		}},
 	{name: "tool-put-1", what: "Put with the benchmark tool, 1 client",
 		echo: true, measure: toolRow(1, 3000, "put", "--val-size=256"), lines: []line{
@@ -228,6 +229,7 @@ var speedRows = []row{
 	{name: "client-txn-300", what: "Compare-and-swap with the Go client, 300 clients",
 		measure: goClientTxnRow(300), lines: []line{
 			faster(1.8, 0),
+			lower("p99 latency", p99, seconds, 0),
 		}},
 	{name: "watch-fanout", what: "Watch fan-out, 1 writer and 1,000 watchers", measure: fanoutRow, lines: []line{
 		{work: "Event throughput", figure: rate, unit: perSecond, ratio: 2.0},

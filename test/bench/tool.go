@@ -29,6 +29,7 @@ const settledMemory = "memory after the pause"
 var toolMemoryLines = []line{
 	lower("Memory when the load ends, all members", heapMemory, inBytes, 1.0),
 	lower("Memory 2 s later", settledMemory, inBytes, 1.0),
+	lower("p99 latency", p99, seconds, 0),
 }
 
 // toolMemoryRow runs the tool on an empty store, and measures the memory again after a pause.

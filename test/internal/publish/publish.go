@@ -123,19 +123,33 @@ func Version(system, path string) (string, error) {
 
 // Replace puts text between the two comments that mark a section of a document.
 func Replace(document, section, text string) error {
-	old, err := os.ReadFile(document)
+	before, _, after, err := split(document, section)
+	if err == nil {
+		err = os.WriteFile(document, []byte(before+"\n\n"+strings.TrimSpace(text)+"\n\n"+after), 0o666)
+	}
 	if err != nil {
 		return fmt.Errorf("write section %s: %w", section, err)
 	}
-	begin, end := "<!-- "+section+": begin -->", "<!-- "+section+": end -->"
-	before, rest, found := strings.Cut(string(old), begin)
-	_, after, ended := strings.Cut(rest, end)
-	if !found || !ended {
-		return fmt.Errorf("write section %s: %s has no lines %q and %q", section, document, begin, end)
-	}
-	all := before + begin + "\n\n" + strings.TrimSpace(text) + "\n\n" + end + after
-	if err := os.WriteFile(document, []byte(all), 0o666); err != nil {
-		return fmt.Errorf("write section %s: %w", section, err)
-	}
 	return nil
+}
+
+// Section returns the text of a section of a document.
+func Section(document, section string) (string, error) {
+	_, text, _, err := split(document, section)
+	return strings.TrimSpace(text), err
+}
+
+// split cuts a document around the text of a section. The two comments belong to before and after.
+func split(document, section string) (before, text, after string, err error) {
+	all, err := os.ReadFile(document)
+	if err != nil {
+		return "", "", "", err
+	}
+	begin, end := "<!-- "+section+": begin -->", "<!-- "+section+": end -->"
+	before, rest, found := strings.Cut(string(all), begin)
+	text, after, ended := strings.Cut(rest, end)
+	if !found || !ended {
+		return "", "", "", fmt.Errorf("%s has no lines %q and %q", document, begin, end)
+	}
+	return before + begin, text, end + after, nil
 }
