@@ -57,9 +57,6 @@ func (t *Table) lastPing(id uint64) (sent, took time.Duration, responded bool) {
 // Blames reports whether [Table.SlowAlone] has recently been true of this member on a peer.
 func (t *Table) Blames(id uint64) bool { return t.get(id).blames.within(t.Unit(), t.clock()) }
 
-// LastHeard returns the monotonic time of a peer's last message, or 0 if there was none.
-func (t *Table) LastHeard(id uint64) time.Duration { return t.get(id).heardMonotonic.at }
-
 // EverHeard returns the peers that have sent a message since this member started, ordered by ID.
 func (t *Table) EverHeard() []uint64 {
 	return slices.DeleteFunc(t.ids(), func(id uint64) bool { return !t.records[id].heard.set })
