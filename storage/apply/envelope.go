@@ -4,9 +4,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/quorumkv/quorumkv/internal/buffer"
 )
 
 // envelopeVersion is the first byte of every entry's data. A machine that meets another one stops: it cannot know what
@@ -45,7 +46,7 @@ func EncodeBatch(cmds []Command) []byte { return AppendBatch(nil, cmds) }
 
 // AppendBatch appends to data that of one raft entry that carries cmds.
 func AppendBatch(data []byte, cmds []Command) []byte {
-	data = slices.Grow(data, batchSize(cmds))
+	data = buffer.Grow(data, batchSize(cmds))
 	data = append(data, envelopeVersion)
 	data = binary.AppendUvarint(data, uint64(len(cmds)))
 	for i := range cmds {

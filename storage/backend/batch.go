@@ -2,6 +2,7 @@ package backend
 
 import (
 	"iter"
+	"slices"
 
 	"go.etcd.io/bbolt"
 )
@@ -43,6 +44,9 @@ func (b *Batch) Delete(bucket, key []byte) {
 	b.len++
 	b.bytes += len(key)
 }
+
+// Grow makes room for n more changes.
+func (b *Batch) Grow(n int) { b.ops = slices.Grow(b.ops, n) }
 
 // Len is the number of changes.
 func (b *Batch) Len() int { return b.len }

@@ -3,8 +3,8 @@ package mvcc
 import (
 	"encoding/binary"
 	"hash/crc32"
-	"slices"
 
+	"github.com/quorumkv/quorumkv/internal/buffer"
 	"github.com/quorumkv/quorumkv/internal/invariant"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
@@ -31,7 +31,7 @@ type Sealed struct {
 // Compress makes AddTo compress large values. Builds from before compression take such rows for corrupt.
 func (f *Sealed) Compress() { f.compress = true }
 
-// blockKept is the largest block that is kept for the next flush.
+// blockKept is the largest block that is kept for the next flush, unless that flush needs most of it.
 const blockKept = 8 << 20
 
 // FreshBytes is the size of what the next Seal takes.
@@ -97,10 +97,11 @@ func (f *Sealed) AddTo(b *backend.Batch) {
 			size -= p.rowBytes
 		}
 	}
-	block := slices.Grow(f.block[:0], size)
+	block := buffer.Grow(f.block[:0], size)
 	f.block = block
 	cut := func(from int) []byte { return block[from:len(block):len(block)] }
 	shortLived := f.shortLived()
+	b.Grow(len(f.rows) + len(shortLived) + len(f.deletes) + metaRecords)
 	for i := range f.rows {
 		e := &f.rows[i]
 		if e.packed != nil {
@@ -148,6 +149,9 @@ func (f *Sealed) shortLived() map[Revision]bool {
 	return rows
 }
 
+// metaRecords is the most records that putMeta adds.
+const metaRecords = 3
+
 // putMeta adds the meta records to b.
 func (f *Sealed) putMeta(b *backend.Batch) {
 	if f.compact != noCompaction {
@@ -185,7 +189,7 @@ func (s *Store) endFlush() *Sealed {
 	invariant.Check(s.flush != nil, "end of a flush that was not begun")
 	f := s.flush
 	s.flush = nil
-	if cap(f.block) <= blockKept && s.FreshOps() > 0 {
+	if cap(f.block) <= max(blockKept, 2*s.FreshBytes()) && s.FreshOps() > 0 {
 		s.block = f.block
 	}
 	return f

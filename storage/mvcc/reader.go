@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 	"sort"
 
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/quorumkv/quorumkv/internal/buffer"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
@@ -183,7 +183,7 @@ func (r *reader) fetchSlice(kvs []*mvccpb.KeyValue, rows []coldRow, size int) er
 // copyRows appends rows of the given total size to block. They are verified and decoded later, outside the bbolt transaction.
 // A compressed row is verified at once, to save a copy, and its value is expanded only if values is set.
 func (r *reader) copyRows(block []byte, rows []coldRow, size int, values bool) ([]byte, error) {
-	block = slices.Grow(block, size)
+	block = buffer.Grow(block, size)
 	err := r.stored(rows, func(w *coldRow, k, v []byte) error {
 		if !isCompressed(v) {
 			block = append(append(block, k...), v...)

@@ -6,6 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quorumkv/quorumkv/internal/buffer"
 	"github.com/quorumkv/quorumkv/internal/env"
 )
 
@@ -22,7 +23,7 @@ type Record struct {
 	Written func()
 }
 
-// maxIdleBuffer is the largest buffer kept between appends, and maxSealedBuffer that of a log that rests.
+// maxIdleBuffer is the largest buffer kept after a small append, and maxSealedBuffer that of a log that rests.
 const (
 	maxIdleBuffer   = 4 << 20
 	maxSealedBuffer = 64 << 10
@@ -61,13 +62,14 @@ func (l *Log) Append(r Record, sync bool) error {
 		return l.roll(h, r)
 	}
 	h.prevCRC = l.chain
+	l.buf = buffer.Grow(l.buf[:0], int(frameSize(payload))+endMarkerSize)
 	l.buf = encodeFrame(l.buf[:0], l.crc.at(l.off), &h, reset, r.Entries)
 	if err := l.write(h, sync, r.Written); err != nil {
 		return err
 	}
 	l.off += h.size()
 	l.advance(h, r)
-	if cap(l.buf) > maxIdleBuffer {
+	if cap(l.buf) > max(maxIdleBuffer, 4*len(l.buf)) {
 		l.buf = nil
 	}
 	return nil

@@ -3,6 +3,7 @@ package wal
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -38,6 +39,34 @@ func TestAppendDoesNotAllocate(t *testing.T) {
 	})
 	if got > 0 {
 		t.Fatalf("%v allocations per append of %d entries", got, len(es))
+	}
+}
+
+// A follower that catches up appends many large records in a row.
+func TestLargeAppendsShareOneBuffer(t *testing.T) {
+	const segmentBytes, recordBytes = 32 << 20, 5 << 20
+	files := nullFS{memfs.New(1, "")}
+	l := benchLog(t, files, segmentBytes)
+	must(t, PrepareSegment(files, testDir, segmentBytes))
+	entries := benchEntries(recordBytes>>16, 1<<16)
+	write := func() {
+		renumber(entries, l.terms.last+1)
+		must(t, l.Append(Record{Entries: entries}, true))
+	}
+	write() // starts the prepared segment
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range 4 {
+		write()
+	}
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 2*recordBytes {
+		t.Errorf("four records of %d bytes allocated %d bytes", recordBytes, allocated)
+	}
+	entries = entries[:1]
+	write()
+	if cap(l.buf) > maxIdleBuffer {
+		t.Errorf("%d bytes are kept after a small record", cap(l.buf))
 	}
 }
 
