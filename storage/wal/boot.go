@@ -8,10 +8,6 @@ import (
 	"github.com/quorumkv/quorumkv/internal/invariant"
 )
 
-// bootSegmentBytes is the size of a boot's segment when no file is prepared for it: a start does not wait until 64 MiB of
-// zeros are on the disk. The next one is prepared at once.
-const bootSegmentBytes = 4 << 20
-
 // bootPlan describes the segment to which this process appends, with the boot copy as its first frame (W4).
 type bootPlan struct {
 	header segmentHeader
@@ -64,9 +60,8 @@ func (l *Log) prepareWrite() error {
 // boot carries out the pending plan. After env.ErrNoSpace the plan is still pending.
 func (l *Log) boot() error {
 	invariant.Check(l.file == nil && l.written == 0, "the WAL was written before the segment of this start was created")
-	p, short := l.pending, l.cfg
-	short.SegmentBytes = min(short.SegmentBytes, bootSegmentBytes)
-	born, err := makeSegment(l.fs, l.dir, short, p.header, p.first)
+	p := l.pending
+	born, err := makeSegment(l.fs, l.dir, l.cfg, p.header, p.first)
 	if errors.Is(err, env.ErrNoSpace) {
 		return err
 	}

@@ -169,15 +169,28 @@ func TestRecordLargerThanSegment(t *testing.T) {
 // A start without a prepared file does not wait for a whole one, and asks for the next at once.
 func TestBootSegmentIsShort(t *testing.T) {
 	s := newScripted(t)
-	s.cfg.SegmentBytes = 2 * bootSegmentBytes
+	s.cfg.SegmentBytes = 2 * unpreparedBytes
 	s.reopen(1)
-	if s.log.size != bootSegmentBytes || !s.log.WantsNext() {
+	if s.log.size != unpreparedBytes || !s.log.WantsNext() {
 		t.Fatalf("a boot's segment of %d bytes, and another is not wanted", s.log.size)
 	}
 	must(t, PrepareSegment(s.fs, testDir, s.cfg.SegmentBytes))
 	s.reopen(1)
 	if s.log.size != s.cfg.SegmentBytes || s.log.WantsNext() {
 		t.Fatalf("a boot's segment of %d bytes although a whole one was prepared, or another is wanted", s.log.size)
+	}
+}
+
+// An append that overtakes the preparation of the next file does not wait for a whole one either.
+func TestUnpreparedRollIsShort(t *testing.T) {
+	l := benchLog(t, memfs.New(1, ""), 4*unpreparedBytes)
+	entries := benchEntries(1, unpreparedBytes/2)
+	for first, next := l.number, uint64(2); l.number == first; next++ {
+		renumber(entries, next)
+		must(t, l.Append(Record{Entries: entries}, true))
+	}
+	if l.size != unpreparedBytes || !l.WantsNext() {
+		t.Errorf("the new segment has %d bytes, or another is not wanted", l.size)
 	}
 }
 
@@ -530,7 +543,7 @@ func TestFirstSegmentIsShort(t *testing.T) {
 	file, size, err := openBlank(f, segmentName(testDir, 1))
 	must(t, err)
 	must(t, file.Close())
-	if size > bootSegmentBytes {
+	if size > unpreparedBytes {
 		t.Errorf("the first segment has %d bytes", size)
 	}
 }

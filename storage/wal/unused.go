@@ -4,7 +4,7 @@ import "github.com/quorumkv/quorumkv/internal/env"
 
 const (
 	// startBytes is the free space below which a start releases more: for its own segment, and for the first commits of the state file.
-	startBytes = 4 * bootSegmentBytes
+	startBytes = 4 * unpreparedBytes
 	// holeAlign keeps a hole out of every block and page that has a part of a frame.
 	holeAlign = 64 << 10
 )
