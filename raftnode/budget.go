@@ -30,6 +30,8 @@ var (
 	unflushableBudget = budget{math.MaxInt / 4, 24}
 	// minFlushBudget is the smallest flush window.
 	minFlushBudget = budget{192 << 10, 256}
+	// defragStepBudget is the largest step of a defragmentation.
+	defragStepBudget = budget{4 << 20, 128}
 	// recentBudget is the default of Config.Recent.Bytes.
 	recentBudget = budget{16 << 20, 64}
 	// logBudget and maxLogBudget are the defaults of Config.LogBytes and Config.MaxLogBytes.

@@ -27,6 +27,9 @@ const (
 
 	// defragSpareBytes is the disk space that a copy always leaves for the WAL and the state file.
 	defragSpareBytes = 8 << 20
+
+	// A step counts as work for the pacer only up to its estimated CPU time, because the window already limits the delay by a slow disk.
+	defragCPUPerByte = 2 * time.Nanosecond
 )
 
 // defragmenter shrinks the state file while the member serves. It schedules the steps of a [backend.Defragmentation]. Nothing about it is
@@ -73,6 +76,7 @@ type defragRun struct {
 
 	file   *backend.Defragmentation // belongs to the job that is running
 	budget spaceBudget
+	window flushWindow // the size of a step
 }
 
 func newDefragmenter(n *Node) *defragmenter {
@@ -132,7 +136,7 @@ func (d *defragmenter) start(reason string, waiters []func(error)) {
 	}
 	r := &defragRun{
 		waiters: waiters, start: d.env.Clock.Now(), before: d.state.size,
-		compactRevision: d.view.KV.CompactRevision(), compacting: true,
+		compactRevision: d.view.KV.CompactRevision(), compacting: true, window: flushBytes,
 	}
 	d.run = r
 	d.logger.Info("defragmenting the state file", "reason", reason, "bytes", d.state.size, "bytes-in-use", d.state.inUse)
@@ -156,7 +160,7 @@ func (d *defragmenter) prepare(db *backend.DB) {
 	// Half-empty pages count as in use, and the live bytes ignore compression. The steps notice if this estimate is too low.
 	need := uint64(min(d.state.inUse, d.view.KV.LiveBytes()))
 	d.do(d.lane, func() (err error) {
-		if err = r.budget.check(d.env.FS, need); err == nil {
+		if _, err = r.budget.check(d.env.FS, need); err == nil {
 			r.file, err = db.Defragment(d.env.FS, stateDir, d.cfg.Backend)
 		}
 		return err
@@ -176,9 +180,12 @@ func (d *defragmenter) step() {
 		return
 	}
 	r, ready := d.run, false
-	d.runJob(func() (err error) {
-		if err = r.budget.check(d.env.FS, 0); err == nil {
-			ready, err = r.file.Step()
+	bytes := min(r.window.bytes(d.cfg.Memory), int(defragStepBudget.of(d.cfg.Memory)))
+	d.runJob(func() error {
+		surplus, err := r.budget.check(d.env.FS, 0)
+		if err == nil {
+			bytes = int(min(uint64(bytes), flushBytes+surplus/2)) // pages may be half empty
+			ready, err = r.file.StepBy(bytes)
 		}
 		return err
 	}, func() error {
@@ -186,7 +193,9 @@ func (d *defragmenter) step() {
 			return nil
 		}
 		return r.file.Switch()
-	}, func(pause time.Duration, err error) {
+	}, func(took time.Duration, err error) {
+		r.window.adjust(bytes, took, d.state.commitTime(), 2)
+		pause := d.cfg.Pacer.Pause(pacing.Maintenance, min(took, time.Duration(bytes)*defragCPUPerByte))
 		switch {
 		case errors.Is(err, backend.ErrSwitchUnknown):
 			d.host.fail(err)
@@ -208,7 +217,7 @@ func (d *defragmenter) cleanUp(result error) {
 	d.runJob(func() (err error) {
 		status, err = r.file.Cleanup()
 		return err
-	}, func() error { return nil }, func(pause time.Duration, err error) {
+	}, func() error { return nil }, func(took time.Duration, err error) {
 		if err != nil {
 			d.logger.Warn("failed to delete an unused state file; the next start deletes it", "error", err)
 		}
@@ -218,13 +227,13 @@ func (d *defragmenter) cleanUp(result error) {
 		case backend.CleanupPinned:
 			d.after(d.cfg.Tick, func() { d.cleanUp(result) })
 		default:
-			d.after(pause, func() { d.cleanUp(result) })
+			d.after(d.cfg.Pacer.Pause(pacing.Maintenance, took), func() { d.cleanUp(result) })
 		}
 	})
 }
 
-// runJob runs a job between two flushes. Unless the node has stopped, it then tells done how long to pause before the next job.
-func (d *defragmenter) runJob(work, then func() error, done func(pause time.Duration, err error)) {
+// runJob runs a job between two flushes. Unless the node has stopped, it then tells done how long work took.
+func (d *defragmenter) runJob(work, then func() error, done func(took time.Duration, err error)) {
 	clock := d.env.Clock
 	var took time.Duration
 	d.state.betweenFlushes(func() error {
@@ -237,7 +246,7 @@ func (d *defragmenter) runJob(work, then func() error, done func(pause time.Dura
 			return
 		}
 		d.schedule() // publishes the size of the file
-		done(d.cfg.Pacer.Pause(pacing.Maintenance, took), err)
+		done(took, err)
 	})
 }
 
@@ -309,8 +318,8 @@ func newSpaceBudget(s *diskSpace, freePages uint64) spaceBudget {
 	return spaceBudget{reserve: defragSpareBytes + alarmBelow*s.ballast - min(freePages, s.ballast)}
 }
 
-// check returns an error unless another need bytes may be written. It runs on a lane.
-func (b spaceBudget) check(fs env.FS, need uint64) error {
+// check returns an error unless another need bytes may be written, and otherwise how many more may follow. It runs on a lane.
+func (b spaceBudget) check(fs env.FS, need uint64) (surplus uint64, err error) {
 	want := need + b.reserve
 	free, err := fs.Free("")
 	if err == nil && free < want && free+b.ballast >= want {
@@ -321,5 +330,5 @@ func (b spaceBudget) check(fs env.FS, need uint64) error {
 	if err == nil && free < want {
 		err = fmt.Errorf("%w: %d bytes are free, and at least %d are needed", ErrDefragmentNoSpace, free, want)
 	}
-	return err
+	return free - min(free, want), err
 }

@@ -25,9 +25,14 @@ func (w *flushWindow) adjust(bytes int, took, target time.Duration, growth float
 	}
 }
 
+// commitTime returns how long a commit should take.
+func (s *stateStore) commitTime() time.Duration {
+	return commitTarget + commitSyncs*s.fastestSync.Get()
+}
+
 // adjustWindows takes the content and the duration of a commit.
 func (s *stateStore) adjustWindows(f *flush) {
-	target := commitTarget + commitSyncs*s.fastestSync.Get()
+	target := s.commitTime()
 	removal := f.sealed.Removal
 	s.window.adjust(f.content.Bytes+removal.DirtyBytes, f.took, target, 2)
 	used := removal.DirtyBytes

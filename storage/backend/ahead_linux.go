@@ -12,6 +12,9 @@ const adviceBytes = 128 << 10
 
 // bringIn has the system read a part of a file, without waiting for it and without copying what it has in memory.
 func bringIn(file *os.File, at, size int64) {
+	if size > adviceBytes { // a disk that takes more at once needs fewer operations, and the loop then finds the pages present
+		_ = unix.Fadvise(int(file.Fd()), at, size, unix.FADV_WILLNEED)
+	}
 	for end := at + size; at < end; at += adviceBytes {
 		if unix.Fadvise(int(file.Fd()), at, min(adviceBytes, end-at), unix.FADV_WILLNEED) != nil {
 			return // whoever needs the pages reads them

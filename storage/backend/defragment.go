@@ -44,9 +44,10 @@ type Defragmentation struct {
 	phase defragPhase
 	pass  pass
 	// spare is the file that is not current: the copy before the switch, and the original after it.
-	spare  *handle
-	copied int   // bytes of keys and values
-	err    error // ends the copy
+	spare    *handle
+	copied   int   // bytes of keys and values
+	unsynced bool  // the copy has commits that are not durable
+	err      error // ends the copy
 }
 
 type defragPhase int
@@ -75,12 +76,15 @@ func (d *DB) Defragment(fsys env.FS, dir string, o Options) (*Defragmentation, e
 
 // Step copies or compares about Options.StepBytes, and syncs the copy. When it reports ready, Switch may follow before the next Commit.
 // The error matches ErrDamaged if one of the files is corrupt, ErrBadCopy, ErrClosed or env.ErrNoSpace.
-func (f *Defragmentation) Step() (ready bool, err error) {
+func (f *Defragmentation) Step() (ready bool, err error) { return f.StepBy(defaultStepBytes) }
+
+// StepBy is Step with another default for Options.StepBytes.
+func (f *Defragmentation) StepBy(bytes int) (ready bool, err error) {
 	if f.db.closed {
 		return false, ErrClosed
 	}
 	if f.err = cmp.Or(f.err, f.db.failed); f.err == nil {
-		f.fail(f.step())
+		f.fail(f.step(cmp.Or(f.o.StepBytes, bytes)))
 	}
 	return f.err == nil && f.phase == defragReady, f.err
 }
@@ -91,8 +95,7 @@ func (f *Defragmentation) fail(err error) {
 	}
 }
 
-func (f *Defragmentation) step() error {
-	budget := cmp.Or(f.o.StepBytes, defaultStepBytes)
+func (f *Defragmentation) step(budget int) error {
 	switch f.phase {
 	case defragStarting:
 		return f.createCopy()
@@ -135,7 +138,7 @@ func (f *Defragmentation) createCopy() (err error) {
 
 func (f *Defragmentation) copyRows(budget int) error {
 	n, err := f.pass.copyRows(f.db.handle, f.spare, budget)
-	f.copied += n
+	f.copied, f.unsynced = f.copied+n, true
 	if err == nil && f.pass.done() {
 		f.phase = defragComparing
 		if f.pass, err = newPass(f.db.handle); err == nil {
@@ -151,6 +154,10 @@ func (f *Defragmentation) copyRows(budget int) error {
 // syncCopy makes the copy durable. Syncing in every step bounds the dirty pages that a sync of the WAL can be queued behind. evict drops the
 // copy from the page cache, so that the comparison reads the disk.
 func (f *Defragmentation) syncCopy(evict bool) error {
+	if !f.unsynced {
+		return nil
+	}
+	f.unsynced = false // an error ends the copy
 	file, err := f.made.fs.Open(f.made.file(dbName))
 	if err != nil {
 		return err
@@ -168,7 +175,7 @@ func (f *Defragmentation) mirror(b *Batch) {
 	if f.err != nil || f.phase == defragSwitched {
 		return
 	}
-	f.phase = min(f.phase, defragComparing) // the copy needs another sync
+	f.phase, f.unsynced = min(f.phase, defragComparing), true
 	f.fail(f.spare.update(b.apply))
 }
 
@@ -179,6 +186,7 @@ func (f *Defragmentation) Switch() error {
 		return ErrClosed
 	}
 	invariant.Check(f.phase == defragReady && f.err == nil, "switch to a copy in phase %d, after error %v", f.phase, f.err)
+	invariant.Check(!f.unsynced, "switch to a copy that is not durable")
 	if err := f.original.refuseCondemned(nil); err != nil { // the copy would escape the quarantine
 		return err
 	}
