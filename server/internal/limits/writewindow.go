@@ -8,9 +8,10 @@ import (
 const (
 	minWindow     = 256 << 10
 	initialWindow = 4 << 20
-	// A write is late if it takes lateFactor times the base latency, plus lateSlack.
-	lateFactor = 5
-	lateSlack  = 10 * time.Millisecond
+	// A write is late if it takes lateFactor times the base latency, plus lateSlack. Batching alone can triple the latency: a write may just
+	// miss a sync on the leader, and another on the followers.
+	lateFactor = 3
+	lateSlack  = 15 * time.Millisecond
 	// The base latency expires if no write has been nearly as fast for baseExpiry plus expiryFactor times that latency.
 	baseExpiry   = time.Second
 	expiryFactor = 32
