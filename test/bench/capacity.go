@@ -169,11 +169,14 @@ func capacityDirectory(h *host) string {
 // step runs one step, adds its line to the table, and ends the test after an election or a failed write.
 func (c *capacityRun) step(s capacityStep) {
 	c.h.Logf("%s ...", s.name)
+	observer := c.observe(s.name)
+	observer.follow(c.load)
 	begin := time.Now()
 	took := s.run(c)
 	end := time.Now()
 	c.check(s.name, nil)
 	term := c.term() // its linearizable reads also give the writes of this step time to end
+	observer.end()
 	latency := func(kind kubeload.Kind) string {
 		y := writesOf(c.load, begin, end, kind)
 		if len(y.latencies)+y.errors == 0 {
