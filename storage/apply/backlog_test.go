@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/wire/compression"
 )
 
 // Raft bounds a batch of entries by their size, so the machine has to bound what small entries store.
@@ -195,7 +196,10 @@ func TestTombstonesAreBoundedWhateverDeletesThem(t *testing.T) {
 		for i := range uint64(count) {
 			prefix := &pb.DeleteRangeRequest{Key: fmt.Appendf(nil, "%d/", i), RangeEnd: fmt.Appendf(nil, "%d0%*s", i, c.padding, "")}
 			txn := &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: prefix}}}}
-			request := r.m.View().Compress(mustMarshal(&pb.InternalRaftRequest{Txn: txn}))
+			request := mustMarshal(&pb.InternalRaftRequest{Txn: txn})
+			if compressed, ok := compression.Append(nil, compressedPrefix, request); ok { // as older members do
+				request = compressed
+			}
 			entries = append(entries, entry(index+1+i, term, EncodeBatch([]Command{r.command(request)})))
 		}
 		if _, err := r.m.ApplyWithin(entries, r.self, &Backlog{Ops: 1000, Bytes: size}); err != nil || r.m.index != index+c.applied {

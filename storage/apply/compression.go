@@ -31,7 +31,7 @@ func (v *View) Compress(request []byte) []byte {
 	if len(request) < compression.MinBytes || v == nil || !v.Compresses() || request[0] != tagRequestPut && request[0] != tagRequestTxn {
 		return request
 	}
-	if KeepsValues(request) { // the leader does not look inside a compressed request
+	if !SizeBoundsEffect(request) { // the leader does not look inside a compressed request
 		return request
 	}
 	if compressed, ok := compression.Append(nil, compressedPrefix, request); ok {

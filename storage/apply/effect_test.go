@@ -7,9 +7,9 @@ import (
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
-// The leader bounds an entry by the size of its requests, except for those that KeepsValues finds. This measures that no other request
-// stores more than it carries. Tombstones are left out: they copy keys that are in memory already.
-func TestOnlyKeptValuesExceedTheirRequest(t *testing.T) {
+// The leader bounds an entry by the size of its requests. This measures that a request for which it does so stores no more than it
+// carries. Tombstones are left out: they copy keys that are in memory already.
+func TestBoundedRequestsStoreWhatTheyCarry(t *testing.T) {
 	const rowOverhead, valueSize = 64, 2000
 	g := &generator{Rand: testkit.Rand(t), revision: 1}
 	r := newRig(t, RequestID{Member: 1, Epoch: 1})
@@ -24,7 +24,7 @@ func TestOnlyKeptValuesExceedTheirRequest(t *testing.T) {
 		r.commit(request)
 		if encoded := mustMarshal(request); stored()-before > len(encoded) {
 			exceeding++
-			if !KeepsValues(encoded) {
+			if SizeBoundsEffect(encoded) || !KeepsValues(encoded) {
 				t.Fatalf("a request of %d bytes stores %d bytes: %v", len(encoded), stored()-before, request)
 			}
 		}
