@@ -104,7 +104,7 @@ var headline = table{section: "headline", entries: []entry{
 	{"p99 write latency of 1,000 simulated Kubernetes nodes, disk limited to 3,000 IOPS", "cloud-k8s", p99},
 	{"Memory per idle member with a million keys", "memory", heapMemory},
 	{"Slowest put during a compaction, 3,000 IOPS", "cloud-compact", longestWrite},
-	{"Duration of a defragmentation under load, 500 IOPS (the worst loss)", "cloud-defragment", heavyTime},
+	{"Duration of a defragmentation under load, 500 IOPS", "cloud-defragment", heavyTime},
 }}
 
 func timesOf(operations []string) (entries []entry) {
