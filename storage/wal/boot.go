@@ -60,8 +60,9 @@ func (l *Log) prepareWrite() error {
 // boot carries out the pending plan. After env.ErrNoSpace the plan is still pending.
 func (l *Log) boot() error {
 	invariant.Check(l.file == nil && l.written == 0, "the WAL was written before the segment of this start was created")
-	p := l.pending
-	born, err := makeSegment(l.fs, l.dir, l.cfg, p.header, p.first)
+	p, short := l.pending, l.cfg
+	short.SegmentBytes = min(short.SegmentBytes, unpreparedBytes) // on a full disk, a start makes do with less than a roll
+	born, err := makeSegment(l.fs, l.dir, short, p.header, p.first)
 	if errors.Is(err, env.ErrNoSpace) {
 		return err
 	}

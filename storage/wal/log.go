@@ -17,7 +17,7 @@ type Snapshot struct {
 
 // Config is fixed for the life of a log, but for SegmentBytes, which may differ from boot to boot.
 type Config struct {
-	// SegmentBytes is the size of a segment file; 0 means 64 MiB. It is also the unit in which compaction frees space,
+	// SegmentBytes is the size of a prepared segment file; 0 means 64 MiB. It is also the unit in which compaction frees space,
 	// so very large segments hold disk space for long, and very small ones cost two extra syncs each. A record larger
 	// than a segment gets a segment of its own size.
 	SegmentBytes int64
