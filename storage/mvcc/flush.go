@@ -168,7 +168,7 @@ func (f *Sealed) putMeta(b *backend.Batch) {
 
 // Flushed says that what the last Seal took is committed.
 func (s *Store) Flushed() {
-	f := s.endFlush()
+	f := s.endFlush(max(blockKept, 2*(s.freshBytes-s.freshTombstoneBytes)))
 	s.rows = f.fileRows - int64(len(f.deletes))
 	s.flushed = s.sealed
 	s.forgetDeleted(f)
@@ -177,7 +177,7 @@ func (s *Store) Flushed() {
 
 // NotFlushed says that what the last Seal took is not committed, and never will be: the next one takes it again.
 func (s *Store) NotFlushed() {
-	f := s.endFlush()
+	f := s.endFlush(blockKept)
 	s.sealed, s.freshBytes = s.flushed, s.freshBytes+f.rowBytes
 	s.freshRows += f.rowCount
 	s.freshTombstoneBytes += f.tombstoneBytes
@@ -185,11 +185,12 @@ func (s *Store) NotFlushed() {
 	s.metaDirty = s.metaDirty || f.metaDirty
 }
 
-func (s *Store) endFlush() *Sealed {
+// endFlush keeps the block for the next flush if it has at most keptBytes.
+func (s *Store) endFlush(keptBytes int) *Sealed {
 	invariant.Check(s.flush != nil, "end of a flush that was not begun")
 	f := s.flush
 	s.flush = nil
-	if cap(f.block) <= max(blockKept, 2*s.FreshBytes()) && s.FreshOps() > 0 {
+	if cap(f.block) <= keptBytes && s.FreshOps() > 0 {
 		s.block = f.block
 	}
 	return f
