@@ -136,7 +136,8 @@ func (d *defragmenter) start(reason string, waiters []func(error)) {
 	}
 	r := &defragRun{
 		waiters: waiters, start: d.env.Clock.Now(), before: d.state.size,
-		compactRevision: d.view.KV.CompactRevision(), compacting: true, window: flushBytes,
+		compactRevision: d.view.KV.CompactRevision(), compacting: true,
+		window: flushBytes / 2, // the first step only creates the file, and doubles this
 	}
 	d.run = r
 	d.logger.Info("defragmenting the state file", "reason", reason, "bytes", d.state.size, "bytes-in-use", d.state.inUse)

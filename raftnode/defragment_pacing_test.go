@@ -50,7 +50,7 @@ func defragmentOnDisk(t *testing.T, perMiB time.Duration) (syncs []time.Duration
 }
 
 func TestDefragmentationFollowsTheSpeedOfTheDisk(t *testing.T) {
-	if fast, _ := defragmentOnDisk(t, time.Millisecond); len(fast) > 4 {
+	if fast, _ := defragmentOnDisk(t, time.Millisecond); len(fast) > 5 {
 		t.Errorf("syncs on a fast disk: %v", fast)
 	}
 	slow, worked := defragmentOnDisk(t, 50*time.Millisecond)

@@ -74,8 +74,8 @@ func (d *DB) Defragment(fsys env.FS, dir string, o Options) (*Defragmentation, e
 	return &Defragmentation{db: d, o: o, original: original, made: made}, nil
 }
 
-// Step copies or compares about Options.StepBytes, and syncs the copy. When it reports ready, Switch may follow before the next Commit.
-// The error matches ErrDamaged if one of the files is corrupt, ErrBadCopy, ErrClosed or env.ErrNoSpace.
+// Step copies or compares about Options.StepBytes, and syncs the copy if it has changed. When it reports ready, Switch may follow before
+// the next Commit. The error matches ErrDamaged if one of the files is corrupt, ErrBadCopy, ErrClosed or env.ErrNoSpace.
 func (f *Defragmentation) Step() (ready bool, err error) { return f.StepBy(defaultStepBytes) }
 
 // StepBy is Step with another default for Options.StepBytes.
