@@ -24,7 +24,7 @@ func IsCompressed(request []byte) bool { return hasKind(request, kindCompressed)
 var compressedPrefix = []byte{ownRequest, kindCompressed}
 
 // Compress returns the form in which to propose an encoded InternalRaftRequest. It compresses a large put or transaction if compression is
-// enabled, and returns any other request unchanged. v may be nil.
+// enabled and [SizeBoundsEffect] holds, and returns any other request unchanged. v may be nil.
 //
 // The level of an applied view is committed, so a compressed request always follows the entry that raised the level.
 func (v *View) Compress(request []byte) []byte {
