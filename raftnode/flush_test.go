@@ -206,3 +206,25 @@ func TestLoneSurvivorHasAllCommittedWrites(t *testing.T) {
 		t.Errorf("the state file was committed for %d sizes, want only the one or two that fill the segment", flushed)
 	}
 }
+
+// A failed commit of a large state file takes long. Its retries must leave time for other work, and still notice free space soon.
+func TestSlowFailedCommitIsRetriedLessOften(t *testing.T) {
+	for took, want := range map[time.Duration]time.Duration{tick: time.Second, 2 * time.Second: 8 * time.Second, time.Minute: 30 * time.Second} {
+		c, n, _ := rarelyFlushing(t, raftnode.Config{FlushOps: 5})
+		var attempts []time.Duration
+		n.raft.OnStateWrite(func() error {
+			attempts = append(attempts, n.now)
+			n.now += took
+			return &os.PathError{Op: "write", Path: "db", Err: syscall.ENOSPC}
+		})
+		n.fill(5, 1)
+		failedAt := n.now
+		attempts = nil
+		if c.tick(int(want/tick)-1, n); len(attempts) > 0 {
+			t.Errorf("a commit that took %v was retried after %v, want %v", took, attempts[0]-failedAt, want)
+		}
+		if c.tick(2, n); len(attempts) == 0 {
+			t.Errorf("a commit that took %v was not retried after %v", took, want)
+		}
+	}
+}
