@@ -1,6 +1,7 @@
 package raftnode_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -134,6 +135,23 @@ func TestOnlyTheLeaderChangesAlarms(t *testing.T) {
 			}
 			if got := forwarded > 0; got != olderLeader {
 				t.Errorf("the follower has proposed %d changes", forwarded)
+			}
+		})
+	}
+}
+
+// All disks have space again, and the leader clears the alarms one by one, with slow syncs. A successor would not be faster.
+func TestSlowClearingOfAlarmsCausesNoElection(t *testing.T) {
+	const allHave = "disk 1 free=%[1]d; disk 2 free=%[1]d; disk 3 free=%[1]d; disk 4 free=%[1]d; disk 5 free=%[1]d;"
+	for name, fault := range map[string]string{"all respond": "", "one is down": "crash 5; tick all n=50;"} {
+		t.Run(name, func(t *testing.T) {
+			s := elected(t, "nodes=5 pings=1")
+			s.play(t, fmt.Sprintf(allHave, 19999)+"tick all n=30")
+			s.awaitAlarm(t, 1)
+			s.play(t, fault+fmt.Sprintf(allHave, 900000))
+			disks := slowDisks{s: s, ticks: func(*node) int { return 8 }}
+			if terms := disks.run(t, 120, 120); terms > 0 || s.c.node(1).view.NoSpace() {
+				t.Errorf("%d terms have begun, and the alarms are %v; want neither\n%s", terms, s.c.node(1).view.Alarms, s.warnings)
 			}
 		})
 	}

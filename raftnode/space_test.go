@@ -84,3 +84,31 @@ func TestStartOnAFullDisk(t *testing.T) {
 		t.Errorf("no write succeeds with space: %s", c.take())
 	}
 }
+
+// The WAL cannot use the free pages of the state file, and must not fill the disk without an alarm.
+func TestFreePagesDoNotHideFullVolume(t *testing.T) {
+	const ballast = 1 << 20
+	c, n := alone(t, raftnode.Config{BallastBytes: ballast, ManualDefragment: true, SegmentBytes: 1 << 20})
+	n.overwrite(20, 300_000)
+	c.tick(30, n)
+	for _, free := range []uint64{3 * ballast / 2, ballast / 2} {
+		n.fs.SetCapacity(n.fs.Used() + free)
+		n.raft.CheckSpace()
+		if c.tick(1, n); n.view.NoSpace() != (free < ballast) {
+			t.Errorf("with %d free bytes, the alarms are %v", free, n.view.Alarms)
+		}
+	}
+}
+
+// The follower's fetches have failed on its full disk. It must not wait for the last offer to expire, which takes 10 s.
+func TestSnapshotIsRetriedWhenSpaceReturns(t *testing.T) {
+	s := elected(t, "nodes=3 snapshot-entries=20 catch-up-entries=5")
+	s.play(t, "crash 3; tick all n=20; fill 1 n=40 bytes=3000; tick all n=20; open 3; disk 3 free=19999; tick all n=30")
+	n := s.c.node(3)
+	if n.stat.SnapshotsInstalled != 0 {
+		t.Fatal("the snapshot fits on the full disk")
+	}
+	if s.play(t, "disk 3 free=9000000; tick all n=20"); n.stat.SnapshotsInstalled != 1 {
+		t.Errorf("no snapshot is installed 2 s after space was freed:\n%s", s.warnings)
+	}
+}
