@@ -33,3 +33,17 @@ func TestSlowAlone(t *testing.T) {
 		}
 	}
 }
+
+// A firewall that rejects connections does so after the old connection has timed out. The peers behind it may have a leader, so the
+// isolated member must keep redirecting its clients.
+func TestLateRefusalIsNoExit(t *testing.T) {
+	for silence, want := range map[time.Duration]bool{time.Second: true, 5 * time.Second: false} {
+		l := newLeader()
+		l.Pinged(l.now, 2, tick, nil)
+		l.now += silence
+		l.Exited(2)
+		if got := l.Leaderless(2, 0); got != want {
+			t.Errorf("after a silence of %v and a refused connection, the peer counts as leaderless: %t", silence, got)
+		}
+	}
+}

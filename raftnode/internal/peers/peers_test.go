@@ -202,3 +202,38 @@ func TestRepeatedAppend(t *testing.T) {
 		}
 	}
 }
+
+// Under load, a follower always lacks the entries of one round trip. That must not make it redirect its clients.
+func TestDistantFollowerIsNotLeftBehind(t *testing.T) {
+	const lagTicks = 25
+	for roundTrip, want := range map[time.Duration]bool{tick: true, lagTicks * tick: false} {
+		l, leftBehind := newLeader(), false
+		for range 80 {
+			l.now, l.stored = l.now+tick, l.stored+1
+			commit := l.stored + lagTicks
+			l.Pinged(l.now, 2, roundTrip, &peerpb.Report{})
+			l.receive(2, raftpb.MsgHeartbeatResp, &peerpb.Message{})
+			l.Lead(2, commit, commit)
+			l.Track(2, commit, 70*tick)
+			leftBehind = leftBehind || l.LeftBehind(2)
+		}
+		if leftBehind != want {
+			t.Errorf("with a round trip of %v, the follower was left behind: %t", roundTrip, leftBehind)
+		}
+	}
+}
+
+// An older build reports its latency, but no ages. If its disk is as slow as the leader's, a handover gains nothing.
+func TestEquallySlowOlderBuildIsNoSuccessor(t *testing.T) {
+	const age = 2 * time.Second
+	for latency, want := range map[time.Duration][]uint64{time.Millisecond: {2, 3}, age: nil} {
+		l, voters := newLeader(), apply.Voters{1, 2, 3}
+		for _, id := range voters[1:] {
+			l.receive(id, raftpb.MsgHeartbeatResp, &peerpb.Message{})
+			l.Pinged(l.now, id, tick, &peerpb.Report{Links: voters, MeasuredLatencyNs: int64(latency)})
+		}
+		if got := l.Electable(l.now, voters, l.StoresFaster(age, l.stored-1)); !slices.Equal(got, want) {
+			t.Errorf("with a latency of %v, the successors are %v, want %v", latency, got, want)
+		}
+	}
+}

@@ -20,7 +20,7 @@ type member struct {
 	// sync and delay are the durations of its WAL writes and of pings to it. load is added to delay while it leads.
 	sync, delay, load         time.Duration
 	old, unfit, lags, ignores bool
-	drill                     bool
+	drill, sendsSnapshot      bool
 	unreachable               map[uint64]bool
 	priority                  uint32
 }
@@ -80,7 +80,7 @@ func (c *cluster) step(id uint64, m *member) {
 	m.Synced(m.sync)
 	m.report = m.Observe(c.now, State{
 		Leader: c.leader, Term: c.term, Voters: c.voters, Priority: m.priority, CanLead: !m.unfit, Drill: m.drill,
-		KeepsUp: func(id uint64) bool { return !c.m[id].lags },
+		SendsSnapshot: m.sendsSnapshot, KeepsUp: func(id uint64) bool { return !c.m[id].lags },
 	})
 	if m.old {
 		m.report = nil
@@ -101,6 +101,7 @@ func TestChoiceOfLeader(t *testing.T) {
 		"links before speed":   {func(c *cluster) { c.m[1].unreachable[2], c.m[3].sync = true, 500*ms }, 3},
 		"slow disk":            {func(c *cluster) { c.m[1].sync, c.m[2].sync = 150*ms, 9*ms }, 3},
 		"slow responses":       {func(c *cluster) { c.m[1].delay = 200 * ms }, 2},
+		"slowed by a snapshot": {func(c *cluster) { c.m[1].load, c.m[1].sendsSnapshot = 200*ms, true }, 1},
 		"below the floor":      {func(c *cluster) { c.m[1].sync = 90 * ms }, 1},
 		"all slow":             {func(c *cluster) { c.m[1].sync, c.m[2].sync, c.m[3].sync = 600*ms, 200*ms, 200*ms }, 1},
 		"one distant follower": {func(c *cluster) { c.m[2].delay = 300 * ms }, 1},
@@ -282,6 +283,40 @@ func TestCongestedLeaderWhosePingsFail(t *testing.T) {
 		}
 		if (target == 2) != heard {
 			t.Errorf("messages from member 2 arrive: %t, and the leader chooses member %d", heard, target)
+		}
+	}
+}
+
+// The followers' pings to the congested leader fail, so their reports list no link to it.
+func TestCongestedLeaderExcusesLostLink(t *testing.T) {
+	c := newCluster(3)
+	lead := c.m[1]
+	for range 3 {
+		c.now += time.Second
+		for _, id := range c.voters[1:] {
+			lead.peers.Pinged(c.now, id, 700*ms, &peerpb.Report{Term: c.term, CanLead: true, Links: []uint64{2, 3}, LatencyNs: int64(ms)})
+		}
+		lead.Observe(c.now, State{Leader: 1, Term: c.term, Voters: c.voters, Congested: true})
+	}
+	if target, _ := lead.Choose(c.now); target != 2 {
+		t.Errorf("the leader chooses member %d, want member 2", target)
+	}
+}
+
+// All links become slow at once. The followers look faster only until their next reports arrive.
+func TestCongestedLeaderAwaitsNewReport(t *testing.T) {
+	const roundTrip = 2 * time.Second
+	c := newCluster(3)
+	lead, start := c.m[1], c.now
+	for c.now < start+10*time.Second {
+		if c.now += 250 * ms; (c.now-start)%(time.Second+roundTrip) == 0 {
+			for _, id := range c.voters[1:] {
+				lead.peers.Pinged(c.now, id, roundTrip, &peerpb.Report{Term: c.term, CanLead: true, Links: c.voters, LatencyNs: int64(roundTrip)})
+			}
+		}
+		lead.Observe(c.now, State{Leader: 1, Term: c.term, Voters: c.voters, Congested: true})
+		if target, _ := lead.Choose(c.now); target != 0 {
+			t.Fatalf("after %v, the leader resigns for member %d", c.now-start, target)
 		}
 	}
 }
