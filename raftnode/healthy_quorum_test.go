@@ -474,3 +474,32 @@ func TestResignationsForUnheardQuorumBackOff(t *testing.T) {
 		t.Errorf("%d terms have begun after two minutes, when each leader should wait for longer than its sync takes", terms)
 	}
 }
+
+// The leader's own WAL explains why nothing commits, so the timeout for lost entries, which has backed off to 32 s, must not apply.
+func TestHungLeaderResignsDespiteBackoff(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1 manual-placement=1")
+	for range 4 {
+		s.play(t, "hold-lane 1 wal; put 1 a=1; tick all n=50; release-lane 1 wal; tick all n=10")
+		s.play(t, fmt.Sprintf("transfer %d to=1; tick all n=50", s.c.node(3).stat.Leader))
+	}
+	if n := s.c.node(1); n.stat.Leader != 1 || n.stat.Term != 10 {
+		t.Fatalf("after four handovers, n1 %s", role(n.stat))
+	}
+	s.play(t, cutBoth(2)+"hold-lane 1 wal")
+	s.expectWriteWithin(t, 3, 10)
+}
+
+// Leading makes each disk stall. The time during which other members lead must not count towards a member's backoff.
+func TestHandoversBackOffWhileLeadingStallsDisks(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1 manual-placement=1 flush-ticks=300")
+	disks := slowDisks{s: s, ticks: func(n *node) int {
+		if n.stat.Leader == n.id {
+			return 15
+		}
+		return 0
+	}}
+	disks.run(t, 1200, 5)
+	if terms := disks.run(t, 1600, 5); terms == 0 || terms > 5 {
+		t.Errorf("%d terms have begun in 160 s, want 1 to 5 with a backoff of 32 s", terms)
+	}
+}

@@ -89,3 +89,89 @@ func TestResignedLeaderDoesNotWinAfterFailedElection(t *testing.T) {
 		t.Errorf("want another leader:\n%s", out)
 	}
 }
+
+// No leader's entries arrive, as with a wrong MTU on all hosts. The elections must not multiply with the number of voters.
+func TestResignationsOfOtherMembersAddToBackoff(t *testing.T) {
+	s := elected(t, "nodes=7 pings=1")
+	s.c.cfg.Tick = tick / 10 // the turns are less than a tick apart
+	s.play(t, "cut type=MsgApp; put 1 a=1; tick all n=6000")
+	if terms := s.c.highestTerm() - 2; terms == 0 || terms > 8 {
+		t.Errorf("%d terms have begun in a minute, want 1 to 8", terms)
+	}
+}
+
+// Node 2 succeeds a leader that has resigned, and so takes the congestion of its own link for a shared fault.
+func TestCongestedSuccessorResignsAfterTwoMinutes(t *testing.T) {
+	const delayTicks = 7
+	s := elected(t, "nodes=3 pings=1 flush-ticks=300")
+	s.expectLeader(t, 2, "cut type=MsgApp from=1; put 1 a=1; tick all n=35; heal; hold from=2")
+	s.c.slowPings = map[uint64]time.Duration{2: delayTicks * tick}
+	link := congestion{filter{from: 2}, delayTicks, map[*envelope]int{}}
+	var stayed time.Duration
+	for ; s.c.highestTerm() == 3 && stayed < 3*time.Minute; stayed += tick {
+		if s.c.node(2).raft.Status().Pending < 4 {
+			s.play(t, "put 2 a=1")
+		}
+		link.tick(t, s)
+	}
+	if stayed < 2*time.Minute || stayed > 130*time.Second {
+		t.Errorf("the successor has stayed for %v, want 120 to 130 s:\n%s", stayed, s.warnings)
+	}
+}
+
+// The entry fills the leader's link and delays its pings. A successor would have to send the entry again.
+func TestLargeEntryIsNotCongestion(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1")
+	s.c.slowPings = map[uint64]time.Duration{1: 7 * tick}
+	s.expectLeader(t, 1, "hold type=MsgApp; put 1 a="+strings.Repeat("x", 200_000)+"; tick all n=50; release")
+}
+
+func TestLargeForwardsGetTimeOnNarrowLinks(t *testing.T) {
+	value := strings.Repeat("x", 100_000)
+	elected(t, "nodes=3 pings=1").expectLeader(t, 1, "hold type=Forward; put 2 a="+value+"; put 3 b="+value+"; tick all n=30; release")
+}
+
+// Probing and TCP's slow start make a commit take seven round trips.
+func TestCommitGetsTimeOnDistantLinks(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1")
+	s.c.roundTrip = 4 * tick
+	s.expectLeader(t, 1, "tick all n=30; hold type=MsgApp; put 1 a=1; tick all n=28; release")
+}
+
+// No announcement arrives. The followers must learn of the resignation from their pings, before their election timeout.
+func TestReportsAnnounceResignation(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1")
+	s.c.onSend = withoutAnnouncement
+	s.expectLeader(t, 2, "cut type=MsgApp from=1; put 1 a=1; tick all n=27")
+}
+
+// Followers of release 0.1.0 ignore the announcement, and campaign only if the heartbeats stop.
+func TestResignedLeaderFallsSilent(t *testing.T) {
+	s := elected(t, "nodes=3")
+	s.c.onSend = withoutAnnouncement
+	s.expectLeader(t, 2, "cut type=MsgApp from=1; put 1 a=1; tick all n=100")
+}
+
+func withoutAnnouncement(m *peerpb.Message) { m.ResignedTerm = 0 }
+
+// The news of a resignation overtakes the last heartbeats, which must not make the followers wait for another election timeout.
+func TestLateHeartbeatsDoNotRestoreResignedLeader(t *testing.T) {
+	elected(t, "nodes=3 pings=1").expectLeader(t, 2, `cut type=MsgApp from=1; put 1 a=1; tick all n=18
+		hold type=MsgHeartbeat; tick 1 n=6; release; tick all n=3`)
+}
+
+// Node 1 has resigned before node 2, so node 3 has the first turn. Its pre-vote must have time to arrive before the second turn.
+func TestTurnsKeepTheirOrderOnDistantLinks(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1")
+	s.c.roundTrip = tick
+	s.expectLeader(t, 2, "cut type=MsgApp from=1; put 1 a=1; tick all n=80")
+	s.c.cfg.Tick = tick / 10
+	s.play(t, "cut type=MsgApp from=2; hold; put 2 b=1")
+	links := congestion{filter{}, 5, map[*envelope]int{}}
+	for range 400 {
+		links.tick(t, s)
+	}
+	if n := s.c.node(3); n.stat.Leader != 3 || n.stat.Term != 4 {
+		t.Errorf("n3 %s, want it to lead term 4", role(n.stat))
+	}
+}
