@@ -7,7 +7,7 @@ type Needs struct {
 	Root bool
 }
 
-// rolesAtHand is how many roles a user may have before their ranges are merged in advance. Up to that, a decision looks at each role.
+// rolesAtHand is how many roles a user may have before their ranges are merged. Up to that, a decision looks at each role.
 const rolesAtHand = 8
 
 // Allows decides whether a user may do something. While auth is off, everybody may do everything.
@@ -27,7 +27,8 @@ func (s *State) Allows(user string, n Needs) bool {
 	switch {
 	case u == nil:
 	case u.merged != nil:
-		read, write = append(read, u.merged.read), append(write, u.merged.write)
+		readable, writable := s.mergedRanges(u)
+		read, write = append(read, readable), append(write, writable)
 	default:
 		for _, name := range u.Roles {
 			if r := s.Role(name); r != nil {

@@ -62,7 +62,7 @@ func (s *State) begin() Change {
 }
 
 func (c *Change) setUser(u *User) {
-	before, _ := c.State.users.Set(u.Name, c.State.withMergedRoles(u))
+	before, _ := c.State.users.Set(u.Name, u.unmerged())
 	c.State.indexGrants(before, u)
 	c.Rows = append(c.Rows, Row{backend.AuthUsers, []byte(u.Name), u.encode()})
 }

@@ -48,7 +48,7 @@ func Load(tx *bbolt.Tx, want Summary) (*State, error) {
 	if got := s.Summary(); got != want {
 		return nil, fmt.Errorf("load users and roles: %+v instead of %+v: %w", got, want, backend.ErrDamaged)
 	}
-	s.mergeRolesOf(s.users.Values())
+	s.unmergeRolesOf(s.users.Values())
 	return s, nil
 }
 

@@ -34,6 +34,23 @@ func TestManyRolesAllocateNothing(t *testing.T) {
 	}
 }
 
+// The cost of a grant does not depend on the other roles of the users who have its role.
+func TestGrantDoesNotMergeOtherRoles(t *testing.T) {
+	const permissions = 500
+	requests := withRoles(rolesAtHand + 1)
+	for i := range permissions {
+		requests = append(requests, grant(roleKey(0), authpb.Permission_WRITE, fmt.Sprint("key", i), ""))
+	}
+	s := after(t, requests...)
+	if n := testing.AllocsPerRun(10, func() {
+		if _, err := do(s, grant(roleKey(1), authpb.Permission_READ, "new", "")); err != nil {
+			t.Error(err)
+		}
+	}); n > permissions/5 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
 // Merged ranges follow each kind of change, are rebuilt by Load, and never change in an earlier state.
 func TestMergedRolesFollowChanges(t *testing.T) {
 	const roles = rolesAtHand + 3

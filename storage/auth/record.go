@@ -55,8 +55,9 @@ func (u *User) encode() []byte {
 // encode returns the stored form of a role.
 func (r *Role) encode() []byte {
 	b := protofield.AppendBytes(nil, tagName, []byte(r.Name))
+	var one []byte
 	for _, p := range r.permissions {
-		one := protofield.AppendNumber(nil, tagPermissionType, int64(p.kind))
+		one = protofield.AppendNumber(one[:0], tagPermissionType, int64(p.kind))
 		one = protofield.AppendBytes(one, tagPermissionKey, p.key)
 		one = protofield.AppendBytes(one, tagPermissionEnd, p.end)
 		b = protowire.AppendBytes(append(b, tagRolePermission), one)

@@ -81,7 +81,7 @@ func (s *State) RoleRevokePermission(r *pb.AuthRoleRevokePermissionRequest) (Cha
 func (s *State) setPermissions(role string, permissions []permission) Change {
 	c := s.begin()
 	c.setRole(newRole(role, permissions))
-	c.State.mergeRolesOf(c.State.usersWith(role))
+	c.State.unmergeRolesOf(c.State.usersWith(role))
 	return c
 }
 

@@ -62,7 +62,7 @@ type User struct {
 	Credentials uint64
 
 	// merged has the ranges of all Roles if there are more than rolesAtHand, and is nil otherwise. It is derived, and not stored.
-	merged *Role
+	merged *mergedRoles
 }
 
 // HasRole reports whether a role was granted to the user.
