@@ -23,7 +23,7 @@ type Record struct {
 	Written func()
 }
 
-// maxIdleBuffer is the largest buffer kept after a small append, and maxSealedBuffer that of a log that rests.
+// maxIdleBuffer is the largest buffer kept after a small append, and maxSealedBuffer the largest after a seal.
 const (
 	maxIdleBuffer   = 4 << 20
 	maxSealedBuffer = 64 << 10

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// On a saturated disk, even the base latency includes other members' writes. The window must allow for batching, but for no further queue.
+// On a saturated disk, even the base latency includes other members' writes. The window must allow for batching, and no further queue.
 func TestWindowShrinksBeyondTheDelayOfBatching(t *testing.T) {
 	const base, bytes = 100 * time.Millisecond, 500_000
 	for latency, shrinks := range map[time.Duration]bool{3 * base: false, 4 * base: true} {

@@ -257,7 +257,7 @@ func (l *Load) Writes(from, to time.Time, of ...Kind) (latencies []time.Duration
 	return latencies, failed
 }
 
-// Slowest returns the slowest write of some kinds that has ended since a time, whether it failed or not. The latency is 0 if there is none.
+// Slowest returns the slowest write of some kinds that has ended since a time, whether it failed or not. The latency is 0 if there is no such write.
 func (l *Load) Slowest(since time.Time, of ...Kind) (due time.Time, latency time.Duration) {
 	l.mu.Lock()
 	samples := l.samples // only ever appended to
