@@ -59,6 +59,7 @@ type node struct {
 	crashing  func(memfs.Op) // ends the process at the file operation at which it is to die; nil if at none
 	rotten    string         // its state file that was damaged in this life, and may still be the one in use
 	rottenLog []place        // of its log, damaged in this life
+	lastRot   place          // the latest injected corruption of its WAL, also from an earlier life
 	failing   *diskError     // of its disk, nil if that works
 	frozen    bool           // stays down while the others must make progress
 	paused    bool           // the process gets no time

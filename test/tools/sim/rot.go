@@ -170,6 +170,9 @@ func (n *node) damage(kind, name string, off int64, length int, change func([]by
 	n.w.count.Rotted++
 	n.w.trace.event(n.w.queue.now, n.id, "rot "+kind+" of "+name, uint64(off)) // not how long bbolt's file is
 	n.fs.Rot(name, off, length, change)
+	if strings.HasSuffix(name, ".log") {
+		n.lastRot = place{name: name, off: off}
+	}
 }
 
 func (n *node) remove(name string) {

@@ -82,8 +82,24 @@ func (s *syncedState) readLog(n *node) {
 		s.seed = crc32.Checksum(le.AppendUint64(uuid[:], number), castagnoli)
 		s.next = (87 + int64(le.Uint32(header[84:])) + sectorBytes - 1) / sectorBytes * sectorBytes
 	}
-	for s.readFrame(f) {
+	for s.readFrame(f) || s.skipRot(n, f) {
 	}
+}
+
+// skipRot advances over the first intact frame after injected corruption. A member that does not need the corrupt frame starts without a
+// repair, and on a full disk also without a new segment.
+func (s *syncedState) skipRot(n *node, f memfs.DurableFile) bool {
+	rot, stuckAt := n.lastRot, s.next
+	if rot.name != "wal/"+s.segment || rot.off < stuckAt {
+		return false
+	}
+	for s.next = rot.off + 1; s.read(f, s.next, frameHeaderBytes) != nil; s.next++ {
+		if s.readFrame(f) {
+			return true
+		}
+	}
+	s.next = stuckAt
+	return false
 }
 
 // readFrame advances over the next frame if it is intact.
