@@ -47,11 +47,7 @@ func (l crashLoop) run(t *testing.T, cgroups *cluster.Cgroups) {
 	member := c.Nodes[0]
 	member.MayExit()
 	group := cgroups.Limit(member, crashLoopLimit)
-	c.StartAll()
-	check := l.load(newSession(t, c, &outcomes{}))
-	member.AwaitExit(time.Now(), hangTimeout)
-	member.Start()
-	member.AwaitExit(time.Now(), hangTimeout)
+	check := l.provoke(t, c)
 	if kills, err := group.OOMKills(); err != nil || kills < 2 {
 		t.Fatalf("the kernel killed release %s %d times, want 2: %v", loopingRelease, kills, err)
 	}
@@ -79,6 +75,26 @@ func (l crashLoop) run(t *testing.T, cgroups *cluster.Cgroups) {
 	cgroups.Limit(member, crashLoopLimit)
 	member.Restart()
 	check(newSession(t, c, &outcomes{}))
+}
+
+// provoke leaves the release in a crash loop. Whether its replay fits depends on when it was killed, so that can take several attempts.
+func (l crashLoop) provoke(t *testing.T, c *cluster.Cluster) (check func(*session)) {
+	const attempts = 5
+	member := c.Nodes[0]
+	for range attempts {
+		c.StartAll()
+		check = l.load(newSession(t, c, &outcomes{}))
+		member.AwaitExit(time.Now(), hangTimeout)
+		member.Start()
+		if !survivesReplay(t, c) {
+			return check
+		}
+		t.Logf("release %s has survived its replay; starting again", loopingRelease)
+		member.Kill()
+		member.Wipe()
+	}
+	t.Fatalf("release %s has survived %d replays", loopingRelease, attempts)
+	return nil
 }
 
 // survivesReplay waits until the only member has died, or has committed all its entries and compactions to its state file.
