@@ -58,7 +58,7 @@ func growthOnEtcd(t *testing.T, history skewed.History) int64 {
 	c := cluster.New(t, cluster.Config{Nodes: 1, Program: cluster.Etcd(t)})
 	c.StartAll()
 	defer c.KillAll()
-	return newSession(t, c, &outcomes{}).compactionGrowth(history)
+	return newSession(t, c, &outcomes{}).compactionGrowth(history.ForEtcd())
 }
 
 // compactionGrowth plays a history, and returns how many bytes its compaction adds to the state file.
