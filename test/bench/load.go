@@ -99,7 +99,7 @@ func (t *turn) driveOn(pool []*h2.Conn, clients, limit int, newCall func(client)
 type load struct {
 	ctx      context.Context
 	end      time.Time
-	limit    int64 // of calls; 0 is none
+	limit    int64 // the maximum number of calls, or 0 for no limit
 	observer *observer
 	started  atomic.Int64
 	busy     sync.WaitGroup
