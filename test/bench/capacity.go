@@ -29,6 +29,7 @@ type capacityPlan struct {
 	steady  time.Duration // of the load alone
 	steps   []capacityStep
 	timeout time.Duration // the part of timeLimit that does not depend on the size
+	traces  string        // directory for the execution traces of each step; none when empty
 }
 
 // capacityStep is one operation under load. It returns how long the operation took.
@@ -48,7 +49,8 @@ var capacitySteps = []capacityStep{
 }
 
 func capacityOf(gigabytes float64, members int) capacityPlan {
-	return capacityPlan{fullSize.kubernetes.background(int64(gigabytes * 1e9)), members, 30 * time.Second, capacitySteps, fullSize.timeout}
+	return capacityPlan{profile: fullSize.kubernetes.background(int64(gigabytes * 1e9)), members: members, steady: 30 * time.Second,
+		steps: capacitySteps, timeout: fullSize.timeout}
 }
 
 // spaceNeeded estimates the disk space of all members: the compressed values, the writes during the test, the WAL and the ballast file.
@@ -109,19 +111,24 @@ func testCapacity(ctx context.Context, h *host, out io.Writer, plan capacityPlan
 		}
 	}()
 
-	quota := fmt.Sprintf("--quota-backend-bytes=%d", 2*plan.profile.LargeBytes+20<<30)
-	s := start(ctx, h, b.program(quorumKV), plan.members-1, nil, delays{}, fullSize, quota)
+	flags := []string{fmt.Sprintf("--quota-backend-bytes=%d", 2*plan.profile.LargeBytes+20<<30)}
+	if plan.traces != "" {
+		flags = append(flags, pprofFlag)
+	}
+	s := start(ctx, h, b.program(quorumKV), plan.members-1, nil, delays{}, fullSize, flags...)
 	c.turn = &turn{ctx: ctx, h: h, s: s, size: fullSize, row: "capacity"}
 	c.size.timeout = plan.timeLimit()
 	c.monitor = c.startMonitor(func(err error) { abort(alarm{err}) })
 	c.firstTerm = c.term()
 
 	c.step(capacityStep{"Fill", (*capacityRun).fill})
+	c.traces = plan.traces
 	c.check("start the load", c.load.Start(ctx))
 	for _, step := range plan.steps {
 		c.step(step)
 	}
 	c.check("stop the load", c.load.Stop(ctx))
+	c.traces = ""
 	c.step(capacityStep{"Verification, without load", (*capacityRun).verifyAll})
 	fmt.Fprintf(&c.table, "\nThe snapshot had %s.\nPassed: no election, no failed write, and no missing or wrong key or watch event.\n",
 		inBytes(float64(c.snapshotSize)))

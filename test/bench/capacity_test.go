@@ -66,7 +66,8 @@ func TestCapacity(t *testing.T) {
 		{"interrupt", 2, func(*capacityRun) { interrupt() }, "interrupted"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			plan := capacityPlan{tinySize().kubernetes.background(5e6), tc.members, 200 * time.Millisecond, capacitySteps, tinySize().timeout}
+			plan := capacityPlan{profile: tinySize().kubernetes.background(5e6), members: tc.members, steady: 200 * time.Millisecond,
+				steps: capacitySteps, timeout: tinySize().timeout}
 			if tc.fault != nil {
 				plan.steps = append(slices.Clone(plan.steps[:1]), capacityStep{tc.name, func(c *capacityRun) time.Duration {
 					tc.fault(c)

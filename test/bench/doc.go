@@ -45,11 +45,13 @@
 //
 // # Stalls and execution traces
 //
-// Beside each round, a separate process without disk limits sleeps for 10 ms at a time, writes and syncs one block every 200 ms, and reads
-// the CPU steal time every 100 ms. The round reports its slowest request, and the longest oversleep, the longest fsync and the steal time,
-// both during that request and overall. Times of day are in UTC. The probes share the CPUs and the device with the members, so a slow
-// probe may also be an effect of the load.
+// Beside each round, a separate process without disk limits sleeps for 10 ms at a time, writes and syncs one block every 50 ms, and reads
+// the CPU steal time and the kernel's reclaimed and migrated memory every 100 ms. The round reports its slowest request, and the longest
+// oversleep, the longest fsync and the increase of the counters, both during that request and overall. Times of day are in UTC. The probes
+// share the CPUs and the device with the members, so a slow probe may also be an effect of the load.
 //
+//   - Under the Kubernetes load, QuorumKV's slowest write of each second is also reported if it took over 100 ms.
+//   - In the capacity test, each step under load counts as a round.
 //   - Beside bulk writers and heavy clients, only the small requests count.
 //   - Rows with etcd's tool, and other rows that do not time each request, have no slowest request and no traces.
 //   - put-trickle has no fsync probe. In other rows, the counters of the block device include it.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"time"
 
@@ -132,7 +131,7 @@ func profileRow(v variant) func(*turn) sample {
 
 		t.observer.follow(load)
 		t.check("start the load", load.Start(t.ctx))
-		begin, probe := time.Now(), t.startFsyncProbe(disk.disk)
+		begin := time.Now()
 		var profiles *profiling
 		if t.profiles != "" {
 			profiles = t.profile(min(length, 30*time.Second))
@@ -153,7 +152,6 @@ func profileRow(v variant) func(*turn) sample {
 
 		cpu, own = t.s.cpu()-cpu, ownCPU()-own
 		found := disk.perSecond(length)
-		maps.Copy(found, probe.explain(load))
 		writes := writesOf(load, begin, end, kubeload.Watched...)
 		count := float64(len(writes.latencies) + writes.errors)
 		found[rate] = float64(len(writes.latencies)) / length.Seconds()

@@ -49,7 +49,9 @@ func main() {
 				fmt.Printf("%-24s %s\n", r.name, r.what)
 			}
 		case o.capacity > 0:
-			testCapacity(ctx, h, os.Stdout, capacityOf(o.capacity, o.members))
+			plan := capacityOf(o.capacity, o.members)
+			plan.traces = o.traces
+			testCapacity(ctx, h, os.Stdout, plan)
 		case o.update && len(o.rows) == 0:
 			if err := new(report).update(o.document); err != nil {
 				h.Fatalf("%v", err)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 	"sync"
 	"time"
@@ -15,6 +16,7 @@ const (
 	idleStall      = "idle oversleep"
 	plainSync      = "plain fsync"
 	stealTime      = "CPU steal"
+	reclaimed      = "memory reclaim"
 
 	startedAt     = " at" // suffix for the start of a period, in seconds since 1970
 	duringSlowest = " during the slowest request"
@@ -90,15 +92,18 @@ func (o *observer) follow(load *kubeload.Load) {
 func (o *observer) slowest() period {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	slowest := o.noted
 	if o.load != nil {
-		if due, latency := o.load.Slowest(o.measured, kubeload.Watched...); latency > o.noted.Length {
-			return period{due, latency}
+		for due, latency := range o.load.EndedSince(o.measured, kubeload.Watched...) {
+			if latency > slowest.Length {
+				slowest = period{due, latency}
+			}
 		}
 	}
-	return o.noted
+	return slowest
 }
 
-// end stops the probes, logs one line, saves the traces and returns the figures.
+// end stops the probes, logs the stalls, saves the traces and returns the figures.
 func (o *observer) end() sample {
 	round, slowest := periodSince(o.begin), o.slowest()
 	if !o.measured.IsZero() {
@@ -109,15 +114,33 @@ func (o *observer) end() sample {
 	found := stallFigures(log, round, slowest)
 	text := stallText(found)
 	o.t.h.Logf("    %s on %s: %s", o.name, o.t.s.name, text)
+	if o.load != nil {
+		maps.Copy(found, o.countStalls(log))
+	}
 	if o.tracer != nil {
 		o.t.check("save the traces", o.tracer.save(o.t.h, filepath.Join(o.t.traces, o.name), slowest, text))
 	}
 	return found
 }
 
+// countStalls returns the figures for the stalls of the Kubernetes load, and logs each stall of QuorumKV.
+func (o *observer) countStalls(log probeLog) sample {
+	found := sample{stalls: 0, ownStalls: 0}
+	for _, s := range findStalls(o.load.EndedSince(o.measured, kubeload.Watched...), log) {
+		found[stalls]++
+		if !s.explained() {
+			found[ownStalls]++
+		}
+		if o.t.s.name == quorumKV {
+			o.t.h.Logf("      %v", s)
+		}
+	}
+	return found
+}
+
 // stallFigures leaves out what was not measured, such as an fsync during a request that fell between two of them.
 func stallFigures(log probeLog, round, slowest period) sample {
-	found := sample{stealTime: log.stolenDuring(round).Seconds()}
+	found := sample{stealTime: log.Steals.during(round), reclaimed: log.Reclaims.during(round)}
 	add := func(name string, p period) {
 		if p.Length > 0 {
 			found[name], found[name+startedAt] = p.Length.Seconds(), float64(p.Start.UnixMilli())/1e3
@@ -131,7 +154,8 @@ func stallFigures(log probeLog, round, slowest period) sample {
 		}
 	}
 	if slowest.Length > 0 {
-		found[stealTime+duringSlowest] = log.stolenDuring(slowest).Seconds()
+		found[stealTime+duringSlowest] = log.Steals.during(slowest)
+		found[reclaimed+duringSlowest] = log.Reclaims.during(slowest)
 	}
 	return found
 }
@@ -146,7 +170,8 @@ func stallText(found sample) string {
 		return name + " " + seconds(value) + only(timed, " at "+clock(start))
 	}
 	probes := func(suffix string) string {
-		return figure(idleStall, suffix) + ", " + figure(plainSync, suffix) + ", " + figure(stealTime, suffix)
+		return fmt.Sprintf("%s, %s, %s, %s %s", figure(idleStall, suffix), figure(plainSync, suffix), figure(stealTime, suffix),
+			reclaimed, inBytes(found[reclaimed+suffix]))
 	}
 	return fmt.Sprintf("%s%s; whole round: %s", figure(slowestRequest, ""),
 		only(found[slowestRequest] > 0, " (during it: "+probes(duringSlowest)+")"), probes(""))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,10 +24,12 @@ func TestStallsDuringTheSlowestRequest(t *testing.T) {
 	log := probeLog{
 		Oversleeps: []period{millis(0, 900), millis(2000, 300), millis(4990, 40), millis(5050, 2)},
 		Syncs:      []period{millis(4900, 5), millis(5101, 7)},
-		Steals:     []steal{{millis(0, 100), time.Second}, {millis(3000, 100), 30 * time.Millisecond}, {millis(5050, 100), 20 * time.Millisecond}},
+		Steals:     counterLog{{millis(0, 100), 1}, {millis(3000, 100), 0.03}, {millis(5050, 100), 0.02}},
+		Reclaims:   counterLog{{millis(3000, 100), 100 << 20}, {millis(5050, 100), 200 << 20}},
 	}
-	const want = "slowest request 100 ms at 00:00:05.000Z (during it: idle oversleep 40.0 ms, plain fsync not sampled, CPU steal 20.0 ms); " +
-		"whole round: idle oversleep 300 ms at 00:00:02.000Z, plain fsync 7.00 ms at 00:00:05.101Z, CPU steal 50.0 ms"
+	const want = "slowest request 100 ms at 00:00:05.000Z (during it: idle oversleep 40.0 ms, plain fsync not sampled, CPU steal 20.0 ms, " +
+		"memory reclaim 200 MiB); whole round: idle oversleep 300 ms at 00:00:02.000Z, plain fsync 7.00 ms at 00:00:05.101Z, " +
+		"CPU steal 50.0 ms, memory reclaim 300 MiB"
 	if got := stallText(stallFigures(log, millis(1000, 9000), o.slowest())); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -46,11 +49,29 @@ func TestProbeProcess(t *testing.T) {
 	}
 }
 
-func TestReadSteal(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "stat")
-	testkit.Must(t, os.WriteFile(path, []byte("cpu  1 2 3 4 5 6 7 80 9 10\ncpu0 1 2 3 4 5 6 7 40 9 10\n"), 0o600))
-	if got, err := readSteal(path); err != nil || got != 800*time.Millisecond {
-		t.Errorf("got %v, %v, want 800ms", got, err)
+func TestCounters(t *testing.T) {
+	if got, err := stolenSeconds("cpu  1 2 3 4 5 6 7 80 9 10\ncpu0 1 2 3 4 5 6 7 40 9 10\n"); err != nil || got != 0.8 {
+		t.Errorf("steal time: got %v, %v, want 0.8", got, err)
+	}
+	got, err := reclaimedBytes("pgsteal_kswapd 3\npgsteal_anon 1\npgsteal_file 2\npgmigrate_success 4\npgmigrate_fail 8\n")
+	if want := float64(7 * os.Getpagesize()); err != nil || got != want {
+		t.Errorf("reclaimed memory: got %v, %v, want %v", got, err, want)
+	}
+}
+
+func TestFindStalls(t *testing.T) {
+	writes := map[time.Time]time.Duration{}
+	for _, w := range []period{millis(1000, 100), millis(2000, 150), millis(2900, 300), millis(5000, 400)} {
+		writes[w.Start] = w.Length
+	}
+	log := probeLog{Syncs: []period{millis(3050, 100), millis(5100, 5), millis(5500, 400)}, Reclaims: counterLog{{millis(5000, 100), 9}}}
+	want := []stall{{write: millis(2900, 300), sync: 100 * time.Millisecond}, {write: millis(5000, 400), sync: 5 * time.Millisecond, reclaimed: 9}}
+	got := findStalls(maps.All(writes), log)
+	if !slices.Equal(got, want) {
+		t.Fatalf("got %v, want %v", got, want)
+	}
+	if !got[0].explained() || got[1].explained() {
+		t.Errorf("an fsync must explain only the first of %v", got)
 	}
 }
 

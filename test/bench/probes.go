@@ -9,8 +9,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 )
@@ -23,8 +21,7 @@ const probeVariable = "QUORUMKV_BENCH_PROBE"
 
 const (
 	sleepInterval = 10 * time.Millisecond
-	syncInterval  = 200 * time.Millisecond
-	stealInterval = 100 * time.Millisecond
+	syncInterval  = stallLatency / 2 // so that an fsync begins during every stall
 )
 
 // period is an interval of wall-clock time.
@@ -53,22 +50,8 @@ func longestDuring(all []period, p period) (longest period) {
 type probeLog struct {
 	Oversleeps []period // from the time at which the wakeup was due
 	Syncs      []period
-	Steals     []steal
-}
-
-// steal is the increase of the steal time of all CPUs between two readings.
-type steal struct {
-	Between period
-	Stolen  time.Duration
-}
-
-func (l probeLog) stolenDuring(p period) (sum time.Duration) {
-	for _, s := range l.Steals {
-		if s.Between.overlaps(p) {
-			sum += s.Stolen
-		}
-	}
-	return sum
+	Steals     counterLog // in seconds
+	Reclaims   counterLog // in bytes
 }
 
 // startProbes starts the child process. stop ends it, and may be called repeatedly.
@@ -109,10 +92,11 @@ func runProbesIfChild() {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	var log probeLog
-	var syncErr, stealErr error
+	var syncErr, stealErr, reclaimErr error
 	var running sync.WaitGroup
 	running.Go(func() { log.Oversleeps = probeSleeps(ctx) })
-	running.Go(func() { log.Steals, stealErr = probeSteal(ctx) })
+	running.Go(func() { log.Steals, stealErr = probeCounter(ctx, "/proc/stat", stolenSeconds) })
+	running.Go(func() { log.Reclaims, reclaimErr = probeCounter(ctx, "/proc/vmstat", reclaimedBytes) })
 	if file != "" {
 		running.Go(func() { log.Syncs, syncErr = probeSyncs(ctx, file) })
 	}
@@ -120,7 +104,7 @@ func runProbesIfChild() {
 	_, err := io.Copy(io.Discard, os.Stdin)
 	stop()
 	running.Wait()
-	if err := errors.Join(err, syncErr, stealErr, json.NewEncoder(os.Stdout).Encode(log)); err != nil {
+	if err := errors.Join(err, syncErr, stealErr, reclaimErr, json.NewEncoder(os.Stdout).Encode(log)); err != nil {
 		fmt.Fprint(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -153,32 +137,4 @@ func probeSyncs(ctx context.Context, path string) (all []period, err error) {
 			return all, nil
 		}
 	}
-}
-
-func probeSteal(ctx context.Context) (all []steal, err error) {
-	stolen, err := readSteal("/proc/stat")
-	for err == nil && ctx.Err() == nil {
-		begin, before := time.Now(), stolen
-		pause(ctx, stealInterval)
-		if stolen, err = readSteal("/proc/stat"); stolen > before {
-			all = append(all, steal{periodSince(begin), stolen - before})
-		}
-	}
-	return all, err
-}
-
-// readSteal returns the steal time of all CPUs since boot.
-func readSteal(path string) (time.Duration, error) {
-	const column, tick = 8, 10 * time.Millisecond
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return 0, err
-	}
-	first, _, _ := strings.Cut(string(text), "\n")
-	fields := strings.Fields(first)
-	if len(fields) <= column {
-		return 0, fmt.Errorf("%s has no steal time: %q", path, first)
-	}
-	ticks, err := strconv.Atoi(fields[column])
-	return time.Duration(ticks) * tick, err
 }

@@ -96,10 +96,11 @@ var unitOf = map[string]unit{
 	extraCPU:        cpuSeconds, fileAtHalf: inBytes, fileAtEnd: inBytes, fileBound: inBytes, fileGrowth: times, fileByBound: times,
 	leaseP50: seconds, leaseP99: seconds, podP50: seconds, podP99: seconds, relistTime: seconds, serverCores: plain, clientCores: plain,
 	deviceWrites: inBytes, writeOperations: plain, processWrites: inBytes, throttledShare: quotient, directorySize: inBytes,
-	settledMemory: inBytes, operationTime: seconds, stalls: whole, ownStalls: whole, longestWrite: seconds, longestProbe: seconds,
+	settledMemory: inBytes, operationTime: seconds, stalls: whole, ownStalls: whole, longestWrite: seconds,
 	slowestRequest: seconds, idleStall: seconds, plainSync: seconds, stealTime: seconds,
 	slowestRequest + startedAt: clock, idleStall + startedAt: clock, plainSync + startedAt: clock,
 	idleStall + duringSlowest: seconds, plainSync + duringSlowest: seconds, stealTime + duringSlowest: seconds,
+	reclaimed: inBytes, reclaimed + duringSlowest: inBytes,
 	failedWrites: whole, wrongEvents: whole, wrongKeys: whole,
 	listCPU: seconds, listTime: seconds, defragmentP99: seconds, defragmentSlowdown: times, defragmentTime: seconds, fileShrink: times,
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"sync"
 	"time"
@@ -257,16 +258,18 @@ func (l *Load) Writes(from, to time.Time, of ...Kind) (latencies []time.Duration
 	return latencies, failed
 }
 
-// Slowest returns the slowest write of some kinds that has ended since a time, whether it failed or not. The latency is 0 if there is no such write.
-func (l *Load) Slowest(since time.Time, of ...Kind) (due time.Time, latency time.Duration) {
+// EndedSince yields the due time and the latency of each write of some kinds that has ended since a time, whether it failed or not.
+func (l *Load) EndedSince(since time.Time, of ...Kind) iter.Seq2[time.Time, time.Duration] {
 	l.mu.Lock()
 	samples := l.samples // only ever appended to
 	l.mu.Unlock()
 	first := since.Sub(epoch)
-	for _, s := range samples {
-		if ended := s.due + s.latency; ended >= first && s.latency > latency && slices.Contains(of, s.kind) {
-			due, latency = epoch.Add(s.due), s.latency
+	return func(yield func(time.Time, time.Duration) bool) {
+		for _, s := range samples {
+			selected := s.due+s.latency >= first && slices.Contains(of, s.kind)
+			if selected && !yield(epoch.Add(s.due), s.latency) {
+				return
+			}
 		}
 	}
-	return due, latency
 }
