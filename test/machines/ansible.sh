@@ -1,19 +1,22 @@
 #!/usr/bin/env bash
 # Usage: ansible.sh [SCENARIO...]
 #        ansible.sh hosts COUNT
+#        ansible.sh staging DIRECTORY patroni|auth [COMMIT]
 #
 # Installs the Ansible collection of "make dist" on a workstation, and runs its playbooks over ssh as a user with sudo. The scenarios are
 # in ansible/scenarios.sh, and each can run alone. SEED repeats their random choices, and LOGS names a directory for the playbooks' output.
 #
 # "hosts" only starts the workstation and up to seven bare hosts, and keeps them until the script is ended. Each instance of the script has
 # its own network, so several can run together.
+#
+# "staging" is for test/endurance; see ansible/staging.sh.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 all=(bootstrap setting refusals halt quota certificates drills reboot grow replace restore adopt five groups upgrade interrupt custom)
 if [ "${1:-}" = hosts ]; then
 	[[ ${2:-} == [1-7] ]] || { echo "ansible: hosts needs a count from 1 to 7" >&2; exit 2; }
-else
+elif [ "${1:-}" != staging ]; then
 	for name in "$@"; do
 		[[ " ${all[*]} " == *" $name "* ]] || { echo "ansible: unknown scenario '$name'; the scenarios are: ${all[*]}" >&2; exit 2; }
 	done
@@ -40,6 +43,10 @@ fi
 
 seed=${SEED:-$(cksum <<<"${QUORUMKV_SEED_BASE:-}" | cut -d ' ' -f 1)}
 user "$(page $guide ansible-galaxy | grep -v '^make dist')" >/dev/null
+if [ "${1:-}" = staging ]; then
+	. test/machines/ansible/staging.sh "${@:2}"
+	exit
+fi
 [ $# -gt 0 ] || set -- "${all[@]}"
 for scenario in "$@"; do
 	echo "ansible: $scenario; to repeat it: SEED=$seed make ansible SCENARIOS=$scenario"

@@ -58,7 +58,7 @@ trap 'exit 143' TERM HUP
 # boot NAME ADDRESS [OPTION...] starts a machine. The options are passed to systemd-nspawn.
 boot() {
 	local at=$work/$1 space=$net-$1
-	ip netns add "$space"
+	[ -e "/run/netns/$space" ] || ip netns add "$space"
 	ip -netns "$net" link add "$1" type veth peer name eth0 netns "$space"
 	ip -netns "$net" link set "$1" master bridge up
 	ip -netns "$space" address add "$2/24" dev eth0

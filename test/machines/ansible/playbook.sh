@@ -171,3 +171,21 @@ repack() {
 	dpkg-deb -Znone --build "$home/unpacked" "$home/$1" >/dev/null
 	rm -r "$home/unpacked"
 }
+
+# pack_release COMMIT builds old.deb, with the programs and units of that commit, and a version below the current one.
+pack_release() {
+	local server
+	server=$(go run -C test ./internal/programs "$1")
+	git show "$1:deploy/quorumkv.service" | sed 's|/usr/local/bin/||' >"$work/quorumkv.service"
+	git show "$1:deploy/quorumkv-backup.service" | sed 's|/usr/local/bin/|/usr/bin/|' >"$work/quorumkv-backup.service"
+	repack old.deb 'cp "$server" "${server%/*}/quorumctl" usr/bin/; cp "$work"/quorumkv*.service usr/lib/systemd/system/
+		sed -i "s/^Version:.*/Version: 0.3.0/" DEBIAN/control'
+}
+
+# start_prometheus starts the distribution's Prometheus on the host other, with the files that the playbook has written.
+start_prometheus() {
+	on other "cd /etc/prometheus
+		echo 'global: {scrape_interval: 5s, evaluation_interval: 5s}' >prometheus.yml
+		{ echo '$(grep ^rule_files deploy/ansible/README.md)'; cat quorumkv-production/scrape.yml; } >>prometheus.yml
+		systemctl --quiet unmask prometheus; systemctl start prometheus"
+}

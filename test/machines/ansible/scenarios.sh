@@ -176,9 +176,7 @@ scenario_groups() {
 	admin 'scp -q "$(command -v quorumctl)" tls/ca.crt tls/client-root.* app1:'
 	eventually user 'ssh app1 ./quorumctl --endpoints 127.0.0.1:23790 --cacert ca.crt --cert client-root.crt --key client-root.key put a b'
 	on other "$(page backup-restore.md#continuous-backup 'backup status')" >/dev/null
-	on other "cd /etc/prometheus
-		{ echo 'global: {scrape_interval: 2s}'; echo '$(grep ^rule_files deploy/ansible/README.md)'; cat quorumkv-production/scrape.yml; } >prometheus.yml
-		systemctl --quiet unmask prometheus; systemctl start prometheus"
+	start_prometheus
 	eventually targets_up 4
 	changes_nothing
 	deploy -e "{quorumkv_backup_environment: {BACKUP_TO: /var/lib/quorumkv-backup/encrypted, QUORUMCTL_RECIPIENT: $(age-keygen 2>/dev/null | age-keygen -y)}}"
@@ -320,11 +318,7 @@ scenario_adopt() {
 }
 
 scenario_upgrade() {
-	local server
-	server=$(go run -C test ./internal/programs f55bf04e)
-	git show f55bf04e:deploy/quorumkv.service | sed 's|/usr/local/bin/||' >"$work/quorumkv.service"
-	repack old.deb 'cp "$server" "${server%/*}/quorumctl" usr/bin/; cp "$work/quorumkv.service" usr/lib/systemd/system/
-		sed -i "s/^Version:.*/Version: 0.3.0/" DEBIAN/control'
+	pack_release f55bf04e
 	begin 3
 	# A first run that leaves the members running, but unreachable, must be repairable too.
 	deploy_fails 'this workstation reach port 2379' -e quorumkv_package=old.deb \
