@@ -313,8 +313,11 @@ power-loss-quick: build ## run a sample of make power-loss; needs root and FUSE 
 	$(POWER_LOSS) -quick
 
 endurance: DURATION = 2h
-endurance: build ## run one cluster for DURATION=2h with backups and leader kills, and check that its use of resources levels off
-	cd test && QUORUMKV_ENDURANCE=$(DURATION) $(GO) test -count=1 -timeout 0 -v ./endurance
+endurance: export PLATFORMS = linux/$(shell $(GO) env GOARCH)
+endurance: export IMAGES = no
+endurance: dist ## run the playbook's whole setup under random faults; options: DURATION=2h, SEED, EVENTS, MODE, COMMIT, LOGS; needs what make ansible and make patroni need
+	$(GO) test -C test -count=1 -timeout 0 -v -run '^TestStaging$$' ./endurance -duration='$(DURATION)' $(SEED:%=-seed=%) \
+	  -events='$(EVENTS)' -mode='$(MODE)' -commit='$(COMMIT)' -logs='$(abspath $(LOGS))'
 
 # The suites of test/testbed run as root, so they build nothing themselves. build-releases builds the commits on which the plans in a
 # directory fail. suite-environment enters the module test, and passes the programs and options to the suite that a variable enables.

@@ -69,13 +69,25 @@ jobs:
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends patroni python3-etcd postgresql
       - if: matrix.target == 'states'
         run: sudo apt-get update && sudo apt-get install -y --no-install-recommends haproxy python3-etcd3
-      - if: matrix.target == 'ansible'
+      - if: matrix.target == 'ansible' || matrix.target == 'endurance'
         run: |
           sudo apt-get update
           sudo apt-get install -y --no-install-recommends systemd-container ansible-core openssh-server nftables haproxy prometheus jq rpm age
-          sudo --preserve-env env "PATH=$PATH" QUORUMKV_NO_SKIP=1 QUORUMKV_TIME_LIMITS=1 make ansible
-      - if: matrix.target != 'ansible'
+      - if: matrix.target == 'ansible'
+        run: sudo --preserve-env env "PATH=$PATH" QUORUMKV_NO_SKIP=1 QUORUMKV_TIME_LIMITS=1 make ansible
+      - if: matrix.target == 'endurance' # consecutive seeds alternate between Patroni and authentication
+        run: |
+          sudo apt-get install -y --no-install-recommends patroni python3-etcd postgresql
+          sudo --preserve-env env "PATH=$PATH" QUORUMKV_NO_SKIP=1 make endurance SEED=${{ github.run_number }} LOGS=/tmp/endurance-logs
+      - if: matrix.target != 'ansible' && matrix.target != 'endurance'
         run: make ${{ matrix.target }}
+      - if: failure() && matrix.target == 'endurance'
+        run: sudo chmod -R a+rX /tmp/endurance-logs
+      - if: failure() && matrix.target == 'endurance'
+        uses: actions/upload-artifact@v4
+        with:
+          name: endurance-logs
+          path: /tmp/endurance-logs
       - if: failure() && matrix.target == 'conditions'
         uses: actions/upload-artifact@v4
         with:

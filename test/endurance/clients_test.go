@@ -2,16 +2,17 @@ package endurance
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
+	"github.com/quorumkv/quorumkv/internal/dev/skew"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -26,18 +27,21 @@ type activity struct {
 	every time.Duration
 	do    func(ctx context.Context, c *clientv3.Client, n int) error
 
-	succeeded, failed atomic.Int64
+	calls
 }
 
 // activities keep the amount of live data constant, and never reuse the name of a deleted key, a lease or a connection.
-func activities() []*activity {
+func activities(writes *ledger, user *tls.Config, root *clientv3.Client) []*activity {
 	return []*activity{
-		{name: "overwrite", every: 25 * time.Millisecond, do: overwrite},
+		{name: "overwrite", every: 25 * time.Millisecond, do: writes.overwrite},
+		{name: "mixed sizes", every: time.Second, do: writes.mixedSizes},
 		{name: "create and delete", every: 100 * time.Millisecond, do: createAndDelete},
 		{name: "expiring lease", every: 500 * time.Millisecond, do: expiringLease},
 		{name: "list", every: 5 * time.Second, do: list},
-		{name: "short-lived client", every: 500 * time.Millisecond, do: shortLivedClient},
-		{name: "compaction", every: time.Minute, do: compact},
+		{name: "short-lived client", every: 500 * time.Millisecond, do: func(ctx context.Context, c *clientv3.Client, n int) error {
+			return shortLivedClient(ctx, user, c.Endpoints(), n)
+		}},
+		{name: "compaction", every: time.Minute, do: func(ctx context.Context, _ *clientv3.Client, _ int) error { return compact(ctx, root) }},
 	}
 }
 
@@ -52,24 +56,38 @@ func (a *activity) start(ctx context.Context, running *sync.WaitGroup, c *client
 				return
 			case <-ticks.C:
 			}
+			began := time.Now()
 			call, cancel := context.WithTimeout(ctx, requestTimeout)
 			if err := a.do(call, c, n); err == nil {
-				a.succeeded.Add(1)
+				a.succeeded++
 			} else if ctx.Err() == nil {
-				a.failed.Add(1)
+				a.failures = append(a.failures, failure{period{began, time.Now()}, err})
 			}
 			cancel()
 		}
 	})
 }
 
-func overwrite(ctx context.Context, c *clientv3.Client, n int) error {
+func (l *ledger) overwrite(ctx context.Context, c *clientv3.Client, n int) error {
 	var value strings.Builder
 	for random := rand.New(rand.NewPCG(uint64(n), 0)); value.Len() < 4000; {
 		fmt.Fprintf(&value, `"field":"%x",`, random.Uint64())
 	}
-	_, err := c.Put(ctx, fmt.Sprint("stored/", n%storedKeys), value.String())
-	return err
+	return l.put(ctx, c, fmt.Sprint("stored/", n%storedKeys), value.String())
+}
+
+// mixedSizes writes values from empty to 512 KiB. Each key keeps its size.
+func (l *ledger) mixedSizes(ctx context.Context, c *clientv3.Client, n int) error {
+	key := n % 30
+	size := skew.ValueSize(rand.New(rand.NewPCG(uint64(key), 0)), 512<<10)
+	return l.put(ctx, c, fmt.Sprint("stored/mixed/", key), string(skew.Bytes(size, n, key%2 == 0)))
+}
+
+// probe gives up early, so that the ledger shows how long the cluster was unavailable, and not how long one call was stuck.
+func (l *ledger) probe(ctx context.Context, c *clientv3.Client, n int) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	return l.put(ctx, c, "stored/probe", fmt.Sprint(n))
 }
 
 func createAndDelete(ctx context.Context, c *clientv3.Client, n int) error {
@@ -93,8 +111,8 @@ func list(ctx context.Context, c *clientv3.Client, _ int) error {
 }
 
 // shortLivedClient connects, watches and takes a lock, and disconnects without releasing any of them.
-func shortLivedClient(ctx context.Context, c *clientv3.Client, n int) error {
-	visitor, err := cluster.NewClient(c.Endpoints()...)
+func shortLivedClient(ctx context.Context, user *tls.Config, endpoints []string, n int) error {
+	visitor, err := cluster.NewSecureClient(user, endpoints...)
 	if err != nil {
 		return err
 	}
@@ -117,7 +135,7 @@ func shortLivedClient(ctx context.Context, c *clientv3.Client, n int) error {
 	return nil
 }
 
-func compact(ctx context.Context, c *clientv3.Client, _ int) error {
+func compact(ctx context.Context, c *clientv3.Client) error {
 	const keptRevisions = 1000
 	now, err := c.Get(ctx, "any")
 	if err == nil {
