@@ -61,11 +61,12 @@ func (s *sampler) judge(t *testing.T, events timeline, mustLevelOff bool) {
 	}
 	if !mustLevelOff {
 		t.Logf("resources are not judged, which needs a drawn plan of at least %v", levelOffTime)
-		return
 	}
 	for _, r := range s.watched {
-		t.Logf("%s, medians of the thirds: %.1f; of the twelfths: %.0f", r.name, r.medians(3), r.medians(12))
-		if r.grows() {
+		if len(r.samples) >= 12 {
+			t.Logf("%s, medians of the thirds: %.1f; of the twelfths: %.0f", r.name, r.medians(3), r.medians(12))
+		}
+		if mustLevelOff && r.grows() {
 			t.Errorf("%s did not level off", r.name)
 		}
 	}
