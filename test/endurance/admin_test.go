@@ -16,7 +16,7 @@ import (
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
-// proxyURLs are those of HAProxy on app1, whose network the test shares.
+// proxyURLs lead to HAProxy on app1, whose network the test shares.
 var proxyURLs = []string{"https://127.0.0.1:23790", "https://127.0.0.1:23791", "https://127.0.0.1:23792"}
 
 func memberURLs() (urls []string) {

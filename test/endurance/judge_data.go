@@ -28,7 +28,7 @@ func (w write) acknowledged() bool { return w.revision != 0 }
 // contents are the keys of a store.
 type contents map[string]version
 
-// judgeContents checks that the contents are those of one revision, which was the current one at some time in the period.
+// judgeContents checks that the contents match one revision, which was the current one at some time in the period.
 func judgeContents(got contents, writes []write, when period) error {
 	var revision int64
 	for _, v := range got {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// options are those of make endurance, which the package comment describes.
+// options come from make endurance. The package comment describes them.
 type options struct {
 	duration             time.Duration
 	seed                 uint64
