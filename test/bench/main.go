@@ -43,6 +43,11 @@ func main() {
 	defer restore()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // Ctrl-C also ends a tee behind this process, which must still clean up
 	os.Exit(newHost(os.Stderr).run(func(h *host) {
+		if o.traces != "" {
+			if err := os.MkdirAll(o.traces, 0o777); err != nil {
+				h.Fatalf("-traces: %v", err)
+			}
+		}
 		switch {
 		case o.list:
 			for _, r := range rows {

@@ -116,5 +116,8 @@ func (r *tracer) save(h *host, dir string, request period, summary string) error
 		write(n.Name+".log", []byte(strings.Join(n.Log(math.MaxInt), "\n")+"\n"))
 	}
 	write("slowest.txt", []byte(summary+"\n"))
+	if err == nil {
+		h.Logf("    the traces are in %s", dir)
+	}
 	return err
 }
