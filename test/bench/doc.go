@@ -84,7 +84,7 @@
 // dbSize that a member reports.
 //
 // The cloud rows age the file on the unlimited disk, and are then throttled like k8s-throttled. "Write operations" is a counter of the block
-// device too, and includes the bare fsync loop.
+// device too, and includes the fsync probe.
 //
 // k8s-throttled moves each member into a cgroup that limits reads and writes separately. The limits add none of the latency of a network
 // volume, and the kernel allows short bursts above them. With cgroup v1 they miss the kernel's background writeback and the file system's

@@ -54,7 +54,7 @@ func (d *drill) output() string {
 	return string(text)
 }
 
-// finish fails the test unless the drill has run until now, and passes.
+// finish ends the drill. It fails the test if the drill has exited early or does not pass.
 func (d *drill) finish(t *testing.T) {
 	_, err := io.WriteString(d.input, "\n")
 	if err := errors.Join(err, d.cmd.Wait()); err != nil {
