@@ -122,7 +122,7 @@ func (in *injector) outage(ctx context.Context, first host) (remove func() error
 func (in *injector) reloadProxies(ctx context.Context) error {
 	const newestWorker = "pgrep --newest --uid haproxy"
 	for _, h := range in.site.apps {
-		old, err := in.site.output(ctx, h, newestWorker+"; systemctl kill --kill-who=main --signal=USR2 quorumkv-haproxy")
+		old, err := in.site.output(ctx, h, newestWorker+"; systemctl reload quorumkv-haproxy")
 		if err == nil {
 			err = await(ctx, func() error { return in.site.on(ctx, h, "new=$("+newestWorker+"); [ $new != "+old+" ]") })
 		}
