@@ -146,6 +146,11 @@ quota_is() {
 	done
 }
 
+hashes_agree() {
+	admin 'quorumctl endpoint hashkv --cluster -w json' |
+		jq --exit-status "[.[].HashKV.hash | numbers] | length == ${#members[@]} and min == max" >/dev/null
+}
+
 start_order() {
 	status '.members | sort_by(.started)[].name'
 }

@@ -330,6 +330,16 @@ scenario_upgrade() {
 	observed deploy
 	status_is false 'any(.members[]; .version | startswith("0.3.0"))'
 	is_complete
+
+	local name
+	for name in "${members[@]}"; do on "$name" "$(page upgrades.md#roll-back-a-package rollback.conf)"; done
+	echo '    quorumkv_package: old.deb' >>"$home/inventory.yml"
+	observed deploy
+	status_is true 'all(.members[]; .version | startswith("0.3.0"))'
+	eventually hashes_agree
+	on kv1 'systemctl kill --signal=QUIT quorumkv' # exits with the status of a panic
+	eventually on kv1 'systemctl show --property NRestarts quorumkv | grep -qx NRestarts=1'
+	is_complete
 }
 
 # Kills the first run, a rolling restart and a replacement at random tasks.
