@@ -183,7 +183,7 @@ func (c *Cgroups) Limit(n *Node, bytes int64) *Cgroup {
 	}
 	n.cgroup = g
 	n.t.Cleanup(func() {
-		n.end()
+		n.End()
 		if err := os.Remove(g.dir); err != nil {
 			n.t.Errorf("remove the cgroup of %s: %v", n.Name, err)
 		}

@@ -163,7 +163,7 @@ func (c *Cluster) layOut() *Node {
 		n.args = append([]string{"--disk-ballast-bytes=67108864"}, n.args...) // tests share a disk
 	}
 	c.Nodes = append(c.Nodes, n)
-	c.t.Cleanup(n.end) // also if a test has taken it out of Nodes
+	c.t.Cleanup(n.End) // also if a test has taken it out of Nodes
 	return n
 }
 
@@ -230,7 +230,7 @@ func (c *Cluster) close() {
 	}
 	c.mu.Unlock()
 	for _, n := range c.Nodes {
-		n.end()
+		n.End()
 	}
 	if c.t.Failed() {
 		lines, err := strconv.Atoi(os.Getenv(logLinesEnv))

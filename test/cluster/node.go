@@ -238,8 +238,9 @@ func (n *Node) Log(lines int) []string {
 	return n.proc.output.tail(lines)
 }
 
-// end is the cleanup, which no process survives.
-func (n *Node) end() {
+// End kills the process if it is running, and judges its exit. The cluster's cleanup calls it. A test that mounts a volume for the node
+// registers it as a cleanup again, so that the process ends before the volume is unmounted.
+func (n *Node) End() {
 	if n.Running() {
 		n.proc.endExpected = true
 		n.proc.signal(unix.SIGKILL)

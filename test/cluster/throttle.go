@@ -93,7 +93,7 @@ func (c *Throttles) Limit(n *Node) (*Throttle, error) {
 		return nil, err
 	}
 	n.t.Cleanup(func() {
-		n.end()
+		n.End()
 		if err := os.Remove(dir); err != nil {
 			n.t.Errorf("remove the cgroup of %s: %v", n.Name, err)
 		}

@@ -151,6 +151,7 @@ func TestNoFreeSpace(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			m := newMember(t)
 			hosts.MountVolume(t, m.Dir, 320*mib, "mkfs."+kind, "-q")
+			t.Cleanup(m.End)
 			m.Set("--disk-ballast-bytes=-1", "--backend-batch-interval=1h")
 			m.Restart()
 			for range 100 {
@@ -183,6 +184,7 @@ func TestWedgedByAnEarlierRelease(t *testing.T) {
 	old, err := cluster.Released("f55bf04e")
 	testkit.Must(t, err)
 	volume := hosts.MountExt4(t, m.Dir, 768*mib)
+	t.Cleanup(m.End)
 	m.Set("--disk-ballast-bytes=16777216")
 	m.Use(old.Server)
 	m.Restart()

@@ -11,6 +11,7 @@
 //	c := cluster.New(t, cluster.Config{Host: func(string) cluster.Host { return network.Add().Host }})
 //	network.SetAll(hosts.Link{Delay: 160 * time.Millisecond})
 //	hosts.MountExt4(t, c.Nodes[0].Dir, 512<<20)
+//	t.Cleanup(c.Nodes[0].End)
 //
 // Each host has one TUN device, and the test process forwards the IP packets between them. The members therefore use the kernel's real TCP,
 // and the kernel needs no netem. The test process is a host of every network too, so its clients can dial the members.

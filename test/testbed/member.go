@@ -37,6 +37,7 @@ func (m *Member) attach(node *cluster.Node) {
 	m.Node = node
 	m.mountDisks()
 	m.bed.t.Cleanup(m.saveLog)
+	m.bed.t.Cleanup(m.End)
 }
 
 // number returns the member's number in steps.

@@ -27,17 +27,22 @@ func TestMain(m *testing.M) {
 
 // startSleepers returns a testbed of two members that only sleep. The tests observe the faults themselves, and not a server's reaction.
 func startSleepers(t *testing.T, text string) (*Testbed, []Step) {
-	hosts.Require(t)
-	program := filepath.Join(t.TempDir(), "sleeper")
-	testkit.Must(t, os.WriteFile(program, []byte("#!/bin/sh\necho started\nexec sleep 600\n"), 0o700))
 	plan := Plan{Members: 2, Steps: MustParse(text)}
+	return startScripts(t, plan, "echo started; exec sleep 600"), plan.Steps
+}
+
+// startScripts returns a testbed whose members run a shell script, which must print "started".
+func startScripts(t *testing.T, plan Plan, script string) *Testbed {
+	hosts.Require(t)
+	program := filepath.Join(t.TempDir(), "script")
+	testkit.Must(t, os.WriteFile(program, []byte("#!/bin/sh\n"+script), 0o700))
 	testkit.Must(t, plan.Validate())
-	b := New(t, Config{Plan: plan, Cluster: cluster.Config{Program: cluster.Program{Name: "sleeper", Path: program}}})
+	b := New(t, Config{Plan: plan, Cluster: cluster.Config{Program: cluster.Program{Name: "script", Path: program}}})
 	for _, m := range b.Members {
 		m.Start()
 		m.AwaitLog("started", testkit.Timeout)
 	}
-	return b, plan.Steps
+	return b
 }
 
 // serveEcho echoes on a member's peer port.
@@ -178,4 +183,11 @@ func TestStepsOverlapAndEnd(t *testing.T) {
 	if !first.Running() || second.Generation() != threeStarts {
 		t.Errorf("after the healing, the generations are %d and %d", first.Generation(), second.Generation())
 	}
+}
+
+// The cleanup fails this test if a member notices the loss of its volume, and exits.
+func TestVolumesOutlastTheMembers(t *testing.T) {
+	startScripts(t, Plan{Members: 3}, `for flag; do case $flag in --data-dir=*) dir=${flag#*=}; esac; done
+		echo started
+		while [ -d "$dir" ]; do :; done`)
 }
