@@ -177,6 +177,17 @@ func TestHungFlushIsDiskStall(t *testing.T) {
 	}
 }
 
+// The flush hangs first and ends first, so the last job of the stall is younger than the stall.
+func TestStallDurationCoversOverlappingJobs(t *testing.T) {
+	s := elected(t, "nodes=3")
+	s.play(t, "hold-lane 3 flush; put 1 a=1; tick all n=80; hold-lane 3 wal; put 1 b=1; tick all n=20")
+	want := fmt.Sprint("disk stall is over: elapsed=", s.c.node(3).raft.Status().DiskStall+time.Second)
+	s.play(t, "release-lane 3 flush; tick all n=10; release-lane 3 wal")
+	if !strings.Contains(s.warnings.String(), want) {
+		t.Errorf("the server log lacks %q:\n%s", want, s.warnings)
+	}
+}
+
 // An idle leader gives a follower whose seal hangs no evidence that its own disk is faster.
 func TestHungSealImpairsOnlyAfterAWrite(t *testing.T) {
 	s := elected(t, "nodes=3")

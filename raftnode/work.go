@@ -29,6 +29,7 @@ type workMonitor struct {
 	commit            work.Queue // on the leader: its durable entries that wait for a quorum
 
 	walStall, stall time.Duration // of the WAL, and of the WAL or a flush; 0 without a stall
+	stallBegan      steady.Time   // a stall can outlast its first job
 	flushed         work.Cursor
 	written         work.Cursor // on the leader: the end of its durable log
 }
@@ -100,10 +101,12 @@ func (w *workMonitor) checkStall() {
 	}
 	if previous == 0 && w.stall > 0 {
 		w.stats.DiskStalls++
+		w.stallBegan = w.live.now().Add(-w.stall)
 		w.logger.Warn("disk stalled: "+what+" has not finished", "elapsed", w.stall, "leads", w.leads())
 	} else if previous > 0 && w.stall == 0 {
-		w.logger.Warn("disk stall is over", "elapsed", previous)
-		observe(w.cfg.Observe.DiskStall, previous)
+		elapsed := w.live.since(w.stallBegan)
+		w.logger.Warn("disk stall is over", "elapsed", elapsed)
+		observe(w.cfg.Observe.DiskStall, elapsed)
 	}
 }
 
