@@ -42,7 +42,10 @@ type relayClient struct {
 
 func (r *relayClient) RecvMsg(m any) error {
 	if r.pending {
-		r.consumed <- struct{}{} // does not block: the server took the last signal before it sent this response
+		select {
+		case r.consumed <- struct{}{}:
+		default: // the relay was canceled before the server looked it up, so the server does not run in lockstep
+		}
 	}
 	err := r.ClientStream.RecvMsg(m)
 	r.pending = err == nil
