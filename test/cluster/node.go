@@ -185,7 +185,10 @@ func (n *Node) AwaitExit(since time.Time, timeout time.Duration) Exit {
 		n.t.Fatalf("await exit of %s: it was never started", n.Name)
 	}
 	if !n.proc.wait(timeout) {
-		n.t.Fatalf("await exit of %s: still running after %v", n.Name, timeout)
+		n.proc.endExpected, n.proc.judged = true, true
+		n.proc.signal(unix.SIGQUIT) // prints the goroutines, which show where the process hangs
+		n.proc.wait(stopTimeout)
+		n.t.Fatalf("await exit of %s: still running after %v\n%s", n.Name, timeout, n.story(keepLines))
 	}
 	n.proc.endExpected = true
 	if n.generation.Load()%2 == 1 {
