@@ -67,7 +67,7 @@ func TestGapsAreReported(t *testing.T) {
 	if r := restore(folder, "--time", followed); r.Stderr != "" {
 		t.Errorf("a time that the backup covers:\n%s", r.Stderr)
 	}
-	expectText(t, restore(folder, "--time", inGap).Stderr, "in a gap", "revisions 3 to 4", "--revision N")
+	expectText(t, restore(folder, "--time", inGap).Stderr, "in a gap", "revisions 3 to 4", "--revision N", "with your other flags")
 	expectText(t, restore(folder, "--time", betweenChains).Stderr, "after the end of", "has a gap until")
 	expectText(t, restore(folder, "--time", now()).Stderr, "after the end of")
 	localTime := time.Now().UTC().Add(2 * time.Hour).Format(time.DateTime)

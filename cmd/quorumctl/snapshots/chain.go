@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
@@ -146,6 +148,10 @@ func (c *chainSource) explainBroken(err error) error {
 }
 
 func (c *chainSource) adviseIntactPart(f *exit.Error, last int64) error {
-	return f.Hint("to restore the revisions before the corruption: quorumctl snapshot restore %s --revision %d --data-dir DIR", c.path(), last).
-		Hint("repeat your other flags in that command, except --time")
+	return f.Hint("to restore the revisions before the corruption: %s", suggestRestore(c.path(), "--revision", strconv.FormatInt(last, 10)))
+}
+
+// suggestRestore describes another restore command for a hint. Without flags such as --initial-cluster, it would restore a different cluster.
+func suggestRestore(args ...string) string {
+	return "run `quorumctl snapshot restore " + strings.Join(args, " ") + " --data-dir DIR` with your other flags, except --time"
 }

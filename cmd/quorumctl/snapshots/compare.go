@@ -52,7 +52,7 @@ func (c *chainSource) checkSkipped() error {
 		case h.Mark != nil, !mayContinue, isTooLate:
 		case isSameCluster && h.Archived && h.Damage != nil:
 			return exit.Errorf(exit.Failure, "%s cannot be restored: %w", c.repo.Path(h.Name), h.Damage).
-				Hint("to restore the older state of the chain before it: quorumctl snapshot restore %s --data-dir DIR", c.repo.Path(c.Name))
+				Hint("to restore the older state of the chain before it: %s", suggestRestore(c.repo.Path(c.Name)))
 		default:
 			c.warnings = append(c.warnings, "the newer chain "+h.Name+" was not used: it is unfinished, or its file complete is missing or "+
 				"corrupt, or cannot be read. Changes after "+backup.Moment(c.Mark.Time)+" may be missing")
@@ -106,8 +106,8 @@ func (c *chainSource) clockWarning() string {
 		return ""
 	}
 	return fmt.Sprintf("--time is in a gap: the backup host's clock was set back, so times between %s and %s are ambiguous. The result "+
-		"ends with revision %d, and may lack earlier writes or include later ones. To choose the revision: quorumctl snapshot restore %s "+
-		"--revision N --data-dir DIR", backup.Moment(step.From), backup.Moment(step.To), c.last(), c.path())
+		"ends with revision %d, and may lack earlier writes or include later ones. To choose the revision: %s",
+		backup.Moment(step.From), backup.Moment(step.To), c.last(), suggestRestore(c.path(), "--revision N"))
 }
 
 func (c *chainSource) clockStepAt(at time.Time) (chain.Gap, bool) {
@@ -150,7 +150,7 @@ func (c *chainSource) gapWarning() string {
 		return ""
 	}
 	at, next := c.limits.Time, c.last()+1
-	remedy := fmt.Sprintf("To include such revisions: quorumctl snapshot restore %s --revision N --data-dir DIR", c.path())
+	remedy := "To include such revisions: " + suggestRestore(c.path(), "--revision N")
 	unrecorded := c.journal.Last().Answered.Before(at) && !c.journal.Confirms(c.mark)
 	for _, gap := range c.journal.Gaps() {
 		if isWithin(at, gap) && !gap.ClockStep && next <= gap.Last {
