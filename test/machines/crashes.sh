@@ -24,9 +24,14 @@ if [ -f "$memory/memory.limit_in_bytes" ]; then
 	echo 0 >"$memory/$net/memory.swappiness"
 	on single "$counts_restarts"
 	cat "$(find "${cgroups[0]}/$net/single" -path '*/quorumkv.service/cgroup.procs')" >"$memory/$net/cgroup.procs"
-	on single 'for _ in $(seq 50); do head -c 1000000 /dev/urandom | quorumctl --command-timeout 2s put large >/dev/null 2>&1 || break; done'
+	was_oom_killed() { grep -q '^oom_kill [1-9]' "$memory/$net/memory.oom_control"; }
+	# A failed put does not show that the member is dead, because a put also times out while the kernel reclaims memory.
+	for _ in $(seq 50); do
+		was_oom_killed && break
+		on single 'head -c 1000000 /dev/urandom | quorumctl --command-timeout 2s put large >/dev/null 2>&1 || true'
+	done
 	on single "$awaits_restart"
-	grep -q '^oom_kill [1-9]' "$memory/$net/memory.oom_control"
+	was_oom_killed
 	unset 'cgroups[-1]'
 	rmdir "$memory/$net"
 else
