@@ -37,6 +37,21 @@ func awaitBody(t *testing.T, n *cluster.Node, path, pattern string) {
 	})
 }
 
+// status waits for a member for 70% of the election timeout, so its time limit applies to the default timeouts.
+func TestStatusIsQuickWithAFrozenMember(t *testing.T) {
+	t.Parallel()
+	onlyQuorumKV(t)
+	c := cluster.Start(t, cluster.Config{InMemory: true})
+	leader, followers := c.Leader(), c.Followers()
+	frozen, frozenFirst := c.Nodes[followers[0]], c.Endpoints(followers[0], followers[1], leader)
+	awaitOutput(t, frozenFirst, "status", 0, "The cluster is healthy")
+
+	frozen.Pause()
+	start := time.Now()
+	awaitOutput(t, frozenFirst, "status", 0, `(?m)^`+frozen.Name+` +- +unreachable`)
+	timelimit.Check(t, "status with a frozen member", time.Since(start), 1500*time.Millisecond)
+}
+
 func TestHealthOfAFaultyFollower(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
@@ -75,9 +90,7 @@ func TestHealthOfAFaultyFollower(t *testing.T) {
 	faulty.Pause()
 	frozenFirst := c.Endpoints(followers[0], followers[1], leader)
 	awaitOutput(t, frozenFirst, "top", 0, "Connected to ")
-	start := time.Now()
 	awaitOutput(t, frozenFirst, "status", 0, faulty.Name+" is unreachable")
-	timelimit.Check(t, "status with a frozen member", time.Since(start), 1500*time.Millisecond)
 
 	separate := cluster.Start(t, cluster.Config{Nodes: 1, InMemory: true})
 	awaitOutput(t, append(separate.Endpoints(), all...), "doctor", 3, `^CRITICAL \[split-cluster\]`)
