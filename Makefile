@@ -59,7 +59,7 @@ dist: ## build archives, packages, images, the Ansible collection, SBOMs and che
 release: package-tests ## build the files of make dist as a release, with release notes; see docs/releasing.md
 	GO='$(GO)' deploy/package/dist.sh --release
 
-# With QUORUMKV_NO_SKIP, each of these suites must fail if the machine cannot run it. The first line needs an idle machine.
+# With QUORUMKV_NO_SKIP, each of these suites must fail if the machine cannot run it. The first line enforces time limits.
 RELEASE_SUITES := time-limits states kubernetes drills
 RELEASE_SUITES += can-stop survival verdicts patroni full-disk alerts pods etcd-tests takeover machines packages ansible
 RELEASE_SUITES += power-loss conditions soak endurance
@@ -220,7 +220,7 @@ TIMED = $$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./
 
 time-limits: export QUORUMKV_TIME_LIMITS := 1
 time-limits: export QUORUMKV_DEFRAG_MB := 500
-time-limits: build programs ## run the tests that have time limits, one at a time, and enforce the limits; needs an idle machine
+time-limits: build programs ## run the tests that have time limits, one at a time, and enforce the limits; needs an idle machine (about 1 h)
 	$(GO) test -count=1 -p 1 -parallel 1 $(TIMED)
 	cd test && $(GO) test -count=1 -p 1 -parallel 1 -timeout 90m $(TIMED)
 
