@@ -110,7 +110,7 @@ func (tr *trial) run(programs map[string]string) (seen map[string]record, left i
 		tr.write(clientv3.OpPut(prefix+"/last", "last"))
 		tr.write(clientv3.OpDelete(prefix + "/last"))
 	}
-	tr.write(append(release, clientv3.OpPut("election/holder", "last"))...)
+	tr.write(append(release, clientv3.OpPut("election/holder", "last"), clientv3.OpPut("shared/last", ""))...)
 	return tr.awaitActors(began), left
 }
 

@@ -105,7 +105,7 @@ func (a *actor) run() error {
 	return errors.New("observer lost")
 }
 
-// watch prints events until one is for the key "last".
+// watch prints events until one is for the key "last". An idle watch must also get an event, because its cancellation can arrive later.
 func (a *actor) watch() error {
 	options := []clientv3.OpOption{clientv3.WithPrefix()}
 	for name, option := range map[string]clientv3.OpOption{
@@ -118,13 +118,15 @@ func (a *actor) watch() error {
 	}
 	var idle clientv3.WatchChan // a plain watch on the same stream
 	if a.has("shared") {
-		idle = a.client.Watch(a.ctx, "unused")
+		idle = a.client.Watch(a.ctx, "shared/last")
 	}
-	for responses := a.client.Watch(a.ctx, a.Prefix, options...); ; {
+	for responses := a.client.Watch(a.ctx, a.Prefix, options...); responses != nil || idle != nil; {
 		select {
 		case r, open := <-idle:
 			if r.Err() != nil || !open {
 				return fmt.Errorf("idle watch closed: %v", r.Err())
+			} else if len(r.Events) > 0 {
+				idle = nil
 			} else if !a.has("request-progress") {
 				a.print("unrequested response for the idle watch")
 			}
@@ -143,9 +145,11 @@ func (a *actor) watch() error {
 					previous = " was " + string(e.PrevKv.Value)
 				}
 				if a.print("%v %s=%s%s", e.Type, e.Kv.Key, e.Kv.Value, previous); string(e.Kv.Key) == a.Prefix+"/last" {
-					return nil
+					responses = nil
+					break
 				}
 			}
 		}
 	}
+	return nil
 }
