@@ -16,6 +16,7 @@ import (
 	"github.com/quorumkv/quorumkv/server/internal/failover"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 	"github.com/quorumkv/quorumkv/server/login"
+	"github.com/quorumkv/quorumkv/server/token"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/auth"
 )
@@ -48,7 +49,7 @@ func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest
 	if !users.Enabled {
 		return nil, rpctypes.ErrGRPCAuthNotEnabled
 	}
-	proof, err := s.logins.Check(ctx, s.users, r.GetName(), r.GetPassword())
+	proof, err := s.prepareToken(ctx, r.GetName(), r.GetPassword())
 	switch {
 	case errors.Is(err, login.ErrFailed):
 		return nil, rpctypes.ErrGRPCAuthFailed
@@ -57,14 +58,25 @@ func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest
 	case err != nil:
 		return nil, rpc.ToStatus(err)
 	}
-	if err := s.tellKey(ctx); err != nil {
-		return nil, rpc.ToStatus(err)
-	}
 	t, err := s.tokens.Issue(proof, s.users())
 	if err != nil {
 		return nil, rpc.ToStatus(err)
 	}
 	return &pb.AuthenticateResponse{Header: s.header.Fill(nil), Token: t}, nil
+}
+
+// prepareToken checks a password, publishes this member's token key if necessary, and returns the statement for the token.
+//
+// The first check keeps unauthenticated callers from causing a write. The second notices a password that was set during that write, which
+// would invalidate the token before the client has it. It runs bcrypt only in that case, because successful checks are cached.
+func (s *authServer) prepareToken(ctx context.Context, name, password string) (token.Statement, error) {
+	if _, err := s.logins.Check(ctx, s.users, name, password); err != nil {
+		return token.Statement{}, err
+	}
+	if err := s.tellKey(ctx); err != nil {
+		return token.Statement{}, err
+	}
+	return s.logins.Check(ctx, s.users, name, password)
 }
 
 // loginCatchUp is how long a login waits for this member to apply the writes that were acknowledged before it.
