@@ -60,6 +60,7 @@ func compare(t *testing.T, p plan, server cluster.Program, applications map[stri
 		switch reason := exemption(p, a, want, got); {
 		case want.end != survived && got.end == survived:
 			counts["survived only here"]++
+			t.Logf("survived only here: %v: ended on etcd with %q after %v", a, want.end, want.ended)
 		case want.end != survived:
 			counts["ended on both"]++
 		case got.end == survived && sameEvents(want.events, got.events):

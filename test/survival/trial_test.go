@@ -84,7 +84,7 @@ func (tr *trial) run(programs map[string]string) (seen map[string]record, left i
 	tr.catchUp() // a watch without a start revision would get these writes from a member that has not applied them yet
 	tr.startActors(programs, false)
 	tr.signal(unix.SIGUSR1)
-	tr.requests(tr.Before...)
+	tr.orderedRequests(tr.Before...)
 	tr.catchUp()
 	tr.awaitNotifications()
 	tr.awaitPings()
