@@ -99,11 +99,17 @@ func exemption(p plan, a actor, etcd, ours record) string {
 	if p.Steps[0].Fault != testbed.Kill {
 		grace += detection
 	}
-	compacts := slices.ContainsFunc(slices.Concat(p.During, p.After), func(name string) bool { return strings.HasPrefix(name, "compact") })
+	later := slices.Concat(p.During, p.After)
+	compacts := slices.ContainsFunc(later, func(name string) bool { return strings.HasPrefix(name, "compact") })
+	setsPassword := slices.Contains(later, "same-password")
+	logsInAgain := killed && a.version != "3.4"
 	switch {
 	// On both systems, the client's own reconnection races with the compaction.
 	case killed && compacts && endedWith("compacted"):
 		return "compacted after a kill"
+	// On both systems, the password can be set between the client's login and the watch that it reopens with that token.
+	case logsInAgain && setsPassword && endedWith("invalid auth token"):
+		return "password set after a kill"
 	// The actor has asked for this error. The timing of elections decides whether a member has no leader for long enough. Unlike etcd, a
 	// member also sends it while its writes are stuck.
 	case a.has("require-leader") && (faulty || !p.keepsQuorum()) && endedWith("no leader") && ours.ended >= grace:
