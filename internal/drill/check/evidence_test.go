@@ -49,6 +49,17 @@ func TestReceiptsAccountForCompactedWrites(t *testing.T) {
 	}
 }
 
+// The drill's final write has no receipt. After a rollback it can reuse a revision that the watchers have passed, so their history lacks it.
+func TestFinalWriteAfterARollbackIsNotLost(t *testing.T) {
+	h := &history.History{First: 1, Last: 3, Ops: puts(3), Receipts: map[int]history.Receipt{1: {Writes: 1, Last: 1}}}
+	h.Truth = []history.Event{{Revision: 2, Key: "k", Value: "1"}, {Revision: 3, Key: "k", Value: "2"}}
+	final := &h.Ops[2]
+	final.Key, final.Revision, final.Receipt = "end", 3, 0
+	if got, want := All(h).Loss, (Loss{Writes: 1, From: 2 * time.Second, To: 2 * time.Second}); got != want {
+		t.Errorf("the loss is %+v, want %+v", got, want)
+	}
+}
+
 func TestNoGuaranteeHoldsWithoutEvidence(t *testing.T) {
 	for _, c := range All(&history.History{First: 1, Last: 2}).Checks {
 		if c.Result != report.Unknown || !c.NotChecked {

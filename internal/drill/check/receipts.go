@@ -57,7 +57,7 @@ func (c *checker) receipts() {
 // notInHistory records an acknowledged write that the store's history lacks. After a rollback only the receipts count, because a history
 // from watchers then mixes the revisions from before and after it.
 func (c *checker) notInHistory(op *history.Op, events []history.Event, why string) {
-	if !c.rolledBack || !c.hasReceipt(op) {
+	if !c.rolledBack {
 		c.lose(op, events, why)
 	}
 }
