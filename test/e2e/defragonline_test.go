@@ -185,27 +185,44 @@ func TestDefragmentEndsNoSpaceAlarm(t *testing.T) {
 
 // TestDefragmentLatency compares the p99 of 1,000 puts per second, of 4 KB each, before and during a defragmentation of one member.
 // QUORUMKV_DEFRAG_MB is the live data. The file is twice as large.
+//
+// The test compares the medians of several rounds, because one stall of the disk decides the p99 of a round. A stall during the
+// defragmentation would fail the test, and a stall before it would let any result pass.
 func TestDefragmentLatency(t *testing.T) {
 	onlyQuorumKV(t)
 	megabytes, err := strconv.Atoi(os.Getenv("QUORUMKV_DEFRAG_MB"))
 	if err != nil {
 		t.Skip("set QUORUMKV_DEFRAG_MB to run this measurement")
 	}
+	const rounds = 5
+	var before, during [rounds]time.Duration
+	for i := range rounds {
+		if !t.Run(fmt.Sprint("round ", i+1), func(t *testing.T) { before[i], during[i] = measureDefragmentation(t, megabytes) }) {
+			return
+		}
+	}
+	slices.Sort(before[:])
+	slices.Sort(during[:])
+	timelimit.Check(t, "the median p99 of puts during a defragmentation", during[rounds/2], 2*before[rounds/2])
+}
+
+// measureDefragmentation fills a new member, and returns the p99 of puts before and during its defragmentation.
+func measureDefragmentation(t *testing.T, megabytes int) (before, during time.Duration) {
 	c := cluster.Start(t, cluster.Config{Nodes: 1, Flags: []string{"--quota-backend-bytes=-1"}})
 	putRandom(t, c, "keep/", megabytes)
 	putRandom(t, c, "junk/", megabytes)
 	deleteAndCompact(t, c, "junk/", clientv3.WithCompactPhysical())
 	size := stateBytes(t, c.Nodes[0])
 	putLatency(t, c, func() { time.Sleep(5 * time.Second) }) // the disk finishes the earlier writes
-	before := putLatency(t, c, func() { time.Sleep(10 * time.Second) })
+	before = putLatency(t, c, func() { time.Sleep(10 * time.Second) })
 	start := time.Now()
-	during := putLatency(t, c, func() {
+	during = putLatency(t, c, func() {
 		if _, err := c.Client().Defragment(t.Context(), c.Endpoints()[0]); err != nil {
 			t.Error(err)
 		}
 	})
 	t.Logf("%d MB shrank to %d MB in %v", size/1e6, stateBytes(t, c.Nodes[0])/1e6, time.Since(start).Round(time.Millisecond))
-	timelimit.Check(t, "the p99 of puts during the defragmentation", during, 2*before)
+	return before, during
 }
 
 // putLatency sends puts at a fixed rate while f runs, and returns their p99.
