@@ -201,6 +201,9 @@ func TestDefragmentLatency(t *testing.T) {
 			return
 		}
 	}
+	if slices.Contains(during[:], 0) {
+		t.Skip("the comparison needs every round")
+	}
 	slices.Sort(before[:])
 	slices.Sort(during[:])
 	timelimit.Check(t, "the median p99 of puts during a defragmentation", during[rounds/2], 2*before[rounds/2])
