@@ -1,12 +1,16 @@
 package backup
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/quorumkv/quorumkv/internal/backup/archive"
 	"github.com/quorumkv/quorumkv/test/cluster"
 	"github.com/quorumkv/quorumkv/test/s3test"
 )
@@ -182,27 +187,79 @@ func TestEveryDownloadIsCut(t *testing.T) {
 	}
 }
 
-// TestMissingAndChangedObjects damages each object of a chain in turn.
+// repeatUpload returns a proxy that stores the first upload of a segment, but drops its responses. The backup then uploads that segment
+// again under another name, and abandons the first object.
+func repeatUpload(t *testing.T, bucket *s3test.Server, segment int) *s3test.Proxy {
+	var first string
+	return bucket.Proxy(t, func(_ int, r *http.Request) s3test.Fault {
+		name := path.Base(r.URL.Path)
+		if first == "" && strings.HasPrefix(name, fmt.Sprintf("%08d-", segment)) {
+			first = name
+		}
+		if name == first {
+			return s3test.DropResponse
+		}
+		return s3test.Pass
+	})
+}
+
+// chainObjects lists the directory of a stopped backup's chain. The used objects are the snapshot, the manifest, and the segments that
+// lead to the manifest's last segment. Any stop can abandon a segment, because it cancels an upload that the bucket may have completed.
+func chainObjects(t *testing.T, dir string) (used, abandoned []string) {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(dir, "complete"))
+	must(t, err)
+	var manifest archive.Manifest
+	must(t, json.NewDecoder(bytes.NewReader(content)).Decode(&manifest))
+	objects, err := filepath.Glob(filepath.Join(dir, "*"))
+	must(t, err)
+	segmentName := regexp.MustCompile(`^\d+-\d+-(\w{8})\w+-(\w{8})\.revs`) // the link to this segment, and to the previous one
+	wanted := segmentName.FindStringSubmatch(manifest.LastSegment)[1]
+	for _, object := range slices.Backward(objects) {
+		switch links := segmentName.FindStringSubmatch(filepath.Base(object)); {
+		case links == nil:
+			used = append(used, object)
+		case links[1] == wanted:
+			used, wanted = append(used, object), links[2]
+		default:
+			abandoned = append(abandoned, object)
+		}
+	}
+	return used, abandoned
+}
+
+// eachDamage calls check while an object is missing, changed and truncated, and repairs the object afterwards.
+func eachDamage(t *testing.T, object string, check func(damage string)) {
+	t.Helper()
+	intact, err := os.ReadFile(object)
+	must(t, err)
+	changed := slices.Clone(intact)
+	changed[len(changed)/2] ^= 1
+	for damage, apply := range map[string]func() error{
+		"missing":   func() error { return os.Remove(object) },
+		"changed":   func() error { return os.WriteFile(object, changed, 0o600) },
+		"truncated": func() error { return os.WriteFile(object, intact[:len(intact)/2], 0o600) },
+	} {
+		must(t, apply())
+		check(damage)
+		must(t, os.WriteFile(object, intact, 0o600))
+	}
+}
+
+// TestMissingAndChangedObjects damages each object of a chain in turn. Only damage to an abandoned segment is harmless.
 func TestMissingAndChangedObjects(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.keepWriting(t)
 	h, url := s.host(t, s.bucket.Env()), s.bucket.URL("backup")
-	objects, err := filepath.Glob(filepath.Join(s.backUp(t, h, "backup", 2), "*"))
-	must(t, err)
+	objects, abandoned := chainObjects(t, s.backUp(t, s.host(t, repeatUpload(t, s.bucket, 2).Env()), "backup", 3))
+	if len(objects) < 4 || len(abandoned) == 0 {
+		t.Fatalf("want a snapshot, a manifest, two segments and an abandoned segment, got %q and the abandoned %q", objects, abandoned)
+	}
 	advice := regexp.MustCompile(`quorumctl snapshot restore (\S+) --revision (\d+)`)
 	reported, advised := regexp.MustCompile(`DAMAGED|UNFINISHED`), 0
 	for _, object := range objects {
-		intact, err := os.ReadFile(object)
-		must(t, err)
-		changed := append([]byte(nil), intact...)
-		changed[len(changed)/2] ^= 1
-		for damage, apply := range map[string]func() error{
-			"missing":   func() error { return os.Remove(object) },
-			"changed":   func() error { return os.WriteFile(object, changed, 0o600) },
-			"truncated": func() error { return os.WriteFile(object, intact[:len(intact)/2], 0o600) },
-		} {
-			must(t, apply())
+		eachDamage(t, object, func(damage string) {
 			for _, h := range []host{h, h.with("QUORUMCTL_IDENTITY=")} {
 				if r := h.try("backup", "status", url); r.Code != 1 || !reported.MatchString(r.Stdout) || strings.Contains(r.Stdout, "INCOMPLETE") {
 					t.Errorf("%s is %s, and the status has exit code %d:\n%s%s", object, damage, r.Code, r.Stdout, r.Stderr)
@@ -218,8 +275,14 @@ func TestMissingAndChangedObjects(t *testing.T) {
 					t.Errorf("%s: exit code %d\n%s%s", match[0], r.Code, r.Stdout, r.Stderr)
 				}
 			}
-			must(t, os.WriteFile(object, intact, 0o600))
-		}
+		})
+	}
+	for _, object := range abandoned {
+		eachDamage(t, object, func(damage string) {
+			if !expectAgreement(t, h, url) {
+				t.Errorf("the abandoned %s is %s, and the chain cannot be restored", object, damage)
+			}
+		})
 	}
 	if want := 3 * (len(objects) - 2); advised != want {
 		t.Errorf("%d errors name the last intact revision, want %d: one for each damaged segment", advised, want)
