@@ -31,9 +31,12 @@ func (c checkout) String() string {
 
 // commitsSince returns the commits from a revision to HEAD, including both.
 func commitsSince(revision string) ([]string, error) {
-	first, err := git("rev-parse", "--verify", revision+"^{commit}")
+	first, err := git("rev-parse", "--quiet", "--verify", revision+"^{commit}")
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%q is not a commit of this repository", revision)
+	}
+	if _, err := git("merge-base", "--is-ancestor", first, "HEAD"); err != nil {
+		return nil, fmt.Errorf("%q is not in the history of the current commit", revision)
 	}
 	later, err := git("rev-list", first+"..HEAD")
 	return append(strings.Fields(later), first), err

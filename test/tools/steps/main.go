@@ -43,8 +43,11 @@ func main() {
 	if *records == "" {
 		exit(r.run(flag.Args()), nil)
 	}
-	suites := suiteRunner{out: r.out, make: r.make, records: recordDir(*records), since: *since, options: *options}
-	var err error
+	accepted, err := commitsSince(*since)
+	if err != nil {
+		log.Fatal("SINCE: ", err)
+	}
+	suites := suiteRunner{out: r.out, make: r.make, records: recordDir(*records), accepted: accepted, options: *options}
 	switch {
 	case *printOnly:
 	case *repeat != "":
@@ -55,7 +58,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	exit(printTable(r.out, suites.records, flag.Args(), *since))
+	exit(printTable(r.out, suites.records, flag.Args(), accepted))
 }
 
 func exit(passed bool, err error) {

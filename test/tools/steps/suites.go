@@ -11,25 +11,21 @@ import (
 
 // suiteRunner runs the long suites of a release, and records each result, so that a later run can resume.
 type suiteRunner struct {
-	out     io.Writer
-	make    []string // the command to which a suite is appended
-	records recordDir
-	since   string // the oldest commit whose results are accepted
-	options string
+	out      io.Writer
+	make     []string // the command to which a suite is appended
+	records  recordDir
+	accepted []string // the commits whose results count
+	options  string
 }
 
 // resume runs the suites that have no accepted pass. It continues after a failure, and stops after an interruption.
 func (r suiteRunner) resume(ctx context.Context, suites []string) error {
-	accepted, err := commitsSince(r.since)
-	if err != nil {
-		return err
-	}
 	for i, suite := range suites {
 		latest, err := r.records.load(suite)
 		if err != nil {
 			return err
 		}
-		if latest.passedAtOneOf(accepted) {
+		if latest.passedAtOneOf(r.accepted) {
 			continue
 		}
 		if ctx.Err() != nil {

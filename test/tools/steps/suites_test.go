@@ -153,14 +153,27 @@ func TestTableShowsRetriesAndOptions(t *testing.T) {
 	p.succeeds("grep 'the cause' suite-results/b-*.log", "")
 }
 
+func TestBadInputKeepsTheResults(t *testing.T) {
+	p := newFakeProject(t)
+	discarded := p.commit()
+	p.succeeds("git reset --hard HEAD~1 && make release-tests", "a b c")
+	for options, message := range map[string]string{
+		"SUITES='a typo'":             `.*unknown suite "typo".*`,
+		"SINCE=typo":                  `.*SINCE: "typo" is not a commit.*`,
+		"SUITES=a SINCE=typo":         `.*SINCE: "typo" is not a commit.*`,
+		"SUITES=a SINCE=" + discarded: `.*SINCE: "` + discarded + `" is not in the history of the current commit`,
+	} {
+		p.fails("make release-tests "+options, "", message)
+		p.succeeds("make release-results", "", "PASSED: 3 of 3 suites")
+	}
+}
+
 func TestSuitesAfterALateFix(t *testing.T) {
 	p := newFakeProject(t)
 	first := p.commit()
 	p.succeeds("make release-tests", "a b c")
 	fix, since := p.commit(), " SINCE="+first
 	p.fails("make release-results", "", "a "+first+` passed \d+s not accepted: another commit`)
-	p.fails("make release-tests SUITES='a typo'", "", `.*unknown suite "typo".*`)
-	p.fails("make release-tests SINCE=typo", "")
 	p.interrupt("make release-tests SUITES='b c'"+since, syscall.SIGKILL)
 	p.succeeds("make release-tests"+since, "b c", "a "+first+` passed \d+s another commit`, "c "+fix+` passed \d+s`)
 	p.succeeds("make release-tests", "a")

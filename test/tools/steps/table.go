@@ -9,13 +9,9 @@ import (
 	"time"
 )
 
-// printTable prints the latest result of each suite. It reports whether the checkout is clean, and all suites have passed since a commit.
-func printTable(out io.Writer, records recordDir, suites []string, since string) (complete bool, err error) {
+// printTable prints the latest result of each suite. It reports whether the checkout is clean, and all suites have passed at an accepted commit.
+func printTable(out io.Writer, records recordDir, suites, accepted []string) (complete bool, err error) {
 	head, err := currentCheckout()
-	if err != nil {
-		return false, err
-	}
-	accepted, err := commitsSince(since)
 	if err != nil {
 		return false, err
 	}
