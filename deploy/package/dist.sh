@@ -132,6 +132,10 @@ fi
 
 deploy/package/collection.sh "$version" dist
 
-[ -z "$notes" ] || echo "$notes" >dist/RELEASE_NOTES.md
+if [ -n "$notes" ]; then
+  # The notes are published outside the repository, so their links must be absolute.
+  printf '%s\n\n%s\n' "$notes" 'Before you upgrade, read the [upgrade notes](docs/upgrades.md#upgrade-notes).' |
+    sed "s|](docs/|](https://github.com/quorumkv/quorumkv/blob/v$version/docs/|g" >dist/RELEASE_NOTES.md
+fi
 (cd dist && sha256sum -- * >"$work/sums" && mv "$work/sums" SHA256SUMS)
 ls -l dist
