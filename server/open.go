@@ -69,6 +69,7 @@ func Open(ctx context.Context, cfg Config, logger hclog.Logger) (_ *Server, err 
 	if s.start, err = bootstrap.Start(ctx, s.startConfig(e)); err != nil {
 		return nil, errors.Join(startProblems(err)...)
 	}
+	s.os.Hold(s.start.Claim)
 	e.FS = s.start.Dir.Files
 	s.replay = bootstrap.BeginReplay(e.FS, logger)
 	s.clusterID, s.memberID, s.fenceProblem = s.start.Cluster, s.start.ID, s.start.Fence.Problem
@@ -161,6 +162,10 @@ func (s *Server) openNode(e env.Env) (err error) {
 	})
 	if err != nil {
 		return err
+	}
+	if err := s.start.Claim.Record(); err != nil { // a full disk must not prevent a start
+		s.logger.Warn("could not record this data directory as the owner of its WAL. Until a later start does, a copy that links to "+
+			"this member's files may be able to change them while the member is stopped", "error", err)
 	}
 	s.monitor.volumes.Watch(e.FS, s.cfg.ElectionTimeout)
 	s.member.attach(s.raft, s.os.ClockOrigin(), s.os.Crowd)

@@ -9,8 +9,8 @@ import (
 
 // ReadOnly is a data directory that nobody uses, for tools that look at it: its FS changes nothing. Close releases it.
 type ReadOnly struct {
-	FS   FS
-	root *os.File // the data directory, locked
+	FS FS
+	locks
 }
 
 // OpenReadOnly takes the lock on a data directory, which it shares with other readers, so that what is read does not
@@ -29,7 +29,7 @@ func OpenReadOnly(root string) (*ReadOnly, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock data directory %s: %w", path, err)
 	}
-	return &ReadOnly{FS: &readOnlyFS{osFS{root: path}}, root: dir}, nil
+	return &ReadOnly{FS: &readOnlyFS{osFS{root: path}}, locks: locks{dir}}, nil
 }
 
 // ReadOnlyDir is [Dir] without the methods that write. It takes no lock, so a server may change the files meanwhile.
@@ -37,7 +37,7 @@ func ReadOnlyDir(root string) FS { return &readOnlyFS{osFS{root: root}} }
 
 // Close releases the data directory.
 func (r *ReadOnly) Close() error {
-	if err := r.root.Close(); err != nil {
+	if err := r.release(); err != nil {
 		return fmt.Errorf("release data directory: %w", err)
 	}
 	return nil

@@ -96,7 +96,7 @@ func (p *preparation) checkFiles() (problems []error) {
 	if exists(p.path(datadir.EtcdBackup)) {
 		problems = append(problems, fmt.Errorf("%w: %s is left from an earlier takeover. Move it away", ErrRefused, p.path(datadir.EtcdBackup)))
 	}
-	if snap := p.path(etcdSnap); isMountPoint(snap) {
+	if snap := p.path(etcdSnap); env.IsMountPoint(snap) {
 		problems = append(problems, fmt.Errorf("%w: %s is a mount point or a link to another file system, so its files cannot move to %s. "+
 			"Put the whole folder %s on that file system", ErrRefused, snap, p.path(datadir.EtcdBackup), p.path(datadir.Etcd)))
 	}

@@ -106,7 +106,7 @@ func (p *preparation) checkRecoverable(plan recovery.Plan, dir string) error {
 		problem = errors.New("this member was removed from its cluster")
 	case plan.Refused != "":
 		problem = fmt.Errorf("other members have refused it (%s)", plan.Refused)
-	case dir == "" && !isLink(p.path(datadir.WAL)) && isMountPoint(p.path(datadir.WAL)):
+	case dir == "" && !isLink(p.path(datadir.WAL)) && env.IsMountPoint(p.path(datadir.WAL)):
 		problem = errors.New("its WAL directory is a mount point, which cannot be moved")
 	default:
 		return nil

@@ -95,6 +95,15 @@ func (d Directory) dir() string {
 	return ""
 }
 
+// RelocatedWAL returns the directory at which a start will point the member's link because of --wal-dir, or "". It may also be called if
+// [Inspect] has failed.
+func (d Directory) RelocatedWAL() string {
+	if !d.hasIdentity {
+		return ""
+	}
+	return d.p.ownWAL(d.dir())
+}
+
 // checkNoEtcdWAL fails if the data directory is empty but --wal-dir is not, which suggests a wrong --data-dir.
 func (p *preparation) checkNoEtcdWAL() error {
 	if names, err := etcdWALFiles(p.etcdWALPath()); p.walDir != "" && (err != nil || len(names) > 0) {

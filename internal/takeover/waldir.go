@@ -1,7 +1,6 @@
 package takeover
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
@@ -9,7 +8,6 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/env"
@@ -36,7 +34,7 @@ func separateWALDir(c Config, layout datadir.Layout) (string, error) {
 		return "", nil
 	case c.WALDir != "" && !samePath(c.WALDir, inside):
 		return filepath.Abs(c.WALDir)
-	case isLink(inside) || isMountPoint(inside):
+	case isLink(inside) || env.IsMountPoint(inside):
 		return filepath.Abs(inside)
 	}
 	return "", nil
@@ -159,13 +157,6 @@ func exists(path string) bool {
 func isLink(path string) bool {
 	info, err := os.Lstat(path)
 	return err == nil && info.Mode()&fs.ModeSymlink != 0
-}
-
-// isMountPoint also recognizes a bind mount, which has the device number of its parent. A rename between two mounts fails with EXDEV before
-// the system looks for the file.
-func isMountPoint(dir string) bool {
-	const missing = ".quorumkv-no-such-file"
-	return errors.Is(os.Rename(filepath.Join(dir, missing), filepath.Join(filepath.Dir(dir), missing)), syscall.EXDEV)
 }
 
 func samePath(a, b string) bool {

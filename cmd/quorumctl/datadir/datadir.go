@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/internal/ownership"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 )
@@ -46,6 +47,11 @@ func Open(dir string) (*env.ReadOnly, error) {
 	if err != nil {
 		return nil, explain(dir, err)
 	}
+	claim, err := ownership.Read(dir)
+	if err != nil {
+		return nil, explain(dir, errors.Join(err, r.Close()))
+	}
+	r.Hold(claim)
 	return r, nil
 }
 
@@ -72,6 +78,11 @@ func OpenToWrite(dir string) (*env.OS, error) {
 	o, err := env.NewOS(dir)
 	if err != nil {
 		return nil, explain(dir, err)
+	}
+	claim := new(ownership.Claim)
+	o.Hold(claim)
+	if err := claim.Acquire(ownership.Dir{Path: dir}); err != nil {
+		return nil, explain(dir, errors.Join(err, o.Close()))
 	}
 	return o, nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/ownership"
 	"github.com/quorumkv/quorumkv/internal/takeover"
 	"github.com/quorumkv/quorumkv/server/joining"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -23,7 +24,7 @@ type Report struct {
 // DryRun makes the decision of [Start] and the checks of its action. It changes nothing. running is set if etcd or a member is running on
 // the directory. Ports.Peers may be empty; otherwise the dry run responds there to members that call back.
 func DryRun(ctx context.Context, c Config, running bool) (r Report) {
-	s := newStarter(c)
+	s := newStarter(c, func(d ownership.Dir) error { return d.Preview(running) })
 	s.Takeover.Publish = func(takeover.Status) {}
 	defer s.lobby.close()
 	p := s.inspect()

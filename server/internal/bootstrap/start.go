@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/quorumkv/quorumkv/internal/ownership"
 	"github.com/quorumkv/quorumkv/internal/takeover"
 	"github.com/quorumkv/quorumkv/server/joining"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -41,6 +43,9 @@ type Member struct {
 	// LeaseCheckpoints are set in the first run after a takeover. Later runs may have confirmed renewals.
 	LeaseCheckpoints map[int64]int64
 
+	// Claim locks the member's files. The caller must close it after those files.
+	Claim *ownership.Claim
+
 	restored bool // this is the first run of a single-member cluster that quorumctl made
 	config   Config
 }
@@ -55,10 +60,12 @@ func (r Refusal) Unwrap() []error { return r }
 type starter struct {
 	Config
 	lobby *lobby
+	// claim decides whether the start may use the files of the directory, which may be shared with another one.
+	claim func(ownership.Dir) error
 }
 
-func newStarter(c Config) *starter {
-	s := &starter{Config: c, lobby: newLobby(c.Ports, c.Logger.Named("join"))}
+func newStarter(c Config, claim func(ownership.Dir) error) *starter {
+	s := &starter{Config: c, claim: claim, lobby: newLobby(c.Ports, c.Logger.Named("join"))}
 	t := &s.Takeover
 	t.Prober, t.AskEtcd, t.Publish = s.lobby.peer, s.lobby.peer.AskEtcd, s.lobby.publish
 	for _, m := range c.InitialCluster {
@@ -71,12 +78,26 @@ func newStarter(c Config) *starter {
 
 // inspect reads the directory, and returns a prober without evidence.
 func (s *starter) inspect() *prober {
-	return &prober{flags: s.Flags, dir: Inspect(s.Takeover), peers: s, newMember: s.CheckNewMember}
+	d := Inspect(s.Takeover)
+	forcing := s.Flags.Force && d.Owner != nil && !d.Forced
+	// This refusal takes precedence, because the remedies of the others would change the shared files.
+	d.Unusable = cmp.Or(s.claim(ownership.Dir{Path: s.Takeover.DataDir, WAL: d.RelocatedWAL(), Replacing: forcing}), d.Unusable)
+	return &prober{flags: s.Flags, dir: d, peers: s, newMember: s.CheckNewMember}
 }
 
 // Start prepares the data directory, which the caller has locked. It may wait for other members until ctx ends.
 func Start(ctx context.Context, c Config) (*Member, error) {
-	s := newStarter(c)
+	claim := new(ownership.Claim)
+	m, err := newStarter(c, claim.Acquire).start(ctx)
+	if err != nil {
+		_ = claim.Close() // cannot fail
+		return nil, err
+	}
+	m.Claim = claim
+	return m, nil
+}
+
+func (s *starter) start(ctx context.Context) (*Member, error) {
 	defer s.lobby.close()
 	for p, reported := s.inspect(), ""; ; {
 		plan, err := p.decide(ctx)
