@@ -9,7 +9,7 @@ import (
 )
 
 // Call is a client's renewal of a lease, or a look at it, on its way to the leader and back. Done runs exactly once,
-// on the loop. A call is used once.
+// on the loop, and is then set to nil. A call is used once.
 type Call struct {
 	ID int64
 	// Look leaves the lease as it is.
@@ -34,7 +34,7 @@ const NoLease = -1
 type callQueue struct {
 	waiting []*Call
 	batches []*batch // sent, oldest first
-	order   []*Call  // in order of arrival, which is that of their deadlines; done ones are dropped from the front
+	order   []*Call  // in order of arrival, which is that of their deadlines
 	open    int
 	number  uint64 // of the last message
 }
@@ -138,21 +138,19 @@ func (q *callQueue) finish(c *Call, value int64, err error) {
 	if c.finished {
 		return
 	}
-	c.finished = true
+	done := c.Done
+	c.finished, c.Done, c.batch = true, nil, nil
 	q.open--
-	c.Done(value, err)
-	q.trim()
+	done(value, err)
 }
 
 // again lets every call that was sent wait for the next leader.
 func (q *callQueue) again() { q.resend(func(*batch) bool { return true }) }
 
-// retryCalls repeats the calls that have had no response for half an election timeout, and forgets the messages whose calls have timed out.
+// retryCalls repeats the calls that have had no response for half an election timeout.
 // A repeated call gets a new round, so this also makes up for lost rounds. The leader repeats its own calls too.
 func (l *Lessor) retryCalls(now time.Duration) {
-	q := &l.calls
-	q.batches = slices.DeleteFunc(q.batches, func(b *batch) bool { return now-b.sent > l.cfg.Patience })
-	q.resend(func(b *batch) bool { return now-b.sent >= l.cfg.Election/2 })
+	l.calls.resend(func(b *batch) bool { return now-b.sent >= l.cfg.Election/2 })
 }
 
 func (q *callQueue) resend(which func(*batch) bool) {
@@ -170,8 +168,13 @@ func (q *callQueue) resend(which func(*batch) bool) {
 }
 
 func (q *callQueue) expire(now time.Duration, why func(started time.Duration) error) {
-	for q.trim(); len(q.order) > 0 && q.order[0].deadline <= now; {
-		q.finish(q.order[0], 0, why(q.order[0].started))
+	for _, c := range q.order {
+		if c.deadline > now {
+			break
+		}
+		if !c.finished {
+			q.finish(c, 0, why(c.started))
+		}
 	}
 }
 
@@ -190,7 +193,7 @@ func (l *Lessor) failFast(now time.Duration) {
 		return
 	}
 	for _, c := range l.calls.order {
-		if c == nil || !c.FailFast || c.finished || now-c.started < l.cfg.Election { // finish clears finished calls in the slice
+		if !c.FailFast || c.finished || now-c.started < l.cfg.Election {
 			continue
 		}
 		e, found := l.get(c.ID)
@@ -202,18 +205,18 @@ func (l *Lessor) failFast(now time.Duration) {
 }
 
 func (q *callQueue) failAll(err error) {
-	for q.trim(); len(q.order) > 0; {
-		q.finish(q.order[0], 0, err)
+	for i := 0; i < len(q.order); i++ { // a callback may add a call
+		q.finish(q.order[i], 0, err)
 	}
-	q.waiting, q.batches = nil, nil
+	q.waiting, q.batches, q.order = nil, nil, nil
 }
 
-// trim forgets finished calls at the front.
-func (q *callQueue) trim() {
-	i := 0
-	for i < len(q.order) && q.order[i].finished {
-		q.order[i] = nil
-		i++
-	}
-	q.order = q.order[i:]
+// dropFinished forgets the finished calls, and the messages that have no others. It runs at every tick, so the memory of the queue follows
+// the number of open calls and not their rate, also without a leader or behind a call that waits.
+func (q *callQueue) dropFinished() {
+	finished := func(c *Call) bool { return c.finished }
+	q.waiting, q.order = slices.DeleteFunc(q.waiting, finished), slices.DeleteFunc(q.order, finished)
+	q.batches = slices.DeleteFunc(q.batches, func(b *batch) bool {
+		return !slices.ContainsFunc(b.calls, func(c *Call) bool { return !c.finished })
+	})
 }

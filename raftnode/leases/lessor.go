@@ -278,6 +278,7 @@ func (l *Lessor) Tick(now time.Duration) {
 	l.stepClock(now)
 	l.calls.expire(now, l.host.Timeout)
 	l.failFast(now)
+	l.calls.dropFinished()
 	l.retryCalls(now)
 	if l.lead != nil {
 		l.dropOldItems(now)

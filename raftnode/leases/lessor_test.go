@@ -33,6 +33,8 @@ type member struct {
 	standing Standing
 	commands []apply.Command // that it put into the log
 	counter  uint64
+
+	scheduled bool // it has asked for a Turn
 }
 
 const tick, ttl = 100 * time.Millisecond, 10
@@ -63,7 +65,7 @@ func (m *member) Wall() time.Time                    { return time.Time{} }
 func (m *member) After(time.Duration, func()) func() { return func() {} }
 func (m *member) Standing() Standing                 { return m.standing }
 func (m *member) Answered() uint64                   { return m.standing.Applied }
-func (m *member) Schedule()                          {}
+func (m *member) Schedule()                          { m.scheduled = true }
 func (m *member) Timeout(time.Duration) error        { return errTimeout }
 func (m *member) Propose(commands []apply.Command) error {
 	m.commands = append(m.commands, commands...)

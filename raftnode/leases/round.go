@@ -28,8 +28,8 @@ type item struct {
 // round confirms renewals: the voters and this member reset the deadlines of its leases, in this term. It serves the questions that came
 // before it started.
 //
-// The next round starts when this one ends, or after a tick. So a fast network batches renewals without a timer, and a slow one has
-// several rounds in flight. An acknowledgement counts for as long as a call can wait for it.
+// The next round starts when this one ends, after a tick, or as soon as it is full. So a fast network batches renewals without a timer, and a
+// slow one has several rounds in flight. An acknowledgement counts for as long as a call can wait for it.
 type round struct {
 	number  uint64
 	started time.Duration
@@ -121,13 +121,14 @@ func (l *Lessor) nextRound(s Standing) *round {
 	return r
 }
 
-// startRound starts the next round, if there is something to confirm and no recent round is in flight.
+// startRound starts the next round, if there is something to confirm and no recent round is in flight. A full round does not wait, because
+// the round trip would then limit the rate of renewals.
 func (l *Lessor) startRound(s Standing) {
 	d := l.lead
 	if len(d.waiting)+len(d.deferred) == 0 {
 		return
 	}
-	if last := d.inFlight(d.number); last != nil && l.cfg.Clock.Now()-last.started < l.cfg.Tick {
+	if last := d.inFlight(d.number); last != nil && len(d.waiting) < maxAsked && l.cfg.Clock.Now()-last.started < l.cfg.Tick {
 		return
 	}
 	l.lookAhead(s)
@@ -137,6 +138,9 @@ func (l *Lessor) startRound(s Standing) {
 			l.host.Schedule()
 		}
 		return
+	}
+	if len(d.waiting) >= maxAsked {
+		l.host.Schedule()
 	}
 	d.number++
 	r.number, d.rounds = d.number, append(d.rounds, r)
