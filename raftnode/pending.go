@@ -1,12 +1,13 @@
 package raftnode
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
-// Proposal is a client's write on its way through this node. Done runs exactly once, on the loop.
+// Proposal is a client's write on its way through this node. Done runs exactly once, on the loop, and is then set to nil.
 type Proposal struct {
 	// Request is an encoded etcdserverpb.InternalRaftRequest, or what [apply.View.Compress] has made of one. It must not change any more;
 	// the node lets go of it at the end.
@@ -30,7 +31,7 @@ func (p *Proposal) Timing() Timing { return p.timing }
 // of arrival is the order of deadlines.
 type pendingTable struct {
 	byCounter map[uint64]*Proposal
-	order     []*Proposal // oldest first; finished ones are dropped from the front
+	order     []*Proposal // oldest first; finished ones are dropped from the front, and elsewhere at the next tick
 	bytes     int         // of the requests that wait, before compression
 }
 
@@ -54,11 +55,13 @@ func (t *pendingTable) finish(counter uint64, r apply.Response, err error) {
 	delete(t.byCounter, counter)
 	p.finished = true
 	t.bytes -= apply.ExpandedSize(p.Request)
-	p.Request = nil // p may stay in order for as long as an older one waits: without its weight
+	p.Request = nil // p may stay in order until the next tick
 	if p.timeline != nil {
 		p.timing = p.timeline.ofWrite(p.started)
 	}
-	p.Done(r, err)
+	done := p.Done
+	p.Done = nil
+	done(r, err)
 	t.trim()
 }
 
@@ -70,11 +73,12 @@ func (t *pendingTable) refuse(p *Proposal, why error) {
 	t.finish(p.id.Counter, apply.Response{}, why)
 }
 
-// expire answers everything whose deadline has passed.
+// expire answers everything whose deadline has passed, and forgets the finished requests behind one that waits.
 func (t *pendingTable) expire(now time.Duration, why func(started time.Duration) error) {
 	for t.trim(); len(t.order) > 0 && t.order[0].deadline <= now; {
 		t.finish(t.order[0].id.Counter, apply.Response{}, why(t.order[0].started))
 	}
+	t.order = slices.DeleteFunc(t.order, func(p *Proposal) bool { return p.finished })
 }
 
 func (t *pendingTable) failAll(err error) {
@@ -91,4 +95,10 @@ func (t *pendingTable) trim() {
 		i++
 	}
 	t.order = t.order[i:]
+}
+
+// dropFirst removes the head of a queue. Reslicing alone would keep it reachable through the array, even when the queue is empty.
+func dropFirst[T any](queue []T) []T {
+	clear(queue[:1])
+	return queue[1:]
 }

@@ -33,3 +33,17 @@ func TestPendingReleasesRequests(t *testing.T) {
 		t.Fatalf("%d answers, %d waiting with %d bytes, %d in order", answers, table.len(), table.bytes, len(table.order))
 	}
 }
+
+func TestPendingForgetsFinishedProposals(t *testing.T) {
+	var table pendingTable
+	for counter := range uint64(3) {
+		table.add(&Proposal{Done: func(apply.Response, error) {}, id: apply.RequestID{Counter: counter}, deadline: 1})
+	}
+	finished := table.byCounter[1]
+	if table.finish(1, apply.Response{}, nil); finished.Done != nil {
+		t.Error("a finished proposal keeps its callback")
+	}
+	if table.expire(0, nil); len(table.order) != 2 || table.len() != 2 {
+		t.Errorf("after a tick, %d proposals are in memory and %d wait, want 2 each", len(table.order), table.len())
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/proto"
@@ -418,4 +419,15 @@ func TestReturningPeerIsCalledBackAtOnce(t *testing.T) {
 	b = startNode(t, 2, "127.0.0.1:0")
 	b.SetPeers([]Peer{a.peer()})
 	a.connectedTo(2)
+}
+
+// The last message of an idle stream can be a large write.
+func TestSentMessageIsForgotten(t *testing.T) {
+	a, b := startNode(t, 1, "127.0.0.1:0"), startNode(t, 2, "127.0.0.1:0")
+	link(a, b)
+	m := forward(1, 2, 1)
+	sent := weak.Make(m)
+	a.Send(2, m)
+	b.receive()
+	testkit.Eventually(t, "the message is garbage", func() bool { runtime.GC(); return sent.Value() == nil })
 }

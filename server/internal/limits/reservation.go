@@ -135,10 +135,13 @@ func (b *Budget) HoldsResponses() bool {
 // forResponse wraps r, and arranges its release when the client's connection ends: gRPC then drops what it has not sent.
 func (r *Reservation) forResponse() *ResponseReservation {
 	response := &ResponseReservation{inner: r, stopWatching: func() bool { return true }}
-	runtime.AddCleanup(response, (*Reservation).Release, r)
 	if r.reader != nil {
 		response.stopWatching = context.AfterFunc(r.reader.Context(), r.Release)
 	}
+	runtime.AddCleanup(response, func(stopWatching func() bool) {
+		stopWatching() // or the connection would refer to r for as long as it lasts
+		r.Release()
+	}, response.stopWatching)
 	return response
 }
 
