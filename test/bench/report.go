@@ -28,7 +28,7 @@ type section struct {
 
 var sections = []section{
 	{"tool", rowsOf("tool-put-1000", "tool-range-1000", "tool-put-1", "tool-range-1", "client-txn-300"), explainSpeed},
-	{"tool-memory", rowsOf("tool-put-memory", "tool-txn-memory"), explainSpeed},
+	{"tool-memory", rowsOf("tool-put-memory", "tool-txn-memory", "tool-keep-alive-memory"), explainSpeed},
 	{"minimal", rowsOf("put-1000", "put-1", "put-4k", "range-1000", "range-serializable-1000", "range-1", "range-10k", "txn-300",
 		"mixed-1000", "put-1000-tls", "put-1-tls", "range-1000-tls", "far-apart", "watch-fanout", "watch-latency", "keep-alive", "users",
 		"watch-idle"), explainSpeed},

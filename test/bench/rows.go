@@ -213,6 +213,8 @@ var speedRows = []row{
 		measure: toolMemoryRow(1000, 60_000, "put", "--val-size=256", "--sequential-keys"), lines: toolMemoryLines},
 	{name: "tool-txn-memory", what: "Transactions with the benchmark tool on a new cluster, 300 clients", fresh: true, most: largeRounds,
 		measure: toolMemoryRow(300, 30_000, "txn-put"), lines: toolMemoryLines},
+	{name: "tool-keep-alive-memory", what: "Single keep-alives with the benchmark tool on a new cluster, 200 clients", fresh: true, most: largeRounds,
+		measure: toolMemoryRow(200, 60_000, "lease-keepalive"), lines: toolMemoryLines},
 	{name: "tool-range-1000", what: "Linearizable read with the benchmark tool, 1,000 clients",
 		echo: true, measure: toolRow(1000, 100_000, "range", "00000000"), lines: []line{
 			faster(1.45, 0),
