@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -20,10 +21,6 @@ import (
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 )
 
-// maxStreamKeepAlives is how many keep-alives of one stream may be on their way. While there are so many, the stream is
-// not read.
-const maxStreamKeepAlives = 256
-
 // renewalGrace is how long a stop keeps a keep-alive stream open. Many clients open a stream for each renewal, and would see a failed
 // request if the stream ended before they have sent the renewal and closed the stream.
 const renewalGrace = 200 * time.Millisecond
@@ -31,30 +28,28 @@ const renewalGrace = 200 * time.Millisecond
 // keepAliveStream is one call of LeaseKeepAlive. Any number of its keep-alives are on their way at a time, so that a client
 // with a thousand leases on one stream does not wait a thousand times; each is answered as soon as it is confirmed.
 //
-// A second goroutine, receive, reads the stream. A third, authorize, is started for the first keep-alive whose permission check needs a
+// A second goroutine, receive, reads the stream. A third, authorize, runs while there are keep-alives whose permission check needs a
 // linearizable read. Both end with the stream.
 type keepAliveStream struct {
 	*api
 	pb.Lease_LeaseKeepAliveServer
 	failFast bool // see reopensStream
 
-	// answers come from the node's loop, which never waits for room: there is as much as there may be keep-alives on
-	// their way. Never closed.
-	answers chan keepAlive
-	// flying holds a token for each keep-alive on its way: put in by receive, taken out when the answer is sent.
-	flying chan struct{}
+	window *keepAliveWindow
+	// unanswered counts the keep-alives that receive has started, and whose responses are not sent yet.
+	unanswered atomic.Int64
 	// received is told once, with what receive ended with.
 	received chan error
-	// doubtful has the keep-alives that wait for authorize. It is nil until there is one, and never full.
-	doubtful         chan int64
-	startAuthorizing sync.Once
+
+	mu          sync.Mutex
+	doubtful    []doubtfulKeepAlive
+	authorizing bool // authorize runs
 }
 
-type keepAlive struct {
-	resp *pb.LeaseKeepAliveResponse // has the id even with an error
-	err  error
-	// applied is this member's applied index when the attempt began.
-	applied uint64
+// doubtfulKeepAlive waits for authorize.
+type doubtfulKeepAlive struct {
+	id   int64
+	slot keepAliveSlots
 }
 
 // LeaseKeepAlive renews leases for as long as the stream lasts. A lease that does not exist is answered with a time to live
@@ -62,9 +57,7 @@ type keepAlive struct {
 func (l *leaseServer) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	k := &keepAliveStream{
 		api: l.api, Lease_LeaseKeepAliveServer: stream, failFast: reopensStream(stream.Context()),
-		answers:  make(chan keepAlive, maxStreamKeepAlives),
-		flying:   make(chan struct{}, maxStreamKeepAlives),
-		received: make(chan error, 1),
+		window: newKeepAliveWindow(l.keepAliveSlots), received: make(chan error, 1),
 	}
 	go func() { k.received <- rpc.Recovering(l.logger, pb.Lease_LeaseKeepAlive_FullMethodName, k.receive) }()
 	return rpc.ToStatus(k.answer())
@@ -87,69 +80,98 @@ func (k *keepAliveStream) receive() error {
 		if err != nil {
 			return err
 		}
-		select {
-		case k.flying <- struct{}{}:
-		case <-k.Context().Done():
-			return k.Context().Err()
+		slot, err := k.window.acquire(k.Context())
+		if err != nil {
+			return err
 		}
-		k.begin(r.ID)
+		k.unanswered.Add(1)
+		k.begin(r.ID, slot)
 	}
 }
 
-// begin starts a keep-alive that holds a token of flying. It does not block: a linearizable read lasts as long as a slow apply, and must
+// begin starts a keep-alive that holds a slot. It does not block: a linearizable read lasts as long as a slow apply, and must
 // not delay the keep-alives of other leases.
-func (k *keepAliveStream) begin(id int64) {
+func (k *keepAliveStream) begin(id int64, slot keepAliveSlots) {
 	if k.authz.MayWriteLease(k.Context(), id) {
-		k.renew(id)
+		k.renew(id, slot)
 		return
 	}
-	k.startAuthorizing.Do(func() {
-		k.doubtful = make(chan int64, maxStreamKeepAlives)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.doubtful = append(k.doubtful, doubtfulKeepAlive{id, slot})
+	if !k.authorizing {
+		k.authorizing = true
 		go k.authorize()
-	})
-	k.doubtful <- id
+	}
 }
 
-// authorize decides on the keep-alives that this member's own view does not permit.
+// authorize decides on the keep-alives that this member's own view does not permit. All that wait share one linearizable read. It also
+// finishes them after the stream has ended, because they may hold shared slots.
 func (k *keepAliveStream) authorize() {
-	for {
-		select {
-		case id := <-k.doubtful:
-			applied := k.node.Status().Applied
-			err := rpc.Recovering(k.logger, pb.Lease_LeaseKeepAlive_FullMethodName, func() error { return k.authz.PermitLeaseWrite(k.Context(), id) })
+	for batch := k.takeDoubtful(); len(batch) > 0; batch = k.takeDoubtful() {
+		applied := k.node.Status().Applied
+		var permit func(id int64) error
+		readErr := rpc.Recovering(k.logger, pb.Lease_LeaseKeepAlive_FullMethodName, func() (err error) {
+			permit, err = k.authz.LeaseWriteCheck(k.Context())
+			return err
+		})
+		for _, d := range batch {
+			err := readErr
 			if err == nil {
-				k.renew(id)
-			} else {
-				k.answers <- keepAlive{&pb.LeaseKeepAliveResponse{ID: id}, err, applied}
+				err = rpc.Recovering(k.logger, pb.Lease_LeaseKeepAlive_FullMethodName, func() error { return permit(d.id) })
 			}
-		case <-k.Context().Done():
-			return
+			if err == nil {
+				k.renew(d.id, d.slot)
+			} else {
+				k.window.finish(d.slot, keepAlive{id: d.id, applied: applied, err: err})
+			}
 		}
 	}
 }
 
-func (k *keepAliveStream) renew(id int64) {
-	// The header comes first: a lease must not be seen alive at a revision at which it was revoked already.
-	resp := &pb.LeaseKeepAliveResponse{Header: k.header.Fill(nil), ID: id}
-	applied := k.node.Status().Applied
+// takeDoubtful returns the keep-alives that wait for authorize, which must end if the batch is empty.
+func (k *keepAliveStream) takeDoubtful() (batch []doubtfulKeepAlive) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	batch, k.doubtful = k.doubtful, nil
+	k.authorizing = len(batch) > 0
+	return batch
+}
+
+func (k *keepAliveStream) renew(id int64, slot keepAliveSlots) {
+	// The revision comes first: a lease must not be seen alive at a revision at which it was revoked already.
+	revision, applied := k.header.Fill(nil).Revision, k.node.Status().Applied
+	window := k.window // the callback must not keep the stream in memory
 	k.node.RenewLease(id, k.failFast, func(ttl int64, err error) {
-		if resp.TTL = ttl; ttl == leases.NoLease {
-			resp.TTL = 0
+		if ttl == leases.NoLease {
+			ttl = 0
 		}
-		k.answers <- keepAlive{resp, err, applied}
+		window.finish(slot, keepAlive{id: id, ttl: ttl, revision: revision, applied: applied, err: err})
 	})
+}
+
+// repeat starts a failed keep-alive again if it waits for an apply, because ending the stream would interrupt the keep-alives of other
+// leases. It reports false for other failures, and if such keep-alives have taken all slots.
+func (k *keepAliveStream) repeat(a keepAlive) bool {
+	if !k.waitsForApply(a) {
+		return false
+	}
+	slot := k.window.tryAcquire()
+	if slot != nil {
+		k.begin(a.id, slot)
+	}
+	return slot != nil
 }
 
 // waitsForApply reports whether a keep-alive timed out although this member hears its leader, while one apply lasted the whole time.
-// Its lease is then probably being granted or revoked. It is repeated, because ending the stream would interrupt the keep-alives of other
-// leases, unless such keep-alives are about to fill the stream.
+// Its lease is then probably being granted or revoked.
 func (k *keepAliveStream) waitsForApply(a keepAlive) bool {
 	if !errors.Is(a.err, raftnode.ErrTimeout) {
 		return false
 	}
 	s := k.node.Status()
 	waitsForWAL := s.DiskStall > 0 && s.Applied >= s.Last
-	return s.Ready && s.Applied == a.applied && s.Applied < s.Commit && !waitsForWAL && len(k.flying) < maxStreamKeepAlives
+	return s.Ready && s.Applied == a.applied && s.Applied < s.Commit && !waitsForWAL
 }
 
 // answer sends the answers until the stream ends.
@@ -158,8 +180,8 @@ func (k *keepAliveStream) answer() error {
 	client := &renewer{address: authz.Address(k.Context()), user: authz.User(k.Context())}
 	stopped := k.gate.Stopped()
 	var graceOver <-chan time.Time
-	owed := math.MaxInt // how many responses are still sent before a stop ends the stream
-	for done := false; !done || len(k.flying) > 0; {
+	owed := int64(math.MaxInt64) // how many responses are still sent before a stop ends the stream
+	for done := false; !done || k.unanswered.Load() > 0; {
 		if owed == 0 && !done {
 			return rpc.ErrStopping
 		}
@@ -170,31 +192,32 @@ func (k *keepAliveStream) answer() error {
 			}
 			stopped, graceOver = nil, time.After(renewalGrace)
 		case <-graceOver:
-			owed = len(k.flying)
-		case a := <-k.answers:
+			owed = k.unanswered.Load()
+		case <-k.window.ready:
+			a := k.window.next()
 			if errors.Is(a.err, raftnode.ErrNoLeader) {
 				return k.gate.Condition().RenewalError()
 			}
-			if k.waitsForApply(a) {
-				k.begin(a.resp.ID)
+			if k.repeat(a) {
 				continue
 			}
 			if a.err != nil {
 				return a.err
 			}
-			if err := k.Send(a.resp); err != nil {
+			header := k.header.Identify(&pb.ResponseHeader{Revision: a.revision})
+			if err := k.Send(&pb.LeaseKeepAliveResponse{Header: header, ID: a.id, TTL: a.ttl}); err != nil {
 				return err
 			}
-			<-k.flying
+			k.unanswered.Add(-1)
 			owed--
-			if a.resp.TTL > 0 {
+			if a.ttl > 0 {
 				k.metrics.LeaseRenewed.Inc()
 				if v := k.node.View(); v != nil {
-					k.renewals.record(a.resp.ID, client, time.Now(), v.Leases)
+					k.renewals.record(a.id, client, time.Now(), v.Leases)
 				}
 			}
 		case <-evicted:
-			if evicted = nil; !k.failFast && len(k.flying) > 0 {
+			if evicted = nil; !k.failFast && k.unanswered.Load() > 0 {
 				return apiext.ErrRedirect
 			}
 		case err := <-received:

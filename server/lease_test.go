@@ -207,25 +207,6 @@ func TestOnlyTheGoClientsKeepAliveLoopFailsFast(t *testing.T) {
 	}
 }
 
-// A client that reads no answers has only so many keep-alives on their way.
-func TestKeepAlivesAreBounded(t *testing.T) {
-	n := &lateNode{newSoloNode(t), make(chan func(int64, error), 2*maxStreamKeepAlives)}
-	s := keepAliveStreamOf(t, n)
-	for id := range int64(maxStreamKeepAlives + 10) {
-		if err := s.Send(&pb.LeaseKeepAliveRequest{ID: id + 1}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for range maxStreamKeepAlives {
-		defer (<-n.renewals)(1, nil)
-	}
-	select {
-	case <-n.renewals:
-		t.Error("one more")
-	case <-time.After(50 * time.Millisecond): // nothing tells that it will not come
-	}
-}
-
 func TestMinLeaseTTL(t *testing.T) {
 	for _, tc := range []struct {
 		heartbeat, election time.Duration

@@ -34,7 +34,7 @@ const NoLease = -1
 type callQueue struct {
 	waiting []*Call
 	batches []*batch // sent, oldest first
-	order   []*Call  // in order of arrival, which is that of their deadlines
+	order   []*Call  // in order of arrival, and therefore of deadlines
 	open    int
 	number  uint64 // of the last message
 }

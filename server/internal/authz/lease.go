@@ -47,18 +47,32 @@ func (a *Authorizer) MayWriteLease(ctx context.Context, id int64) bool {
 // PermitLeaseWrite decides after a linearizable read whether the caller may renew or revoke a lease: this member may not have applied
 // the grant or a new permission yet.
 func (a *Authorizer) PermitLeaseWrite(ctx context.Context, id int64) error {
-	who, err := a.decide(ctx, auth.Needs{})
-	if err != nil || who.User == "" {
-		return err
-	}
-	v, err := a.read(ctx)
+	permit, err := a.LeaseWriteCheck(ctx)
 	if err != nil {
 		return err
 	}
-	if allowed, _ := v.LeaseAccess(id, who.User, true); !allowed {
-		return rpctypes.ErrGRPCPermissionDenied
+	return permit(id)
+}
+
+// LeaseWriteCheck makes the linearizable read of PermitLeaseWrite, and returns the check for any request that arrived before the call.
+func (a *Authorizer) LeaseWriteCheck(ctx context.Context) (permit func(id int64) error, err error) {
+	who, err := a.decide(ctx, auth.Needs{})
+	if err != nil {
+		return nil, err
 	}
-	return nil
+	if who.User == "" {
+		return func(int64) error { return nil }, nil
+	}
+	v, err := a.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return func(id int64) error {
+		if allowed, _ := v.LeaseAccess(id, who.User, true); !allowed {
+			return rpctypes.ErrGRPCPermissionDenied
+		}
+		return nil
+	}, nil
 }
 
 // read returns a linearizable view in which the caller's credentials are still valid.
