@@ -51,6 +51,7 @@ class ClusterPlan(unittest.TestCase):
             ("There is no CA", plan([BARE] * 3, RECORDED, ca=[])),
             ("needs sudo", plan([BARE, BARE, {"failed": True}], {})),
             ("another CA", plan([MEMBER] * 3, RECORDED, ca=["new"])),
+            ("The host has CA, and the workstation has old", plan([MEMBER] * 3, RECORDED, ca=["old"])),
             ("quorumkv_adopt=" + OTHER, plan([FOREIGN] * 3, RECORDED)),
             ("kv3 has the data", plan([FOREIGN, FOREIGN, MEMBER], RECORDED, adopt=OTHER)),
             ("Correct quorumkv_adopt", plan([BARE] * 3, {}, adopt=OTHER)),

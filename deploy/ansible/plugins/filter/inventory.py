@@ -1,7 +1,6 @@
 """Filters that derive addresses and files from the inventory."""
 
 import re
-from pathlib import Path
 from typing import Mapping, Union
 from urllib.parse import urlsplit
 
@@ -9,7 +8,7 @@ from ansible.errors import AnsibleFilterError
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ..module_utils.host import DEFAULT_DATA_DIR
-from ..plugin_utils.dist import find
+from ..plugin_utils.dist import package_file
 from ..plugin_utils.facts import Json, Member
 
 
@@ -42,10 +41,6 @@ def member(settings: Json, host: str, given_keys: list[object]) -> Member:
         "metrics_port": urlsplit(metrics_urls[0]).port if metrics_urls else None,
         "hosts": sorted({url_host(url) for url in client_urls + peer_urls}),
     }
-
-
-def package_file(given: str, dist: str, pattern: str) -> str:
-    return str(Path(given).expanduser().absolute() if given else find(dist, pattern, "quorumkv_package"))
 
 
 def backup_target(variables: Mapping[str, str]) -> str:

@@ -13,7 +13,6 @@ options:
 import glob
 import json
 import os
-import platform
 import re
 from typing import List
 
@@ -58,13 +57,6 @@ def overrides() -> List[str]:
     return files + ["%s in %s" % (name, source) for source, text in sources.items() for name in re.findall(pattern, text)]
 
 
-def package_pattern() -> str:
-    cpu = platform.machine()
-    if os.path.exists("/etc/debian_version"):
-        return "quorumkv_*_%s.deb" % {"x86_64": "amd64", "aarch64": "arm64"}.get(cpu, cpu)
-    return "quorumkv-*.%s.rpm" % cpu
-
-
 def main() -> None:
     module = AnsibleModule({
         "data_dir": {"type": "path", "default": DEFAULT_DATA_DIR},
@@ -78,7 +70,6 @@ def main() -> None:
     start = DryRun(PROGRAM, CONFIG) if installed and has_data(identity["data-dir"]) else None
     module.exit_json(
         installed=installed,
-        package_pattern=package_pattern(),
         active=unit["ActiveState"] == "active",
         enabled=unit.get("UnitFileState") == "enabled",
         overrides=overrides(),

@@ -29,11 +29,11 @@ def quorumctl(program: str, *argv: Union[str, Path]) -> subprocess.CompletedProc
         return subprocess.CompletedProcess(argv, 1, "", str(timeout))
 
 
-def show_certificates(program: str, path: Path) -> list[Json]:
+def show_certificates(program: str, path: Path, *others: Path) -> list[Json]:
     """Returns the entries of quorumctl cert show, or none if the path does not exist."""
     if not path.exists():
         return []
-    shown = quorumctl(program, "cert", "show", "--write-out=json", path)
+    shown = quorumctl(program, "cert", "show", "--write-out=json", path, *others)
     if not shown.stdout:
         raise Failure(*shown.stderr.splitlines())
     return cast(list[Json], json.loads(shown.stdout))

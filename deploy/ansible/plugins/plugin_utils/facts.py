@@ -38,6 +38,17 @@ class Host(TypedDict, total=False):
     checksums: dict[str, Optional[str]]
 
 
+class Installed(TypedDict):
+    """The result of the module installed_info for a host, with the host's quorumkv_package."""
+
+    host: str
+    files: dict[str, dict[str, str]]
+    versions: dict[str, str]
+    package_pattern: str
+    gets_package: bool
+    package: str
+
+
 class Record(TypedDict, total=False):
     """The file cluster.json. It has `bootstrap` if the playbook created the cluster, and `id` once the cluster has run."""
 

@@ -7,6 +7,9 @@
   ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: claim}
   vars: {quorumkv_file: /etc/quorumkv/backup.env}
 
+- name: Protect newer files
+  ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: compared}
+
 - name: Inspect the host
   quorumkv.cluster.host_info:
   register: quorumkv_host

@@ -11,7 +11,7 @@ quorumkv_tls: "{{ quorumkv_admin.dir }}/tls"
 quorumkv_marker: "# Managed by Ansible for the QuorumKV cluster {{ quorumkv_admin.cluster }}."
 quorumkv_previews_bootstrap: "{{ ansible_check_mode and hostvars[groups.quorumkv[0]].quorumkv_plan.bootstrap }}"
 
-quorumkv_package_source: "{{ quorumkv_package | quorumkv.cluster.package_file(quorumkv_admin.dist, quorumkv_host.package_pattern) }}"
+quorumkv_package_source: "{{ quorumkv_package | quorumkv.cluster.package_file(quorumkv_admin.dist, quorumkv_installed.package_pattern) }}"
 quorumkv_package_copy: /var/cache/quorumkv{{ quorumkv_package_source | splitext | last }}
 
 # Ends a task whose connection hangs. The reboot module applies its timeout twice.

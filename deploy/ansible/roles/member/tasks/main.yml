@@ -3,6 +3,9 @@
 - name: Inspect the hosts and the workstation
   ansible.builtin.import_tasks: inspect.yml
 
+- name: Protect the hosts from an older copy of the workstation's files
+  ansible.builtin.import_tasks: newer_state.yml
+
 - name: Announce the bootstrap
   ansible.builtin.debug:
     msg: A new cluster is bootstrapped on {{ groups.quorumkv | join(', ') }}.

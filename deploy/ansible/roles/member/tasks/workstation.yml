@@ -1,8 +1,7 @@
 ---
 - name: Issue and renew the certificates
   quorumkv.cluster.certificates:
-    clients: "{{ ['root'] + (['backup'] if groups.quorumkv_backup | default([]) else [])
-      + (['prometheus'] if groups.quorumkv_prometheus | default([]) else []) }}"
+    clients: "{{ quorumkv_clients }}"
     renew_days: "{{ quorumkv_renew_days }}"
   register: quorumkv_certificates
   run_once: true

@@ -24,6 +24,12 @@ quorumkv_secret: "{{ quorumkv_given_settings['drills-token'] | default('') }}"
 quorumkv_join:
   join: "{{ quorumkv_members | rejectattr('host', 'eq', inventory_hostname) | map(attribute='client_url') | join(',') }}"
 
+quorumkv_clients: "{{ ['root'] + (['backup'] if groups.quorumkv_backup | default([]) else [])
+  + (['prometheus'] if groups.quorumkv_prometheus | default([]) else []) }}"
+quorumkv_installations: >-
+  {{ (groups.quorumkv + groups.quorumkv_backup | default([]) + groups.quorumkv_prometheus | default([])) | unique
+     | map('extract', hostvars) | selectattr('quorumkv_installed', 'defined') | map(attribute='quorumkv_installed') | list }}
+
 quorumkv_hosts: "{{ groups.quorumkv | map('extract', hostvars, 'quorumkv_host') | list }}"
 quorumkv_healths: "{{ groups.quorumkv | map('extract', hostvars, 'quorumkv_health') | list }}"
 quorumkv_has_leader: "{{ quorumkv_healths | map(attribute='has_leader') is any }}"

@@ -4,6 +4,9 @@
   vars:
     quorumkv_file: "{{ quorumkv_prometheus_dir }}/scrape.yml"
 
+- name: Protect newer files
+  ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: compared}
+
 - name: Install the alert rules
   ansible.builtin.copy:
     src: quorumkv.rules.yml
