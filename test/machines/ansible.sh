@@ -4,7 +4,8 @@
 #        ansible.sh staging DIRECTORY patroni|auth [COMMIT]
 #
 # Installs the Ansible collection of "make dist" on a workstation, and runs its playbooks over ssh as a user with sudo. The scenarios are
-# in ansible/scenarios.sh, and each can run alone. SEED repeats their random choices, and LOGS names a directory for the playbooks' output.
+# in ansible/scenarios.sh and ansible/history.sh, and each can run alone. SEED repeats their random choices, and LOGS names a directory
+# for the playbooks' output.
 #
 # "hosts" only starts the workstation and up to seven bare hosts, and keeps them until the script is ended. Each instance of the script has
 # its own network, so several can run together.
@@ -13,7 +14,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-all=(bootstrap setting refusals halt quota certificates drills reboot grow replace restore adopt five groups upgrade interrupt custom)
+all=(bootstrap setting refusals halt quota certificates copies rotation drills reboot grow replace restore adopt five groups upgrade interrupt custom)
 if [ "${1:-}" = hosts ]; then
 	[[ ${2:-} == [1-7] ]] || { echo "ansible: hosts needs a count from 1 to 7" >&2; exit 2; }
 elif [ "${1:-}" != staging ]; then
@@ -32,6 +33,7 @@ done
 . test/machines/ansible/hosts.sh
 . test/machines/ansible/playbook.sh
 . test/machines/ansible/scenarios.sh
+. test/machines/ansible/history.sh
 
 start_workstation
 if [ "${1:-}" = hosts ]; then

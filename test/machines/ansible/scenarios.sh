@@ -281,7 +281,7 @@ scenario_restore() {
 
 # Adopts the cluster of the manual steps, and then recovers from the loss of its CA, both as in the collection's README.
 scenario_adopt() {
-	local n step
+	local n
 	begin 3
 	allow_root "${members[@]}"
 	install -D deploy/quorumkv.service "$home/deploy/quorumkv.service"
@@ -310,10 +310,14 @@ scenario_adopt() {
 	EOF
 	)"
 
-	user 'cd .quorumkv/production; rm -r ./*; mkdir tls; scp "root@kv1:/etc/quorumkv/ca.cr?" tls; ln -s ~/bin .'
-	for step in 'cert init' 'cert member' 'mv tls'; do
-		user "cd .quorumkv/production; $(page tls.md#rotate-the-ca "$step")" >/dev/null
-	done
+	user 'cd .quorumkv/production; rm -r ./*; mkdir tls; scp "root@kv1:/etc/quorumkv/ca.cr?" tls'
+	# The functions of step 1, as the manual adapts them to addresses and root logins.
+	local rotation_shell="cd .quorumkv/production; PATH=~/bin:\$PATH; export ETCDCTL_ENDPOINTS=https://10.0.0.1:2379,https://10.0.0.2:2379
+		$(page $rotation members=)
+		on() { $(grep -o 'ssh "root@[^`]*' docs/tls.md); }"
+	trust_both_cas
+	replace_member_certificates
+	distrust_old_ca
 	adopt
 }
 
@@ -335,6 +339,7 @@ scenario_upgrade() {
 	for name in "${members[@]}"; do on "$name" "$(page upgrades.md#roll-back-a-package rollback.conf)"; done
 	echo '    quorumkv_package: old.deb' >>"$home/inventory.yml"
 	observed deploy
+	said 'kv1 has QuorumKV .*old.deb is a downgrade to 0.3.0'
 	status_is true 'all(.members[]; .version | startswith("0.3.0"))'
 	eventually hashes_agree
 	on kv1 'systemctl kill --signal=QUIT quorumkv' # exits with the status of a panic
@@ -345,9 +350,9 @@ scenario_upgrade() {
 # Kills the first run, a rolling restart and a replacement at random tasks.
 scenario_interrupt() {
 	begin 3
-	deploy_killed $((1 + RANDOM % 20)) ^TASK
+	deploy_killed $((1 + RANDOM % 25)) ^TASK
 	deploy_killed 1 'Start the member\]'
-	deploy_killed $((20 + RANDOM % 18)) ^TASK
+	deploy_killed $((25 + RANDOM % 18)) ^TASK
 	deploy
 	is_complete
 
