@@ -22,6 +22,7 @@ func (s *Server) announce(ctx context.Context) {
 			err = s.announcePeerPorts(ctx, v)
 		}
 		if err == nil && s.known(v) {
+			close(s.member.caughtUp)
 			if s.api.gate.AwaitReady(ctx) == nil {
 				close(s.ready)
 			}

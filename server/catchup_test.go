@@ -14,9 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
@@ -36,8 +34,14 @@ type restartedNode struct {
 func newRestartedNode(t *testing.T) restartedNode {
 	n := restartedNode{caughtUp: make(chan struct{}), soloNode: newSoloNode(t,
 		apply.Member{ID: testMember, PeerURLs: []string{"http://a:2380"}}, apply.Member{ID: 2, PeerURLs: []string{"http://b:2380"}})}
+	n.change(func(s *raftnode.Status) { s.Leader = 2 })
 	n.set(t, "old")
 	return n
+}
+
+// dialEarly returns a connection whose handshake is not held, like one that the member has accepted while it had no quorum.
+func (e *edge) dialEarly(t *testing.T) *grpc.ClientConn {
+	return e.dial(t, apiext.WithEarlyHandshake())
 }
 
 func (n restartedNode) CaughtUp() <-chan struct{} { return n.caughtUp }
@@ -96,7 +100,7 @@ func TestLocalReadsWaitForFirstCatchUp(t *testing.T) {
 	}
 	responses, calls := make(chan response, 8), 0
 	// The gateway uses the in-process connection.
-	for way, conn := range map[string]*grpc.ClientConn{"network": e.dial(t), "in-process": e.api.self.conn} {
+	for way, conn := range map[string]*grpc.ClientConn{"network": e.dialEarly(t), "in-process": e.api.self.conn} {
 		for name, read := range localReads(conn) {
 			calls++
 			go func() {
@@ -123,7 +127,7 @@ func TestOperatorsNeedNoCatchUp(t *testing.T) {
 	n, cfg := newRestartedNode(t), redirectConfig()
 	cfg.EnableUI = true
 	e := serve(t, n, cfg)
-	conn, ctx := e.dial(t), asGoClient(t)
+	conn, ctx := e.dial(t, apiext.InspectionOptions()...), testContext(t)
 	succeeds := func(what string) func(any, error) {
 		return func(_ any, err error) {
 			if err != nil {
@@ -137,6 +141,7 @@ func TestOperatorsNeedNoCatchUp(t *testing.T) {
 	succeeds("alarms")(maintenance.Alarm(ctx, &pb.AlarmRequest{}))
 	succeeds("defragment")(maintenance.Defragment(ctx, &pb.DefragmentRequest{}))
 	succeeds("member list")(pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{}))
+	succeeds("status of the Go client")(maintenance.Status(asGoClient(t), &pb.StatusRequest{}))
 	snapshot, err := maintenance.Snapshot(ctx, &pb.SnapshotRequest{})
 	testkit.Must(t, err)
 	succeeds("snapshot")(snapshot.Recv())
@@ -148,7 +153,7 @@ func TestOperatorsNeedNoCatchUp(t *testing.T) {
 func TestStatusReportsTheCatchUp(t *testing.T) {
 	t.Parallel()
 	n := newRestartedNode(t)
-	maintenance := pb.NewMaintenanceClient(serve(t, n, testConfig()).dial(t))
+	maintenance := pb.NewMaintenanceClient(serve(t, n, testConfig()).dialEarly(t))
 	check := func(want bool) {
 		t.Helper()
 		r, err := maintenance.Status(testContext(t), &pb.StatusRequest{})
@@ -164,11 +169,11 @@ func TestStatusReportsTheCatchUp(t *testing.T) {
 func TestStaleReadBeforeCatchUpHasWarning(t *testing.T) {
 	t.Parallel()
 	n := newRestartedNode(t)
-	kv := pb.NewKVClient(serve(t, n, testConfig()).dial(t))
+	kv := pb.NewKVClient(serve(t, n, testConfig()).dialEarly(t))
 	check := func(value string, warnings int) {
 		t.Helper()
 		var trailer metadata.MD
-		r, err := kv.Range(apiext.WithStaleReads(testContext(t)), &pb.RangeRequest{Key: []byte("k"), Serializable: true}, grpc.Trailer(&trailer))
+		r, err := kv.Range(apiext.WithInspection(testContext(t)), &pb.RangeRequest{Key: []byte("k"), Serializable: true}, grpc.Trailer(&trailer))
 		testkit.Must(t, err)
 		if got := apiext.Warnings(trailer); string(r.Kvs[0].Value) != value || len(got) != warnings {
 			t.Errorf("read %q with the warnings %q, want %q with %d", r.Kvs[0].Value, got, value, warnings)
@@ -220,7 +225,7 @@ func TestGoClientIsRedirectedBeforeCatchUp(t *testing.T) {
 	n.change(func(s *raftnode.Status) { s.Leader = 0 })
 	cfg := redirectConfig()
 	cfg.ElectionTimeout = time.Nanosecond // the grace period for calls that require a leader has ended
-	conn := serve(t, n, cfg).dial(t)
+	conn := serve(t, n, cfg).dialEarly(t)
 	calls := localReads(conn)
 	delete(calls, "range stream")
 	calls["put"] = func(ctx context.Context) (int64, error) {
@@ -236,25 +241,14 @@ func TestGoClientIsRedirectedBeforeCatchUp(t *testing.T) {
 	}
 }
 
-// A redirect would only delay the first call to a single member.
-func TestSingleMemberDoesNotRedirectBeforeCatchUp(t *testing.T) {
-	t.Parallel()
-	kv := pb.NewKVClient(serve(t, restartedNode{newSoloNode(t), make(chan struct{})}, redirectConfig()).dial(t))
-	ctx, cancel := context.WithTimeout(asGoClient(t), heldFor)
-	defer cancel()
-	if _, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte("k"), Serializable: true}); status.Code(err) != codes.DeadlineExceeded {
-		t.Errorf("a serializable read ended with %v", err)
-	}
-	_, err := kv.Put(asGoClient(t), &pb.PutRequest{Key: []byte("k")})
-	testkit.Must(t, err)
-}
-
 // After a restart of all members, a call can be waiting on the member that never catches up.
 func TestWaitingCallsMoveToMemberThatCaughtUp(t *testing.T) {
 	t.Parallel()
 	blocked, healthy := newRestartedNode(t), newRestartedNode(t)
 	first := serve(t, blocked, redirectConfig())
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{first.addr}, Logger: zap.NewNop()})
+	client, err := clientv3.New(clientv3.Config{
+		Endpoints: []string{first.addr}, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{apiext.WithEarlyHandshake()},
+	})
 	testkit.Must(t, err)
 	defer client.Close()
 	ctx, results := testContext(t), make(chan error, 2)
@@ -282,7 +276,7 @@ func TestWatchThatRequiresLeaderBeforeCatchUp(t *testing.T) {
 	n, cfg := newRestartedNode(t), redirectConfig()
 	n.change(func(s *raftnode.Status) { s.Leader = 0 })
 	cfg.ElectionTimeout = 100 * time.Millisecond
-	watch := localReads(serve(t, n, cfg).dial(t))["watch"]
+	watch := localReads(serve(t, n, cfg).dialEarly(t))["watch"]
 	if _, err := watch(clientv3.WithRequireLeader(testContext(t))); !errors.Is(err, rpctypes.ErrGRPCNoLeader) {
 		t.Errorf("the watch of another client library ended with %v", err)
 	}

@@ -49,6 +49,9 @@ func newClientPort(a *api, g *grpc.Server, h *http.Server) *clientPort {
 		Doors: doors(), probes: doors(), drain: a.drain,
 		grpc: g, http: h, metrics: newMetricsServer(a), own: newInProcessServer(a), self: a.self,
 	}
+	if !a.cfg.ServeBeforeCatchUp {
+		p.Hold = a.gate.HandshakeHold
+	}
 	p.base, p.endBase = context.WithCancel(context.Background())
 	h.BaseContext = func(net.Listener) context.Context { return p.base }
 	return p

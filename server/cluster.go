@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
+	"github.com/quorumkv/quorumkv/server/internal/failover"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
@@ -23,11 +24,22 @@ type clusterServer struct {
 
 // MemberList names the members in the order of their ids. One that has never started has no name and no client URLs.
 func (c *clusterServer) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+	// Clients replace their endpoints with the list, so one without any client URL waits like a serializable read of keys.
+	if !r.Linearizable && !hasClientURL(c.node.View()) {
+		call := failover.Call{Kind: failover.LocalRead, Inspects: apiext.Inspects(ctx)}
+		if _, err := c.gate.Admit(ctx, call, pb.Cluster_MemberList_FullMethodName, r); err != nil {
+			return nil, err
+		}
+	}
 	v, err := c.view(ctx, !r.Linearizable)
 	if err != nil {
 		return nil, rpc.ToStatus(err)
 	}
 	return &pb.MemberListResponse{Header: c.header.Fill(nil), Members: c.members(v)}, nil
+}
+
+func hasClientURL(v *apply.View) bool {
+	return v != nil && slices.ContainsFunc(v.Members, func(m apply.Member) bool { return len(m.ClientURLs) > 0 })
 }
 
 // MemberAdd adds a member that has yet to start. It learns first, also if it is to vote.

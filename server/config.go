@@ -181,8 +181,8 @@ type Config struct {
 	LeaderPriority string
 	// RedirectClients (--redirect-clients) sends etcd's Go client to its next endpoint while this member cannot serve; default on.
 	RedirectClients bool
-	// ServeBeforeCatchUp (--serve-before-catch-up) lets a member serve serializable reads and watches before it has caught up once after
-	// its start; default off. Clients then see the data from before the member's stop, which etcd's clients do not expect.
+	// ServeBeforeCatchUp (--serve-before-catch-up) lets a member accept gRPC clients, and serve serializable reads and watches, before it has
+	// caught up once after its start; default off. Clients then see the data from before the member's stop, which etcd's clients do not expect.
 	ServeBeforeCatchUp bool
 	// AutoDefrag (--auto-defrag) shrinks the state file when half of it has been free for an hour; default on.
 	AutoDefrag bool

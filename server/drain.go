@@ -41,7 +41,7 @@ func (c *acceptedCalls) countHTTP(gateway http.Handler) http.Handler {
 	openEnded := map[string]bool{}
 	for method := range methodRules {
 		for _, path := range pathsOf(method) {
-			openEnded[path] = failover.KindOf(context.Background(), method, nil).OpenEnded()
+			openEnded[path] = failover.KindOf(method, nil).OpenEnded()
 		}
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

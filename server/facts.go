@@ -24,12 +24,9 @@ func (m memberFacts) Facts(stopping bool) failover.Facts {
 		deliversEvents := s.Obstacle == peerpb.Obstacle_NOT_FORWARDING || s.Obstacle == peerpb.Obstacle_NOT_COMMITTING
 		f.MissesEvents = f.Stuck != nil && !deliversEvents
 	}
-	// The remaining facts cost more, and a member that serves does not need them.
-	if !f.CaughtUp || !f.HasData {
-		f.Alone = len((&observed{m.api, m.node}).Members()) <= 1
-	}
-	follows := f.HasLeader && s.Leader != m.memberID
-	if !follows && (f.Redirects || stopping) {
+	f.Follows = f.HasLeader && s.Leader != m.memberID
+	// This fact costs more, and a member that serves does not need it.
+	if !f.Follows && (f.Redirects || stopping) {
 		f.Isolated = !m.surroundings.reachesQuorum()
 	}
 	return f

@@ -79,7 +79,7 @@ func TestClientVersion(t *testing.T) {
 	}
 	// gRPC itself refuses to send such a header, so the check is called as if it had come.
 	bad := metadata.NewIncomingContext(t.Context(), metadata.Pairs("client-api-version", "\xff"))
-	_, err := admit(bad, e.api.metrics.UnaryClients)
+	err := countClientVersion(bad, e.api.metrics.UnaryClients)
 	checkStatus(t, err, rpctypes.ErrGRPCInvalidClientAPIVersion)
 
 	for _, ctx := range []context.Context{with("3.7"), with("3.7"), testContext(t)} {

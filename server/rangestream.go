@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/server/internal/authz"
 	"github.com/quorumkv/quorumkv/server/internal/failover"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
@@ -32,7 +33,7 @@ func (k *kvServer) RangeStream(r *pb.RangeRequest, out grpc.ServerStreamingServe
 		return err
 	}
 	const method = pb.KV_RangeStream_FullMethodName
-	call := failover.Call{Kind: failover.KindOf(out.Context(), method, r), Stream: true}
+	call := failover.Call{Kind: failover.KindOf(method, r), Stream: true, Inspects: apiext.Inspects(out.Context())}
 	if _, err := k.gate.Admit(out.Context(), call, method, r); err != nil {
 		return err
 	}

@@ -201,7 +201,7 @@ func TestWaitingCallsAreRedirected(t *testing.T) {
 }
 
 func TestWritesAreNotEvictable(t *testing.T) {
-	evictable := func(method string, r any) bool { return failover.KindOf(t.Context(), method, r).Evictable() }
+	evictable := func(method string, r any) bool { return failover.KindOf(method, r).Evictable() }
 	put := &pb.PutRequest{Key: []byte("k")}
 	if evictable(pb.KV_Put_FullMethodName, put) || evictable(pb.KV_Txn_FullMethodName, &pb.TxnRequest{Failure: []*pb.RequestOp{putOp(put)}}) {
 		t.Error("a write can be redirected after its proposal")

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,9 +17,7 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
@@ -59,10 +58,13 @@ func TestBootstrapWaitsBesideEtcd(t *testing.T) {
 	if got := statusOf("/readyz"); got != http.StatusServiceUnavailable {
 		t.Errorf("/readyz: %d", got)
 	}
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	testkit.Must(t, err)
-	defer conn.Close()
-	_, err = pb.NewMaintenanceClient(conn).Status(testContext(t), &pb.StatusRequest{})
+	member := &edge{addr: address}
+	brief, cancel := context.WithTimeout(t.Context(), heldFor)
+	defer cancel()
+	if _, err := pb.NewMaintenanceClient(member.dial(t)).Status(brief, &pb.StatusRequest{}); status.Code(err) != codes.DeadlineExceeded {
+		t.Errorf("the handshake of an ordinary client was not held: %v", err)
+	}
+	_, err := pb.NewMaintenanceClient(member.dialEarly(t)).Status(testContext(t), &pb.StatusRequest{})
 	if status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "b at "+etcd.URL+" still runs etcd") {
 		t.Errorf("a gRPC call ended with %v", err)
 	}

@@ -58,6 +58,7 @@ func situations() []situation {
 		{"repairing at a start", repair, briefly, true, false},
 		{"catching up", status{Ready: true, Leader: 2}, briefly, true, false},
 		{"cut off since the start", cutOff, long, true, false},
+		{"no quorum since the start", status{Ready: true, Impaired: true}, long, true, false},
 		{"serving", status{Ready: true, Leader: 2}, briefly, true, true},
 		{"election", status{Ready: true}, briefly, true, true},
 		{"quorum lost briefly", status{Ready: true, Impaired: true}, overdue, true, true},
@@ -188,9 +189,9 @@ func serveInMemory(t *testing.T, n node, cfg edgeConfig) (*edge, port.Local, *gr
 	return serveOn(t, l, n, cfg), l, dialInMemory(t, l.Dial)
 }
 
-func dialInMemory(t *testing.T, dial func(context.Context) (net.Conn, error)) *grpc.ClientConn {
-	conn, err := grpc.NewClient("passthrough:///member", grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return dial(ctx) }))
+func dialInMemory(t *testing.T, dial func(context.Context) (net.Conn, error), options ...grpc.DialOption) *grpc.ClientConn {
+	conn, err := grpc.NewClient("passthrough:///member", append(options, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return dial(ctx) }))...)
 	testkit.Must(t, err)
 	t.Cleanup(func() { conn.Close() })
 	return conn
@@ -220,15 +221,22 @@ func recordSituation(t *testing.T, s situation) string {
 	}
 	cfg := redirectConfig()
 	cfg.surroundings = withPeer{}
-	e, _, conn := serveInMemory(t, n, cfg)
+	e, l, _ := serveInMemory(t, n, cfg)
+	conn := dialInMemory(t, l.Dial, apiext.WithEarlyHandshake())
 	time.Sleep(s.lasted)
 
 	var out strings.Builder
 	fmt.Fprintf(&out, "== %s\n%s\n", s.name, recordProbes(t, e, conn))
+	if !completesHandshake(t, l) {
+		out.WriteString("handshakes are held, so the calls below need an earlier or a marked connection\n")
+	}
 	asGo := metadata.AppendToOutgoingContext(t.Context(), rpctypes.MetadataClientAPIVersionKey, "3.7")
-	clients := []context.Context{asGo, clientv3.WithRequireLeader(asGo), t.Context(), clientv3.WithRequireLeader(t.Context())}
+	clients := []context.Context{
+		asGo, clientv3.WithRequireLeader(asGo), t.Context(), clientv3.WithRequireLeader(t.Context()),
+		apiext.WithInspection(t.Context()),
+	}
 	calls := stateCalls()
-	outcomes := make([][4]string, len(calls))
+	outcomes := make([][5]string, len(calls))
 	var wg sync.WaitGroup
 	for i, c := range calls {
 		for j, ctx := range clients {
@@ -237,7 +245,7 @@ func recordSituation(t *testing.T, s situation) string {
 	}
 	wg.Wait()
 	table := tabwriter.NewWriter(&out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "\tGo client\twith leader\tother client\twith leader")
+	fmt.Fprintln(table, "\tGo client\twith leader\tother client\twith leader\tinspection")
 	for i, c := range calls {
 		fmt.Fprintf(table, "%s\t%s\n", c.name, strings.Join(outcomes[i][:], "\t"))
 	}

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 	"github.com/quorumkv/quorumkv/server/port"
@@ -355,7 +356,8 @@ func TestProxyChecksPassUntilTheCallsHaveFinished(t *testing.T) {
 
 func TestStopBeforeCatchUpServesNoOldData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, _, conn := serveInMemory(t, newRestartedNode(t), redirectConfig())
+		e, l, _ := serveInMemory(t, newRestartedNode(t), redirectConfig())
+		conn := dialInMemory(t, l.Dial, apiext.WithEarlyHandshake())
 		var results []<-chan error
 		for _, read := range localReads(conn) {
 			results = append(results, inBackground(func() (int64, error) { return read(t.Context()) }))

@@ -18,7 +18,7 @@ func newContainerHealth(run *program.Run) *cobra.Command {
 		Example: "  quorumctl container-health",
 		Hidden:  true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, s, err := connection.Open(run, cmd, output.NewEndpoints)
+			_, s, err := connection.OpenToRead(run, cmd, output.NewEndpoints, true)
 			if err != nil {
 				return err
 			}

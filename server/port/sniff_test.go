@@ -68,7 +68,7 @@ func TestSniff(t *testing.T) {
 				go func() { _, _ = client.Write(tc.sent) }()
 				go func() { _, _ = io.Copy(io.Discard, client) }()
 				start := time.Now()
-				o := sniff(&recorder{conn: conn})
+				o := sniff(&recorder{conn: conn}, nil)
 				got, replay := o.kind, o.read.data
 				if got != tc.want || time.Since(start) != tc.took {
 					t.Errorf("protocol %d after %s, want %d after %s", got, time.Since(start), tc.want, tc.took)
@@ -102,7 +102,7 @@ func FuzzSniff(f *testing.F) {
 			_, _ = client.Write(sent)
 			client.Close()
 		}()
-		if replay := sniff(&recorder{conn: conn}).read.data; !bytes.HasPrefix(sent, replay) {
+		if replay := sniff(&recorder{conn: conn}, nil).read.data; !bytes.HasPrefix(sent, replay) {
 			t.Errorf("replays %q of %q", replay, sent)
 		}
 		conn.Close()

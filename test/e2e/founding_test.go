@@ -36,7 +36,7 @@ func TestLostMajorityIsNoNewCluster(t *testing.T) {
 			t.Errorf("%s does not say that the cluster has lost its majority", n.Name)
 		}
 	}
-	if got, err := c.Client(0).Get(apiext.WithStaleReads(t.Context()), "key", clientv3.WithSerializable()); err != nil || len(got.Kvs) != 1 {
+	if got, err := c.Client(0).Get(apiext.WithInspection(t.Context()), "key", clientv3.WithSerializable()); err != nil || len(got.Kvs) != 1 {
 		t.Errorf("the member that is left has %v, %v", got, err)
 	}
 }

@@ -49,8 +49,8 @@ func (s state) expected(c call, ofEtcd, hasPasswords bool) outcome {
 
 // beforeCatchUp has the differences of every member that has not caught up.
 var beforeCatchUp = []difference{
-	{[]string{"status", "probe /livez"}, served, "do not wait for the catch-up"},
-	{[]string{"probe /health", "probe grpc.health.v1", "watch with leader"}, fails, "fail without a leader instead of waiting"},
+	{[]string{"probe /livez"}, served, "The liveness probes `/livez` and `/health?serializable=true` pass"},
+	{[]string{"probe /health", "probe /readyz", "probe metrics port /readyz"}, fails, "the other probes fail at once"},
 }
 
 var (
@@ -58,10 +58,8 @@ var (
 
 	receivingSnapshot = state{
 		name: "new member that receives a snapshot", usually: waits, etcdLogin: waits, ownLogin: waits,
-		etcd: outcomes{"probe metrics port /livez": served},
-		differs: append([]difference{
-			{[]string{"put", "get", "keep-alive", "lock", "member list", "gateway put"}, fails, "A member without data"},
-		}, beforeCatchUp...),
+		etcd:    outcomes{"probe metrics port /livez": served},
+		differs: beforeCatchUp,
 	}
 
 	learner = state{
@@ -86,8 +84,11 @@ var (
 
 	restartedAlone = state{
 		name: "first member in a restart of all", usually: waits, etcdLogin: waits, ownLogin: waits,
-		etcd:    outcomes{"probe metrics port /livez": served},
-		differs: append([]difference{{[]string{"member list"}, served, "serializable `MemberList`"}}, beforeCatchUp...),
+		etcd: outcomes{"probe metrics port /livez": served},
+		differs: append([]difference{
+			{[]string{"status", "member list"}, served, "Status, serializable `MemberList`"},
+			{[]string{"probe grpc.health.v1", "watch with leader"}, fails, "fail without a leader instead of waiting"},
+		}, beforeCatchUp...),
 	}
 
 	cutOff = state{

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -28,7 +29,8 @@ type peerLinks struct {
 // intercept takes a node's peer address, and moves the node behind it.
 func (l *peerLinks) intercept(t *testing.T, n *cluster.Node) {
 	behind := fmt.Sprintf("127.0.0.1:%d", cluster.ReservePort(t))
-	n.Set("--listen-peer-urls=http://" + behind)
+	scheme, _, _ := strings.Cut(n.PeerURL(), "://")
+	n.Set("--listen-peer-urls=" + scheme + "://" + behind)
 	listener, err := net.Listen("tcp", n.PeerAddr)
 	testkit.Must(t, err)
 	t.Cleanup(func() { listener.Close() })

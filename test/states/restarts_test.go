@@ -31,11 +31,7 @@ func TestGracefulRestartsLoseNoRequest(t *testing.T) {
 	})
 	proxy := haproxy.Start(t, haproxy.Serving, c.Nodes)
 	args := []string{"testdata/client.py", strings.TrimPrefix(proxy.Endpoints[0], "https://127.0.0.1:")}
-	for _, flag := range flags {
-		_, file, _ := strings.Cut(flag, "=")
-		args = append(args, file)
-	}
-	python := cluster.Background(t, "/usr/bin/python3", args) // Debian's, which finds the package python3-etcd3
+	python := cluster.Background(t, "/usr/bin/python3", append(args, filesOf(flags)...)) // Debian's, which finds the package python3-etcd3
 	goLoad := startLoad(t, c.Client(), 0)
 	awaitProgress := func() {
 		goLoad.await(300)
@@ -62,6 +58,15 @@ func TestGracefulRestartsLoseNoRequest(t *testing.T) {
 	}
 }
 
+// filesOf returns the values of quorumctl's TLS flags.
+func filesOf(flags []string) (files []string) {
+	for _, flag := range flags {
+		_, file, _ := strings.Cut(flag, "=")
+		files = append(files, file)
+	}
+	return files
+}
+
 func countLines(c *cluster.Command, text string) int {
 	return strings.Count(strings.Join(c.Lines(), "\n"), text)
 }
@@ -81,17 +86,38 @@ func TestReturningMemberFailsNoCall(t *testing.T) {
 			l := startLoad(t, c.Client(), c.Revision(0))
 			n.Start()
 			if blocked {
-				n.AwaitLogs("not part of a working quorum yet", 2, testkit.Timeout) // this outlasts every grace period
+				n.AwaitLogs(noQuorumLine, 2, testkit.Timeout) // this outlasts every grace period
 			} else {
 				t.Logf("caught up after %v", n.AwaitReady())
 			}
 			l.await(300)
 			l.stop()
 			redirects, _ := n.Metric("quorumkv_client_redirects_total")
-			if t.Logf("%d calls, %.0f redirects", l.calls.Load(), redirects); blocked && redirects == 0 {
-				t.Error("no call has reached the member")
+			if t.Logf("%d calls, %.0f redirects", l.calls.Load(), redirects); redirects > 0 {
+				t.Error("calls have reached the member, although a quorum served")
 			}
 		})
+	}
+}
+
+// A member that starts alone accepts connections. They stay open when the others serve without it.
+func TestMemberThatStartedAloneRedirects(t *testing.T) {
+	requireSuite(t)
+	c := cluster.Start(t, cluster.Config{Program: cluster.QuorumKV(t), InMemory: true})
+	n, client := c.Nodes[2], c.Client()
+	c.StopAll()
+	n.Set(fmt.Sprintf("--listen-peer-urls=http://127.0.0.1:%d", cluster.ReservePort(t)))
+	n.Start()
+	testkit.Must(t, succeeds(client.MemberList(t.Context(), clientv3.WithSerializable())))
+	c.Nodes[0].Start()
+	c.Nodes[1].Restart()
+	c.Nodes[0].AwaitReady()
+	l := startLoad(t, client, 0)
+	n.AwaitLogs(noQuorumLine, 3, testkit.Timeout) // this outlasts every grace period
+	l.await(300)
+	l.stop()
+	if redirects, _ := n.Metric("quorumkv_client_redirects_total"); redirects == 0 {
+		t.Error("no call has reached the member")
 	}
 }
 

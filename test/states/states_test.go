@@ -81,13 +81,17 @@ func newTrial(t *testing.T, program cluster.Program, hasPasswords bool) *trial {
 	testkit.Must(t, err)
 	tr.lease = int64(lease.ID)
 	if hasPasswords {
-		testkit.Must(t, succeeds(tr.admin.UserAdd(ctx, "root", password)))
-		testkit.Must(t, succeeds(tr.admin.UserGrantRole(ctx, "root", "root")))
-		testkit.Must(t, succeeds(tr.admin.AuthEnable(ctx)))
+		enableAuthentication(t, tr.admin)
 	}
 	tr.write()
 	tr.Revision(2)
 	return tr
+}
+
+func enableAuthentication(t *testing.T, admin *clientv3.Client) {
+	testkit.Must(t, succeeds(admin.UserAdd(t.Context(), "root", password)))
+	testkit.Must(t, succeeds(admin.UserGrantRole(t.Context(), "root", "root")))
+	testkit.Must(t, succeeds(admin.AuthEnable(t.Context())))
 }
 
 // storeRandom writes values that cannot be compressed.

@@ -156,7 +156,7 @@ func clientURLs(members []*pb.Member) (urls []string) {
 	return urls
 }
 
-// ask sends a request to one endpoint.
+// ask sends a request to one endpoint, even if its member is not ready after its start.
 func ask(s connection.Settings, endpoint string, request func(context.Context, *connection.Session) error) *exit.Error {
-	return s.Ask(context.Background(), []string{endpoint}, request)
+	return s.Inspecting().Ask(context.Background(), []string{endpoint}, request)
 }

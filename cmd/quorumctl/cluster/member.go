@@ -38,7 +38,7 @@ func newMemberList(run *program.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		printer, s, err := connection.Open(run, cmd, output.NewMembers)
+		printer, s, err := connection.OpenToRead(run, cmd, output.NewMembers, serializable)
 		if err != nil {
 			return err
 		}

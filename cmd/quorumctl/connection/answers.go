@@ -13,22 +13,25 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 )
 
 // condition is what an endpoint does with a request of its own, after one to all of them got no answer.
 type condition int
 
 const (
-	mute     condition = iota // nothing comes back
-	headless                  // it answers for itself, and knows no leader
-	stuck                     // it knows a leader, and cannot read through it
-	answers                   // it serves reads that a majority agrees on
+	mute       condition = iota // nothing comes back
+	headless                    // it answers for itself, and knows no leader
+	catchingUp                  // it knows a leader, and is not ready after its start
+	stuck                       // it knows a leader, and cannot read through it
+	answers                     // it serves reads that a majority agrees on
 )
 
 // condition asks one endpoint, within the time of ctx. A member that does not serve yet also gives its reason.
 func (s Settings) condition(ctx context.Context, endpoint string) (_ condition, reason string) {
 	s.Spec.Auth = nil // to be refused is an answer, too
-	c, failed := s.Open([]string{endpoint})
+	c, failed := s.Inspecting().Open([]string{endpoint})
 	if failed != nil {
 		return mute, ""
 	}
@@ -43,6 +46,8 @@ func (s Settings) condition(ctx context.Context, endpoint string) (_ condition, 
 		return mute, ""
 	case err == nil && st.Leader == 0:
 		return headless, ""
+	case err == nil && apiext.IsCatchingUp(st.Errors):
+		return catchingUp, ""
 	}
 	if _, err := c.Get(ctx, "health"); isSilence(err) || errors.Is(err, rpctypes.ErrTimeout) || errors.Is(err, rpctypes.ErrNoLeader) {
 		return stuck, ""

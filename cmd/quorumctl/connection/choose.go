@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 )
 
 // Member is an endpoint that answers, and what it does.
@@ -14,6 +15,8 @@ type Member struct {
 	Leads    bool
 	Follows  bool // a leader
 	Learns   bool // from a leader, without a vote
+	// CatchesUp is set, in place of the roles above, if the member knows a leader and is not ready after its start.
+	CatchesUp bool
 }
 
 const (
@@ -29,8 +32,8 @@ func (s Settings) Without(out func(endpoint string) bool) Settings {
 	return s
 }
 
-// Choose finds the endpoint to ask for much: a follower, because the leader has more to do. One without a leader is for when
-// there is no other.
+// Choose finds the endpoint to ask for much: a follower, because the leader has more to do. One without a leader, or one that
+// catches up, is for when there is no other.
 func (s Settings) Choose(ctx context.Context) (Member, *exit.Error) {
 	if len(s.Spec.Endpoints) == 0 {
 		return Member{}, NoEndpoints()
@@ -81,9 +84,11 @@ func (s Settings) Choose(ctx context.Context) (Member, *exit.Error) {
 // look asks one endpoint how it is.
 func (s Settings) look(ctx context.Context, endpoint string) (Member, *exit.Error) {
 	m := Member{Endpoint: endpoint}
-	failed := s.Ask(ctx, []string{endpoint}, func(ctx context.Context, c *Session) error {
+	failed := s.Inspecting().Ask(ctx, []string{endpoint}, func(ctx context.Context, c *Session) error {
 		st, err := c.Status(ctx, endpoint)
-		if err == nil {
+		if err == nil && st.Leader != 0 && apiext.IsCatchingUp(st.Errors) {
+			m.CatchesUp = true
+		} else if err == nil {
 			m.Leads = st.Leader == st.Header.GetMemberId()
 			m.Learns = st.Leader != 0 && !m.Leads && st.IsLearner
 			m.Follows = st.Leader != 0 && !m.Leads && !st.IsLearner

@@ -14,6 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 )
 
 // proxied reports whether gRPC reaches a TCP address through HTTPS_PROXY, which it also uses without TLS.
@@ -28,7 +30,7 @@ func probeThroughProxy(ctx context.Context, address string, config *tls.Config) 
 	if config != nil {
 		security = credentials.NewTLS(config)
 	}
-	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(security))
+	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(security), apiext.WithEarlyHandshake())
 	if err != nil {
 		return err
 	}

@@ -78,6 +78,8 @@ func (r reach) line(endpoint string, err error, c condition) string {
 	case c == headless:
 		return endpoint + " responds, but has no leader: it is partitioned from the other members, or quorum is lost. See `quorumctl " +
 			"endpoint status --cluster -w table`"
+	case c == catchingUp:
+		return endpoint + " has started and is still catching up, so it serves no clients yet. Use another endpoint, or try again later"
 	case err == nil && r.login:
 		return fmt.Sprintf("%s accepts connections, but the login timed out after %v (%s). A password login needs a quorum. The HTTP "+
 			"endpoint /health needs no login, and shows whether the member has a leader", endpoint, r.waited, r.limit)

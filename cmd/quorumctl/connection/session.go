@@ -15,6 +15,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 )
 
 // Session is one client and what is needed to explain its failures.
@@ -37,10 +38,16 @@ func Prepare[P any](run *program.Run, cmd *cobra.Command, newPrinter func(output
 
 // Open makes the printer of a command and a client for all endpoints.
 func Open[P any](run *program.Run, cmd *cobra.Command, newPrinter func(output.Config) (P, error)) (P, *Session, error) {
+	return OpenToRead(run, cmd, newPrinter, false)
+}
+
+// OpenToRead is Open for a command that may need no quorum. If it is serializable, the client is [Settings.Inspecting].
+func OpenToRead[P any](run *program.Run, cmd *cobra.Command, newPrinter func(output.Config) (P, error), serializable bool) (P, *Session, error) {
 	printer, set, err := Prepare(run, cmd, newPrinter)
 	if err != nil {
 		return printer, nil, err
 	}
+	set.inspects = serializable
 	s, f := set.Open(set.Spec.Endpoints)
 	if f != nil {
 		return printer, nil, f
@@ -67,14 +74,20 @@ func (s Settings) Open(endpoints []string, more ...grpc.DialOption) (*Session, *
 		grpc.WithChainUnaryInterceptor(failed.unary),
 		grpc.WithChainStreamInterceptor(failed.stream),
 	}, more...)
+	if s.inspects {
+		config.DialOptions = append(config.DialOptions, apiext.InspectionOptions()...)
+	}
 	client, err := clientv3.New(*config)
 	if err != nil {
 		f := &exit.Error{Code: exit.BadConnection, Err: err}
 		r := reach{endpoints: endpoints, tls: secure, waited: s.Spec.DialTimeout, limit: "--dial-timeout", login: config.Username != ""}
 		if r.login { // only a member's own reason says more than the hint about logins
 			r.condition = func(ctx context.Context, endpoint string) (condition, string) {
-				_, reason := s.condition(ctx, endpoint)
-				return mute, reason
+				c, reason := s.condition(ctx, endpoint)
+				if c != catchingUp {
+					c = mute
+				}
+				return c, reason
 			}
 		}
 		f.Hints = hints(err, r)

@@ -24,6 +24,14 @@ type Settings struct {
 	Spec           clientv3.ConfigSpec
 	CommandTimeout time.Duration
 	logger         *zap.Logger
+	inspects       bool
+}
+
+// Inspecting returns settings whose clients also reach a member that is not ready after its start. They are for questions about single members
+// and for serializable reads. Any other client should leave such a member alone, and use the ones that serve.
+func (s Settings) Inspecting() Settings {
+	s.inspects = true
+	return s
 }
 
 func newSettings(run *program.Run, cmd *cobra.Command) (Settings, error) {

@@ -31,7 +31,7 @@ type endpointData struct {
 }
 
 func saveBundle(set connection.Settings, path string, report *diagrpc.Report) error {
-	s, failed := set.Open(set.Spec.Endpoints)
+	s, failed := set.Inspecting().Open(set.Spec.Endpoints)
 	if failed != nil {
 		return failed
 	}

@@ -65,7 +65,7 @@ The member reads only its key index, not the values. You need read permission on
 }
 
 func runUsage(run *program.Run, cmd *cobra.Command, request *diagrpc.UsageRequest) error {
-	printer, s, err := connection.Open(run, cmd, checkup.NewPrinter)
+	printer, s, err := connection.OpenToRead(run, cmd, checkup.NewPrinter, request.Serializable)
 	if err != nil {
 		return err
 	}

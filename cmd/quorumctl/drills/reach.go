@@ -92,7 +92,7 @@ func memberIDs(ctx context.Context, s connection.Settings, endpoints []string) (
 	var questions sync.WaitGroup
 	for i, endpoint := range endpoints {
 		questions.Go(func() {
-			failures[i] = s.Ask(ctx, []string{endpoint}, func(ctx context.Context, c *connection.Session) error {
+			failures[i] = s.Inspecting().Ask(ctx, []string{endpoint}, func(ctx context.Context, c *connection.Session) error {
 				remote := clientv3.RetryMaintenanceClient(c.Client, c.ActiveConnection()) // c.Status would dial a second connection
 				r, err := clientv3.NewMaintenanceFromMaintenanceClient(remote, c.Client).Status(ctx, endpoint)
 				if err == nil {

@@ -94,6 +94,9 @@ func newGet(run *program.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if clientv3.OpGet(key, opts...).IsSerializable() {
+			settings = settings.Inspecting() // an operator must be able to read the data of a member that has no quorum
+		}
 		var trailer metadata.MD
 		s, failure := settings.Open(settings.Spec.Endpoints, grpc.WithDefaultCallOptions(grpc.Trailer(&trailer)))
 		if failure != nil {
@@ -116,7 +119,6 @@ func newGet(run *program.Run) *cobra.Command {
 func (f *getFlags) send(s *connection.Session, key string, opts []clientv3.OpOption) (*clientv3.GetResponse, error) {
 	ctx, cancel := s.Context()
 	defer cancel()
-	ctx = apiext.WithStaleReads(ctx) // an operator must be able to read the data of a member that has no quorum
 	if !f.stream {
 		return s.Get(ctx, key, opts...)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
@@ -154,7 +155,7 @@ func (s *save) begin(ctx context.Context) (snapfile.Stream, error) {
 	if failed != nil {
 		return nil, failed
 	}
-	if s.from, failed = s.set.Open([]string{member.Endpoint}); failed != nil {
+	if s.from, failed = s.set.Inspecting().Open([]string{member.Endpoint}); failed != nil {
 		return nil, failed
 	}
 	from := source.New(s.from.ActiveConnection())
@@ -170,6 +171,8 @@ func (s *save) catchUp(ctx context.Context, from *source.Source, m connection.Me
 	s.unconfirmed = ""
 	why := "has no leader with a quorum"
 	switch {
+	case m.CatchesUp:
+		why = apiext.NotCaughtUp
 	case m.Learns:
 		why = "is a learner"
 	case m.Leads, m.Follows:

@@ -122,7 +122,7 @@ var generalSettings = []setting{
 		func(c *server.Config) value { return textValue{&c.LeaderPriority} }},
 	{"redirect-clients", kindSwitch, "send etcd's Go client to its next endpoint while this member cannot serve",
 		func(c *server.Config) value { return switchValue{&c.RedirectClients} }},
-	{"serve-before-catch-up", kindSwitch, "after a start, serve serializable reads and watches from the old data instead of waiting to catch up; unsafe for Patroni",
+	{"serve-before-catch-up", kindSwitch, "after a start, accept clients and serve serializable reads and watches from the old data before catching up; unsafe for Patroni",
 		func(c *server.Config) value { return switchValue{&c.ServeBeforeCatchUp} }},
 	{"auto-defrag", kindSwitch, "shrink the state file when half of it has been free for an hour; quorumctl defrag works either way",
 		func(c *server.Config) value { return switchValue{&c.AutoDefrag} }},

@@ -1,5 +1,5 @@
 // Package apiext has both sides of the extensions that QuorumKV adds to calls of the etcd API without changing their messages. All
-// but [ErrRedirect] use gRPC metadata, which etcd, its clients and earlier builds ignore.
+// but [ErrRedirect] and [EarlyHandshakeSetting] use gRPC metadata, which etcd, its clients and earlier builds ignore.
 package apiext
 
 import (
@@ -16,12 +16,12 @@ import (
 
 // Metadata keys.
 const (
-	authOnlyKey  = "quorumkv-snapshot-auth-only" // Snapshot request
-	standbyKey   = "quorumkv-standby"            // MemberAdd request and trailer
-	staleKey     = "quorumkv-stale-reads"        // Range, RangeStream and Txn request
-	warningKey   = "quorumkv-warning-bin"        // any trailer; binary, because file names need not be ASCII
-	quotaUsedKey = "quorumkv-quota-used"         // Status trailer
-	silentKey    = "quorumkv-silent"             // Status trailer of a leader
+	authOnlyKey   = "quorumkv-snapshot-auth-only" // Snapshot request
+	standbyKey    = "quorumkv-standby"            // MemberAdd request and trailer
+	inspectionKey = "quorumkv-stale-reads"        // any request
+	warningKey    = "quorumkv-warning-bin"        // any trailer; binary, because file names need not be ASCII
+	quotaUsedKey  = "quorumkv-quota-used"         // Status trailer
+	silentKey     = "quorumkv-silent"             // Status trailer of a leader
 )
 
 // RedirectMessage is the text by which clientv3 recognizes a request that was never sent.
@@ -39,17 +39,6 @@ func WithAuthOnly(ctx context.Context) context.Context {
 // AuthOnly reports whether an incoming call was made with [WithAuthOnly].
 func AuthOnly(ctx context.Context) bool {
 	return len(metadata.ValueFromIncomingContext(ctx, authOnlyKey)) > 0
-}
-
-// WithStaleReads returns a context for serializable reads that do not wait until a member has caught up after its start. Such a member
-// adds a warning to its response.
-func WithStaleReads(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, staleKey, "true")
-}
-
-// StaleReads reports whether an incoming call was made with [WithStaleReads].
-func StaleReads(ctx context.Context) bool {
-	return len(metadata.ValueFromIncomingContext(ctx, staleKey)) > 0
 }
 
 // AddStandby adds a learner, and reports whether the server has made it a standby learner. etcd and earlier builds add an ordinary one.

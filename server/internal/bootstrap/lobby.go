@@ -82,7 +82,6 @@ func (l *lobby) agreeToBootstrap(cluster uint64) {
 }
 
 // publish starts a long wait, or updates its status. The client ports then respond to /livez, so that a supervisor does not restart the member.
-// A shorter wait leaves them silent, so that gRPC clients keep using the other members.
 func (l *lobby) publish(status takeover.Status) {
 	l.status.Store(&status)
 	if l.servePeers(); l.stopClients == nil {
@@ -119,6 +118,9 @@ func (l *lobby) serve(
 	kind string, share port.Share, listeners []*port.Listener, side *certs.Side, serveGRPC, serveHTTP func(net.Listener) error, shutDown func(),
 ) (stop func()) {
 	doors := &port.Doors{Places: port.NewPlaces(share, kind, prometheus.NewRegistry()), Certificates: Certificates(side), Logger: l.logger}
+	if serveGRPC == nil {
+		doors.Hold = context.Background // gRPC clients keep using the other members; stop closes their connections
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running errgroup.Group
 	running.Go(func() error { doors.Watch(ctx); return nil })

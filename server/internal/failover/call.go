@@ -27,8 +27,6 @@ const (
 	Login
 	// LocalRead is a serializable read.
 	LocalRead
-	// StaleRead is a serializable read with [apiext.WithStaleReads].
-	StaleRead
 	// Watch is a stream of watches.
 	Watch
 	// KeepAlive is a stream of lease renewals.
@@ -39,6 +37,9 @@ const (
 	Maintenance
 	// Other is any other call. It needs nothing, or it makes calls of the kinds above.
 	Other
+
+	// Handshake is the HTTP/2 handshake of a new connection, without which a gRPC client sends no call.
+	Handshake
 
 	// LiveProbe asks whether the member should keep running: /livez and /health?serializable=true.
 	LiveProbe
@@ -59,24 +60,31 @@ type Call struct {
 	Kind           Kind
 	Stream         bool
 	RequiresLeader bool
+	// Inspects is set for a call with [apiext.WithInspection].
+	Inspects bool
 	// Redirectable is set if the client repeats the call at its next endpoint after [apiext.ErrRedirect].
 	Redirectable bool
 	// Returned is set if the call keeps coming back after redirects: its client has no other endpoint, or none that serves.
 	Returned bool
 }
 
-// KindOf classifies a call. The request of a stream is nil until the stream's handler has received it.
-func KindOf(ctx context.Context, method string, request any) Kind {
+// CallOf describes an incoming call. The request of a stream is nil until the stream's handler has received it.
+func CallOf(ctx context.Context, method string, request any) Call {
+	return Call{Kind: KindOf(method, request), Stream: request == nil, RequiresLeader: RequiresLeader(ctx), Inspects: apiext.Inspects(ctx)}
+}
+
+// KindOf classifies a call by its method and its request, which may be nil as for [CallOf].
+func KindOf(method string, request any) Kind {
 	switch r := request.(type) {
 	case nil:
 		return kindOfStream(method)
 	case *pb.RangeRequest:
-		return kindOfRead(ctx, r.Serializable)
+		return kindOfRead(r.Serializable)
 	case *pb.TxnRequest:
 		if !apply.TxnIsReadOnly(r) {
 			return Write
 		}
-		return kindOfRead(ctx, apply.TxnIsSerializable(r))
+		return kindOfRead(apply.TxnIsSerializable(r))
 	case *pb.AuthenticateRequest:
 		return Login
 	case *pb.LeaseTimeToLiveRequest:
@@ -98,6 +106,8 @@ func KindOf(ctx context.Context, method string, request any) Kind {
 
 func kindOfStream(method string) Kind {
 	switch method {
+	case pb.KV_RangeStream_FullMethodName:
+		return Read
 	case pb.Watch_Watch_FullMethodName:
 		return Watch
 	case pb.Lease_LeaseKeepAlive_FullMethodName:
@@ -108,14 +118,11 @@ func kindOfStream(method string) Kind {
 	return Other
 }
 
-func kindOfRead(ctx context.Context, serializable bool) Kind {
-	switch {
-	case !serializable:
-		return Read
-	case apiext.StaleReads(ctx):
-		return StaleRead
+func kindOfRead(serializable bool) Kind {
+	if serializable {
+		return LocalRead
 	}
-	return LocalRead
+	return Read
 }
 
 // Evictable reports whether a call waits for a quorum, and can be redirected after its handler has begun.

@@ -31,7 +31,7 @@ func TestReturningCallIsAccepted(t *testing.T) {
 	if r.expire(now); len(r.calls) > 0 {
 		t.Error("the record has not expired")
 	}
-	if r.persist(now, id); r.arrive(now, id, nil) != persistent {
+	if r.persist(now.Add(-7*time.Second), now, id); r.arrive(now, id, nil) != persistent {
 		t.Error("the attempt after a timeout was redirected")
 	}
 }

@@ -2,6 +2,7 @@ package failover
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,10 @@ import (
 
 // observationsPerElection sets the resolution of everything that is measured in election timeouts.
 const observationsPerElection = 10
+
+// retryShare spaces the redirects of a call that waits for a member's first catch-up: each comes after this fraction of the call's age.
+// clientv3's 100 attempts then last for hours.
+const retryShare = 8
 
 // Member is what a [Gate] observes.
 type Member interface {
@@ -38,6 +43,8 @@ type Gate struct {
 
 	mu      sync.Mutex
 	streams map[Call]*streamGroup
+	hold    context.Context // ends when handshakes are served
+	release context.CancelFunc
 }
 
 // observation is the machine as Run has left it.
@@ -56,6 +63,7 @@ type streamGroup struct {
 func NewGate(m Member, electionTimeout time.Duration, redirector *Redirector) *Gate {
 	g := &Gate{member: m, election: electionTimeout, redirector: redirector, start: time.Now(), streams: map[Call]*streamGroup{}}
 	g.stopped = make(chan struct{})
+	g.hold, g.release = context.WithCancel(context.Background())
 	g.last.Store(&observation{NewMachine(electionTimeout), make(chan struct{})})
 	return g
 }
@@ -87,12 +95,24 @@ func (g *Gate) observe() {
 	g.last.Store(&observation{machine, make(chan struct{})})
 	g.redirector.Observe(now, facts.Impaired, facts.Redirects)
 	close(last.superseded)
+	if table[condition.State][Handshake].otherwise != Wait {
+		g.release()
+	} else if g.hold.Err() != nil { // a stranded member has found its quorum
+		g.hold, g.release = context.WithCancel(context.Background())
+	}
 	for call, group := range g.streams {
 		if err := condition.Ends(call); err != nil {
 			group.end(err)
 			delete(g.streams, call)
 		}
 	}
+}
+
+// HandshakeHold returns a context that ends when a connection that arrives now may complete its HTTP/2 handshake.
+func (g *Gate) HandshakeHold() context.Context {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.hold
 }
 
 func (g *Gate) facts() Facts {
@@ -130,6 +150,7 @@ func (g *Gate) Observed() <-chan struct{} { return g.last.Load().superseded }
 func (g *Gate) Admit(ctx context.Context, call Call, method string, request any) (failed func(), err error) {
 	failed = func() {}
 	var limits waitLimits
+	var returned returningCall
 	for {
 		observed, condition := g.Observed(), g.Condition()
 		if table[condition.State][call.Kind].redirects {
@@ -143,18 +164,24 @@ func (g *Gate) Admit(ctx context.Context, call Call, method string, request any)
 			failed()
 			return nil, err
 		case Redirect:
-			if failed, err = g.redirector.divert(ctx, method, request); err != nil {
+			if returned, err = g.redirector.divert(ctx, method, request); err != nil {
 				return nil, err
 			}
-			if call.Stream {
-				failed = func() {} // the streams of one client look alike, so the next one may be another
+			call.Returned = true
+			// The streams of one client look alike, and clientv3 does not repeat a failed login, so the next such call may be another.
+			if !call.Stream && call.Kind != Login {
+				failed = returned.readmit
 			}
 			// All members may have been starting when the client tried them, and this member may be the one that never catches up.
-			if call.Returned = true; condition.State.beforeCatchUp() {
-				limits.retry = time.After(g.election)
+			if condition.State.beforeCatchUp() {
+				limits.retry = time.After(max(g.election, time.Since(returned.first)/retryShare))
 			}
 		case Wait:
-			if err := limits.await(ctx, observed, condition.leaderAction(call) == Wait); err != nil {
+			err := limits.await(ctx, observed, condition.leaderAction(call) == Wait)
+			if errors.Is(err, apiext.ErrRedirect) && !call.Stream {
+				failed = returned.readmit // clientv3 repeats even a login after a redirect
+			}
+			if err != nil {
 				failed()
 				return nil, err
 			}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/quorumkv/quorumkv/internal/timeouts"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
@@ -137,18 +136,23 @@ func (r *Redirector) UntilEvicted(ctx context.Context) (_ context.Context, stop 
 	})
 }
 
-// divert refuses a call, unless it keeps returning. If such a call fails, the caller invokes failed, so that its next attempt is accepted too.
-func (r *Redirector) divert(ctx context.Context, method string, request any) (failed func(), err error) {
+// returningCall is a call that has kept coming back after redirects.
+type returningCall struct {
+	first time.Time // its first attempt
+	// readmit makes the call's next attempt pass without a redirect.
+	readmit func()
+}
+
+// divert refuses a call, unless it keeps returning.
+func (r *Redirector) divert(ctx context.Context, method string, request any) (returningCall, error) {
 	id := identify(ctx, method, request)
 	switch r.retries.arrive(time.Now(), id, port.VisitorOf(ctx)) {
 	case persistent:
-		if method == pb.Auth_Authenticate_FullMethodName {
-			return func() {}, nil // clientv3 does not repeat a failed login, so the next one is a new call
-		}
-		return func() { r.retries.persist(time.Now(), id) }, nil
+		first := r.retries.firstAttempt(time.Now(), id)
+		return returningCall{first, func() { r.retries.persist(first, time.Now(), id) }}, nil
 	case repeated:
 		time.Sleep(retryDelay)
 	}
 	r.count.Inc()
-	return nil, apiext.ErrRedirect
+	return returningCall{}, apiext.ErrRedirect
 }

@@ -93,11 +93,21 @@ func (r *retries) arrive(now time.Time, id callID, from *port.Visitor) arrival {
 	return repeated
 }
 
-// persist makes the next attempt of a call persistent.
-func (r *retries) persist(now time.Time, id callID) {
+// firstAttempt returns when a persistent call first arrived.
+func (r *retries) firstAttempt(now time.Time, id callID) time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.store(id, attempts{now.Add(-persistence), now, minAttempts, nil})
+	if a, known := r.calls[id]; known {
+		return a.first
+	}
+	return now.Add(-persistence)
+}
+
+// persist makes the next attempt of a persistent call persistent too.
+func (r *retries) persist(first, now time.Time, id callID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.store(id, attempts{first, now, minAttempts, nil})
 }
 
 func (r *retries) store(id callID, a attempts) {

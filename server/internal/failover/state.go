@@ -8,10 +8,10 @@ type State uint8
 const (
 	// Starting: the member replays its WAL.
 	Starting State = iota
-	// Restoring: it has had no data to serve since its start. It repairs its files, fetches its first snapshot, or waits for its disk.
-	Restoring
-	// CatchingUp: it has only the data from before its start, and has not applied a read index yet. No state leads back to these three.
+	// CatchingUp: it has no data yet, or only the data from before its start, or the cluster does not know its client URLs.
 	CatchingUp
+	// Stranded is CatchingUp after [HoldGrace] without a sign of a quorum that serves. No later state leads back to these three.
+	Stranded
 	// Serving includes a short election.
 	Serving
 	// NoQuorum: it makes no progress, and can see that no other member does.
@@ -33,7 +33,7 @@ const (
 )
 
 // beforeCatchUp reports whether the member has never served since its start.
-func (s State) beforeCatchUp() bool { return s <= CatchingUp }
+func (s State) beforeCatchUp() bool { return s <= Stranded }
 
 // Leader says for how long a member has been without a leader. Only calls that require a leader depend on it.
 type Leader uint8
@@ -57,18 +57,21 @@ const (
 	ElectionGrace = 2
 	// StreamGrace is for how long an open stream that requires a leader survives without one. Reconnecting costs more than waiting.
 	StreamGrace = 3
+	// HoldGrace is for how long a member that has replayed its WAL holds handshakes without a sign of a quorum. Its clients may have no
+	// other member then, and operators need its snapshot.
+	HoldGrace = 3
 )
 
 // Facts are what a member knows about itself at one moment.
 type Facts struct {
 	Replayed  bool // the start has applied what the WAL records as committed, or cannot do so
 	HasData   bool // the member has a view to read from
-	CaughtUp  bool // it has applied a read index since its start, or is configured to serve without that
+	CaughtUp  bool // since its start it has applied a read index and published its client URLs, or it is configured to serve without that
 	HasLeader bool
+	Follows   bool // its leader is another member
 	Impaired  bool // see raftnode.Status
 	Redirects bool // see raftnode.Status
 	Isolated  bool // it neither follows a leader nor reaches a quorum
-	Alone     bool // it is the only member, so a redirect would only delay a call
 	Stopping  bool // it has closed its client ports
 	Failed    bool // the reason of its stop is a failure or its removal
 	// Stuck says why writes have made no progress for a request timeout. It is nil otherwise.
@@ -77,7 +80,10 @@ type Facts struct {
 	MissesEvents bool
 }
 
-func (f Facts) state() State {
+// quorumElsewhere reports whether other members seem to serve: this member follows one, or reaches a quorum that is not known to lack a leader.
+func (f Facts) quorumElsewhere() bool { return f.Follows || f.Redirects && !f.Isolated }
+
+func (f Facts) state(holdExpired bool) State {
 	serves := f.Replayed && f.CaughtUp && f.HasData && !f.Redirects
 	switch {
 	case f.Stopping && serves && !f.Failed:
@@ -86,8 +92,8 @@ func (f Facts) state() State {
 		return Leaving
 	case !f.Replayed:
 		return Starting
-	case !f.CaughtUp && !f.HasData:
-		return Restoring
+	case !f.CaughtUp && holdExpired:
+		return Stranded
 	case !f.CaughtUp:
 		return CatchingUp
 	case !f.HasData:
@@ -116,7 +122,6 @@ type Condition struct {
 	// Drains is set while a stop should wait for the accepted calls: it is planned, and the member may still have a quorum.
 	Drains bool
 
-	alone        bool
 	staleWatches bool // the member has a fault that keeps events from its watches
 }
 
@@ -124,9 +129,9 @@ type Condition struct {
 type Machine struct {
 	election time.Duration
 
-	leader, redirects period
-	steadyLeader      bool
-	hadLeader         bool
+	leader, redirects, noQuorum period
+	steadyLeader                bool
+	hadLeader                   bool
 }
 
 // period is a fact with the time of its last change.
@@ -156,7 +161,10 @@ func (m Machine) Next(now time.Duration, f Facts) (Machine, Condition) {
 
 	// After a pause or a partition, a member looks stuck until the leader has heard from it.
 	faultConfirmed := f.Redirects && redirectsFor >= m.election
-	c := Condition{State: f.state(), SteadyLeader: m.steadyLeader, Stuck: f.Stuck, alone: f.Alone, staleWatches: faultConfirmed && f.MissesEvents}
+	noQuorum := f.Replayed && !f.quorumElsewhere()
+	noQuorumFor := m.noQuorum.observe(now, noQuorum)
+	state := f.state(noQuorum && noQuorumFor >= HoldGrace*m.election)
+	c := Condition{State: state, SteadyLeader: m.steadyLeader, Stuck: f.Stuck, staleWatches: faultConfirmed && f.MissesEvents}
 	switch {
 	case f.HasLeader:
 		c.Leader = LeaderKnown

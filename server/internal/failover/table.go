@@ -5,6 +5,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 )
 
@@ -25,14 +26,16 @@ const (
 // rule is a cell of the table.
 type rule struct {
 	redirects bool   // a call that can be redirected is
+	inspected bool   // any other call with [Call.Inspects] is served
 	otherwise Action // for all other calls
 }
 
 var (
-	wait            = rule{false, Wait}
-	end             = rule{false, End}
-	redirectOrServe = rule{true, Serve}
-	redirectOrWait  = rule{true, Wait}
+	wait              = rule{otherwise: Wait}
+	end               = rule{otherwise: End}
+	redirectOrServe   = rule{redirects: true, otherwise: Serve}
+	redirectOrWait    = rule{redirects: true, otherwise: Wait}
+	redirectOrInspect = rule{redirects: true, inspected: true, otherwise: Wait}
 )
 
 // row has the rules of one state. A kind that it omits is served.
@@ -44,32 +47,36 @@ var impaired = row{
 	BalancerProbe: end,
 }
 
+// behind returns the row of a member that has replayed its WAL and is not ready. Operators can inspect and repair it. It is alive even without
+// data, because a restart would begin the transfer of its snapshot again.
+func behind(handshake Action) row {
+	return row{
+		Handshake: {otherwise: handshake},
+		Write:     redirectOrInspect, Read: redirectOrInspect, Login: redirectOrInspect, LocalRead: redirectOrInspect,
+		Watch: redirectOrWait, KeepAlive: redirectOrWait,
+		ReadProbe: end, BalancerProbe: end, WriteProbe: end, ReadyNotice: wait,
+	}
+}
+
 // table maps a state and a kind of call to its rule.
 //
-// etcd serves no client until it has caught up, and programs such as Patroni, which act on serializable reads and watches, rely on that.
-// Writes and linearizable reads need not wait here, because they wait for the Raft log anyway. Maintenance calls are served early, so that
-// operators can inspect and repair the member. A member that fetches its data is alive, because a restart would begin the transfer again.
+// etcd completes no handshake until it is ready, so gRPC clients of every language use the other members, and programs such as Patroni never
+// see old data. The other rules of the first three states are for the calls that arrive nevertheless: through the gateway or a proxy, or on a
+// connection that was marked, or accepted while the member was stranded.
 var table = [stateCount]row{
 	Starting: {
-		Write: redirectOrWait, Read: redirectOrWait, Login: redirectOrWait,
-		LocalRead: redirectOrWait, StaleRead: redirectOrWait, Watch: redirectOrWait, Maintenance: wait,
-		LiveProbe: end, ReadProbe: end, BalancerProbe: end, ReadyNotice: wait,
+		Handshake: wait, Maintenance: wait,
+		Write: redirectOrWait, Read: redirectOrWait, Login: redirectOrWait, LocalRead: redirectOrWait,
+		Watch: redirectOrWait, KeepAlive: redirectOrWait,
+		LiveProbe: end, ReadProbe: end, BalancerProbe: end, WriteProbe: end, ReadyNotice: wait,
 	},
-	Restoring: {
-		Write: redirectOrServe, Read: redirectOrServe, Login: redirectOrServe,
-		LocalRead: redirectOrWait, StaleRead: redirectOrServe, Watch: redirectOrWait,
-		ReadProbe: end, BalancerProbe: end, ReadyNotice: wait,
-	},
-	CatchingUp: {
-		Write: redirectOrServe, Read: redirectOrServe, Login: redirectOrServe,
-		LocalRead: redirectOrWait, StaleRead: redirectOrServe, Watch: redirectOrWait,
-		ReadProbe: end, BalancerProbe: end, ReadyNotice: wait,
-	},
-	Serving:  {},
-	NoQuorum: {},
-	Stalled:  impaired,
-	CutOff:   impaired,
-	Isolated: impaired,
+	CatchingUp: behind(Wait),
+	Stranded:   behind(Serve),
+	Serving:    {},
+	NoQuorum:   {},
+	Stalled:    impaired,
+	CutOff:     impaired,
+	Isolated:   impaired,
 	Repairing: {
 		Write: redirectOrServe, Read: redirectOrServe, Login: redirectOrServe, Watch: redirectOrServe,
 		ReadProbe: end, BalancerProbe: end, ReadyNotice: wait,
@@ -89,7 +96,10 @@ var table = [stateCount]row{
 // Decide returns the action for a new call, or for one that waits. The error is the status of a call that ends.
 func (c Condition) Decide(call Call) (Action, error) {
 	r := table[c.State][call.Kind]
-	redirects := r.redirects && call.Redirectable && !c.alone
+	if r.inspected && call.Inspects {
+		r = redirectOrServe
+	}
+	redirects := r.redirects && call.Redirectable
 	forLeader := c.leaderAction(call)
 	// etcd responds with "no leader", and clients depend on that. But etcd accepts no call before it has caught up, and the error of a login
 	// would fail a stream that is bound for another member.
@@ -99,9 +109,8 @@ func (c Condition) Decide(call Call) (Action, error) {
 		return End, c.State.reason()
 	case redirects && !call.Returned && !noLeaderFirst:
 		return Redirect, nil
-	case redirects && call.Kind == Watch && r.otherwise == Wait:
-		// "No leader" would end the watch. Its client may have another endpoint after all, because the watches of one client look alike.
-		return Wait, nil
+	case redirects && r.otherwise == Wait:
+		return Wait, nil // as on etcd, even if the call requires a leader; the gate lets its client try the other endpoints again
 	case forLeader == End:
 		return End, c.noLeader(call.Kind)
 	case forLeader == Wait:
@@ -132,7 +141,7 @@ func (c Condition) Ends(call Call) error {
 	}
 	outdated := call.Kind == Watch && c.staleWatches
 	if call.RequiresLeader && (c.Leader == LeaderLost || outdated) {
-		return c.noLeader(call.Kind)
+		return rpctypes.ErrGRPCNoLeader
 	}
 	return nil
 }
@@ -151,7 +160,7 @@ func (c Condition) RenewalError() error {
 	if c.Leader != LeaderLost {
 		return rpctypes.ErrGRPCTimeoutDueToLeaderFail
 	}
-	return c.noLeader(KeepAlive)
+	return rpctypes.ErrGRPCNoLeader
 }
 
 // Move says whether a watch stream should move to another member, provided that it can resume there exactly.
@@ -183,7 +192,7 @@ func (c Condition) MoveOf(requiresLeader, hasToken bool) Move {
 // The reasons why probes fail.
 var (
 	// ErrCatchingUp lasts from the start to the first catch-up.
-	ErrCatchingUp = errors.New("this member has not caught up since it started")
+	ErrCatchingUp = errors.New("this member " + apiext.NotCaughtUp)
 	errNoData     = errors.New("this member is starting or restoring its data")
 	errImpaired   = errors.New("this member is not making progress, and others may be")
 )
@@ -201,9 +210,9 @@ func (c Condition) Probe(kind Kind) error {
 
 func (s State) reason() error {
 	switch s {
-	case Starting, Restoring, Repairing:
+	case Starting, Repairing:
 		return errNoData
-	case CatchingUp:
+	case CatchingUp, Stranded:
 		return ErrCatchingUp
 	case Stopping, Leaving:
 		return rpc.ErrStopping

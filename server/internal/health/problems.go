@@ -7,6 +7,7 @@ package health
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/certs"
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/audit"
 	"github.com/quorumkv/quorumkv/server/internal/bootstrap"
@@ -77,8 +79,8 @@ func (c *Checker) Problems(s raftnode.Status) (found []string) {
 // OwnProblems leaves out the obstacle and the alarms. Older builds classify these problems by the beginning of their texts.
 func (c *Checker) OwnProblems(s raftnode.Status) []*peerpb.Problem {
 	stall, space, behind := "", "", ""
-	if c.Condition().State == failover.CatchingUp {
-		behind = "has not caught up since it started, so serializable reads and watches wait"
+	if errors.Is(c.Condition().Probe(failover.ReadProbe), failover.ErrCatchingUp) {
+		behind = apiext.NotCaughtUp + ", so it serves no clients yet"
 	}
 	if v := c.Node.View(); s.LowOnSpace && (v == nil || !v.HasAlarm(apply.Alarm{Member: s.MemberID, Type: pb.AlarmType_NOSPACE})) {
 		space = "disk is nearly full"

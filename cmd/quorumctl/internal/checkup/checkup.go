@@ -114,7 +114,7 @@ func combine(first, next *exit.Error) *exit.Error {
 
 func ask(ctx context.Context, set connection.Settings, endpoint, command string, r *diagrpc.DiagnoseRequest,
 	d *dialError) (*diagrpc.Report, *exit.Error) {
-	s, failed := set.Open([]string{endpoint}, grpc.WithChainUnaryInterceptor(d.intercept))
+	s, failed := set.Inspecting().Open([]string{endpoint}, grpc.WithChainUnaryInterceptor(d.intercept))
 	if failed != nil {
 		return nil, failed
 	}
