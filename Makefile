@@ -108,7 +108,7 @@ stress: build ## repeat the tests that differ from SINCE=main COUNT=10 times, wh
 quick: format-check vet unit-short sim-short ## run go vet, and make test without the tests with real processes (3 min)
 
 programs: ## build etcd, an S3 server and earlier releases for the end-to-end tests
-	$(PROGRAMS) etcd etcdctl etcdutl s3server 80772fc c4c9b72 e3aa914e 0fd1b59c f55bf04e clientv3.5 clientv3.6 clientv3.7
+	$(PROGRAMS) etcd etcdctl etcdutl s3server 80772fc c4c9b72 e3aa914e 0fd1b59c f55bf04e 7115c3f4 clientv3.5 clientv3.6 clientv3.7
 
 check: format-check vet ## run the static checks: gofmt, go vet, staticcheck, determinism, API compatibility, type sizes, links, other platforms, generated code
 	$(LINT_NEW) .

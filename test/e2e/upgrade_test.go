@@ -20,8 +20,10 @@ const (
 	release010 = "e3aa914e"
 	// release020 is version 0.2.0, which has the earlier rules of leadership.
 	release020 = "0fd1b59c"
+	// release030 is version 0.3.0.
+	release030 = "f55bf04e"
 	// latestRelease is the newest of the earlier builds.
-	latestRelease = "f55bf04e"
+	latestRelease = "7115c3f4"
 )
 
 func released(t *testing.T) cluster.Release {
@@ -45,7 +47,7 @@ func releasedAt(t *testing.T, commit string) cluster.Release {
 // TestUpgradeMemberByMember exchanges the program of one member after the other, the leader's last, under load. No write is
 // lost, no request fails while all members run, watchers miss nothing, and a lease that is kept alive lives on.
 func TestUpgradeMemberByMember(t *testing.T) {
-	for _, commit := range []string{firstRelease, release010, release020, latestRelease} {
+	for _, commit := range []string{firstRelease, release010, release020, release030, latestRelease} {
 		t.Run(commit, func(t *testing.T) { testUpgrade(t, releasedAt(t, commit)) })
 	}
 }
