@@ -367,7 +367,7 @@ patroni: build ## check that Patroni keeps its primary beside a member with old 
 	QUORUMKV_BIN=$$server QUORUMKV_PATRONI=1 $(GO) test -count=1 -timeout 20m -v -exec '$(CGROUP_EXEC)' ./patroni
 
 states: export QUORUMKV_TIME_LIMITS := 1
-states: build ## compare starting and stopping members with etcd's, and restart members under load; option: COMMIT; needs haproxy and python3-etcd3 (3 min)
+states: build ## compare starting and stopping members with etcd's, and restart members under load; option: COMMIT; needs haproxy and python3-etcd3 (7 min)
 	server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
 	QUORUMKV_BIN=$$server QUORUMKV_STATES=1 QUORUMKV_NO_SKIP=1 $(GO) test -count=1 -timeout 20m -parallel 4 -v ./states
 
@@ -399,7 +399,7 @@ packages: build dist ## install, upgrade and remove the packages in systemd cont
 
 ansible: export PLATFORMS = linux/$(shell $(GO) env GOARCH)
 ansible: export IMAGES = no
-ansible: dist ## run the Ansible collection over ssh in systemd containers; option: SCENARIOS; needs root and the programs in test/machines/ansible.sh (45 min)
+ansible: dist ## run the Ansible collection over ssh in systemd containers; option: SCENARIOS; needs root and the programs in test/machines/ansible.sh (55 min)
 	test/machines/ansible.sh $(SCENARIOS)
 
 ansible-lint: ## build, install and lint the Ansible collection, and test its decisions; needs ansible-lint and mypy (20 s)
