@@ -2,7 +2,6 @@ package port
 
 import (
 	"context"
-	"io"
 	"net"
 	"net/http"
 	"sync/atomic"
@@ -133,7 +132,7 @@ func TestFramesDuringTheHoldAreKept(t *testing.T) {
 			}
 			p.release()
 			synctest.Wait()
-			_, err := io.WriteString(c, string(sent[cut:]))
+			_, err := c.Write(sent[cut:])
 			testkit.Must(t, err)
 			synctest.Wait()
 			if !c.pingAnswered.Load() {
