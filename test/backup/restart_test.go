@@ -165,7 +165,8 @@ func testSharedDirectory(t *testing.T, old cluster.Release) {
 		run.AwaitLine("is up to date", patience)
 		asRoot(t, c, 0, "role add "+strings.Repeat("r", i+1))
 		put(t, c, "last", "v")
-		if program == old.Quorumctl {
+		// Before 0.4.0, a replaced process exits.
+		if previous != nil && (program == old.Quorumctl || strings.HasSuffix(t.Name(), release040)) {
 			previous.AwaitLine("waits as a spare", 2*patience)
 			stop(t, previous, unix.SIGTERM)
 		} else if previous != nil {

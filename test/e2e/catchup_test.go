@@ -11,8 +11,11 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -132,7 +135,8 @@ func TestServeBeforeCatchUpFlag(t *testing.T) {
 	}
 }
 
-// A member returns, but its peers cannot reach it. A Go client with all endpoints must not notice.
+// A member returns, but its peers cannot reach it. A Go client with all endpoints must not notice, even if its
+// handshake is not held.
 func TestGoClientAvoidsMemberThatCannotCatchUp(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
@@ -140,12 +144,17 @@ func TestGoClientAvoidsMemberThatCannotCatchUp(t *testing.T) {
 	stopBehind(t, c, 2)
 	c.Nodes[2].Set(fmt.Sprintf("--listen-peer-urls=http://127.0.0.1:%d", cluster.ReservePort(t)))
 	startUntilAlive(t, c.Nodes[2])
-	client, err := cluster.NewClient(c.Endpoints()...)
-	testkit.Must(t, err)
-	defer client.Close()
+	var clients []*clientv3.Client
+	for _, options := range [][]grpc.DialOption{nil, {apiext.WithEarlyHandshake()}} {
+		client, err := clientv3.New(clientv3.Config{Endpoints: c.Endpoints(), DialOptions: options, Logger: zap.NewNop()})
+		testkit.Must(t, err)
+		defer client.Close()
+		clients = append(clients, client)
+	}
 
 	// The rounds outlast the grace period in which a member without a leader accepts the calls that require one.
-	for round, start := 0, time.Now(); round < 20 || time.Since(start) < 4*time.Second; round++ {
+	for round, start := 0, time.Now(); round < 40 || time.Since(start) < 4*time.Second; round++ {
+		client := clients[round%len(clients)]
 		ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 		if got, err := readPrimary(ctx, client); got != "new" {
 			t.Fatalf("round %d: read %q: %v", round, got, err)

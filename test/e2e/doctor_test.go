@@ -189,6 +189,7 @@ func TestDoctor(t *testing.T) {
 	p.issue(node.Name, time.Now())
 	node.Stop()
 	node.Restart()
+	p.Revision(victim) // waits until the client has reconnected, which SetFaults does not
 
 	// One member has a slow disk. The fault is off whenever doctor runs, which would otherwise also report the drill.
 	syncs := func() float64 { n, _ := node.Metric("etcd_disk_wal_fsync_duration_seconds_count"); return n }

@@ -26,7 +26,7 @@ const (
 // rule is a cell of the table.
 type rule struct {
 	redirects bool   // a call that can be redirected is
-	inspected bool   // any other call with [Call.Inspects] is served
+	inspected bool   // a call with [Call.Inspects] follows redirectOrServe instead
 	otherwise Action // for all other calls
 }
 
