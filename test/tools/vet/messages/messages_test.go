@@ -61,7 +61,9 @@ func indexedMessages(t *testing.T) (messages []string) {
 // programStrings returns the string literals of the server and the client. It leaves out tests, the simulator, the drills and the web UI,
 // which repeat the messages of other packages.
 func programStrings(t *testing.T) (texts []string) {
-	for _, dir := range []string{"cmd", "server", "raftnode", "storage", "transport", "internal/env", "internal/etcddir", "internal/takeover"} {
+	for _, dir := range []string{
+		"cmd", "server", "raftnode", "storage", "transport", "internal/env", "internal/etcddir", "internal/ownership", "internal/takeover",
+	} {
 		err := fs.WalkDir(repository, dir, func(name string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") ||
 				strings.HasPrefix(name, "server/ui/") || strings.HasPrefix(name, "server/internal/clusterstatus/") {
