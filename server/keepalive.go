@@ -171,7 +171,8 @@ func (k *keepAliveStream) waitsForApply(a keepAlive) bool {
 	}
 	s := k.node.Status()
 	waitsForWAL := s.DiskStall > 0 && s.Applied >= s.Last
-	return s.Ready && s.Applied == a.applied && s.Applied < s.Commit && !waitsForWAL
+	inSameApply := s.Applied == a.applied && s.Applied < s.Commit
+	return s.Ready && inSameApply && !waitsForWAL
 }
 
 // answer sends the answers until the stream ends.

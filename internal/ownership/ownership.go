@@ -130,7 +130,8 @@ func (c *Claim) lockIdle(lock func(string) (*os.File, error)) error {
 	parts := c.dir.parts()
 	external := slices.ContainsFunc(parts, part.isExternal)
 	for _, p := range withFiles(parts) {
-		if mayBeShared := external || hasHardLinks(p.info); mayBeShared && p.info.Mode().IsRegular() && hasWriter(p.path) {
+		mayBeShared := external || hasHardLinks(p.info)
+		if mayBeShared && p.info.Mode().IsRegular() && hasWriter(p.path) {
 			return c.dir.inUse(p)
 		}
 	}
