@@ -81,7 +81,7 @@ backup:
   # age public keys (age1...). If set, backups are encrypted, in the volume or in the bucket. A restore needs one of the private keys.
   recipients: []
 
-  # An S3 bucket in place of the volume. See docs/containers.md, "Back up to an S3 bucket".
+  # An S3 bucket in place of the volume. See docs/containers.md#back-up-to-an-s3-bucket.
   s3:
     url: "" # s3://BUCKET/PREFIX. Snapshots are stored as PREFIX/snapshots/SCHEDULE.db
     endpoint: "" # such as https://s3.example.com. If empty, Amazon S3

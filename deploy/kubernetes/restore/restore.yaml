@@ -1,5 +1,5 @@
 # Restores a snapshot into the volume of the first member, from which the other members copy the data.
-# See docs/containers.md, "Restore a StatefulSet from a snapshot".
+# See docs/containers.md#restore-a-statefulset-from-a-snapshot.
 # Copy storageClassName, nodeSelector, tolerations, imagePullSecrets and the user IDs from the StatefulSet if you changed them there.
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -3,8 +3,10 @@
 //	go run -C test/tools ./vet/cmd/links
 //
 // It checks the links and images of all Markdown files. In Go files, scripts and deployment files, it checks every mention of a page below
-// docs and every URL of a Markdown file of this repository. It also checks the links that released.txt lists. Links to other sites are
-// ignored, so it never uses the network.
+// docs and every URL of a Markdown file of this repository. Links to other sites are ignored, so it never uses the network.
+//
+// Installed programs and deployment files keep their links after the repository has changed. The command therefore requires every such
+// link to be listed in released.txt, and checks all links in that list.
 package main
 
 import (
@@ -27,10 +29,12 @@ import (
 // repositoryURL is the prefix of the URLs of this repository's files.
 const repositoryURL = "https://github.com/quorumkv/quorumkv/blob/main/"
 
+const releasedFile = "test/tools/vet/cmd/links/released.txt"
+
 //go:embed released.txt
 var releasedLinks []byte
 
-var errBroken = errors.New("the links above are broken")
+var errBroken = errors.New("the links above are broken, or missing from released.txt")
 
 func main() {
 	repository.Enter()
@@ -40,9 +44,16 @@ func main() {
 	}
 }
 
-// run prints the broken links of the files in tree, and of the text released.
+// run prints the broken links of the files in tree and of the list released, and the shipped links that the list lacks.
 func run(w io.Writer, tree fs.FS, released []byte) error {
-	links := mentions("test/tools/vet/cmd/links/released.txt", released)
+	var links []link
+	listed := map[string]bool{}
+	for i, line := range strings.Split(string(released), "\n") {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			links = append(links, link{file: releasedFile, line: i + 1, base: ".", target: line})
+			listed[line] = true
+		}
+	}
 	anchors := map[string]map[string]bool{} // by Markdown file
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
@@ -57,6 +68,10 @@ func run(w io.Writer, tree fs.FS, released []byte) error {
 		if err != nil {
 			return err
 		}
+		if path.Ext(name) == ".go" && isShipped(name) {
+			links = append(links, programLinks(name, text)...)
+			return nil
+		}
 		if path.Ext(name) != ".md" {
 			links = append(links, mentions(name, text)...)
 			return nil
@@ -68,7 +83,7 @@ func run(w io.Writer, tree fs.FS, released []byte) error {
 		anchors[name] = p.anchors
 		for _, target := range p.targets {
 			// The rendered HTML has no positions, so this is the first line that contains the target.
-			links = append(links, link{name, lineAt(text, max(0, bytes.Index(text, []byte(target)))), path.Dir(name), target})
+			links = append(links, link{name, lineAt(text, max(0, bytes.Index(text, []byte(target)))), path.Dir(name), target, isShipped(name)})
 		}
 		return nil
 	})
@@ -77,7 +92,7 @@ func run(w io.Writer, tree fs.FS, released []byte) error {
 	}
 	var result error
 	for _, l := range links {
-		if err := l.check(tree, anchors); err != nil {
+		if err := l.check(tree, anchors, listed); err != nil {
 			fmt.Fprintf(w, "%s:%d: %s: %v\n", l.file, l.line, l.target, err)
 			result = errBroken
 		}
@@ -100,10 +115,11 @@ func isSource(name string) bool {
 }
 
 type link struct {
-	file   string
-	line   int
-	base   string // the directory that a relative target starts from
-	target string
+	file    string
+	line    int
+	base    string // the directory that a relative target starts from
+	target  string
+	shipped bool
 }
 
 // mention captures a page in the first or the second group. The last alternative consumes other URLs, whose paths may contain "docs" too.
@@ -115,7 +131,7 @@ var mention = regexp.MustCompile(`(` + regexp.QuoteMeta(repositoryURL) + `[\w/.-
 func mentions(file string, text []byte) (links []link) {
 	for _, m := range mention.FindAllSubmatchIndex(text, -1) {
 		if m[2] >= 0 || m[4] >= 0 {
-			links = append(links, link{file, lineAt(text, m[0]), ".", string(text[m[0]:m[1]])})
+			links = append(links, link{file, lineAt(text, m[0]), ".", string(text[m[0]:m[1]]), isShipped(file)})
 		}
 	}
 	return links
@@ -123,8 +139,8 @@ func mentions(file string, text []byte) (links []link) {
 
 func lineAt(text []byte, offset int) int { return 1 + bytes.Count(text[:offset], []byte("\n")) }
 
-// check returns an error if the link is broken. Anchors are checked only in Markdown files.
-func (l link) check(tree fs.FS, anchors map[string]map[string]bool) error {
+// check returns an error if the link is broken, or is shipped and not listed. Anchors are checked only in Markdown files.
+func (l link) check(tree fs.FS, anchors map[string]map[string]bool, listed map[string]bool) error {
 	target := l.target
 	if rest, ok := strings.CutPrefix(target, repositoryURL); ok {
 		target = "/" + rest
@@ -149,6 +165,10 @@ func (l link) check(tree fs.FS, anchors map[string]map[string]bool) error {
 	}
 	if known, ok := anchors[name]; ok && u.Fragment != "" && !known[u.Fragment] {
 		return fmt.Errorf("%s has no such anchor", name)
+	}
+	entry := (&url.URL{Path: name, Fragment: u.Fragment}).String()
+	if l.shipped && name != l.file && path.Ext(name) == ".md" && !listed[entry] {
+		return fmt.Errorf("this link is shipped, so it must keep working; add this line to %s:\n%s", releasedFile, entry)
 	}
 	return nil
 }

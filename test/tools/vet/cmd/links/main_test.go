@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -24,9 +25,12 @@ func validTree(t *testing.T) fstest.MapFS {
 	return tree
 }
 
+// validList returns the released.txt of validTree.
+func validList(t *testing.T) []byte { return validTree(t)["released.txt"].Data }
+
 func TestValidLinks(t *testing.T) {
 	var out strings.Builder
-	if err := run(&out, validTree(t), nil); err != nil {
+	if err := run(&out, validTree(t), validList(t)); err != nil {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 }
@@ -45,8 +49,39 @@ func TestBrokenLinks(t *testing.T) {
 		tree := validTree(t)
 		tree[name] = &fstest.MapFile{Data: []byte("\n" + content + "\n")}
 		var out strings.Builder
-		if err := run(&out, tree, nil); !errors.Is(err, errBroken) || out.String() != want {
+		if err := run(&out, tree, validList(t)); !errors.Is(err, errBroken) || out.String() != want {
 			t.Errorf("%s: got %v and %q, want %q", content, err, out.String(), want)
+		}
+	}
+}
+
+// TestShippedLinks: a shipped link is an error until the line that the error names is added to the list.
+func TestShippedLinks(t *testing.T) {
+	cases, err := os.ReadFile("testdata/shipped.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(cases)) {
+		if strings.HasPrefix(line, "#") {
+			continue
+		}
+		fields := strings.Split(line, " | ")
+		name, content, entry := fields[0], strings.ReplaceAll(fields[1], "<newline>", "\n"), fields[2]
+		tree, list := validTree(t), validList(t)
+		tree[name] = &fstest.MapFile{Data: []byte("\n" + content + "\n")}
+		var out strings.Builder
+		if entry != "-\n" {
+			position := fmt.Sprintf("%s:%d: ", name, 2+strings.Count(content, "\n"))
+			remedy := "add this line to " + releasedFile + ":\n" + entry
+			err := run(&out, tree, list)
+			if !errors.Is(err, errBroken) || !strings.HasPrefix(out.String(), position) || !strings.HasSuffix(out.String(), remedy) {
+				t.Errorf("%s: got %v and %q, want %q and %q", content, err, out.String(), position, remedy)
+			}
+			list = append(list, entry...)
+			out.Reset()
+		}
+		if err := run(&out, tree, list); err != nil {
+			t.Errorf("%s: %v\n%s", content, err, out.String())
 		}
 	}
 }
