@@ -1,5 +1,5 @@
 ---
-# deploy/package/collection.sh sets the version, and needs each value as JSON on one line.
+# deploy/package/pack sets the version.
 namespace: "quorumkv"
 name: "cluster"
 version: "0.0.0"

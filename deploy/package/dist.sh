@@ -3,8 +3,9 @@
 #
 # Builds these files in dist/; see docs/releasing.md.
 #
-#   quorumkv-VERSION-OS-CPU.tar.gz            both programs, manual pages, shell completion, the systemd units, needrestart.conf
-#   quorumctl-VERSION-windows-amd64.exe
+#   quorumkv-VERSION-OS-CPU.tar.gz            both programs, a README, manual pages, shell completion, the systemd units, needrestart.conf
+#   quorumctl-VERSION-windows-amd64.zip       quorumctl and a README
+#   quorumctl-VERSION-windows-amd64.exe       the same program alone
 #   .deb and .rpm packages for Linux          quorumkv, and quorumkv-etcd with the links etcd, etcdctl and etcdutl
 #   quorumkv-VERSION-linux-CPU-image.tar.gz   container images for docker load
 #   quorumkv-cluster-VERSION.tar.gz           the Ansible collection
@@ -13,6 +14,8 @@
 #   SHA256SUMS
 #
 # PLATFORMS selects the targets, and IMAGES=no leaves the container images out.
+#
+# This script must work with bash 3.2 and the BSD tools of macOS. Whatever needs a GNU tool or option belongs in the command pack.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -60,13 +63,12 @@ rm -rf dist
 mkdir -p dist "$work"/{tools,shared/man,shared/completion}
 
 echo "tools and manual pages"
-(cd deploy/package && "$go" build -o "$work/tools/" tool && "$go" build -o "$work/tools/" ./image)
+"$go" build -C deploy/package -o "$work/tools/" tool ./image ./pack
 "$go" build -tags man -o "$work/tools/" ./cmd/quorumkv ./cmd/quorumctl
 for program in quorumkv quorumctl; do
   "$work/tools/$program" "$work/shared/man"
 done
-gzip -9n "$work"/shared/man/*
-touch -d "@$SOURCE_DATE_EPOCH" "$work"/shared/man{,/*} # nfpm keeps the times of a directory tree
+"$work/tools/pack" man "$work/shared/man"
 sed 's|/usr/local/bin/||' deploy/quorumkv.service >"$work/shared/quorumkv.service"
 for unit in quorumkv-{backup,snapshot}.service; do
   sed 's|/usr/local/bin/|/usr/bin/|' "deploy/$unit" >"$work/shared/$unit"
@@ -88,20 +90,14 @@ for platform in $platforms; do
   echo "$os $cpu"
   if [ "$os" = windows ]; then
     build windows "$cpu" ./cmd/quorumctl
+  else
+    build "$os" "$cpu" ./cmd/quorumkv ./cmd/quorumctl
+  fi
+  "$work/tools/pack" programs "$version" "$os" "$cpu" "$work/$os-$cpu" "$work/shared" dist
+  if [ "$os" = windows ]; then
     cp "$work/windows-$cpu/quorumctl.exe" "dist/quorumctl-$version-windows-$cpu.exe"
     continue
   fi
-
-  build "$os" "$cpu" ./cmd/quorumkv ./cmd/quorumctl
-  name=quorumkv-$version-$os-$cpu
-  mkdir "$work/$name"
-  cp -r "$work/$os-$cpu"/* "$work"/shared/{man,completion} LICENSE CHANGELOG.md "$work/$name/"
-  if [ "$os" = linux ]; then
-    cp deploy/quorumkv*.{service,timer} deploy/package/config.yaml "$work/$name/"
-    cp deploy/needrestart/quorumkv.conf "$work/$name/needrestart.conf"
-  fi
-  tar --create --directory "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=go+rX,go-w "$name" |
-    gzip -9n >"dist/$name.tar.gz"
 
   # The SBOMs describe the first platform.
   for program in quorumkv quorumctl; do
@@ -118,7 +114,7 @@ for platform in $platforms; do
   [ "$images" != no ] || continue
   echo "container image $cpu"
   tag=quorumkv:${version//+/-}
-  cp "$work/tools/quorumctl" "$work/linux-$cpu/permit"
+  GOOS=linux "$go" build -o "$work/linux-$cpu/permit" ./cmd/quorumctl # it runs in Docker, on the build machine's CPU
   docker build -q --build-arg PERMIT=permit -t "$tag-building" -f deploy/Dockerfile "$work/linux-$cpu" >/dev/null
   docker save "$tag-building" | "$work/tools/image" "$cpu" "$tag" "$SOURCE_DATE_EPOCH" "dist/quorumkv-$version-linux-$cpu-image.tar.gz"
   docker image rm "$tag-building" >/dev/null
@@ -130,12 +126,12 @@ if [[ $platforms == *linux/* ]]; then
   done
 fi
 
-deploy/package/collection.sh "$version" dist
+"$work/tools/pack" collection "$version" dist
 
 if [ -n "$notes" ]; then
   # The notes are published outside the repository, so their links must be absolute.
   printf '%s\n\n%s\n' "$notes" 'Before you upgrade, read the [upgrade notes](docs/upgrades.md#upgrade-notes).' |
     sed "s|](docs/|](https://github.com/quorumkv/quorumkv/blob/v$version/docs/|g" >dist/RELEASE_NOTES.md
 fi
-(cd dist && sha256sum -- * >"$work/sums" && mv "$work/sums" SHA256SUMS)
+"$work/tools/pack" checksums dist
 ls -l dist

@@ -11,13 +11,15 @@ if ! lint=$(command -v ansible-lint) || ! command -v mypy >/dev/null; then
 fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+# XDG_CACHE_HOME would move Go's build cache, so this comes first.
+"${GO:-go}" build -C ../package -o "$work/pack" ./pack
 PATH=$(dirname "$lint"):$PATH # ansible-lint rejects another installation's Ansible
 export LC_ALL=C.UTF-8 ANSIBLE_HOME=$work ANSIBLE_COLLECTIONS_PATH=$work/collections XDG_CACHE_HOME=$work/cache
 
 python3 -B -m unittest tests/test_*.py
 # Ansible has no type information.
 mypy --strict --ignore-missing-imports --allow-subclassing-any --explicit-package-bases --cache-dir=/dev/null plugins
-../package/collection.sh "$(../package/version.sh)" "$work"
+(cd ../.. && "$work/pack" collection "$(deploy/package/version.sh)" "$work")
 ansible-galaxy collection install "$work"/*.tar.gz
 ansible-galaxy collection verify --offline quorumkv.cluster
 cp -r "$work/collections/ansible_collections/quorumkv/cluster" "$work/copy"
