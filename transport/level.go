@@ -30,8 +30,8 @@ func (t *Transport) RequireLevel(level int) {
 // checkLevel says why a member that understands so much cannot take part.
 func (t *Transport) checkLevel(member uint64, level int) error {
 	if need := int(t.level.Load()); level < need {
-		return fmt.Errorf("the cluster is at level %d, but the version of member %x supports only level %d: upgrade this member",
-			need, member, level)
+		return fmt.Errorf("the cluster is at level %d, but the version of member %x supports only level %d: upgrade member %x",
+			need, member, level, member)
 	}
 	return nil
 }

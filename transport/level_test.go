@@ -21,7 +21,7 @@ func TestRequiredLevel(t *testing.T) {
 	link(a, old, c)
 	since, _ := a.Active(3)
 	a.RequireLevel(1)
-	const reason = "the cluster is at level 1, but the version of member 2 supports only level 0: upgrade this member"
+	const reason = "the cluster is at level 1, but the version of member 2 supports only level 0: upgrade member 2"
 	for range classes {
 		if line := a.logs.wait(t, "peer lost", "2"); line.reason != reason {
 			t.Errorf("%s stream to the old member lost: %s", line.class, line.reason)
@@ -75,10 +75,40 @@ func TestLevelRisesDuringAHandshake(t *testing.T) {
 	}
 	calls, old := raised(), startNode(t, 2, "127.0.0.1:0", atLevel(0))
 	calls.SetPeers([]Peer{old.peer()})
-	if line := calls.logs.wait(t, "peer unreachable", "2"); !strings.Contains(line.reason, "upgrade this member") {
+	if line := calls.logs.wait(t, "peer unreachable", "2"); !strings.Contains(line.reason, "upgrade member 2") {
 		t.Errorf("the old member is unreachable because of %q", line.reason)
 	}
 	if n := calls.logs.count("peer connected", control); n != 0 {
 		t.Errorf("%d connections to an old member", n)
+	}
+}
+
+// The level of a peer is unknown until it has responded to the handshake, so only the response can show that the peer is too old.
+func TestLevelRisesBeforeThePeerResponds(t *testing.T) {
+	for name, c := range map[string]struct {
+		level        int
+		what, reason string
+	}{
+		"current": {2, "peer connected", ""},
+		"old":     {1, "peer unreachable", "the cluster is at level 2, but the version of member 2 supports only level 1: upgrade member 2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			noGoroutines(t)
+			a := startNode(t, 1, "127.0.0.1:0", atLevel(2), func(_ *Config, wait *timing) { wait.handshake = patience })
+			b := startNode(t, 2, "127.0.0.1:0", atLevel(c.level), func(cfg *Config, _ *timing) {
+				cfg.Admit = func(context.Context, uint64, peerpb.Hello) error { a.RequireLevel(2); return nil }
+			})
+			a.SetPeers([]Peer{b.peer()})
+			for range classes {
+				if line := a.logs.wait(t, c.what, "2"); line.reason != c.reason {
+					t.Errorf("%s stream: %s", line.class, line.reason)
+				}
+			}
+			for class := range classes {
+				if c.reason == "" && a.logs.count("peer unreachable", class) > 0 {
+					t.Errorf("%s stream: a peer that supports the level was reported as unreachable", class)
+				}
+			}
+		})
 	}
 }
