@@ -22,10 +22,14 @@ const (
 	tagPutIgnoreLease = 6 << 3
 )
 
+// putHasNewFields is set if PutRequest has more than the six fields above. A program that embeds a member can choose a newer version of
+// etcd's API, and the fields that it adds are not among a message's unknown fields.
+var putHasNewFields = (*pb.PutRequest)(nil).ProtoReflect().Descriptor().Fields().Len() > 6
+
 // EncodePut returns the InternalRaftRequest that is put, with a header unless that is nil, as the protobuf library encodes it. It is at
 // hand for what most commands are.
 func EncodePut(put *pb.PutRequest, header *pb.RequestHeader) ([]byte, error) {
-	if len(put.ProtoReflect().GetUnknown()) > 0 {
+	if putHasNewFields || len(put.ProtoReflect().GetUnknown()) > 0 {
 		return proto.Marshal(&pb.InternalRaftRequest{Put: put, Header: header})
 	}
 	size := protofield.BytesSize(put.Key) + protofield.BytesSize(put.Value) + protofield.NumberSize(put.Lease) +
