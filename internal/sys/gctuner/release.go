@@ -7,7 +7,9 @@ import (
 )
 
 const (
-	// restInterval is how long a heap has to grow by less than restBytes to be at rest.
+	// A heap is at rest when it has grown by less than restBytes in each restInterval of restPeriod. A member whose disk stalls allocates
+	// just as little, and then needs its memory for the backlog, so restPeriod is longer than a common stall.
+	restPeriod   = 5 * time.Second
 	restInterval = 500 * time.Millisecond
 	restBytes    = 4 << 20
 	// leastRelease is worth a collection. After a burst less is, because a steady load would not need that memory again at once.
@@ -39,6 +41,10 @@ type releaser struct {
 	allocated uint64 // since the process started, at the last call
 	burst     bool   // there was one since the last release
 	released  time.Time
+	// rest is the sum of the quiet intervals in a row. Unlike the clock, it does not advance while the process is frozen.
+	rest time.Duration
+	// excess is set if a release was worth a collection at some time in this rest. The runtime may have returned a part since.
+	excess bool
 }
 
 // due is called once in each restInterval. held is the heap memory that the process has not returned.
@@ -47,10 +53,16 @@ func (r *releaser) due(now time.Time, allocated, live, held uint64) bool {
 	if r.allocated, r.burst = allocated, r.burst || growth >= burstBytes; r.burst {
 		least = leastReleaseAfterBurst
 	}
-	// Half of what is live is more than a quiet heap gathers between two collections.
-	if growth >= restBytes || held <= live+live/2+least || now.Sub(r.released) <= releasePause {
+	if growth >= restBytes {
+		r.rest, r.excess = 0, false
 		return false
 	}
-	r.burst, r.released = false, now
+	r.rest += restInterval
+	// Half of what is live is more than a quiet heap gathers between two collections.
+	r.excess = r.excess || held > live+live/2+least
+	if r.rest < restPeriod || !r.excess || now.Sub(r.released) <= releasePause {
+		return false
+	}
+	r.burst, r.excess, r.released = false, false, now
 	return true
 }
