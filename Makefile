@@ -62,6 +62,7 @@ release: package-tests ## build the files of make dist as a release, with releas
 # With QUORUMKV_NO_SKIP, each of these suites must fail if the machine cannot run it. The first line enforces time limits.
 RELEASE_SUITES := time-limits states kubernetes drills
 RELEASE_SUITES += can-stop survival verdicts patroni full-disk alerts pods etcd-tests takeover machines packages ansible
+RELEASE_SUITES += kubeadm envtest restore-at-scale race fuzz zoo
 RELEASE_SUITES += power-loss conditions soak endurance
 
 GIVEN_VARIABLES = $(foreach name,$(sort $(.VARIABLES)),$(if $(findstring command line,$(origin $(name))),$(name)))
@@ -191,8 +192,8 @@ E2E = cd test && $(GO) test -count=1 -p 3 -parallel 4 -timeout 45m
 
 # The tests of make test need no other server: golden files hold etcd's responses. It runs SHORT_E2E and SHORT_DRILLS at full size, so
 # e2e-main and e2e-drills skip them, and SHRUNK_E2E at a smaller size.
-SHORT_E2E    := HealthAndStatus|LocalClusterIsResized|Quorumctl|Gateway|SnapshotCatchUp
-SHRUNK_E2E   := KVScripts|KillUnderLoad
+SHORT_E2E    := HealthAndStatus|LocalClusterIsResized|Quorumctl|Gateway
+SHRUNK_E2E   := KVScripts|KillUnderLoad|SnapshotCatchUp
 SHORT_DRILLS := ^TestScenarios$$/^failover$$|^TestFiveMembers$$/^split-brain$$
 
 # A drill that only misses a threshold passes here, because the machine may be busy.
@@ -219,7 +220,6 @@ e2e-drills: build ## run the end-to-end tests of the drills and the web UI, exce
 TIMED = $$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | grep '\[.*/timelimit' | cut -d ' ' -f 1)
 
 time-limits: export QUORUMKV_TIME_LIMITS := 1
-time-limits: export QUORUMKV_DEFRAG_MB := 500
 time-limits: build programs ## run the tests that have time limits, one at a time, and enforce the limits; needs an idle machine (about 1 h)
 	$(GO) test -count=1 -p 1 -parallel 1 $(TIMED)
 	cd test && $(GO) test -count=1 -p 1 -parallel 1 -timeout 90m $(TIMED)

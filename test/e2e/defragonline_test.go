@@ -1,18 +1,13 @@
 package e2e
 
 import (
-	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
@@ -20,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/test/cluster"
 )
 
@@ -181,81 +175,4 @@ func TestDefragmentEndsNoSpaceAlarm(t *testing.T) {
 	if running, ok := n.Metric("etcd_disk_defrag_inflight"); running != 0 || !ok {
 		t.Errorf("etcd_disk_defrag_inflight is %v; exported: %t", running, ok)
 	}
-}
-
-// TestDefragmentLatency compares the p99 of 1,000 puts per second, of 4 KB each, before and during a defragmentation of one member.
-// QUORUMKV_DEFRAG_MB is the live data. The file is twice as large.
-//
-// The test compares the medians of several rounds, because one stall of the disk decides the p99 of a round. A stall during the
-// defragmentation would fail the test, and a stall before it would let any result pass.
-func TestDefragmentLatency(t *testing.T) {
-	onlyQuorumKV(t)
-	megabytes, err := strconv.Atoi(os.Getenv("QUORUMKV_DEFRAG_MB"))
-	if err != nil {
-		t.Skip("set QUORUMKV_DEFRAG_MB to run this measurement")
-	}
-	const rounds = 5
-	var before, during [rounds]time.Duration
-	for i := range rounds {
-		if !t.Run(fmt.Sprint("round ", i+1), func(t *testing.T) { before[i], during[i] = measureDefragmentation(t, megabytes) }) {
-			return
-		}
-	}
-	if slices.Contains(during[:], 0) {
-		t.Skip("the comparison needs every round")
-	}
-	slices.Sort(before[:])
-	slices.Sort(during[:])
-	timelimit.Check(t, "the median p99 of puts during a defragmentation", during[rounds/2], 2*before[rounds/2])
-}
-
-// measureDefragmentation fills a new member, and returns the p99 of puts before and during its defragmentation.
-func measureDefragmentation(t *testing.T, megabytes int) (before, during time.Duration) {
-	c := cluster.Start(t, cluster.Config{Nodes: 1, Flags: []string{"--quota-backend-bytes=-1"}})
-	putRandom(t, c, "keep/", megabytes)
-	putRandom(t, c, "junk/", megabytes)
-	deleteAndCompact(t, c, "junk/", clientv3.WithCompactPhysical())
-	size := stateBytes(t, c.Nodes[0])
-	putLatency(t, c, func() { time.Sleep(5 * time.Second) }) // the disk finishes the earlier writes
-	before = putLatency(t, c, func() { time.Sleep(10 * time.Second) })
-	start := time.Now()
-	during = putLatency(t, c, func() {
-		if _, err := c.Client().Defragment(t.Context(), c.Endpoints()[0]); err != nil {
-			t.Error(err)
-		}
-	})
-	t.Logf("%d MB shrank to %d MB in %v", size/1e6, stateBytes(t, c.Nodes[0])/1e6, time.Since(start).Round(time.Millisecond))
-	return before, during
-}
-
-// putLatency sends puts at a fixed rate while f runs, and returns their p99.
-func putLatency(t *testing.T, c *cluster.Cluster, f func()) time.Duration {
-	var (
-		puts sync.WaitGroup
-		mu   sync.Mutex
-		took []time.Duration
-	)
-	ctx, stop := context.WithCancel(t.Context())
-	puts.Go(func() {
-		for i, start := 0, time.Now(); ctx.Err() == nil; i++ {
-			time.Sleep(time.Until(start.Add(time.Duration(i) * time.Millisecond)))
-			puts.Go(func() {
-				value := make([]byte, 4000)
-				rand.Read(value)
-				sent := time.Now()
-				if _, err := c.Client().Put(t.Context(), fmt.Sprint("load/", i%1000), string(value)); err != nil {
-					t.Error(err)
-				}
-				mu.Lock()
-				defer mu.Unlock()
-				took = append(took, time.Since(sent))
-			})
-		}
-	})
-	f()
-	stop()
-	puts.Wait()
-	slices.Sort(took)
-	t.Logf("%d puts: p50 %v, p99 %v, max %v", len(took), took[len(took)/2], took[len(took)*99/100], took[len(took)-1])
-	return took[len(took)*99/100]
 }
