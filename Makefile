@@ -115,8 +115,8 @@ check: format-check vet ## run the static checks: gofmt, go vet, staticcheck, de
 	$(LINT_NEW) .
 	$(LINT_NEW) test/tools
 	$(LINT_NEW) test
-	$(LINT_NEW) test/s3server
-	$(LINT_NEW) test/clientretry/client
+	$(LINT_NEW) test/internal/s3server
+	$(LINT_NEW) test/e2e/clientretry/client
 	$(GO) run -C test/tools ./vet/cmd/vet
 	$(GO) run -C test/tools ./vet/cmd/api
 	$(GO) run -C test/tools ./vet/cmd/methods
@@ -135,7 +135,7 @@ ifeq ($(HOST_OS),Linux)
 else
 	@echo "vet: skipped the module test, which needs Linux"
 endif
-	cd test/s3server && $(GO) vet ./...
+	cd test/internal/s3server && $(GO) vet ./...
 
 # Many tests wait for timers, so more of them run at a time than a small machine has cores. make check runs go vet.
 UNIT = $(GO) test -count=1 -vet=off -p 4 -parallel 8 -timeout 30m
@@ -165,7 +165,7 @@ sim-short:
 # The seeds up to 400, and the later ones that are known to detect a planted bug.
 sim-first:
 	$(SIM) -seeds 31..400 -counts=false
-	for seed in $$(awk '$$1 == "detector:" && $$2 == "sim" && $$3 > 400 { print $$3 }' test/zoo/bugs/*/*.txt | sort -u); do \
+	for seed in $$(awk '$$1 == "detector:" && $$2 == "sim" && $$3 > 400 { print $$3 }' test/faults/zoo/bugs/*/*.txt | sort -u); do \
 	  $(SIM) -seed $$seed -counts=false || exit 1; \
 	done
 
@@ -173,18 +173,18 @@ sim-rest:
 	$(SIM) -seeds 401..3000 -floor
 
 models: ## check the models of elections, leases and reads exhaustively; needs spin and a C compiler (1 min)
-	test/models/check.sh
+	test/tools/models/check.sh
 
 soak: export QUORUMKV_SEED_BASE := $(shell date +%s)
 soak: build programs ## run the simulator, the comparison with etcd, and the lifecycle and lock tests on new seeds, for SOAK=30m each, and 200 skewed histories
 	$(SIM) -for $(SOAK) -seeds $$(date +%s)000.. -coverage
-	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -v -run TestDifferential ./differential
-	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -parallel 3 -v -run TestNewSeeds ./lifecycle
+	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -v -run TestDifferential ./e2e/differential
+	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -parallel 3 -v -run TestNewSeeds ./e2e/lifecycle
 	cd test && QUORUMKV_SOAK=$(SOAK) $(GO) test -count=1 -timeout 0 -v -run TestMutualExclusion ./e2e
-	cd test && QUORUMKV_SKEWED_SEEDS=$(QUORUMKV_SEED_BASE)000..$(QUORUMKV_SEED_BASE)199 $(GO) test -count=1 -timeout 0 -parallel 4 ./skewed
+	cd test && QUORUMKV_SKEWED_SEEDS=$(QUORUMKV_SEED_BASE)000..$(QUORUMKV_SEED_BASE)199 $(GO) test -count=1 -timeout 0 -parallel 4 ./e2e/skewed
 
 zoo: build programs ## check that the simulator, the tests and the drills find every planted bug; options: ZOO='-since main' (about 1 h)
-	$(GO) run -C test ./zoo $(ZOO)
+	$(GO) run -C test ./faults/zoo $(ZOO)
 
 # Three packages run at a time, because each spends much of its time waiting for processes. The longest start first, so that none
 # runs alone at the end.
@@ -200,7 +200,7 @@ SHORT_DRILLS := ^TestScenarios$$/^failover$$|^TestFiveMembers$$/^split-brain$$
 e2e-short: build
 ifeq ($(HOST_OS),Linux)
 	$(E2E) -vet=off -short -run '^Test($(SHORT_E2E)|$(SHRUNK_E2E))$$' ./e2e
-	$(E2E) -vet=off -short -run '$(SHORT_DRILLS)' ./drills
+	$(E2E) -vet=off -short -run '$(SHORT_DRILLS)' ./e2e/drills
 else
 	@echo "e2e-short: skipped the end-to-end tests, which need Linux; the failover and split-brain drills run in their place"
 	@tmp=$$(mktemp -d) && cd "$$tmp" && for drill in 'failover --local 3' 'split-brain --local 5'; do \
@@ -211,10 +211,10 @@ endif
 e2e: e2e-short e2e-main e2e-drills ## run all end-to-end tests, with real processes and etcd's own clients
 
 e2e-main: build programs ## run the end-to-end tests except those of make test and e2e-drills
-	$(E2E) -skip '^Test($(SHORT_E2E))$$' ./e2e ./differential ./tls ./backup ./lifecycle $$($(GO) list ./... | grep -vE '/test/(drills|browser|powercut|powerloss)$$')
+	$(E2E) -skip '^Test($(SHORT_E2E))$$' ./e2e ./e2e/differential ./e2e/tls ./e2e/backup ./e2e/lifecycle $$($(GO) list ./... | grep -vE '/(drills|browser|powercut|powerloss)$$')
 
 e2e-drills: build ## run the end-to-end tests of the drills and the web UI, except those of make test
-	$(E2E) -skip '$(SHORT_DRILLS)' ./drills ./browser
+	$(E2E) -skip '$(SHORT_DRILLS)' ./e2e/drills ./e2e/browser
 
 # See internal/dev/timelimit. Only the packages that import it are tested.
 TIMED = $$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | grep '\[.*/timelimit' | cut -d ' ' -f 1)
@@ -227,25 +227,25 @@ time-limits: build programs ## run the tests that have time limits, one at a tim
 compare: build ## compare the responses to 52,000 random requests with etcd's, and quorumctl with etcdctl (2 min)
 	etcd=$$($(PROGRAMS) etcd) && etcdctl=$$($(PROGRAMS) etcdctl) && \
 	REFERENCE_ETCD=$$etcd REFERENCE_ETCDCTL=$$etcdctl $(GO) test -count=1 -run '^Test(AgainstEtcdctl|Scripts)$$' ./cmd/quorumctl
-	cd test && QUORUMKV_DIFFERENTIAL_REQUESTS=52000 $(GO) test -count=1 -run '^TestDifferential$$' ./differential
+	cd test && QUORUMKV_DIFFERENTIAL_REQUESTS=52000 $(GO) test -count=1 -run '^TestDifferential$$' ./e2e/differential
 
 etcd-tests: build programs ## run etcd's own tests of membership, authentication and --force-new-cluster against QuorumKV (15 min)
-	cd test/etcdtests/own && $(GO) test -c -tags=e2e -o /dev/null go.etcd.io/etcd/tests/v3/common go.etcd.io/etcd/tests/v3/e2e
-	cd test && QUORUMKV_ETCD_TESTS=1 $(GO) test -count=1 -timeout 45m -v ./etcdtests
+	cd test/e2e/etcdtests/own && $(GO) test -c -tags=e2e -o /dev/null go.etcd.io/etcd/tests/v3/common go.etcd.io/etcd/tests/v3/e2e
+	cd test && QUORUMKV_ETCD_TESTS=1 $(GO) test -count=1 -timeout 45m -v ./e2e/etcdtests
 
 takeover: build programs ## kill etcd under load 20 times for each cluster size, and take over its data; then repeat all takeover tests with etcd 3.5 and 3.6
-	cd test && QUORUMKV_TAKEOVER_KILLS=20 $(GO) test -count=1 -timeout 60m -v ./takeover
+	cd test && QUORUMKV_TAKEOVER_KILLS=20 $(GO) test -count=1 -timeout 60m -v ./e2e/takeover
 	for version in 3.5 3.6; do \
 		etcd=$$($(PROGRAMS) etcd$$version) && etcdutl=$$($(PROGRAMS) etcdutl$$version) && \
-		ETCD_BIN=$$etcd ETCDUTL_BIN=$$etcdutl QUORUMKV_TAKEOVER_KILLS=3 $(GO) test -C test -count=1 -timeout 30m -v ./takeover || exit 1; \
+		ETCD_BIN=$$etcd ETCDUTL_BIN=$$etcdutl QUORUMKV_TAKEOVER_KILLS=3 $(GO) test -C test -count=1 -timeout 30m -v ./e2e/takeover || exit 1; \
 	done
 
 restore-at-scale: build ## restore 2 GB of history over 50 MB of live data on a volume of 400 MB; needs root
-	cd test && QUORUMKV_RESTORE_HISTORY_MB=2000 $(GO) test -count=1 -timeout 30m -v -run TestRestoreAtFullSize ./backup
+	cd test && QUORUMKV_RESTORE_HISTORY_MB=2000 $(GO) test -count=1 -timeout 30m -v -run TestRestoreAtFullSize ./e2e/backup
 
 chart: ## test the Helm chart, and check that deploy/kubernetes matches it
-	$(LINT_NEW) test/chart
-	cd test/chart && $(GO) vet ./... && $(GO) test -count=1 ./... $(CHARTFLAGS)
+	$(LINT_NEW) test/deploy/chart
+	cd test/deploy/chart && $(GO) vet ./... && $(GO) test -count=1 ./... $(CHARTFLAGS)
 
 manifests: CHARTFLAGS = -update
 manifests: chart ## regenerate deploy/kubernetes from deploy/chart
@@ -257,21 +257,21 @@ kubernetes: export QUORUMKV_TIME_LIMITS := 1
 kubernetes: build ## test a real kube-apiserver on QuorumKV, with time limits; needs an idle machine (7 min; the first run also builds Kubernetes)
 	@echo "The programs of Kubernetes are built first, unless they are there: that takes minutes without output."
 	$(PROGRAMS) kube-apiserver kubectl kubeadm etcd etcdctl etcdutl 3f7baac
-	$(LINT_NEW) test/kubernetes
-	cd test/kubernetes && $(GO) vet ./... && $(GO) test -count=1 -timeout 60m -v ./...
+	$(LINT_NEW) test/deploy/kubernetes
+	cd test/deploy/kubernetes && $(GO) vet ./... && $(GO) test -count=1 -timeout 60m -v ./...
 
 envtest: build ## run controller-runtime's envtest with QuorumKV as its etcd (the first run also builds Kubernetes)
 	$(PROGRAMS) kube-apiserver kubectl
-	cd test/kubernetes && QUORUMKV_ENVTEST=1 $(GO) test -count=1 -timeout 60m -v ./envtest
+	cd test/deploy/kubernetes && QUORUMKV_ENVTEST=1 $(GO) test -count=1 -timeout 60m -v ./envtest
 
 kubeadm: build ## run kubeadm clusters and the Helm chart in systemd containers; needs root, systemd-nspawn and Docker; CASE=new, takeover or workloads
-	test/machines/kubeadm.sh $(CASE)
+	test/deploy/machines/kubeadm.sh $(CASE)
 
 # Prometheus without its clients of clouds.
 alerts: export GOFLAGS := -tags=remove_all_sd $(GOFLAGS)
 alerts: build ## test the alerts and the dashboard with Prometheus (1 min; the first run also builds Prometheus)
-	$(LINT_NEW) test/monitoring/prometheus
-	cd test/monitoring/prometheus && $(GO) vet ./... && \
+	$(LINT_NEW) test/deploy/monitoring/prometheus
+	cd test/deploy/monitoring/prometheus && $(GO) vet ./... && \
 	$(GO) tool promtool check config --syntax-only ../../../deploy/prometheus/prometheus.yml && \
 	$(GO) tool promtool check rules ../../../deploy/prometheus/quorumkv.rules.yml && \
 	$(GO) tool promtool test rules ../../../deploy/prometheus/quorumkv.test.yml && \
@@ -280,26 +280,26 @@ alerts: build ## test the alerts and the dashboard with Prometheus (1 min; the f
 drills: export QUORUMKV_TIME_LIMITS := 1
 drills: build ## run every drill at full length, and write the reports to drills/ (45 min)
 	mkdir -p drills
-	cd test && QUORUMKV_DRILLS=$(CURDIR)/drills/$$(date +%Y%m%d-%H%M%S) $(GO) test -count=1 -timeout 90m -v -run 'TestScenarios|TestFiveMembers|TestOverTLS|TestWithPriorities' ./drills
+	cd test && QUORUMKV_DRILLS=$(CURDIR)/drills/$$(date +%Y%m%d-%H%M%S) $(GO) test -count=1 -timeout 90m -v -run 'TestScenarios|TestFiveMembers|TestOverTLS|TestWithPriorities' ./e2e/drills
 	etcd=$$($(PROGRAMS) etcd) && etcd35=$$($(PROGRAMS) etcd3.5) && etcd36=$$($(PROGRAMS) etcd3.6) && cd test && \
 	ETCD_BIN=$$etcd ETCD35_BIN=$$etcd35 ETCD36_BIN=$$etcd36 \
 	QUORUMKV_DRILLS=$(CURDIR)/drills/$$(date +%Y%m%d-%H%M%S) $(GO) test -count=1 -timeout 40m -v \
-	  -exec '$(CGROUP_EXEC) env "PATH=$(PATH)"' ./drills/external
+	  -exec '$(CGROUP_EXEC) env "PATH=$(PATH)"' ./e2e/drills/external
 
 # With cgroup v2, CGROUP_EXEC must start the test in a delegated cgroup; see docs/internals/testing.md.
 memory-limit: build ## test heavy clients against members limited to 512 MiB; options: CASE=NAME, and SEEDS for the drawn cases; needs cgroups (6 min)
 	cd test && QUORUMKV_MEMORY_LIMIT=1 QUORUMKV_MEMORY_LIMIT_SEEDS='$(GIVEN_SEEDS)' QUORUMKV_MEMORY_LIMIT_CRASH_LOOPS='$(findstring crash-loop,$(CASE))' \
-	$(GO) test -count=1 -timeout 40m -v -exec '$(CGROUP_EXEC)' -run '^TestMemoryLimit$$/($(CASE))' ./memorylimit
+	$(GO) test -count=1 -timeout 40m -v -exec '$(CGROUP_EXEC)' -run '^TestMemoryLimit$$/($(CASE))' ./faults/memorylimit
 
 full-disk: build ## test starts, reads and snapshots on full ext4 and XFS volumes; needs root (2 min)
-	QUORUMKV_FULL_DISK=1 QUORUMKV_NO_SKIP=1 $(GO) test -C test -count=1 -timeout 20m -v -exec '$(CGROUP_EXEC)' ./fulldisk
+	QUORUMKV_FULL_DISK=1 QUORUMKV_NO_SKIP=1 $(GO) test -C test -count=1 -timeout 20m -v -exec '$(CGROUP_EXEC)' ./faults/fulldisk
 
 POWER_LOSS = etcd=$$($(PROGRAMS) etcd) && etcdutl=$$($(PROGRAMS) etcdutl) && \
 	released=$$($(PROGRAMS) 0fd1b59c) && uncompressed=$$($(PROGRAMS) c4c9b72) && \
 	server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && \
-	$(GO) test -C test -count=1 -exec '$(CGROUP_EXEC)' ./powercut && \
+	$(GO) test -C test -count=1 -exec '$(CGROUP_EXEC)' ./internal/powercut && \
 	ETCD_BIN=$$etcd ETCDUTL_BIN=$$etcdutl QUORUMKV_BIN=$$server QUORUMCTL_BIN=$${server%/*}/quorumctl \
-	$(GO) test -C test -count=1 -timeout 150m -parallel 4 -v -exec '$(CGROUP_EXEC)' -run '/$(CASE)' ./powerloss -cuts=$(CUTS) \
+	$(GO) test -C test -count=1 -timeout 150m -parallel 4 -v -exec '$(CGROUP_EXEC)' -run '/$(CASE)' ./faults/powerloss -cuts=$(CUTS) \
 	  -released="$$released" -uncompressed="$$uncompressed"
 
 power-loss: CUTS = 20
@@ -316,10 +316,10 @@ endurance: DURATION = 2h
 endurance: export PLATFORMS = linux/$(shell $(GO) env GOARCH)
 endurance: export IMAGES = no
 endurance: dist ## run the playbook's whole setup under random faults; options: DURATION=2h, SEED, EVENTS, MODE, COMMIT, LOGS; needs what make ansible and make patroni need
-	$(GO) test -C test -count=1 -timeout 0 -v -run '^TestStaging$$' ./endurance -duration='$(DURATION)' $(SEED:%=-seed=%) \
+	$(GO) test -C test -count=1 -timeout 0 -v -run '^TestStaging$$' ./faults/endurance -duration='$(DURATION)' $(SEED:%=-seed=%) \
 	  -events='$(EVENTS)' -mode='$(MODE)' -commit='$(COMMIT)' -logs='$(abspath $(LOGS))'
 
-# The suites of test/testbed run as root, so they build nothing themselves. build-releases builds the commits on which the plans in a
+# The suites of test/internal/testbed run as root, so they build nothing themselves. build-releases builds the commits on which the plans in a
 # directory fail. suite-environment enters the module test, and passes the programs and options to the suite that a variable enables.
 build-releases = $(if $(filter release,$(STORED)),$(PROGRAMS) $$(sed -n 's/^fails-on: //p' $(1)/*.yaml | sort -u))
 suite-environment = server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
@@ -328,26 +328,26 @@ suite-environment = server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bi
 
 conditions: PARALLEL = 2
 conditions: build ## compare QuorumKV with etcd in poor conditions and random faults; options: SEEDS, PLANS, FAULT_SEEDS, FAULT_PLANS, STORED, PARALLEL, COMMIT, OLD; needs root (60 min)
-	$(call build-releases,test/conditions/testdata/*)
+	$(call build-releases,test/faults/conditions/testdata/*)
 	etcd=$$($(PROGRAMS) etcd) && $(if $(OLD),old=$$($(PROGRAMS) $(OLD)) &&) $(call suite-environment,QUORUMKV_CONDITIONS) ETCD_BIN=$$etcd \
 	QUORUMKV_CONDITIONS_OLD='$(OLD)' QUORUMKV_CONDITIONS_OLD_BIN=$$old \
 	QUORUMKV_CONDITIONS_FAULT_SEEDS='$(FAULT_SEEDS)' QUORUMKV_CONDITIONS_FAULT_PLANS='$(FAULT_PLANS)' \
-	$(GO) test -count=1 -timeout 0 -p 1 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./hosts ./testbed ./conditions
+	$(GO) test -count=1 -timeout 0 -p 1 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./internal/hosts ./internal/testbed ./faults/conditions
 
 can-stop: PARALLEL = 8
 can-stop: build ## ask status --can-stop under random faults, then stop the member and check the answer; options: SEEDS, PLANS, STORED, PARALLEL, COMMIT; needs root (10 min)
-	$(call build-releases,test/canstop/testdata)
+	$(call build-releases,test/faults/canstop/testdata)
 	$(call suite-environment,QUORUMKV_CAN_STOP) QUORUMKV_NO_SKIP=1 \
-	$(GO) test -count=1 -timeout 0 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./canstop
+	$(GO) test -count=1 -timeout 0 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./faults/canstop
 
 VERDICTS = etcd=$$($(PROGRAMS) etcd) && etcdutl=$$($(PROGRAMS) etcdutl) && $(call suite-environment,QUORUMKV_VERDICTS) \
 	ETCD_BIN=$$etcd ETCDUTL_BIN=$$etcdutl QUORUMKV_VERDICTS_REPORTS='$(abspath $(REPORTS))' \
-	$(GO) test -count=1 -timeout 0 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' -run '^TestVerdicts$$' ./verdicts
+	$(GO) test -count=1 -timeout 0 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' -run '^TestVerdicts$$' ./faults/verdicts
 
 verdicts verdicts-quick: PARALLEL = 8
 verdicts: export QUORUMKV_NO_SKIP := 1
 verdicts: build ## stage drills correctly and wrongly, and check their verdicts; options: SEEDS, PLANS, STORED, PARALLEL, COMMIT, REPORTS; needs root and haproxy (10 min)
-	$(call build-releases,test/verdicts/testdata)
+	$(call build-releases,test/faults/verdicts/testdata)
 	$(VERDICTS)
 
 verdicts-quick: GIVEN_SEEDS = 3,9
@@ -358,23 +358,23 @@ verdicts-quick: build ## run a sample of make verdicts; needs root and haproxy (
 survival: PARALLEL = 4
 survival: build ## compare with etcd which watches, lock waits and elections survive random faults; options: SEEDS, PLANS, STORED, PARALLEL, COMMIT; needs root and golang-etcd-server-dev (10 min)
 	$(PROGRAMS) etcd application3.5 application3.6 application3.7
-	$(call build-releases,test/survival/testdata)
+	$(call build-releases,test/faults/survival/testdata)
 	$(call suite-environment,QUORUMKV_SURVIVAL) QUORUMKV_NO_SKIP=1 \
-	$(GO) test -count=1 -timeout 0 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./survival
+	$(GO) test -count=1 -timeout 0 -parallel $(PARALLEL) -v -exec '$(CGROUP_EXEC)' ./faults/survival
 
 patroni: build ## check that Patroni keeps its primary beside a member with old data; option: COMMIT; needs root, patroni, python3-etcd and postgresql (2 min)
 	server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
-	QUORUMKV_BIN=$$server QUORUMKV_PATRONI=1 $(GO) test -count=1 -timeout 20m -v -exec '$(CGROUP_EXEC)' ./patroni
+	QUORUMKV_BIN=$$server QUORUMKV_PATRONI=1 $(GO) test -count=1 -timeout 20m -v -exec '$(CGROUP_EXEC)' ./deploy/patroni
 
 states: export QUORUMKV_TIME_LIMITS := 1
 states: build ## compare starting and stopping members with etcd's, and restart members under load; option: COMMIT; needs haproxy and python3-etcd3 (7 min)
 	server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && cd test && \
-	QUORUMKV_BIN=$$server QUORUMKV_STATES=1 QUORUMKV_NO_SKIP=1 $(GO) test -count=1 -timeout 20m -parallel 4 -v ./states
+	QUORUMKV_BIN=$$server QUORUMKV_STATES=1 QUORUMKV_NO_SKIP=1 $(GO) test -count=1 -timeout 20m -parallel 4 -v ./e2e/states
 
 availability: OLD = e3aa914e
-availability: build ## measure what a client experiences during faults, on QuorumKV and etcd; options: see test/availability/doc.go; needs root (30 min)
+availability: build ## measure what a client experiences during faults, on QuorumKV and etcd; options: see test/bench/availability/doc.go; needs root (30 min)
 	etcd=$$($(PROGRAMS) etcd) && server=$(if $(COMMIT),$$($(PROGRAMS) $(COMMIT)),$(CURDIR)/bin/quorumkv) && [ -n "$$server" ] && \
-	$(if $(MIXED),old=$$($(PROGRAMS) $(OLD)) &&) cd test/availability && \
+	$(if $(MIXED),old=$$($(PROGRAMS) $(OLD)) &&) cd test/bench/availability && \
 	ETCD_BIN=$$etcd QUORUMKV_BIN=$$server QUORUMCTL_BIN=$${server%/*}/quorumctl QUORUMKV_AVAILABILITY=1 QUORUMKV_NO_SKIP=1 \
 	QUORUMKV_COMMIT='$(COMMIT)' QUORUMKV_OLD='$(if $(MIXED),$(OLD))' \
 	$(GO) test -timeout 0 -args $(SCENARIOS:%='-scenarios=%') $(MEMBERS:%=-members=%) $(SYSTEMS:%=-systems=%) $(PARALLEL:%=-rows=%) \
@@ -382,25 +382,25 @@ availability: build ## measure what a client experiences during faults, on Quoru
 	  $(PUBLISH:%=-publish=%) -logs='$(abspath $(LOGS))'
 
 placement: build ## measure where the leader is after KILLS=20 kills beside a distant tie-breaker, on QuorumKV and etcd; needs root (4 min)
-	etcd=$$($(PROGRAMS) etcd) && cd test/availability && ETCD_BIN=$$etcd QUORUMKV_AVAILABILITY=1 QUORUMKV_NO_SKIP=1 \
+	etcd=$$($(PROGRAMS) etcd) && cd test/bench/availability && ETCD_BIN=$$etcd QUORUMKV_AVAILABILITY=1 QUORUMKV_NO_SKIP=1 \
 	$(GO) test -timeout 0 -run '^Test(Placement|LinkBetweenSites)$$' -args -placement $(KILLS:%=-kills=%) $(PARALLEL:%=-rows=%)
 
 drills-docker: build ## run the split-brain drill in containers; needs Docker (1 min)
-	test/drills/docker.sh
+	test/e2e/drills/docker.sh
 
 machines: build ## run the commands of the operations pages in systemd containers; needs root and systemd-nspawn
 	$(PROGRAMS) etcd etcdutl
-	test/machines/machines.sh
-	test/machines/production.sh
-	test/machines/debian.sh
+	test/deploy/machines/machines.sh
+	test/deploy/machines/production.sh
+	test/deploy/machines/debian.sh
 
 packages: build dist ## install, upgrade and remove the packages in systemd containers; needs root and systemd-nspawn
-	test/machines/packages.sh
+	test/deploy/machines/packages.sh
 
 ansible: export PLATFORMS = linux/$(shell $(GO) env GOARCH)
 ansible: export IMAGES = no
-ansible: dist ## run the Ansible collection over ssh in systemd containers; option: SCENARIOS; needs root and the programs in test/machines/ansible.sh (55 min)
-	test/machines/ansible.sh $(SCENARIOS)
+ansible: dist ## run the Ansible collection over ssh in systemd containers; option: SCENARIOS; needs root and the programs in test/deploy/machines/ansible.sh (55 min)
+	test/deploy/machines/ansible.sh $(SCENARIOS)
 
 ansible-lint: ## build, install and lint the Ansible collection, and test its decisions; needs ansible-lint and mypy (20 s)
 	deploy/ansible/tests/check.sh
@@ -410,7 +410,7 @@ race race-quick: export CGO_ENABLED := 1
 race: ## run all unit tests with the race detector (5 min)
 	$(GO) test -race -count=1 -timeout 30m ./...
 	cd test/tools && $(GO) test -race -count=1 -timeout 30m ./...
-	cd test && $(GO) test -race -count=1 ./internal/planted ./zoo
+	cd test && $(GO) test -race -count=1 ./internal/planted ./faults/zoo
 
 RACING := ./server/... ./transport ./internal/env ./internal/fault ./internal/local ./internal/drill ./internal/drill/load \
 	./internal/drill/localcluster ./cmd/quorumctl/drills/live
@@ -465,7 +465,7 @@ capacity: build ## test a store with SIZE=30 GB of values and MEMBERS=3 under th
 
 bench-kubernetes: build ## benchmark creating objects through a kube-apiserver on QuorumKV and etcd (10 min)
 	$(PROGRAMS) kube-apiserver kubeadm etcd
-	cd test/kubernetes && QUORUMKV_KUBERNETES_ROUNDS=4 $(GO) test -count=1 -timeout 60m -v -run '^TestCreates$$' .
+	cd test/deploy/kubernetes && QUORUMKV_KUBERNETES_ROUNDS=4 $(GO) test -count=1 -timeout 60m -v -run '^TestCreates$$' .
 
 bench-paths: ## run the Go microbenchmarks of the hot paths
 	$(GO) test -run '^$$' -bench . -benchtime 1s ./storage/... ./raftnode/... ./internal/env/... ./transport/...

@@ -34,7 +34,7 @@ var portsTried atomic.Int64
 // unusedAddress returns a port below the ephemeral range, which an outgoing connection cannot take before the member listens there.
 func unusedAddress(t *testing.T) (address string) {
 	t.Helper()
-	const first, count = 14_000, 6_000 // package test/cluster begins at 20,000
+	const first, count = 14_000, 6_000 // package test/internal/cluster begins at 20,000
 	testkit.Eventually(t, "a free port", func() bool {
 		address = fmt.Sprint("127.0.0.1:", first+(int64(os.Getpid())*500+portsTried.Add(1))%count)
 		l, err := net.Listen("tcp", address)

@@ -15,7 +15,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 )
 
-// FieldNames has the names that protobuf lacks, as JSON. test/kubernetes/fieldnames generates it.
+// FieldNames has the names that protobuf lacks, as JSON. test/deploy/kubernetes/fieldnames generates it.
 //
 //go:embed fieldnames.json
 var FieldNames []byte

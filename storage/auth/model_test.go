@@ -20,7 +20,7 @@ import (
 // TestModel leads a State and a model through the same random requests. After each one they must agree on its error, on all users and
 // roles, and on what random users may do. The rows of all changes must load as the same State, and no State may ever change.
 //
-// The model is ours. Whether etcd agrees is a question for test/differential.
+// The model is ours. Whether etcd agrees is a question for test/e2e/differential.
 func TestModel(t *testing.T) {
 	seen := map[error]bool{}
 	testkit.RunSeeds(t, 30, func(t *testing.T, rng *rand.Rand) {

@@ -13,8 +13,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumkv/quorumkv/test/cluster"
-	"github.com/quorumkv/quorumkv/test/hosts"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/hosts"
 )
 
 // The cloud rows measure small writes beside heavy work, on aged files and on volumes with limits.

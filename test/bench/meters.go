@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // Names of the figures of a diskMeter. All are per member and second.

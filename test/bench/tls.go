@@ -7,7 +7,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/certs/issue"
 	"github.com/quorumkv/quorumkv/internal/certs/pemfile"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // security is TLS between clients and members and among members, all of which need a certificate.

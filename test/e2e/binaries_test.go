@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // quorumctlPath fails when the tool was not built: a test that nobody runs finds nothing. QUORUMCTL_SKIP=1 says that it

@@ -16,7 +16,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // stopBehind stops a member that has the value "old" for the key "primary", and then sets the key to "new".

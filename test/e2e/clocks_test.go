@@ -12,7 +12,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/server/drillpb"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // Every member accepts the tokens of every other member, although their wall clocks differ by more than the lifetime of a token.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 	"github.com/quorumkv/quorumkv/test/internal/planted"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestRemoveTheDead: `quorumctl member remove --dead` finds the leader through any member, and removes who is dead once it gets the token.

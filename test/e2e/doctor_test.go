@@ -21,7 +21,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/fault"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestComingFromEtcd brings etcd's keys over with a snapshot, and then by starting on etcd's directory with other flags.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestEveryFileOfASingleMember damages each file in turn, in both layouts. The member must start, or exit with an error that names the file

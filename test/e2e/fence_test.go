@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // recoverInPlace follows docs/disaster-recovery.md for a stopped member, and gives it --join as the manual recommends for every member.

@@ -21,7 +21,7 @@ import (
 	"github.com/gorilla/websocket"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestGateway runs the scripts of testdata/gateway, each on a fresh cluster of one. The expected output was written by

@@ -12,7 +12,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/internal/drill/admin"
 	"github.com/quorumkv/quorumkv/internal/fault"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // In each cluster, the first member runs a different build than the other two.

@@ -14,7 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/internal/drill/admin"
 	"github.com/quorumkv/quorumkv/internal/fault"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // awaitOutput repeats a quorumctl command until it has an exit code, and output that matches a pattern.

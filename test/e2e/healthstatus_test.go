@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestHealthAndStatus kills one leader after another. Exactly the running members are healthy while they are a quorum, and none afterwards.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/fakeserver"
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 func TestFailedProxyIsNamed(t *testing.T) {

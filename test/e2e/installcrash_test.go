@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestCrashDuringInstallAcrossBuilds kills a follower at each stage of a snapshot's installation, and restarts it with the other build.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestKillUnderLoad kills nodes with SIGKILL while clients write and read: the leader, a follower, a majority. Nothing

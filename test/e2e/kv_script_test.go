@@ -9,8 +9,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
-	"github.com/quorumkv/quorumkv/test/script"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/script"
 )
 
 // TestKVScripts runs the scripts of testdata/kv on every node of a cluster. The expected output was written by etcd.

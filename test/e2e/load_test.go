@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
-	"github.com/quorumkv/quorumkv/test/workload"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/workload"
 )
 
 // ackTimeout bounds the wait for progress once a majority runs. Promise L1 is ten election timeouts; twice that leaves

@@ -13,7 +13,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/certs/issue"
 	"github.com/quorumkv/quorumkv/internal/certs/pemfile"
 	"github.com/quorumkv/quorumkv/internal/local"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestLocalClusterOverTLS pastes into a shell what `quorumkv cluster --tls` says, and starts it again when a certificate is old.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestLocalClusterWithUsers: `quorumkv cluster` has no password, and shows all the same who leads. It says what to do before nodes come or go.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 func grant(t *testing.T, c *cluster.Cluster, node int) int64 {

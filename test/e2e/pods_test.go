@@ -18,7 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // podsEnv has TestPodsThroughALife played: `make pods` sets it.

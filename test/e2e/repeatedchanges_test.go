@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/storage/backend"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestRestartAfterTwoDeletions compacts at a transaction that deletes a key twice. As in etcd, a range without an upper bound passes

@@ -10,7 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // These tests type the recipe of docs/production.md, "Stop a member", on three hosts at once.

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/quorumkv/quorumkv/internal/dev/fakesnapshot"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // leaveBackup writes a snapshot of an etcd, in which the key old is 1, with padding of that size.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // catchUpLimit is generous for a store of some 20 MB; a follower that raft has forgotten in its snapshot state exceeds it.

@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestUpgradeDocument types the commands of docs/upgrades.md, "Rolling upgrade", on a cluster under load.

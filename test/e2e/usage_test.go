@@ -11,7 +11,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestUsageOfManyKeys measures 1,000,000 keys if time limits are enforced, and a tenth of that otherwise.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestMembersWithUsers changes the members of a cluster while authentication is on. Newcomers have no password: each says what root has to

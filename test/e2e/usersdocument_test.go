@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestUsersDocument runs the commands of docs/authentication.md, "Password authentication". They lead from an empty cluster to one in which

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // TestTornWAL injures the log of a killed node where a crash may: beyond what was synced. The node must start, cut the

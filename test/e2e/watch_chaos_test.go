@@ -12,8 +12,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
-	"github.com/quorumkv/quorumkv/test/cluster"
-	"github.com/quorumkv/quorumkv/test/workload"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/workload"
 )
 
 const (

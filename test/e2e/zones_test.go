@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
 // startZones starts one member in each of the zones, which prefer east and avoid cloud.

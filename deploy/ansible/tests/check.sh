@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the collection, installs it outside the checkout, lints that copy, checks the types, and runs the unit tests.
-# test/machines/ansible.sh runs the playbooks.
+# test/deploy/machines/ansible.sh runs the playbooks.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

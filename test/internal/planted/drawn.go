@@ -8,8 +8,8 @@ import (
 
 // The tests that draw their data from a seed, as directories of the repository.
 const (
-	Skewed      = "test/skewed"
-	MemoryLimit = "test/memorylimit"
+	Skewed      = "test/e2e/skewed"
+	MemoryLimit = "test/faults/memorylimit"
 )
 
 // Drawn is a seed that finds a bug, although its test was not written for that bug.

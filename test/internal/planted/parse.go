@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-const bugFiles = "test/zoo/bugs/*/*.txt"
+const bugFiles = "test/faults/zoo/bugs/*/*.txt"
 
 // Bugs reads all planted bugs.
 func (t Tree) Bugs() ([]Bug, error) {

@@ -1,5 +1,5 @@
-// Package planted implements mutation testing: it reads the planted bugs in test/zoo/bugs, and builds programs and tests that contain one.
-// The command test/zoo checks that every bug is detected.
+// Package planted implements mutation testing: it reads the planted bugs in test/faults/zoo/bugs, and builds programs and tests that contain one.
+// The command test/faults/zoo checks that every bug is detected.
 //
 // No bug is in the product's code, not even behind a switch. A bug is a list of edits, and the go command compiles the edited files in
 // place of the real ones (go build -overlay). Each edit must match exactly once, so a bug cannot silently lose its effect when the code
@@ -26,9 +26,9 @@
 //	drill NAME FLAG...      The drill reports that a guarantee in one of the bug's "violates" lines is violated. It must name the
 //	                        operations that prove the violation, unless the bug has the line "operations: none".
 //	lifecycle COMMAND       With the bug in cmd/quorumkv or cmd/quorumctl, the lifecycle test fails the check in the "violates" line,
-//	                        at the first step that completes the bug's "scenario". See test/lifecycle.
+//	                        at the first step that completes the bug's "scenario". See test/e2e/lifecycle.
 //
-// A bug may also have the line "drawn: PACKAGE SEED MESSAGE". With the bug in the server, that seed of test/skewed or test/memorylimit fails
+// A bug may also have the line "drawn: PACKAGE SEED MESSAGE". With the bug in the server, that seed of test/e2e/skewed or test/faults/memorylimit fails
 // with the message. "zoo -drawn" checks these lines.
 package planted
 

@@ -80,7 +80,7 @@ func TestParseRejectsMistakes(t *testing.T) {
 	for _, c := range []struct{ old, new, want string }{
 		{"bug: b\n", "", "f.txt:1: the first line"},
 		{"what: w\n", "", `"what" line`},
-		{"sim", "sim\ndrawn: test/skewed 5", `"drawn" needs`},
+		{"sim", "sim\ndrawn: test/e2e/skewed 5", `"drawn" needs`},
 		{"sim", "fuzz", "detector"},
 		{"sim", "sim 1 2", "detector"},
 		{"sim", "test server", "detector"},

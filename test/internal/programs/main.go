@@ -14,8 +14,8 @@ import (
 	"path/filepath"
 	"regexp"
 
-	"github.com/quorumkv/quorumkv/test/clientretry"
-	"github.com/quorumkv/quorumkv/test/cluster"
+	"github.com/quorumkv/quorumkv/test/e2e/clientretry"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
 	"github.com/quorumkv/quorumkv/test/internal/planted"
 )
 

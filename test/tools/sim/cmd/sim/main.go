@@ -4,7 +4,7 @@
 //	go run -C test/tools ./sim/cmd/sim -seed 42 -trace    the same, told message by message
 //	go run -C test/tools ./sim/cmd/sim -seeds 1..1000     many, on all cores; with -quiet only failures and totals
 //	go run -C test/tools ./sim/cmd/sim -for 30m           seeds from the first of -seeds on, for a given time
-//	go run -C test ./zoo -bug NAME -- -seeds 1..100    with a planted bug
+//	go run -C test ./faults/zoo -bug NAME -- -seeds 1..100    with a planted bug
 //
 // The last line for a seed is "seed N: ok, trace hash H" or "seed N: VIOLATION ...", and then the exit code is 1. Seeds
 // that are multiples of 100 run twice and must give the same trace.
@@ -45,7 +45,7 @@ type options struct {
 func (o options) repeat(seed uint64, horizon time.Duration) string {
 	command := "go run -C test/tools ./sim/cmd/sim"
 	if o.planted != "" {
-		command = "go run -C test ./zoo -bug " + o.planted + " --"
+		command = "go run -C test ./faults/zoo -bug " + o.planted + " --"
 	}
 	return fmt.Sprintf("%s -seed %d -horizon %v -trace", command, seed, horizon)
 }
@@ -78,7 +78,7 @@ func run(args []string, out, errs io.Writer) int {
 	f.DurationVar(&o.duration, "for", 0, "go on with the next seeds until this much time has passed")
 	f.IntVar(&o.procs, "procs", runtime.NumCPU(), "processes that share the seeds")
 	f.BoolVar(&o.worker, "worker", false, "print totals for a parent process")
-	f.StringVar(&o.planted, "planted", "", "the name of the bug that test/zoo has built into this program")
+	f.StringVar(&o.planted, "planted", "", "the name of the bug that test/faults/zoo has built into this program")
 	if err := f.Parse(args); err != nil {
 		return 2
 	}

@@ -11,7 +11,7 @@ import (
 func TestRepeatPlantsTheBug(t *testing.T) {
 	for planted, want := range map[string]string{
 		"":                 "go run -C test/tools ./sim/cmd/sim -seed 7 -horizon 2s -trace",
-		"ack-before-fsync": "go run -C test ./zoo -bug ack-before-fsync -- -seed 7 -horizon 2s -trace",
+		"ack-before-fsync": "go run -C test ./faults/zoo -bug ack-before-fsync -- -seed 7 -horizon 2s -trace",
 	} {
 		if got := (options{planted: planted}).repeat(7, 2*time.Second); got != want {
 			t.Errorf("%q, want %q", got, want)

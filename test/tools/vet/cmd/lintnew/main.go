@@ -1,6 +1,6 @@
 // Command lintnew runs staticcheck on a module of the repository, except for the files that exempt.txt lists.
 //
-//	go run -C test/tools ./vet/cmd/lintnew test/chart
+//	go run -C test/tools ./vet/cmd/lintnew test/deploy/chart
 //
 // The directory is relative to the root of the repository. test/tools/go.mod pins the version of staticcheck.
 package main

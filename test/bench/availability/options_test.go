@@ -1,0 +1,99 @@
+package availability
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
+)
+
+const defaultKills = 20
+
+// The Makefile sets these flags from its variables.
+var (
+	scenarioList = flag.String("scenarios", faults, "names, patterns or groups of scenarios")
+	memberList   = flag.String("members", "3,5", "cluster sizes")
+	systemList   = flag.String("systems", "quorumkv,etcd", "servers")
+	parallelRows = flag.Uint("rows", 3, "rows that run at a time")
+	duration     = flag.Duration("duration", 0, "duration of each fault, in place of the scenario's")
+	kills        = flag.Uint("kills", defaultKills, "number of repeated kills or freezes")
+	secure       = flag.Bool("secure", false, "use mTLS and authentication")
+	keepAlive    = flag.Bool("keepalive", false, "set the client's gRPC keep-alive")
+	mixed        = flag.Int("mixed", 0, "number of QuorumKV members that run the program of -old")
+	oldServer    = flag.String("old", "", "path of an earlier release's server")
+	publishing   = flag.Bool("publish", false, "write the results into the manual")
+	logDir       = flag.String("logs", "", "directory for server logs and request traces")
+)
+
+// otherOptions returns the options of the make target that were given, and that affect the result of a row.
+func otherOptions() (options string) {
+	flag.Visit(func(f *flag.Flag) {
+		if slices.Contains([]string{"systems", "duration", "kills", "secure", "keepalive", "mixed"}, f.Name) {
+			options += fmt.Sprintf(" %s=%s", strings.ToUpper(f.Name), f.Value)
+		}
+	})
+	for _, name := range []string{"COMMIT", "OLD"} {
+		if commit := os.Getenv("QUORUMKV_" + name); commit != "" {
+			options += fmt.Sprintf(" %s=%s", name, commit)
+		}
+	}
+	return options
+}
+
+func selectPrograms(t *testing.T) (programs []cluster.Program) {
+	for name := range strings.SplitSeq(*systemList, ",") {
+		switch name {
+		case "quorumkv":
+			programs = append(programs, cluster.QuorumKV(t))
+		case "etcd":
+			programs = append(programs, cluster.Etcd(t))
+		default:
+			t.Fatalf("SYSTEMS has %q: want quorumkv or etcd", name)
+		}
+	}
+	return programs
+}
+
+func selectRows(t *testing.T) (rows []*row) {
+	patterns := strings.Split(*scenarioList, ",")
+	for _, pattern := range patterns {
+		if !slices.ContainsFunc(scenarios, func(sc scenario) bool { return sc.matches(pattern) }) {
+			t.Fatalf("SCENARIOS has %q: want %s, %s, %s or some of %v", pattern, faults, stability, published, scenarios)
+		}
+	}
+	for size := range strings.SplitSeq(*memberList, ",") {
+		members, err := strconv.Atoi(size)
+		if err != nil || members < 3 {
+			t.Fatalf("MEMBERS has %q: want 3 or more", size)
+		}
+		for _, sc := range scenarios {
+			if members >= sc.minMembers && (sc.setups == "" || members == 3) && slices.ContainsFunc(patterns, sc.matches) {
+				rows = append(rows, &row{scenario: sc, members: members})
+			}
+		}
+	}
+	if len(rows) == 0 {
+		t.Fatalf("the scenarios %s do not run with %s members", *scenarioList, *memberList)
+	}
+	return rows
+}
+
+// The groups of scenarios.
+const faults, stability, published = "faults", "stability", "published"
+
+func (sc scenario) matches(pattern string) bool {
+	if pattern == faults || pattern == stability {
+		return sc.stable == (pattern == stability)
+	}
+	if pattern == published {
+		return sc.isPublished()
+	}
+	matched, _ := path.Match(pattern, sc.name) // a malformed pattern matches nothing
+	return matched
+}

@@ -1,0 +1,59 @@
+// Package chart renders the Helm chart in deploy/chart with Helm's own engine. The manifests in deploy/kubernetes are made from it.
+package chart
+
+import (
+	"fmt"
+	"strings"
+
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/chart/common/util"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	"helm.sh/helm/v4/pkg/engine"
+)
+
+const (
+	directory = "../../../deploy/chart"
+	release   = "quorumkv"
+)
+
+// Rendered has the text that each template makes, by the name of its file.
+type Rendered map[string]string
+
+// Render is what `helm install quorumkv deploy/chart` does with these values, short of installing the objects.
+func Render(values map[string]any) (Rendered, error) { return renderFor(nil, values) }
+
+// renderFor renders an upgrade in a cluster that the templates can look objects up in, or an installation if cluster is nil.
+func renderFor(cluster engine.ClientProvider, values map[string]any) (Rendered, error) {
+	c, err := loader.Load(directory)
+	if err != nil {
+		return nil, err
+	}
+	options := common.ReleaseOptions{Name: release, Namespace: "default", Revision: 1, IsInstall: cluster == nil, IsUpgrade: cluster != nil}
+	all, err := util.ToRenderValues(c, values, options, common.DefaultCapabilities)
+	if err != nil {
+		return nil, err
+	}
+	var texts map[string]string
+	if cluster == nil {
+		texts, err = engine.Render(c, all)
+	} else {
+		texts, err = engine.RenderWithClientProvider(c, all, cluster)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r := Rendered{}
+	for path, text := range texts {
+		r[path[strings.LastIndex(path, "/")+1:]] = strings.TrimSpace(text)
+	}
+	return r, nil
+}
+
+// Manifests are the files for `kubectl apply`, by name. They leave out the job that only `helm install --wait` needs.
+func (r Rendered) Manifests() map[string]string {
+	const head = "# Generated from deploy/chart by `make manifests`.\n"
+	return map[string]string{
+		"quorumkv.yaml": head + fmt.Sprintf("%s\n---\n%s\n---\n%s\n", r["services.yaml"], r["statefulset.yaml"], r["protection.yaml"]),
+		"backup.yaml":   head + r["backup.yaml"] + "\n",
+	}
+}

@@ -1,0 +1,58 @@
+#!/usr/bin/env bash
+# Usage: ansible.sh [SCENARIO...]
+#        ansible.sh hosts COUNT
+#        ansible.sh staging DIRECTORY patroni|auth [COMMIT]
+#
+# Installs the Ansible collection of "make dist" on a workstation, and runs its playbooks over ssh as a user with sudo. The scenarios are
+# in ansible/scenarios.sh and ansible/history.sh, and each can run alone. SEED repeats their random choices, and LOGS names a directory
+# for the playbooks' output.
+#
+# "hosts" only starts the workstation and up to seven bare hosts, and keeps them until the script is ended. Each instance of the script has
+# its own network, so several can run together.
+#
+# "staging" is for test/faults/endurance; see ansible/staging.sh.
+set -euo pipefail
+cd "$(dirname "$0")/../../.."
+
+all=(bootstrap setting refusals halt quota certificates copies rotation drills reboot grow replace restore adopt five groups upgrade interrupt custom)
+if [ "${1:-}" = hosts ]; then
+	[[ ${2:-} == [1-7] ]] || { echo "ansible: hosts needs a count from 1 to 7" >&2; exit 2; }
+elif [ "${1:-}" != staging ]; then
+	for name in "$@"; do
+		[[ " ${all[*]} " == *" $name "* ]] || { echo "ansible: unknown scenario '$name'; the scenarios are: ${all[*]}" >&2; exit 2; }
+	done
+fi
+compgen -G 'dist/quorumkv-cluster-*.tar.gz' >/dev/null || { echo "ansible: run make dist first" >&2; exit 1; }
+
+. test/deploy/machines/boot.sh
+for program in ansible-playbook sshd ssh sudo shutdown jq openssl nft haproxy prometheus promtool rpm age-keygen; do
+	command -v $program >/dev/null || skip "there is no $program"
+done
+. test/deploy/machines/assert.sh
+. test/deploy/machines/member.sh
+. test/deploy/machines/ansible/hosts.sh
+. test/deploy/machines/ansible/playbook.sh
+. test/deploy/machines/ansible/scenarios.sh
+. test/deploy/machines/ansible/history.sh
+
+start_workstation
+if [ "${1:-}" = hosts ]; then
+	bare_hosts $(seq -f kv%g "$2")
+	echo "The hosts kv1 to kv$2 are at 10.0.0.1 to 10.0.0.$2. To discard them: kill $$"
+	echo "Log in to the workstation, which has ~/dist: nsenter --target ${leader[workstation]} --all runuser --login deployer"
+	allow_reboots_while true
+fi
+
+seed=${SEED:-$(cksum <<<"${QUORUMKV_SEED_BASE:-}" | cut -d ' ' -f 1)}
+user "$(page $guide ansible-galaxy | grep -v '^make dist')" >/dev/null
+if [ "${1:-}" = staging ]; then
+	. test/deploy/machines/ansible/staging.sh "${@:2}"
+	exit
+fi
+[ $# -gt 0 ] || set -- "${all[@]}"
+for scenario in "$@"; do
+	echo "ansible: $scenario; to repeat it: SEED=$seed make ansible SCENARIOS=$scenario"
+	RANDOM=$seed began=$SECONDS cpu_before=$(cpu_seconds)
+	"scenario_$scenario"
+	echo "ansible: $scenario passed in $((SECONDS - began)) s, with $(($(cpu_seconds) - cpu_before)) s of CPU at load $(cut -d ' ' -f 1 /proc/loadavg)"
+done

@@ -1,0 +1,228 @@
+package fulldisk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/test/internal/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/hosts"
+)
+
+const (
+	mib     = 1 << 20
+	timeout = time.Minute
+)
+
+func TestMain(m *testing.M) {
+	hosts.Isolate()
+	os.Exit(m.Run())
+}
+
+// member is the only member of a cluster.
+type member struct {
+	*cluster.Node
+	t       *testing.T
+	cluster *cluster.Cluster
+	blobs   int // acknowledged writes
+}
+
+func newMember(t *testing.T) *member {
+	if os.Getenv("QUORUMKV_FULL_DISK") == "" {
+		t.Skip("run make full-disk")
+	}
+	hosts.Require(t)
+	c := cluster.New(t, cluster.Config{Nodes: 1})
+	return &member{Node: c.Nodes[0], t: t, cluster: c}
+}
+
+// blob returns a key and its incompressible value.
+func blob(i int) (key, value string) {
+	b := make([]byte, 25_000)
+	_, _ = rand.NewChaCha8([32]byte{byte(i), byte(i >> 8)}).Read(b)
+	return fmt.Sprintf("blob/%05d", i), string(b)
+}
+
+// write adds a large value, and overwrites a small one beside it.
+func (m *member) write() {
+	ctx, cancel := context.WithTimeout(m.t.Context(), timeout)
+	defer cancel()
+	_, err := m.cluster.Client(0).Txn(ctx).Then(clientv3.OpPut("head", fmt.Sprint(m.blobs)), clientv3.OpPut(blob(m.blobs))).Commit()
+	testkit.Must(m.t, err)
+	m.blobs++
+}
+
+func (m *member) await(line string) {
+	m.t.Helper()
+	if _, ok := m.AwaitLog(line, timeout); !ok {
+		m.t.Fatalf("the member did not log %q", line)
+	}
+}
+
+func (m *member) quorumctl(args ...string) string {
+	m.t.Helper()
+	r := cluster.Run(m.t, cluster.Quorumctl(m.t), args, timeout)
+	if r.Code != 0 {
+		m.t.Fatalf("quorumctl %v: exit code %d\n%s%s", args, r.Code, r.Stdout, r.Stderr)
+	}
+	return r.Stdout
+}
+
+func (m *member) expectBlobs(count int) {
+	m.t.Helper()
+	ctx, cancel := context.WithTimeout(m.t.Context(), timeout)
+	defer cancel()
+	for i := range count {
+		key, value := blob(i)
+		r, err := m.cluster.Client(0).Get(ctx, key)
+		if err != nil || len(r.Kvs) != 1 || string(r.Kvs[0].Value) != value {
+			m.t.Fatalf("%s of %d is missing or differs: %v", key, count, err)
+		}
+	}
+}
+
+// expectRescue reads the last acknowledged write, and finds all of them in a restored snapshot.
+func (m *member) expectRescue() {
+	m.t.Helper()
+	key, value := blob(m.blobs - 1)
+	if !strings.Contains(m.quorumctl("--endpoints", m.ClientURL(), "--command-timeout=1m", "get", "--consistency", "s", key), value) {
+		m.t.Fatalf("a serializable read lacks %s", key)
+	}
+	file, restored := filepath.Join(m.t.TempDir(), "snapshot.db"), newMember(m.t)
+	m.quorumctl("--endpoints", m.ClientURL(), "snapshot", "save", file)
+	m.quorumctl("snapshot", "restore", file, "--data-dir", restored.Dir, "--name", restored.Name,
+		"--initial-cluster", restored.Name+"="+restored.PeerURL(), "--initial-advertise-peer-urls", restored.PeerURL())
+	restored.Restart()
+	restored.expectBlobs(m.blobs)
+	restored.Stop()
+}
+
+// freePreallocated takes the unused space from the WAL, so that a start can free as little as after a full segment.
+func (m *member) freePreallocated() {
+	const script = `cd "$0"/wal && rm -f next.tmp prepare.tmp && for f in *.log; do
+		cp --sparse=always $f copy && mv copy $f || exit; done; sync -f .`
+	if r := cluster.Run(m.t, "/bin/sh", []string{"-c", script, m.Dir}, timeout); r.Code != 0 {
+		m.t.Fatal(r.Stderr)
+	}
+}
+
+// exhaust extends a file until not even one more block fits.
+func exhaust(t *testing.T, filler *os.File) {
+	for bytes := int64(64 * mib); bytes >= 4096; {
+		info, err := filler.Stat()
+		testkit.Must(t, err)
+		if err = syscall.Fallocate(int(filler.Fd()), 0, info.Size(), bytes); errors.Is(err, syscall.ENOSPC) {
+			bytes, err = bytes/2, filler.Sync()
+		}
+		testkit.Must(t, err)
+	}
+}
+
+// startWithoutSpace restarts the member until it cannot free enough for a new segment.
+func (m *member) startWithoutSpace(filler *os.File) {
+	segments := func() string { return fmt.Sprint(filepath.Glob(filepath.Join(m.Dir, "wal", "*.log"))) }
+	for range 8 {
+		if m.Running() {
+			m.Kill()
+		}
+		exhaust(m.t, filler)
+		before := segments()
+		m.Start()
+		if m.await(`"leader"`); segments() == before {
+			return
+		}
+	}
+	m.t.Fatal("the starts still find space for a segment")
+}
+
+// The volume and the WAL segment are full, there is no ballast, and the state file lacks acknowledged writes.
+func TestNoFreeSpace(t *testing.T) {
+	for _, kind := range []string{"ext4", "xfs"} {
+		t.Run(kind, func(t *testing.T) {
+			m := newMember(t)
+			hosts.MountVolume(t, m.Dir, 320*mib, "mkfs."+kind, "-q")
+			t.Cleanup(m.End)
+			m.Set("--disk-ballast-bytes=-1", "--backend-batch-interval=1h")
+			m.Restart()
+			for range 100 {
+				m.write()
+			}
+			filler, err := os.Create(filepath.Join(m.Dir, ".filler"))
+			testkit.Must(t, err)
+			defer filler.Close()
+			m.Kill()
+			m.freePreallocated()
+			for range 2 {
+				m.startWithoutSpace(filler)
+				m.await("WAL writes are waiting for space")
+				m.expectRescue()
+				m.await("the state file will be committed when space is available")
+			}
+			testkit.Must(t, filler.Truncate(0))
+			m.await("disk has space again")
+			m.AwaitReady()
+			m.expectBlobs(m.blobs)
+			m.Stop()
+			m.quorumctl("check", "files", m.Dir)
+		})
+	}
+}
+
+// An upgrade ends the state in which one compaction has filled the volume.
+func TestWedgedByAnEarlierRelease(t *testing.T) {
+	m := newMember(t)
+	old, err := cluster.Released("f55bf04e")
+	testkit.Must(t, err)
+	volume := hosts.MountExt4(t, m.Dir, 768*mib)
+	t.Cleanup(m.End)
+	m.Set("--disk-ballast-bytes=16777216")
+	m.Use(old.Server)
+	m.Restart()
+	for range 8000 {
+		m.write()
+	}
+	m.Stop() // the next start removes the spare WAL segments
+	m.Restart()
+	volume.Fill(60 * mib)
+	m.quorumctl("--endpoints", m.ClientURL(), "compaction", fmt.Sprint(m.cluster.Revision(0)))
+	m.await("disk is full")
+	m.Kill()
+	// A start can still use a preallocated segment.
+	for starts := 0; ; starts++ {
+		volume.Fill(0)
+		m.Start()
+		if _, ready := m.AwaitLog("ready to serve", timeout); !ready {
+			break
+		}
+		if m.Kill(); starts == 5 {
+			t.Fatal("the earlier release is not wedged")
+		}
+	}
+	if output := strings.Join(m.AwaitExit(time.Now(), timeout).Output, "\n"); !strings.Contains(output, "no space left") {
+		t.Fatalf("the earlier release has failed for another reason:\n%s", output)
+	}
+
+	m.Use(cluster.QuorumKV(t))
+	m.Restart()
+	m.expectBlobs(m.blobs)
+	m.expectRescue()
+
+	volume.Reset()
+	for _, program := range []cluster.Program{old.Server, cluster.QuorumKV(t)} { // a rollback and a second upgrade
+		m.Kill()
+		m.quorumctl("check", "files", m.Dir)
+		m.Use(program)
+		m.Restart()
+		m.expectBlobs(m.blobs)
+	}
+}

@@ -1,0 +1,10 @@
+package testbed
+
+import "github.com/quorumkv/quorumkv/test/internal/hosts"
+
+// ShapeClients is like [Testbed.Shape], for both directions of the links between the test process and the members.
+func (b *Testbed) ShapeClients(link hosts.Link) {
+	for _, m := range b.Members {
+		b.endOnHeal(b.links.impair(withClients(m, Step{}), link))
+	}
+}
