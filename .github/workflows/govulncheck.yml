@@ -22,4 +22,6 @@ jobs:
         with:
           go-version: 1.26.x
           check-latest: true # the standard library is checked too
-      - run: make vulncheck
+      # govulncheck is pinned here and not in go.mod, so that users of the module do not depend on it.
+      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...
+      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -C test/tools ./...

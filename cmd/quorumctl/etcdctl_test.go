@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -21,15 +22,20 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/fakeserver"
 )
 
+var (
+	referenceEtcd    = flag.String("etcd", "", "the etcd with which TestAgainstEtcdctl compares")
+	referenceEtcdctl = flag.String("etcdctl", "", "the etcdctl with which TestAgainstEtcdctl and TestScripts compare")
+)
+
 // TestAgainstEtcdctl runs every command line below with etcdctl against one etcd and with quorumctl against another
 // that has seen the same commands, and compares standard output, the exit code and the Error: line. It needs the two
-// real programs, which "make compare" builds and names in REFERENCE_ETCD and REFERENCE_ETCDCTL.
+// real programs, which the suite compare builds and names in -etcd and -etcdctl.
 //
 // What it established is kept in golden files, so the other tests of this package need neither.
 func TestAgainstEtcdctl(t *testing.T) {
-	etcd, etcdctl := os.Getenv("REFERENCE_ETCD"), os.Getenv("REFERENCE_ETCDCTL")
+	etcd, etcdctl := *referenceEtcd, *referenceEtcdctl
 	if etcd == "" || etcdctl == "" {
-		t.Skip("REFERENCE_ETCD and REFERENCE_ETCDCTL name no programs to compare with")
+		t.Skip("-etcd and -etcdctl name no programs to compare with; run make suite NAME=compare")
 	}
 	theirs := startEtcd(t, etcd, etcdctl)
 	ours := startEtcd(t, etcd, etcdctl)

@@ -30,7 +30,7 @@ import (
 
 // TestScripts runs the command lines in testdata against the fake server and compares everything a script can see: the
 // requests sent, standard output and error, and the exit code. `go test -run TestScripts -rewrite` writes what is
-// printed now into the files. With REFERENCE_ETCDCTL=/path/etcdctl, that program must send and print the same, unless
+// printed now into the files. With -etcdctl=/path/etcdctl, that program must send and print the same, unless
 // the script says why not.
 //
 // The commands of a script:
@@ -63,7 +63,7 @@ func TestScripts(t *testing.T) {
 		places := map[string]string{"$SERVER": f.Address, "$DEAD": fakeserver.DeadAddress(t), "$MUTE": fakeserver.MuteAddress(t),
 			"$DIR": t.TempDir()}
 		secureServers(t, places)
-		etcdctl := os.Getenv("REFERENCE_ETCDCTL")
+		etcdctl := *referenceEtcdctl
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			switch d.Cmd {
 			case "run":

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 // runCapacity runs a capacity test, checks that it leaves no files, and returns its exit code and its output.
@@ -35,9 +37,7 @@ func TestCapacityNeedsSpace(t *testing.T) {
 
 // TestCapacity runs the capacity test at a tiny size, also with faults that it must report.
 func TestCapacity(t *testing.T) {
-	if os.Getenv("QUORUMKV_BENCH_ROWS") == "" {
-		t.Skip("starts clusters: QUORUMKV_BENCH_ROWS=1, or make bench-rows")
-	}
+	testkit.SkipIfShort(t, "starts clusters")
 	var interrupt context.CancelFunc
 	for _, tc := range []struct {
 		name    string

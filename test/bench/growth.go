@@ -71,7 +71,7 @@ func measureGrowth(ctx context.Context, h *host, o options) {
 // measured separately from the main tables, possibly with another build.
 func publishGrowth(dir, intro string, done []grown) error {
 	text := &strings.Builder{}
-	fmt.Fprintf(text, "# Scaling benchmarks\n\n`make bench-growth` writes this page. It uses the minimal client; see [Benchmarks](../benchmarks.md).\n\n%s",
+	fmt.Fprintf(text, "# Scaling benchmarks\n\n`make bench BENCH=-growth` writes this page. It uses the minimal client; see [Benchmarks](../benchmarks.md).\n\n%s",
 		intro)
 	for _, g := range done {
 		if err := g.draw(dir); err != nil {

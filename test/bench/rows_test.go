@@ -2,6 +2,7 @@ package main
 
 import (
 	"compress/gzip"
+	"flag"
 	"fmt"
 	"io"
 	"math"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 	"github.com/quorumkv/quorumkv/test/internal/kubeload"
 )
@@ -47,13 +49,12 @@ func tinySize() size {
 	}
 }
 
+var rowPrefix = flag.String("prefix", "", "run only the rows whose names begin with this text")
+
 // TestRows runs every row at a tiny size, so that none rots. It asserts no times: that a figure is there and is a number is
 // all that a busy machine allows to say.
-// QUORUMKV_BENCH_PREFIX selects rows by the beginning of their names.
 func TestRows(t *testing.T) {
-	if os.Getenv("QUORUMKV_BENCH_ROWS") == "" {
-		t.Skip("takes two minutes: QUORUMKV_BENCH_ROWS=1, or make bench-rows")
-	}
+	testkit.SkipIfShort(t, "takes minutes")
 	code := newHost(testOutput{t}).run(func(h *host) {
 		b := newBench(t.Context(), h, tinySize())
 		b.shared = true
@@ -62,7 +63,7 @@ func TestRows(t *testing.T) {
 			b.program(name) // a build must not count towards a row's time limit
 		}
 		for _, r := range rows {
-			if !strings.HasPrefix(r.name, os.Getenv("QUORUMKV_BENCH_PREFIX")) {
+			if !strings.HasPrefix(r.name, *rowPrefix) {
 				continue
 			}
 			unavailable := b.prepare(r)

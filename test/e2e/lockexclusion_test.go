@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,18 +20,19 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
+var soak = flag.Duration("soak", 0, "the least time for which TestMutualExclusion and TestWatchersAndLeasesUnderChaos inject faults")
+
 // TestMutualExclusion counts the holders of locks and elections while members are killed, stopped and paused, and while clients time
 // out, cancel and retry with the same lease. No lease expires, so a holder must keep its key until it releases it.
 //
-// The test runs every fault once, and repeats them for the duration in QUORUMKV_SOAK. After each fault it waits until every client
+// The test runs every fault once, and repeats them for the duration in the flag -soak. After each fault it waits until every client
 // has been the holder again, so a slow machine makes it longer, but does not reduce its coverage.
 func TestMutualExclusion(t *testing.T) {
 	t.Parallel()
 	if cluster.Server(t).IsEtcd() {
 		t.Skip("etcd's cleanup of a canceled call can delete the holder's key")
 	}
-	duration, err := time.ParseDuration(cmp.Or(os.Getenv("QUORUMKV_SOAK"), "0s"))
-	testkit.Must(t, err)
+	duration := *soak
 	rng := testkit.Rand(t)
 	c := cluster.Start(t, cluster.Config{InMemory: true})
 

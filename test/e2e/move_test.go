@@ -3,10 +3,9 @@ package e2e
 import (
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -18,24 +17,19 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
-// moveKeysEnv is how many keys TestMove moves, in three rounds then.
-const moveKeysEnv = "QUORUMKV_MOVE_KEYS"
+var moveKeys = flag.Int("move-keys", 0, "the number of keys that TestMove moves, in three rounds")
 
 // TestMove moves the data of a running etcd with three members to QuorumKV, by the steps of docs/migrate-from-etcd.md, and to a new etcd with
 // etcd's own tools. It prints how long the writers pause: from their last write to the old cluster to the first one that the new cluster
 // has acknowledged.
 //
-//	QUORUMKV_MOVE_KEYS=1000000 go test -count=1 -timeout 0 -v -run '^TestMove$' ./e2e
+//	go test -count=1 -timeout 0 -v -run '^TestMove$' ./e2e -move-keys=1000000
 func TestMove(t *testing.T) {
 	t.Parallel()
 	onlyQuorumKV(t)
 	keys, rounds := 3000, 1
-	if text := os.Getenv(moveKeysEnv); text != "" {
-		var err error
-		rounds = 3
-		if keys, err = strconv.Atoi(text); err != nil {
-			t.Fatalf("%s: %v", moveKeysEnv, err)
-		}
+	if *moveKeys > 0 {
+		keys, rounds = *moveKeys, 3
 	}
 	old := cluster.Start(t, cluster.Config{Program: cluster.Etcd(t), Flags: []string{"--quota-backend-bytes=8589934592"}})
 	fillOld(t, old, keys)

@@ -21,9 +21,6 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
-// podsEnv has TestPodsThroughALife played: `make pods` sets it.
-const podsEnv = "QUORUMKV_PODS"
-
 // statefulSet is what these tests need of the one in deploy/kubernetes, and job of a CronJob or a Job there.
 type statefulSet struct {
 	Metadata struct{ Name string }
@@ -200,9 +197,7 @@ func TestPods(t *testing.T) {
 // TestPodsThroughALife: while clients write, every pod loses its volume once, the set grows to five and shrinks again, and all pods are
 // updated in Kubernetes' order. Nothing that was acknowledged is lost.
 func TestPodsThroughALife(t *testing.T) {
-	if os.Getenv(podsEnv) == "" {
-		t.Skipf("takes a minute: %s=1, or make pods", podsEnv)
-	}
+	testkit.SkipIfShort(t, "takes a minute")
 	onlyQuorumKV(t)
 	_, seed := newRand(t)
 	p := newPods(t)
@@ -251,9 +246,6 @@ func TestPodsThroughALife(t *testing.T) {
 
 // TestPodsRestored: the commands of the jobs in deploy/kubernetes save a cluster, and restore it with data for the first pod alone.
 func TestPodsRestored(t *testing.T) {
-	if os.Getenv(podsEnv) == "" {
-		t.Skipf("%s=1, or make pods", podsEnv)
-	}
 	onlyQuorumKV(t)
 	p := newPods(t)
 	p.StartAll()

@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"math/rand/v2"
-	"os"
 	"sync"
 	"testing"
 	"time"
@@ -17,7 +16,6 @@ import (
 )
 
 const (
-	chaosEnv     = "QUORUMKV_CHAOS"
 	chaosTime    = 30 * time.Second
 	watchers     = 200
 	leases       = 1000
@@ -37,18 +35,13 @@ func leaseSlack() time.Duration {
 // TestWatchersAndLeasesUnderChaos: 200 watchers and 1,000 leases while nodes are killed, paused and restarted in turn.
 // Afterwards a watch of the full history proves that each watcher was told every revision of its prefix, whole, once and
 // in order, that no progress ran ahead, that no lease died before its time and none of those that nobody renewed lived on,
-// and that each took all its keys in one revision. QUORUMKV_CHAOS is how long it goes on, 30 s otherwise.
+// and that each took all its keys in one revision. The flag -soak can make it longer than 30 s.
 func TestWatchersAndLeasesUnderChaos(t *testing.T) {
 	duration := chaosTime
 	if testing.Short() {
 		duration = 10 * time.Second
 	}
-	if text := os.Getenv(chaosEnv); text != "" {
-		var err error
-		if duration, err = time.ParseDuration(text); err != nil {
-			t.Fatalf("%s: %v", chaosEnv, err)
-		}
-	}
+	duration = max(duration, *soak)
 	rng, seed := newRand(t)
 	c := cluster.Start(t, cluster.Config{Flags: []string{progressFlag}})
 	c.Leader()

@@ -5,9 +5,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 if ! lint=$(command -v ansible-lint) || ! command -v mypy >/dev/null; then
-	echo "ansible-lint: skipped: it needs ansible-lint and mypy"
-	[ -z "${QUORUMKV_NO_SKIP:-}" ]
-	exit
+	echo "ansible-lint: this check needs ansible-lint and mypy" >&2
+	exit 1
 fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -25,11 +25,11 @@ func Size[N any](short, full N) N {
 	return full
 }
 
-// SkipIfShort leaves a test out of "make test". The reason says what makes the test expensive.
+// SkipIfShort leaves a test out of the runs with -short, such as "make test". The reason says what makes the test expensive.
 func SkipIfShort(t testing.TB, reason string) {
 	t.Helper()
 	if testing.Short() {
-		t.Skipf("%s; make test-full runs it", reason)
+		t.Skipf("%s, so -short omits it", reason)
 	}
 }
 

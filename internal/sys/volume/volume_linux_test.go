@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Only an empty volume is claimed. Whether it then belongs to the server is tested in containers: make drills-docker.
+// Only an empty volume is claimed. Whether it then belongs to the server is tested in containers: make suite NAME=drills-docker.
 func TestVolumeRefuses(t *testing.T) {
 	dir := t.TempDir()
 	for path, want := range map[string]string{

@@ -10,24 +10,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 	"github.com/quorumkv/quorumkv/test/internal/hosts"
 	"github.com/quorumkv/quorumkv/test/internal/testbed"
 )
 
-const enableEnv = "QUORUMKV_AVAILABILITY"
-
 func TestMain(m *testing.M) {
-	if os.Getenv(enableEnv) != "" {
-		hosts.Isolate()
-	}
+	hosts.Isolate()
 	os.Exit(m.Run())
 }
 
 func TestAvailability(t *testing.T) {
-	if os.Getenv(enableEnv) == "" {
-		t.Skip("takes minutes: run make availability")
-	}
+	testkit.SkipIfShort(t, "takes minutes")
 	hosts.Require(t)
 	programs, rows := selectPrograms(t), selectRows(t)
 	if *publishing {

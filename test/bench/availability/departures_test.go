@@ -2,7 +2,6 @@ package availability
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"slices"
 	"sync"
@@ -16,8 +15,6 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/planted"
 	"github.com/quorumkv/quorumkv/test/internal/testbed"
 )
-
-var measureDepartures = flag.Bool("departures", false, "measure the gain of the optional departures from etcd's Raft")
 
 // departure is an optimization of Raft that etcd does not have.
 type departure struct {
@@ -66,9 +63,7 @@ var departures = []departure{
 // TestDepartures measures the median put through a follower of three members, with and without each departure. Both builds run at the
 // same time, so that other load on the machine affects both.
 func TestDepartures(t *testing.T) {
-	if !*measureDepartures {
-		t.Skip("takes minutes: see the package comment")
-	}
+	testkit.SkipIfShort(t, "takes minutes")
 	hosts.Require(t)
 	tree, err := planted.FindTree()
 	testkit.Must(t, err)

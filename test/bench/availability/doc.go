@@ -52,7 +52,7 @@
 // This command builds the server with and without follower-side commit and proposing during a slow sync. It prints the median latency of
 // 25 puts a second through a follower of three members, and takes four minutes:
 //
-//	QUORUMKV_AVAILABILITY=1 go test -C test/bench/availability -timeout 0 -run 'TestDepartures$' -args -departures
+//	make suite NAME=departures
 //
 // # Columns
 //

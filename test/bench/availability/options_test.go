@@ -3,7 +3,6 @@ package availability
 import (
 	"flag"
 	"fmt"
-	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -11,11 +10,12 @@ import (
 	"testing"
 
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
+	"github.com/quorumkv/quorumkv/test/internal/testbed"
 )
 
 const defaultKills = 20
 
-// The Makefile sets these flags from its variables.
+// The package comment describes these flags as options of make.
 var (
 	scenarioList = flag.String("scenarios", faults, "names, patterns or groups of scenarios")
 	memberList   = flag.String("members", "3,5", "cluster sizes")
@@ -25,8 +25,8 @@ var (
 	kills        = flag.Uint("kills", defaultKills, "number of repeated kills or freezes")
 	secure       = flag.Bool("secure", false, "use mTLS and authentication")
 	keepAlive    = flag.Bool("keepalive", false, "set the client's gRPC keep-alive")
-	mixed        = flag.Int("mixed", 0, "number of QuorumKV members that run the program of -old")
-	oldServer    = flag.String("old", "", "path of an earlier release's server")
+	mixed        = flag.Int("mixed", 0, "number of QuorumKV members that run the release in -old")
+	oldRelease   = flag.String("old", "e3aa914e", "commit of an earlier release")
 	publishing   = flag.Bool("publish", false, "write the results into the manual")
 	logDir       = flag.String("logs", "", "directory for server logs and request traces")
 )
@@ -34,16 +34,11 @@ var (
 // otherOptions returns the options of the make target that were given, and that affect the result of a row.
 func otherOptions() (options string) {
 	flag.Visit(func(f *flag.Flag) {
-		if slices.Contains([]string{"systems", "duration", "kills", "secure", "keepalive", "mixed"}, f.Name) {
+		if slices.Contains([]string{"systems", "duration", "kills", "secure", "keepalive", "mixed", "old"}, f.Name) {
 			options += fmt.Sprintf(" %s=%s", strings.ToUpper(f.Name), f.Value)
 		}
 	})
-	for _, name := range []string{"COMMIT", "OLD"} {
-		if commit := os.Getenv("QUORUMKV_" + name); commit != "" {
-			options += fmt.Sprintf(" %s=%s", name, commit)
-		}
-	}
-	return options
+	return options + testbed.CommitOption()
 }
 
 func selectPrograms(t *testing.T) (programs []cluster.Program) {

@@ -98,7 +98,9 @@ func (s *system) layOut(program cluster.Program, sc scenario) {
 				m.Set("--disk-ballast-bytes=-1")
 			}
 			if i < *mixed {
-				m.Use(cluster.Program{Name: program.Name, Path: *oldServer})
+				old, err := cluster.Released(*oldRelease)
+				testkit.Must(s.t, err)
+				m.Use(old.Server)
 			}
 		}
 	}

@@ -2,7 +2,6 @@ package availability
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"slices"
 	"sync"
@@ -16,8 +15,6 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/hosts"
 	"github.com/quorumkv/quorumkv/test/internal/testbed"
 )
-
-var placement = flag.Bool("placement", false, "measure leader placement with a distant tie-breaker")
 
 // siteOf has the zone of each member.
 var siteOf = []string{"east", "east", "west", "west", "cloud"}
@@ -39,9 +36,7 @@ type placementResult struct {
 
 // TestPlacement kills the leader of five members in two nearby sites and a distant tie-breaker, each time on a new cluster.
 func TestPlacement(t *testing.T) {
-	if !*placement {
-		t.Skip("takes minutes: run make placement")
-	}
+	testkit.SkipIfShort(t, "takes minutes")
 	hosts.Require(t)
 	programs := selectPrograms(t)
 	results := make([][]placementResult, len(programs))
@@ -149,9 +144,7 @@ func killPreferredLeader(t *testing.T, program cluster.Program) (r placementResu
 
 // TestLinkBetweenSites drops all packets between the two main sites. A member at each must accept writes again.
 func TestLinkBetweenSites(t *testing.T) {
-	if !*placement {
-		t.Skip("needs root: run make placement")
-	}
+	testkit.SkipIfShort(t, "needs root")
 	hosts.Require(t)
 	program := cluster.QuorumKV(t)
 	s := startSites(t, program)

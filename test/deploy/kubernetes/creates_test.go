@@ -4,13 +4,12 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,8 +26,7 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
-// roundsEnv sets how often each store is measured. Without it, nothing is.
-const roundsEnv = "QUORUMKV_KUBERNETES_ROUNDS"
+var rounds = flag.Int("rounds", 4, "how often TestCreates measures each store")
 
 const (
 	objects     = 10_000
@@ -47,13 +45,9 @@ const (
 // members and speaks TLS. It fails if a create fails or a watcher misses one, and if the machine does other work in all tries of a turn. It
 // never fails because of a time.
 func TestCreates(t *testing.T) {
-	rounds, err := strconv.Atoi(os.Getenv(roundsEnv))
-	if err != nil || rounds < 1 {
-		t.Skipf("set %s to the number of turns that each store gets: make bench-kubernetes", roundsEnv)
-	}
 	stores := []cluster.Program{cluster.QuorumKV(t), cluster.Etcd(t)}
 	var p99s [2][]time.Duration
-	for round := range rounds {
+	for round := range *rounds {
 		for i, store := range stores {
 			if !t.Run(fmt.Sprintf("%s-%d", store.Name, round+1), func(t *testing.T) {
 				times := undisturbedCreates(t, store)

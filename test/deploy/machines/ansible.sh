@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Usage: ansible.sh [SCENARIO...]
+# Usage: ansible.sh [--time-limits] [SCENARIO...]
 #        ansible.sh hosts COUNT
 #        ansible.sh staging DIRECTORY patroni|auth [COMMIT]
 #
@@ -14,6 +14,11 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
+time_limits=
+if [ "${1:-}" = --time-limits ]; then
+	time_limits=yes
+	shift
+fi
 all=(bootstrap setting refusals halt quota certificates copies rotation drills reboot grow replace restore adopt five groups upgrade interrupt custom)
 if [ "${1:-}" = hosts ]; then
 	[[ ${2:-} == [1-7] ]] || { echo "ansible: hosts needs a count from 1 to 7" >&2; exit 2; }
@@ -26,7 +31,7 @@ compgen -G 'dist/quorumkv-cluster-*.tar.gz' >/dev/null || { echo "ansible: run m
 
 . test/deploy/machines/boot.sh
 for program in ansible-playbook sshd ssh sudo shutdown jq openssl nft haproxy prometheus promtool rpm age-keygen; do
-	command -v $program >/dev/null || skip "there is no $program"
+	command -v $program >/dev/null || cannot_run "there is no $program"
 done
 . test/deploy/machines/assert.sh
 . test/deploy/machines/member.sh
@@ -51,7 +56,7 @@ if [ "${1:-}" = staging ]; then
 fi
 [ $# -gt 0 ] || set -- "${all[@]}"
 for scenario in "$@"; do
-	echo "ansible: $scenario; to repeat it: SEED=$seed make ansible SCENARIOS=$scenario"
+	echo "ansible: $scenario; to repeat it: SEED=$seed make suite NAME=ansible SCENARIOS=$scenario"
 	RANDOM=$seed began=$SECONDS cpu_before=$(cpu_seconds)
 	"scenario_$scenario"
 	echo "ansible: $scenario passed in $((SECONDS - began)) s, with $(($(cpu_seconds) - cpu_before)) s of CPU at load $(cut -d ' ' -f 1 /proc/loadavg)"

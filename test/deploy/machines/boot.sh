@@ -1,15 +1,13 @@
 # Machines with a systemd of their own, for the scripts beside this one. Each is a container with this machine's files below its own, in a
-# network that nothing else is in. Needs root and systemd-nspawn; where they cannot run, the script says so and passes,
-# unless QUORUMKV_NO_SKIP is set.
+# network that nothing else is in. Needs root and systemd-nspawn.
 
-skip() {
-	echo "$(basename "$0" .sh): skipped: $1"
-	[ -z "${QUORUMKV_NO_SKIP:-}" ] || exit 1
-	exit 0
+cannot_run() {
+	echo "$(basename "$0" .sh): cannot run: $1" >&2
+	exit 1
 }
-[ "$(id -u)" = 0 ] || skip "only root can start containers"
+[ "$(id -u)" = 0 ] || cannot_run "only root can start containers"
 for program in systemd-nspawn nsenter ip; do
-	command -v $program >/dev/null || skip "there is no $program"
+	command -v $program >/dev/null || cannot_run "there is no $program"
 done
 
 repository=$PWD work=$(mktemp -d) net=quorumkv-$$
@@ -97,10 +95,10 @@ power_on() {
 		if [ -n "${leader[$1]}" ] && on "$1" 'systemctl is-active --quiet machine.target' 2>/dev/null; then
 			return
 		fi
-		kill -0 "${container[$1]}" 2>/dev/null || skip "no container starts here: $(tail -n 1 "$at/console")"
+		kill -0 "${container[$1]}" 2>/dev/null || cannot_run "no container starts here: $(tail -n 1 "$at/console")"
 		sleep 0.2
 	done
-	skip "systemd does not come up in a container here"
+	cannot_run "systemd does not come up in a container here"
 }
 
 # destroy NAME powers a machine off and discards its files.

@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../../.."
 
 debs=${ETCD_DEBS:-$work}
 if [ -z "${ETCD_DEBS:-}" ]; then
-	command -v apt-get >/dev/null || skip "there is no apt-get"
+	command -v apt-get >/dev/null || cannot_run "there is no apt-get"
 	(cd "$debs" && apt-get download etcd-server etcd-client)
 fi
 

@@ -13,9 +13,9 @@ cd "$(dirname "$0")/../../.."
 
 . test/deploy/machines/boot.sh
 for program in containerd ctr runc nft openssl jq apt-get; do
-	command -v $program >/dev/null || skip "there is no $program"
+	command -v $program >/dev/null || cannot_run "there is no $program"
 done
-docker version >/dev/null 2>&1 || skip "no Docker engine responds"
+docker version >/dev/null 2>&1 || cannot_run "no Docker engine responds"
 . test/deploy/machines/cluster.sh
 . test/deploy/machines/images.sh
 . test/deploy/machines/nodes.sh

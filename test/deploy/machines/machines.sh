@@ -50,9 +50,9 @@ echo "machines: a removed member stays down, also after a reboot"
 on kv3 'if systemctl start quorumkv; then exit 1; fi
 	test "$(systemctl is-active quorumkv)" = failed # and not "activating", as before a restart'
 
-etcd=${XDG_CACHE_HOME:-$HOME/.cache}/quorumkv-test # where make machines builds it
+etcd=${XDG_CACHE_HOME:-$HOME/.cache}/quorumkv-test # where the suite machines builds it
 if [ ! -x "$etcd/etcd" ] || [ ! -x "$etcd/etcdutl" ]; then
-	skip "the migration needs etcd, which make machines builds"
+	cannot_run "the migration needs etcd, which make suite NAME=machines builds"
 fi
 echo "machines: migration from etcd, and back"
 cp "$etcd/etcd" "$etcd/etcdutl" "$work/other/root/usr/local/bin/"

@@ -7,7 +7,7 @@ cd "$(dirname "$0")/../../.."
 
 . test/deploy/machines/boot.sh
 for program in jq age-keygen prometheus promtool; do
-	command -v $program >/dev/null || skip "there is no $program"
+	command -v $program >/dev/null || cannot_run "there is no $program"
 done
 . test/deploy/machines/cluster.sh
 

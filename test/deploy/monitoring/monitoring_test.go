@@ -30,7 +30,7 @@ func alerts(t *testing.T) []Alert {
 	return all
 }
 
-// TestAlerts: who is called is told what is wrong and where it says what to do. promtool tests each alert, see make alerts.
+// TestAlerts: who is called is told what is wrong and where it says what to do. promtool tests each alert, see make suite NAME=alerts.
 func TestAlerts(t *testing.T) {
 	const page = "https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#"
 	anchors, tests := Anchors(read(t, "docs/alerts.md")), read(t, "deploy/prometheus/quorumkv.test.yml")
@@ -69,7 +69,7 @@ var metric = regexp.MustCompile(`\b(?:quorumkv|etcd|grpc_server|process|go|os)_[
 // backupMetricsFile declares the metrics of quorumctl backup run.
 const backupMetricsFile = "cmd/quorumctl/backups/metrics.go"
 
-// TestMetricsExist: the alerts and the dashboard use only metrics of the members or of the continuous backup. `make alerts` checks with
+// TestMetricsExist: the alerts and the dashboard use only metrics of the members or of the continuous backup. `make suite NAME=alerts` checks with
 // Prometheus that each query finds something.
 func TestMetricsExist(t *testing.T) {
 	n := cluster.Start(t, cluster.Config{Nodes: 1, InMemory: true, Flags: []string{"--zone=east"}}).Nodes[0]

@@ -111,9 +111,7 @@ func switchOver(t *testing.T, from *node) {
 // A member misses a switchover, and returns with its peer port blocked. The other members then restart in turn, which makes Patroni
 // try the remaining endpoints in a random order.
 func TestPrimarySurvivesMemberWithOldData(t *testing.T) {
-	if os.Getenv("QUORUMKV_PATRONI") == "" {
-		t.Skip("run make patroni")
-	}
+	testkit.SkipIfShort(t, "takes minutes")
 	const wantedTries, maxRestarts = 3, 40
 	c := cluster.Start(t, cluster.Config{})
 	first := startNode(t, "first", c)

@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"encoding/binary"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -29,8 +30,7 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/s3test"
 )
 
-// historyEnv is the size in MB of the history that TestRestoreAtFullSize restores.
-const historyEnv = "QUORUMKV_RESTORE_HISTORY_MB"
+var historyMB = flag.Int("history-mb", 100, "the size of the history that TestRestoreAtFullSize restores")
 
 const valueBytes = 2000
 
@@ -134,14 +134,10 @@ func TestRestoreOfALongChain(t *testing.T) {
 	})
 }
 
-// TestRestoreAtFullSize restores gigabytes of history over 50 MB of live data on a volume of 400 MB.
+// TestRestoreAtFullSize restores a history over 50 MB of live data on a volume of 400 MB. In the release gate, the history has 2 GB.
 func TestRestoreAtFullSize(t *testing.T) {
-	megabytes, err := strconv.Atoi(os.Getenv(historyEnv))
-	if err != nil {
-		t.Skipf("set %s, for example to 2000", historyEnv)
-	}
 	to, h := encrypted(t, objstore.NewDir(t.TempDir()), nil)
-	restoreOnVolume(t, overwrites{cluster: 1, began: someDay, keys: 25_000, seconds: megabytes / 10, inSecond: 5000}, to, h, 400e6)
+	restoreOnVolume(t, overwrites{cluster: 1, began: someDay, keys: 25_000, seconds: *historyMB / 10, inSecond: 5000}, to, h, 400e6)
 }
 
 // restoreOnVolume restores a tenth of a chain and then all of it, with the temporary files on the same small volume.

@@ -2,6 +2,7 @@ package browser
 
 import (
 	"context"
+	"flag"
 	"net/url"
 	"os"
 	"os/exec"
@@ -151,12 +152,12 @@ func evaluate[T any](t *testing.T, p *page, script string) T {
 	return result
 }
 
-const screenshotsEnv = "QUORUMKV_SCREENSHOTS"
+var screenshotDir = flag.String("screenshots", "", "save screenshots in this directory")
 
 // screenshot keeps a picture of the whole page if somebody wants to see it.
 func (p *page) screenshot(t *testing.T, name string) {
 	t.Helper()
-	dir := os.Getenv(screenshotsEnv)
+	dir := *screenshotDir
 	if dir == "" {
 		return
 	}

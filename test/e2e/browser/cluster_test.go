@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -324,7 +323,7 @@ func TestUserSeesHisPrefix(t *testing.T) {
 // screenshots are of one page in all views, if somebody wants to see them.
 func (p *page) screenshots(t *testing.T, name string) {
 	t.Helper()
-	if os.Getenv(screenshotsEnv) == "" {
+	if *screenshotDir == "" {
 		return
 	}
 	for _, v := range views {

@@ -1,11 +1,12 @@
 package differential
 
 import (
+	"cmp"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 	"testing"
 	"time"
 
@@ -16,15 +17,18 @@ import (
 )
 
 const (
-	requestsEnv = "QUORUMKV_DIFFERENTIAL_REQUESTS"
-	soakEnv     = "QUORUMKV_SOAK"
-
-	defaultRequests = 20_000 // `make compare` sends more
+	defaultRequests = 52_000
 	shortRequests   = 3000
 	fullRun         = 50_000 // so many requests meet every wanted kind
 	historyRequests = 2000
 	shrinkBudget    = 2 * time.Minute
 	reportedSteps   = 25 // of a history that could not be shrunk
+)
+
+var (
+	requestCount = flag.Uint64("requests", 0, "the number of random requests, in place of each test's default")
+	actCount     = flag.Int("acts", defaultActs, "the number of random acts in TestStreams")
+	soakTime     = flag.Duration("soak", 0, "the least time for which the random tests continue")
 )
 
 // TestDifferential runs random histories against etcd and QuorumKV and compares every answer.
@@ -39,7 +43,7 @@ func TestDifferential(t *testing.T) {
 
 // campaign is how many histories a test plays, and what they have to meet.
 type campaign struct {
-	requests uint64 // without the variable
+	requests uint64 // without the flag -requests
 	full     uint64 // so many requests meet every wanted kind
 	extra    uint64 // at most, for what chance left out of a full run
 	wanted   []string
@@ -49,20 +53,14 @@ type campaign struct {
 // campaign plays random histories until one is answered differently, or there were enough.
 func (r *runner) campaign(t *testing.T, c campaign) {
 	r.skewed = true
-	requests := setting(t, requestsEnv, c.requests)
+	requests := cmp.Or(*requestCount, c.requests)
 	if testing.Short() {
 		requests = min(requests, shortRequests)
 	}
 	seed := testkit.Seed(t)
-	var soak time.Duration
-	if text := os.Getenv(soakEnv); text != "" {
-		var err error
-		if soak, err = time.ParseDuration(text); err != nil {
-			t.Fatalf("%s: %v", soakEnv, err)
-		}
-	}
+	soak := *soakTime
 	repeat := func(seed, requests uint64) string {
-		return fmt.Sprintf("%s=%d %s=%d go test -count=1 -run '^%s$' ./e2e/differential", testkit.SeedEnv, seed, requestsEnv, requests, t.Name())
+		return fmt.Sprintf("%s=%d go test -count=1 -run '^%s$' ./e2e/differential -requests=%d", testkit.SeedEnv, seed, t.Name(), requests)
 	}
 	begin := time.Now()
 	unfinished := func() bool {
@@ -180,17 +178,4 @@ func report(t *testing.T, s *shrinker, name string) {
 		t.Error(err)
 	}
 	t.Errorf("this is in %s; replay: go test -count=1 -run TestReplay/%s ./e2e/differential", path, name)
-}
-
-func setting(t *testing.T, name string, otherwise uint64) uint64 {
-	t.Helper()
-	text := os.Getenv(name)
-	if text == "" {
-		return otherwise
-	}
-	v, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return v
 }

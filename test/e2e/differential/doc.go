@@ -45,6 +45,6 @@
 // services; a model knows whose call has to be answered when, and every answer is compared.
 //
 //	go test -count=1 -v ./e2e/differential                                 # 52,000 requests, about two minutes
-//	QUORUMKV_SOAK=30m go test -count=1 -timeout 0 -run '^(TestDifferential|TestUsers|TestStreams)$' ./e2e/differential
+//	go test -count=1 -timeout 0 -run '^(TestDifferential|TestUsers|TestStreams)$' ./e2e/differential -soak=30m
 //	go test -count=1 -run TestReplay/failed-42.txt ./e2e/differential
 package differential

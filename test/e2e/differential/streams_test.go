@@ -18,7 +18,6 @@ import (
 )
 
 const (
-	actsEnv     = "QUORUMKV_DIFFERENTIAL_ACTS"
 	defaultActs = 2000
 	shortActs   = 400
 	fullActs    = 2000 // so many acts meet every wanted kind
@@ -34,19 +33,13 @@ const progressFlag = "--watch-progress-notify-interval=100ms"
 
 // TestStreams runs random histories of requests and watches against etcd and the server under test.
 func TestStreams(t *testing.T) {
-	acts := int(setting(t, actsEnv, defaultActs))
+	acts := *actCount
 	if testing.Short() {
 		acts = min(acts, shortActs)
 	}
 	seed := testkit.Seed(t)
-	var soak time.Duration
-	if text := os.Getenv(soakEnv); text != "" {
-		var err error
-		if soak, err = time.ParseDuration(text); err != nil {
-			t.Fatalf("%s: %v", soakEnv, err)
-		}
-	}
-	t.Logf("repeat with: cd test && %s=%d %s=%d go test -count=1 -run '^TestStreams$' ./e2e/differential", testkit.SeedEnv, seed, actsEnv, acts)
+	soak := *soakTime
+	t.Logf("repeat with: cd test && %s=%d go test -count=1 -run '^TestStreams$' ./e2e/differential -acts=%d", testkit.SeedEnv, seed, acts)
 	stage := newStage(t)
 	begin := time.Now()
 	done := 0
@@ -62,7 +55,7 @@ func TestStreams(t *testing.T) {
 			continue
 		}
 		t.Errorf("history %d: %v", n, err)
-		t.Errorf("as it was: %s=%d %s=%d go test -count=1 -run '^TestStreams$' ./e2e/differential", testkit.SeedEnv, seed+n, actsEnv, length)
+		t.Errorf("as it was: %s=%d go test -count=1 -run '^TestStreams$' ./e2e/differential -acts=%d", testkit.SeedEnv, seed+n, length)
 		shorter, base, err := stage.shrink(played, base, shrinkBudget)
 		if err == nil {
 			t.Errorf("it did not come back when it was repeated: it depends on timing. The history was:\n%s",

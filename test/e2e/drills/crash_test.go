@@ -32,7 +32,7 @@ func TestLocalDrillReportsCrash(t *testing.T) {
 
 	code, output := drill.AwaitExit(limit)
 	r := parseReport(t, dir)
-	if code != 1 || r.Verdict != report.Missed || acceptable(r) || !strings.Contains(r.Summary, "exited unexpectedly") {
+	if code != 1 || r.Verdict != report.Missed || Acceptable(r) || !strings.Contains(r.Summary, "exited unexpectedly") {
 		t.Errorf("exit code %d, verdict %s: %s\n%s", code, r.Verdict, r.Summary, output)
 	}
 	if crashes := crashesIn(t, dir, r); len(crashes) != 2 {

@@ -20,7 +20,7 @@ func TestSplitBrainFollowsTheElectionTimeout(t *testing.T) {
 	got := quorumctl(t, "drill", "split-brain", "--endpoints", strings.Join(c.Endpoints(), ","),
 		"--drills-token", "token-of-n3 token-of-n1 token-of-n2", "--rounds", "1", "--duration", "1s", "--report", dir)
 	r := readReport(t, dir)
-	if !acceptable(r) || r.Rounds[0].Next == r.Rounds[0].Leader {
+	if !Acceptable(r) || r.Rounds[0].Next == r.Rounds[0].Leader {
 		t.Errorf("the drill did not pass with a new leader: %+v\n%s%s", r.Rounds, got.stdout, got.stderr)
 	}
 	if !slices.ContainsFunc(r.Marks, func(m report.Mark) bool { return m.Bound == "<= 14.00 s" }) {

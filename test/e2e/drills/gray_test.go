@@ -29,7 +29,7 @@ func TestGrayFailureDependsOnRedirects(t *testing.T) {
 				"--rounds", "1", "--duration", "1s", "--clients", "2", "--report", dir)
 			r := readReport(t, dir)
 			stuck := strings.Contains(got.stdout, "waiting for the client with all endpoints to recover")
-			if acceptable(r) != recovers || stuck == recovers || len(r.Violations) > 0 || !strings.Contains(got.stdout, "median put") {
+			if Acceptable(r) != recovers || stuck == recovers || len(r.Violations) > 0 || !strings.Contains(got.stdout, "median put") {
 				t.Errorf("want a report on the client, and recovery = %t:\n%s%s", recovers, got.stderr, got.stdout)
 			}
 			left, err := c.Client().Get(t.Context(), drill.Prefix, clientv3.WithPrefix())
@@ -56,7 +56,7 @@ func TestGrayFailureWithPassword(t *testing.T) {
 	dir := reportDir(t)
 	got := quorumctl(t, "drill", "gray-failure", "--endpoints", c.Endpoints()[0], "--drills-token", token, "--user", "root:secret",
 		"--rounds", "2", "--duration", "1s", "--clients", "2", "--report", dir)
-	if !acceptable(readReport(t, dir)) {
+	if !Acceptable(readReport(t, dir)) {
 		t.Errorf("the client has not recovered:\n%s%s", got.stderr, got.stdout)
 	}
 }

@@ -33,7 +33,7 @@ func TestFailoverDrillDoesNotDelayPlacement(t *testing.T) {
 	t.Parallel()
 	const secondWaitingPeriod = 30 * time.Second
 	c, r := drillRunning(t, nil, "failover", "--rounds", "3", "--duration", "1s", "--clients", "3")
-	if !acceptable(r) {
+	if !Acceptable(r) {
 		t.Fatal(r.Summary)
 	}
 	losses := map[string]int{}
@@ -60,7 +60,7 @@ func TestDiskFullReportsItsEffect(t *testing.T) {
 	} {
 		t.Run(flag, func(t *testing.T) {
 			_, r := drillRunning(t, []string{flag}, "disk-full", "--duration", "6s")
-			if !acceptable(r) || !strings.Contains(strings.Join(r.Notes, "\n"), note) {
+			if !Acceptable(r) || !strings.Contains(strings.Join(r.Notes, "\n"), note) {
 				t.Errorf("%s with the notes %q, want %q", r.Verdict, r.Notes, note)
 			}
 		})
@@ -71,7 +71,7 @@ func TestDiskFullReportsItsEffect(t *testing.T) {
 func TestDiskFullWithoutEffectDoesNotPass(t *testing.T) {
 	t.Parallel()
 	_, r := drillRunning(t, []string{"--disk-ballast-bytes=-1"}, "disk-full", "--duration", "1s", "--clients", "3")
-	if acceptable(r) || !strings.Contains(strings.Join(r.Notes, "\n"), "the full disk to cause") {
+	if Acceptable(r) || !strings.Contains(strings.Join(r.Notes, "\n"), "the full disk to cause") {
 		t.Errorf("%s with the notes %q", r.Verdict, r.Notes)
 	}
 }

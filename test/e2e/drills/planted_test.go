@@ -9,7 +9,7 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/planted"
 )
 
-// TestPlantedBugs is the short form of `make zoo`, which tries the other bugs too.
+// TestPlantedBugs is the short form of `make suite NAME=zoo`, which tries the other bugs too.
 func TestPlantedBugs(t *testing.T) {
 	tree, err := planted.FindTree()
 	testkit.Must(t, err)

@@ -86,7 +86,7 @@ func TestIntendedOutageRunsWithPasswords(t *testing.T) {
 	t.Parallel()
 	c := withPasswords(t)
 	_, wait := startDrill(t, c.Endpoints(), "majority-down", "--user=root:secret")
-	if r := wait(); !acceptable(r) || r.Figures.LongestPause < 7*time.Second {
+	if r := wait(); !Acceptable(r) || r.Figures.LongestPause < 7*time.Second {
 		t.Errorf("%s with a pause of %v: %s", r.Verdict, r.Figures.LongestPause, r.Summary)
 	}
 	for _, n := range c.Nodes {

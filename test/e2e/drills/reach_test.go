@@ -60,7 +60,7 @@ func TestEqualNamesBehindLoadBalancer(t *testing.T) {
 	for _, m := range r.Cluster.Members {
 		labels[m.Name] = true
 	}
-	if !acceptable(r) || len(labels) != 3 {
+	if !Acceptable(r) || len(labels) != 3 {
 		t.Errorf("%s on %+v: %s", r.Verdict, r.Cluster.Members, r.Summary)
 	}
 }

@@ -2,6 +2,8 @@ package drills
 
 import (
 	"bytes"
+	"cmp"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,7 +16,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/drill/report"
 )
 
-// quick are short forms of all scenarios, as people would type them. make drills runs them at full length.
+// quick are short forms of all scenarios, as people would type them. The flag -full-length runs them at full length.
 var quick = map[string][]string{
 	"failover":        {"--rounds", "2", "--duration", "10s"},
 	"handover":        {"--rounds", "3", "--duration", "8s"},
@@ -34,8 +36,10 @@ var quick = map[string][]string{
 	"noisy-neighbor":  {"--keys", "2000", "--duration", "10s"},
 }
 
-// fullEnv names a folder that gets the reports; scenarios then run at full length.
-const fullEnv = "QUORUMKV_DRILLS"
+var (
+	fullLength  = flag.Bool("full-length", false, "run all drills, and at their default length")
+	keptReports = flag.String("reports", "", "keep the reports of the scenarios in this directory")
+)
 
 // TestScenarios runs every scenario on a cluster of its own.
 func TestScenarios(t *testing.T) {
@@ -57,7 +61,7 @@ func TestFiveMembers(t *testing.T) {
 // TestOverTLS cuts members off and kills them while all connections are encrypted.
 func TestOverTLS(t *testing.T) {
 	scenarios := []string{"failover"} // does both
-	if os.Getenv(fullEnv) != "" {
+	if *fullLength {
 		scenarios = append(scenarios, "split-brain")
 	}
 	for _, name := range scenarios {
@@ -75,10 +79,8 @@ func TestOverTLS(t *testing.T) {
 // the report.
 func passes(t *testing.T, scenario, members string, short []string, always ...string) string {
 	t.Helper()
-	reports := os.Getenv(fullEnv)
-	if reports == "" {
-		reports = t.TempDir()
-	} else if scenario != "observe" {
+	reports := cmp.Or(*keptReports, t.TempDir())
+	if *fullLength && scenario != "observe" {
 		short = nil
 	}
 	dir := filepath.Join(reports, fmt.Sprintf("%s-%s%s", scenario, members, strings.Join(always, "")))
@@ -90,7 +92,7 @@ func passes(t *testing.T, scenario, members string, short []string, always ...st
 		}
 	}()
 	r := readReport(t, dir)
-	if !acceptable(r) {
+	if !Acceptable(r) {
 		t.Fatalf("%s: %s", r.Verdict, r.Summary)
 	}
 	wantCode := 1

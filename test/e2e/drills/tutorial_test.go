@@ -60,7 +60,7 @@ func TestTutorial(t *testing.T) {
 			testkit.Must(t, err)
 			var r report.Report
 			testkit.Must(t, json.Unmarshal(data, &r))
-			if r.Verdict != report.Passed && acceptable(&r) {
+			if r.Verdict != report.Passed && Acceptable(&r) {
 				t.Logf("%s was too slow to print the tutorial's summary:\n%s", command, output)
 				continue
 			}

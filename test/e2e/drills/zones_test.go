@@ -68,7 +68,7 @@ func TestZoneOutageNeedsZones(t *testing.T) {
 }
 
 // TestWithPriorities drills five members with zones, priorities, mTLS and authentication, of which one runs e3aa914e in the second half.
-// The drills that kill members run on a temporary cluster. Without QUORUMKV_DRILLS, only two drills run.
+// The drills that kill members run on a temporary cluster. Without -full-length, only two drills run.
 func TestWithPriorities(t *testing.T) {
 	old, err := cluster.Released("e3aa914e")
 	if errors.Is(err, cluster.ErrNoHistory) {
@@ -77,7 +77,7 @@ func TestWithPriorities(t *testing.T) {
 	testkit.Must(t, err)
 	for _, mixed := range []bool{false, true} {
 		for _, s := range drill.Scenarios() {
-			if s.Observes || os.Getenv(fullEnv) == "" && s.Name != map[bool]string{false: "failover", true: "zone-outage"}[mixed] {
+			if s.Observes || !*fullLength && s.Name != map[bool]string{false: "failover", true: "zone-outage"}[mixed] {
 				continue
 			}
 			t.Run(fmt.Sprintf("%s,mixed=%t", s.Name, mixed), func(t *testing.T) {
@@ -158,7 +158,7 @@ func expectPass(t *testing.T, scenario string, flags []string) {
 		short = nil
 	}
 	got := quorumctl(t, slices.Concat([]string{"drill", scenario, "--report", dir}, flags, short)...)
-	if got.code > 1 || !acceptable(readReport(t, dir)) {
+	if got.code > 1 || !Acceptable(readReport(t, dir)) {
 		t.Fatalf("exit code %d\n%s%s", got.code, got.stderr, got.stdout)
 	}
 	t.Log(readReport(t, dir).Summary)

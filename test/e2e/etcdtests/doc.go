@@ -6,7 +6,7 @@
 //
 // It takes six minutes, most of it waiting, and is skipped unless it is asked for:
 //
-//	make etcd-tests
+//	make suite NAME=etcd-tests
 //
 // etcd's tests use fixed ports, and URLs where they expect nobody. So they get a loopback network of their own, and nothing of this machine is
 // within their reach.

@@ -12,11 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
-
-// wantedEnv asks for these tests.
-const wantedEnv = "QUORUMKV_ETCD_TESTS"
 
 // patience is for each of etcd's test programs.
 const patience = 20 * time.Minute
@@ -66,9 +64,7 @@ func TestWatchDelay(t *testing.T) {
 
 // run runs some of etcd's tests. All must pass except those in differs, which must fail.
 func run(t *testing.T, programs []selection, differs map[string]string) {
-	if os.Getenv(wantedEnv) == "" {
-		t.Skipf("%s is not set: make etcd-tests sets it", wantedEnv)
-	}
+	testkit.SkipIfShort(t, "takes minutes")
 	bin := t.TempDir()
 	for name, path := range map[string]string{"etcd": cluster.QuorumKV(t).Path, "etcdctl": cluster.Quorumctl(t), "etcdutl": cluster.Etcdutl(t)} {
 		if err := os.Symlink(path, filepath.Join(bin, name)); err != nil {

@@ -23,14 +23,11 @@ const (
 	metricsFlag = "--listen-metrics-urls="
 )
 
-// Require skips the test if HAProxy is not installed. With QUORUMKV_NO_SKIP it fails the test instead.
+// Require fails the test if HAProxy is not installed.
 func Require(t *testing.T) {
 	t.Helper()
 	if _, err := exec.LookPath("haproxy"); err != nil {
-		if os.Getenv("QUORUMKV_NO_SKIP") != "" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
+		t.Fatal(err)
 	}
 }
 

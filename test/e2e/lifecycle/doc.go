@@ -58,11 +58,11 @@
 // # Running
 //
 //	make build && cd test
-//	go test -count=1 ./e2e/lifecycle                                                      # the seeds of CI
-//	QUORUMKV_SEED=17 go test -count=1 -v -run '^TestLifecycle$' ./e2e/lifecycle      # one seed
-//	QUORUMKV_LIFECYCLE_SEEDS=30 go test -count=1 -v -timeout 0 -parallel 3 -run TestNewSeeds ./e2e/lifecycle
-//	QUORUMKV_LIFECYCLE_STEP=site-failover QUORUMKV_LIFECYCLE_SEEDS=30 go test ...      # only seeds that have this step
-//	go run ./faults/zoo -detector lifecycle                                                  # the planted bugs
+//	go test -count=1 ./e2e/lifecycle                                     # the seeds of CI
+//	QUORUMKV_SEED=17 go test -count=1 -v -run Lifecycle ./e2e/lifecycle  # one seed
+//	go test -count=1 -v -timeout 0 -parallel 3 ./e2e/lifecycle -new-seeds=30
+//	go test ... -new-seeds=30 -step=site-failover                        # only seeds that have this step
+//	go run ./faults/zoo -detector lifecycle                              # the planted bugs
 //
 // A failed run keeps its violation, its commands and the log of every process in $TMPDIR/quorumkv-lifecycle-SEED-*.
 //

@@ -4,9 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,17 +14,21 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
-const (
-	countEnv = "QUORUMKV_LIFECYCLE_SEEDS"
-	stepEnv  = "QUORUMKV_LIFECYCLE_STEP"
-	soakEnv  = "QUORUMKV_SOAK"
+var (
+	newSeeds   = flag.Uint64("new-seeds", 0, "run this many new seeds in place of those of CI")
+	soak       = flag.Duration("soak", 0, "run new seeds for this long in place of those of CI")
+	wantedStep = flag.String("step", "", "omit the new seeds that lack a step of this name")
 )
 
 // ciSeeds run in "make test-full". TestCISeedsCoverEverything says what they must cover, and proposes others when they no longer do.
 var ciSeeds = []uint64{321, 6206, 10555, 11999}
 
-// TestLifecycle runs the seeds of CI, or the seed in QUORUMKV_SEED.
+// TestLifecycle runs the seeds of CI, the seed in QUORUMKV_SEED, or new seeds.
 func TestLifecycle(t *testing.T) {
+	if *newSeeds > 0 || *soak > 0 {
+		runNewSeeds(t)
+		return
+	}
 	seeds := ciSeeds
 	if testkit.Replaying() {
 		seeds = []uint64{testkit.Seed(t)}
@@ -39,29 +41,18 @@ func TestLifecycle(t *testing.T) {
 	}
 }
 
-// TestNewSeeds runs consecutive seeds until one fails: as many as QUORUMKV_LIFECYCLE_SEEDS says, or for the duration in QUORUMKV_SOAK.
-// The first seed is random, or the one in QUORUMKV_SEED. The flag -parallel sets how many run at a time.
-// QUORUMKV_LIFECYCLE_STEP skips the seeds that lack a step of that name.
-func TestNewSeeds(t *testing.T) {
-	count, counted := numberFromEnv(t, countEnv)
-	more := func(started uint64) bool { return started < count }
-	if text := os.Getenv(soakEnv); text != "" {
-		duration, err := time.ParseDuration(text)
-		if err != nil {
-			t.Fatalf("%s: %v", soakEnv, err)
-		}
-		end := time.Now().Add(duration)
-		more = func(uint64) bool { return time.Now().Before(end) }
-	} else if !counted {
-		t.Skipf("set %s or %s", countEnv, soakEnv)
-	}
+// runNewSeeds runs consecutive seeds until one fails. The first seed is random, or the one in QUORUMKV_SEED. The flag -parallel sets how
+// many run at a time.
+func runNewSeeds(t *testing.T) {
+	end := time.Now().Add(*soak)
+	more := func(started uint64) bool { return started < *newSeeds || time.Now().Before(end) }
 	first := rand.Uint64N(1e9)
 	if testkit.Replaying() {
 		first = testkit.Seed(t)
 	}
-	wanted := os.Getenv(stepEnv)
+	wanted := *wantedStep
 	if wanted != "" && !slices.ContainsFunc(kinds, func(k kind) bool { return k.name == wanted }) {
-		t.Fatalf("%s: there is no step %q", stepEnv, wanted)
+		t.Fatalf("-step: there is no step %q", wanted)
 	}
 	var started, drawn atomic.Uint64
 	nextSeed := func() uint64 {
@@ -96,16 +87,4 @@ func runSeed(t *testing.T, seed uint64) {
 
 func programsUnderTest(t *testing.T) Programs {
 	return Programs{Server: cluster.QuorumKV(t).Path, Quorumctl: cluster.Quorumctl(t)}
-}
-
-func numberFromEnv(t *testing.T, name string) (number uint64, set bool) {
-	text := os.Getenv(name)
-	if text == "" {
-		return 0, false
-	}
-	number, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return number, true
 }

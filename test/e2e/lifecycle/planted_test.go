@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"flag"
 	"os"
 	"slices"
 	"testing"
@@ -9,7 +10,7 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/planted"
 )
 
-const plantedEnv = "QUORUMKV_PLANTED"
+var plantedBug = flag.String("bug", "", "the bug that TestPlantedBugIsFound plants")
 
 // plantedBugs returns the bugs that the lifecycle test must find.
 func plantedBugs(t *testing.T) (planted.Tree, []planted.Bug) {
@@ -33,9 +34,9 @@ func TestPlantedBugsNameChecks(t *testing.T) {
 
 // TestPlantedBugIsFound runs a seed of CI on a build with one bug. TestLifecycle shows that the same seed passes without it.
 func TestPlantedBugIsFound(t *testing.T) {
-	name := os.Getenv(plantedEnv)
+	name := *plantedBug
 	if name == "" {
-		t.Skipf("set %s to the name of a bug, as make zoo does", plantedEnv)
+		t.Skip("the suite zoo runs this test with the name of a bug in -bug")
 	}
 	tree, bugs := plantedBugs(t)
 	b, err := planted.Find(bugs, name)

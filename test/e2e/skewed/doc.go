@@ -10,7 +10,7 @@
 // Package memorylimit runs larger histories under a memory limit.
 //
 //	go test -count=1 ./e2e/skewed                                                      # the seeds of CI
-//	QUORUMKV_SKEWED_SEEDS=1000..1499 go test -count=1 -timeout 0 -parallel 4 ./e2e/skewed
+//	go test -count=1 -timeout 0 -parallel 4 ./e2e/skewed -seeds=1000..1499
 //
 // A seed determines the requests, but not the order of those from concurrent clients. Package differential checks the responses.
 package skewed

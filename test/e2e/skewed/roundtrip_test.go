@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,19 +19,16 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
-const (
-	seedsEnv = "QUORUMKV_SKEWED_SEEDS"
-	ciSeeds  = "1..8"
-)
+var seedList = flag.String("seeds", "1..8", "the seeds of the histories")
 
 func TestRoundTrip(t *testing.T) {
-	seeds, err := testkit.ParseSeeds(cmp.Or(os.Getenv(seedsEnv), ciSeeds))
+	seeds, err := testkit.ParseSeeds(*seedList)
 	testkit.Must(t, err)
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			history := Draw(seed, Small)
-			t.Logf("to repeat: %s=%d go test -C test -count=1 ./e2e/skewed\n%v", seedsEnv, seed, history)
+			t.Logf("to repeat: go test -C test -count=1 ./e2e/skewed -seeds=%d\n%v", seed, history)
 			ctx, cancel := context.WithTimeout(t.Context(), 3*testkit.Timeout)
 			defer cancel()
 			r := &roundTrip{t: t, ctx: ctx, dir: t.TempDir(), config: configOf(t, seed)}

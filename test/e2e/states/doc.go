@@ -4,7 +4,7 @@
 // with and without passwords. TestLongCatchUpFailsNoClient runs plain gRPC, Go and Python clients beside a member that catches up for
 // 25 s. The other tests start and restart members under load.
 //
-//	make states                  # needs haproxy and python3-etcd3
-//	make states COMMIT=7115c3f4  # fails: 0.4.0 takes clients while it catches up
-//	make states COMMIT=f55bf04e  # fails: 0.3.0 serves old data after a restart, and cuts off a snapshot when it stops
+//	make suite NAME=states                  # needs haproxy and python3-etcd3
+//	make suite NAME=states COMMIT=7115c3f4  # fails: 0.4.0 takes clients while it catches up
+//	make suite NAME=states COMMIT=f55bf04e  # fails: 0.3.0 serves old data after a restart, and cuts off a snapshot when it stops
 package states

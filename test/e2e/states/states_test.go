@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -21,11 +20,7 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
-func requireSuite(t *testing.T) {
-	if os.Getenv("QUORUMKV_STATES") == "" {
-		t.Skip("run `make states`")
-	}
-}
+func requireSuite(t *testing.T) { testkit.SkipIfShort(t, "takes minutes") }
 
 // trial takes the members of one cluster through the states.
 type trial struct {

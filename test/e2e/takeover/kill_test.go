@@ -2,11 +2,11 @@ package takeover
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -16,30 +16,21 @@ import (
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
-func setting(t *testing.T, name string, otherwise uint64) uint64 {
-	if os.Getenv(name) == "" {
-		return otherwise
-	}
-	n, err := strconv.ParseUint(os.Getenv(name), 10, 64)
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return n
-}
+var kills = flag.Uint64("kills", 1, "the number of seeds of TestKilledUnderLoad for each kind of cluster")
 
 func TestKilledUnderLoad(t *testing.T) {
 	t.Parallel()
-	kills, first := setting(t, "QUORUMKV_TAKEOVER_KILLS", 1), setting(t, "QUORUMKV_TAKEOVER_SEED", testkit.Seed(t))
+	first := testkit.Seed(t)
 	for name, sh := range map[string]shape{
 		"one":        {nodes: 1},
 		"one-auth":   {nodes: 1, auth: true},
 		"three-auth": {nodes: 3, auth: true},
 		"three-mtls": {nodes: 3, mTLS: true},
 	} {
-		for seed := first; seed < first+kills; seed++ {
+		for seed := first; seed < first+*kills; seed++ {
 			t.Run(fmt.Sprintf("%s/%d", name, seed), func(t *testing.T) {
 				t.Parallel()
-				t.Logf("to repeat: QUORUMKV_TAKEOVER_SEED=%d go test -count=1 -run 'TestKilledUnderLoad/^%s$' ./e2e/takeover", seed, name)
+				t.Logf("to repeat: QUORUMKV_SEED=%d go test -count=1 -run 'TestKilledUnderLoad/^%s$' ./e2e/takeover", seed, name)
 				killUnderLoad(t, sh, seed)
 			})
 		}

@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -12,15 +13,16 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
+var pauseDivisor = flag.Int("pause-divisor", 250, "divides the numbers of keys in TestPause; the published figures use 1")
+
 // TestPause measures the time from killing all etcd members until a write succeeds through every QuorumKV member. It asserts no limit.
 func TestPause(t *testing.T) {
-	if os.Getenv("QUORUMKV_TAKEOVER_PAUSE") == "" {
-		t.Skip("set QUORUMKV_TAKEOVER_PAUSE=1 to run this measurement")
-	}
+	t.Parallel()
 	for _, store := range []struct {
 		name                     string
 		keys, valueBytes, perTxn int
 	}{{"million", 1_000_000, 100, 125}, {"2GB", 125_000, 16_000, 50}} {
+		store.keys = store.keys / *pauseDivisor / store.perTxn * store.perTxn
 		for _, nodes := range []int{1, 3} {
 			t.Run(fmt.Sprintf("%s/members=%d", store.name, nodes), func(t *testing.T) {
 				s := startEtcd(t, shape{nodes: nodes}, fmt.Sprint("--quota-backend-bytes=", 8<<30), "--snapshot-count=100")

@@ -38,7 +38,7 @@ const (
 	needlessRefusal outcome = "needless refusal"
 )
 
-var suite = testbed.Suite[plan]{Target: "can-stop", Env: "QUORUMKV_CAN_STOP", Dir: "testdata", Draw: drawPlan, Seeds: 100}
+var suite = testbed.Suite[plan]{Name: "can-stop", Dir: "testdata", Draw: drawPlan, Seeds: 100}
 
 func TestMain(m *testing.M) { suite.Main(m) }
 

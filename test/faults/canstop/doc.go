@@ -6,8 +6,8 @@
 // faults, such as a frozen data volume, would stop the writes later. Latent faults take effect just before the stop: a member with a
 // deleted or unwritable directory is killed, and a stateful firewall drops the open connections too.
 //
-//	make can-stop                           # the stored plans and 100 seeds
-//	make can-stop SEEDS=3,10..12 PARALLEL=4
+//	make suite NAME=can-stop                           # the stored plans and 100 seeds
+//	make suite NAME=can-stop SEEDS=3,10..12 PARALLEL=4
 //
 // Package testbed describes plans and the other options.
 package canstop

@@ -3,6 +3,7 @@ package conditions
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,7 +16,6 @@ import (
 )
 
 const (
-	logsEnv = "QUORUMKV_CONDITIONS_LOGS"
 
 	// stepTimeout is several times as long as etcd needs for the longest step.
 	stepTimeout = 3 * time.Minute
@@ -43,8 +43,10 @@ var steps = []step{
 	{"catch-up", (*system).catchUp, 3},
 }
 
+var logDir = flag.String("logs", "", "keep the server logs in this directory")
+
 var conditionsSuite = testbed.Suite[conditions]{
-	Target: "conditions", Env: "QUORUMKV_CONDITIONS", Dir: "testdata/conditions", Draw: choose, Seeds: 2 * len(hardships),
+	Name: "conditions", Dir: "testdata/conditions", Draw: choose, Seeds: 2 * len(hardships),
 }
 
 func TestMain(m *testing.M) { conditionsSuite.Main(m) }

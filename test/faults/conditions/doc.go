@@ -2,12 +2,12 @@
 // does not. It also injects random faults into both, and fails if only etcd keeps serving. It needs root, memory and I/O cgroups,
 // TUN and loop devices, util-linux and mkfs.ext4.
 //
-//	make conditions                              # the stored plans, 16 seeds and a fault seed for each fault, two at a time
-//	make conditions SEEDS=3,10..20 PARALLEL=4    # these seeds, four at a time
-//	make conditions FAULT_SEEDS=1..20            # only these fault seeds, which take about 45 s each and little CPU time
-//	make conditions FAULT_PLANS='liveness-*'     # stored plans in testdata/faults; PLANS selects from testdata/conditions
-//	make conditions FAULT_SEEDS=1..10 OLD=f55bf04e    # compares that release, instead of etcd, with a cluster that mixes both
-//	QUORUMKV_CONDITIONS_LOGS=logs make conditions SEEDS=3    # keeps the server logs
+//	make suite NAME=conditions                            # the stored plans and 16 seeds, two at a time
+//	make suite NAME=conditions SEEDS=3,10..20 PARALLEL=4  # these seeds, four at a time
+//	make suite NAME=conditions SEEDS=3 LOGS=logs          # keeps the server logs
+//	make suite NAME=faults                                # the stored plans and a seed for each fault
+//	make suite NAME=faults SEEDS=1..20                    # these seeds, which take about 45 s each and little CPU time
+//	make suite NAME=faults SEEDS=1..10 OLD=f55bf04e       # compares that release, instead of etcd, with a cluster that mixes both
 //
 // Package testbed describes plans and the other options. The default seeds are derived from QUORUMKV_SEED_BASE.
 //

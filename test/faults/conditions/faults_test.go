@@ -1,6 +1,7 @@
 package conditions
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -22,13 +23,12 @@ const (
 
 	overloadStall = 500 * time.Millisecond // half of the election timeout
 	maxRuns       = 3
-
-	olderReleaseEnv = "QUORUMKV_CONDITIONS_OLD"
-	olderServerEnv  = "QUORUMKV_CONDITIONS_OLD_BIN"
 )
 
+var olderRelease = flag.String("old", "", "compare this commit, instead of etcd, with a cluster that mixes it with the current build")
+
 var faultsSuite = testbed.Suite[plan]{
-	Target: conditionsSuite.Target, Env: conditionsSuite.Env, OptionPrefix: "FAULT_", Dir: "testdata/faults", Draw: drawPlan, Seeds: len(drawnFaults),
+	Name: "faults", Dir: "testdata/faults", Draw: drawPlan, Seeds: len(drawnFaults),
 }
 
 // leadIn returns the time from the start of the load to the start of the measurement.
@@ -105,11 +105,13 @@ type lineup struct {
 
 // lineups returns etcd and the server under test. With an older release, it returns that release and a cluster that mixes the two.
 func lineups(t *testing.T, server cluster.Program) (reference, tested lineup) {
-	commit := os.Getenv(olderReleaseEnv)
+	commit := *olderRelease
 	if commit == "" {
 		return lineup{"etcd", []cluster.Program{cluster.Etcd(t)}}, lineup{"QuorumKV", []cluster.Program{server}}
 	}
-	older := cluster.Program{Name: server.Name, Path: os.Getenv(olderServerEnv)}
+	release, err := cluster.Released(commit)
+	testkit.Must(t, err)
+	older := release.Server
 	return lineup{commit, []cluster.Program{older}}, lineup{"the mixed cluster", []cluster.Program{server, older}}
 }
 

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"os"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -188,7 +187,7 @@ func (s *system) name(member int) string { return s.bed.Cluster.Nodes[member].Na
 
 // requestedLogDir returns the directory for a test's server logs, or "" if the user has not asked for them.
 func requestedLogDir(t *testing.T) string {
-	if dir := os.Getenv(logsEnv); dir != "" {
+	if dir := *logDir; dir != "" {
 		return dir + "/" + t.Name()
 	}
 	return ""

@@ -14,7 +14,7 @@
 //   - The heap, the goroutines, the file descriptors and the disk use of kv1 level off. No event restarts that member. This check needs a
 //     drawn plan of at least 20 minutes.
 //
-// # Options of make endurance
+// # Options of the suite endurance
 //
 //	DURATION=2h      the length of a drawn plan; one fault lasts 15 minutes, or a third of a shorter run
 //	SEED=17          draws the plan and the times to restore; by default a new one
@@ -30,7 +30,7 @@
 // An event has the form KIND [HOST] [DURATION], and event.go lists the kinds. Commas separate events. In "A + B + C", B and then C happen
 // during A. Each of these runs fails with COMMIT=f55bf04e:
 //
-//	make endurance EVENTS='crash kv2'                        # systemd does not restart the member
-//	make endurance EVENTS='full-backup 1m + kill other'      # the backup stops permanently
-//	make endurance MODE=patroni EVENTS='reboot kv3 + switchover + outage kv3'  # Patroni reads an old leader key
+//	make suite NAME=endurance EVENTS='crash kv2'                        # systemd does not restart the member
+//	make suite NAME=endurance EVENTS='full-backup 1m + kill other'      # the backup stops permanently
+//	make suite NAME=endurance MODE=patroni EVENTS='reboot kv3 + switchover + outage kv3'  # Patroni reads an old leader key
 package endurance

@@ -14,16 +14,13 @@ import (
 var given options
 
 func TestMain(m *testing.M) {
-	if given = parseOptions(); given.duration != 0 {
-		hosts.Isolate()
-	}
+	given = parseOptions()
+	hosts.Isolate()
 	os.Exit(m.Run())
 }
 
 func TestStaging(t *testing.T) {
-	if given.duration == 0 {
-		t.Skip("takes hours: make endurance")
-	}
+	testkit.SkipIfShort(t, "takes hours")
 	plan, err := given.plan()
 	testkit.Must(t, err)
 	hosts.Require(t)
@@ -73,12 +70,4 @@ func logDirectory(t *testing.T) string {
 		}
 	})
 	return dir
-}
-
-func skip(t *testing.T, reason string) {
-	t.Helper()
-	if os.Getenv("QUORUMKV_NO_SKIP") != "" {
-		t.Fatal(reason)
-	}
-	t.Skip(reason)
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// options come from make endurance. The package comment describes them.
+// options are the flags of the test. The package comment describes them.
 type options struct {
 	duration             time.Duration
 	seed                 uint64
@@ -17,7 +17,7 @@ type options struct {
 }
 
 func parseOptions() (o options) {
-	flag.DurationVar(&o.duration, "duration", 0, "length of the staging run; 0 skips it")
+	flag.DurationVar(&o.duration, "duration", 2*time.Hour, "length of the staging run")
 	flag.Uint64Var(&o.seed, "seed", uint64(rand.Uint32()), "seed of the plan")
 	flag.StringVar((*string)(&o.mode), "mode", "", "patroni or auth")
 	flag.StringVar(&o.events, "events", "", "events in place of a drawn plan")
@@ -41,7 +41,7 @@ func (o options) plan() ([]event, error) {
 }
 
 func (o options) repeatCommand() string {
-	command := fmt.Sprintf("make endurance SEED=%d MODE=%s", o.seed, o.mode)
+	command := fmt.Sprintf("make suite NAME=endurance SEED=%d MODE=%s", o.seed, o.mode)
 	if o.commit != "" {
 		command += " COMMIT=" + o.commit
 	}

@@ -55,7 +55,7 @@ type database struct {
 func requirePatroni(t *testing.T) string {
 	servers, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	if _, err := exec.LookPath("patroni"); err != nil || len(servers) == 0 {
-		skip(t, "install patroni, python3-etcd and postgresql")
+		t.Fatal("install patroni, python3-etcd and postgresql")
 	}
 	return filepath.Dir(servers[0])
 }

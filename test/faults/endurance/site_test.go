@@ -80,9 +80,6 @@ func (s *site) runScript(ctx context.Context, t *testing.T, o options) {
 		case <-exited:
 			output, err := os.ReadFile(log.Name())
 			testkit.Must(t, err)
-			if script.ProcessState.Success() {
-				skip(t, string(output))
-			}
 			t.Fatalf("deploy: %v\n%s", script.ProcessState, output)
 		case <-time.After(200 * time.Millisecond):
 		}

@@ -38,9 +38,7 @@ type member struct {
 }
 
 func newMember(t *testing.T) *member {
-	if os.Getenv("QUORUMKV_FULL_DISK") == "" {
-		t.Skip("run make full-disk")
-	}
+	testkit.SkipIfShort(t, "takes minutes")
 	hosts.Require(t)
 	c := cluster.New(t, cluster.Config{Nodes: 1})
 	return &member{Node: c.Nodes[0], t: t, cluster: c}

@@ -18,7 +18,6 @@ import (
 )
 
 const (
-	crashLoopsEnv  = "QUORUMKV_MEMORY_LIMIT_CRASH_LOOPS"
 	loopingRelease = "f55bf04e"
 	crashLoopLimit = 256 << 20
 )

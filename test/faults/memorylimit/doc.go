@@ -1,4 +1,4 @@
-// Package memorylimit tests that no heavy client kills a member that runs under a cgroup memory limit: `make memory-limit`.
+// Package memorylimit tests that no heavy client kills a member that runs under a cgroup memory limit: `make suite NAME=memory-limit`.
 //
 // Each case starts a cluster with a data set, sends its load, and restarts the members under the same limit. Every request must end
 // with a result or a clear refusal.
@@ -9,9 +9,9 @@
 //
 // The cases drawn-SEED play a history of package skewed while a follower is down, and compact it. Their requests may be refused or time out:
 //
-//	make memory-limit CASE=drawn SEEDS=100..129
+//	make suite NAME=memory-limit CASE=drawn SEEDS=100..129
 //
-// The cases crash-loop-NAME run only with CASE=crash-loop. An earlier release runs out of memory at every start, and this build must open its
+// In the cases crash-loop-NAME, an earlier release runs out of memory at every start, and this build must open its
 // directory with every acknowledged write.
 //
 // The test creates its cgroups below its own, and removes them afterwards. docs/internals/testing.md#memory-limit-test says what that requires.

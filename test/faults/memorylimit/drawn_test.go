@@ -1,10 +1,9 @@
 package memorylimit
 
 import (
-	"cmp"
 	"errors"
+	"flag"
 	"fmt"
-	"os"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -15,16 +14,14 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
-const (
-	seedsEnv = "QUORUMKV_MEMORY_LIMIT_SEEDS"
-	ciSeeds  = "2,21"
-	// maxGrowth is how many bytes a compaction may add to the state file, unless it adds more to etcd's.
-	maxGrowth = 32 << 20
-)
+var seedList = flag.String("seeds", "2,21", "seeds of the drawn cases")
+
+// maxGrowth is how many bytes a compaction may add to the state file, unless it adds more to etcd's.
+const maxGrowth = 32 << 20
 
 // drawnCases returns a case for each seed. One burst of its history moves more data than fits into a member's memory.
 func drawnCases(t *testing.T) (drawn []testCase) {
-	seeds, err := testkit.ParseSeeds(cmp.Or(os.Getenv(seedsEnv), ciSeeds))
+	seeds, err := testkit.ParseSeeds(*seedList)
 	testkit.Must(t, err)
 	for _, seed := range seeds {
 		limit := 256 << 20
@@ -42,7 +39,7 @@ func drawnCases(t *testing.T) (drawn []testCase) {
 func playAndCompact(seed uint64, scale skewed.Scale) func(*session) {
 	return func(s *session) {
 		history := skewed.Draw(seed, scale)
-		s.t.Logf("to repeat: make memory-limit CASE=drawn SEEDS=%d\n%v", seed, history)
+		s.t.Logf("to repeat: make suite NAME=memory-limit CASE=drawn SEEDS=%d\n%v", seed, history)
 		growth := s.compactionGrowth(history)
 		if growth <= maxGrowth {
 			return

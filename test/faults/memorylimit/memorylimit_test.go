@@ -3,11 +3,11 @@ package memorylimit
 import (
 	"cmp"
 	"context"
-	"os"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
@@ -32,24 +32,17 @@ type testCase struct {
 }
 
 func TestMemoryLimit(t *testing.T) {
-	if os.Getenv("QUORUMKV_MEMORY_LIMIT") == "" {
-		t.Skip("takes minutes: run make memory-limit")
-	}
+	testkit.SkipIfShort(t, "takes minutes")
 	cgroups, err := cluster.OwnCgroups(t)
-	if err != nil && os.Getenv("QUORUMKV_NO_SKIP") != "" {
-		t.Fatalf("cannot create memory cgroups: %v", err)
-	}
 	if err != nil {
-		t.Skipf("cannot create memory cgroups: %v", err)
+		t.Fatalf("cannot create memory cgroups: %v", err)
 	}
 	cache := &dataCache{dir: t.TempDir()}
 	for _, tc := range slices.Concat(cases, drawnCases(t)) {
 		t.Run(tc.name, func(t *testing.T) { tc.run(t, cgroups, cache) })
 	}
-	if os.Getenv(crashLoopsEnv) != "" {
-		for _, loop := range crashLoops {
-			t.Run(loop.name, func(t *testing.T) { loop.run(t, cgroups) })
-		}
+	for _, loop := range crashLoops {
+		t.Run(loop.name, func(t *testing.T) { loop.run(t, cgroups) })
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package powerloss cuts the power below unmodified programs, on the disks of package powercut. "make power-loss" runs it.
+// Package powerloss cuts the power below unmodified programs, on the disks of package powercut. "make suite NAME=power-loss" runs it.
 //
 // A scenario runs once, while the disks record their requests. For the end of the scenario, and for a random sample of the flushes, the
 // test then rebuilds all disks as they could have been just before that moment. The members must start without help, have every write that
@@ -13,7 +13,7 @@
 //	CASE=moved/xfs   a pattern for the scenario, and optionally the file system
 //	COMMIT=0fd1b59c  test the programs of an earlier commit
 //
-// "make power-loss-quick" runs each scenario on one random file system, with few cuts, and omits what needs further builds.
+// "make suite NAME=power-loss-quick" runs each scenario on one random file system, with few cuts, and omits what needs further builds.
 //
 // A seed determines the sample and the torn writes, but not the timing of the recording. A file system's journal can hide a missing sync
 // of a directory, which only the simulator finds.

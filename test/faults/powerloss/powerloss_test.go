@@ -16,7 +16,7 @@ import (
 
 // The test runs as root, so it is given the programs and builds nothing.
 var (
-	cuts         = flag.Int("cuts", 0, "the most cuts for each scenario and file system; 0 skips the tests")
+	cuts         = flag.Int("cuts", 20, "the most cuts for each scenario and file system")
 	quick        = flag.Bool("quick", false, "run each scenario on one random file system")
 	released     = flag.String("released", "", "the server of commit 0fd1b59c")
 	uncompressed = flag.String("uncompressed", "", "a server that predates compression")
@@ -93,9 +93,7 @@ var scenarios = map[string]scenario{
 }
 
 func requireEnabled(t *testing.T) {
-	if *cuts <= 0 {
-		t.Skip("make power-loss runs this test")
-	}
+	testkit.SkipIfShort(t, "takes minutes")
 	powercut.Require(t, "ext4")
 	t.Parallel()
 }
@@ -123,7 +121,7 @@ func TestPowerLoss(t *testing.T) {
 				t.Run(fileSystem, func(t *testing.T) {
 					t.Parallel()
 					r := newRig(t, cluster.QuorumKV(t), fileSystem, s.members)
-					t.Logf("or: %s=%d make power-loss CUTS=%d CASE='%s/%s'", testkit.SeedEnv, r.seed, *cuts, name, fileSystem)
+					t.Logf("or: %s=%d make suite NAME=power-loss CUTS=%d CASE='%s/%s'", testkit.SeedEnv, r.seed, *cuts, name, fileSystem)
 					s.record(r)
 					testkit.Must(t, r.replay(*cuts))
 					t.Logf("%d cuts passed; %d torn writes in the WAL", r.passed, r.torn)

@@ -19,7 +19,7 @@ const (
 	leaderGrace, detection = 2800 * time.Millisecond, 900 * time.Millisecond
 )
 
-var suite = testbed.Suite[plan]{Target: "survival", Env: "QUORUMKV_SURVIVAL", Dir: "testdata", Draw: drawPlan, Seeds: 60}
+var suite = testbed.Suite[plan]{Name: "survival", Dir: "testdata", Draw: drawPlan, Seeds: 60}
 
 func TestMain(m *testing.M) { suite.Main(m) }
 

@@ -9,8 +9,8 @@
 // A drill must report a violation exactly if writes were lost, and must count them. Otherwise it must pass exactly if the fault was staged
 // correctly and all members recovered. A missed threshold for a duration is accepted, because the machine may be busy.
 //
-//	make verdicts SEEDS=1..100 PARALLEL=8
-//	make verdicts PLANS=restore REPORTS=/tmp/reports
+//	make suite NAME=verdicts SEEDS=1..100 PARALLEL=8
+//	make suite NAME=verdicts PLANS=restore REPORTS=/tmp/reports
 //
 // Package testbed describes the other options. The test needs root and HAProxy.
 package verdicts

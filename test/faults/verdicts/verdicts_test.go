@@ -3,6 +3,7 @@ package verdicts
 import (
 	"compress/gzip"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,7 +18,9 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/testbed"
 )
 
-var suite = testbed.Suite[plan]{Target: "verdicts", Env: "QUORUMKV_VERDICTS", Dir: "testdata", Draw: draw, Seeds: 100}
+var suite = testbed.Suite[plan]{Name: "verdicts", Dir: "testdata", Draw: draw, Seeds: 100}
+
+var keptReports = flag.String("reports", "", "keep the reports of the drills in this directory")
 
 func TestMain(m *testing.M) {
 	os.Setenv("GOMAXPROCS", "1") // the many processes mostly wait, and their idle threads would spin
@@ -152,9 +155,9 @@ func wasOnlySlow(r *report.Report) bool {
 	return hasEvidence && len(missed) > 0 && !missedOthers
 }
 
-// readResults also copies the directory to the one in the target's option REPORTS.
+// readResults also copies the directory to the one in the flag -reports.
 func readResults(t *testing.T, dir string) (r *report.Report, h *history.History) {
-	if keep := os.Getenv(suite.Env + "_REPORTS"); keep != "" {
+	if keep := *keptReports; keep != "" {
 		testkit.Must(t, os.CopyFS(filepath.Join(keep, filepath.Base(t.Name())), os.DirFS(dir)))
 	}
 	text, err := os.ReadFile(filepath.Join(dir, report.DataName))

@@ -38,14 +38,11 @@ func (r *runner) detectInDrawnData(ctx context.Context, dir string, b planted.Bu
 }
 
 func (r *runner) runDrawn(ctx context.Context, d *planted.Drawn, server string) (output string, err error) {
-	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-vet=off", "-timeout=20m", "-v")
+	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-vet=off", "-timeout=20m", "-v", fmt.Sprint("-seeds=", d.Seed))
 	cmd.Dir = r.tree.Path(d.Package)
-	cmd.Env = append(cmd.Environ(), "QUORUMKV_BIN="+server, "QUORUMKV_NO_SKIP=1")
+	cmd.Env = append(cmd.Environ(), "QUORUMKV_BIN="+server)
 	if d.Package == planted.MemoryLimit {
 		cmd.Args = append(cmd.Args, "-run=^TestMemoryLimit$/^drawn-", "-exec="+os.Getenv("CGROUP_EXEC"))
-		cmd.Env = append(cmd.Env, "QUORUMKV_MEMORY_LIMIT=1", fmt.Sprint("QUORUMKV_MEMORY_LIMIT_SEEDS=", d.Seed))
-	} else {
-		cmd.Env = append(cmd.Env, fmt.Sprint("QUORUMKV_SKEWED_SEEDS=", d.Seed))
 	}
 	out, err := cmd.CombinedOutput()
 	return string(out), err

@@ -183,9 +183,8 @@ var lifecycleEvidence = regexp.MustCompile(`: found: (.*)`)
 
 // detectInLifecycle delegates to a test, because the lifecycle harness needs a testing.T.
 func (r *runner) detectInLifecycle(ctx context.Context, b planted.Bug) (string, error) {
-	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-vet=off", "-timeout=20m", "-v", "-run=^TestPlantedBugIsFound$", ".")
+	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-vet=off", "-timeout=20m", "-v", "-run=^TestPlantedBugIsFound$", ".", "-bug="+b.Name)
 	cmd.Dir = r.tree.Path("test/e2e/lifecycle")
-	cmd.Env = append(cmd.Environ(), "QUORUMKV_PLANTED="+b.Name)
 	out, err := cmd.CombinedOutput()
 	evidence := lifecycleEvidence.FindSubmatch(out)
 	if err != nil || evidence == nil {

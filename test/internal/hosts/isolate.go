@@ -49,17 +49,12 @@ func isolate() error {
 	return unix.Exec(path, slices.Concat(unshare, []string{self}, os.Args[1:]), os.Environ())
 }
 
-// Require skips the test if this machine or user cannot have hosts. With QUORUMKV_NO_SKIP it fails the test instead.
+// Require fails the test if this machine or user cannot have hosts.
 func Require(t testing.TB) {
 	t.Helper()
-	if errNotIsolated == nil {
-		return
+	if errNotIsolated != nil {
+		t.Fatalf("cannot create network namespaces, which needs root: %v", errNotIsolated)
 	}
-	stop := t.Skipf
-	if os.Getenv("QUORUMKV_NO_SKIP") != "" {
-		stop = t.Fatalf
-	}
-	stop("cannot create network namespaces, which needs root: %v", errNotIsolated)
 }
 
 func run(command ...string) error {

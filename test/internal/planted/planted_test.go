@@ -21,7 +21,7 @@ func repository(t *testing.T) Tree {
 	return tree
 }
 
-// TestEveryBugApplies fails when code that a bug edits has changed. "make zoo" shows that the bugs compile and are found.
+// TestEveryBugApplies fails when code that a bug edits has changed. "make suite NAME=zoo" shows that the bugs compile and are found.
 func TestEveryBugApplies(t *testing.T) {
 	tree := repository(t)
 	bugs, err := tree.Bugs()

@@ -82,7 +82,7 @@ func (d *Disk) tryUnmount() error {
 	return unix.Unmount(d.dir, 0)
 }
 
-// Require skips the test if this machine or user cannot have such a disk. With QUORUMKV_NO_SKIP it fails the test instead.
+// Require fails the test if this machine or user cannot have such a disk.
 func Require(t testing.TB, fileSystem string) {
 	t.Helper()
 	if !slices.Contains(FileSystems, fileSystem) {
@@ -100,14 +100,9 @@ func Require(t testing.TB, fileSystem string) {
 	} else {
 		err = errors.Join(err, fmt.Errorf("load the kernel's driver: %w", openErr))
 	}
-	if err == nil {
-		return
+	if err != nil {
+		t.Fatalf("cannot emulate a disk with %s: %v", fileSystem, err)
 	}
-	stop := t.Skipf
-	if os.Getenv("QUORUMKV_NO_SKIP") != "" {
-		stop = t.Fatalf
-	}
-	stop("cannot emulate a disk with %s: %v", fileSystem, err)
 }
 
 // unmountAtExit starts a shell that aborts the FUSE connection and unmounts the disk when the test ends or its process dies. Otherwise a

@@ -29,7 +29,8 @@
 //
 // # Running plans
 //
-// The targets conditions, can-stop and survival run their stored plans, and plans that they draw from seeds. These options select others:
+// The suites conditions, faults, can-stop, survival and verdicts run their stored plans, and plans that they draw from seeds. These options
+// of "make suite" select others:
 //
 //	SEEDS=3,10..12        the plans that these seeds draw
 //	PLANS='hung-*,a.yaml' stored plans by name or pattern, and files, which are relative to the repository's root
@@ -47,6 +48,6 @@
 //
 // After changing the testbed or a suite, check that the stored plans still find their faults, and that they pass on the current build:
 //
-//	make -k conditions can-stop survival STORED=release
-//	make -k conditions can-stop survival STORED=current
+//	make suite NAME='conditions faults can-stop survival' STORED=release
+//	make suite NAME='conditions faults can-stop survival' STORED=current
 package testbed

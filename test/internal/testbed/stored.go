@@ -27,7 +27,7 @@ type Case[P SuitePlan] struct {
 	Plan      P      `yaml:",inline"`
 
 	Name   string `yaml:"-"` // of the subtest
-	option string // of the make target, which selects the case
+	option string // of the suite, which selects the case
 }
 
 // String returns the case as a file would hold it.
@@ -72,9 +72,9 @@ func (s Suite[P]) load(fileOrPattern string) (cases []Case[P], err error) {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 		c.Name = strings.TrimSuffix(filepath.Base(path), planSuffix)
-		c.option = s.OptionPrefix + "PLANS=" + c.Name
+		c.option = "PLANS=" + c.Name
 		if isFile {
-			c.option = s.OptionPrefix + "PLANS=" + fileOrPattern
+			c.option = "PLANS=" + fileOrPattern
 		}
 		cases = append(cases, c)
 	}

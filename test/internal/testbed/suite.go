@@ -1,6 +1,7 @@
 package testbed
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"reflect"
@@ -13,20 +14,16 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/hosts"
 )
 
-// The Makefile sets these environment variables from its options STORED and COMMIT.
-const (
-	storedEnv = "QUORUMKV_STORED"
-	commitEnv = "QUORUMKV_COMMIT"
+// The package comment describes these flags as the options SEEDS, PLANS and STORED.
+var (
+	seedList = flag.String("seeds", "", "run the plans that these seeds draw")
+	planList = flag.String("plans", "", "run these stored plans or files")
+	stored   = flag.String("stored", "", `run the stored plans on the "current" build, or each on the "release" that had its fault`)
 )
 
-// A Suite is a slow test of stored and drawn plans, which only its make target runs.
+// A Suite is a slow test of stored and drawn plans, which -short omits.
 type Suite[P SuitePlan] struct {
-	Target string
-	// Env is the environment variable that enables the suite. Env_SEEDS and Env_PLANS hold the target's options SEEDS and PLANS.
-	Env string
-	// OptionPrefix precedes SEEDS and PLANS in both places, if the target has several suites.
-	OptionPrefix string
-
+	Name  string // in the table of suites
 	Dir   string // of the stored plans
 	Draw  func(seed uint64) P
 	Seeds int // the number of drawn plans in a default run
@@ -37,39 +34,29 @@ type Judge[P SuitePlan] func(t *testing.T, plan P, programs cluster.Release) (pr
 
 // Main is the suite's TestMain.
 func (s Suite[P]) Main(m *testing.M) {
-	if os.Getenv(s.Env) != "" {
-		hosts.Isolate()
-	}
+	hosts.Isolate()
 	os.Exit(m.Run())
 }
 
-// Select returns the cases that the target's options select. It skips the test if the suite is not enabled, or if no case is selected.
+// Select returns the cases that the flags select. It skips the test with -short.
 func (s Suite[P]) Select(t *testing.T) []Case[P] {
 	t.Helper()
-	if os.Getenv(s.Env) == "" {
-		t.Skip("takes minutes: run make " + s.Target)
-	}
+	testkit.SkipIfShort(t, "takes minutes")
 	hosts.Require(t)
-	cases := s.selected(t)
-	if len(cases) == 0 {
-		t.Skip("the options select only the target's other suite")
-	}
-	return cases
+	return s.selected(t)
 }
 
 func (s Suite[P]) selected(t *testing.T) (cases []Case[P]) {
 	t.Helper()
-	prefix := s.Env + "_" + s.OptionPrefix
-	seeds, err := testkit.ParseSeeds(os.Getenv(prefix + "SEEDS"))
+	seeds, err := testkit.ParseSeeds(*seedList)
 	testkit.Must(t, err)
-	plans := strings.Fields(strings.ReplaceAll(os.Getenv(prefix+"PLANS"), ",", " "))
-	stored := os.Getenv(storedEnv)
-	if !slices.Contains([]string{"", "current", "release"}, stored) {
-		t.Fatalf("STORED is %q: want current or release", stored)
+	plans := strings.Fields(strings.ReplaceAll(*planList, ",", " "))
+	if !slices.Contains([]string{"", "current", "release"}, *stored) {
+		t.Fatalf("STORED is %q: want current or release", *stored)
 	}
-	if !s.hasSelection() {
+	if len(seeds) == 0 && len(plans) == 0 {
 		plans = []string{"*"}
-		if stored == "" {
+		if *stored == "" {
 			seeds = slices.Collect(testkit.Seeds(t, s.Seeds))
 		}
 	}
@@ -79,18 +66,9 @@ func (s Suite[P]) selected(t *testing.T) (cases []Case[P]) {
 		cases = append(cases, loaded...)
 	}
 	for _, seed := range seeds {
-		cases = append(cases, Case[P]{Plan: s.Draw(seed), Name: fmt.Sprint("seed=", seed), option: fmt.Sprint(s.OptionPrefix, "SEEDS=", seed)})
+		cases = append(cases, Case[P]{Plan: s.Draw(seed), Name: fmt.Sprint("seed=", seed), option: fmt.Sprint("SEEDS=", seed)})
 	}
 	return cases
-}
-
-// hasSelection reports whether an option selects seeds or plans for any suite of the target.
-func (s Suite[P]) hasSelection() bool {
-	return slices.ContainsFunc(os.Environ(), func(variable string) bool {
-		name, value, _ := strings.Cut(variable, "=")
-		selects := strings.HasSuffix(name, "_SEEDS") || strings.HasSuffix(name, "_PLANS")
-		return strings.HasPrefix(name, s.Env+"_") && selects && value != ""
-	})
 }
 
 // Run runs each case as a subtest. The judge decides whether it is a parallel one.
@@ -102,7 +80,7 @@ func (s Suite[P]) Run(t *testing.T, cases []Case[P], judge Judge[P]) {
 					t.Logf("the plan:\n%vrepeat with: %s", c, s.command(c))
 				}
 			})
-			if os.Getenv(storedEnv) == "release" {
+			if *stored == "release" {
 				c.mustFail(t, judge)
 				return
 			}
@@ -130,23 +108,31 @@ func (c Case[P]) mustFail(t *testing.T, judge Judge[P]) {
 
 // command returns the command that repeats a case.
 func (s Suite[P]) command(c Case[P]) string {
-	command := "make " + s.Target + " " + c.option
-	if os.Getenv(storedEnv) == "release" {
+	command := "make suite NAME=" + s.Name + " " + c.option
+	if *stored == "release" {
 		return command + " STORED=release"
 	}
-	if commit := os.Getenv(commitEnv); commit != "" {
-		return command + " COMMIT=" + commit
+	return command + CommitOption()
+}
+
+// CommitEnv is the environment variable in which a suite names the commit of QUORUMKV_BIN, if it has the option COMMIT.
+const CommitEnv = "QUORUMKV_COMMIT"
+
+// CommitOption returns the option COMMIT of this run after a space, or "" if the current build is tested.
+func CommitOption() string {
+	if commit := os.Getenv(CommitEnv); commit != "" {
+		return " COMMIT=" + commit
 	}
-	return command
+	return ""
 }
 
 // CheckPlans runs no cluster. It checks that the stored plans are complete, and that drawn plans are valid and can be stored. It returns the
 // stored plans.
 func (s Suite[P]) CheckPlans(t *testing.T) []Case[P] {
 	t.Helper()
-	stored, err := s.load("*")
+	cases, err := s.load("*")
 	testkit.Must(t, err)
-	for _, c := range stored {
+	for _, c := range cases {
 		if (c.FailsOn == "") != (c.FailsWith == "") {
 			t.Errorf("%s needs both fails-on and fails-with", c.Name)
 		}
@@ -157,5 +143,5 @@ func (s Suite[P]) CheckPlans(t *testing.T) []Case[P] {
 			t.Fatalf("seed %d draws\n%vwhich reads as\n%verror: %v", seed, drawn, parsed, err)
 		}
 	}
-	return stored
+	return cases
 }

@@ -15,29 +15,27 @@ func TestSelection(t *testing.T) {
 		testkit.Must(t, os.WriteFile(filepath.Join(dir, name+planSuffix), []byte("members: 3\nsteps:\n  - hung-syncs on 0\n"), 0o600))
 	}
 	file := filepath.Join(dir, "other.yaml")
-	suite := Suite[Plan]{Target: "example", Env: "EXAMPLE", Dir: dir, Draw: func(uint64) Plan { return Plan{Members: 3} }, Seeds: 2}
+	suite := Suite[Plan]{Name: "example", Dir: dir, Draw: func(uint64) Plan { return Plan{Members: 3} }, Seeds: 2}
 	for name, tc := range map[string]struct {
-		env  map[string]string
-		want []string
+		seeds, plans, stored, commit string
+		want                         []string
 	}{
-		"default":     {nil, []string{"PLANS=hung-a", "PLANS=hung-b", "PLANS=other", "SEEDS=7"}},
-		"stored":      {map[string]string{storedEnv: "current"}, []string{"PLANS=hung-a", "PLANS=hung-b", "PLANS=other"}},
-		"release":     {map[string]string{storedEnv: "release", "EXAMPLE_PLANS": "other"}, []string{"PLANS=other STORED=release"}},
-		"pattern":     {map[string]string{"EXAMPLE_PLANS": "hung-*"}, []string{"PLANS=hung-a", "PLANS=hung-b"}},
-		"file":        {map[string]string{"EXAMPLE_PLANS": file}, []string{"PLANS=" + file}},
-		"seeds":       {map[string]string{"EXAMPLE_SEEDS": "1..2", commitEnv: "abc"}, []string{"SEEDS=1 COMMIT=abc", "SEEDS=2 COMMIT=abc"}},
-		"other suite": {map[string]string{"EXAMPLE_FAULT_SEEDS": "1"}, nil},
+		"default": {want: []string{"PLANS=hung-a", "PLANS=hung-b", "PLANS=other", "SEEDS=7"}},
+		"stored":  {stored: "current", want: []string{"PLANS=hung-a", "PLANS=hung-b", "PLANS=other"}},
+		"release": {stored: "release", plans: "other", want: []string{"PLANS=other STORED=release"}},
+		"pattern": {plans: "hung-*", want: []string{"PLANS=hung-a", "PLANS=hung-b"}},
+		"file":    {plans: file, want: []string{"PLANS=" + file}},
+		"seeds":   {seeds: "1..2", commit: "abc", want: []string{"SEEDS=1 COMMIT=abc", "SEEDS=2 COMMIT=abc"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(testkit.SeedEnv, "7")
-			t.Setenv(storedEnv, "")
-			t.Setenv(commitEnv, "")
-			for name, value := range tc.env {
-				t.Setenv(name, value)
-			}
+			t.Setenv(CommitEnv, tc.commit)
+			testkit.SetFlag(t, "seeds", tc.seeds)
+			testkit.SetFlag(t, "plans", tc.plans)
+			testkit.SetFlag(t, "stored", tc.stored)
 			var got []string
 			for _, c := range suite.selected(t) {
-				got = append(got, suite.command(c)[len("make example "):])
+				got = append(got, suite.command(c)[len("make suite NAME=example "):])
 			}
 			if !slices.Equal(got, tc.want) {
 				t.Errorf("got %q, want %q", got, tc.want)

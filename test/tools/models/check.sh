@@ -1,6 +1,5 @@
 #!/bin/sh
 # Checks the models with spin; see README.md. Usage: check.sh [elections|leases|reads]
-# Without spin or a C compiler the script says so and passes, unless QUORUMKV_NO_SKIP is set.
 set -eu
 
 only=${1:-}
@@ -12,9 +11,8 @@ esac
 cc=${CC:-cc}
 for program in spin "${cc%% *}"; do
 	if ! command -v "$program" >/dev/null; then
-		echo "models: skipped: $program is not installed"
-		[ -z "${QUORUMKV_NO_SKIP:-}" ] || exit 1
-		exit 0
+		echo "models: $program is not installed" >&2
+		exit 1
 	fi
 done
 

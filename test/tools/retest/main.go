@@ -11,6 +11,7 @@ import (
 	"log"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
 	"strings"
 
@@ -54,9 +55,15 @@ type selection struct {
 	tests []string
 }
 
+// longSuites matches the directories whose long tests take minutes to hours. Only their other tests are repeated.
+var longSuites = regexp.MustCompile(`^test/(faults|bench|deploy|e2e/(states|etcdtests|drills/))`)
+
 // run leaves it to go test to describe a failure.
 func (s selection) run(flags []string) error {
 	fmt.Printf("%s: %s\n", s.dir, strings.Join(s.tests, " "))
+	if longSuites.MatchString(s.dir) {
+		flags = append([]string{"-short"}, flags...)
+	}
 	cmd := exec.Command("go", append([]string{"test", "-run", "^(" + strings.Join(s.tests, "|") + ")$"}, flags...)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, os.Stdout, os.Stderr
 	return cmd.Run()

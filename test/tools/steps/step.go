@@ -11,13 +11,24 @@ import (
 	"time"
 )
 
-// result is the outcome of one target.
+// result describes one run of a suite.
 type result struct {
-	target    string
+	suite     string
 	err       error
 	took, cpu time.Duration
+	remark    string
 	notable   []string // lines that the summary repeats
-	skipped   bool     // a script or recipe said that it skipped its tests
+	skipped   bool     // the machine lacks a prerequisite
+}
+
+func (r result) outcome() outcome {
+	switch {
+	case r.err != nil:
+		return suiteFailed
+	case r.skipped:
+		return suiteSkipped
+	}
+	return suitePassed
 }
 
 // signaled reports whether a signal ended the command.
@@ -26,12 +37,10 @@ func (r result) signaled() bool {
 	return ok && !exited.Exited()
 }
 
-var skipMessage = regexp.MustCompile(`^\S+: skipped`)
-
 const maxNotable = 20
 
 // notable matches the lines that name a failed test or package, or something that was skipped.
-var notable = regexp.MustCompile(`^(--- (FAIL|SKIP): |FAIL\s+\S|panic: )|` + skipMessage.String())
+var notable = regexp.MustCompile(`^(--- (FAIL|SKIP): |FAIL\s+\S|panic: |\S+: skipped)`)
 
 // firstFailedSubtest reports whether line names the first failed subtest of a test. Further subtests would displace other tests.
 func (r result) firstFailedSubtest(line string) bool {
@@ -46,23 +55,45 @@ func (r result) firstMessage(line string) bool {
 	return testMessage.MatchString(line) && len(r.notable) > 0 && strings.Contains(r.notable[len(r.notable)-1], "--- FAIL: ")
 }
 
+// runSuite runs a suite as far as the machine has its prerequisites.
+func runSuite(out io.Writer, s suite, o options, background bool) result {
+	res := result{suite: s.name}
+	command, err := s.command(o)
+	lacking := missing(s.needs)
+	switch {
+	case err != nil:
+		res.err = err
+	case len(lacking) > 0:
+		res.skipped, res.notable = true, []string{"did not run: " + describeMissing(lacking)}
+	case background:
+		res = runStep(out, s.name, append([]string{"nice", "-n", "19"}, command...), 10*time.Minute)
+		res.remark = ", in the background"
+	default:
+		res = runStep(out, s.name, command, time.Minute)
+	}
+	if lacking := missing(s.wants); !res.skipped && len(lacking) > 0 {
+		res.skipped, res.notable = true, append(res.notable, "ran only in part: "+describeMissing(lacking))
+	}
+	return res
+}
+
 // runStep runs a command and copies its output. Whenever the command has been silent for the given time, it prints a progress line.
-func runStep(out io.Writer, target string, command []string, silence time.Duration) result {
-	res, start := result{target: target}, time.Now()
+func runStep(out io.Writer, name string, command []string, silence time.Duration) result {
+	res, start := result{suite: name}, time.Now()
 	cmd := exec.Command(command[0], command[1:]...)
 	output, input := io.Pipe()
 	cmd.Stdout, cmd.Stderr = input, input
-	cmd.WaitDelay = 10 * time.Second // a leaked process that holds the pipe must not block the other steps
+	cmd.WaitDelay = 10 * time.Second // a leaked process that holds the pipe must not block the other suites
 	go func() {
 		if res.err = cmd.Run(); res.err != nil {
-			fmt.Fprintf(input, "make %s: %v\n", target, res.err)
+			fmt.Fprintf(input, "%s: %v\n", name, res.err)
 		}
 		input.Close()
 	}()
 	for lines := readLines(output); ; {
 		select {
 		case <-time.After(silence):
-			fmt.Fprintf(out, "... make %s is still running (%v)\n", target, time.Since(start).Round(time.Second))
+			fmt.Fprintf(out, "... %s is still running (%v)\n", name, time.Since(start).Round(time.Second))
 		case line, open := <-lines:
 			if !open {
 				res.took = time.Since(start)
@@ -74,7 +105,6 @@ func runStep(out io.Writer, target string, command []string, silence time.Durati
 			if !strings.HasSuffix(line, "[no test files]") {
 				fmt.Fprintln(out, line)
 			}
-			res.skipped = res.skipped || skipMessage.MatchString(line)
 			if (notable.MatchString(line) || res.firstFailedSubtest(line) || res.firstMessage(line)) && len(res.notable) < maxNotable {
 				res.notable = append(res.notable, fmt.Sprintf("%.300s", line))
 			}

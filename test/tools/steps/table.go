@@ -1,65 +1,218 @@
 package main
 
-import (
-	"fmt"
-	"io"
-	"slices"
-	"strings"
-	"text/tabwriter"
-	"time"
-)
+// table has every suite, in the order in which a gate runs them. The minutes are for two cores and a warm build cache.
+//
+// A script runs in the root of the repository, after the definitions in prelude.sh. An option such as CASE=x sets $case if the script uses
+// that variable, and is otherwise passed in "$@" as the flag -case=x. Write each "go test" on one line, where TestEveryTestIsInAGate finds it.
+//
+// A script builds external programs before its tests, whose timeouts would otherwise include the builds, and whose network namespaces
+// cannot reach a module proxy.
+var table = []suite{
+	{name: "format", gate: gateTest, minutes: 1, what: "gofmt",
+		script: `files=$(gofmt -l .); [ -z "$files" ] || { echo "gofmt would change:" $files; exit 1; }`},
+	// Many unit tests wait for timers, so more of them run at a time than a small machine has cores. Package server takes longest.
+	{name: "unit-short", gate: gateTest, minutes: 3, what: "the unit tests, at a small size", script: `
+		go test -count=1 -vet=off -p 4 -parallel 8 -timeout 30m -short ./server ./... "$@"
+		go test -C test/tools -count=1 -vet=off -p 4 -parallel 8 -timeout 30m ./sim/... ./internal/... "$@"
+		go test -C test -count=1 -vet=off -parallel 8 -short ./internal/planted "$@"`},
+	{name: "sim-short", gate: gateTest, minutes: 1, what: "the simulator, on 30 seeds and those that ever failed",
+		script: `sim -corpus -seeds 1..30 -counts=false`},
+	// These tests need no other server, because golden files hold etcd's responses.
+	{name: "e2e-short", gate: gateTest, minutes: 1, what: "a sample of e2e and drills; outside Linux, two drills", script: `
+		if ! linux; then two_drills; exit; fi
+		go test -C test -count=1 -vet=off -parallel 4 -short -run '^Test(HealthAndStatus|LocalClusterIsResized|Quorumctl|Gateway|SnapshotCatchUp|KVScripts|KillUnderLoad)$' ./e2e
+		go test -C test -count=1 -vet=off -parallel 4 -short -run '^TestScenarios$/^failover$|^TestFiveMembers$/^split-brain$' ./e2e/drills`},
 
-// printTable prints the latest result of each suite. It reports whether the checkout is clean, and all suites have passed at an accepted commit.
-func printTable(out io.Writer, records recordDir, suites, accepted []string) (complete bool, err error) {
-	head, err := currentCheckout()
-	if err != nil {
-		return false, err
-	}
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "\n=== Results for %v\nSUITE\tCOMMIT\tRESULT\tDURATION\tNOTES\n", head)
-	var missing []string
-	for _, suite := range suites {
-		r, err := records.load(suite)
-		if err != nil {
-			return false, err
-		}
-		took := ""
-		if r.Took > 0 {
-			took = r.Took.Round(time.Second).String()
-		}
-		fmt.Fprintf(table, "%s\t%v\t%s\t%s\t%s\n", suite, r.checkout, r.Outcome, took, strings.Join(notes(r, head, accepted), "; "))
-		if !r.passedAtOneOf(accepted) {
-			missing = append(missing, suite)
-		}
-	}
-	switch {
-	case len(missing) > 0:
-		fmt.Fprintf(table, "NOT PASSED: %d of %d suites: %s\n", len(missing), len(suites), strings.Join(missing, " "))
-	case head.Dirty:
-		fmt.Fprintln(table, "NOT PASSED: the checkout has uncommitted changes")
-	default:
-		complete = true
-		fmt.Fprintf(table, "PASSED: %d of %[1]d suites\n", len(suites))
-	}
-	return complete, table.Flush()
+	{name: "sim-first", gate: gatePresubmit, minutes: 2, background: true, what: "the simulator, on the seeds up to 400 and those that planted bugs name", script: `
+		sim -seeds 31..400 -counts=false
+		for seed in $(awk '$1 == "detector:" && $2 == "sim" && $3 > 400 { print $3 }' test/faults/zoo/bugs/*/*.txt | sort -u); do
+			sim -seed $seed -counts=false
+		done`},
+	{name: "vet", gate: gatePresubmit, minutes: 1, background: true, what: "go vet", script: `
+		for module in . test/tools test/internal/s3server deploy/package; do go vet -C $module ./...; done
+		if linux; then go vet -C test ./...; else echo "vet: skipped the module test, which needs Linux"; fi`},
+	{name: "lint", gate: gatePresubmit, minutes: 3, background: true, what: "staticcheck, determinism, API compatibility, type sizes, links, other platforms, generated code", script: `
+		for module in . test/tools test test/internal/s3server test/e2e/clientretry/client; do tool vet/cmd/lintnew $module; done
+		for check in vet api methods links systems; do tool vet/cmd/$check; done
+		tool protogen -check`},
+	{name: "models", gate: gatePresubmit, minutes: 1, background: true, what: "the models of elections, leases and reads, exhaustively",
+		needs: "spin cc", script: `test/tools/models/check.sh $case`},
+	{name: "unit", gate: gatePresubmit, minutes: 4, what: "the unit tests that unit-short shrinks or omits, at full size", wants: "root git zsh fish systemd", script: `
+		tool retest sized -count=1 -vet=off -parallel 8 -timeout 30m "$@"
+		go test -C test/tools -count=1 -vet=off -p 4 -parallel 8 -timeout 30m ./scaling/... ./vet/... ./protogen ./retest ./steps "$@"`},
+	// TestRequestsAtTheLimit copies gigabytes, which takes a minute under the race detector.
+	{name: "race-quick", gate: gatePresubmit, minutes: 4, what: "the unit tests of the concurrent packages, with the race detector", needs: "cc", script: `
+		export CGO_ENABLED=1
+		go test -race -count=1 -skip '^TestRequestsAtTheLimit$' ./server/... ./transport ./internal/env ./internal/fault ./internal/local ./internal/drill ./internal/drill/load ./internal/drill/localcluster ./cmd/quorumctl/drills/live "$@"
+		go test -race -count=1 -run '^TestReadersBesideTheWriter$' ./storage/mvcc "$@"`},
+	{name: "compare", gate: gatePresubmit, minutes: 2, what: "the responses to 52,000 random requests against etcd's, and quorumctl against etcdctl", needs: "linux", script: `
+		etcd=$(programs etcd); etcdctl=$(programs etcdctl)
+		go test -count=1 -run '^Test(AgainstEtcdctl|Scripts)$' ./cmd/quorumctl -etcd="$etcd" -etcdctl="$etcdctl"
+		go test -C test -count=1 -run '^TestDifferential$' ./e2e/differential "$@"`},
+
+	{name: "sim-rest", gate: gateCI, minutes: 3, background: true, what: "the simulator, on the seeds up to 1,500, and their coverage",
+		script: `sim -seeds 401..1500 -floor`},
+	{name: "chart", gate: gateCI, minutes: 1, background: true, what: "the Helm chart, and that deploy/kubernetes matches it", script: `
+		tool vet/cmd/lintnew test/deploy/chart; go vet -C test/deploy/chart ./...
+		go test -C test/deploy/chart -count=1 -timeout 1h ./... "$@"`},
+	{name: "dist", gate: gateCI, minutes: 1, background: true, what: "the builder of the archives and images of make dist",
+		script: `go test -C deploy/package -count=1 -timeout 1h ./... "$@"`},
+	{name: "ansible-lint", gate: gateCI, minutes: 1, background: true, what: "the Ansible collection's build, lint, types and unit tests",
+		needs: "ansible ansible-lint mypy", script: `deploy/ansible/tests/check.sh`},
+	// Three packages run at a time, because each spends much of its time waiting for processes. The longest start first.
+	{name: "e2e", gate: gateCI, minutes: 11, what: "real processes under ordinary faults, with etcd's clients and earlier releases",
+		needs: "linux haproxy", wants: "root history age curl openssl dpkg python3 nodejs java", script: `
+		programs etcd etcdctl etcdutl s3server clientv3.5 clientv3.6 clientv3.7 $releases
+		go test -C test -count=1 -p 3 -parallel 4 -timeout 45m -skip '^TestDifferential$' ./e2e ./e2e/differential ./e2e/tls ./e2e/backup ./e2e/lifecycle ./e2e/takeover ./e2e/clientretry ./e2e/clients ./e2e/consensus ./e2e/embedding ./e2e/examples ./e2e/haproxy ./e2e/skewed ./deploy/monitoring ./deploy/packaging "$@"`},
+	{name: "drills", gate: gateCI, minutes: 11, what: "the drills in short forms, and the web UI", needs: "linux", wants: "history chromium", script: `
+		programs e3aa914e
+		go test -C test -count=1 -p 3 -parallel 4 -timeout 45m ./e2e/drills ./e2e/browser "$@"`},
+	{name: "harnesses", gate: gateCI, minutes: 2, what: "test/internal, and the quick tests in the packages of the long suites", needs: "namespaces disks", wants: "git", script: `
+		programs etcd s3server
+		go test -C test -count=1 -p 3 -parallel 4 -timeout 20m ./internal/... ./bench/chart ./bench/echo ./bench/h2 "$@"
+		go test -C test -count=1 -p 3 -parallel 4 -timeout 20m -short ./faults/... ./bench ./bench/availability ./e2e/states ./e2e/drills/containers ./e2e/drills/external "$@"`},
+	{name: "bench-row", gate: gateCI, minutes: 1, what: "one row of bench-rows", needs: "linux", script: `
+		programs etcd etcdctl etcdutl benchmark
+		go test -C test -count=1 -timeout 20m -run '^TestRows$' ./bench -prefix=put-1000`},
+	{name: "fuzz-quick", gate: gateCI, minutes: 3, what: "every fuzz target for 3 s, from its seed corpus", script: `test/tools/fuzz.sh 3s`},
+	{name: "memory-limit-quick", gate: gateCI, minutes: 1, what: "two cases of memory-limit", needs: "cgroups",
+		script: `go test -C test -count=1 -timeout 20m -v -exec "$CGROUP_EXEC" -run '^TestMemoryLimit$/^(large-lists|drawn-21)$' ./faults/memorylimit`},
+	{name: "power-loss-quick", gate: gateCI, minutes: 2, what: "each scenario of power-loss on one file system, with three cuts", needs: "namespaces disks history", script: `
+		programs etcd etcdutl; released=$(programs 0fd1b59c); uncompressed=$(programs c4c9b72)
+		go test -C test -count=1 -timeout 30m -parallel 4 -v ./faults/powerloss -released="$released" -uncompressed="$uncompressed" -quick -cuts=3`},
+	{name: "verdicts-quick", gate: gateCI, minutes: 1, what: "four plans of verdicts", needs: "namespaces haproxy", script: `
+		programs etcd etcdutl
+		go test -C test -count=1 -timeout 20m -parallel 8 -v -run '^TestVerdicts$' ./faults/verdicts -seeds=3,9 -plans=restore,partition-ends-early`},
+	{name: "drills-docker", gate: gateCI, minutes: 1, what: "the container image, and the split-brain drill in containers", needs: "docker compose",
+		script: `test/e2e/drills/containers/docker.sh`},
+
+	// The suites with -time-limits come first. They need an idle machine.
+	{name: "time-limits", gate: gateRelease, minutes: 60, what: "the packages that have time limits, one test at a time, with the limits enforced",
+		needs: "linux", wants: "root history age chromium", script: `
+		programs etcd etcdctl etcdutl s3server $releases
+		go test -count=1 -parallel 1 -timeout 30m ./server -time-limits "$@"
+		go test -C test -count=1 -p 1 -parallel 1 -timeout 90m ./e2e ./e2e/backup ./e2e/browser ./e2e/clients ./e2e/differential ./e2e/drills -time-limits "$@"`},
+	{name: "states", gate: gateRelease, minutes: 7, what: "starting and stopping members against etcd's, and restarts under load", needs: "haproxy python3-etcd3", script: `
+		programs etcd; use_commit $commit
+		go test -C test -count=1 -timeout 20m -parallel 4 -v ./e2e/states -time-limits "$@"`},
+	{name: "kubernetes", gate: gateRelease, minutes: 8, what: "a real kube-apiserver and envtest on QuorumKV; the first run also builds Kubernetes", needs: "haproxy", wants: "docker history", script: `
+		programs kube-apiserver kubectl kubeadm etcd etcdctl etcdutl 3f7baac
+		tool vet/cmd/lintnew test/deploy/kubernetes; go vet -C test/deploy/kubernetes ./...
+		go test -C test/deploy/kubernetes -count=1 -timeout 60m -v -skip '^TestCreates$' . -time-limits "$@"
+		go test -C test/deploy/kubernetes -count=1 -timeout 60m -v ./apiserver ./envtest ./manifests "$@"`},
+	{name: "drills-full", gate: gateRelease, minutes: 45, what: "every drill at full length, also with real faults and on etcd; the reports stay in drills/", needs: "namespaces nftables history", script: `
+		programs etcd etcd3.5 etcd3.6 e3aa914e; dir=$PWD/drills/$(date +%Y%m%d-%H%M%S); mkdir -p "$dir"
+		go test -C test -count=1 -timeout 90m -v -run 'TestScenarios|TestFiveMembers|TestOverTLS|TestWithPriorities' ./e2e/drills -time-limits -full-length -reports="$dir" "$@"
+		go test -C test -count=1 -timeout 40m -v ./e2e/drills/external -reports="$dir" "$@"`},
+	{name: "sim", gate: gateRelease, minutes: 8, what: "the simulator, on 3,000 seeds, and their coverage", script: `sim -corpus -seeds 1..3000 -floor "$@"`},
+	{name: "race", gate: gateRelease, minutes: 15, what: "all unit tests, with the race detector", needs: "cc", script: `
+		export CGO_ENABLED=1
+		go test -race -count=1 -timeout 30m ./... "$@"
+		go test -C test/tools -race -count=1 -timeout 30m ./... "$@"
+		go test -C test -race -count=1 ./internal/planted ./faults/zoo "$@"`},
+	{name: "fuzz", gate: gateRelease, minutes: 45, what: "every fuzz target for FUZZTIME=2m, continuing from earlier runs",
+		script: `test/tools/fuzz.sh "${fuzztime:-2m}" "$(go env GOCACHE)/fuzz/quorumkv"`},
+	{name: "zoo", gate: gateRelease, minutes: 90, what: "that the simulator, the tests and the drills find every planted bug", needs: "history", script: `
+		programs c4c9b72 etcd etcdctl etcdutl s3server
+		go run -C test ./faults/zoo "$@"`},
+	{name: "zoo-drawn", gate: gateRelease, minutes: 5, what: "that drawn data finds the planted bugs that name its seeds", needs: "cgroups", script: `
+		programs etcd etcdutl
+		go run -C test ./faults/zoo -drawn "$@"`},
+	{name: "memory-limit", gate: gateRelease, minutes: 8, what: "heavy clients against members with 512 MiB, and directories of members that ran out of memory", needs: "cgroups history", script: `
+		programs etcd f55bf04e
+		go test -C test -count=1 -timeout 60m -v -exec "$CGROUP_EXEC" -run "/($case)" ./faults/memorylimit "$@"`},
+	{name: "full-disk", gate: gateRelease, minutes: 2, what: "starts, reads and snapshots on full ext4 and XFS volumes", needs: "namespaces disks history", script: `
+		programs f55bf04e
+		go test -C test -count=1 -timeout 20m -v ./faults/fulldisk "$@"`},
+	{name: "power-loss", gate: gateRelease, minutes: 30, what: "power cuts below ext4, XFS and btrfs", needs: "namespaces disks qemu history", script: `
+		programs etcd etcdutl; released=$(programs 0fd1b59c); uncompressed=$(programs c4c9b72); unsynced=$(programs unsynced-wal)
+		GOARCH=arm64 go build -o bin/arm64/ ./cmd/quorumkv; use_commit $commit
+		go test -C test -count=1 -timeout 150m -parallel 4 -v -run "/$case" ./faults/powerloss -released="$released" -uncompressed="$uncompressed" -unsynced="$unsynced" -arm64="$PWD/bin/arm64/quorumkv" "$@"`},
+	{name: "can-stop", gate: gateRelease, minutes: 10, what: "the answers of status --can-stop under random faults", needs: "namespaces", script: `
+		use_commit $commit; build_failing canstop/testdata "$@"
+		go test -C test -count=1 -timeout 0 -parallel 8 -v ./faults/canstop "$@"`},
+	{name: "survival", gate: gateRelease, minutes: 10, what: "which watches, lock waits and elections survive random faults, against etcd", needs: "namespaces clientv3.4", script: `
+		programs etcd application3.5 application3.6 application3.7; use_commit $commit; build_failing survival/testdata "$@"
+		go test -C test -count=1 -timeout 0 -parallel 4 -v ./faults/survival "$@"`},
+	{name: "verdicts", gate: gateRelease, minutes: 10, what: "the verdicts of drills that are staged correctly and wrongly", needs: "namespaces haproxy", script: `
+		programs etcd etcdutl; use_commit $commit; build_failing verdicts/testdata "$@"
+		go test -C test -count=1 -timeout 0 -parallel 8 -v ./faults/verdicts "$@"`},
+	{name: "conditions", gate: gateRelease, minutes: 35, what: "a workload on slow links, small disks and little memory, against etcd", needs: "namespaces cgroups", script: `
+		programs etcd; use_commit $commit; build_failing conditions/testdata/conditions "$@"
+		go test -C test -count=1 -timeout 0 -parallel 2 -v -exec "$CGROUP_EXEC" -skip '^TestFaults$' ./faults/conditions "$@"`},
+	{name: "faults", gate: gateRelease, minutes: 25, what: "the share of requests that succeed under random faults, against etcd", needs: "namespaces cgroups", script: `
+		programs etcd $old; use_commit $commit; build_failing conditions/testdata/faults "$@"
+		go test -C test -count=1 -timeout 0 -parallel 2 -v -exec "$CGROUP_EXEC" -run '^TestFaults$' ./faults/conditions -old="$old" "$@"`},
+	{name: "patroni", gate: gateRelease, minutes: 2, what: "that Patroni keeps its primary beside a member with old data", needs: "root patroni", script: `
+		use_commit $commit
+		go test -C test -count=1 -timeout 20m -v ./deploy/patroni "$@"`},
+	{name: "alerts", gate: gateRelease, minutes: 1, what: "the alerts and the dashboard; the first run also builds Prometheus", needs: "linux", script: `
+		export GOFLAGS="-tags=remove_all_sd $GOFLAGS" # Prometheus without its clients of clouds
+		module=test/deploy/monitoring/prometheus; tool vet/cmd/lintnew $module; go vet -C $module ./...
+		go tool -C $module promtool check config --syntax-only "$PWD/deploy/prometheus/prometheus.yml"
+		go tool -C $module promtool check rules "$PWD/deploy/prometheus/quorumkv.rules.yml"
+		go tool -C $module promtool test rules "$PWD/deploy/prometheus/quorumkv.test.yml"
+		go test -C test/deploy/monitoring/prometheus -count=1 ./... "$@"`},
+	{name: "etcd-tests", gate: gateRelease, minutes: 15, what: "etcd's own tests of membership, authentication and --force-new-cluster", needs: "user-namespaces", script: `
+		programs etcdutl; go test -C test/e2e/etcdtests/own -c -tags=e2e -o /dev/null go.etcd.io/etcd/tests/v3/{common,e2e}
+		go test -C test -count=1 -timeout 45m -v ./e2e/etcdtests "$@"`},
+	{name: "takeover", gate: gateRelease, minutes: 20, what: "takeovers after 20 kills of etcd under load, and from etcd 3.5 and 3.6", needs: "linux", wants: "root", script: `
+		programs etcd etcdctl etcdutl
+		go test -C test -count=1 -timeout 60m -v ./e2e/takeover -kills=20 "$@"
+		for version in 3.5 3.6; do
+			ETCD_BIN=$(programs etcd$version); ETCDUTL_BIN=$(programs etcdutl$version); export ETCD_BIN ETCDUTL_BIN
+			go test -C test -count=1 -timeout 30m -v ./e2e/takeover -kills=3 "$@"
+		done`},
+	{name: "takeover-pause", gate: gateRelease, minutes: 10, what: "the pause of a takeover of large stores; needs 15 GB of disk space", needs: "linux", script: `
+		programs etcd
+		go test -C test -count=1 -timeout 1h -v -run '^TestPause$' ./e2e/takeover -pause-divisor=1 "$@"`},
+	{name: "restore-at-scale", gate: gateRelease, minutes: 5, what: "a restore of 2 GB of history on a volume of 400 MB", needs: "linux root",
+		script: `go test -C test -count=1 -timeout 30m -v -run '^TestRestoreAtFullSize$' ./e2e/backup -history-mb=2000 "$@"`},
+	{name: "machines", gate: gateRelease, minutes: 10, what: "the commands of the operations pages, in systemd containers", needs: "nspawn jq age prometheus", script: `
+		programs etcd etcdutl
+		for pages in machines production debian; do test/deploy/machines/$pages.sh; done`},
+	{name: "packages", gate: gateRelease, minutes: 10, what: "installing, upgrading and removing the packages, in systemd containers", needs: "nspawn dpkg rpm history",
+		script: `make dist; test/deploy/machines/packages.sh`},
+	{name: "ansible", gate: gateRelease, minutes: 55, what: "the Ansible collection, over ssh in systemd containers", needs: playbookNeeds,
+		script: `native_dist; test/deploy/machines/ansible.sh --time-limits $scenarios`},
+	{name: "kubeadm", gate: gateRelease, minutes: 40, what: "kubeadm clusters and the Helm chart, in systemd containers", needs: "nspawn docker containerd nftables openssl jq",
+		script: `test/deploy/machines/kubeadm.sh $case`},
+	{name: "bench-rows", gate: gateRelease, minutes: 5, what: "that every benchmark works, at a tiny size", needs: "linux", script: `
+		programs etcd etcdctl etcdutl benchmark
+		go test -C test -count=1 -timeout 20m ./bench "$@"`},
+	{name: "bench-paths", gate: gateRelease, minutes: 5, what: "the Go microbenchmarks of the hot paths",
+		script: `go test -run '^$' -bench . -benchtime 1s ./storage/... ./raftnode/... ./internal/env/... ./transport/... "$@"`},
+	{name: "bench-kubernetes", gate: gateRelease, minutes: 10, what: "the latency of creating objects through a kube-apiserver, against etcd", needs: "linux", script: `
+		programs kube-apiserver kubeadm etcd
+		go test -C test/deploy/kubernetes -count=1 -timeout 60m -v -run '^TestCreates$' . "$@"`},
+	{name: "capacity", gate: gateRelease, minutes: 5, what: "a store of SIZE=2 GB under the load of 5,000 nodes", needs: "linux",
+		script: `go run -C test ./bench -capacity "${size:-2}" -members 3 "$@"`},
+	// Without a package argument, go test prints the tables as they are written.
+	{name: "availability", gate: gateRelease, minutes: 30, what: "what a client experiences during faults, against etcd", needs: "namespaces haproxy python3-etcd3 history", script: `
+		programs etcd e3aa914e $old; use_commit $commit
+		go test -C test/bench/availability -timeout 0 -skip '^Test(Placement|LinkBetweenSites|Departures)$' ${parallel:+-rows=$parallel} ${old:+-old=$old} "$@"`},
+	{name: "availability-mixed", gate: gateRelease, minutes: 15, what: "availability with mTLS, authentication and one member of 0.1.0", needs: "namespaces haproxy python3-etcd3 history", script: `
+		programs etcd e3aa914e
+		go test -C test/bench/availability -timeout 0 -run '^TestAvailability$' -members=3 -secure -mixed=1 -systems=quorumkv "$@"`},
+	{name: "stability", gate: gateRelease, minutes: 30, what: "that no election happens in ten minutes of overload, slow syncs or slow links", needs: "namespaces",
+		script: `go test -C test/bench/availability -timeout 0 -run '^TestAvailability$' -members=3 -scenarios=stability -systems=quorumkv -rows=1 "$@"`},
+	{name: "placement", gate: gateRelease, minutes: 4, what: "where the leader is after 20 kills beside a distant tie-breaker, against etcd", needs: "namespaces", script: `
+		programs etcd
+		go test -C test/bench/availability -timeout 0 -run '^Test(Placement|LinkBetweenSites)$' ${parallel:+-rows=$parallel} "$@"`},
+	{name: "departures", gate: gateRelease, minutes: 4, what: "the latency with and without each departure from etcd's Raft", needs: "namespaces",
+		script: `go test -C test/bench/availability -timeout 0 -run '^TestDepartures$' "$@"`},
+	// actionlint is pinned here and not in a go.mod, so that nothing else depends on it.
+	{name: "workflows", gate: gateRelease, minutes: 1, what: "the GitHub workflows, with actionlint", script: `go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12`},
+	{name: "soak", gate: gateRelease, minutes: 130, what: "new seeds of the simulator, compare, the lifecycle and locks for SOAK=30m each, and 200 of skewed data", needs: "linux history", script: `
+		programs etcd etcdctl etcdutl s3server $releases; export QUORUMKV_SEED_BASE=$(date +%s); soak=${soak:-30m}
+		sim -for $soak -seeds ${QUORUMKV_SEED_BASE}000.. -coverage
+		go test -C test -count=1 -timeout 0 -v -run '^TestDifferential$' ./e2e/differential -soak=$soak
+		go test -C test -count=1 -timeout 0 -parallel 3 -v -run '^TestLifecycle$' ./e2e/lifecycle -soak=$soak
+		go test -C test -count=1 -timeout 0 -v -run '^TestMutualExclusion$' ./e2e -soak=$soak
+		go test -C test -count=1 -timeout 0 -parallel 4 ./e2e/skewed -seeds=${QUORUMKV_SEED_BASE}000..${QUORUMKV_SEED_BASE}199`},
+	{name: "endurance", gate: gateRelease, minutes: 130, what: "the playbook's whole setup under random faults, for DURATION=2h", needs: playbookNeeds + " namespaces patroni", script: `
+		native_dist
+		go test -C test -count=1 -timeout 0 -v ./faults/endurance "$@"`},
 }
 
-// notes lists what makes a result weaker evidence for the current checkout.
-func notes(r record, head checkout, accepted []string) (list []string) {
-	switch {
-	case r.Outcome == suiteNotRun:
-	case r.Dirty:
-		list = append(list, "not accepted: the files differed from the commit")
-	case !slices.Contains(accepted, r.Commit):
-		list = append(list, "not accepted: another commit")
-	case r.Commit != head.Commit:
-		list = append(list, "another commit")
-	}
-	if r.Outcome != suiteFailed && slices.Contains(r.FailedAt, r.Commit) {
-		list = append(list, "failed before at this commit")
-	}
-	if r.Options != "" {
-		list = append(list, "with "+r.Options)
-	}
-	return list
-}
+const playbookNeeds = "nspawn ansible ssh jq openssl nftables haproxy prometheus rpm age history"

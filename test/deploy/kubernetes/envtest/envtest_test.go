@@ -1,4 +1,4 @@
-// Package envtest runs controller-runtime's envtest with QuorumKV as its etcd. It is skipped unless QUORUMKV_ENVTEST is set: make envtest.
+// Package envtest runs controller-runtime's envtest with QuorumKV as its etcd.
 package envtest
 
 import (
@@ -24,9 +24,6 @@ const startTimeout = 2 * time.Minute
 // assets returns an environment whose directory of programs has the given links, and QuorumKV as etcd.
 func assets(t *testing.T, links map[string]func(cluster.T) string) *envtest.Environment {
 	t.Helper()
-	if os.Getenv("QUORUMKV_ENVTEST") == "" {
-		t.Skip("QUORUMKV_ENVTEST is not set: make envtest sets it")
-	}
 	dir := t.TempDir()
 	links["etcd"] = func(t cluster.T) string { return cluster.QuorumKV(t).Path }
 	for name, program := range links {

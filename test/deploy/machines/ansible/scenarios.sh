@@ -1,12 +1,12 @@
 # The scenarios of ansible.sh.
 
-# first_run [OPTION...] must give a healthy cluster. Its time limit applies only with QUORUMKV_TIME_LIMITS.
+# first_run [OPTION...] must give a healthy cluster. Its time limit applies only with --time-limits.
 first_run() {
 	local start=$SECONDS cpu
 	cpu=$(cpu_seconds)
 	deploy "$@"
 	echo "  ${#members[@]} hosts took $((SECONDS - start)) s, with $(($(cpu_seconds) - cpu)) s of CPU"
-	[ -z "${QUORUMKV_TIME_LIMITS:-}" ] || [ $((SECONDS - start)) -le 180 ] || complain "the first run took over three minutes"
+	[ -z "$time_limits" ] || [ $((SECONDS - start)) -le 180 ] || complain "the first run took over three minutes"
 	said "All ${#members[@]} members are reachable"
 	is_complete
 }

@@ -2,6 +2,7 @@ package external
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -20,15 +21,15 @@ import (
 
 const limit = 3 * time.Minute
 
+var keptReports = flag.String("reports", "", "keep the reports in this directory")
+
 func TestMain(m *testing.M) {
 	hosts.Isolate()
 	os.Exit(m.Run())
 }
 
 func nightly(t *testing.T) {
-	if os.Getenv("QUORUMKV_DRILLS") == "" {
-		t.Skip("runs with make drills")
-	}
+	testkit.SkipIfShort(t, "takes minutes")
 	t.Parallel()
 }
 
@@ -102,7 +103,7 @@ func (d *drill) ends(wantCode int, want ...string) (r report.Report) {
 	if text := d.file("report/report.json"); text != "" {
 		testkit.Must(d.t, json.Unmarshal([]byte(text), &r))
 	}
-	if keep := os.Getenv("QUORUMKV_DRILLS"); keep != "" && r.Verdict != "" {
+	if keep := *keptReports; keep != "" && r.Verdict != "" {
 		testkit.Must(d.t, os.CopyFS(filepath.Join(keep, d.t.Name(), filepath.Base(d.dir)), os.DirFS(filepath.Join(d.dir, "report"))))
 	}
 	return r

@@ -131,9 +131,7 @@ func TestEtcd(t *testing.T) {
 	for _, version := range []string{"3.5", "3.6", "3.7"} {
 		t.Run(version, func(t *testing.T) {
 			etcd := cluster.Etcd(t)
-			if path := os.Getenv("ETCD" + strings.ReplaceAll(version, ".", "") + "_BIN"); path != "" {
-				etcd.Path = path
-			} else if version != "3.7" {
+			if version != "3.7" {
 				etcd.Path = cluster.OlderEtcd(t, "etcd", version)
 			}
 			c, partition := onHosts(t, cluster.Config{Program: etcd})

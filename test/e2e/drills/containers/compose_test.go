@@ -1,11 +1,10 @@
-package drills
+package containers
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +22,9 @@ import (
 
 // startLimit is how long the members may take until they serve, counted from when the engine has started them.
 const startLimit = time.Minute
+
+// limit bounds a wait for the members.
+const limit = 2 * time.Minute
 
 // composeCluster is a cluster that docker-compose started from deploy/docker-compose.yml. Its one fault is a member that is
 // off the peers' network; the members' own fault rules are not used.
@@ -49,11 +51,7 @@ var _ drill.Cluster = (*composeCluster)(nil)
 // all its members are on their network again.
 func openCluster(t *testing.T) *composeCluster {
 	t.Helper()
-	project := os.Getenv("QUORUMKV_DRILL_PROJECT")
-	if project == "" {
-		t.Skip("needs a cluster in containers: make drills-docker")
-	}
-	c := &composeCluster{t: t, project: project}
+	c := &composeCluster{t: t, project: imageProject(t)}
 	t.Cleanup(c.close)
 	if err := c.find(t.Context()); err != nil {
 		t.Fatal(err)

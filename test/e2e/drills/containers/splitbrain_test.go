@@ -1,4 +1,4 @@
-package drills
+package containers
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/drill"
 	"github.com/quorumkv/quorumkv/internal/drill/history"
+	"github.com/quorumkv/quorumkv/test/e2e/drills"
 )
 
 // The split-brain drill passes when it is the engine that takes the leader off the network.
@@ -26,7 +27,7 @@ func TestSplitBrainDocker(t *testing.T) {
 
 	rep, h, err := drill.Run(t.Context(), c, scenario, drill.Options{
 		// Round 1 is the one that cuts a minority off; the others need messages to be lost in one direction, or by pair.
-		Rounds: 1, Seed: seed, Command: testkit.SeedEnv + "=" + strconv.FormatUint(seed, 10) + " make drills-docker",
+		Rounds: 1, Seed: seed, Command: testkit.SeedEnv + "=" + strconv.FormatUint(seed, 10) + " make suite NAME=drills-docker",
 	}, newsOf{t})
 	if err != nil {
 		t.Fatal(err)
@@ -34,7 +35,7 @@ func TestSplitBrainDocker(t *testing.T) {
 	stop()
 	seen := <-isolated
 	t.Logf("reports: %s", writeReports(t, rep, h))
-	if !acceptable(rep) {
+	if !drills.Acceptable(rep) {
 		t.Errorf("%s: %s\nmarks %+v\nnotes %q", rep.Verdict, rep.Summary, rep.Marks, rep.Notes)
 	}
 

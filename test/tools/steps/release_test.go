@@ -20,18 +20,24 @@ const asCommandEnv = "STEPS_TEST_AS_COMMAND"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asCommandEnv) != "" {
+		table, prerequisites["b"] = fakeTable, prerequisite{`[ -z "$NO_B" ]`, "package-b"}
 		main()
 		return
 	}
 	os.Exit(m.Run())
 }
 
-// fakeSuites follows the real Makefile. The suite b runs the script in the environment variable B.
-const fakeSuites = `
-RELEASE_SUITES := a b c
-RUN_STEPS = "$$` + asCommandEnv + `"
-a c: ; @echo ran $@
-b: ; @echo ran $@; eval "$$B"
+// fakeTable replaces the table. The suite b runs the script in the environment variable B, and cannot run if NO_B is set.
+var fakeTable = []suite{
+	{name: "a", gate: gateTest, script: "echo ran a"},
+	{name: "b", gate: gateCI, needs: "b", script: `echo ran b; echo "soak=$soak flags=$*"; eval "$B" # "$@"`},
+	{name: "c", gate: gateRelease, script: "echo ran c"},
+}
+
+// fakeTools follows the real Makefile.
+const fakeTools = `
+GO := true
+STEPS = "$$` + asCommandEnv + `"
 `
 
 // fakeProject is a git repository whose suites end at once.
@@ -43,7 +49,7 @@ type fakeProject struct {
 func newFakeProject(t *testing.T) fakeProject {
 	p := fakeProject{t, t.TempDir()}
 	for name, text := range map[string]string{
-		"Makefile":   read(t, root+"Makefile") + fakeSuites,
+		"Makefile":   read(t, root+"Makefile") + fakeTools,
 		".gitignore": read(t, root+".gitignore"),
 		"go.mod":     "module github.com/quorumkv/quorumkv\n",
 	} {
@@ -115,13 +121,13 @@ func TestSuitesResumeAfterAnInterruption(t *testing.T) {
 	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGKILL} {
 		t.Run(signal.String(), func(t *testing.T) {
 			p := newFakeProject(t)
-			output := p.interrupt("make release-tests", signal)
+			output := p.interrupt("make suite NAME=release", signal)
 			if signal != syscall.SIGKILL && !regexp.MustCompile(`(?s)cleaned up.*NOT PASSED`).MatchString(output) {
 				t.Errorf("want the suite's cleanup and then the table:\n%s", output)
 			}
-			p.fails("make release-results", "", `a \w{8} passed \d+s`, `b \w{8} unfinished`, `c not run`)
-			p.succeeds("make release-tests", "b c", `b \w{8} passed \d+s`, "PASSED: 3 of 3 suites")
-			p.succeeds("make release-tests", "")
+			p.fails("make suite NAME=results", "", `a \w{8} passed \d+s`, `b \w{8} unfinished`, `c not run`)
+			p.succeeds("make suite NAME=release", "b c", `b \w{8} passed \d+s`, "PASSED: 3 of 3 suites")
+			p.succeeds("make suite NAME=release", "")
 		})
 	}
 }
@@ -129,52 +135,66 @@ func TestSuitesResumeAfterAnInterruption(t *testing.T) {
 func TestOnlyACleanPassIsAccepted(t *testing.T) {
 	for script, row := range map[string]string{
 		`exit 1`:                          `b \w{8} FAILED \d+s`,
-		`test -z "$QUORUMKV_NO_SKIP"`:     `b \w{8} FAILED \d+s`,
-		`echo b: skipped: no Docker`:      `b \w{8} SKIPPED \d+s`,
 		`touch new.go`:                    `b \w{8}-dirty passed \d+s not accepted: the files .*`,
 		`git commit --allow-empty -m fix`: `b \w{8}-dirty passed \d+s not accepted: the files .*`,
 	} {
-		newFakeProject(t).fails("B='"+script+"' make release-tests", "a b c", row, `NOT PASSED: .*\bb\b.*`)
+		newFakeProject(t).fails("B='"+script+"' make suite NAME=release", "a b c", row, `NOT PASSED: .*\bb\b.*`)
 	}
+}
+
+func TestMissingPrerequisiteFailsOnlyTheReleaseGate(t *testing.T) {
+	p, hint := newFakeProject(t), " did not run: this machine lacks b; Debian's packages: package-b"
+	p.succeeds("NO_B=1 make test-full", "a", "SKIPPED b .*", hint, "PASSED: 1 passed, 0 failed, 1 skipped, .*")
+	p.fails("NO_B=1 make suite NAME=b", "", hint, "NOT PASSED: .*")
+	p.fails("NO_B=1 make suite NAME=release", "a c", `b \w{8} SKIPPED`, hint, "NOT PASSED: 1 of 3 suites: b")
+	p.succeeds(`NO_B=1 "$`+asCommandEnv+`" -packages ci`, "", "package-b")
+}
+
+func TestOptionsReachTheScript(t *testing.T) {
+	p := newFakeProject(t)
+	p.succeeds(`make suite NAME=b SOAK=1s SINCE=main HISTORY_MB="it's 2" QUORUMKV_SEED=7`, "b", "soak=1s flags=-history-mb=it's 2 -since=main")
+	p.fails("make suite NAME='b c' SOAK=1s", "", "the suite c has no option SOAK")
+	p.fails("make suite NAME=release SOAK=1s", "", "the suite a has no option SOAK")
+	p.succeeds("NAME=a make suite", "", "b ci 0", " needs b") // some systems have NAME in their environment
 }
 
 func TestUncommittedChanges(t *testing.T) {
 	p := newFakeProject(t)
-	p.succeeds("make release-tests", "a b c")
-	p.fails("echo >>go.mod && make release-results", "", "NOT PASSED: the checkout has uncommitted changes")
-	p.fails("make release-tests SUITES=b", "b", `b \w{8}-dirty passed .*`)
-	p.succeeds("git checkout go.mod && make release-tests", "b")
+	p.succeeds("make suite NAME=release", "a b c")
+	p.fails("echo >>go.mod && make suite NAME=results", "", "NOT PASSED: the checkout has uncommitted changes")
+	p.fails("make suite NAME=release SUITES=b", "b", `b \w{8}-dirty passed .*`)
+	p.succeeds("git checkout go.mod && make suite NAME=release", "b")
 }
 
 func TestTableShowsRetriesAndOptions(t *testing.T) {
 	p := newFakeProject(t)
-	p.fails("B='echo the cause; false' make release-tests", "a b c")
-	p.succeeds("make release-tests SOAK=1s", "b", `b \w{8} passed \d+s failed before at this commit; with SOAK=1s`)
+	p.fails("B='echo the cause; false' make suite NAME=release", "a b c")
+	p.succeeds("make suite NAME=release SUITES=b SOAK=1s", "b", `b \w{8} passed \d+s failed before at this commit; with SOAK=1s`)
 	p.succeeds("grep 'the cause' suite-results/b-*.log", "")
 }
 
 func TestBadInputKeepsTheResults(t *testing.T) {
 	p := newFakeProject(t)
 	discarded := p.commit()
-	p.succeeds("git reset --hard HEAD~1 && make release-tests", "a b c")
+	p.succeeds("git reset --hard HEAD~1 && make suite NAME=release", "a b c")
 	for options, message := range map[string]string{
 		"SUITES='a typo'":             `.*unknown suite "typo".*`,
 		"SINCE=typo":                  `.*SINCE: "typo" is not a commit.*`,
 		"SUITES=a SINCE=typo":         `.*SINCE: "typo" is not a commit.*`,
 		"SUITES=a SINCE=" + discarded: `.*SINCE: "` + discarded + `" is not in the history of the current commit`,
 	} {
-		p.fails("make release-tests "+options, "", message)
-		p.succeeds("make release-results", "", "PASSED: 3 of 3 suites")
+		p.fails("make suite NAME=release "+options, "", message)
+		p.succeeds("make suite NAME=results", "", "PASSED: 3 of 3 suites")
 	}
 }
 
 func TestSuitesAfterALateFix(t *testing.T) {
 	p := newFakeProject(t)
 	first := p.commit()
-	p.succeeds("make release-tests", "a b c")
+	p.succeeds("make suite NAME=release", "a b c")
 	fix, since := p.commit(), " SINCE="+first
-	p.fails("make release-results", "", "a "+first+` passed \d+s not accepted: another commit`)
-	p.interrupt("make release-tests SUITES='b c'"+since, syscall.SIGKILL)
-	p.succeeds("make release-tests"+since, "b c", "a "+first+` passed \d+s another commit`, "c "+fix+` passed \d+s`)
-	p.succeeds("make release-tests", "a")
+	p.fails("make suite NAME=results", "", "a "+first+` passed \d+s not accepted: another commit`)
+	p.interrupt("make suite NAME=release SUITES='b c'"+since, syscall.SIGKILL)
+	p.succeeds("make suite NAME=release"+since, "b c", "a "+first+` passed \d+s another commit`, "c "+fix+` passed \d+s`)
+	p.succeeds("make suite NAME=release", "a")
 }

@@ -1,4 +1,4 @@
-package drills
+package containers
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
@@ -76,9 +77,10 @@ func TestImageRefusesDocker(t *testing.T) {
 // imageProject is the label of what a test starts; see docker.sh.
 func imageProject(t *testing.T) string {
 	t.Helper()
+	testkit.SkipIfShort(t, "needs containers")
 	project := os.Getenv("QUORUMKV_DRILL_PROJECT")
 	if project == "" {
-		t.Skip("needs a Docker engine: make drills-docker")
+		t.Fatal("the containers are not running; run make suite NAME=drills-docker")
 	}
 	return project
 }

@@ -1,0 +1,60 @@
+# Runs each suite of a gate on a runner of its own. test/tools/steps/table.go has the suites and their prerequisites.
+name: Suites
+
+on:
+  workflow_call:
+    inputs:
+      gate: { type: string, required: true }
+      seed-base: { type: string, default: "" }
+
+permissions:
+  contents: read
+
+jobs:
+  list:
+    runs-on: ubuntu-24.04
+    outputs:
+      suites: ${{ steps.list.outputs.suites }}
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+      - id: list
+        env:
+          GATE: ${{ inputs.gate }}
+        run: echo "suites=$(go run -C test/tools ./steps -names "$GATE" | jq -cnR '[inputs]')" >>"$GITHUB_OUTPUT"
+
+  run:
+    name: ${{ matrix.suite }}
+    needs: list
+    runs-on: ubuntu-24.04 # has Chrome and Docker
+    timeout-minutes: 240
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: ${{ fromJSON(needs.list.outputs.suites) }}
+    env:
+      SUITE: ${{ matrix.suite }}
+      QUORUMKV_SEED_BASE: ${{ inputs.seed-base }}
+      CGROUP_EXEC: systemd-run --scope --property Delegate=yes
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the upgrade tests build earlier releases
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+          cache-dependency-path: "**/go.sum"
+      - name: Allow the user namespace in which etcd's tests run
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      # sudo resets PATH despite --preserve-env, and the tests call the go command.
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/run "$SUITE"
+      - if: failure()
+        run: sudo chmod -R a+rX /tmp/quorumkv-* || true
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ matrix.suite }}
+          path: /tmp/quorumkv-*
+          if-no-files-found: ignore

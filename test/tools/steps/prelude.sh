@@ -1,0 +1,39 @@
+# What the scripts of table.go share. The runner puts this text before each script.
+set -e
+
+# The earlier builds that the tests of upgrades, rollbacks and backups run.
+releases='80772fc c4c9b72 e3aa914e 0fd1b59c f55bf04e 7115c3f4'
+
+go() { command "${GO:-go}" "$@"; }
+linux() { [ "$(uname -s)" = Linux ]; }
+tool() { go run -C test/tools "./$1" "${@:2}"; }
+sim() { tool sim/cmd/sim -quiet "$@"; }
+native_dist() { make dist PLATFORMS="linux/$(go env GOARCH)" IMAGES=no; }
+
+# programs NAME... builds external programs and earlier commits, and prints their paths.
+programs() { go run -C test ./internal/programs "$@"; }
+
+# use_commit [COMMIT] makes the tests run the programs of a commit in place of those in bin.
+use_commit() {
+	[ -n "$1" ] || return 0
+	QUORUMKV_BIN=$(programs "$1")
+	export QUORUMKV_BIN QUORUMCTL_BIN=${QUORUMKV_BIN%/*}/quorumctl QUORUMKV_COMMIT=$1
+}
+
+# build_failing DIRECTORY FLAG... builds the commits on which the stored plans in a directory fail, if the flags ask to run them.
+build_failing() {
+	[[ " $* " != *" -stored=release "* ]] || programs $(sed -n 's/^fails-on: //p' test/faults/"$1"/*.yaml | sort -u)
+}
+
+# two_drills replaces the tests with real processes outside Linux. A missed threshold passes, because the machine may be busy.
+two_drills() {
+	echo "e2e-short: skipped the end-to-end tests, which need Linux; the failover and split-brain drills run in their place"
+	local quorumctl=$PWD/bin/quorumctl dir drill
+	dir=$(mktemp -d)
+	cd "$dir"
+	for drill in 'failover --local 3' 'split-brain --local 5'; do
+		"$quorumctl" drill $drill --rounds 2 | tee output
+		grep -Eq '^(PASSED|MISSED):' output
+	done
+	rm -r "$dir"
+}
