@@ -15,7 +15,7 @@ import (
 // memoryRow: the memory of all nodes after a large store was written, at rest, for one node.
 func memoryRow(t *turn) sample {
 	t.s.fill(t.ctx, t.h, t.size.large)
-	t.wait(t.size.settle)
+	t.rest()
 	anonymous, file, err := t.s.memory()
 	if err != nil {
 		t.h.Fatalf("memory of %s: %v", t.s.name, err)

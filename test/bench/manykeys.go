@@ -41,7 +41,7 @@ func manyKeysRow(t *turn) sample {
 		}
 		t.h.Logf("    %s: %d more keys in %s", t.s.name, t.size.large, seconds(found[lastPart]))
 	}
-	t.wait(t.size.settle)
+	t.rest()
 	node := t.s.cluster.Nodes[0]
 	memory, _, err := node.Memory()
 	if err != nil {

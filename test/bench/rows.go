@@ -29,6 +29,9 @@ type turn struct {
 // wait lets time pass where a server does not say when it is done.
 func (t *turn) wait(d time.Duration) { pause(t.ctx, d) }
 
+// rest waits until a member has returned its free memory, which QuorumKV does after 5 s of rest, and at most once in 10 s.
+func (t *turn) rest() { t.wait(6 * t.size.settle) }
+
 // size is how much the rows do.
 type size struct {
 	duration      time.Duration // of one measurement

@@ -200,11 +200,11 @@ func idleWatchersRow(t *turn) sample {
 	streams := min(idleStreams, t.size.idle)
 	// The first streams and watchers bring up what is there once.
 	t.watch(streams, streams, "warm/", nil).close()
-	t.wait(t.size.settle)
+	t.rest()
 	before := t.memory()
 	w := t.watch(t.size.idle, streams, "idle/", nil)
 	defer w.close()
-	t.wait(t.size.settle)
+	t.rest()
 	after := t.memory()
 	return sample{bytesEach: float64(after-before) / float64(t.size.idle), heapMemory: float64(after)}
 }
