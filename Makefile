@@ -61,7 +61,7 @@ dist: ## build archives, packages, images, the Ansible collection, SBOMs and che
 	deploy/package/dist.sh '$(VERSION)'
 
 release: ## build the files of make dist as a release, with release notes; see docs/releasing.md
-	@$(STEPS) dist
+	@$(STEPS) dist-tools
 	deploy/package/dist.sh --release
 
 # make help does not list the remaining targets. The manual or a generated file names most of them.

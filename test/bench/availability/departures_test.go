@@ -90,7 +90,7 @@ func TestDepartures(t *testing.T) {
 	}
 }
 
-// TestDeparturesCanBeDisabled keeps the edits current, because TestDepartures runs only on request.
+// TestDeparturesCanBeDisabled keeps the edits current, because TestDepartures runs only in the release gate.
 func TestDeparturesCanBeDisabled(t *testing.T) {
 	tree, err := planted.FindTree()
 	testkit.Must(t, err)

@@ -4,7 +4,7 @@
 // Only some of etcd's tests start processes. Those that run etcd inside the test are told anew in package e2e: clusterapi_test.go and
 // reconfigure_test.go.
 //
-// It takes six minutes, most of it waiting, and is skipped unless it is asked for:
+// It takes six minutes, most of it waiting:
 //
 //	make suite NAME=etcd-tests
 //

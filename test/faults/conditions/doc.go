@@ -5,9 +5,11 @@
 //	make suite NAME=conditions                            # the stored plans and 16 seeds, two at a time
 //	make suite NAME=conditions SEEDS=3,10..20 PARALLEL=4  # these seeds, four at a time
 //	make suite NAME=conditions SEEDS=3 LOGS=logs          # keeps the server logs
-//	make suite NAME=faults                                # the stored plans and a seed for each fault
-//	make suite NAME=faults SEEDS=1..20                    # these seeds, which take about 45 s each and little CPU time
-//	make suite NAME=faults SEEDS=1..10 OLD=f55bf04e       # compares that release, instead of etcd, with a cluster that mixes both
+//	make suite NAME=random-faults                         # the stored plans and a seed for each fault
+//	make suite NAME=random-faults SEEDS=1..20             # these seeds, which take about 45 s each and little CPU time
+//	make suite NAME=random-faults SEEDS=1..10 OLD=f55bf04e
+//
+// OLD compares that release, instead of etcd, with a cluster that mixes it with the current build.
 //
 // Package testbed describes plans and the other options. The default seeds are derived from QUORUMKV_SEED_BASE.
 //

@@ -28,7 +28,7 @@ const (
 var olderRelease = flag.String("old", "", "compare this commit, instead of etcd, with a cluster that mixes it with the current build")
 
 var faultsSuite = testbed.Suite[plan]{
-	Name: "faults", Dir: "testdata/faults", Draw: drawPlan, Seeds: len(drawnFaults),
+	Name: "random-faults", Dir: "testdata/faults", Draw: drawPlan, Seeds: len(drawnFaults),
 }
 
 // leadIn returns the time from the start of the load to the start of the measurement.

@@ -1,4 +1,4 @@
-// Command programs builds the external programs that tests run, and prints their paths. The Makefile calls it before the tests start, so
+// Command programs builds the external programs that tests run, and prints their paths. A suite calls it before its tests start, so
 // that compiling does not count against a test's timeout or compete with running clusters.
 //
 //	go run ./internal/programs NAME...

@@ -48,6 +48,6 @@
 //
 // After changing the testbed or a suite, check that the stored plans still find their faults, and that they pass on the current build:
 //
-//	make suite NAME='conditions faults can-stop survival' STORED=release
-//	make suite NAME='conditions faults can-stop survival' STORED=current
+//	make suite NAME='conditions random-faults can-stop survival' STORED=release
+//	make suite NAME='conditions random-faults can-stop survival' STORED=current
 package testbed

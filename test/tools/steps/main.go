@@ -5,7 +5,7 @@
 //	steps [-options 'NAME...'] release    runs or resumes the release gate; see docs/releasing.md
 //	steps [-options SINCE] results        prints the results of the release gate
 //	steps -names NAME...                  prints the names of the suites
-//	steps -packages NAME...               prints Debian's packages for the prerequisites that this machine lacks
+//	steps -packages NAME...               prints Debian's packages for the programs that this machine lacks
 package main
 
 import (
@@ -56,9 +56,9 @@ func run(names []string) (passed bool, err error) {
 	case only == "release" || only == "results":
 		return runRelease(only == "release")
 	}
-	r := runner{out: os.Stdout, options: strings.Fields(*optionNames), maySkip: slices.Contains(gateNames, only), budget: budgets[only]}
+	r := runner{out: os.Stdout, options: strings.Fields(*optionNames), isGate: slices.Contains(gateNames, only), budget: budgets[only]}
 	suites, err := selectWithOptions(names, r.options)
-	return err == nil && r.run(suites), err
+	return err == nil && r.run(untilSignal(), suites), err
 }
 
 // selectWithOptions selects suites, and checks that each accepts the options.
@@ -79,7 +79,7 @@ func describe(names []string) error {
 		if *printNames {
 			lines = append(lines, s.name)
 		} else {
-			lines = append(lines, packagesOf(missing(s.needs+" "+s.wants))...)
+			lines = append(lines, missingPackages(strings.Fields(s.needs+" "+s.wants))...)
 		}
 	}
 	slices.Sort(lines)

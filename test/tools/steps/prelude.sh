@@ -1,6 +1,10 @@
 # What the scripts of table.go share. The runner puts this text before each script.
 set -e
 
+# After a signal, wait for the running command, which may be cleaning up. Then end by that signal, which tells the runner to stop.
+trap 'trap - INT; kill -INT $$' INT
+trap 'trap - TERM; kill -TERM $$' TERM
+
 # The earlier builds that the tests of upgrades, rollbacks and backups run.
 releases='80772fc c4c9b72 e3aa914e 0fd1b59c f55bf04e 7115c3f4'
 
@@ -17,6 +21,7 @@ programs() { go run -C test ./internal/programs "$@"; }
 use_commit() {
 	[ -n "$1" ] || return 0
 	QUORUMKV_BIN=$(programs "$1")
+	[ -n "$QUORUMKV_BIN" ] # programs only warns about a commit that this checkout lacks
 	export QUORUMKV_BIN QUORUMCTL_BIN=${QUORUMKV_BIN%/*}/quorumctl QUORUMKV_COMMIT=$1
 }
 

@@ -17,6 +17,7 @@ const (
 	suiteNotRun     outcome = "not run"
 	suiteUnfinished outcome = "unfinished" // interrupted, or still running
 	suiteSkipped    outcome = "SKIPPED"
+	suitePartial    outcome = "PARTIAL" // the tests that the machine could run have passed
 	suiteFailed     outcome = "FAILED"
 	suitePassed     outcome = "passed"
 )

@@ -20,7 +20,7 @@ const asCommandEnv = "STEPS_TEST_AS_COMMAND"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asCommandEnv) != "" {
-		table, prerequisites["b"] = fakeTable, prerequisite{`[ -z "$NO_B" ]`, "package-b"}
+		table, prerequisites["b"] = fakeTable, prerequisite{installed: `[ -z "$NO_B" ]`, packages: "package-b"}
 		main()
 		return
 	}
@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 // fakeTable replaces the table. The suite b runs the script in the environment variable B, and cannot run if NO_B is set.
 var fakeTable = []suite{
 	{name: "a", gate: gateTest, script: "echo ran a"},
-	{name: "b", gate: gateCI, needs: "b", script: `echo ran b; echo "soak=$soak flags=$*"; eval "$B" # "$@"`},
+	{name: "b", gate: gateCI, needs: "b", script: `echo ran b; echo "soak=$SOAK flags=$*"; (eval "$B") # "$@"`},
 	{name: "c", gate: gateRelease, script: "echo ran c"},
 }
 
@@ -140,6 +140,19 @@ func TestOnlyACleanPassIsAccepted(t *testing.T) {
 	} {
 		newFakeProject(t).fails("B='"+script+"' make suite NAME=release", "a b c", row, `NOT PASSED: .*\bb\b.*`)
 	}
+}
+
+func TestInterruptedSuiteCleansUp(t *testing.T) {
+	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
+		output := newFakeProject(t).interrupt("make suite NAME='b c'", signal)
+		if !strings.Contains(output, "cleaned up") || strings.Contains(output, "ran c") || !strings.Contains(output, "NOT PASSED: interrupted") {
+			t.Errorf("%v: want the suite's cleanup, and no further suite:\n%s", signal, output)
+		}
+	}
+}
+
+func TestUnknownCommitFailsTheSuite(t *testing.T) {
+	newFakeProject(t).fails(`B='use_commit 1234567; echo ran z' make suite NAME=b`, "b", "FAILED b .*")
 }
 
 func TestMissingPrerequisiteFailsOnlyTheReleaseGate(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 const root = "../../../"
 
 func TestEveryFailureIsReported(t *testing.T) {
-	prerequisites["impossible"] = prerequisite{probe: "false"}
+	prerequisites["impossible"] = prerequisite{usable: "false"}
 	defer delete(prerequisites, "impossible")
 	good := suite{name: "a", script: "true"}
 	bad := func(name string, background bool, wants string) suite {
@@ -27,12 +27,12 @@ func TestEveryFailureIsReported(t *testing.T) {
 		{[]suite{good, {name: "b", background: true}}, true, `passed +a .*passed +b .*background\nPASSED: 2 passed`},
 		{[]suite{bad("bad1", false, ""), good, bad("bad2", false, "")}, false, `FAILED +bad1 .*Testbad1.*passed +a .*FAILED +bad2 .*Testbad2.*2 failed`},
 		{[]suite{bad("bad", true, ""), good}, false, `FAILED +bad .*Testbad/x\n +a_test.go:1: why\npassed +a .*1 failed`},
-		{[]suite{{name: "b", wants: "impossible"}}, true, `SKIPPED +b .*ran only in part: this machine lacks impossible\n`},
-		{[]suite{bad("bad", false, "impossible")}, false, `FAILED +bad .*ran only in part`},
+		{[]suite{{name: "b", wants: "impossible"}}, true, `PARTIAL +b .*some tests did not run: this machine lacks impossible\n`},
+		{[]suite{bad("bad", false, "impossible")}, false, `FAILED +bad .*some tests did not run`},
 	} {
 		out, err := os.Create(filepath.Join(t.TempDir(), "out"))
 		testkit.Must(t, err)
-		passed := runner{out: out, maySkip: true}.run(c.suites)
+		passed := runner{out: out, isGate: true}.run(t.Context(), c.suites)
 		testkit.Must(t, out.Close())
 		if text := read(t, out.Name()); passed != c.passes || !regexp.MustCompile(`(?s)Summary.*`+c.summary).MatchString(text) {
 			t.Errorf("want %s, but passed is %t, with this output:\n%s", c.summary, passed, text)

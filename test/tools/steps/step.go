@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,17 +19,14 @@ type result struct {
 	took, cpu time.Duration
 	remark    string
 	notable   []string // lines that the summary repeats
-	skipped   bool     // the machine lacks a prerequisite
+	unmet     outcome  // suiteSkipped or suitePartial if the machine lacks a prerequisite
 }
 
 func (r result) outcome() outcome {
-	switch {
-	case r.err != nil:
+	if r.err != nil {
 		return suiteFailed
-	case r.skipped:
-		return suiteSkipped
 	}
-	return suitePassed
+	return cmp.Or(r.unmet, suitePassed)
 }
 
 // signaled reports whether a signal ended the command.
@@ -64,15 +62,15 @@ func runSuite(out io.Writer, s suite, o options, background bool) result {
 	case err != nil:
 		res.err = err
 	case len(lacking) > 0:
-		res.skipped, res.notable = true, []string{"did not run: " + describeMissing(lacking)}
+		res.unmet, res.notable = suiteSkipped, []string{"did not run: " + describeMissing(lacking)}
 	case background:
-		res = runStep(out, s.name, append([]string{"nice", "-n", "19"}, command...), 10*time.Minute)
+		res = runStep(prefixed{out, "[" + s.name + "] "}, s.name, append([]string{"nice", "-n", "19"}, command...), 10*time.Minute)
 		res.remark = ", in the background"
 	default:
 		res = runStep(out, s.name, command, time.Minute)
 	}
-	if lacking := missing(s.wants); !res.skipped && len(lacking) > 0 {
-		res.skipped, res.notable = true, append(res.notable, "ran only in part: "+describeMissing(lacking))
+	if lacking := missing(s.wants); res.unmet == "" && len(lacking) > 0 {
+		res.unmet, res.notable = suitePartial, append(res.notable, "some tests did not run: "+describeMissing(lacking))
 	}
 	return res
 }
@@ -110,6 +108,17 @@ func runStep(out io.Writer, name string, command []string, silence time.Duration
 			}
 		}
 	}
+}
+
+// prefixed marks the lines of a background suite. Each call of Write must be one line.
+type prefixed struct {
+	out    io.Writer
+	prefix string
+}
+
+func (p prefixed) Write(line []byte) (int, error) {
+	_, err := fmt.Fprintf(p.out, "%s%s", p.prefix, line)
+	return len(line), err
 }
 
 // readLines sends the lines of r, which may have any length, and then closes the channel.

@@ -28,8 +28,8 @@ type suite struct {
 	name, what string
 	gate       gate // the first gate that runs the suite
 	minutes    int
-	// needs and wants name prerequisites. Without one of needs, the suite does not start. Without one of wants, it runs, but some of its
-	// tests skip themselves. In both cases the suite is reported as skipped.
+	// needs and wants name prerequisites. Without one of needs, the suite is skipped. Without one of wants, some of its tests skip
+	// themselves, and its result is partial. Neither passes the release gate.
 	needs, wants string
 	// background says that no result depends on the real clock, so the suite can use the CPU time that the others leave idle.
 	background bool
@@ -91,10 +91,10 @@ func (o *options) take(name string) string {
 
 // command returns the command that runs the suite with some options. The comment of [table] says how they reach the script.
 func (s suite) command(o options) ([]string, error) {
-	var variables, flags []string
-	for _, option := range o {
-		name, value := strings.ToLower(option), os.Getenv(option)
-		if name == "logs" || name == "reports" { // a test runs in the directory of its package
+	command := []string{"bash", "-c", prelude + s.script, s.name}
+	for _, name := range o {
+		value := os.Getenv(name)
+		if name == "LOGS" || name == "REPORTS" { // a test runs in the directory of its package
 			var err error
 			if value, err = filepath.Abs(value); err != nil {
 				return nil, err
@@ -102,12 +102,11 @@ func (s suite) command(o options) ([]string, error) {
 		}
 		switch {
 		case regexp.MustCompile(`\$\{?` + regexp.QuoteMeta(name) + `\b`).MatchString(s.script):
-			variables = append(variables, name+"="+value)
 		case strings.Contains(s.script, `"$@"`):
-			flags = append(flags, "-"+strings.ReplaceAll(name, "_", "-")+"="+value)
+			command = append(command, "-"+strings.ToLower(strings.ReplaceAll(name, "_", "-"))+"="+value)
 		default:
-			return nil, fmt.Errorf("the suite %s has no option %s", s.name, option)
+			return nil, fmt.Errorf("the suite %s has no option %s", s.name, name)
 		}
 	}
-	return slices.Concat([]string{"env"}, variables, []string{"bash", "-c", prelude + s.script, s.name}, flags), nil
+	return command, nil
 }

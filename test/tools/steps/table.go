@@ -2,8 +2,9 @@ package main
 
 // table has every suite, in the order in which a gate runs them. The minutes are for two cores and a warm build cache.
 //
-// A script runs in the root of the repository, after the definitions in prelude.sh. An option such as CASE=x sets $case if the script uses
-// that variable, and is otherwise passed in "$@" as the flag -case=x. Write each "go test" on one line, where TestEveryTestIsInAGate finds it.
+// A script runs in the root of the repository, after the definitions in prelude.sh. An option such as SEEDS=1 is an environment variable
+// if the script mentions $SEEDS, and is otherwise passed in "$@" as the flag -seeds=1. Write each "go test" on one line, where
+// TestEveryTestIsInAGate finds it.
 //
 // A script builds external programs before its tests, whose timeouts would otherwise include the builds, and whose network namespaces
 // cannot reach a module proxy.
@@ -36,7 +37,7 @@ var table = []suite{
 		for check in vet api methods links systems; do tool vet/cmd/$check; done
 		tool protogen -check`},
 	{name: "models", gate: gatePresubmit, minutes: 1, background: true, what: "the models of elections, leases and reads, exhaustively",
-		needs: "spin cc", script: `test/tools/models/check.sh $case`},
+		needs: "spin cc", script: `test/tools/models/check.sh $CASE`},
 	{name: "unit", gate: gatePresubmit, minutes: 4, what: "the unit tests that unit-short shrinks or omits, at full size", wants: "root git zsh fish systemd", script: `
 		tool retest sized -count=1 -vet=off -parallel 8 -timeout 30m "$@"
 		go test -C test/tools -count=1 -vet=off -p 4 -parallel 8 -timeout 30m ./scaling/... ./vet/... ./protogen ./retest ./steps "$@"`},
@@ -55,31 +56,38 @@ var table = []suite{
 	{name: "chart", gate: gateCI, minutes: 1, background: true, what: "the Helm chart, and that deploy/kubernetes matches it", script: `
 		tool vet/cmd/lintnew test/deploy/chart; go vet -C test/deploy/chart ./...
 		go test -C test/deploy/chart -count=1 -timeout 1h ./... "$@"`},
-	{name: "dist", gate: gateCI, minutes: 1, background: true, what: "the builder of the archives and images of make dist",
+	{name: "dist-tools", gate: gateCI, minutes: 1, background: true, what: "the builder of the archives and images of make dist",
 		script: `go test -C deploy/package -count=1 -timeout 1h ./... "$@"`},
 	{name: "ansible-lint", gate: gateCI, minutes: 1, background: true, what: "the Ansible collection's build, lint, types and unit tests",
 		needs: "ansible ansible-lint mypy", script: `deploy/ansible/tests/check.sh`},
 	// Three packages run at a time, because each spends much of its time waiting for processes. The longest start first.
 	{name: "e2e", gate: gateCI, minutes: 11, what: "real processes under ordinary faults, with etcd's clients and earlier releases",
-		needs: "linux haproxy", wants: "root history age curl openssl dpkg python3 nodejs java", script: `
+		needs: "linux", wants: "root history age curl openssl dpkg python3 nodejs java", script: `
 		programs etcd etcdctl etcdutl s3server clientv3.5 clientv3.6 clientv3.7 $releases
-		go test -C test -count=1 -p 3 -parallel 4 -timeout 45m -skip '^TestDifferential$' ./e2e ./e2e/differential ./e2e/tls ./e2e/backup ./e2e/lifecycle ./e2e/takeover ./e2e/clientretry ./e2e/clients ./e2e/consensus ./e2e/embedding ./e2e/examples ./e2e/haproxy ./e2e/skewed ./deploy/monitoring ./deploy/packaging "$@"`},
+		go test -C test -count=1 -p 3 -parallel 4 -timeout 45m -skip '^TestDifferential$' ./e2e ./e2e/differential ./e2e/tls ./e2e/backup ./e2e/lifecycle ./e2e/takeover ./e2e/clientretry ./e2e/clients ./e2e/consensus ./e2e/embedding ./e2e/examples ./e2e/skewed ./deploy/monitoring ./deploy/packaging "$@"`},
 	{name: "drills", gate: gateCI, minutes: 11, what: "the drills in short forms, and the web UI", needs: "linux", wants: "history chromium", script: `
 		programs e3aa914e
 		go test -C test -count=1 -p 3 -parallel 4 -timeout 45m ./e2e/drills ./e2e/browser "$@"`},
-	{name: "harnesses", gate: gateCI, minutes: 2, what: "test/internal, and the quick tests in the packages of the long suites", needs: "namespaces disks", wants: "git", script: `
+	{name: "haproxy", gate: gateCI, minutes: 1, what: "deploy/haproxy in front of a cluster", needs: "linux haproxy",
+		script: `go test -C test -count=1 -parallel 4 -timeout 20m ./e2e/haproxy "$@"`},
+	{name: "harnesses", gate: gateCI, minutes: 1, what: "the harnesses, and the quick tests in the packages of the long suites", needs: "linux", wants: "git", script: `
 		programs etcd s3server
-		go test -C test -count=1 -p 3 -parallel 4 -timeout 20m ./internal/... ./bench/chart ./bench/echo ./bench/h2 "$@"
-		go test -C test -count=1 -p 3 -parallel 4 -timeout 20m -short ./faults/... ./bench ./bench/availability ./e2e/states ./e2e/drills/containers ./e2e/drills/external "$@"`},
-	{name: "bench-row", gate: gateCI, minutes: 1, what: "one row of bench-rows", needs: "linux", script: `
+		go test -C test -count=1 -p 3 -parallel 4 -timeout 20m ./internal/cluster ./internal/kubeload ./internal/planted ./internal/publish ./internal/s3test ./internal/script ./internal/workload ./bench/chart ./bench/echo ./bench/h2 "$@"
+		go test -C test -count=1 -p 3 -parallel 4 -timeout 20m -short ./faults/... ./bench ./bench/availability ./e2e/states ./e2e/drills/containers "$@"`},
+	{name: "testbed", gate: gateCI, minutes: 1, what: "the harnesses that need root, and a sample of the drills with real faults", needs: "namespaces", script: `
+		programs etcd etcdutl
+		go test -C test -count=1 -p 3 -parallel 4 -timeout 20m ./internal/hosts ./internal/testbed "$@"
+		go test -C test -count=1 -parallel 4 -timeout 20m -short ./e2e/drills/external "$@"`},
+	{name: "bench-rows-quick", gate: gateCI, minutes: 1, what: "one row of bench-rows", needs: "linux", script: `
 		programs etcd etcdctl etcdutl benchmark
-		go test -C test -count=1 -timeout 20m -run '^TestRows$' ./bench -prefix=put-1000`},
+		go test -C test -count=1 -timeout 20m -run '^TestRows$' ./bench -prefix=txn-300`},
 	{name: "fuzz-quick", gate: gateCI, minutes: 3, what: "every fuzz target for 3 s, from its seed corpus", script: `test/tools/fuzz.sh 3s`},
 	{name: "memory-limit-quick", gate: gateCI, minutes: 1, what: "two cases of memory-limit", needs: "cgroups",
 		script: `go test -C test -count=1 -timeout 20m -v -exec "$CGROUP_EXEC" -run '^TestMemoryLimit$/^(large-lists|drawn-21)$' ./faults/memorylimit`},
 	{name: "power-loss-quick", gate: gateCI, minutes: 2, what: "each scenario of power-loss on one file system, with three cuts", needs: "namespaces disks history", script: `
 		programs etcd etcdutl; released=$(programs 0fd1b59c); uncompressed=$(programs c4c9b72)
-		go test -C test -count=1 -timeout 30m -parallel 4 -v ./faults/powerloss -released="$released" -uncompressed="$uncompressed" -quick -cuts=3`},
+		go test -C test -count=1 ./internal/powercut
+		go test -C test -count=1 -timeout 30m -parallel 4 -v -run "/$CASE" ./faults/powerloss -released="$released" -uncompressed="$uncompressed" -quick -cuts=3 "$@"`},
 	{name: "verdicts-quick", gate: gateCI, minutes: 1, what: "four plans of verdicts", needs: "namespaces haproxy", script: `
 		programs etcd etcdutl
 		go test -C test -count=1 -timeout 20m -parallel 8 -v -run '^TestVerdicts$' ./faults/verdicts -seeds=3,9 -plans=restore,partition-ends-early`},
@@ -93,7 +101,7 @@ var table = []suite{
 		go test -count=1 -parallel 1 -timeout 30m ./server -time-limits "$@"
 		go test -C test -count=1 -p 1 -parallel 1 -timeout 90m ./e2e ./e2e/backup ./e2e/browser ./e2e/clients ./e2e/differential ./e2e/drills -time-limits "$@"`},
 	{name: "states", gate: gateRelease, minutes: 7, what: "starting and stopping members against etcd's, and restarts under load", needs: "haproxy python3-etcd3", script: `
-		programs etcd; use_commit $commit
+		programs etcd; use_commit $COMMIT
 		go test -C test -count=1 -timeout 20m -parallel 4 -v ./e2e/states -time-limits "$@"`},
 	{name: "kubernetes", gate: gateRelease, minutes: 8, what: "a real kube-apiserver and envtest on QuorumKV; the first run also builds Kubernetes", needs: "haproxy", wants: "docker history", script: `
 		programs kube-apiserver kubectl kubeadm etcd etcdctl etcdutl 3f7baac
@@ -101,7 +109,7 @@ var table = []suite{
 		go test -C test/deploy/kubernetes -count=1 -timeout 60m -v -skip '^TestCreates$' . -time-limits "$@"
 		go test -C test/deploy/kubernetes -count=1 -timeout 60m -v ./apiserver ./envtest ./manifests "$@"`},
 	{name: "drills-full", gate: gateRelease, minutes: 45, what: "every drill at full length, also with real faults and on etcd; the reports stay in drills/", needs: "namespaces nftables history", script: `
-		programs etcd etcd3.5 etcd3.6 e3aa914e; dir=$PWD/drills/$(date +%Y%m%d-%H%M%S); mkdir -p "$dir"
+		programs etcd etcdutl etcd3.5 etcd3.6 e3aa914e; dir=$PWD/drills/$(date +%Y%m%d-%H%M%S); mkdir -p "$dir"
 		go test -C test -count=1 -timeout 90m -v -run 'TestScenarios|TestFiveMembers|TestOverTLS|TestWithPriorities' ./e2e/drills -time-limits -full-length -reports="$dir" "$@"
 		go test -C test -count=1 -timeout 40m -v ./e2e/drills/external -reports="$dir" "$@"`},
 	{name: "sim", gate: gateRelease, minutes: 8, what: "the simulator, on 3,000 seeds, and their coverage", script: `sim -corpus -seeds 1..3000 -floor "$@"`},
@@ -111,7 +119,7 @@ var table = []suite{
 		go test -C test/tools -race -count=1 -timeout 30m ./... "$@"
 		go test -C test -race -count=1 ./internal/planted ./faults/zoo "$@"`},
 	{name: "fuzz", gate: gateRelease, minutes: 45, what: "every fuzz target for FUZZTIME=2m, continuing from earlier runs",
-		script: `test/tools/fuzz.sh "${fuzztime:-2m}" "$(go env GOCACHE)/fuzz/quorumkv"`},
+		script: `test/tools/fuzz.sh "${FUZZTIME:-2m}" "$(go env GOCACHE)/fuzz/quorumkv"`},
 	{name: "zoo", gate: gateRelease, minutes: 90, what: "that the simulator, the tests and the drills find every planted bug", needs: "history", script: `
 		programs c4c9b72 etcd etcdctl etcdutl s3server
 		go run -C test ./faults/zoo "$@"`},
@@ -120,31 +128,31 @@ var table = []suite{
 		go run -C test ./faults/zoo -drawn "$@"`},
 	{name: "memory-limit", gate: gateRelease, minutes: 8, what: "heavy clients against members with 512 MiB, and directories of members that ran out of memory", needs: "cgroups history", script: `
 		programs etcd f55bf04e
-		go test -C test -count=1 -timeout 60m -v -exec "$CGROUP_EXEC" -run "/($case)" ./faults/memorylimit "$@"`},
+		go test -C test -count=1 -timeout 60m -v -exec "$CGROUP_EXEC" -run "/($CASE)" ./faults/memorylimit "$@"`},
 	{name: "full-disk", gate: gateRelease, minutes: 2, what: "starts, reads and snapshots on full ext4 and XFS volumes", needs: "namespaces disks history", script: `
 		programs f55bf04e
 		go test -C test -count=1 -timeout 20m -v ./faults/fulldisk "$@"`},
 	{name: "power-loss", gate: gateRelease, minutes: 30, what: "power cuts below ext4, XFS and btrfs", needs: "namespaces disks qemu history", script: `
 		programs etcd etcdutl; released=$(programs 0fd1b59c); uncompressed=$(programs c4c9b72); unsynced=$(programs unsynced-wal)
-		GOARCH=arm64 go build -o bin/arm64/ ./cmd/quorumkv; use_commit $commit
-		go test -C test -count=1 -timeout 150m -parallel 4 -v -run "/$case" ./faults/powerloss -released="$released" -uncompressed="$uncompressed" -unsynced="$unsynced" -arm64="$PWD/bin/arm64/quorumkv" "$@"`},
+		GOARCH=arm64 go build -o bin/arm64/ ./cmd/quorumkv; use_commit $COMMIT
+		go test -C test -count=1 -timeout 150m -parallel 4 -v -run "/$CASE" ./faults/powerloss -released="$released" -uncompressed="$uncompressed" -unsynced="$unsynced" -arm64="$PWD/bin/arm64/quorumkv" "$@"`},
 	{name: "can-stop", gate: gateRelease, minutes: 10, what: "the answers of status --can-stop under random faults", needs: "namespaces", script: `
-		use_commit $commit; build_failing canstop/testdata "$@"
+		use_commit $COMMIT; build_failing canstop/testdata "$@"
 		go test -C test -count=1 -timeout 0 -parallel 8 -v ./faults/canstop "$@"`},
 	{name: "survival", gate: gateRelease, minutes: 10, what: "which watches, lock waits and elections survive random faults, against etcd", needs: "namespaces clientv3.4", script: `
-		programs etcd application3.5 application3.6 application3.7; use_commit $commit; build_failing survival/testdata "$@"
+		programs etcd application3.5 application3.6 application3.7; use_commit $COMMIT; build_failing survival/testdata "$@"
 		go test -C test -count=1 -timeout 0 -parallel 4 -v ./faults/survival "$@"`},
 	{name: "verdicts", gate: gateRelease, minutes: 10, what: "the verdicts of drills that are staged correctly and wrongly", needs: "namespaces haproxy", script: `
-		programs etcd etcdutl; use_commit $commit; build_failing verdicts/testdata "$@"
+		programs etcd etcdutl; use_commit $COMMIT; build_failing verdicts/testdata "$@"
 		go test -C test -count=1 -timeout 0 -parallel 8 -v ./faults/verdicts "$@"`},
 	{name: "conditions", gate: gateRelease, minutes: 35, what: "a workload on slow links, small disks and little memory, against etcd", needs: "namespaces cgroups", script: `
-		programs etcd; use_commit $commit; build_failing conditions/testdata/conditions "$@"
+		programs etcd; use_commit $COMMIT; build_failing conditions/testdata/conditions "$@"
 		go test -C test -count=1 -timeout 0 -parallel 2 -v -exec "$CGROUP_EXEC" -skip '^TestFaults$' ./faults/conditions "$@"`},
-	{name: "faults", gate: gateRelease, minutes: 25, what: "the share of requests that succeed under random faults, against etcd", needs: "namespaces cgroups", script: `
-		programs etcd $old; use_commit $commit; build_failing conditions/testdata/faults "$@"
-		go test -C test -count=1 -timeout 0 -parallel 2 -v -exec "$CGROUP_EXEC" -run '^TestFaults$' ./faults/conditions -old="$old" "$@"`},
+	{name: "random-faults", gate: gateRelease, minutes: 25, what: "the share of requests that succeed under random faults, against etcd", needs: "namespaces cgroups", script: `
+		programs etcd $OLD; use_commit $COMMIT; build_failing conditions/testdata/faults "$@"
+		go test -C test -count=1 -timeout 0 -parallel 2 -v -exec "$CGROUP_EXEC" -run '^TestFaults$' ./faults/conditions -old="$OLD" "$@"`},
 	{name: "patroni", gate: gateRelease, minutes: 2, what: "that Patroni keeps its primary beside a member with old data", needs: "root patroni", script: `
-		use_commit $commit
+		use_commit $COMMIT
 		go test -C test -count=1 -timeout 20m -v ./deploy/patroni "$@"`},
 	{name: "alerts", gate: gateRelease, minutes: 1, what: "the alerts and the dashboard; the first run also builds Prometheus", needs: "linux", script: `
 		export GOFLAGS="-tags=remove_all_sd $GOFLAGS" # Prometheus without its clients of clouds
@@ -170,13 +178,13 @@ var table = []suite{
 		script: `go test -C test -count=1 -timeout 30m -v -run '^TestRestoreAtFullSize$' ./e2e/backup -history-mb=2000 "$@"`},
 	{name: "machines", gate: gateRelease, minutes: 10, what: "the commands of the operations pages, in systemd containers", needs: "nspawn jq age prometheus", script: `
 		programs etcd etcdutl
-		for pages in machines production debian; do test/deploy/machines/$pages.sh; done`},
+		for pages in machines production debian; do test/deploy/machines/$pages.sh; done # reads $ETCD_DEBS`},
 	{name: "packages", gate: gateRelease, minutes: 10, what: "installing, upgrading and removing the packages, in systemd containers", needs: "nspawn dpkg rpm history",
-		script: `make dist; test/deploy/machines/packages.sh`},
+		script: `make dist; test/deploy/machines/packages.sh # these read $PLATFORMS, $IMAGES and $BEFORE`},
 	{name: "ansible", gate: gateRelease, minutes: 55, what: "the Ansible collection, over ssh in systemd containers", needs: playbookNeeds,
-		script: `native_dist; test/deploy/machines/ansible.sh --time-limits $scenarios`},
+		script: `native_dist; test/deploy/machines/ansible.sh --time-limits $SCENARIOS # reads $SEED and $LOGS`},
 	{name: "kubeadm", gate: gateRelease, minutes: 40, what: "kubeadm clusters and the Helm chart, in systemd containers", needs: "nspawn docker containerd nftables openssl jq",
-		script: `test/deploy/machines/kubeadm.sh $case`},
+		script: `test/deploy/machines/kubeadm.sh $CASE`},
 	{name: "bench-rows", gate: gateRelease, minutes: 5, what: "that every benchmark works, at a tiny size", needs: "linux", script: `
 		programs etcd etcdctl etcdutl benchmark
 		go test -C test -count=1 -timeout 20m ./bench "$@"`},
@@ -186,25 +194,26 @@ var table = []suite{
 		programs kube-apiserver kubeadm etcd
 		go test -C test/deploy/kubernetes -count=1 -timeout 60m -v -run '^TestCreates$' . "$@"`},
 	{name: "capacity", gate: gateRelease, minutes: 5, what: "a store of SIZE=2 GB under the load of 5,000 nodes", needs: "linux",
-		script: `go run -C test ./bench -capacity "${size:-2}" -members 3 "$@"`},
+		script: `go run -C test ./bench -capacity "${SIZE:-2}" -members 3 "$@"`},
 	// Without a package argument, go test prints the tables as they are written.
 	{name: "availability", gate: gateRelease, minutes: 30, what: "what a client experiences during faults, against etcd", needs: "namespaces haproxy python3-etcd3 history", script: `
-		programs etcd e3aa914e $old; use_commit $commit
-		go test -C test/bench/availability -timeout 0 -skip '^Test(Placement|LinkBetweenSites|Departures)$' ${parallel:+-rows=$parallel} ${old:+-old=$old} "$@"`},
+		programs etcd e3aa914e $OLD; use_commit $COMMIT
+		go test -C test/bench/availability -timeout 0 -skip '^Test(Placement|LinkBetweenSites|Departures)$' ${PARALLEL:+-rows=$PARALLEL} ${OLD:+-old=$OLD} "$@"`},
 	{name: "availability-mixed", gate: gateRelease, minutes: 15, what: "availability with mTLS, authentication and one member of 0.1.0", needs: "namespaces haproxy python3-etcd3 history", script: `
-		programs etcd e3aa914e
+		programs etcd e3aa914e; use_commit $COMMIT
 		go test -C test/bench/availability -timeout 0 -run '^TestAvailability$' -members=3 -secure -mixed=1 -systems=quorumkv "$@"`},
-	{name: "stability", gate: gateRelease, minutes: 30, what: "that no election happens in ten minutes of overload, slow syncs or slow links", needs: "namespaces",
-		script: `go test -C test/bench/availability -timeout 0 -run '^TestAvailability$' -members=3 -scenarios=stability -systems=quorumkv -rows=1 "$@"`},
+	{name: "stability", gate: gateRelease, minutes: 30, what: "that no election happens in ten minutes of overload, slow syncs or slow links", needs: "namespaces", script: `
+		use_commit $COMMIT
+		go test -C test/bench/availability -timeout 0 -run '^TestAvailability$' -members=3 -scenarios=stability -systems=quorumkv -rows=${PARALLEL:-1} "$@"`},
 	{name: "placement", gate: gateRelease, minutes: 4, what: "where the leader is after 20 kills beside a distant tie-breaker, against etcd", needs: "namespaces", script: `
 		programs etcd
-		go test -C test/bench/availability -timeout 0 -run '^Test(Placement|LinkBetweenSites)$' ${parallel:+-rows=$parallel} "$@"`},
+		go test -C test/bench/availability -timeout 0 -run '^Test(Placement|LinkBetweenSites)$' ${PARALLEL:+-rows=$PARALLEL} "$@"`},
 	{name: "departures", gate: gateRelease, minutes: 4, what: "the latency with and without each departure from etcd's Raft", needs: "namespaces",
 		script: `go test -C test/bench/availability -timeout 0 -run '^TestDepartures$' "$@"`},
 	// actionlint is pinned here and not in a go.mod, so that nothing else depends on it.
 	{name: "workflows", gate: gateRelease, minutes: 1, what: "the GitHub workflows, with actionlint", script: `go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12`},
 	{name: "soak", gate: gateRelease, minutes: 130, what: "new seeds of the simulator, compare, the lifecycle and locks for SOAK=30m each, and 200 of skewed data", needs: "linux history", script: `
-		programs etcd etcdctl etcdutl s3server $releases; export QUORUMKV_SEED_BASE=$(date +%s); soak=${soak:-30m}
+		programs etcd etcdctl etcdutl s3server $releases; export QUORUMKV_SEED_BASE=$(date +%s); soak=${SOAK:-30m}
 		sim -for $soak -seeds ${QUORUMKV_SEED_BASE}000.. -coverage
 		go test -C test -count=1 -timeout 0 -v -run '^TestDifferential$' ./e2e/differential -soak=$soak
 		go test -C test -count=1 -timeout 0 -parallel 3 -v -run '^TestLifecycle$' ./e2e/lifecycle -soak=$soak

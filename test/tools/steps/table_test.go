@@ -20,7 +20,7 @@ func TestTableIsWellFormed(t *testing.T) {
 		}
 		taken = append(taken, s.name)
 		for name := range strings.FieldsSeq(s.needs + " " + s.wants) {
-			if prerequisites[name].probe == "" || s.gate == gateTest {
+			if _, known := prerequisites[name]; !known || s.gate == gateTest {
 				t.Errorf("the suite %s cannot need %q: it is unknown, or make test would need more than Go", s.name, name)
 			}
 		}
@@ -79,7 +79,7 @@ func goTests(t *testing.T) (commands []goTest) {
 				g.skip = regexp.MustCompile(skip)
 			}
 			shrunk := g.has("-short") && g.dir != "." // in the product's module, the suite unit repeats what -short changes
-			if !shrunk && (subtests == "" || strings.Contains(subtests, "$case")) {
+			if !shrunk && (subtests == "" || strings.Contains(subtests, "$CASE")) {
 				commands = append(commands, g)
 			}
 		}

@@ -2,5 +2,5 @@
 // namespaces. The flag -short omits the longer ones.
 //
 // The tests cannot download etcd in their namespace, so "make suite NAME=drills-full" builds it first. Without make, run
-// `go run -C test ./internal/programs etcd etcd3.5 etcd3.6` once.
+// `go run -C test ./internal/programs etcd etcdutl etcd3.5 etcd3.6` once.
 package external

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func nightly(t *testing.T) {
+func long(t *testing.T) {
 	testkit.SkipIfShort(t, "takes minutes")
 	t.Parallel()
 }

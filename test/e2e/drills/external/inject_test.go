@@ -83,7 +83,7 @@ func TestHealAlwaysRuns(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			if tc.name != "SIGHUP" && tc.name != "failed heal" {
-				nightly(t)
+				long(t)
 			}
 			d := start(t, started(t, cluster.Config{InMemory: true}), fmt.Sprintf(
 				`%s --inject 'exec 9>lock; flock 9; trap "" TERM; sleep 100 & echo injected >events; %s' --heal 'flock -w 20 lock true || exit; %s' %s`,
@@ -117,7 +117,7 @@ func onHosts(t *testing.T, cfg cluster.Config) (c *cluster.Cluster, partition st
 }
 
 func TestNftablesExample(t *testing.T) {
-	nightly(t)
+	long(t)
 	c, partition := onHosts(t, cluster.Config{Nodes: 5})
 	r := start(t, c, partition).ends(0, "10 of 10 guarantees held", "client with all endpoints: Round 3")
 	if strings.Contains(strings.Join(r.Experiences, ""), "the watch stopped") {
@@ -127,7 +127,7 @@ func TestNftablesExample(t *testing.T) {
 
 // TestEtcd looks for false violations. A slow election may abort a run, whose history is still checked.
 func TestEtcd(t *testing.T) {
-	nightly(t)
+	long(t)
 	for _, version := range []string{"3.5", "3.6", "3.7"} {
 		t.Run(version, func(t *testing.T) {
 			etcd := cluster.Etcd(t)

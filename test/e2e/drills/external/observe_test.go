@@ -29,7 +29,7 @@ func awaitWrites(t *testing.T, client *clientv3.Client, count int) int64 {
 }
 
 func TestPowerCut(t *testing.T) {
-	nightly(t)
+	long(t)
 	for name, honest := range map[string]bool{"honest disks": true, "ignored flushes": false} {
 		t.Run(name, func(t *testing.T) {
 			c := cluster.New(t, cluster.Config{})
@@ -66,7 +66,7 @@ func TestPowerCut(t *testing.T) {
 
 // The copies are older than the drill, so the store goes back behind the drill's first revision.
 func TestOlderCopies(t *testing.T) {
-	nightly(t)
+	long(t)
 	c, copies := started(t, cluster.Config{InMemory: true, Flags: []string{"--disk-ballast-bytes=0"}}), t.TempDir()
 	c.StopAll()
 	for _, n := range c.Nodes {
@@ -108,7 +108,7 @@ func TestCompactionWhileMemberIsDown(t *testing.T) {
 }
 
 func TestMembersNeverReturn(t *testing.T) {
-	nightly(t)
+	long(t)
 	for down, want := range map[int][]string{
 		1: {"MISSED", "writes lost: 0", "members that did not recover  1", "n1 did not serve requests"},
 		2: {"MISSED", "writes lost: not checked", "unknown whether writes were lost"},
@@ -128,7 +128,7 @@ func TestMembersNeverReturn(t *testing.T) {
 
 // The login tokens expire while no member runs.
 func TestOutageWithExpiringTokens(t *testing.T) {
-	nightly(t)
+	long(t)
 	key := filepath.Join(t.TempDir(), "key")
 	testkit.Must(t, os.WriteFile(key, []byte(strings.Repeat("k", 32)), 0o600))
 	c := started(t, cluster.Config{InMemory: true, User: "root", Password: "secret",
@@ -147,7 +147,7 @@ func TestOutageWithExpiringTokens(t *testing.T) {
 }
 
 func TestQuota(t *testing.T) {
-	nightly(t)
+	long(t)
 	c := started(t, cluster.Config{InMemory: true, Flags: []string{"--quota-backend-bytes=16777216"}})
 	d := observe(t, c, "")
 	for range 25 { // 78 %

@@ -54,7 +54,7 @@ func TestRestoreDuringObservation(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c.etcd || !c.raised {
-				nightly(t)
+				long(t)
 			} else {
 				t.Parallel()
 			}
@@ -97,7 +97,7 @@ func TestRestoreDuringObservation(t *testing.T) {
 func TestCompactionsDuringRollingRestart(t *testing.T) {
 	for name, program := range map[string]func(cluster.T) cluster.Program{"quorumkv": cluster.QuorumKV, "etcd": cluster.Etcd} {
 		t.Run(name, func(t *testing.T) {
-			nightly(t)
+			long(t)
 			c := started(t, cluster.Config{InMemory: true, Program: program(t)})
 			d := observe(t, c, "")
 			for i, n := range c.Nodes {
