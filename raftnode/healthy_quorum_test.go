@@ -24,14 +24,32 @@ var restartsOfThirdNode = strings.Repeat(`transfer 1 to=3; tick all n=10; crash 
 // expectWriteWithin sends a put through a node once a second, until one succeeds.
 func (s *script) expectWriteWithin(t *testing.T, through, seconds int) {
 	t.Helper()
+	s.expectWriteDuring(t, "", through, seconds)
+}
+
+// expectWriteDuring is like expectWriteWithin, and plays the commands of load before each put.
+func (s *script) expectWriteDuring(t *testing.T, load string, through, seconds int) {
+	t.Helper()
 	var out string
 	for second := range seconds {
-		if out += s.play(t, fmt.Sprintf("put %d probe=1; tick all n=10", through)); strings.Contains(out, "put probe: done") {
+		if out += s.play(t, fmt.Sprintf("%s; put %d probe=1; tick all n=10", load, through)); strings.Contains(out, "put probe: done") {
 			t.Logf("a write succeeded within %d s", second+1)
 			return
 		}
 	}
 	t.Fatalf("a healthy quorum accepted no write within %d s:\n%s%s%s", seconds, out, s.play(t, "status all"), s.warnings)
+}
+
+// handOverRepeatedly makes node 1 give way and lead again a number of times, each of which doubles its backoff.
+func (s *script) handOverRepeatedly(t *testing.T, times uint64) {
+	t.Helper()
+	for range times {
+		s.play(t, "hold-lane 1 wal; put 1 a=1; tick all n=50; release-lane 1 wal; tick all n=10")
+		s.play(t, fmt.Sprintf("transfer %d to=1; tick all n=50", s.c.node(3).stat.Leader))
+	}
+	if n := s.c.node(1); n.stat.Leader != 1 || n.stat.Term != 2+2*times {
+		t.Fatalf("after %d handovers, n1 %s", times, role(n.stat))
+	}
 }
 
 // In each case, node 3 belongs to a healthy, connected quorum, of which node 1, the leader, does not hear every member.
@@ -118,6 +136,17 @@ func TestAlarmOfUnheardMemberDoesNotBlockQuorum(t *testing.T) {
 	s.expectWriteWithin(t, 3, 1)
 }
 
+// Node 2 stores entries, but its heartbeat responses get lost. The deletes pass the alarm and commit, so the watchdog sees no stall.
+// Earlier attempts delay the handover for space by 32 s.
+func TestAlarmOfUnheardMemberEndsWhileDeletesCommit(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1 manual-placement=1")
+	s.handOverRepeatedly(t, 5)
+	s.play(t, "cut type=MsgApp from=1 to=3; put 1 a=1; tick all n=100; disk 2 free=19999")
+	s.awaitAlarm(t, 2)
+	s.play(t, "cut type=MsgHeartbeatResp from=2 to=1; disk 2 free=90000")
+	s.expectWriteDuring(t, "delete 1 a", 2, 10)
+}
+
 // Nodes 4 and 5 get entries but no heartbeats. Their pre-votes make them look alive, which is too little evidence to clear the alarm.
 func TestKeptAlarmCausesHandover(t *testing.T) {
 	s := elected(t, "nodes=5 pings=1 manual-placement=1")
@@ -174,6 +203,16 @@ func TestUnappliedAlarmDoesNotBlockQuorum(t *testing.T) {
 	s.expectWriteWithin(t, 3, 10)
 }
 
+// The followers have every entry, and earlier attempts delay the handover for late applies by 32 s. Only the watchdog keeps the bound.
+func TestUnappliedAlarmEndsDespiteBackoff(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1 manual-placement=1")
+	s.handOverRepeatedly(t, 5)
+	s.play(t, "hold-lane 1 apply; disk 2 free=19999; disk 3 free=19999")
+	s.awaitAlarm(t, 3)
+	s.play(t, "disk 2 free=90000; disk 3 free=90000")
+	s.expectWriteWithin(t, 3, 10)
+}
+
 // Node 3 is the only healthy follower that the leader hears, and has a WAL write in progress at every heartbeat.
 func TestLoadDoesNotHideHealthyFollower(t *testing.T) {
 	for _, lostAcknowledgements := range []string{"", "cut type=MsgAppResp to=1"} {
@@ -207,6 +246,13 @@ func TestLeaderGivesWayToStarvedFollower(t *testing.T) {
 			s.expectWriteWithin(t, 3, 10)
 		})
 	}
+}
+
+// The leader's own puts commit through node 2, so the watchdog sees no stall. Node 2 is unheard, which leaves node 3 as the only successor.
+func TestLeaderGivesWayToStarvedFollowerWhilePutsCommit(t *testing.T) {
+	s := elected(t, "nodes=3 pings=1 manual-placement=1")
+	s.play(t, "cut type=MsgApp from=1 to=3; put 1 a=1; tick all n=100; cut type=MsgHeartbeatResp from=2 to=1; cut type=Forward to=1")
+	s.expectWriteDuring(t, "put 1 a=1", 3, 10)
 }
 
 // The leader receives no Raft message from node 2, but its forwarded writes. That is no sign of a repair.
@@ -478,13 +524,7 @@ func TestResignationsForUnheardQuorumBackOff(t *testing.T) {
 // The leader's own WAL explains why nothing commits, so the timeout for lost entries, which has backed off to 32 s, must not apply.
 func TestHungLeaderResignsDespiteBackoff(t *testing.T) {
 	s := elected(t, "nodes=3 pings=1 manual-placement=1")
-	for range 4 {
-		s.play(t, "hold-lane 1 wal; put 1 a=1; tick all n=50; release-lane 1 wal; tick all n=10")
-		s.play(t, fmt.Sprintf("transfer %d to=1; tick all n=50", s.c.node(3).stat.Leader))
-	}
-	if n := s.c.node(1); n.stat.Leader != 1 || n.stat.Term != 10 {
-		t.Fatalf("after four handovers, n1 %s", role(n.stat))
-	}
+	s.handOverRepeatedly(t, 4)
 	s.play(t, cutBoth(2)+"hold-lane 1 wal")
 	s.expectWriteWithin(t, 3, 10)
 }
