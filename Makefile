@@ -49,7 +49,7 @@ GIVEN   := $(foreach name,$(sort $(.VARIABLES)),$(if $(findstring command line,$
 OPTIONS := $(filter-out NAME GO VERSION CGROUP_EXEC TMPDIR QUORUMKV_% %_BIN,$(GIVEN))
 SUITE   := $(if $(filter NAME,$(GIVEN)),$(NAME))
 
-suite: $(if $(filter-out results,$(SUITE)),build) ## list the test suites; NAME=zoo runs one, and NAME=release runs or resumes the release gate
+suite: $(if $(filter-out results,$(SUITE)),build) ## list the test suites; NAME=e2e runs one, and NAME=release runs or resumes the release gate
 	@$(STEPS) -options '$(OPTIONS)' $(SUITE)
 
 generate: proto docs manifests ## regenerate the Go code of the .proto files, docs/reference and deploy/kubernetes

@@ -49,6 +49,8 @@ func main() {
 func run(names []string) (passed bool, err error) {
 	only := strings.Join(names, " ")
 	switch {
+	case only == "" && *optionNames != "":
+		return false, fmt.Errorf("the options %s need a suite\nName it with NAME=SUITE", *optionNames)
 	case only == "":
 		return true, list(os.Stdout)
 	case *printNames || *printPackages:

@@ -168,6 +168,9 @@ func TestOptionsReachTheScript(t *testing.T) {
 	p.succeeds(`make suite NAME=b SOAK=1s SINCE=main HISTORY_MB="it's 2" QUORUMKV_SEED=7`, "b", "soak=1s flags=-history-mb=it's 2 -since=main")
 	p.fails("make suite NAME='b c' SOAK=1s", "", "the suite c has no option SOAK")
 	p.fails("make suite NAME=release SOAK=1s", "", "the suite a has no option SOAK")
+	p.fails("make suite NAEM=b", "", "the options NAEM need a suite")
+	p.fails(`B='echo "ok  p 1s [no tests to run]"' make suite NAME=b RUN=typo`, "b", " RUN matches no test of this suite")
+	p.succeeds(`B='echo "ok  p 1s"; echo "ok  q 1s [no tests to run]"' make suite NAME=b RUN=TestP`, "b")
 	p.succeeds("NAME=a make suite", "", "b ci 0", " needs b") // some systems have NAME in their environment
 }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -18,6 +19,7 @@ type result struct {
 	err       error
 	took, cpu time.Duration
 	remark    string
+	tested    bool     // go test has run at least one test
 	notable   []string // lines that the summary repeats
 	unmet     outcome  // suiteSkipped or suitePartial if the machine lacks a prerequisite
 }
@@ -38,7 +40,7 @@ func (r result) signaled() bool {
 const maxNotable = 20
 
 // notable matches the lines that name a failed test or package, or something that was skipped.
-var notable = regexp.MustCompile(`^(--- (FAIL|SKIP): |FAIL\s+\S|panic: |\S+: skipped)`)
+var notable = regexp.MustCompile(`^(--- (FAIL|SKIP): |FAIL\s+\S|panic: |flag provided but not defined|invalid .*value .* for (flag )?-|\S+: skipped)`)
 
 // firstFailedSubtest reports whether line names the first failed subtest of a test. Further subtests would displace other tests.
 func (r result) firstFailedSubtest(line string) bool {
@@ -68,6 +70,10 @@ func runSuite(out io.Writer, s suite, o options, background bool) result {
 		res.remark = ", in the background"
 	default:
 		res = runStep(out, s.name, command, time.Minute)
+	}
+	if slices.Contains(o, "RUN") && res.outcome() == suitePassed && !res.tested {
+		res.err = errors.New("RUN matches no test of this suite")
+		res.notable = append(res.notable, res.err.Error())
 	}
 	if lacking := missing(s.wants); res.unmet == "" && len(lacking) > 0 {
 		res.unmet, res.notable = suitePartial, append(res.notable, "some tests did not run: "+describeMissing(lacking))
@@ -103,6 +109,7 @@ func runStep(out io.Writer, name string, command []string, silence time.Duration
 			if !strings.HasSuffix(line, "[no test files]") {
 				fmt.Fprintln(out, line)
 			}
+			res.tested = res.tested || strings.HasPrefix(line, "ok ") && !strings.HasSuffix(line, "[no tests to run]")
 			if (notable.MatchString(line) || res.firstFailedSubtest(line) || res.firstMessage(line)) && len(res.notable) < maxNotable {
 				res.notable = append(res.notable, fmt.Sprintf("%.300s", line))
 			}

@@ -61,7 +61,11 @@ func list(out io.Writer) error {
 			fmt.Fprintf(rows, "\t\t\t  needs %s\n", strings.Join(strings.Fields(s.needs+" "+s.wants), ", "))
 		}
 	}
-	fmt.Fprintf(rows, "\nRun a suite or a gate with make suite NAME=NAME. Each of the gates %s includes those before it.\n", strings.Join(gateNames, ", "))
+	fmt.Fprintf(rows, `
+make suite NAME=SUITE runs a suite, or one of the gates %s. Each gate includes the gates before it.
+make suite NAME=results prints the results of the release gate.
+The minutes are rounded up, and some suites of a gate overlap. test/tools/steps/prerequisites.go defines what the suites need.
+`, strings.Join(gateNames, ", "))
 	return rows.Flush()
 }
 

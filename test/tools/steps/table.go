@@ -15,6 +15,7 @@ var table = []suite{
 	{name: "unit-short", gate: gateTest, minutes: 3, what: "the unit tests, at a small size", script: `
 		go test -count=1 -vet=off -p 4 -parallel 8 -timeout 30m -short ./server ./... "$@"
 		go test -C test/tools -count=1 -vet=off -p 4 -parallel 8 -timeout 30m ./sim/... ./internal/... "$@"
+		go test -C test/tools -count=1 -vet=off -run '^TestEveryTestIsInAGate$' ./steps
 		go test -C test -count=1 -vet=off -parallel 8 -short ./internal/planted "$@"`},
 	{name: "sim-short", gate: gateTest, minutes: 1, what: "the simulator, on 30 seeds and those that ever failed",
 		script: `sim -corpus -seeds 1..30 -counts=false`},
