@@ -3,6 +3,8 @@ package timelimit
 import (
 	"testing"
 	"time"
+
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 )
 
 type recorder struct{ logged, failed bool }
@@ -13,20 +15,20 @@ func (r *recorder) Errorf(string, ...any) { r.failed = true }
 
 func TestCheck(t *testing.T) {
 	for _, tc := range []struct {
-		env  string
-		took time.Duration
-		want recorder
+		enforced string
+		took     time.Duration
+		want     recorder
 	}{
-		{"", time.Second, recorder{}},
-		{"", time.Second + 1, recorder{logged: true}},
-		{"1", time.Second, recorder{}},
-		{"1", time.Second + 1, recorder{failed: true}},
+		{"false", time.Second, recorder{}},
+		{"false", time.Second + 1, recorder{logged: true}},
+		{"true", time.Second, recorder{}},
+		{"true", time.Second + 1, recorder{failed: true}},
 	} {
-		t.Setenv(Env, tc.env)
+		testkit.SetFlag(t, Flag, tc.enforced)
 		var got recorder
 		Check(&got, "the operation", tc.took, time.Second)
 		if got != tc.want {
-			t.Errorf("%s=%q, took %v: got %+v, want %+v", Env, tc.env, tc.took, got, tc.want)
+			t.Errorf("-%s=%s, took %v: got %+v, want %+v", Flag, tc.enforced, tc.took, got, tc.want)
 		}
 	}
 }
