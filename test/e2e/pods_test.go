@@ -197,6 +197,7 @@ func TestPods(t *testing.T) {
 // TestPodsThroughALife: while clients write, every pod loses its volume once, the set grows to five and shrinks again, and all pods are
 // updated in Kubernetes' order. Nothing that was acknowledged is lost.
 func TestPodsThroughALife(t *testing.T) {
+	t.Parallel()
 	testkit.SkipIfShort(t, "takes a minute")
 	onlyQuorumKV(t)
 	_, seed := newRand(t)
@@ -246,6 +247,7 @@ func TestPodsThroughALife(t *testing.T) {
 
 // TestPodsRestored: the commands of the jobs in deploy/kubernetes save a cluster, and restore it with data for the first pod alone.
 func TestPodsRestored(t *testing.T) {
+	t.Parallel()
 	onlyQuorumKV(t)
 	p := newPods(t)
 	p.StartAll()
