@@ -175,3 +175,17 @@ func TestTurnsKeepTheirOrderOnDistantLinks(t *testing.T) {
 		t.Errorf("n3 %s, want it to lead term 4", role(n.stat))
 	}
 }
+
+// Nodes 1 and 2 resign in turn, and the pre-votes of the three healthy nodes are late. Node 1 must leave its turn unused, or it would win.
+func TestResignerLeavesTheTurnsToAHealthyQuorum(t *testing.T) {
+	s := elected(t, "nodes=5 pings=1 manual-placement=1")
+	s.expectLeader(t, 2, "cut type=MsgApp from=1; put 1 a=1; tick all n=80")
+	out := s.play(t, "hold type=MsgPreVote from=3; hold type=MsgPreVote from=4; hold type=MsgPreVote from=5; cut type=MsgApp from=2; put 2 b=1")
+	for ticks := 0; s.c.node(3).stat.Leader == 2 && ticks < 200; ticks++ {
+		out += s.play(t, "tick all")
+	}
+	out += s.play(t, "tick all n=8; release; tick all n=20")
+	if n := s.c.node(3); n.stat.Leader < 3 || n.stat.Term != 4 {
+		t.Errorf("n3 %s, want a healthy node to lead term 4:\n%s", role(n.stat), out)
+	}
+}
