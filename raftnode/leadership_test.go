@@ -58,6 +58,7 @@ func TestLeaderGivesWayOnEvidence(t *testing.T) {
 		"two WALs":                 {"", "hold-lane 1 wal; hold-lane 3 wal; put 1 a=1; tick all n=100", 1, 0},
 		"space on two members":     {"", "disk 1 free=19999; tick all n=10; disk 3 free=19999; tick all n=100", 1, 1},
 		"space, manual":            {"manual-placement=1", "disk 1 free=19999; tick all n=100", 1, 1},
+		"followers cut apart":      {"pings=1", "cut from=2 to=3; cut from=3 to=2; tick all n=100; hold-lane 1 wal; put 1 a=1; tick all n=100", 1, 0},
 		"one cannot forward":       {"", "cut type=Forward from=3; put 3 a=1; tick all n=100", 1, 1},
 	} {
 		t.Run(name, func(t *testing.T) { elected(t, "nodes=3 "+tc.settings).expectLeader(t, tc.leader, tc.fault) })
