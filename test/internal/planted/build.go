@@ -21,8 +21,8 @@ const editedVariable = "QUORUMKV_EDITED_FILES"
 // editedDir is the subdirectory of a build that has the edited files, at their paths in the repository.
 const editedDir = "edited"
 
-// testTimeout is the time after which a test counts as failed.
-const testTimeout = 2 * time.Minute
+// testTimeout is the time after which a test counts as failed. It exceeds testkit.Timeout, so that a test can report what it waited for.
+const testTimeout = 3 * time.Minute
 
 // Build builds a program, such as [Server], with the edits applied, and returns the path of the binary. It writes to dir, which must not
 // hold another build.
