@@ -3,16 +3,12 @@
 GO      ?= go
 # Overrides the version that internal/cli/buildinfo defines.
 VERSION ?=
-RELEASE  = $(shell deploy/package/version.sh --release)
-LDFLAGS := -s -w -X main.version=$(VERSION)
 STEPS    = $(GO) run -C test/tools ./steps
 
 # One way to build for programs, tests and tools, so that each package is compiled once.
 export CGO_ENABLED := 0
 export GOFLAGS     := -trimpath $(GOFLAGS)
 export GO
-
-.DEFAULT_GOAL := help
 
 # One target at a time, also with -j: other work on the machine disturbs the end-to-end tests.
 .NOTPARALLEL:
@@ -21,7 +17,7 @@ help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build bin/quorumkv and bin/quorumctl
-	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/quorumkv ./cmd/quorumctl
+	$(GO) build -ldflags '-s -w -X main.version=$(VERSION)' -o bin/ ./cmd/quorumkv ./cmd/quorumctl
 
 run: build ## start a three-member cluster on this machine
 	bin/quorumkv cluster
@@ -33,16 +29,14 @@ test: build ## run the unit tests, simulator seeds, and clusters and drills with
 check: ## run the static checks (4 min)
 	@$(STEPS) format vet lint
 
-presubmit: build ## run the first part of CI, which is the check before a submission (20 min)
+presubmit: build ## run the first part of CI, which is the check before a submission (22 min)
 	@$(STEPS) presubmit
 
 test-full: build ## run all of CI (50 min)
 	@$(STEPS) ci
 
-stress: SINCE = main
-stress: COUNT = 10
 stress: build ## repeat the tests that differ from SINCE=main COUNT=10 times, while all processors are busy
-	$(GO) run -C test/tools ./retest changed '$(SINCE)' -count=$(COUNT) -failfast -vet=off -parallel 4 -timeout 0
+	$(GO) run -C test/tools ./retest changed '$(or $(SINCE),main)' -count=$(or $(COUNT),10) -failfast -vet=off -parallel 4 -timeout 0
 
 # The variables on the command line are options of the suite, except those that configure make or are environment variables of the tests.
 GIVEN   := $(foreach name,$(sort $(.VARIABLES)),$(if $(findstring command line,$(origin $(name))),$(name)))
@@ -52,7 +46,9 @@ SUITE   := $(if $(filter NAME,$(GIVEN)),$(NAME))
 suite: $(if $(filter-out results,$(SUITE)),build) ## list the test suites; NAME=e2e runs one, and NAME=release runs or resumes the release gate
 	@$(STEPS) -options '$(OPTIONS)' $(SUITE)
 
-generate: proto docs manifests ## regenerate the Go code of the .proto files, docs/reference and deploy/kubernetes
+generate: ## regenerate the Go code of the .proto files, docs/reference and deploy/kubernetes
+	$(GO) run -C test/tools ./protogen
+	$(MAKE) docs manifests
 
 bench: build ## benchmark QuorumKV and etcd, and update docs/benchmarks.md; needs root (40 min); BENCH=-h lists the options, such as BENCH=-quick
 	$(GO) run -C test -exec '$(CGROUP_EXEC)' ./bench -results ../bench-results -document ../docs/benchmarks.md $(BENCH)
@@ -65,15 +61,11 @@ release: ## build the files of make dist as a release, with release notes; see d
 	deploy/package/dist.sh --release
 
 # make help does not list the remaining targets. The manual or a generated file names most of them.
-
 quick:
 	@$(STEPS) format vet unit-short sim-short
 
 clean:
 	rm -rf bin cluster.quorumkv
-
-proto:
-	$(GO) run -C test/tools ./protogen
 
 docs:
 	UPDATE_DOCS=1 $(GO) test -count=1 -run 'ReferenceIsCurrent$$' ./cmd/quorumkv ./cmd/quorumctl ./server
@@ -85,7 +77,7 @@ image: build
 	docker build -t quorumkv -f deploy/Dockerfile bin
 
 # kubeadm compares tags as versions, and this one grows with each commit.
-TAG ?= $(RELEASE)$(shell TZ=UTC git log -1 --format=-%cd --date=format-local:%Y%m%d%H%M%S 2>/dev/null)
+TAG ?= $(shell deploy/package/version.sh --release)$(shell TZ=UTC git log -1 --format=-%cd --date=format-local:%Y%m%d%H%M%S 2>/dev/null)
 
 image-kubeadm: build
 	docker build -t quorumkv/etcd:$(TAG) -f deploy/kubeadm/Dockerfile bin
@@ -94,9 +86,8 @@ capacity: build
 	$(GO) run -C test ./bench -capacity '$(or $(SIZE),30)' -members '$(or $(MEMBERS),3)'
 
 SUITE_TARGETS := availability placement chart memory-limit power-loss survival
-
 $(SUITE_TARGETS): build
 	@$(STEPS) -options '$(OPTIONS)' $@
 
-.PHONY: help build run test check presubmit test-full stress suite generate bench dist release quick clean proto docs manifests image \
+.PHONY: help build run test check presubmit test-full stress suite generate bench dist release quick clean docs manifests image \
 	image-kubeadm capacity $(SUITE_TARGETS)

@@ -23,7 +23,9 @@ jobs:
       - id: list
         env:
           GATE: ${{ inputs.gate }}
-        run: echo "suites=$(go run -C test/tools ./steps -names "$GATE" | jq -cnR '[inputs]')" >>"$GITHUB_OUTPUT"
+        run: |
+          names=$(make -s suite | awk '$3 ~ /^[0-9]+$/ && (ENVIRON["GATE"] == "release" || $2 != "release") { print $1 }')
+          echo "suites=$(jq -cnR '[inputs]' <<<"$names")" >>"$GITHUB_OUTPUT"
 
   run:
     name: ${{ matrix.suite }}

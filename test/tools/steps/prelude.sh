@@ -1,5 +1,6 @@
 # What the scripts of table.go share. The runner puts this text before each script.
 set -e
+export GOFLAGS="-count=1 $GOFLAGS" # the go command does not notice that a test's server has changed, and would report a cached result
 
 # After a signal, wait for the running command, which may be cleaning up. Then end by that signal, which tells the runner to stop.
 trap 'trap - INT; kill -INT $$' INT
@@ -33,12 +34,9 @@ build_failing() {
 # two_drills replaces the tests with real processes outside Linux. A missed threshold passes, because the machine may be busy.
 two_drills() {
 	echo "e2e-short: skipped the end-to-end tests, which need Linux; the failover and split-brain drills run in their place"
-	local quorumctl=$PWD/bin/quorumctl dir drill
 	dir=$(mktemp -d)
-	cd "$dir"
 	for drill in 'failover --local 3' 'split-brain --local 5'; do
-		"$quorumctl" drill $drill --rounds 2 | tee output
-		grep -Eq '^(PASSED|MISSED):' output
+		(cd "$dir"; "$OLDPWD/bin/quorumctl" drill $drill --rounds 2 | tee output; grep -Eq '^(PASSED|MISSED):' output)
 	done
 	rm -r "$dir"
 }

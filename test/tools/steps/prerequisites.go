@@ -1,7 +1,10 @@
 package main
 
 import (
+	"cmp"
+	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 )
 
@@ -10,10 +13,6 @@ type prerequisite struct {
 	installed string // succeeds if the programs are there
 	packages  string // Debian's packages of those programs
 	usable    string // succeeds if the machine and the user meet the conditions that no package can
-}
-
-func program(name, packages string) prerequisite {
-	return prerequisite{installed: "command -v " + name, packages: packages}
 }
 
 const isRoot = `[ "$(id -u)" = 0 ]`
@@ -38,58 +37,37 @@ var prerequisites = map[string]prerequisite{
 	"python3-etcd3": {installed: "/usr/bin/python3 -c 'import etcd3'", packages: "python3-etcd3"},
 	"clientv3.4":    {installed: "[ -d /usr/share/gocode/src/go.etcd.io/etcd/clientv3 ]", packages: "golang-etcd-server-dev"},
 	"chromium":      {installed: "command -v chromium || command -v chromium-browser || command -v google-chrome", packages: "chromium"},
-	"age":           program("age-keygen", "age"),
-	"ansible":       program("ansible-galaxy", "ansible-core"),
-	"ansible-lint":  program("ansible-lint", "ansible-lint"),
-	"cc":            program("${CC:-cc}", "build-essential"),
-	"containerd":    program("ctr", "containerd"),
-	"curl":          program("curl", "curl"),
-	"dpkg":          program("dpkg", "dpkg"),
-	"fish":          program("fish", "fish"),
-	"git":           program("git", "git"),
-	"haproxy":       program("haproxy", "haproxy"),
-	"java":          program("javac", "default-jdk-headless"),
-	"jq":            program("jq", "jq"),
-	"mypy":          program("mypy", "mypy"),
-	"nftables":      program("nft", "nftables"),
-	"nodejs":        program("node", "nodejs"),
-	"openssl":       program("openssl", "openssl"),
-	"prometheus":    program("promtool", "prometheus"),
-	"python3":       program("python3", "python3"),
-	"qemu":          program("qemu-aarch64", "qemu-user"),
-	"rpm":           program("rpm", "rpm"),
-	"spin":          program("spin", "spin"),
-	"systemd":       program("systemd-analyze", "systemd"),
-	"zsh":           program("zsh", "zsh"),
+	"ansible":       {installed: "command -v ansible-galaxy", packages: "ansible-core"},
+	"cc":            {installed: "command -v ${CC:-cc}", packages: "build-essential"},
+	"java":          {installed: "command -v javac", packages: "default-jdk-headless"},
+	"nftables":      {installed: "command -v nft", packages: "nftables"},
+	"nodejs":        {installed: "command -v node", packages: "nodejs"},
+	"qemu":          {installed: "command -v qemu-aarch64", packages: "qemu-user"},
+	"systemd":       {installed: "command -v systemd-analyze", packages: "systemd"},
+}
+
+// lookUp returns a prerequisite. A name that the map lacks stands for a program in a package of the same name.
+func lookUp(name string) prerequisite {
+	return cmp.Or(prerequisites[name], prerequisite{installed: "command -v " + name, packages: name})
 }
 
 func succeeds(probe string) bool { return exec.Command("sh", "-c", probe).Run() == nil }
 
-// missing returns the named prerequisites that this machine lacks.
-func missing(names string) (lacking []string) {
+// missing says which of the named prerequisites this machine lacks, and how to get them. It returns "" if the machine has them all.
+func missing(names string) string {
+	lacking := slices.DeleteFunc(strings.Fields(names), func(name string) bool { return succeeds(lookUp(name).installed) && succeeds(lookUp(name).usable) })
+	if len(lacking) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("this machine lacks %s; Debian's packages: %s", strings.Join(lacking, ", "), cmp.Or(missingPackages(names), "none would help"))
+}
+
+// missingPackages returns Debian's packages for the programs of the named prerequisites that are not installed.
+func missingPackages(names string) (packages string) {
 	for name := range strings.FieldsSeq(names) {
-		if p := prerequisites[name]; !succeeds(p.installed) || !succeeds(p.usable) {
-			lacking = append(lacking, name)
+		if p := lookUp(name); !succeeds(p.installed) {
+			packages += " " + p.packages
 		}
 	}
-	return lacking
-}
-
-// missingPackages returns Debian's packages for the programs of some prerequisites that are not installed.
-func missingPackages(names []string) (packages []string) {
-	for _, name := range names {
-		if p := prerequisites[name]; !succeeds(p.installed) {
-			packages = append(packages, strings.Fields(p.packages)...)
-		}
-	}
-	return packages
-}
-
-// describeMissing says what is missing and how to get it.
-func describeMissing(names []string) string {
-	text := "this machine lacks " + strings.Join(names, ", ")
-	if packages := missingPackages(names); len(packages) > 0 {
-		text += "; Debian's packages: " + strings.Join(packages, " ")
-	}
-	return text
+	return strings.TrimSpace(packages)
 }

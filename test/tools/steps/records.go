@@ -35,13 +35,13 @@ func (r record) passedAtOneOf(commits []string) bool {
 	return r.Outcome == suitePassed && !r.Dirty && slices.Contains(commits, r.Commit)
 }
 
-// recordDir is a directory with the record of each suite, and the log of each run.
-type recordDir string
+// recordDir has the record of each suite, and the log of each run.
+const recordDir = "suite-results"
 
-func (d recordDir) path(suite string) string { return filepath.Join(string(d), suite+".json") }
+func recordPath(suite string) string { return filepath.Join(recordDir, suite+".json") }
 
-func (d recordDir) load(suite string) (r record, err error) {
-	text, err := os.ReadFile(d.path(suite))
+func loadRecord(suite string) (r record, err error) {
+	text, err := os.ReadFile(recordPath(suite))
 	if errors.Is(err, fs.ErrNotExist) {
 		return record{Outcome: suiteNotRun}, nil
 	}
@@ -49,14 +49,14 @@ func (d recordDir) load(suite string) (r record, err error) {
 		return r, err
 	}
 	if err := json.Unmarshal(text, &r); err != nil {
-		return r, fmt.Errorf("read %s: %w\nDelete the file to run the suite again", d.path(suite), err)
+		return r, fmt.Errorf("read %s: %w\nDelete the file to run the suite again", recordPath(suite), err)
 	}
 	return r, nil
 }
 
-// save replaces a suite's record, but keeps the list of failed runs.
-func (d recordDir) save(suite string, r record) error {
-	previous, err := d.load(suite)
+// saveRecord replaces a suite's record, but keeps the list of failed runs.
+func saveRecord(suite string, r record) error {
+	previous, err := loadRecord(suite)
 	if err != nil {
 		return err
 	}
@@ -68,16 +68,12 @@ func (d recordDir) save(suite string, r record) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(string(d), 0o777); err != nil {
+	if err := os.MkdirAll(recordDir, 0o777); err != nil {
 		return err
 	}
-	temporary := d.path(suite) + ".tmp"
+	temporary := recordPath(suite) + ".tmp"
 	if err := os.WriteFile(temporary, text, 0o666); err != nil {
 		return err
 	}
-	return os.Rename(temporary, d.path(suite))
-}
-
-func (d recordDir) createLog(suite string) (*os.File, error) {
-	return os.Create(filepath.Join(string(d), suite+time.Now().Format("-20060102-150405.000")+".log"))
+	return os.Rename(temporary, recordPath(suite))
 }

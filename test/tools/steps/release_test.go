@@ -29,9 +29,9 @@ func TestMain(m *testing.M) {
 
 // fakeTable replaces the table. The suite b runs the script in the environment variable B, and cannot run if NO_B is set.
 var fakeTable = []suite{
-	{name: "a", gate: gateTest, script: "echo ran a"},
-	{name: "b", gate: gateCI, needs: "b", script: `echo ran b; echo "soak=$SOAK flags=$*"; (eval "$B") # "$@"`},
-	{name: "c", gate: gateRelease, script: "echo ran c"},
+	{name: "a", gate: "test", script: "echo ran a"},
+	{name: "b", gate: "ci", needs: "b", script: `echo ran b; echo "soak=$SOAK flags=$*"; (eval "$B") # "$@"`},
+	{name: "c", gate: "release", script: "echo ran c"},
 }
 
 // fakeTools follows the real Makefile.
@@ -157,7 +157,7 @@ func TestUnknownCommitFailsTheSuite(t *testing.T) {
 
 func TestMissingPrerequisiteFailsOnlyTheReleaseGate(t *testing.T) {
 	p, hint := newFakeProject(t), " did not run: this machine lacks b; Debian's packages: package-b"
-	p.succeeds("NO_B=1 make test-full", "a", "SKIPPED b .*", hint, "PASSED: 1 passed, 0 failed, 1 skipped, .*")
+	p.succeeds("NO_B=1 make test-full", "a", "SKIPPED b .*", hint, "PASSED: of 2 suites, 0 failed, 1 were skipped .*")
 	p.fails("NO_B=1 make suite NAME=b", "", hint, "NOT PASSED: .*")
 	p.fails("NO_B=1 make suite NAME=release", "a c", `b \w{8} SKIPPED`, hint, "NOT PASSED: 1 of 3 suites: b")
 	p.succeeds(`NO_B=1 "$`+asCommandEnv+`" -packages ci`, "", "package-b")

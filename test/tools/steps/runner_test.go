@@ -24,15 +24,15 @@ func TestEveryFailureIsReported(t *testing.T) {
 		passes  bool
 		summary string
 	}{
-		{[]suite{good, {name: "b", background: true}}, true, `passed +a .*passed +b .*background\nPASSED: 2 passed`},
+		{[]suite{good, {name: "b", background: true}}, true, `passed +a .*passed +b .*\nPASSED: of 2 suites, 0 failed`},
 		{[]suite{bad("bad1", false, ""), good, bad("bad2", false, "")}, false, `FAILED +bad1 .*Testbad1.*passed +a .*FAILED +bad2 .*Testbad2.*2 failed`},
-		{[]suite{bad("bad", true, ""), good}, false, `FAILED +bad .*Testbad/x\n +a_test.go:1: why\npassed +a .*1 failed`},
-		{[]suite{{name: "b", wants: "impossible"}}, true, `PARTIAL +b .*some tests did not run: this machine lacks impossible\n`},
-		{[]suite{bad("bad", false, "impossible")}, false, `FAILED +bad .*some tests did not run`},
+		{[]suite{bad("bad", true, ""), good}, false, `FAILED +bad .*Testbad/x\n +a_test.go:1: why\n +exit status 1\npassed +a .*1 failed`},
+		{[]suite{{name: "b", wants: "impossible"}}, true, `PARTIAL +b .*some tests did not run: this machine lacks impossible; .*\nPASSED: .* 1 ran in part`},
+		{[]suite{bad("bad", false, "impossible")}, false, `FAILED +bad .*NOT PASSED`},
 	} {
 		out, err := os.Create(filepath.Join(t.TempDir(), "out"))
 		testkit.Must(t, err)
-		passed := runner{out: out, isGate: true}.run(t.Context(), c.suites)
+		passed := runAll(t.Context(), out, c.suites, nil, true)
 		testkit.Must(t, out.Close())
 		if text := read(t, out.Name()); passed != c.passes || !regexp.MustCompile(`(?s)Summary.*`+c.summary).MatchString(text) {
 			t.Errorf("want %s, but passed is %t, with this output:\n%s", c.summary, passed, text)

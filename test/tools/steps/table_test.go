@@ -13,16 +13,14 @@ import (
 )
 
 func TestTableIsWellFormed(t *testing.T) {
-	taken := append([]string{"results"}, gateNames...)
+	taken := append([]string{"results"}, gates...)
 	for _, s := range table {
-		if slices.Contains(taken, s.name) || s.what == "" || s.minutes == 0 || s.script == "" {
-			t.Errorf("the suite %q needs a unique name, a description, a duration and a script", s.name)
+		if slices.Contains(taken, s.name) || !slices.Contains(gates, s.gate) || s.what == "" || s.minutes == 0 || s.script == "" {
+			t.Errorf("the suite %q needs a unique name, a gate, a description, a duration and a script", s.name)
 		}
 		taken = append(taken, s.name)
-		for name := range strings.FieldsSeq(s.needs + " " + s.wants) {
-			if _, known := prerequisites[name]; !known || s.gate == gateTest {
-				t.Errorf("the suite %s cannot need %q: it is unknown, or make test would need more than Go", s.name, name)
-			}
+		if s.gate == "test" && s.needs+s.wants != "" {
+			t.Errorf("the suite %s has prerequisites, but make test needs only Go", s.name)
 		}
 	}
 }
