@@ -22,7 +22,7 @@ const rollbackTarget = "c4c9b72"
 // current build, and rolls the members back. Each build must accept a snapshot, a WAL and a state file that the other build wrote.
 func TestRollbackMemberByMember(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{rollbackTarget, release010, release020, release030, latestRelease} {
+	for _, commit := range cluster.SampleReleases(rollbackTarget, release010, release020, release030, latestRelease) {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			testRollback(t, releasedAt(t, commit))

@@ -47,7 +47,7 @@ func releasedAt(t *testing.T, commit string) cluster.Release {
 // TestUpgradeMemberByMember exchanges the program of one member after the other, the leader's last, under load. No write is
 // lost, no request fails while all members run, watchers miss nothing, and a lease that is kept alive lives on.
 func TestUpgradeMemberByMember(t *testing.T) {
-	for _, commit := range []string{firstRelease, release010, release020, release030, latestRelease} {
+	for _, commit := range cluster.SampleReleases(firstRelease, release010, release020, release030, latestRelease) {
 		t.Run(commit, func(t *testing.T) { testUpgrade(t, releasedAt(t, commit)) })
 	}
 }

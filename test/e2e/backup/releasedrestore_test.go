@@ -15,10 +15,10 @@ import (
 
 const release040 = "7115c3f4"
 
-// forEachRelease runs a test with 0.1.0, 0.2.0, 0.3.0 and 0.4.0, in parallel.
+// forEachRelease runs a test with a sample of the releases from 0.1.0 on, in parallel.
 func forEachRelease(t *testing.T, test func(*testing.T, cluster.Release)) {
 	t.Parallel()
-	for _, commit := range []string{"e3aa914e", "0fd1b59c", "f55bf04e", release040} {
+	for _, commit := range cluster.SampleReleases("e3aa914e", "0fd1b59c", "f55bf04e", release040) {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			old, err := cluster.Released(commit)

@@ -60,7 +60,7 @@ var table = []suite{
 	{name: "ansible-lint", gate: "ci", minutes: 1, background: true, what: "the Ansible collection's build, lint, types and unit tests",
 		needs: "ansible ansible-lint mypy", script: `deploy/ansible/tests/check.sh`},
 	// Three packages run at a time, because each spends much of its time waiting for processes. The longest start first.
-	{name: "e2e", gate: "ci", minutes: 11, what: "real processes under ordinary faults, with etcd's clients and earlier releases",
+	{name: "e2e", gate: "ci", minutes: 14, what: "real processes under ordinary faults, with etcd's clients and earlier releases",
 		needs: "linux", wants: "root history age curl openssl dpkg python3 nodejs java", script: `
 		programs etcd etcdctl etcdutl s3server clientv3.5 clientv3.6 clientv3.7 $releases
 		go test -C test -p 3 -parallel 4 -timeout 45m -skip '^TestDifferential$' ./e2e ./e2e/differential ./e2e/tls ./e2e/backup ./e2e/lifecycle ./e2e/takeover ./e2e/clientretry ./e2e/clients ./e2e/consensus ./e2e/embedding ./e2e/examples ./e2e/skewed ./deploy/monitoring ./deploy/packaging "$@"`},
@@ -162,6 +162,8 @@ var table = []suite{
 	{name: "etcd-tests", gate: "release", minutes: 15, what: "etcd's own tests of membership, authentication and --force-new-cluster", needs: "user-namespaces", script: `
 		programs etcdutl; go test -C test/e2e/etcdtests/own -c -tags=e2e -o /dev/null go.etcd.io/etcd/tests/v3/{common,e2e}
 		go test -C test -timeout 45m -v ./e2e/etcdtests "$@"`},
+	{name: "upgrades", gate: "release", minutes: 5, what: "upgrades, rollbacks and backups with every earlier release", needs: "linux history age",
+		script: `programs etcd $releases; go test -C test -timeout 30m -v -run 'Upgrade|Roll[bB]ack|Release' ./e2e ./e2e/backup -all-releases "$@"`},
 	{name: "takeover", gate: "release", minutes: 20, what: "takeovers after 20 kills of etcd under load, and from etcd 3.5 and 3.6", needs: "linux", wants: "root", script: `
 		programs etcd etcdctl etcdutl
 		go test -C test -timeout 60m -v ./e2e/takeover -kills=20 "$@"
@@ -204,8 +206,7 @@ var table = []suite{
 		go test -C test/bench/availability -timeout 0 -run '^Test(Placement|LinkBetweenSites)$' ${PARALLEL:+-rows=$PARALLEL} "$@"`},
 	{name: "departures", gate: "release", minutes: 4, what: "the latency with and without each departure from etcd's Raft", needs: "namespaces",
 		script: `go test -C test/bench/availability -timeout 0 -run '^TestDepartures$' "$@"`},
-	// actionlint is pinned here and not in a go.mod, so that nothing else depends on it.
-	{name: "workflows", gate: "release", minutes: 1, what: "the GitHub workflows, with actionlint", script: `go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12`},
+	{name: "workflows", gate: "release", minutes: 1, what: "the GitHub workflows, with a pinned actionlint", script: `go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12`},
 	{name: "soak", gate: "release", minutes: 130, what: "new seeds of the simulator, compare, the lifecycle and locks for SOAK=30m each, and 200 of skewed data", needs: "linux history", script: `
 		programs etcd etcdctl etcdutl s3server $releases; export QUORUMKV_SEED_BASE=$(date +%s); soak=${SOAK:-30m}
 		sim -for $soak -seeds ${QUORUMKV_SEED_BASE}000.. -coverage
