@@ -162,7 +162,7 @@ func TestManualPages(t *testing.T) {
 	writeFile(t, page, "text")
 	check(t, run([]string{"man", dir}))
 	if text := gunzip(t, readFile(t, page+".gz")); string(text) != "text" {
-		t.Errorf("the page contains %q", text)
+		t.Errorf("the man page contains %q", text)
 	}
 	if _, err := os.Stat(page); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the uncompressed page remains: %v", err)

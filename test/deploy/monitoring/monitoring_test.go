@@ -30,7 +30,7 @@ func alerts(t *testing.T) []Alert {
 	return all
 }
 
-// TestAlerts: who is called is told what is wrong and where it says what to do. promtool tests each alert, see make suite NAME=alerts.
+// TestAlerts: each alert describes the problem and links to its remedy. The suite alerts tests the rules with promtool.
 func TestAlerts(t *testing.T) {
 	const page = "https://github.com/quorumkv/quorumkv/blob/main/docs/alerts.md#"
 	anchors, tests := Anchors(read(t, "docs/alerts.md")), read(t, "deploy/prometheus/quorumkv.test.yml")
