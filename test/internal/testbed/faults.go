@@ -81,6 +81,10 @@ var (
 	MTUHole     = define(Fault{Name: "mtu-hole", Affects: AllLinks, Traits: Steady | Disables, inject: onLinks(dropLarge, toPeers, fromPeers)})
 	InboundMTU  = define(Fault{Name: "inbound-mtu-hole", Affects: AllLinks, Traits: Steady, inject: onLinks(dropLarge, fromPeers)})
 	OutboundMTU = define(Fault{Name: "outbound-mtu-hole", Affects: AllLinks, Traits: Steady, inject: onLinks(dropLarge, toPeers)})
+	// PathMTU is a path MTU black hole in both directions. The strength is the largest packet that passes.
+	PathMTU = define(Fault{
+		Name: "path-mtu", Affects: AllLinks, Strengths: []int{1300}, Unit: "B", Traits: Steady, inject: onLinks(dropAbove, toPeers, fromPeers),
+	})
 )
 
 // Faults that degrade a member's links.

@@ -33,7 +33,8 @@ func onLinks(impair impairment, selectors ...selector) injector {
 func cut(int) hosts.Link            { return hosts.Link{Loss: 1} }
 func lose(percent int) hosts.Link   { return hosts.Link{Loss: float64(percent) / 100} }
 func delay(ms int) hosts.Link       { return hosts.Link{Delay: milliseconds(ms)} }
-func dropLarge(int) hosts.Link      { return hosts.Link{Drop: hosts.LargerThan(holeMTU)} }
+func dropAbove(mtu int) hosts.Link  { return hosts.Link{Drop: hosts.LargerThan(mtu)} }
+func dropLarge(int) hosts.Link      { return dropAbove(holeMTU) }
 func dropPeerPort(int) hosts.Link   { return hosts.Link{Drop: hosts.ToPort(peerPort)} }
 func dropHandshakes(int) hosts.Link { return hosts.Link{Drop: hosts.IsSYN} }
 func dropNewPeerConnections(int) hosts.Link {
