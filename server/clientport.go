@@ -43,6 +43,7 @@ func newClientPort(a *api, g *grpc.Server, h *http.Server) *clientPort {
 		return port.Doors{
 			Places: a.places, Certificates: bootstrap.Certificates(a.clientTLS), Logger: a.logger,
 			ForOperators: func(path string) bool { return kindOf(path) == forOperators },
+			KeepAlive:    port.KeepAlive{Interval: a.cfg.GRPCKeepAliveInterval, Timeout: a.cfg.GRPCKeepAliveTimeout},
 		}
 	}
 	p := &clientPort{

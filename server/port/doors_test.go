@@ -17,7 +17,7 @@ import (
 	"github.com/quorumkv/quorumkv/server/port/porttest"
 )
 
-// stalledClient connects to a new port, sends a text, and stays silent until the port has passed the connection on.
+// stalledClient connects to a new port, sends a text, and stays silent for a while.
 func stalledClient(t *testing.T, sent string, onlyGRPC bool) (*Doors, *grpc.Server, net.Conn) {
 	share, _ := ShareOut(1024)
 	doors := &Doors{Places: NewPlaces(share, "test", prometheus.NewRegistry()), Logger: hclog.NewNullLogger()}
@@ -37,7 +37,7 @@ func stalledClient(t *testing.T, sent string, onlyGRPC bool) (*Doors, *grpc.Serv
 	go func() { _, _ = io.Copy(io.Discard, client) }()
 	_, err = io.WriteString(client, sent)
 	testkit.Must(t, err)
-	time.Sleep(2 * firstRequestTimeout)
+	time.Sleep(firstByteTimeout / 2)
 	return doors, server, client
 }
 

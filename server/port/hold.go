@@ -9,6 +9,9 @@ import (
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 )
 
+// heldFrames bounds the frames that are buffered during a hold.
+const heldFrames = 32
+
 // holdHandshake delays the server's first SETTINGS frame until hold ends. gRPC libraries use a connection only after that frame, so they send
 // their calls to other members meanwhile. It returns earlier if the client does not wait for the frame, has marked its connection, or is gone.
 //
@@ -33,7 +36,7 @@ func holdHandshake(hold context.Context, r *recorder) {
 func skipHandshakeFrames(r *recorder) {
 	f := http2.NewFramer(nil, r)
 	f.SetMaxReadFrameSize(sniffFrameBytes)
-	for range sniffFrames {
+	for range heldFrames {
 		frame, err := f.ReadFrame()
 		if err != nil {
 			return

@@ -38,7 +38,7 @@ type Places struct {
 
 // Share is how many connections there may be.
 type Share struct {
-	Clients   int // that have asked for something, or may at any time
+	Clients   int // that have asked for something
 	Operators int
 	Waiting   int // beside them, that have not asked yet; while places are free, their room is taken too
 }
@@ -50,7 +50,6 @@ type standing int
 
 const (
 	waiting  standing = iota // for its first request, or for the end of being turned away
-	idle                     // has a client's place but has not asked for anything, like a gRPC client's spare connection
 	client                   // has a place
 	operator                 // has one of the operators' places
 	gone                     // closed, or about to be
@@ -160,20 +159,18 @@ func (p *Places) tryEnter(v *Visitor) (rest time.Duration) {
 	return 0
 }
 
-// seat gives v the place of a client or an operator, or that of an idle client. It reports whether there was one.
+// seat gives v the place of a client or an operator. It reports whether there was one.
 func (p *Places) seat(v *Visitor, as standing) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if v.standing != waiting {
+	switch {
+	case v.standing != waiting:
 		return false // it was dropped
-	}
-	taken, most, yields := p.at[client].Len()+p.at[idle].Len(), p.share.Clients, idle
-	if as == operator {
-		taken, most, yields = p.at[operator].Len(), p.share.Operators, operator
-	}
-	if taken >= most {
-		oldest := p.at[yields].Front()
-		if as == idle || oldest == nil {
+	case as == client && p.at[client].Len() >= p.share.Clients:
+		return false
+	case as == operator && p.at[operator].Len() >= p.share.Operators:
+		oldest := p.at[operator].Front()
+		if oldest == nil {
 			return false
 		}
 		p.drop(oldest.Value.(*Visitor))
@@ -205,15 +202,6 @@ func (p *Places) refused(v *Visitor) (news bool) {
 		p.told = time.Now()
 	}
 	return news
-}
-
-// asked hears that an idle client has sent its first request.
-func (p *Places) asked(v *Visitor) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if v.standing == idle {
-		p.move(v, client)
-	}
 }
 
 // drop closes a connection for the sake of another. The caller holds p.mu.

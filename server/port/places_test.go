@@ -60,7 +60,7 @@ func TestSpareConnectionInUseStays(t *testing.T) {
 	if _, err := spare.Write(porttest.Frames(t, func(f *http2.Framer) { _ = f.WritePing(false, [8]byte{}) })); err != nil {
 		t.Fatal(err)
 	}
-	for standingOf(places, idle) == 0 {
+	for standingOf(places, waiting) == 0 {
 		time.Sleep(time.Millisecond)
 	}
 	request := porttest.Frames(t, porttest.Headers(":method", "POST", ":scheme", "http", ":path", "/etcdserverpb.Watch/Watch",
@@ -110,7 +110,7 @@ func TestConnectionEndedByAStopIsNotRefused(t *testing.T) {
 	defer far.Close()
 	var v *Visitor
 	v = places.Enter(endingConn{near, "GET /version HTTP/1.1\r\nHost: a\r\n\r\n", func() { v.Close() }})
-	if m.admit(v) != nil || log.Len() > 0 {
+	if m.admit(v, func(*recorder) {}) != nil || log.Len() > 0 {
 		t.Errorf("served, or logged: %s", &log)
 	}
 }

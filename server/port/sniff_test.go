@@ -2,8 +2,10 @@ package port
 
 import (
 	"bytes"
+	"encoding/binary"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -21,6 +23,36 @@ func both(fs ...func(*http2.Framer)) func(*http2.Framer) {
 		for _, write := range fs {
 			write(f)
 		}
+	}
+}
+
+var plainSniffer = sniffer{greeted: func() {}}
+
+// replayOf returns what a server must read of a connection on which the client has sent only porttest's settings, window updates of
+// less than 2 GiB, pings, priorities and an acknowledgement before its first request.
+func replayOf(kind protocol, sent []byte) []byte {
+	if kind == protoHTTP1 {
+		return bytes.Clone(sent)
+	}
+	var window uint32
+	var ack []byte
+	want, rest := new(bytes.Buffer), sent[len(clientPreface):]
+	want.WriteString(clientPreface)
+	for {
+		header := [frameHeaderBytes]byte(rest)
+		size := frameHeaderBytes + payloadBytes(header)
+		switch kind := http2.FrameType(header[3]); {
+		case isSettingsAck(header):
+			ack = rest[:size]
+		case kind == http2.FrameSettings:
+			want.Write(rest[:size])
+		case kind == http2.FrameWindowUpdate:
+			window += binary.BigEndian.Uint32(rest[frameHeaderBytes:])
+		case kind != http2.FramePing && kind != http2.FramePriority:
+			_ = http2.NewFramer(want, nil).WriteWindowUpdate(0, window) // writes nothing for 0
+			return slices.Concat(want.Bytes(), ack, rest)
+		}
+		rest = rest[size:]
 	}
 }
 
@@ -48,17 +80,21 @@ func TestSniff(t *testing.T) {
 		"gRPC after all sorts": {porttest.Frames(t, both(window, priority, ack, with("content-type", "application/grpc"))), protoGRPC, 0},
 		"HTTP/2":               {porttest.Frames(t, both(window, with("accept", "*/*"))), protoHTTP2, 0},
 		"HTTP/2 with a body":   {porttest.Frames(t, with("content-type", "application/json")), protoHTTP2, 0},
-		"waits for SETTINGS":   {porttest.Frames(t, nothing), protoGRPC, firstRequestTimeout},
-		"only the preface":     {[]byte(http2.ClientPreface), protoGRPC, firstRequestTimeout},
-		"half a frame":         {porttest.Frames(t, window)[:40], protoGRPC, firstRequestTimeout},
-		"pings":                {porttest.Frames(t, ping), protoGRPC, 0},
-		"too much before it": {porttest.Frames(t, func(f *http2.Framer) {
-			for range sniffFrames {
-				window(f)
+		"only the preface":     {[]byte(http2.ClientPreface), protoNone, firstByteTimeout},
+		"half of the SETTINGS": {porttest.Frames(t, nothing)[:30], protoNone, firstByteTimeout},
+		"leaves":               {porttest.Frames(t, func(f *http2.Framer) { _ = f.WriteGoAway(0, http2.ErrCodeNo, nil) }), protoNone, 0},
+		"HTTP/2 after a ping":  {porttest.Frames(t, both(ping, with("accept", "*/*"))), protoHTTP2, 0},
+		"gRPC after many frames": {
+			porttest.Frames(t, both(both(slices.Repeat([]func(*http2.Framer){window, ping}, 100)...), with("content-type", "application/grpc"))), protoGRPC, 0,
+		},
+		"headers without end": {porttest.Frames(t, func(f *http2.Framer) {
+			_ = f.WriteHeaders(http2.HeadersFrameParam{StreamID: 1})
+			for range maxRequestBytes / frameHeaderBytes {
+				_ = f.WriteContinuation(1, false, nil)
 			}
-		}), protoGRPC, 0},
-		"nonsense in a frame":   {append(porttest.Frames(t, nothing), 0, 0, 1, 1, 4, 0, 0, 0, 1, 0xff), protoGRPC, 0},
-		"a frame without bound": {append(porttest.Frames(t, nothing), 0xff, 0xff, 0xff, 0, 0, 0, 0, 0, 1), protoGRPC, 0},
+		}), protoHTTP2, 0},
+		"nonsense in a frame":   {append(porttest.Frames(t, nothing), 0, 0, 1, 1, 4, 0, 0, 0, 1, 0xff), protoHTTP2, 0},
+		"a frame without bound": {append(porttest.Frames(t, nothing), 0xff, 0xff, 0xff, 0, 0, 0, 0, 0, 1), protoHTTP2, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -68,13 +104,10 @@ func TestSniff(t *testing.T) {
 				go func() { _, _ = client.Write(tc.sent) }()
 				go func() { _, _ = io.Copy(io.Discard, client) }()
 				start := time.Now()
-				o := sniff(&recorder{conn: conn}, nil)
+				o := plainSniffer.sniff(&recorder{conn: conn})
 				got, replay := o.kind, o.read.data
 				if got != tc.want || time.Since(start) != tc.took {
 					t.Errorf("protocol %d after %s, want %d after %s", got, time.Since(start), tc.want, tc.took)
-				}
-				if !bytes.HasPrefix(tc.sent, replay) || len(replay) == 0 && len(tc.sent) > 0 {
-					t.Errorf("replays %q of %q", replay, tc.sent)
 				}
 				if got == protoNone {
 					return
@@ -82,7 +115,8 @@ func TestSniff(t *testing.T) {
 				// No deadline may be left behind.
 				time.Sleep(2 * firstByteTimeout)
 				go func() { _, _ = client.Write([]byte("more")) }()
-				all, want := make([]byte, len(tc.sent)+4), append(bytes.Clone(tc.sent), "more"...)
+				want := append(replayOf(got, tc.sent), "more"...)
+				all := make([]byte, len(want))
 				if _, err := io.ReadFull(&replayConn{Conn: conn, replay: replay}, all); err != nil || !bytes.Equal(all, want) {
 					t.Errorf("server reads %q, %v, want %q", all, err, want)
 				}
@@ -102,11 +136,30 @@ func FuzzSniff(f *testing.F) {
 			_, _ = client.Write(sent)
 			client.Close()
 		}()
-		if replay := sniff(&recorder{conn: conn}, nil).read.data; !bytes.HasPrefix(sent, replay) {
+		o := plainSniffer.sniff(&recorder{conn: conn})
+		replay := o.read.data
+		if o.kind == protoGRPC || o.kind == protoHTTP2 {
+			replay = afterSummary(t, replay)
+		}
+		if o.kind == protoHTTP1 && !bytes.HasPrefix(sent, replay) || !bytes.Contains(sent, replay) {
 			t.Errorf("replays %q of %q", replay, sent)
 		}
 		conn.Close()
 	})
+}
+
+// afterSummary returns what follows the frames that a prelude may have written itself.
+func afterSummary(t *testing.T, replay []byte) []byte {
+	rest, ok := bytes.CutPrefix(replay, []byte(clientPreface))
+	if !ok {
+		t.Fatalf("no preface in %q", replay)
+	}
+	for _, kind := range []http2.FrameType{http2.FrameSettings, http2.FrameWindowUpdate, http2.FrameSettings} {
+		if len(rest) >= frameHeaderBytes && http2.FrameType(rest[3]) == kind {
+			rest = rest[min(len(rest), frameHeaderBytes+payloadBytes([frameHeaderBytes]byte(rest))):]
+		}
+	}
+	return rest
 }
 
 // readerConn reads from r.
@@ -116,6 +169,14 @@ type readerConn struct {
 }
 
 func (c readerConn) Read(p []byte) (int, error) { return c.r.Read(p) }
+
+// writerConn writes to w.
+type writerConn struct {
+	net.Conn
+	w io.Writer
+}
+
+func (c writerConn) Write(p []byte) (int, error) { return c.w.Write(p) }
 
 func TestAckFilter(t *testing.T) {
 	r := testkit.Rand(t)
@@ -143,6 +204,16 @@ func TestAckFilter(t *testing.T) {
 			if acks != 1 || !bytes.Equal(frame.Bytes(), []byte{0, 0, 0, 4, 1, 0, 0, 0, 0}) {
 				want.Write(frame.Bytes())
 			}
+		}
+		var written bytes.Buffer
+		server := &serverAckFilter{Conn: writerConn{w: &written}}
+		for piece := range slices.Chunk(sent.Bytes()[len(clientPreface):], 1+r.IntN(40)) {
+			if n, err := server.Write(piece); n != len(piece) || err != nil {
+				t.Fatalf("wrote %d of %d bytes: %v", n, len(piece), err)
+			}
+		}
+		if want := want.Bytes()[len(clientPreface):]; !bytes.Equal(written.Bytes(), want) {
+			t.Fatalf("the client gets %d bytes, want %d", written.Len(), len(want))
 		}
 		split := r.IntN(sent.Len() + 1)
 		replay, rest := bytes.Clone(sent.Bytes()[:split]), io.Reader(bytes.NewReader(sent.Bytes()[split:]))

@@ -61,7 +61,6 @@ func refusalHTTP2(stream uint32, body string, fields ...string) []byte {
 		_ = e.WriteField(hpack.HeaderField{Name: fields[i], Value: fields[i+1]}) // a buffer takes everything
 	}
 	f := http2.NewFramer(&frames, nil)
-	_ = f.WriteSettingsAck()
 	_ = f.WriteHeaders(http2.HeadersFrameParam{
 		StreamID: stream, BlockFragment: block.Bytes(), EndHeaders: true, EndStream: body == "",
 	})
