@@ -8,8 +8,8 @@ import (
 
 const (
 	peerPort = 2380
-	// holeMTU is the largest packet that passes an MTU black hole.
-	holeMTU = 1400
+	// holeMTU is the largest packet that passes an MTU black hole. It is below the size to which members limit their segments.
+	holeMTU = 1200
 
 	shortQueue, longQueue = 100 * time.Millisecond, 300 * time.Millisecond
 )
