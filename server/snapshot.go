@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -19,6 +20,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/internal/wire/buffers"
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/authz"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -28,13 +30,20 @@ const (
 	// blobBytes is how much of a snapshot goes into one message. That is more than in etcd, since each message costs both sides some
 	// time: gRPC's clients clear 1 MiB for whatever has more than 32 KiB.
 	blobBytes = 256 << 10
-	// snapshotPatience is how long a client may take nothing of its snapshot. Meanwhile the state file grows under writes.
+	// snapshotPatience is how long a message may wait for the client before the snapshot counts as stalled.
 	snapshotPatience = 30 * time.Second
+	// snapshotChecks is how often a snapshot is checked for a stall in that time.
+	snapshotChecks = 30
 	// snapshotRetryDelay is how often a client asks for its turn while the node sends as many snapshots as it may.
 	snapshotRetryDelay = 200 * time.Millisecond
 )
 
-var errIdleClient = errors.New("the client stopped reading the snapshot")
+// Why a stalled snapshot is aborted. Buffers make a slow reader look stalled too, so a stall alone is no reason.
+var (
+	errStalled           = errors.New("the client stopped reading the snapshot or reads it too slowly")
+	errStalledBeforeNext = fmt.Errorf("%w, and another snapshot is waiting", errStalled)
+	errStalledOnFullDisk = fmt.Errorf("%w, and this member's disk is nearly full", errStalled)
+)
 
 // snapshotEnds says how a client hears of what ends a snapshot, or does not let it begin, and what it can do. None of the codes is
 // Unavailable: etcd's client would ask the same member again for as long as it takes, and tell nobody why.
@@ -46,7 +55,8 @@ var snapshotEnds = []struct {
 	{raftnode.ErrExportNoSpace, codes.ResourceExhausted, "use another member, or free space on that disk"},
 	{raftnode.ErrExportState, codes.FailedPrecondition, "use another member, or try again later"},
 	{raftnode.ErrExportHoldsUp, codes.Aborted, "try again, because the state file now has room to grow"},
-	{errIdleClient, codes.DeadlineExceeded, "try again with a faster destination"},
+	{raftnode.ErrTooManyExports, codes.ResourceExhausted, "use another member, or allow more time"},
+	{errStalled, codes.DeadlineExceeded, "try again with a faster destination"},
 }
 
 func snapshotStatus(err error) error {
@@ -71,12 +81,7 @@ func (m *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 	ctx, end := context.WithCancelCause(stream.Context())
 	defer end(nil)
 	began := time.Now()
-	state, err := m.node.Export(ctx, end)
-	for errors.Is(err, raftnode.ErrTooManyExports) {
-		if err = limits.Backoff(ctx, snapshotRetryDelay); err == nil {
-			state, err = m.node.Export(ctx, end)
-		}
-	}
+	state, err := m.awaitExport(ctx, end)
 	if err != nil {
 		return snapshotStatus(err)
 	}
@@ -97,17 +102,10 @@ func (m *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 		Header:  m.header.Identify(&pb.ResponseHeader{Revision: state.Revision}),
 		Version: dataVersion,
 	}
-	s.idle = time.AfterFunc(m.snapshotPatience, func() { end(errIdleClient) })
-	s.idle.Stop()
 	revision := state.Revision
 	sent := make(chan error, 1)
 	go func() { sent <- s.run(state) }()
-	select {
-	case err = <-sent:
-	case <-ctx.Done():
-		err = context.Cause(ctx)
-	}
-	if err != nil {
+	if err := s.supervise(sent); err != nil {
 		m.logger.Warn("failed to send a snapshot to a client", "revision", revision, "elapsed", time.Since(began), "reason", err)
 		return snapshotStatus(err)
 	}
@@ -115,17 +113,73 @@ func (m *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 	return nil
 }
 
+// awaitExport waits until the node can send one more snapshot. It gives up just before the call's deadline, so that the client learns why.
+func (m *maintenanceServer) awaitExport(ctx context.Context, recalled func(why error)) (*lentState, error) {
+	for first := true; ; first = false {
+		state, err := m.node.Export(ctx, recalled)
+		if !errors.Is(err, raftnode.ErrTooManyExports) {
+			return state, err
+		}
+		if first {
+			m.logger.Info("a snapshot waits for its turn", "client", authz.Address(ctx), "reason", err)
+		}
+		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 2*snapshotRetryDelay {
+			return nil, err
+		}
+		select {
+		case m.snapshotWanted <- struct{}{}:
+		default:
+		}
+		if err := limits.Backoff(ctx, snapshotRetryDelay); err != nil {
+			return nil, err
+		}
+	}
+}
+
 // snapshotStream is one snapshot on its way.
 type snapshotStream struct {
 	*api
 	ctx    context.Context
 	stream grpc.ServerStreamingServer[pb.SnapshotResponse]
-	idle   *time.Timer // runs while a message waits for the client
+	// sending is when the message that waits for the client was passed to gRPC; nil between messages.
+	sending atomic.Pointer[time.Time]
 
 	message pb.SnapshotResponse // each one, but for its content
 	blob    *[]byte             // for the next one, nil before its first byte; lent by buffers.Pool
 	digest  hash.Hash
 	size    int64
+}
+
+// supervise returns the result of run, or the reason to end the snapshot before that. A stalled snapshot ends only if it harms something:
+// it has the turn that another snapshot waits for, or it keeps the state file from reusing pages on a disk that is nearly full.
+func (s *snapshotStream) supervise(result <-chan error) error {
+	check := time.NewTicker(s.snapshotPatience / snapshotChecks)
+	defer check.Stop()
+	for {
+		var wanted <-chan struct{}
+		if s.stalled() {
+			if s.node.Status().LowOnSpace {
+				return errStalledOnFullDisk
+			}
+			wanted = s.snapshotWanted
+		}
+		select {
+		case err := <-result:
+			return err
+		case <-s.ctx.Done():
+			return context.Cause(s.ctx)
+		case <-wanted:
+			if s.stalled() {
+				return errStalledBeforeNext
+			}
+		case <-check.C:
+		}
+	}
+}
+
+func (s *snapshotStream) stalled() bool {
+	since := s.sending.Load()
+	return since != nil && time.Since(*since) > s.snapshotPatience
 }
 
 // run sends all of it, and gives the state back in any case.
@@ -196,8 +250,8 @@ func (s *snapshotStream) send(blob mem.Buffer) error {
 	}
 	head = protowire.AppendTag(head, blobField, protowire.BytesType)
 	head = protowire.AppendVarint(head, uint64(blob.Len()))
-	s.idle.Reset(s.snapshotPatience)
-	defer s.idle.Stop()
+	s.sending.Store(new(time.Now()))
+	defer s.sending.Store(nil)
 	return s.stream.SendMsg(rpc.Encoded{mem.SliceBuffer(head), blob})
 }
 

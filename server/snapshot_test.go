@@ -13,7 +13,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -23,6 +25,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
@@ -171,6 +174,70 @@ func TestSnapshotWaitsForOtherSnapshots(t *testing.T) {
 	}
 }
 
+// twoExports sends two snapshots at a time, as a real node does.
+type twoExports struct {
+	*soloNode
+	active atomic.Int32
+}
+
+func (n *twoExports) Export(ctx context.Context, recalled func(why error)) (*lentState, error) {
+	if n.active.Add(1) > 2 {
+		n.active.Add(-1)
+		return nil, raftnode.ErrTooManyExports
+	}
+	state, err := n.soloNode.Export(ctx, recalled)
+	if err == nil {
+		state.giveBack = func(error) { n.active.Add(-1) }
+	}
+	return state, err
+}
+
+// pausedSnapshot reads the first message of a snapshot. finish reads the others.
+func pausedSnapshot(t *testing.T, conn *grpc.ClientConn) (finish func() error) {
+	stream := required(pb.NewMaintenanceClient(conn).Snapshot(t.Context(), &pb.SnapshotRequest{}))(t)
+	required(stream.Recv())(t)
+	return func() error {
+		for {
+			if _, err := stream.Recv(); err == io.EOF {
+				return nil
+			} else if err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// A stalled snapshot continues for as long as it harms nothing. A snapshot that waits ends only one of them.
+func TestStalledSnapshots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, n := &readerRig{t: t}, &twoExports{soloNode: newSoloNode(t)}
+		r.edge, r.listener, _ = serveInMemory(t, n, testConfig())
+		noise := make([]byte, 1<<20)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+		required(pb.NewKVClient(r.grpcConn()).Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Value: noise}))(t)
+		first, second := pausedSnapshot(t, r.grpcConn()), pausedSnapshot(t, r.grpcConn())
+
+		ctx, cancel := context.WithTimeout(t.Context(), snapshotPatience/2)
+		defer cancel()
+		_, err := required(pb.NewMaintenanceClient(r.grpcConn()).Snapshot(ctx, &pb.SnapshotRequest{}))(t).Recv()
+		checkStatus(t, err, status.Error(codes.ResourceExhausted,
+			"snapshot failed: this member is already sending 2 snapshots; use another member, or allow more time"))
+
+		<-time.After(10 * snapshotPatience)
+		if active := n.active.Load(); active != 2 {
+			t.Fatalf("%d of 2 snapshots are left, although none was waiting", active)
+		}
+		testkit.Must(t, pausedSnapshot(t, r.grpcConn())())
+		aborted, completed := first(), second()
+		if aborted == nil {
+			aborted, completed = completed, aborted
+		}
+		testkit.Must(t, completed)
+		checkStatus(t, aborted, status.Error(codes.DeadlineExceeded, "snapshot failed: the client stopped reading the snapshot or reads "+
+			"it too slowly, and another snapshot is waiting; try again with a faster destination"))
+	})
+}
+
 func TestSnapshotRefused(t *testing.T) {
 	n := newSoloNode(t)
 	conn := serve(t, n, testConfig()).dial(t)
@@ -204,8 +271,8 @@ func fillStore(t *testing.T, e *edge) {
 	}
 }
 
-// A client that reads nothing, or goes away, does not hold the state for long, nor does one whose state the member needs back. They
-// get no digest, and hear why if they read on.
+// A client that goes away does not hold the state for long, nor does one whose state the member needs back. They get no digest, and hear
+// why if they read on.
 func TestSnapshotEndsEarly(t *testing.T) {
 	n := newSoloNode(t)
 	impatient := testConfig()
@@ -234,11 +301,13 @@ func TestSnapshotEndsEarly(t *testing.T) {
 	}
 
 	idle := begin(testContext(t), brief)
+	n.change(func(s *raftnode.Status) { s.LowOnSpace = true })
 	if err := <-n.givenBack; err == nil {
 		t.Error("given back without an error by a client that did not read")
 	}
 	checkStatus(t, rest(idle), status.Error(codes.DeadlineExceeded,
-		"snapshot failed: the client stopped reading the snapshot; try again with a faster destination"))
+		"snapshot failed: the client stopped reading the snapshot or reads it too slowly, and this member's disk is nearly full; "+
+			"try again with a faster destination"))
 
 	recalled := begin(testContext(t), e)
 	n.recalled(raftnode.ErrExportHoldsUp)

@@ -1,6 +1,7 @@
 package port
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -27,8 +28,14 @@ func (v *Visitor) CommonName() (name string, login bool) {
 	return state.PeerCertificates[0].Subject.CommonName, v.certificateLogin.Load()
 }
 
-// Written is how many bytes the other end has taken, or its system for it.
+// Written returns how many bytes have been written to the socket.
 func (v *Visitor) Written() uint64 { return v.written.Load() }
+
+// Delivered returns how many bytes the client's system has acknowledged, or Written where that is unknown. It takes a system call.
+//
+// Written cannot tell a slow reader from a stalled one, because Linux wakes a blocked writer only when a third of the send buffer has
+// drained, which can be over a megabyte.
+func (v *Visitor) Delivered() uint64 { return cmp.Or(ackedBytes(v.Conn), v.Written()) }
 
 func (v *Visitor) Write(b []byte) (n int, err error) {
 	for {

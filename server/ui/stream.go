@@ -19,8 +19,6 @@ import (
 const (
 	// sign is how often a page hears something at least. It takes the stream for broken after some of them.
 	sign = 2 * time.Second
-	// sendLimit is how long a page may take to receive an event.
-	sendLimit = 10 * time.Second
 	// bodyLimit bounds requests, which have some names at most, or a value that somebody has edited.
 	bodyLimit, valueLimit = 64 << 10, 256 << 10
 )
@@ -51,7 +49,6 @@ func (u *UI) serveStream(w http.ResponseWriter, r *http.Request, inside bool) {
 		if data == nil {
 			return true
 		}
-		_ = out.SetWriteDeadline(time.Now().Add(sendLimit)) // what cannot have one is a test's
 		_, err := w.Write([]byte("event: " + event + "\ndata: " + string(data) + "\n\n"))
 		return err == nil && out.Flush() == nil
 	}

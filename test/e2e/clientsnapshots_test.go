@@ -271,12 +271,15 @@ func TestSnapshotThatBreaksOff(t *testing.T) {
 	if testing.Short() || c.Program.IsEtcd() {
 		return
 	}
-	idle, _ := beginSnapshot(t.Context(), t, c, 1)
-	if _, ok := c.Nodes[1].AwaitLog("failed to send a snapshot to a client", time.Minute); !ok {
-		t.Fatal("a client that reads nothing keeps its snapshot")
-	}
-	if _, err := io.Copy(io.Discard, idle); err == nil || !strings.Contains(err.Error(), "stopped reading the snapshot") {
-		t.Errorf("it hears %v", err)
+	first, _ := beginSnapshot(t.Context(), t, c, 1)
+	second, _ := beginSnapshot(t.Context(), t, c, 1)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	beginSnapshot(ctx, t, c, 1) // waits until one of the unread snapshots is aborted
+	_, firstErr := io.Copy(io.Discard, first)
+	_, secondErr := io.Copy(io.Discard, second)
+	if err := errors.Join(firstErr, secondErr); err == nil || !strings.Contains(err.Error(), "stopped reading the snapshot") {
+		t.Errorf("the unread snapshots ended with %v", err)
 	}
 }
 

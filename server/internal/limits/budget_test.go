@@ -26,7 +26,7 @@ func TestStalledClientIsDisconnected(t *testing.T) {
 		t.Errorf("closed at once: %v", stalled)
 	}
 	for r := range b.granted {
-		r.written.since = r.written.since.Add(-2 * stallTimeout)
+		r.delivered.since = r.delivered.since.Add(-2 * stallTimeout)
 	}
 	p, err := b.ReserveResponse(t.Context(), 30)
 	if err != nil {
@@ -150,7 +150,11 @@ func TestFullQueueRefusesTheHeaviestClient(t *testing.T) {
 func newVisitor(t *testing.T) *port.Visitor {
 	near, far := net.Pipe()
 	t.Cleanup(func() { far.Close() })
-	return port.NewPlaces(port.Share{Clients: 1, Operators: 1, Waiting: 1}, "client", prometheus.NewRegistry()).Enter(near)
+	return visitorFor(near)
+}
+
+func visitorFor(conn net.Conn) *port.Visitor {
+	return port.NewPlaces(port.Share{Clients: 1, Operators: 1, Waiting: 1}, "client", prometheus.NewRegistry()).Enter(conn)
 }
 
 // The calls that wait for a nested budget hold no memory that another limit does not cover, so none of them is refused.

@@ -30,7 +30,7 @@ type Reservation struct {
 	overdraft int64  // its part of budget.overdrawn
 	oversized bool   // it was granted outside the budget
 	buffers   int    // that gRPC has not returned yet
-	written   sample // of the bytes sent to reader
+	delivered sample // of the bytes that reader has received
 	sent      sample // of progress
 	round     round  // since sent last changed
 }

@@ -58,14 +58,16 @@ func (b *Budget) stalledClients() (stalled []*port.Visitor) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now, unread := time.Now(), unreadMemory{byClient: map[*port.Visitor]int64{}}
-	responses := map[*port.Visitor]uint64{}
+	responses, delivered := map[*port.Visitor]uint64{}, map[*port.Visitor]uint64{}
 	for r := range b.granted {
-		responses[r.reader]++
+		if responses[r.reader]++; r.reader != nil && responses[r.reader] == 1 {
+			delivered[r.reader] = r.reader.Delivered()
+		}
 	}
 	for r := range b.granted {
 		switch {
 		case r.reader == nil:
-		case r.written.stalled(r.reader.Written(), now):
+		case r.delivered.stalled(delivered[r.reader], now):
 			stalled = append(stalled, r.reader)
 		case !r.isUnread(now, responses[r.reader]):
 		case r.oversized:
@@ -86,12 +88,12 @@ func (b *Budget) stalledClients() (stalled []*port.Visitor) {
 type round struct {
 	start     uint64 // the bytes that the connection had written then
 	responses uint64 // the most reservations that it has held at once
-	traffic   sample // of its written bytes, in units of PieceBytes
+	traffic   sample // of its delivered bytes, in units of PieceBytes
 }
 
 // isUnread reports whether r's call has had data to send for stallTimeout, and has sent none although it could have. A connection sends
 // its responses round-robin, which can take longer than that on a slow link. So the connection must also be almost idle, or have written
-// enough for a turn of each response.
+// enough for a turn of each response. Turns are counted in written bytes, because no call makes progress while the send buffer drains.
 func (r *Reservation) isUnread(now time.Time, responses uint64) bool {
 	written, ended := r.reader.Written(), r.progress.ended.Load()
 	if r.progress.begun.Load() == ended {
@@ -102,7 +104,7 @@ func (r *Reservation) isUnread(now time.Time, responses uint64) bool {
 		r.round = round{start: written}
 	}
 	r.round.responses = max(r.round.responses, responses)
-	almostIdle := r.round.traffic.stalled(written/PieceBytes, now)
+	almostIdle := r.round.traffic.stalled(r.delivered.value/PieceBytes, now)
 	missedTurn := written-r.round.start > r.round.responses*turnBytes
 	return r.sent.stalled(ended, now) && (almostIdle || missedTurn)
 }

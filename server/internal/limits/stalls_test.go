@@ -51,7 +51,7 @@ func TestWhichUnreadCallsLoseTheirConnection(t *testing.T) {
 			}
 			reserve(waiter, tc.waiting, tc.ownWatch)
 			for r := range b.granted {
-				r.written, r.sent.since = sample{}, time.Now().Add(-2*stallTimeout)
+				r.delivered, r.sent.since = sample{}, time.Now().Add(-2*stallTimeout)
 				r.round.traffic.since = r.sent.since
 			}
 			var closed []int
