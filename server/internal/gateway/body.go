@@ -1,10 +1,10 @@
 package gateway
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"time"
 
@@ -14,67 +14,148 @@ import (
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 )
 
-// bodyLimiter sets a read deadline for the body of a request, and reserves memory for a large body before it is read: the decoder buffers
-// the whole text before it builds the message. Streams of requests are exempt from both.
+// bodyLimiter reads the body of a request under a deadline, and reserves the memory for decoding and serving it. Streams of requests are
+// exempt from both.
+//
+// What a request needs is known only when its text has arrived. So a large text is first admitted by a budget of its own, which bounds the
+// text that waits for the request budget. A request never waits for a budget of which it holds a part, so requests cannot deadlock.
 type bodyLimiter struct {
 	next     http.Handler
-	budget   *limits.Budget
+	texts    *limits.Budget
+	requests *limits.Budget
 	maxBytes int64
 	timeout  time.Duration
 }
 
+const (
+	// smallRequestBytes is the memory that a request may take without a reservation.
+	smallRequestBytes = limits.InProcessCopies * limits.SmallBytes
+	// pieceShare is the divisor of the budget for texts that gives the first piece of a large body. At least that many bodies of unknown
+	// length can arrive at the same time.
+	pieceShare = 4
+)
+
 func (l *bodyLimiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !bidiPaths[r.URL.Path] && r.ContentLength != 0 {
-		control := http.NewResponseController(w)
-		_ = control.SetReadDeadline(time.Now().Add(l.timeout)) // fails for a WebSocket, which has no deadline
-		// After the body, the deadline would cancel a call that waits for its response. An expired deadline stays, so later reads fail too.
-		r.Body = &notifyingBody{ReadCloser: r.Body, atEOF: func() { _ = control.SetReadDeadline(time.Time{}) }}
-		if size := l.size(r); size > limits.SmallBytes {
-			_ = control.SetReadDeadline(time.Time{}) // the client does not cause this wait
-			reservation, err := l.reserve(r, limits.InProcessCopies*size)
-			_ = control.SetReadDeadline(time.Now().Add(l.timeout))
-			if err != nil {
-				http.Error(w, status.Convert(err).Message(), runtime.HTTPStatusFromCode(status.Code(err)))
-				return
-			}
-			defer reservation.Release()
+		body := &bufferedBody{ReadCloser: r.Body, control: http.NewResponseController(w), timeout: l.timeout}
+		defer body.release()
+		if err := l.admit(r, body); err != nil {
+			body.startDeadline() // net/http may read the rest
+			http.Error(w, status.Convert(err).Message(), runtime.HTTPStatusFromCode(status.Code(err)))
+			return
 		}
+		r.Body = body
 	}
 	l.next.ServeHTTP(w, r)
+}
+
+// admit reads as much of the body as the decoder accepts, and reserves its memory. The reservation follows the text that has arrived, so a
+// request that cannot fit is rejected before all of it is in memory.
+func (l *bodyLimiter) admit(r *http.Request, body *bufferedBody) error {
+	if r.ContentLength <= limits.SmallBytes {
+		body.fill(limits.SmallBytes + 1)
+	}
+	if body.err != nil {
+		return l.reserveRequest(r, body)
+	}
+	piece := min(max(l.texts.Size()/pieceShare, limits.SmallBytes), l.maxBytes)
+	expected := piece
+	if r.ContentLength > 0 {
+		expected = min(r.ContentLength, l.maxBytes)
+	}
+	text, err := reserve(r, body, l.texts, expected)
+	if err != nil {
+		return err
+	}
+	defer text.Release()
+	for ; body.err == nil && body.needs.length < l.maxBytes; piece = body.needs.length {
+		body.fill(min(piece, l.maxBytes-body.needs.length))
+		if err := l.reserveRequest(r, body); err != nil {
+			return err
+		}
+	}
+	body.startDeadline() // for what follows the longest text
+	return nil
+}
+
+// reserveRequest replaces the body's reservation with one for all that has arrived.
+func (l *bodyLimiter) reserveRequest(r *http.Request, body *bufferedBody) (err error) {
+	body.release()
+	if bytes := body.needs.bytes(); bytes > smallRequestBytes {
+		body.reservation, err = reserve(r, body, l.requests, bytes)
+	}
+	return err
 }
 
 // sharedConnectionTimeout bounds the wait of a request on an HTTP/2 connection. Its unread body takes part of the connection's
 // flow-control window, which the requests that hold the budget may need to finish.
 const sharedConnectionTimeout = 10 * time.Second
 
-func (l *bodyLimiter) reserve(r *http.Request, bytes int64) (*limits.Reservation, error) {
-	if r.ProtoMajor < 2 {
-		return l.budget.Reserve(r.Context(), bytes)
+func reserve(r *http.Request, body *bufferedBody, budget *limits.Budget, bytes int64) (*limits.Reservation, error) {
+	if r.ProtoMajor < 2 || body.err != nil {
+		return budget.Reserve(r.Context(), bytes)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), sharedConnectionTimeout)
 	defer cancel()
-	reservation, err := l.budget.Reserve(ctx, bytes)
+	reservation, err := budget.Reserve(ctx, bytes)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = l.budget.Refusal(bytes)
+		err = budget.Refusal(bytes)
 	}
 	return reservation, err
 }
 
-// size returns the length of the body. A body of unknown length counts as empty if it is small, and as maxBytes otherwise.
-func (l *bodyLimiter) size(r *http.Request) int64 {
-	if r.ContentLength >= 0 {
-		return min(r.ContentLength, l.maxBytes)
+// bufferedBody is a body that is read ahead of its decoder.
+type bufferedBody struct {
+	io.ReadCloser
+	control *http.ResponseController
+	timeout time.Duration // for each piece of the text; the client does not cause the waits between them
+
+	text        net.Buffers
+	err         error // that follows text; io.EOF at the end of the body
+	needs       estimate
+	reservation *limits.Reservation
+}
+
+// fill reads n more bytes, or up to the end of the body.
+func (b *bufferedBody) fill(n int64) {
+	b.startDeadline()
+	piece, err := io.ReadAll(io.LimitReader(b.ReadCloser, n))
+	if err == nil && int64(len(piece)) < n {
+		err = io.EOF
 	}
-	start := bufio.NewReaderSize(r.Body, limits.SmallBytes)
-	_, err := start.Peek(limits.SmallBytes)
-	r.Body = struct {
-		io.Reader
-		io.Closer
-	}{start, r.Body}
-	if err != nil {
-		return 0
+	if err == nil || errors.Is(err, io.EOF) { // an expired deadline stays, so that later reads fail too
+		b.stopDeadline()
 	}
-	return l.maxBytes
+	b.text, b.err = append(b.text, piece), err
+	b.needs.add(piece)
+}
+
+// startDeadline does nothing after the body, where a deadline would cancel a call that waits for its response.
+func (b *bufferedBody) startDeadline() {
+	if b.err == nil {
+		_ = b.control.SetReadDeadline(time.Now().Add(b.timeout)) // fails only on a closed connection, whose reads fail too
+	}
+}
+
+func (b *bufferedBody) stopDeadline() { _ = b.control.SetReadDeadline(time.Time{}) }
+
+func (b *bufferedBody) Read(p []byte) (n int, err error) {
+	if n, _ = b.text.Read(p); n > 0 || len(p) == 0 {
+		return n, nil
+	}
+	if b.err == nil {
+		if n, b.err = b.ReadCloser.Read(p); errors.Is(b.err, io.EOF) {
+			b.stopDeadline()
+		}
+	}
+	return n, b.err
+}
+
+func (b *bufferedBody) release() {
+	if b.reservation != nil {
+		b.reservation.Release()
+		b.reservation = nil
+	}
 }
 
 // notifyingBody calls atEOF when the body has been read completely. It then keeps returning io.EOF: a JSON decoder reads again after its

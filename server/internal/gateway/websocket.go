@@ -6,7 +6,10 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"os"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/coder/websocket"
 )
@@ -49,13 +52,14 @@ func (b *socketBridge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	request.Header = socketHeaders(r)
 	request.ContentLength = -1
+	response := &socketWriter{ctx: ctx, conn: conn, header: http.Header{}, requests: &socketRequests{PipeWriter: requests}}
+	defer response.requests.setDeadline(time.Time{})
 	received := make(chan struct{})
 	go func() {
 		defer close(received)
 		defer cancel() // the client is gone
-		receiveSocket(ctx, conn, requests, !bidiPaths[r.URL.Path])
+		receiveSocket(ctx, conn, response.requests, !bidiPaths[r.URL.Path])
 	}()
-	response := &socketWriter{ctx: ctx, conn: conn, header: http.Header{}}
 	b.next.ServeHTTP(response, request)
 	_ = body.Close() // discards further messages
 	if response.end() == nil && ctx.Err() == nil {
@@ -68,23 +72,52 @@ func (b *socketBridge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // errNoRequest ends the body of a request that never arrived. The mux would treat EOF as an empty request, and execute it.
 var errNoRequest = errors.New("the WebSocket was closed before a request was received")
 
-// receiveSocket writes the client's messages to requests until the client closes. If once is set, it writes only the first.
-func receiveSocket(ctx context.Context, conn *websocket.Conn, requests *io.PipeWriter, once bool) {
+// receiveSocket writes the client's messages to requests until the client closes. If once is set, it writes only the first. It buffers no
+// message, so that the handler decides how much of it is in memory.
+func receiveSocket(ctx context.Context, conn *websocket.Conn, requests *socketRequests, once bool) {
 	if once {
 		defer requests.CloseWithError(errNoRequest) // does nothing after the Close below
 	} else {
 		defer requests.Close()
 	}
-	for {
-		_, message, err := conn.Read(ctx)
+	for buf := make([]byte, socketReadBytes); ; {
+		_, message, err := conn.Reader(ctx)
 		if err != nil {
 			return
 		}
-		// An error means that the handler has returned. The loop continues until the client closes.
-		_, _ = requests.Write(append(message, '\n'))
+		requests.begun.Store(true)
+		if _, err := io.CopyBuffer(requests, message, buf); err != nil {
+			return
+		}
+		_, _ = requests.Write([]byte{'\n'})
 		if once {
 			requests.Close()
 		}
+	}
+}
+
+const socketReadBytes = 4 << 10
+
+// socketRequests is the writing end of a bridged request's body.
+type socketRequests struct {
+	*io.PipeWriter
+	begun    atomic.Bool // a message has begun to arrive
+	deadline *time.Timer
+}
+
+// Write discards p if the handler has returned, because the socket is read until the client closes it.
+func (s *socketRequests) Write(p []byte) (int, error) {
+	_, _ = s.PipeWriter.Write(p)
+	return len(p), nil
+}
+
+// setDeadline ends the body with an error at t, unless t is zero. It has no effect before the first message: a socket may be idle.
+func (s *socketRequests) setDeadline(t time.Time) {
+	if s.deadline != nil {
+		s.deadline.Stop()
+	}
+	if !t.IsZero() && s.begun.Load() {
+		s.deadline = time.AfterFunc(time.Until(t), func() { s.CloseWithError(os.ErrDeadlineExceeded) })
 	}
 }
 
@@ -130,6 +163,14 @@ type socketWriter struct {
 	conn   *websocket.Conn
 	header http.Header
 	line   []byte // the incomplete last line
+
+	requests *socketRequests
+}
+
+// SetReadDeadline is what [http.ResponseController.SetReadDeadline] calls.
+func (s *socketWriter) SetReadDeadline(t time.Time) error {
+	s.requests.setDeadline(t)
+	return nil
 }
 
 func (s *socketWriter) Header() http.Header { return s.header }
