@@ -91,6 +91,7 @@ func rareMaintenance(c *raftnode.Config) {
 
 func leaderFloors() []floor {
 	floors := []floor{faultFloor(53, unfitLeaders, 500), faultFloor(59, lastingFaultRounds, 1500), faultFloor(59, longOutages, 300)}
+	floors = append(floors, faultFloor(60, lateLeaders, 100), faultFloor(60, lossesInSilence, 100))
 	for _, s := range slices.Concat(leaderScenarios, removalScenarios, quorumScenarios) {
 		floors = append(floors, faultFloor(s.row, s.name, 8))
 	}
