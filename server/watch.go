@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// watcherShare is the divisor of the process's memory that all watchers together may take.
+	// watcherShare is the divisor of the process's memory limit that all watchers together may take. GOMEMLIMIT does not count, because
+	// further watches are rejected.
 	watcherShare = 4
-	// batchShare is the same for the small batches of events that clients have not read.
+	// batchShare is the divisor for the small batches of events that clients have not read. GOMEMLIMIT counts, because further batches wait.
 	batchShare = 8
 	// catchUpRetryDelay is how long a watch waits after it has found the queue of readers full.
 	catchUpRetryDelay = 100 * time.Millisecond
@@ -23,7 +24,7 @@ const (
 func newWatchServer(a *api) *watchstream.Server {
 	return &watchstream.Server{
 		Node: a.node, Header: &a.header, Authorizer: a.authz, Callers: a.callers, Responses: a.responses, Redirector: a.redirector,
-		AwaitTurn: a.awaitCatchUp, WatcherMemory: resources.Limit() / watcherShare, BatchMemory: resources.Limit() / batchShare,
+		AwaitTurn: a.awaitCatchUp, WatcherMemory: resources.Limit() / watcherShare, BatchMemory: resources.Memory() / batchShare,
 		FragmentBytes: a.cfg.maxMessageBytes(),
 		Condition:     a.gate.Condition, HasOtherEndpoint: a.redirector.HasOtherEndpoint, Metrics: a.metrics, Logger: a.logger,
 	}
