@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"expvar"
+	"math"
 	"net/http"
 	"strings"
 	"time"
@@ -35,7 +36,7 @@ func newHTTPServer(a *api) *http.Server {
 	s := a.httpServer(port.RelayGRPC(newHTTPHandler(a)))
 	// A proxy's connection also carries gRPC streams, so it gets larger limits than net/http's defaults.
 	s.HTTP2 = &http.HTTP2Config{
-		MaxConcurrentStreams:          int(min(a.cfg.MaxConcurrentStreams, 1000)),
+		MaxConcurrentStreams:          int(min(a.cfg.MaxConcurrentStreams, math.MaxInt32)),
 		MaxReceiveBufferPerStream:     streamWindowBytes,
 		MaxReceiveBufferPerConnection: connectionWindowBytes - 1, // the largest valid value
 	}

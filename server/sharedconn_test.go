@@ -103,6 +103,20 @@ func TestRelayedCalls(t *testing.T) {
 	}
 }
 
+// Watches never end, so a limit on the streams of a proxy's connection would block its other calls.
+func TestProxyConnectionCarriesManyStreams(t *testing.T) {
+	ctx := metadata.AppendToOutgoingContext(testContext(t), "via", "2 proxy")
+	conn := serve(t, newSoloNode(t), testConfig()).dial(t)
+	for i := range 1100 {
+		if _, err := watchOn(ctx, conn); err != nil {
+			t.Fatalf("stream %d: %v", i+1, err)
+		}
+	}
+	if err := putOn(t, conn); err != nil {
+		t.Error(err)
+	}
+}
+
 // A gRPC library's own connection goes directly to the gRPC server.
 func TestDirectCallsAreNotRelayed(t *testing.T) {
 	e := serve(t, newSoloNode(t), testConfig())
