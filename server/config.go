@@ -263,7 +263,8 @@ type Config struct {
 	// EnablePprof (--enable-pprof) serves Go's profiles under /debug/pprof/; default off. Whoever reaches them can slow
 	// the member down. The command samples waiting for them, which costs little.
 	EnablePprof bool
-	// ExtensiveMetrics (--metrics=extensive) adds metrics that cost something with every request; default off.
+	// ExtensiveMetrics (--metrics=extensive) adds latency histograms, which cost something with every request, and all metrics of
+	// the Go runtime; default off.
 	ExtensiveMetrics bool
 	// EnableDrills (--enable-drills) lets whoever knows the drill token make this member fail on purpose for a while; default
 	// off: the call is not there then, and nothing stands between the member and its network, disk and clock.

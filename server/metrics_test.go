@@ -192,6 +192,21 @@ func TestLatencyHistogramsAreExtra(t *testing.T) {
 	}
 }
 
+func TestRuntimeMetricsAreExtra(t *testing.T) {
+	for _, extra := range []bool{false, true} {
+		cfg := testConfig()
+		cfg.ExtensiveMetrics = extra
+		got := scrapeMetrics(t, serve(t, newSoloNode(t), cfg))
+		for name, want := range map[string]bool{
+			"go_goroutines": true, "go_memstats_heap_inuse_bytes": true, "go_sched_latencies_seconds_count": extra, "go_gc_heap_live_bytes": extra,
+		} {
+			if _, there := got[name]; there != want {
+				t.Errorf("extensive metrics %t: %s is exported: %t", extra, name, there)
+			}
+		}
+	}
+}
+
 // keysRefused are tokens whose new keys cannot be used.
 type keysRefused struct{ token.Tokens }
 

@@ -28,7 +28,8 @@ scrape them, and [Alerts](../alerts.md) describes the alerts that use them.
 Metrics that etcd also exports have etcd's names, types and labels, so some metrics whose names end in ~_total~ are not counters.
 In some names and descriptions, responses are called *answers*. A metric with labels can be absent until its
 first series is used, and the metrics of the key-value store are absent while a member is rebuilding its state. The standard ~go_*~,
-~process_*~ and ~promhttp_*~ metrics of the Prometheus Go client are exported too, and are not listed.`
+~process_*~ and ~promhttp_*~ metrics of the Prometheus Go client are exported too, and are not listed. ~--metrics=extensive~ adds all
+metrics of the Go runtime, such as ~go_sched_latencies_seconds~ and ~go_gc_heap_live_bytes~.`
 
 // metricConditions lists the metrics that are not always exported.
 var metricConditions = map[string]string{

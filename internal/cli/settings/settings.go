@@ -176,7 +176,7 @@ var generalSettings = []setting{
 		func(c *server.Config) value { return listValue{&c.CORS} }},
 	{"host-whitelist", "hosts", "host names accepted in the Host header of HTTP requests without TLS; * allows all",
 		func(c *server.Config) value { return listValue{&c.HostWhitelist} }},
-	{"metrics", "set", "level of detail: basic, or extensive to add gRPC latency histograms at a small cost per request",
+	{"metrics", "set", "level of detail: basic, or extensive to add all Go runtime metrics and, at a small cost per request, gRPC latency histograms",
 		func(c *server.Config) value { return metricsValue{&c.ExtensiveMetrics} }},
 	{"enable-pprof", kindSwitch, "serve Go profiling data at /debug/pprof/ on the client URLs",
 		func(c *server.Config) value { return switchValue{&c.EnablePprof} }},

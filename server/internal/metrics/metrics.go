@@ -50,6 +50,8 @@ type Config struct {
 	ExchangesDead bool
 	// LatencyHistograms adds a latency histogram for each gRPC method.
 	LatencyHistograms bool
+	// AllRuntimeMetrics adds all metrics of package runtime/metrics, such as the scheduler's latency and the live heap.
+	AllRuntimeMetrics bool
 	// Check examines the cluster, for the leader's metrics about failure tolerance. It may be nil.
 	Check func(context.Context, *diagrpc.DiagnoseRequest) (*diagrpc.Report, error)
 }
@@ -96,6 +98,13 @@ type Metrics struct {
 // handlerFor serves the metrics of a registry. With the standard library's gzip, which promhttp uses, compression takes 40% of a scrape.
 func handlerFor(r *prometheus.Registry) http.Handler {
 	return gzhttp.GzipHandler(promhttp.InstrumentMetricHandler(r, promhttp.HandlerFor(r, promhttp.HandlerOpts{DisableCompression: true})))
+}
+
+func runtimeCollector(all bool) prometheus.Collector {
+	if all {
+		return collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(collectors.MetricsAll))
+	}
+	return collectors.NewGoCollector()
 }
 
 // New registers the metrics of the client services, the collector of the node's status, and the collectors of the Go runtime
@@ -165,7 +174,7 @@ func New(r *prometheus.Registry, cfg Config) *Metrics {
 
 	// Another user of the registry may have registered the process's collectors already.
 	for _, c := range []prometheus.Collector{
-		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+		runtimeCollector(cfg.AllRuntimeMetrics), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	} {
 		if err := r.Register(c); err != nil && !errors.As(err, &prometheus.AlreadyRegisteredError{}) {
 			panic(err)
