@@ -33,9 +33,9 @@ func newUI(a *api) *ui.UI {
 // uiCaller returns the context for the calls of a request to the web UI, which also shows the keys of a member that has not caught up.
 func uiCaller(r *http.Request) context.Context { return apiext.WithInspection(authz.FromHTTP(r)) }
 
-// permitUser lets every user's HTTP request pass, as Status does. It records only a denial, because a stream asks before each event.
+// permitUser lets every user's HTTP request pass. It records only a denial, because a stream asks before each event.
 func (a *api) permitUser(ctx context.Context) (user string, err error) {
-	if ctx, err = a.authz.Permit(ctx, authz.ByUser, nil); err != nil {
+	if ctx, err = a.authz.PermitOverview(ctx); err != nil {
 		a.record(ctx, authz.HTTPPath(ctx), nil, nil, err)
 	}
 	return authz.User(ctx), err

@@ -103,6 +103,32 @@ func (a *Authorizer) Permit(ctx context.Context, access Access, req any) (contex
 	return ctx, err
 }
 
+// PermitOverview is Permit for the web UI, which shows every user the whole cluster and is also served on the metrics port. A member without
+// a view decides by the users of its last view. If it has had none, it cannot know whether authentication is on, and admits only the
+// holders of client certificates.
+func (a *Authorizer) PermitOverview(ctx context.Context) (context.Context, error) {
+	if a.Node.View() != nil {
+		// Permit lets the caller pass unchecked if the view is gone by now.
+		if ctx, err := a.Permit(ctx, ByUser, nil); err != nil || Checked(ctx) || !a.enabled() {
+			return ctx, err
+		}
+	}
+	users := a.Node.Users()
+	switch {
+	case users == nil && commonNameOf(ctx) == "":
+		return ctx, errUsersUnknown
+	case users == nil || !users.Enabled:
+		return ctx, nil
+	}
+	c := &call{shown: credentialsOf(ctx)}
+	var err error
+	c.proof, err = a.allows(users, c, auth.Needs{})
+	return context.WithValue(ctx, callKey{}, c), rpc.ToStatus(err)
+}
+
+var errUsersUnknown = status.Error(codes.Unavailable, "this member has not loaded its data yet, so it cannot check who may see the overview; "+
+	"use another member, or run quorumctl status")
+
 // Identify returns a context in which LogName names the caller of a request that is denied without Permit. It does not wait for a quorum.
 func (a *Authorizer) Identify(ctx context.Context) context.Context {
 	if !a.enabled() {
