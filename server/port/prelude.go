@@ -38,8 +38,12 @@ type KeepAlive struct{ Interval, Timeout time.Duration }
 // serverAckFilter remove them.
 type prelude struct {
 	in        *recorder
-	out       *http2.Framer
 	keepAlive KeepAlive
+	greeted   func() // nil once it has been called
+
+	out    *http2.Framer // writes to unsent
+	unsent bytes.Buffer
+	err    error // of the connection, during the last readFrame
 
 	settings clientSettings // the latest value of each
 	window   uint32         // the sum of the increments of the connection's flow-control window
@@ -51,11 +55,36 @@ type clientSettings map[http2.SettingID]uint32
 // errNotIdle is for a frame that only a server can handle, if only by rejecting it.
 var errNotIdle = errors.New("the frame is not valid on an idle connection")
 
-func newPrelude(r *recorder, keepAlive KeepAlive) *prelude {
-	return &prelude{in: r, out: http2.NewFramer(r.conn, nil), keepAlive: keepAlive, settings: clientSettings{}}
+// newPrelude returns a prelude that calls greeted when it has sent its SETTINGS frame.
+func newPrelude(r *recorder, keepAlive KeepAlive, greeted func()) *prelude {
+	p := &prelude{in: r, keepAlive: keepAlive, greeted: greeted, settings: clientSettings{}}
+	p.out = http2.NewFramer(&p.unsent, nil)
+	_ = p.out.WriteSettings() // a buffer takes everything
+	return p
 }
 
-func (p *prelude) greet() error { return p.out.WriteSettings() }
+// Read first sends the responses if it has to wait for the client. So the SETTINGS frame and the acknowledgement usually take one write,
+// which saves a packet. On a connection without a buffer, a second write could also deadlock with the client's response to the first.
+func (p *prelude) Read(b []byte) (n int, err error) {
+	if p.in.read == len(p.in.data) {
+		p.err = p.flush()
+	}
+	if p.err == nil {
+		n, p.err = p.in.Read(b)
+	}
+	return n, p.err
+}
+
+func (p *prelude) flush() error {
+	if _, err := p.unsent.WriteTo(p.in.conn); err != nil {
+		return err
+	}
+	if p.greeted != nil {
+		p.greeted()
+		p.greeted = nil
+	}
+	return nil
+}
 
 // awaitRequest handles frames up to the first request, and returns its headers, or nil if the client has sent something invalid. Those bytes
 // and all later ones remain in the recorder. An error means that the connection has ended.
@@ -63,14 +92,14 @@ func (p *prelude) awaitRequest() (*http2.MetaHeadersFrame, error) {
 	frame, err := p.readFrame(firstByteTimeout)
 	for ; err == nil; frame, err = p.nextFrame() {
 		if request, ok := frame.(*http2.MetaHeadersFrame); ok {
-			return request, nil
+			return request, p.flush()
 		}
 		if err = p.handle(frame); err != nil {
 			break
 		}
 	}
 	if errors.Is(err, errNotIdle) {
-		return nil, nil
+		return nil, p.flush()
 	}
 	return nil, err
 }
@@ -98,20 +127,20 @@ func (p *prelude) readFrame(timeout time.Duration) (http2.Frame, error) {
 	}
 	_ = p.in.conn.SetReadDeadline(deadline) // a dead connection fails at the read
 	p.in.discard()
-	f := http2.NewFramer(nil, io.LimitReader(p.in, maxRequestBytes))
+	f := http2.NewFramer(nil, io.LimitReader(p, maxRequestBytes))
 	f.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
 	f.MaxHeaderListSize = sniffHeaderBytes
 	f.SetMaxReadFrameSize(sniffFrameBytes)
-	p.in.err = nil
+	p.err = nil
 	frame, err := f.ReadFrame()
 	switch {
 	case err == nil:
 		return frame, nil
-	case p.in.err == nil:
+	case p.err == nil:
 		return nil, errNotIdle
 	}
 	p.in.read = 0
-	return nil, p.in.err
+	return nil, p.err
 }
 
 // handle responds to a frame other than a request, and records its effect.
@@ -175,7 +204,7 @@ func (p *prelude) summary() []byte {
 }
 
 // goAway tells the client of a connection that no server has got that none of its requests was processed, so that it may repeat
-// them elsewhere. It may be called while the prelude runs, because each frame is sent in one write.
+// them elsewhere. It may be called while the prelude runs, because a write never ends inside a frame.
 func goAway(conn net.Conn) {
 	_ = conn.SetWriteDeadline(time.Now().Add(goAwayTimeout))
 	_ = http2.NewFramer(conn, nil).WriteGoAway(0, http2.ErrCodeNo, nil) // the connection is closed in any case

@@ -137,6 +137,20 @@ func TestFirstRequestDecidesHoweverLate(t *testing.T) {
 	}
 }
 
+// net/http does not read while it responds to the server's SETTINGS frame, and an in-memory connection has no buffer.
+func TestHandshakeTakesOneWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conn, err := newSharedPort(t, func(*Doors) {}).listener.Dial(t.Context())
+		testkit.Must(t, err)
+		defer conn.Close()
+		_, err = conn.Write(onlySettings(t))
+		testkit.Must(t, err)
+		if n, err := conn.Read(make([]byte, 100)); n != 2*frameHeaderBytes {
+			t.Errorf("the first write has %d bytes, want the SETTINGS frame and the acknowledgement: %v", n, err)
+		}
+	})
+}
+
 // frameLog is a client that describes the frames that it receives, and responds to none.
 type frameLog struct {
 	*http2.Framer
