@@ -63,6 +63,7 @@ func TestSniff(t *testing.T) {
 	priority := func(f *http2.Framer) { _ = f.WritePriority(3, http2.PriorityParam{Weight: 200}) }
 	ack := func(f *http2.Framer) { _ = f.WriteSettingsAck() }
 	ping := func(f *http2.Framer) { _ = f.WritePing(false, [8]byte{}) }
+	many := both(slices.Repeat([]func(*http2.Framer){window, ping}, 100)...)
 	nothing := func(*http2.Framer) {}
 	for name, tc := range map[string]struct {
 		sent []byte
@@ -85,7 +86,7 @@ func TestSniff(t *testing.T) {
 		"leaves":               {porttest.Frames(t, func(f *http2.Framer) { _ = f.WriteGoAway(0, http2.ErrCodeNo, nil) }), protoNone, 0},
 		"HTTP/2 after a ping":  {porttest.Frames(t, both(ping, with("accept", "*/*"))), protoHTTP2, 0},
 		"gRPC after many frames": {
-			porttest.Frames(t, both(both(slices.Repeat([]func(*http2.Framer){window, ping}, 100)...), with("content-type", "application/grpc"))), protoGRPC, 0,
+			porttest.Frames(t, both(many, with("content-type", "application/grpc"))), protoGRPC, 0,
 		},
 		"headers without end": {porttest.Frames(t, func(f *http2.Framer) {
 			_ = f.WriteHeaders(http2.HeadersFrameParam{StreamID: 1})
