@@ -25,7 +25,7 @@ func newUI(a *api) *ui.UI {
 		Reporter: a.reporter, SlowRequests: a.slow.Recent, MaySeeAll: a.checkRoot, Forbidden: a.recordForbidden,
 	}
 	if a.drills != nil {
-		c.Drills, c.AdmitDrill = a.cfg.Drills, func(r *http.Request, token string) bool { return a.drills.admits(token, r.RemoteAddr) }
+		c.Drills, c.AdmitDrill = a.cfg.Drills, func(r *http.Request, token string) bool { return a.drills.admits(r.Context(), token) }
 	}
 	return ui.New(c)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/server/internal/failover"
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 	"github.com/quorumkv/quorumkv/server/login"
 	"github.com/quorumkv/quorumkv/server/token"
@@ -29,7 +30,7 @@ type authServer struct {
 }
 
 // errLoginsWait makes clients try again. etcd's text for too many requests would end their watches.
-var errLoginsWait = status.Error(codes.Unavailable, "etcdserver: "+login.ErrBusy.Error())
+var errLoginsWait = guards.Logins.Reject(status.Error(codes.Unavailable, "etcdserver: "+login.ErrBusy.Error()))
 
 // loginError rewords a temporary error for the login with which clientv3 opens a watch stream, and which has no deadline. The client ends
 // its watches after any of etcd's own texts, and tries again after others.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -10,9 +11,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/time/rate"
 
 	"github.com/quorumkv/quorumkv/internal/fault"
+	"github.com/quorumkv/quorumkv/server/internal/guards"
+	"github.com/quorumkv/quorumkv/server/port"
 )
 
 // drills is what a member has that was started with --enable-drills, and no other: the faults that it can be told to
@@ -23,12 +25,7 @@ type drills struct {
 	active *prometheus.GaugeVec
 	total  *prometheus.CounterVec
 	logger hclog.Logger
-	// refusals bounds how often the log says that a call was refused: whoever guesses tokens must not fill it.
-	refusals rate.Sometimes
 }
-
-// refusalsLogged is the least time between two lines about calls that were refused.
-const refusalsLogged = time.Second
 
 // newDrills returns the drills of a member whose token was configured, or draws one and logs it if it is "".
 func newDrills(token string, r prometheus.Registerer, logger hclog.Logger) *drills {
@@ -49,8 +46,7 @@ func newDrills(token string, r prometheus.Registerer, logger hclog.Logger) *dril
 		total: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "quorumkv_drill_faults_total", Help: "Total number of fault injection rules that were set, by kind of fault.",
 		}, []string{"kind"}),
-		logger:   logger,
-		refusals: rate.Sometimes{Interval: refusalsLogged},
+		logger: logger,
 	}
 	r.MustRegister(d.active, d.total)
 	d.measure(fault.Rules{}, false)
@@ -58,15 +54,13 @@ func newDrills(token string, r prometheus.Registerer, logger hclog.Logger) *dril
 	return d
 }
 
-// admits reports whether a token is the member's, and logs whose is not.
-func (d *drills) admits(token, client string) bool {
+// admits reports whether a token is the member's, and reports the client of ctx otherwise.
+func (d *drills) admits(ctx context.Context, token string) bool {
 	sum := sha256.Sum256([]byte(token))
 	if subtle.ConstantTimeCompare(sum[:], d.token[:]) == 1 {
 		return true
 	}
-	d.refusals.Do(func() {
-		d.logger.Warn("rejected a drill request with a missing or wrong token (this message is rate-limited)", "client", client)
-	})
+	port.VisitorOf(ctx).Report(guards.Event{Guard: guards.DrillToken, Reason: "the token is missing or wrong"})
 	return false
 }
 

@@ -75,13 +75,16 @@ func (l *tap) wait(t *testing.T, pattern string) string {
 }
 
 // drilledEdge is an edge whose member, 1, has a peer, 2, and drills.
-func drilledEdge(t *testing.T) *edge {
+func drilledEdge(t *testing.T, settings ...func(*edgeConfig)) *edge {
 	t.Helper()
 	registry := prometheus.NewRegistry()
 	d := newDrills(testDrillToken, registry, hclog.NewNullLogger())
 	t.Cleanup(d.faults.Close)
 	cfg := testConfig()
 	cfg.registry, cfg.drills = registry, d
+	for _, set := range settings {
+		set(&cfg)
+	}
 	return serve(t, newSoloNode(t, apply.Member{ID: testMember, PeerURLs: []string{"http://a:2380"}},
 		apply.Member{ID: 2, PeerURLs: []string{"http://b:2380"}}), cfg)
 }
@@ -93,9 +96,8 @@ func withToken(ctx context.Context, token string) context.Context {
 var cutFromAll = fault.Rules{Links: []fault.Link{{In: true, Out: true, Drop: 1}}}
 
 func TestDrillCallNeedsTheToken(t *testing.T) {
-	e := drilledEdge(t)
-	var log bytes.Buffer // handlers write to it under the logger's lock, and have answered before it is read
-	e.api.drills.logger = hclog.New(&hclog.LoggerOptions{Output: &log})
+	log := newTap()
+	e := drilledEdge(t, func(c *edgeConfig) { c.logger = log.logger() })
 	conn := e.dial(t)
 	client := drillpb.NewDrillClient(conn)
 	rules := drillpb.FromRules(cutFromAll)
@@ -119,8 +121,9 @@ func TestDrillCallNeedsTheToken(t *testing.T) {
 		t.Error("a call that was refused set rules")
 	}
 	// The log says it, once in a while: whoever guesses must not fill it.
-	if n := strings.Count(log.String(), "rejected a drill request"); n < 1 || n > 5 {
-		t.Errorf("%d lines for 15 calls that were refused:\n%s", n, log.String())
+	text := log.wait(t, "rejected a drill request")
+	if n := strings.Count(text, "rejected a drill request"); n > 5 {
+		t.Errorf("%d lines for 15 calls that were refused:\n%s", n, text)
 	}
 	if err := admin.SetFaults(testContext(t), conn, "wrong", cutFromAll, time.Minute); !errors.Is(err, admin.ErrToken) {
 		t.Errorf("the client says %v", err)

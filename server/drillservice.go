@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/fault"
@@ -66,14 +65,11 @@ func (d *drillServer) GetComingChange(ctx context.Context, _ *drillpb.GetComingC
 }
 
 func (d *drillServer) checkToken(ctx context.Context) error {
-	var from, token string
-	if p, ok := peer.FromContext(ctx); ok {
-		from = p.Addr.String()
-	}
+	var token string
 	if v := metadata.ValueFromIncomingContext(ctx, drillpb.TokenKey); len(v) == 1 {
 		token = v[0]
 	}
-	if !d.drills.admits(token, from) {
+	if !d.drills.admits(ctx, token) {
 		return errDrillToken
 	}
 	return nil

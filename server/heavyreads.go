@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/pacing"
 	"github.com/quorumkv/quorumkv/server/internal/admission"
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 	"github.com/quorumkv/quorumkv/server/internal/timing"
 	"github.com/quorumkv/quorumkv/server/port"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -39,8 +40,8 @@ const (
 )
 
 // errOverloaded has the code Unavailable, after which etcd's clients back off and retry a read, on another member if they know one.
-var errOverloaded = status.Error(codes.Unavailable, rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests)+
-	": the queue of expensive reads is full, and this client has the most work in it; send fewer large reads at a time")
+var errOverloaded = guards.ExpensiveReads.Reject(status.Error(codes.Unavailable, rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests)+
+	": the queue of expensive reads is full, and this client has the most work in it; send fewer large reads at a time"))
 
 // heavyReads is the scheduler of expensive reads, with its metrics.
 type heavyReads struct {

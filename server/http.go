@@ -54,6 +54,7 @@ func (a *api) httpServer(h http.Handler) *http.Server {
 		Handler:           withTLS(h),
 		ReadHeaderTimeout: a.headerTimeout, // from a request's first byte: a connection may be idle for as long as it likes
 		ConnContext:       port.WithVisitor,
+		ConnState:         port.TrackState,
 		Protocols:         new(http.Protocols),
 		// What goes wrong on a connection is the client's business.
 		ErrorLog: a.logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),

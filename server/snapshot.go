@@ -21,6 +21,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/wire/buffers"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/authz"
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -62,7 +63,11 @@ var snapshotEnds = []struct {
 func snapshotStatus(err error) error {
 	for _, e := range snapshotEnds {
 		if errors.Is(err, e.err) {
-			return status.Error(e.code, fmt.Sprintf("snapshot failed: %v; %s", err, e.next))
+			failure := status.Errorf(e.code, "snapshot failed: %v; %s", err, e.next)
+			if e.err == raftnode.ErrExportState { // the member has no state to send, which is not a limit
+				return failure
+			}
+			return guards.Snapshot.Reject(failure)
 		}
 	}
 	return rpc.ToStatus(err)

@@ -192,6 +192,13 @@ func (n *twoExports) Export(ctx context.Context, recalled func(why error)) (*len
 	return state, err
 }
 
+// putNoise makes the snapshot larger than a client's flow-control window and gRPC's queue.
+func (r *readerRig) putNoise() {
+	noise := make([]byte, 1<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	required(r.node.Propose(r.t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("k"), Value: noise}}))(r.t)
+}
+
 // pausedSnapshot reads the first message of a snapshot. finish reads the others.
 func pausedSnapshot(t *testing.T, conn *grpc.ClientConn) (finish func() error) {
 	stream := required(pb.NewMaintenanceClient(conn).Snapshot(t.Context(), &pb.SnapshotRequest{}))(t)
@@ -210,11 +217,10 @@ func pausedSnapshot(t *testing.T, conn *grpc.ClientConn) (finish func() error) {
 // A stalled snapshot continues for as long as it harms nothing. A snapshot that waits ends only one of them.
 func TestStalledSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, n := &readerRig{t: t}, &twoExports{soloNode: newSoloNode(t)}
+		n := &twoExports{soloNode: newSoloNode(t)}
+		r := &readerRig{t: t, node: n.soloNode}
 		r.edge, r.listener, _ = serveInMemory(t, n, testConfig())
-		noise := make([]byte, 1<<20)
-		_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
-		required(pb.NewKVClient(r.grpcConn()).Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Value: noise}))(t)
+		r.putNoise()
 		first, second := pausedSnapshot(t, r.grpcConn()), pausedSnapshot(t, r.grpcConn())
 
 		ctx, cancel := context.WithTimeout(t.Context(), snapshotPatience/2)

@@ -27,6 +27,7 @@ func newWatchServer(a *api) *watchstream.Server {
 		AwaitTurn: a.awaitCatchUp, WatcherMemory: resources.Limit() / watcherShare, BatchMemory: resources.Memory() / batchShare,
 		FragmentBytes: a.cfg.maxMessageBytes(),
 		Condition:     a.gate.Condition, HasOtherEndpoint: a.redirector.HasOtherEndpoint, Metrics: a.metrics, Logger: a.logger,
+		Rejected: a.reportRejection,
 	}
 }
 

@@ -59,6 +59,7 @@ func (a *api) writeWithReads(
 		return apply.Response{}, err
 	}
 	if err := a.reportDamage(completeResponse(ctx, resp, mem)); err != nil {
+		a.reportRejection(ctx, err)
 		// The code must not be one after which a client repeats the write, or assumes that it had no effect.
 		return apply.Response{}, status.Errorf(codes.Unknown, "etcdserver: the write was applied at revision %d, but its response "+
 			"could not be read (%s): do not repeat the write; read the keys with a range request", resp.Revision, status.Convert(err).Message())

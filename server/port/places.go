@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 )
 
 // Places shares out the connections that others may have to this member, on all listeners of a kind together, so that
@@ -24,14 +26,15 @@ import (
 // Their address does not, since clients often run on the member's own machine. They need no place for long, so the newest
 // takes the oldest's.
 type Places struct {
+	// Guards gets what the guards do to these connections. It may be nil, and must be set before the first connection.
+	Guards *guards.Log
+
 	share    Share
 	forPeers bool
 
 	mu sync.Mutex
 	// at has the connections of each standing, those that came first in front.
 	at [gone]list.List
-	// told is when refused last asked for a line in the log.
-	told time.Time
 
 	turnedAway, dropped prometheus.Counter
 }
@@ -153,7 +156,7 @@ func (p *Places) tryEnter(v *Visitor) (rest time.Duration) {
 		if rest := hearing - time.Since(oldest.came); rest > 0 {
 			return rest
 		}
-		p.drop(oldest)
+		p.drop(oldest, "the connection limit is reached, and this connection has sent no request")
 	}
 	p.move(v, waiting)
 	return 0
@@ -173,7 +176,7 @@ func (p *Places) seat(v *Visitor, as standing) bool {
 		if oldest == nil {
 			return false
 		}
-		p.drop(oldest.Value.(*Visitor))
+		p.drop(oldest.Value.(*Visitor), "the connection limit is reached, and this is the oldest connection for status, health or metrics")
 	}
 	p.move(v, as)
 	return true
@@ -188,26 +191,23 @@ func (p *Places) full() string {
 		"try another member, or close connections that are not needed", p.share.Clients)
 }
 
-// refused counts a connection that got no place, and reports whether it is time to log that. One that was closed while its first
+// refused reports a connection that got no place. One that was closed while its first
 // request was read is none: it went for the sake of another, or the member stops.
-func (p *Places) refused(v *Visitor) (news bool) {
-	const silence = time.Minute
+func (p *Places) refused(v *Visitor) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if v.standing == gone {
-		return false
+		return
 	}
 	p.turnedAway.Inc()
-	if news = p.told.IsZero() || time.Since(p.told) > silence; news {
-		p.told = time.Now()
-	}
-	return news
+	v.Report(guards.Event{Guard: guards.ConnectionLimit, Reason: p.full()})
 }
 
 // drop closes a connection for the sake of another. The caller holds p.mu.
-func (p *Places) drop(v *Visitor) {
+func (p *Places) drop(v *Visitor, reason string) {
 	p.move(v, gone)
 	p.dropped.Inc()
+	v.Report(guards.Event{Guard: guards.ConnectionEviction, Reason: reason})
 	_ = v.Conn.Close() // nobody is left to tell
 	v.end()
 }

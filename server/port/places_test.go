@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 	"github.com/quorumkv/quorumkv/server/port/porttest"
 )
 
@@ -104,7 +105,9 @@ func TestConnectionEndedByAStopIsNotRefused(t *testing.T) {
 	}
 	var log strings.Builder
 	places := NewPlaces(Share{Clients: 1, Operators: 1, Waiting: 2}, "client", prometheus.NewRegistry())
-	m := newConnMux(l, &Doors{Places: places, Logger: hclog.New(&hclog.LoggerOptions{Output: &log})})
+	logger := hclog.New(&hclog.LoggerOptions{Output: &log})
+	places.Guards = guards.NewLog(logger, prometheus.NewRegistry())
+	m := newConnMux(l, &Doors{Places: places, Logger: logger})
 	defer m.Close()
 	near, far := net.Pipe()
 	defer far.Close()

@@ -4,11 +4,11 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"net"
-	"sync"
 	"time"
+
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 )
 
 // Certificates are what a port shows and accepts where it speaks TLS.
@@ -48,12 +48,13 @@ func (m *connMux) secure(v *Visitor) (*recorder, error) {
 	_ = v.SetReadDeadline(time.Time{})
 	switch {
 	case err != nil:
+		reportSilence(v, err)
 		return nil, nil
 	case r.data[0] == tlsHandshake:
 		conn, err := m.handshake(v, r.data)
 		if err != nil {
 			if !hungUp(err) {
-				m.failures.tell(m, v, m.tls.Explain(err))
+				v.Report(guards.Event{Guard: guards.TLSHandshake, Reason: m.tls.Explain(err).Error()})
 			}
 			hangUp(v, v, true) // TLS has said why
 			return nil, nil
@@ -101,8 +102,7 @@ func (d *Doors) Watch(ctx context.Context) {
 				continue
 			}
 			if err := d.Certificates.Accepts(*state); err != nil {
-				d.Logger.Warn("closed a connection whose certificate is no longer accepted",
-					"remote", v.RemoteAddr().String(), "reason", err)
+				v.Report(guards.Event{Guard: guards.Certificate, Reason: err.Error()})
 				v.Close()
 			}
 		}
@@ -112,39 +112,4 @@ func (d *Doors) Watch(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// failures logs why handshakes fail, each reason of a host once a minute, and not more than one a second.
-type failures struct {
-	mu   sync.Mutex
-	last time.Time
-	told map[string]time.Time // by host and reason
-}
-
-const (
-	sameFailure  = time.Minute
-	otherFailure = time.Second
-)
-
-func (f *failures) tell(m *connMux, v *Visitor, err error) {
-	host, _, splitErr := net.SplitHostPort(v.RemoteAddr().String())
-	if splitErr != nil {
-		host = v.RemoteAddr().String()
-	}
-	now, what := time.Now(), fmt.Sprint(host, err)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for other, at := range f.told {
-		if now.Sub(at) >= sameFailure {
-			delete(f.told, other)
-		}
-	}
-	if _, known := f.told[what]; known || now.Sub(f.last) < otherFailure {
-		return
-	}
-	if f.told == nil {
-		f.told = map[string]time.Time{}
-	}
-	f.told[what], f.last = now, now
-	m.logger.Warn("a TLS handshake failed", "address", m.root.Addr().String(), "remote", v.RemoteAddr().String(), "reason", err)
 }

@@ -9,6 +9,9 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/quorumkv/quorumkv/server/internal/guards"
+	"github.com/quorumkv/quorumkv/server/port"
 )
 
 // headers keep everything out of the page that is not a file of its own, and the page out of others.
@@ -34,6 +37,7 @@ func (u *UI) guarded(next http.Handler) http.Handler {
 			w.Header().Set(name, value)
 		}
 		if host := hostOf(r.Host); r.TLS == nil && !u.answersTo(host) {
+			port.ReportRequest(r, guards.Host, host+" is neither a name of a member nor in --host-whitelist")
 			u.Forbidden(r)
 			http.Error(w, fmt.Sprintf("The web UI rejects the unknown host name %q, to prevent DNS rebinding attacks.\n\n"+
 				"Use the IP address, a name from --advertise-client-urls, or https. To allow this name: --host-whitelist '*,%s'\n", host, host),
@@ -41,6 +45,7 @@ func (u *UI) guarded(next http.Handler) http.Handler {
 			return
 		}
 		if err := origins.Check(r); err != nil {
+			port.ReportRequest(r, guards.Origin, err.Error())
 			u.Forbidden(r)
 			http.Error(w, "The web UI does not accept cross-origin requests.", http.StatusForbidden)
 			return

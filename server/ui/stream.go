@@ -3,6 +3,7 @@ package ui
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"sync"
 	"time"
@@ -14,6 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
+	"github.com/quorumkv/quorumkv/server/internal/guards"
+	"github.com/quorumkv/quorumkv/server/port"
 )
 
 const (
@@ -117,6 +120,9 @@ func (u *UI) serveLogin(w http.ResponseWriter, r *http.Request) {
 // receive reads a request, and answers one that is none.
 func receive(w http.ResponseWriter, r *http.Request, to any, limit int64) bool {
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, limit)).Decode(to); err != nil {
+		if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+			port.ReportRequest(r, guards.RequestSize, err.Error())
+		}
 		refuse(w, status.Error(codes.InvalidArgument, err.Error()))
 		return false
 	}

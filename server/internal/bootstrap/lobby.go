@@ -22,6 +22,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/certs"
 	"github.com/quorumkv/quorumkv/internal/sys/resources"
 	"github.com/quorumkv/quorumkv/internal/takeover"
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 	"github.com/quorumkv/quorumkv/server/port"
 	"github.com/quorumkv/quorumkv/transport"
 )
@@ -118,6 +119,7 @@ func (l *lobby) serve(
 	kind string, share port.Share, listeners []*port.Listener, side *certs.Side, serveGRPC, serveHTTP func(net.Listener) error, shutDown func(),
 ) (stop func()) {
 	doors := &port.Doors{Places: port.NewPlaces(share, kind, prometheus.NewRegistry()), Certificates: Certificates(side), Logger: l.logger}
+	doors.Places.Guards = guards.NewLog(l.logger.With("port", kind), prometheus.NewRegistry())
 	if serveGRPC == nil {
 		doors.Hold = context.Background // gRPC clients keep using the other members; stop closes their connections
 	}

@@ -6,12 +6,15 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
+	"github.com/quorumkv/quorumkv/server/port"
 )
 
 // bodyLimiter reads the body of a request under a deadline, and reserves the memory for decoding and serving it. Streams of requests are
@@ -39,7 +42,9 @@ func (l *bodyLimiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !bidiPaths[r.URL.Path] && r.ContentLength != 0 {
 		body := &bufferedBody{ReadCloser: r.Body, control: http.NewResponseController(w), timeout: l.timeout}
 		defer body.release()
-		if err := l.admit(r, body); err != nil {
+		err := l.admit(r, body)
+		l.report(r, body, err)
+		if err != nil {
 			body.startDeadline() // net/http may read the rest
 			http.Error(w, status.Convert(err).Message(), runtime.HTTPStatusFromCode(status.Code(err)))
 			return
@@ -76,6 +81,18 @@ func (l *bodyLimiter) admit(r *http.Request, body *bufferedBody) error {
 	}
 	body.startDeadline() // for what follows the longest text
 	return nil
+}
+
+// report tells which guard, if any, has stopped admit. The decoder rejects a body that is late or too long.
+func (l *bodyLimiter) report(r *http.Request, body *bufferedBody, admitErr error) {
+	switch g, rejected := guards.Of(admitErr); {
+	case rejected:
+		port.ReportRequest(r, g, status.Convert(admitErr).Message())
+	case errors.Is(body.err, os.ErrDeadlineExceeded):
+		port.ReportRequest(r, guards.RequestTimeout, "the body is incomplete after "+l.timeout.String())
+	case body.needs.length >= l.maxBytes:
+		port.ReportRequest(r, guards.RequestSize, errTextTooLong(l.maxBytes).Error())
+	}
 }
 
 // reserveRequest replaces the body's reservation with one for all that has arrived.

@@ -7,21 +7,21 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hashicorp/go-hclog"
+	"github.com/quorumkv/quorumkv/server/internal/guards"
+	"github.com/quorumkv/quorumkv/server/port"
 )
 
 // Guard protects HTTP endpoints from foreign web pages. It implements CORS (--cors), refuses cross-site requests that could change data
 // (CSRF), and refuses unknown host names (--host-whitelist), which is the defence against DNS rebinding.
 type Guard struct {
 	origins, hosts []string // nil: all
-	logger         hclog.Logger
 	forbidden      func(*http.Request)
 }
 
 // NewGuard returns a Guard that allows these origins and hosts. An empty list, or a list with "*", allows all. forbidden gets each
 // refused request.
-func NewGuard(origins, hosts []string, logger hclog.Logger, forbidden func(*http.Request)) Guard {
-	return Guard{allowList(origins), allowList(hosts), logger, forbidden}
+func NewGuard(origins, hosts []string, forbidden func(*http.Request)) Guard {
+	return Guard{allowList(origins), allowList(hosts), forbidden}
 }
 
 // allowList returns nil if names allows everything.
@@ -37,7 +37,7 @@ func (g Guard) Wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// With TLS, the client has verified the server's name.
 		if host := hostname(r.Host); r.TLS == nil && g.hosts != nil && !slices.Contains(g.hosts, host) {
-			g.logger.Warn("request for an unknown host name", "host", host)
+			port.ReportRequest(r, guards.Host, host+" is not in --host-whitelist")
 			g.forbidden(r)
 			http.Error(w, misdirected(host), http.StatusMisdirectedRequest)
 			return
@@ -72,6 +72,7 @@ func (g Guard) refuse(w http.ResponseWriter, r *http.Request) bool {
 	if _, host, _ := strings.Cut(origin, "://"); origin == "" || allowed || host == r.Host {
 		return false
 	}
+	port.ReportRequest(r, guards.Origin, origin+" is not in --cors")
 	g.forbidden(r)
 	http.Error(w, fmt.Sprintf("Cross-origin requests from %q are not allowed: add the origin to --cors.", origin), http.StatusForbidden)
 	return true

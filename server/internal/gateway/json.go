@@ -11,6 +11,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 )
 
 // newMarshaler returns etcd's JSON encoding. It decodes at most limit bytes for one message.
@@ -62,11 +64,15 @@ type boundedReader struct {
 
 func (b *boundedReader) Read(p []byte) (int, error) {
 	if b.left <= 0 {
-		return 0, fmt.Errorf("message is too large: its JSON has more than %d bytes", b.limit)
+		return 0, errTextTooLong(b.limit)
 	}
 	n, err := b.r.Read(p[:min(int64(len(p)), b.left)])
 	b.left -= int64(n)
 	return n, err
+}
+
+func errTextTooLong(limit int64) error {
+	return guards.RequestSize.Reject(fmt.Errorf("message is too large: its JSON has more than %d bytes", limit))
 }
 
 // stableJSON is protojson with the same output from every build. In about half of all binaries, protojson deliberately puts a space

@@ -15,7 +15,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
+	"github.com/quorumkv/quorumkv/server/port"
 )
 
 // bidiPaths has the paths of the bidirectional streaming methods. All other methods take one request.
@@ -49,7 +51,7 @@ func bidiRoute[T, Resp any, Req message[T]](
 	return rt.handle(method, func(ctx context.Context, in, out runtime.Marshaler, w http.ResponseWriter, r *http.Request) error {
 		var bodyEnded atomic.Bool
 		body := &notifyingBody{ReadCloser: r.Body, atEOF: func() { bodyEnded.Store(true) }}
-		requests := requestReader[T, Req]{decoder: in.NewDecoder(body), check: check}
+		requests := requestReader[T, Req]{request: r, decoder: in.NewDecoder(body), check: check}
 		first, err := requests.next()
 		if first == nil && err == nil {
 			err = check(nil)
@@ -139,6 +141,7 @@ type requestStream[T any] interface {
 
 // requestReader reads the requests in a body.
 type requestReader[T any, Req message[T]] struct {
+	request *http.Request
 	decoder runtime.Decoder
 	check   func(Req) error
 }
@@ -152,6 +155,9 @@ func (q *requestReader[T, Req]) next() (*T, error) {
 		return req, q.check(req)
 	case errors.Is(err, io.EOF):
 		return nil, nil
+	}
+	if g, rejected := guards.Of(err); rejected {
+		port.ReportRequest(q.request, g, err.Error())
 	}
 	return nil, status.Error(codes.InvalidArgument, err.Error())
 }

@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/coder/websocket"
-	"github.com/hashicorp/go-hclog"
 	"go.uber.org/goleak"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
@@ -142,7 +141,7 @@ func TestSocketThatIsCutOffSendsNoMore(t *testing.T) {
 }
 
 func TestSocketFromAForeignPage(t *testing.T) {
-	guard := NewGuard([]string{"http://good"}, nil, hclog.NewNullLogger(), func(*http.Request) {})
+	guard := NewGuard([]string{"http://good"}, nil, func(*http.Request) {})
 	bridge := &socketBridge{next: http.HandlerFunc(echo), limit: 100, guard: guard}
 	for origin, ok := range map[string]bool{"http://good": true, "http://bad": false, "": true} {
 		h := http.Header{}

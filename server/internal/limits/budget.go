@@ -16,6 +16,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/sys/resources"
 	"github.com/quorumkv/quorumkv/server/internal/admission"
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 	"github.com/quorumkv/quorumkv/server/port"
 )
 
@@ -62,6 +63,7 @@ type Budget struct {
 	Available func(need int64) int64
 
 	name     string       // in metric names and error messages
+	guard    guards.Guard // of its refusals
 	code     codes.Code   // of a refusal because the queue is full
 	fixed    atomic.Int64 // the size, unless it is 0
 	share    int64        // divisor of the process's memory, which gives the size otherwise
@@ -86,7 +88,7 @@ type Budget struct {
 // code Unavailable, after which etcd's clients back off and retry a read.
 func NewResponseBudget(size int64, callers *Callers, r prometheus.Registerer) *Budget {
 	b := newBudget("answers", size, responseShare, callers, r)
-	b.code = codes.Unavailable
+	b.guard, b.code = guards.ResponseMemory, codes.Unavailable
 	return b
 }
 
@@ -109,7 +111,7 @@ func (b *Budget) Nested() *Budget {
 func newBudget(name string, size, share int64, callers *Callers, r prometheus.Registerer) *Budget {
 	b := &Budget{
 		QueueLimit: queueLimit, Available: resources.AvailableFor,
-		name: name, code: codes.ResourceExhausted, share: share, callers: callers,
+		name: name, guard: guards.RequestMemory, code: codes.ResourceExhausted, share: share, callers: callers,
 		granted: map[*Reservation]struct{}{}, overdrawn: map[*port.Visitor]int64{},
 	}
 	b.fixed.Store(size)
@@ -271,14 +273,14 @@ func (b *Budget) awaitCeiling(ctx context.Context, r *Reservation, wait bool) er
 
 // Refusal returns the error for a call that cannot wait for that many bytes.
 func (b *Budget) Refusal(bytes int64) error {
-	return status.Error(b.code, fmt.Sprintf("%s: the memory budget for large %s is in use by other clients, too many are waiting for it, "+
-		"and this one needs %d MiB; send or request less data at a time, retry later, or use another member",
+	return b.guard.Reject(status.Errorf(b.code, "%s: the memory budget for large %s is in use by other clients, "+
+		"too many are waiting for it, and this one needs %d MiB; send or request less data at a time, retry later, or use another member",
 		rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests), b.name, max(bytes>>20, 1)))
 }
 
 func (b *Budget) tooLarge(need, available int64) error {
 	b.refusals.Inc()
-	return &TooLargeError{Need: need, Available: available}
+	return b.guard.Reject(&TooLargeError{Need: need, Available: available})
 }
 
 // TooLargeError refuses a request that needs more bytes of memory than the member has available.

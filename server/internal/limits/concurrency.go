@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/tap"
 
 	"github.com/quorumkv/quorumkv/internal/sys/resources"
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 	"github.com/quorumkv/quorumkv/server/port"
 )
 
@@ -114,7 +115,9 @@ func (c *ConcurrencyLimit) Admit(ctx context.Context, call string) error {
 		return nil
 	}
 	c.refused.Inc()
-	return c.refusal(class)
+	err := c.refusal(class)
+	port.VisitorOf(ctx).Report(guards.Event{Guard: guards.Concurrency, Reason: status.Convert(err).Message(), Method: call})
+	return err
 }
 
 // admits decides on a call while the load is above normal.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/sys/resources"
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
@@ -171,6 +172,7 @@ func (l *DeleteLimit) refuseLease(v *apply.View, r *pb.InternalRaftRequest, id i
 func (l *DeleteLimit) refusal(what string, d apply.Deletions, available int64, remedy string) error {
 	l.Refusals.Inc()
 	limit := max(available, l.budget) / (d.Memory()/int64(d.Keys) + 1)
-	return status.Errorf(codes.ResourceExhausted, "etcdserver: %s %d keys, which needs %d MiB of memory, and this member has %d MiB available "+
+	err := status.Errorf(codes.ResourceExhausted, "etcdserver: %s %d keys, which needs %d MiB of memory, and this member has %d MiB available "+
 		"(the limit is %d such keys at a time): %s, or give the members more memory", what, d.Keys, d.Memory()>>20, available>>20, limit, remedy)
+	return guards.DeleteMemory.Reject(err)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/wire/buffers"
 	"github.com/quorumkv/quorumkv/server/internal/admission"
+	"github.com/quorumkv/quorumkv/server/internal/authz"
 	"github.com/quorumkv/quorumkv/server/port"
 )
 
@@ -18,6 +19,7 @@ type Reservation struct {
 	budget *Budget
 	reader *port.Visitor // the connection that has to read the response; nil for a request, and for the member itself
 	owner  *port.Visitor // the connection that is charged in the fair queue; nil for the member itself
+	user   string        // of reader, for the server log
 	holds  int64         // memory that the call takes while it waits
 	watch  bool          // it is for the events of a watch
 	ready  chan error    // receives once each time that the call may stop waiting
@@ -73,7 +75,7 @@ func (b *Budget) ReserveResponseNow(ctx context.Context, bytes int64) (*Response
 }
 
 func (b *Budget) reserveResponse(ctx context.Context, bytes int64, wait bool) (*ResponseReservation, error) {
-	r := &Reservation{budget: b, reader: port.VisitorOf(ctx), bytes: bytes, watch: isWatch(ctx), progress: progressOf(ctx)}
+	r := &Reservation{budget: b, reader: port.VisitorOf(ctx), user: authz.LogName(ctx), bytes: bytes, watch: isWatch(ctx), progress: progressOf(ctx)}
 	caller := b.callers.of(ctx)
 	if caller != nil {
 		r.reader, r.bytes, r.progress = port.VisitorOf(caller), InProcessCopies*bytes, progressOf(caller)
@@ -94,7 +96,9 @@ func (b *Budget) reserveResponse(ctx context.Context, bytes int64, wait bool) (*
 // empty and the budget stays at most half used.
 func (b *Budget) TryReserveResponse(ctx context.Context, bytes int64) *ResponseReservation {
 	client := port.VisitorOf(ctx)
-	r := &Reservation{budget: b, reader: client, owner: client, bytes: bytes, watch: isWatch(ctx), progress: progressOf(ctx)}
+	r := &Reservation{
+		budget: b, reader: client, owner: client, user: authz.LogName(ctx), bytes: bytes, watch: isWatch(ctx), progress: progressOf(ctx),
+	}
 	b.mu.Lock()
 	granted := b.queue.Len() == 0 && b.fits(r, b.size/2)
 	if granted {

@@ -1,8 +1,12 @@
 package limits
 
 import (
+	"cmp"
+	"fmt"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 	"github.com/quorumkv/quorumkv/server/port"
 )
 
@@ -45,9 +49,26 @@ func (b *Budget) disconnectStalled() {
 	b.mu.Unlock()
 	if due {
 		for _, conn := range b.stalledClients() {
-			_ = conn.Close()
+			b.disconnect(conn)
 		}
 	}
+}
+
+// disconnect closes and reports a connection, unless it is closed already.
+func (b *Budget) disconnect(conn *port.Visitor) {
+	user, held := "", int64(0)
+	b.mu.Lock()
+	for r := range b.granted {
+		if r.reader == conn {
+			user, held = cmp.Or(user, r.user), held+r.bytes
+		}
+	}
+	b.mu.Unlock()
+	if conn.Context().Err() == nil {
+		conn.Report(guards.Event{Guard: guards.StalledReader, User: user, Reason: fmt.Sprintf(
+			"the client has not read a response for %v, and holds %s of memory while other requests wait", stallTimeout, display.Bytes(held))})
+	}
+	_ = conn.Close()
 }
 
 // stalledClients returns the clients that hold a reservation and have read nothing at all for stallTimeout. A client that has only left

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/server/internal/admission"
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/watch"
@@ -95,7 +96,7 @@ func (r *batchReader) addLarge(ctx context.Context, b *encodedBatch, large *watc
 		var tooLarge *limits.TooLargeError
 		switch err := r.reserve(ctx, need, r.Responses.ReserveResponseNow); {
 		case errors.As(err, &tooLarge):
-			r.cancel(b, large, tooLarge)
+			r.cancel(ctx, b, large, tooLarge)
 			return nil
 		case err != nil:
 			r.wanted = need
@@ -132,14 +133,12 @@ func (r *batchReader) reserve(
 }
 
 // cancel ends the watchers of a revision that can never fit.
-func (r *batchReader) cancel(b *encodedBatch, large *watch.Large, why *limits.TooLargeError) {
+func (r *batchReader) cancel(ctx context.Context, b *encodedBatch, large *watch.Large, why *limits.TooLargeError) {
 	reason := fmt.Sprintf("etcdserver: watch canceled: the events of revision %d need %d MiB of memory, and this member has %d MiB "+
 		"available: watch a smaller range or without prev_kv, resume after that revision, or give the member more memory",
 		large.Revision, why.Need>>20, why.Available>>20)
-	ids := large.Cancel()
-	r.Logger.Warn("watch canceled: the events of one revision do not fit into memory",
-		"revision", large.Revision, "bytes", why.Need, "available", why.Available, "watches", len(ids))
-	for _, id := range ids {
+	for _, id := range large.Cancel() {
+		r.Rejected(ctx, guards.ResponseMemory.Reject(errors.New(reason)))
 		b.responses = append(b.responses, encodedResponse{id: id, cancelReason: reason})
 	}
 }

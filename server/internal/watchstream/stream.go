@@ -33,6 +33,7 @@ import (
 	"github.com/quorumkv/quorumkv/server/internal/admission"
 	"github.com/quorumkv/quorumkv/server/internal/authz"
 	"github.com/quorumkv/quorumkv/server/internal/failover"
+	"github.com/quorumkv/quorumkv/server/internal/guards"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/internal/metrics"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
@@ -79,6 +80,8 @@ type Server struct {
 	FragmentBytes int
 	Metrics       *metrics.Metrics
 	Logger        hclog.Logger
+	// Rejected gets the error of each watcher that a guard rejects or cancels.
+	Rejected func(ctx context.Context, err error)
 
 	open       sync.Map     // from the *Feed of each open stream to its *openStream
 	batchBytes atomic.Int64 // of the small batches that are being read or sent
@@ -293,6 +296,9 @@ func (s *watchStream) carryOut(ctx context.Context, work *watch.Work) error {
 	for _, r := range work.Replies {
 		if r.Created && !r.Canceled { // a refusal has both flags, and adds no watcher
 			s.allNotified = false
+		}
+		if errors.Is(r.Err, watch.ErrTooManyWatchers) {
+			s.Rejected(ctx, guards.WatchMemory.Reject(errors.New(refusal(r.Err))))
 		}
 		if err := s.sendMsg(s.reply(r)); err != nil {
 			return err
