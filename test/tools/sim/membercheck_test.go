@@ -10,12 +10,16 @@ import (
 )
 
 // quietWorld is a cluster of three in which nothing fails.
-func quietWorld(t *testing.T) *world {
+func quietWorld(t *testing.T, changes ...func(*Options)) *world {
 	t.Helper()
-	w, err := newWorld(1, Options{
+	opt := Options{
 		Nodes: 3, Heal: time.Minute, DelayMean: time.Millisecond, LaneTime: time.Millisecond, DownFor: time.Second, Pieces: 1,
 		SnapshotEntries: 100, CatchUpEntries: 10, RecentRows: 10, Keys: 1, ThinkMean: time.Second,
-	}, nil, nil)
+	}
+	for _, change := range changes {
+		change(&opt)
+	}
+	w, err := newWorld(1, opt, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

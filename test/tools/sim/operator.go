@@ -52,13 +52,14 @@ const (
 
 // operator is somebody who changes members. He sees what a client sees, and asks any node that is up.
 type operator struct {
-	w       *world
-	rng     *rand.Rand // his own, so that his steps do not move other faults
-	view    *apply.View
-	lastID  uint64
-	places  int   // URLs given out
-	moves   *node // the one node that changes its URL
-	changes []*memberRequest
+	w         *world
+	rng       *rand.Rand // his own, so that his steps do not move other faults
+	view      *apply.View
+	lastID    uint64
+	places    int   // URLs given out
+	moves     *node // the one node that changes its URL
+	repairing bool  // the next periodic repair of the membership is scheduled
+	changes   []*memberRequest
 }
 
 // memberRequest is a request about members, with its answer.

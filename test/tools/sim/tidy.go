@@ -14,11 +14,22 @@ const mendEvery = time.Second
 
 // mend corrects what the steps have left behind, until it is in order.
 func (o *operator) mend() {
-	if o.w.failure != "" || o.ordered() {
-		return
+	o.repairing = o.w.failure == "" && !o.ordered()
+	if o.repairing {
+		o.mendOnce()
+		o.w.queue.after(mendEvery, o.mend)
 	}
-	o.mendOnce()
-	o.w.queue.after(mendEvery, o.mend)
+}
+
+// awaitConvergence runs the healed cluster until it has converged. A change of members that was requested during the faults may take
+// effect after the operator has found everything in order, so the checks continue.
+func (w *world) awaitConvergence() {
+	w.runUntil(w.queue.now+w.opt.Heal, func() bool {
+		if o := w.operator; o != nil && !o.repairing && !o.ordered() {
+			o.mendOnce()
+		}
+		return w.converged()
+	})
 }
 
 func (o *operator) mendOnce() {
