@@ -53,7 +53,7 @@ const (
 // operator is somebody who changes members. He sees what a client sees, and asks any node that is up.
 type operator struct {
 	w         *world
-	rng       *rand.Rand // his own, so that his steps do not move other faults
+	rng       *rand.Rand // separate, so that the operator's steps do not move other faults
 	view      *apply.View
 	lastID    uint64
 	places    int   // URLs given out
