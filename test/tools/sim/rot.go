@@ -125,6 +125,9 @@ func (n *node) incomplete() bool { return n.hurt || n.twist.index > 0 }
 // harmed tells whether a node is incomplete, or about to be.
 func (n *node) harmed() bool { return n.incomplete() || n.twist.armed }
 
+// foundCorruption reports whether a node has given up a state file with injected corruption, and has not replaced it yet.
+func (n *node) foundCorruption() bool { return n.rotten != "" && n.stat.Damage != "" && !n.stat.Ready }
+
 // rots damage files: here those of nodes that run, and in node.crash those of nodes that are down. world.lossTrial ends the run.
 type rots struct{ noFault }
 

@@ -300,10 +300,15 @@ func (w *world) twistTrial(leader bool) {
 		}
 		return n.twist.proven
 	}, "a node should have applied something else than the others")
-	w.within(w.opt.CheckEvery+fullLimit, func() bool { return w.count.Diverged > found },
-		"a node has diverged, and was not found")
+	// A node that first finds earlier corruption of its state file replaces the diverged state, and leaves nothing for a comparison to find.
+	corrupt := false
+	replaced := func() bool { return corrupt && w.count.Diverged == found && n.twist.index == 0 }
+	w.within(w.opt.CheckEvery+fullLimit, func() bool {
+		corrupt = corrupt || n.foundCorruption()
+		return w.count.Diverged > found || replaced()
+	}, "a node has diverged, and was not found")
 	w.within(stallLimit, w.writes(trialWrites, n), "a node has diverged, and writes through the others were not accepted")
-	w.within(w.opt.CheckEvery+fullLimit, func() bool { return w.count.Rebuilt > rebuilt && n.stat.Ready && w.settled() },
+	w.within(w.opt.CheckEvery+fullLimit, func() bool { return (w.count.Rebuilt > rebuilt || replaced()) && n.stat.Ready && w.settled() },
 		"a node that had diverged was not rebuilt")
 }
 
