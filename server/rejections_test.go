@@ -124,6 +124,9 @@ var httpGuardCases = []guardCase{
 	{guard: guards.RequestSize, name: "JSON", reason: "its JSON", trigger: func(r *guardRig) { r.postJSON("/v3/kv/put", largeJSON(5<<20)) }},
 	{guard: guards.RequestSize, name: "JSON stream", reason: "its JSON", trigger: func(r *guardRig) { r.postJSON("/v3/watch", largeJSON(5<<20)) }},
 	{guard: guards.RequestSize, name: "web UI", reason: "too large", trigger: func(r *guardRig) { r.postJSON("/ui/login", largeJSON(100<<10)) }},
+	{guard: guards.RequestSize, name: "pprof", reason: "too large", trigger: func(r *guardRig) {
+		r.postJSON("/debug/pprof/symbol", largeJSON(17<<20))
+	}},
 	{guard: guards.RequestMemory, name: "gateway", reason: "needs", trigger: func(r *guardRig) {
 		r.api.requests.Available = func(int64) int64 { return 0 }
 		r.postJSON("/v3/kv/put", largeJSON(200<<10))
@@ -304,7 +307,7 @@ func newGuardRig(t *testing.T) *guardRig {
 	cfg.MaxRequestBytes = guardedRequestBytes
 	cfg.responseMemory, cfg.requestMemory = guardedBudget, guardedBudget
 	cfg.EnableUI, cfg.HostWhitelist, cfg.CORS = true, []string{"localhost"}, []string{"http://known"}
-	cfg.GRPCKeepAliveInterval = time.Minute
+	cfg.GRPCKeepAliveInterval, cfg.EnablePprof = time.Minute, true
 	r.edge, r.listener, _ = serveInMemory(t, r.node, cfg)
 	return r
 }

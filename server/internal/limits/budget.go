@@ -182,7 +182,12 @@ func (b *Budget) Reserve(ctx context.Context, bytes int64) (*Reservation, error)
 
 // ReserveReceived is Reserve for a request that has been read already, and so takes memory while it waits.
 func (b *Budget) ReserveReceived(ctx context.Context, bytes int64) (*Reservation, error) {
-	return b.reserve(ctx, &Reservation{budget: b, bytes: RequestCopies * bytes, holds: bytes})
+	return b.ReserveEncoded(ctx, bytes, 0)
+}
+
+// ReserveEncoded is ReserveReceived for a request that takes extra bytes once it is decoded.
+func (b *Budget) ReserveEncoded(ctx context.Context, bytes, extra int64) (*Reservation, error) {
+	return b.reserve(ctx, &Reservation{budget: b, bytes: RequestCopies*bytes + extra, holds: bytes})
 }
 
 func (b *Budget) reserve(ctx context.Context, r *Reservation) (*Reservation, error) {

@@ -7,6 +7,7 @@ package profiles
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,6 +18,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/quorumkv/quorumkv/server/internal/guards"
+	"github.com/quorumkv/quorumkv/server/port"
 )
 
 const path = "/debug/pprof/"
@@ -59,6 +63,9 @@ func lookUpSymbols(w http.ResponseWriter, r *http.Request) {
 	addresses := r.URL.RawQuery
 	if r.Method == http.MethodPost {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 16<<20))
+		if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+			port.ReportRequest(r, guards.RequestSize, err.Error())
+		}
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return

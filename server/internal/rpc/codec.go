@@ -20,6 +20,8 @@ type Encoded mem.BufferSlice
 type SizedRequest[T any] struct {
 	Message T
 	Bytes   int
+	// Dense is set instead of Message for a transaction that the codec has not decoded.
+	Dense *DenseTxn
 }
 
 // measured is a SizedRequest of any type.
@@ -56,25 +58,32 @@ func (c countingCodec) Marshal(v any) (mem.BufferSlice, error) {
 
 func (c countingCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	c.received.Add(float64(data.Len()))
+	txn, _ := v.(*SizedRequest[pb.TxnRequest])
 	if m, ok := v.(measured); ok {
 		v = m.measure(data.Len())
 	}
-	if decode(data, v) {
+	if decode(data, v, txn) {
 		return nil
 	}
 	return c.CodecV2.Unmarshal(data, v)
 }
 
 // decode decodes a range, a put or a transaction by hand. It reports false if the protobuf library has to decode the message. The request
-// refers to a copy of data.
-func decode(data mem.BufferSlice, v any) (ok bool) {
+// refers to a copy of data. If v is the message of txn, a dense transaction is left in txn.Dense instead.
+func decode(data mem.BufferSlice, v any, txn *SizedRequest[pb.TxnRequest]) (ok bool) {
 	switch r := v.(type) {
 	case *pb.RangeRequest:
 		ok = apply.DecodeRange(data.Materialize(), r)
 	case *pb.PutRequest:
 		ok = apply.DecodePut(data.Materialize(), r)
 	case *pb.TxnRequest:
-		ok = apply.DecodeTxn(data.Materialize(), r)
+		message := data.Materialize()
+		if txn != nil {
+			if txn.Dense = denseTxn(message); txn.Dense != nil {
+				return true
+			}
+		}
+		ok = apply.DecodeTxn(message, r)
 	}
 	return ok
 }
