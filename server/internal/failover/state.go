@@ -159,8 +159,9 @@ func (m Machine) Next(now time.Duration, f Facts) (Machine, Condition) {
 	}
 	m.hadLeader = m.hadLeader || f.HasLeader
 
-	// After a pause or a partition, a member looks stuck until the leader has heard from it.
-	faultConfirmed := f.Redirects && redirectsFor >= m.election
+	// After a pause or a partition, a member looks stuck until the leader has heard from it. It has redirected throughout a partition.
+	justRejoined := f.HasLeader && leaderFor < StreamGrace*m.election && leaderFor < redirectsFor
+	faultConfirmed := f.Redirects && redirectsFor >= m.election && !justRejoined
 	noQuorum := f.Replayed && !f.quorumElsewhere()
 	noQuorumFor := m.noQuorum.observe(now, noQuorum)
 	state := f.state(noQuorum && noQuorumFor >= HoldGrace*m.election)

@@ -43,3 +43,28 @@ func TestWhenHandshakesAreHeld(t *testing.T) {
 		}
 	}
 }
+
+// A character is one election timeout. In the result, E means that the watches that require a leader end.
+func TestWhenWatchesEndForMissedEvents(t *testing.T) {
+	stuck := servingFacts(true)
+	stuck.Impaired, stuck.Redirects, stuck.MissesEvents = true, true, true
+	isolated := servingFacts(false)
+	isolated.Impaired, isolated.Redirects, isolated.Isolated = true, true, true
+	facts := map[rune]Facts{'R': servingFacts(true), 's': stuck, 'i': isolated}
+	for history, want := range map[string]string{
+		"RsssR":       "..EE.",
+		"RiiiiissR":   "....EE...",
+		"Riiiiisssss": "....EE...EE",
+	} {
+		m := NewMachine(1)
+		var got strings.Builder
+		for i, c := range history {
+			var condition Condition
+			m, condition = m.Next(time.Duration(i), facts[c])
+			got.WriteString(map[bool]string{true: "E", false: "."}[condition.Ends(Call{Kind: Watch, RequiresLeader: true}) != nil])
+		}
+		if got.String() != want {
+			t.Errorf("\nfacts %s\ngot   %s\nwant  %s", history, got.String(), want)
+		}
+	}
+}
