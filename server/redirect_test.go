@@ -266,3 +266,27 @@ func TestMovingWatchOutlastsElectionGrace(t *testing.T) {
 	testkit.Must(t, err)
 	check(stream.Recv())
 }
+
+// A redirect at this moment would move the client's picker back to this member before the stream reopens.
+func TestRedirectWaitsForReopeningOfKeepAliveStream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const reopenDelay = 500 * time.Millisecond // of clientv3
+		n := newSoloNode(t)
+		_, _, conn := serveInMemory(t, n, redirectConfig())
+		n.change(func(s *raftnode.Status) { s.Leader, s.Impaired, s.Redirects = 0, true, true })
+		time.Sleep(failover.StreamGrace * 2 * time.Second)
+		for failures, wantHeld := range []bool{false, true, true} {
+			stream, err := pb.NewLeaseClient(conn).LeaseKeepAlive(clientv3.WithRequireLeader(asGoClient(t)))
+			testkit.Must(t, err)
+			_, err = stream.Recv()
+			checkStatus(t, err, rpctypes.ErrGRPCNoLeader)
+			reopening := time.Now().Add(reopenDelay)
+			_, err = pb.NewKVClient(conn).Range(asGoClient(t), &pb.RangeRequest{Key: []byte{byte(failures)}})
+			checkStatus(t, err, apiext.ErrRedirect)
+			if held := time.Now().After(reopening); held != wantHeld {
+				t.Errorf("after %d failures of the stream, the redirect came after the reopening: %v", failures+1, held)
+			}
+			time.Sleep(time.Until(reopening))
+		}
+	})
+}

@@ -24,10 +24,11 @@ const (
 
 // Redirector carries out redirects with [apiext.ErrRedirect]. It is nil if clients are not redirected.
 type Redirector struct {
-	election time.Duration
-	count    prometheus.Counter
-	retries  retries
-	next     atomic.Pointer[eviction]
+	election   time.Duration
+	count      prometheus.Counter
+	retries    retries
+	reopenings reopenings
+	next       atomic.Pointer[eviction]
 
 	mu         sync.Mutex
 	redirects  bool
@@ -62,6 +63,7 @@ func (r *Redirector) Observe(now time.Time, impaired, redirects bool) {
 		return
 	}
 	r.retries.expire(now)
+	r.reopenings.forget(now.Add(-reopenTime - reopenMemory*r.election))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	paused := now.Sub(r.observed) > r.election
@@ -136,6 +138,14 @@ func (r *Redirector) UntilEvicted(ctx context.Context) (_ context.Context, stop 
 	})
 }
 
+// StreamFailed records that a stream has ended with an error, at its start or later.
+func (r *Redirector) StreamFailed(ctx context.Context, call Call) {
+	isKeepAliveLoop := call.Kind == KeepAlive && call.RequiresLeader && FromGoClient(ctx)
+	if r != nil && isKeepAliveLoop && ctx.Err() == nil {
+		r.reopenings.fail(time.Now(), port.VisitorOf(ctx))
+	}
+}
+
 // returningCall is a call that has kept coming back after redirects.
 type returningCall struct {
 	first time.Time // its first attempt
@@ -145,13 +155,17 @@ type returningCall struct {
 
 // divert refuses a call, unless it keeps returning.
 func (r *Redirector) divert(ctx context.Context, method string, request any) (returningCall, error) {
-	id := identify(ctx, method, request)
-	switch r.retries.arrive(time.Now(), id, port.VisitorOf(ctx)) {
+	id, from := identify(ctx, method, request), port.VisitorOf(ctx)
+	mayWait := request != nil && !r.retries.lastCameFrom(id, from) // a watch has little time to move, and a call waits only once
+	switch r.retries.arrive(time.Now(), id, from) {
 	case persistent:
 		first := r.retries.firstAttempt(time.Now(), id)
 		return returningCall{first, func() { r.retries.persist(first, time.Now(), id) }}, nil
 	case repeated:
 		time.Sleep(retryDelay)
+	}
+	if mayWait && r.reopenings.await(ctx, from) {
+		r.retries.arrive(time.Now(), id, from) // the record of the first arrival may have expired
 	}
 	r.count.Inc()
 	return returningCall{}, apiext.ErrRedirect

@@ -93,6 +93,14 @@ func (r *retries) arrive(now time.Time, id callID, from *port.Visitor) arrival {
 	return repeated
 }
 
+// lastCameFrom reports whether a call's last attempt used a connection. Equal calls of different clients can have one ID.
+func (r *retries) lastCameFrom(id callID, from *port.Visitor) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	a, known := r.calls[id]
+	return known && a.from == from
+}
+
 // firstAttempt returns when a persistent call first arrived.
 func (r *retries) firstAttempt(now time.Time, id callID) time.Time {
 	r.mu.Lock()
