@@ -39,6 +39,22 @@
 // gets the same HAProxy configuration, once with /livez and once with /readyz. setups_test.go has the limits that QuorumKV must keep.
 // These scenarios run one system at a time, with three voters, and print a second table. They need an idle machine.
 //
+// # The comparison of all kinds of clients
+//
+// The suite never-worse takes the clients of clients_test.go, all at once, through each event of events_test.go. It counts their failed
+// requests, lost leases and ended watches, and the clients that never recover. cells_test.go defines when a count is worse than etcd's.
+// docs/compatibility.md lists the cells that may be worse, and exceptions_test.go reads that list.
+//
+//	QUORUMKV_SEED_BASE=$RANDOM make suite NAME=never-worse EVENTS='isolated-*' LOGS=/tmp/logs
+//
+//	EVENTS        names or patterns; default all
+//	REPETITIONS   how often a cell must be worse again before it fails; default 2
+//	PAIRS         the number of clients that hold a lease and make pairs of calls; default 24
+//	DURATION, COMMIT, LOGS  as above; the file failures.txt has each outcome with its time and error
+//
+// A seed determines the clients' pacing, but not the scheduling. The members use mTLS and authentication, except that nobody enables
+// authentication after a first start. Both systems run at the same time, and together need most of two cores.
+//
 // # Publishing
 //
 // "make availability MEMBERS=3 PUBLISH=1 SCENARIOS=published" adds a run to docs/benchmarks/availability.csv, and drops the runs of other

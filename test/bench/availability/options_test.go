@@ -18,6 +18,9 @@ const defaultKills = 20
 // The package comment describes these flags as options of make.
 var (
 	scenarioList = flag.String("scenarios", faults, "names, patterns or groups of scenarios")
+	eventList    = flag.String("events", "*", "names or patterns of the events of the comparison")
+	repetitions  = flag.Int("repetitions", 2, "how often a cell of the comparison must be worse again before it fails")
+	pairClients  = flag.Int("pairs", 24, "number of clients in the comparison that make pairs of calls")
 	memberList   = flag.String("members", "3,5", "cluster sizes")
 	systemList   = flag.String("systems", "quorumkv,etcd", "servers")
 	parallelRows = flag.Uint("rows", 3, "rows that run at a time")

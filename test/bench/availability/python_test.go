@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/test/internal/testbed"
@@ -17,8 +18,10 @@ import (
 // debianPython finds the package python3-etcd3, which another interpreter in PATH may not.
 const debianPython = "/usr/bin/python3"
 
-// pythonClient passes a load's requests to testdata/client.py.
+// pythonClient passes requests to testdata/client.py.
 type pythonClient struct {
+	ready chan bool // receives true when the client holds its leases, and is closed when the process exits
+
 	mu        sync.Mutex
 	input     *json.Encoder
 	responses []chan pythonReport // by request ID
@@ -31,43 +34,62 @@ type pythonReport struct {
 	Revision    int64
 }
 
-// connectPython starts a Python client with a watch and leases. With SECURE=1, it is a certificate user.
+// pythonStreams receives what happens to the watch and the leases of a Python client.
+type pythonStreams struct {
+	event                 func(revision int64)
+	watchEnded, leaseLost func()
+}
+
+const pythonExited = "the Python client has exited; it needs the package python3-etcd3"
+
+// connectPython makes a Python client send the load's requests.
 func (l *load) connectPython(s *system, endpoint string, origin *testbed.Member) {
+	l.history.watches = []watch{{origin: origin.Name}}
+	p := s.startPython(endpoint, l.prefix, l.deadline, pythonStreams{
+		event:      func(revision int64) { l.recordEvent(0, revision) },
+		watchEnded: l.recordWatchEnd,
+		leaseLost:  func() { l.recordLeaseLoss(0) },
+	})
+	l.call = p.call
+	if !<-p.ready {
+		l.t.Fatal(pythonExited)
+	}
+}
+
+// startPython starts a Python client with leases and a watch on a prefix. In a secure system, it is a certificate user.
+func (s *system) startPython(endpoint, prefix string, deadline time.Duration, streams pythonStreams) *pythonClient {
 	address, err := url.Parse(endpoint)
-	testkit.Must(l.t, err)
-	client := map[string]any{"host": address.Hostname(), "port": address.Port(), "timeout": l.deadline.Seconds()}
+	testkit.Must(s.t, err)
+	client := map[string]any{"host": address.Hostname(), "port": address.Port(), "timeout": deadline.Seconds()}
 	parameters := map[string]string{"--cacert": "ca_cert", "--cert": "cert_cert", "--key": "cert_key"}
 	for _, flag := range s.ctlFlags {
 		name, file, _ := strings.Cut(flag, "=")
 		client[parameters[name]] = file
 	}
 	settings, err := json.Marshal(map[string]any{
-		"client": client, "prefix": l.prefix, "leases": leasesPerMember, "ttl": leaseTTL.Seconds(), "reopenDelay": reopenDelay.Seconds(),
+		"client": client, "prefix": prefix, "leases": leasesPerMember, "ttl": leaseTTL.Seconds(), "reopenDelay": reopenDelay.Seconds(),
 	})
-	testkit.Must(l.t, err)
+	testkit.Must(s.t, err)
 
-	cmd := exec.CommandContext(l.t.Context(), debianPython, "testdata/client.py", string(settings))
+	cmd := exec.CommandContext(s.t.Context(), debianPython, "testdata/client.py", string(settings))
 	cmd.Env, cmd.Stderr = []string{}, os.Stderr // gRPC would use a proxy from the environment
 	input, err := cmd.StdinPipe()
-	testkit.Must(l.t, err)
+	testkit.Must(s.t, err)
 	output, err := cmd.StdoutPipe()
-	testkit.Must(l.t, err)
-	testkit.Must(l.t, cmd.Start())
+	testkit.Must(s.t, err)
+	testkit.Must(s.t, cmd.Start())
 
-	p, ready := &pythonClient{input: json.NewEncoder(input)}, make(chan bool, 1)
-	l.call, l.history.watches = p.call, []watch{{origin: origin.Name}}
+	p := &pythonClient{ready: make(chan bool, 1), input: json.NewEncoder(input)}
 	s.background.Go(func() {
 		defer cmd.Wait()
-		defer close(ready)
-		p.receive(json.NewDecoder(output), l, ready)
+		defer close(p.ready)
+		p.receive(json.NewDecoder(output), streams)
 	})
-	if !<-ready {
-		l.t.Fatal("the Python client has exited; it needs the package python3-etcd3")
-	}
+	return p
 }
 
 // receive handles the reports of the process until it exits.
-func (p *pythonClient) receive(output *json.Decoder, l *load, ready chan<- bool) {
+func (p *pythonClient) receive(output *json.Decoder, streams pythonStreams) {
 	for {
 		var report pythonReport
 		if output.Decode(&report) != nil {
@@ -75,17 +97,17 @@ func (p *pythonClient) receive(output *json.Decoder, l *load, ready chan<- bool)
 		}
 		switch report.Kind {
 		case "ready":
-			ready <- true
+			p.ready <- true
 		case "response":
 			p.mu.Lock()
 			p.responses[report.ID] <- report
 			p.mu.Unlock()
 		case "event":
-			l.recordEvent(0, report.Revision)
+			streams.event(report.Revision)
 		case "watch ended":
-			l.recordWatchEnd()
+			streams.watchEnded()
 		case "lease lost":
-			l.recordLeaseLoss(0)
+			streams.leaseLost()
 		}
 	}
 }

@@ -15,20 +15,21 @@ import (
 const defaultDuration = 20 * time.Second
 
 type scenario struct {
-	name       string
-	steps      string // which begin together, in this order; see testbed.MustParse
-	script     script // follows the steps; may be nil
-	expect     expectation
-	layout     testbed.Layout // if the script needs a volume
-	deadline   time.Duration  // of a request; 0: requestDeadline
-	duration   time.Duration  // 0: defaultDuration
-	minMembers int
-	mtu        int           // 0: hosts.EthernetMTU
-	roundTrip  time.Duration // between members, from their start
-	stable     bool          // in the group "stability"
-	noDoctor   bool          // there is no lasting state to diagnose
-	setups     setupFault    // if set, the clients of setups_test.go run too, with three members only
-	victim     int           // the role on which their connections start
+	name        string
+	steps       string // which begin together, in this order; see testbed.MustParse
+	script      script // follows the steps; may be nil
+	expect      expectation
+	layout      testbed.Layout // if the script needs a volume
+	deadline    time.Duration  // of a request; 0: requestDeadline
+	duration    time.Duration  // 0: defaultDuration
+	gracePeriod time.Duration  // from SIGTERM to SIGKILL; 0: a member must exit by itself
+	minMembers  int
+	mtu         int           // 0: hosts.EthernetMTU
+	roundTrip   time.Duration // between members, from their start
+	stable      bool          // in the group "stability"
+	noDoctor    bool          // there is no lasting state to diagnose
+	setups      setupFault    // if set, the clients of setups_test.go run too, with three members only
+	victim      int           // the role on which their connections start
 }
 
 func (sc scenario) String() string { return sc.name }

@@ -23,6 +23,8 @@ import (
 // normalSync is the speed of a healthy disk.
 const normalSync = 2 * time.Millisecond
 
+const rootPassword = "availability"
+
 // The roles at the start of the fault, as numbers in steps and positions in system.Members.
 // Only the scenarios with setups have an observer, and only on QuorumKV.
 const leader, follower, observer = 0, 1, 3
@@ -32,8 +34,10 @@ type system struct {
 	*testbed.Testbed
 	t            *testing.T
 	voterCount   int
+	secure       bool            // with mTLS and authentication
 	clientConfig clientv3.Config // of the load
 	rootTLS      *tls.Config     // of all other clients
+	gatewayTLS   *tls.Config
 	ctlFlags     []string
 	background   sync.WaitGroup // goroutines that end with t.Context
 
@@ -45,7 +49,7 @@ type system struct {
 }
 
 func startSystem(t *testing.T, program cluster.Program, r *row) *system {
-	s := &system{t: t, voterCount: r.members}
+	s := &system{t: t, voterCount: r.members, secure: *secure}
 	s.layOut(program, r.scenario)
 	if r.prepare != nil {
 		r.prepare(s, program)
@@ -60,7 +64,7 @@ func startSystem(t *testing.T, program cluster.Program, r *row) *system {
 	if *keepAlive {
 		s.clientConfig.DialKeepAliveTime, s.clientConfig.DialKeepAliveTimeout = 10*time.Second, 2*time.Second
 	}
-	if *secure {
+	if s.secure {
 		s.enableAuth()
 	}
 	s.awaitServing()
@@ -70,15 +74,15 @@ func startSystem(t *testing.T, program cluster.Program, r *row) *system {
 func (s *system) layOut(program cluster.Program, sc scenario) {
 	config := testbed.Config{
 		Plan:    testbed.Plan{Members: s.voterCount, Steps: testbed.MustParse(sc.steps)},
-		Cluster: cluster.Config{Program: program, Secure: *secure},
-		MTU:     sc.mtu, DNS: true, NormalSync: normalSync, Layout: sc.layout, LogDir: emptyLogDir(s.t),
+		Cluster: cluster.Config{Program: program, Secure: s.secure, InMemory: sc.layout == testbed.MachineDisk},
+		MTU:     sc.mtu, DNS: true, NormalSync: normalSync, Layout: sc.layout, GracePeriod: sc.gracePeriod, LogDir: emptyLogDir(s.t),
 	}
 	testkit.Must(s.t, config.Plan.Validate())
 	var ca *mtls.CA
-	if *secure {
+	if s.secure {
 		ca = mtls.NewCA(s.t)
 		s.rootTLS, s.ctlFlags = ca.Client("root")
-		config.Cluster.TLS = s.rootTLS
+		config.Cluster.TLS, s.gatewayTLS = s.rootTLS, ca.Nameless()
 		s.clientConfig.TLS, _ = ca.Client("application") // no user has this name, so the load needs a password too
 	}
 	s.Testbed = testbed.New(s.t, config)
@@ -90,7 +94,7 @@ func (s *system) layOut(program cluster.Program, sc scenario) {
 		if withSetups {
 			m.Set(haproxy.MemberFlag(s.t, m.Host.IP))
 		}
-		if *secure {
+		if s.secure {
 			m.Set(ca.MemberFlags(m.Name, m.Host.Name, s.sharedName())...)
 		}
 		if !program.IsEtcd() {
@@ -116,7 +120,7 @@ func (s *system) sharedName() string {
 func (s *system) enableAuth() {
 	ctx, cancel := context.WithTimeout(s.t.Context(), testkit.Timeout)
 	defer cancel()
-	s.clientConfig.Username, s.clientConfig.Password = "root", "availability"
+	s.clientConfig.Username, s.clientConfig.Password = "root", rootPassword
 	client := s.Cluster.Client(0)
 	_, err := client.UserAdd(ctx, "root", s.clientConfig.Password)
 	testkit.Must(s.t, err)

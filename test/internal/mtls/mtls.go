@@ -2,8 +2,11 @@
 package mtls
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"testing"
 
 	"github.com/quorumkv/quorumkv/internal/certs/issue"
@@ -15,6 +18,7 @@ type CA struct {
 	t      testing.TB
 	folder issue.Folder
 	roots  *x509.CertPool
+	root   issue.Issued
 }
 
 // NewCA creates a CA in a temporary directory.
@@ -23,6 +27,7 @@ func NewCA(t testing.TB) *CA {
 	root, err := ca.folder.Init()
 	testkit.Must(t, err)
 	ca.roots.AddCert(root.Cert)
+	ca.root = root
 	return ca
 }
 
@@ -34,6 +39,21 @@ func (ca *CA) Client(user string) (*tls.Config, []string) {
 	testkit.Must(ca.t, err)
 	return &tls.Config{RootCAs: ca.roots, Certificates: []tls.Certificate{certificate}},
 		[]string{"--cacert=" + ca.folder.CAFile(), "--cert=" + client.CertFile, "--key=" + client.KeyFile}
+}
+
+// Nameless issues a client certificate without a common name, which is the only kind that etcd's gateway accepts with authentication.
+func (ca *CA) Nameless() *tls.Config {
+	signer, err := tls.LoadX509KeyPair(ca.root.CertFile, ca.root.KeyFile)
+	testkit.Must(ca.t, err)
+	public, key, err := ed25519.GenerateKey(nil)
+	testkit.Must(ca.t, err)
+	template := &x509.Certificate{
+		Subject: pkix.Name{Organization: []string{"gateway clients"}}, NotBefore: ca.root.Cert.NotBefore, NotAfter: ca.root.Cert.NotAfter,
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, ca.root.Cert, public, signer.PrivateKey)
+	testkit.Must(ca.t, err)
+	return &tls.Config{RootCAs: ca.roots, Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
 }
 
 // MemberFlags issues a member's certificate, and returns the server flags that use it and make logins cheap.

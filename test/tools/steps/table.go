@@ -90,6 +90,8 @@ var table = []suite{
 	{name: "verdicts-quick", gate: "ci", minutes: 1, what: "four plans of verdicts", needs: "namespaces haproxy", script: `
 		programs etcd etcdutl
 		go test -C test -timeout 20m -parallel 8 -v -run '^TestVerdicts$' ./faults/verdicts -seeds=3,9 -plans=restore,partition-ends-early`},
+	{name: "never-worse-quick", gate: "ci", minutes: 2, what: "two events of never-worse", needs: "namespaces haproxy python3-etcd3",
+		script: `programs etcd; go test -C test/bench/availability -timeout 20m -run '^TestNeverWorseThanEtcd$' -events=long-catch-up,isolated-follower "$@"`},
 	{name: "drills-docker", gate: "ci", minutes: 1, what: "the container image, and the split-brain drill in containers", needs: "docker compose",
 		script: `test/e2e/drills/containers/docker.sh`},
 
@@ -194,7 +196,10 @@ var table = []suite{
 	// Without a package argument, go test prints the tables as they are written.
 	{name: "availability", gate: "release", minutes: 30, what: "what a client experiences during faults, against etcd", needs: "namespaces haproxy python3-etcd3 history", script: `
 		programs etcd e3aa914e $OLD; use_commit $COMMIT
-		go test -C test/bench/availability -timeout 0 -skip '^Test(Placement|LinkBetweenSites|Departures)$' ${PARALLEL:+-rows=$PARALLEL} ${OLD:+-old=$OLD} "$@"`},
+		go test -C test/bench/availability -timeout 0 -skip '^Test(Placement|LinkBetweenSites|Departures|NeverWorseThanEtcd)$' ${PARALLEL:+-rows=$PARALLEL} ${OLD:+-old=$OLD} "$@"`},
+	{name: "never-worse", gate: "release", minutes: 25, what: "that no kind of client does worse than on etcd, in any event", needs: "namespaces haproxy python3-etcd3", script: `
+		programs etcd etcdutl; use_commit $COMMIT
+		go test -C test/bench/availability -timeout 90m -run '^TestNeverWorseThanEtcd$' "$@"`},
 	{name: "availability-mixed", gate: "release", minutes: 15, what: "availability with mTLS, authentication and one member of 0.1.0", needs: "namespaces haproxy python3-etcd3 history", script: `
 		programs etcd e3aa914e; use_commit $COMMIT
 		go test -C test/bench/availability -timeout 0 -run '^TestAvailability$' -members=3 -secure -mixed=1 -systems=quorumkv "$@"`},

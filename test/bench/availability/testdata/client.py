@@ -35,6 +35,15 @@ def send(request):
         report("response", id=request["id"], error=type(error).__name__)
 
 
+def grant():
+    """Waits for a cluster that has not started yet."""
+    while True:
+        try:
+            return client.lease(settings["ttl"])
+        except Exception:
+            time.sleep(settings["reopenDelay"])
+
+
 def hold(lease):
     """Renews a lease on the schedule of etcd's Go client."""
     pause = lease.ttl / 3
@@ -53,7 +62,7 @@ def watch():
     last = 0
     while True:
         try:
-            events, _ = client.watch_prefix(settings["prefix"], start_revision=last + 1)
+            events, _ = client.watch_prefix(settings["prefix"], start_revision=last + 1 if last else None)
             for event in events:
                 last = event.mod_revision
                 report("event", revision=last)
@@ -63,11 +72,15 @@ def watch():
         time.sleep(settings["reopenDelay"])
 
 
+def acquire():
+    for _ in range(settings["leases"]):
+        spawn(hold, grant())
+        time.sleep(settings["ttl"] / 3 / settings["leases"])
+    report("ready")
+
+
 spawn(watch)
-for _ in range(settings["leases"]):
-    spawn(hold, client.lease(settings["ttl"]))
-    time.sleep(settings["ttl"] / 3 / settings["leases"])
-report("ready")
+spawn(acquire)
 for line in sys.stdin:
     spawn(send, json.loads(line))
 os._exit(0)
