@@ -3,6 +3,7 @@ package availability
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -149,6 +150,22 @@ func startNewSessions(c *client) {
 		return nil
 	}
 	c.run("sessions", func(a *activity) { a.openLoop(500*time.Millisecond, 2*requestDeadline, open) })
+}
+
+// startDiscoverers starts clients whose first call replaces their endpoints with the member list. They wait for a cluster that is starting.
+func startDiscoverers(c *client) {
+	discover := func(ctx context.Context) error {
+		etcd, err := clientv3.New(clientv3.Config{Endpoints: c.Cluster.Endpoints(), TLS: c.rootTLS, Logger: zap.NewNop()})
+		if err != nil {
+			return err
+		}
+		defer etcd.Close()
+		if err = etcd.Sync(ctx); err == nil && len(etcd.Endpoints()) == 0 {
+			err = errors.New("no member has a client URL, so the client has no endpoint left")
+		}
+		return err
+	}
+	c.run("Sync", func(a *activity) { a.openLoop(time.Second, patientDeadline, discover) })
 }
 
 func startPatientClient(c *client) {

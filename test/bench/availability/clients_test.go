@@ -25,6 +25,7 @@ var clientKinds = []struct {
 	{"go-lists-beside-calls", startListsBesideCalls},
 	{"go-password", startPasswordUser},
 	{"go-new-sessions", startNewSessions},
+	{"go-sync", startDiscoverers},
 	{"go-one-endpoint", startPatientClient},
 	{"grpc-round-robin", startRoundRobin},
 	{"python", startDirectPython},
