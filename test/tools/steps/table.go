@@ -91,7 +91,7 @@ var table = []suite{
 		programs etcd etcdutl
 		go test -C test -timeout 20m -parallel 8 -v -run '^TestVerdicts$' ./faults/verdicts -seeds=3,9 -plans=restore,partition-ends-early`},
 	{name: "never-worse-quick", gate: "ci", minutes: 2, what: "two events of never-worse", needs: "namespaces haproxy python3-etcd3",
-		script: `programs etcd; go test -C test/bench/availability -timeout 20m -run '^TestNeverWorseThanEtcd$' -events=long-catch-up,isolated-follower "$@"`},
+		script: `programs etcd; go test -C test/bench/availability -timeout 20m -run '^TestNeverWorseThanEtcd$' -events=isolated-follower,paused-member "$@"`},
 	{name: "drills-docker", gate: "ci", minutes: 1, what: "the container image, and the split-brain drill in containers", needs: "docker compose",
 		script: `test/e2e/drills/containers/docker.sh`},
 
