@@ -113,12 +113,14 @@ func (g *clientGroup) isHealed() bool { return g.unhealed.Err() != nil }
 // awaitHealed also returns if the test is aborted.
 func (g *clientGroup) awaitHealed() { <-g.unhealed.Done() }
 
-// beginEvent discards what has happened on the healthy cluster.
+// beginEvent discards what has happened on the healthy cluster. A lease that is already lost still counts, because it cannot be lost again.
 func (g *clientGroup) beginEvent(end time.Time) {
 	g.eventEnd.Store(&end)
 	for _, c := range g.clients {
 		c.mu.Lock()
+		lost, first := c.tally.counts[lostLease], c.tally.first[lostLease]
 		c.tally = tally{}
+		c.tally.counts[lostLease], c.tally.first[lostLease] = lost, first
 		c.mu.Unlock()
 	}
 }
