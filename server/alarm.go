@@ -13,22 +13,7 @@ import (
 // hand one may be cleared that nobody takes back, or writes be stopped, with an alarm that is no member's.
 func (m *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if r.Action == pb.AlarmRequest_GET {
-		// etcd sends this request through the Raft log, so it is how `endpoint health` finds out whether writes work.
-		if err := m.gate.Condition().Stuck; err != nil {
-			return nil, err
-		}
-		v, err := m.view(ctx, false)
-		if err != nil {
-			return nil, rpc.ToStatus(err)
-		}
-		alarms := v.AlarmsOf(r.Alarm)
-		if r.Alarm == pb.AlarmType_NONE || r.Alarm == pb.AlarmType_NOSPACE {
-			alarms = m.health.WithQuotaAlarm(alarms)
-		}
-		return &pb.AlarmResponse{
-			Header: m.header.Fill(&pb.ResponseHeader{Revision: v.KV.Revision()}),
-			Alarms: apply.AlarmMembers(alarms),
-		}, nil
+		return m.listAlarms(ctx, r)
 	}
 	resp, err := m.propose(ctx, &pb.InternalRaftRequest{Alarm: r}, nil)
 	if err != nil {
@@ -36,4 +21,21 @@ func (m *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.
 	}
 	resp.Alarm.Header = m.header.Fill(resp.Alarm.Header)
 	return resp.Alarm, nil
+}
+
+// listAlarms commits an entry that changes nothing, as etcd does, because that is how `endpoint health` finds out whether writes work.
+// A cluster that is out of space may not be able to commit, and its operator needs the list most, so it responds without the entry.
+func (m *maintenanceServer) listAlarms(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
+	v, err := m.view(ctx, false)
+	if err == nil && len(v.AlarmsOf(pb.AlarmType_NOSPACE)) == 0 {
+		_, err = m.propose(ctx, &pb.InternalRaftRequest{Alarm: r}, nil)
+	}
+	if err != nil {
+		return nil, rpc.ToStatus(err)
+	}
+	alarms := v.AlarmsOf(r.Alarm)
+	if r.Alarm == pb.AlarmType_NONE || r.Alarm == pb.AlarmType_NOSPACE {
+		alarms = m.health.WithQuotaAlarm(alarms)
+	}
+	return &pb.AlarmResponse{Header: m.header.Fill(&pb.ResponseHeader{Revision: v.KV.Revision()}), Alarms: apply.AlarmMembers(alarms)}, nil
 }

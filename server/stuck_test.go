@@ -1,12 +1,15 @@
 package server
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -27,8 +30,21 @@ func TestChecksFailWhileWritesAreStuck(t *testing.T) {
 				t.Errorf("%v: %s returns %d %s", obstacle, path, w.Code, w.Body)
 			}
 		}
-		if _, err := pb.NewMaintenanceClient(e.dial(t)).Alarm(testContext(t), &pb.AlarmRequest{}); (err == nil) != serves {
-			t.Errorf("%v: the alarm list, which `endpoint health` requests, ends with %v", obstacle, err)
-		}
+	}
+}
+
+// `endpoint health` requests the alarm list. No earlier write has met the fault, so the member does not know of it.
+func TestAlarmListFailsIfNothingCommits(t *testing.T) {
+	n := &timingOutNode{soloNode: newSoloNode(t)}
+	maintenance := pb.NewMaintenanceClient(serve(t, n, testConfig()).dial(t))
+	if _, err := maintenance.Alarm(testContext(t), &pb.AlarmRequest{}); !errors.Is(rpctypes.Error(err), rpctypes.ErrTimeout) {
+		t.Errorf("the alarm list ends with %v", err)
+	}
+
+	raise := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE}
+	_, err := n.soloNode.Propose(testContext(t), &pb.InternalRaftRequest{Alarm: raise})
+	testkit.Must(t, err)
+	if list, err := maintenance.Alarm(testContext(t), &pb.AlarmRequest{}); len(list.GetAlarms()) != 1 {
+		t.Errorf("on a full disk, the alarm list is %v, %v", list, err)
 	}
 }
