@@ -23,10 +23,10 @@ func outputOf(command, endpoints string) (output string, code int) {
 	return stdout.String() + stderr.String(), code
 }
 
-func TestDoctorNamesUncheckedEndpoints(t *testing.T) {
+func TestDoctorReportsSilentEndpoints(t *testing.T) {
 	t.Parallel()
 	dead := fakeserver.DeadAddress(t)
-	if output, code := outputOf("doctor", fakeserver.Start(t).Address+","+dead); code != 0 || !strings.Contains(output, "No report arrived from "+dead) {
+	if output, code := outputOf("doctor", fakeserver.Start(t).Address+","+dead); code != 3 || !strings.Contains(output, "[endpoint-down] The connection to "+dead) {
 		t.Errorf("exit code %d:\n%s", code, output)
 	}
 }

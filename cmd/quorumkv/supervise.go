@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
@@ -111,8 +112,9 @@ func (s *supervisor) watch(stop context.Context) error {
 					return err
 				}
 			default:
+				restarted := s.Responding(stop, slices.Collect(maps.Keys(down))...) // by the user, in another terminal
 				down[e.Node] = true
-				s.reportDeath(e, len(s.Nodes())-len(down))
+				s.reportDeath(e, len(s.Nodes())-len(down)+restarted)
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/fault"
+	"github.com/quorumkv/quorumkv/internal/judge/survey"
 )
 
 // askLimit is how long a member may take to respond.
@@ -124,22 +125,23 @@ func (r *run) leftovers(ctx context.Context) error {
 func (r *run) healthy(ctx context.Context) error {
 	var versions []string
 	var learners []int
-	var leader, cluster uint64
-	var follows string
+	result := r.judge(ctx, survey.Questions{Status: true})
+	first := result.Witnesses[0]
 	for i, m := range r.members {
-		s, err := r.status(ctx, i)
-		if err != nil {
-			return unhealthy(m, err)
-		}
+		w := result.Witnesses[i]
+		s := w.Status
+		split, isOutlier := result.Split.Outlier(w.Endpoint)
 		switch {
+		case w.StatusErr != nil:
+			return unhealthy(m, w.StatusErr)
+		case isOutlier:
+			return unhealthy(m, errors.New(split))
 		case len(s.Errors) > 0:
 			return unhealthy(m, errors.New(strings.Join(s.Errors, "; ")))
 		case s.Leader == 0:
 			return unhealthy(m, leaderError("the member has no leader"))
-		case i > 0 && s.Leader != leader:
-			return unhealthy(m, leaderError(fmt.Sprintf("its leader is %x, but the leader of %s is %x", s.Leader, follows, leader)))
-		case i > 0 && s.Header.ClusterId != cluster:
-			return unhealthy(m, fmt.Errorf("it belongs to cluster %x, and %s to %x", s.Header.ClusterId, follows, cluster))
+		case result.Split == nil && s.Leader != first.Status.Leader:
+			return unhealthy(m, leaderError(fmt.Sprintf("its leader is %x, but the leader of %s is %x", s.Leader, r.name(0), first.Status.Leader)))
 		case s.Header.MemberId != m.ID:
 			return fmt.Errorf("%s leads to member %x instead of %s (%x): give --endpoints the members' own addresses, without a load balancer",
 				m.Endpoint, s.Header.MemberId, m.Name, m.ID)
@@ -148,9 +150,8 @@ func (r *run) healthy(ctx context.Context) error {
 		if s.IsLearner {
 			learners = append(learners, i)
 		}
-		leader, cluster, follows = s.Leader, s.Header.ClusterId, m.Name
 	}
-	r.versions, r.learners, r.clusterID = versions, learners, cluster
+	r.versions, r.learners, r.clusterID = versions, learners, first.Cluster()
 	for i := range r.members {
 		if _, err := r.ask(ctx, i); err != nil {
 			return err

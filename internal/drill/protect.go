@@ -8,11 +8,12 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/judge/survey"
 	"github.com/quorumkv/quorumkv/internal/tolerance"
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 )
 
 const (
@@ -71,32 +72,23 @@ func (r *run) tolerates(ctx context.Context, groups ...[]int) error {
 // eachVoter returns groups of one. Leadership can move at any time, so every voter is a possible target of a round.
 func (r *run) eachVoter() [][]int { return slices.Collect(slices.Chunk(r.voters(), 1)) }
 
-// objection judges the leader's report. An older release reports no links, so it then continues with the other members.
+// objection applies the check of `quorumctl status --can-stop` to each group.
 func (r *run) objection(ctx context.Context, groups [][]int) error {
 	if r.etcd {
 		return r.healthy(ctx)
 	}
-	s, _ := r.status(ctx, 0) // without a known leader, any order will do
-	leader := max(0, slices.IndexFunc(r.members, func(m Member) bool { return m.ID == s.GetLeader() }))
-	for _, i := range append([]int{leader}, r.others(leader)...) {
-		report, err := r.diagnose(ctx, i, r.askTimeout())
-		if status.Code(err) == codes.Unimplemented && len(r.older) < len(r.members) {
-			continue // a build before 0.1.0, which the other reports cover
+	result := r.judge(ctx, survey.Questions{Report: &diagrpc.DiagnoseRequest{Quick: true}})
+	if result.Report == nil {
+		w := result.Witnesses[0]
+		return fmt.Errorf("the cluster may not tolerate a fault: no status from %s: %s", r.name(0), status.Convert(cmp.Or(w.StatusErr, w.ReportErr)).Message())
+	}
+	for _, group := range groups {
+		var ids []string
+		for _, member := range group {
+			ids = append(ids, display.ID(r.members[member].ID))
 		}
-		if err != nil {
-			return fmt.Errorf("the cluster may not tolerate a fault: no status from %s: %s", r.name(i), status.Convert(err).Message())
-		}
-		for _, group := range groups {
-			var ids []string
-			for _, member := range group {
-				ids = append(ids, display.ID(r.members[member].ID))
-			}
-			if result := tolerance.CanStop(report, ids...); result.Answer != tolerance.Yes {
-				return fmt.Errorf("the cluster may not tolerate a fault on %s: %s", display.List(r.some(group)), result.Reason)
-			}
-		}
-		if len(report.Status.Links) > 0 {
-			break
+		if answer := result.CanStop(ids...); answer.Answer != tolerance.Yes {
+			return fmt.Errorf("the cluster may not tolerate a fault on %s: %s", display.List(r.some(group)), answer.Reason)
 		}
 	}
 	return nil

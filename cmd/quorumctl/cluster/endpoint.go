@@ -18,6 +18,9 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
+	"github.com/quorumkv/quorumkv/internal/judge"
+	"github.com/quorumkv/quorumkv/internal/judge/survey"
 )
 
 func newEndpoint(run *program.Run) *cobra.Command {
@@ -34,8 +37,8 @@ func newEndpoint(run *program.Run) *cobra.Command {
 	return program.Group(cmd, newEndpointHealth(run, &cluster), newEndpointStatus(run, &cluster), newEndpointHashKV(run, &cluster))
 }
 
-// survey is one command to many endpoints.
-type survey struct {
+// endpointSet is the targets of one command.
+type endpointSet struct {
 	output.Endpoints
 	connection.Settings
 	targets []string
@@ -45,21 +48,24 @@ type survey struct {
 	others []string
 }
 
-func newSurvey(run *program.Run, cmd *cobra.Command, cluster *bool) (survey, error) {
+func newEndpointSet(run *program.Run, cmd *cobra.Command, args []string, cluster *bool) (endpointSet, error) {
+	if len(args) > 0 { // etcdctl ignores them too, so this is no error
+		run.Warnf("ignoring the arguments; to select endpoints, use --endpoints %s", shellword.Quote(strings.Join(args, ",")))
+	}
 	printer, set, err := connection.Prepare(run, cmd, output.NewEndpoints)
 	if err != nil {
-		return survey{}, err
+		return endpointSet{}, err
 	}
 	given := set.Spec.Endpoints
 	if len(given) == 0 {
-		return survey{}, connection.NoEndpoints()
+		return endpointSet{}, connection.NoEndpoints()
 	}
-	s := survey{Endpoints: printer, Settings: set, targets: given}
+	s := endpointSet{Endpoints: printer, Settings: set, targets: given}
 	if !*cluster {
 		return s, nil
 	}
 	if s.members, s.targets, err = s.clusterTargets(run.Stderr); err != nil {
-		return survey{}, err
+		return endpointSet{}, err
 	}
 	if len(given) > 1 {
 		s.others = slices.DeleteFunc(slices.Clone(given), func(ep string) bool {
@@ -69,10 +75,41 @@ func newSurvey(run *program.Run, cmd *cobra.Command, cluster *bool) (survey, err
 	return s, nil
 }
 
+// judge asks the targets and the other endpoints. The first witnesses are the targets.
+func (s endpointSet) judge(q survey.Questions) judge.Result {
+	all := slices.Concat(s.targets, s.others)
+	q.Status = q.Status || slices.ContainsFunc(all, func(endpoint string) bool { return endpoint != all[0] })
+	surveyor := s.Surveyor()
+	surveyor.Others, surveyor.OthersTimeout = s.others, s.briefly().CommandTimeout
+	return surveyor.Judge(context.Background(), s.targets, q)
+}
+
+// explain returns the failure of each target whose question has an error, and nil for the others.
+func (s endpointSet) explain(result judge.Result, errorOf func(judge.Witness) error) []*exit.Error {
+	failures := make([]*exit.Error, len(s.targets))
+	var probes sync.WaitGroup
+	for i, w := range result.Witnesses[:len(s.targets)] {
+		if w.ConnectErr != nil {
+			failures[i] = s.ExplainWitness(w, w.ConnectErr)
+		} else if err := errorOf(w); err != nil {
+			probes.Go(func() { failures[i] = s.ExplainWitness(w, err) })
+		}
+	}
+	probes.Wait()
+	return failures
+}
+
+// splitError is the error of a command that has found a split. hints are about the command's other failures.
+func splitError(split *judge.Split, hints []string) *exit.Error {
+	f := exit.Errorf(exit.Failure, "split cluster: %s", split).Hint("%s", split.Cause).Hint("%s", judge.Rejoin)
+	f.Hints = append(f.Hints, hints...)
+	return f
+}
+
 // briefTimeout limits the requests that a member serves without a quorum, and that a command can do without.
 const briefTimeout = 2 * time.Second
 
-func (s survey) briefly() connection.Settings {
+func (s endpointSet) briefly() connection.Settings {
 	set := s.Settings
 	set.CommandTimeout = min(set.CommandTimeout, briefTimeout)
 	return set
@@ -91,7 +128,7 @@ func clusterMembers(s connection.Settings) ([]*pb.Member, error) {
 }
 
 // clusterTargets returns the members and their client URLs. Without a quorum, when the members' status is needed most, it returns only URLs.
-func (s survey) clusterTargets(warnings io.Writer) (members []*pb.Member, urls []string, err error) {
+func (s endpointSet) clusterTargets(warnings io.Writer) (members []*pb.Member, urls []string, err error) {
 	members, err = clusterMembers(s.Settings)
 	var failed *exit.Error
 	if !errors.As(err, &failed) || failed.Code != exit.Failure {
@@ -123,7 +160,7 @@ func warnSkipped(w io.Writer, members []*pb.Member, targets []string, ids []uint
 
 // locallyListed merges the member lists that the endpoints return without a quorum. An endpoint whose member has never published a client
 // URL stands for itself.
-func (s survey) locallyListed() (urls []string) {
+func (s endpointSet) locallyListed() (urls []string) {
 	lists := make([][]string, len(s.Spec.Endpoints))
 	var queries sync.WaitGroup
 	for i, ep := range s.Spec.Endpoints {

@@ -25,8 +25,8 @@ Members with the same history have the same hash at the same revision.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	cmd.Flags().Int64Var(&rev, "rev", 0, "hash the history up to this revision (0: the latest)")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		s, err := newSurvey(run, cmd, cluster)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		s, err := newEndpointSet(run, cmd, args, cluster)
 		if err != nil {
 			return err
 		}

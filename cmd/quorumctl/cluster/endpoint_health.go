@@ -1,64 +1,51 @@
 package cluster
 
 import (
-	"context"
-	"errors"
-	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/cli/hints"
+	"github.com/quorumkv/quorumkv/internal/judge"
+	"github.com/quorumkv/quorumkv/internal/judge/survey"
 )
 
 func newEndpointHealth(run *program.Run, cluster *bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Check the health of each endpoint",
-		Long: `Check that each endpoint can serve a linearizable read, which requires a quorum, that its writes are not stuck, and
-that no alarm is active.
+		Long: `Check that each endpoint can serve a linearizable read and commit an entry, which both require a quorum, and that no
+alarm is active.
 
 All endpoints are checked in parallel. The exit code is 1 if an endpoint is unhealthy, or if the endpoints report
-two cluster IDs or two working leaders.`,
+two cluster IDs, two working leaders, or two processes with one member ID.`,
 		Example: `  quorumctl endpoint health
   quorumctl endpoint health --cluster -w table`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		s, err := newSurvey(run, cmd, cluster)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		s, err := newEndpointSet(run, cmd, args, cluster)
 		if err != nil {
 			return err
 		}
+		result := s.judge(survey.Questions{Read: true, Alarms: true})
+		split, failures := result.Split, s.explain(result, func(w judge.Witness) error { return w.Read.Err })
 		list := make([]output.Health, len(s.targets))
-		failures := make([]*exit.Error, len(s.targets))
 		ids := make([]uint64, len(s.targets))
-		seen := make([]observation, len(s.targets))
-		compare := len(s.others) > 0 || slices.ContainsFunc(s.targets, func(ep string) bool { return ep != s.targets[0] })
-		var checks sync.WaitGroup
-		for i, ep := range s.targets {
-			checks.Go(func() { list[i], ids[i], failures[i] = health(s.Settings, ep) })
-			if compare {
-				checks.Go(func() { seen[i] = observeOne(s.Settings, ep, statusOf) })
-			}
+		for i, w := range result.Witnesses[:len(s.targets)] {
+			list[i], ids[i] = healthRow(w, failures[i]), w.Alarms.GetHeader().GetMemberId()
 		}
-		checks.Wait()
 		warnSkipped(run.Stderr, s.members, s.targets, ids)
-		split := s.findSplit(seen)
 
 		unhealthy := exit.Errorf(exit.Failure, "unhealthy cluster")
 		sick := false
 		for i, f := range failures {
-			if problem, ok := split.outlier(s.targets[i]); ok {
+			if problem, ok := split.Outlier(s.targets[i]); ok {
 				list[i].Healthy, list[i].Error = false, problem // this also explains a failed read
 				continue
 			}
@@ -81,7 +68,7 @@ two cluster IDs or two working leaders.`,
 		switch {
 		case split != nil:
 			run.Stdout.Flush()
-			return split.report(unhealthy.Hints)
+			return splitError(split, unhealthy.Hints)
 		case sick:
 			run.Stdout.Flush()
 			return unhealthy
@@ -91,40 +78,25 @@ two cluster IDs or two working leaders.`,
 	return cmd
 }
 
-// linearizableRead reads some key through consensus. To be denied permission is a success: the response went through consensus.
-func linearizableRead(ctx context.Context, c *connection.Session) error {
-	if _, err := c.Get(ctx, "health"); !errors.Is(err, rpctypes.ErrPermissionDenied) {
-		return err
+func healthRow(w judge.Witness, failure *exit.Error) output.Health {
+	h := output.Health{Endpoint: w.Endpoint}
+	if w.Read != nil {
+		h.Took = w.Read.Took.String()
 	}
-	return nil
-}
-
-// health checks that an endpoint serves linearizable reads and has no alarms. It also returns the ID of the member that responded.
-func health(s connection.Settings, endpoint string) (h output.Health, id uint64, f *exit.Error) {
-	h.Endpoint = endpoint
-	f = ask(s, endpoint, func(ctx context.Context, c *connection.Session) error {
-		start := time.Now()
-		err := linearizableRead(ctx, c)
-		h.Took = time.Since(start).String()
-		if err != nil {
-			return err
-		}
-		list, err := c.AlarmList(ctx)
-		h.Error, id = alarms(list, err), (*pb.AlarmResponse)(list).GetHeader().GetMemberId()
-		h.Healthy = h.Error == ""
-		return nil
-	})
-	if f != nil {
-		h.Error = f.Err.Error()
+	if failure != nil {
+		h.Error = failure.Err.Error()
+	} else {
+		h.Error = alarms(w.Alarms, w.AlarmsErr)
 	}
-	return h, id, f
+	h.Healthy = h.Error == ""
+	return h
 }
 
 // noAlarmList is etcdctl's text for an endpoint that cannot commit: such a member does not list its alarms.
 const noAlarmList = "Unable to fetch the alarm list"
 
 // alarms says in etcdctl's words what is wrong, or nothing.
-func alarms(r *clientv3.AlarmResponse, err error) string {
+func alarms(r *pb.AlarmResponse, err error) string {
 	if err != nil {
 		return noAlarmList
 	}

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/fakeserver"
+	"github.com/quorumkv/quorumkv/internal/judge"
 )
 
 // When a request to several endpoints gets no answer, those that answer one of their own are not blamed.
@@ -63,7 +64,7 @@ func TestOnlyTheSilentAreBlamed(t *testing.T) {
 
 func TestHeadlessIsCutOff(t *testing.T) {
 	f := fakeserver.Start(t)
-	r := reach{endpoints: []string{f.Address}, condition: func(context.Context, string) (condition, string) { return headless, "" }}
+	r := reach{endpoints: []string{f.Address}, condition: func(context.Context, string) (judge.Condition, string) { return judge.Leaderless, "" }}
 	want := []string{f.Address + " responds, but has no leader: it is partitioned from the other members, or quorum is lost. " +
 		"See `quorumctl endpoint status --cluster -w table`"}
 	if got := r.explain(); !slices.Equal(got, want) {

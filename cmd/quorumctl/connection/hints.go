@@ -89,6 +89,8 @@ func hints(err error, r reach) []string {
 		}
 	}
 	switch {
+	case strings.Contains(err.Error(), rpctypes.ErrorDesc(rpctypes.ErrGRPCTimeoutWaitAppliedIndex)):
+		return r.explain()
 	case needsTLS(err):
 		return []string{"pass the server's CA certificate with --cacert and, if the server requires mTLS, a client certificate with " +
 			"--cert and --key"}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/connectivity"
+
+	"github.com/quorumkv/quorumkv/internal/judge"
 )
 
 const (
@@ -47,7 +49,7 @@ func (r reach) failures(ctx context.Context) (lines []string) {
 	for _, endpoint := range r.endpoints {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		if err := r.probe(ctx, endpoint); err != nil {
-			lines = append(lines, r.line(endpoint, err, mute))
+			lines = append(lines, r.line(endpoint, err, judge.Silent))
 		}
 		cancel()
 	}

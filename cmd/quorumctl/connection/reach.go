@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/quorumkv/quorumkv/internal/judge"
 )
 
 // probeTimeout bounds the look at the endpoints after a request got no answer: enough for a distant machine, little
@@ -26,13 +28,13 @@ type reach struct {
 	limit     string // the flag that set waited
 	login     bool   // the request was a password login
 
-	condition func(ctx context.Context, endpoint string) (_ condition, reason string) // nil to knock only
+	condition func(ctx context.Context, endpoint string) (_ judge.Condition, reason string) // nil to knock only
 }
 
 // explain returns one line for each endpoint that does not answer, in their order, and one for all that do.
 func (r reach) explain() []string {
 	lines := make([]string, len(r.endpoints))
-	conditions := make([]condition, len(r.endpoints))
+	conditions := make([]judge.Condition, len(r.endpoints))
 	var probes sync.WaitGroup
 	for i, ep := range r.endpoints {
 		probes.Go(func() {
@@ -67,18 +69,20 @@ func networkAddress(endpoint string) (network, address string) {
 }
 
 // line says what is wrong with an endpoint: err came of its probe. It is empty for one that answers.
-func (r reach) line(endpoint string, err error, c condition) string {
+func (r reach) line(endpoint string, err error, c judge.Condition) string {
 	var dns *net.DNSError
 	var address *net.AddrError
 	var handshake *handshakeError
 	var plain *plainError
 	switch {
-	case c == answers:
+	case c == judge.Serving:
 		return ""
-	case c == headless:
+	case c == judge.Rebuilding:
+		return endpoint + " is rebuilding its data, and serves no clients until it has finished. Another endpoint may work"
+	case c == judge.Leaderless:
 		return endpoint + " responds, but has no leader: it is partitioned from the other members, or quorum is lost. See `quorumctl " +
 			"endpoint status --cluster -w table`"
-	case c == catchingUp:
+	case c == judge.CatchingUp:
 		return endpoint + " has started and is still catching up, so it serves no clients yet. Use another endpoint, or try again later"
 	case err == nil && r.login:
 		return fmt.Sprintf("%s accepts connections, but the login timed out after %v (%s). A password login needs a quorum. The HTTP "+

@@ -11,6 +11,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/quorumkv/quorumkv/internal/judge"
 )
 
 func TestReachLine(t *testing.T) {
@@ -32,7 +34,7 @@ func TestReachLine(t *testing.T) {
 		{"10.0.0.7:2379", nil, []string{"no response within 5s (--command-timeout)"}},
 	} {
 		r := reach{waited: 5 * time.Second, limit: "--command-timeout"}
-		line := r.line(c.endpoint, c.probe, mute)
+		line := r.line(c.endpoint, c.probe, judge.Silent)
 		for _, part := range append(c.want, c.endpoint) {
 			if !strings.Contains(line, part) {
 				t.Errorf("%s, %v: %q lacks %q", c.endpoint, c.probe, line, part)
@@ -54,7 +56,7 @@ func TestNetworkAddress(t *testing.T) {
 }
 
 func TestHintsDoNotBlameAHungMember(t *testing.T) {
-	if line := (reach{login: true}).line("10.0.0.7:2379", nil, mute); !strings.Contains(line, "login needs a quorum") {
+	if line := (reach{login: true}).line("10.0.0.7:2379", nil, judge.Silent); !strings.Contains(line, "login needs a quorum") {
 		t.Errorf("after a login without a response: %s", line)
 	}
 	if got := hints(status.Error(codes.Unavailable, "too many connections"), reach{}); len(got) != 1 || !strings.Contains(got[0], "idle clients") {

@@ -15,6 +15,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/judge"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 )
 
@@ -82,10 +83,10 @@ func (s Settings) Open(endpoints []string, more ...grpc.DialOption) (*Session, *
 		f := &exit.Error{Code: exit.BadConnection, Err: err}
 		r := reach{endpoints: endpoints, tls: secure, waited: s.Spec.DialTimeout, limit: "--dial-timeout", login: config.Username != ""}
 		if r.login { // only a member's own reason says more than the hint about logins
-			r.condition = func(ctx context.Context, endpoint string) (condition, string) {
+			r.condition = func(ctx context.Context, endpoint string) (judge.Condition, string) {
 				c, reason := s.condition(ctx, endpoint)
-				if c != catchingUp {
-					c = mute
+				if c != judge.CatchingUp && c != judge.Rebuilding {
+					c = judge.Silent
 				}
 				return c, reason
 			}
@@ -115,7 +116,8 @@ func (s *Session) ExplainWrite(err error) *exit.Error {
 	return f
 }
 
-func (s *Session) reach() reach {
-	return reach{endpoints: s.Endpoints(), tls: s.tls,
-		waited: s.Settings.CommandTimeout, limit: "--command-timeout", condition: s.Settings.condition}
+func (s *Session) reach() reach { return s.Settings.reach(s.Endpoints(), s.tls) }
+
+func (s Settings) reach(endpoints []string, secure security) reach {
+	return reach{endpoints: endpoints, tls: secure, waited: s.CommandTimeout, limit: "--command-timeout", condition: s.condition}
 }

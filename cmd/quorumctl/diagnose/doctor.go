@@ -51,10 +51,11 @@ could not be saved.`,
 		if err != nil {
 			return err
 		}
-		report, err := checkup.Run(set, cmd.Name(), diagrpc.DiagnoseRequest{Details: bundle != ""})
+		result, err := checkup.Run(set, cmd.Name(), diagrpc.DiagnoseRequest{Details: bundle != ""})
 		if err != nil {
 			return err
 		}
+		report := result.Report
 		printed := *report
 		printed.Details = nil
 		if !quiet || hasProblems(report) {

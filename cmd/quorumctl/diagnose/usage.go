@@ -74,9 +74,9 @@ func runUsage(run *program.Run, cmd *cobra.Command, request *diagrpc.UsageReques
 	defer cancel()
 	r, err := diagrpc.Usage(ctx, s.ActiveConnection(), request, grpc.WaitForReady(true))
 	if status.Code(err) == codes.PermissionDenied {
-		return checkup.Explain(s, cmd.Name(), err).Hint("pass a prefix that this user may read completely: quorumctl usage PREFIX")
+		return checkup.Explain(s.Explain, cmd.Name(), err).Hint("pass a prefix that this user may read completely: quorumctl usage PREFIX")
 	} else if err != nil {
-		return checkup.Explain(s, cmd.Name(), err)
+		return checkup.Explain(s.Explain, cmd.Name(), err)
 	}
 	return printer.Print(r, func(w io.Writer) { writeUsage(w, r) })
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/judge"
 	"github.com/quorumkv/quorumkv/internal/tolerance"
-	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
@@ -31,13 +31,13 @@ type stopCheck struct {
 	Reason  string           `json:"reason"`
 }
 
-func checkStop(check func(quick bool) (*diagrpc.Report, error), name string) (stopCheck, error) {
+func checkStop(check func(quick bool) (judge.Result, error), name string) (stopCheck, error) {
 	for start, quick := time.Now(), true; ; quick = false {
-		report, err := check(quick)
+		judged, err := check(quick)
 		if err != nil {
 			return stopCheck{}, err
 		}
-		result, stopped, err := selectStopped(&report.Status, name)
+		result, stopped, err := selectStopped(&judged.Report.Status, name)
 		if err != nil {
 			return stopCheck{}, err
 		}
@@ -45,7 +45,7 @@ func checkStop(check func(quick bool) (*diagrpc.Report, error), name string) (st
 		for _, m := range stopped {
 			ids = append(ids, m.ID)
 		}
-		r := tolerance.CanStop(report, ids...)
+		r := judged.CanStop(ids...)
 		result.CanStop, result.Answer, result.Reason = r.Answer == tolerance.Yes, r.Answer, r.Reason
 		if !result.CanStop && result.Zone != "" && slices.ContainsFunc(stopped, func(m uiapi.Member) bool { return m.Zone == "" && m.Votes }) {
 			result.Reason += "; a voter without a zone counts as being in this one"
@@ -57,7 +57,7 @@ func checkStop(check func(quick bool) (*diagrpc.Report, error), name string) (st
 	}
 }
 
-func printCanStop(printer output.Report, check func(quick bool) (*diagrpc.Report, error), name string) error {
+func printCanStop(printer output.Report, check func(quick bool) (judge.Result, error), name string) error {
 	result, err := checkStop(check, name)
 	if err != nil {
 		return err

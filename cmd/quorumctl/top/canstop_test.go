@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
+	"github.com/quorumkv/quorumkv/internal/judge"
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/internal/zones"
@@ -23,6 +24,10 @@ func zonedStatus(layout string) uiapi.ClusterStatus {
 		})
 	}
 	return s
+}
+
+func resultOf(s uiapi.ClusterStatus) judge.Result {
+	return judge.Result{Report: &diagrpc.Report{Status: s}}
 }
 
 func TestCanStopAZone(t *testing.T) {
@@ -44,7 +49,7 @@ func TestCanStopAZone(t *testing.T) {
 		var out strings.Builder
 		printer, err := output.NewReport(output.Config{Format: "simple", Out: &out})
 		testkit.Must(t, err)
-		err = printCanStop(printer, func(bool) (*diagrpc.Report, error) { return &diagrpc.Report{Status: zonedStatus(tc.layout)}, nil }, tc.name)
+		err = printCanStop(printer, func(bool) (judge.Result, error) { return resultOf(zonedStatus(tc.layout)), nil }, tc.name)
 		if got := fmt.Sprint(out.String(), err); (err == nil) != tc.allowed || !strings.Contains(got, tc.want) {
 			t.Errorf("zones %s, --can-stop %s: got %q, want %q and allowed=%t", tc.layout, tc.name, got, tc.want, tc.allowed)
 		}
@@ -64,11 +69,11 @@ func TestZoneColumn(t *testing.T) {
 
 func TestCanStopWaitsForASlowLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		result, err := checkStop(func(quick bool) (*diagrpc.Report, error) {
+		result, err := checkStop(func(quick bool) (judge.Result, error) {
 			time.Sleep(2 * recheckPeriod)
 			s := zonedStatus(",,")
 			s.Members[0].Answers = !quick
-			return &diagrpc.Report{Status: s}, nil
+			return resultOf(s), nil
 		}, "n2")
 		if err != nil || !result.CanStop {
 			t.Errorf("%+v, %v", result, err)

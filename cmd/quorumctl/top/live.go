@@ -119,7 +119,7 @@ func followAny(ctx context.Context, session *connection.Session, view int, s *sc
 	for _, ep := range session.Endpoints() {
 		members = append(members, newMember(session, ep, max(answerLimit, session.Settings.CommandTimeout)))
 	}
-	shown := false
+	shown, verdicts := false, &surveyor{settings: session.Settings}
 	for i := 0; ; {
 		m, heard := members[i%len(members)], false
 		err := m.follow(ctx, false, func(n news) error {
@@ -128,7 +128,11 @@ func followAny(ctx context.Context, session *connection.Session, view int, s *sc
 			}
 			if n.picture != nil {
 				shown, heard = true, true
-				apply(func() { s.hear(m, n) })
+				apply(func() {
+					verdicts.refresh(s, n)
+					n.picture = verdicts.latest.applyTo(n.picture)
+					s.hear(m, n)
+				})
 			}
 			return nil
 		})

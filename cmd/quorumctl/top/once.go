@@ -21,7 +21,7 @@ func printOnce(s *connection.Session, printer output.Report, o options) error {
 	ctx, cancel := s.Context()
 	defer cancel()
 	fetch := [...]func(context.Context, *member, *sheet) (data any, err error){
-		ofOverview: overviewOnce, ofKeys: o.keysOnce, ofClients: clientsOnce, ofDrills: drillsOnce,
+		ofOverview: overviewOnce(s.Settings), ofKeys: o.keysOnce, ofClients: clientsOnce, ofDrills: drillsOnce,
 	}[o.view]
 	var failed error
 	for _, ep := range s.Endpoints() {
@@ -35,18 +35,29 @@ func printOnce(s *connection.Session, printer output.Report, o options) error {
 	return explain(s, failed)
 }
 
-func overviewOnce(ctx context.Context, m *member, s *sheet) (data any, err error) {
-	err = m.follow(ctx, false, func(n news) error {
-		if n.event == "picture" {
-			data = n.data
+func overviewOnce(set connection.Settings) func(context.Context, *member, *sheet) (any, error) {
+	return func(ctx context.Context, m *member, s *sheet) (data any, err error) {
+		var last news
+		err = m.follow(ctx, false, func(n news) error {
+			if n.event == "picture" {
+				data = n.data
+			}
+			if last = n; n.picture == nil || n.picture.Reads == nil || n.hour.Reads == nil { // the first picture lacks the numbers of requests
+				return nil
+			}
+			return errEnough
+		})
+		if !errors.Is(err, errEnough) {
+			return nil, err
 		}
-		if n.picture == nil || n.picture.Reads == nil || n.hour.Reads == nil { // the first picture lacks the numbers of requests
-			return nil
+		// The survey has timeouts of its own.
+		status := surveyBeside(context.WithoutCancel(ctx), set, last).applyTo(last.picture)
+		if status != last.picture {
+			data = status
 		}
-		writeStatus(s, n.picture, n.hour, time.Now(), 0)
-		return errEnough
-	})
-	return data, err
+		writeStatus(s, status, last.hour, time.Now(), 0)
+		return data, nil
+	}
 }
 
 // errNoClients says that a stream will have none: the member is of an earlier build.

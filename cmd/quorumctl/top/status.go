@@ -14,6 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/checkup"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/judge"
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
@@ -58,16 +59,17 @@ if not, or if that is unknown.
 		if err != nil {
 			return err
 		}
-		check := func(quick bool) (*diagrpc.Report, error) {
+		check := func(quick bool) (judge.Result, error) {
 			return checkup.Run(set, cmd.Name(), diagrpc.DiagnoseRequest{Quick: quick})
 		}
 		if len(canStop) == 1 {
 			return printCanStop(printer, check, canStop[0])
 		}
-		report, err := check(true)
+		result, err := check(true)
 		if err != nil {
 			return err
 		}
+		report := result.Report
 		text := shortStatus(&report.Status)
 		if links {
 			text.gap()

@@ -65,19 +65,6 @@ func SendWarnings(ctx context.Context, warnings []string) {
 // Warnings returns the warnings in the trailer of a response.
 func Warnings(trailer metadata.MD) []string { return trailer.Get(warningKey) }
 
-// StatusWithWarnings returns the status of the member at conn for display: Errors also lists the warnings, each with the prefix
-// "warning: ".
-func StatusWithWarnings(ctx context.Context, conn *grpc.ClientConn) (*clientv3.StatusResponse, error) {
-	r, trailer, err := statusWithTrailer(ctx, conn)
-	if err != nil {
-		return nil, clientv3.ContextError(ctx, err)
-	}
-	for _, warning := range Warnings(trailer) {
-		r.Errors = append(r.Errors, "warning: "+warning)
-	}
-	return (*clientv3.StatusResponse)(r), nil
-}
-
 // SendQuotaUsed adds the bytes that count towards the storage quota to the response of the Status call of ctx. With compression they
 // can exceed the size of the database file, which is all that StatusResponse has.
 func SendQuotaUsed(ctx context.Context, used int64) {
@@ -87,7 +74,7 @@ func SendQuotaUsed(ctx context.Context, used int64) {
 // QuotaUsed returns the quota of the member at conn, and how much of it is used. For etcd and earlier builds, that is the used part
 // of the file.
 func QuotaUsed(ctx context.Context, conn grpc.ClientConnInterface) (used, quota int64, err error) {
-	r, trailer, err := statusWithTrailer(ctx, conn)
+	r, trailer, err := StatusWithTrailer(ctx, conn)
 	used = r.GetDbSizeInUse()
 	if values := trailer.Get(quotaUsedKey); err == nil && len(values) == 1 {
 		used, err = strconv.ParseInt(values[0], 10, 64)
@@ -95,7 +82,8 @@ func QuotaUsed(ctx context.Context, conn grpc.ClientConnInterface) (used, quota 
 	return used, r.GetDbSizeQuota(), err
 }
 
-func statusWithTrailer(ctx context.Context, conn grpc.ClientConnInterface) (*pb.StatusResponse, metadata.MD, error) {
+// StatusWithTrailer waits for the connection, and does not retry.
+func StatusWithTrailer(ctx context.Context, conn grpc.ClientConnInterface) (*pb.StatusResponse, metadata.MD, error) {
 	var trailer metadata.MD
 	r, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.WaitForReady(true), grpc.Trailer(&trailer))
 	return r, trailer, err

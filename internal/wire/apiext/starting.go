@@ -18,6 +18,14 @@ func IsCatchingUp(errors []string) bool {
 	return slices.ContainsFunc(errors, func(text string) bool { return strings.HasPrefix(text, NotCaughtUp) })
 }
 
+// Rebuilding begins the error that Status lists while a member that has lost its data has none to serve.
+const Rebuilding = "is rebuilding its data"
+
+// IsRebuilding reports whether the errors of a Status response include [Rebuilding].
+func IsRebuilding(errors []string) bool {
+	return slices.ContainsFunc(errors, func(text string) bool { return strings.HasPrefix(text, Rebuilding) })
+}
+
 // EarlyHandshakeSetting marks a connection whose HTTP/2 handshake a starting member completes at once. gRPC cannot send a private setting,
 // so the mark is an unusual value of a standard one. To other servers it is a limit of 23 MiB on response headers.
 var EarlyHandshakeSetting = http2.Setting{ID: http2.SettingMaxHeaderListSize, Val: 0x01716b76}

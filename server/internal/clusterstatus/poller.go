@@ -6,9 +6,11 @@ import (
 	"slices"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/quorumkv/quorumkv/internal/judge"
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/raftnode"
@@ -70,7 +72,15 @@ func (p *Poller) Poll(ctx context.Context) (s uiapi.ClusterStatus, newHour bool)
 	if p.ask(ctx, newHour); first {
 		p.awaitProbes(ctx)
 	}
-	return p.status(p.cluster(time.Now())), newHour
+	return p.judged(p.cluster(time.Now())), newHour
+}
+
+// judged returns the verdict of a survey in which this member is the only witness.
+func (p *Poller) judged(c *diagnosis.Cluster) uiapi.ClusterStatus {
+	return judge.Judge([]judge.Witness{{
+		Status: &pb.StatusResponse{Header: &pb.ResponseHeader{ClusterId: p.local.ClusterID, MemberId: p.local.MemberID}, Leader: p.local.Leader},
+		Report: &diagrpc.Report{Findings: diagnosis.Findings(c), Status: p.status(c)},
+	}}).Report.Status
 }
 
 // Examine checks the cluster once. It also returns the status that each reachable member has sent, by name. If largest is not nil, the

@@ -30,7 +30,7 @@ func Verdict(c *Cluster) uiapi.Health {
 		} else if !c.keepsUp(m) {
 			behind = append(behind, m.Name)
 		}
-		if m.Answers && m.Votes && m.reports(peerpb.Problem_DISK_STALL) {
+		if m.Answers && m.Votes && m.diskHangs() {
 			stalled++
 		}
 	}

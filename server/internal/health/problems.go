@@ -73,6 +73,9 @@ func (c *Checker) Problems(s raftnode.Status) (found []string) {
 	if s.Obstacle.Stuck() && s.Obstacle != peerpb.Obstacle_DISK_STALLED { // OwnProblems has the stall
 		found = append(found, diagnosis.Describe(s.Obstacle))
 	}
+	if s.Damage != "" && c.Node.View() == nil { // OwnProblems has the cause
+		found = append(found, apiext.Rebuilding)
+	}
 	return append(found, Texts(c.OwnProblems(s))...)
 }
 

@@ -121,7 +121,7 @@ func TestMembersFail(t *testing.T) {
 	p.screenshots(t, "degraded")
 
 	c.Nodes[cut].Kill()
-	p.await(t, says("headline", "Quorum lost"))
+	p.await(t, says("headline", "reaches no quorum"))
 	p.screenshots(t, "no-quorum")
 	c.AwaitNoLeader(slices.Index(c.Nodes, own))
 	top(t, own, "--clients", 0, "Leases: unavailable", "Watches on this member: none")

@@ -48,12 +48,12 @@ func TestDrillFromThePage(t *testing.T) {
 	p.hears(t, map[string]string{"Failover passed": `StaticText "met:"`, "Failover did not pass": `StaticText "missed:"`}[result])
 
 	p.startDrill(t, "Majority down", "1", drillsToken)
-	p.await(t, says("drill", "cut off from all other members")+" && "+says("headline", "Quorum lost"))
+	p.await(t, says("drill", "cut off from all other members")+" && "+says("headline", "reaches no quorum"))
 	p.press(t, "#drill", "Stop the drill")
 	p.await(t, says("drill", "Majority down ended early")+" && "+says("headline", "The cluster is healthy"))
 
 	p.startDrill(t, "Majority down", "1", drillsToken)
-	p.await(t, says("drill", "cut off from all other members")+" && "+says("headline", "Quorum lost"))
+	p.await(t, says("drill", "cut off from all other members")+" && "+says("headline", "reaches no quorum"))
 	own.Stop()
 	stopped := time.Now()
 	for _, n := range c.Nodes {

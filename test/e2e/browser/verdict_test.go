@@ -33,7 +33,7 @@ func TestLostQuorumInEveryView(t *testing.T) {
 	}
 	for _, view := range []string{"clients", "drills", "keys"} {
 		open(view)
-		p.await(t, displayed("banner", "Quorum lost")+" && "+displayed("health", "Quorum lost"))
+		p.await(t, displayed("banner", "reaches no quorum")+" && "+displayed("health", "reaches no quorum"))
 	}
 	p.await(t, displayed("keys-stale", "may be stale"))
 	p.screenshots(t, "keys-no-quorum")

@@ -67,5 +67,8 @@ func (m *Member) prepareThrottles() {
 	}
 }
 
+// DataDir returns the member's data directory, unless the layout is [MachineDisk].
+func (m *Member) DataDir() string { return m.dataDir }
+
 // HasVolume reports whether the member's data is on a volume that can be filled and frozen.
 func (m *Member) HasVolume() bool { return m.volume != nil }

@@ -138,7 +138,10 @@ var table = []suite{
 		go test -C test -timeout 150m -parallel 4 -v -run "/$CASE" ./faults/powerloss -released="$released" -uncompressed="$uncompressed" -unsynced="$unsynced" -arm64="$PWD/bin/arm64/quorumkv" "$@"`},
 	{name: "can-stop", gate: "release", minutes: 10, what: "the answers of status --can-stop under random faults", needs: "namespaces", script: `
 		use_commit $COMMIT; build_failing canstop/testdata "$@"
-		go test -C test -timeout 0 -parallel 8 -v ./faults/canstop "$@"`},
+		go test -C test -timeout 0 -parallel 8 -v -skip '^TestHealthCommands$' ./faults/canstop "$@"`},
+	{name: "health", gate: "release", minutes: 15, what: "what the health commands say in random situations, with one endpoint and with all", needs: "namespaces", script: `
+		use_commit $COMMIT; build_failing canstop/testdata/situations "$@"
+		go test -C test -timeout 0 -parallel 4 -v -run '^TestHealthCommands$' ./faults/canstop "$@"`},
 	{name: "survival", gate: "release", minutes: 10, what: "which watches, lock waits and elections survive random faults, against etcd", needs: "namespaces clientv3.4", script: `
 		programs etcd application3.5 application3.6 application3.7; use_commit $COMMIT; build_failing survival/testdata "$@"
 		go test -C test -timeout 0 -parallel 4 -v ./faults/survival "$@"`},
