@@ -1,6 +1,10 @@
 package guards
 
 import (
+	"maps"
+	"net"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +19,10 @@ const (
 	// Each guard logs burstLines lines at once, and then one line per lineInterval.
 	burstLines   = 5
 	lineInterval = 10 * time.Second
+	// Beyond that, it logs one line per newCauseInterval whose client host and reason it has not logged for causeMemory. One client that
+	// keeps failing would otherwise hide the others.
+	newCauseInterval = time.Second
+	causeMemory      = time.Minute
 	// maxFieldBytes bounds each field of a line, because a client chooses parts of them.
 	maxFieldBytes = 1 << 10
 )
@@ -40,6 +48,27 @@ type tally struct {
 	count      prometheus.Counter
 	lines      *rate.Limiter
 	suppressed atomic.Int64 // lines since the last one that was written
+
+	mu        sync.Mutex
+	newCauses *rate.Limiter
+	logged    map[cause]time.Time
+}
+
+type cause struct{ host, reason string }
+
+// allow reports whether an event gets a line.
+func (t *tally) allow(e Event) bool {
+	host, _, _ := net.SplitHostPort(e.Client) // clients without a host count as one
+	c, now := cause{host, strings.Clone(e.Reason[:min(len(e.Reason), maxFieldBytes)])}, time.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	isNew := now.Sub(t.logged[c]) >= causeMemory
+	if !t.lines.Allow() && !(isNew && t.newCauses.Allow()) {
+		return false
+	}
+	maps.DeleteFunc(t.logged, func(_ cause, at time.Time) bool { return now.Sub(at) >= causeMemory })
+	t.logged[c] = now
+	return true
 }
 
 // NewLog registers the counter, with a series for each guard.
@@ -55,7 +84,10 @@ func NewLog(logger hclog.Logger, r prometheus.Registerer) *Log {
 func newLog(logger hclog.Logger, total *prometheus.CounterVec) *Log {
 	l := &Log{logger: logger, total: total, guards: map[Guard]*tally{}}
 	for g := range messages {
-		l.guards[g] = &tally{count: total.WithLabelValues(string(g)), lines: rate.NewLimiter(rate.Every(lineInterval), burstLines)}
+		l.guards[g] = &tally{
+			count: total.WithLabelValues(string(g)), lines: rate.NewLimiter(rate.Every(lineInterval), burstLines),
+			newCauses: rate.NewLimiter(rate.Every(newCauseInterval), 1), logged: map[cause]time.Time{},
+		}
 	}
 	return l
 }
@@ -70,7 +102,7 @@ func (l *Log) Report(e Event) {
 	}
 	t := l.guards[e.Guard]
 	t.count.Inc()
-	if !t.lines.Allow() {
+	if !t.allow(e) {
 		t.suppressed.Add(1)
 		return
 	}

@@ -43,3 +43,23 @@ func TestLinesAreRateLimitedForEachGuardAndPort(t *testing.T) {
 		}
 	})
 }
+
+func TestOneClientDoesNotHideOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		l := NewLog(hclog.New(&hclog.LoggerOptions{Output: &out}), prometheus.NewRegistry())
+		for range 100 {
+			l.Report(Event{Guard: TLSHandshake, Client: "10.0.0.1:1", Reason: "expired"})
+		}
+		for _, e := range []Event{{Client: "10.0.0.1:2", Reason: "revoked"}, {Client: "10.0.0.2:1", Reason: "expired"}} {
+			out.Reset()
+			e.Guard = TLSHandshake
+			l.Report(e)
+			l.Report(Event{Guard: TLSHandshake, Client: "10.0.0.3:1", Reason: "too soon"})
+			if text := out.String(); !strings.Contains(text, e.Client) || strings.Count(text, "\n") != 1 {
+				t.Errorf("%+v: logged %q", e, text)
+			}
+			<-time.After(newCauseInterval)
+		}
+	})
+}
