@@ -97,7 +97,7 @@ func (q *inquiry) findable() (members []int) {
 		return q.responds(i) && (q.Security != password || slices.Contains(q.accepting, i)) // a login is a write
 	}
 	given := slices.DeleteFunc(slices.Clone(q.given), func(i int) bool { return !answers(i) })
-	// A member's list of client URLs is a part of its state.
+	// A member that has lost its state may not know the others' client URLs.
 	listsOthers := q.Split != twins && (q.Split == "" || !slices.Equal(given, []int{0})) && !q.asksOnlyRepairing()
 	if q.Proxied || len(given) == 0 || !listsOthers {
 		return given
@@ -193,7 +193,7 @@ func (q *inquiry) checkVerdict(command string) {
 	case v.claimsSplit() && q.Split == "":
 		problem = "reports a split that does not exist"
 	case v.claimsSplit():
-	case q.asksOnlyRepairing() && !strings.Contains(v.Headline, "rebuilding its data"):
+	case q.asksOnlyRepairing() && v.State == "down" && !strings.Contains(v.Headline, "rebuilding its data"):
 		problem = "does not say that the member is rebuilding its data"
 	case v.claimsOutage() && servedElsewhere:
 		problem = "reports an outage while a quorum serves"
