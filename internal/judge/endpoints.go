@@ -12,7 +12,9 @@ import (
 
 // IsAt reports whether the witness was asked at a member's advertised address.
 func (w Witness) IsAt(m uiapi.Member) bool {
-	return w.Discovered != "" && w.Discovered == m.Name || m.Address != "" && authority(w.Endpoint) == authority(m.Address)
+	discoveredAs := w.Discovered != "" && w.Discovered == m.Name
+	sameAddress := m.Address != "" && authority(w.Endpoint) == authority(m.Address)
+	return discoveredAs || sameAddress
 }
 
 func authority(endpoint string) string {

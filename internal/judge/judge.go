@@ -60,7 +60,8 @@ func (r Result) CanStop(ids ...string) tolerance.Result {
 // AddsToOneView reports whether the result says more than one member's view of about the same time: the view has no leader, or the
 // witnesses contradict each other or do not all respond.
 func (r Result) AddsToOneView(view *uiapi.ClusterStatus) bool {
-	return r.Report != nil && (view.Leader == nil || r.Split != nil || len(Unexplained(r.Witnesses)) > 0)
+	comparisonFindsFault := r.Split != nil || len(Unexplained(r.Witnesses)) > 0
+	return r.Report != nil && (view.Leader == nil || comparisonFindsFault)
 }
 
 func endpointsOf(witnesses []Witness) (endpoints []string) {

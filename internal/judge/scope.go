@@ -40,7 +40,7 @@ func (v verdict) outageIsProven(sameSide []Witness) bool {
 		voters++
 		// A report also lacks a leader if the peers were only slow to respond to that check.
 		if !slices.ContainsFunc(sameSide, func(w Witness) bool {
-			return w.memberID() == m.ID && w.Status.GetLeader() == 0 && w.Report != nil && w.Report.Status.Leader == nil
+			return w.memberID() == m.ID && w.Status.GetLeader() == 0 && w.reportsNoLeader()
 		}) {
 			mayServe++
 		}

@@ -41,7 +41,7 @@ func findSplit(witnesses []Witness) *Split {
 	// All second reads began after the newest term was observed, so a quorum was in that term or a later one by then. In one cluster, a member
 	// with an older term therefore either fails its read, like a deposed leader, or learns of the newer term.
 	sameLeader := func(w Witness) bool {
-		return w.Again != nil && w.Again.Read != nil && w.Again.Read.Err == nil && leaderClaim(*w.Again) == leaderClaim(w)
+		return w.Again != nil && w.Again.completedRead() && leaderClaim(*w.Again) == leaderClaim(w)
 	}
 	sameProcess := func(w Witness) bool { return w.Again != nil && w.Again.Started == w.Started }
 	for _, s := range []Split{
@@ -90,7 +90,7 @@ func byProcess(witnesses []Witness) []Side {
 func byMembership(witnesses []Witness) []Side {
 	for _, leader := range those(witnesses, func(w Witness) bool { return w.Self().Leads }) {
 		unlisted := func(w Witness) bool {
-			return w.Report != nil && w.Report.Status.Leader == nil && lists(w, leader) && !lists(leader, w)
+			return w.reportsNoLeader() && lists(w, leader) && !lists(leader, w)
 		}
 		if slices.ContainsFunc(witnesses, unlisted) {
 			return groupBy(witnesses, func(w Witness) string {
@@ -144,7 +144,11 @@ func (s *Split) sideOf(endpoint string) int {
 
 // together reports whether two witnesses are known to belong to one cluster. The split may be nil.
 func (s *Split) together(a, b Witness) bool {
-	return s == nil || a.Endpoint == b.Endpoint || s.sideOf(a.Endpoint) >= 0 && s.sideOf(a.Endpoint) == s.sideOf(b.Endpoint)
+	if s == nil || a.Endpoint == b.Endpoint {
+		return true
+	}
+	side := s.sideOf(a.Endpoint)
+	return side >= 0 && side == s.sideOf(b.Endpoint)
 }
 
 // Outlier says what is wrong with an endpoint that is not on the first side. If two sides tie for that place, all their endpoints are

@@ -57,6 +57,10 @@ func (w Witness) Responded() bool { return w.Status != nil }
 // identified reports whether the status can be compared with others.
 func (w Witness) identified() bool { return w.Cluster() != 0 }
 
+func (w Witness) reportsNoLeader() bool { return w.Report != nil && w.Report.Status.Leader == nil }
+
+func (w Witness) completedRead() bool { return w.Read != nil && w.Read.Err == nil }
+
 // Cluster returns the cluster ID, or 0.
 func (w Witness) Cluster() uint64 { return w.Status.GetHeader().GetClusterId() }
 

@@ -72,7 +72,9 @@ func (s Surveyor) discover(session context.Context, given []judge.Witness) (foun
 		for _, m := range source.Report.Status.Members {
 			address, ok := clientURL(m)
 			asked := slices.ContainsFunc(slices.Concat(given, witnessesOf(found)), func(w judge.Witness) bool { return w.IsAt(m) })
-			if !ok || asked || isKnown(m, source.Cluster(), given) || isLocal(address) && !isLocal(source.Endpoint) {
+			needless := asked || isKnown(m, source.Cluster(), given)
+			wrongMachine := isLocal(address) && !isLocal(source.Endpoint)
+			if !ok || needless || wrongMachine {
 				continue
 			}
 			found = append(found, &interview{
