@@ -3,6 +3,7 @@ package mvcc
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 
 	"github.com/quorumkv/quorumkv/internal/buffer"
 	"github.com/quorumkv/quorumkv/internal/invariant"
@@ -101,11 +102,16 @@ func (f *Sealed) AddTo(b *backend.Batch) {
 	f.block = block
 	cut := func(from int) []byte { return block[from:len(block):len(block)] }
 	shortLived := f.shortLived()
-	b.Grow(len(f.rows) + len(shortLived) + len(f.deletes) + metaRecords)
+	b.Grow(len(f.rows) + len(f.deletes) - len(shortLived) + metaRecords)
 	for i := range f.rows {
 		e := &f.rows[i]
+		omitted := shortLived.cutBefore(Revision{Main: e.Rev.Main, Sub: e.Rev.Sub + int64(e.rows())})
+		if len(omitted) == e.rows() {
+			continue
+		}
 		if e.packed != nil {
-			b.PutAll(backend.Key, e.packedRows, e.rows(), e.rowBytes())
+			rows, bytes := e.packedRowsExcept(omitted)
+			b.PutAll(backend.Key, rows, e.rows()-len(omitted), bytes)
 			continue
 		}
 		from := len(block)
@@ -118,35 +124,46 @@ func (f *Sealed) AddTo(b *backend.Batch) {
 			block = appendRowValue(block, key, e)
 		}
 		b.Put(backend.Key, key, cut(from))
-		if shortLived[e.Rev] {
-			b.Delete(backend.Key, key) // the second delete below has no effect
-		}
 	}
-	// Deletes come last: a row may be put and compacted within one flush.
+	invariant.Check(len(shortLived) == 0, "a flush removes %d rows that are newer than its own", len(shortLived))
 	for _, d := range f.deletes {
-		from := len(block)
-		block = appendRevisionKey(block, d.revision(), d.tombstone())
-		b.Delete(backend.Key, cut(from))
+		if !f.adds(d) {
+			from := len(block)
+			block = appendRevisionKey(block, d.revision(), d.tombstone())
+			b.Delete(backend.Key, cut(from))
+		}
 	}
 	if f.meta {
 		f.putMeta(b)
 	}
 }
 
-// shortLived returns the rows that a large flush both puts and deletes. bbolt keeps the appended rows of a transaction in one slice, so
-// each must be deleted while it is the last. Deleting them afterwards would take quadratic time.
-func (f *Sealed) shortLived() map[Revision]bool {
-	const largeFlush = 1024
-	if len(f.rows) < largeFlush {
-		return nil
-	}
-	rows := map[Revision]bool{}
+// adds reports whether a row is one of the flush's new rows, and so not in the file.
+func (f *Sealed) adds(w row) bool { return len(f.rows) > 0 && w.main >= f.rows[0].Rev.Main }
+
+// shortLived returns the new rows that were compacted before they reached the file. The flush neither puts nor deletes them: bbolt keeps
+// the appended rows of a transaction in one slice, so deleting them there would take quadratic time.
+func (f *Sealed) shortLived() (rows sortedRows) {
 	for _, d := range f.deletes {
-		if d.main >= f.rows[0].Rev.Main {
-			rows[d.revision()] = true
+		if f.adds(d) {
+			rows = append(rows, d)
 		}
 	}
+	slices.SortFunc(rows, func(a, b row) int { return a.revision().Compare(b.revision()) })
 	return rows
+}
+
+// sortedRows are rows in the order of their revisions.
+type sortedRows []row
+
+// cutBefore removes and returns the rows that precede a revision.
+func (s *sortedRows) cutBefore(end Revision) (before sortedRows) {
+	n := 0
+	for n < len(*s) && (*s)[n].revision().Compare(end) < 0 {
+		n++
+	}
+	before, *s = (*s)[:n], (*s)[n:]
+	return before
 }
 
 // metaRecords is the most records that putMeta adds.

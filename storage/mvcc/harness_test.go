@@ -88,7 +88,7 @@ func (r *rig) flushStep() {
 		}
 		r.batch.Reset()
 		r.sealed.AddTo(&r.batch)
-		if r.batch.Len() < fresh {
+		if omitted := 2 * len(r.sealed.shortLived()); r.batch.Len() < fresh-omitted { // a put and its removal
 			r.t.Fatalf("%d changes fresh, %d flushed", fresh, r.batch.Len())
 		}
 	case !r.committed:

@@ -87,14 +87,19 @@ func (e *Event) deletions(yield func(d *Event, value []byte) bool) {
 	}
 }
 
-// packedRows yields the keys and values of the rows of a packed element. The key is reused.
-func (e *Event) packedRows(yield func(key, value []byte) bool) {
-	key := make([]byte, 0, tombstoneBytes)
-	for d, value := range e.deletions {
-		if !yield(appendRevisionKey(key, d.Rev, true), value) {
-			return
+// packedRowsExcept returns the keys and values of the rows of a packed element without the omitted rows, and their total size. The key is
+// reused.
+func (e *Event) packedRowsExcept(omitted sortedRows) (rows iter.Seq2[[]byte, []byte], bytes int) {
+	return func(yield func(key, value []byte) bool) {
+		key, omitted := make([]byte, 0, tombstoneBytes), omitted
+		for d, value := range e.deletions {
+			if len(omitted) > 0 && omitted[0].revision() == d.Rev {
+				omitted = omitted[1:]
+			} else if !yield(appendRevisionKey(key, d.Rev, true), value) {
+				return
+			}
 		}
-	}
+	}, e.rowBytes() - int(sizeOfRows(omitted))
 }
 
 // rows is the number of changes that an element of the overlay stands for.
