@@ -85,6 +85,30 @@ func TestStartOnAFullDisk(t *testing.T) {
 	}
 }
 
+// A copy-on-write file system needs space to overwrite a file. Whichever write of a start fails first, the ballast provides that space.
+func TestStartSpendsTheBallastOnAnyWrite(t *testing.T) {
+	for first, failed := 1, true; failed; first++ {
+		c, n := alone(t, raftnode.Config{BallastBytes: 100_000})
+		c.tick(11, n)
+		n.crash(false)
+		writes, released := 0, false
+		failed = false
+		n.fault = func(op memfs.Op) error {
+			released = released || op.Kind == memfs.OpRemove && op.Name == "ballast"
+			if op.Kind == memfs.OpWrite || op.Kind == memfs.OpCreate {
+				if writes++; writes >= first && !released {
+					failed = true
+					return env.ErrNoSpace
+				}
+			}
+			return nil
+		}
+		if n.open(); n.raft == nil {
+			t.Fatalf("with no space from write %d on, the start fails: %s", first, c.take())
+		}
+	}
+}
+
 // The WAL cannot use the free pages of the state file, and must not fill the disk without an alarm.
 func TestFreePagesDoNotHideFullVolume(t *testing.T) {
 	const ballast = 1 << 20

@@ -25,11 +25,16 @@ type walFiles struct {
 
 // openHardState also raises the boot epoch durably, so that no request ID of an earlier process is assigned again.
 func (f *walFiles) openHardState() (err error) {
-	if f.hardFile, f.hard, err = wal.OpenHardState(f.fs); err != nil {
+	// The file is overwritten in place, but that needs space on a copy-on-write file system.
+	err = ballast.Spend(f.fs, func() (err error) {
+		f.hardFile, f.hard, err = wal.OpenHardState(f.fs)
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("open hard state: %w", err)
 	}
 	f.hard.BootEpoch++
-	if err := f.hardFile.Save(f.hard); err != nil {
+	if err := ballast.Spend(f.fs, func() error { return f.hardFile.Save(f.hard) }); err != nil {
 		return fmt.Errorf("raise boot epoch to %d: %w", f.hard.BootEpoch, err)
 	}
 	return nil

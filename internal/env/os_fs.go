@@ -90,10 +90,10 @@ func (f *osFS) Reserve(name string, size int64) error {
 	if err != nil {
 		return err
 	}
-	file, err := os.OpenFile(p, os.O_RDWR|os.O_CREATE|os.O_EXCL, fileMode)
-	if errors.Is(err, fs.ErrExist) {
+	if info, err := os.Stat(p); err == nil && info.Size() > 0 && AllocatedBytes(info) >= info.Size() {
 		return nil
 	}
+	file, err := os.OpenFile(p, os.O_RDWR|os.O_CREATE, fileMode) // a sparse copy of the file reserves nothing
 	if err != nil {
 		return noSpace(err)
 	}

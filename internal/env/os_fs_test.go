@@ -139,6 +139,22 @@ func TestNamesCannotLeaveTheRoot(t *testing.T) {
 	}
 }
 
+// cp --sparse=always and rsync -S keep the size of a reserved file, but not its blocks.
+func TestReserveFillsASparseCopy(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux reserves space without writing it")
+	}
+	const size = 3 << 20
+	f, root := newFS(t)
+	name := filepath.Join(root, "ballast")
+	if err := errors.Join(os.WriteFile(name, nil, 0o600), os.Truncate(name, size), f.Reserve("ballast", size)); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := os.Stat(name); err != nil || info.Sys().(*syscall.Stat_t).Blocks*512 < size {
+		t.Errorf("the file is still sparse: %+v, %v", info, err)
+	}
+}
+
 // A reserved file takes its space, is left alone by a second call, and is gone if there was not enough.
 func TestReserve(t *testing.T) {
 	f, root := newFS(t)

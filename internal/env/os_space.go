@@ -33,3 +33,12 @@ func (f *osFS) statfs(dir string) (st syscall.Statfs_t, err error) {
 		}
 	}
 }
+
+// AllocatedBytes returns the disk space that a file occupies. That is less than its size if it has holes.
+func AllocatedBytes(info fs.FileInfo) int64 {
+	const blockBytes = 512 // the unit of st_blocks
+	if st, ok := info.Sys().(*syscall.Stat_t); ok {
+		return int64(st.Blocks) * blockBytes
+	}
+	return info.Size()
+}

@@ -1,6 +1,9 @@
 package env
 
-import "errors"
+import (
+	"errors"
+	"io/fs"
+)
 
 // On Windows there are clients only: a data directory can be neither used nor read there.
 const lockShared, lockExclusive = 0, 1
@@ -9,3 +12,6 @@ func lock(int, int) error { return errors.ErrUnsupported }
 
 func (f *osFS) Free(string) (uint64, error)     { return 0, errors.ErrUnsupported }
 func (f *osFS) Capacity(string) (uint64, error) { return 0, errors.ErrUnsupported }
+
+// AllocatedBytes returns the size of a file.
+func AllocatedBytes(info fs.FileInfo) int64 { return info.Size() }
