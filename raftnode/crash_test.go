@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 	"github.com/quorumkv/quorumkv/raftnode"
@@ -326,4 +327,29 @@ func TestRebuildAfterRepairOnAFullDisk(t *testing.T) {
 	}
 	n.fault = nil
 	converge(t, c)
+}
+
+// An operator prepares a link or a mount point for the WAL or the state, which the first start must keep.
+func TestCreationKeepsPreparedDirectories(t *testing.T) {
+	c := newCluster(t, 1, raftnode.Config{})
+	n := c.node(1)
+	n.crash(false)
+	for _, name := range n.fs.PeekDir("") {
+		testkit.Must(t, env.RemoveAll(n.fs, name))
+	}
+	for _, dir := range []string{"wal", "state"} {
+		testkit.Must(t, env.MakeDir(n.fs, dir+"/lost+found"))
+	}
+	n.open()
+	c.settle()
+	n.propose("put a", putRequest("a", "1"))
+	c.settle()
+	if out := c.take(); !strings.Contains(out, "put a: done at revision 2") {
+		t.Fatal(out)
+	}
+	for _, dir := range []string{"wal", "state"} {
+		if kept, err := env.Exists(n.fs, dir+"/lost+found"); !kept {
+			t.Errorf("the directory %s was replaced: %v", dir, err)
+		}
+	}
 }

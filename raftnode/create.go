@@ -147,8 +147,12 @@ func interrupted(f env.FS, dir string) (marked bool, err error) {
 		switch name {
 		case creating:
 			marked = true
-		case datadir.HardState, datadir.Peers, walDir, stateDir, snapDir:
+		case datadir.HardState, datadir.Peers, snapDir:
 			found = name
+		case walDir, stateDir: // the operator may have prepared a link or a mount point
+			if entries, err := datadir.Entries(f, name); err != nil || len(entries) > 0 {
+				found = name
+			}
 		}
 	}
 	if found != "" && !marked {
@@ -167,7 +171,8 @@ func isFile(f env.FS, name string) bool {
 	return true
 }
 
-// clearForCreation removes what an interrupted creation has left.
+// clearForCreation removes what an interrupted creation has left. It keeps the directories of the WAL and the state, which may be on other
+// disks.
 func clearForCreation(f env.FS, dir string) error {
 	marked, err := interrupted(f, dir)
 	if err != nil {
@@ -182,7 +187,17 @@ func clearForCreation(f env.FS, dir string) error {
 			return fmt.Errorf("create data: %w", err)
 		}
 	}
-	for _, name := range []string{datadir.HardState, datadir.Peers, walDir, stateDir, snapDir} {
+	remains := []string{datadir.HardState, datadir.Peers, snapDir}
+	for _, dir := range []string{walDir, stateDir} {
+		entries, err := datadir.Entries(f, dir)
+		if err != nil {
+			remains = append(remains, dir) // it is missing, or no directory
+		}
+		for _, name := range entries {
+			remains = append(remains, path.Join(dir, name))
+		}
+	}
+	for _, name := range remains {
 		if err := env.RemoveAll(f, name); err != nil {
 			return fmt.Errorf("clear an interrupted creation: %w", err)
 		}

@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,7 +58,7 @@ func Inspect(c Config) (d Directory, err error) {
 	}
 	switch d.Layout {
 	case datadir.Empty:
-		return d, d.p.checkNoEtcdWAL()
+		return d, cmp.Or(d.p.checkNoEtcdWAL(), d.p.checkPreparedWAL(d.dir()))
 	case datadir.Flat, datadir.Nested:
 		err = d.inspectMember()
 	}
@@ -215,6 +216,11 @@ func (d Directory) Use() error {
 	}
 	if err := d.tidy(); err != nil {
 		return err
+	}
+	if !d.hasIdentity {
+		if err := p.clearPlaceOfWAL(d.dir()); err != nil {
+			return err
+		}
 	}
 	if err := d.sync(); err != nil { // after tidy, which corrects the link to the WAL
 		return err

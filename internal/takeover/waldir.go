@@ -129,6 +129,35 @@ func (p *preparation) inspectWALDir(dir string) error {
 		"link: mkdir -p %s && mv %s/* %s && rmdir %s && ln -s %s %s", p.WALDir, place, to, from, to, from, to, from))
 }
 
+// checkPreparedWAL fails if the directory of a new member has a link or a mount point for the WAL, but --wal-dir names another place.
+func (p *preparation) checkPreparedWAL(dir string) error {
+	place := filepath.Join(p.path(dir), datadir.WAL)
+	prepared := isLink(place) || env.IsMountPoint(place)
+	if !prepared || p.walDir == "" || sameFile(place, p.walDir) {
+		return nil
+	}
+	return WALDirError(fmt.Sprintf("%s is not the only place for the WAL, because %s is a link or a mount point. Remove one of the two",
+		p.WALDir, place))
+}
+
+// clearPlaceOfWAL lets the flags decide where a new member has its WAL. It removes the link that an interrupted creation has made, and a
+// directory that would take the place of the link.
+func (p *preparation) clearPlaceOfWAL(dir string) error {
+	name := path.Join(dir, datadir.WAL)
+	text, _ := os.Readlink(p.path(name))
+	ownLink := strings.HasPrefix(filepath.Base(text), walPrefix)
+	inTheWay := p.walDir != "" && !sameFile(p.path(name), p.walDir)
+	entries, err := p.Files.List(name)
+	interrupted, empty := exists(p.path(path.Join(dir, datadir.Creating))), err == nil && len(entries) == 0
+	if interrupted && (ownLink || inTheWay) {
+		return env.RemoveAll(p.Files, name)
+	}
+	if empty && inTheWay {
+		return remove(p.Files, name)
+	}
+	return nil
+}
+
 // walElsewhere is the directory of a member whose WAL will be created below parent.
 type walElsewhere struct {
 	env.FS

@@ -94,3 +94,36 @@ func TestUseSyncsAMovedWAL(t *testing.T) {
 		t.Errorf("synced only %v", files.synced)
 	}
 }
+
+// The flags decide where the WAL of a new member is, whatever an operator or an interrupted first start has left at its usual place.
+func TestPlaceOfANewWAL(t *testing.T) {
+	for name, tc := range map[string]struct{ prepare, walDir, want string }{
+		"empty directory":               {"mkdir d/wal", "disk", "disk/quorumkv-*"},
+		"link":                          {"ln -s ../disk d/wal", "", "disk"},
+		"link and the same --wal-dir":   {"ln -s ../disk d/wal", "disk", "disk"},
+		"link and another --wal-dir":    {"ln -s ../disk d/wal", "other", ""},
+		"interrupted without --wal-dir": {"mkdir d/wal && touch d/creating d/wal/1.log", "disk", "disk/quorumkv-*"},
+		"interrupted with --wal-dir":    {"mkdir disk/quorumkv-1 && ln -s ../disk/quorumkv-1 d/wal && touch d/creating", "", "d/wal"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			root, err := filepath.EvalSymlinks(t.TempDir())
+			testkit.Must(t, err)
+			shell(t, root, "mkdir d disk && "+strings.ReplaceAll(tc.prepare, "creating", datadir.Creating))
+			c := Config{Files: env.Dir(root + "/d"), DataDir: root + "/d", Rand: rand.New(rand.NewPCG(1, 1)), Logger: hclog.NewNullLogger()}
+			if tc.walDir != "" {
+				c.WALDir = filepath.Join(root, tc.walDir)
+			}
+			d, err := Inspect(c)
+			if _, refused := err.(WALDirError); refused && tc.want == "" {
+				return
+			}
+			testkit.Must(t, err)
+			testkit.Must(t, d.Use())
+			testkit.Must(t, d.Files.MkdirAll(datadir.WAL))
+			got, err := filepath.EvalSymlinks(root + "/d/wal")
+			if matches, _ := filepath.Match(filepath.Join(root, tc.want), got); err != nil || !matches {
+				t.Errorf("the WAL is in %s, want %s: %v", got, tc.want, err)
+			}
+		})
+	}
+}

@@ -17,6 +17,10 @@ const (
 	Member = Etcd + "/quorumkv"
 	// NewMember is being prepared, and will be renamed to Member.
 	NewMember = Member + ".new"
+	// OutgoingMember and IncomingMember have files that are leaving Member, or arriving from NewMember, on a file system that cannot rename
+	// those directories.
+	OutgoingMember = Member + ".outgoing"
+	IncomingMember = Member + ".incoming"
 	// EtcdBackup has etcd's files after a takeover, for a rollback.
 	EtcdBackup = Etcd + "/etcd"
 	// NewRoot is being prepared by --force-new-cluster in a flat directory, and will be renamed to Etcd.
@@ -49,6 +53,7 @@ type contents struct {
 	flat, flatIdentity bool
 	nested, prepared   bool // Member, NewMember
 	newRoot            bool
+	moving             bool // OutgoingMember, IncomingMember
 	marker             bool
 	etcdDatabase       bool
 	etcdWAL            bool
@@ -74,6 +79,8 @@ func Inspect(files env.FS) (Layout, error) {
 			"folder, move everything else away. To keep QuorumKV's data, move member away")
 	case c.flat:
 		return Flat, nil
+	case c.moving:
+		return Switching, nil
 	case c.nested && (c.etcdDatabase || c.etcdWAL):
 		return refuse("it has QuorumKV's files in member/quorumkv, and etcd's in member/snap/db or member/wal. To use etcd's, move " +
 			"member/quorumkv and member/etcd away. To keep QuorumKV's, move member/snap and member/wal away. Do that too if " +
@@ -138,6 +145,7 @@ func readContents(files env.FS) (c contents, err error) {
 		c.other = true
 		c.nested = c.nested || path.Dir(name) == Member
 		c.prepared = c.prepared || path.Dir(name) == NewMember
+		c.moving = c.moving || path.Dir(name) == OutgoingMember || path.Dir(name) == IncomingMember
 		c.etcdWAL = c.etcdWAL || path.Dir(name) == EtcdWAL && IsEtcdWALFile(path.Base(name))
 	}
 	if slices.Contains(found, EtcdDatabase) {
@@ -171,6 +179,12 @@ func filesBelow(files env.FS, dir string) (found []string, err error) {
 		}
 	}
 	return found, nil
+}
+
+// Entries lists a directory without the entry that a file system keeps at its mount point.
+func Entries(files env.FS, dir string) ([]string, error) {
+	names, err := files.List(dir)
+	return withoutLostAndFound(names), err
 }
 
 func withoutLostAndFound(names []string) []string {
