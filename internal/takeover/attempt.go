@@ -74,7 +74,7 @@ func (d disk) undo() (*Offer, error) {
 			return nil, fmt.Errorf("undo an interrupted takeover: %w", err)
 		}
 	}
-	if err := rename(work, unusedState, datadir.State); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := moveTree(work, unusedState, datadir.State); err != nil {
 		return nil, err
 	}
 	return &stored, nil
@@ -263,7 +263,7 @@ func (a *attempt) lead(d Decision) (err error) {
 // follow switches a member that will fetch the winner's state.
 func (a *attempt) follow(d Decision) error {
 	if a.converted {
-		if err := rename(a.work, datadir.State, unusedState); err != nil {
+		if err := moveTree(a.work, datadir.State, unusedState); err != nil {
 			return err
 		}
 	}
@@ -280,7 +280,7 @@ func (a *attempt) commit(d Decision) error {
 		return err
 	}
 	if a.offer.Staged {
-		return activate(a.data)
+		return activateRestored(a.data)
 	}
 	err := newEtcdFiles(a.data, a.separateWAL, a.offer.Incarnation).setAside()
 	if err == nil {
@@ -308,6 +308,14 @@ func activate(data env.FS) error {
 		return err
 	}
 	return rename(data, datadir.NewMember, datadir.Member)
+}
+
+// activateRestored is activate for a directory that another process has created, perhaps in a container image.
+func activateRestored(data env.FS) error {
+	if err := remove(data, datadir.Member); err != nil {
+		return err
+	}
+	return renameDir(data, datadir.NewMember, datadir.IncomingMember, datadir.Member)
 }
 
 // tidy finishes a directory with the nested layout before each start.

@@ -93,11 +93,20 @@ func TestCrashDuringTheSwitch(t *testing.T) {
 }
 
 // A restored member has no other copy of its data, so it must still be able to win after it has begun to follow.
-func TestCrashAfterARestore(t *testing.T) {
+func TestCrashAfterARestore(t *testing.T) { withAndWithoutOverlay(t, testCrashAfterARestore) }
+
+// withAndWithoutOverlay runs a test that passes each new machine to prepare.
+func withAndWithoutOverlay(t *testing.T, test func(t *testing.T, prepare func(*machine))) {
+	t.Run("plain", func(t *testing.T) { test(t, func(*machine) {}) })
+	t.Run("overlay", func(t *testing.T) { test(t, func(m *machine) { m.bake("") }) })
+}
+
+func testCrashAfterARestore(t *testing.T, prepare func(*machine)) {
 	create := func(r *rand.Rand) *machine {
 		m := newMachine(t, r, 1, 2, false)
 		m.must(Restore(m.data(), Restored{ClusterID: etcdClusterID, MemberID: 1, Voters: m.voters, SnapshotHash: []byte{1}},
 			func(to env.FS) error { return writeLog(to, modelState, etcdLog{Terms: []uint64{1, 1}}) }))
+		prepare(m)
 		return m
 	}
 	check := func(m *machine) {
@@ -107,14 +116,21 @@ func TestCrashAfterARestore(t *testing.T) {
 		if !m.switched() {
 			other := *m
 			other.fs = m.fs.CrashClone(m.rand, "")
-			other.must(other.start())
-			other.must(other.attempt.decideAlone(m.voters[0], true), other.serve())
+			committed := len(m.fs.PeekDir("data/"+datadir.IncomingMember)) > 0
+			if other.must(other.start()); !committed {
+				other.must(other.attempt.decideAlone(m.voters[0], true))
+			}
+			other.must(other.serve())
 		}
 	}
 	crashEverywhere(t, create, runSwitch, check, func(m *machine) { m.must(m.serve()) })
 }
 
 func TestCrashDuringForceNewCluster(t *testing.T) {
+	withAndWithoutOverlay(t, testCrashDuringForceNewCluster)
+}
+
+func testCrashDuringForceNewCluster(t *testing.T, prepare func(*machine)) {
 	const oldCluster, newCluster = 1, 2
 	build := func(m *machine, cluster uint64) func(env.FS) error {
 		return func(to env.FS) error {
@@ -137,11 +153,15 @@ func TestCrashDuringForceNewCluster(t *testing.T) {
 					m.must(env.MakeDir(m.data(), dir), datadir.WriteMarkers(m.data()))
 				}
 				m.must(build(m, oldCluster)(env.Sub(m.data(), dir)))
+				prepare(m)
 				return m
+			}
+			unreplaced := func(m *machine) bool {
+				return clusterIn(m, dir) == oldCluster && len(m.fs.PeekDir("data/"+datadir.OutgoingMember)) == 0
 			}
 			run := func(m *machine) (err error) {
 				switch d := m.disk(); {
-				case clusterIn(m, dir) != oldCluster:
+				case !unreplaced(m):
 				case dir == "":
 					m.must(env.RemoveAll(d.data, datadir.NewRoot))
 					err = d.replaceFlat(build(m, newCluster))
@@ -158,14 +178,15 @@ func TestCrashDuringForceNewCluster(t *testing.T) {
 				if layout, err := datadir.Inspect(m.data()); err != nil || layout == datadir.Empty {
 					t.Fatalf("layout %d, error %v", layout, err)
 				}
-				if clusterIn(m, dir) == oldCluster {
+				if unreplaced(m) {
 					_, err := readLog(env.Sub(m.data(), dir), modelState)
 					m.must(err)
 				}
 			}
 			crashEverywhere(t, create, run, check, func(m *machine) {
 				forced, err := env.Exists(m.data(), path.Join(datadir.Member, forcedFile))
-				m.must(err, m.serve())
+				_, formerState := readLog(m.data(), path.Join(datadir.Etcd, formerMember, modelState))
+				m.must(err, formerState, m.serve())
 				if now, former := m.decision.ClusterID, clusterIn(m, "member/"+formerMember); now != newCluster || former != oldCluster || !forced {
 					t.Fatalf("the member is in cluster %d, its former files in cluster %d; marked as forced: %t", now, former, forced)
 				}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/env"
@@ -99,18 +100,35 @@ func (p *preparation) forceOwn(ctx context.Context, dir string) error {
 // checkRecoverable refuses directories for which an operator has to accept a loss explicitly.
 func (p *preparation) checkRecoverable(plan recovery.Plan, dir string) error {
 	var problem error
-	switch {
+	switch mounted := p.mountPointIn(dir); {
 	case plan.Damaged != nil:
 		problem = fmt.Errorf("its WAL is corrupt (%s)", plan.Reason)
 	case plan.Removed:
 		problem = errors.New("this member was removed from its cluster")
 	case plan.Refused != "":
 		problem = fmt.Errorf("other members have refused it (%s)", plan.Refused)
-	case dir == "" && !isLink(p.path(datadir.WAL)) && env.IsMountPoint(p.path(datadir.WAL)):
+	case mounted == datadir.WAL:
 		problem = errors.New("its WAL directory is a mount point, which cannot be moved")
+	case mounted != "":
+		problem = fmt.Errorf("%s is a mount point, which cannot be moved", p.path(path.Join(dir, mounted)))
 	default:
 		return nil
 	}
 	return fmt.Errorf("%w: --force-new-cluster cannot use %s, because %w. Force another member, or run `quorumctl recover %s --plan`. "+
 		"Nothing was changed", ErrRefused, p.DataDir, problem, p.DataDir)
+}
+
+// mountPointIn returns the first of the member's directories that a replacement would have to move and that is a mount point, relative to
+// dir, or "". A mount that moved with its parent would hide the new files after the next boot.
+func (p *preparation) mountPointIn(dir string) string {
+	names := []string{datadir.WAL, datadir.State, datadir.Snap}
+	if dir != "" {
+		names = append(names, ".")
+	}
+	for _, name := range names {
+		if place := p.path(path.Join(dir, name)); !isLink(place) && env.IsMountPoint(place) {
+			return name
+		}
+	}
+	return ""
 }

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/quorumkv/quorumkv/internal/env"
@@ -61,6 +62,7 @@ type machine struct {
 	log         etcdLog // what etcd wrote last
 
 	defect defect
+	lower  []string // see lowerLayer
 
 	attempt  *attempt  // of the running process, while it waits
 	decision *Decision // of the running process, after its switch
@@ -91,7 +93,43 @@ func (m *machine) must(errs ...error) {
 	}
 }
 
-func (m *machine) data() env.FS { return env.Sub(m.fs, "data") }
+func (m *machine) data() env.FS {
+	if m.lower != nil {
+		return lowerLayer{env.Sub(m.fs, "data"), m.lower}
+	}
+	return env.Sub(m.fs, "data")
+}
+
+// lowerLayer is overlayfs without redirect_dir, with some directories in its lower layer.
+type lowerLayer struct {
+	env.FS
+	dirs []string
+}
+
+func (l lowerLayer) Rename(from, to string) error {
+	if _, err := l.List(from); err != nil {
+		return l.FS.Rename(from, to)
+	}
+	if _, err := l.List(to); err == nil {
+		return syscall.EEXIST // as os.Rename does
+	}
+	if slices.Contains(l.dirs, from) {
+		return syscall.EXDEV
+	}
+	return l.FS.Rename(from, to)
+}
+
+// bake puts the directories that exist now into the lower layer of overlayfs.
+func (m *machine) bake(dir string) {
+	names, err := m.data().List(dir)
+	if err != nil {
+		return // a file
+	}
+	m.lower = append(m.lower, dir)
+	for _, name := range names {
+		m.bake(path.Join(dir, name))
+	}
+}
 
 func (m *machine) walDir() string {
 	if m.separateWAL {

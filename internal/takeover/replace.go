@@ -11,8 +11,8 @@ import (
 )
 
 // --force-new-cluster replaces a QuorumKV member's files with new ones, and keeps the former files. The new ones are complete before the
-// former ones move, and one rename takes the former identity away. A start after a crash discards the new files if that rename has not
-// happened, and otherwise finishes the replacement.
+// former ones move. A start after a crash discards the new files if none of the former ones has moved, and otherwise finishes the
+// replacement.
 
 // formerMember has the files from before --force-new-cluster.
 const formerMember = "quorumkv.old"
@@ -38,6 +38,10 @@ func (d disk) replaceNested(build func(to env.FS) error) error {
 	if err := build(d.member(datadir.NewMember)); err != nil {
 		return errors.Join(err, env.RemoveAll(d.data, datadir.NewMember))
 	}
+	return d.finishNested()
+}
+
+func (d disk) finishNested() error {
 	former := path.Join(datadir.Etcd, formerMember)
 	for n := 2; ; n++ {
 		taken, err := env.Exists(d.data, former)
@@ -52,7 +56,7 @@ func (d disk) replaceNested(build func(to env.FS) error) error {
 	if err := d.data.Remove(path.Join(datadir.Member, datadir.Ballast)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := rename(d.data, datadir.Member, former); err != nil {
+	if err := renameDir(d.data, datadir.Member, datadir.OutgoingMember, former); err != nil {
 		return err
 	}
 	return activate(d.data)
@@ -81,10 +85,7 @@ func (d disk) finishFlat() error {
 		return err
 	}
 	for _, name := range flatFiles {
-		if err := rename(d.data, name, path.Join(former, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		if err := d.data.SyncDir(""); err != nil {
+		if err := moveTree(d.data, name, path.Join(former, name)); err != nil {
 			return err
 		}
 	}
@@ -104,6 +105,18 @@ func (d disk) finishReplacement() (bool, error) {
 		return false, err
 	case flat:
 		return true, d.finishFlat()
+	}
+	switch outgoing, err := hasEntries(d.data, datadir.OutgoingMember); {
+	case err != nil:
+		return false, err
+	case outgoing:
+		return true, d.finishNested()
+	}
+	switch incoming, err := hasEntries(d.data, datadir.IncomingMember); {
+	case err != nil:
+		return false, err
+	case incoming:
+		return true, activateRestored(d.data)
 	}
 	offered, err := env.Exists(d.data, path.Join(datadir.NewMember, offerFile))
 	if err != nil || offered {
