@@ -186,7 +186,8 @@ func (r report) write(out io.Writer) {
 				c.ID, c.ReplacedBy, c.last, c.Chain)
 		case c.age < -lateAfter: // the line FUTURE explains it
 		case c.Complete == nil:
-			fmt.Fprintf(out, "LATE: cluster %s: the newest chain, %s, is damaged. Restart `quorumctl backup run` to start a new chain\n",
+			fmt.Fprintf(out, "LATE: cluster %s: the newest chain, %s, is damaged. Restart `quorumctl backup run` to start a new chain\n"+
+				"      If this is a copy of a running backup, copy it again instead, with the files named complete first\n",
 				c.ID, c.Chain)
 		case c.lockedOut:
 			fmt.Fprintf(out, "LATE: cluster %s: the backup lost its permission. Start `quorumctl backup run` again; %s\n", c.ID, backup.NeedsRoot)
