@@ -130,7 +130,7 @@ func (k *keeper) keep(ctx context.Context, cancel func(), next source.Next, resu
 	g.Go(func() error { return k.follow(ctx, next, prepared, poll.wake) })
 	g.Go(func() error { return k.write(ctx, prepared) })
 	g.Go(func() error { return k.detectStall(ctx) })
-	g.Go(func() error { return k.watchIdleLeases(ctx) })
+	g.Go(func() error { return k.watchLeases(ctx) })
 	g.Go(func() error { return poll.run(ctx, marks) })
 	g.Go(func() error { return k.tend(ctx, marks) })
 	g.Go(func() error {
@@ -186,8 +186,7 @@ func (k *keeper) finish(ctx context.Context, poll *poller, users *authSaver) err
 // prepared is a revision with the leases that it needs. Their answers may still be on the way.
 type prepared struct {
 	chain.Record
-	leases  []leaseChange
-	emptied []int64 // the leases that lost their last key
+	leases []*lookup
 }
 
 // follow reads the watch, and calls arrived for each revision.
@@ -206,10 +205,9 @@ func (k *keeper) follow(ctx context.Context, next source.Next, out chan<- prepar
 			return err
 		}
 		arrived()
-		changed, emptied := keys.apply(r.Events)
-		p := prepared{Record: chain.Record{Time: k.now(), Revision: &pb.WatchResponse{Events: r.Events}}, emptied: emptied}
-		for _, id := range changed {
-			p.leases = append(p.leases, leaseChange{lookups.after(ctx, r.Number, id), keys.has(id)})
+		p := prepared{Record: chain.Record{Time: k.now(), Revision: &pb.WatchResponse{Events: r.Events}}}
+		for _, id := range keys.apply(r.Events) {
+			p.leases = append(p.leases, lookups.after(ctx, r.Number, id))
 		}
 		select {
 		case out <- p:
@@ -244,11 +242,8 @@ func (k *keeper) write(ctx context.Context, in <-chan prepared) error {
 			if err := k.out.AddRevision(append(records, p.Record)...); err != nil {
 				return err
 			}
-			for _, id := range p.emptied {
-				k.out.idle.set(id, true)
-			}
 			for _, l := range p.leases {
-				k.out.idle.set(l.id, l.ttl != 0 && !l.hasKeys)
+				k.out.leases.set(l.ttl != 0, l.id)
 			}
 		}
 	}

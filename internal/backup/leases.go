@@ -16,7 +16,7 @@ import (
 )
 
 // A watch reports neither grants nor revocations. A lease cannot end or be granted again while it keeps a key, so a keeper looks up a
-// lease when it gets its first key or loses its last, and polls for the end of leases without keys.
+// lease when it gets its first key or loses its last, and polls for the end of all leases that the chain may have.
 
 const (
 	// GuessedLeaseTTL is the TTL, in seconds, of a lease that ended before the backup could look it up.
@@ -43,9 +43,10 @@ func newLeasedKeys() *leasedKeys {
 
 func (l *leasedKeys) has(id int64) bool { return l.counts[id] > 0 }
 
-// apply tracks the events of a revision. It returns the leases to look up, and those that lost their last key. A revocation empties only
-// one lease. A range deletion can empty any number, which are left to the poll.
-func (l *leasedKeys) apply(events []*mvccpb.Event) (changed, emptied []int64) {
+// apply tracks the events of a revision, and returns the leases to look up. A revocation empties only one lease. A range deletion can
+// empty any number, which are left to the poll.
+func (l *leasedKeys) apply(events []*mvccpb.Event) (changed []int64) {
+	var emptied []int64
 	if len(l.leases) >= maxTracked {
 		*l = *newLeasedKeys()
 	}
@@ -72,13 +73,7 @@ func (l *leasedKeys) apply(events []*mvccpb.Event) (changed, emptied []int64) {
 		changed = append(changed, emptied[0])
 	}
 	slices.Sort(changed)
-	return slices.Compact(changed), emptied
-}
-
-// leaseChange is a lease that got its first key in a revision, or lost its last.
-type leaseChange struct {
-	*lookup
-	hasKeys bool
+	return slices.Compact(changed)
 }
 
 // lookup is a request for the TTL of a lease.
@@ -115,35 +110,43 @@ func (l *leaseLookups) after(ctx context.Context, revision, id int64) *lookup {
 	return l.started[id]
 }
 
-// idleLeases are the leases that a chain records as alive without keys.
-type idleLeases struct {
+// aliveLeases are the leases that a restore of a chain may bring back from its snapshot or its records.
+type aliveLeases struct {
 	mu  sync.Mutex
 	ids map[int64]bool
 }
 
-func (l *idleLeases) set(id int64, isIdle bool) {
+func (l *aliveLeases) set(isAlive bool, ids ...int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case !isIdle:
-		delete(l.ids, id)
-	case l.ids == nil:
-		l.ids = map[int64]bool{id: true}
-	default:
-		l.ids[id] = true
+	if l.ids == nil {
+		l.ids = map[int64]bool{}
+	}
+	for _, id := range ids {
+		if isAlive {
+			l.ids[id] = true
+		} else {
+			delete(l.ids, id)
+		}
 	}
 }
 
-func (l *idleLeases) clone() map[int64]bool {
+func (l *aliveLeases) clone() map[int64]bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return maps.Clone(l.ids)
 }
 
-// watchIdleLeases records the end of leases without keys until ctx ends.
-func (k *keeper) watchIdleLeases(ctx context.Context) error {
-	for {
+// watchLeases records the end of leases until ctx ends. It begins with the source's leases, because a snapshot can take minutes to arrive,
+// and the backup cannot read an encrypted chain that an earlier run has written.
+func (k *keeper) watchLeases(ctx context.Context) error {
+	for listed := false; ; {
 		began := time.Now()
+		if !listed {
+			ids, err := k.src.Leases(ctx)
+			k.out.leases.set(true, ids...)
+			listed = err == nil
+		}
 		k.recordEndedLeases(ctx)
 		if err := sleep(ctx, markInterval+restFactor*time.Since(began)); err != nil {
 			return err
@@ -151,10 +154,10 @@ func (k *keeper) watchIdleLeases(ctx context.Context) error {
 	}
 }
 
-// recordEndedLeases records the idle leases that are missing from the source's list. A failure must not stop the backup of keys, so it
-// only leaves them for the next call.
+// recordEndedLeases records the chain's leases that are missing from the source's list. A failure must not stop the backup of keys, so it
+// only leaves them for the next call. A record may precede the revision that deletes the lease's keys, which a restore then waits for.
 func (k *keeper) recordEndedLeases(ctx context.Context) {
-	ended := k.out.idle.clone()
+	ended := k.out.leases.clone()
 	if len(ended) == 0 {
 		return
 	}
@@ -167,6 +170,6 @@ func (k *keeper) recordEndedLeases(ctx context.Context) {
 	}
 	for id := range ended {
 		err := k.out.AddRevision(leaseRecord(k.now(), id, 0))
-		k.out.idle.set(id, err != nil)
+		k.out.leases.set(err != nil, id)
 	}
 }

@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/quorumkv/quorumkv/internal/backup/archive"
 	"github.com/quorumkv/quorumkv/internal/backup/sample"
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/storage/chain"
@@ -60,6 +63,69 @@ func TestLeaseRecords(t *testing.T) {
 	})
 }
 
+// restoredLeases returns the leases of a restore to a time.
+func (a *backupTest) restoredLeases(s State, at time.Time) []int64 {
+	a.Helper()
+	dir := a.repo.Dir
+	if s.Archived {
+		dir = a.TempDir()
+		a.extract(archive.Reader{Store: a.repo.Store, Chain: s.Chain, Manifest: s.Manifest, Identities: a.identities}, dir)
+	}
+	restored, err := tryBase(a.Context(), filepath.Join(dir, s.Name, chain.BaseName), func() {})
+	a.must(err)
+	h, err := s.History(os.DirFS(dir), s.Snapshot)
+	a.must(err)
+	defer h.Close()
+	part := h.Part(*s.Mark, chain.Limits{Time: at})
+	for r, err := part.Read(); !errors.Is(err, io.EOF); r, err = part.Read() {
+		a.must(err)
+		a.must(restored.Repeat(r))
+	}
+	return restored.Leases()
+}
+
+// A restore revives no lease that had ended 30 seconds earlier, however the lease got into the chain.
+func TestEndOfEveryLeaseIsRecorded(t *testing.T) {
+	const kept, inSnapshot, fleeting, beforeCut, beforeRestart, whileDown = 1, 2, 3, 4, 5, 6
+	everywhere(t, func(a *backupTest) {
+		end := func(id int64, want ...int64) {
+			a.Helper()
+			a.cluster.Revoke(id)
+			time.Sleep(30 * time.Second)
+			at := time.Now()
+			if got := a.restoredLeases(a.expectAll(), at); !slices.Equal(got, want) {
+				a.Errorf("after the end of lease %d, a restore has the leases %v, want %v", id, got, want)
+			}
+		}
+		a.cluster.Grant(kept, 60)
+		a.cluster.Grant(inSnapshot, 60)
+		a.cluster.GrantDuringSnapshot(fleeting)
+		p := a.start(Config{})
+		first := a.expectAll()
+		end(inSnapshot, kept)
+
+		a.cluster.Put("a", "v", beforeCut)
+		a.expectAll()
+		a.cluster.Cut()
+		a.cluster.Put("a", "v", 0)
+		end(beforeCut, kept)
+
+		a.cluster.Put("a", "v", beforeRestart)
+		a.cluster.Put("b", "v", whileDown)
+		a.expectAll()
+		p.end(a.T)
+		a.cluster.Put("a", "v", 0)
+		a.cluster.Put("b", "v", 0)
+		a.cluster.Revoke(whileDown)
+		a.expectSame(first, a.start(Config{}))
+		if a.isPlain() {
+			end(beforeRestart, kept)
+		} else { // the backup does not read the records of an archived chain
+			end(beforeRestart, kept, whileDown)
+		}
+	})
+}
+
 func TestRangeDeletionStartsNoLookups(t *testing.T) {
 	keys := newLeasedKeys()
 	var deletions []*mvccpb.Event
@@ -68,8 +134,8 @@ func TestRangeDeletionStartsNoLookups(t *testing.T) {
 		keys.apply([]*mvccpb.Event{{Kv: &mvccpb.KeyValue{Key: key, Lease: id + 1}}})
 		deletions = append(deletions, &mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: key}})
 	}
-	if lookups, emptied := keys.apply(deletions); len(lookups) != 0 || len(emptied) != len(deletions) {
-		t.Errorf("%d look-ups and %d emptied leases, want 0 and %d", len(lookups), len(emptied), len(deletions))
+	if lookups := keys.apply(deletions); len(lookups) != 0 || len(keys.counts) != 0 {
+		t.Errorf("%d look-ups and %d leases with keys, want none", len(lookups), len(keys.counts))
 	}
 }
 

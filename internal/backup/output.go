@@ -22,7 +22,7 @@ type output struct {
 	*archive.Writer
 	written bool  // by this run
 	broken  error // why the chain cannot be continued, whatever the source
-	idle    idleLeases
+	leases  aliveLeases
 
 	// One task runs in the background: it stores the snapshot of a new chain, or verifies the chain of an earlier run.
 	stopTask func()
@@ -116,13 +116,14 @@ func (r *run) claim(ctx context.Context, src Source, cluster uint64) error {
 			r.Warn("%s is encrypted, but the new chain will not be, because no recipient is specified", h.Name)
 		}
 	}
-	o.startTask(ctx, func(ctx context.Context) error { return r.verify(ctx, h) })
+	o.startTask(ctx, func(ctx context.Context) error { return r.verify(ctx, h, &o.leases) })
 	r.setCurrent(o)
 	return nil
 }
 
-// verify reads a chain that an earlier run has written. The keeper does not wait for that, because it can take as long as a snapshot.
-func (r *run) verify(ctx context.Context, h Head) error {
+// verify reads a chain that an earlier run has written, and adds its leases to alive. The keeper does not wait for that, because it can
+// take as long as a snapshot.
+func (r *run) verify(ctx context.Context, h Head, alive *aliveLeases) error {
 	all, err := r.To.Examine(ctx, []Head{h}, ExamineOptions{untried: true})
 	if err != nil && ctx.Err() == nil {
 		if !h.Archived && !errors.Is(err, objstore.ErrUnreachable) { // a restore would fail to read the same file
@@ -133,6 +134,7 @@ func (r *run) verify(ctx context.Context, h Head) error {
 	if len(all) == 0 || ctx.Err() != nil {
 		return nil
 	}
+	alive.set(true, all[0].leases...)
 	return all[0].Damage
 }
 
@@ -181,13 +183,15 @@ func (r *run) newChain(ctx context.Context, cluster uint64) (chain.Chain, error)
 // saveBase stores the snapshot of a new chain.
 func (r *run) saveBase(ctx context.Context, o *output, stream snapfile.Stream) error {
 	var size, stored int64
-	return o.SaveBase(ctx, stream, snapfile.Options{
+	leases, err := o.SaveBase(ctx, stream, snapfile.Options{
 		Began: func(total int64) { size = total },
 		Received: func(bytes int) {
 			stored += int64(bytes)
 			r.Progress(o.Chain, stored, size)
 		},
 	})
+	o.leases.set(true, leases...)
+	return err
 }
 
 // checkOwner fails if another run has continued a chain, or has completed a newer one.

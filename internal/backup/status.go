@@ -32,6 +32,8 @@ type State struct {
 	Journal    *chain.Journal // never nil; empty for an archived chain without a trial restore
 	Unread     bool           // the data was not read, so Snapshot and Last are unknown
 	Untried    bool           // the objects are intact, but no restore was tried, because the secret key is missing
+
+	leases []int64 // whose end the chain lacks; nil without a trial restore
 }
 
 // Gaps returns the gaps within the chain.
@@ -238,6 +240,7 @@ func (s *State) try(ctx context.Context, base string, moves func(), history func
 				s.Damage = fmt.Errorf("%w: %w", s.Damage, h.Damage())
 			}
 		}
+		s.leases = tried.Leases()
 		return nil
 	}
 	return ctx.Err()

@@ -23,7 +23,7 @@
 //
 // A lease record is the result of a look-up. Its field 1000 is 1 if the lease had ended, and the TTL is then a guess. A record precedes
 // each revision that gives a lease its first key or may be its revocation, as far as the writer knows the lease's keys. Another record
-// follows when a lease ends without keys. Releases up to 0.3.1 write, and use, only the first record of each lease.
+// follows when a poll finds that a lease has ended. Releases up to 0.3.1 write, and use, only the first record of each lease.
 //
 // A crash may cut the last record of a file off, or leave something else in its place. The file then ends before it, and the next
 // file goes on from there.

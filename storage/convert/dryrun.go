@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/chain"
@@ -19,8 +21,8 @@ import (
 // all leases that its changes need.
 type DryRun struct {
 	keys    mvcc.Succession
-	leases  map[int64]struct{}
-	version string // of the etcd whose format the file has
+	leases  map[int64]bool // false if the latest record says that the lease has ended
+	version string         // of the etcd whose format the file has
 
 	hasKeys, hasMeta bool // the buckets that every snapshot has
 }
@@ -44,7 +46,7 @@ func Try(file io.ReaderAt, together func(...func())) (*DryRun, error) {
 }
 
 func (d *DryRun) read(file io.ReaderAt, enter func(bucket []byte) backend.Row) error {
-	d.leases = map[int64]struct{}{}
+	d.leases = map[int64]bool{}
 	err := backend.ReadRows(file, enter)
 	if err == nil {
 		err = d.keys.Settle()
@@ -68,7 +70,7 @@ func (d *DryRun) enter(bucket []byte) backend.Row {
 	case bytes.Equal(bucket, backend.Lease):
 		return func(key, value []byte) error {
 			l, err := lease.ImportRecord(key, value)
-			d.leases[l.ID] = struct{}{}
+			d.leases[l.ID] = true
 			return err
 		}
 	case bytes.Equal(bucket, backend.Meta):
@@ -89,6 +91,11 @@ func (d *DryRun) Revision() int64 { return d.keys.Revision() }
 // Keys is the number of keys that exist then.
 func (d *DryRun) Keys() int { return d.keys.Keys() }
 
+// Leases returns the IDs of the leases that are not known to have ended then, in order.
+func (d *DryRun) Leases() []int64 {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.leases)), func(id int64) bool { return !d.leases[id] })
+}
+
 // Known returns an error if the file has the format of a later etcd, which this build does not restore.
 func (d *DryRun) Known() error { return knownVersion(d.version) }
 
@@ -98,7 +105,7 @@ func (d *DryRun) Repeat(r chain.Record) error {
 		if _, err := recordedLease(r); err != nil {
 			return err
 		}
-		d.leases[r.Lease.GetID()] = struct{}{}
+		d.leases[r.Lease.GetID()] = !r.GuessedTTL
 		return nil
 	}
 	if last := d.Revision(); r.Number() != last+1 {

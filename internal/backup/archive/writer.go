@@ -105,20 +105,24 @@ func (d Destination) newWriter(c chain.Chain, m Manifest) *Writer {
 func (w *Writer) TempFile(name string) string { return w.layout.tempFile(name) }
 
 // SaveBase receives the snapshot, verifies it and stores it.
-func (w *Writer) SaveBase(ctx context.Context, stream snapfile.Stream, o snapfile.Options) error {
+// It returns the IDs of the snapshot's leases.
+func (w *Writer) SaveBase(ctx context.Context, stream snapfile.Stream, o snapfile.Options) (leases []int64, err error) {
 	file, base, err := w.layout.putBase(ctx, stream, o)
 	if !w.to.Plain {
 		defer os.Remove(file)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	tail, err := w.to.Key.snapshotFingerprint(file)
 	if err == nil {
 		err = w.addBaseAuth(file)
 	}
+	if err == nil {
+		leases, err = convert.ReadLeases(file)
+	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -127,7 +131,7 @@ func (w *Writer) SaveBase(ctx context.Context, stream snapfile.Stream, o snapfil
 	}
 	w.manifest.Base = base
 	w.manifest.Bytes += base.Size
-	return nil
+	return leases, nil
 }
 
 func (w *Writer) addBaseAuth(file string) error {

@@ -29,6 +29,7 @@ type Cluster struct {
 	history   []source.Revision // guarded by mu, as all below; the first is revision 2
 	compacted int64
 	leases    map[int64]int64
+	fleeting  []int64       // see GrantDuringSnapshot
 	changed   chan struct{} // closed by the next change of anything
 	cuts      int
 	down      bool
@@ -71,6 +72,11 @@ func (c *Cluster) put(key, value string, lease int64) {
 
 // Grant creates a lease. Put creates the leases that it needs by itself.
 func (c *Cluster) Grant(id, ttl int64) { c.change(func() { c.leases[id] = ttl }) }
+
+// GrantDuringSnapshot creates a lease that exists only at the moment of a snapshot.
+func (c *Cluster) GrantDuringSnapshot(id int64) {
+	c.change(func() { c.fleeting = append(c.fleeting, id) })
+}
 
 // Revoke ends a lease that has no keys.
 func (c *Cluster) Revoke(id int64) { c.change(func() { delete(c.leases, id) }) }
@@ -221,6 +227,12 @@ func (c *Connection) Snapshot(ctx context.Context) (snapfile.Stream, error) {
 	}
 	content := fakesnapshot.New(events...)
 	c.auth.addTo(content)
+	for id, ttl := range c.leases {
+		content.Lease(id, ttl)
+	}
+	for _, id := range c.fleeting {
+		content.Lease(id, 60)
+	}
 	if c.rotten {
 		content.Rot()
 	}

@@ -93,7 +93,8 @@ func (o overwrites) write(t *testing.T, to archive.Destination) (name string, li
 		must(t, os.Mkdir(to.Store.Path(c.Name), 0o700))
 	}
 	w := to.Create(c, "", "", revision)
-	must(t, w.SaveBase(t.Context(), new(messages(fakesnapshot.Messages(file))), snapfile.Options{}))
+	_, err = w.SaveBase(t.Context(), new(messages(fakesnapshot.Messages(file))), snapfile.Options{})
+	must(t, err)
 	var check chain.Check
 	for second := range o.seconds + 1 {
 		for revision < o.revisionAt(second) {
