@@ -313,10 +313,10 @@ type spaceBudget struct {
 // newSpaceBudget keeps a member above the threshold of the NOSPACE alarm, towards which up to one ballast of free pages counts. If the volume is
 // already below the threshold, the copy may use nearly everything, including the ballast, because the defragmentation is what frees space.
 func newSpaceBudget(s *diskSpace, freePages uint64) spaceBudget {
-	if s.low || s.free < alarmBelow*s.ballast {
+	if s.low || s.free < s.threshold(alarmBelow) {
 		return spaceBudget{reserve: defragSpareBytes, ballast: s.ballast}
 	}
-	return spaceBudget{reserve: defragSpareBytes + alarmBelow*s.ballast - min(freePages, s.ballast)}
+	return spaceBudget{reserve: defragSpareBytes + s.threshold(alarmBelow) - min(freePages, s.ballast)}
 }
 
 // check returns an error unless another need bytes may be written, and otherwise how many more may follow. It runs on a lane.

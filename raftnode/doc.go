@@ -10,7 +10,7 @@
 //
 //	walWriter    wal*.go              the WAL and the hard state, on lane wal
 //	stateStore   state.go, flush.go   the state machine and its bbolt file, on lane apply; commits run on lane flush
-//	diskSpace    space.go             the ballast, which any write may release, and the NOSPACE alarm
+//	diskSpace    space*.go            the ballast, which any write may release, and the NOSPACE alarm
 //
 // Lane snap reads, receives and stages snapshots, lane scrub looks for corruption, and lane peers saves the known peers and members.
 //

@@ -38,3 +38,6 @@ func (n *Node) CheckSpace() {
 	free, _ := n.env.FS.Free("")
 	n.space.update(free)
 }
+
+// Holes returns the bytes of the state file that occupy no disk space.
+func (n *Node) Holes() int64 { return n.state.holes }

@@ -57,6 +57,7 @@ type fileStats struct {
 	size    int64  // in bytes
 	inUse   int64  // the bytes that hold data
 	pending int64  // the free bytes that readers keep from being reused
+	holes   int64  // the free bytes that occupy no disk space
 }
 
 // openedState is what the loop needs to start using a state; see Node.useState.
@@ -89,7 +90,7 @@ func (s *stateStore) install(st *staged, replay []*raftpb.Entry, done func(opene
 			return nil
 		}, func(err error) {
 			if err == nil {
-				s.size, s.inUse = state.file.size, state.file.inUse
+				s.size, s.inUse, s.holes = state.file.size, state.file.inUse, state.file.holes
 			}
 			done(state, err)
 		})
@@ -119,9 +120,9 @@ func (s *stateStore) evictReaders(why error) {
 	s.sender.abortStreams()
 }
 
-// reusable returns the bytes that commits can write without growing the file. If pinned is set, it leaves out the pages that readers hold.
+// reusable returns the bytes that commits can write without taking disk space. If pinned is set, it leaves out the pages that readers hold.
 func (s *stateStore) reusable(pinned bool) uint64 {
-	bytes := s.size - s.inUse
+	bytes := int64(s.freePageBytes())
 	if pinned {
 		bytes -= s.pending
 	}
@@ -130,6 +131,11 @@ func (s *stateStore) reusable(pinned bool) uint64 {
 	}
 	return uint64(bytes)
 }
+
+// freePageBytes returns the disk space that the free pages occupy.
+func (s *stateStore) freePageBytes() uint64 { return uint64(max(0, s.size-s.inUse-s.holes)) }
+
+func (s *stateStore) fileBytes() int64 { return s.size }
 
 func (s *stateStore) pinned() bool { return len(s.exports.active) > 0 || s.sender.pinsState() }
 
@@ -294,7 +300,7 @@ func (s *stateStore) describe(durable uint64) openedState {
 }
 
 func (s *stateStore) measure(durable uint64) fileStats {
-	return fileStats{durable: durable, size: s.db.Size(), inUse: s.db.InUse(), pending: s.db.Pending()}
+	return fileStats{durable: durable, size: s.db.Size(), inUse: s.db.InUse(), pending: s.db.Pending(), holes: s.db.Holes()}
 }
 
 // drop closes the file without a flush, and leaves the node without a state.

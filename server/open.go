@@ -115,6 +115,7 @@ func (s *Server) openNode(e env.Env) (err error) {
 	s.monitor.zones.set(s.memberID, s.cfg.Zone)
 	s.quota = limits.NewQuota(s.cfg.QuotaBackendBytes, int64(s.cfg.MaxRequestBytes), s.logger.Named("server"))
 	s.member = newMember(e.Post, &s.cfg, s.quota)
+	s.member.limitDeletesBy(e.FS)
 	s.registry.MustRegister(s.member.deletes.Refusals)
 	s.raft, err = raftnode.Open(e, raftnode.Config{
 		ClusterID:        s.clusterID,

@@ -31,13 +31,43 @@ func (f *osFS) PunchHole(name string, off, length int64) error {
 	if err != nil {
 		return err
 	}
-	err = control(file, func(fd int) error {
-		return unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, length)
-	})
-	if err == nil {
-		err = file.Sync() // a journaling file system reuses the blocks only after its next commit
+	if err = PunchHole(file, off, length); err == nil {
+		err = SyncHoles(file)
 	}
 	return errors.Join(err, file.Close())
+}
+
+// PunchHole is the method of a [HolePuncher] for an open file, without a sync.
+func PunchHole(file *os.File, off, length int64) error {
+	return control(file, func(fd int) error {
+		return unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, length)
+	})
+}
+
+// CopiesOnWrite reports whether a file is on btrfs. There, overwriting a block needs space, and an extent keeps all its space while the
+// file refers to any part of it.
+func CopiesOnWrite(file *os.File) bool {
+	var st syscall.Statfs_t
+	err := control(file, func(fd int) error { return syscall.Fstatfs(fd, &st) })
+	return err == nil && uint32(st.Type) == unix.BTRFS_SUPER_MAGIC
+}
+
+// SyncHoles makes the blocks of punched holes available, which a file system does only at its next commit.
+func SyncHoles(file *os.File) error {
+	if CopiesOnWrite(file) {
+		return control(file, unix.Syncfs) // an fsync writes only the log of btrfs
+	}
+	return file.Sync()
+}
+
+// RootReserve returns the space that this process may use on the volume of a path beyond [FS.Free]: the blocks that ext4 reserves for root.
+func RootReserve(path string) uint64 {
+	var st syscall.Statfs_t
+	if os.Geteuid() != 0 || syscall.Statfs(path, &st) != nil || st.Type != unix.EXT4_SUPER_MAGIC {
+		return 0
+	}
+	forMetadata := min(st.Blocks/50, 4096) // ext4 withholds these blocks from root too
+	return (st.Bfree - min(st.Bfree, st.Bavail+forMetadata)) * blockSize(&st)
 }
 
 // forget asks for the pages to be dropped that are not dirty. Whether they are is of no consequence. The kernel would keep a page

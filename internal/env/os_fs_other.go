@@ -3,6 +3,7 @@
 package env
 
 import (
+	"errors"
 	"os"
 	"syscall"
 )
@@ -18,3 +19,15 @@ func reserve(*os.File, int64) error { return nil }
 
 // forget does nothing: there is no portable way to ask for it.
 func forget(*os.File, int64, int64) {}
+
+// PunchHole is supported only on Linux.
+func PunchHole(*os.File, int64, int64) error { return errors.ErrUnsupported }
+
+// RootReserve is known only on Linux.
+func RootReserve(string) uint64 { return 0 }
+
+// CopiesOnWrite is known only on Linux.
+func CopiesOnWrite(*os.File) bool { return false }
+
+// SyncHoles has nothing to do without holes.
+func SyncHoles(*os.File) error { return nil }

@@ -82,6 +82,16 @@ func MakeRoom(f env.FS, bytes uint64) error {
 	return Remove(f)
 }
 
+// Available returns the free space of the volume after the release of the ballast.
+func Available(f env.FS) (bytes uint64, err error) {
+	free, err := f.Free("")
+	if err != nil {
+		return 0, err
+	}
+	size, _, err := sizeOf(f)
+	return free + size, err
+}
+
 // Spend does work that may find the disk full, and once more if there is a ballast to release.
 func Spend(f env.FS, work func() error) error {
 	err := work()

@@ -46,6 +46,41 @@ func deletionsOf(kv *mvcc.View, leases *lease.View, r *pb.InternalRaftRequest) (
 	return d
 }
 
+// TombstoneBytes returns the space in the state file that the deletions of a request need. It visits every key. Of a transaction it takes
+// the branch that needs more.
+func (v *View) TombstoneBytes(r *pb.InternalRaftRequest) int64 {
+	ofRanges := func(ranges []mvcc.KeyRange) int64 {
+		t := v.KV.Tombstones()
+		v.KV.KeyLengths(ranges, func(length int) { t.Add(1, length) })
+		return t.Bytes()
+	}
+	switch {
+	case len(r.GetDeleteRange().GetRangeEnd()) > 0:
+		return ofRanges([]mvcc.KeyRange{{Key: r.DeleteRange.Key, End: r.DeleteRange.RangeEnd}})
+	case r.LeaseRevoke != nil:
+		t := v.KV.Tombstones()
+		keys, _ := v.Leases.Held(r.LeaseRevoke.ID)
+		for key := range keys.All() {
+			t.Add(1, len(key))
+		}
+		return t.Bytes()
+	case r.Txn != nil:
+		return max(ofRanges(appendDeletedRanges(nil, r.Txn.Success)), ofRanges(appendDeletedRanges(nil, r.Txn.Failure)))
+	}
+	return 0
+}
+
+// ExpiryBytes estimates the space in the state file that the expiry of all leases needs, in constant time.
+func (v *View) ExpiryBytes() int64 {
+	keys, keyBytes := v.Leases.Attached()
+	if keys == 0 {
+		return 0
+	}
+	t := v.KV.Tombstones()
+	t.Add(keys, int(keyBytes/int64(keys))+1)
+	return t.Bytes() + t.Bytes()/4 // keys of different lengths fill the pages less than their average does
+}
+
 func appendDeletedRanges(ranges []mvcc.KeyRange, ops []*pb.RequestOp) []mvcc.KeyRange {
 	for _, op := range ops {
 		if r := op.GetRequestDeleteRange(); len(r.GetRangeEnd()) > 0 {

@@ -24,6 +24,9 @@ type View struct {
 	// Leases has the leases and their keys.
 	Leases *lease.View
 
+	// UnflushedBytes is the size of the new rows that the state file lacks, and UnflushedTombstoneBytes the part that deletions have added.
+	UnflushedBytes, UnflushedTombstoneBytes int
+
 	tokenKeys []tokenKey
 
 	of *Machine
@@ -48,6 +51,8 @@ func (m *Machine) publish() {
 		HistoryHash: m.history.sum,
 		of:          m,
 	}
+	_, m.view.UnflushedBytes = m.kv.Unflushed()
+	m.view.UnflushedTombstoneBytes = m.kv.UnflushedTombstoneBytes()
 	for _, p := range m.parts() {
 		p.show(m.view)
 	}

@@ -50,6 +50,9 @@ func (l Lease) Valid() bool { return l.ID != 0 && l.TTL > 0 && l.TTL <= MaxTTL }
 // Set is the set of leases.
 type Set struct {
 	leases btree.Map[int64, *held]
+	// attached and attachedBytes are the number and the total length of the keys of all leases.
+	attached      int
+	attachedBytes int64
 	// changes are the grants and revocations that are not in the state file yet, oldest first: those of the flush under way,
 	// sealed many, and then the fresh ones.
 	changes []change
@@ -112,6 +115,7 @@ func (s *Set) Drop(id int64) Keys {
 	invariant.Check(exists, "lease %x is revoked and does not exist", id)
 	s.view = nil
 	s.changes = append(s.changes, change{Lease: h.Lease, revoked: true})
+	s.attached, s.attachedBytes = s.attached-h.keys.Len(), s.attachedBytes-h.keys.bytes
 	return h.keys
 }
 
@@ -141,6 +145,7 @@ func (s *Set) Attach(id int64, key string) bool {
 	before := h.keys.Len()
 	if h.keys.tree.Insert(key); h.keys.Len() > before {
 		h.keys.bytes += int64(len(key))
+		s.attached, s.attachedBytes = s.attached+1, s.attachedBytes+int64(len(key))
 	}
 	return true
 }
@@ -155,6 +160,7 @@ func (s *Set) Detach(id int64, key string) {
 	}
 	if h.keys.tree.Delete(key); h.keys.Len() < before {
 		h.keys.bytes -= int64(len(key))
+		s.attached, s.attachedBytes = s.attached-1, s.attachedBytes-int64(len(key))
 	}
 	if h.keys.Len() == 0 {
 		h.keys = Keys{}

@@ -9,13 +9,15 @@ import (
 // View is an immutable snapshot of a [Set]. It shares its B-trees with the set (copy-on-write), and may be read from any goroutine.
 // A nil View has no leases.
 type View struct {
-	leases btree.Map[int64, *held]
+	leases        btree.Map[int64, *held]
+	attached      int
+	attachedBytes int64
 }
 
 // View returns a snapshot of the set, in constant time.
 func (s *Set) View() *View {
 	if s.view == nil {
-		s.view = &View{leases: *s.leases.Copy()}
+		s.view = &View{leases: *s.leases.Copy(), attached: s.attached, attachedBytes: s.attachedBytes}
 		s.generation++
 	}
 	return s.view
@@ -27,6 +29,14 @@ func (v *View) Len() int {
 		return 0
 	}
 	return v.leases.Len()
+}
+
+// Attached returns the number and the total length of the keys of all leases.
+func (v *View) Attached() (keys int, keyBytes int64) {
+	if v == nil {
+		return 0, 0
+	}
+	return v.attached, v.attachedBytes
 }
 
 // Held returns the keys of a lease. ok is false when there is no such lease.

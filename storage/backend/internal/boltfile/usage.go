@@ -71,3 +71,31 @@ func (u *Usage) Complete() error {
 		}
 	}
 }
+
+// Run is a range of consecutive pages.
+type Run struct{ First, Pages int64 }
+
+// FreeRuns returns the pages that no bucket uses. It fails unless the current state is the one of the transaction txID.
+func FreeRuns(file io.ReaderAt, txID int64) (runs []Run, err error) {
+	m, err := plausibleMeta(file)
+	if err != nil {
+		return nil, err
+	}
+	if m.txID() != txID {
+		return nil, fmt.Errorf("the newest meta page is of transaction %d instead of %d: %w", m.txID(), txID, ErrCorrupt)
+	}
+	w := newWalker(m.tree(file))
+	if err := w.walkBuckets(); err != nil {
+		return nil, err
+	}
+	for id := int64(MetaPages); id < w.Pages; id++ {
+		switch last := len(runs) - 1; {
+		case w.visited[id]:
+		case last >= 0 && runs[last].First+runs[last].Pages == id:
+			runs[last].Pages++
+		default:
+			runs = append(runs, Run{First: id, Pages: 1})
+		}
+	}
+	return runs, nil
+}

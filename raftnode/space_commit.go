@@ -1,0 +1,66 @@
+package raftnode
+
+import (
+	"errors"
+
+	"github.com/quorumkv/quorumkv/internal/env"
+	"github.com/quorumkv/quorumkv/raftnode/ballast"
+	"github.com/quorumkv/quorumkv/storage/backend"
+)
+
+// compactionBytes of the ballast are kept from a delete on a copy-on-write file system. A compaction there frees an extent only after it
+// has rewritten all of its pages, so it would never begin on a volume that the delete has filled.
+const compactionBytes = 16 << 20
+
+// CommitSpace measures how many bytes the next commit of the state file could write: the free space of the volume, the ballast and the
+// free pages. It first flushes, and removes the spare segments of the WAL, so it is only for a request that may not fit. The result is 0
+// if the flush has found the disk full. done runs on the loop, unless the node stops first.
+func (n *Node) CommitSpace(done func(bytes uint64, err error)) {
+	if n.stopped || n.phase() != running {
+		done(0, ErrNotReady)
+		return
+	}
+	n.state.startFlush(nil, func(err error) {
+		switch {
+		case n.stopped:
+		case errors.Is(err, env.ErrNoSpace):
+			done(0, nil)
+		case err != nil:
+			done(0, ErrNotReady)
+		default:
+			n.state.currentFile(func(db *backend.DB) { n.measureCommitSpace(db, done) })
+		}
+	})
+}
+
+func (n *Node) measureCommitSpace(db *backend.DB, done func(bytes uint64, err error)) {
+	if db == nil {
+		done(0, ErrNotReady)
+		return
+	}
+	copiesOnWrite := false
+	n.state.betweenFlushes(func() error {
+		if copiesOnWrite = db.CopiesOnWrite(); copiesOnWrite { // only the pages that the volume gets back count then
+			_ = db.ReleaseFreePages()
+		}
+		return nil
+	}, barrier, func(error) {
+		if n.stopped || n.phase() != running {
+			done(0, ErrNotReady)
+			return
+		}
+		var bytes uint64
+		n.wal.removeSpares()
+		n.wal.run(func() (err error) {
+			bytes, err = ballast.Available(n.env.FS)
+			return err
+		}, func(err error) {
+			if copiesOnWrite {
+				bytes -= min(bytes, n.space.ballast, compactionBytes)
+			} else {
+				bytes += n.state.freePageBytes()
+			}
+			done(bytes, err)
+		})
+	})
+}
