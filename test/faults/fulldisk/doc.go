@@ -1,3 +1,9 @@
-// Package fulldisk tests members on small ext4 and XFS volumes without any free space, and the upgrade of a member that filled its
-// volume under release 0.3.0. Run it with make suite NAME=full-disk, which needs root and mkfs.xfs.
+// Package fulldisk tests members on full volumes and on unusual file systems. Run it with make suite NAME=full-disk, which needs root,
+// mkfs.xfs, mkfs.btrfs and rsync.
+//
+//   - TestProcedures is a table of procedures, file systems, places of the WAL, and ways to copy a data directory.
+//   - TestManualEndsAFullDisk fills a small volume with drawn data, and follows the manual until puts succeed.
+//   - The other tests have volumes without any free space, members that an earlier release has blocked, and copies of a running backup.
+//
+// RUN selects cells of a table, for example RUN=TestProcedures/overlay/mount/tar/force.
 package fulldisk

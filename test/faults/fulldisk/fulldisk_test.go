@@ -34,7 +34,8 @@ type member struct {
 	*cluster.Node
 	t       *testing.T
 	cluster *cluster.Cluster
-	blobs   int // acknowledged writes
+	blobs   int              // acknowledged writes
+	lease   clientv3.LeaseID // of the keys that fill the volume, if any
 }
 
 func newMember(t *testing.T) *member {
@@ -174,6 +175,26 @@ func TestNoFreeSpace(t *testing.T) {
 			m.quorumctl("check", "files", m.Dir)
 		})
 	}
+}
+
+// btrfs needs space to overwrite the hard state, which a start takes from the ballast.
+func TestStartOnFullBtrfs(t *testing.T) {
+	m := newMember(t)
+	mountKind(t, "btrfs", m.Dir, 600*mib)
+	t.Cleanup(m.End)
+	m.Unset("--disk-ballast-bytes")
+	m.Restart()
+	for range 10 {
+		m.write()
+	}
+	testkit.Eventually(t, "the ballast exists", func() bool {
+		_, err := os.Stat(filepath.Join(m.Dir, "ballast"))
+		return err == nil
+	})
+	m.Stop()
+	shell(t, m.Dir, "for n in 1 2 3 4; do dd if=/dev/zero of=.other$n bs=$((n == 1 ? 1048576 : 4096)) || sync -f .; done")
+	m.Restart()
+	m.expectBlobs(m.blobs)
 }
 
 // An upgrade ends the state in which one compaction has filled the volume.

@@ -129,9 +129,9 @@ var table = []suite{
 	{name: "memory-limit", gate: "release", minutes: 8, what: "heavy clients against members with 512 MiB, and directories of members that ran out of memory", needs: "cgroups history", script: `
 		programs etcd f55bf04e
 		go test -C test -timeout 60m -v -exec "$CGROUP_EXEC" -run "/($CASE)" ./faults/memorylimit "$@"`},
-	{name: "full-disk", gate: "release", minutes: 2, what: "starts, reads and snapshots on full ext4 and XFS volumes", needs: "namespaces disks history", script: `
-		programs f55bf04e
-		go test -C test -timeout 20m -v ./faults/fulldisk "$@"`},
+	{name: "full-disk", gate: "release", minutes: 20, what: "full volumes, and each procedure on ext4, XFS, btrfs, overlayfs and copied directories", needs: "namespaces disks history rsync", script: `
+		programs etcd f55bf04e 7115c3f4
+		go test -C test -timeout 90m -parallel 4 -v ./faults/fulldisk "$@"`},
 	{name: "power-loss", gate: "release", minutes: 30, what: "power cuts below ext4, XFS and btrfs", needs: "namespaces disks qemu history", script: `
 		programs etcd etcdutl; released=$(programs 0fd1b59c); uncompressed=$(programs c4c9b72); unsynced=$(programs unsynced-wal)
 		GOARCH=arm64 go build -o bin/arm64/ ./cmd/quorumkv; use_commit $COMMIT
