@@ -1,13 +1,8 @@
 ---
 # Brings the cluster to the state that the inventory describes. A failure on a member ends the run.
 # Each play names its strategy, because ansible.cfg may select free, which ignores run_once and any_errors_fatal.
-- name: Check the inventory
-  hosts: all
-  gather_facts: false
-  strategy: linear
-  tasks:
-    - name: Require all members
-      ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: inventory}
+- name: Check the inventory and take the lock
+  ansible.builtin.import_playbook: shared/lock.yml
 
 - name: Read what earlier runs have installed
   hosts: "{{ groups.quorumkv | default([]) + groups.quorumkv_backup | default([]) + groups.quorumkv_prometheus | default([]) or '!all' }}"

@@ -1,13 +1,8 @@
 ---
 # Reboots the members' hosts one at a time, the leader's last. A failure ends the run.
 # Each play names its strategy, because ansible.cfg may select free, which ignores run_once and any_errors_fatal.
-- name: Check the inventory
-  hosts: all
-  gather_facts: false
-  strategy: linear
-  tasks:
-    - name: Require all members
-      ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: inventory}
+- name: Check the inventory and take the lock
+  ansible.builtin.import_playbook: shared/lock.yml
 
 - name: Check the members
   hosts: quorumkv

@@ -24,4 +24,4 @@ ansible-galaxy collection verify --offline quorumkv.cluster
 cp -r "$work/collections/ansible_collections/quorumkv/cluster" "$work/copy"
 cp .ansible-lint "$work/copy"
 cd "$work/copy"
-ansible-lint --nocolor --strict playbooks/*.yml roles/* meta/runtime.yml inventory.example.yml
+ansible-lint --nocolor --strict playbooks/*.yml playbooks/shared/*.yml roles/* meta/runtime.yml inventory.example.yml

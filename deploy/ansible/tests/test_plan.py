@@ -25,10 +25,10 @@ def member(name, keys=()):
             "identity": {"name": name, "data-dir": "/data"}}
 
 
-def plan(hosts, record, names=NAMES, keys=(), ca=("CA",), adopt="", cluster="production", dirs=()):
+def plan(hosts, record, names=NAMES, keys=(), ca=("CA",), adopt="", cluster="production", dirs=(), partial=False):
     members = [dict(member(name, keys), other_dirs=dirs) for name in names]
     admin = {"cluster": cluster, "dir": "/admin", "record": record, "ca_names": list(ca), "ca_checksum": "sum"}
-    return cluster_plan(members, [{"identity": m["identity"], **host} for m, host in zip(members, hosts)], admin, adopt)
+    return cluster_plan(members, [{"identity": m["identity"], **host} for m, host in zip(members, hosts)], admin, adopt, partial)
 
 
 class ClusterPlan(unittest.TestCase):
@@ -67,6 +67,16 @@ class ClusterPlan(unittest.TestCase):
         ]:
             self.assertIn(text, " ".join(result["problems"]))
 
+    def test_a_minority_may_be_missing(self):
+        self.assertEqual(["kv1"], plan([UNREACHABLE, MEMBER, MEMBER], RECORDED, partial=True)["missing"])
+        for hosts, record in ([UNREACHABLE, UNMOUNTED, MEMBER], RECORDED), ([UNREACHABLE, STARTED, STARTED], BEGUN):
+            self.assertIn("kv1 is unreachable", plan(hosts, record, partial=True)["problems"][0])
+
+    def test_a_reinstalled_host_has_only_its_data(self):
+        reinstalled = dict(BARE, has_data=True, identity={"name": "", "data-dir": "/default"})
+        self.assertEqual([], plan([MEMBER, MEMBER, dict(reinstalled, cluster_id=OURS)], RECORDED)["problems"])
+        self.assertEqual([], plan([reinstalled] * 3, RECORDED, adopt=OTHER)["problems"])
+
     def test_an_adopted_cluster_does_not_count_as_created(self):
         self.assertEqual({"id": OTHER}, plan([FOREIGN] * 3, RECORDED, adopt=OTHER)["record"])
 
@@ -87,6 +97,9 @@ class MembershipPlan(unittest.TestCase):
             (BARE, [started], "kv11", None),
             (BARE, [dict(started, name="old")], "kv1", None),
             (MEMBER, [], "", None),
+            (UNREACHABLE, [started], "", ([], [])),
+            (dict(MEMBER, member_id="ff"), [started], "", ([], [])),
+            (dict(MEMBER, member_id="fe"), [started], "", None),  # another member's disk
         ]:
             with self.subTest(host=host, listed=listed, replace=replace):
                 result = membership_plan([member("kv1")], [host], listed, replace, False)

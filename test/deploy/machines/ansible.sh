@@ -4,7 +4,7 @@
 #        ansible.sh staging DIRECTORY patroni|auth [COMMIT]
 #
 # Installs the Ansible collection of "make dist" on a workstation, and runs its playbooks over ssh as a user with sudo. The scenarios are
-# in ansible/scenarios.sh and ansible/history.sh, and each can run alone. SEED repeats their random choices, and LOGS names a directory
+# in the directory ansible, and each can run alone. SEED repeats their random choices, and LOGS names a directory
 # for the playbooks' output.
 #
 # "hosts" only starts the workstation and up to seven bare hosts, and keeps them until the script is ended. Each instance of the script has
@@ -19,7 +19,7 @@ if [ "${1:-}" = --time-limits ]; then
 	time_limits=yes
 	shift
 fi
-all=(bootstrap setting refusals halt quota certificates copies rotation drills reboot grow replace restore adopt five groups upgrade interrupt custom)
+all=(bootstrap setting refusals halt quota certificates copies rotation lock down reinstall addresses drills reboot grow replace restore adopt five groups upgrade interrupt custom)
 if [ "${1:-}" = hosts ]; then
 	[[ ${2:-} == [1-7] ]] || { echo "ansible: hosts needs a count from 1 to 7" >&2; exit 2; }
 elif [ "${1:-}" != staging ]; then
@@ -30,7 +30,7 @@ fi
 compgen -G 'dist/quorumkv-cluster-*.tar.gz' >/dev/null || { echo "ansible: run make dist first" >&2; exit 1; }
 
 . test/deploy/machines/boot.sh
-for program in ansible-playbook sshd ssh sudo shutdown jq openssl nft haproxy prometheus promtool rpm age-keygen; do
+for program in ansible-playbook sshd ssh sudo shutdown jq openssl nft haproxy prometheus promtool rpm age-keygen dnsmasq; do
 	command -v $program >/dev/null || cannot_run "there is no $program"
 done
 . test/deploy/machines/assert.sh
@@ -39,6 +39,7 @@ done
 . test/deploy/machines/ansible/playbook.sh
 . test/deploy/machines/ansible/scenarios.sh
 . test/deploy/machines/ansible/history.sh
+. test/deploy/machines/ansible/changes.sh
 
 start_workstation
 if [ "${1:-}" = hosts ]; then

@@ -39,6 +39,7 @@ var prerequisites = map[string]prerequisite{
 	"chromium":      {installed: "command -v chromium || command -v chromium-browser || command -v google-chrome", packages: "chromium"},
 	"ansible":       {installed: "command -v ansible-galaxy", packages: "ansible-core"},
 	"cc":            {installed: "command -v ${CC:-cc}", packages: "build-essential"},
+	"dnsmasq":       {installed: "command -v dnsmasq", packages: "dnsmasq-base"},
 	"java":          {installed: "command -v javac", packages: "default-jdk-headless"},
 	"nftables":      {installed: "command -v nft", packages: "nftables"},
 	"nodejs":        {installed: "command -v node", packages: "nodejs"},

@@ -227,4 +227,4 @@ var table = []suite{
 		go test -C test -timeout 0 -v ./faults/endurance "$@"`},
 }
 
-const playbookNeeds = "nspawn ansible ssh jq openssl nftables haproxy prometheus rpm age history"
+const playbookNeeds = "nspawn ansible ssh jq openssl nftables haproxy prometheus rpm age dnsmasq history"

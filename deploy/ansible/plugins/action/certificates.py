@@ -38,6 +38,7 @@ class ActionModule(AdminAction):
     ARGUMENTS = {"clients": {"type": "list", "required": True}, "renew_days": {"type": "int", "required": True}}
 
     def act(self, clients: list[str], renew_days: int) -> Json:
+        self.require_lock()
         admin: Admin = self.variable("quorumkv_admin")
         tls = Path(admin["dir"], "tls")
         entries = show_certificates(admin["program"], tls) if admin["ca_names"] else []

@@ -23,6 +23,7 @@ class ActionModule(AdminAction):
             return {"changed": True}
         client = self.client(self.variable("quorumkv_members"))
         for _ in attempts(wait):
+            self.require_lock()
             done = client(*argv)
             if done.returncode == 0:
                 parsed = json.loads(done.stdout) if "--write-out=json" in argv else {}

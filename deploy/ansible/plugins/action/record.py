@@ -11,6 +11,7 @@ class ActionModule(AdminAction):
     ARGUMENTS = {"content": {"type": "dict", "required": True}}
 
     def act(self, content: Record) -> Json:
+        self.require_lock()
         path = Path(self.variable("quorumkv_admin")["dir"], "cluster.json")
         changed = not path.exists() or json.loads(path.read_bytes()) != content
         if changed and not self._task.check_mode:

@@ -54,5 +54,6 @@ class ActionModule(AdminAction):
             "program": str(ctl),
             "record": read_record(directory / "cluster.json"),
             "ca_names": [entry.get("name", "unreadable") for entry in show_certificates(str(ctl), ca)],
+            "can_issue": not ca.exists() or ca.with_suffix(".key").exists(),
             "ca_checksum": checksum(ca) if ca.exists() else "",
         }

@@ -106,7 +106,7 @@ def data_problems(pairs: Pairs, admin: Admin, record: Record, initial_cluster: s
 
 def identity_problems(pairs: Pairs) -> Iterator[str]:
     for m, host in pairs:
-        configured = host["identity"]["name"] or host["cluster_id"]  # a reinstalled host may have kept only its data
+        configured = host["identity"]["name"]  # a reinstalled host has only its data, which membership_plan compares
         for key, wanted in m["identity"].items():
             if configured and host["has_data"] and host["identity"][key] != wanted:
                 yield (f"{m['host']} has {key} '{host['identity'][key]}', but the inventory gives '{wanted}'. The playbook does not rename "
@@ -114,15 +114,27 @@ def identity_problems(pairs: Pairs) -> Iterator[str]:
 
 
 def adoption_problems(hosts: list[Host], admin: Admin, cluster_id: str) -> Iterator[str]:
-    if not any(host["cluster_id"] == cluster_id for host in hosts):
+    if not any(host["has_data"] and host["cluster_id"] in ("", cluster_id) for host in hosts):  # the validation checks an unknown ID
         yield f"No host has the data of cluster {cluster_id}. Correct quorumkv_adopt."
     elif not admin["ca_names"]:
         yield f"Only a cluster with mTLS can be adopted. Enable it as in docs/tls.md, and copy the CA to {admin['dir']}/tls."
 
 
-def cluster_plan(members: list[Member], hosts: list[Host], admin: Admin, adopt: Union[str, int]) -> Json:
-    """Returns the `problems` that forbid the run, whether it has to `bootstrap`, and the `record` that the workstation should have."""
+def missing_hosts(pairs: Pairs, record: Record) -> list[str]:
+    """Returns the unreachable hosts if a run can do without them, because the others can have a quorum of the recorded cluster."""
+    voters = [host for m, host in pairs if not m["observer"]]
+    has_quorum = 2 * sum(host.get("has_data", False) for host in voters) > len(voters)
+    return [m["host"] for m, host in pairs if host.get("unreachable")] if "id" in record and has_quorum else []
+
+
+def cluster_plan(members: list[Member], hosts: list[Host], admin: Admin, adopt: Union[str, int], partial: bool = False) -> Json:
+    """Returns the `problems` that forbid the run, whether it has to `bootstrap`, and the `record` that the workstation should have.
+
+    If the playbook can do `partial` work, it also returns the `missing` hosts.
+    """
     pairs, record = list(zip(members, hosts)), admin["record"]
+    missing = missing_hosts(pairs, record) if partial and not adopt else []
+    pairs = [(m, host) for m, host in pairs if m["host"] not in missing]
     initial_cluster = ",".join(sorted(f"{m['name']}={url}" for m in members for url in m["peer_urls"]))
     if adopt and str(adopt).zfill(16) != record.get("id"):
         record = {"id": str(adopt).zfill(16)}
@@ -136,7 +148,7 @@ def cluster_plan(members: list[Member], hosts: list[Host], admin: Admin, adopt: 
         return {"problems": ["An observer can only join a running cluster. Add it to the inventory after the first run."]}
     if "id" not in record and record.get("bootstrap", {}).get("initial-cluster") != initial_cluster:
         record = {"bootstrap": {"initial-cluster": initial_cluster, "initial-cluster-token": secrets.token_hex(8)}}
-    return {"problems": [], "bootstrap": "id" not in record, "record": record}
+    return {"problems": [], "bootstrap": "id" not in record, "record": record, "missing": missing}
 
 
 def membership_plan(members: list[Member], hosts: list[Host], listed: list[Json], replace: Union[str, list[str]], bootstrapped: bool) -> Json:
@@ -150,11 +162,16 @@ def membership_plan(members: list[Member], hosts: list[Host], listed: list[Json]
         entries = [e for e in listed if e.get("name") == name or set(e["peerURLs"]) & set(m["peer_urls"])]
         unmatched = [e for e in unmatched if e not in entries]
         other_names = {e.get("name") or name for e in entries} - {name}
+        if host.get("unreachable"):
+            continue
         if other_names:
             problems.append(f"{name} has the address of the member {other_names.pop()}. Use that name, or remove that member first.")
         elif host["has_data"] or bootstrapped:
             if not entries:
                 problems.append(f"{name} was removed from the cluster. Take it out of the inventory, or move its data aside to add it again.")
+            elif host.get("member_id") and int(host["member_id"], 16) not in [e["ID"] for e in entries]:
+                problems.append(f"{m['host']} has the data of member {host['member_id']}, which is not the member {name}. Attach the right "
+                                f"disk, or move the data aside and pass -e quorumkv_replace={name}.")
             elif name in replace:
                 notes.append(f"{name} has data, so it is not replaced. If the data is unusable, stop the member and move the data aside.")
         elif name in replace or not entries:

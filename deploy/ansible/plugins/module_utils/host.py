@@ -3,11 +3,13 @@
 import os
 import re
 import subprocess
+import time
 from typing import Dict, Tuple  # hosts may have a Python before 3.9
 
 PROGRAM = "/usr/bin/quorumkv"
 CONFIG = "/etc/quorumkv/config.yaml"
-DEFAULT_DATA_DIR = "/var/lib/quorumkv/data"
+STATE_DIR = "/var/lib/quorumkv"
+DEFAULT_DATA_DIR = STATE_DIR + "/data"
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 
 
@@ -32,6 +34,11 @@ def unit_properties(name: str) -> Dict[str, str]:
     if code != 0:
         raise RuntimeError("this host needs systemd: " + output)
     return dict(re.findall(r"(?m)^(\w+)=(.*)", output))
+
+
+def start_time(unit: Dict[str, str]) -> float:
+    """Returns when the unit's process started, in seconds since the epoch."""
+    return time.time() - time.monotonic() + int(unit["ExecMainStartTimestampMonotonic"]) / 1e6
 
 
 def has_data(directory: str) -> bool:

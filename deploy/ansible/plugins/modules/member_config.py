@@ -6,14 +6,14 @@ short_description: Validate or write a member's configuration, and tell whether 
 description: Writes /etc/quorumkv/config.yaml, and never restarts the member. The dry run also works in check mode.
 author: QuorumKV maintainers
 options:
-  settings: {description: All settings of the server., type: dict, required: true}
-  secret: {description: A value in the settings that must not be logged., type: str}
+  settings: {description: All settings of the server as JSON. For a dict Ansible would hide each value in the result too., type: str, required: true}
   try_package: {description: A package file whose server checks the settings with --dry-run. It is not installed., type: path}
   cluster_id: {description: The cluster to which the dry run must attribute the data., type: str}
 """
 
 RETURN = """
 problems: {description: Why the dry run failed. Nothing is written then., type: list, returned: always}
+member_id: {description: The member whose data the dry run has found., type: str, returned: always}
 new_package: {description: Whether try_package differs from the installed package., type: bool, returned: always}
 running: {description: Whether the service has a process., type: bool, returned: always}
 active: {description: Whether the service has finished its start., type: bool, returned: always}
@@ -25,7 +25,7 @@ import os
 import re
 import shutil
 import tempfile
-from typing import Any, Dict, List, Optional
+from typing import Any, Dict, List, Optional, Tuple
 
 from ansible.module_utils.basic import AnsibleModule
 
@@ -57,6 +57,10 @@ def redact(config: str) -> str:
     return re.sub(r"(?i)(drills[-_]token\W*?:).*(\n+[ \t].*)*", r"\1 (hidden)", config)
 
 
+def hide(token: str, text: str) -> str:
+    return text.replace(json.dumps(token)[1:-1], "(hidden)").replace(token, "(hidden)") if token else text
+
+
 def write(path: str, config: str) -> None:
     with tempfile.NamedTemporaryFile("w", encoding="utf-8", dir=os.path.dirname(path), delete=False) as file:
         shutil.chown(file.name, group="quorumkv")
@@ -75,37 +79,37 @@ def runs_with(pid: str, config: str) -> bool:
     return program == PROGRAM and without_first_start(read(STARTED_WITH)) == without_first_start(config)
 
 
-def validate(settings: Dict[str, Any], new_package: Optional[str], cluster_id: Optional[str], unit: Dict[str, str]) -> List[str]:
-    """Returns the problems that a dry run finds, with the server of new_package or else the installed one."""
+def validate(settings: Dict[str, Any], new_package: Optional[str], cluster_id: Optional[str], unit: Dict[str, str]) -> Tuple[List[str], str]:
+    """Returns the problems and the member ID that a dry run finds, with the server of new_package or else the installed one."""
     empty = not has_data(settings.get("data-dir") or DEFAULT_DATA_DIR)
     with tempfile.TemporaryDirectory(prefix="quorumkv-dry-run-", dir="/var/cache") as scratch:  # /tmp may forbid programs
         os.chmod(scratch, 0o755)
         if new_package:
             code, output = run("sh", "-c", "umask 022; " + format_of(new_package).unpack, "sh", new_package, scratch)
             if code != 0:
-                return ["The package cannot be unpacked:"] + output.splitlines()
+                return ["The package cannot be unpacked:"] + output.splitlines(), ""
         # The cluster rejects a new member until it is added, so the member is tried alone.
         write(scratch + "/config.yaml", without_first_start(render(settings)) if empty else render(settings))
         start = DryRun(scratch + PROGRAM if new_package else PROGRAM, scratch + "/config.yaml")
     # A service that is waiting to join has the ports. Invalid settings have exit code 2.
     ports_taken = empty and unit["ActiveState"] == "activating" and start.code == 1
     if start.code != 0 and not ports_taken:
-        return ["quorumkv --dry-run exited with %d:" % start.code] + [line for line in start.output.replace(scratch + "/", "").splitlines() if line]
+        lines = [line for line in start.output.replace(scratch + "/", "").splitlines() if line]
+        return ["quorumkv --dry-run exited with %d:" % start.code] + lines, ""
     if not empty and cluster_id and start.cluster_id != cluster_id:
-        return ["The data on this host does not belong to cluster %s:" % cluster_id] + start.output.splitlines()
-    return []
+        return ["The data on this host does not belong to cluster %s:" % cluster_id] + start.output.splitlines(), ""
+    return [], start.member_id
 
 
 def main() -> None:
     module = AnsibleModule({
-        "settings": {"type": "dict", "required": True},
-        "secret": {"no_log": True},
+        "settings": {"required": True, "no_log": True},
         "try_package": {"type": "path"},
         "cluster_id": {},
     }, supports_check_mode=True)
-    settings, package = module.params["settings"], module.params["try_package"]
+    settings, package = json.loads(module.params["settings"]), module.params["try_package"]
     new_package = package if package and not format_of(package).is_installed(package) else None
-    problems = validate(settings, new_package, module.params["cluster_id"], unit_properties("quorumkv")) if package else []
+    problems, member_id = validate(settings, new_package, module.params["cluster_id"], unit_properties("quorumkv")) if package else ([], "")
 
     before, after = read(CONFIG), render(settings)
     changed = before != after and not problems
@@ -119,7 +123,8 @@ def main() -> None:
     module.exit_json(
         changed=changed,
         diff={"before_header": CONFIG, "before": redact(before), "after_header": CONFIG, "after": redact(after)} if module._diff else {},
-        problems=problems,
+        problems=[hide(str(settings.get("drills-token") or ""), line) for line in problems],
+        member_id=member_id,
         new_package=bool(new_package),
         running=unit["MainPID"] != "0",
         active=unit["ActiveState"] == "active",

@@ -11,18 +11,17 @@ options:
 """
 
 import os
-import time
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.host import unit_properties
+from ..module_utils.host import start_time, unit_properties
 
 
 def main() -> None:
     module = AnsibleModule({"name": {"required": True}, "files": {"type": "list", "elements": "path", "required": True}},
                            supports_check_mode=True)
     unit = unit_properties(module.params["name"])
-    started = time.time() - time.monotonic() + int(unit["ExecMainStartTimestampMonotonic"]) / 1e6
+    started = start_time(unit)
     # A package sets the mtime of its files to the time of the build.
     outdated = any(os.stat(path).st_ctime > started for path in module.params["files"] if os.path.exists(path))
     module.exit_json(exists=unit["LoadState"] != "not-found", outdated=outdated)

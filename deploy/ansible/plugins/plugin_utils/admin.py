@@ -8,9 +8,11 @@ import time
 from pathlib import Path
 from typing import Any, Callable, Iterator, Mapping, Optional, Union, cast
 
+from ansible.errors import AnsibleError
 from ansible.plugins.action import ActionBase
 
 from .facts import Admin, Json, Member
+from .lease import holds_majority
 
 COMMAND_TIMEOUT = 60
 
@@ -82,9 +84,27 @@ class AdminAction(ActionBase):
     def variable(self, name: str) -> Any:
         return self._templar.template(self._variables[name])
 
+    def require_lock(self) -> None:
+        if not self._variables["ansible_check_mode"] and not holds_majority(self._variables["groups"]["quorumkv"]):
+            raise Failure("This run does not hold the lock on a majority of the members' hosts, so another run may be in progress.",
+                          "Check the connections to the hosts, and run the playbook again.")
+
     def client(self, members: list[Member]) -> Callable[..., subprocess.CompletedProcess[str]]:
         """Returns a function that runs quorumctl as root, with these members as its endpoints."""
         admin: Admin = self.variable("quorumkv_admin")
         tls = Path(admin["dir"], "tls")
         return lambda *argv: quorumctl(admin["program"], *argv, "--endpoints", ",".join(m["client_url"] for m in members),
                                        "--cacert", tls / "ca.crt", "--cert", tls / "client-root.crt", "--key", tls / "client-root.key")
+
+
+class HostAction(AdminAction):
+    """An action that also runs commands on the current host, with the task's connection and privilege escalation."""
+
+    _requires_connection = True
+
+    def on_host(self, command: str) -> str:
+        """Returns the output of a shell command that has succeeded."""
+        done = self._low_level_execute_command(command)
+        if done["rc"] != 0:
+            raise AnsibleError(f"exit code {done['rc']}: {done['stdout']}{done['stderr']}".strip())
+        return str(done["stdout"])

@@ -16,6 +16,7 @@ class Member(TypedDict):
     observer: bool
     client_url: str
     client_address: str
+    client_host: str
     peer_urls: list[str]
     metrics_port: Optional[int]
     hosts: list[str]
@@ -34,6 +35,7 @@ class Host(TypedDict, total=False):
     has_data: bool
     etcd_dirs: list[str]
     cluster_id: str
+    member_id: str
     ca_names: list[str]
     checksums: dict[str, Optional[str]]
 
@@ -65,4 +67,5 @@ class Admin(TypedDict):
     program: str
     record: Record
     ca_names: list[str]
+    can_issue: bool
     ca_checksum: str

@@ -48,6 +48,10 @@ def newer_ca(theirs: list[Json], ours: list[Json], renews: bool) -> Optional[str
     return None
 
 
+def is_revoked(certificate: Json) -> bool:
+    return any(problem.startswith("it is revoked") for problem in certificate.get("problems", []))
+
+
 def is_in_use(certificate: Json) -> bool:
     """Reports whether a CA of the workstation has issued the certificate, and it is neither revoked nor expired."""
     return "ca_file" in certificate and not any(p.startswith(("it is revoked", "it expired")) for p in certificate.get("problems", []))

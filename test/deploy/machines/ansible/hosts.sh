@@ -47,6 +47,13 @@ bare_hosts() {
 	user 'rm -rf .ansible/cp' # shared ssh connections to the former hosts
 }
 
+# crash_workstation ends all its processes at once, so that none can clean up, and starts it again.
+crash_workstation() {
+	kill -KILL "${leader[workstation]}"
+	eventually fails_with '' kill -0 "${container[workstation]}"
+	power_on workstation "${nspawn_options[@]}"
+}
+
 # allow_root NAME... lets the workstation log in as root, as the manual's own commands do.
 allow_root() {
 	local name

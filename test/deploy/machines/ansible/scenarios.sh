@@ -35,7 +35,7 @@ scenario_five() {
 
 scenario_setting() {
 	cluster 3
-	settings 'quota-backend-bytes: 1000000000' 'enable-drills: true' 'drills-token: not-for-any-log-0123456789'
+	settings 'quota-backend-bytes: 1000000000' 'enable-drills: true' 'drills-token: not-for-any-log\0123456789'
 	undisturbed deploy --check --diff
 	said '^\+quota-backend-bytes: 1000000000'
 	never_said not-for-any-log
@@ -179,6 +179,8 @@ scenario_groups() {
 	start_prometheus
 	eventually targets_up 4
 	changes_nothing
+	deploy_fails 'complete only until' -e '{quorumkv_timeout: 5, quorumkv_backup_environment: {QUORUMCTL_ENDPOINTS: "https://10.0.0.1:2378"}}'
+	deploy_fails 'line break' -e '{quorumkv_backup_environment: {BACKUP_TO: "two\nlines"}}'
 	deploy -e "{quorumkv_backup_environment: {BACKUP_TO: /var/lib/quorumkv-backup/encrypted, QUORUMCTL_RECIPIENT: $(age-keygen 2>/dev/null | age-keygen -y)}}"
 	deploy_fails 'The backup is not current' -e '{quorumkv_timeout: 10, quorumkv_backup_environment: {BACKUP_TO: /usr/backup}}'
 }

@@ -3,6 +3,12 @@
   ansible.builtin.meta: end_play
   when: quorumkv_previews_bootstrap
 
+- name: Refuse an environment that would not reach the process
+  ansible.builtin.assert:
+    that: quorumkv_backup_environment | quorumkv.cluster.backup_problems == []
+    fail_msg: "{{ quorumkv_backup_environment | quorumkv.cluster.backup_problems }}"
+    quiet: true
+
 - name: Protect another backup's configuration
   ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: claim}
   vars: {quorumkv_file: /etc/quorumkv/backup.env}
@@ -60,26 +66,7 @@
 
 # The unit counts as started as soon as its process exists, even if the settings are wrong.
 - name: Wait until the backup is current
-  ansible.builtin.command:
-    argv:
-      - systemd-run
-      - --quiet
-      - --pipe
-      - --collect
-      - --uid=quorumkv
-      - --setenv=BACKUP_TO=/var/lib/quorumkv-backup # the environment file takes precedence
-      - --property=EnvironmentFile=/etc/quorumkv/backup.env
-      - --property=RuntimeMaxSec={{ quorumkv_timeout }}
-      - /bin/sh
-      - -c
-      - until sleep 2 && systemctl is-active quorumkv-backup && quorumctl backup status --quick "$BACKUP_TO"; do :; done
-  register: quorumkv_backup_status
-  changed_when: false
-  failed_when: false
-
-- name: Report a backup that does not work
-  ansible.builtin.assert:
-    that: quorumkv_backup_status.rc == 0
-    fail_msg: The backup is not current. Read `journalctl -u quorumkv-backup` and `quorumctl backup status` on this host.
-    quiet: true
+  quorumkv.cluster.backup_info:
+    cluster_id: "{{ quorumkv_cluster_id }}"
+    wait: "{{ quorumkv_timeout }}"
   when: not ansible_check_mode

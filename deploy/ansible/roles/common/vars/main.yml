@@ -9,6 +9,8 @@ quorumkv_members: "{{ groups.quorumkv | map('extract', hostvars, 'quorumkv_membe
 quorumkv_endpoints: "{{ quorumkv_members | map(attribute='client_url') | join(',') }}"
 quorumkv_tls: "{{ quorumkv_admin.dir }}/tls"
 quorumkv_marker: "# Managed by Ansible for the QuorumKV cluster {{ quorumkv_admin.cluster }}."
+quorumkv_cluster_id: "{{ (lookup('ansible.builtin.file', quorumkv_admin.dir ~ '/cluster.json') | from_json).id }}"
+quorumkv_missing: "{{ hostvars[groups.quorumkv[0]].quorumkv_plan.missing }}"
 quorumkv_previews_bootstrap: "{{ ansible_check_mode and hostvars[groups.quorumkv[0]].quorumkv_plan.bootstrap }}"
 
 quorumkv_package_source: "{{ quorumkv_package | quorumkv.cluster.package_file(quorumkv_admin.dist, quorumkv_installed.package_pattern) }}"
@@ -20,3 +22,5 @@ quorumkv_task_timeout: "{{ quorumkv_timeout | int + 2 * quorumkv_reboot_timeout 
 quorumkv_url_host: "{{ '[' ~ quorumkv_address ~ ']' if ':' in quorumkv_address else quorumkv_address }}"
 # On its own host, a name often resolves to a loopback address.
 quorumkv_listen_host: "{{ quorumkv_url_host if quorumkv_address is search('^[0-9.]+$|:') else '0.0.0.0' }}"
+
+quorumkv_newline: "\n"

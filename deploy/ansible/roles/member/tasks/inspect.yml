@@ -24,7 +24,8 @@
 
 - name: Decide whether to bootstrap
   ansible.builtin.set_fact:
-    quorumkv_plan: "{{ quorumkv_members | quorumkv.cluster.cluster_plan(quorumkv_hosts, quorumkv_admin, quorumkv_adopt) }}"
+    quorumkv_plan: >-
+      {{ quorumkv_members | quorumkv.cluster.cluster_plan(quorumkv_hosts, quorumkv_admin, quorumkv_adopt, quorumkv_partial | default(false)) }}
   run_once: true
 
 - name: Refuse what could harm a cluster

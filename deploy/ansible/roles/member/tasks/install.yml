@@ -6,7 +6,6 @@
 
 - name: Write the configuration
   quorumkv.cluster.member_config:
-    settings: "{{ quorumkv_all_settings | combine(quorumkv_discovery) }}"
-    secret: "{{ quorumkv_secret }}"
+    settings: "{{ quorumkv_all_settings | combine(quorumkv_discovery) | to_json }}"
   diff: false
   register: quorumkv_process

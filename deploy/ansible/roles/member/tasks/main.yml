@@ -2,6 +2,11 @@
 # Runs on all members together, and stops no member that serves. The later plays handle one member at a time.
 - name: Inspect the hosts and the workstation
   ansible.builtin.import_tasks: inspect.yml
+  vars: {quorumkv_partial: true}
+
+- name: Continue without an unreachable host
+  ansible.builtin.meta: end_host
+  when: inventory_hostname in quorumkv_missing
 
 - name: Protect the hosts from an older copy of the workstation's files
   ansible.builtin.import_tasks: newer_state.yml
@@ -46,8 +51,7 @@
 
 - name: Set join, which needs no restart
   quorumkv.cluster.member_config:
-    settings: "{{ quorumkv_all_settings | combine(quorumkv_join) }}"
-    secret: "{{ quorumkv_secret }}"
+    settings: "{{ quorumkv_all_settings | combine(quorumkv_join) | to_json }}"
   diff: false
   when:
     - quorumkv_is_member and not ansible_check_mode
@@ -60,7 +64,12 @@
   ansible.builtin.group_by:
     key: quorumkv_to_{{ quorumkv_step }}
   changed_when: false
-  when: quorumkv_step != 'keep' and not ansible_check_mode
+  when: quorumkv_step != 'keep' and not ansible_check_mode and not quorumkv_missing
+
+- name: Note the step that has to wait for the unreachable hosts
+  ansible.builtin.set_fact:
+    quorumkv_postponed: "{{ quorumkv_member.name }}: {{ quorumkv_step }}"
+  when: quorumkv_step != 'keep' and quorumkv_missing != []
 
 - name: Preview the later plays
   ansible.builtin.debug:

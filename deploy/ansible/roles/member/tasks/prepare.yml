@@ -21,6 +21,12 @@
     mode: "0700"
   loop: "{{ quorumkv_host.new_dirs }}"
 
+- name: Take over data that another user ID owns
+  quorumkv.cluster.data_owner:
+    data_dir: "{{ quorumkv_member.identity['data-dir'] }}"
+    wal_dir: "{{ quorumkv_member.identity['wal-dir'] }}"
+  when: quorumkv_host.has_data and not quorumkv_host.active and not quorumkv_host.would_restart
+
 # With a trailing slash in dest, the module creates the directory, and names the file after the template.
 - name: Extend the systemd unit
   ansible.builtin.template:
@@ -48,8 +54,7 @@
 
 - name: Try the package and the settings with --dry-run
   quorumkv.cluster.member_config:
-    settings: "{{ quorumkv_all_settings | combine(quorumkv_join) }}"
-    secret: "{{ quorumkv_secret }}"
+    settings: "{{ quorumkv_all_settings | combine(quorumkv_join) | to_json }}"
     try_package: "{{ omit if ansible_check_mode and quorumkv_upload.changed else quorumkv_package_copy }}"
     cluster_id: "{{ quorumkv_plan.record.id | default(omit) }}"
   check_mode: true
@@ -63,3 +68,4 @@
 - name: Note whether the service is out of date
   ansible.builtin.set_fact:
     quorumkv_pending: "{{ quorumkv_validation.outdated or not quorumkv_host.enabled or (ansible_check_mode and quorumkv_upload.changed) }}"
+    quorumkv_host: "{{ quorumkv_host | combine({'member_id': quorumkv_validation.member_id or quorumkv_host.member_id}) }}"

@@ -18,20 +18,20 @@ quorumkv_base_settings:
   peer-crl-file: /etc/quorumkv/ca.crl
 quorumkv_given_settings: "{{ (quorumkv_settings or {}) | combine(quorumkv_host_settings or {}, recursive=true) }}"
 quorumkv_all_settings: "{{ quorumkv_base_settings | combine(quorumkv_given_settings, recursive=true) }}"
-quorumkv_secret: "{{ quorumkv_given_settings['drills-token'] | default('') }}"
 
 # How a member without data finds its cluster.
 quorumkv_join:
   join: "{{ quorumkv_members | rejectattr('host', 'eq', inventory_hostname) | map(attribute='client_url') | join(',') }}"
 
 quorumkv_clients: "{{ ['root'] + (['backup'] if groups.quorumkv_backup | default([]) else [])
-  + (['prometheus'] if groups.quorumkv_prometheus | default([]) else []) }}"
+  + (['prometheus'] if groups.quorumkv_prometheus | default([]) else [])
+  + (['proxy-check'] if groups.quorumkv_haproxy | default([]) and quorumkv_admin.can_issue else []) }}"
 quorumkv_installations: >-
   {{ (groups.quorumkv + groups.quorumkv_backup | default([]) + groups.quorumkv_prometheus | default([])) | unique
      | map('extract', hostvars) | selectattr('quorumkv_installed', 'defined') | map(attribute='quorumkv_installed') | list }}
 
 quorumkv_hosts: "{{ groups.quorumkv | map('extract', hostvars, 'quorumkv_host') | list }}"
-quorumkv_healths: "{{ groups.quorumkv | map('extract', hostvars, 'quorumkv_health') | list }}"
+quorumkv_healths: "{{ groups.quorumkv | difference(quorumkv_missing) | map('extract', hostvars, 'quorumkv_health') | list }}"
 quorumkv_has_leader: "{{ quorumkv_healths | map(attribute='has_leader') is any }}"
 quorumkv_is_member: "{{ quorumkv_host.has_data or quorumkv_plan.bootstrap }}"
 quorumkv_step: >-

@@ -40,3 +40,14 @@
     src: scrape.yml.j2
     dest: "{{ quorumkv_prometheus_dir }}/scrape.yml"
     mode: "0644"
+
+- name: Read the members' metrics with Prometheus's certificate
+  quorumkv.cluster.request_info:
+    urls: "{{ quorumkv_members | map(attribute='client_url') | map('trim', '/') | product(['/metrics']) | map('join') | list }}"
+    ca: "{{ lookup('ansible.builtin.file', quorumkv_tls ~ '/ca.crt') }}"
+    identity: "{{ query('ansible.builtin.file', quorumkv_identity ~ '.crt', quorumkv_identity ~ '.key') | join(quorumkv_newline) }}"
+    wait: "{{ quorumkv_timeout }}"
+    advice: Prometheus cannot scrape any member. Open the members' client port to this host.
+  vars:
+    quorumkv_identity: "{{ quorumkv_tls }}/client-prometheus"
+  when: not ansible_check_mode
