@@ -5,14 +5,7 @@
   ansible.builtin.import_playbook: shared/lock.yml
 
 - name: Read what earlier runs have installed
-  hosts: "{{ groups.quorumkv | default([]) + groups.quorumkv_backup | default([]) + groups.quorumkv_prometheus | default([]) or '!all' }}"
-  gather_facts: false
-  strategy: linear
-  become: true
-  timeout: &task_timeout "{{ quorumkv_task_timeout | default(900) }}"
-  tasks:
-    - name: Read the host's files
-      ansible.builtin.import_role: {name: quorumkv.cluster.common, tasks_from: installed}
+  ansible.builtin.import_playbook: shared/installed.yml
 
 - name: Prepare the members
   hosts: quorumkv
@@ -20,7 +13,7 @@
   strategy: linear
   become: true
   any_errors_fatal: true
-  timeout: *task_timeout
+  timeout: &task_timeout "{{ quorumkv_task_timeout | default(900) }}"
   roles: [quorumkv.cluster.member]
 
 # The pattern '!all' selects no host, without the warning about a missing group.

@@ -84,8 +84,8 @@ def data_problems(pairs: Pairs, admin: Admin, record: Record, initial_cluster: s
     holders = [(m, host) for m, host in pairs if host["has_data"]]
     has_run = "id" in record or any(host["has_join"] for _, host in pairs)
     if has_run and not holders:
-        yield (f"The cluster {admin['cluster']} has run before, but no host has its data. Mount the disks, or restore a backup as in "
-               "docs/backup-restore.md. For a separate cluster, use other hosts and another quorumkv_cluster.")
+        yield (f"The cluster {admin['cluster']} has run before, but no host has its data. Mount the disks, or restore a backup with the "
+               "playbook quorumkv.cluster.restore. For a separate cluster, use other hosts and another quorumkv_cluster.")
         return
 
     begun = record.get("bootstrap", {})
@@ -120,6 +120,10 @@ def adoption_problems(hosts: list[Host], admin: Admin, cluster_id: str) -> Itera
         yield f"Only a cluster with mTLS can be adopted. Enable it as in docs/tls.md, and copy the CA to {admin['dir']}/tls."
 
 
+def initial_cluster_of(members: list[Member]) -> str:
+    return ",".join(sorted(f"{m['name']}={url}" for m in members for url in m["peer_urls"]))
+
+
 def missing_hosts(pairs: Pairs, record: Record) -> list[str]:
     """Returns the unreachable hosts if a run can do without them, because the others can have a quorum of the recorded cluster."""
     voters = [host for m, host in pairs if not m["observer"]]
@@ -135,7 +139,7 @@ def cluster_plan(members: list[Member], hosts: list[Host], admin: Admin, adopt: 
     pairs, record = list(zip(members, hosts)), admin["record"]
     missing = missing_hosts(pairs, record) if partial and not adopt else []
     pairs = [(m, host) for m, host in pairs if m["host"] not in missing]
-    initial_cluster = ",".join(sorted(f"{m['name']}={url}" for m in members for url in m["peer_urls"]))
+    initial_cluster = initial_cluster_of(members)
     if adopt and str(adopt).zfill(16) != record.get("id"):
         record = {"id": str(adopt).zfill(16)}
     # Each check relies on the earlier ones.

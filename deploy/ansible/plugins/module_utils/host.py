@@ -4,12 +4,13 @@ import os
 import re
 import subprocess
 import time
-from typing import Dict, Tuple  # hosts may have a Python before 3.9
+from typing import Dict, List, Tuple  # hosts may have a Python before 3.9
 
 PROGRAM = "/usr/bin/quorumkv"
 CONFIG = "/etc/quorumkv/config.yaml"
 STATE_DIR = "/var/lib/quorumkv"
 DEFAULT_DATA_DIR = STATE_DIR + "/data"
+STAGED, ASIDE = ".restored", ".old."  # the suffixes of a restore's new and old data
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 
 
@@ -43,6 +44,12 @@ def start_time(unit: Dict[str, str]) -> float:
 
 def has_data(directory: str) -> bool:
     return any(os.path.exists(os.path.join(directory, name)) for name in ("identity", "member/quorumkv"))
+
+
+def data_files(directory: str) -> List[str]:
+    """Returns the names in a data directory, without those that only a mount point has."""
+    names = os.listdir(directory) if os.path.isdir(directory) else []
+    return sorted(name for name in names if not name.startswith(("lost+found", "data" + STAGED, "data" + ASIDE)))
 
 
 class DryRun:

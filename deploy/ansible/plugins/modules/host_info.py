@@ -18,7 +18,7 @@ from typing import List
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.host import CONFIG, DEFAULT_DATA_DIR, PROGRAM, DryRun, has_data, read, run, unit_properties
+from ..module_utils.host import CONFIG, DEFAULT_DATA_DIR, PROGRAM, DryRun, data_files, has_data, read, run, unit_properties
 
 CA = "/etc/quorumkv/ca.crt"
 
@@ -77,6 +77,7 @@ def main() -> None:
         has_join=bool(re.search("(?m)^join:", config)),
         bootstrap_token=setting(config, "initial-cluster-token"),
         has_data=any(map(has_data, data_dirs)),
+        has_files=any(map(data_files, data_dirs)),
         new_dirs=list(filter(is_new, module.params["directories"])),
         etcd_dirs=etcd_directories(data_dirs),
         would_restart=bool(start and start.code == 0),

@@ -8,6 +8,7 @@ author: QuorumKV maintainers
 options:
   settings: {description: All settings of the server as JSON. For a dict Ansible would hide each value in the result too., type: str, required: true}
   try_package: {description: A package file whose server checks the settings with --dry-run. It is not installed., type: path}
+  ignore_data: {description: Check only the settings because the data will be replaced., type: bool, default: false}
   cluster_id: {description: The cluster to which the dry run must attribute the data., type: str}
 """
 
@@ -79,21 +80,24 @@ def runs_with(pid: str, config: str) -> bool:
     return program == PROGRAM and without_first_start(read(STARTED_WITH)) == without_first_start(config)
 
 
-def validate(settings: Dict[str, Any], new_package: Optional[str], cluster_id: Optional[str], unit: Dict[str, str]) -> Tuple[List[str], str]:
+def validate(settings: Dict[str, Any], new_package: Optional[str], cluster_id: Optional[str], ignore_data: bool) -> Tuple[List[str], str]:
     """Returns the problems and the member ID that a dry run finds, with the server of new_package or else the installed one."""
-    empty = not has_data(settings.get("data-dir") or DEFAULT_DATA_DIR)
+    empty = ignore_data or not has_data(settings.get("data-dir") or DEFAULT_DATA_DIR)
     with tempfile.TemporaryDirectory(prefix="quorumkv-dry-run-", dir="/var/cache") as scratch:  # /tmp may forbid programs
         os.chmod(scratch, 0o755)
         if new_package:
             code, output = run("sh", "-c", "umask 022; " + format_of(new_package).unpack, "sh", new_package, scratch)
             if code != 0:
                 return ["The package cannot be unpacked:"] + output.splitlines(), ""
+        if ignore_data:
+            settings = dict(settings, **{"data-dir": scratch + "/data", "wal-dir": ""})
         # The cluster rejects a new member until it is added, so the member is tried alone.
         write(scratch + "/config.yaml", without_first_start(render(settings)) if empty else render(settings))
         start = DryRun(scratch + PROGRAM if new_package else PROGRAM, scratch + "/config.yaml")
     # A service that is waiting to join has the ports. Invalid settings have exit code 2.
-    ports_taken = empty and unit["ActiveState"] == "activating" and start.code == 1
-    if start.code != 0 and not ports_taken:
+    ports_taken = empty and unit_properties("quorumkv")["ActiveState"] == "activating" and start.code == 1
+    settings_suffice = ignore_data and start.code == 1 and "A start would:" in start.output
+    if start.code != 0 and not (ports_taken or settings_suffice):
         lines = [line for line in start.output.replace(scratch + "/", "").splitlines() if line]
         return ["quorumkv --dry-run exited with %d:" % start.code] + lines, ""
     if not empty and cluster_id and start.cluster_id != cluster_id:
@@ -106,10 +110,11 @@ def main() -> None:
         "settings": {"required": True, "no_log": True},
         "try_package": {"type": "path"},
         "cluster_id": {},
+        "ignore_data": {"type": "bool", "default": False},
     }, supports_check_mode=True)
     settings, package = json.loads(module.params["settings"]), module.params["try_package"]
     new_package = package if package and not format_of(package).is_installed(package) else None
-    problems, member_id = validate(settings, new_package, module.params["cluster_id"], unit_properties("quorumkv")) if package else ([], "")
+    problems, member_id = validate(settings, new_package, module.params["cluster_id"], module.params["ignore_data"]) if package else ([], "")
 
     before, after = read(CONFIG), render(settings)
     changed = before != after and not problems

@@ -33,6 +33,7 @@ class Host(TypedDict, total=False):
     has_join: bool
     bootstrap_token: str
     has_data: bool
+    has_files: bool
     etcd_dirs: list[str]
     cluster_id: str
     member_id: str
@@ -56,6 +57,7 @@ class Record(TypedDict, total=False):
 
     bootstrap: dict[str, str]
     id: str
+    restore: Json  # see the filter restore_plan
 
 
 class Admin(TypedDict):

@@ -25,25 +25,42 @@ application() {
 	on app1 "cd -P ~deployer/$1; ../quorumctl --endpoints 127.0.0.1:23790 --cacert ca.crt --cert client-$1.crt --key client-$1.key $2"
 }
 
-# written_through_proxy NAME COMMAND... runs the command while the application writes. Every write must succeed, and be stored.
-written_through_proxy() {
-	local name=$1 prefix=$1/$RANDOM writer
-	shift
-	echo 0 >"$work/writing"
+# start_writer NAME makes the application write numbered keys through the proxy, until stop_writer.
+start_writer() {
+	writer_name=$1 writer_prefix=$1/$((++runs))/
+	: >"$work/acknowledged" >"$work/failed" >"$work/writing"
 	(
 		n=0
 		while [ -e "$work/writing" ]; do
-			application "$name" "put $prefix/$((++n)) value" >/dev/null
-			echo $n >"$work/written"
+			key=$writer_prefix$((++n))
+			if application "$1" "put $key value" >/dev/null 2>>"$work/failed"; then echo "$key" >>"$work/acknowledged"; else echo "$key" >>"$work/failed"; fi
 			sleep 0.3 # limits the rate
 		done
 	) &
 	writer=$!
-	"$@"
+	await_writes
+}
+
+await_writes() {
+	eventually awk -v before="$(wc -l <"$work/acknowledged")" 'END { exit NR < before + 5 }' "$work/acknowledged"
+}
+
+# stop_writer checks that every key in the file acknowledged is stored.
+stop_writer() {
+	await_writes
 	rm "$work/writing"
-	wait $writer || complain "a write through the proxy failed"
-	expect "$(cat "$work/written")" "$(application "$name" "get $prefix/ --prefix --keys-only" | grep -c .)"
-	echo "  $(cat "$work/written") writes through the proxy, none failed or lost"
+	wait $writer
+	application "$writer_name" "get $writer_prefix --prefix --keys-only" >"$work/stored"
+	expect "" "$(grep -vxFf "$work/stored" "$work/acknowledged")"
+	echo "  $(wc -l <"$work/acknowledged") writes through the proxy, none lost"
+}
+
+# written_through_proxy NAME COMMAND... runs the command while the application writes. No write may fail.
+written_through_proxy() {
+	start_writer "$1"
+	"${@:2}"
+	stop_writer
+	expect "" "$(cat "$work/failed")"
 }
 
 # start_dns makes app1 find kv2 and kv3 in DNS, under a search domain. kv1 stays in its /etc/hosts.
@@ -69,7 +86,7 @@ serves_without() {
 	eventually admin "quorumctl status --can-stop $1" >/dev/null
 	on "$1" 'systemctl stop quorumkv'
 	eventually application shop 'put shop/probe value' >/dev/null
-	written_through_proxy shop admin 'quorumctl endpoint health || true' >/dev/null 2>&1
+	written_through_proxy shop await_writes
 	on "$1" 'systemctl start quorumkv'
 }
 

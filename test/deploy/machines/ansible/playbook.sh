@@ -107,10 +107,10 @@ fingerprint() {
 # undisturbed COMMAND... checks that the command leaves the first three members alone, and that they serve.
 undisturbed() {
 	local before
-	before=$(fingerprint kv1 kv2 kv3)
+	before=$(fingerprint "${members[@]:0:3}")
 	"$@"
-	expect "$before" "$(fingerprint kv1 kv2 kv3)"
-	eventually on kv1 'cd /etc/quorumkv; quorumctl --endpoints 127.0.0.1:2379 --cacert ca.crt --cert member.crt --key member.key endpoint health' >/dev/null
+	expect "$before" "$(fingerprint "${members[@]:0:3}")"
+	eventually on "${members[0]}" 'cd /etc/quorumkv; quorumctl --endpoints 127.0.0.1:2379 --cacert ca.crt --cert member.crt --key member.key endpoint health' >/dev/null
 }
 
 # refused PATTERN [OPTION...]

@@ -14,3 +14,11 @@
       Run it without --limit, or include the group quorumkv in the limit.
     quiet: true
   run_once: true
+
+- name: Refuse a preview that the playbook cannot give
+  ansible.builtin.assert:
+    that: quorumkv_has_preview | default(true)
+    fail_msg: This playbook has no preview. Run it without --check.
+    quiet: true
+  when: ansible_check_mode
+  run_once: true

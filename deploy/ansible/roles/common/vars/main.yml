@@ -2,6 +2,11 @@
 # Role variables take precedence over the inventory, so only --extra-vars can ask for these one-time actions.
 quorumkv_replace: ""
 quorumkv_adopt: ""
+quorumkv_restore_from: ""
+quorumkv_restore_host: ""
+quorumkv_restore_time: ""
+quorumkv_restore_options: []
+quorumkv_confirm: ""
 
 # What the first play has found. The action plugins read quorumkv_admin and quorumkv_members.
 quorumkv_admin: "{{ hostvars[groups.quorumkv[0]].quorumkv_workstation }}"

@@ -44,6 +44,7 @@
 - name: Record the cluster ID
   quorumkv.cluster.record:
     content: "{{ quorumkv_plan.record | combine({'id': quorumkv_plan.record.id | default(quorumkv_health.cluster_id)}) }}"
+    without: "{{ [] if quorumkv_restoring | default(false) else ['restore'] }}"
   run_once: true
 
 - name: Compare the inventory with the membership

@@ -57,6 +57,7 @@
     settings: "{{ quorumkv_all_settings | combine(quorumkv_join) | to_json }}"
     try_package: "{{ omit if ansible_check_mode and quorumkv_upload.changed else quorumkv_package_copy }}"
     cluster_id: "{{ quorumkv_plan.record.id | default(omit) }}"
+    ignore_data: "{{ quorumkv_ignore_data | default(false) }}"
   check_mode: true
   register: quorumkv_validation
 

@@ -39,3 +39,11 @@ quorumkv_step: >-
      else ('repair' if quorumkv_validation.active else 'start') if not quorumkv_health.healthy
      else 'update' if quorumkv_pending
      else 'keep' }}
+
+quorumkv_request:
+  source: "{{ quorumkv_restore_from | string }}"
+  host: "{{ quorumkv_restore_host | string }}"
+  time: "{{ quorumkv_restore_time | string }}"
+  options: "{{ quorumkv_restore_options }}"
+quorumkv_restore_record:
+  restore: {request: "{{ quorumkv_request }}", id: "{{ quorumkv_restored.cluster_id }}"}
