@@ -105,8 +105,9 @@ func (v verdict) mergeLinks(other *uiapi.ClusterStatus) {
 	}
 	for _, to := range other.Members {
 		l, known := other.Links.Find(from.ID, to.ID), s.Links.Find(from.ID, to.ID).State
+		addsNothing := !older && responds(from.ID) || older && to.Answers && known != ""
 		switch {
-		case to.ID == from.ID, !older && responds(from.ID), older && to.Answers && known != "", known == uiapi.LinkDown:
+		case to.ID == from.ID, addsNothing, known == uiapi.LinkDown:
 			continue
 		case older && to.Answers:
 			l = uiapi.Link{From: from.ID, To: to.ID, State: uiapi.LinkUp}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 )
 
@@ -122,6 +123,21 @@ func explain(s *connection.Session, err error) error {
 		f.Hint("run `quorumctl endpoint health` to check each endpoint")
 	}
 	return f
+}
+
+// openSession also tries a password at each endpoint in turn, because the client library logs in at only one, which may have no quorum.
+func openSession(set connection.Settings, endpoints []string) (*connection.Session, *exit.Error) {
+	s, failed := set.Open(endpoints)
+	if failed == nil || len(endpoints) == 1 || !errors.Is(failed.Err, context.DeadlineExceeded) {
+		return s, failed
+	}
+	for i := range endpoints {
+		if s, f := set.Open(endpoints[i : i+1]); f == nil {
+			s.SetEndpoints(slices.Concat(endpoints[i:], endpoints[:i])...)
+			return s, nil
+		}
+	}
+	return nil, failed
 }
 
 // responsiveFirst returns the endpoints in their order, but starts with one that responds. It tries another endpoint every headStart

@@ -69,7 +69,7 @@ func New(run *program.Run) *cobra.Command {
 		if len(set.Spec.Endpoints) == 0 {
 			return connection.NoEndpoints()
 		}
-		s, f := set.Inspecting().Open(responsiveFirst(set))
+		s, f := openSession(set.Inspecting(), responsiveFirst(set))
 		if f != nil {
 			return f
 		}
