@@ -3,10 +3,8 @@ package clusterstatus
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/wire/uiapi"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
@@ -19,6 +17,9 @@ const (
 	// The second member of these events is the observer.
 	peerLost     = "# became unreachable from #"
 	peerReturned = "# is reachable again from #"
+	// These events mostly follow from the two above.
+	leaderLost     = "# has no leader"
+	leaderReturned = "# reconnected to the leader"
 )
 
 // sameEvent is the time within which the reports of two members are taken for one event.
@@ -33,39 +34,31 @@ func (p *Poller) events() []uiapi.Event {
 	slices.SortFunc(all, func(a, b *peerpb.Event) int {
 		return cmp.Or(cmp.Compare(a.GetTime(), b.GetTime()), cmp.Compare(a.GetText(), b.GetText()), slices.Compare(a.GetMembers(), b.GetMembers()))
 	})
-	type merged struct {
-		uiapi.Event
-		observers []string
+	changes := mergeLinkChanges(all)
+	var events []uiapi.Event
+	for _, c := range changes {
+		events = append(events, uiapi.Event{Time: c.time, Text: c.text(p.reporter.history)})
 	}
-	var events []*merged
-	latest := make(map[string]*merged) // by text
+	latest := make(map[string]int64) // by text
 	leader := uint64(0)
 	for _, e := range all {
-		m := &merged{Event: uiapi.Event{Time: e.GetTime(), Text: p.reporter.history.format(e)}}
+		event := uiapi.Event{Time: e.GetTime(), Text: p.reporter.history.format(e)}
 		switch text, members := e.GetText(), e.GetMembers(); {
-		case (text == peerLost || text == peerReturned) && len(members) == 2:
-			m.Text = p.reporter.history.format(&peerpb.Event{Text: strings.TrimSuffix(text, "#"), Members: members})
-			m.observers = []string{p.reporter.history.format(&peerpb.Event{Text: "#", Members: members[1:]})}
-		case (text == firstLeader || text == newLeader || text == sameLeader) && len(members) > 0:
-			if text == firstLeader && members[0] == leader {
-				continue // a restarted member has found the existing leader
-			}
-			m.Election, leader = true, members[0]
-		}
-		before := latest[m.Text]
-		// A second report from the same observer is a new event.
-		if before != nil && m.Time-before.Time < sameEvent.Milliseconds() && (m.observers == nil || !slices.Contains(before.observers, m.observers[0])) {
-			before.observers = append(before.observers, m.observers...)
+		case isLinkEvent(e), slices.ContainsFunc(changes, func(c *linkChange) bool { return c.explains(e) }):
 			continue
+		case (text == firstLeader || text == newLeader || text == sameLeader) && len(members) > 0:
+			if text != sameLeader && members[0] == leader {
+				continue // a member that was down or cut off has found the existing leader
+			}
+			event.Election, leader = true, members[0]
 		}
-		latest[m.Text] = m
-		events = append(events, m)
+		if before, ok := latest[event.Text]; !ok || event.Time-before >= sameEvent.Milliseconds() {
+			latest[event.Text] = event.Time
+			events = append(events, event)
+		}
 	}
-	var shown []uiapi.Event
-	for _, m := range slices.Backward(events[max(0, len(events)-maxEvents):]) {
-		slices.Sort(m.observers)
-		m.Text += display.List(m.observers)
-		shown = append(shown, m.Event)
-	}
-	return shown
+	slices.SortStableFunc(events, func(a, b uiapi.Event) int { return cmp.Compare(a.Time, b.Time) })
+	events = events[max(0, len(events)-maxEvents):]
+	slices.Reverse(events)
+	return events
 }

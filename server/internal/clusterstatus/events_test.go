@@ -66,3 +66,35 @@ func TestElectionsInEvents(t *testing.T) {
 		t.Errorf("%s\nwant %s", got, want)
 	}
 }
+
+// n1 and n2 are cut off from the other three for a minute. The partition and its end are one event each, beside the election.
+func TestPartitionInEvents(t *testing.T) {
+	p := New(Config{}).NewPoller()
+	for id := uint64(1); id <= 5; id++ {
+		a := &peerpb.Account{}
+		note := func(at int64, text string, members ...uint64) {
+			a.Events = append(a.Events, &peerpb.Event{Time: at + int64(id)*100, Text: text, Members: members})
+		}
+		for peer := uint64(1); peer <= 5; peer++ {
+			if (id <= 2) != (peer <= 2) {
+				note(3000, peerLost, peer, id)
+				note(60_000, peerReturned, peer, id)
+			}
+		}
+		if id <= 2 {
+			note(5000, leaderLost, id)
+			note(61_000, newLeader, 4, 1)
+		} else {
+			note(1000, newLeader, 4, 1)
+		}
+		p.members[id] = &record{account: a}
+	}
+	var got []string
+	for _, e := range p.events() {
+		got = append(got, e.Text)
+	}
+	want := []string{"1 and 2 are reachable again from 3, 4 and 5", "1 and 2 became unreachable from 3, 4 and 5", "4 replaced 1 as the leader"}
+	if !slices.Equal(got, want) {
+		t.Errorf("%q\nwant %q", got, want)
+	}
+}

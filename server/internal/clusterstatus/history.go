@@ -132,13 +132,13 @@ func (h *history) compareLeader(now time.Time, s raftnode.Status, note func(stri
 	case s.Leader == h.leader && (s.Term == h.term || s.Leader == 0) && h.observed:
 		if s.Leader == 0 && !h.noLeader && now.Sub(h.since) >= noLeaderDelay {
 			h.noLeader = true
-			note("# has no leader", s.MemberID) // the others may have one
+			note(leaderLost, s.MemberID) // the others may have one
 		}
 		return
 	case s.Leader != 0 && h.last == 0:
 		note(firstLeader, s.Leader)
 	case s.Leader != 0 && s.Leader == h.last && s.Term == h.lastTerm: // nobody was elected: this member was cut off
-		note("# reconnected to the leader", s.MemberID)
+		note(leaderReturned, s.MemberID)
 	case s.Leader != 0 && s.Leader == h.last:
 		note(sameLeader, s.Leader)
 	case s.Leader != 0:

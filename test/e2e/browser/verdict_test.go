@@ -42,13 +42,13 @@ func TestLostQuorumInEveryView(t *testing.T) {
 
 	for _, n := range c.Nodes {
 		if n != own {
-			p.await(t, says("events", n.Name+" became unreachable from "))
+			p.await(t, `/`+n.Name+`( and n.)? became unreachable from /.test(document.getElementById("events").textContent)`)
 		}
 	}
 	p.await(t, `!document.querySelector("#members a")`) // the web UI of an unreachable member is no link
 
 	c.StartAll()
-	p.await(t, says("events", " is reachable again from "+own.Name))
+	p.await(t, says("events", " reachable again from "+own.Name))
 	p.await(t, says("headline", "The cluster is healthy")+" && !"+displayed("banner", ""))
 	p.await(t, displayed("keys-stale", "")) // the list is still the old one
 	open("overview")
