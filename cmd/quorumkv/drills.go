@@ -27,6 +27,9 @@ import (
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
 
+// drillMemory is small, because the member may have a memory limit, and must not be killed while the drill has cut off another one.
+const drillMemory = 40 << 20
+
 // pageDrills are the drills that the page at /ui starts: those that `quorumctl drill` runs on a running cluster.
 type pageDrills struct{}
 
@@ -71,7 +74,7 @@ func (v *drillView) run(ctx context.Context, s drill.Scenario, o ui.Order) error
 	defer func() { _ = cluster.Close() }() // the drill is over
 	seed := rand.Uint64()
 	r, _, err := drill.Run(ctx, cluster, s, drill.Options{
-		Rounds: o.Rounds, Seed: seed, Version: buildVersion(),
+		Rounds: o.Rounds, Seed: seed, Version: buildVersion(), Memory: drillMemory,
 		Command: fmt.Sprintf("quorumctl drill %s --endpoints %s --rounds %d --seed %d", s.Name, cluster.Members()[0].Endpoint, o.Rounds, seed),
 	}, v)
 	if err != nil {

@@ -17,6 +17,9 @@ import (
 // recoveryStreak is how many consecutive requests, one second's worth, must succeed before an application has recovered.
 const recoveryStreak = int(time.Second / interval)
 
+// reconnectLimit covers the keep-alive with which gRPC detects a dead connection.
+const reconnectLimit = 20 * time.Second
+
 // application uses etcd's client as programs do: with all endpoints and the library's own retries. The load does not, because its
 // history has to name the member behind every response.
 type application struct {
@@ -30,6 +33,7 @@ type application struct {
 	requests             []*request               // in the order in which they were sent
 	events               map[string]time.Duration // when the watch delivered each value
 	repeated, leasesLost int
+	watchEnded           bool // by the member
 }
 
 // request is a put of a unique value, or a linearizable read if value is empty.
@@ -44,6 +48,7 @@ type experience struct {
 	requests, failed, slow, repeated, leasesLost int
 	disrupted, medianPut                         time.Duration
 	watchDelay                                   time.Duration // -1 if an event never arrived
+	watchEnded                                   bool          // the member has canceled the watch, so the application knows that it lacks events
 }
 
 func (e experience) String() string {
@@ -53,13 +58,23 @@ func (e experience) String() string {
 // withStreams also says what became of the watch and the lease.
 func (e experience) withStreams() string {
 	watch, lease := "watch events at most "+display.Delay(e.watchDelay)+" late", "the lease was kept"
-	if e.watchDelay < 0 {
+	if e.watchEnded {
+		watch = "the member ended the watch"
+	} else if e.watchDelay < 0 {
 		watch = "the watch stopped delivering events"
 	}
 	if e.leasesLost > 0 {
 		lease = "the lease's keep-alive ended"
 	}
 	return fmt.Sprintf("%v, %s applied twice; %s; %s", e, display.Several(e.repeated, "put", "puts"), watch, lease)
+}
+
+// noteExperience adds what the client with all endpoints saw of external faults to the report.
+func (r *run) noteExperience(heading string, e experience) {
+	r.experiences = append(r.experiences, heading+e.withStreams()+".")
+	if e.watchDelay < 0 && !e.watchEnded {
+		r.silentWatches++
+	}
 }
 
 // startApplication opens a watch and a keep-alive stream on one member, and then adds the other endpoints and sends requests.
@@ -117,6 +132,7 @@ func (a *application) openStreams(ctx context.Context) error {
 				a.locked(func() { a.receive(string(e.Kv.Value), a.run.rec.Now()) })
 			}
 		}
+		a.locked(func() { a.watchEnded = ctx.Err() == nil })
 	})
 	return nil
 }
@@ -171,8 +187,8 @@ func (a *application) recovered(since time.Duration) bool {
 func (a *application) stop(ctx context.Context, begin time.Duration) experience {
 	a.stopSending()
 	a.senders.Wait()
-	_ = until(ctx, a.run.scaled(askLimit), "the last events", func() (complete bool) { // summarize reports a missing event
-		a.locked(func() { complete = !slices.ContainsFunc(a.requests, a.lacksEvent) })
+	_ = until(ctx, a.run.scaled(reconnectLimit), "the last events", func() (complete bool) { // summarize reports a missing event
+		a.locked(func() { complete = a.watchEnded || !slices.ContainsFunc(a.requests, a.lacksEvent) })
 		return complete
 	})
 	a.close()
@@ -186,7 +202,7 @@ func (a *application) close() {
 }
 
 func (a *application) summarize(begin time.Duration) experience {
-	e := experience{requests: len(a.requests), repeated: a.repeated, leasesLost: a.leasesLost}
+	e := experience{requests: len(a.requests), repeated: a.repeated, leasesLost: a.leasesLost, watchEnded: a.watchEnded}
 	var puts []time.Duration
 	for _, q := range a.requests {
 		switch {

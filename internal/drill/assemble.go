@@ -27,6 +27,8 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 		Cluster: r.described(), Checks: result.Checks, Violations: result.Violations, Timeline: timeline(h, r.rec.Now()),
 		Counts: counts(h), Neighbors: m.neighbors(), Notes: r.notes, Observed: r.scenario.Observes, Experiences: r.experiences,
 	}
+	out.Timeline.Holds = holds(h)
+	out.Partitions = m.partitions(out.Timeline.Holds)
 	for _, s := range r.rounds {
 		out.Rounds = append(out.Rounds, report.Round{
 			Number: s.number, Begin: s.begin, Healed: s.over, What: s.what, Leader: r.name(s.leader), Next: r.name(s.next),
@@ -44,15 +46,23 @@ func (r *run) report(h *history.History, interrupted bool) *report.Report {
 		out.Figures.WritesLost, out.Figures.LostPeriod = loss.Writes, loss.To-loss.From
 	}
 	out.Premises, out.Done = m.premises(), r.faultsDone()
+	wholeRun := m.wholeRun()
 	if len(out.Violations) == 0 { // a round without its fault has measured something else than its thresholds say
 		m.rounds = slices.DeleteFunc(m.rounds, func(s struck) bool { return !m.proves(s, r.scenario.premises...) })
 	}
 	_, aborted := errors.AsType[abortError](r.stuck)
 	out.Marks = m.marks(interrupted || aborted)
+	if len(m.rounds) > 0 && !r.scenario.Observes {
+		out.Marks = append(out.Marks, wholeRun)
+	}
+	if r.silentWatches > 0 && r.stuck == nil && !interrupted {
+		out.Marks = append(out.Marks, none("watches of the client with all endpoints that fell silent", r.silentWatches,
+			"Such a watch misses events without an error."))
+	}
+	finished := slices.DeleteFunc(slices.Clone(r.rounds), func(s struck) bool { return !s.finished })
 	if r.stuck != nil && r.scenario.Observes {
 		out.Marks, aborted = []report.Mark{none("observations that ended early", 1, "The summary has the reason.")}, true
-	} else if r.stuck != nil {
-		finished := slices.DeleteFunc(slices.Clone(r.rounds), func(s struck) bool { return !s.finished })
+	} else if r.stuck != nil && len(finished) < r.options.Rounds {
 		out.Marks = append(out.Marks, report.Mark{
 			Name: "rounds that came to their end", Value: fmt.Sprint(len(finished)), Bound: fmt.Sprint(r.options.Rounds),
 			Why: fmt.Sprintf("The next round did not finish: %v.", r.stuck),

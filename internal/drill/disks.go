@@ -3,6 +3,7 @@ package drill
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -44,17 +45,25 @@ var diskStall = Scenario{
 		for _, s := range m.rounds {
 			others := m.others(s.whom...)
 			if s.kind == "leader" {
-				marks = append(marks, atMost(fmt.Sprintf("another leader (round %d)", s.number), m.newLeader(s), m.scaled(2500*time.Millisecond),
+				marks = append(marks, m.atMost(fmt.Sprintf("another leader (round %d)", s.number), m.newLeader(s), m.scaled(2500*time.Millisecond),
 					"A leader that cannot write its WAL still sends heartbeats, so it has to step down."))
 				continue
 			}
 			before, during := m.rate(others, s.begin-calm, s.begin), m.rate(others, s.struckAt, s.healing)
-			marks = append(marks, share(fmt.Sprintf("throughput of the others (round %d)", s.number), min(1, during/max(before, 1)),
-				int(before+0.5), 0.9, "Compared with the writes per second before the fault. The other members form a quorum without "+
+			marks = append(marks, share(fmt.Sprintf("throughput of the others (round %d)", s.number), min(1, during/max(m.surely(before), 1)),
+				int(math.Ceil(before)), 0.9, "Compared with the writes per second before the fault. The other members form a quorum without "+
 					"the stalled follower."))
 		}
 		return marks
 	},
+}
+
+// surely lowers a rate that was measured during calm by three standard deviations, if the load is thinner than usual.
+func (m *measured) surely(rate float64) float64 {
+	if m.interval() <= interval {
+		return rate
+	}
+	return rate - 3*math.Sqrt(rate/calm.Seconds())
 }
 
 var diskFull = Scenario{
@@ -122,7 +131,7 @@ var diskFull = Scenario{
 				Name: "deletes taken while the disk is full", Value: fmt.Sprint(deletes), Bound: ">= 1", Kept: deletes > 0,
 				Why: "Applications need deletes to free space.",
 			},
-			atMost("until writes are back", back, m.scaled(5*time.Second), "Writes must resume without an operator disarming an alarm."),
+			m.atMost("until writes are back", back, m.scaled(5*time.Second), "Writes must resume without an operator disarming an alarm."),
 		}, puts...)
 	},
 }

@@ -2,6 +2,7 @@ package drill
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -31,7 +32,7 @@ func (s Scenario) withInjector() Scenario {
 	s.Does = "Each round runs the operator's command against the leader, or a minority that includes it. Once these members fail requests " +
 		"and a new leader has accepted writes, a second command removes the fault."
 	s.NotProved = "That the cluster survives other faults. The drill sees only the effects of the commands."
-	s.AllEndpoints, s.Rounds, s.strike = true, 3, injectAndHeal
+	s.AllEndpoints, s.Rounds, s.strike, s.maxGap = true, 3, injectAndHeal, electionGap
 	s.premises = slices.Concat([]premise{commandSucceeded, targetLed}, s.injected, s.lasting)
 	s.marks = func(m *measured) []report.Mark { // etcd promises no time limits
 		return slices.DeleteFunc(builtIn(m), func(k report.Mark) bool { return m.etcd && strings.HasPrefix(k.Bound, "<=") })
@@ -48,28 +49,34 @@ func injectAndHeal(ctx context.Context, r *round) error {
 	if err != nil {
 		return err
 	}
-	defer func() {
-		r.experiences = append(r.experiences, fmt.Sprintf("Round %d: %s.", r.number, app.stop(ctx, r.struck.begin).withStreams()))
-	}()
+	defer func() { r.noteExperience(fmt.Sprintf("Round %d: ", r.number), app.stop(ctx, r.struck.begin)) }()
+	if r.scenario.partitions {
+		defer r.giveLockTo(ctx, leader)()
+	}
 	targets, err := r.chooseTargets(ctx)
 	if err != nil {
 		return err
 	}
-	r.kind, r.maxGap = "minority", electionGap
-	if r.etcd {
-		r.maxGap = defaultMaxGap
+	if r.kind = "minority"; r.scenario.partitions {
+		r.cutOff = targets
 	}
 	errorsBefore := r.rec.Totals().Errors
 	r.begin("target of --inject", targets...)
 	err = r.holdInjected(ctx, targets)
 	r.noEffect = ctx.Err() == nil && r.rec.Totals().Errors == errorsBefore
 
-	r.stopGuard()
+	r.beginRecovery()
 	r.healing = r.rec.Now()
 	r.phase("removing the fault")
-	if err := r.options.Injector.Heal(); err != nil {
-		r.note("The fault may still be active: %v.", err)
-		return abortError{err}
+	if healErr := r.options.Injector.Heal(); healErr != nil {
+		r.note("The fault may still be active: %v.", healErr)
+		if cause := context.Cause(ctx); cause != nil {
+			err = cause
+		}
+		if err == nil || errors.Is(err, context.Canceled) {
+			return abortError{healErr}
+		}
+		return abortError{fmt.Errorf("%w, and then %w", err, healErr)}
 	}
 	r.over = r.rec.Now()
 	r.recoverBy = r.over + r.options.Recovery
@@ -116,7 +123,7 @@ func (r *round) holdInjected(ctx context.Context, targets []int) error {
 	limit := max(r.scaled(15*time.Second), r.options.MaxGap+r.scaled(requestTimeout))
 	err := until(ctx, limit, "the fault to take effect", func() (seen bool) {
 		r.rec.Edit(func(h *history.History) {
-			m := &measured{r.run, h}
+			m := &measured{run: r.run, h: h}
 			seen = m.resumed(r.struck) != forever && m.proves(r.struck, r.scenario.injected...)
 		})
 		return seen

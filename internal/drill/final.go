@@ -33,7 +33,7 @@ func (r *run) readFinalState(ctx context.Context) (last int64, err error) {
 			return 0, err
 		}
 		r.onAllMembers(func(i int) { replicas[i] = r.readReplica(ctx, i, last) })
-		if !slices.ContainsFunc(replicas, func(s replica) bool { return errors.Is(s.err, rpctypes.ErrCompacted) }) {
+		if !metCompaction(replicas) {
 			break
 		}
 	}
@@ -53,6 +53,20 @@ func (r *run) readFinalState(ctx context.Context) (last int64, err error) {
 		}
 	})
 	return last, nil
+}
+
+// metCompaction reports whether a compaction has removed the final revision, or has reached only some members before they computed their hashes.
+func metCompaction(replicas []replica) bool {
+	compacted := map[int64]bool{}
+	for _, s := range replicas {
+		if errors.Is(s.err, rpctypes.ErrCompacted) {
+			return true
+		}
+		if s.err == nil {
+			compacted[s.hash.Compact] = true
+		}
+	}
+	return len(compacted) > 1
 }
 
 func (r *run) onAllMembers(f func(member int)) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"time"
@@ -12,7 +13,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/drill/check"
 	"github.com/quorumkv/quorumkv/internal/drill/history"
 )
@@ -30,7 +30,15 @@ func (r *run) finish(ctx context.Context) {
 	if now := r.rec.Now(); now < r.recoverBy && r.misrouted.Load() == nil {
 		_ = r.awaitWell(ctx, now, r.recoverBy-now) // Ctrl-C ends this wait, and the next one notes a failure
 	}
-	ctx = context.WithoutCancel(ctx)
+	ctx, giveUp := context.WithCancel(context.WithoutCancel(ctx))
+	defer giveUp()
+	go func() {
+		select {
+		case <-r.options.Hurry:
+			giveUp()
+		case <-ctx.Done():
+		}
+	}()
 	r.serving = r.servingMembers(ctx) // under load, or the wait would count as a pause
 	if len(r.serving) < len(r.members) {
 		r.note("Not all members had recovered at the end of the drill.")
@@ -38,7 +46,7 @@ func (r *run) finish(ctx context.Context) {
 		r.allEnded()
 	}
 	r.show.change(func(p *Progress) { p.LoadEnded = true }, "")
-	r.load.StopRequests()
+	r.stopRequests()
 	if other := r.load.OtherCluster(); other != 0 {
 		r.note("The cluster ID changed from %x to %x during the drill, as it does in a restore. The leaders of the new cluster were not checked.",
 			r.clusterID, other)
@@ -50,11 +58,9 @@ func (r *run) finish(ctx context.Context) {
 		r.load.Stop()
 		return
 	}
-	caughtUp, stop := context.WithTimeout(ctx, r.scaled(10*time.Second))
-	if behind := r.load.AwaitWatchers(caughtUp, last); behind > 0 {
-		r.note("%s had not received all events when the drill ended.", display.Several(behind, "watcher", "watchers"))
-	}
-	stop()
+	var current []string // the members that have served the final revision
+	r.rec.Edit(func(h *history.History) { current = slices.Collect(maps.Keys(h.Dumps)) })
+	r.load.AwaitWatchers(ctx, last, r.scaled(10*time.Second), current)
 	r.load.Stop()
 	if err := r.truth(ctx, r.rec.History(), last); err != nil {
 		r.note("The history could not be read: %v.", err)

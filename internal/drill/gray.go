@@ -53,9 +53,9 @@ var grayFailure = Scenario{
 			e, limit := s.experience, m.scaled(5*time.Second)
 			lost, repeated = lost+e.leasesLost, repeated+e.repeated
 			marks = append(marks,
-				atMost(fmt.Sprintf("requests disrupted (round %d)", s.number), e.disrupted, limit,
+				m.atMost(fmt.Sprintf("requests disrupted (round %d)", s.number), e.disrupted, limit,
 					"The time from the start of the fault until the client with all endpoints sent its last failed or slow request."),
-				atMost(fmt.Sprintf("watch delay (round %d)", s.number), e.watchDelay, limit,
+				m.atMost(fmt.Sprintf("watch delay (round %d)", s.number), e.watchDelay, limit,
 					"The longest time from the response to a put until its event arrived on a watch that started on the affected member."))
 		}
 		return append(marks, none("leases lost", lost, "The holder of such a lease loses its locks and its keys."),

@@ -44,8 +44,8 @@ var failover = Scenario{
 		gaps := m.gaps("")
 		const why = "How long clients of the other members wait after the leader fails. Most of it is the election timeout."
 		return []report.Mark{
-			atMost("write gap, p50", percentile(gaps, 50), m.scaled(2*time.Second), why),
-			atMost("write gap, p99", percentile(gaps, 99), m.scaled(electionGap),
+			m.atMost("write gap, p50", percentile(gaps, 50), m.scaled(2*time.Second), why),
+			m.atMost("write gap, p99", percentile(gaps, 99), m.scaled(electionGap),
 				"The longest gaps occur when an election needs a "+
 					"second attempt."),
 		}
@@ -54,7 +54,7 @@ var failover = Scenario{
 
 // fell kills members where that is possible and wanted, else cuts them off.
 func (r *round) fell(ctx context.Context, kill bool, members ...int) error {
-	if len(members) > 1 && !r.scenario.losesQuorum { // the round has already checked each single voter
+	if len(members) > 1 && r.scenario.maxGap != unlimited { // the round has already checked each single voter
 		if err := r.tolerates(ctx, members); err != nil {
 			return err
 		}
@@ -102,8 +102,8 @@ var handover = Scenario{
 	marks: func(m *measured) []report.Mark {
 		gaps := m.gaps("")
 		return []report.Mark{
-			atMost("write gap, p50", percentile(gaps, 50), 100*time.Millisecond, "How long writes pause during a leadership transfer."),
-			atMost("write gap, p99", percentile(gaps, 99), m.scaled(m.scenario.maxGap),
+			m.atMost("write gap, p50", percentile(gaps, 50), 100*time.Millisecond, "How long writes pause during a leadership transfer."),
+			m.atMost("write gap, p99", percentile(gaps, 99), m.scaled(m.scenario.maxGap),
 				"In the worst case, one lost message costs an "+
 					"election timeout."),
 		}

@@ -3,10 +3,10 @@ package drill
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/drill/load"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 )
 
@@ -19,22 +19,31 @@ const (
 	quotaMargin = 512 << 10
 	// etcdQuota is etcd's default. etcd 3.5 does not report its quota.
 	etcdQuota = 2 << 30
+	// defaultMemory is Options.Memory for a drill in a process of its own.
+	defaultMemory = 500_000_000
 )
 
-// requestBudget is how many requests fit into 500 MB, with their checks. Each member's watcher records every write again.
-func (r *run) requestBudget() int { return 1_000_000 / (len(r.members) + 3) }
+// requestBudget is how many requests fit into Options.Memory, with their checks. Each member's watcher records every write again.
+func (r *run) requestBudget() int {
+	return cmp.Or(r.options.Memory, defaultMemory) / 500 / (len(r.members) + 3)
+}
 
-// interval is the time between two requests of a client. With external faults, it spreads the budget over the longest possible run.
-func (r *run) interval() time.Duration {
+// interval is the time between two requests of a client.
+func (r *run) interval() time.Duration { return time.Duration(r.pace.Load()) }
+
+// intervalAt spreads the rest of the budget over the rest of the run. A drill that takes longer than planned always expects a further
+// quarter of its time so far, so it slows down and never exhausts the budget.
+func (r *run) intervalAt(now time.Duration, requests int) time.Duration {
+	planned := min(r.expected()+time.Duration(r.options.Rounds)*r.options.Recovery, MaxDuration+DefaultRecovery)
 	if !r.external() {
-		return interval
+		planned = r.expected() * 5 / 4
 	}
-	longest := min(r.expected()+time.Duration(r.options.Rounds)*r.options.Recovery, MaxDuration+DefaultRecovery)
-	senders, shortest := time.Duration(r.options.Clients+3*len(r.members)), interval
+	senders, shortest := time.Duration(r.options.Clients+3*len(r.members)+load.TransactionSenders), interval
 	if r.options.Rate > 0 {
 		shortest = max(shortest, (senders+1)*time.Second/time.Duration(r.options.Rate)) // with the client that has all endpoints
 	}
-	return max(shortest, longest*senders/time.Duration(r.requestBudget()))
+	left := max(r.requestBudget()-requests, r.requestBudget()/50)
+	return max(shortest, r.interval(), max(planned-now, now/4)*senders/time.Duration(left))
 }
 
 // checkQuota returns an error if a member is close to quotaPercent of its quota. A member that does not respond is ignored.
@@ -54,17 +63,21 @@ func (r *run) checkQuota(ctx context.Context) error {
 	return nil
 }
 
-// guardLimits aborts the drill before it fills the store or the memory of this process.
+// guardLimits slows the load before it fills the memory of this process, and aborts the drill before it fills the store.
 func (r *run) guardLimits(ctx context.Context) {
 	for pass(ctx, time.Second) == nil {
-		err := r.checkQuota(ctx)
-		if t := r.rec.Totals(); t.Writes+t.Reads+t.Errors > r.requestBudget()*11/10 {
-			err = errors.New("the history has reached its memory limit: run a shorter drill")
-		}
-		if err != nil {
+		r.pace.Store(int64(r.intervalAt(r.rec.Now(), r.rec.Totals().Requests())))
+		r.load.SetInterval(r.interval())
+		if err := r.checkQuota(ctx); err != nil {
 			r.abort(abortError{err})
-			r.load.StopRequests()
+			r.stopRequests()
 			return
 		}
 	}
+}
+
+// stopRequests ends the load, apart from its watchers and polls.
+func (r *run) stopRequests() {
+	r.loadEnded.CompareAndSwap(0, int64(r.rec.Now()))
+	r.load.StopRequests()
 }

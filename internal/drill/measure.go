@@ -122,7 +122,8 @@ func percentile(ds []time.Duration, p int) time.Duration {
 }
 
 // atMost is a mark that a duration keeps when it is not longer.
-func atMost(name string, value, bound time.Duration, why string) report.Mark {
+func (m *measured) atMost(name string, value, bound time.Duration, why string) report.Mark {
+	bound = withResolution(bound, m.interval())
 	return report.Mark{Name: name, Value: display.Delay(value), Bound: "<= " + display.Delay(bound), Kept: value >= 0 && value <= bound, Why: why}
 }
 

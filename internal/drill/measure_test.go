@@ -131,6 +131,7 @@ func TestTimeline(t *testing.T) {
 }
 
 func TestMarks(t *testing.T) {
+	atMost := measuring(seconds()).atMost
 	for _, c := range []struct {
 		mark report.Mark
 		kept bool

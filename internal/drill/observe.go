@@ -29,7 +29,7 @@ var observe = Scenario{
 		if err != nil {
 			return err
 		}
-		defer func() { r.experiences = append(r.experiences, app.stop(ctx, 0).withStreams()+".") }()
+		defer func() { r.noteExperience("", app.stop(ctx, 0)) }()
 		o := observation{run: r.run, leader: leader, term: r.rec.Look()[r.name(leader)].Term, quietAt: r.rec.Now()}
 		return o.watch(ctx)
 	},

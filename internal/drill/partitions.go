@@ -18,13 +18,14 @@ var splitBrain = Scenario{
 		"network is restored after each round. On a temporary cluster (--local), a fifth round heals link by link while the former " +
 		"leader's disk is stalled.",
 	Proves: "A minority acknowledges no write and serves no linearizable read, even if it contains the old leader. The two sides " +
-		"therefore never diverge, and nothing has to be merged or discarded afterwards.",
+		"therefore never diverge, and nothing has to be merged or discarded afterwards. A lock holder that is cut off cannot write " +
+		"once the majority has given the lock to another client.",
 	NotProved: "That clients reach the majority, which depends on their list of endpoints. The minority still serves serializable " +
 		"reads, which may be stale.",
 	Marks: []string{"the minority acknowledges 0 writes and 0 linearizable reads",
 		"write gap on the majority's side at most 3.5 s, in the rounds that cut off a minority",
 		"all members recover within 5 s after the partition ends"},
-	Rounds: 4, localRounds: 1, Hold: 8 * time.Second, targets: (*round).minority,
+	Rounds: 4, localRounds: 1, Hold: 8 * time.Second, targets: (*round).minority, partitions: true,
 	premises: []premise{
 		disablesTargets, targetLed.inRounds("minority"), leaderReplaced.inRounds("minority"), minorityReachable.inRounds("minority"),
 	},
@@ -35,6 +36,7 @@ var splitBrain = Scenario{
 		if err != nil {
 			return err
 		}
+		defer r.giveLockTo(ctx, leader)()
 		if r.number%8 == 5 && !r.protects() { // the members of a running cluster may be of a release that this corrupts
 			return r.healLinkByLink(ctx, leader)
 		}
@@ -59,10 +61,10 @@ var splitBrain = Scenario{
 				"partition ends."),
 			none("linearizable reads that the minority answered", reads, "Such a read could miss writes that the majority has "+
 				"acknowledged."),
-			atMost("write gap on the majority's side", gap, m.scaled(electionGap),
+			m.atMost("write gap on the majority's side", gap, m.scaled(electionGap),
 				"The majority resumes once it has elected a leader. "+
 					"Measured only while a minority is cut off; the longest pause covers all rounds and the recovery."),
-			atMost("until all members serve after the heal", m.slowestHeal(), cmp.Or(m.options.Recovery, m.scaled(5*time.Second)),
+			m.atMost("until all members serve after the heal", m.slowestHeal(), cmp.Or(m.options.Recovery, m.scaled(5*time.Second)),
 				"How long the isolated members take to catch up after "+
 					"the partition ends."),
 		}
@@ -80,14 +82,14 @@ func (m *measured) healed(s struck) time.Duration {
 // split cuts the network in the way of the round.
 func (r *round) split(ctx context.Context, leader int) error {
 	rest, voters := r.others(leader), r.voters(leader)
-	r.disabled = []int{leader}
+	r.disabled, r.cutOff = []int{leader}, []int{leader}
 	switch r.number % 4 {
 	case 1:
 		minority := r.minority(leader)
 		if err := r.tolerates(ctx, minority); err != nil {
 			return err
 		}
-		r.kind, r.disabled, r.maxGap = "minority", minority, electionGap
+		r.kind, r.disabled, r.cutOff, r.maxGap = "minority", minority, minority, electionGap
 		r.begin("cut off from the majority", minority...)
 		return r.cut(ctx, minority)
 	case 2:
@@ -98,7 +100,7 @@ func (r *round) split(ctx context.Context, leader int) error {
 		half := append([]int{leader}, voters[1:1+(len(voters)-1)/2]...)
 		far := r.others(append([]int{bridge}, half...)...)
 		r.begin("connected only through "+r.members[bridge].Name, append(half, far...)...)
-		r.whom, r.disabled = nil, far
+		r.whom, r.cutOff, r.disabled = nil, nil, far
 		return r.links(ctx, half, far, fault.Link{In: true, Out: true, Drop: 1})
 	default:
 		r.begin("outgoing peer messages dropped", leader)
@@ -172,7 +174,7 @@ var slowNetwork = Scenario{
 		return r.lastAndHeal(ctx)
 	},
 	marks: func(m *measured) []report.Mark {
-		return []report.Mark{m.steady(), atMost("write gap", percentile(m.gaps(""), 100), m.scaled(m.scenario.maxGap), "Dropped messages are "+
+		return []report.Mark{m.steady(), m.atMost("write gap", percentile(m.gaps(""), 100), m.scaled(m.scenario.maxGap), "Dropped messages are "+
 			"retransmitted with the next heartbeat.")}
 	},
 }
@@ -220,7 +222,7 @@ var flappingLink = Scenario{
 		return r.heal(ctx)
 	},
 	marks: func(m *measured) []report.Mark {
-		return []report.Mark{m.steady(), atMost("write gap of the others", percentile(m.gaps(""), 100), m.scenario.maxGap,
+		return []report.Mark{m.steady(), m.atMost("write gap of the others", percentile(m.gaps(""), 100), m.scenario.maxGap,
 			"The fault must not affect clients of the other members.")}
 	},
 }

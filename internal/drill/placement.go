@@ -80,7 +80,7 @@ func (r *run) diagnose(ctx context.Context, i int, limit time.Duration) (*diagrp
 func (r *run) noteSettings() {
 	if r.etcd {
 		r.show.say("the members are etcd: status and linearizable reads are checked, but the links between members are not")
-		r.note("The members are etcd, so the preflight did not check the links between them, and no thresholds for durations apply.")
+		r.note("The members are etcd, so the preflight did not check the links between them, and the only threshold for a duration is the write gap in the whole run.")
 	} else if len(r.older) > 0 && !r.external() {
 		r.note("Health checks were not verified on members with an older release (%s), or while one of them led.", display.List(r.some(r.older)))
 	}

@@ -32,6 +32,10 @@ func plain(v *history.Violation, faults []history.Fault) string {
 		return sentence(when, member+" returned a result for "+key+" that contradicts the responses to other clients")
 	case check.NoInventedWrite:
 		return sentence(when, member+" applied a write of "+key+" twice, or after rejecting it")
+	case check.OneLockHolder:
+		return sentence(when, member+" let a client act as the holder of the lock while another client held it")
+	case check.ConstantSum:
+		return sentence(when, member+" returned balances with a wrong sum, so a transfer was not atomic")
 	case check.Serializable:
 		return sentence(when, member+" returned a state of "+key+" that never existed, or that is older than one it returned before")
 	}
@@ -94,6 +98,9 @@ func (m *measured) figures(r *report.Report) report.Figures {
 	}
 	for _, round := range r.Rounds {
 		f.LongestPause = max(f.LongestPause, round.Gap)
+	}
+	if !r.Observed {
+		f.LongestPause = max(f.LongestPause, m.longestGap().length)
 	}
 	if f.Recovery = m.slowestHeal(); r.Observed || len(m.serving) < len(m.members) { // an observer does not know when a fault ended
 		f.Recovery = -1

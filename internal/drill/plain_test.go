@@ -50,7 +50,7 @@ func TestPlain(t *testing.T) {
 }
 
 func TestFigures(t *testing.T) {
-	m := &measured{run: &run{rounds: []struck{{over: 2 * time.Second, well: 3 * time.Second}, {over: 8 * time.Second, well: 12 * time.Second}}}}
+	m := &measured{h: seconds(), run: &run{rounds: []struck{{over: 2 * time.Second, well: 3 * time.Second}, {over: 8 * time.Second, well: 12 * time.Second}}}}
 	r := &report.Report{
 		Rounds: []report.Round{{Gap: 2 * time.Second}, {Gap: time.Second}},
 		Checks: []report.Check{{Promise: check.NoStaleRead, Violations: 7}, {Promise: check.NoLostWrite, Violations: 3}},

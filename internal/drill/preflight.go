@@ -49,12 +49,10 @@ func (r *run) preflight(ctx context.Context) (revision int64, err error) {
 		return 0, err
 	}
 	r.readSettings(ctx)
-	admit := r.acceptsRules
-	if r.external() {
-		admit = r.checkQuota
-	}
-	if err := admit(ctx); err != nil {
-		return 0, err
+	if !r.external() {
+		if err := r.acceptsRules(ctx); err != nil {
+			return 0, err
+		}
 	}
 	if err := r.leftovers(ctx); err != nil {
 		return 0, err
@@ -63,6 +61,9 @@ func (r *run) preflight(ctx context.Context) (revision int64, err error) {
 		if err := r.admitHeavyClients(ctx); err != nil {
 			return 0, err
 		}
+	}
+	if err := r.checkQuota(ctx); err != nil {
+		return 0, err
 	}
 	r.noteSettings()
 	if err := r.tolerates(ctx, r.eachVoter()...); err != nil {

@@ -34,7 +34,7 @@ var rollingRestart = Scenario{
 		return []report.Mark{
 			none("requests that failed on every member in turn", m.rec.GaveUp(), "Requests that would have failed for an application "+
 				"that uses all endpoints."),
-			atMost("write gap per member, p50", percentile(m.gaps(""), 50), 300*time.Millisecond, "How long no member acknowledged "+
+			m.atMost("write gap per member, p50", percentile(m.gaps(""), 50), 300*time.Millisecond, "How long no member acknowledged "+
 				"a write."),
 		}
 	},
@@ -72,7 +72,7 @@ var pause = Scenario{
 		return r.lastAndHeal(ctx)
 	},
 	marks: func(m *measured) []report.Mark {
-		return []report.Mark{atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(electionGap),
+		return []report.Mark{m.atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(electionGap),
 			"A paused leader is replaced in the same way as a failed leader.")}
 	},
 }
@@ -108,10 +108,10 @@ var minorityDown = Scenario{
 	},
 	marks: func(m *measured) []report.Mark {
 		return []report.Mark{
-			atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(electionGap),
+			m.atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(electionGap),
 				"The majority only has to elect a new "+
 					"leader."),
-			atMost("until all members serve again", m.slowestHeal(), m.scaled(10*time.Second),
+			m.atMost("until all members serve again", m.slowestHeal(), m.scaled(10*time.Second),
 				"The failed members have to start and catch up."),
 		}
 	},
@@ -126,7 +126,7 @@ var majorityDown = Scenario{
 	NotProved: "That the cluster can be recovered without the disks of the failed members. See `quorumctl recover`.",
 	Marks: []string{"0 writes and 0 linearizable reads without a quorum", "99 % of serializable reads succeed",
 		"all members recover within 10 s after the fault ends"},
-	Rounds: 1, Hold: 8 * time.Second, losesQuorum: true,
+	Rounds: 1, Hold: 8 * time.Second, maxGap: unlimited,
 	premises: []premise{disablesTargets},
 	strike: func(ctx context.Context, r *round) error {
 		return r.fellSome(ctx, len(r.voters())/2+1)
@@ -145,7 +145,7 @@ var majorityDown = Scenario{
 			none("linearizable reads answered without a quorum", reads, "Such a read could be stale."),
 			share("serializable reads answered", float64(answered)/float64(max(1, stale)), stale, 0.99, "Serializable reads must stay "+
 				"available until quorum is restored."),
-			atMost("until all members serve again", m.slowestHeal(), m.scaled(10*time.Second),
+			m.atMost("until all members serve again", m.slowestHeal(), m.scaled(10*time.Second),
 				"Measured from the moment the failed members are "+
 					"brought back."),
 		}

@@ -3,7 +3,6 @@ package drill
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -16,41 +15,13 @@ import (
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 )
 
-const (
-	// electionGap is the threshold for the write gap of a round that replaces the leader.
-	electionGap = 3500 * time.Millisecond
-	// defaultMaxGap limits the write gap of a round that has no threshold for it.
-	defaultMaxGap = 5 * time.Second
-)
-
 // abortError is the reason why a drill has stopped itself.
 type abortError struct{ error }
 
 func (e abortError) Unwrap() error { return e.error }
 
-var errNoWrites = errors.New("no member acknowledged a write")
-
 // protects reports whether applications may depend on the cluster. A temporary cluster has none.
 func (r *run) protects() bool { return r.cluster.Processes() == nil }
-
-// guardWrites aborts the drill if no member acknowledges a write for longer than the round allows. It reads only the drill's own
-// history, so it needs no response from the cluster, and does not depend on how the fault is injected.
-func (r *round) guardWrites() (stop func()) {
-	if !r.protects() || r.scenario.losesQuorum {
-		return func() {}
-	}
-	ctx, stop := context.WithCancel(context.Background())
-	since, limit := r.rec.Now(), cmp.Or(r.options.MaxGap, r.scaled(cmp.Or(r.maxGap, defaultMaxGap)))
-	go func() {
-		for pass(ctx, lookEvery) == nil {
-			if r.rec.Now()-max(since, r.rec.Totals().LastWrite) > limit {
-				r.abort(abortError{fmt.Errorf("%w for more than %s in round %d", errNoWrites, display.Delay(limit), r.number)})
-				return
-			}
-		}
-	}()
-	return stop
-}
 
 // tolerates returns an abortError unless the cluster would keep committing without any one of the groups of members. It waits for that,
 // because links and followers take a moment to recover from the previous round.

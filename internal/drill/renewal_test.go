@@ -74,19 +74,27 @@ func TestWriteGapAbortsTheDrill(t *testing.T) {
 	for name, tc := range map[string]struct {
 		scenario       Scenario
 		processes      Processes
+		recovering     bool
 		election, want time.Duration // want is 0 for no abort
 	}{
 		"threshold":         {scenario: failover, want: 3500 * time.Millisecond},
 		"scaled threshold":  {scenario: slowNetwork, election: 4 * time.Second, want: 8 * time.Second},
 		"no threshold":      {scenario: noisyNeighbor, want: 5 * time.Second},
 		"intended outage":   {scenario: majorityDown},
+		"after the fault":   {scenario: failover, recovering: true, want: 3500 * time.Millisecond},
+		"after a handover":  {scenario: handover, recovering: true, want: 3500 * time.Millisecond},
+		"regaining quorum":  {scenario: majorityDown, recovering: true},
 		"temporary cluster": {scenario: failover, processes: mortal{}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r, c := newRound(3)
 			ctx, abort := context.WithCancelCause(t.Context())
 			r.scenario, r.maxGap, r.election, r.abort, c.processes = tc.scenario, tc.scenario.maxGap, tc.election, abort, tc.processes
-			defer r.guardWrites()()
+			r.begin("fault")
+			if tc.recovering {
+				r.beginRecovery()
+			}
+			go r.guardWrites(ctx)
 			for range 20 {
 				testkit.Must(t, pass(ctx, time.Second))
 				r.rec.End(&history.Op{Kind: history.Put, Outcome: history.OK})

@@ -38,12 +38,12 @@ var replaceMember = Scenario{
 	},
 	marks: func(m *measured) []report.Mark {
 		return []report.Mark{
-			atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(electionGap),
+			m.atMost("write gap of the others", percentile(m.gaps(""), 100), m.scaled(electionGap),
 				"A joining member must not block the "+
 					"other members. If the leader was lost, they first elect a new one."),
-			atMost("until all members serve again", m.slowestHeal(), m.scaled(15*time.Second),
+			m.atMost("until all members serve again", m.slowestHeal(), m.scaled(15*time.Second),
 				"The new member copies all data first."),
-			atMost("until the new member votes", m.slowestVote(), m.scaled(25*time.Second),
+			m.atMost("until the new member votes", m.slowestVote(), m.scaled(25*time.Second),
 				"Until then the cluster has a reduced fault tolerance."),
 		}
 	},

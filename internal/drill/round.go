@@ -35,6 +35,10 @@ type struck struct {
 	experience experience
 	// rejected is set if a full disk made the cluster reject writes.
 	rejected bool
+	// losesQuorum is set if the fault is meant to stop all writes.
+	losesQuorum bool
+	// cutOff is the side of a partition that cannot form a quorum, if the round has one.
+	cutOff []int
 	// noEffect is set if an Injector has failed to disturb any member.
 	noEffect bool
 
@@ -55,8 +59,8 @@ type round struct {
 	disabled []int // the members that the fault must keep from serving; see awaitEffect
 	faults   []int // places in the history of the faults that are not over
 
-	maxGap    time.Duration // see Scenario.maxGap
-	stopGuard func()        // set by begin
+	maxGap      time.Duration // see Scenario.maxGap
+	releaseLock func()        // set by giveLockTo
 }
 
 // leader waits for a leader that answers for itself.
@@ -117,10 +121,11 @@ func (r *run) id(i int) uint64 {
 func (r *round) begin(what string, whom ...int) {
 	now := r.rec.Now()
 	if !r.begun {
-		r.stopGuard = r.guardWrites()
+		r.limitGaps(r.gapLimit(r.maxGap), fmt.Sprint("in round ", r.number))
 		leader, term := r.leaderAndTerm(-1)
 		r.struck = struck{
 			number: r.number, begun: true, what: what, whom: whom, leader: leader, next: -1, begin: now, struckAt: now, kind: r.kind,
+			losesQuorum: r.maxGap == unlimited, cutOff: r.cutOff,
 		}
 		r.term = term
 	}
@@ -142,6 +147,9 @@ func (r *round) phase(step string) {
 func (r *round) full() {
 	if r.healing == 0 {
 		r.struckAt = r.rec.Now()
+	}
+	if r.releaseLock != nil {
+		r.releaseLock()
 	}
 }
 
@@ -248,7 +256,7 @@ func (r *round) awaitWrite(ctx context.Context, after time.Duration) error {
 
 // heal undoes everything and waits until all members serve. A scenario calls it once it has seen the effect of its fault.
 func (r *round) heal(ctx context.Context) error {
-	r.stopGuard()
+	r.beginRecovery()
 	r.tookEffect = true
 	r.healing = cmp.Or(r.healing, r.rec.Now())
 	r.phase("removing the fault")
@@ -261,6 +269,13 @@ func (r *round) heal(ctx context.Context) error {
 	return r.awaitRecovery(ctx, r.scaled(30*time.Second))
 }
 
+// beginRecovery ends the round's own limit for the write gap, unless the cluster first has to regain its quorum.
+func (r *round) beginRecovery() {
+	if !r.losesQuorum {
+		r.limitGaps(r.overallGapLimit(), fmt.Sprint("after the fault of round ", r.number))
+	}
+}
+
 func (r *round) awaitRecovery(ctx context.Context, limit time.Duration) error {
 	if err := r.awaitWell(ctx, r.over, limit); err != nil {
 		if ctx.Err() == nil {
@@ -269,6 +284,7 @@ func (r *round) awaitRecovery(ctx context.Context, limit time.Duration) error {
 		return err
 	}
 	r.well, r.next = r.rec.Now(), r.leads(-1)
+	r.limitGaps(r.overallGapLimit(), fmt.Sprint("after round ", r.number))
 	r.show.say("all members recovered, %v after the fault was removed", (r.well - r.over).Round(time.Millisecond))
 	return nil
 }

@@ -81,6 +81,11 @@ type run struct {
 	unrecovered []string      // the members that failed at the end of an observation
 	serving     []int         // the members that have proven their recovery at the end
 
+	guard         gapGuard
+	pace          atomic.Int64 // see interval
+	loadEnded     atomic.Int64 // when the requests were stopped
+	silentWatches int          // of the client with all endpoints
+
 	misrouted atomic.Pointer[error] // the first response from a member that was not asked
 }
 
@@ -98,6 +103,7 @@ func Run(ctx context.Context, c Cluster, s Scenario, o Options, obs Observer) (*
 		cluster: c, members: c.Members(), scenario: s, options: o, rng: rand.New(rand.NewPCG(o.Seed, 0)),
 		prefix: fmt.Sprintf("%s%s-%016x/", Prefix, s.Name, rand.Uint64()), started: time.Now(),
 		done: conditions{of: make([]condition, len(c.Members()))}, renewals: map[int]renewal{}, defaultRounds: defaultRounds,
+		notes: o.Notes,
 	}
 	r.show = newShow(r, obs)
 	defer r.show.close()
@@ -110,27 +116,26 @@ func Run(ctx context.Context, c Cluster, s Scenario, o Options, obs Observer) (*
 	r.abort = cancel
 	r.live = &witness{live: check.NewLive(first), etcd: r.etcd, violated: func() { cancel(errViolated) }}
 	r.rec = load.NewRecorder(r.prefix, r.names(), first, r.live)
+	r.pace.Store(int64(r.intervalAt(0, 0)))
 	r.show.begin()
 	r.load = load.Start(load.Config{
 		Targets: r.targets(), Cluster: r.clusterID, Prefix: r.prefix, Clients: o.Clients, Interval: r.interval(), Timeout: r.scaled(requestTimeout),
 		Leases: leaseCount, LeaseTTL: r.scaled(leaseTTL), Seed: o.Seed, UnknownRestarts: r.protects() || r.external(),
-		Receipts: r.receiptPrefix(),
+		Receipts: r.receiptPrefix(), Transactions: r.outerPrefix() + "-txn/",
 		Misrouted: func(err error) {
 			r.misrouted.CompareAndSwap(nil, &err)
 			cancel(err)
 		},
 	}, r.rec)
-	if r.external() {
-		guarding, stop := context.WithCancel(ctx)
-		defer stop()
-		go r.guardLimits(guarding)
-	}
+	guarding, stopGuarding := context.WithCancel(ctx)
+	defer stopGuarding()
+	go r.guardLimits(guarding)
 
 	firstLeader := r.awaitPlacement(strikes)
 	r.settled = r.rec.Now()
 	err = r.strikes(strikes)
 	interrupted := ctx.Err() != nil
-	if reason, ok := errors.AsType[abortError](errors.Join(context.Cause(strikes), err)); ok {
+	if reason, ok := errors.AsType[abortError](errors.Join(err, context.Cause(strikes))); ok {
 		r.stuck = reason
 		r.show.say("aborting the drill: %v", reason)
 	}
@@ -189,20 +194,24 @@ func (s Scenario) Expected(rounds int) time.Duration { return Options{Rounds: ro
 
 // strikes runs the rounds.
 func (r *run) strikes(ctx context.Context) error {
+	r.limitGaps(r.overallGapLimit(), "before the first fault")
+	guarding, stop := context.WithCancel(ctx)
+	defer stop()
+	go r.guardWrites(guarding)
 	r.show.phase("running the load before the first fault")
-	if err := pass(ctx, calm); err != nil {
-		return err
-	}
-	if r.scenario.Observes { // its rounds are the disturbances that it sees
-		return r.scenario.strike(ctx, &round{run: r})
-	}
 	for n := range r.options.Rounds {
-		if err := r.strike(ctx, n+1); err != nil {
+		if err := pass(ctx, calm); err != nil {
+			return err
+		}
+		if r.scenario.Observes { // its rounds are the disturbances that it sees
+			if err := r.scenario.strike(ctx, &round{run: r}); err != nil {
+				return err
+			}
+		} else if err := r.strike(ctx, n+1); err != nil {
 			return fmt.Errorf("round %d: %w", n+1, err)
 		}
 	}
-	r.show.phase("running the load after the last fault")
-	return pass(ctx, r.options.Duration-r.rec.Now())
+	return r.awaitObservations(ctx)
 }
 
 func (r *run) strike(ctx context.Context, n int) error {
@@ -222,14 +231,13 @@ func (r *run) strike(ctx context.Context, n int) error {
 		round.failed = err.Error()
 	}
 	if round.begun {
-		round.stopGuard()
 		r.rounds = append(r.rounds, round.struck)
 	}
 	if err != nil {
 		return err
 	}
 	round.phase("finished")
-	return pass(ctx, calm)
+	return nil
 }
 
 func (r *run) names() []string { return r.some(r.others()) }

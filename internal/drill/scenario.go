@@ -28,9 +28,10 @@ type Scenario struct {
 	Rounds int           // by default; 0: one for each member
 	Hold   time.Duration // how long the fault lasts in a round, by default and at most
 
-	// maxGap is the write gap that aborts the drill on a running cluster, unless losesQuorum is set. 0 means defaultMaxGap.
-	maxGap      time.Duration
-	losesQuorum bool
+	// maxGap is the write gap that aborts the drill on a running cluster during a fault. 0 means defaultMaxGap.
+	maxGap time.Duration
+	// partitions says that the targets stay reachable for clients, so that the report can compare both sides.
+	partitions bool
 	// setup is about how long a round prepares its fault.
 	setup time.Duration
 	// strike does what the scenario does, once, and heals it again.
@@ -68,6 +69,11 @@ type Options struct {
 	Election time.Duration   // the election timeout of members that do not report their own
 	MaxGap   time.Duration   // the write gap that aborts the drill
 	Rate     int             // the most requests per second, with external faults
+
+	Memory int      // the bytes that the history and its checks may take; a longer drill sends fewer requests per second
+	Notes  []string // for the report
+	// Hurry is closed if the user gives up the report of an interrupted drill, which then only removes its faults and keys.
+	Hurry <-chan struct{}
 }
 
 // Scenarios are all there are, in the order in which they are listed.

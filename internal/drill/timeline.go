@@ -23,7 +23,7 @@ func timeline(h *history.History, length time.Duration) report.Timeline {
 	t := report.Timeline{Step: step, Points: make([]report.Point, n), Faults: h.Faults, Leaders: reigns(h, length)}
 	sides := map[string]*report.Side{}
 	for _, name := range h.Members {
-		sides[name] = &report.Side{Member: name, OK: make([]int, n), Errors: make([]int, n)}
+		sides[name] = &report.Side{Member: name, OK: make([]int, n), Errors: make([]int, n), Writes: make([]int, n)}
 	}
 	latencies := make([][]time.Duration, n)
 	lastWrite := map[string]time.Duration{}
@@ -43,6 +43,7 @@ func timeline(h *history.History, length time.Duration) report.Timeline {
 			continue
 		}
 		p.Writes++
+		side.Writes[at]++
 		if from := lastWrite[op.Member]; op.End-from >= gapShown {
 			side.Gaps = append(side.Gaps, report.Span{Begin: from, End: op.End})
 		}

@@ -40,6 +40,9 @@ var zoneOutage = Scenario{
 			return r.cutZoneLink(ctx, leader)
 		}
 		r.kind, r.maxGap = zone, electionGap
+		if !r.survives(zone) {
+			r.maxGap = unlimited
+		}
 		r.show.say("taking down zone %s; prediction: %s", zone, map[bool]string{true: "writes continue", false: "writes stop"}[r.survives(zone)])
 		if err := r.fell(ctx, true, r.placement.membersIn(zone, "")...); err != nil {
 			return err
@@ -179,8 +182,8 @@ func zoneMarks(m *measured) (marks []report.Mark) {
 	return append(marks,
 		noneOf("zones whose outage differed from the prediction", mispredicted, "Operators rely on the prediction of `quorumctl status`."),
 		noneOf("zones whose loss stops writes", fatal, "Each zone must have fewer than half of the voters."),
-		atMost("write gap of the other zones", gap, m.scaled(electionGap), "At most an election is needed."),
-		atMost("until all members serve again", m.slowestHeal(), m.scaled(10*time.Second), "The members have to start and catch up."))
+		m.atMost("write gap of the other zones", gap, m.scaled(electionGap), "At most an election is needed."),
+		m.atMost("until all members serve again", m.slowestHeal(), m.scaled(10*time.Second), "The members have to start and catch up."))
 }
 
 // noneOf is like none, and names what it counts.

@@ -13,7 +13,8 @@ import (
 const runHelp = `Run a drill: put load on a cluster, inject a fault, remove it, and check the responses that clients received.
 
 Progress is shown as a live chart on a terminal, and as log lines otherwise. Ctrl-C ends the drill early: it removes the
-faults and checks the history recorded so far. A second Ctrl-C exits immediately, unless --heal has to finish.
+faults and checks the history recorded so far. A second Ctrl-C exits within seconds and without a report, unless --heal has to
+finish. Every other signal that would end the drill has the same effect as Ctrl-C.
 
 The report directory contains report.html, report.json for scripts, and the recorded history in history.jsonl.gz, which
 "quorumctl drill check" can check again. With --local it also contains the members' server logs.

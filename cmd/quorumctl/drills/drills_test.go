@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -60,7 +61,7 @@ type announcements struct {
 }
 
 func (a *announcements) Write(p []byte) (int, error) {
-	if bytes.Contains(p, []byte("Ctrl-C again to exit immediately")) {
+	if bytes.Contains(p, []byte("Ctrl-C again to exit without a report")) {
 		close(a.stopping)
 	}
 	return a.Buffer.Write(p)
@@ -69,7 +70,11 @@ func (a *announcements) Write(p []byte) (int, error) {
 func newRehearsal(t *testing.T, run func(context.Context, drill.Cluster, drill.Options) (*drillreport.Report, error)) *rehearsal {
 	r := &rehearsal{signals: make(chan chan<- os.Signal, 1), stderr: announcements{stopping: make(chan struct{})}}
 	r.program = newDrillProgram(&r.stdout, &r.stderr)
-	r.program.Notify = func(c chan<- os.Signal, _ ...os.Signal) { r.signals <- c }
+	r.program.Notify = func(c chan<- os.Signal, signals ...os.Signal) {
+		if slices.Contains(signals, os.Interrupt) {
+			r.signals <- c
+		}
+	}
 	r.program.drills = fakedrills.Drills{}.Engine(t, nil)
 	r.program.drills.Run = func(ctx context.Context, c drill.Cluster, s drill.Scenario, o drill.Options, _ drill.Observer) (
 		*drillreport.Report, *history.History, error) {
@@ -158,7 +163,7 @@ func TestDrillLeftLocal(t *testing.T) {
 
 // TestDrillLeft sends SIGINT until a drill that cannot heal is left: it says which rules hold and when they end.
 func TestDrillLeft(t *testing.T) {
-	const want = `(?m)^Error: exited without removing the faults; the fault rules of n1, n3 expire within (39|40)s, at \d\d:\d\d:\d\d$`
+	const want = `(?m)^Error: exited without removing the faults; the fault rules of n1, n3 expire within (3[0-6])s, at \d\d:\d\d:\d\d$`
 	healing := make(chan struct{})
 	defer close(healing)
 	var r *rehearsal

@@ -38,6 +38,8 @@ type Cluster struct {
 	Connector drill.Connector
 	Close     func() error // ends what was started, and closes all clients
 	Data      string       // folder that Close leaves, or ""
+
+	notes []string // for the report
 }
 
 // NewEngine returns the engine that injects real faults.

@@ -15,3 +15,4 @@ func detach(*exec.Cmd)      {}
 func groupRuns(int) bool    { return false }
 func endGroup(int)          {}
 func allowBackgroundInput() {}
+func preventSuspension()    {}

@@ -3,6 +3,7 @@
 package drills
 
 import (
+	"os"
 	"os/exec"
 	"os/signal"
 	"syscall"
@@ -27,3 +28,6 @@ func endGroup(id int) {
 
 // allowBackgroundInput keeps a read from the terminal from suspending a background job.
 func allowBackgroundInput() { signal.Ignore(syscall.SIGTTIN) }
+
+// preventSuspension discards Ctrl-Z, because a suspended drill would leave its fault in place. The commands keep the default action.
+func preventSuspension() { signal.Notify(make(chan os.Signal, 1), syscall.SIGTSTP) }

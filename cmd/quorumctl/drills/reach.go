@@ -38,6 +38,7 @@ func reachMembers(ctx context.Context, s connection.Settings, token string) (*Cl
 	if failed != nil {
 		return nil, failed
 	}
+	s, list, notes := withoutEtcdLearners(ctx, s, list)
 	given, err := identify(ctx, s, list)
 	if err != nil {
 		return nil, err
@@ -54,7 +55,7 @@ func reachMembers(ctx context.Context, s connection.Settings, token string) (*Cl
 			return nil, errors.Join(err, c.Close())
 		}
 	}
-	return &Cluster{Cluster: c, Connector: c, Close: c.Close}, nil
+	return &Cluster{Cluster: c, Connector: c, Close: c.Close, notes: notes}, nil
 }
 
 // add makes a client of a member, at an endpoint that is known to be its, or else "".
@@ -163,8 +164,7 @@ func identify(ctx context.Context, s connection.Settings, members []*pb.Member) 
 	return given, nil
 }
 
-var errNoToken = errors.New("the member requires a drill token: pass it with --drills-token or QUORUMCTL_DRILLS_TOKEN; use the value of " +
-	"the member's --drills-token, or the token that it logged at startup")
+var errNoToken = errors.New("the member requires a drill token: pass it with --drills-token or QUORUMCTL_DRILLS_TOKEN; " + admin.TokenHint)
 
 // SetFaults implements drill.Cluster.
 func (c *remoteCluster) SetFaults(ctx context.Context, i int, rules fault.Rules, ttl time.Duration) error {

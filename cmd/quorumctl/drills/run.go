@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -38,11 +39,7 @@ func (c *commands) rehearse(cmd *cobra.Command, f flags, s drill.Scenario) error
 	if err != nil {
 		return err
 	}
-	signals := c.UntilSignals
-	if f.inject != "" || s.Observes {
-		signals = c.UntilSignalsOrHangup
-	}
-	r := &rehearsal{commands: c, flags: f, scenario: s, options: options, settings: set, stop: signals(), view: c.view()}
+	r := &rehearsal{commands: c, flags: f, scenario: s, options: options, settings: set, stop: c.UntilAnySignal(), view: c.view()}
 	defer r.stop.Release()
 	defer r.view.Close()
 	if s.Observes {
@@ -53,6 +50,7 @@ func (c *commands) rehearse(cmd *cobra.Command, f flags, s drill.Scenario) error
 			inject: f.inject, heal: f.heal, timeout: f.execTimeout, environ: c.Environ, log: filepath.Join(folder.path, commandLog), say: r.view.Say,
 		}
 		r.options.Injector = shell
+		preventSuspension()
 		defer func() {
 			if err := shell.Heal(); err != nil { // after a second signal, this waits for the command
 				_ = c.Stdout.Flush() // the advice comes last
@@ -130,7 +128,8 @@ func (r *rehearsal) execute(folder *reportFolder) (out outcome, err error) {
 	if _, err := memberVariables("", cluster.Members()); err != nil && r.options.Injector != nil {
 		return out, err
 	}
-	r.options.Connector = cluster.Connector
+	r.options.Connector, r.options.Notes = cluster.Connector, cluster.notes
+	r.options.Hurry = r.stop.Again
 	rules := newDeadlines(cluster)
 	done := make(chan outcome, 1) // room for the outcome, in case the user has left the drill
 	go func() {                   // left alone, it ends with the process
@@ -141,7 +140,7 @@ func (r *rehearsal) execute(folder *reportFolder) (out outcome, err error) {
 	case out = <-done:
 		return out, r.beforeIt(out.err)
 	case <-r.stop.Ctx.Done():
-		r.view.Say("stopping: removing the faults and checking the history so far; press Ctrl-C again to exit immediately")
+		r.view.Say("stopping: removing the faults and checking the history so far; press Ctrl-C again to exit without a report")
 	}
 	select {
 	case out = <-done:
@@ -150,6 +149,8 @@ func (r *rehearsal) execute(folder *reportFolder) (out outcome, err error) {
 		r.view.Close()
 		if r.options.Injector != nil {
 			r.commands.Warnf("exiting as soon as --heal has finished")
+		}
+		if cleanedUp := cluster.Processes() == nil && arrives(done, cleanupLimit); cleanedUp || r.options.Injector != nil {
 			return out, exit.Errorf(r.signalled(), "exited without a report")
 		}
 		text := rules.text()
@@ -157,6 +158,18 @@ func (r *rehearsal) execute(folder *reportFolder) (out outcome, err error) {
 			text = "the members of the temporary cluster are killed"
 		}
 		return out, exit.Errorf(r.signalled(), "exited without removing the faults; %s", text)
+	}
+}
+
+// cleanupLimit is how long a second signal waits for the drill to delete its keys. It covers the requests that are in flight.
+const cleanupLimit = 4 * time.Second
+
+func arrives(done <-chan outcome, limit time.Duration) bool {
+	select {
+	case <-done:
+		return true
+	case <-time.After(limit):
+		return false
 	}
 }
 

@@ -39,12 +39,19 @@ func (run *Run) UntilSignalOrHangup() *StopSignal {
 }
 
 // UntilSignalsOrHangup is UntilSignals for commands that must clean up even if their terminal or the reader of their output is gone.
-func (run *Run) UntilSignalsOrHangup() *StopSignal {
+//
+// Deprecated: Use [Run.UntilAnySignal], which it calls.
+func (run *Run) UntilSignalsOrHangup() *StopSignal { return run.UntilAnySignal() }
+
+// UntilAnySignal is UntilSignals for commands that must always clean up. It handles every catchable signal that would end the process, and
+// outlives the reader of the output.
+func (run *Run) UntilAnySignal() *StopSignal {
 	run.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	if signal.Ignored(syscall.SIGHUP) {
-		return run.UntilSignals()
+	signals := abortSignals()
+	if !signal.Ignored(syscall.SIGHUP) {
+		signals = append(signals, syscall.SIGHUP)
 	}
-	return run.watchSignals(make(chan struct{}), syscall.SIGHUP)
+	return run.watchSignals(make(chan struct{}), signals...)
 }
 
 func (run *Run) watchSignals(again chan struct{}, more ...os.Signal) *StopSignal {

@@ -17,12 +17,15 @@ import (
 	"github.com/quorumkv/quorumkv/server/drillpb"
 )
 
+// TokenHint says where the drill token is.
+const TokenHint = "for `quorumkv cluster`, run `. cluster.quorumkv/env`; otherwise use the value of the member's --drills-token, or the token " +
+	"that it logged at startup"
+
 // What keeps a member from taking rules. The errors of this package match one of these, or say which rule is wrong.
 var (
 	ErrDisabled = errors.New("the member was started without --enable-drills; restart it with --enable-drills, and the same --drills-token " +
 		"on all members; without that flag, and on etcd, use --inject or the drill observe; for a temporary cluster, use --local 3")
-	ErrToken = errors.New("the member rejected the drill token: use the value of its --drills-token, or the token that it logged at " +
-		"startup; separate the tokens of several members by spaces")
+	ErrToken       = errors.New("the member rejected the drill token: " + TokenHint + "; separate the tokens of several members by spaces")
 	ErrUnreachable = errors.New("the member is unreachable")
 )
 

@@ -3,7 +3,7 @@
 //
 // The check rests on revisions. Every answer carries the revision at which the store was when it was given, and the store's
 // own history says what happened at each: so there is one order to try, not all, and the whole takes O(n log n). It is
-// exact for requests of one key, which is all that a drill sends:
+// exact for requests of one key, which most of the load consists of:
 //
 //   - the store's history, which one watch told in the end, goes through a plain model (store.go)
 //   - each request must fit it at its revision: writes made the change there, others saw what there was (writes.go, reads.go)
@@ -11,6 +11,8 @@
 //     if it changed something (told.go, order.go)
 //   - outcomes that no client was told are read from the store's history: a write is known by its value, a deletion by
 //     there being a request that explains it (writes.go, deletions.go)
+//
+// The lock and the transfers have keys of their own, and are checked from their responses alone (lock.go, sum.go).
 //
 // What watchers, leases and members say is held against the same model. porcupine, which knows nothing of revisions,
 // judges a sample again, so that the judge is judged too.
@@ -43,6 +45,8 @@ const (
 	OneLeader       = "one leader per term"
 	ReplicasAgree   = "replicas agree"
 	CrossCheck      = "linearizable, checked again"
+	OneLockHolder   = "one lock holder"
+	ConstantSum     = "constant sum"
 )
 
 // promises are in the order in which they are reported: the most telling first.
@@ -58,6 +62,8 @@ var promises = []struct{ name, means string }{
 	{OneLeader, "Each term has at most one leader."},
 	{ReplicasAgree, "All members hold the same history and the same keys."},
 	{CrossCheck, "An independent checker (porcupine), which ignores revisions, also finds the sampled requests linearizable."},
+	{OneLockHolder, "Once a client has acquired the lock, no fenced write of an earlier holder is accepted."},
+	{ConstantSum, "A transfer between two keys takes effect completely or not at all, so every read of all keys finds the same sum."},
 }
 
 // most is how many violations of a promise are told in full.
@@ -76,7 +82,7 @@ type Result struct {
 // says so.
 func All(h *history.History) Result {
 	c := &checker{h: h, found: map[string][]history.Violation{}, total: map[string]int{}, looked: map[string]string{}}
-	c.evidence = map[string]int{}
+	c.evidence, c.lacking = map[string]int{}, map[string]string{}
 	c.store = newStore(c)
 	c.told = newTold(h)
 	c.index()
@@ -91,6 +97,8 @@ func All(h *history.History) Result {
 	c.leaders()
 	c.replicas()
 	c.crossCheck()
+	c.lock()
+	c.sums()
 	r := Result{Loss: c.loss}
 	for _, p := range promises {
 		result, why := c.result(p.name)
@@ -127,7 +135,7 @@ func (c *checker) missingEvidence(promise string) string {
 	switch {
 	case promise == CrossCheck && c.evidence[promise] == 0:
 		return "porcupine decided no sample"
-	case promise == OneLeader, promise == CrossCheck: // these need no history of the store
+	case promise == OneLeader, promise == CrossCheck, promise == OneLockHolder, promise == ConstantSum: // these need no history of the store
 	case !c.store.known:
 		return "the store's history was not read"
 	case c.store.compacted && c.store.base >= c.store.last:
@@ -137,6 +145,8 @@ func (c *checker) missingEvidence(promise string) string {
 			" cannot be verified"
 	case promise == ReplicasAgree && len(c.h.Dumps) < len(c.h.Members):
 		return fmt.Sprintf("only %d of %d members could be read", len(c.h.Dumps), len(c.h.Members))
+	default:
+		return c.lacking[promise]
 	}
 	return ""
 }
@@ -162,7 +172,8 @@ type checker struct {
 	found      map[string][]history.Violation
 	total      map[string]int
 	looked     map[string]string
-	evidence   map[string]int // the number of facts that were checked, by guarantee
+	evidence   map[string]int    // the number of facts that were checked, by guarantee
+	lacking    map[string]string // what a check has needed and not found, by guarantee
 	loss       Loss
 	rolledBack bool // the receipts show a loss
 	// compactedWrites counts the acknowledged writes without a receipt from before the store's history begins. A restore that raises the

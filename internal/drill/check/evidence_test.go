@@ -84,9 +84,9 @@ func TestCrossCheckReachesLateFault(t *testing.T) {
 	}
 }
 
-// A lease of 6 s keeps its key for 30 s, and the drill has recorded no fault.
+// A lease of 6 s keeps its key for 30 s, and the drill has recorded no fault. An outage excuses that, but is no evidence of an expiry.
 func TestLeaseMayOutlastAnOutage(t *testing.T) {
-	for outcome, want := range map[history.Outcome]report.Result{history.OK: report.Broken, history.Unknown: report.Held} {
+	for outcome, want := range map[history.Outcome]report.Result{history.OK: report.Broken, history.Unknown: report.Unknown} {
 		h := &history.History{
 			First: 1, Last: 31, Ops: puts(30), Leases: []history.Lease{{ID: 9, TTL: 6 * time.Second}},
 			Truth: []history.Event{{Revision: 2, Key: "leased", Lease: 9}},

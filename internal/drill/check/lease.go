@@ -2,6 +2,7 @@ package check
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -9,17 +10,22 @@ import (
 	"github.com/quorumkv/quorumkv/internal/drill/history"
 )
 
-// slack is what may come on top of a time to live: an election, its survey of leases, and a round in the log.
-const slack = 10 * time.Second
+// ExpirySlack is what may come on top of a time to live: an election, its survey of leases, and a round in the log.
+const ExpirySlack = 10 * time.Second
 
 // leases holds what members said of leases, and what became of their keys, against what was promised. That a deletion is
 // no lease's end, or one that came too soon, is for deletions.
 func (c *checker) leases() {
 	c.outages = c.findOutages()
-	renewals := 0
+	renewals, expiries := 0, 0
 	for i := range c.h.Leases {
 		l := &c.h.Leases[i]
 		renewals += len(l.Renewals)
+		if c.ends[l.ID] != 0 || l.Expired != 0 {
+			expiries++
+		} else if l.Awaited {
+			c.lacking[Leases] = fmt.Sprintf("the abandoned lease %x had not expired at the end of the drill", l.ID)
+		}
 		gone, said := c.gone(l)
 		if !c.store.known {
 			continue
@@ -29,7 +35,11 @@ func (c *checker) leases() {
 		}
 		c.late(l)
 	}
-	c.look(Leases, len(c.h.Leases), "%s leases with %s renewals", display.Whole(len(c.h.Leases)), display.Whole(renewals))
+	if expiries == 0 {
+		c.lacking[Leases] = "no lease expired during the drill"
+	}
+	c.look(Leases, expiries, "%s leases with %s renewals; %s expired", display.Whole(len(c.h.Leases)), display.Whole(renewals),
+		display.Whole(expiries))
 }
 
 // gone is the first answer that there is no such lease. It must not come too soon.
@@ -92,7 +102,7 @@ func (c *checker) findOutages() (outages []history.Fault) {
 		case op.Outcome != history.OK:
 			lastFailure = op.End
 		default:
-			if lastFailure-lastWrite > slack/2 {
+			if lastFailure-lastWrite > ExpirySlack/2 {
 				outages = append(outages, history.Fault{At: lastWrite, Until: op.End})
 			}
 			lastWrite = op.End
@@ -113,7 +123,7 @@ func (c *checker) due(l *history.Lease) time.Duration {
 	faults := slices.Concat(c.h.Faults, c.outages)
 	slices.SortStableFunc(faults, func(a, b history.Fault) int { return cmp.Compare(a.At, b.At) })
 	for _, f := range faults {
-		if f.At > last+l.TTL+slack {
+		if f.At > last+l.TTL+ExpirySlack {
 			break
 		}
 		if f.Until == 0 {
@@ -121,7 +131,7 @@ func (c *checker) due(l *history.Lease) time.Duration {
 		}
 		last = max(last, f.Until)
 	}
-	return last + l.TTL + slack
+	return last + l.TTL + ExpirySlack
 }
 
 // attached is the put that attached a lease's last key, with its change and its deletion.

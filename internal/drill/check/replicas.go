@@ -1,6 +1,7 @@
 package check
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -27,7 +28,12 @@ func (c *checker) replicas() {
 				h.Member, other.Hash, h.Hash, h.Revision, h.Compact)
 		}
 	}
-	c.look(ReplicasAgree, len(c.h.Dumps), "%d history hashes, and the keys of %d of %d members", len(c.h.Hashes), len(c.h.Dumps),
+	if len(c.h.Hashes) < len(c.h.Members) {
+		c.lacking[ReplicasAgree] = fmt.Sprintf("only %d of %d members returned a hash", len(c.h.Hashes), len(c.h.Members))
+	} else if len(first) > 1 {
+		c.lacking[ReplicasAgree] = "the members' hashes cover different compaction revisions"
+	}
+	c.look(ReplicasAgree, len(c.h.Hashes)-len(first), "%d history hashes, and the keys of %d of %d members", len(c.h.Hashes), len(c.h.Dumps),
 		len(c.h.Members))
 }
 

@@ -21,6 +21,12 @@ func request(op *history.Op) string {
 		fmt.Fprintf(&b, "delete %s", op.Key)
 	case history.Stale:
 		fmt.Fprintf(&b, "serializable get %s", op.Key)
+	case history.Lock:
+		fmt.Fprintf(&b, "lock with token %d", op.Expected)
+	case history.Fenced:
+		fmt.Fprintf(&b, "fenced write with token %d", op.Expected)
+	case history.Audit:
+		b.WriteString("read of all accounts")
 	default:
 		fmt.Fprintf(&b, "get %s", op.Key)
 	}

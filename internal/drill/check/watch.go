@@ -37,6 +37,12 @@ func (c *checker) watches() {
 				}
 			}
 		}
+		if last := all[len(all)-1]; last.Stalled {
+			f.due(c.h.Last, "stopped receiving events from %s, which had reached the final revision %d", last.Member, c.h.Last)
+		}
+	}
+	if i := slices.IndexFunc(c.h.Watches, func(w history.Watch) bool { return w.Behind }); i >= 0 {
+		c.lacking[Watches] = "a watcher on " + c.h.Watches[i].Member + " had not received the last event"
 	}
 	c.look(Watches, events, "%s events and %s progress notifications, sent to %d watchers over %s connections",
 		display.Whole(events), display.Whole(notices), len(order), display.Whole(len(c.h.Watches)))

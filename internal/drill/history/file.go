@@ -15,7 +15,8 @@ import (
 const Format = 2
 
 // The file form is JSON lines. The first is the header; each of the others is an object with one field, which says what
-// the line is: an op, a watch, a lease, a poll, a claim, a fault, a start, a change of the truth, a member's dump, a hash.
+// the line is: an op, a watch, a lease, a poll, a claim, a fault, a start, a change of the truth, a member's dump, a hash,
+// a transaction.
 type header struct {
 	Format    int      `json:"quorumkv_drill_history"`
 	Prefix    string   `json:"prefix"`
@@ -39,6 +40,8 @@ type line struct {
 	Truth *Event `json:"truth,omitempty"`
 	Dump  *dump  `json:"dump,omitempty"`
 	Hash  *Hash  `json:"hash,omitempty"`
+
+	Transaction *Op `json:"transaction,omitempty"`
 }
 
 type dump struct {
@@ -86,6 +89,9 @@ func Write(w io.Writer, h *History) error {
 	}
 	for i := range h.Hashes {
 		put(line{Hash: &h.Hashes[i]})
+	}
+	for i := range h.Transactions {
+		put(line{Transaction: &h.Transactions[i]})
 	}
 	if err == nil {
 		err = out.Flush()
@@ -163,6 +169,7 @@ func (h *History) readLine(text []byte) error {
 	take(&h.Starts, l.Start, &things)
 	take(&h.Truth, l.Truth, &things)
 	take(&h.Hashes, l.Hash, &things)
+	take(&h.Transactions, l.Transaction, &things)
 	if l.Dump != nil {
 		things++
 		if _, ok := h.Dumps[l.Dump.Member]; ok {

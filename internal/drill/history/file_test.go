@@ -32,7 +32,8 @@ func example() *History {
 		Dumps:  map[string][]Event{"n1": {e}, "n2": {}},
 		Hashes: []Hash{{Member: "n1", Revision: 13, Compact: 12, Hash: 1<<32 - 1}},
 
-		Receipts: map[int]Receipt{1: {Writes: 2, Last: 3}},
+		Receipts:     map[int]Receipt{1: {Writes: 2, Last: 3}},
+		Transactions: []Op{{ID: 3, Client: 4, Member: "n1", Kind: Fenced, Key: "guarded", Expected: 9, Outcome: OK, Applied: true}},
 	}
 }
 

@@ -90,6 +90,10 @@ type Watch struct {
 	// Batches are the responses in their order.
 	Batches []Batch `json:"batches"`
 	Error   string  `json:"error,omitempty"` // why it ended; empty when the drill ended it
+	// Stalled says that the member had served the final revision, and the open connection then delivered nothing for a long time.
+	Stalled bool `json:"stalled,omitempty"`
+	// Behind says that the drill ended before this watcher had received the final revision.
+	Behind bool `json:"behind,omitempty"`
 }
 
 // Batch is one response to a watcher: events, or with none a notice that everything up to Revision has been sent.
@@ -108,6 +112,9 @@ type Lease struct {
 	Granted time.Duration `json:"granted"` // when the answer came
 	// Renewals in their order: a renewal counts from its Begin when it was confirmed.
 	Renewals []Renewal `json:"renewals"`
+	// Awaited says that the drill has waited for the expiry of this abandoned lease. Expired is when a read then found its key gone.
+	Awaited bool          `json:"awaited,omitempty"`
+	Expired time.Duration `json:"expired,omitempty"`
 }
 
 // Renewal is one request to keep a lease alive.
@@ -188,6 +195,8 @@ type History struct {
 	Etcd bool `json:"etcd,omitempty"`
 	// Receipts are the stored receipts by number. The map is nil if they were not read.
 	Receipts map[int]Receipt `json:"receipts,omitzero"`
+	// Transactions are the requests of the lock's contenders and of the transfers, by End.
+	Transactions []Op `json:"transactions,omitempty"`
 }
 
 // Base is the revision after which Truth begins, apart from a compaction. It is First, unless the store has gone back even further.

@@ -36,11 +36,10 @@ type client struct {
 }
 
 func (c *client) run(ctx context.Context) {
-	interval := c.load.cfg.Interval
-	next := time.Now().Add(time.Duration(c.rng.Int64N(int64(interval))))
+	next := time.Now().Add(time.Duration(c.rng.Int64N(int64(c.load.Interval()))))
 	for wait(ctx, time.Until(next)) {
 		if c.request(ctx) {
-			next = next.Add(interval)
+			next = next.Add(c.load.Interval())
 			if late := time.Now(); next.Before(late) { // what was missed is not made up for
 				next = late
 			}

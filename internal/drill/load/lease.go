@@ -26,7 +26,8 @@ type keeper struct {
 func (k *keeper) run(ctx context.Context, n int) {
 	for ctx.Err() == nil {
 		k.leases++
-		if l, ok := k.grant(ctx, fmt.Sprintf("%slease/%02d-%d", k.load.cfg.Prefix, n, k.leases)); ok {
+		t, key := k.load.cfg.Targets[k.rng.IntN(len(k.load.cfg.Targets))], fmt.Sprintf("%slease/%02d-%d", k.load.cfg.Prefix, n, k.leases)
+		if l, ok := k.grant(ctx, t, key, k.load.cfg.LeaseTTL); ok {
 			k.keep(ctx, l)
 		}
 		if !wait(ctx, standBack) {
@@ -37,20 +38,20 @@ func (k *keeper) run(ctx context.Context, n int) {
 
 // kept is a lease as it is kept.
 type kept struct {
-	id    int64
-	ttl   time.Duration
-	place int // in the history
+	id       int64
+	ttl      time.Duration
+	place    int  // in the history
+	attached bool // the put of its key was acknowledged
 }
 
 // grant takes a lease and attaches a key. Whoever has no certain answer asks for another one.
-func (k *keeper) grant(ctx context.Context, key string) (kept, bool) {
-	t := k.load.cfg.Targets[k.rng.IntN(len(k.load.cfg.Targets))]
+func (k *keeper) grant(ctx context.Context, t Target, key string, wanted time.Duration) (kept, bool) {
 	request, cancel := context.WithTimeout(context.Background(), k.load.cfg.Timeout)
 	defer cancel()
 	asked := k.load.rec.Now()
 	// On the bare connection: etcd's client would ask again and again.
 	leases := pb.NewLeaseClient(t.Client.ActiveConnection())
-	r, err := leases.LeaseGrant(request, &pb.LeaseGrantRequest{TTL: int64(k.load.cfg.LeaseTTL / time.Second)})
+	r, err := leases.LeaseGrant(request, &pb.LeaseGrantRequest{TTL: int64(wanted / time.Second)})
 	if err != nil || ctx.Err() != nil {
 		return kept{}, false
 	}
@@ -72,6 +73,7 @@ func (k *keeper) grant(ctx context.Context, key string) (kept, bool) {
 		op.Error = err.Error()
 	}
 	k.load.rec.End(op)
+	l.attached = err == nil
 	return l, true
 }
 
@@ -98,7 +100,10 @@ func (k *keeper) keep(ctx context.Context, l kept) {
 			m = (m + 1) % len(k.load.cfg.Targets)
 		}
 	}
-	if k.ends {
+	if k.ends && ctx.Err() == nil {
+		if l.attached {
+			k.load.rec.abandon(l.place)
+		}
 		wait(ctx, l.ttl+2*time.Second)
 	}
 }

@@ -1,5 +1,6 @@
 // Package load is the clients of a drill: they put, read, swap and delete a few keys that all share, follow them with
-// watches, and keep leases alive, on every member, the struck ones too. What they ask and are told goes to a [Recorder].
+// watches, keep leases alive, compete for a lock and move amounts between accounts, on every member, the struck ones too. What they ask
+// and are told goes to a [Recorder].
 //
 // Invariant: nobody waits for ever. Every request has a time limit, and after Stop no goroutine of the package is left.
 package load
@@ -44,6 +45,8 @@ type Config struct {
 	UnknownRestarts bool
 	// Receipts is optional: the prefix, outside Prefix, of the keys that account for the writes. See [history.Receipt].
 	Receipts string
+	// Transactions is optional: the prefix, outside Prefix, of the lock and the accounts. See [history.History.Transactions].
+	Transactions string
 	// Misrouted is optional. It is called when a target's endpoint responds with the ID of another target.
 	Misrouted func(error)
 }
@@ -71,11 +74,16 @@ type Load struct {
 	stopRequests, stopWatchers, stopPollers context.CancelFunc
 	following                               []*watcher
 	otherCluster                            atomic.Uint64
+
+	interval, lastClient atomic.Int64
+	lock                 steering
 }
 
 // Start lets the clients run.
 func Start(cfg Config, rec *Recorder) *Load {
 	l := &Load{cfg: cfg, rec: rec}
+	l.SetInterval(cfg.Interval)
+	l.lastClient.Store(int64(cfg.Clients + cfg.Leases + 3*len(cfg.Targets)))
 	background := context.Background()
 	var requests, watches, polls context.Context
 	requests, l.stopRequests = context.WithCancel(background)
@@ -110,15 +118,26 @@ func Start(cfg Config, rec *Recorder) *Load {
 	for _, t := range cfg.Targets {
 		l.pollers.Go(func() { l.poll(polls, t) })
 	}
+	if cfg.Transactions != "" {
+		l.startTransactions(requests)
+	}
 	return l
 }
+
+// Interval is the current value of Config.Interval.
+func (l *Load) Interval() time.Duration { return time.Duration(l.interval.Load()) }
+
+// SetInterval changes the rate of all clients.
+func (l *Load) SetInterval(d time.Duration) { l.interval.Store(int64(d)) }
+
+func (l *Load) newClientID() int { return int(l.lastClient.Add(1)) }
 
 func (l *Load) rng(kind, n int) *rand.Rand {
 	return rand.New(rand.NewPCG(l.cfg.Seed, uint64(kind)<<32|uint64(n)))
 }
 
 // backoff is the wait after an error. A failing member must not grow the history faster than a healthy one.
-func (l *Load) backoff() time.Duration { return max(standBack, l.cfg.Interval) }
+func (l *Load) backoff() time.Duration { return max(standBack, l.Interval()) }
 
 // probeTimeout is the timeout of probes and status requests.
 func (l *Load) probeTimeout() time.Duration { return max(time.Second, l.cfg.Timeout/3) }
@@ -131,14 +150,18 @@ func (l *Load) StopRequests() {
 	l.requests.Wait()
 }
 
-// AwaitWatchers waits until all watchers have seen everything up to a revision, or ctx ends; it returns how many have not.
-func (l *Load) AwaitWatchers(ctx context.Context, revision int64) (behind int) {
+// AwaitWatchers waits until each watcher has seen everything up to a revision, or has made no progress for idleLimit. It marks the latter in
+// the history. The members in current are known to have that revision.
+func (l *Load) AwaitWatchers(ctx context.Context, revision int64, idleLimit time.Duration, current []string) {
+	var waiting sync.WaitGroup
 	for _, w := range l.following {
-		if !w.await(ctx, revision) {
-			behind++
-		}
+		waiting.Go(func() {
+			if !w.await(ctx, revision, idleLimit) && ctx.Err() == nil {
+				l.rec.leftBehind(int(w.place.Load()), l.rec.Now()-idleLimit, current)
+			}
+		})
 	}
-	return behind
+	waiting.Wait()
 }
 
 // Stop ends all that is left.

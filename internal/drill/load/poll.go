@@ -44,7 +44,7 @@ func (l *Load) poll(ctx context.Context, t Target) {
 			p = l.pollOf(t.Name, (*clientv3.StatusResponse)(r))
 		}
 		l.rec.Poll(p)
-		if !wait(ctx, max(pollEvery, l.cfg.Interval)) {
+		if !wait(ctx, max(pollEvery, l.Interval())) {
 			return
 		}
 	}

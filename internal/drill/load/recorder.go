@@ -3,6 +3,7 @@ package load
 import (
 	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -24,6 +25,7 @@ type Recorder struct {
 	totals  Totals
 	witness Witness
 
+	abandoned   []int // places of leases
 	connections map[net.Addr]int
 	interned    map[string]string // keys and errors, which repeat
 }
@@ -47,7 +49,21 @@ type Totals struct {
 	// LongestGap is the longest time between two acknowledged writes.
 	LongestGap time.Duration
 	Members    map[string]MemberTotals
+
+	Transactions TransactionTotals
 }
+
+// Requests is how many requests the history has.
+func (t Totals) Requests() int { return t.Writes + t.Reads + t.Errors + t.Transactions.all }
+
+// TransactionTotals count [history.History.Transactions].
+type TransactionTotals struct {
+	all, holders, audits int
+	token                int64 // of the last accepted fenced write
+}
+
+// AreEvidence reports whether two holders of the lock have written, and a read has seen a transfer.
+func (t TransactionTotals) AreEvidence() bool { return t.holders > 1 && t.audits > 0 }
 
 // MemberTotals is what clients of one member got.
 type MemberTotals struct {
@@ -108,6 +124,22 @@ func (r *Recorder) End(op *history.Op) {
 	r.totals.Members[op.Member] = m
 	if r.witness != nil {
 		r.witness.Op(&r.h.Ops[len(r.h.Ops)-1])
+	}
+}
+
+// EndTransaction is like End, for a request of [history.History.Transactions].
+func (r *Recorder) EndTransaction(op *history.Op) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	op.End, op.Key, op.Error = r.Now(), r.intern(op.Key), r.intern(op.Error)
+	r.h.Transactions = append(r.h.Transactions, *op)
+	t := &r.totals.Transactions
+	t.all++
+	if op.Kind == history.Fenced && op.Applied && op.Expected != t.token {
+		t.holders, t.token = t.holders+1, op.Expected
+	}
+	if op.Kind == history.Audit && op.ModRevision != 0 {
+		t.audits++
 	}
 }
 
@@ -184,6 +216,15 @@ func (r *Recorder) Closed(place int, reason string) {
 	if r.witness != nil {
 		r.witness.Closed(w)
 	}
+}
+
+// leftBehind marks the last connection of a watcher that the drill has stopped waiting for.
+func (r *Recorder) leftBehind(place int, silentSince time.Duration, current []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	w := r.watches[place]
+	wasOpen := w.Begin <= silentSince && w.End == 0
+	w.Behind, w.Stalled = true, wasOpen && slices.Contains(current, w.Member)
 }
 
 // Lease adds a lease that was granted.

@@ -26,6 +26,7 @@ type watcher struct {
 	rng    *rand.Rand
 	next   int64         // the first revision that it has not seen whole
 	whole  atomic.Int64  // next - 1, for await
+	place  atomic.Int64  // of its last connection in the history
 	moved  chan struct{} // has something in it after whole grew; room for one
 }
 
@@ -43,6 +44,7 @@ func (w *watcher) run(ctx context.Context) {
 		cancel()
 		if compacted, ok := errors.AsType[CompactedError](err); ok { // it continues as a new watcher, which is owed no earlier event
 			w.id, w.next = w.id+len(w.load.cfg.Targets)+1, compacted.Revision+1
+			w.advanced()
 		}
 		if err != nil && !ended {
 			wait(ctx, w.load.backoff())
@@ -55,6 +57,7 @@ func (w *watcher) follow(ctx context.Context) error {
 	t := w.load.cfg.Targets[w.member]
 	rec := w.load.rec
 	place := rec.Open(history.Watch{Watcher: w.id, Member: t.Name, Prefix: w.load.cfg.Prefix, From: w.next})
+	w.place.Store(int64(place))
 	err := Follow(ctx, t.Client, w.load.cfg.Prefix, w.next, func(b history.Batch) bool {
 		rec.Batch(place, b)
 		if b.Revision >= w.next && len(b.Events) == 0 {
@@ -63,11 +66,7 @@ func (w *watcher) follow(ctx context.Context) error {
 		for _, e := range b.Events {
 			w.next = max(w.next, e.Revision+1)
 		}
-		w.whole.Store(w.next - 1)
-		select {
-		case w.moved <- struct{}{}:
-		default:
-		}
+		w.advanced()
 		return true
 	})
 	reason := ""
@@ -78,10 +77,22 @@ func (w *watcher) follow(ctx context.Context) error {
 	return err
 }
 
-func (w *watcher) await(ctx context.Context, revision int64) bool {
+func (w *watcher) advanced() {
+	if w.whole.Swap(w.next-1) < w.next-1 {
+		select {
+		case w.moved <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// await reports whether the watcher reaches a revision. It gives up once the watcher has made no progress for idleLimit.
+func (w *watcher) await(ctx context.Context, revision int64, idleLimit time.Duration) bool {
 	for w.whole.Load() < revision {
 		select {
 		case <-w.moved:
+		case <-time.After(idleLimit):
+			return false
 		case <-ctx.Done():
 			return false
 		}

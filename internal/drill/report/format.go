@@ -41,6 +41,8 @@ func request(op history.Op, key bool) string {
 		words = append(words, short(op.Value, mostOfValue))
 	}
 	switch {
+	case op.Kind == history.Lock, op.Kind == history.Fenced:
+		words = append(words, "with token "+strconv.FormatInt(op.Expected, 10))
 	case op.Kind == history.Swap && op.Expected == 0:
 		words = append(words, "if there is no key")
 	case op.Kind == history.Swap:
@@ -63,7 +65,7 @@ func answer(op history.Op) string {
 		found = fmt.Sprintf("found %s of revision %d", short(op.Found, mostOfValue), op.ModRevision)
 	}
 	switch {
-	case op.Kind == history.Get || op.Kind == history.Stale:
+	case op.Kind == history.Get || op.Kind == history.Stale || op.Kind == history.Audit:
 		return found
 	case op.Kind == history.Swap && !op.Applied:
 		return "not swapped, " + found

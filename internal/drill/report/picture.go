@@ -70,6 +70,8 @@ func (r *Report) draw(f frame) *picture {
 	p.faults, p.numbered = windows(t.Faults, p.x, end, f.lanes)
 	p.labels()
 	top := p.y
+	p.sides()
+	p.lock()
 	p.throughput()
 	p.latency()
 	p.reigns(t.Leaders)

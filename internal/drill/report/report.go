@@ -55,6 +55,8 @@ type Report struct {
 	Observed bool `json:"observed,omitempty"`
 	// Experiences describe what a client with all endpoints saw of external faults.
 	Experiences []string `json:"client_with_all_endpoints,omitempty"`
+	// Partitions are the rounds that have cut off a minority which clients could still reach.
+	Partitions []Partition `json:"partitions,omitempty"`
 }
 
 // Cluster describes who was drilled.
@@ -133,6 +135,7 @@ type Timeline struct {
 	Leaders []Reign         `json:"leaders"`
 	// Sides are the members, each with its errors and acknowledged operations per step.
 	Sides []Side `json:"sides"`
+	Holds []Hold `json:"lock_holders,omitempty"`
 }
 
 // Point is one step of all clients together.
@@ -148,8 +151,9 @@ type Point struct {
 // Side is what clients of one member saw.
 type Side struct {
 	Member string `json:"member"`
-	OK     []int  `json:"ok"`     // per step
-	Errors []int  `json:"errors"` // per step
+	OK     []int  `json:"ok"`               // per step
+	Errors []int  `json:"errors"`           // per step
+	Writes []int  `json:"writes,omitempty"` // acknowledged, per step
 	// Gaps are the times in which no write was acknowledged there, 500 ms and longer.
 	Gaps []Span `json:"gaps"`
 }

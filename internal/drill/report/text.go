@@ -35,6 +35,7 @@ func (r *Report) Text(w io.Writer, colour bool) error {
 		t.line("%s", display.Printable(r.Summary))
 	}
 	t.figures(r.Figures)
+	t.partitions(r.Partitions)
 	t.neighbors(r.Neighbors)
 	t.marks(r.Marks)
 	t.counts(r.Counts)

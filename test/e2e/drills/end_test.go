@@ -90,20 +90,39 @@ func TestKilledDrill(t *testing.T) {
 	c.AwaitEqual()
 }
 
-// TestInterruptedDrill makes sure that Ctrl-C heals at once, long before the rules would end by themselves, and that the
+// TestInterruptedDrill makes sure that a signal heals at once, long before the rules would end by themselves, and that the
 // drill cleans up and reports what it has.
 func TestInterruptedDrill(t *testing.T) {
+	for _, signal := range []unix.Signal{unix.SIGINT, unix.SIGQUIT} {
+		t.Run(signal.String(), func(t *testing.T) { testInterruptedDrill(t, signal) })
+	}
+}
+
+// A temporary cluster's directory takes hundreds of MiB.
+func TestHangupRemovesTemporaryCluster(t *testing.T) {
+	t.Parallel()
+	temporary := t.TempDir()
+	d := cluster.Background(t, "env", []string{"--default-signal=HUP", "TMPDIR=" + temporary, cluster.Quorumctl(t), "drill", "failover", "--local", "3",
+		"--server", cluster.QuorumKV(t).Path, "--report", reportDir(t)})
+	d.AwaitLine("round 1", limit)
+	code, output := d.End(unix.SIGHUP)
+	if left, err := os.ReadDir(temporary); code != 128+int(unix.SIGHUP) || err != nil || len(left) > 0 {
+		t.Errorf("exit code %d, and %v is left (%v):\n%s", code, left, err, output)
+	}
+}
+
+func testInterruptedDrill(t *testing.T, signal unix.Signal) {
 	t.Parallel()
 	c := drillable(t)
 	dir := reportDir(t)
 	d := begin(t, c, dir)
 	deadline := lastDeadline(t, c)
-	d.Signal(unix.SIGINT)
+	d.Signal(signal)
 	interrupted := time.Now()
 	await(t, "Ctrl-C removes the rules before they expire", time.Until(deadline), func() bool { return active(t, c) == 0 })
 	timelimit.Check(t, "removing the rules after Ctrl-C", time.Since(interrupted), 5*time.Second)
 	code, output := d.AwaitExit(limit)
-	if code != 128+int(unix.SIGINT) {
+	if code != 128+int(signal) {
 		t.Errorf("exit code %d:\n%s", code, output)
 	}
 	text, err := os.ReadFile(filepath.Join(dir, report.DataName))

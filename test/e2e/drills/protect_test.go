@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/dev/timelimit"
+	"github.com/quorumkv/quorumkv/internal/drill/check"
 	"github.com/quorumkv/quorumkv/internal/drill/report"
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
@@ -69,8 +70,11 @@ func TestDrillAbortsWhenWritesStop(t *testing.T) {
 	}
 	output := strings.Join(d.Lines(), "\n")
 	if _, end, _ := strings.Cut(output, "reading the history"); !strings.Contains(end, "ABORTED: no member acknowledged") ||
-		!strings.Contains(end, "1 watcher had") || strings.Contains(end, "writes/s") {
-		t.Errorf("want the reason in the headline, one late watcher, and no rates after the load has ended:\n%s", end)
+		strings.Contains(end, "writes/s") {
+		t.Errorf("want the reason in the headline, and no rates after the load has ended:\n%s", end)
+	}
+	if c := r.Checks[slices.IndexFunc(r.Checks, func(c report.Check) bool { return c.Promise == check.Watches })]; c.Result != report.Unknown {
+		t.Errorf("the watcher of the dead member lacks events, which leaves the guarantee unchecked: %+v", c)
 	}
 	if _, ok := c.Nodes[stalled].AwaitLog("fault injection ended", testkit.Timeout); !ok {
 		t.Error("the fault was not removed")

@@ -12,5 +12,9 @@
 //	make suite NAME=verdicts SEEDS=1..100 PARALLEL=8
 //	make suite NAME=verdicts PLANS=restore REPORTS=/tmp/reports
 //
+// The suite hidden-failures runs built-in drills through a proxy, which from a drawn time on makes a drawn member fail in a way that the
+// drill has not injected: an outage, a silent watch, leases that never expire, no hash, a lock without fencing, or half a transfer. Such a
+// drill must not pass, and one without a failure must. The suite drill-memory measures a member that runs a long drill for the web UI.
+//
 // Package testbed describes the other options. The test needs root and HAProxy.
 package verdicts

@@ -73,6 +73,10 @@ func TestHealAlwaysRuns(t *testing.T) {
 		says                      string
 	}{
 		{name: "SIGHUP", signal: unix.SIGHUP, code: 129},
+		{name: "SIGQUIT", signal: unix.SIGQUIT, code: 131},
+		{name: "SIGABRT", signal: unix.SIGABRT, code: 134},
+		{name: "SIGSEGV", signal: unix.SIGSEGV, code: 139},
+		{name: "Ctrl-Z", inject: "kill -TSTP $PPID; exit 3", code: 1},
 		{name: "SIGTERM", signal: unix.SIGTERM, code: 143},
 		{name: "closed output", signal: unix.SIGINT, code: 130, flags: "&> >(sed /expire/q)"},
 		{name: "second Ctrl-C", signal: unix.SIGINT, code: 130, heal: "sleep 2; kill -INT $PPID; sleep 1; echo >>healed", says: "without a report"},
@@ -80,6 +84,7 @@ func TestHealAlwaysRuns(t *testing.T) {
 		{name: "timeout", flags: "--exec-timeout 3s", code: 1, says: "--inject did not finish"},
 		{name: "abort", inject: "kill -STOP $n1 $n2", heal: "kill -CONT $n1 $n2; echo >>healed", code: 1, says: "ABORTED: no member"},
 		{name: "failed heal", inject: "false", heal: "echo >>healed; false", code: 1, says: "Heal it manually"},
+		{name: "both fail", inject: "exit 3", heal: "echo >>healed; exit 4", code: 1, says: "ABORTED: --inject failed: exit status 3 (see commands.log), and then --heal failed"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			if tc.name != "SIGHUP" && tc.name != "failed heal" {
@@ -119,7 +124,7 @@ func onHosts(t *testing.T, cfg cluster.Config) (c *cluster.Cluster, partition st
 func TestNftablesExample(t *testing.T) {
 	long(t)
 	c, partition := onHosts(t, cluster.Config{Nodes: 5})
-	r := start(t, c, partition).ends(0, "10 of 10 guarantees held", "client with all endpoints: Round 3")
+	r := start(t, c, partition).ends(0, "12 of 12 guarantees held", "client with all endpoints: Round 3")
 	if strings.Contains(strings.Join(r.Experiences, ""), "the watch stopped") {
 		t.Errorf("a watch that requires a leader has not left the minority: %q", r.Experiences)
 	}
@@ -165,4 +170,23 @@ func TestEtcd(t *testing.T) {
 			}
 		})
 	}
+}
+
+// etcd's learners serve no writes and no linearizable reads. The learner is among the endpoints.
+func TestEtcdWithLearner(t *testing.T) {
+	long(t)
+	c := started(t, cluster.Config{Program: cluster.Etcd(t), InMemory: true})
+	learner := c.Add()
+	testkit.Eventually(t, "etcd adds the learner", func() bool {
+		_, err := c.Client(0).MemberAddAsLearner(t.Context(), []string{learner.PeerURL()})
+		return err == nil
+	})
+	var peers []string
+	for _, n := range c.Nodes {
+		peers = append(peers, n.Name+"="+n.PeerURL())
+	}
+	learner.Set("--initial-cluster="+strings.Join(peers, ","), "--initial-cluster-state=existing")
+	learner.Start()
+	learner.AwaitReady()
+	start(t, c, "quorumctl drill observe --duration 1s").ends(0, "The learner n4 was left out")
 }

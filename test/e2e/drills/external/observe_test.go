@@ -56,7 +56,7 @@ func TestPowerCut(t *testing.T) {
 			}
 			c.StartAll()
 			if honest {
-				d.ends(0, "10 of 10 guarantees held", "writes lost: 0", "n3 does not respond", "client with all endpoints")
+				d.ends(0, "12 of 12 guarantees held", "writes lost: 0", "n3 does not respond", "client with all endpoints")
 			} else if r := d.ends(1, "VIOLATED", "writes were lost"); r.Figures.WritesLost < 90 {
 				t.Errorf("%d writes are reported as lost, want about 100", r.Figures.WritesLost)
 			}
@@ -102,9 +102,7 @@ func TestCompactionWhileMemberIsDown(t *testing.T) {
 	testkit.Must(t, err)
 	d.pressEnter()
 	c.Nodes[0].Start()
-	if r := d.ends(0, "10 of 10 guarantees held", "taken from a watcher"); strings.Contains(strings.Join(r.Notes, ""), "had not received") {
-		t.Errorf("a watcher is stuck: %q", r.Notes)
-	}
+	d.ends(0, "12 of 12 guarantees held", "taken from a watcher") // so every watcher has received the last event
 }
 
 func TestMembersNeverReturn(t *testing.T) {
@@ -143,12 +141,12 @@ func TestOutageWithExpiringTokens(t *testing.T) {
 	d.AwaitLines("] 0 writes/s", 2, limit)
 	d.pressEnter()
 	c.StartAll()
-	d.ends(0, "10 of 10 guarantees held")
+	d.ends(0, "12 of 12 guarantees held")
 }
 
 func TestQuota(t *testing.T) {
 	long(t)
-	c := started(t, cluster.Config{InMemory: true, Flags: []string{"--quota-backend-bytes=16777216"}})
+	c := started(t, cluster.Config{InMemory: true, Flags: []string{"--quota-backend-bytes=16777216", "--enable-drills", "--drills-token=of-the-tests"}})
 	d := observe(t, c, "")
 	for range 25 { // 78 %
 		_, err := c.Client().Put(t.Context(), "application", strings.Repeat("x", 512<<10))
@@ -156,4 +154,5 @@ func TestQuota(t *testing.T) {
 	}
 	d.ends(1, "ABORTED", "80 % of the quota")
 	start(t, c, "quorumctl drill observe").ends(2, "80 % of the quota")
+	start(t, c, "quorumctl drill failover --drills-token of-the-tests").ends(2, "80 % of the quota")
 }

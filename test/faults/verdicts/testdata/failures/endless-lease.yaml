@@ -1,0 +1,8 @@
+# Granted leases counted as evidence, and the drill ended before one was overdue.
+members: 3
+drill: failover
+failure: endless-lease
+at: 0s
+member: 0
+fails-on: 7115c3f4
+fails-with: false pass

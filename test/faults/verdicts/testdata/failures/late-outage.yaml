@@ -1,0 +1,8 @@
+# Write gaps were measured only within the rounds.
+members: 3
+drill: failover
+failure: outage
+at: 9s
+member: 0
+fails-on: 7115c3f4
+fails-with: false pass

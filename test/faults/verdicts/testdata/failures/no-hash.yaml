@@ -1,0 +1,8 @@
+# The keys of the drill counted as evidence for the whole store.
+members: 3
+drill: failover
+failure: no-hash
+at: 0s
+member: 3
+fails-on: 7115c3f4
+fails-with: false pass

@@ -1,0 +1,8 @@
+# A missing event was found only if a later one arrived.
+members: 3
+drill: failover
+failure: silent-watch
+at: 1s
+member: 2
+fails-on: 7115c3f4
+fails-with: false pass
