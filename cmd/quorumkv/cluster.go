@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -16,13 +15,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumkv/quorumkv/internal/cli/shellword"
+	"github.com/quorumkv/quorumkv/internal/cli/spelling"
 	"github.com/quorumkv/quorumkv/internal/local"
+	"github.com/quorumkv/quorumkv/internal/local/control"
 	"github.com/quorumkv/quorumkv/internal/zones"
 )
 
 func newCluster() *cobra.Command {
 	want := shape{Nodes: 3, Port: 2379}
-	dir, drills := "cluster.quorumkv", false
+	dir, drills := defaultClusterDir, true
 	var zoned zones.Layout
 	cmd := &cobra.Command{
 		Use:   "cluster [flags]",
@@ -30,6 +31,9 @@ func newCluster() *cobra.Command {
 		Long: `cluster starts 1, 3 or 5 quorumkv processes on 127.0.0.1, waits until all members are healthy, and prints their
 endpoints and some commands to try. Member i listens for clients on port PORT+10000*(i-1) and for peers on the next port.
 Ctrl-C stops all members gracefully. Starting again with the same --data-dir keeps the data.
+
+In another terminal, the shell command ". cluster.quorumkv/env" points quorumctl and etcdctl at the cluster, and sets the
+drill token. The commands below break and repair the running cluster.
 
 To resize the cluster, start it again with a different --nodes. New members copy the data and then become voters. When
 the cluster shrinks, the last members are removed permanently, one at a time; their directories are kept but not reused.
@@ -55,11 +59,13 @@ that are in the last third of their validity period.
   # Start five members in three zones, and prefer a leader in zone a
   quorumkv cluster --zones a,a,b,b,c --leader-priority a=2,c=0 --data-dir zones
 
-  # Allow quorumctl drill to inject faults such as network partitions
-  quorumkv cluster --enable-drills`,
+  # In another terminal, cut off the leader, and then reconnect it
+  quorumkv cluster cut leader
+  quorumkv cluster heal`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usageError{fmt.Errorf("cluster accepts only flags, not %q", args[0])}
+				hint := spelling.Suggest(args[0], []string{killAction, startAction, pauseAction, cutAction, healAction}, "%q")
+				return usageError{fmt.Errorf("%q is neither a flag nor a command of cluster%s", args[0], hint)}
 			}
 			flags := cmd.Flags()
 			if n := len(zoned.Zones); n > 0 && !flags.Changed("nodes") {
@@ -72,7 +78,7 @@ that are in the last third of their validity period.
 			}
 			token := ""
 			if drills {
-				token = rand.Text()
+				token = drillToken(dir)
 			}
 			return runCluster(dir, want, zoned, flags.Changed, token, cmd.OutOrStdout())
 		},
@@ -85,7 +91,8 @@ that are in the last third of their validity period.
 	flags.BoolVar(&want.TLS, "tls", want.TLS, "generate certificates and use mutual TLS (mTLS) for all connections")
 	flags.StringSliceVar(&zoned.Zones, "zones", nil, "the zone of each member, such as a,a,b,b,c")
 	flags.StringVar(&zoned.Priorities, "leader-priority", "", "leader priorities by zone, from 0 to 100, such as a=2,c=0")
-	flags.BoolVar(&drills, "enable-drills", drills, "allow quorumctl drill to inject faults into the members; the drill token is printed")
+	flags.BoolVar(&drills, "enable-drills", drills, "allow drills and cuts, with the token in the file env; if given, the token is also printed")
+	cmd.AddCommand(newPlaygroundCommands()...)
 	if err := cmd.MarkFlagDirname("data-dir"); err != nil {
 		panic(err)
 	}
@@ -102,14 +109,20 @@ func otherPort(dir string) string {
 }
 
 // runCluster runs until it is told to stop. Drills are admitted when there is a token for them.
-func runCluster(dir string, want shape, zoned zones.Layout, given func(flag string) bool, token string, out io.Writer) error {
-	dir, err := filepath.Abs(dir)
+func runCluster(givenDir string, want shape, zoned zones.Layout, given func(flag string) bool, token string, out io.Writer) error {
+	caller := control.Request{Program: os.Args[0], Flags: dirFlag(givenDir)}
+	dir, err := filepath.Abs(givenDir)
 	if err != nil {
 		return fmt.Errorf("find --data-dir: %w", err)
 	}
 	binary, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("find the path of this executable: %w", err)
+	}
+	lock := launcherLock{dir: dir}
+	defer lock.release()
+	if err := lock.acquire(); err != nil {
+		return err
 	}
 	l, count, err := chooseLayout(dir, want, given)
 	if err != nil {
@@ -138,7 +151,7 @@ func runCluster(dir string, want shape, zoned zones.Layout, given func(flag stri
 	if err != nil {
 		return err
 	}
-	if err := writeFolder(dir, l, cluster); err != nil {
+	if err := claimFolder(&lock, l, cluster, token); err != nil {
 		return errors.Join(err, cluster.Close())
 	}
 	stop, hurry, restore := stopSignals()
@@ -148,9 +161,16 @@ func runCluster(dir string, want shape, zoned zones.Layout, given func(flag stri
 	said := newOutput(out, missingText)
 	defer finish(said)
 	s := &supervisor{
-		Cluster: cluster, exits: exits, command: os.Args[0], token: token, out: said,
+		Cluster: cluster, exits: exits, faults: &playground{Cluster: cluster, token: token, killed: map[*local.Node]bool{}},
+		caller: caller, givenDir: givenDir, token: token, showsToken: token != "" && given("enable-drills"), out: said, onTerminal: isTerminal(out),
 		layout: l, count: count, settings: settings,
 		healthLimit: 2 * time.Minute, leaveLimit: 30 * time.Second, minorityLimit: 10 * time.Second, stopLimit: 15 * time.Second,
+	}
+	if commands, err := control.Listen(dir); err != nil { // some shared folders cannot hold a socket
+		fmt.Fprintf(said, "kill, start, pause, cut and heal are unavailable for this directory: %v\n", err)
+	} else {
+		defer commands.Close()
+		s.calls = commands.Calls
 	}
 	return errors.Join(s.run(stop, hurry), cluster.Close())
 }

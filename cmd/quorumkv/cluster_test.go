@@ -240,14 +240,12 @@ func TestClusterLife(t *testing.T) {
 func TestClusterAllNodesDie(t *testing.T) {
 	p := startProcess(t, nil, "cluster", "--data-dir", filepath.Join(t.TempDir(), "c"), "--port", strconv.Itoa(freePort(t, 3)))
 	p.await("Ctrl-C stops all members")
-	for _, row := range p.rows() {
-		pid, err := strconv.Atoi(row[0])
-		if err != nil {
-			t.Fatal(err)
-		}
-		syscall.Kill(pid, syscall.SIGKILL)
+	for _, death := range []struct{ name, says string }{
+		{"n1", "2 of 3 members are running; quorum is intact"}, {"n2", "1 of 3 members are running; quorum is lost"}, {"n3", "0 of 3 members"},
+	} {
+		p.killMember(death.name)
+		p.await(death.says)
 	}
-	p.await("1 of 3 members are running; quorum is lost")
 	if _, status := p.end(); status != 1 || !strings.Contains(p.errs.String(), "all 3 members exited") {
 		t.Errorf("exit status %d, stderr %s", status, p.errs.String())
 	}
@@ -299,7 +297,7 @@ func TestClusterSignalledTwiceAtOnce(t *testing.T) {
 // What cannot work is refused before any process starts.
 func TestClusterRefuses(t *testing.T) {
 	port := freePort(t, 5)
-	made := filepath.Join(t.TempDir(), "made")
+	made := t.TempDir()
 	l := founded(shape{Nodes: 3, Port: port})
 	c, err := local.New(local.Config{Dir: made, Nodes: l.nodes(nil)})
 	if err != nil {

@@ -256,11 +256,8 @@ func (l layout) save(dir string) error {
 	return nil
 }
 
-// writeFolder makes the folder with everything but the data, which the nodes make themselves.
+// writeFolder fills the folder with everything but the data, which the nodes make themselves.
 func writeFolder(dir string, l layout, c *local.Cluster) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("create --data-dir: %w", err)
-	}
 	if err := l.save(dir); err != nil {
 		return err
 	}

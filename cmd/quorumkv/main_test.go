@@ -104,7 +104,7 @@ func TestWrongUse(t *testing.T) {
 		{"cluster --port=25535 --nodes=5",
 			"--port 25535: must be between 1 and 25534, because the ports of member 5 are 40000 higher"},
 		{"cluster --node=3", "unknown flag --node; did you mean --nodes?"},
-		{"cluster here", "cluster accepts only flags, not \"here\""},
+		{"cluster here", "\"here\" is neither a flag nor a command of cluster"},
 	} {
 		t.Run(c.args, func(t *testing.T) {
 			var out, errs bytes.Buffer

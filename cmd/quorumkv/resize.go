@@ -233,7 +233,7 @@ func (s *supervisor) forget(n *local.Node) error {
 	if err := s.Drop(n); err != nil {
 		return fmt.Errorf("write to --data-dir: %w", err)
 	}
-	return nil
+	return writeEnvFile(s.Cluster, s.token)
 }
 
 // farewell says which nodes start only to leave.

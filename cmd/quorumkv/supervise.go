@@ -5,22 +5,28 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/local"
+	"github.com/quorumkv/quorumkv/internal/local/control"
 )
 
 // supervisor starts, watches and stops the nodes of `quorumkv cluster`, and tells the user. One goroutine, run's, decides
 // everything.
 type supervisor struct {
 	*local.Cluster
-	exits   <-chan local.Exit // of nodes that died; room for one of each, so that nobody who sends ever waits
-	command string            // how the user calls it, for hints
-	token   string            // admits drills; empty: there are none
-	out     io.Writer
+	exits  <-chan local.Exit   // of nodes that died; room for one of each, so that nobody who sends ever waits
+	calls  <-chan control.Call // nil if the directory can have no socket
+	faults *playground
+
+	caller     control.Request // how the user calls the program, for hints
+	givenDir   string          // as the user has typed it
+	token      string          // admits drills; empty: there are none
+	showsToken bool
+	out        io.Writer
+	onTerminal bool
 
 	layout   layout
 	count    int                               // how many nodes there are to be, 0 for as many as there are
@@ -36,7 +42,11 @@ type supervisor struct {
 // run returns once no node runs any more: nil when stop asked for it. Once hurry has ended, nodes are killed.
 func (s *supervisor) run(stop, hurry context.Context) error {
 	stay, leave := s.parted()
-	fmt.Fprintf(s.out, "starting %s in %s%s\n", display.Count(len(stay), "member"), s.Dir(), farewell(leave))
+	dir, introduce := s.Dir(), s.introduce
+	if s.onTerminal {
+		dir, introduce = s.shownDir(), s.showScreen
+	}
+	fmt.Fprintf(s.out, "starting %s in %s%s\n", display.Count(len(stay), "member"), dir, farewell(leave))
 	err := s.Start()
 	if err == nil {
 		err = s.awaitHealth(stop, stay, 0)
@@ -44,8 +54,11 @@ func (s *supervisor) run(stop, hurry context.Context) error {
 	if err == nil && stop.Err() == nil {
 		err = s.resize(stop, hurry)
 	}
+	if err == nil {
+		err = writeEnvFile(s.Cluster, s.token) // with the members that have come
+	}
 	if err == nil && stop.Err() == nil {
-		s.introduce(stop)
+		introduce(stop)
 		err = s.watch(stop)
 	}
 	s.stop(hurry)
@@ -62,7 +75,9 @@ func (s *supervisor) awaitHealth(stop context.Context, nodes []*local.Node, othe
 		total := len(nodes) + others
 		err := s.AwaitHealthy(waiting, s.healthLimit, local.Progress{
 			Healthy: func(n *local.Node, count int) {
-				fmt.Fprintf(s.out, "%s is healthy (%d of %d)\n", n.Name, count+others, total)
+				if !s.onTerminal {
+					fmt.Fprintf(s.out, "%s is healthy (%d of %d)\n", n.Name, count+others, total)
+				}
 			},
 			Waiting: func(elapsed time.Duration, whom string) {
 				fmt.Fprintf(s.out, "%.0f s: waiting for %s\n", elapsed.Seconds(), whom)
@@ -97,36 +112,51 @@ func (s *supervisor) awaitHealth(stop context.Context, nodes []*local.Node, othe
 	return nil
 }
 
-// watch reports nodes that die, until stop ends or none is left.
+// watch reports nodes that die and carries out commands, until stop ends or all nodes have died.
 func (s *supervisor) watch(stop context.Context) error {
-	down := map[*local.Node]bool{}
-	for len(down) < len(s.Nodes()) {
+	for {
 		select {
 		case <-stop.Done():
 			return nil
+		case call := <-s.calls:
+			call.Respond <- s.faults.carryOut(stop, call.Request, s.out)
 		case e := <-s.exits:
-			switch {
-			case !slices.Contains(s.Nodes(), e.Node): // it has left
-			case e.Clean && s.wasRemoved(stop, e.Node):
-				if err := s.forget(e.Node); err != nil {
-					return err
-				}
-			default:
-				restarted := s.Responding(stop, slices.Collect(maps.Keys(down))...) // by the user, in another terminal
-				down[e.Node] = true
-				s.reportDeath(e, len(s.Nodes())-len(down)+restarted)
+			if err := s.handleExit(stop, e); err != nil {
+				return err
 			}
 		}
 	}
-	if len(down) == 1 {
+}
+
+// handleExit returns an error when no member is left. One that the user has killed with a command, or has restarted by hand, is left.
+func (s *supervisor) handleExit(stop context.Context, e local.Exit) error {
+	switch {
+	case !slices.Contains(s.Nodes(), e.Node): // it has left
+		return nil
+	case e.Clean && s.wasRemoved(stop, e.Node):
+		return s.forget(e.Node)
+	}
+	condition := s.faults.settle(stop, electionLimit)
+	if stop.Err() != nil { // the survey was cut short
+		return nil
+	}
+	s.reportDeath(e, condition)
+	left := s.Select(func(n *local.Node) bool { return n.Runs() || s.faults.killed[n] })
+	switch {
+	case len(left)+len(condition.Responding)+len(s.exits) > 0:
+		return nil
+	case len(s.Nodes()) == 1:
 		return fmt.Errorf("the only member exited; the logs are in %s", s.Dir())
 	}
-	return fmt.Errorf("all %d members exited; the logs are in %s", len(down), s.Dir())
+	return fmt.Errorf("all %d members exited; the logs are in %s", len(s.Nodes()), s.Dir())
 }
 
 // stop stops the nodes one after the other.
 func (s *supervisor) stop(hurry context.Context) {
 	fmt.Fprintln(s.out, "stopping")
+	for _, n := range s.Select((*local.Node).Paused) {
+		_ = n.Continue() // so that it does not delay the others; it fails only if the process has ended
+	}
 	for _, n := range s.StopOrder(hurry) {
 		if n.Runs() {
 			s.stopNode(n, hurry)

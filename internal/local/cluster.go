@@ -126,6 +126,11 @@ func (c *Cluster) Nodes() []*Node {
 	return c.nodes
 }
 
+// Select returns the nodes that meet a condition, in their order.
+func (c *Cluster) Select(wanted func(*Node) bool) []*Node {
+	return slices.DeleteFunc(slices.Clone(c.Nodes()), func(n *Node) bool { return !wanted(n) })
+}
+
 // Add gives the cluster, which runs, one more node. Once it is started it asks the others to take it in.
 func (c *Cluster) Add(cfg NodeConfig) (*Node, error) {
 	n := c.newNode(cfg)

@@ -17,6 +17,7 @@ type Exit struct {
 	Node   *Node
 	PID    int
 	Clean  bool   // exit status 0
+	Killed bool   // by SIGKILL
 	Reason string // "exit status 3", "killed by signal 9 (killed), ..."
 	// LastLines are the last of what the process logged, at least one line: it says so when there is nothing.
 	LastLines []string
@@ -41,10 +42,14 @@ func exitReason(state *os.ProcessState) string {
 // it went; SIGKILL may come to a process that has just failed by itself.
 func answers(state *os.ProcessState, asked syscall.Signal) bool {
 	if asked == syscall.SIGKILL {
-		status, ok := state.Sys().(syscall.WaitStatus)
-		return ok && status.Signaled() && status.Signal() == syscall.SIGKILL
+		return wasKilled(state)
 	}
 	return asked != 0
+}
+
+func wasKilled(state *os.ProcessState) bool {
+	status, ok := state.Sys().(syscall.WaitStatus)
+	return ok && status.Signaled() && status.Signal() == syscall.SIGKILL
 }
 
 // linesFrom returns the end of what the log holds from start on.

@@ -13,11 +13,7 @@ import (
 
 // client returns a client of these nodes, for the caller to close.
 func (c *Cluster) client(ctx context.Context, nodes ...*Node) (*clientv3.Client, error) {
-	var urls []string
-	for _, n := range nodes {
-		urls = append(urls, n.ClientURL())
-	}
-	return clientv3.New(clientv3.Config{Context: ctx, Endpoints: urls, TLS: c.ClientTLS(), Logger: zap.NewNop()})
+	return clientv3.New(clientv3.Config{Context: ctx, Endpoints: clientURLs(nodes), TLS: c.ClientTLS(), Logger: zap.NewNop()})
 }
 
 // Members asks some nodes who belongs to the cluster, and returns the ids of all nodes that do.

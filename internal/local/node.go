@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"sync"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -32,7 +33,8 @@ type process struct {
 	cmd      *exec.Cmd
 	logStart int64          // where its part of the log begins
 	asked    syscall.Signal // guarded by the node's mu; by which we asked it to end, 0 while we have not
-	done     chan struct{}  // closed, by the goroutine that waits for the process, once it has ended and exit is set
+	paused   atomic.Bool
+	done     chan struct{} // closed, by the goroutine that waits for the process, once it has ended and exit is set
 	exit     Exit
 }
 
@@ -97,7 +99,7 @@ func (n *Node) await(p *process) {
 	_ = p.cmd.Wait()
 	state := p.cmd.ProcessState
 	p.exit = Exit{
-		Node: n, PID: state.Pid(), Clean: state.Success(), Reason: exitReason(state), LastLines: n.linesFrom(p.logStart),
+		Node: n, PID: state.Pid(), Clean: state.Success(), Killed: wasKilled(state), Reason: exitReason(state), LastLines: n.linesFrom(p.logStart),
 	}
 	n.mu.Lock()
 	asked := p.asked

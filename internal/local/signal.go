@@ -32,6 +32,7 @@ func (n *Node) Pause() error {
 	if err != nil {
 		return err
 	}
+	p.paused.Store(true)
 	if err := awaitStopped(p.cmd.Process.Pid); err != nil {
 		return fmt.Errorf("wait until %s is paused: %w", n.Name, err)
 	}
@@ -40,8 +41,17 @@ func (n *Node) Pause() error {
 
 // Continue lets a paused process go on.
 func (n *Node) Continue() error {
-	_, err := n.signal(goOn)
+	p, err := n.signal(goOn)
+	if err == nil {
+		p.paused.Store(false)
+	}
 	return err
+}
+
+// Paused reports whether the process is between Pause and Continue.
+func (n *Node) Paused() bool {
+	p := n.running()
+	return p != nil && p.paused.Load()
 }
 
 // end sends the signals, of which the first asks for the end.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -51,8 +52,17 @@ func (r reach) explain() []string {
 		})
 	}
 	probes.Wait()
-	lines = append(lines, r.summary(conditions))
+	lines = append(lines, r.summary(conditions), r.localClusterHint(conditions))
 	return slices.DeleteFunc(lines, func(l string) bool { return l == "" })
+}
+
+// localClusterHint is for a user of `quorumkv cluster` who has only the default endpoint, whose member may be the one that they have killed.
+func (r reach) localClusterHint(conditions []judge.Condition) string {
+	const envFile = "cluster.quorumkv/env"
+	if _, err := os.Stat(envFile); err != nil || !slices.Equal(r.endpoints, []string{"127.0.0.1:2379"}) || conditions[0] == judge.Serving {
+		return ""
+	}
+	return "To use all members of the local cluster, run `. " + envFile + "`"
 }
 
 // networkAddress translates an endpoint, which may be a URL, for package net.

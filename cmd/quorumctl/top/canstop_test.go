@@ -59,10 +59,10 @@ func TestCanStopAZone(t *testing.T) {
 // A member validates its own zone, but shows whatever its peers report.
 func TestZoneColumn(t *testing.T) {
 	without, with := zonedStatus(",,"), zonedStatus("a,\x1b[2J,")
-	if text := shortStatus(&without).String(); strings.Contains(text, "ZONE") || strings.Contains(text, "PRIORITY") {
+	if text := shortStatus(&without, statusWidth).String(); strings.Contains(text, "ZONE") || strings.Contains(text, "PRIORITY") {
 		t.Errorf("without zones:\n%s", text)
 	}
-	if text := shortStatus(&with).String(); !strings.Contains(text, "ZONE") || strings.Contains(text, "PRIORITY") || strings.Contains(text, "\x1b") {
+	if text := shortStatus(&with, statusWidth).String(); !strings.Contains(text, "ZONE") || strings.Contains(text, "PRIORITY") || strings.Contains(text, "\x1b") {
 		t.Errorf("with zones:\n%q", text)
 	}
 }

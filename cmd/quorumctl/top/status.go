@@ -3,11 +3,13 @@ package top
 import (
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/mattn/go-runewidth"
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
@@ -70,7 +72,7 @@ if not, or if that is unknown.
 			return err
 		}
 		report := result.Report
-		text := shortStatus(&report.Status)
+		text := shortStatus(&report.Status, widthOf(run.Output))
 		if links {
 			text.gap()
 			text = append(text, linkMatrix(&report.Status)...)
@@ -80,20 +82,30 @@ if not, or if that is unknown.
 	return cmd
 }
 
-func shortStatus(p *uiapi.ClusterStatus) (s sheet) {
+// widthOf returns statusWidth, or the width of a narrower terminal.
+func widthOf(w io.Writer) int {
+	if f, ok := w.(*os.File); ok {
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
+			return min(width, statusWidth)
+		}
+	}
+	return statusWidth
+}
+
+func shortStatus(p *uiapi.ClusterStatus, width int) (s sheet) {
 	s.say("%s. %s", p.Headline, p.Meaning)
 	if len(p.Tasks) > 0 {
 		s.say("Run `quorumctl doctor` for details.")
 	}
 	s.gap()
-	for nameWidth := statusWidth; ; nameWidth-- {
+	for nameWidth := width; ; nameWidth-- {
 		var table sheet
 		rows := shortRows(p, nameWidth)
 		table.table(rows, "MEMBER", "ROLE", "STATE", "LAG", "DATA", "VERSION")
-		if nameWidth <= len("MEMBER") || !slices.ContainsFunc(table, func(l line) bool { return runewidth.StringWidth(l.text) > statusWidth }) {
+		if nameWidth <= len("MEMBER") || !slices.ContainsFunc(table, func(l line) bool { return runewidth.StringWidth(l.text) > width }) {
 			table = nil // names are not shortened in favor of the optional columns
 			table.table(rows, addPlacement(p, rows, "MEMBER", "ROLE", "STATE", "LAG", "DATA", "VERSION")...)
-			return append(s.wrapped(statusWidth), table[:len(table)-1]...)
+			return append(s.wrapped(width), table[:len(table)-1]...)
 		}
 	}
 }

@@ -132,9 +132,13 @@ func serve(cfg config, list members, sick bool) (*http.Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := acceptPeers(cfg); err != nil {
+		return nil, err
+	}
 	calls := grpc.NewServer()
 	pb.RegisterMaintenanceServer(calls, maintenance{name: cfg["name"]})
 	pb.RegisterAuthServer(calls, auth{})
+	pb.RegisterKVServer(calls, kv{members: list})
 	pb.RegisterClusterServer(calls, cluster{members: list})
 	front := &http.Server{Protocols: new(http.Protocols), TLSConfig: secure, ErrorLog: log.New(io.Discard, "", 0)}
 	front.Protocols.SetHTTP1(true)

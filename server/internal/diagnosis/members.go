@@ -15,21 +15,22 @@ import (
 
 // quorum is the availability of the voters, as far as the reporting member can tell.
 type quorum struct {
-	voters  int
-	surplus int // voters that keep up, beyond a majority
-	spare   int // voters that may fail, which also depends on the links
-	lost    bool
-	leader  bool
+	voters    int
+	reachable int // voters
+	surplus   int // voters that keep up, beyond a majority
+	spare     int // voters that may fail, which also depends on the links
+	lost      bool
+	leader    bool
 }
 
 func (c *Cluster) quorum() (q quorum) {
-	reachable, ledElsewhere := 0, false
+	ledElsewhere := false
 	for _, m := range c.Members {
 		if m.Votes {
 			q.voters++
 		}
 		if m.Votes && m.Answers {
-			reachable++
+			q.reachable++
 		}
 		if m.Votes && c.keepsUp(m) {
 			q.surplus++
@@ -40,7 +41,7 @@ func (c *Cluster) quorum() (q quorum) {
 	}
 	q.surplus -= q.voters/2 + 1
 	q.spare = tolerance.Margin(c.Status())
-	q.lost = reachable <= q.voters/2 && !ledElsewhere
+	q.lost = q.reachable <= q.voters/2 && !ledElsewhere
 	return q
 }
 

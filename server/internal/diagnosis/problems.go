@@ -13,7 +13,7 @@ import (
 const checkVolumes = "Check the kernel log, and the volumes of the data directory and the WAL. If the disk does not recover, stop the member."
 
 const (
-	rescueFiles = "A restart would lose the member's data. First run `quorumctl snapshot save`. Then move the original files back, or replace " +
+	rescueFiles = "A restart would lose the member's data. First run `quorumctl snapshot save rescue.db`. Then move the original files back, or replace " +
 		"the member."
 	checkPermissions = "Check the owner, permissions and attributes of the directory, the kernel log, and whether the volume is read-only."
 )
@@ -31,7 +31,7 @@ var problemRules = map[peerpb.Problem_Kind]struct {
 	peerpb.Problem_FILES_LOST:        {true, "data-directory", rescueFiles},
 	peerpb.Problem_UNWRITABLE:        {true, "data-directory", checkPermissions},
 	peerpb.Problem_LOW_SPACE:         {false, "disk-low", "Free space on its volume. The cluster rejects puts if it comes to depend on this member."},
-	peerpb.Problem_DRILL:             {false, "drill", "Wait for the drill to end."},
+	peerpb.Problem_DRILL:             {false, "drill", "Wait for the drill to end. End a cut of a local cluster with `quorumkv cluster heal`."},
 	peerpb.Problem_MEMBERSHIP_CHANGE: {true, "membership-change", "Start the members that the change is waiting for."},
 	peerpb.Problem_SPLIT_CLUSTER:     {true, "split-cluster", "Compare the cluster IDs with `quorumctl endpoint status --cluster -w fields`."},
 	peerpb.Problem_CORRUPTION:        {true, "corruption", "Follow the repair in the member's server log."},

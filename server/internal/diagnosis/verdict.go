@@ -80,7 +80,7 @@ func Verdict(c *Cluster) uiapi.Health {
 		v.Meaning += c.zoneSummary()
 	}
 	if c.anyReports(peerpb.Problem_DRILL) {
-		v.Meaning += " A drill is running: its faults are intentional and expire automatically."
+		v.Meaning += " A drill or a cut has injected faults, which expire automatically."
 	}
 	return v
 }
@@ -102,6 +102,8 @@ func (q quorum) margin() string {
 	switch {
 	case q.voters == 1:
 		return "There is one voter, and writes stop if it fails."
+	case q.reachable <= q.voters/2:
+		return "Unless the leader reaches more voters, quorum is lost."
 	case q.spare <= 0 && q.surplus > 0:
 		return "Too few links are known to work, so writes may stop if a voter fails."
 	case q.spare <= 0:

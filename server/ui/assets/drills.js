@@ -39,7 +39,7 @@ async function start(s) {
       element("label", null, "Rounds", element("input", {
         name: "rounds", type: "number", min: 1, max: 100, required: true, value: s.rounds, oninput: (event) => say(Number(event.target.value)),
       })),
-      element("label", null, "Drill token (--drills-token)",
+      element("label", null, "Drill token (--drills-token, or from cluster.quorumkv/env)",
         element("input", {name: "token", type: "password", autocomplete: "one-time-code", required: true, value: token})),
     ],
     run: async (fields) => {

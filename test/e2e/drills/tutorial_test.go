@@ -1,18 +1,13 @@
 package drills
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/internal/drill/report"
@@ -21,53 +16,26 @@ import (
 
 // TestTutorial types the commands of docs/tutorial.md on other ports, and checks that each prints the lines that the tutorial shows.
 func TestTutorial(t *testing.T) {
-	dir, port := t.TempDir(), cluster.ReserveLocalPorts(t, 5)
-	var replacements []string
-	for i := range 3 {
-		replacements = append(replacements, fmt.Sprint(":", 2379+10_000*i), fmt.Sprint(":", port+10_000*i))
-	}
-	ports := strings.NewReplacer(replacements...)
-	path := filepath.Dir(cluster.QuorumKV(t).Path) + ":" + filepath.Dir(cluster.Quorumctl(t))
-	setup := fmt.Sprintf("cd '%s'; PATH='%s':$PATH\n", dir, path)
-	run := func(command string) cluster.Result {
-		return cluster.Run(t, "sh", []string{"-ec", setup + command}, limit)
-	}
-
-	var firstTerminal *cluster.Command
+	t.Parallel()
+	p, port := newPlayground(t), cluster.ReserveLocalPorts(t, 5)
 	for _, step := range tutorialSteps(t) {
-		command := ports.Replace(step.command)
+		command := step.command
 		var output string
 		switch {
-		case strings.HasPrefix(command, "export "):
-			setup += command + "\n"
-		case strings.HasPrefix(command, "quorumkv cluster"):
-			if firstTerminal != nil {
-				firstTerminal.End(unix.SIGINT)
-			}
-			started := cluster.Background(t, "sh", []string{"-ec", fmt.Sprintf("%sexec %s --port %d", setup, command, port)})
-			t.Cleanup(func() { started.End(unix.SIGINT) })
-			started.AwaitLine("Ctrl-C stops all members", limit)
-			firstTerminal, output = started, strings.Join(started.Lines(), "\n")
-		case strings.HasPrefix(command, "kill -9 "):
-			leader := submatch(t, `(?m)^(n\d) +leader `, run("quorumctl status").Stdout)
-			pid, err := strconv.Atoi(submatch(t, `(?m)^`+leader+` +(\d+) `, strings.Join(firstTerminal.Lines(), "\n")))
-			testkit.Must(t, err)
-			testkit.Must(t, unix.Kill(pid, unix.SIGKILL))
+		case strings.HasPrefix(command, "quorumkv cluster") && !regexp.MustCompile(`^quorumkv cluster [a-z]`).MatchString(command):
+			output = strings.Join(p.launch(fmt.Sprint(command, " --port ", port)), "\n")
+		case strings.HasPrefix(command, "quorumkv "), strings.HasPrefix(command, ". "):
+			output = p.expect(command, 0, "")
 		case strings.HasPrefix(command, "quorumctl drill "):
-			result := run(command)
-			output = result.Stdout + result.Stderr
-			data, err := os.ReadFile(filepath.Join(dir, submatch(t, `(?m)^data +(\S+)$`, output)))
-			testkit.Must(t, err)
-			var r report.Report
-			testkit.Must(t, json.Unmarshal(data, &r))
-			if r.Verdict != report.Passed && Acceptable(&r) {
+			var r *report.Report
+			if output, r = p.drillRan(command); r.Verdict != report.Passed {
 				t.Logf("%s was too slow to print the tutorial's summary:\n%s", command, output)
 				continue
 			}
 		default: // These commands can be repeated, and an election or a promotion may still be in progress.
 			for deadline := time.Now().Add(limit); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-				result := run(command)
-				if output = result.Stdout + result.Stderr; result.Code == 0 && len(missingLines(step.output, output)) == 0 {
+				var code int
+				if output, code = p.enter(command); code == 0 && len(missingLines(step.output, output)) == 0 {
 					break
 				}
 			}

@@ -30,12 +30,17 @@ func spawn(path string, args []string, dir string) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
+	return spawnWithOutput(path, args, dir, r, w)
+}
+
+// spawnWithOutput lets the process write to w, and reads that from r. It closes both.
+func spawnWithOutput(path string, args []string, dir string, r, w *os.File) (*process, error) {
 	cmd := exec.Command(path, args...)
 	cmd.Stdout, cmd.Stderr = w, w
 	cmd.Dir = dir
 	cmd.Env = environment()
 	p := &process{cmd: cmd, output: newOutputLog(), exited: make(chan struct{}), started: time.Now()}
-	err = launch(cmd)
+	err := launch(cmd)
 	w.Close()
 	if err != nil {
 		r.Close()

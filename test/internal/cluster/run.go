@@ -58,7 +58,11 @@ func Background(t T, path string, args []string) *Command {
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
-	c := &Command{t: t, name: path + " " + strings.Join(args, " "), p: p}
+	return newCommand(t, p)
+}
+
+func newCommand(t T, p *process) *Command {
+	c := &Command{t: t, name: strings.Join(p.cmd.Args, " "), p: p}
 	t.Cleanup(func() {
 		c.p.signal(unix.SIGKILL) // an error means that it has ended
 		c.p.wait(stopTimeout)

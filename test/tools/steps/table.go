@@ -147,12 +147,13 @@ var table = []suite{
 		go test -C test -timeout 0 -parallel 4 -v ./faults/survival "$@"`},
 	{name: "verdicts", gate: "release", minutes: 10, what: "the verdicts of drills that are staged correctly and wrongly", needs: "namespaces haproxy", script: `
 		programs etcd etcdutl; use_commit $COMMIT; build_failing verdicts/testdata "$@"
-		go test -C test -timeout 0 -parallel 8 -v -run '^TestVerdicts$' ./faults/verdicts "$@"`},
+		go test -C test -timeout 0 -parallel 8 -v -skip '^Test(HiddenFailures|MemoryOfWebUIDrill)$' ./faults/verdicts "$@"`},
 	{name: "hidden-failures", gate: "release", minutes: 20, what: "that drills pass on 100 healthy clusters, and on none behind a faulty proxy", needs: "namespaces", script: `
 		use_commit $COMMIT; build_failing verdicts/testdata/failures "$@"
 		go test -C test -timeout 0 -parallel 4 -v -run '^TestHiddenFailures$' ./faults/verdicts "$@"`},
 	{name: "drill-memory", gate: "release", minutes: 8, what: "the memory that 100 rounds of a drill add to the member that runs them", needs: "namespaces", script: `
-		use_commit $COMMIT; go test -C test -timeout 0 -v -run '^TestMemoryOfWebUIDrill$' ./faults/verdicts "$@"`},
+		use_commit $COMMIT
+		go test -C test -timeout 0 -v -run '^TestMemoryOfWebUIDrill$' ./faults/verdicts "$@"`},
 	{name: "conditions", gate: "release", minutes: 35, what: "a workload on slow links, small disks and little memory, against etcd", needs: "namespaces cgroups", script: `
 		programs etcd; use_commit $COMMIT; build_failing conditions/testdata/conditions "$@"
 		go test -C test -timeout 0 -parallel 2 -v -exec "$CGROUP_EXEC" -skip '^TestFaults$' ./faults/conditions "$@"`},

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+
+	"github.com/quorumkv/quorumkv/internal/local"
+)
+
+// launcherLock keeps a second launcher from changing the files of a running cluster. The kernel releases it if the launcher is killed.
+type launcherLock struct {
+	dir  string
+	file *os.File
+}
+
+// acquire can be repeated. It does nothing while the directory does not exist, or if its file system has no locks.
+func (l *launcherLock) acquire() error {
+	if l.file == nil {
+		l.file, _ = os.Open(l.dir) // reading the layout reports what is wrong with the directory
+	}
+	if l.file != nil && errors.Is(syscall.Flock(int(l.file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+		return fmt.Errorf("the cluster in %s is already running\nuse it from this terminal, stop it with Ctrl-C in its own, or choose "+
+			"another --data-dir and --port", l.dir)
+	}
+	return nil
+}
+
+func (l *launcherLock) release() {
+	if l.file != nil {
+		l.file.Close()
+	}
+}
+
+// claimFolder creates and locks the cluster's directory, and writes its files.
+func claimFolder(lock *launcherLock, l layout, c *local.Cluster, token string) error {
+	if err := os.MkdirAll(lock.dir, 0o700); err != nil {
+		return fmt.Errorf("create --data-dir: %w", err)
+	}
+	if err := lock.acquire(); err != nil {
+		return err
+	}
+	if err := writeFolder(lock.dir, l, c); err != nil {
+		return err
+	}
+	return writeEnvFile(c, token)
+}
