@@ -49,27 +49,3 @@ func TestTombstoneBytesPredictTheCommit(t *testing.T) {
 		}
 	})
 }
-
-// BenchmarkDeleteAndCompaction measures the commits of a delete and of its compaction, which share one commit if a full disk delays the first.
-func BenchmarkDeleteAndCompaction(b *testing.B) {
-	for _, keys := range []int{16_000, 160_000, 1_600_000} {
-		for _, commits := range []string{"separate", "together"} {
-			b.Run(fmt.Sprintf("%d/%s", keys, commits), func(b *testing.B) {
-				b.StopTimer()
-				for range b.N {
-					r := newRig(b, RequestID{Member: 1, Epoch: 1})
-					timedFlush := func() { b.StartTimer(); r.flush(); b.StopTimer() }
-					r.putKeys(keys, 0, func() int { return 16 })
-					if r.commit(deleteOfAllKeys); commits == "separate" {
-						timedFlush()
-					}
-					r.commit(putOf("last", ""))
-					r.commit(compactOf(r.m.View().KV.Revision()))
-					for !r.m.CompactStep() {
-					}
-					timedFlush()
-				}
-			})
-		}
-	}
-}
