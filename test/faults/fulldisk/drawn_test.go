@@ -53,6 +53,7 @@ func TestManualEndsAFullDisk(t *testing.T) {
 	for _, kind := range []string{"ext4", "xfs", "btrfs"} {
 		for _, name := range []string{"small-keys", "long-keys", "largest-deletes", "large-values", "lease-expires", "lease-revoked"} {
 			t.Run(kind+"/"+name, func(t *testing.T) {
+				t.Parallel()
 				m, rng := newMember(t), testkit.Rand(t)
 				s, bytes := drawShape(name, rng), int64(between(rng, 300, 400))*mib
 				o := &operator{member: m, greedy: rng.IntN(2) == 0 || name == "largest-deletes"}
