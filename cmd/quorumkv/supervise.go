@@ -23,7 +23,7 @@ type supervisor struct {
 
 	caller     control.Request // how the user calls the program, for hints
 	givenDir   string          // as the user has typed it
-	token      string          // admits drills; empty: there are none
+	token      string          // admits drills; empty if they are disabled
 	showsToken bool
 	out        io.Writer
 	onTerminal bool

@@ -25,7 +25,7 @@ type Condition struct {
 	Secret bool
 }
 
-// Responding returns those of the nodes that respond at their client URLs within timeout. It uses HTTP, which needs neither a login nor a
+// Responding returns the given nodes that respond at their client URLs within timeout. It uses HTTP, which needs neither a login nor a
 // quorum.
 func (c *Cluster) Responding(ctx context.Context, timeout time.Duration, nodes ...*Node) (responding []*Node) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)

@@ -8,7 +8,7 @@ const (
 	Fenced Kind = "fenced"
 	// Transfer moves an amount between two accounts, if neither has changed since an Audit.
 	Transfer Kind = "transfer"
-	// Audit reads all accounts in one request. Found has their balances, separated by spaces, and ModRevision is that of the latest transfer.
+	// Audit reads all accounts in one request. Found has their balances, separated by spaces, and ModRevision is the revision of the latest transfer.
 	Audit Kind = "audit"
 )
 

@@ -11,8 +11,8 @@ import (
 )
 
 // AwaitExpiries grants a short lease through each member and abandons it. It returns when these leases have expired, and no other abandoned
-// lease has outlived its TTL. It gives up on a lease that lasts for patience beyond its TTL. The result is the members that granted none.
-func (l *Load) AwaitExpiries(ctx context.Context, patience time.Duration) (failed []string) {
+// lease has outlived its TTL. It gives up on a lease that lasts for grace beyond its TTL. The result is the members that granted none.
+func (l *Load) AwaitExpiries(ctx context.Context, grace time.Duration) (failed []string) {
 	places := make([]int, len(l.cfg.Targets))
 	var grants sync.WaitGroup
 	for i, t := range l.cfg.Targets {
@@ -30,7 +30,7 @@ func (l *Load) AwaitExpiries(ctx context.Context, patience time.Duration) (faile
 		for place, lease := range l.rec.awaited(places) {
 			if l.isGone(ctx, l.cfg.Targets[attempt%len(l.cfg.Targets)], lease.Key) {
 				l.rec.Edit(func(h *history.History) { h.Leases[place].Expired = l.rec.Now() })
-			} else if l.rec.Now() < max(began, lastRenewal(lease))+lease.TTL+patience {
+			} else if l.rec.Now() < max(began, lastRenewal(lease))+lease.TTL+grace {
 				waiting = true
 			}
 		}

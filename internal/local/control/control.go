@@ -133,7 +133,7 @@ func Send(ctx context.Context, dir string, request Request) (response Response, 
 	return response, nil
 }
 
-// maxSocketPath is the limit of macOS, which is lower than that of Linux.
+// maxSocketPath is the limit on macOS, which is lower than Linux's.
 const maxSocketPath = 103
 
 // withShortPath calls f with a path of the socket that fits into a socket address, through a temporary link if necessary.

@@ -94,6 +94,8 @@ func TestPlaygroundHints(t *testing.T) {
 	}
 	p.follow(p.expect(fmt.Sprint("quorumctl drill failover --endpoints 127.0.0.1:", port), 2, "requires a drill token"), ". ", 0, "")
 
+	p.expect("quorumctl endpoint health 127.0.0.1:1", 0, "--endpoints") // the argument is ignored, as by etcdctl
+
 	var killed string
 	for _, line := range screen {
 		switch command, isCommand := strings.CutPrefix(strings.TrimRight(line, "\r"), "  "); {
@@ -110,7 +112,13 @@ func TestPlaygroundHints(t *testing.T) {
 	p.follow(killed, "quorumkv cluster start", 0, "All 5 members serve")
 
 	p.expect("quorumkv cluster cut n1 n2", 0, "n3, n4 and n5 serve requests")
-	p.expect(fmt.Sprint("ETCDCTL_ENDPOINTS=127.0.0.1:", port, " quorumctl --command-timeout 1s put k v"), 1, "")
+	testkit.Eventually(t, "n1 has no leader", func() bool {
+		output, code := p.enter(fmt.Sprint("ETCDCTL_ENDPOINTS=127.0.0.1:", port, " quorumctl --command-timeout 1s put k v"))
+		return code == 1 && strings.Contains(output, "has no leader")
+	})
+	top := cluster.OnTerminal(t, 120, 24, "sh", []string{"-ec", fmt.Sprint(p.setup, "TERM=xterm ETCDCTL_ENDPOINTS=127.0.0.1:", port, " exec quorumctl top")})
+	top.AwaitLine("Requests are being served", limit) // n1 itself reaches no quorum, so only a survey of the others shows that
+	top.End(unix.SIGINT)
 	p.expect("quorumkv cluster kill n1 n3; quorumkv cluster start n1 n3", 0, "\nn3, n4 and n5 serve requests") // the cut outlasts both ends
 	p.follow(p.expect("quorumctl doctor", 3, "[drill]"), "quorumkv cluster heal", 0, "All 5 members serve")
 	p.follow(p.expect("quorumkv cluster pause leader", 0, "serve requests"), "quorumkv cluster heal", 0, "All 5 members serve")
