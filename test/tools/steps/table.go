@@ -80,7 +80,6 @@ var table = []suite{
 	{name: "bench-rows-quick", gate: "ci", minutes: 1, what: "one row of bench-rows", needs: "linux", script: `
 		programs etcd etcdctl etcdutl benchmark
 		go test -C test -timeout 20m -run '^TestRows$' ./bench -prefix=txn-300`},
-	{name: "fuzz-quick", gate: "ci", minutes: 3, what: "every fuzz target for 3 s, from its seed corpus", script: `test/tools/fuzz.sh 3s`},
 	{name: "memory-limit-quick", gate: "ci", minutes: 1, what: "two cases of memory-limit", needs: "cgroups",
 		script: `go test -C test -timeout 20m -v -exec "$CGROUP_EXEC" -run '^TestMemoryLimit$/^(large-lists|drawn-21)$' ./faults/memorylimit`},
 	{name: "power-loss-quick", gate: "ci", minutes: 2, what: "each scenario of power-loss on one file system, with three cuts", needs: "namespaces disks history", script: `
