@@ -27,7 +27,8 @@ def member(name, keys=()):
 
 def plan(hosts, record, names=NAMES, keys=(), ca=("CA",), adopt="", cluster="production", dirs=(), partial=False):
     members = [dict(member(name, keys), other_dirs=dirs) for name in names]
-    admin = {"cluster": cluster, "dir": "/admin", "record": record, "ca_names": list(ca), "ca_checksum": "sum"}
+    admin = {"cluster": cluster, "dir": "/admin", "record": record, "ca_names": list(ca), "accepted_cas": [list(ca)],
+             "ca_checksum": "sum"}
     return cluster_plan(members, [{"identity": m["identity"], **host} for m, host in zip(members, hosts)], admin, adopt, partial)
 
 

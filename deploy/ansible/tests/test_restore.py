@@ -18,7 +18,8 @@ COPIED = dict(MEMBER, cluster_id=OTHER)
 
 
 def plan(hosts, record, ca=("CA",), **request):
-    admin = {"cluster": "production", "dir": "/admin", "record": record, "ca_names": list(ca), "ca_checksum": "sum"}
+    admin = {"cluster": "production", "dir": "/admin", "record": record, "ca_names": list(ca), "accepted_cas": [list(ca)],
+             "ca_checksum": "sum"}
     hosts = [{"has_files": host.get("has_data"), **host} for host in hosts]
     return restore_plan([member(name) for name in NAMES], hosts, admin, dict(REQUEST, **request), NAMES)
 

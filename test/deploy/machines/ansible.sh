@@ -19,7 +19,7 @@ if [ "${1:-}" = --time-limits ]; then
 	time_limits=yes
 	shift
 fi
-all=(bootstrap setting refusals halt quota certificates copies rotation lock down reinstall addresses drills reboot grow replace restore
+all=(bootstrap setting refusals halt quota certificates copies rotation rotate lock down reinstall addresses drills reboot grow replace restore
 	lost rewind bucket etcd recover adopt five groups upgrade interrupt custom)
 if [ "${1:-}" = hosts ]; then
 	[[ ${2:-} == [1-7] ]] || { echo "ansible: hosts needs a count from 1 to 7" >&2; exit 2; }

@@ -7,7 +7,7 @@ from datetime import date
 from pathlib import Path
 from typing import Optional
 
-from ..plugin_utils.admin import AdminAction, Failure, checksum, quorumctl, show_certificates
+from ..plugin_utils.admin import AdminAction, Failure, checksum, issue, show_certificates
 from ..plugin_utils.facts import Admin, Json, Member
 
 CA_RENEW_DAYS = 364  # cert init renews a CA only in its last year
@@ -45,7 +45,6 @@ class ActionModule(AdminAction):
         commands = due_commands(tls, entries, self.variable("quorumkv_members"), clients, renew_days)
         for command in [] if self._task.check_mode else commands:
             tls.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            done = quorumctl(admin["program"], "cert", *command, "--dir", tls)
-            if done.returncode != 0:
-                raise Failure(f"`quorumctl cert {' '.join(command)}` failed.", *done.stderr.splitlines())
-        return {"changed": bool(commands), "commands": commands, "checksums": {f.name: checksum(f) for f in tls.glob("*") if f.is_file()}}
+            issue(admin["program"], tls, *command)
+        files = [*tls.glob("*"), *Path(admin["trust_dir"]).glob("ca.cr[tl]")]
+        return {"changed": bool(commands), "commands": commands, "checksums": {f.name: checksum(f) for f in files if f.is_file()}}

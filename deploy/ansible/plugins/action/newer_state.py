@@ -43,12 +43,14 @@ class Directory:
     def __init__(self, admin: Admin) -> None:
         self.program, self.path = admin["program"], Path(admin["dir"], "tls")
         self.entries = show_certificates(self.program, self.path)
+        self.trust_dir = Path(admin["trust_dir"])
+        self.trusted = self.entries if self.trust_dir == self.path else show_certificates(self.program, self.trust_dir)
         self.issued = {file.read_bytes() for file in self.path.glob("issued/*.crt")}
         self.issuers = set(admin["ca_names"]) | {entry["signed_by"] for entry in self.ours("ca.crl") if "signed_by" in entry}
 
     def ours(self, name: str) -> list[Json]:
-        path = self.path / name
-        return [dict(entry, issued=path.read_bytes() in self.issued) for entry in self.entries if entry["file"] == str(path)]
+        path, entries = (self.trust_dir / name, self.trusted) if name in ("ca.crt", "ca.crl") else (self.path / name, self.entries)
+        return [dict(entry, issued=path.read_bytes() in self.issued) for entry in entries if entry["file"] == str(path)]
 
     def theirs(self, content: bytes) -> list[Json]:
         """Describes a host's file. Its key, its CA and its revocation are looked up in this directory."""
@@ -101,6 +103,8 @@ def newer_files(hosts: list[Installed], directory: Directory, commands: list[lis
                 recoveries.setdefault(name, directory.recovery(name, theirs, file["path"], [*ansible, host["host"]]))
     if not problems:
         return []
+    if directory.trust_dir != directory.path:
+        return problems + [f"{directory.path.parent} is an older copy. During a CA rotation, run the playbook from the current copy."]
     problems += [f"{directory.path.parent} is an older copy. Run the playbook from the current copy, or update this one with these "
                  "commands. Add the options with which the playbook logs in, such as --user.",
                  *(command for recovery in recoveries.values() for command in recovery)]

@@ -73,11 +73,11 @@ def ca_problems(pairs: Pairs, admin: Admin) -> Iterator[str]:
                    "collection's README.")
         return
     for m, host in trusting:
-        if host["ca_names"] != admin["ca_names"] and host["checksums"]["ca.crt"] != admin["ca_checksum"]:
+        if host["ca_names"] not in admin["accepted_cas"] and host["checksums"]["ca.crt"] != admin["ca_checksum"]:
             yield (f"{m['host']} trusts another CA than {admin['dir']}/tls/ca.crt. The host has {', '.join(host['ca_names'])}, and the "
                    f"workstation has {', '.join(admin['ca_names'])}. If the host belongs to another cluster, take it out of the inventory. "
-                   "If you are rotating the CA, finish that first. After a rotation, run the playbook from the copy of the directory that "
-                   "has the new CA. Without that copy, see 'Lost CA' in the collection's README.")
+                   "If you are rotating the CA manually, finish that first. After a rotation, or during one by the playbook, "
+                   "use the copy of the directory that has the new CA. Without that copy, see 'Lost CA' in the collection's README.")
 
 
 def data_problems(pairs: Pairs, admin: Admin, record: Record, initial_cluster: str) -> Iterator[str]:

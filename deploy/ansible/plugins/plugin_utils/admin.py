@@ -31,6 +31,13 @@ def quorumctl(program: str, *argv: Union[str, Path]) -> subprocess.CompletedProc
         return subprocess.CompletedProcess(argv, 1, "", str(timeout))
 
 
+def issue(program: str, directory: Path, *command: str) -> None:
+    """Runs a subcommand of quorumctl cert."""
+    done = quorumctl(program, "cert", *command, "--dir", directory)
+    if done.returncode != 0:
+        raise Failure(f"`quorumctl cert {' '.join(command)}` failed.", *done.stderr.splitlines())
+
+
 def show_certificates(program: str, path: Path, *others: Path) -> list[Json]:
     """Returns the entries of quorumctl cert show, or none if the path does not exist."""
     if not path.exists():
@@ -94,7 +101,8 @@ class AdminAction(ActionBase):
         admin: Admin = self.variable("quorumkv_admin")
         tls = Path(admin["dir"], "tls")
         return lambda *argv: quorumctl(admin["program"], *argv, "--endpoints", ",".join(m["client_url"] for m in members),
-                                       "--cacert", tls / "ca.crt", "--cert", tls / "client-root.crt", "--key", tls / "client-root.key")
+                                       "--cacert", Path(admin["trust_dir"], "ca.crt"),
+                                       "--cert", tls / "client-root.crt", "--key", tls / "client-root.key")
 
 
 class HostAction(AdminAction):

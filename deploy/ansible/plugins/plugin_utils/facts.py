@@ -70,4 +70,6 @@ class Admin(TypedDict):
     record: Record
     ca_names: list[str]
     can_issue: bool
+    accepted_cas: list[list[str]]  # the names in each CA file that a host may have
+    trust_dir: str  # has the ca.crt and the ca.crl for the hosts
     ca_checksum: str

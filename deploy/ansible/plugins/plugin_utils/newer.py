@@ -3,6 +3,7 @@
 Each function returns a description of both sides, or None if the workstation's file may replace the host's.
 """
 
+import itertools
 from typing import Optional
 
 from .facts import Json
@@ -40,9 +41,10 @@ def both_sides(theirs: Json, ours: Optional[Json]) -> str:
 
 
 def newer_ca(theirs: list[Json], ours: list[Json], renews: bool) -> Optional[str]:
-    """The filter cluster_plan has checked that the bundles have the same names. `renews` tells whether this run renews the CA."""
-    for there, here in zip(theirs, ours):
-        comparable = "not_after" in there and "not_after" in here
+    """The filter cluster_plan has checked the names in the bundles. `renews` tells whether this run renews the CA."""
+    during_rotation = len(theirs) != len(ours)
+    for there, here in itertools.product(theirs, ours) if during_rotation else zip(theirs, ours):
+        comparable = "not_after" in there and "not_after" in here and there["name"] == here["name"]
         if comparable and is_later(there, here) and not (renews and has_same_key(there, here)):
             return both_sides(there, here)
     return None

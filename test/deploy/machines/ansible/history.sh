@@ -1,7 +1,7 @@
 # The scenarios of ansible.sh in which the cluster's state moves on, and leaves a copy of the workstation's files behind.
 
 state=.quorumkv/production
-rotation=tls.md#rotate-the-ca
+rotation=tls.md#rotate-the-ca-manually
 
 # add_other puts a new host in the groups for the backup and Prometheus.
 add_other() {
@@ -160,4 +160,55 @@ scenario_rotation() {
 
 	user "rm -r $state; mv older $state"
 	refused_early 'kv1 trusts another CA.*The host has QuorumKV CA \w+, and the workstation has QuorumKV CA \w+.*After a rotation'
+}
+
+# paused_rotation begins the playbook's rotation, which must wait for the applications.
+paused_rotation() {
+	local steps=tls.md#rotate-the-ca
+	with "$(page $steps rotate_ca)" deploy_killed $((20 + RANDOM % 20)) ^TASK
+	with "$(page $steps rotate_ca)" deploy_fails 'still need the old CA: audit, shop\.'
+	admin 'quorumctl cert revoke ~/client-audit.crt' >/dev/null
+	deploy
+	is_locked_out audit
+	with "$(page $steps quorumkv_moved)" deploy_fails 'still need the old CA: shop\.'
+	admin "$(page $steps 'cert client')" >/dev/null
+	with "$(page $steps rotate_ca)" deploy_fails 'still need the old CA: shop\.'
+	give_application shop tls-both tls-next
+	user "rm -rf older; cp -a $state older"
+}
+
+finish_rotation() {
+	local command
+	command=$(page tls.md#rotate-the-ca quorumkv_moved)
+	with "$command" deploy_killed 2 'Install the certificates, which'
+	with "$command" deploy
+	said 'The CA is rotated'
+	with "$command" deploy_fails 'No rotation is in progress'
+}
+
+# The playbook rotate_ca, with a backup, Prometheus and an application behind the proxy.
+scenario_rotate() {
+	cluster 3
+	local old
+	add_other
+	add_proxy
+	admin 'quorumctl cert member kv2 kv2 proxy.example.org; quorumctl cert client audit; mv tls/client-audit.* ~; cp tls/client-root.* ~' >/dev/null
+	deploy
+	add_application shop
+	old=$(cat "$home/$state/tls/ca.crt")
+	written_through_proxy shop observed undisturbed paused_rotation
+	# The drill's own certificate is of the new CA, and its files must stay in place.
+	user "cp -a $state/tls-next new; cp $state/tls-both/ca.crt new/"
+	observer='ETCDCTL_CACERT=~/new/ca.crt ETCDCTL_CERT=~/new/client-root.crt ETCDCTL_KEY=~/new/client-root.key' \
+		written_through_proxy shop observed undisturbed finish_rotation
+
+	is_locked_out root
+	expect "" "$(grep -rlF "$(sed -n 3p <<<"$old")" "$work"/{kv?,other}/root/etc/{quorumkv,prometheus})"
+	expect "" "$(on other 'journalctl --unit quorumkv-backup --output cat | grep -iE "warning|error"')"
+	on kv2 'quorumctl cert show /etc/quorumkv/member.crt | grep -q proxy.example.org'
+	give_application shop tls tls
+	application shop 'put shop/rotated yes' >/dev/null
+	changes_nothing
+	user "rm -r new $state; mv older $state"
+	refused_early 'kv1 trusts another CA'
 }

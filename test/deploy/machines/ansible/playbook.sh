@@ -155,11 +155,11 @@ start_order() {
 	status '.members | sort_by(.started)[].name'
 }
 
-# observed COMMAND... runs the command under drill observe.
+# observed COMMAND... runs the command under drill observe, which gets the environment variables in $observer.
 observed() {
 	local report=$logs/$scenario-drill.log drill
 	user 'rm -f enter; mkfifo enter'
-	admin 'quorumctl drill observe --duration 1h --rate 50 <>~/enter' >"$report" 2>&1 &
+	admin "${observer:-} quorumctl drill observe --duration 1h --rate 50 <>~/enter" >"$report" 2>&1 &
 	drill=$!
 	eventually grep -q observing "$report"
 	"$@"

@@ -43,7 +43,7 @@
 
 - name: Install the certificates
   ansible.builtin.copy:
-    src: "{{ quorumkv_tls }}/{{ item }}"
+    src: "{{ quorumkv_admin.trust_dir if item == 'ca.crt' else quorumkv_tls }}/{{ item }}"
     dest: /etc/quorumkv/{{ item }}
     group: quorumkv
     mode: "{{ '0640' if item.endswith('.key') else '0644' }}"

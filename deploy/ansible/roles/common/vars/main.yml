@@ -7,6 +7,7 @@ quorumkv_restore_host: ""
 quorumkv_restore_time: ""
 quorumkv_restore_options: []
 quorumkv_confirm: ""
+quorumkv_moved: ""
 
 # What the first play has found. The action plugins read quorumkv_admin and quorumkv_members.
 quorumkv_admin: "{{ hostvars[groups.quorumkv[0]].quorumkv_workstation }}"

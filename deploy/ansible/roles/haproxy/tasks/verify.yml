@@ -10,7 +10,7 @@
 - name: Send a request through the proxy
   quorumkv.cluster.request_info:
     urls: [https://127.0.0.1:23790/readyz/linearizable_read]
-    ca: "{{ lookup('ansible.builtin.file', quorumkv_tls ~ '/ca.crt') }}"
+    ca: "{{ lookup('ansible.builtin.file', quorumkv_admin.trust_dir ~ '/ca.crt') }}"
     identity: "{{ query('ansible.builtin.file', quorumkv_identity ~ '.crt', quorumkv_identity ~ '.key') | join(quorumkv_newline) }}"
     wait: "{{ quorumkv_timeout }}"
     advice: The proxy serves no request. Open the members' client port to this host, and read `journalctl -u quorumkv-haproxy`.

@@ -14,10 +14,4 @@
   ignore_unreachable: true
 
 - name: Inspect the workstation
-  quorumkv.cluster.workstation:
-    cluster: "{{ quorumkv_cluster }}"
-    dir: "{{ quorumkv_admin_dir }}"
-    dist: "{{ quorumkv_dist }}"
-    program: "{{ quorumkv_ctl }}"
-  register: quorumkv_workstation
-  run_once: true
+  ansible.builtin.import_tasks: admin.yml

@@ -16,7 +16,7 @@
 
 - name: Install the certificates
   ansible.builtin.copy:
-    src: "{{ quorumkv_tls }}/{{ item }}"
+    src: "{{ quorumkv_admin.trust_dir if item == 'ca.crt' else quorumkv_tls }}/{{ item }}"
     dest: "{{ quorumkv_prometheus_dir }}/{{ item }}"
     group: "{{ quorumkv_prometheus_group }}"
     mode: "0640"
@@ -44,7 +44,7 @@
 - name: Read the members' metrics with Prometheus's certificate
   quorumkv.cluster.request_info:
     urls: "{{ quorumkv_members | map(attribute='client_url') | map('trim', '/') | product(['/metrics']) | map('join') | list }}"
-    ca: "{{ lookup('ansible.builtin.file', quorumkv_tls ~ '/ca.crt') }}"
+    ca: "{{ lookup('ansible.builtin.file', quorumkv_admin.trust_dir ~ '/ca.crt') }}"
     identity: "{{ query('ansible.builtin.file', quorumkv_identity ~ '.crt', quorumkv_identity ~ '.key') | join(quorumkv_newline) }}"
     wait: "{{ quorumkv_timeout }}"
     advice: Prometheus cannot scrape any member. Open the members' client port to this host.
