@@ -19,8 +19,8 @@ if [ "${1:-}" = --time-limits ]; then
 	time_limits=yes
 	shift
 fi
-all=(bootstrap setting refusals halt quota certificates copies rotation rotate lock down reinstall addresses drills reboot grow replace restore
-	lost rewind bucket etcd recover adopt five groups upgrade interrupt custom)
+all=(bootstrap setting refusals halt quota certificates copies rotation rotate lock down reinstall addresses drills faults reboot grow replace restore
+	lost rewind bucket etcd recover adopt five groups upgrade interrupt custom uninstall)
 if [ "${1:-}" = hosts ]; then
 	[[ ${2:-} == [1-7] ]] || { echo "ansible: hosts needs a count from 1 to 7" >&2; exit 2; }
 elif [ "${1:-}" != staging ]; then

@@ -12,11 +12,11 @@ import subprocess
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import Callable, Union
+from typing import Callable
 
 from ansible.errors import AnsibleError
 
-from ..plugin_utils.admin import Failure, HostAction
+from ..plugin_utils.admin import Failure, HostAction, flags
 from ..plugin_utils.background import detach, run_directory
 from ..plugin_utils.facts import Admin, Json
 
@@ -24,11 +24,10 @@ Shell = Callable[[str], str]
 
 
 def restore_arguments(request: Json, initial_cluster: str, directory: str) -> list[str]:
-    options: Union[str, list[object]] = request["options"]
-    given = shlex.split(options) if isinstance(options, str) else [str(option) for option in options]
     until = [f"--time={request['time']}"] if request["time"] else []
     source = request["source"] if request["host"] else os.path.expanduser(request["source"])
-    return ["snapshot", "restore", *given, *until, f"--initial-cluster={initial_cluster}", f"--data-dir={directory}", "--write-out=json", "--", source]
+    return ["snapshot", "restore", *flags(request["options"]), *until, f"--initial-cluster={initial_cluster}", f"--data-dir={directory}",
+            "--write-out=json", "--", source]
 
 
 def summary(result: Json) -> list[str]:

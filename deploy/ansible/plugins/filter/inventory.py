@@ -43,6 +43,7 @@ def member(settings: Json, host: str, given_keys: list[object]) -> Member:
         "client_address": urlsplit(client_urls[0]).netloc,
         "client_host": url_host(client_urls[0]),
         "peer_urls": peer_urls,
+        "peer_hosts": [url_host(url) for url in peer_urls],
         "metrics_port": urlsplit(metrics_urls[0]).port if metrics_urls else None,
         "hosts": sorted({url_host(url) for url in client_urls + peer_urls}),
     }

@@ -3,6 +3,7 @@
 import hashlib
 import json
 import os
+import shlex
 import subprocess
 import time
 from pathlib import Path
@@ -21,14 +22,22 @@ class Failure(Exception):
     """Fails the task. Each argument is a line of the message."""
 
 
-def quorumctl(program: str, *argv: Union[str, Path]) -> subprocess.CompletedProcess[str]:
+def quorumctl(program: str, *argv: Union[str, Path], timeout: Optional[int] = COMMAND_TIMEOUT) -> subprocess.CompletedProcess[str]:
     # The playbook may run in the admin shell of another cluster.
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("ETCDCTL_", "QUORUMCTL_"))}
     try:
         return subprocess.run([program, *argv], env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=COMMAND_TIMEOUT, check=False)
-    except subprocess.TimeoutExpired as timeout:
-        return subprocess.CompletedProcess(argv, 1, "", str(timeout))
+                              timeout=timeout, check=False)
+    except subprocess.TimeoutExpired as expired:
+        return subprocess.CompletedProcess(argv, 1, "", str(expired))
+
+
+def flags(options: Union[str, list[object]]) -> list[str]:
+    """Returns the words of a variable that has flags for quorumctl, as a list or as in a shell."""
+    try:
+        return shlex.split(options) if isinstance(options, str) else [str(option) for option in options]
+    except ValueError as error:
+        raise Failure(f"The options `{options}` cannot be split into words: {error}.") from error
 
 
 def issue(program: str, directory: Path, *command: str) -> None:
@@ -96,13 +105,13 @@ class AdminAction(ActionBase):
             raise Failure("This run does not hold the lock on a majority of the members' hosts, so another run may be in progress.",
                           "Check the connections to the hosts, and run the playbook again.")
 
-    def client(self, members: list[Member]) -> Callable[..., subprocess.CompletedProcess[str]]:
+    def client(self, members: list[Member], timeout: Optional[int] = COMMAND_TIMEOUT) -> Callable[..., subprocess.CompletedProcess[str]]:
         """Returns a function that runs quorumctl as root, with these members as its endpoints."""
         admin: Admin = self.variable("quorumkv_admin")
         tls = Path(admin["dir"], "tls")
         return lambda *argv: quorumctl(admin["program"], *argv, "--endpoints", ",".join(m["client_url"] for m in members),
                                        "--cacert", Path(admin["trust_dir"], "ca.crt"),
-                                       "--cert", tls / "client-root.crt", "--key", tls / "client-root.key")
+                                       "--cert", tls / "client-root.crt", "--key", tls / "client-root.key", timeout=timeout)
 
 
 class HostAction(AdminAction):

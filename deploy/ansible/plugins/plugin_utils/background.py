@@ -45,8 +45,8 @@ def detach(work: Callable[[Callable[[], bool]], None]) -> None:
         os._exit(0)
 
 
-def within(seconds: int, call: Callable[[], object]) -> bool:
-    """Reports whether a call has returned in time and without an exception. It is only for detached processes, because it uses SIGALRM."""
+def within(seconds: int, call: Callable[[], object]) -> str:
+    """Returns why a call has failed or was ended, or "". It is only for detached processes, because it uses SIGALRM."""
     def expire(*_: object) -> None:
         raise RuntimeError("timed out")
 
@@ -54,8 +54,8 @@ def within(seconds: int, call: Callable[[], object]) -> bool:
     signal.alarm(seconds)
     try:
         call()
-        return True
-    except Exception:  # each connection plugin has its own
-        return False
+        return ""
+    except Exception as error:  # each connection plugin has its own
+        return str(error) or repr(error)
     finally:
         signal.alarm(0)

@@ -18,6 +18,7 @@ class Member(TypedDict):
     client_address: str
     client_host: str
     peer_urls: list[str]
+    peer_hosts: list[str]
     metrics_port: Optional[int]
     hosts: list[str]
 

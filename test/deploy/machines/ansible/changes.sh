@@ -211,3 +211,20 @@ scenario_lock() {
 	on kv1 'read -r _ expires _ </run/quorumkv-playbook.lock; test $expires -gt $(cut -d . -f 1 /proc/uptime)'
 	deploy
 }
+
+scenario_uninstall() {
+	cluster 3
+	local name
+	add_other
+	add_proxy
+	deploy
+	user "$(page install.md#uninstall dpkg)
+		$(page install.md#uninstall quorumkv-haproxy)" </dev/null >/dev/null
+	for name in "${members[@]}" other app1; do
+		expect "" "$(on "$name" 'find /etc /usr/bin /usr/lib/systemd /var/cache -name "*quorum[kc]*" ! -path "/etc/prometheus/*" ! -path /var/cache/quorumkv-backup
+			systemctl list-units --no-legend --state running "quorumkv*"')"
+	done
+	on kv1 'test -e /var/lib/quorumkv/data/identity'
+	deploy # the data is intact
+	is_complete
+}

@@ -2,11 +2,6 @@
 
 restore_playbook=${deploy_command/cluster.deploy/cluster.restore}
 
-# with COMMAND FUNCTION [ARGUMENT...] calls deploy or one of its variants with another command.
-with() {
-	deploy_command=$1 "${@:2}"
-}
-
 # manual_restore [TIME] prints the manual's command.
 manual_restore() {
 	page backup-restore.md#restore-with-ansible cluster.restore | sed "s/ -e quorumkv_restore_time=\S*/${1:+ -e quorumkv_restore_time=$1}/"

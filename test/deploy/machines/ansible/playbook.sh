@@ -90,6 +90,11 @@ deploy_killed() {
 	echo "  killed at $(grep ^TASK "$log" | tail -n 1 | tr -d '*')"
 }
 
+# with COMMAND FUNCTION [ARGUMENT...] calls deploy or one of its variants with another command.
+with() {
+	deploy_command=$1 "${@:2}"
+}
+
 # changes_nothing [OPTION...]
 changes_nothing() {
 	undisturbed deploy "$@"

@@ -199,6 +199,43 @@ scenario_drills() {
 	done
 }
 
+# The playbook drill, with a sudo password, and with a workstation that dies during each kind of fault.
+scenario_faults() {
+	cluster 3
+	reusable=
+	local name commands running
+	for name in "${members[@]}"; do on "$name" 'echo deployer:sesame | chpasswd; sed -i s/NOPASSWD:// /etc/sudoers.d/deployer'; done
+	user 'rm -rf drill-*; echo sesame >password'
+	commands=$(page production.md#run-a-drill-with-ansible cluster.drill | sed 's/$/ --become-password-file password/')
+	with "$commands" deploy
+	expect 'passed passed' "$(user 'ls drill-{failover,split-brain}-*/report.html >/dev/null; jq -r .verdict drill-*/report.json | xargs')"
+	with "$(tail -n 1 <<<"$commands")" deploy_fails ABORTED -e quorumkv_drill_options=--max-write-gap=200ms
+	never_said 'does not expire'
+	for name in "${members[@]}"; do expect "" "$(on "$name" 'nft list tables')"; done
+
+	for name in failover split-brain; do
+		eventually status_is true 'all(.members[]; .keepsUp)'
+		next_log
+		user "$(grep "=$name" <<<"$commands")" </dev/null >"$log" 2>&1 &
+		running=$!
+		until has_fault; do kill -0 $running; sleep 0.2; done
+		crash_workstation
+		wait $running || true
+		[ $name = failover ] || has_fault # a killed member may be back before the workstation
+		eventually fails_with '' has_fault
+		is_complete
+	done
+}
+
+# has_fault reports whether a member is down or cut off.
+has_fault() {
+	local name
+	for name in "${members[@]}"; do
+		on "$name" '! systemctl --quiet is-active quorumkv || nft list ruleset | grep -q expires' && return
+	done
+	return 1
+}
+
 scenario_reboot() {
 	cluster 3
 	local playbook name
@@ -245,6 +282,13 @@ scenario_replace() {
 	observed lose_and_replace
 	is_complete
 	changes_nothing -e quorumkv_replace=kv2,kv3
+
+	local before steps=membership.md#replace-a-member
+	before=$(status '.members[] | select(.name == "kv3").id')
+	on kv3 "$(page $steps 'systemctl stop')"
+	with "$(page $steps cluster.deploy)" deploy
+	status_is false "any(.members[]; .id == \"$before\")"
+	is_complete
 }
 
 # adopt confirms the ID of a cluster without authentication.

@@ -16,6 +16,9 @@ quorumkv_zone: ""
 quorumkv_settings: {}
 quorumkv_host_settings: {}
 
+quorumkv_drill: ""
+quorumkv_drill_options: []
+
 quorumkv_backup_environment: {}
 quorumkv_prometheus_dir: /etc/prometheus/quorumkv-{{ quorumkv_cluster }}
 quorumkv_prometheus_group: prometheus
