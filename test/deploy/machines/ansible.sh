@@ -20,7 +20,7 @@ if [ "${1:-}" = --time-limits ]; then
 	shift
 fi
 all=(bootstrap setting refusals halt quota certificates copies rotation rotate lock down reinstall addresses drills faults reboot grow replace restore
-	lost rewind bucket etcd recover adopt five groups upgrade interrupt custom uninstall)
+	lost rewind bucket etcd recover adopt five groups upgrade successor interrupt custom uninstall)
 if [ "${1:-}" = hosts ]; then
 	[[ ${2:-} == [1-7] ]] || { echo "ansible: hosts needs a count from 1 to 7" >&2; exit 2; }
 elif [ "${1:-}" != staging ]; then

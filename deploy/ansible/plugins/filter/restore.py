@@ -29,9 +29,9 @@ def absent_problems(pairs: Pairs) -> Iterator[str]:
 
 def is_placed(pairs: Pairs, record: Record, request: Json) -> bool:
     """Reports whether an interrupted run with this request has given all voters their data."""
-    cluster_id = record.get("id")
+    cluster_id, begun = record.get("id"), record.get("restore", {})
     has_all_data = all(host["has_data"] and host["cluster_id"] in ("", cluster_id) for m, host in pairs if not m["observer"])
-    return has_all_data and record.get("restore") == {"request": request, "id": cluster_id}
+    return has_all_data and (begun.get("request"), begun.get("id")) == (request, cluster_id)
 
 
 def replaced_data(pairs: Pairs, record: Record) -> list[str]:

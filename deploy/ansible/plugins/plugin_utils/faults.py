@@ -9,7 +9,6 @@ from .facts import Json, Member
 PARTITION_SECONDS = 30  # after the last renewal
 TABLE = "table inet quorumkv_drill"
 NO_TABLE = f"{TABLE}\ndelete {TABLE}\n"  # also succeeds if the table does not exist
-NFT = 'PATH="$PATH:/usr/sbin:/sbin" nft'
 
 
 class Fault(NamedTuple):
@@ -18,11 +17,15 @@ class Fault(NamedTuple):
     needs_renewal: bool
 
 
-# For each drill, a command that succeeds if the host can take its fault, and the remedy if not.
+def load(ruleset: str) -> str:
+    return f'printf %s {shlex.quote(ruleset)} | PATH="$PATH:/usr/sbin:/sbin" nft -f -'
+
+
+# For each drill, a command that succeeds if the host can take its fault, and the remedy if not. An interrupted drill may have left its table.
 PREREQUISITES = {
     "failover": ("systemctl show --property Restart quorumkv | grep -qxE 'Restart=(on-failure|on-abnormal|always)'",
                  "systemd would not restart a killed member on this host. Remove the unit's override of Restart."),
-    "split-brain": (f"{NFT} list tables", "The drill split-brain needs nft. Install the package nftables on this host."),
+    "split-brain": (load(NO_TABLE), "The drill split-brain needs nft. Install the package nftables on this host."),
 }
 
 CRASH = Fault("systemctl kill --signal=KILL quorumkv", "systemctl start --no-block quorumkv", needs_renewal=False)
@@ -41,8 +44,4 @@ def partition(own: Member, others: list[Member], names: dict[str, Json]) -> Faul
             for hook, side in ("input", "saddr"), ("output", "daddr"):
                 rules += (f"chain {family}_{hook} {{ type filter hook {hook} priority 0; "
                           f"{family} {side} @{family}_peers tcp dport {{ {ports} }} drop; }}\n")
-
-    def load(ruleset: str) -> str:
-        return f"printf %s {shlex.quote(ruleset)} | {NFT} -f -"
-
     return Fault(load(f"{NO_TABLE}{TABLE} {{\n{rules}}}\n"), load(NO_TABLE), needs_renewal=True)

@@ -94,6 +94,9 @@ scenario_rewind() {
 
 	# A restore whose backup host has failed is not finished either.
 	with "$command" deploy_fails 'not current' -e '{quorumkv_timeout: 15, quorumkv_backup_environment: {BACKUP_TO: /usr/backup}}'
+	admin 'mv ~/backup.db ~/first.db; quorumctl snapshot save ~/backup.db' >/dev/null 2>&1
+	with "${command% -e *}" refused 'was not confirmed' # another snapshot under the same name is a new restore
+	user 'mv first.db backup.db'
 	with "$command" undisturbed deploy
 	said 'An earlier run has restored'
 	eventually user '! compgen -G ".ansible/tmp/*/restore"'
@@ -130,17 +133,29 @@ scenario_bucket() {
 
 scenario_etcd() {
 	begin 3
-	local steps=migrate-from-etcd.md#migrate-with-ansible etcdctl='etcdctl --endpoints other:2379' before
+	local steps=migrate-from-etcd.md#migrate-with-ansible etcdctl='etcdctl --endpoints other:2379' before restore since writer
 	bare_hosts other
 	cp "$(go run -C test ./internal/programs etcd)" "$work/other/root/usr/bin/etcd"
 	cp "$(go run -C test ./internal/programs etcdctl)" "$work/workstation/root/usr/bin/etcdctl"
 	on other 'systemd-run --quiet --unit etcd --property Type=notify etcd --data-dir /root/etcd --listen-client-urls http://0.0.0.0:2379 \
 		--advertise-client-urls http://other:2379'
-	user "$etcdctl put leased yes --lease \$($etcdctl lease grant 3600 | cut -d ' ' -f 2)
-		for n in {1..50}; do $etcdctl put key/\$n \$RANDOM; done" >/dev/null
+	user "$etcdctl put leased yes --lease \$($etcdctl lease grant 3600 | cut -d ' ' -f 2); touch writing" >/dev/null
+	restore=$(page $steps cluster.restore | sed s/ETCD:/other:/)
+	since=$(page $steps 'snapshot since' | sed s/ETCD:/other:/)
+
+	# One client was not stopped. Step 3 reveals its writes, and the repeated step 2 copies them.
+	user "while [ -e writing ]; do $etcdctl put key/\$((++n)) \$RANDOM >/dev/null; echo key/\$n; sleep 0.3; done" >"$work/acknowledged" &
+	writer=$!
+	await_writes
+	with "$restore" deploy
+	user 'rm writing'
+	wait $writer
+	fails_with key/ admin "$since"
+	with "$restore" deploy -e quorumkv_confirm=production
+	admin "$since" >/dev/null
+	expect "$(LC_ALL=C sort "$work/acknowledged")" "$(admin 'quorumctl get --prefix key/ --keys-only' | grep .)"
+	echo "  $(wc -l <"$work/acknowledged") writes to etcd, none lost"
 	before=$(user "$etcdctl get --prefix '' -w json" | jq .kvs)
-	with "$(page $steps cluster.restore | sed s/ETCD:/other:/)" deploy
-	admin "$(page $steps 'snapshot since' | sed s/ETCD:/other:/)" >/dev/null
 	expect "$before" "$(admin "quorumctl get --prefix '' -w json" | jq .kvs)"
 	is_complete
 	observed changes_nothing

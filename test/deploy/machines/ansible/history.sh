@@ -212,3 +212,21 @@ scenario_rotate() {
 	user "rm -r new $state; mv older $state"
 	refused_early 'kv1 trusts another CA'
 }
+
+# The collection of 0.4.0 sets up its example inventory, and the current collection takes over with the same files.
+scenario_successor() {
+	local collection=earlier/ansible_collections/quorumkv/cluster
+	begin 3
+	bare_hosts other app1
+	mkdir -p "$work/release" "$home/${collection%/*}"
+	git archive 7115c3f4 deploy/{ansible,haproxy,prometheus} | tar -x -C "$work/release"
+	cp -rL "$work/release/deploy/ansible" "$home/$collection"
+	cp "$home/$collection/inventory.example.yml" "$home/inventory.yml"
+	with "ANSIBLE_COLLECTIONS_PATH=earlier $deploy_command" deploy
+	never_said 'Take the lock'
+	observed undisturbed deploy
+	said 'Send a request through the proxy'
+	is_complete
+	changes_nothing
+	rm -r "$work/release" "$home/earlier"
+}

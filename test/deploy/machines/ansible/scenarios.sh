@@ -211,7 +211,7 @@ scenario_faults() {
 	expect 'passed passed' "$(user 'ls drill-{failover,split-brain}-*/report.html >/dev/null; jq -r .verdict drill-*/report.json | xargs')"
 	with "$(tail -n 1 <<<"$commands")" deploy_fails ABORTED -e quorumkv_drill_options=--max-write-gap=200ms
 	never_said 'does not expire'
-	for name in "${members[@]}"; do expect "" "$(on "$name" 'nft list tables')"; done
+	has_no_table
 
 	for name in failover split-brain; do
 		eventually status_is true 'all(.members[]; .keepsUp)'
@@ -225,6 +225,13 @@ scenario_faults() {
 		eventually fails_with '' has_fault
 		is_complete
 	done
+	with "$(tail -n 1 <<<"$commands")" deploy -e quorumkv_drill_options=--rounds=1
+	has_no_table
+}
+
+has_no_table() {
+	local name
+	for name in "${members[@]}"; do expect "" "$(on "$name" 'nft list tables')"; done
 }
 
 # has_fault reports whether a member is down or cut off.

@@ -14,15 +14,22 @@
     fail_msg: "{{ quorumkv_plan.problems + ['Nothing was changed.'] }}"
   run_once: true
 
+- name: Identify a snapshot file
+  quorumkv.cluster.restore_checksum:
+    request: "{{ quorumkv_request }}"
+  delegate_to: "{{ quorumkv_restore_host or inventory_hostname }}"
+  register: quorumkv_source
+  run_once: true
+
 - name: Continue an interrupted restore
   ansible.builtin.debug:
     msg: An earlier run has restored this source, so the members keep their data. To restore it again, first run the playbook deploy.
-  when: quorumkv_plan.placed
+  when: quorumkv_keeps_restored
   run_once: true
 
 - name: Keep the restored data
   ansible.builtin.meta: end_play
-  when: quorumkv_plan.placed
+  when: quorumkv_keeps_restored
 
 - name: Protect the hosts from an older copy of the workstation's files
   ansible.builtin.import_tasks: newer_state.yml

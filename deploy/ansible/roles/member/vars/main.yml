@@ -46,4 +46,5 @@ quorumkv_request:
   time: "{{ quorumkv_restore_time | string }}"
   options: "{{ quorumkv_restore_options }}"
 quorumkv_restore_record:
-  restore: {request: "{{ quorumkv_request }}", id: "{{ quorumkv_restored.cluster_id }}"}
+  restore: {request: "{{ quorumkv_request }}", checksum: "{{ quorumkv_source.checksum }}", id: "{{ quorumkv_restored.cluster_id }}"}
+quorumkv_keeps_restored: "{{ quorumkv_plan.placed and quorumkv_source.checksum in ['', quorumkv_plan.record.restore.checksum] }}"
