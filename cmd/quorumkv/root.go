@@ -31,7 +31,7 @@ with an error that says what to do instead.
 
 Under the name etcd, for example through a symbolic link, a new data directory keeps its files below member/, as etcd does.
 
-Exit status: 0 after SIGINT or SIGTERM, 2 if the configuration is invalid, 1 after any other failure.
+Exit status: 0 after SIGINT or SIGTERM, 2 if the configuration is invalid or the process has crashed, 1 after any other failure.
 With --dry-run, 0 means that nothing was found that would prevent the start.`,
 		Example: `  # Start a single member with its data in the current directory
   quorumkv
