@@ -35,6 +35,22 @@
 //  3. Read the field where it is needed. A service has it in api.cfg, and open.go configures the node and the transport.
 //  4. Run make docs.
 //
-// A new health finding about one member is a line in Checker.OwnProblems (package health), which Status and the web UI show. A finding
-// of `quorumctl doctor`, which may compare members, is a rule in package diagnosis, and gets its measurements from vitals.go.
+// Other additions go to these places:
+//
+//   - A gRPC method: the file of its service, and a row in rules.go. A KV method also needs a line in kvservice.go. A new service is
+//     registered in grpc.go.
+//   - An HTTP endpoint: http.go, and a row in rules.go.
+//   - A metric: package metrics.
+//   - A limit that rejects or disconnects clients: a guard in package guards, whose comment lists the steps.
+//   - A limit on writes: member.Propose in node.go checks limits before the proposal, against this member's possibly stale view. An exact
+//     limit belongs in storage/apply, and may depend only on replicated state.
+//   - A field in a member's status: Account in transport/peerpb/peer.proto, followed by make generate. account.go fills it, package
+//     clusterstatus copies it into internal/wire/uiapi, and cmd/quorumctl/top/picture.go reads it for quorumctl.
+//   - A health finding about one member: a line in Checker.OwnProblems (package health), which Status and the web UI show. A finding of
+//     `quorumctl doctor`, which may compare members, is a rule in package diagnosis.
+//
+// # Stopping
+//
+// A stop transfers leadership, closes the client ports, ends open-ended calls, and waits for the others (drain.go). The metrics port
+// closes last.
 package server

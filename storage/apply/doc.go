@@ -15,6 +15,17 @@
 //
 // A Machine belongs to one goroutine, the apply lane. A [View] is immutable and may be read from any.
 //
+// # Adding state and commands
+//
+// New replicated state is an implementation of [part], whose comment lists the steps.
+//
+// A command that etcd has in InternalRaftRequest needs a case in Machine.execute, and its required permissions in demandOf (caller.go). If
+// earlier builds do not know the command, [LevelOf] returns the level that it needs.
+//
+// A command that etcd does not have needs a kind in own.go and a case in Machine.executeOwn, and the server proposes it with
+// member.ProposeOwn. [LevelOf] must return a new level for it ([MaxLevel]), because a kind of level 0 is treated as a corruption check.
+// demandOf does not apply: the command checks permissions itself, as admits does in change.go.
+//
 // # The entry
 //
 // One normal raft entry carries a batch of commands. An empty entry (a leader's first) only moves the index. All

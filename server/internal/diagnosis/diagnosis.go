@@ -3,6 +3,11 @@
 //
 // A rule must stay silent on a healthy cluster, however busy. So rules use medians and amounts of work, never the latency of requests.
 // docs/doctor.md lists the thresholds.
+//
+// A new finding needs a function in rules, a link in manual, and its name in docs/doctor.md. A new measurement goes into Vitals in peer.proto,
+// which server/vitals.go fills. A finding that compares several endpoints belongs in internal/judge, with a situation in test/faults/canstop.
+//
+// A new condition for failure tolerance goes into unfit or link. Only package tolerance draws conclusions from them.
 package diagnosis
 
 import (
