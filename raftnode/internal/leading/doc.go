@@ -21,4 +21,33 @@
 //     A transfer first prefers the voters that keep up. An unfit voter comes last, but stays eligible.
 //   - Turns. When the leader exits, resigns or is silent for an election timeout, the voters start pre-votes in the order of their rank.
 //     raft's clock is held for the first round, and its random timeout remains the fallback. A voter ignores pre-votes while it saves a vote.
+//
+// # Waits and backoff
+//
+// The times are for an election timeout of 1 s. Evidence can mislead, and a leader whose entries get lost has none, so repeated attempts
+// lengthen the waits. An attempt is a handover or resignation of that member within ten minutes, or every second resignation of any member,
+// whichever are more. A leader that steps down without a quorum counts as having resigned. After a resignation, the members that have recently
+// resigned campaign last.
+//
+// Each attempt doubles the wait before the member's next handover, up to 32 election timeouts. The wait before a resignation does not depend
+// on automatic placement, but on what the leader waits for:
+//
+//   - Idle followers that do not acknowledge its entries: 2 s, plus 1 s for each 32 KiB of those entries, at most 7 s. Each attempt doubles
+//     the wait, up to 32 times.
+//   - Its own disk, or a slow or silent voter: 4 s. If the fault begins within 4 s of its election, it waits 8, 16 and 32 s from the fourth
+//     attempt on.
+//   - Followers that need its snapshot and receive nothing: 30 s more, because one chunk may take that long on a narrow link. The backoff is
+//     the same as for idle followers.
+//
+// The leader waits up to 4 s longer if the others would need a voter that has only just fallen silent, and may be down.
+//
+// A leader that commits, but so slowly that leases are in danger, waits only a fifth of placement's period. It then resigns in favour of a much
+// faster voter, and redirects its clients for 7 s. A successor that is congested too keeps leading for two minutes.
+//
+// # Limits of a handover
+//
+//   - A stalled leader that hears too few voters resigns a few seconds later instead.
+//   - A leader also hands over if it needs a nearly full follower, and the other voters may not. This repeats if no leader's entries reach them.
+//   - A voter that has gone down within the last 4 s can cause one needless handover.
+//   - Comparing a hung disk needs one write after the hang began.
 package leading

@@ -8,4 +8,25 @@
 //     that moves; see docs/decisions/0021-redirecting-clients.md.
 //
 // docs/failover.md shows the table to operators. Change both together.
+//
+// Maintenance calls, such as Status, wait only while a member replays its WAL. Before the first catch-up, a call that requires a leader is
+// redirected instead of failing. A member that stops accepts new connections, also for probes, only on its metrics port.
+//
+// If a client's keep-alive stream has failed twice on the member, that client's redirects take up to 0.7 s, until the stream has reopened
+// elsewhere (reopening.go).
+//
+// # Watch streams that stay
+//
+// A watch stream moves only if all its watches can resume exactly. It stays in these cases:
+//
+//   - A watch has been idle since the compact revision. If all watches have asked for progress notifications, they are notified first, so
+//     that they can move.
+//   - An event could repeat: a watched key changed at the revision of the last progress notification, or just before the creation of a watch
+//     that has neither a start revision nor an event.
+//   - The stream does not require a leader, and uses a token or is on an isolated member.
+//   - Its client logs in with a password, and the member has not seen that client follow a redirect of a request with a deadline. Only that
+//     shows that the client can log in elsewhere.
+//   - The member has just started, resumed or recovered.
+//
+// A compaction waits up to 5 s for a member that has just become unreachable or moved watches. It can overtake a move that takes longer.
 package failover
