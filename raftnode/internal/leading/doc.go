@@ -50,4 +50,21 @@
 //   - A leader also hands over if it needs a nearly full follower, and the other voters may not. This repeats if no leader's entries reach them.
 //   - A voter that has gone down within the last 4 s can cause one needless handover.
 //   - Comparing a hung disk needs one write after the hang began.
+//
+// # Exceptions to guarantee L1
+//
+// The bound of L1 (docs/guarantees.md) holds after restarts, elections and manual transfers, and without automatic placement, apart from L3's
+// exception. A slow sync or apply makes a member unhealthy for up to 7 s after its end, or for as long as it took, if that is longer. The bound
+// is longer in these cases:
+//
+//   - After two attempts within ten minutes, a leader waits up to 32 times as long if its messages get lost, if the cluster lacks space, or if
+//     the fault begins with its term.
+//   - The wait of up to 7 s for large entries that get lost exceeds the bound after one earlier attempt, beside a flapping link, or if the
+//     successor has the same fault.
+//   - A member of the quorum that is behind has to catch up first, and waits 30 s for a snapshot that does not arrive.
+//   - A leader whose replication or applies advance, however slowly and for whichever clients, is replaced only by a handover or by placement.
+//     So is a leader that has an up-to-date quorum while no member tries to send it a put.
+//   - A new leader that finds a NOSPACE alarm waits 7 s for voters that its entries do not reach, and then hands over.
+//   - While its pings get no response, a leader does not learn that a voter which it cannot hear has returned. It may also resign needlessly
+//     for a voter that has gone down.
 package leading
