@@ -22,7 +22,7 @@ import (
 
 // A commit of bbolt grows the file and syncs that, writes its pages and syncs them, writes the meta page and syncs it.
 // The tests below record those writes and put together what a power cut leaves before each sync: any subset of the
-// sectors written since the last one, any size on the way.
+// sectors written since the last one, any size on the way. Torn sectors are tested only for the meta page.
 
 const sectorSize = 512
 

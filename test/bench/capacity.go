@@ -21,6 +21,12 @@ import (
 
 // The capacity test runs the operations of a cluster's life on a large store, under the request rates of 5,000 Kubernetes nodes. It fails on
 // any election, failed write or wrong result, and prints the figures for sizing.
+//
+// "make capacity SIZE=30 MEMBERS=3" needs an idle machine. It starts one member fewer than MEMBERS, and stores SIZE GB of compressible values
+// of 10 to 100 KB. Half of them are history, which is interleaved with the live values. The load has no periodic compaction, and crashes and
+// real networks are not covered. With -traces, the test also keeps execution traces.
+//
+// The data is stored below TMPDIR, and needs 0.6 times SIZE plus 1 GiB for each member. The test aborts before less than 2 GiB remain free.
 
 // capacityPlan is the size of a capacity test.
 type capacityPlan struct {

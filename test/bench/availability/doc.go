@@ -1,6 +1,9 @@
 // Package availability measures what a stock etcd client experiences while a cluster of QuorumKV or etcd has a fault. Run it with
 // "make availability". It needs root, Linux 5.19, TUN and loop devices, util-linux, e2fsprogs, haproxy and python3-etcd3.
-// docs/internals/testing.md#availability describes the load.
+//
+// One clientv3 with all endpoints and default settings sends 25 puts and 25 linearizable gets a second, each with a deadline of 5 s. Each
+// member starts with a plain watch, a require-leader watch and the keep-alives of three leases of 10 s. The data is on a tmpfs, and a sync
+// takes 2 ms. The times are meaningful only on an otherwise idle machine, where the scenario "none" has a median put below 10 ms.
 //
 // scenarios_test.go lists the scenarios, whose steps inject the faults of package testbed into the cluster of system_test.go. load_test.go
 // and streams_test.go are the client, and record a history. history_test.go measures that history, safety_test.go checks it, and
@@ -8,6 +11,8 @@
 //
 // A run fails if a result is wrong, if a cluster does not recover, or if QuorumKV misses its scenario's expectation, such as no bad request
 // in the second half of the fault and no lost lease; see expectations_test.go. With MIXED or a shorter DURATION, a miss is only printed.
+//
+// The tests do not cover real disks, or clients other than Go and Python.
 //
 // # Options
 //
@@ -43,7 +48,8 @@
 //
 // The suite never-worse takes the clients of clients_test.go, all at once, through each event of events_test.go. It counts their failed
 // requests, lost leases and ended watches, and the clients that never recover. cells_test.go defines when a count is worse than etcd's.
-// docs/compatibility.md lists the cells that may be worse, and exceptions_test.go reads that list.
+// docs/compatibility.md lists the cells that may be worse, and exceptions_test.go reads that list. To add a kind of client or an event,
+// extend clientKinds or clusterEvents.
 //
 //	QUORUMKV_SEED_BASE=$RANDOM make suite NAME=never-worse EVENTS='isolated-*' LOGS=/tmp/logs
 //

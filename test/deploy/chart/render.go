@@ -1,4 +1,6 @@
 // Package chart renders the Helm chart in deploy/chart with Helm's own engine. The manifests in deploy/kubernetes are made from it.
+//
+// The tests do not cover kubelets or DNS servers.
 package chart
 
 import (

@@ -1,4 +1,6 @@
 // Package monitoring reads the files of deploy/prometheus and deploy/grafana, for tests.
+//
+// The tests do not cover rendering in Grafana.
 package monitoring
 
 import (

@@ -3,4 +3,6 @@
 //
 //	make suite NAME=patroni                  # needs root, and the packages patroni, python3-etcd and postgresql
 //	make suite NAME=patroni COMMIT=f55bf04e  # fails: 0.3.0 serves old data after a restart
+//
+// The tests do not cover authentication, or faults of PostgreSQL's hosts.
 package patroni

@@ -2,4 +2,6 @@
 // compete for a lock with create-if-absent transactions. Only one may win, and every member must report that winner.
 //
 // The tests use the fault injection of the drills, so they do not need root. Unequal election timeouts determine which member campaigns.
+//
+// The tests do not cover leases that expire.
 package consensus

@@ -7,4 +7,6 @@
 //   - What cannot be drilled is refused, and whatever ends a drill, its faults end as well: refuse_test.go, end_test.go.
 //
 // Package containers repeats a drill on members in containers, and package external tests drills with real faults.
+//
+// The tests do not cover multiple machines, or one-way partitions in Docker.
 package drills

@@ -12,4 +12,6 @@
 // within their reach.
 //
 // The folder own is a module that has the versions which etcd's tests ask for.
+//
+// etcd's in-process tests are not run.
 package etcdtests

@@ -13,4 +13,5 @@
 //	go test -count=1 -timeout 0 -parallel 4 ./e2e/skewed -seeds=1000..1499
 //
 // A seed determines the requests, but not the order of those from concurrent clients. Package differential checks the responses.
+// The tests do not cover enabled authentication.
 package skewed

@@ -7,4 +7,6 @@
 //	make suite NAME=states                  # needs haproxy and python3-etcd3
 //	make suite NAME=states COMMIT=7115c3f4  # fails: 0.4.0 takes clients while it catches up
 //	make suite NAME=states COMMIT=f55bf04e  # fails: 0.3.0 serves old data after a restart, and cuts off a snapshot when it stops
+//
+// The tests do not cover error texts, or a snapshot for a member that has served.
 package states

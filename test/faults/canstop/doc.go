@@ -1,5 +1,7 @@
 // Package canstop tests what quorumctl says about a cluster's health. It needs root, for package testbed.
 //
+// The tests do not cover intermittent faults.
+//
 // # The answers of --can-stop
 //
 // TestCanStop acts on the answer. A seed chooses three or five members, up to three lasting faults of links and disks, sometimes an earlier outage, and a member or zone.

@@ -16,6 +16,8 @@
 // choice_test.go turns a seed into conditions, and sizes_test.go scales the workload to them. system_test.go sets up a cluster on the
 // testbed. The steps are in clients_test.go and maintenance_test.go, and verdict_test.go compares their results.
 //
+// The tests do not cover speed, short outages, or faults under heavy load.
+//
 // # Conditions
 //
 //   - 1, 3 or 5 members.

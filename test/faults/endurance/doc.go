@@ -14,6 +14,8 @@
 //   - The heap, the goroutines, the file descriptors and the disk use of kv1 level off. No event restarts that member. This check needs a
 //     drawn plan of at least 20 minutes.
 //
+// The tests do not cover slower leaks, passwords, backups in a bucket or the loss of unsynced data.
+//
 // # Options of the suite endurance
 //
 //	DURATION=2h      the length of a drawn plan; one fault lasts 15 minutes, or a third of a shorter run

@@ -6,4 +6,6 @@
 //   - The other tests have volumes without any free space, members that an earlier release has blocked, and copies of a running backup.
 //
 // RUN selects cells of a table, for example RUN=TestProcedures/overlay/mount/tar/force.
+//
+// The tests do not cover ZFS, compression or network file systems.
 package fulldisk

@@ -14,5 +14,9 @@
 // In the cases crash-loop-NAME, an earlier release runs out of memory at every start, and this build must open its
 // directory with every acknowledged write.
 //
-// The test creates its cgroups below its own, and removes them afterwards. docs/internals/testing.md#memory-limit-test says what that requires.
+// Each member runs in a cgroup with a limit of 512 MiB, no swap and no GOMEMLIMIT. The test creates these cgroups below its own, and removes
+// them afterwards. With cgroup v1, it needs write access to its own memory cgroup. With cgroup v2, it must be alone in a delegated cgroup, as
+// must the suites conditions and random-faults:
+//
+//	make suite NAME=memory-limit CASE=watch-prev-kv CGROUP_EXEC='systemd-run --user --scope -p Delegate=yes'
 package memorylimit

@@ -16,5 +16,5 @@
 // "make suite NAME=power-loss-quick" runs each scenario on one random file system, with few cuts, and omits what needs further builds.
 //
 // A seed determines the sample and the torn writes, but not the timing of the recording. A file system's journal can hide a missing sync
-// of a directory, which only the simulator finds.
+// of a directory, which only the simulator finds. Real disks are not tested.
 package powerloss

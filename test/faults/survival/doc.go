@@ -10,4 +10,6 @@
 //
 // Package testbed describes plans and the other options. The test needs root. clientv3 3.4 is not a valid Go module, so it comes from the
 // package golang-etcd-server-dev, which has 3.4.23 in Debian 12.
+//
+// The tests do not cover the delay of watches, TLS or proxies.
 package survival

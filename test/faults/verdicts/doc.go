@@ -17,4 +17,6 @@
 // drill must not pass, and one without a failure must. The suite drill-memory measures a member that runs a long drill for the web UI.
 //
 // Package testbed describes the other options. The test needs root and HAProxy.
+//
+// The tests do not cover failures that begin after the last request.
 package verdicts

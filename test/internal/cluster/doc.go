@@ -23,4 +23,13 @@
 //
 // Goroutines: one launcher per test binary, and for each process one that reads its output and one that waits for it.
 // The last two end with the process.
+//
+// # Environment variables
+//
+//	QUORUMKV_TEST_SERVER=etcd    runs the end-to-end tests against etcd, where they must also pass
+//	QUORUMKV_BIN, QUORUMCTL_BIN  the binaries to test; by default those in bin
+//	QUORUMKV_TEST_LOG_LINES      the number of lines that a failed test prints from each server log; default 60
+//
+// ETCD_BIN, ETCDCTL_BIN, ETCDUTL_BIN, S3SERVER_BIN, KUBE_APISERVER_BIN, KUBECTL_BIN and KUBEADM_BIN name external programs. By default these
+// are built with their own dependency versions, into the user's cache directory.
 package cluster

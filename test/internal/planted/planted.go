@@ -22,6 +22,7 @@
 // The detector is one of the following:
 //
 //	sim [SEED]              A seed of the simulator fails. SEED is tried first, which saves minutes if few seeds find the bug.
+//	                        If a change of timing makes SEED pass, the search continues from seed 1.
 //	test PACKAGE PATTERN    The tests that "go test -run PATTERN" selects in the directory PACKAGE fail.
 //	drill NAME FLAG...      The drill reports that a guarantee in one of the bug's "violates" lines is violated. It must name the
 //	                        operations that prove the violation, unless the bug has the line "operations: none".

@@ -5,7 +5,7 @@
 // that each function executed, and the number of bytes that the process allocated. Time is never measured.
 //
 // The test does not cover followers or the HTTP endpoints. It does not count work inside bbolt, gRPC or the Go runtime, such as copying
-// memory, and it does not know which goroutine did the work.
+// memory, and it does not know which goroutine did the work. A bound on growth says nothing about constant factors.
 //
 // # Bounds
 //

@@ -6,12 +6,14 @@
 // happens is an event in one queue ordered by (time, sequence), so a seed replays bit for bit; a trace hash proves it.
 //
 // Most clusters start empty, the others from what a restore, a migration from etcd or a recovery has made (origin.go).
+// That is a quarter of the seeds. About two fifths of the seeds begin with staged failovers (failover.go).
 //
 // A run has three phases, as in TigerBeetle's simulator. First, any fault can occur. Then the faults of a majority end, and that
 // majority must make progress. Finally all faults end, and the members must converge. Trials follow: one fault at a time, with which the
 // cluster must cope in bounded time. The kinds of faults are listed in fault.go, the checks in check.go.
 //
 // What is simulated is not verified here: grpc, TLS, the kernel, bbolt's own crash safety (a commit is one step).
+// A takeover from etcd ends before Raft starts, so internal/takeover has a simulation of its own, TestAgreementSimulation.
 //
 // # Checks of the guarantees
 //

@@ -1,5 +1,8 @@
 // Command steps runs the suites or gates that its arguments name, or else lists the suites of table.go. The Makefile calls it, and sets the
 // environment of the go command. docs/releasing.md describes the arguments release and results.
+//
+// The suites run one at a time. Only suites that do not read the clock, such as the simulator and the static checks, run beside them at the
+// lowest priority.
 package main
 
 import (

@@ -24,7 +24,7 @@ var prerequisites = map[string]prerequisite{
 	"namespaces":      {"command -v unshare && command -v mkfs.ext4", "util-linux e2fsprogs", "unshare --net --mount true && [ -w /dev/net/tun ]"},
 	"user-namespaces": {"command -v unshare", "util-linux", "unshare --user --map-root-user --net --pid --fork true"},
 	// A container has its own cgroup at the mount point. With cgroup v2, CGROUP_EXEC must start the test alone in a delegated cgroup; see
-	// docs/internals/testing.md.
+	// test/faults/memorylimit/doc.go.
 	"cgroups": {usable: `v1=/sys/fs/cgroup/memory; own=$v1$(sed -n 's/^[0-9]*:memory://p' /proc/self/cgroup)
 		[ -w "$own/cgroup.procs" ] || [ -w $v1/cgroup.procs ] || { [ -n "$CGROUP_EXEC" ] && $CGROUP_EXEC true; }`},
 	"disks": {"command -v mkfs.ext4 && command -v mkfs.xfs && command -v mkfs.btrfs", "e2fsprogs xfsprogs btrfs-progs",
