@@ -9,6 +9,10 @@
 //
 // docs/failover.md shows the table to operators. Change both together.
 //
+// A member that is not ready and has seen no quorum for three election timeouts accepts all clients until it finds a quorum. On those
+// connections, etcd's Go client is redirected, except for RangeStream, and other calls wait until the member is ready. So do reads, writes and
+// watches through the JSON gateway or a proxy, and a member list without any client URL.
+//
 // Maintenance calls, such as Status, wait only while a member replays its WAL. Before the first catch-up, a call that requires a leader is
 // redirected instead of failing. A member that stops accepts new connections, also for probes, only on its metrics port.
 //

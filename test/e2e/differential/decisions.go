@@ -15,6 +15,8 @@ import (
 
 // decision is one row of the table of etcd's quirks, or a defect of etcd that this test met. Those with skip or level are
 // the exceptions; everything that no row excepts has to agree.
+//
+// QuorumKV does not reproduce the defects. It keeps ties of a sort in key order, and in the row "from key" it treats the key as nonexistent.
 type decision struct {
 	row    string // number in the table of quirks, or a name
 	etcd   string // what etcd does

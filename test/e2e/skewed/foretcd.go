@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// ForEtcd returns the history with an empty transaction in place of each one that may crash etcd; see docs/compatibility.md.
+// ForEtcd returns the history with an empty transaction in place of each one that may crash etcd; see test/e2e/differential/decisions.go.
 func (h History) ForEtcd() History {
 	h.bursts = slices.Clone(h.bursts)
 	for i, b := range h.bursts {
