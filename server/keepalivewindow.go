@@ -11,7 +11,8 @@ const (
 	// sharedKeepAlives is how many more all streams of a member may have together. It is half of the default of
 	// [raftnode.Config.MaxLeaseCalls], so that a few busy streams wait and do not make the node reject keep-alives.
 	sharedKeepAlives = 1 << 15
-	// maxUnsentKeepAlives is the number of unsent responses at which a stream is no longer read.
+	// maxUnsentKeepAlives is the number of unsent responses at which a stream is no longer read. Such a stream holds up to 2 MiB of
+	// responses, and 512 KiB of unread requests, which take several times that in gRPC.
 	maxUnsentKeepAlives = 256
 )
 

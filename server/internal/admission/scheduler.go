@@ -6,6 +6,9 @@
 //
 // A read that holds a slot must not wait without a bound for anything that a client controls, or one slow client would stop all expensive
 // reads. It ends, and starts again after the wait.
+//
+// The queue holds 10,000 reads, or 8 for each MiB of memory if that is fewer. Beyond that, the member rejects the newest read of the client
+// with the most queued work.
 package admission
 
 import (

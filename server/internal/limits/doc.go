@@ -29,4 +29,32 @@
 //   - A read holds neither a view of the store nor an admission slot while it waits for memory, so a slow client cannot pin old
 //     revisions or stop other reads.
 //   - Every [ResponseReservation] ends, even if gRPC drops its buffers: with the client's connection, or else when it is garbage collected.
+//
+// # Budgets and costs
+//
+// docs/limits.md has the main budgets. The memory limit follows a change of the cgroup within two seconds, but some budgets keep their sizes
+// until a restart. These budgets and rules apply in addition:
+//
+//   - Unread watch responses of at most 64 KiB have 1/8 of the memory limit. When that is used up, those over 4 KiB use the response budget.
+//   - Puts with ignore_value have 1/16, and so have JSON requests over 64 KiB that are still arriving.
+//   - The concurrency limit rejects the first eight keep-alive streams of each client last.
+//   - Leases that expire together share a Raft entry only up to 1/64 of the memory, at most 16 MiB.
+//   - No budget covers the requests on a watch or keep-alive stream.
+//
+// Requests have these costs:
+//
+//   - A delete needs 280 bytes plus three times the key's length for each key.
+//   - A put with ignore_value needs three times the size of the value that it keeps.
+//   - A transaction needs memory only for the response of the branch that it takes. Its writes must fit in both branches.
+//   - A gRPC transaction with over 1,024 compares and operations needs 256 more bytes for each.
+//   - A JSON request needs four times its length, and about 400 bytes for each object.
+//
+// # Unread responses
+//
+// A client loses its connection if it receives nothing for 30 s while others wait for memory. So does a client that leaves some calls unread
+// for 30 s, if a waiting request cannot fit beside them. A connection that receives over 1 KiB/s is first given the time to receive 96 KiB for
+// each of its large responses (stalls.go).
+//
+// A member sees progress only when the client's buffers have room again. A client whose receive buffer or HTTP/2 window has grown must
+// therefore read a quarter of it in 30 s.
 package limits
