@@ -1,4 +1,9 @@
 // Package survey collects the evidence for package judge. It works on etcd too, except for the members' reports.
+//
+// A member that no endpoint with a leader reaches may be cut off, or run as a separate cluster, so it is asked at its advertised client URL.
+// Such an address has 0.9 s to respond, and is no finding if it fails. A loopback address is asked only if the endpoint is on loopback too.
+// The address gets a password, token or certificate only over TLS that the caller's CA verifies. If the endpoint is plain text, the address must
+// instead first show the same cluster ID without them.
 package survey
 
 import (

@@ -2,7 +2,7 @@
 // of the web UI and of `quorumctl top` summarizes them. The rules are pure functions of a [Cluster].
 //
 // A rule must stay silent on a healthy cluster, however busy. So rules use medians and amounts of work, never the latency of requests.
-// docs/doctor.md lists the thresholds.
+// The thresholds are constants beside each rule.
 //
 // A new finding needs a function in rules, a link in manual, and its name in docs/doctor.md. A new measurement goes into Vitals in peer.proto,
 // which server/vitals.go fills. A finding that compares several endpoints belongs in internal/judge, with a situation in test/faults/canstop.
