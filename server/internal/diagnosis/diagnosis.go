@@ -7,6 +7,11 @@
 // A new finding needs a function in rules, a link in manual, and its name in docs/doctor.md. A new measurement goes into Vitals in peer.proto,
 // which server/vitals.go fills. A finding that compares several endpoints belongs in internal/judge, with a situation in test/faults/canstop.
 //
+// For failure tolerance, a voter counts if it is healthy, is at most two election timeouts behind, has disk space, still has its data and WAL
+// directories, and completes a test write to both within 0.75 election timeouts (at least 250 ms). A slower voter delays an election by
+// seconds. A link counts if each member can open a new connection to the other, and a ping of 9 KiB returns. The check can miss a fault of
+// the last 3 s plus four round trips, and a single file that was overwritten or made read-only.
+//
 // A new condition for failure tolerance goes into unfit or link. Only package tolerance draws conclusions from them.
 package diagnosis
 
