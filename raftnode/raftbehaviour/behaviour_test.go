@@ -1,5 +1,37 @@
 // Package raftbehaviour shows what raft does, alone and in memory, where configuration changes and hand-made messages rely on it. When an upgrade of raft fails here,
 // what the comment of that test says has to be thought over. The comments name functions of package raftnode.
+//
+// # What QuorumKV relies on in raft
+//
+// Package raftmsg states what the hand-made messages rely on, and this list has the other dependencies. Files are in raftnode, TestRaft runs the
+// bare library, and a name that ends in .txt is a script in raftnode/testdata. docs/decisions/0014-what-we-rely-on-in-dependencies.md has the
+// steps of an upgrade.
+//
+//   - raft replaces a configuration change by an empty entry while an older change may be unapplied. Code: membership.step,
+//     membership.appliedTo. Test: TestRaft.
+//   - A change counts as applied with its batch, and raft applies a repeated change again. A snapshot's configuration takes effect when
+//     raft accepts the snapshot, before it is installed. Code: reconfigure, Core.batchFor. Test: TestRaft.
+//   - After a restart, a node may campaign with a configuration that is two changes old, unless its commit index is raised. Code:
+//     Core.Start, settledBefore. Test: TestRaft.
+//   - A learner votes when asked. A removed member's vote may still be needed. A leader that applies its own removal steps down without
+//     notifying the other members. Code: membership_*.go, commit_hints.go. Test: TestRaft.
+//   - raft ignores MsgTimeoutNow while a committed configuration change is unapplied, and accepts the message a second time. Code: takeover
+//     in transfer.go. Test: members_new_voter_leads.txt.
+//   - A vote in the Responses of a MsgStorageAppend needs only the hard state to be durable, so it may overtake the entries. Code:
+//     Core.Votes. Test: space_votes.txt.
+//   - With asynchronous storage writes, raft sends MsgVote before the sync, and can win without its own vote. We hold the request until the
+//     MsgStorageAppend that follows it in the same Ready is durable. Code: Core.Ready. Test: vote_durable_term.txt, vote_durable_log.txt.
+//   - raft's commit index can cover entries that replace durable ones, but raft applies only entries that are durable. Code:
+//     Core.Committed. Test: TestFactsDuringTruncation.
+//   - A MsgApp without entries may be delayed, or replaced by a later MsgApp to the same follower. Code: notices.go. Test: notices.txt.
+//   - A new leader holds reads back until it commits in its term, but a single voter does not. Code: newLeader. Test: newleader.txt,
+//     newleader_single.txt.
+//   - ForgetLeader lets a follower vote at once. Campaign starts a pre-vote, and may be repeated. Code: succession.go. Test: gone.txt.
+//   - Propose copies its argument, so we reuse the buffer. Code: propose.go. Test: TestRaftCopiesProposals.
+//   - raft does not validate messages. We reject the malformed ones that would make it panic or treat them as local messages. Code:
+//     transport/check.go. Test: TestCheck, FuzzReceive in server.
+//   - Tests only: raft's only randomness is the election timeout, drawn from crypto/rand.Reader, which tests replace. Code:
+//     test/tools/sim/run.go. Test: TestSameSeedSameTrace.
 package raftbehaviour
 
 import (

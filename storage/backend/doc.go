@@ -71,4 +71,37 @@
 // its cost per commit grows with the file.) So Size, InUse and the length and bytes of a copy differ from run to run, and from
 // replica to replica. No replicated or simulated decision may depend on them. The same holds for [DB.PlanRemoval], except with
 // [Options.IgnoreLayout].
+//
+// # What this package relies on in bbolt
+//
+// bbolt does not promise the following. docs/decisions/0014-what-we-rely-on-in-dependencies.md has the steps of an upgrade.
+//
+//   - The layout of meta, branch and leaf pages and of inline buckets in format version 2, and the rule that picks the current meta page.
+//     Code: internal/boltfile: meta.go, walker.go. Test: TestReadRows, TestPagesThatLeadNowhere.
+//   - bbolt reads and updates a file that we wrote, with 4 KiB pages and at least two children per branch page. etcd's own bbolt must
+//     accept it too, because it is the snapshot format. Code: internal/boltfile/writer.go. Test: TestExport; TestRestore in
+//     test/e2e/differential.
+//   - Which pages a delete rewrites and merges. Code: internal/boltfile/dirty.go. Test: TestPlannedRemovalBoundsTheDirtyPages.
+//   - The layout of the freelist. With NoFreelistSync, bbolt still loads a freelist that it finds, and drops it in its first commit. Code:
+//     internal/boltfile/freelist.go, settle.go, stage.go. Test: TestFreePagesOfStaged, TestPowerCutInRestart.
+//   - Transaction N writes meta page N mod 2. We rewrite the current meta page directly, bypassing bbolt, if it may not be on disk. Code:
+//     settle.go, metapage.go. Test: TestPowerCutAfterRestart, TestPowerCutAfterRot, TestMetaPageFellOutOfMemory.
+//   - A commit that fails before it writes its meta page leaves the committed state intact and the handle usable. Code: DB.Commit,
+//     DB.untouched. Test: TestCommitOnAFullDisk, TestFullDiskAtTheMetaPage.
+//   - A failed write returns the *os.PathError. A failure to grow the file returns only the text file resize error:  and the cause. Code:
+//     refusedForSpace. Test: TestCommitOnAFullDisk, TestFullDiskAtTheGrowth.
+//   - A writable open without a freelist scans the pages in a goroutine of bbolt's, where a panic ends the process. A read-only open does
+//     not scan. Code: survey.go, openReadOnly. Test: TestRottenPagesAreFoundFirst, TestStageSurvivesRottenPages.
+//   - bbolt reports other corrupt pages by a panic on the caller's goroutine, in a function below go.etcd.io/bbolt. Code: guard.go. Test:
+//     TestPanicsOfBolt.
+//   - Begin keeps its locks if it panics, and Commit and Close may wait for readers. Code: gate.go. Test: TestUnreadableMetaPage,
+//     TestReadersOfALostHandle.
+//   - Tx.WriteTo writes two new meta pages, and then all other pages at their original offsets. Code: Pin.ReadAt. Test:
+//     TestCopyOfAChangingState.
+//   - DB.Info().Data is the address of the memory map, and keys point into it. Only read-ahead and eviction from the page cache depend on
+//     this. Code: scan.go, ahead_linux.go. Test: TestReadInBlocks.
+//   - DB.NoSync and DB.NoGrowSync can be changed between transactions, and DB.Close does not read the file. Code: defragment.go. Test:
+//     TestCrashImagesOfTheSwitch, TestReadersKeepTheOriginal.
+//   - Tests only: the unexported fields DB.ops.writeAt and DB.file, and the points at which a commit syncs. Code: crash_test.go,
+//     nospace_test.go. These tests panic if a field is gone, and no test covers the sync points.
 package backend
