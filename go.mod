@@ -2,6 +2,9 @@ module github.com/quorumkv/quorumkv
 
 go 1.26.0
 
+// docs/decisions/0004-dependencies.md gives the reasons for the libraries in the programs. Only tests use datadriven (scripts with expected
+// output), go-cmp (readable diffs) and goleak (goroutine leaks).
+
 require (
 	filippo.io/age v1.3.2
 	github.com/anishathalye/porcupine v1.3.1

@@ -1,4 +1,6 @@
 // The tools that make packages. They are no part of QuorumKV, so they have a module of their own.
+//
+// nfpm builds both package formats from one file, cyclonedx-gomod writes the SBOM, and go-containerregistry makes the image reproducible.
 module github.com/quorumkv/quorumkv/deploy/package
 
 go 1.26.4

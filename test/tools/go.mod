@@ -1,5 +1,8 @@
 // The simulator and the development tools. They have a module of their own, so that programs which embed QuorumKV do not inherit their
 // dependencies, and so that etcd's server in the module "test" does not affect their versions.
+//
+// protocompile is a Go library, so nobody has to install protoc, and this file pins it with its plugins. apidiff is the Go team's definition of
+// an incompatible API change. goldmark parses Markdown with GitHub's extensions, for the link checker.
 module github.com/quorumkv/quorumkv/test/tools
 
 go 1.26.0

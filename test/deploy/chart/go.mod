@@ -2,6 +2,8 @@ module github.com/quorumkv/quorumkv/test/deploy/chart
 
 go 1.26.0
 
+// Helm renders the chart as it does for users, and the Kubernetes types detect misspelled fields.
+
 require (
 	helm.sh/helm/v4 v4.3.3
 	k8s.io/api v0.37.2

@@ -2,6 +2,9 @@ module github.com/quorumkv/quorumkv/test/deploy/kubernetes
 
 go 1.26.0
 
+// The Kubernetes tests build a real cluster from Go modules, without a download of binaries or images. controller-runtime's envtest starts
+// etcd for the tests of most Kubernetes controllers.
+
 replace (
 	github.com/quorumkv/quorumkv => ../../../
 	github.com/quorumkv/quorumkv/test => ../../

@@ -2,6 +2,8 @@ module github.com/quorumkv/quorumkv/test/internal/s3server
 
 go 1.26.0
 
+// versitygw is a real S3 server that verifies signatures, and builds from Go modules.
+
 require github.com/versity/versitygw v1.8.0
 
 require (

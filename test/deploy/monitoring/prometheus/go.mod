@@ -1,4 +1,6 @@
 // Prometheus as a library, and its promtool. Both need more than a hundred other modules, so they have a module of their own.
+//
+// The Grafana SDK provides the schema of dashboards.
 module github.com/quorumkv/quorumkv/test/deploy/monitoring/prometheus
 
 go 1.26.7
