@@ -7,6 +7,8 @@
 //
 // Without pressure, heavy work never pauses. Its share of the time falls linearly as pressure rises, but never below minShare, because the
 // delay may have another cause. Decision 13 has the reasons and the rejected alternatives.
+//
+// Compaction and defragmentation do not pause for the time that they wait for the disk. Instead, they keep each write to about 50 ms.
 package pacing
 
 import (
