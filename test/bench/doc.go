@@ -17,6 +17,9 @@
 // QUORUMKV_BIN selects another build. With -systems quorumkv, etcd is neither built nor started. The report goes to stdout as Markdown, and
 // the progress to stderr. rows.go lists the rows and their targets, and document.go the published tables.
 //
+// "make bench" passes the flags in BENCH, and updates docs/benchmarks.md and the README. BENCH=-resume continues an interrupted run. In a git
+// worktree, name the build with VERSION=NAME. The cloud rows need Linux, and TMPDIR on ext4 or XFS. -profiles records the leader and one follower.
+//
 // # Method
 //
 // docs/benchmarks.md has the general method. These details are in addition:
@@ -55,6 +58,15 @@
 //   - Beside bulk writers and heavy clients, only the small requests count.
 //   - Rows with etcd's tool, and other rows that do not time each request, have no slowest request and no traces.
 //   - put-trickle has no fsync probe. In other rows, the counters of the block device include it.
+//
+// A high oversleep means that the machine has paused, or that its CPUs are overloaded. A slow fsync means that the disk was slow even without
+// the members' limits, and CPU steal that the hypervisor has run other machines. Compare several rounds. If the probes' delays are below a
+// third of the request's latency, and no memory was reclaimed, look for the cause in the members:
+//
+//  1. Run make bench BENCH='-rows bulk -rounds 1 -traces ../traces'.
+//  2. Search the saved logs for "took too long". These lines split a request's time into queue, WAL sync, quorum and apply.
+//  3. Open a trace with "go tool trace", and look for long system calls and garbage collections. The request's position is negative if it
+//     began before the trace.
 //
 // With -traces DIR, QuorumKV's members record consecutive execution traces of 2 s, with a short gap between them. The traces that show the
 // slowest request or the 500 ms before it are saved in DIR/ROW-ROUND/TIME with the server logs. slowest.txt locates the request in each
