@@ -14,7 +14,8 @@ var grayFailure = Scenario{
 	Name: "gray-failure", Title: "Gray failure", Short: "make a member fail partially, and measure a client with all endpoints",
 	Does: "The rounds cycle through three partial failures: the leader exchanges heartbeats but no Raft entries; the leader's messages " +
 		"to one follower are dropped; the leader's WAL syncs take 150 ms longer. An etcd Go client with all endpoints sends requests " +
-		"meanwhile. Its watch and its lease start on the affected member.",
+		"meanwhile. Its watch and its lease start on the affected member. The report gives the time from the start of a fault " +
+		"until the last request that failed or took over 1 s. With --redirect-clients=false on the members, the drill misses its thresholds.",
 	Proves: "A leader that cannot commit is replaced. The client's requests, watch and lease recover while the fault lasts, without " +
 		"any retry by the application.",
 	NotProved: "That clients with one endpoint or in other languages recover, or that a client detects a vanished host, which needs " +

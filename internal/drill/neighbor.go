@@ -30,7 +30,8 @@ var noisyNeighbor = Scenario{
 	Name: "noisy-neighbor", Title: "Noisy neighbor", Short: "run heavy clients alongside the normal load, one at a time",
 	Does: "Each round sends one kind of heavy client to the leader: large lists, a storm of watches that is opened, fired and " +
 		"closed, watchers that resume far behind, a large delete, and the revocation of a large lease. The report compares the " +
-		"latency of the other clients before and during each round.",
+		"latency of the other clients before and during each round. High latency and rejected heavy requests do not fail " +
+		"the drill. It does not start if it would fill the store beyond 80 % of the quota.",
 	Proves: "These heavy clients cause no election, do not make another client lose a lease, and crash no member.",
 	NotProved: "A bound on latency, which is reported but has no threshold: it depends on the machines, and the heavy clients share the " +
 		"drill's process with the clients that measure it.",
