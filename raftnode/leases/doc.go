@@ -20,6 +20,8 @@
 // is never committed. The leader also defers the keep-alives of a lease whose expiry it has proposed itself. A deferred keep-alive still
 // resets the deadline on the leader.
 //
+// An expiry names only the lease ID, so the leader postpones it while unapplied entries revoke that ID and grant it again.
+//
 // A member repeats a keep-alive every half election timeout, and fails it after the request timeout.
 //
 // docs/decisions/0005-lease-deadlines.md argues why this loses no confirmed renewal.
