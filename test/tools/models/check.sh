@@ -69,6 +69,17 @@ breaks() {
 	report "$2"
 }
 
+# The switches introduce these faults:
+#
+#   LEAD_BEFORE_SYNC            A candidate leads before its term is durable
+#   REQUEST_VOTES_BEFORE_SYNC   It counts votes after the sync, but requests them before
+#   HINT_VOLATILE_COMMIT        A hint combines raft's commit index with the durable log
+#   TRUST_HALF_OF_VOTERS        A survey trusts fewer real deadlines than a quorum
+#   NEW_LEADER_KEEPS_DEADLINES  An inherited membership change does not reset the leader's deadlines
+#   LEADER_ASSUMES_DEADLINES    A survey ignores the leader's deadlines after a state rebuild
+#   RAISE_ONLY_AS_LEADER        A deposed leader's read index omits follower-side commits
+#   LEARNER_CONFIRMS_READ       A learner's request confirms its own read
+
 # Sets of members are bit masks: 1 is member 0, 2 is member 1, and 7 is members 0 to 2.
 
 # Any of three voters campaigns, and a follower with a slow disk crashes.
