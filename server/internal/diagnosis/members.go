@@ -11,6 +11,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/cli/hints"
 	"github.com/quorumkv/quorumkv/internal/tolerance"
+	"github.com/quorumkv/quorumkv/transport/peerpb"
 )
 
 // quorum is the availability of the voters, as far as the reporting member can tell.
@@ -80,6 +81,9 @@ func unreachableMembers(c *Cluster) (found []finding) {
 		rule, remedy = "quorum-lost", "If only "+c.Self+"'s side is cut off, the other members may still be serving: check them directly."
 	}
 	next := fmt.Sprintf("Start %s, or check %s network. %s", display.List(located), their, remedy)
+	if c.anyReports(peerpb.Problem_DRILL) {
+		next = fmt.Sprintf("Injected faults may be the cause. %s Otherwise start %s.", endInjectedFaults, display.List(located))
+	}
 	return append([]finding{newFinding(voter && q.spare <= 0, rule, "", problem, next)}, found...)
 }
 

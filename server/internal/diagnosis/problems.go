@@ -18,6 +18,8 @@ const (
 	checkPermissions = "Check the owner, permissions and attributes of the directory, the kernel log, and whether the volume is read-only."
 )
 
+const endInjectedFaults = "A drill removes its faults when it ends. End a cut of a local cluster with `quorumkv cluster heal`."
+
 const noTestWrite = "has not completed a timely test write to the volume of its "
 
 // problemRules has the finding for each kind of problem that a member reports.
@@ -31,7 +33,7 @@ var problemRules = map[peerpb.Problem_Kind]struct {
 	peerpb.Problem_FILES_LOST:        {true, "data-directory", rescueFiles},
 	peerpb.Problem_UNWRITABLE:        {true, "data-directory", checkPermissions},
 	peerpb.Problem_LOW_SPACE:         {false, "disk-low", "Free space on its volume. The cluster rejects puts if it comes to depend on this member."},
-	peerpb.Problem_DRILL:             {false, "drill", "Wait for the drill to end. End a cut of a local cluster with `quorumkv cluster heal`."},
+	peerpb.Problem_DRILL:             {false, "drill", endInjectedFaults},
 	peerpb.Problem_MEMBERSHIP_CHANGE: {true, "membership-change", "Start the members that the change is waiting for."},
 	peerpb.Problem_SPLIT_CLUSTER:     {true, "split-cluster", "Compare the cluster IDs with `quorumctl endpoint status --cluster -w fields`."},
 	peerpb.Problem_CORRUPTION:        {true, "corruption", "Follow the repair in the member's server log."},

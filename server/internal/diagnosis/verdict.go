@@ -80,7 +80,7 @@ func Verdict(c *Cluster) uiapi.Health {
 		v.Meaning += c.zoneSummary()
 	}
 	if c.anyReports(peerpb.Problem_DRILL) {
-		v.Meaning += " A drill or a cut has injected faults, which expire automatically."
+		v.Meaning += " A drill or a cut has injected faults, which expire automatically; `quorumkv cluster heal` ends a cut at once."
 	}
 	return v
 }

@@ -61,6 +61,8 @@ func TestVerdict(t *testing.T) {
 		{"alone with a problem", []uiapi.Member{member("n1", leadsWith("a certificate expires"))}, nil, uiapi.Attention, "n1 needs attention", "one voter"},
 		{"in a drill", []uiapi.Member{member("n1", drilled), member("n2", silent), member("n3", silent)}, nil, uiapi.Down, "Quorum lost",
 			"expire automatically"},
+		{"beside a cut", []uiapi.Member{member("n1", drilled), member("n2", leads), member("n3", silent)}, nil, uiapi.Attention, "n3 is unreachable",
+			"n3 is unreachable. Injected faults may be the cause."},
 		{"alarm", []uiapi.Member{member("n1", leads)}, []apply.Alarm{{Member: 1, Type: pb.AlarmType_NOSPACE}}, uiapi.Down,
 			"Out of space", hints.Alarm(pb.AlarmType_NOSPACE)},
 		{"another alarm", []uiapi.Member{member("n1", leads)}, []apply.Alarm{{Member: 1, Type: pb.AlarmType_CORRUPT}},
