@@ -31,13 +31,20 @@ func (f *walFiles) openHardState() (err error) {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("open hard state: %w", err)
+		return withSpaceRemedy(fmt.Errorf("open hard state: %w", err))
 	}
 	f.hard.BootEpoch++
 	if err := ballast.Spend(f.fs, func() error { return f.hardFile.Save(f.hard) }); err != nil {
-		return fmt.Errorf("raise boot epoch to %d: %w", f.hard.BootEpoch, err)
+		return withSpaceRemedy(fmt.Errorf("raise boot epoch to %d: %w", f.hard.BootEpoch, err))
 	}
 	return nil
+}
+
+func withSpaceRemedy(err error) error {
+	if errors.Is(err, env.ErrNoSpace) {
+		return fmt.Errorf("%w\nthe ballast is used up: free a few megabytes on the volume, or move the data directory to a larger one", err)
+	}
+	return err
 }
 
 // openLog opens the WAL for appending. It reads the WAL first if log is nil. On a full disk, the first write waits for space.

@@ -314,7 +314,7 @@ func TestRefusedDeleteIsNotProposed(t *testing.T) {
 	if _, err := m.Propose(ctx, deleting(500)); !errors.Is(err, context.Canceled) {
 		t.Errorf("a delete that fits must be proposed: %v", err)
 	}
-	if held, err := m.deletes.Admit(testContext(t), m.View, deleting(500)); err != nil || held == 0 {
-		t.Errorf("the next delete reserved %d bytes, so the budget was not released: %v", held, err)
+	if a, err := m.deletes.Admit(testContext(t), m.View, deleting(500)); err != nil || a.Held == 0 {
+		t.Errorf("the next delete reserved %d bytes, so the budget was not released: %v", a.Held, err)
 	}
 }

@@ -58,50 +58,56 @@ func NewDeleteLimit(memory int64) *DeleteLimit {
 // grows one slice for all rows of a transaction, and the slice never fits where its smaller copies were.
 func mappableForDelete(dataLimit, live int64) int64 { return max(0, dataLimit-dataLimit/8-live) / 2 }
 
-// Admit waits until a request may be proposed, or refuses it. The caller passes held to Release once the request is applied.
-func (l *DeleteLimit) Admit(ctx context.Context, view func() *apply.View, r *pb.InternalRaftRequest) (held int64, err error) {
+// Admitted is a request that may be proposed.
+type Admitted struct {
+	apply.Deletions
+	Held int64 // bytes of the budget
+}
+
+// Admit waits until a request may be proposed, or refuses it. The caller passes the result to Release once the request is applied.
+func (l *DeleteLimit) Admit(ctx context.Context, view func() *apply.View, r *pb.InternalRaftRequest) (Admitted, error) {
 	v := view()
 	if v == nil {
 		if r.DeleteRange != nil || r.Txn != nil || r.LeaseRevoke != nil || r.Put.GetLease() != 0 {
-			return 0, raftnode.ErrNotReady // its keys cannot be counted
+			return Admitted{}, raftnode.ErrNotReady // its keys cannot be counted
 		}
-		return 0, nil
+		return Admitted{}, nil
 	}
 	if err := l.checkAttach(v, r, r.Put); err != nil {
-		return 0, err
+		return Admitted{}, err
 	}
 	if err := l.checkAttaches(v, r, r.Txn); err != nil {
-		return 0, err
+		return Admitted{}, err
 	}
 	// Keys may be added during the wait, so they are counted again after it.
-	for d := v.Deletions(r); ; d = v.Deletions(r) {
-		want := min(d.Memory(), l.budget)
-		if want <= max(held, smallDeleteBytes) {
-			if err := l.checkDelete(v, r, d); err != nil {
-				l.Release(held)
-				return 0, err
+	for a := (Admitted{Deletions: v.Deletions(r)}); ; a.Deletions = v.Deletions(r) {
+		want := min(a.Memory(), l.budget)
+		if want <= max(a.Held, smallDeleteBytes) {
+			if err := l.checkDelete(v, r, a.Deletions); err != nil {
+				l.Release(a)
+				return Admitted{}, err
 			}
-			return held, nil
+			return a, nil
 		}
-		if held > 0 {
+		if a.Held > 0 {
 			want = l.budget // a range that keeps growing does not wait a third time
 		}
-		l.Release(held)
+		l.Release(a)
 		if err := l.inFlight.Acquire(ctx, want); err != nil {
-			return 0, err
+			return Admitted{}, err
 		}
-		held, v = want, view()
+		a.Held, v = want, view()
 		if v == nil {
-			l.Release(held)
-			return 0, raftnode.ErrNotReady
+			l.Release(a)
+			return Admitted{}, raftnode.ErrNotReady
 		}
 	}
 }
 
 // Release returns what Admit has reserved.
-func (l *DeleteLimit) Release(held int64) {
-	if held > 0 {
-		l.inFlight.Release(held)
+func (l *DeleteLimit) Release(a Admitted) {
+	if a.Held > 0 {
+		l.inFlight.Release(a.Held)
 	}
 }
 

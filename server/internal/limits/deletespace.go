@@ -27,14 +27,10 @@ type DeleteSpace struct {
 	inFlight atomic.Int64 // bounds the tombstones of the admitted deletes that are not applied yet
 }
 
-// Admit refuses a request unless its deletions fit. The caller passes held to Release once the request is applied. A nil DeleteSpace
+// Admit refuses a request unless its deletions d fit. The caller passes held to Release once the request is applied. A nil DeleteSpace
 // admits everything.
-func (s *DeleteSpace) Admit(ctx context.Context, v *apply.View, r *pb.InternalRaftRequest) (held int64, err error) {
-	if s == nil || v == nil {
-		return 0, nil
-	}
-	d := v.Deletions(r)
-	if d.Keys <= 1 || d.Memory() <= smallDeleteBytes {
+func (s *DeleteSpace) Admit(ctx context.Context, v *apply.View, r *pb.InternalRaftRequest, d apply.Deletions) (held int64, err error) {
+	if s == nil || v == nil || d.Keys <= 1 || d.Memory() <= smallDeleteBytes {
 		return 0, nil
 	}
 	// Memory is more than the tombstones take in the file. A row takes less than three times its size.
@@ -49,7 +45,7 @@ func (s *DeleteSpace) Admit(ctx context.Context, v *apply.View, r *pb.InternalRa
 		return need, nil
 	}
 	space, err := s.Measure(ctx)
-	available := max(0, int64(space)-min(others, s.inFlight.Load()-need))
+	available := max(0, usable(int64(space))-min(others, s.inFlight.Load()-need))
 	if err == nil && need > available {
 		err = refuseForSpace(v, r, d, need, available)
 	}
@@ -59,6 +55,10 @@ func (s *DeleteSpace) Admit(ctx context.Context, v *apply.View, r *pb.InternalRa
 	}
 	return need, nil
 }
+
+// usable is the part of the measured space that tombstones may take. A delete that misses its space by a single page blocks every later
+// commit, so the rest is a margin for branch pages, the WAL, the file system's metadata, and members that have a little less space.
+func usable(space int64) int64 { return space - space/4 }
 
 // Release returns what Admit has reserved.
 func (s *DeleteSpace) Release(held int64) {
@@ -76,8 +76,8 @@ func refuseForSpace(v *apply.View, r *pb.InternalRaftRequest, d apply.Deletions,
 		what, remedy = fmt.Sprintf("revocation of lease %016x deletes", r.LeaseRevoke.ID), "first delete its keys in parts"
 	}
 	admitted := max(available, waitingTombstoneBytes-int64(v.UnflushedTombstoneBytes))
-	part := max(1, admitted/2/(need/int64(d.Keys)+1)) // the other half is for the compaction
+	part := max(1, admitted/2/(need/int64(d.Keys)+1)) // a part's tombstones stay until the next part is compacted
 	return guards.Space.Reject(status.Errorf(codes.ResourceExhausted, "etcdserver: %s %d keys, whose tombstones need %d KiB of disk space, "+
-		"and this member has %d KiB: %s of at most %d keys and compact after each part, or free disk space",
+		"and this member can spare %d KiB: %s of at most %d keys and compact after each part, or free disk space",
 		what, d.Keys, need>>10, available>>10, remedy, part))
 }

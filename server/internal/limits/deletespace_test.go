@@ -28,6 +28,9 @@ func TestDeleteSpace(t *testing.T) {
 		Free:    func() (uint64, error) { return free, nil },
 		Measure: func(context.Context) (uint64, error) { measurements++; return measured, nil },
 	}
+	admit := func(v *apply.View, r *pb.InternalRaftRequest) (int64, error) {
+		return s.Admit(t.Context(), v, r, v.Deletions(r))
+	}
 	for name, tc := range map[string]struct {
 		request        *pb.InternalRaftRequest
 		free, measured uint64
@@ -35,15 +38,15 @@ func TestDeleteSpace(t *testing.T) {
 		refusal        string
 	}{
 		"plenty of space":            {all, 1 << 30, 0, 0, ""},
-		"fits exactly":               {all, 0, need, 1, ""},
-		"one byte is missing":        {all, need - 1, need - 1, 1, "delete the keys in parts of at most 499 keys and compact after each part"},
+		"fits with a margin":         {all, 0, need + need/3 + 1, 1, ""},
+		"fits without a margin":      {all, need, need, 1, "delete the keys in parts of at most 374 keys and compact after each part"},
 		"lease":                      {revoking(2), 0, need - 1, 1, "first delete its keys in parts"},
 		"some keys on a full disk":   {deleting(2000, 2100), 0, 0, 0, ""},
 		"no delete on a full disk":   {attaching(1, 0), 0, 0, 0, ""},
 		"many keys on the same disk": {deleting(2000, 2500), 0, 0, 1, "deletes 500 keys"},
 	} {
 		free, measured, measurements = tc.free, tc.measured, 0
-		held, err := s.Admit(t.Context(), v, tc.request)
+		held, err := admit(v, tc.request)
 		s.Release(held)
 		refused := status.Code(err) == codes.ResourceExhausted && strings.Contains(err.Error(), tc.refusal)
 		if refused != (tc.refusal != "") || measurements != tc.measurements || s.inFlight.Load() != 0 {
@@ -51,10 +54,10 @@ func TestDeleteSpace(t *testing.T) {
 		}
 	}
 
-	free, measured = 0, need*3/4
-	held, err := s.Admit(t.Context(), v, deleting(2000, 2500))
+	free, measured = 0, need
+	held, err := admit(v, deleting(2000, 2500))
 	testkit.Must(t, err)
-	if _, err := s.Admit(t.Context(), v, deleting(2500, 3000)); err == nil {
+	if _, err := admit(v, deleting(2500, 3000)); err == nil {
 		t.Error("two concurrent deletes count on the same space")
 	}
 	s.Release(held)
@@ -63,7 +66,7 @@ func TestDeleteSpace(t *testing.T) {
 	users.Enabled, other.Auth = true, &users
 	request := revoking(2)
 	request.Header = &pb.RequestHeader{Username: "ann"}
-	if _, err := s.Admit(t.Context(), &other, request); !errors.Is(err, apply.ErrPermissionDenied) {
+	if _, err := admit(&other, request); !errors.Is(err, apply.ErrPermissionDenied) {
 		t.Errorf("another user's lease: got %v, want %v", err, apply.ErrPermissionDenied)
 	}
 }

@@ -29,6 +29,8 @@ type shape struct {
 	keyBytes, valueBytes int
 	// prefixes are written in turn, so that deleting one of them leaves keys in every page.
 	prefixes []string
+	// shuffled writes the keys in another order than their names, so that deleting a range of them leaves keys in every page.
+	shuffled bool
 	// lease says how the lease of the first prefix ends: "expires" or "revoked". Without it there is no lease.
 	lease string
 }
@@ -40,6 +42,8 @@ func drawShape(name string, rng *rand.Rand) shape {
 	switch name {
 	case "small-keys":
 		s.keyBytes = between(rng, 40, 100)
+	case "shuffled-keys":
+		s.keyBytes, s.prefixes, s.shuffled = between(rng, 200, 600), s.prefixes[:1], true
 	case "large-values":
 		s.keyBytes, s.valueBytes = 20, between(rng, 100_000, 1_400_000)
 	case "lease-expires", "lease-revoked":
@@ -51,7 +55,7 @@ func drawShape(name string, rng *rand.Rand) shape {
 // If a member's data has filled the disk, the manual leads back to accepted writes without more space, whatever the keys look like.
 func TestManualEndsAFullDisk(t *testing.T) {
 	for _, kind := range []string{"ext4", "xfs", "btrfs"} {
-		for _, name := range []string{"small-keys", "long-keys", "largest-deletes", "large-values", "lease-expires", "lease-revoked"} {
+		for _, name := range []string{"small-keys", "long-keys", "shuffled-keys", "largest-deletes", "large-values", "lease-expires", "lease-revoked"} {
 			t.Run(kind+"/"+name, func(t *testing.T) {
 				t.Parallel()
 				m, rng := newMember(t), testkit.Rand(t)
@@ -153,6 +157,9 @@ func (m *member) fill(s shape, rng *rand.Rand) (keys int64) {
 					prefix, lease := s.prefixes[n%int64(len(s.prefixes))], clientv3.NoLease
 					if prefix == s.prefixes[0] && s.lease != "" {
 						lease, attached = m.lease, attached+1
+					}
+					if s.shuffled {
+						n = n * 61_803_399 % 100_000_000 // a permutation, because the factor is coprime to the modulus
 					}
 					key := fmt.Sprintf("%s%-*s", prefix, between(rng, s.keyBytes/2, s.keyBytes), fmt.Sprintf("%08d", n))
 					value := make([]byte, between(rng, s.valueBytes/2, s.valueBytes))

@@ -27,6 +27,7 @@ type operator struct {
 	*member
 	// greedy makes the operator look for the largest delete that the member accepts, instead of taking the size that a rejection names.
 	greedy    bool
+	part      int64 // the size that the last rejection has named, if the operator is not greedy
 	keys      int64 // that must exist
 	compacted int64 // the revision of the last compaction
 }
@@ -85,14 +86,19 @@ func (o *operator) acceptsWrites() bool {
 
 var partAdvice = regexp.MustCompile(`in parts of at most (\d+) keys and compact after each part`)
 
-// deleteInParts first tries to delete all keys at once, as most operators would.
+// deleteInParts first tries to delete all keys at once, as most operators would, and then keeps to the size that a rejection has named.
 func (o *operator) deleteInParts(prefix string) {
 	end := clientv3.GetPrefixRangeEnd(prefix)
 	for parts, left := 0, o.count(prefix, end); left > 0; parts, left = parts+1, o.count(prefix, end) {
 		if parts == 100 {
 			o.t.Fatalf("%d keys are left after %d parts", left, parts)
 		}
-		err := o.deleteAll(prefix, end, left)
+		var err error
+		if o.part == 0 {
+			err = o.deleteAll(prefix, end, left)
+		} else {
+			err = o.delete(prefix, o.keyAfter(prefix, o.part))
+		}
 		for size := left; err != nil; {
 			advice := partAdvice.FindStringSubmatch(err.Error())
 			if advice == nil {
@@ -101,6 +107,7 @@ func (o *operator) deleteInParts(prefix string) {
 			advised, _ := strconv.ParseInt(advice[1], 10, 64)
 			if size = min(size-size/50-1, advised*2+advised/10); !o.greedy {
 				size = min(size, advised)
+				o.part = size
 			}
 			if err = o.delete(prefix, o.keyAfter(prefix, size)); err == nil {
 				o.t.Logf("deleted %d of %d keys", size, left)
