@@ -5,7 +5,7 @@
 #
 # Installs the Ansible collection of "make dist" on a workstation, and runs its playbooks over ssh as a user with sudo. The scenarios are
 # in the directory ansible, and each can run alone. SEED repeats their random choices, and LOGS names a directory
-# for the playbooks' output.
+# for the playbooks' output. ANSIBLE_DEB names a package of ansible-core that the workstation uses instead of this machine's.
 #
 # "hosts" only starts the workstation and up to seven bare hosts, and keeps them until the script is ended. Each instance of the script has
 # its own network, so several can run together.

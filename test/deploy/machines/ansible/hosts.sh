@@ -21,6 +21,10 @@ start_machine() {
 
 start_workstation() {
 	start_machine workstation
+	if [ -n "${ANSIBLE_DEB:-}" ]; then
+		rm -r "$work"/workstation/root/usr/lib/python3/dist-packages/ansible{,_core-*}
+		dpkg-deb --extract "$ANSIBLE_DEB" "$work/workstation/root"
+	fi
 	cp -r dist "$home/"
 	cp "$work/user-key" "$home/.ssh/id_ed25519"
 	echo "* $(cat "$work/host-key.pub")" >"$home/.ssh/known_hosts"
