@@ -59,3 +59,17 @@ class DueCertificates(unittest.TestCase):
             return "client-shop.crt" in "".join(due_lines([entry, {"file": "ca.key"}], 90))
 
         self.assertEqual([True, True, False, False], [files(3), files(-1, "it expired"), files(3, "it is revoked in"), files(91)])
+
+    def test_the_last_record_stands_in_for_a_file_that_was_moved(self):
+        def entry(file, days, *problems):
+            return {"file": file, "name": "shop", "ca_file": "tls/ca.crt", "not_after": str(date.today() + timedelta(days)), "problems": problems}
+
+        def warned(*entries):
+            return [line.split()[1] for line in due_lines(list(entries), 90) if line.startswith("WARNING")]
+
+        due = entry("tls/issued/1.crt", 3)
+        self.assertEqual(["tls/issued/1.crt"], warned(due, entry("tls/issued/0.crt", 2)))
+        self.assertEqual(["tls/client-shop.crt"], warned(due, entry("tls/client-shop.crt", 3)))
+        self.assertEqual([], warned(entry("tls/issued/2.crt", 365), due))
+        self.assertEqual([], warned(entry("tls/client-shop.crt", 365), due))
+        self.assertEqual([], warned(entry("tls/issued/1.crt", 3, "it is revoked in"), entry("tls/issued/0.crt", -1, "it expired")))

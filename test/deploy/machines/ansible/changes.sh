@@ -158,7 +158,8 @@ revoke_without_kv1() {
 	deploy_fails 'kv1 is unreachable. The other hosts have'
 	said 'Postponed steps: kv2: update, kv3: update'
 	said 'WARNING: .*client-expiring.crt is valid only until'
-	never_said 'WARNING: .*client-(alice|root)'
+	said 'WARNING: .*/issued/.* Its name is moved'
+	never_said 'WARNING: .*(client-|name is )(alice|root)'
 	expect "$before" "$(fingerprint kv2 kv3)"
 	on app1 'systemctl --quiet is-active quorumkv-haproxy'
 	eventually fails_with certificate as_client alice kv2
@@ -172,11 +173,14 @@ revoke_without_kv1() {
 
 scenario_down() {
 	cluster 3
-	admin 'for name in alice expiring; do
+	admin 'for name in alice expiring moved; do
 			quorumctl cert client $name
 			openssl x509 -x509toreq -in tls/client-$name.crt -key tls/client-$name.key -copy_extensions copy -out ~/request
 			openssl req -in ~/request -CA tls/ca.crt -CAkey tls/ca.key -config /dev/null -copy_extensions copy -days 3 -out tls/client-$name.crt
 		done
+		# The only trace of a certificate that was moved to its application is the record of the CA.
+		for file in tls/issued/*; do if openssl x509 -in $file -noout -subject | grep -q moved; then mv tls/client-moved.crt $file; fi; done
+		rm tls/client-moved.key
 		cp tls/client-alice.* ~' >/dev/null
 	as_client alice kv2 >/dev/null
 	observed revoke_without_kv1
