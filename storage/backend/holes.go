@@ -11,7 +11,7 @@ import (
 // ErrPagesInUse says that a reader may still need pages that the last commits have freed.
 var ErrPagesInUse = errors.New("a reader still uses free pages")
 
-// ReleaseFreePages returns the blocks of all free pages to the file system by punching holes. Unlike a defragmentation it needs no space,
+// ReleaseFreePages returns the blocks of the free pages to the file system by punching holes. Unlike a defragmentation it needs no space,
 // and the file keeps its size. Like the next commit, it destroys the state before the last commit. Only the owner calls it, between commits.
 func (d *DB) ReleaseFreePages() error {
 	if d.failed != nil {
@@ -39,8 +39,11 @@ func (d *DB) ReleaseFreePages() error {
 	if pages != int64(stats.FreePageN) { // a corrupt page could hide pages that are in use
 		return fmt.Errorf("the file has %d unreachable pages, but %d are free", pages, stats.FreePageN)
 	}
-	pageSize := int64(d.pageSize)
+	pageSize, smallest := int64(d.pageSize), env.SmallestUsefulHole(d.file)
 	for _, run := range free {
+		if run.Pages*pageSize < smallest {
+			continue
+		}
 		if err := env.PunchHole(d.file, run.First*pageSize, run.Pages*pageSize); err != nil {
 			return fmt.Errorf("release free pages: %w", err)
 		}

@@ -74,6 +74,29 @@ func TestManualEndsAFullDisk(t *testing.T) {
 	}
 }
 
+// A state file that the latest release has created on btrfs uses copy-on-write.
+func TestManualEndsAFullDiskWithCopyOnWrite(t *testing.T) {
+	for _, name := range []string{"long-keys", "large-values"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m, rng := newMember(t), testkit.Rand(t)
+			s := drawShape(name, rng)
+			s.prefixes = s.prefixes[:1]
+			mountKind(t, "btrfs", m.Dir, int64(between(rng, 300, 400))*mib)
+			t.Cleanup(m.End)
+			m.Unset("--disk-ballast-bytes")
+			m.Use(released(t))
+			m.Restart()
+			m.Kill()
+			m.Use(cluster.QuorumKV(t))
+			m.Restart()
+			o := &operator{member: m, keys: m.fill(s, rng)}
+			o.followManual(s.prefixes)
+			o.expectKeysIn(cluster.QuorumKV(t))
+		})
+	}
+}
+
 // Only the member that receives a delete checks its space, so the manual sends deletes to the member with the least.
 func TestManualEndsFullDisksOfACluster(t *testing.T) {
 	testkit.SkipIfShort(t, "takes minutes")
