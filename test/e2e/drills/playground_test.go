@@ -116,9 +116,10 @@ func TestPlaygroundHints(t *testing.T) {
 		output, code := p.enter(fmt.Sprint("ETCDCTL_ENDPOINTS=127.0.0.1:", port, " quorumctl --command-timeout 1s put k v"))
 		return code == 1 && strings.Contains(output, "has no leader")
 	})
-	top := cluster.OnTerminal(t, 120, 24, "sh", []string{"-ec", fmt.Sprint(p.setup, "TERM=xterm ETCDCTL_ENDPOINTS=127.0.0.1:", port, " exec quorumctl top")})
-	top.AwaitLine("Requests are being served", limit) // n1 itself reaches no quorum, so only a survey of the others shows that
-	top.End(unix.SIGINT)
+	testkit.Eventually(t, "top finds the majority, although n1 reaches no quorum", func() bool {
+		output, _ := p.enter(fmt.Sprint("ETCDCTL_ENDPOINTS=127.0.0.1:", port, " quorumctl top"))
+		return strings.Contains(output, "Requests are being served")
+	})
 	p.expect("quorumkv cluster kill n1 n3; quorumkv cluster start n1 n3", 0, "\nn3, n4 and n5 serve requests") // the cut outlasts both ends
 	p.follow(p.expect("quorumctl doctor", 3, "[drill]"), "quorumkv cluster heal", 0, "All 5 members serve")
 	p.follow(p.expect("quorumkv cluster pause leader", 0, "serve requests"), "quorumkv cluster heal", 0, "All 5 members serve")
