@@ -57,14 +57,18 @@ func (s *Session) token(ctx context.Context) (string, error) {
 	case login.Token != "":
 		return login.Token, nil
 	}
-	r, err := s.Authenticate(ctx, login.Username, login.Password)
+	// The client sends each call to the next endpoint, and a login waits at a member without a quorum.
+	token, err := hedge(ctx, len(s.Endpoints()), func(ctx context.Context) (string, error) {
+		r, err := s.Authenticate(ctx, login.Username, login.Password)
+		if err != nil {
+			return "", err
+		}
+		return r.Token, nil
+	})
 	if errors.Is(err, rpctypes.ErrAuthNotEnabled) {
 		return "", nil
 	}
-	if err != nil {
-		return "", err
-	}
-	return r.Token, nil
+	return token, err
 }
 
 func (s *Session) doHTTP(
