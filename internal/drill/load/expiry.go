@@ -27,10 +27,10 @@ func (l *Load) AwaitExpiries(ctx context.Context, grace time.Duration) (failed [
 	began := l.rec.Now()
 	for attempt := 0; ; attempt++ {
 		waiting := false
-		for place, lease := range l.rec.awaited(places) {
+		for place, lease := range l.rec.awaited(places, began) {
 			if l.isGone(ctx, l.cfg.Targets[attempt%len(l.cfg.Targets)], lease.Key) {
 				l.rec.Edit(func(h *history.History) { h.Leases[place].Expired = l.rec.Now() })
-			} else if l.rec.Now() < max(began, lastRenewal(lease))+lease.TTL+grace {
+			} else if l.rec.Now() < began+lease.TTL+grace {
 				waiting = true
 			}
 		}
@@ -77,13 +77,14 @@ func (r *Recorder) abandon(place int) {
 }
 
 // awaited marks and returns the abandoned leases that are among the last ones or past their TTL, unless they are known to have expired.
-func (r *Recorder) awaited(last []int) map[int]history.Lease {
+// It omits leases that were renewed after the wait began: the load keeps abandoning leases, and if they never expire, they must not prolong it.
+func (r *Recorder) awaited(last []int, began time.Duration) map[int]history.Lease {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	leases := map[int]history.Lease{}
 	for _, place := range r.abandoned {
 		l := &r.h.Leases[place]
-		isDue := slices.Contains(last, place) || r.Now() > lastRenewal(*l)+l.TTL
+		isDue := slices.Contains(last, place) || lastRenewal(*l) <= began && r.Now() > lastRenewal(*l)+l.TTL
 		if isDue && l.Expired == 0 {
 			l.Awaited, leases[place] = true, *l
 		}
