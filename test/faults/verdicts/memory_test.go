@@ -1,6 +1,7 @@
 package verdicts
 
 import (
+	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
@@ -42,7 +43,9 @@ func TestMemoryOfWebUIDrill(t *testing.T) {
 	title := regexp.MustCompile(`<title>(\w+): drill`)
 	var verdict []string
 	for deadline := time.Now().Add(limit + time.Duration(*memoryRounds)*time.Minute); verdict == nil; testbed.Sleep(t.Context(), time.Second) {
-		if verdict = title.FindStringSubmatch(post("/ui/drill/report", "")); time.Now().After(deadline) {
+		var page string
+		_ = json.Unmarshal([]byte(post("/ui/drill/report", "")), &page) // until the drill ends, the response is an error
+		if verdict = title.FindStringSubmatch(page); time.Now().After(deadline) {
 			t.Fatal("the drill has written no report")
 		}
 	}
