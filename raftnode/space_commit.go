@@ -38,9 +38,9 @@ func (n *Node) measureCommitSpace(db *backend.DB, done func(bytes uint64, err er
 		done(0, ErrNotReady)
 		return
 	}
-	copiesOnWrite := false
+	var copiesOnWrite, reusesOrGrows bool
 	n.state.betweenFlushes(func() error {
-		if copiesOnWrite = db.CopiesOnWrite(); copiesOnWrite { // only the pages that the volume gets back count then
+		if copiesOnWrite, reusesOrGrows = db.CopiesOnWrite(), db.ReusesOrGrows(); copiesOnWrite { // only the pages that the volume gets back count then
 			_ = db.ReleaseFreePages()
 		}
 		return nil
@@ -55,9 +55,12 @@ func (n *Node) measureCommitSpace(db *backend.DB, done func(bytes uint64, err er
 			bytes, err = ballast.Available(n.env.FS)
 			return err
 		}, func(err error) {
-			if copiesOnWrite {
+			switch {
+			case copiesOnWrite:
 				bytes -= min(bytes, n.space.ballast, compactionBytes)
-			} else {
+			case reusesOrGrows:
+				bytes = max(bytes, n.state.freePageBytes())
+			default:
 				bytes += n.state.freePageBytes()
 			}
 			done(bytes, err)

@@ -53,6 +53,10 @@ func onBtrfs(file *os.File) bool {
 	return err == nil && uint32(st.Type) == unix.BTRFS_SUPER_MAGIC
 }
 
+// ReservesForOverwrites reports whether overwriting a file holds as much free space as it can get until the next sync. btrfs does so even
+// without copy-on-write.
+func ReservesForOverwrites(file *os.File) bool { return onBtrfs(file) }
+
 // attributes returns 0 if the file system has none.
 func attributes(file *os.File) (flags uint32) {
 	_ = control(file, func(fd int) (err error) {

@@ -29,6 +29,9 @@ func RootReserve(string) uint64 { return 0 }
 // CopiesOnWrite is known only on Linux.
 func CopiesOnWrite(*os.File) bool { return false }
 
+// ReservesForOverwrites is known only on Linux.
+func ReservesForOverwrites(*os.File) bool { return false }
+
 // DisableCopyOnWrite is supported only on Linux.
 func DisableCopyOnWrite(string) {}
 

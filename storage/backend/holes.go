@@ -58,6 +58,13 @@ func (d *DB) CopiesOnWrite() bool {
 	return env.CopiesOnWrite(h.file)
 }
 
+// ReusesOrGrows reports whether a commit can count on the free pages or on the free space of the volume, but not on their sum.
+func (d *DB) ReusesOrGrows() bool {
+	h := d.acquire()
+	defer d.release(h)
+	return env.ReservesForOverwrites(h.file)
+}
+
 // Holes returns the part of [DB.Size] that occupies no disk space. A commit needs space to reuse such pages.
 func (d *DB) Holes() int64 {
 	size := d.Size()
