@@ -63,8 +63,8 @@ The next certificate that is issued for the same name gets a new private key.`,
 				return
 			}
 			fmt.Fprintf(w, "%s  updated CRL, which now revokes %s\n\n", f.CRLFile(), counted(added, cert.Subject.CommonName))
-			fmt.Fprintf(w, "Replace the old CRL with this file on every member. Members enforce it only if they were started "+
-				"with these flags:\n")
+			fmt.Fprintf(w, "Replace the old CRL with this file on every member, or run the Ansible playbook deploy.\n"+
+				"Members enforce it only if they were started with these flags:\n")
 			fmt.Fprintf(w, "  --client-crl-file %s --peer-crl-file %[1]s\n", shellword.Quote(f.CRLFile()))
 		})
 	}

@@ -71,7 +71,7 @@ func unreachableMembers(c *Cluster) (found []finding) {
 	}
 	q, their := c.quorum(), display.Plural(len(names), "its", "their")
 	rule, problem := "member-down", display.List(names)+display.Plural(len(names), " is", " are")+" unreachable."
-	remedy := fmt.Sprintf("If %s data is permanently lost, add a new member and remove %s with `quorumctl member remove --dead`.",
+	remedy := fmt.Sprintf("If %s data is permanently lost, remove %s with `quorumctl member remove --dead`, and add a new member.",
 		their, display.List(names))
 	if len(observers) > 0 {
 		remedy += " First make sure that a second site has not failed over to " + display.List(observers) + ": removing an observer also " +
