@@ -68,6 +68,7 @@ scenario_refusals() {
 
 	inventory kv1 kv2 kv3 kv4
 	refused 'kv4 is unreachable'
+	expect "" "$(grep kv4 "$home/$state/admin.sh")"
 	bare_hosts kv4 kv5 kv6
 	on kv4 'mkdir -p /var/lib/etcd/default/member/{snap,wal}'
 	refused "kv4 has etcd's data"

@@ -57,6 +57,7 @@
   when:
     - quorumkv_is_member and not ansible_check_mode
     - quorumkv_validation.changed and not quorumkv_pending
+    - quorumkv_missing == [] # an unreachable host may be a mistake in the inventory
 
 - name: Set up authentication
   ansible.builtin.import_tasks: authentication.yml

@@ -11,6 +11,7 @@
     src: admin.sh.j2
     dest: "{{ quorumkv_admin.dir }}/admin.sh"
     mode: "0600"
+    force: "{{ quorumkv_plan.missing | default([]) == [] }}" # an unreachable host may be a mistake in the inventory
   delegate_to: localhost
   vars: {ansible_become: false}
   run_once: true
