@@ -8,9 +8,9 @@ import (
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
-// compactionBytes of the ballast are kept from a delete on a copy-on-write file system. A compaction there frees an extent only after it
-// has rewritten all of its pages, so it would never begin on a volume that the delete has filled.
-const compactionBytes = 16 << 20
+// btrfsReserve of the ballast is kept from a delete on btrfs, whose free space shrinks in steps when it needs more metadata. With
+// copy-on-write, a compaction also frees an extent only after it has rewritten all of its pages, so it would never begin on a full volume.
+const btrfsReserve = 16 << 20
 
 // CommitSpace measures how many bytes the next commit of the state file could write: the free space of the volume, the ballast and the
 // free pages. It first flushes, and removes the spare segments of the WAL, so it is only for a request that may not fit. The result is 0
@@ -55,11 +55,12 @@ func (n *Node) measureCommitSpace(db *backend.DB, done func(bytes uint64, err er
 			bytes, err = ballast.Available(n.env.FS)
 			return err
 		}, func(err error) {
+			certain := bytes - min(bytes, n.space.ballast, btrfsReserve)
 			switch {
 			case copiesOnWrite:
-				bytes -= min(bytes, n.space.ballast, compactionBytes)
+				bytes = certain
 			case reusesOrGrows:
-				bytes = max(bytes, n.state.freePageBytes())
+				bytes = max(certain, n.state.freePageBytes())
 			default:
 				bytes += n.state.freePageBytes()
 			}
