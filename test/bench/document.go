@@ -19,7 +19,7 @@ const resultsFile = "results.csv"
 // publishedSize fits the published rows into 40 minutes on two cores.
 func publishedSize() size {
 	z := fullSize
-	z.rounds, z.longRounds = 3, 2
+	z.rounds, z.longRounds, z.untilDecided = 3, 2, true
 	z.isolation.sustained = 10
 	z.kubernetes.duration = time.Minute
 	return z
@@ -27,6 +27,11 @@ func publishedSize() size {
 
 // entry is a line of a published table: one figure of one row. Without a label, it has the description of the row.
 type entry struct{ label, row, figure string }
+
+func (e entry) line() line {
+	lines := rowOf(e.row).lines
+	return lines[slices.IndexFunc(lines, func(l line) bool { return l.figure == e.figure })]
+}
 
 // table is a section of a published page.
 type table struct {
@@ -198,7 +203,7 @@ func (r *report) markdown(t table) string {
 	fmt.Fprintf(&text, "%s\n|---|---:|---:|---|%s\n", only(mixed, " Build |"), strings.Repeat("---|", len(t.variants))+only(mixed, "---|"))
 	for _, e := range t.entries {
 		row, found := rowOf(e.row), r.resultsOf(e.row)
-		l := row.lines[slices.IndexFunc(row.lines, func(l line) bool { return l.figure == e.figure })]
+		l := e.line()
 		fmt.Fprintf(&text, "| %s | %s | %s | %s |", cmp.Or(e.label, row.what), l.cell(found[quorumKV]), l.cell(found[etcd]), l.verdict(found))
 		for _, v := range t.variants {
 			fmt.Fprintf(&text, " %s |", l.verdict(r.resultsOf(e.row+v.suffix)))
@@ -236,35 +241,4 @@ func (r *report) resultsOf(row string) results {
 		}
 	}
 	return nil
-}
-
-// verdict compares QuorumKV with etcd in words, with losses in bold. It is empty if no round has the figure for both systems.
-func (l line) verdict(found results) string {
-	own, base := found[quorumKV], found[etcd]
-	if len(figures(own, l.figure)) == 0 || len(figures(base, l.figure)) == 0 {
-		return ""
-	}
-	if l.total {
-		return []string{"better", "equal", "**worse**"}[1+cmp.Compare(total(own, l.figure), total(base, l.figure))]
-	}
-	a, b := spreadOf(figures(own, l.figure)), spreadOf(figures(base, l.figure))
-	if a.median == 0 || b.median == 0 {
-		return ""
-	}
-	ratio := l.unit.rounded(a.median) / l.unit.rounded(b.median) // readers divide the two printed figures
-	factor := max(ratio, 1/ratio)
-	if factor < 1.05 {
-		return "equal"
-	}
-	if a.least <= b.most && b.least <= a.most {
-		return fmt.Sprintf("inconclusive (%s–%s against %s–%s)", l.unit(a.least), l.unit(a.most), l.unit(b.least), l.unit(b.most))
-	}
-	text := fmt.Sprintf("%.1f×", factor)
-	if factor >= 10 {
-		text = fmt.Sprintf("%.0f×", factor)
-	}
-	if l.small == (ratio < 1) {
-		return text + " better"
-	}
-	return "**" + text + " worse**"
 }

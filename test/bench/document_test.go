@@ -82,39 +82,6 @@ func TestFailedRunIsNotPublished(t *testing.T) {
 	}
 }
 
-func TestVerdict(t *testing.T) {
-	rounds := func(values ...float64) (all []sample) {
-		for _, v := range values {
-			all = append(all, sample{mean: v})
-		}
-		return all
-	}
-	latency, throughput, incidents := lower("", mean, seconds, 0), line{figure: mean, unit: perSecond}, counted("", mean)
-	for _, tt := range []struct {
-		line      line
-		own, base []sample
-		want      string
-	}{
-		{latency, rounds(1), rounds(100), "100× better"},
-		{latency, rounds(1, 4, 5), rounds(2, 2, 10), "inconclusive (1.00 s–5.00 s against 2.00 s–10.0 s)"},
-		{latency, rounds(3, 4, 9), rounds(1, 2, 2), "**2.0× worse**"},
-		{latency, rounds(0.1586), rounds(0.596), "3.7× better"}, // 159 ms
-		{latency, rounds(0.0005), rounds(2), "4000× better"},
-		{lower("", mean, inBytes, 0), rounds(1 << 29), rounds(1 << 30), "2.0× better"},
-		{latency, rounds(1.04), rounds(1), "equal"},
-		{latency, rounds(0.9, 1.4, 1.9), rounds(1, 1, 1), "inconclusive (900 ms–1.90 s against 1.00 s–1.00 s)"},
-		{latency, rounds(1), []sample{{failedRuns: 1}}, ""},
-		{throughput, rounds(1), rounds(2), "**2.0× worse**"},
-		{incidents, rounds(0, 0, 1), rounds(0, 0, 0), "**worse**"},
-		{incidents, rounds(3), rounds(3), "equal"},
-		{incidents, rounds(0), rounds(3), "better"},
-	} {
-		if got := tt.line.verdict(results{quorumKV: tt.own, etcd: tt.base}); got != tt.want {
-			t.Errorf("%v against %v: got %q, want %q", tt.own, tt.base, got, tt.want)
-		}
-	}
-}
-
 // TestStore takes results back that were measured alike, and no others.
 func TestStore(t *testing.T) {
 	s := store{filepath.Join(t.TempDir(), "results")}

@@ -44,9 +44,9 @@ var everydayRows = append(rowsOfOperations(
 	operation{"mutex", "20 clients take a mutex 10 times each", 1, contendForMutex, nil},
 	operation{"connect", "100 new clients read one key", 1, repeat(100, connectAndGet), nil},
 	operation{"status", "100 calls of Status and MemberList", 1, repeat(100, statusAndMembers), nil},
-	operation{"json-list", "30 lists of 2,000 keys as JSON", 1, repeat(30, listAsJSON), nil},
+	operation{"json-list", "30 lists of 2,000 keys as JSON", 0.9, repeat(30, listAsJSON), nil},
 	operation{"metrics", "50 scrapes of /metrics", 1, repeat(50, func(s *everydayStore) { s.http("/metrics", "") }), nil},
-	operation{"hashkv", "2 calls of HashKV", 2.5, repeat(2, hashKV), nil}, // expands compressed values
+	operation{"hashkv", "2 calls of HashKV", 0.8, repeat(2, hashKV), nil},
 	operation{"snapshot", "A snapshot", 1, readSnapshot, nil},
 ), rowsOfOperations(
 	operation{"put-1MiB", "20 puts of 1 MiB", 1, repeat(20, (*everydayStore).putLarge), nil},

@@ -97,7 +97,7 @@ func (b *bench) grow(g growth, begin time.Time) results {
 			with := b.together(h, names, row{nodes: g.points[from].nodes})
 			for _, p := range g.points[from:to] {
 				for _, r := range p.rows {
-					alternate(names, b.size.rounds, func(name string, round int) {
+					alternate(names, func(done int) bool { return done < b.size.rounds }, func(name string, round int) {
 						with(name, func(h *host, s *system) {
 							one := b.measure(h, r, s, round)
 							found[p.key(r, name)] = append(found[p.key(r, name)], one)

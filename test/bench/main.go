@@ -178,7 +178,7 @@ func parse(args []string) (options, error) {
 		return o, fmt.Errorf("-capacity %v, -members %d: the capacity test needs a size in GB and at least 2 members", o.capacity, o.members)
 	}
 	if *rounds > 0 {
-		o.size.rounds, o.size.longRounds = *rounds, 0
+		o.size.rounds, o.size.longRounds, o.size.untilDecided = *rounds, 0, false
 		o.size.uncapped = *names != ""
 	}
 	if *duration > 0 {

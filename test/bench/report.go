@@ -28,10 +28,10 @@ type section struct {
 
 var sections = []section{
 	{"tool", rowsOf("tool-put-1000", "tool-range-1000", "tool-put-1", "tool-range-1", "client-txn-300"), explainSpeed},
-	{"tool-memory", rowsOf("tool-put-memory", "tool-txn-memory", "tool-keep-alive-memory"), explainSpeed},
+	{"modes", modeRows, explainSpeed},
 	{"minimal", rowsOf("put-1000", "put-1", "put-4k", "range-1000", "range-serializable-1000", "range-1", "range-10k", "txn-300",
-		"mixed-1000", "put-1000-tls", "put-1-tls", "range-1000-tls", "far-apart", "watch-fanout", "watch-latency", "keep-alive", "users",
-		"watch-idle"), explainSpeed},
+		"mixed-1000", "put-1000-tls", "put-1-tls", "range-1000-tls", "far-apart", "watch-fanout", "watch-latency", "watch-from-send",
+		"keep-alive", "users", "watch-idle"), explainSpeed},
 	{"everyday", everydayRows, explainEveryday},
 	{"variants", variantRows, func(w io.Writer, _ size) { fmt.Fprintln(w) }},
 	{"large", rowsOf("memory", "restart", "catch-up", "compaction", "many-keys", "snapshot"), explainSpeed},

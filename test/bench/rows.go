@@ -38,6 +38,7 @@ type size struct {
 	rounds        int           // measurements of each system
 	longRounds    int           // if not 0, a further limit on the rounds of rows that have row.most
 	uncapped      bool          // row.most is ignored
+	untilDecided  bool          // the rows of the README get further rounds; see wantsRound
 	value         int           // bytes, unless the row says otherwise
 	keys          int           // of small stores
 	most          int           // clients, unless the row has fewer
@@ -152,7 +153,7 @@ func never(work, figure string) line {
 const largeRounds = 3
 
 // rows are all rows, in the order in which they run.
-var rows = slices.Concat(speedRows, everydayRows, variantRows, profileRows, storageRows, isolationRows, cloudRows, resumeRows)
+var rows = slices.Concat(speedRows, modeRows, everydayRows, variantRows, profileRows, storageRows, isolationRows, cloudRows, resumeRows)
 
 // speedRows are the rows with simple requests. Each row must be in one of the sections in report.go.
 var speedRows = []row{
@@ -212,12 +213,6 @@ var speedRows = []row{
 			lower("p99 latency", p99, seconds, 0),
 			lower("Server CPU per 100,000 puts", serverCPU, cpuSeconds, 0.5),
 		}},
-	{name: "tool-put-memory", what: "Put with the benchmark tool on a new cluster, 1,000 clients", fresh: true, most: largeRounds,
-		measure: toolMemoryRow(1000, 60_000, "put", "--val-size=256", "--sequential-keys"), lines: toolMemoryLines},
-	{name: "tool-txn-memory", what: "Transactions with the benchmark tool on a new cluster, 300 clients", fresh: true, most: largeRounds,
-		measure: toolMemoryRow(300, 30_000, "txn-put"), lines: toolMemoryLines},
-	{name: "tool-keep-alive-memory", what: "Single keep-alives with the benchmark tool on a new cluster, 200 clients", fresh: true, most: largeRounds,
-		measure: toolMemoryRow(200, 60_000, "lease-keepalive"), lines: toolMemoryLines},
 	{name: "tool-range-1000", what: "Linearizable read with the benchmark tool, 1,000 clients",
 		echo: true, measure: toolRow(1000, 100_000, "range", "00000000"), lines: []line{
 			faster(1.45, 0),
@@ -241,6 +236,11 @@ var speedRows = []row{
 	}},
 	{name: "watch-latency", what: "One watcher per member, 5,000 puts/s", measure: watchLatencyRow, lines: []line{
 		lower("p99 event latency", p99, seconds, 0.5),
+	}},
+	{name: "watch-from-send", what: "From sending a put to its event, 100 watchers", measure: eventFromSendRow, lines: []line{
+		lower("Median event latency", p50, seconds, 0.8),
+		lower("p99 event latency", p99, seconds, 0.9),
+		lower("Median response of the put", putResponse, seconds, 0),
 	}},
 	{name: "keep-alive", what: "Keep-alives for 10,000 leases, 1,000 clients", measure: keepAliveRow(1000), lines: []line{
 		faster(2.0, 0),

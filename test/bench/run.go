@@ -107,8 +107,8 @@ func systemsOf(r row) []string {
 
 // alternate lets systems take turns, in an order that changes from round to round, so that whatever else happens on the machine
 // meets all of them.
-func alternate(names []string, rounds int, f func(name string, round int)) {
-	for round := range rounds {
+func alternate(names []string, more func(done int) bool, f func(name string, round int)) {
+	for round := 0; more(round); round++ {
 		for turn := range names {
 			f(names[(turn+round)%len(names)], round)
 		}
@@ -135,12 +135,15 @@ func (b *bench) run(group []row, progress string) (found map[string]results, ok 
 			use = b.alone
 		}
 		with := use(h, names, first)
-		alternate(names, rounds, func(name string, round int) {
+		more := func(done int) bool {
+			return done < rounds || b.size.untilDecided && len(names) > 1 && wantsRound(group, found, done)
+		}
+		alternate(names, more, func(name string, round int) {
 			with(name, func(h *host, s *system) {
 				for _, r := range group {
 					sample := b.measure(h, r, s, round)
 					found[r.name][name] = append(found[r.name][name], sample)
-					b.h.Logf("%s %-13s round %d/%d  %-8s  %s", progress, r.name, round+1, rounds, name, r.summary(sample))
+					b.h.Logf("%s %-13s round %d/%d  %-8s  %s", progress, r.name, round+1, max(rounds, round+1), name, r.summary(sample))
 				}
 			})
 		})

@@ -1,6 +1,9 @@
 package main
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // spread is the middle and the ends of a set of figures.
 type spread struct{ median, least, most float64 }
@@ -40,4 +43,26 @@ func ratios(a, b []sample, name string) (values []float64) {
 		}
 	}
 	return values
+}
+
+// confidence has the two-sided quantiles of Student's t distribution, for intervalRounds to mostRounds samples.
+type confidence [mostRounds - intervalRounds + 1]float64
+
+var (
+	confidence95 = confidence{2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228, 2.201, 2.179, 2.160, 2.145}
+	confidence99 = confidence{4.604, 4.032, 3.707, 3.499, 3.355, 3.250, 3.169, 3.106, 3.055, 3.012, 2.977}
+)
+
+// intervalOf returns the confidence interval of the geometric mean of at least intervalRounds positive ratios.
+func intervalOf(ratios []float64, level confidence) (low, high float64) {
+	n := float64(len(ratios))
+	var mean, variance float64
+	for _, r := range ratios {
+		mean += math.Log(r) / n
+	}
+	for _, r := range ratios {
+		variance += math.Pow(math.Log(r)-mean, 2) / (n - 1)
+	}
+	margin := level[min(len(ratios), mostRounds)-intervalRounds] * math.Sqrt(variance/n)
+	return math.Exp(mean - margin), math.Exp(mean + margin)
 }

@@ -96,7 +96,7 @@ var unitOf = map[string]unit{
 	extraCPU:        cpuSeconds, fileAtHalf: inBytes, fileAtEnd: inBytes, fileBound: inBytes, fileGrowth: times, fileByBound: times,
 	leaseP50: seconds, leaseP99: seconds, podP50: seconds, podP99: seconds, relistTime: seconds, serverCores: plain, clientCores: plain,
 	deviceWrites: inBytes, writeOperations: plain, processWrites: inBytes, throttledShare: quotient, directorySize: inBytes,
-	settledMemory: inBytes, operationTime: seconds, stalls: whole, ownStalls: whole, longestWrite: seconds,
+	putResponse: seconds, settledMemory: inBytes, operationTime: seconds, stalls: whole, ownStalls: whole, longestWrite: seconds,
 	slowestRequest: seconds, idleStall: seconds, plainSync: seconds, stealTime: seconds,
 	slowestRequest + startedAt: clock, idleStall + startedAt: clock, plainSync + startedAt: clock,
 	idleStall + duringSlowest: seconds, plainSync + duringSlowest: seconds, stealTime + duringSlowest: seconds,
