@@ -66,10 +66,11 @@ type Side struct {
 	current atomic.Pointer[set]
 	files   [roles]*file // only Open and Run use their contents
 
-	mu      sync.Mutex
-	changed chan struct{}
-	refused refusal
-	logged  []string // the findings that the log has
+	mu        sync.Mutex
+	changed   chan struct{}
+	refused   refusal
+	inspected findings
+	logged    []string // the findings that the log has
 }
 
 // Open reads the files. Its errors name the flags to correct. An expired certificate is none: a member that does not start

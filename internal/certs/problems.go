@@ -20,24 +20,28 @@ type findings struct {
 	problems []string // connections fail, or a file has no effect
 	warnings []string // everything works, but needs attention soon
 	notes    []string // may be intended, so only the log has them
+	at       time.Time
 }
 
 // Problems says what an operator has to correct now, and how. Tools such as Cluster API consider a member that reports one unhealthy.
-func (s *Side) Problems() []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.inspect().problems
-}
+func (s *Side) Problems() []string { return slices.Clone(s.recentFindings().problems) }
 
 // Warnings says what still works but needs attention, such as a certificate that expires soon.
-func (s *Side) Warnings() []string {
+func (s *Side) Warnings() []string { return slices.Clone(s.recentFindings().warnings) }
+
+// recentFindings reuses an inspection for a second, because its signature checks take longer than the rest of a Status call.
+func (s *Side) recentFindings() findings {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.inspect().warnings
+	if time.Since(s.inspected.at) >= time.Second {
+		s.inspected = s.inspect()
+	}
+	return s.inspected
 }
 
-func (s *Side) inspect() (f findings) {
+func (s *Side) inspect() findings {
 	n, now := s.current.Load(), time.Now()
+	f := findings{at: now}
 	if s.refused.err != nil && now.Sub(s.refused.since) >= patience {
 		f.problems = append(f.problems, fmt.Sprintf("the changed files were rejected, and the previous ones "+
 			"stay in use: %s", s.refused.err))
@@ -125,8 +129,8 @@ func (s *Side) renewal(cert *x509.Certificate) string {
 
 // logProblems logs the findings that are new. As the texts count days, each is logged once a day.
 func (s *Side) logProblems() {
-	f := s.inspect()
-	problems := slices.Concat(f.problems, f.warnings, f.notes)
+	s.inspected = s.inspect()
+	problems := slices.Concat(s.inspected.problems, s.inspected.warnings, s.inspected.notes)
 	for _, p := range problems {
 		if !slices.Contains(s.logged, p) {
 			s.logger.Warn(p)

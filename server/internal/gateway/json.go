@@ -83,6 +83,9 @@ type stableJSON struct{ runtime.JSONPb }
 var spacedCommas = strings.Contains(protojson.MarshalOptions{}.Format(&pb.ResponseHeader{ClusterId: 1, MemberId: 1}), " ")
 
 func (j *stableJSON) Marshal(v any) ([]byte, error) {
+	if r, ok := v.(*pb.RangeResponse); ok && len(r.GetKvs()) > 0 {
+		return j.marshalRange(r)
+	}
 	text, err := j.JSONPb.Marshal(v)
 	if err == nil && spacedCommas {
 		text = withoutSpaces(text)

@@ -22,6 +22,7 @@ import (
 	"sync/atomic"
 
 	"github.com/klauspost/compress/gzhttp"
+	"github.com/klauspost/compress/gzip"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -97,7 +98,11 @@ type Metrics struct {
 
 // handlerFor serves the metrics of a registry. With the standard library's gzip, which promhttp uses, compression takes 40% of a scrape.
 func handlerFor(r *prometheus.Registry) http.Handler {
-	return gzhttp.GzipHandler(promhttp.InstrumentMetricHandler(r, promhttp.HandlerFor(r, promhttp.HandlerOpts{DisableCompression: true})))
+	compress, err := gzhttp.NewWrapper(gzhttp.CompressionLevel(gzip.BestSpeed))
+	if err != nil {
+		panic(err) // only an invalid option causes it
+	}
+	return compress(promhttp.InstrumentMetricHandler(r, promhttp.HandlerFor(r, promhttp.HandlerOpts{DisableCompression: true})))
 }
 
 func runtimeCollector(all bool) prometheus.Collector {
