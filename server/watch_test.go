@@ -246,6 +246,20 @@ func TestWatchResponsePerRevision(t *testing.T) {
 			t.Errorf("%s: %d events in %d responses", tc.name, tc.events, responses)
 		}
 	}
+
+	const watchers, events = 100, 50
+	for range watchers {
+		request(t, stream, create(&pb.WatchCreateRequest{Key: []byte("hot")}))
+		nextResponse(t, stream)
+	}
+	n.together(t, puts(events, "hot")...)
+	responses := 0
+	for received := 0; received < watchers*events; responses++ {
+		received += len(nextResponse(t, stream).Events)
+	}
+	if responses == watchers*events {
+		t.Errorf("%d watchers of one key on one stream got each of %d revisions in its own response", watchers, events)
+	}
 }
 
 // TestWatchUnread opens watchers whose client reads nothing. Others do not notice, and what waits for it is bounded.

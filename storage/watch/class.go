@@ -55,12 +55,22 @@ const (
 	behindEvents    = 128
 )
 
+// behindResponses is the number of responses from which several equal watchers of one stream are behind, however recent the events are.
+// etcd merges revisions once 128 responses wait for a stream.
+const behindResponses = 1024
+
+func (k *class) isBehind(revision int64) bool {
+	lags := revision-k.spec.Start > behindRevisions && len(k.events) > behindEvents
+	floods := len(k.members) > 1 && len(k.members)*len(k.events) > behindResponses
+	return k.replaying || lags || floods
+}
+
 // deliver moves the members on to a revision. If they get events, it appends a response for each.
 func (k *class) deliver(w *Work, next int64, hasEvents bool, responses []Response) []Response {
 	if next <= k.spec.Start {
 		return responses
 	}
-	behind := k.replaying || w.revision-k.spec.Start > behindRevisions && len(k.events) > behindEvents
+	behind := k.isBehind(w.revision)
 	k.spec.Start, w.advanced = next, true
 	lastEvent := next - 1 // the events of a Large revision are not kept
 	if n := len(k.events); n > 0 {
