@@ -43,8 +43,8 @@
 //	make bench BENCH='-update -rows cloud-compact,cloud-bulk -rounds 5'
 //
 // This measures the rows at the published size, replaces them in results.csv, and regenerates the tables from that file. Without -rows,
-// nothing is measured. If the rows are from several builds, each table names its builds. "Equal" means that the medians are within 5%.
-// Otherwise a comparison is "inconclusive" if the ranges of the rounds overlap.
+// nothing is measured. If the rows are from several builds, each table names its builds. verdict.go judges the comparisons, and decides
+// how many rounds the README's rows get.
 //
 // # Stalls and execution traces
 //

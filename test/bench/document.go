@@ -38,6 +38,7 @@ type table struct {
 	section  string
 	entries  []entry
 	variants []everydayVariant     // each adds a column
+	columns  []entry               // if any, each entry names only a row, and each column a figure of both systems
 	explain  func(io.Writer, size) // may be nil
 }
 
@@ -50,14 +51,17 @@ var tables = []table{
 		{"p99 latency of these reads", "tool-range-1000", p99},
 		{"Compare-and-swap, 300 clients", "client-txn-300", rate},
 		{"p99 latency of compare-and-swap", "client-txn-300", p99},
-		{"p99 latency of `txn-put` on a new cluster, 300 clients", "tool-txn-memory", p99},
 		{"Mean put latency, one client", "tool-put-1", mean},
 		{"Mean read latency, one client", "tool-range-1", mean},
-		{"Memory of a new cluster under puts", "tool-put-memory", heapMemory},
-		{"Memory of a new cluster under transactions", "tool-txn-memory", heapMemory},
+		{"From sending a put to its event on 100 watchers, median", "watch-from-send", p50},
+		{"p99 of that time", "watch-from-send", p99},
+	}},
+	{section: "modes", entries: entriesOf(namesOf(modeRows), ""), columns: []entry{
+		{label: "Rate", figure: rate}, {label: "p99", figure: p99},
+		{label: "CPU per 100,000", figure: serverCPU}, {label: "Peak memory", figure: memoryPeak},
 	}},
 	{section: "everyday", variants: everydayVariants,
-		entries: timesOf(slices.Concat(variedOperations, []string{"op-snapshot", "op-bulk-load", "op-delete", "op-compact", "op-defragment"}))},
+		entries: entriesOf(slices.Concat(variedOperations, []string{"op-snapshot", "op-bulk-load", "op-delete", "op-compact", "op-defragment"}), operationTime)},
 	{section: "streams", entries: []entry{
 		{"Events to 1,000 watchers", "watch-fanout", rate},
 		{"p99 event latency at 5,000 puts/s", "watch-latency", p99},
@@ -112,9 +116,9 @@ var headline = table{section: "headline", entries: []entry{
 	{"Duration of a defragmentation under load, 500 IOPS", "cloud-defragment", heavyTime},
 }}
 
-func timesOf(operations []string) (entries []entry) {
-	for _, name := range operations {
-		entries = append(entries, entry{row: name, figure: operationTime})
+func entriesOf(rows []string, figure string) (entries []entry) {
+	for _, name := range rows {
+		entries = append(entries, entry{row: name, figure: figure})
 	}
 	return entries
 }
@@ -196,24 +200,46 @@ func (r *report) markdown(t table) string {
 	if !mixed && slices.ContainsFunc(r.rows, func(s saved) bool { return s.Machine.QuorumKV != builds[0] }) {
 		fmt.Fprintf(&text, "Measured with QuorumKV %s.\n\n", builds[0])
 	}
-	text.WriteString("| | QuorumKV | etcd | QuorumKV is |")
-	for _, v := range t.variants {
-		fmt.Fprintf(&text, " With %s |", v.what)
-	}
-	fmt.Fprintf(&text, "%s\n|---|---:|---:|---|%s\n", only(mixed, " Build |"), strings.Repeat("---|", len(t.variants))+only(mixed, "---|"))
+	headings, alignment := t.header()
+	fmt.Fprintf(&text, "| | %s |%s\n|---|%s\n", strings.Join(headings, " | "), only(mixed, " Build |"), alignment+only(mixed, "---|"))
 	for _, e := range t.entries {
-		row, found := rowOf(e.row), r.resultsOf(e.row)
-		l := e.line()
-		fmt.Fprintf(&text, "| %s | %s | %s | %s |", cmp.Or(e.label, row.what), l.cell(found[quorumKV]), l.cell(found[etcd]), l.verdict(found))
-		for _, v := range t.variants {
-			fmt.Fprintf(&text, " %s |", l.verdict(r.resultsOf(e.row+v.suffix)))
-		}
+		cells := r.cells(t, e)
 		if mixed {
-			fmt.Fprintf(&text, " %s |", strings.Join(r.buildsOf(t.variants, e), ", "))
+			cells = append(cells, strings.Join(r.buildsOf(t.variants, e), ", "))
 		}
-		text.WriteString("\n")
+		fmt.Fprintf(&text, "| %s | %s |\n", cmp.Or(e.label, rowOf(e.row).what), strings.Join(cells, " | "))
 	}
 	return text.String()
+}
+
+func (t table) header() (headings []string, alignment string) {
+	if t.columns != nil {
+		for _, c := range t.columns {
+			headings = append(headings, c.label)
+		}
+		return headings, strings.Repeat("---:|", len(headings))
+	}
+	headings = []string{"QuorumKV", "etcd", "QuorumKV is"}
+	for _, v := range t.variants {
+		headings = append(headings, "With "+v.what)
+	}
+	return headings, "---:|---:|---|" + strings.Repeat("---|", len(t.variants))
+}
+
+func (r *report) cells(t table, e entry) (cells []string) {
+	found := r.resultsOf(e.row)
+	if t.columns != nil {
+		for _, c := range t.columns {
+			cells = append(cells, entry{row: e.row, figure: c.figure}.line().pair(found))
+		}
+		return cells
+	}
+	l := e.line()
+	cells = []string{l.cell(found[quorumKV]), l.cell(found[etcd]), l.verdict(found)}
+	for _, v := range t.variants {
+		cells = append(cells, l.verdict(r.resultsOf(e.row+v.suffix)))
+	}
+	return cells
 }
 
 // buildsOf returns the distinct versions of QuorumKV with which entries and their variants were measured.

@@ -56,6 +56,7 @@ func TestPublish(t *testing.T) {
 			"| Puts, 1,000 clients | 2.00/s | 1.00/s | 2.0× better |\n",
 			"| 2 calls of HashKV | 2.00 s | 1.00 s | **2.0× worse** | **2.0× worse** | **2.0× worse** |\n",
 			"| A snapshot | 2.00 s | 1.00 s | **2.0× worse** |  |  |\n",
+			"| `stm`, 100 clients | 2.00/s / 1.00/s | **2.00 s / 1.00 s** | **2.00 s / 1.00 s** | **2.00 B / 1.00 B** |\n",
 			"with 7500 stored pods",
 		},
 		readme: {"| Linearizable reads, same tool | 2.00/s | 1.00/s | 2.0× better |\n"},

@@ -57,6 +57,15 @@ func (l line) verdict(found results) string {
 	}
 }
 
+// pair shows the figures of both systems in one cell, in bold if QuorumKV loses.
+func (l line) pair(found results) string {
+	text := l.cell(found[quorumKV]) + " / " + l.cell(found[etcd])
+	if result, _ := l.judge(found, confidence95); result == worse {
+		return "**" + text + "**"
+	}
+	return text
+}
+
 // judge uses the confidence interval of the paired ratios. Too few rounds give no useful interval, and are judged by whether their ranges
 // overlap. doubt is the evidence in words.
 func (l line) judge(found results, level confidence) (result outcome, doubt string) {
