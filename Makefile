@@ -50,7 +50,7 @@ generate: ## regenerate the Go code of the .proto files, docs/reference and depl
 	$(GO) run -C test/tools ./protogen
 	$(MAKE) docs manifests
 
-bench: build ## benchmark QuorumKV and etcd, and update docs/benchmarks.md; needs root (40 min); BENCH=-h lists the options, such as BENCH=-quick
+bench: build ## benchmark QuorumKV and etcd, and update docs/benchmarks.md; needs root (about 1 h); BENCH=-h lists the options, such as BENCH=-quick
 	$(GO) run -C test -exec '$(CGROUP_EXEC)' ./bench -results ../bench-results -document ../docs/benchmarks.md $(BENCH)
 
 dist: ## build archives, packages, images, the Ansible collection, SBOMs and checksums in dist/; options: PLATFORMS=linux/amd64, IMAGES=no

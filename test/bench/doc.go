@@ -1,7 +1,7 @@
 // Command bench compares QuorumKV with etcd: it runs the same load on three members of each, on this machine. Absolute numbers say as much
 // about the machine as about the servers, so the ratios matter most.
 //
-//	go run ./bench                                   # the published rows, about 40 minutes; needs root
+//	go run ./bench                                   # the published rows, about an hour; needs root
 //	go run ./bench -all                              # all rows at full size, about 140 minutes
 //	go run ./bench -list                             # the names of the rows
 //	go run ./bench -rows put-1000,range-1000 -rounds 3

@@ -16,7 +16,7 @@ import (
 
 const resultsFile = "results.csv"
 
-// publishedSize fits the published rows into 40 minutes on two cores.
+// publishedSize fits the published rows into about an hour on two cores.
 func publishedSize() size {
 	z := fullSize
 	z.rounds, z.longRounds, z.untilDecided = 3, 2, true
