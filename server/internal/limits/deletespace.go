@@ -30,7 +30,8 @@ type DeleteSpace struct {
 // Admit refuses a request unless its deletions d fit. The caller passes held to Release once the request is applied. A nil DeleteSpace
 // admits everything.
 func (s *DeleteSpace) Admit(ctx context.Context, v *apply.View, r *pb.InternalRaftRequest, d apply.Deletions) (held int64, err error) {
-	if s == nil || v == nil || d.Keys <= 1 || d.Memory() <= smallDeleteBytes {
+	isSmall := d.Keys <= 1 || d.Memory() <= smallDeleteBytes
+	if s == nil || v == nil || isSmall {
 		return 0, nil
 	}
 	// Memory is more than the tombstones take in the file. A row takes less than three times its size.
