@@ -8,10 +8,10 @@ import (
 )
 
 // Release is the version of QuorumKV. deploy/package/version.sh reads it from this line. See docs/releasing.md for how to change it.
-const Release = "0.4.1"
+const Release = "0.5.0"
 
 // Version returns the version that a program reports. linked is the value set with -ldflags "-X main.version=...", and takes precedence.
-// Without it, the version is Release, followed by the commit if the toolchain has recorded one: 0.4.1+g5e732ae5.
+// Without it, the version is Release, followed by the commit if the toolchain has recorded one: 0.5.0+g5e732ae5.
 func Version(linked string) string {
 	if linked != "" {
 		return linked

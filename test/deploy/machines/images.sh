@@ -74,7 +74,7 @@ build_images() {
 	program_image docker.io/library/busybox:1 '["sh"]' "${tools[@]}"
 	program_image registry.example.com/etcd-with-shell:1 '["etcd"]' "$cache/etcd" "$cache/etcdctl" "${tools[@]}"
 	# The names that the manual uses, and a second image for the chart's upgrade.
-	project_image registry.example.com/quorumkv/etcd:0.4.1 deploy/kubeadm/Dockerfile
+	project_image registry.example.com/quorumkv/etcd:0.5.0 deploy/kubeadm/Dockerfile
 	project_image registry.example.com/quorumkv:1 deploy/Dockerfile
 	project_image registry.example.com/quorumkv:2 deploy/Dockerfile --label upgraded=true
 }

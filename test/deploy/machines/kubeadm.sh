@@ -108,7 +108,7 @@ case_takeover() {
 	quietly everywhere "$(page $steps --dry-run)"
 	quietly admin "$etcdctl snapshot save /var/lib/etcd/before-takeover.db"
 	cat >"$work/cp1/root/root/editor" <<-'EOF'
-		sed -i -E 's|^( *)dataDir: /var/lib/etcd|&\n\1imageRepository: registry.example.com/quorumkv\n\1imageTag: 0.4.1|' "$1"
+		sed -i -E 's|^( *)dataDir: /var/lib/etcd|&\n\1imageRepository: registry.example.com/quorumkv\n\1imageTag: 0.5.0|' "$1"
 	EOF
 	quietly admin "export KUBE_EDITOR='sh editor'; $(page $steps "edit configmap")"
 	everywhere "$(page $steps etcd.yaml.old | grep -v '^crictl pull')" # the nodes already have the image
