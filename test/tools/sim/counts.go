@@ -118,7 +118,7 @@ func (c *Counts) Print(w io.Writer, coverage bool) {
 // intact tells whether no disk and no memory has lied yet.
 func (c *Counts) intact() bool { return c.Rotted+c.LostWrites+c.AstrayWrites+c.Twisted == 0 }
 
-// Seeds prove little if they meet few faults. The floors for the rows of the fault matrix (faults.md) apply to floorSeeds seeds. Fewer
+// Seeds prove little if they meet few faults. The floors for the rows of the fault matrix (matrix.go) apply to floorSeeds seeds. Fewer
 // seeds need proportionally less, except for the other two numbers here.
 const (
 	floorSeeds       = 3000

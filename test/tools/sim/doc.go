@@ -10,7 +10,7 @@
 //
 // A run has three phases, as in TigerBeetle's simulator. First, any fault can occur. Then the faults of a majority end, and that
 // majority must make progress. Finally all faults end, and the members must converge. Trials follow: one fault at a time, with which the
-// cluster must cope in bounded time. The kinds of faults are listed in fault.go, the checks in check.go.
+// cluster must cope in bounded time. matrix.go describes the faults, fault.go lists their types, and check.go has the checks.
 //
 // What is simulated is not verified here: grpc, TLS, the kernel, bbolt's own crash safety (a commit is one step).
 // A takeover from etcd ends before Raft starts, so internal/takeover has a simulation of its own, TestAgreementSimulation.
