@@ -174,6 +174,9 @@ func readPageAndChart(t *testing.T, page string) (texts [][]byte) {
 }
 
 func TestPublishedFiguresAreCurrent(t *testing.T) {
+	if *publishing {
+		t.Skip("the first runs of a new version leave too few results for the table")
+	}
 	if os.Getenv("UPDATE_DOCS") != "" {
 		testkit.Must(t, renderResults(publishedPage))
 	}
