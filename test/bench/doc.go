@@ -1,5 +1,6 @@
 // Command bench compares QuorumKV with etcd: it runs the same load on three members of each, on this machine. Absolute numbers say as much
-// about the machine as about the servers, so the ratios matter most.
+// about the machine as about the servers, so the ratios matter most. Run "make build" first, and then these commands in the directory test. They
+// change no page of the manual, and only the cloud rows need root. The rows tool-* are the modes of etcd's benchmark tool.
 //
 //	go run ./bench                                   # the published rows, about an hour; needs root
 //	go run ./bench -all                              # all rows at full size, about 140 minutes

@@ -125,7 +125,7 @@ func built(t T, variable, name string) string {
 		_, err = os.Stat(path)
 	}
 	if err != nil {
-		t.Fatalf("find %s: %v (build it first, or set %s)", name, err, variable)
+		t.Fatalf("find %s: %v (run make build, or set %s)", name, err, variable)
 	}
 	return path
 }
