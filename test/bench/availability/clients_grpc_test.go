@@ -41,7 +41,26 @@ func startProxiedPython(c *client) {
 	nodes := slices.Clone(c.Cluster.Nodes)
 	first := slices.Index(nodes, c.victim.Node)
 	nodes[0], nodes[first] = nodes[first], nodes[0]
-	c.runPython(haproxy.Start(c.t, c.event.healthCheck(c.Cluster.Program), nodes).Endpoints[0])
+	proxy := haproxy.Start(c.t, c.event.healthCheck(c.Cluster.Program), nodes)
+	python, watch := c.runPython(proxy.Endpoints[0])
+	c.beforeEvent = func() { c.returnToVictim(proxy, python, watch) }
+}
+
+// returnToVictim waits until a proxied client uses the event's member. The start of all clients can delay a health check. The proxy then
+// moves the connection, and the event would miss this client on one of the two systems.
+func (c *client) returnToVictim(proxy *haproxy.Proxy, python *pythonClient, watch *activity) {
+	var reloaded time.Time
+	testkit.Eventually(c.t, c.name+" uses "+c.victim.Name, func() bool {
+		ctx, cancel := context.WithTimeout(c.t.Context(), requestDeadline)
+		defer cancel()
+		member, _, err := python.call(ctx, operation{key: c.name, serializable: true})
+		if err == nil && member != c.victim.ID {
+			c.t.Logf("HAProxy has moved %s before the event, and is reloaded", c.name)
+			proxy.Reload(c.t).AwaitExit(testkit.Timeout)
+			reloaded = time.Now()
+		}
+		return err == nil && member == c.victim.ID && !slices.Contains(c.idleSince(reloaded), watch)
+	})
 }
 
 func (e clusterEvent) healthCheck(program cluster.Program) string {
@@ -51,9 +70,9 @@ func (e clusterEvent) healthCheck(program cluster.Program) string {
 	return haproxy.Serving
 }
 
-func (c *client) runPython(endpoint string) {
+func (c *client) runPython(endpoint string) (python *pythonClient, watch *activity) {
 	watch, delivers := c.newActivity("watch"), false
-	python := c.startPython(endpoint, watchedKey, requestDeadline, pythonStreams{
+	python = c.startPython(endpoint, watchedKey, requestDeadline, pythonStreams{
 		event: func(int64) {
 			delivers = true
 			watch.succeed()
@@ -83,4 +102,5 @@ func (c *client) runPython(endpoint string) {
 		case <-c.running.Done():
 		}
 	})
+	return python, watch
 }

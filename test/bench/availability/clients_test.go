@@ -147,7 +147,8 @@ func (g *clientGroup) finish() tallies {
 // A client is one or several programs of one kind.
 type client struct {
 	*clientGroup
-	name string
+	name        string
+	beforeEvent func() // runs on a healthy cluster, when all clients are ready; may be nil
 
 	mu         sync.Mutex
 	rng        *rand.Rand

@@ -65,6 +65,11 @@ func (e clusterEvent) observe(t *testing.T, program cluster.Program, seed uint64
 	all := startClients(s, e, rng)
 	if e.prepare == nil {
 		all.awaitReady()
+		for _, c := range all.clients {
+			if c.beforeEvent != nil {
+				c.beforeEvent()
+			}
+		}
 		time.Sleep(jitter(rng, time.Second)) // any phase of the heartbeats, health checks and renewals
 	}
 

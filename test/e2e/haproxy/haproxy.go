@@ -101,11 +101,13 @@ func (p *Proxy) launch(t *testing.T, flags ...string) {
 	})
 }
 
-// reload starts a new process, which tells the running one to stop gracefully, as "systemctl reload haproxy" does.
-func (p *Proxy) reload(t *testing.T) {
-	old := p.Command
+// Reload starts a new process, which tells the old one to stop gracefully, as "systemctl reload haproxy" does. The next connection goes
+// to the first member.
+func (p *Proxy) Reload(t *testing.T) (old *cluster.Command) {
+	old = p.Command
 	p.launch(t, "-sf", fmt.Sprint(old.PID()))
 	old.AwaitLine("Proxy quorumkv stopped", testkit.Timeout)
+	return old
 }
 
 func checkPort(t *testing.T, m *cluster.Node) string {

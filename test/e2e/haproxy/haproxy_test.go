@@ -140,7 +140,7 @@ func TestFailoverAfterReload(t *testing.T) {
 	ids, proxy := c.MemberIDs(), Start(t, Serving, c.Nodes)
 	app := c.connect(proxy.Endpoints[0])
 	member := c.Nodes[slices.Index(ids, app.awaitServed("before the reload"))]
-	proxy.reload(t)
+	proxy.Reload(t)
 	member.Pause()
 	app.awaitServed("after its member froze")
 }
