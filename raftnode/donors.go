@@ -10,17 +10,17 @@ type donors struct {
 }
 
 // all returns the possible donors, ordered by ID. Learners qualify, because they have the same entries as voters. A node without a state has
-// only an old member list, so it adds every peer that has contacted it. A node that has diverged accepts only members with the majority hash.
+// only an old member list, so it adds every peer that has contacted it. A node that has diverged begins with the members of the majority.
 func (d donors) all() []uint64 {
 	var ids []uint64
 	for _, m := range d.Members() {
 		ids = append(ids, m.ID)
 	}
-	if d.view == nil {
+	if d.view == nil || d.lost.asksEveryPeer() {
 		ids = append(ids, d.live.EverHeard()...)
 	}
 	ids = slices.DeleteFunc(ids, func(id uint64) bool {
-		return id == d.self.Member || d.lost.sources != nil && !slices.Contains(d.lost.sources, id)
+		return id == d.self.Member || d.lost.excludes(id)
 	})
 	slices.Sort(ids)
 	return slices.Compact(ids)

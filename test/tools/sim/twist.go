@@ -241,7 +241,7 @@ func (c *checker) countShift(v *apply.View) {
 // tellsOn looks at what is sent about states. It returns false for a message that is not to arrive.
 func (c *checker) tellsOn(n *node, m *peerpb.Message) bool {
 	if f := m.GetSnapshotFetch(); f != nil && f.GetTerm() == 0 && n.stat.DivergedAt > 0 {
-		if to := c.w.node(m.GetTo()); to != nil && to.twist.proven && to.twist.index <= n.stat.DivergedAt {
+		if to := c.w.node(m.GetTo()); to != nil && to.twist.proven && to.twist.index <= n.stat.DivergedAt && to.stat.Applied >= f.GetIndex() {
 			c.w.violation("node %d, found to have diverged at index %d, asks node %d for its state, which differed by then",
 				n.id, n.stat.DivergedAt, m.GetTo())
 		}
