@@ -39,8 +39,9 @@
     - name: Join the cluster
       ansible.builtin.import_role: {name: quorumkv.cluster.member, tasks_from: join}
 
+# The group lists its hosts in the order in which they responded, so the inventory determines the order of the restarts.
 - name: Update the followers
-  hosts: "{{ groups.quorumkv_to_update | default('!all') }}"
+  hosts: "{{ groups.quorumkv | default([]) | select('in', groups.quorumkv_to_update | default([])) | list or '!all' }}"
   gather_facts: false
   strategy: linear
   become: true
