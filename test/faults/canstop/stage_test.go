@@ -169,7 +169,11 @@ func (s *stage) separateFirstMember() {
 	if s.Split == copied {
 		testkit.Must(s.t, os.Rename(first.DataDir()+".early", first.DataDir()))
 	}
-	first.MayExit() // when the partition ends with the test
+	s.t.Cleanup(func() { // when the partition ends with the test, either side can reject the other
+		for _, m := range s.Members {
+			m.MayExit()
+		}
+	})
 	first.Restart()
 }
 
