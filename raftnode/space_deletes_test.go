@@ -71,6 +71,23 @@ func TestAlarmAllowsThePutThatFreesTheLastTombstones(t *testing.T) {
 	step("second", putRequest("b", ""), refused)
 }
 
+// A few scattered tombstones can keep btrfs from taking back any of the free pages.
+func TestAlarmAllowsThePutBesideFreePages(t *testing.T) {
+	const ballast = 8 << 20
+	c, n := alone(t, raftnode.Config{BallastBytes: ballast, ManualDefragment: true, SegmentBytes: 1 << 20})
+	n.overwrite(20, 300_000)
+	n.propose("delete", leaseRequest(&pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}}))
+	c.tick(1, n)
+	n.propose("compact", compactRequest(n.view.KV.Revision()))
+	c.tick(30, n)
+	n.leave(ballast / 2)
+	for _, want := range []string{"done", "database space exceeded"} {
+		n.propose("put", putRequest("a", ""))
+		c.tick(1, n)
+		c.expect("put: " + want)
+	}
+}
+
 func TestCommitSpace(t *testing.T) {
 	const free = 500_000
 	c, n := withLongKeys(t, false)
