@@ -152,13 +152,14 @@ function showLoad() {
   const oldest = Math.min(...now.members.map((m) => m.started || Infinity));
   const start = oldest > hour.start && oldest < hour.start + step ? oldest : hour.start;
   const end = Math.max(start + 1000, Math.min(Math.max(Date.now(), complete), complete + step));
-  const past = (values, latest) => ({
+  // Until the current value is known, a curve stays at its last value.
+  const past = (values, latest = values.at(-1) ?? 0) => ({
     start, end, elections,
-    points: [...values.map((value, i) => ({time: Math.max(start, hour.start + (i + 0.5) * step), value})), {time: end, value: latest ?? 0}],
+    points: [...values.map((value, i) => ({time: Math.max(start, hour.start + (i + 0.5) * step), value})), {time: end, value: latest}],
   });
   byID("legend").hidden = !elections.length;
   draw(byID("writes"), "Writes", writes ? perSecond(writes.perSecond) : sign("…", "not known yet"), past(hour.writes, writes?.perSecond), perSecond);
   draw(byID("reads"), "Reads", reads ? perSecond(reads.perSecond) : sign("…", "not known yet"), past(hour.reads, reads?.perSecond), perSecond);
-  const slow = Math.max(writes?.slow ?? 0, reads?.slow ?? 0);
+  const slow = writes || reads ? Math.max(writes?.slow ?? 0, reads?.slow ?? 0) : undefined;
   draw(byID("slow"), "p99 latency", slow ? milliseconds(slow) : sign("–", "no requests"), past(hour.slow, slow), (ms) => ms ? milliseconds(ms) : "none");
 }

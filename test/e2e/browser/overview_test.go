@@ -48,3 +48,21 @@ func TestOverviewFigures(t *testing.T) {
 	}
 	p.staysText(t)
 }
+
+// The first status that the web UI receives may have no rates yet.
+func TestChartsDoNotDrawUnknownRatesAsZero(t *testing.T) {
+	_, _, p := startPage(t, 1)
+	p.await(t, `document.querySelector("#writes .curve")`)
+	evaluate[any](t, p, `void import("./overview.js").then(({showHour, showPicture}) => {
+		const lastHeights = (rate) => {
+			showPicture({state: "healthy", headline: "", meaning: "", tasks: [], members: [], reads: rate, writes: rate});
+			return ["writes", "reads", "slow"].map((id) => 80 - document.querySelector("#" + id + " .curve").getAttribute("d").split(",").at(-1));
+		};
+		showHour({start: Date.now() - 20000, step: 10000, writes: [10, 5], reads: [10, 5], slow: [10, 5]});
+		document.body.dataset.heights = lastHeights(null) + " " + lastHeights({perSecond: 0, slow: 0});
+	})`)
+	p.await(t, `document.body.dataset.heights`)
+	if got, want := evaluate[string](t, p, `document.body.dataset.heights`), "40,40,40 0,0,0"; got != want {
+		t.Errorf("the heights of the last points, with unknown rates and with rates of zero: %s, want %s", got, want)
+	}
+}
