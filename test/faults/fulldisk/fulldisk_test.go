@@ -106,10 +106,26 @@ func (m *member) expectRescue() {
 	restored.Stop()
 }
 
+// writeToWALOnly leaves a killed member whose state file lacks all the writes. A long --backend-batch-interval is not enough for that,
+// because a member also flushes when it has gathered enough changes.
+func (m *member) writeToWALOnly(writes int) {
+	m.Restart()
+	m.Stop()
+	file := filepath.Join(m.Dir, "state", "0000000000000001", "db")
+	before, err := os.ReadFile(file)
+	testkit.Must(m.t, err)
+	m.Restart()
+	for range writes {
+		m.write()
+	}
+	m.Kill()
+	testkit.Must(m.t, os.WriteFile(file, before, 0o600))
+}
+
 // freePreallocated takes the unused space from the WAL, so that a start can free as little as after a full segment.
 func (m *member) freePreallocated() {
 	const script = `cd "$0"/wal && rm -f next.tmp prepare.tmp && for f in *.log; do
-		cp --sparse=always $f copy && mv copy $f || exit; done; sync -f .`
+		cp --reflink=never --sparse=always $f copy && mv copy $f || exit; done; sync -f .`
 	if r := cluster.Run(m.t, "/bin/sh", []string{"-c", script, m.Dir}, timeout); r.Code != 0 {
 		m.t.Fatal(r.Stderr)
 	}
@@ -152,14 +168,10 @@ func TestNoFreeSpace(t *testing.T) {
 			hosts.MountVolume(t, m.Dir, 320*mib, "mkfs."+kind, "-q")
 			t.Cleanup(m.End)
 			m.Set("--disk-ballast-bytes=-1", "--backend-batch-interval=1h")
-			m.Restart()
-			for range 100 {
-				m.write()
-			}
+			m.writeToWALOnly(100)
 			filler, err := os.Create(filepath.Join(m.Dir, ".filler"))
 			testkit.Must(t, err)
 			defer filler.Close()
-			m.Kill()
 			m.freePreallocated()
 			for range 2 {
 				m.startWithoutSpace(filler)
