@@ -86,12 +86,16 @@ func (t *leaderTrial) returningFollower() {
 	}
 	t.pass(uniform(t.rng, 0, 2*electionTimeout))
 	stored, sent, freeAt := n.stat.Last, 0, time.Duration(0)
+	var newestSent uint64 // can be beyond the leader's stat.Last, because a leader sends an entry before it has stored it
 	t.net.transit = func(l link, m *peerpb.Message) time.Duration {
 		if l != (link{t.lead.id, n.id}) {
 			return 0
 		}
 		entries := len(m.GetRaft().GetEntries())
 		sent += entries
+		if entries > 0 {
+			newestSent = max(newestSent, m.GetRaft().GetIndex()+uint64(entries))
+		}
 		freeAt = max(freeAt, t.queue.now) + time.Duration(entries)*perEntry
 		return freeAt - t.queue.now + latency
 	}
@@ -101,7 +105,7 @@ func (t *leaderTrial) returningFollower() {
 		mustRead(t.lead, func() {})
 		return n.stat.Ready && t.settled()
 	}, "a follower did not catch up over a slow link")
-	if missing := int(t.lead.stat.Last - stored); sent > 2*missing {
+	if missing := int(max(t.lead.stat.Last, newestSent) - stored); sent > 2*missing {
 		t.violation("node %d lacked %d entries, and was sent %d", n.id, missing, sent)
 	}
 }
