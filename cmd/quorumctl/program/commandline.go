@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -17,8 +18,11 @@ func (run *Run) NewRoot() *cobra.Command {
 	return root
 }
 
+// enablePrefixMatching makes `quorumctl comp 12` work, as with etcdctl. The setting is global, and commands can run concurrently.
+var enablePrefixMatching = sync.OnceFunc(func() { cobra.EnablePrefixMatching = true })
+
 func (run *Run) newRoot(name string) *cobra.Command {
-	cobra.EnablePrefixMatching = true // `quorumctl comp 12` works, as with etcdctl
+	enablePrefixMatching()
 	root := &cobra.Command{
 		Use:                name,
 		Version:            run.Version,

@@ -8,10 +8,12 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// cobra keeps its template functions in a global map without a lock.
+func init() { cobra.AddTemplateFunc("flagUsages", FlagUsages) }
+
 // Tidy removes what cobra repeats on the help pages of a command and of all below it: "[flags]" after etcdctl's "[options]", and
 // "[=true|false]" after every switch.
 func Tidy(root *cobra.Command) {
-	cobra.AddTemplateFunc("flagUsages", FlagUsages)
 	template := strings.ReplaceAll(root.UsageTemplate(), ".LocalFlags.FlagUsages", "flagUsages .LocalFlags")
 	root.SetUsageTemplate(strings.ReplaceAll(template, ".InheritedFlags.FlagUsages", "flagUsages .InheritedFlags"))
 	var visit func(cmd *cobra.Command)
