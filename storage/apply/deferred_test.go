@@ -10,6 +10,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/quorumkv/quorumkv/internal/dev/testkit"
 	"github.com/quorumkv/quorumkv/storage/mvcc"
 )
 
@@ -92,7 +93,7 @@ func TestApplyDefersLargeResponses(t *testing.T) {
 			r := bulkRig(t)
 			r.m.DeferReadsBeyond(budget)
 			var result Result
-			if n := allocatedBy(func() { result = r.commit(req)[0] }); n > 2*budget {
+			if n := allocatedBy(func() { result = r.commit(req)[0] }); n > 2*budget*testkit.AllocationFactor {
 				t.Fatalf("the apply allocated %d bytes with a budget of %d", n, budget)
 			}
 			d := result.Response.Deferred

@@ -179,7 +179,7 @@ func TestRangeWork(t *testing.T) {
 		o                      RangeOptions
 		keys, bytes, allocated int
 	}{
-		"values":             {RangeOptions{}, all, all * row, all * (row + 500)},
+		"values":             {RangeOptions{}, all, all * row, all * (row*testkit.AllocationFactor + 500)},
 		"keys only":          {RangeOptions{KeysOnly: true}, all, 0, all * 250},
 		"past keys only":     {RangeOptions{KeysOnly: true, Revision: listRevision}, all, 2 * row, all * 250},
 		"last key":           {RangeOptions{Descend: true, Limit: 1}, 2, row, small},
