@@ -29,8 +29,12 @@ func TestAvailability(t *testing.T) {
 		checkPublishable(t, programs)
 	}
 	var running sync.WaitGroup
-	slots := make(chan struct{}, max(1, *parallelRows))
+	var slots chan struct{}
 	for i, r := range rows {
+		if limit := rowsAtATime(r.members); limit != cap(slots) {
+			running.Wait()
+			slots = make(chan struct{}, limit)
+		}
 		if r.setups != "" { // these rows have many clients, so each runs alone
 			running.Wait()
 		}

@@ -21,7 +21,7 @@
 //	SCENARIOS     names or patterns, or the groups "faults" (the default), "stability" and "published"
 //	MEMBERS       cluster sizes; default 3,5
 //	SYSTEMS       default quorumkv,etcd
-//	PARALLEL      rows that run at a time; default 3. A row runs its systems at the same time
+//	PARALLEL      rows that run at a time; default 3, or 2 with five members. A row runs its systems at the same time
 //	DURATION      the duration of each fault; mostly 20s by default
 //	KILLS         the number of kills or freezes in the scenarios repeated-*; default 20
 //	COMMIT        an earlier build in place of the current one

@@ -23,7 +23,7 @@ var (
 	pairClients  = flag.Int("pairs", 24, "number of clients in the comparison that make pairs of calls")
 	memberList   = flag.String("members", "3,5", "cluster sizes")
 	systemList   = flag.String("systems", "quorumkv,etcd", "servers")
-	parallelRows = flag.Uint("rows", 3, "rows that run at a time")
+	parallelRows = flag.Uint("rows", 0, "rows that run at a time; 0: see rowsAtATime")
 	duration     = flag.Duration("duration", 0, "duration of each fault, in place of the scenario's")
 	kills        = flag.Uint("kills", defaultKills, "number of repeated kills or freezes")
 	secure       = flag.Bool("secure", false, "use mTLS and authentication")
@@ -56,6 +56,18 @@ func selectPrograms(t *testing.T) (programs []cluster.Program) {
 		}
 	}
 	return programs
+}
+
+// rowsAtATime returns how many rows of a cluster size run at a time. Three rows of five members saturate two cores, which delays the
+// requests of both systems even without a fault.
+func rowsAtATime(members int) int {
+	switch {
+	case *parallelRows > 0:
+		return int(*parallelRows)
+	case members > 3:
+		return 2
+	}
+	return 3
 }
 
 func selectRows(t *testing.T) (rows []*row) {

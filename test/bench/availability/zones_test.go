@@ -41,7 +41,7 @@ func TestPlacement(t *testing.T) {
 	programs := selectPrograms(t)
 	results := make([][]placementResult, len(programs))
 	var running sync.WaitGroup
-	slots := make(chan struct{}, max(1, *parallelRows)*uint(len(programs)))
+	slots := make(chan struct{}, rowsAtATime(len(siteOf))*len(programs))
 	for p := range programs {
 		results[p] = make([]placementResult, *kills)
 	}

@@ -202,7 +202,7 @@ var table = []suite{
 		programs kube-apiserver kubeadm etcd
 		go test -C test/deploy/kubernetes -timeout 60m -v -run '^TestCreates$' . "$@"`},
 	// Without a package argument, go test prints the tables as they are written.
-	{name: "availability", gate: "release", minutes: 30, what: "what a client experiences during faults, against etcd", needs: "namespaces haproxy python3-etcd3 history", script: `
+	{name: "availability", gate: "release", minutes: 40, what: "what a client experiences during faults, against etcd", needs: "namespaces haproxy python3-etcd3 history", script: `
 		programs etcd e3aa914e $OLD; use_commit $COMMIT
 		go test -C test/bench/availability -timeout 0 -skip '^Test(Placement|LinkBetweenSites|Departures|NeverWorseThanEtcd)$' ${PARALLEL:+-rows=$PARALLEL} ${OLD:+-old=$OLD} "$@"`},
 	{name: "never-worse", gate: "release", minutes: 25, what: "that no kind of client does worse than on etcd, in any event", needs: "namespaces haproxy python3-etcd3", script: `
