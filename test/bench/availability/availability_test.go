@@ -35,7 +35,7 @@ func TestAvailability(t *testing.T) {
 			running.Wait()
 			slots = make(chan struct{}, limit)
 		}
-		if r.setups != "" { // these rows have many clients, so each runs alone
+		if r.runsAlone() {
 			running.Wait()
 		}
 		slots <- struct{}{}
@@ -45,7 +45,7 @@ func TestAvailability(t *testing.T) {
 			fmt.Printf("row %d of %d took %.0f s: %s", i+1, len(rows), time.Since(begin).Seconds(), r.markdown())
 			<-slots
 		})
-		if r.setups != "" {
+		if r.runsAlone() {
 			running.Wait()
 		}
 	}
@@ -64,6 +64,9 @@ type row struct {
 	prepare func(*system, cluster.Program) // runs before the members start; may be nil
 	results []*result                      // for each program; nil if its run was aborted
 }
+
+// runsAlone reports whether the row needs so much CPU that it and another row would delay each other's requests.
+func (r *row) runsAlone() bool { return r.setups != "" || r.heavy && r.members > 3 }
 
 // run measures all programs at the same time, so that other load on the machine affects all of them. With setups they take turns,
 // because the clients of one program would starve the other.

@@ -28,6 +28,7 @@ type scenario struct {
 	roundTrip   time.Duration // between members, from their start
 	stable      bool          // in the group "stability"
 	noDoctor    bool          // there is no lasting state to diagnose
+	heavy       bool          // its script writes so much that it runs alone with more than three members
 	setups      setupFault    // if set, the clients of setups_test.go run too, with three members only
 	victim      int           // the role on which their connections start
 }
@@ -105,7 +106,7 @@ var scenarios = []scenario{
 	{name: "stall-disk-follower", expect: masked | keepsLeader, steps: "hung-syncs on 1"},
 	{name: "frozen-volume-leader", expect: masked | replacesLeader, steps: "frozen-volume on 0"},
 	{name: "frozen-volume-follower", expect: masked | keepsLeader, steps: "frozen-volume on 1"},
-	{name: "stall-data-leader", expect: masked | replacesLeader, mtu: hosts.LargeMTU, duration: 30 * time.Second,
+	{name: "stall-data-leader", expect: masked | replacesLeader, mtu: hosts.LargeMTU, duration: 30 * time.Second, heavy: true,
 		steps: "frozen-data on 0", script: writeThrough(follower, 1e6)}, // QuorumKV writes to the state file after about 1 MB
 	{name: "low-disk-leader", expect: masked | replacesLeader, steps: "low-disk 24MiB on 0"},
 	{name: "low-disk-successor", expect: masked, layout: testbed.OneVolume, script: restartBesideLowDisk},
