@@ -1,6 +1,6 @@
 module github.com/quorumkv/quorumkv
 
-go 1.26.0
+go 1.27.0
 
 // docs/decisions/0004-dependencies.md gives the reasons for the libraries in the programs. Only tests use datadriven (scripts with expected
 // output), go-cmp (readable diffs) and goleak (goroutine leaks).

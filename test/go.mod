@@ -1,6 +1,6 @@
 module github.com/quorumkv/quorumkv/test
 
-go 1.26.0
+go 1.27.0
 
 // The tests with real processes. etcd's server and tests define the expected behavior. chromedp, gorilla/websocket and prometheus/common are
 // independent clients of the web UI, the gateway and the metrics. go-fuse, which emulates power cuts, is maintained and needs no C.

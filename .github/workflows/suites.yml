@@ -19,7 +19,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
       - id: list
         env:
           GATE: ${{ inputs.gate }}
@@ -46,7 +46,7 @@ jobs:
           fetch-depth: 0 # the upgrade tests build earlier releases
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           cache-dependency-path: "**/go.sum"
       - name: Allow the user namespace in which etcd's tests run
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0

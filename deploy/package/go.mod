@@ -3,7 +3,7 @@
 // nfpm builds both package formats from one file, cyclonedx-gomod writes the SBOM, and go-containerregistry makes the image reproducible.
 module github.com/quorumkv/quorumkv/deploy/package
 
-go 1.26.4
+go 1.27.0
 
 tool (
 	github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod

@@ -5,7 +5,7 @@
 // an incompatible API change. goldmark parses Markdown with GitHub's extensions, for the link checker.
 module github.com/quorumkv/quorumkv/test/tools
 
-go 1.26.0
+go 1.27.0
 
 replace github.com/quorumkv/quorumkv => ../..
 

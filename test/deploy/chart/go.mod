@@ -1,6 +1,6 @@
 module github.com/quorumkv/quorumkv/test/deploy/chart
 
-go 1.26.0
+go 1.27.0
 
 // Helm renders the chart as it does for users, and the Kubernetes types detect misspelled fields.
 

@@ -1,6 +1,6 @@
 module github.com/quorumkv/quorumkv/test/deploy/kubernetes
 
-go 1.26.0
+go 1.27.0
 
 // The Kubernetes tests build a real cluster from Go modules, without a download of binaries or images. controller-runtime's envtest starts
 // etcd for the tests of most Kubernetes controllers.

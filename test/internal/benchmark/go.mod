@@ -1,7 +1,7 @@
 // etcd's own tool for measuring. It needs other versions of some modules than the etcd that is tested against.
 module github.com/quorumkv/quorumkv/test/internal/benchmark
 
-go 1.26.0
+go 1.27.0
 
 tool go.etcd.io/etcd/v3/tools/benchmark
 

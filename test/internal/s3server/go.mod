@@ -1,6 +1,6 @@
 module github.com/quorumkv/quorumkv/test/internal/s3server
 
-go 1.26.0
+go 1.27.0
 
 // versitygw is a real S3 server that verifies signatures, and builds from Go modules.
 

@@ -3,7 +3,7 @@
 // The Grafana SDK provides the schema of dashboards.
 module github.com/quorumkv/quorumkv/test/deploy/monitoring/prometheus
 
-go 1.26.7
+go 1.27.0
 
 replace (
 	github.com/quorumkv/quorumkv => ../../../../

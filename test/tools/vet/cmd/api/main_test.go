@@ -12,7 +12,7 @@ import (
 func writeModule(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
-	texts := map[string]string{"go.mod": "module " + strings.TrimSuffix(module, "/") + "\n\ngo 1.26.0\n"}
+	texts := map[string]string{"go.mod": "module " + strings.TrimSuffix(module, "/") + "\n\ngo 1.27.0\n"}
 	for name, declarations := range files {
 		if declarations != "" {
 			texts[name] = "package " + filepath.Base(filepath.Dir(name)) + "\n\n" + declarations + "\n"

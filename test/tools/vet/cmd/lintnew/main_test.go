@@ -34,7 +34,7 @@ func testCheckout(t *testing.T) {
 	}
 
 	out, err := lint(map[string]string{
-		"go.mod": "module example.com/p\n\ngo 1.26.0\n",
+		"go.mod": "module example.com/p\n\ngo 1.27.0\n",
 		"old.go": "package p\n\nfunc unusedOld() {}\n",
 		"new.go": "package p\n",
 	})

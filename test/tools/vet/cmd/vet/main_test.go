@@ -46,7 +46,7 @@ func TestRun(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write("go.mod", "module "+strings.TrimSuffix(module, "/")+"\n\ngo 1.26.0\n")
+	write("go.mod", "module "+strings.TrimSuffix(module, "/")+"\n\ngo 1.27.0\n")
 	write("server/server.go", "package server\n\nfunc F() { go F() }\n")
 	write("raftnode/node.go", "package raftnode\n\nfunc F() { F() }\n")
 	write("raftnode/node_test.go", "package raftnode\n\nfunc g() { go g() }\n")
