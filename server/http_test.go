@@ -94,7 +94,7 @@ func TestHTTPWhenThingsFail(t *testing.T) {
 			t.Errorf("%s: %d %q, want %d %q", target, w.Code, w.Body.String(), code, body)
 		}
 	}
-	check("/version", 200, `{"etcdserver":"3.7.4","etcdcluster":"not_decided","storage":"unknown"}`)
+	check("/version", 200, `{"etcdserver":"3.7.5","etcdcluster":"not_decided","storage":"unknown"}`)
 	check("/debug/pprof/", 404, "404 page not found\n")
 
 	n.change(func(s *raftnode.Status) { s.Learner = true })

@@ -24,7 +24,7 @@ func TestStatus(t *testing.T) {
 	m := pb.NewMaintenanceClient(serve(t, n, testConfig()).dial(t))
 	want := &pb.StatusResponse{
 		Header:           &pb.ResponseHeader{ClusterId: testCluster, MemberId: testMember, RaftTerm: testTerm, Revision: 1},
-		Version:          "3.7.4",
+		Version:          "3.7.5",
 		DbSize:           65536,
 		DbSizeInUse:      32768,
 		DbSizeQuota:      2 << 30,

@@ -93,7 +93,7 @@ func TestMetrics(t *testing.T) {
 		`etcd_server_proposals_pending`:                                         "0",
 		`etcd_server_proposals_failed_total`:                                    "0",
 		`etcd_server_quota_backend_bytes`:                                       "2.147483648e+09",
-		`etcd_server_version{server_version="3.7.4"}`:                           "1",
+		`etcd_server_version{server_version="3.7.5"}`:                           "1",
 		`etcd_server_id{server_id="1"}`:                                         "1",
 		`etcd_cluster_version{cluster_version="3.7"}`:                           "1",
 		`etcd_mvcc_db_total_size_in_bytes`:                                      "65536",

@@ -59,7 +59,7 @@ func TestVersion(t *testing.T) {
 				t.Fatalf("exit status %d: %s", status, errs.String())
 			}
 			lines := strings.Split(out.String(), "\n")
-			if lines[0] != "quorumkv Version: "+buildinfo.Version("") || lines[1] != "etcd Version: 3.7.4" {
+			if lines[0] != "quorumkv Version: "+buildinfo.Version("") || lines[1] != "etcd Version: 3.7.5" {
 				t.Fatalf("unexpected version text:\n%s", out.String())
 			}
 		})
