@@ -1,7 +1,7 @@
 package server
 
 import (
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -79,7 +79,7 @@ func (f *footprint) absorb(t *pb.TxnRequest) bool {
 		for key := range branch.puts {
 			f.puts[key] = struct{}{}
 		}
-		for from, to := range branch.deletes.ends.Scan {
+		for from, to := range branch.deletes.ends.All() {
 			f.deletes.add(span{from, to})
 		}
 	}
@@ -109,11 +109,10 @@ type spanSet struct {
 
 // last returns the last span that starts at or before key. No other span can contain key.
 func (set *spanSet) last(key string) (s span, ok bool) {
-	set.ends.Descend(key, func(from, to string) bool {
-		s, ok = span{from, to}, true
-		return false
-	})
-	return s, ok
+	for from, to := range set.ends.Descend(key) {
+		return span{from, to}, true
+	}
+	return span{}, false
 }
 
 // add merges s with the spans that it meets. It ignores empty spans, "from this key on" among them.

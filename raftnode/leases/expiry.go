@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
@@ -28,10 +28,10 @@ type due struct {
 }
 
 // newExpiryQueue returns a queue that has the earliest deadline first; of equal deadlines, the lower id.
-func newExpiryQueue() *btree.BTreeG[due] {
-	return btree.NewBTreeGOptions(func(a, b due) bool {
-		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.id, b.id)) < 0
-	}, btree.Options{NoLocks: true})
+func newExpiryQueue() *btree.Table[due] {
+	return btree.NewTableOptions(btree.TableOptions[due]{Compare: func(a, b due) int {
+		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.id, b.id))
+	}})
 }
 
 // enqueue moves a lease to the position of its deadline in the queue, if this member leads.
@@ -69,7 +69,7 @@ func (l *Lessor) revocationMemory(id int64) int64 {
 func (l *Lessor) expired() (batch []*leased) {
 	d, now, free := l.lead, l.Now(), l.expiryBudget()
 	for range maxAsked {
-		first, ok := d.expiry.Min()
+		first, ok := d.expiry.Front()
 		if !ok || first.at > now || len(batch) == d.window {
 			return batch
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumkv/quorumkv/internal/env"
@@ -153,7 +153,7 @@ type leading struct {
 	number     uint64   // of the last round
 	items      int      // questions in any place, for the bound
 
-	expiry   *btree.BTreeG[due]
+	expiry   *btree.Table[due]
 	proposed map[uint64]*leased // counter of the revoking command -> its lease
 	window   int                // how many may be proposed at once
 }
@@ -336,7 +336,7 @@ func (l *Lessor) owns(id *peerpb.RequestID) bool {
 
 // TTL is what a lease was granted for, in seconds.
 func (l *Lessor) TTL(id int64) (seconds int64, found bool) {
-	e, found := l.table.Get(id)
+	e, found := l.table.Lookup(id)
 	if !found {
 		return 0, false
 	}
@@ -348,7 +348,7 @@ type Grant struct{ lease *leased }
 
 // GrantOf returns the grant of a lease as this member has applied it, or the zero Grant if there is no such lease.
 func (l *Lessor) GrantOf(id int64) Grant {
-	e, _ := l.table.Get(id)
+	e := l.table.Get(id)
 	return Grant{e}
 }
 

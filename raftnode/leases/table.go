@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 
 	"github.com/quorumkv/quorumkv/storage/lease"
 )
@@ -59,7 +59,7 @@ func (l *Lessor) AdoptTable(t *Table) {
 		d.expiry.Clear()
 		for _, counter := range slices.Sorted(maps.Keys(d.proposed)) { // these revocations may still be committed
 			old := d.proposed[counter]
-			if e, ok := l.table.Get(old.id); ok {
+			if e, ok := l.table.Lookup(old.id); ok {
 				e.expiring, d.proposed[counter] = true, e
 			}
 			d.waiting, old.held = append(d.waiting, old.held...), nil
@@ -116,7 +116,7 @@ func (l *Lessor) refresh(e *leased) {
 
 // get returns a lease with its current deadline.
 func (l *Lessor) get(id int64) (*leased, bool) {
-	e, ok := l.table.Get(id)
+	e, ok := l.table.Lookup(id)
 	if ok {
 		l.refresh(e)
 	}
@@ -126,17 +126,15 @@ func (l *Lessor) get(id int64) (*leased, bool) {
 // page calls f for up to maxAsked leases, in order of ids and starting at from. If there are more, next is the id of the first of them.
 func (l *Lessor) page(from int64, f func(*leased)) (next int64, more bool) {
 	count := 0
-	l.table.Ascend(from, func(id int64, e *leased) bool {
+	for id, e := range l.table.Ascend(from) {
 		if count == maxAsked {
-			next, more = id, true
-			return false
+			return id, true
 		}
 		count++
 		l.refresh(e)
 		f(e)
-		return true
-	})
-	return next, more
+	}
+	return 0, false
 }
 
 // Page calls f for a bounded number of leases, in order of ids and starting at from. If there are more, the next page starts at next.

@@ -34,12 +34,11 @@ func TestRestartTakesAPagePerTurn(t *testing.T) {
 	c := newCluster()
 	m := c.members[2]
 	restarted := func() (count int) {
-		m.table.Scan(func(_ int64, e *leased) bool {
+		for e := range m.table.Values() {
 			if e.epoch == m.restart.epoch {
 				count++
 			}
-			return true
-		})
+		}
 		return count
 	}
 	m.AdoptTable(NewTable(leaseList(manyLeases)))
@@ -82,10 +81,14 @@ func TestSurveyAndExpiryTakeAPagePerTurn(t *testing.T) {
 		t.Fatal("the survey has not ended")
 	}
 	m.advanceClock(ttl * time.Second) // all are due, and all were renewed
-	m.table.Scan(func(_ int64, e *leased) bool { m.Lessor.renew(e, m.Lessor.Now()); return true })
+	for e := range m.table.Values() {
+		m.Lessor.renew(e, m.Lessor.Now())
+	}
 	m.ProposeExpiries()
 	inSteps(t, m.ProposeExpiries, func() (requeued int) {
-		m.lead.expiry.Ascend(due{at: m.Lessor.Now() + 1}, func(due) bool { requeued++; return true })
+		for range m.lead.expiry.Ascend(due{at: m.Lessor.Now() + 1}) {
+			requeued++
+		}
 		return requeued
 	})
 	if len(m.commands) > 0 {

@@ -1,7 +1,9 @@
 package apply
 
 import (
-	"github.com/tidwall/btree"
+	"slices"
+
+	"github.com/tidwall/btree/v2"
 
 	"github.com/quorumkv/quorumkv/internal/invariant"
 	"github.com/quorumkv/quorumkv/storage/auth"
@@ -25,4 +27,4 @@ func (s *authRows) add(rows []auth.Row) {
 }
 
 // all returns the rows, ordered by bucket and key.
-func (s *authRows) all() []auth.Row { return s.newest.Values() }
+func (s *authRows) all() []auth.Row { return slices.Collect(s.newest.Values()) }

@@ -33,12 +33,12 @@ func (s *State) indexGrants(before, after *User) {
 // usersWith returns the users that have a role, ordered by name.
 func (s *State) usersWith(role string) (users []*User) {
 	prefix := grantPrefix(role)
-	s.grants.Ascend(prefix, func(key string) bool {
+	for key := range s.grants.Ascend(prefix) {
 		name, ok := strings.CutPrefix(key, prefix)
-		if ok {
-			users = append(users, s.User(name))
+		if !ok {
+			break
 		}
-		return ok
-	})
+		users = append(users, s.User(name))
+	}
 	return users
 }

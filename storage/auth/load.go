@@ -3,6 +3,7 @@ package auth
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/bbolt"
 
@@ -48,7 +49,7 @@ func Load(tx *bbolt.Tx, want Summary) (*State, error) {
 	if got := s.Summary(); got != want {
 		return nil, fmt.Errorf("load users and roles: %+v instead of %+v: %w", got, want, backend.ErrDamaged)
 	}
-	s.unmergeRolesOf(s.users.Values())
+	s.unmergeRolesOf(slices.Collect(s.users.Values()))
 	return s, nil
 }
 

@@ -3,7 +3,7 @@ package auth
 import (
 	"slices"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 	"go.etcd.io/etcd/api/v3/authpb"
 )
 
@@ -33,21 +33,23 @@ func (s *State) IsNew() bool { return s.Summary() == New().Summary() }
 
 // User returns a user, or nil if there is none of that name.
 func (s *State) User(name string) *User {
-	u, _ := s.users.Get(name)
-	return u
+	return s.users.Get(name)
 }
 
 // Role returns a role, or nil if there is none of that name.
 func (s *State) Role(name string) *Role {
-	r, _ := s.roles.Get(name)
-	return r
+	return s.roles.Get(name)
 }
 
 // Users lists the names of all users, in order.
-func (s *State) Users() []string { return s.users.Keys() }
+func (s *State) Users() []string {
+	return slices.AppendSeq(make([]string, 0, s.users.Len()), s.users.Keys())
+}
 
 // Roles lists the names of all roles, in order.
-func (s *State) Roles() []string { return s.roles.Keys() }
+func (s *State) Roles() []string {
+	return slices.AppendSeq(make([]string, 0, s.roles.Len()), s.roles.Keys())
+}
 
 // User is who may log in. It must not be changed.
 type User struct {

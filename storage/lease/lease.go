@@ -28,7 +28,7 @@ package lease
 import (
 	"slices"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 
 	"github.com/quorumkv/quorumkv/internal/invariant"
 	"github.com/quorumkv/quorumkv/storage/backend"
@@ -81,17 +81,15 @@ func (s *Set) Len() int { return s.leases.Len() }
 
 // Has reports whether a lease exists.
 func (s *Set) Has(id int64) bool {
-	_, ok := s.leases.Get(id)
-	return ok
+	return s.leases.Contains(id)
 }
 
 // All lists the leases in order of ids.
 func (s *Set) All() []Lease {
 	all := make([]Lease, 0, s.leases.Len())
-	s.leases.Scan(func(_ int64, h *held) bool {
+	for h := range s.leases.Values() {
 		all = append(all, h.Lease)
-		return true
-	})
+	}
 	return all
 }
 
@@ -121,7 +119,7 @@ func (s *Set) Drop(id int64) Keys {
 
 // mutable returns a lease that is about to be modified, or nil if it does not exist. It copies a lease that a snapshot shares.
 func (s *Set) mutable(id int64) *held {
-	h, ok := s.leases.Get(id)
+	h, ok := s.leases.Lookup(id)
 	if !ok {
 		return nil
 	}
@@ -139,12 +137,7 @@ func (s *Set) Attach(id int64, key string) bool {
 	if h == nil {
 		return false
 	}
-	if h.keys.tree == nil {
-		h.keys.tree = &btree.Set[string]{}
-	}
-	before := h.keys.Len()
-	if h.keys.tree.Insert(key); h.keys.Len() > before {
-		h.keys.bytes += int64(len(key))
+	if h.keys.add(key) {
 		s.attached, s.attachedBytes = s.attached+1, s.attachedBytes+int64(len(key))
 	}
 	return true
@@ -154,23 +147,15 @@ func (s *Set) Attach(id int64, key string) bool {
 func (s *Set) Detach(id int64, key string) {
 	h := s.mutable(id)
 	invariant.Check(h != nil, "key %q is detached from lease %x, which does not exist", key, id)
-	before := h.keys.Len()
-	if before == 0 {
-		return
-	}
-	if h.keys.tree.Delete(key); h.keys.Len() < before {
-		h.keys.bytes -= int64(len(key))
+	if h.keys.remove(key) {
 		s.attached, s.attachedBytes = s.attached-1, s.attachedBytes-int64(len(key))
-	}
-	if h.keys.Len() == 0 {
-		h.keys = Keys{}
 	}
 }
 
 // Held returns the keys of a lease without copying them. They are valid until the next Attach or Detach for that lease. ok is false
 // when there is no such lease.
 func (s *Set) Held(id int64) (keys Keys, ok bool) {
-	h, ok := s.leases.Get(id)
+	h, ok := s.leases.Lookup(id)
 	if !ok {
 		return Keys{}, false
 	}

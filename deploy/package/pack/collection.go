@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // packCollection writes the Ansible collection to the directory dist. Unlike ansible-galaxy collection build, it gives the same bytes on

@@ -25,7 +25,7 @@ const (
 
 // instrumented are the packages whose work is counted: the product, and the libraries in which it could loop over its data.
 // bbolt is left out: its work depends on how full the pages happen to be, and each step of a cursor is counted in the caller.
-var instrumented = []string{module + "/...", "slices", "maps", "github.com/tidwall/btree", "go.etcd.io/raft/..."}
+var instrumented = []string{module + "/...", "slices", "maps", "github.com/tidwall/btree/v2", "go.etcd.io/raft/..."}
 
 var memberBinary string
 

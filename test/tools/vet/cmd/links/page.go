@@ -7,9 +7,9 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/extension"
-	renderer "github.com/yuin/goldmark/renderer/html"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	renderer "github.com/yuin/goldmark/v2/renderer/html"
 	"golang.org/x/net/html"
 )
 
@@ -19,12 +19,15 @@ type page struct {
 	targets []string
 }
 
-var markdown = goldmark.New(goldmark.WithExtensions(extension.GFM), goldmark.WithRendererOptions(renderer.WithUnsafe()))
+var (
+	markdown = parser.New(parser.WithExtensions(extension.NewGFMParser()))
+	toHTML   = renderer.New(renderer.WithExtensions(extension.NewGFMHTMLRenderer()), renderer.WithUnsafe())
+)
 
 // parsePage renders Markdown and reads the resulting HTML, so links and anchors that are written in HTML need no separate handling.
 func parsePage(text []byte) (page, error) {
 	var rendered bytes.Buffer
-	if err := markdown.Convert(text, &rendered); err != nil {
+	if err := toHTML.Render(&rendered, text, markdown.Parse(text)); err != nil {
 		return page{}, err
 	}
 	root, err := html.Parse(&rendered)
