@@ -29,6 +29,7 @@ func TestFilesAsSaved(t *testing.T) {
 		{"tabs before keys", "\tname: n1\n\tlog-level: debug\n", ""},
 		{"tabs and spaces", "socket-options:\n\treuse-port: false\n  reuse-address: true\n",
 			"read --config-file PATH: yaml: line 2: found character that cannot start any token; indent with spaces instead of tabs"},
+		{"comment directly after a quote, which yaml/v4 rejects", "name: 'n1'# first\nlog-level: debug\n", ""},
 		{"Markdown fence", "```yaml\n" + plain + "```\n", ""},
 		{"end of file of DOS", plain + "\x1a", ""},
 		{"legacy code page in a comment", "# K\xfcche\nname: n1\nlog-level: debug\n", ""},
