@@ -68,11 +68,11 @@ func MakeCertificates(t *testing.T) (Certificates, *tls.Config) {
 	trusted := x509.NewCertPool()
 	trusted.AddCert(ca.cert)
 	return Certificates{
-			CA: file("ca", "CERTIFICATE", ca.cert.Raw), OtherCA: file("other", "CERTIFICATE", other.cert.Raw),
-			Cert: file("cert", "CERTIFICATE", leaf.cert.Raw), Key: file("key", "PRIVATE KEY", keyDER),
-		}, &tls.Config{
-			Certificates: []tls.Certificate{{Certificate: [][]byte{leaf.cert.Raw}, PrivateKey: leaf.key}},
-			ClientCAs:    trusted,
-			NextProtos:   []string{"h2"},
-		}
+		CA: file("ca", "CERTIFICATE", ca.cert.Raw), OtherCA: file("other", "CERTIFICATE", other.cert.Raw),
+		Cert: file("cert", "CERTIFICATE", leaf.cert.Raw), Key: file("key", "PRIVATE KEY", keyDER),
+	}, &tls.Config{
+		Certificates: []tls.Certificate{{Certificate: [][]byte{leaf.cert.Raw}, PrivateKey: leaf.key}},
+		ClientCAs:    trusted,
+		NextProtos:   []string{"h2"},
+	}
 }
