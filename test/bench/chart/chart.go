@@ -1,6 +1,8 @@
 // Package chart draws line charts with logarithmic axes as SVG: a picture of some panels, each with the same few series.
 // Marks show the middle, bars reach from the least to the greatest.
 // Bars draws pairs of horizontal bars instead.
+//
+// It does not use gonum/plot, which needs eight modules, and fonts that readers may not have.
 package chart
 
 import (
