@@ -103,8 +103,6 @@ func appendKeys(to []byte, keys []auth.Range) []byte {
 
 // host is an address without its port, which is another one for each connection.
 func host(address string) string {
-	if i := strings.LastIndexByte(address, ':'); i >= 0 {
-		address = address[:i]
-	}
+	address, _, _ = strings.CutLast(address, ":")
 	return address[:min(len(address), maxText)]
 }

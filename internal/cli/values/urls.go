@@ -77,8 +77,8 @@ func bracketed(s string) (string, bool) {
 		a, err := netip.ParseAddr(s)
 		return err == nil && a.Is6()
 	}
-	if colon := strings.LastIndex(host, ":"); colon > 0 && isIPv6(host[:colon]) {
-		return fmt.Sprintf("%s://[%s]:%s", scheme, host[:colon], host[colon+1:]), true
+	if address, port, ok := strings.CutLast(host, ":"); ok && isIPv6(address) {
+		return fmt.Sprintf("%s://[%s]:%s", scheme, address, port), true
 	}
 	return fmt.Sprintf("%s://[%s]:PORT", scheme, host), isIPv6(host)
 }

@@ -14,9 +14,9 @@ import (
 func SplitChain(name string) (repository string, named *chain.Chain) {
 	if objstore.IsURL(name) {
 		url := strings.TrimRight(name, "/")
-		slash := strings.LastIndex(url, "/")
-		if c, ok := archive.ParseChain(url[slash+1:]); ok && HasKey(url) {
-			return url[:slash], &c
+		parent, base, _ := strings.CutLast(url, "/")
+		if c, ok := archive.ParseChain(base); ok && HasKey(url) {
+			return parent, &c
 		}
 		return name, nil
 	}
