@@ -30,7 +30,7 @@ type KeepAlive struct{ Interval, Timeout time.Duration }
 
 // prelude is the server's side of an HTTP/2 connection before its first request, when it is not known which server will get the connection.
 //
-// gRPC clients send no request before they have seen the server's SETTINGS, so the prelude sends an empty frame, and the chosen server later
+// gRPC clients send no request before they have seen the server's SETTINGS, so the prelude sends such a frame, and the chosen server later
 // sends its own. Clients close a connection whose settings or pings are not acknowledged, so the prelude does that too. It keeps only the
 // net effect of the client's frames, which takes constant memory however long the connection is idle.
 //
@@ -47,7 +47,7 @@ type prelude struct {
 
 	settings clientSettings // the latest value of each
 	window   uint32         // the sum of the increments of the connection's flow-control window
-	acked    bool           // the client has acknowledged the empty SETTINGS frame
+	acked    bool           // the client has acknowledged the prelude's SETTINGS frame
 }
 
 type clientSettings map[http2.SettingID]uint32
@@ -59,7 +59,8 @@ var errNotIdle = errors.New("the frame is not valid on an idle connection")
 func newPrelude(r *recorder, keepAlive KeepAlive, greeted func()) *prelude {
 	p := &prelude{in: r, keepAlive: keepAlive, greeted: greeted, settings: clientSettings{}}
 	p.out = http2.NewFramer(&p.unsent, nil)
-	_ = p.out.WriteSettings() // a buffer takes everything
+	// net/http announces this setting, and RFC 9218 allows no change of it after the first frame.
+	_ = p.out.WriteSettings(http2.Setting{ID: http2.SettingNoRFC7540Priorities, Val: 1}) // a buffer takes everything
 	return p
 }
 

@@ -145,7 +145,8 @@ func TestHandshakeTakesOneWrite(t *testing.T) {
 		defer conn.Close()
 		_, err = conn.Write(onlySettings(t))
 		testkit.Must(t, err)
-		if n, err := conn.Read(make([]byte, 100)); n != 2*frameHeaderBytes {
+		const settingBytes = 6
+		if n, err := conn.Read(make([]byte, 100)); n != 2*frameHeaderBytes+settingBytes {
 			t.Errorf("the first write has %d bytes, want the SETTINGS frame and the acknowledgement: %v", n, err)
 		}
 	})
@@ -228,6 +229,35 @@ func TestEachSettingsFrameIsAcknowledgedOnce(t *testing.T) {
 			}
 			testkit.Must(t, c.WriteSettings())
 			c.expect(t, "ack")
+		})
+	}
+}
+
+// Clients that use nghttp2, such as curl, close a connection on which the server changes this setting after its first SETTINGS frame.
+func TestPrioritySettingDoesNotChange(t *testing.T) {
+	for _, contentType := range []string{"application/grpc", "application/json"} {
+		synctest.Test(t, func(t *testing.T) {
+			conn, err := newSharedPort(t, func(*Doors) {}).dial(t.Context(), "")
+			testkit.Must(t, err)
+			defer conn.Close()
+			request := porttest.Headers(":method", "POST", ":scheme", "http", ":path", "/a/b", ":authority", "a", "content-type", contentType)
+			_, err = conn.Write(porttest.Frames(t, request))
+			testkit.Must(t, err)
+
+			var values []uint32 // after each SETTINGS frame
+			for f, current := http2.NewFramer(nil, conn), uint32(0); len(values) < 2; {
+				frame, err := f.ReadFrame()
+				testkit.Must(t, err)
+				if settings, ok := frame.(*http2.SettingsFrame); ok && !settings.IsAck() {
+					if value, ok := settings.Value(http2.SettingNoRFC7540Priorities); ok {
+						current = value
+					}
+					values = append(values, current)
+				}
+			}
+			if values[0] != values[1] {
+				t.Errorf("for a request of type %s, NO_RFC7540_PRIORITIES changed from %d to %d", contentType, values[0], values[1])
+			}
 		})
 	}
 }
