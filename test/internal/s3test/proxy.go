@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7/pkg/encrypt"
+	"github.com/minio/minio-go/v7/pkg/signer"
+
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 )
 
@@ -120,6 +123,7 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 	forwarded := r.Clone(ctx) // keeps the Host header, which the signature covers
 	forwarded.RequestURI, forwarded.URL.Scheme, forwarded.URL.Host = "", "http", strings.TrimPrefix(p.server.Endpoint, "http://")
 	forwarded.Header.Del("Expect")
+	forwarded = withoutEncryption(forwarded)
 	switch {
 	case fault == Deny:
 		w.Header().Set("Content-Type", "application/xml")
@@ -155,4 +159,15 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 	if _, err := io.Copy(w, response.Body); err != nil {
 		panic(http.ErrAbortHandler)
 	}
+}
+
+// withoutEncryption removes a request for server-side encryption, which versitygw rejects as not implemented. The signature covers
+// those headers, so the proxy then signs the request itself.
+func withoutEncryption(r *http.Request) *http.Request {
+	if r.Header.Get(encrypt.SseGenericHeader) == "" {
+		return r
+	}
+	r.Header.Del(encrypt.SseGenericHeader)
+	r.Header.Del(encrypt.SseKmsKeyID)
+	return signer.SignV4(*r, AccessKey, SecretKey, "", Region)
 }
