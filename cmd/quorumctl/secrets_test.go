@@ -74,6 +74,7 @@ func TestEveryRecipientsFileIsUsed(t *testing.T) {
 	snapshot := filepath.Join(dir, "s.db")
 	save := []string{"snapshot", "save", snapshot, "--endpoints", server.Address}
 	for _, name := range []string{"ops", "escrow"} {
+		//lint:ignore SA1019 existing backups use X25519 keys
 		key, err := age.GenerateX25519Identity()
 		testkit.Must(t, err)
 		testkit.Must(t, os.WriteFile(filepath.Join(dir, name+".key"), []byte(key.String()), 0o600))

@@ -82,6 +82,7 @@ func in(t *testing.T, some []destination, test func(*backupTest)) {
 
 // newKey replaces the recipient, and keeps the earlier secret keys.
 func (a *backupTest) newKey() {
+	//lint:ignore SA1019 existing backups use X25519 keys
 	key, err := age.GenerateX25519Identity()
 	a.must(err)
 	file := filepath.Join(a.TempDir(), "key.txt")

@@ -19,6 +19,7 @@ import (
 var must = testkit.Must
 
 func keyPair(t *testing.T) (public, secret string) {
+	//lint:ignore SA1019 existing backups use X25519 keys
 	key, err := age.GenerateX25519Identity()
 	must(t, err)
 	return key.Recipient().String(), key.String()

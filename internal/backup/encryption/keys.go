@@ -35,6 +35,7 @@ func (r *Recipients) Add(text string) error {
 	case slices.Contains(r.Names, text):
 		return nil
 	}
+	//lint:ignore SA1019 the X25519 keys that users have configured must keep working
 	keys, err := age.ParseRecipients(strings.NewReader(text))
 	if err != nil || len(keys) != 1 {
 		return errors.New("the age public key is incomplete or mistyped, or needs a plugin")

@@ -38,6 +38,7 @@ var scratches = sync.Pool{New: func() any { return new(scratch) }}
 //
 // The block replaces the only copy of data, so Append expands it once and also returns false if the result differs.
 func Append(dst, prefix, data []byte) (_ []byte, ok bool) {
+	//lint:ignore SA1019 members of earlier releases read only S2
 	return appendWith(s2.Encode, dst, prefix, data)
 }
 

@@ -49,8 +49,10 @@ func TestWhatIsCompressed(t *testing.T) {
 func TestFaultyEncoder(t *testing.T) {
 	data := sample(4000, 100)
 	for name, encode := range map[string]func(dst, src []byte) []byte{
+		//lint:ignore SA1019 the stored format is S2
 		"other data": func(dst, _ []byte) []byte { return s2.Encode(dst, sample(4000, 99)) },
-		"cut short":  func(dst, src []byte) []byte { return s2.Encode(dst, src)[:50] },
+		//lint:ignore SA1019 the stored format is S2
+		"cut short": func(dst, src []byte) []byte { return s2.Encode(dst, src)[:50] },
 	} {
 		if _, ok := appendWith(encode, nil, nil, data); ok {
 			t.Errorf("%s: the block was accepted", name)

@@ -124,6 +124,7 @@ func decode(t *testing.T, r cluster.Result, into any) {
 // newKey returns a public key, and the path of a file with its secret key.
 func newKey(t *testing.T) (recipient, identity string) {
 	t.Helper()
+	//lint:ignore SA1019 existing backups use X25519 keys
 	key, err := age.GenerateX25519Identity()
 	must(t, err)
 	identity = filepath.Join(t.TempDir(), "key.txt")

@@ -14,6 +14,7 @@ import (
 
 // The backup advances between the manual's two commands. In the other order, the copy names revisions that it lacks.
 func TestCopyOfARunningBackup(t *testing.T) {
+	//lint:ignore SA1019 existing backups use X25519 keys
 	key, err := age.GenerateX25519Identity()
 	testkit.Must(t, err)
 	commands := strings.Split(testkit.ShellBlocks(t, "../../../docs/backup-restore.md", "Copy a continuous backup")[0], "\n")

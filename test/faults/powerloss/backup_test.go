@@ -137,6 +137,7 @@ func backup(r *rig, encrypted bool) {
 	source := r.startSource()
 	write, read := "n1/backup", "n1/backup"
 	if encrypted {
+		//lint:ignore SA1019 existing backups use X25519 keys
 		identity, err := age.GenerateX25519Identity()
 		testkit.Must(r.t, err)
 		testkit.Must(r.t, os.WriteFile(r.path("key"), []byte(identity.String()), 0o600))

@@ -15,6 +15,7 @@ func TestCompressionRatio(t *testing.T) {
 	}
 	defer encoder.Close()
 	codecs := map[string]func([]byte) []byte{
+		//lint:ignore SA1019 the stored format is S2
 		"s2":   func(b []byte) []byte { return s2.Encode(nil, b) },
 		"zstd": func(b []byte) []byte { return encoder.EncodeAll(b, nil) },
 	}
