@@ -14,12 +14,12 @@ import (
 // Table has the leases of a state that was opened, for [Lessor.AdoptTable]. Building it takes time in proportion to their number, so
 // that is done off the loop.
 type Table struct {
-	leases btree.Map[int64, *leased]
+	leases *btree.Map[int64, *leased] // nil in the zero value
 }
 
 // NewTable returns a table of these leases. It may be called from any goroutine.
 func NewTable(list []lease.Lease) *Table {
-	t := &Table{}
+	t := &Table{leases: btree.NewMap[int64, *leased]()}
 	for _, g := range list {
 		t.leases.Set(g.ID, newLeased(g))
 	}
@@ -53,7 +53,10 @@ func (l *Lessor) Adopt(list []lease.Lease) { l.AdoptTable(NewTable(list)) }
 // AdoptTable takes over the leases of a state that was opened, and owns t from then on. Earlier renewals are forgotten, also for leases
 // with the same id as before: the id may have been reused.
 func (l *Lessor) AdoptTable(t *Table) {
-	l.table = t.leases
+	l.table.Clear()
+	if t.leases != nil {
+		l.table = *t.leases
+	}
 	l.assumed.Clear()
 	if d := l.lead; d != nil {
 		d.expiry.Clear()

@@ -7,8 +7,11 @@ import "slices"
 // Deprecated: Use [Set.Held], which returns the keys of a lease.
 func (s *Set) Holds(id int64, key string) bool {
 	keys, _ := s.Held(id)
-	if keys.tree == nil {
-		return slices.Contains(keys.list, key)
+	switch {
+	case keys.set == nil:
+		return false
+	case keys.set.tree == nil:
+		return slices.Contains(keys.set.list, key)
 	}
-	return keys.tree.Contains(key)
+	return keys.set.tree.Contains(key)
 }
