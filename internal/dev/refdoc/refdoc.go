@@ -121,7 +121,7 @@ func Code(text string) string { return "`" + text + "`" }
 func Escape(text string) string {
 	parts := strings.Split(text, "`")
 	for i := 0; i < len(parts); i += 2 {
-		parts[i] = strings.NewReplacer(`\`, `\\`, "*", `\*`, "<", `\<`, "](", `]\(`).Replace(parts[i])
+		parts[i] = strings.NewReplacer(`\`, `\\`, "*", `\*`, "<", `\<`, "](", `]\(`, "://", `\://`).Replace(parts[i])
 	}
 	return strings.Join(parts, "`")
 }
