@@ -51,9 +51,10 @@ func authorize(ctx context.Context) error {
 func (m *member) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
 	select {
 	case <-time.After(m.delay):
+		return &pb.StatusResponse{Header: m.header()}, authorize(ctx)
 	case <-ctx.Done():
+		return nil, ctx.Err() // the client's deadline is the same instant, so a status could still reach it
 	}
-	return &pb.StatusResponse{Header: m.header()}, authorize(ctx)
 }
 
 func (m *member) Diagnose(ctx context.Context, _ *diagrpc.DiagnoseRequest) (*diagrpc.Report, error) {
