@@ -14,6 +14,7 @@ linux() { [ "$(uname -s)" = Linux ]; }
 tool() { go run -C test/tools "./$1" "${@:2}"; }
 sim() { tool sim/cmd/sim -quiet "$@"; }
 native_dist() { make dist PLATFORMS="linux/$(go env GOARCH)" IMAGES=no; }
+new_seeds() { export QUORUMKV_SEED_BASE=$(date +%s); echo "QUORUMKV_SEED_BASE=$QUORUMKV_SEED_BASE"; }
 
 # programs NAME... builds external programs and earlier commits, and prints their paths.
 programs() { go run -C test ./internal/programs "$@"; }

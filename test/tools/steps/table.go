@@ -220,12 +220,19 @@ var table = []suite{
 	{name: "departures", gate: "release", minutes: 4, what: "the latency with and without each departure from etcd's Raft", needs: "namespaces",
 		script: `go test -C test/bench/availability -timeout 0 -run '^TestDepartures$' "$@"`},
 	{name: "workflows", gate: "release", minutes: 1, what: "the GitHub workflows, with a pinned actionlint", script: `go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12`},
-	{name: "soak", gate: "release", minutes: 130, what: "new seeds of the simulator, compare, the lifecycle and locks for SOAK=30m each, and 200 of skewed data", needs: "linux history", script: `
-		programs etcd etcdctl etcdutl s3server $releases; export QUORUMKV_SEED_BASE=$(date +%s); soak=${SOAK:-30m}
-		sim -for $soak -seeds ${QUORUMKV_SEED_BASE}000.. -coverage
-		go test -C test -timeout 0 -v -run '^TestDifferential$' ./e2e/differential -soak=$soak
-		go test -C test -timeout 0 -parallel 3 -v -run '^TestLifecycle$' ./e2e/lifecycle -soak=$soak
-		go test -C test -timeout 0 -v -run '^TestMutualExclusion$' ./e2e -soak=$soak
+	{name: "soak", gate: "release", minutes: 30, what: "the simulator, on new seeds for SOAK=30m",
+		script: `new_seeds; sim -for ${SOAK:-30m} -seeds ${QUORUMKV_SEED_BASE}000.. -coverage`},
+	{name: "soak-compare", gate: "release", minutes: 30, what: "the responses to random requests against etcd's, on new seeds for SOAK=30m", needs: "linux", script: `
+		programs etcd etcdctl; new_seeds
+		go test -C test -timeout 0 -v -run '^TestDifferential$' ./e2e/differential -soak=${SOAK:-30m}`},
+	{name: "soak-lifecycle", gate: "release", minutes: 30, what: "random sequences of operating procedures, on new seeds for SOAK=30m", needs: "linux history", script: `
+		programs etcd etcdctl etcdutl s3server $releases; new_seeds
+		go test -C test -timeout 0 -parallel 3 -v -run '^TestLifecycle$' ./e2e/lifecycle -soak=${SOAK:-30m}`},
+	{name: "soak-locks", gate: "release", minutes: 30, what: "that a lock has at most one holder, on new seeds for SOAK=30m", needs: "linux", script: `
+		new_seeds
+		go test -C test -timeout 0 -v -run '^TestMutualExclusion$' ./e2e -soak=${SOAK:-30m}`},
+	{name: "soak-skewed", gate: "release", minutes: 10, what: "skewed data, on 200 new seeds", needs: "linux", script: `
+		new_seeds
 		go test -C test -timeout 0 -parallel 4 ./e2e/skewed -seeds=${QUORUMKV_SEED_BASE}000..${QUORUMKV_SEED_BASE}199`},
 	{name: "endurance", gate: "release", minutes: 130, what: "the playbook's whole setup under random faults, for DURATION=2h", needs: playbookNeeds + " namespaces patroni", script: `
 		native_dist
