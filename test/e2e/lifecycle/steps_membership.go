@@ -131,6 +131,12 @@ func (r *run) removeLive(m *machine, mistake mistake, delay time.Duration) {
 	} else {
 		r.perform(r.memberRemove(id), mistake)
 	}
+	// A member of the previous release that joined after the change to TLS lists the older members at http://, and ignores the news of its
+	// removal from their https:// URLs. Later releases list the right URLs, also after an upgrade of such a member.
+	if r.model.staleSchemes && m.server == r.previous.Server {
+		r.crash(m)
+		return
+	}
 	r.eventually(Procedure, "the removed member "+m.name+" exits", func(context.Context) error {
 		if m.process.Running() {
 			return errors.New("it still runs")
