@@ -121,12 +121,18 @@ func watchMoves(t *testing.T, script string) bool {
 	for hour := range time.Duration(5) {
 		redirector.Observe(now.Add(hour*time.Hour), hour == 4, hour == 4)
 	}
+	// If all watchers accept progress notifications, the eviction sends one. A refused request that arrived first would suppress it.
+	if strings.HasPrefix(script, "watch-notify other") {
+		if r, err := stream.Recv(); err != nil || r.GetWatchId() != clientv3.InvalidWatchID || r.GetHeader().GetRevision() != n.View().KV.Revision() {
+			t.Fatalf("want a progress notification: %v, %v", r, err)
+		}
+	}
 	// The stream chooses at random between the eviction and its next reply.
 	for range 32 {
 		_ = stream.Send(refused) // Recv returns the reason of a failure
 		if r, err := stream.Recv(); errors.Is(err, apiext.ErrRedirect) {
 			return true
-		} else if !r.GetCreated() && (err != nil || !strings.HasPrefix(script, "watch-notify other")) {
+		} else if !r.GetCreated() {
 			t.Fatalf("unrequested response: %v, %v", r, err)
 		}
 	}
