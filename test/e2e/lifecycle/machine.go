@@ -32,6 +32,8 @@ type machine struct {
 	bootstrap bootstrap
 	// forcedDir is the data directory with which the machine is started with --force-new-cluster, if any.
 	forcedDir string
+	// joinedOverTLS is set if the member joined a cluster that was already using TLS.
+	joinedOverTLS bool
 
 	process     *cluster.Command
 	commandLine string
@@ -122,7 +124,7 @@ func (r *run) provision(m *machine, b bootstrap) {
 
 func (r *run) wipe(m *machine) {
 	r.must(os.RemoveAll(m.dataDir))
-	m.forcedDir = ""
+	m.forcedDir, m.joinedOverTLS = "", false
 }
 
 // installEtcd makes etcd the program of a machine.

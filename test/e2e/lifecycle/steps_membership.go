@@ -75,6 +75,7 @@ func (r *run) memberRemove(id string) command {
 
 // startNewMember starts a member on an empty disk. The mistakes are a crash during its first start, and a second process.
 func (r *run) startNewMember(m *machine, how joining) {
+	m.joinedOverTLS = r.model.tls
 	if how.mistake == interrupted {
 		r.interruptStart(m, how.crashAfter, time.Second)
 	}
@@ -131,9 +132,9 @@ func (r *run) removeLive(m *machine, mistake mistake, delay time.Duration) {
 	} else {
 		r.perform(r.memberRemove(id), mistake)
 	}
-	// A member of the previous release that joined after the change to TLS lists the older members at http://, and ignores the news of its
-	// removal from their https:// URLs. Later releases list the right URLs, also after an upgrade of such a member.
-	if r.model.staleSchemes && m.server == r.previous.Server {
+	// A member of the previous release that joined after the change to TLS lists the older members at http://, so it ignores their
+	// refusals from https:// URLs, which report its removal. After an upgrade, that member must exit like any other.
+	if r.model.staleSchemes && m.joinedOverTLS && m.server == r.previous.Server {
 		r.crash(m)
 		return
 	}
