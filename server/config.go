@@ -72,6 +72,9 @@ type Config struct {
 	// ForceNewCluster (--force-new-cluster) makes this member, with its data, the only member of a new cluster; default off. It acts only
 	// at the first of consecutive starts, and is refused while a quorum of the old cluster responds.
 	ForceNewCluster bool
+	// ExactRevisions (--exact-revisions) makes ForceNewCluster keep the revision and the history when it drops other voters; default off.
+	// The revisions of lost writes are then issued again.
+	ExactRevisions bool
 	// DropV2Keys (--drop-v2-keys) takes over etcd's data although it has keys in the v2 store, which are lost; default off.
 	DropV2Keys bool
 

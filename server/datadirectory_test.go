@@ -140,8 +140,8 @@ func TestForceNewCluster(t *testing.T) {
 			if err != nil || len(after.Members) != 1 || after.Header.MemberId != before.Header.MemberId || after.Header.ClusterId == before.Header.ClusterId {
 				t.Fatalf("members before: %v, after: %v, error %v", before, after, err)
 			}
-			if got := put(t, r.client(t), "k2", "v"); got != revision+1 {
-				t.Errorf("the next revision is %d, want %d", got, revision+1)
+			if got := put(t, r.client(t), "k2", "v"); got <= revision+1 {
+				t.Errorf("the next revision is %d, which the dropped voters may have issued after %d", got, revision)
 			}
 
 			// A former peer stops, and does not start again. Nor can it be forced as well.

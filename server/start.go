@@ -31,7 +31,8 @@ func (s *Server) startConfig(e env.Env) bootstrap.Config {
 		},
 		Takeover: takeover.Config{
 			Files: e.FS, DataDir: c.DataDir, WALDir: c.WALDir, EtcdLayout: c.EtcdLayout, Force: c.ForceNewCluster, DropV2Keys: c.DropV2Keys,
-			BallastBytes: c.DiskBallastBytes, Name: c.Name, PeerURLs: peerURLs,
+			ExactRevisions: c.ExactRevisions,
+			BallastBytes:   c.DiskBallastBytes, Name: c.Name, PeerURLs: peerURLs,
 			Backend: backendOptions(c.QuotaBackendBytes), Rand: e.Rand, Together: e.Together, Logger: s.logger.Named("takeover"),
 		},
 		CheckNewMember: c.ValidateBootstrap, PrivatePorts: s.hooks.Listeners != nil, Logger: s.logger,

@@ -229,7 +229,7 @@ func TestFlags(t *testing.T) {
 		"quorumctl auth disable":           "data-dir=",
 		"quorumctl backup run":             "history-key-file= interval=10s keep=7d listen-metrics= recipient=[] recipients-file=[] s3-instance-role=false s3-sse-kms-key-id= s3-sse= temp-dir= to=",
 		"quorumctl backup status":          "identity=[] quick=false s3-instance-role=false temp-dir=",
-		"quorumctl recover":                "accept-loss= plan=false raise-revision=false stop-before-index=0 to=",
+		"quorumctl recover":                "accept-loss= exact-revisions=false plan=false raise-revision=false stop-before-index=0 to=",
 		"quorumctl snapshot restore": "bump-revision=0 data-dir= exact-revisions=false identity=[] initial-advertise-peer-urls= " +
 			"initial-cluster-token= initial-cluster= initial-memory-map-size= mark-compacted=true name= revision=0 s3-instance-role=false " +
 			"skip-hash-check=false temp-dir= time= wal-dir= without-auth=false",

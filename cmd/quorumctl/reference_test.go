@@ -159,7 +159,7 @@ func cutGuideText(t *testing.T, root *cobra.Command) map[*cobra.Command]string {
 		{"member add", "See [Add a member](../membership.md#add-a-member).",
 			[]string{"A QuorumKV member"}},
 		{"recover", "Follow [Disaster recovery](../disaster-recovery.md), which explains the choice of a survivor, lost writes, crash loops and fencing.",
-			[]string{"With --plan", "The new cluster fences", "Everything on this", "--raise-revision", "--stop-before-index", "If the state file"}},
+			[]string{"With --plan", "The new cluster fences", "Everything on this", "If writes may be lost", "--stop-before-index", "If the state file"}},
 		{"snapshot restore", "Follow [Restore a snapshot](../backup-restore.md#restore-a-snapshot) and the later sections of that page.",
 			[]string{"Without --initial-cluster", "The new cluster is independent", "The default starting revision", "For a point-in-time"}},
 		{"snapshot status", "", []string{"A snapshot that is encrypted"}},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/cli/settings"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/server"
@@ -48,7 +49,7 @@ func dryRun(ctx context.Context, out io.Writer, flags *pflag.FlagSet) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "Member:          %s\nData directory:  %s\nA start would:   %s\n", cfg.Name, dir, report.Action)
+	fmt.Fprintf(out, "Member:          %s\nData directory:  %s\nA start would:   %s\n", display.Text(cfg.Name), display.Text(dir), report.Action)
 	printList(out, "Found", report.Facts)
 	printList(out, "Warnings", slices.Concat(warnings, report.Warnings))
 	printList(out, "Problems", problems)
@@ -64,6 +65,6 @@ func printList(out io.Writer, title string, items []string) {
 		fmt.Fprintf(out, "\n%s:\n", title)
 	}
 	for _, item := range items {
-		fmt.Fprintf(out, "- %s\n", item)
+		fmt.Fprintf(out, "- %s\n", display.Text(item))
 	}
 }

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/cli/redact"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/server"
 )
@@ -82,12 +84,12 @@ func foreignOwner(err error, dataDir string) string {
 		// systemd may map file owners below its state directory. It stops doing so once that directory itself belongs to the user.
 		if state := os.Getenv("STATE_DIRECTORY"); state != "" && strings.HasPrefix(path, state+"/") {
 			return fmt.Sprintf("%s is owned by user %d, but this process runs as user %d: stop the service, "+
-				"and run `chown -R %[3]d:%d %s/`",
-				path, owner.Uid, self, os.Getgid(), state)
+				"and run `chown -R %[3]d:%d %s`",
+				path, owner.Uid, self, os.Getgid(), shellword.Quote(state+"/"))
 		}
 		if others, _ := os.ReadDir(path); len(others) > 0 && isBelow(dataDir, path) && !isBelow(path, dataDir) { // such as /var/lib
 			return fmt.Sprintf("%s is owned by user %d, but this process runs as user %d: create the data directory as root, with "+
-				"`install -d -m 700 -o %[3]d %s`", path, owner.Uid, self, dataDir)
+				"`install -d -m 700 -o %[3]d %s`", path, owner.Uid, self, shellword.Quote(dataDir))
 		}
 		return fmt.Sprintf("%s is owned by user %d, but this process runs as user %d: run `chown -R %[3]d` on it (for a container, "+
 			"on the host directory), or run as its owner (in Docker, with --user %[2]d)", path, owner.Uid, self)
@@ -107,6 +109,14 @@ func nearest(path string) (string, fs.FileInfo) {
 }
 
 // oneLine is an error's text without line breaks and without secrets.
-func oneLine(err error) string {
-	return strings.Join(strings.FieldsFunc(redact.String(err.Error()), func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
+func oneLine(err error) string { return strings.Join(causeAndRemedy(err), " ") }
+
+// causeAndRemedy is an error's text without secrets and control characters. Only a line break that follows a full stop starts a new line.
+func causeAndRemedy(err error) (lines []string) {
+	for part := range strings.SplitAfterSeq(redact.String(err.Error()), ".\n") {
+		if pieces := strings.FieldsFunc(part, func(r rune) bool { return r == '\n' || r == '\r' }); len(pieces) > 0 {
+			lines = append(lines, display.Text(strings.Join(pieces, "; ")))
+		}
+	}
+	return lines
 }

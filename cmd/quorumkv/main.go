@@ -4,8 +4,8 @@
 // # Process
 //
 // The line "ready to serve client requests" is logged once the member answers clients. SIGINT and SIGTERM stop it in
-// order. Failures are one line on stderr, or one for each mistake in the configuration. Exit status: 0 stopped as asked, 1
-// failed, 2 wrong configuration.
+// order. A failure, or each mistake in the configuration, is one line on stderr, which its remedy may follow. Exit status: 0 stopped as
+// asked, 1 failed, 2 wrong configuration.
 package main
 
 import (

@@ -20,15 +20,15 @@ type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
-// lines is the text of an error: a line for each mistake in a configuration, and one for anything else.
+// lines is the text of an error: each mistake in a configuration, and anything else, has a line, and another one for its remedy.
 func lines(err error) []string {
 	usage, ok := errors.AsType[usageError](err)
 	if !ok {
-		return []string{oneLine(err)}
+		return causeAndRemedy(err)
 	}
 	joined, ok := usage.error.(interface{ Unwrap() []error })
 	if !ok {
-		return []string{oneLine(usage.error)}
+		return causeAndRemedy(usage.error)
 	}
 	var all []string
 	for _, err := range joined.Unwrap() {

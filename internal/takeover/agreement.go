@@ -64,7 +64,7 @@ func collectOffers(own Offer, replies []reply) ([]Offer, error) {
 // winnerOf applies Raft's election restriction. The member ID breaks ties.
 func winnerOf(offers []Offer) Offer {
 	return slices.MaxFunc(offers, func(a, b Offer) int {
-		return cmp.Or(cmp.Compare(a.Last.Term, b.Last.Term), cmp.Compare(a.Last.Index, b.Last.Index), cmp.Compare(a.MemberID, b.MemberID))
+		return cmp.Or(a.Last.compare(b.Last), cmp.Compare(a.MemberID, b.MemberID))
 	})
 }
 
@@ -77,7 +77,8 @@ func checkOffers(own Offer, offers []Offer) error {
 		{func(o Offer) string { return fmt.Sprint(o.ClusterID) }, "belongs to another cluster. Check its data directory"},
 		// A restore with the same token and URLs has the IDs of the old cluster.
 		{func(o Offer) string { return o.RestoreHash }, "was not restored from the same snapshot as the others, or only one side was restored. " +
-			"Restore the same file on all members. If none was restored, run etcd on all members until they have caught up"},
+			"Restore the same file on all members, with the same --bump-revision. If none was restored, run etcd on all members until they " +
+			"have caught up"},
 		{voterIDs, "has a different list of voters. Run etcd on all members until they have caught up"},
 	} {
 		count := map[string]int{}

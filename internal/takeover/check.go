@@ -15,7 +15,6 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/etcddir"
-	"github.com/quorumkv/quorumkv/internal/wire/fencefile"
 	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 )
@@ -129,7 +128,7 @@ func (p *preparation) checkPeers(ctx context.Context, r *Report, own Status, liv
 	self := reply{peer: offer.voter(offer.MemberID), Status: own}
 	switch {
 	case p.Force:
-		r.add(p.survey(ctx, forcing, fencefile.Former{ClusterID: offer.ClusterID, Self: self.peer, LastIndex: offer.Last.Index, Peers: offer.peers()}))
+		r.add(p.survey(ctx, forcing, offer.former()))
 		return
 	case len(offer.Voters) == 1:
 		r.add(p.checkAlone(ctx))

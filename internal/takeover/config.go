@@ -21,6 +21,8 @@ type Config struct {
 	EtcdLayout bool
 	// Force is --force-new-cluster.
 	Force bool
+	// ExactRevisions is --exact-revisions: Force keeps the revision and the history, even if it may lose writes.
+	ExactRevisions bool
 	// DropV2Keys is --drop-v2-keys: a takeover discards the keys of etcd's v2 API instead of refusing.
 	DropV2Keys bool
 	// BallastBytes is --disk-ballast-bytes, from which the threshold of the NOSPACE alarm follows.

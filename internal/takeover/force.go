@@ -7,22 +7,41 @@ import (
 	"path"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/env"
-	"github.com/quorumkv/quorumkv/internal/wire/fencefile"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/convert"
 	"github.com/quorumkv/quorumkv/storage/datadir"
+	"github.com/quorumkv/quorumkv/storage/founding"
 	"github.com/quorumkv/quorumkv/storage/recovery"
 )
 
 // forceOffered carries out --force-new-cluster on etcd's data, or on a restored member.
 func (p *preparation) forceOffered(ctx context.Context, a *attempt) error {
-	self := a.offer.voter(a.offer.MemberID)
-	former := fencefile.Former{ClusterID: a.offer.ClusterID, Self: self, LastIndex: a.offer.Last.Index, Peers: a.offer.peers()}
+	former := a.offer.former()
 	if err := p.survey(ctx, forcing, former); err != nil {
 		return err
 	}
-	return a.decideAlone(p.alone(self), true)
+	// A database without a WAL lists no voters, and lacks the latest writes.
+	if mayLackWrites := former.HasOtherVoters() || len(a.offer.Voters) == 0; mayLackWrites && !p.ExactRevisions {
+		a.claim = func(to env.FS, c founding.Cluster) (founding.Base, error) {
+			return convert.ClaimRaised(to, c, p.Backend, p.raiseRevision)
+		}
+	}
+	return a.decideAlone(p.alone(former.Self), true)
+}
+
+// raiseRevision returns the first revision of a forced cluster whose data ends at newest.
+func (p *preparation) raiseRevision(newest int64) (int64, error) {
+	revision, warning, err := convert.RaiseRevision(newest, time.Now())
+	if err != nil {
+		return 0, fmt.Errorf("--force-new-cluster: %w", err)
+	}
+	p.Logger.Info("this member may lack acknowledged writes, so the revision is raised and the history is compacted", "from", newest, "to", revision)
+	if warning != "" {
+		p.Logger.Warn(warning)
+	}
+	return revision, nil
 }
 
 // openForForce returns the member's data once it has passed all checks.
@@ -66,15 +85,9 @@ func (p *preparation) forceOwn(ctx context.Context, dir string) error {
 	o := recovery.Options{
 		Backend: p.Backend, Rand: p.Rand, Cluster: new(d.cluster()), Surveyed: true, Copied: p.progress("copying the state", source.Bytes()),
 	}
-	if plan.Learner { // a voter keeps its revision, as in etcd
-		var warning string
-		if o.Revision, warning, err = convert.RaiseRevision(plan.Revision, time.Now()); err != nil {
-			return fmt.Errorf("--force-new-cluster: %w", err)
-		}
-		p.Logger.Warn("a learner may lack acknowledged writes, so the revision is raised and the history is compacted",
-			"from", plan.Revision, "to", o.Revision)
-		if warning != "" {
-			p.Logger.Warn(warning)
+	if source.MayLackWrites() && !p.ExactRevisions {
+		if o.Revision, err = p.raiseRevision(plan.Revision); err != nil {
+			return err
 		}
 	}
 	build := func(to env.FS) error {
@@ -115,7 +128,7 @@ func (p *preparation) checkRecoverable(plan recovery.Plan, dir string) error {
 		return nil
 	}
 	return fmt.Errorf("%w: --force-new-cluster cannot use %s, because %w. Force another member, or run `quorumctl recover %s --plan`. "+
-		"Nothing was changed", ErrRefused, p.DataDir, problem, p.DataDir)
+		"Nothing was changed", ErrRefused, p.DataDir, problem, shellword.Quote(p.DataDir))
 }
 
 // mountPointIn returns the first of the member's directories that a replacement would have to move and that is a mount point, relative to

@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/etcddir"
+	"github.com/quorumkv/quorumkv/internal/wire/fencefile"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/founding"
 	"github.com/quorumkv/quorumkv/storage/wal"
@@ -27,6 +29,11 @@ const maxDocumentBytes = 1 << 20
 type Position struct {
 	Term  uint64 `json:"term"`
 	Index uint64 `json:"index"`
+}
+
+// compare orders the ends of logs by Raft's election restriction.
+func (p Position) compare(other Position) int {
+	return cmp.Or(cmp.Compare(p.Term, other.Term), cmp.Compare(p.Index, other.Index))
 }
 
 // Offer describes the data that a voter brings to a takeover.
@@ -64,6 +71,11 @@ func (o Offer) voter(id uint64) apply.Member {
 
 // peers returns the other voters.
 func (o Offer) peers() []apply.Member { return without(o.Voters, o.MemberID) }
+
+// former describes the cluster that --force-new-cluster replaces on this member.
+func (o Offer) former() fencefile.Former {
+	return fencefile.Former{ClusterID: o.ClusterID, Self: o.voter(o.MemberID), LastTerm: o.Last.Term, LastIndex: o.Last.Index, Peers: o.peers()}
+}
 
 func without(members []apply.Member, id uint64) []apply.Member {
 	return slices.DeleteFunc(slices.Clone(members), func(m apply.Member) bool { return m.ID == id })

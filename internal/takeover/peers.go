@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -92,9 +93,9 @@ func nameOf(m apply.Member) string {
 	case m.Name == "":
 		return fmt.Sprintf("member %x", m.ID)
 	case m.ID == 0:
-		return m.Name
+		return display.Text(m.Name)
 	}
-	return fmt.Sprintf("%s (%x)", m.Name, m.ID)
+	return fmt.Sprintf("%s (%x)", display.Text(m.Name), m.ID)
 }
 
 // poll asks all peers at the same time.

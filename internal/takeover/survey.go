@@ -42,7 +42,7 @@ func (c Config) survey(ctx context.Context, how method, former fencefile.Former)
 		peers[i].PeerURLs = peerurl.AlsoWithTLS(peers[i].PeerURLs)
 	}
 	var accounts []*peerpb.Account
-	var replies []reply
+	var replies, seen []reply // of the last poll, and of all polls
 	for start := time.Now(); time.Since(start) < slowSurveyTime; {
 		elapsed := time.Since(start)
 		if elapsed >= surveyTime && replies != nil {
@@ -53,6 +53,7 @@ func (c Config) survey(ctx context.Context, how method, former fencefile.Former)
 			c.Logger.Info(replies[i].String() + ". Waiting longer, because it may only be slow")
 		}
 		replies = poll(ctx, c.Prober, peers, max(probeTimeout, elapsed))
+		seen = append(seen, replies...)
 		for _, r := range replies {
 			accounts = append(accounts, r.account)
 		}
@@ -70,15 +71,7 @@ func (c Config) survey(ctx context.Context, how method, former fencefile.Former)
 	}
 	c.warnOfUnidentified(replies)
 	// The comparison comes last: if the cluster works, nobody should be advised to force another member.
-	switch newer := newerSurvivor(former, accounts); {
-	case newer == "":
-	case former.Self.Learner:
-		return fmt.Errorf("%w: %s. If the cluster has lost its quorum, use %s on that member instead, or stop it to accept the loss of "+
-			"those writes. Nothing was changed", ErrRefused, newer, how.name)
-	default: // installers force voters unattended
-		c.Logger.Warn(newer + ". The new cluster will not have those writes")
-	}
-	return nil
+	return checkSurvivors(how, former, seen)
 }
 
 // checkForce fails if this member would create a second cluster beside one that works.
@@ -132,22 +125,4 @@ func checkCallers(how method, former fencefile.Former, callers []transport.Calle
 		}
 	}
 	return nil
-}
-
-// newerSurvivor describes the member that has committed the most entries beyond this member's log. It returns "" if no member has.
-func newerSurvivor(former fencefile.Former, accounts []*peerpb.Account) string {
-	best, commit := apply.Member{}, former.LastIndex
-	for _, a := range accounts {
-		if a.GetCluster() == former.ClusterID && a.GetCommit() > commit {
-			best, commit = apply.Member{ID: a.GetMember()}, a.GetCommit()
-		}
-	}
-	if best.ID == 0 {
-		return ""
-	}
-	if i := slices.IndexFunc(former.Peers, func(m apply.Member) bool { return m.ID == best.ID }); i >= 0 {
-		best = former.Peers[i]
-	}
-	return fmt.Sprintf("%s has newer data: it has committed index %d, and this member's Raft log ends at index %d",
-		nameOf(best), commit, former.LastIndex)
 }

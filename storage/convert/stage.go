@@ -35,6 +35,12 @@ func (s *Source) Stage(to env.FS, o Options) (Founded, error) {
 // Claim durably assigns a staged state to a cluster, and returns where the WALs of its members begin. It may be repeated, also for
 // another cluster, until a member has run on the state.
 func Claim(to env.FS, c founding.Cluster, o backend.Options) (base founding.Base, err error) {
+	return ClaimRaised(to, c, o, nil)
+}
+
+// ClaimRaised is [Claim] for a cluster that begins, with a compacted history, at the revision that raise returns for the state's newest
+// revision. If raise is nil, the revision and the history stay.
+func ClaimRaised(to env.FS, c founding.Cluster, o backend.Options, raise func(newest int64) (int64, error)) (base founding.Base, err error) {
 	db, err := backend.Open(to, datadir.State, o)
 	if err != nil {
 		return base, fmt.Errorf("open the converted data: %w", err)
@@ -50,6 +56,13 @@ func Claim(to env.FS, c founding.Cluster, o backend.Options) (base founding.Base
 	m, err := apply.Open(db, state.ClusterID, mvcc.Recent{Rows: -1})
 	if err != nil {
 		return base, fmt.Errorf("read the converted data: %w", err)
+	}
+	if raise != nil {
+		revision, err := raise(m.Revision())
+		if err != nil {
+			return base, err
+		}
+		m.BeginAt(revision)
 	}
 	return c.Claim(m)
 }

@@ -11,7 +11,7 @@ import (
 // Former describes the old cluster as of the last entry that is kept.
 func (s *Source) Former() fencefile.Former {
 	peers := slices.DeleteFunc(slices.Clone(s.Members()), func(m apply.Member) bool { return m.ID == s.self.ID })
-	return fencefile.Former{ClusterID: s.id.ClusterID, Self: s.self, LastIndex: s.plan.Index, Peers: peers}
+	return fencefile.Former{ClusterID: s.id.ClusterID, Self: s.self, LastTerm: s.plan.Term, LastIndex: s.plan.Index, Peers: peers}
 }
 
 // writeFence records that the new cluster replaces the old one, and the clusters that the old one replaced.

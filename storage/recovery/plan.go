@@ -10,8 +10,8 @@
 //
 // The new cluster has another cluster id, member id and incarnation, drawn at random, so that members of the old one
 // and the new one refuse each other in the first words they exchange. Its log begins after the last entry that was kept,
-// with that entry's index and term: revisions and indexes go on. The revisions of lost writes are issued again, unless
-// Options.Revision raises the revision. The new cluster fences the old one: see package fencefile.
+// with that entry's index and term. If [Source.MayLackWrites], the caller raises the revision with Options.Revision, so that the
+// revisions of lost writes are not issued again. The new cluster fences the old one: see package fencefile.
 //
 // The old directory is only read. The new one is written somewhere else, identity last: without it no server starts on
 // what an interruption leaves.
@@ -272,6 +272,15 @@ func (s *Source) token(history uint64) (string, error) {
 
 // Plan returns the plan. It must not be changed.
 func (s *Source) Plan() Plan { return s.plan }
+
+// MayLackWrites reports whether the old cluster may have acknowledged writes that the plan does not keep. It ignores Plan.CutOff, which
+// an ordinary crash leaves too.
+func (s *Source) MayLackWrites() bool {
+	p := s.plan
+	othersWrote := s.Former().HasOtherVoters() || p.Removed || p.Refused != ""
+	omitsData := p.Damaged != nil || p.Omitted != nil || len(p.CorruptRows) > 0
+	return othersWrote || omitsData
+}
 
 // Members returns the members of the old cluster as of the last entry that is kept.
 func (s *Source) Members() []apply.Member { return s.machine.View().Members }

@@ -1228,7 +1228,9 @@ type Account struct {
 	Supersedes     []uint64         `protobuf:"fixed64,51,rep,packed,name=supersedes,proto3" json:"supersedes,omitempty"` // as in IntroduceResponse
 	Zone           string           `protobuf:"bytes,52,opt,name=zone,proto3" json:"zone,omitempty"`
 	LeaderPriority *uint32          `protobuf:"varint,53,opt,name=leader_priority,json=leaderPriority,proto3,oneof" json:"leader_priority,omitempty"`
-	NoSpace        bool             `protobuf:"varint,54,opt,name=no_space,json=noSpace,proto3" json:"no_space,omitempty"` // a NOSPACE alarm is active in this member's state
+	NoSpace        bool             `protobuf:"varint,54,opt,name=no_space,json=noSpace,proto3" json:"no_space,omitempty"`    // a NOSPACE alarm is active in this member's state
+	LastTerm       uint64           `protobuf:"varint,55,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"` // of the last entry in the WAL
+	LastIndex      uint64           `protobuf:"varint,56,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1506,6 +1508,20 @@ func (x *Account) GetNoSpace() bool {
 		return x.NoSpace
 	}
 	return false
+}
+
+func (x *Account) GetLastTerm() uint64 {
+	if x != nil {
+		return x.LastTerm
+	}
+	return 0
+}
+
+func (x *Account) GetLastIndex() uint64 {
+	if x != nil {
+		return x.LastIndex
+	}
+	return 0
 }
 
 // Problem is something that a member has found for an operator to correct.
@@ -4043,7 +4059,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x04past\x18\x02 \x01(\bR\x04past\x12\x18\n" +
 	"\abusiest\x18\x03 \x01(\bR\abusiest\x12\x16\n" +
 	"\x06leases\x18\n" +
-	" \x03(\x03R\x06leases\"\xb4\n" +
+	" \x03(\x03R\x06leases\"\xf0\n" +
 	"\n" +
 	"\aAccount\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12\x18\n" +
@@ -4085,7 +4101,10 @@ const file_peer_proto_rawDesc = "" +
 	"supersedes\x12\x12\n" +
 	"\x04zone\x184 \x01(\tR\x04zone\x12,\n" +
 	"\x0fleader_priority\x185 \x01(\rH\x00R\x0eleaderPriority\x88\x01\x01\x12\x19\n" +
-	"\bno_space\x186 \x01(\bR\anoSpace\x1a:\n" +
+	"\bno_space\x186 \x01(\bR\anoSpace\x12\x1b\n" +
+	"\tlast_term\x187 \x01(\x04R\blastTerm\x12\x1d\n" +
+	"\n" +
+	"last_index\x188 \x01(\x04R\tlastIndex\x1a:\n" +
 	"\fLaggingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x12\n" +

@@ -18,6 +18,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/convert"
@@ -43,12 +44,14 @@ cluster acknowledged but that never reached this member are lost, and cannot be 
 surviving member, and recover from the one with the most recent Raft log: the highest term, and then the highest
 index.
 
---raise-revision starts the new cluster above every revision of the old one, and compacts the history, so that
-watching clients notice the loss and read all keys again. It is the default for a learner or an observer.
+If writes may be lost, the new cluster starts above every revision of the old one, and its history is compacted. A
+resumed watch and a compare with a stale revision then fail, so that clients read all keys again. --exact-revisions
+keeps the revision and the history instead. They are also kept for the intact directory of a sole voter; add
+--raise-revision if that directory is an older copy.
 
 --stop-before-index is the last resort if all members crash on the same WAL entry, even with more memory. It drops
-that entry and all later ones, including acknowledged writes, and raises the revision by default. Without the flag,
---plan names the entry at which the replay fails.
+that entry and all later ones, including acknowledged writes. Without the flag, --plan names the entry at which the
+replay fails.
 
 If the state file has corrupt rows and no intact state exists, the plan lists those rows and the keys that are
 dropped with them. The revision is then always raised.
@@ -57,7 +60,7 @@ The exit code is 0 if the plan or the recovery succeeded, and 2 otherwise.`
 
 // New returns the command recover.
 func New(run *program.Run) *cobra.Command {
-	var plan, raise bool
+	var plan, raise, exact bool
 	var token, to string
 	var stopBefore uint64
 	cmd := &cobra.Command{
@@ -72,7 +75,8 @@ func New(run *program.Run) *cobra.Command {
 	cmd.Flags().StringVar(&token, "accept-loss", "", "run the recovery, accepting the losses of the plan that printed this token")
 	cmd.Flags().StringVar(&to, "to", "", "data directory to create (default: the old directory's name with the suffix .recovered)")
 	cmd.Flags().BoolVar(&raise, "raise-revision", false, "start at a revision derived from the clock, and compact the history "+
-		"(default: true for a learner, and if the plan omits data)")
+		"(default: true if writes may be lost)")
+	cmd.Flags().BoolVar(&exact, "exact-revisions", false, "keep the revision and the history; clients may then miss events and match stale revisions")
 	cmd.Flags().Uint64Var(&stopBefore, "stop-before-index", 0, "drop the WAL entry with this `index` and all later entries")
 	cmd.RunE = datadir.Command(func(cmd *cobra.Command, args []string) error {
 		dir, err := datadir.Argument(cmd, args)
@@ -81,13 +85,16 @@ func New(run *program.Run) *cobra.Command {
 		}
 		if plan == (token != "") {
 			return exit.Errorf(datadir.ExitNotDone, "either --plan or --accept-loss must be given").
-				Hint("show the plan first: quorumctl recover %s --plan", dir)
+				Hint("show the plan first: quorumctl recover %s --plan", shellword.Quote(dir))
 		}
 		if stopBefore == 0 && cmd.Flags().Changed("stop-before-index") {
 			return exit.Errorf(datadir.ExitNotDone, "--stop-before-index must be greater than 0")
 		}
+		if exact && raise {
+			return exit.Errorf(datadir.ExitNotDone, "--exact-revisions and --raise-revision contradict each other").Hint("remove one of them")
+		}
 		return recover(run, cmd, recoverRun{
-			dir: dir, to: to, token: token, stopBefore: stopBefore, raise: raise, raiseGiven: cmd.Flags().Changed("raise-revision"),
+			dir: dir, to: to, token: token, stopBefore: stopBefore, raise: raise, raiseGiven: exact || cmd.Flags().Changed("raise-revision"),
 		})
 	})
 	return cmd
@@ -98,8 +105,20 @@ type recoverRun struct {
 	dir, to, token string
 	subdir         string // that has the member's files, in both directories
 	raise          bool
-	raiseGiven     bool // --raise-revision is on the command line
+	raiseGiven     bool // --raise-revision or --exact-revisions is on the command line
+	mayLackWrites  bool
 	stopBefore     uint64
+}
+
+// revisionFlag repeats the choice of the first revision for a suggested command.
+func (r recoverRun) revisionFlag() string {
+	switch {
+	case !r.raiseGiven:
+		return ""
+	case r.raise:
+		return " --raise-revision"
+	}
+	return " --exact-revisions"
 }
 
 // stopFlag repeats --stop-before-index for a suggested command.
@@ -141,12 +160,12 @@ func recover(run *program.Run, cmd *cobra.Command, r recoverRun) error {
 		return r.explain(err)
 	}
 	defer source.Close()
-	salvaged := len(source.Plan().CorruptRows) > 0
+	r.mayLackWrites = source.MayLackWrites() || source.Plan().CutOff != ""
 	if !r.raiseGiven {
-		r.raise = source.Plan().Learner || source.Plan().Omitted != nil || salvaged
+		r.raise = r.mayLackWrites
 	}
-	if salvaged && !r.raise {
-		return exit.Errorf(datadir.ExitNotDone, "%w", recovery.ErrMustRaise).Hint("remove --raise-revision=false")
+	if len(source.Plan().CorruptRows) > 0 && !r.raise {
+		return exit.Errorf(datadir.ExitNotDone, "%w", recovery.ErrMustRaise).Hint("remove --exact-revisions or --raise-revision=false")
 	}
 	if r.token == "" {
 		return printer.Print(struct {
@@ -201,13 +220,14 @@ func realPath(name string) (string, error) {
 
 func (r recoverRun) explain(err error) error {
 	f := exit.Errorf(datadir.ExitNotDone, "%w", err)
+	dir := shellword.Quote(r.dir)
 	replay, replayFailed := errors.AsType[*recovery.ReplayError](err)
 	switch {
 	case replayFailed && !errors.Is(err, backend.ErrDamaged):
 		return r.hintAtStopFlag(f).Hint("please report this as a bug. If no member can apply the entry, the last resort is to drop it and "+
-			"all later entries: quorumctl recover %s --plan --stop-before-index %d", r.dir, replay.Index)
+			"all later entries: quorumctl recover %s --plan --stop-before-index %d", dir, replay.Index)
 	case errors.Is(err, recovery.ErrStopIndex):
-		return f.Hint("choose a WAL entry after the state's applied index; to see both: quorumctl check files %s", r.dir)
+		return f.Hint("choose a WAL entry after the state's applied index; to see both: quorumctl check files %s", dir)
 	case errors.Is(err, fs.ErrPermission):
 		return f.Hint("%s", datadir.AsServersUser)
 	case errors.Is(err, recovery.ErrStateUnusable):
@@ -219,7 +239,7 @@ func (r recoverRun) explain(err error) error {
 	case !errors.Is(err, backend.ErrDamaged) && !errors.Is(err, recovery.ErrNotMember):
 		return f
 	}
-	return f.Hint("to find the corruption: quorumctl check files %s", r.dir)
+	return f.Hint("to find the corruption: quorumctl check files %s", dir)
 }
 
 // write fills the new data directory, in the same layout as the old one.
@@ -275,7 +295,7 @@ func carryOut(run *program.Run, r recoverRun, printer output.Report, source *rec
 		err = errors.Join(err, os.RemoveAll(unfinished))
 		if errors.Is(err, recovery.ErrToken) {
 			return r.hintAtStopFlag(exit.Errorf(datadir.ExitNotDone, "%w", err)).
-				Hint("review the current plan: quorumctl recover %s --plan%s", r.dir, r.stopFlag())
+				Hint("review the current plan: quorumctl recover %s --plan%s%s", shellword.Quote(r.dir), r.stopFlag(), r.revisionFlag())
 		}
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/datadir"
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/storage/recovery"
 )
 
@@ -19,13 +20,13 @@ type planText struct {
 
 func (t planText) write(w io.Writer) {
 	fmt.Fprintf(w, "Plan: a new cluster of one member from %s, member %s (%s) of cluster %s. Nothing has been changed yet.\n",
-		t.run.dir, t.Member.ID, nameOf(t.Member), t.ClusterID)
+		display.Text(t.run.dir), t.Member.ID, nameOf(t.Member), t.ClusterID)
 	if t.Removed {
 		fmt.Fprintf(w, "This member was removed from that cluster, which may have accepted more writes since.\n")
 	}
 	if t.Refused != "" {
 		fmt.Fprintf(w, "\nWarning: this is not the cluster's data. Other members refused this directory: %s\n"+
-			"To recover their data, use the directory of one of those members.\n", t.Refused)
+			"To recover their data, use the directory of one of those members.\n", display.Text(t.Refused))
 	}
 	fmt.Fprintf(w, "\nKept\n")
 	fmt.Fprintf(w, "  everything up to index %d of term %d\n", t.Index, t.Term)
@@ -47,9 +48,9 @@ func (t planText) write(w io.Writer) {
 			"  among them may take effect, as after a request that timed out\n", datadir.Indexes(u.First, u.Last))
 	}
 	t.writeLoss(w)
-	if !t.run.raise && t.mayLoseWrites() {
-		fmt.Fprintf(w, "\nThe revisions of lost writes will be issued again, so a client that saw them can miss events.\n"+
-			"Recommended: add --raise-revision, which prevents that and compacts the history.\n")
+	if !t.run.raise && t.run.mayLackWrites {
+		fmt.Fprintf(w, "\nThe revision is kept as requested, so the revisions of lost writes will be issued again. A client that saw them\n"+
+			"can miss events, or match a stale revision.\n")
 	}
 	fmt.Fprintf(w, "\nA backup can be newer than this member. If `quorumctl backup status` or `quorumctl snapshot status` shows a revision\n"+
 		"of this cluster above %d, restore that backup instead.\n", t.Revision)
@@ -57,26 +58,20 @@ func (t planText) write(w io.Writer) {
 	if flags != "" {
 		fmt.Fprintf(w, "Such a backup can contain the write that --stop-before-index drops, so try it on a test member first.\n")
 	}
-	if t.run.raiseGiven {
-		flags += fmt.Sprintf(" --raise-revision=%t", t.run.raise)
-	}
-	fmt.Fprintf(w, "\nTo do it: quorumctl recover %s --accept-loss %s --to %s%s\n", t.run.dir, t.Token, t.run.to, flags)
-}
-
-func (t planText) mayLoseWrites() bool {
-	return len(t.Dropped) > 0 || t.Damaged != nil || t.Omitted != nil
+	fmt.Fprintf(w, "\nTo do it: quorumctl recover %s --accept-loss %s --to %s%s%s\n",
+		shellword.Quote(t.run.dir), t.Token, shellword.Quote(t.run.to), flags, t.run.revisionFlag())
 }
 
 func (t planText) losesNothing() bool {
-	keepsWrites := !t.mayLoseWrites() && t.CutOff == ""
 	keepsMetadata := t.Alarms == 0 && t.LostFence == ""
-	return keepsWrites && keepsMetadata
+	return !t.run.mayLackWrites && len(t.Dropped) == 0 && keepsMetadata
 }
 
 func (t planText) writeLoss(w io.Writer) {
 	fmt.Fprintf(w, "\nLost\n")
 	for _, m := range t.Dropped {
-		fmt.Fprintf(w, "  member %s (%s) at %s is not part of the new cluster\n", m.ID, m.Name, strings.Join(m.PeerURLs, ","))
+		fmt.Fprintf(w, "  member %s (%s) at %s is not part of the new cluster\n", m.ID, display.Text(m.Name),
+			display.Text(strings.Join(m.PeerURLs, ",")))
 	}
 	t.writeCorruptRows(w)
 	if o := t.Omitted; o != nil {
@@ -87,7 +82,7 @@ func (t planText) writeLoss(w io.Writer) {
 		if d.Last > 0 {
 			follows = " and all later entries"
 		}
-		fmt.Fprintf(w, "  %s%s: %s\n", datadir.Indexes(d.First, d.Last), follows, t.Reason)
+		fmt.Fprintf(w, "  %s%s: %s\n", datadir.Indexes(d.First, d.Last), follows, display.Text(t.Reason))
 	}
 	if t.CutOff != "" {
 		fmt.Fprintf(w, "  the last write in the WAL, which is corrupt: %s.\n"+
@@ -116,19 +111,19 @@ func (t planText) writeLoss(w io.Writer) {
 }
 
 // nameOf returns a member's name. The directory of a removed member may not have it any more.
-func nameOf(m recovery.Member) string { return cmp.Or(m.Name, "name unknown") }
+func nameOf(m recovery.Member) string { return cmp.Or(display.Text(m.Name), "name unknown") }
 
 func (r recoverRun) writeDone(w io.Writer, p recovery.Plan, founded recovery.Founded, revision int64) {
-	fmt.Fprintf(w, "%s holds member %s of the new cluster %s, at revision %d.\n", r.to, founded.MemberID, founded.ClusterID, revision)
+	fmt.Fprintf(w, "%s holds member %s of the new cluster %s, at revision %d.\n", display.Text(r.to), founded.MemberID, founded.ClusterID, revision)
 	if name := p.Member.Name; name != "" {
-		fmt.Fprintf(w, "Start it with the flags of %s, but without --initial-cluster:\n", name)
-		fmt.Fprintf(w, "  quorumkv --name %s --data-dir %s ...\n", name, r.to)
+		fmt.Fprintf(w, "Start it with the flags of %s, but without --initial-cluster:\n", display.Text(name))
+		fmt.Fprintf(w, "  quorumkv --name %s --data-dir %s ...\n", shellword.Quote(name), shellword.Quote(r.to))
 	} else {
 		fmt.Fprintf(w, "Start it with the member's former flags, including its --name, but without --initial-cluster:\n")
-		fmt.Fprintf(w, "  quorumkv --data-dir %s ...\n", r.to)
+		fmt.Fprintf(w, "  quorumkv --data-dir %s ...\n", shellword.Quote(r.to))
 	}
 	fmt.Fprintf(w, "%s is unchanged. Do not start it, or any other member of the old cluster, where clients can reach it:\n"+
-		"it would serve stale data.", r.dir)
+		"it would serve stale data.", display.Text(r.dir))
 	if !r.raise {
 		fmt.Fprintf(w, " Clients that cache keys, or watch from a revision above %d, must read all keys\nagain.", p.Revision)
 	}

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
+	"slices"
 
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -38,10 +39,16 @@ type Fence struct {
 // Former describes the cluster that a member's data comes from.
 type Former struct {
 	ClusterID uint64 `json:"clusterID"`
-	// Self is the member that had the data, and LastIndex is the end of its Raft log.
+	// Self is the member that had the data, and LastTerm and LastIndex are the end of its Raft log. LastTerm is 0 if it is not known.
 	Self      apply.Member   `json:"self"`
+	LastTerm  uint64         `json:"lastTerm,omitempty"`
 	LastIndex uint64         `json:"lastIndex"`
 	Peers     []apply.Member `json:"peers"`
+}
+
+// HasOtherVoters reports whether the cluster had a voter besides Self. Only then can it have acknowledged a write that never reached Self.
+func (f Former) HasOtherVoters() bool {
+	return slices.ContainsFunc(f.Peers, func(m apply.Member) bool { return !m.Learner })
 }
 
 type document struct {

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 // Action is what a start does.
@@ -133,7 +135,7 @@ func misplacedData(f Flags, d Directory) error {
 	likely := d.Subdirectories[max(0, slices.Index(d.Subdirectories, f.Name))]
 	return flagError("data-dir", "%s has no data itself, but contains data directories (%s), so no new cluster is bootstrapped in it. Use this "+
 		"member's directory, such as --data-dir %s, or move its contents up one level. To bootstrap an empty cluster, move them away",
-		f.DataDir, strings.Join(d.Subdirectories, ", "), filepath.Join(f.DataDir, likely))
+		f.DataDir, strings.Join(d.Subdirectories, ", "), shellword.Quote(filepath.Join(f.DataDir, likely)))
 }
 
 // ErrOtherFlags says that the flags are meant for another data directory.

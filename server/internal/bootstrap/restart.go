@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/takeover"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/transport"
@@ -186,12 +187,13 @@ func (c restartCheck) misplaced(urls []string, at place, responded bool) error {
 	}
 	return fmt.Errorf("%w: %s, and no quorum of the other members confirmed a move. If only this member has moved, start it without "+
 		"--initial-cluster and --join, then run %s. If all members have moved, return them to their old addresses, or run `quorumctl recover "+
-		"%s --plan` on one and let the others join it. Otherwise start it with its own directory", ErrOtherFlags, facts, c.update(urls), f.DataDir)
+		"%s --plan` on one and let the others join it. Otherwise start it with its own directory", ErrOtherFlags, facts, c.update(urls),
+		shellword.Quote(f.DataDir))
 }
 
 // update is the command that tells the cluster where the member is.
 func (c restartCheck) update(urls []string) string {
-	return fmt.Sprintf("`quorumctl member update %x --peer-urls=%s`", c.ID, commas(urls))
+	return fmt.Sprintf("`quorumctl member update %x --peer-urls=%s`", c.ID, shellword.Quote(commas(urls)))
 }
 
 // separateCluster is the refusal of a single-member cluster whose flags make it a member of another cluster.

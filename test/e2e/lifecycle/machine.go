@@ -32,6 +32,8 @@ type machine struct {
 	bootstrap bootstrap
 	// forcedDir is the data directory with which the machine is started with --force-new-cluster, if any.
 	forcedDir string
+	// exactRevisions adds --exact-revisions.
+	exactRevisions bool
 	// joinedOverTLS is set if the member joined a cluster that was already using TLS.
 	joinedOverTLS bool
 
@@ -155,6 +157,9 @@ func (r *run) flags(m *machine) []string {
 	}
 	if m.forcedDir == m.dataDir {
 		flags = append(flags, "--force-new-cluster")
+	}
+	if m.exactRevisions {
+		flags = append(flags, "--exact-revisions")
 	}
 	b := m.bootstrap
 	if len(b.initialCluster) > 0 {

@@ -7,8 +7,8 @@ import "time"
 // loseQuorum loses all members but one, and stops the survivor.
 //
 // The machines fail in two waves. After the first wave the remaining members are exactly a quorum, so the survivor has every write that
-// is acknowledged from then on. A recovery keeps revisions, and so the workload's history continues through it: the checkers verify that
-// it loses no acknowledged write and no watch event.
+// is acknowledged from then on. The recovery has --exact-revisions, and so the workload's history continues through it: the checkers
+// verify that it loses no acknowledged write and no watch event. siteFailover recovers with the default flags.
 func (r *run) loseQuorum(survivor *machine, lost []*machine) {
 	r.crash(lost[:len(lost)/2]...)
 	r.writeProbe(survivor)
@@ -39,7 +39,7 @@ var recoverQuorum = kind{
 			if c.mistake == wrongDirectory { // the token is valid for the directory of its plan only
 				r.refused(offline("recover", lost[0].dataDir, "--accept-loss", plan.Token, "--to", target))
 			}
-			accept := offline("recover", survivor.dataDir, "--accept-loss", plan.Token, "--to", target)
+			accept := offline("recover", survivor.dataDir, "--accept-loss", plan.Token, "--to", target, "--exact-revisions")
 			r.makeDirectories(accept, target, []string{target}, c.mistake, delay)
 			survivor.dataDir, survivor.bootstrap.initialCluster = target, nil
 			r.clusterID = 0
@@ -84,11 +84,12 @@ var forceNewCluster = kind{
 			id := r.memberID(survivor)
 			r.loseQuorum(survivor, lost)
 
-			survivor.forcedDir = survivor.dataDir
+			survivor.forcedDir, survivor.exactRevisions = survivor.dataDir, true
 			if c.mistake == interrupted {
 				r.interruptStart(survivor, crashAfter, 10*time.Second) // the member first waits five seconds for its peers
 			}
 			r.start(survivor)
+			survivor.exactRevisions = false
 			r.checkNewClusterID(survivor)
 			r.checkMemberID(survivor, id)
 			if c.mistake == wrongDirectory {

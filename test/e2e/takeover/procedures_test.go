@@ -161,7 +161,7 @@ func TestForceNewCluster(t *testing.T) {
 
 	s.useQuorumKV()
 	n := s.Nodes[1]
-	n.Set("--force-new-cluster=true")
+	n.Set("--force-new-cluster=true", "--exact-revisions=true") // the history is compared
 	n.Restart()
 	if got, _ := s.facts(1, revision); got.MemberID != want.MemberID || got.Hash != want.Hash || len(got.Members) != 1 {
 		t.Errorf("the forced member has %+v; with etcd it had %+v", got, want)
