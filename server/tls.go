@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/quorumkv/quorumkv/internal/certs"
+	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/server/port"
 )
 
@@ -116,11 +118,24 @@ func (t *TLS) policy(c *Config, found *problems) certs.Policy {
 	return p
 }
 
-// checkTLS looks only at what counts: as in etcd, the settings of a side that speaks no TLS mean nothing.
+// checkPlain refuses the settings that would seem to protect a side without TLS. etcd ignores them.
+func (s side) checkPlain(c *Config, found *problems) {
+	flags := certs.Restrictions(s.port, s.tls.files(), s.tls.policy(c, new(problems)))
+	if len(flags) == 0 {
+		return
+	}
+	listen := s.listen[0]
+	found.add(listen.setting, "%s has no TLS, so anyone could connect without a certificate in spite of %s.\n"+
+		"To require certificates, use https:// in the listen and advertise URLs. For a running cluster, see %stls.md#enable-tls-on-a-running-cluster\n"+
+		"To serve without TLS, remove %[2]s.", joinURLs(listen.urls), display.List(flags), diagrpc.ManualURL)
+}
+
+// checkTLS checks the settings of both sides, without reading their files.
 func (c *Config) checkTLS(found *problems) {
 	for _, s := range []side{c.clientSide(), c.peerSide()} {
 		setting, u, ok := s.secure()
 		if !ok {
+			s.checkPlain(c, found)
 			continue
 		}
 		var wrong problems

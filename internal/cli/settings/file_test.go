@@ -64,7 +64,7 @@ func TestDroppedValuesAreReported(t *testing.T) {
 		"--config-file " + file: file + ":3: client-transport-security.trusted-ca-file overrides " + file +
 			":2: client-transport-security.trusted-ca-file, which has a different value",
 	} {
-		cfg, warnings, err := loadArgs(strings.Fields(args), nil)
+		cfg, warnings, err := loadArgs(strings.Fields(args+" --listen-metrics-urls=https://127.0.0.1:2381 --cert-file=c --key-file=k"), nil)
 		if err != nil || strings.Join(warnings, "\n") != want || cfg.ClientTLS.TrustedCAFile != "b" {
 			t.Errorf("%s: CA file %q, warnings %q, error %v", args, cfg.ClientTLS.TrustedCAFile, warnings, err)
 		}

@@ -24,7 +24,8 @@ func TestInstallers(t *testing.T) {
 		{name: "Kubespray", environ: `ETCD_METRICS=basic ETCD_ELECTION_TIMEOUT=5000 ETCD_HEARTBEAT_INTERVAL=250 ETCD_PROXY=off
 			ETCD_INITIAL_CLUSTER_TOKEN=k8s_etcd ETCD_AUTO_COMPACTION_RETENTION=8 ETCD_SNAPSHOT_COUNT=10000 ETCD_ENABLE_V2=true
 			ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=True ETCDCTL_ENDPOINTS=https://127.0.0.1:2379`, warning: "there is no v2 API"},
-		{name: "envtest", args: "--listen-peer-urls=http://localhost:0 --unsafe-no-fsync=true", warning: "does not disable fsync"},
+		{name: "envtest", warning: "does not disable fsync",
+			args: "--listen-peer-urls=http://localhost:0 --unsafe-no-fsync=true --peer-trusted-ca-file= --peer-client-cert-auth=false"},
 		{name: "Bitnami", environ: `ETCD_ON_K8S=yes ETCD_START_FROM_SNAPSHOT=no ETCD_DISASTER_RECOVERY=no ETCD_LOG_LEVEL=info
 			ETCD_CLUSTER_DOMAIN=kv-headless ETCD_AUTO_TLS=false ETCD_PEER_AUTO_TLS=false ETCD_INITIAL_CLUSTER_STATE= ETCD_ROOT_PASSWORD=sesame
 			ETCD_AUTH_TOKEN=jwt,priv-key=jwt-token.pem,sign-method=RS256,ttl=10m`, warning: "ETCD_ROOT_PASSWORD is ignored"},

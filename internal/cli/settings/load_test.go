@@ -383,7 +383,7 @@ tls-min-version: 'TLS1.2'
 		{args: "--pre-vote=false", warning: idle + "pre-vote (elections always start with a pre-vote)"},
 		{args: "--memory-mlock", err: "--memory-mlock: etcd has this setting, but QuorumKV does not support the value \"true\": " +
 			"locking memory is not supported yet; remove it and disable swap on this machine"},
-		{args: "--cert-file=a.crt", environ: "ETCD_CLIENT_CERT_AUTH=true"}, // no URL asks for TLS
+		{args: "--cert-file=a.crt", environ: "ETCD_CLIENT_CERT_AUTH=false"}, // no URL asks for TLS
 		{args: "--discovery=x", err: "--discovery: etcd has this setting, but QuorumKV does not support it: " + adviceDiscovery},
 		{environ: "QUORUMKV_PRE_VOTE=2", err: "QUORUMKV_PRE_VOTE: \"2\": expected true or false"},
 		{args: "--unsafe-no-fsync",
