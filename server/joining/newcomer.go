@@ -117,13 +117,11 @@ func (n *Newcomer) find(ctx context.Context, preview bool) (Cluster, error) {
 		return Cluster{}, &Refused{fmt.Sprintf("the cluster runs a newer version with a data format that this version does not support "+
 			"(level %d, supported %d): upgrade this member", known.GetLevel(), apply.MaxLevel)}
 	case own == nil && n.Invited:
-		return Cluster{}, fmt.Errorf("the cluster has no member at %s yet: add it with `quorumctl member add %s --peer-urls=%s`",
-			n.URLs[0], n.Name,
-			strings.Join(n.URLs, ","))
+		return Cluster{}, fmt.Errorf("the cluster has no member at %s yet: add it with `quorumctl %s`", n.URLs[0], memberAdd(n.Name, n.URLs))
 	case own != nil && own.GetClaimed():
 		return Cluster{}, &Refused{fmt.Sprintf("member %s at %s already has a different data directory. If its disk is not mounted, "+
 			"mount it and start again. If the data is permanently lost, replace the member: "+
-			"start once with --join URL-OF-ANOTHER-MEMBER --replace", cmp.Or(own.GetName(), display.ID(own.GetId())), own.GetPeerUrls()[0])}
+			"start once with --join URL-OF-ANOTHER-MEMBER --replace", cmp.Or(display.Text(own.GetName()), display.ID(own.GetId())), own.GetPeerUrls()[0])}
 	}
 	c := Cluster{ID: known.GetCluster(), Self: own.GetId(), Supersedes: known.GetSupersedes()}
 	for _, m := range known.GetMembers() {

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
 	"github.com/quorumkv/quorumkv/raftnode"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -135,7 +136,12 @@ func (r *Reception) Found(ctx context.Context, q *peerpb.FoundRequest) error {
 
 // addCommand is how root adds a member.
 func addCommand(name string, urls []string) string {
-	return fmt.Sprintf("`quorumctl --user root member add %s --peer-urls=%s`", name, strings.Join(urls, ","))
+	return "`quorumctl --user root " + memberAdd(name, urls) + "`"
+}
+
+// memberAdd returns the arguments of quorumctl that add a member, for a shell.
+func memberAdd(name string, urls []string) string {
+	return display.Text("member add " + shellword.Quote(name) + " --peer-urls=" + shellword.Quote(strings.Join(urls, ",")))
 }
 
 // Join has a data directory speak for a member, which is added if need be.
@@ -210,4 +216,4 @@ func indexAt(ctx context.Context, members []apply.Member, urls []string) int {
 	return peerurl.Index(ctx, members, func(m apply.Member) []string { return m.PeerURLs }, urls)
 }
 
-func nameOf(m apply.Member) string { return cmp.Or(m.Name, display.ID(m.ID)) }
+func nameOf(m apply.Member) string { return cmp.Or(display.Text(m.Name), display.ID(m.ID)) }
