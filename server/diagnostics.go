@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"encoding/json"
+	"net/url"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -11,9 +12,11 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/wire/diagrpc"
 	"github.com/quorumkv/quorumkv/server/internal/authz"
+	"github.com/quorumkv/quorumkv/server/internal/diagnosis"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 	"github.com/quorumkv/quorumkv/server/internal/usage"
+	"github.com/quorumkv/quorumkv/server/port"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/storage/auth"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -60,12 +63,32 @@ func (d diagnosticsServer) Diagnose(ctx context.Context, r *diagrpc.DiagnoseRequ
 	}
 	report, accounts := d.reporter.Examine(ctx, largest)
 	report.ElectionTimeout = d.cfg.ElectionTimeout.Milliseconds()
+	if !r.Quick && d.users().Enabled {
+		report.Findings = append(report.Findings, diagnosis.OpenPeerPorts(d.openPeerURLs())...)
+	}
 	if !r.Details || report.Restricted {
 		return report, nil
 	}
 	var err error
 	report.Details, err = d.details(ctx, accounts)
 	return report, rpc.ToStatus(err)
+}
+
+// openPeerURLs returns the peer URLs that demand no certificate. Of the other members, only the advertised URLs are known.
+func (d diagnosticsServer) openPeerURLs() (open []url.URL) {
+	for _, u := range d.cfg.ListenPeerURLs {
+		if !port.Secure(u) || d.cfg.PeerTLS.TrustedCAFile == "" {
+			open = append(open, u)
+		}
+	}
+	for _, m := range d.surroundings.withEffectiveURLs((&observed{d.api, d.node}).Members()) {
+		for _, raw := range m.PeerURLs {
+			if u, err := url.Parse(raw); err == nil && m.ID != d.memberID && !port.Secure(*u) {
+				open = append(open, *u)
+			}
+		}
+	}
+	return open
 }
 
 // details are for the bundle of `quorumctl doctor`.

@@ -143,6 +143,7 @@ var manual = map[string]string{
 	"data-directory":    "troubleshooting.md#a-data-directory-is-deleted-or-unwritable",
 	"corruption":        "troubleshooting.md#corruption",
 	"certificate":       "tls.md#renew-a-certificate",
+	"open-peer-port":    "tls.md#enable-tls-on-a-running-cluster",
 	"drill":             "drills.md#on-a-running-cluster",
 	"member-problem":    "troubleshooting.md#index-of-messages",
 	"quota":             "maintenance.md#free-space-when-the-quota-is-exceeded",
