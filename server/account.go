@@ -35,7 +35,7 @@ func uiCaller(r *http.Request) context.Context { return apiext.WithInspection(au
 
 // permitUser lets every user's HTTP request pass. It records only a denial, because a stream asks before each event.
 func (a *api) permitUser(ctx context.Context) (user string, err error) {
-	if ctx, err = a.authz.PermitOverview(ctx); err != nil {
+	if ctx, err = a.authz.Permit(ctx, authz.ByUser, nil); err != nil {
 		a.record(ctx, authz.HTTPPath(ctx), nil, nil, err)
 	}
 	return authz.User(ctx), err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 	"github.com/quorumkv/quorumkv/raftnode"
+	"github.com/quorumkv/quorumkv/server/internal/authz"
 	"github.com/quorumkv/quorumkv/server/internal/limits"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -32,7 +33,8 @@ func (m *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 		// A new leader has no list before its first tick. Clients take a leader without one for an earlier build.
 		s.Hearing = &raftnode.Hearing{}
 	}
-	if s.Hearing != nil {
+	unverified := authz.Unverified(ctx)
+	if s.Hearing != nil && !unverified {
 		// It fails without a gRPC call around it, and then nobody asks for it.
 		_ = grpc.SetTrailer(ctx, apiext.SilentTrailer(silent(s.Hearing)))
 	}
@@ -51,6 +53,10 @@ func (m *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 	}
 	if m.founded() {
 		resp.StorageVersion = dataVersion
+	}
+	if unverified {
+		resp.Errors = m.health.PublicProblems(s)
+		return resp, nil
 	}
 	resp.Errors = m.health.Problems(s)
 	apiext.SendWarnings(ctx, m.health.CertificateWarnings())

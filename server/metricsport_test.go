@@ -94,7 +94,7 @@ func TestOverviewOfAMemberWithoutAState(t *testing.T) {
 		cfg.tokens = e.api.authz.Tokens
 		a := testAPI(t, nodeWithoutState{n, tc.users}, cfg)
 		ctx, cancel := context.WithCancel(testContext(t))
-		ctx = metadata.NewIncomingContext(ctx, metadata.Pairs("quorumkv-cause-token", tc.token, "quorumkv-cause-common-name", tc.cert))
+		ctx = metadata.NewIncomingContext(ctx, metadata.Pairs("quorumkv-cause-token", tc.token, "quorumkv-cause-name", tc.cert))
 		w := httptest.NewRecorder()
 		newMetricsServer(a).Handler.ServeHTTP(firstEventOnly{w, cancel}, httptest.NewRequestWithContext(ctx, "POST", "http://localhost/ui/stream", nil))
 		cancel()

@@ -65,7 +65,7 @@ func TestBootstrapWaitsBesideEtcd(t *testing.T) {
 		t.Errorf("the handshake of an ordinary client was not held: %v", err)
 	}
 	_, err := pb.NewMaintenanceClient(member.dialEarly(t)).Status(testContext(t), &pb.StatusRequest{})
-	if status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "b at "+etcd.URL+" still runs etcd") {
+	if status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "is preparing its data directory") {
 		t.Errorf("a gRPC call ended with %v", err)
 	}
 	if files := contentsOf(t, cfg.DataDir); len(files) > 1 {

@@ -35,12 +35,13 @@ type Access int
 
 // The values of Access.
 const (
-	ByRequest Access = iota // users with the permissions that the request needs
-	ByLease                 // users with permission for the keys of a lease; the service checks that, because only the state has the keys
-	ByName                  // the user that the request is about, and the role root
-	ByUser                  // every user
-	ByRoot                  // the role root
-	ByAll                   // every client, even an anonymous one
+	ByRequest     Access = iota // users with the permissions that the request needs
+	ByLease                     // users with permission for the keys of a lease; the service checks that, because only the state has the keys
+	ByName                      // the user that the request is about, and the role root
+	ByUser                      // every user
+	ByRoot                      // the role root
+	ByAll                       // every client, even an anonymous one
+	ByUserIfKnown               // like ByUser, but a caller that the member cannot check passes as [Unverified], and gets only what is public
 )
 
 // Node is the member's Raft node.
@@ -82,11 +83,11 @@ type callKey struct{}
 // Permit checks a call, and returns the context for its service. req is nil for a stream.
 func (a *Authorizer) Permit(ctx context.Context, access Access, req any) (context.Context, error) {
 	v := a.Node.View()
-	if access == ByAll || v != nil && !v.Auth.Enabled || v == nil && access == ByUser {
+	if access == ByAll || v != nil && !v.Auth.Enabled {
 		return ctx, nil
 	}
 	if v == nil {
-		return ctx, rpc.ToStatus(raftnode.ErrNotReady)
+		return a.permitWithoutState(ctx, access)
 	}
 	c := &call{shown: credentialsOf(ctx), proof: inheritedProof(ctx)}
 	switch access {
@@ -103,31 +104,43 @@ func (a *Authorizer) Permit(ctx context.Context, access Access, req any) (contex
 	return ctx, err
 }
 
-// PermitOverview is Permit for the web UI, which shows every user the whole cluster and is also served on the metrics port. A member without
-// a view decides by the users of its last view. If it has had none, it cannot know whether authentication is on, and admits only the
-// holders of client certificates.
-func (a *Authorizer) PermitOverview(ctx context.Context) (context.Context, error) {
-	if a.Node.View() != nil {
-		// Permit lets the caller pass unchecked if the view is gone by now.
-		if ctx, err := a.Permit(ctx, ByUser, nil); err != nil || Checked(ctx) || !a.enabled() {
-			return ctx, err
-		}
+// permitWithoutState is Permit for a member that is starting, joining or rebuilding its state. It serves only what every user may call, so
+// that it can be diagnosed.
+func (a *Authorizer) permitWithoutState(ctx context.Context, access Access) (context.Context, error) {
+	if access != ByUser && access != ByUserIfKnown {
+		return ctx, rpc.ToStatus(raftnode.ErrNotReady)
 	}
-	users := a.Node.Users()
+	ctx, err := a.permitByLastUsers(ctx)
+	if access == ByUserIfKnown && errors.Is(err, errCannotCheck) {
+		return context.WithValue(ctx, unverifiedKey{}, true), nil
+	}
+	return ctx, err
+}
+
+// permitByLastUsers decides by the users of the last view. A member that has had none cannot know whether authentication is on. It admits
+// only certificate users, which would pass in both cases.
+func (a *Authorizer) permitByLastUsers(ctx context.Context) (context.Context, error) {
+	users, c := a.Node.Users(), &call{shown: credentialsOf(ctx), proof: inheritedProof(ctx)}
 	switch {
-	case users == nil && commonNameOf(ctx) == "":
-		return ctx, errUsersUnknown
+	case users == nil && c.shown.name == "":
+		return ctx, errCannotCheck
 	case users == nil || !users.Enabled:
 		return ctx, nil
 	}
-	c := &call{shown: credentialsOf(ctx)}
 	var err error
-	c.proof, err = a.allows(users, c, auth.Needs{})
+	if c.proof, err = a.allows(users, c, auth.Needs{}); errors.Is(err, token.ErrUnknownKey) { // the keys are part of the state
+		return ctx, errCannotCheck
+	}
 	return context.WithValue(ctx, callKey{}, c), rpc.ToStatus(err)
 }
 
-var errUsersUnknown = status.Error(codes.Unavailable, "this member has not loaded its data yet, so it cannot check who may see the overview; "+
-	"use another member, or run quorumctl status")
+var errCannotCheck = status.Error(codes.Unavailable, "this member has not loaded its data, so it cannot check who may see the cluster; "+
+	"see its server log, or use another member")
+
+type unverifiedKey struct{}
+
+// Unverified reports whether Permit has admitted a call of the kind [ByUserIfKnown] without knowing its caller.
+func Unverified(ctx context.Context) bool { return ctx.Value(unverifiedKey{}) != nil }
 
 // Identify returns a context in which LogName names the caller of a request that is denied without Permit. It does not wait for a quorum.
 func (a *Authorizer) Identify(ctx context.Context) context.Context {

@@ -1,7 +1,6 @@
 package bootstrap
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,7 +85,7 @@ func (l *lobby) agreeToBootstrap(cluster uint64) {
 func (l *lobby) publish(status takeover.Status) {
 	l.status.Store(&status)
 	if l.servePeers(); l.stopClients == nil {
-		web := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: l, Protocols: new(http.Protocols)}
+		web := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: l, ConnContext: port.WithVisitor, Protocols: new(http.Protocols)}
 		web.Protocols.SetHTTP1(true)
 		web.Protocols.SetUnencryptedHTTP2(true)
 		_, share := port.ShareOut(resources.OpenFiles())
@@ -94,14 +93,18 @@ func (l *lobby) publish(status takeover.Status) {
 	}
 }
 
-// ServeHTTP passes liveness probes, and tells all other callers what the member waits for.
+// ServeHTTP passes liveness probes, and refuses all other requests. The cause of the wait names members and paths, and the member does
+// not know yet whether authentication is on, so only certificate users get that cause.
 func (l *lobby) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Connection", "close")
 	status, doing := l.status.Load(), "this member is preparing its data directory: "
 	if status.Offer != nil {
 		doing = "this member is waiting for the takeover from etcd: "
 	}
-	reason := doing + cmp.Or(status.Waiting, "see its log")
+	reason := doing + "see its server log"
+	if status.Waiting != "" && isCertificateUser(r) {
+		reason = doing + status.Waiting
+	}
 	switch {
 	case r.URL.Path == "/livez":
 		_, _ = io.WriteString(w, "ok\n") // the client may be gone
@@ -112,6 +115,15 @@ func (l *lobby) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		http.Error(w, reason, http.StatusServiceUnavailable)
 	}
+}
+
+func isCertificateUser(r *http.Request) bool {
+	v := port.VisitorOf(r.Context())
+	if v == nil {
+		return false
+	}
+	name, login := v.CommonName()
+	return login && name != ""
 }
 
 // serve borrows listeners until stop. Meanwhile it reloads their certificates, and closes revoked connections.

@@ -63,7 +63,22 @@ type Checker struct {
 }
 
 // Problems returns the errors of a Status response.
-func (c *Checker) Problems(s raftnode.Status) (found []string) {
+func (c *Checker) Problems(s raftnode.Status) []string {
+	return append(c.summary(s), Texts(c.OwnProblems(s))...)
+}
+
+// PublicProblems is Problems for a caller that may be anonymous. It names no file and no other member.
+func (c *Checker) PublicProblems(s raftnode.Status) []string {
+	own := slices.DeleteFunc(c.OwnProblems(s), func(p *peerpb.Problem) bool {
+		return p.Kind != peerpb.Problem_DISK_STALL && p.Kind != peerpb.Problem_LOW_SPACE && p.Text != notServingYet
+	})
+	return append(c.summary(s), Texts(own)...)
+}
+
+const notServingYet = apiext.NotCaughtUp + ", so it serves no clients yet"
+
+// summary lists the problems that [Checker.OwnProblems] leaves out.
+func (c *Checker) summary(s raftnode.Status) (found []string) {
 	if s.Leader == 0 {
 		found = append(found, rpctypes.ErrorDesc(rpctypes.ErrGRPCNoLeader))
 	}
@@ -76,14 +91,14 @@ func (c *Checker) Problems(s raftnode.Status) (found []string) {
 	if s.Damage != "" && c.Node.View() == nil { // OwnProblems has the cause
 		found = append(found, apiext.Rebuilding)
 	}
-	return append(found, Texts(c.OwnProblems(s))...)
+	return found
 }
 
 // OwnProblems leaves out the obstacle and the alarms. Older builds classify these problems by the beginning of their texts.
 func (c *Checker) OwnProblems(s raftnode.Status) []*peerpb.Problem {
 	stall, space, behind := "", "", ""
 	if errors.Is(c.Condition().Probe(failover.ReadProbe), failover.ErrCatchingUp) {
-		behind = apiext.NotCaughtUp + ", so it serves no clients yet"
+		behind = notServingYet
 	}
 	if v := c.Node.View(); s.LowOnSpace && (v == nil || !v.HasAlarm(apply.Alarm{Member: s.MemberID, Type: pb.AlarmType_NOSPACE})) {
 		space = "disk is nearly full"
