@@ -21,7 +21,6 @@ func newUI(a *api) *ui.UI {
 	c := ui.Config{
 		Member: &observed{a, a.node}, Calls: a.self.conn, Caller: uiCaller, Permit: a.permitUser, PermitAll: a.permitRoot,
 		Watches: a.watches.List, Writes: a.cfg.UIWrites, TLS: a.clientTLS.Dialer(), Revocations: bootstrap.Certificates(a.clientTLS),
-		Hosts:    slices.DeleteFunc(slices.Clone(a.cfg.HostWhitelist), func(h string) bool { return h == "*" }),
 		Reporter: a.reporter, SlowRequests: a.slow.Recent, MaySeeAll: a.checkRoot, Forbidden: a.recordForbidden,
 	}
 	if a.drills != nil {

@@ -19,7 +19,7 @@ func pageConfig() edgeConfig {
 	return cfg
 }
 
-// Other pages can neither read the page nor have it do anything, although --cors and --host-whitelist allow everything by default.
+// Other pages can neither read the page nor have it do anything.
 func TestPageIsForItselfAlone(t *testing.T) {
 	a := testAPI(t, newSoloNode(t), pageConfig())
 	for _, c := range []struct {

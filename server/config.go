@@ -248,11 +248,11 @@ type Config struct {
 
 	// EnableGRPCGateway (--enable-grpc-gateway) serves every gRPC method as JSON over HTTP under /v3/; default on.
 	EnableGRPCGateway bool
-	// CORS (--cors) are the origins, http://host:port, of the pages that browsers may call the HTTP endpoints from; default
-	// "*", all, which none stands for. Whoever lures a browser that reaches this member to a page can then use it too.
+	// CORS (--cors) are the origins, http://host:port, of the web pages that may use the HTTP API; default none. "*" admits every page, except
+	// in a browser that presents a client certificate.
 	CORS []string
-	// HostWhitelist (--host-whitelist) are the host names that HTTP requests without TLS may be for; default "*", all, which
-	// none stands for. Others protect from pages that point a name of their own at this member.
+	// HostWhitelist (--host-whitelist) are the host names that HTTP requests without TLS may be for; default "*", all, which none stands for.
+	// Web pages and /debug/ always need an IP address, localhost, the machine's name, or a name that is advertised or listed here.
 	HostWhitelist []string
 	// EnableUI (--enable-ui) serves a page that shows the cluster under /ui/, and on ListenMetricsURLs its overview; default on. It shows
 	// nobody what he may not ask for by other means, and nothing to other pages.
@@ -362,7 +362,6 @@ func DefaultConfig() Config {
 		TLSMinVersion:               "TLS1.2",
 		EnableGRPCGateway:           true,
 		EnableUI:                    true,
-		CORS:                        []string{"*"},
 		HostWhitelist:               []string{"*"},
 		LogLevel:                    "info",
 		LogFormat:                   LogFormatJSON,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"expvar"
+	"fmt"
 	"math"
 	"net/http"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"github.com/quorumkv/quorumkv/server/internal/gateway"
 	"github.com/quorumkv/quorumkv/server/internal/profiles"
 	"github.com/quorumkv/quorumkv/server/internal/rpc"
+	"github.com/quorumkv/quorumkv/server/internal/webguard"
 	"github.com/quorumkv/quorumkv/server/port"
 	"github.com/quorumkv/quorumkv/server/ui"
 	"github.com/quorumkv/quorumkv/storage/apply"
@@ -45,7 +47,7 @@ func newHTTPServer(a *api) *http.Server {
 
 // newMetricsServer returns a server for metrics and health alone, for networks that shall see nothing else.
 func newMetricsServer(a *api) *http.Server {
-	return a.httpServer(a.withPage(false, a.observation().mux()))
+	return a.httpServer(a.webGuard().Wrap(a.withPage(false, a.observation().mux())))
 }
 
 // httpServer speaks HTTP/1.1 and HTTP/2. TLS is the port's: all that comes here is plain text.
@@ -77,10 +79,22 @@ func withTLS(next http.Handler) http.Handler {
 // newHTTPHandler serves the endpoints that probes, scrapers and scripts know from etcd; bodies, codes and headers are
 // etcd's to the byte.
 func newHTTPHandler(a *api) http.Handler {
-	return gateway.RewriteBeta(a.withPage(true, a.guard.Wrap(a.endpoints().mux())))
+	guard := a.webGuard()
+	guard.Origins, guard.OnlyHosts = a.cfg.CORS, true // as in etcd, these do not apply to the metrics port
+	return gateway.RewriteBeta(guard.Wrap(a.withPage(true, a.endpoints().mux())))
 }
 
-// withPage serves the page about this member before everything else. It has a guard of its own. Only with inside set it shows keys.
+// webGuard returns a guard that admits no page of another site.
+func (a *api) webGuard() webguard.Guard {
+	return webguard.Guard{Hosts: a.cfg.HostWhitelist, Forbidden: a.recordForbidden, ClientURLs: func() (urls []string) {
+		for _, m := range (&observed{a, a.node}).Members() {
+			urls = append(urls, m.ClientURLs...)
+		}
+		return urls
+	}}
+}
+
+// withPage serves the page about this member before everything else. Only with inside set it shows keys.
 func (a *api) withPage(inside bool, next http.Handler) http.Handler {
 	if !a.cfg.EnableUI {
 		return next
@@ -120,8 +134,9 @@ func (r routes) mux() *http.ServeMux {
 func (a *api) endpoints() routes {
 	r := a.observation()
 	r["/version"] = getOnly(a.serveVersion)
-	r["/debug/vars"] = a.forRoot(getOnly(expvar.Handler().ServeHTTP))
+	r["/debug/vars"] = a.forRoot(getOnly(serveMemStats))
 	if a.cfg.EnablePprof {
+		r["/debug/vars"] = a.forRoot(getOnly(expvar.Handler().ServeHTTP))
 		for _, name := range []string{"", "cmdline", "profile", "symbol", "trace"} {
 			r["/debug/pprof/"+name] = a.forRoot(profiles.Serve)
 		}
@@ -129,10 +144,16 @@ func (a *api) endpoints() routes {
 	if a.cfg.EnableGRPCGateway {
 		r["/v3/"] = a.accepted.countHTTP(gateway.New(gateway.Config{
 			Conn: a.self.conn, Paths: pathsOf, MaxMessageBytes: a.cfg.maxMessageBytes(), BodyTimeout: a.bodyTimeout,
-			Requests: a.requests, Concurrency: a.concurrency, Guard: a.guard,
+			Requests: a.requests, Concurrency: a.concurrency,
 		}))
 	}
 	return r
+}
+
+// serveMemStats is /debug/vars without the command line and the other variables, which may have secrets of an embedding program.
+func serveMemStats(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "application/json; charset=utf-8")
+	_, _ = fmt.Fprintf(w, "{\n\"memstats\": %s\n}\n", expvar.Get("memstats")) // the client is gone if this fails
 }
 
 // observation is for what watches the member.

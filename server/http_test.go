@@ -19,8 +19,8 @@ import (
 	"github.com/quorumkv/quorumkv/raftnode"
 )
 
-// testdata/http.golden was recorded from etcd 3.7: status, headers (without the date) and body of each request. The
-// only thing changed is the order of the lines of a failed /readyz, which etcd writes in a random one.
+// testdata/http.golden was recorded from etcd 3.7: status, headers (without the date) and body of each request. Two
+// things are changed: the order of the lines of a failed /readyz, which etcd writes in a random one, and the cross-origin headers of /debug/.
 func TestHTTPIsEtcds(t *testing.T) {
 	golden, err := os.ReadFile("testdata/http.golden")
 	if err != nil {
@@ -28,7 +28,9 @@ func TestHTTPIsEtcds(t *testing.T) {
 	}
 	n := newSoloNode(t)
 	n.change(func(s *raftnode.Status) { s.Applied = 2 })
-	e := serve(t, n, testConfig())
+	cfg := testConfig()
+	cfg.CORS = []string{"*"} // etcd's default
+	e := serve(t, n, cfg)
 	var got strings.Builder
 	for line := range strings.Lines(string(golden)) {
 		line = strings.TrimSpace(line)
@@ -95,7 +97,7 @@ func TestHTTPWhenThingsFail(t *testing.T) {
 		}
 	}
 	check("/version", 200, `{"etcdserver":"3.7.5","etcdcluster":"not_decided","storage":"unknown"}`)
-	check("/debug/pprof/", 404, "404 page not found\n")
+	check("http://localhost/debug/pprof/", 404, "404 page not found\n")
 
 	n.change(func(s *raftnode.Status) { s.Learner = true })
 	check("/readyz/non_learner", 503, "[-]non_learner failed: this member does not vote\n\n")
@@ -155,7 +157,7 @@ func TestDebug(t *testing.T) {
 	cfg := testConfig()
 	cfg.EnablePprof = true
 	a := testAPI(t, newSoloNode(t), cfg)
-	w := ask(a, http.MethodGet, "/debug/vars")
+	w := ask(a, http.MethodGet, "http://localhost/debug/vars")
 	var vars map[string]any
 	if err := json.Unmarshal(w.Body.Bytes(), &vars); err != nil || vars["memstats"] == nil || vars["cmdline"] == nil {
 		t.Errorf("%v: %s", err, w.Body)
@@ -163,7 +165,7 @@ func TestDebug(t *testing.T) {
 	if got := w.Header().Get("Content-Type"); got != "application/json; charset=utf-8" {
 		t.Errorf("content type %q", got)
 	}
-	if w := ask(a, http.MethodGet, "/debug/pprof/goroutine?debug=1"); w.Code != 200 {
+	if w := ask(a, http.MethodGet, "http://localhost/debug/pprof/goroutine?debug=1"); w.Code != 200 {
 		t.Errorf("profile: %d", w.Code)
 	}
 }
@@ -175,16 +177,16 @@ func TestGuard(t *testing.T) {
 		code           int
 		allowed        string
 	}{
-		{nil, nil, "http://any/version", "", 200, "*"},
-		{nil, nil, "http://any/version", "http://page", 200, "*"},
+		{nil, nil, "http://any/version", "", 200, ""},
+		{nil, nil, "http://any/version", "http://page", 200, ""},
 		{[]string{"http://page", "*"}, nil, "http://any/version", "http://other", 200, "*"},
 		{[]string{"http://page"}, nil, "http://any/version", "http://page", 200, "http://page"},
 		{[]string{"http://page"}, nil, "http://any/version", "http://other", 200, ""},
-		{nil, []string{"me"}, "http://me:2379/version", "", 200, "*"},
-		{nil, []string{"me"}, "http://me/version", "", 200, "*"},
+		{nil, []string{"me"}, "http://me:2379/version", "", 200, ""},
+		{nil, []string{"me"}, "http://me/version", "", 200, ""},
 		{nil, []string{"me"}, "http://evil/version", "", 421, ""},
-		{nil, []string{"me"}, "https://evil/version", "", 200, "*"},
-		{nil, []string{"me", "*"}, "http://evil/version", "", 200, "*"},
+		{nil, []string{"me"}, "https://evil/version", "", 200, ""},
+		{nil, []string{"me", "*"}, "http://evil/version", "", 200, ""},
 	} {
 		cfg := testConfig()
 		cfg.CORS, cfg.HostWhitelist, cfg.logger = tc.origins, tc.hosts, hclog.NewNullLogger()
@@ -201,7 +203,7 @@ func TestGuardOfPosts(t *testing.T) {
 		"": 400, "http://page": 400, "http://other": 403, "http://me:2379": 400, "http://me:2380": 403, "null": 403,
 	} {
 		cfg := testConfig()
-		cfg.CORS, cfg.logger = []string{"http://page"}, hclog.NewNullLogger()
+		cfg.CORS, cfg.HostWhitelist, cfg.logger = []string{"http://page"}, []string{"*", "me"}, hclog.NewNullLogger()
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest(http.MethodPost, "http://me:2379/v3/kv/range", strings.NewReader("{"))
 		if origin != "" {

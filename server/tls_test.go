@@ -286,7 +286,7 @@ func TestPagesWithACertificate(t *testing.T) {
 		{"all pages allowed", []string{"*"}, "anna", http.StatusForbidden},
 		{"another page", []string{"https://ui"}, "anna", http.StatusForbidden},
 		{"the page that is named", []string{"https://page"}, "anna", http.StatusOK},
-		{"any page without a certificate", nil, "", http.StatusOK},
+		{"any page without a certificate", []string{"*"}, "", http.StatusOK},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			cfg := anyPort(t)

@@ -8,7 +8,7 @@
 // # Who may see it
 //
 // The files of the page hold no secrets, and everybody gets them. All else is a POST that is answered only to pages of this very
-// server, see guard.go, and to whoever passes the member's gate for calls. A token that a user gets for a password stays in the page, which
+// server, see package webguard, and to whoever passes the member's gate for calls. A token that a user gets for a password stays in the page, which
 // shows it with each request: no cookie lends it to other pages. What clients have stored is text in the page and never part of it: the
 // browser refuses whatever would make it more (Content-Security-Policy).
 package ui
@@ -81,7 +81,9 @@ type Config struct {
 	TLS func(host string) *tls.Config
 	// Revocations closes those connections when the other member is revoked; may be nil.
 	Revocations revocable.Checker
-	// Hosts are the names by which this member is called, beside those of the cluster's state.
+	// Hosts has no effect.
+	//
+	// Deprecated: The server checks host names for the whole port.
 	Hosts []string
 }
 
@@ -132,7 +134,7 @@ func (u *UI) Examine(ctx context.Context, largest func() *diagrpc.Entry) (*diagr
 type Watch = uiapi.Watch
 
 // Handler serves the web UI at [Path]. Only with inside set does it show what clients have stored, and check passwords: the metrics port
-// may be reachable without TLS or a client certificate.
+// may be reachable without TLS or a client certificate. The caller must keep other sites out, with package webguard.
 func (u *UI) Handler(inside bool) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET "+Path, http.StripPrefix(Path, files))
@@ -154,7 +156,7 @@ func (u *UI) Handler(inside bool) http.Handler {
 		mux.HandleFunc("POST "+Path+"slow", u.forAll(func(context.Context) any { return u.slowRequests() }))
 		mux.HandleFunc("POST "+Path+"busiest", u.forAll(func(ctx context.Context) any { return u.busiest(ctx) }))
 	}
-	return u.guarded(mux)
+	return withHeaders(mux)
 }
 
 // forAll answers those who may see everything.

@@ -49,7 +49,7 @@ func TestGateway(t *testing.T) {
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			t.Parallel()
-			c := cluster.Start(t, cluster.Config{Nodes: 1})
+			c := cluster.Start(t, cluster.Config{Nodes: 1, Flags: []string{"--cors=*"}}) // etcd's default
 			onlyEtcdRewrites(t, c)
 			g := &gatewaySession{t: t, node: c.Nodes[0], client: c.Client(0), calls: map[string]*gatewayCall{}}
 			defer g.close()

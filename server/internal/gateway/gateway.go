@@ -1,8 +1,8 @@
-// Package gateway serves etcd's v3 API as JSON over HTTP and WebSocket, and guards a member's HTTP endpoints against foreign web pages.
+// Package gateway serves etcd's v3 API as JSON over HTTP and WebSocket.
 //
 // The gateway is a gRPC client of its own member. A request passes these handlers, from the outside in:
 //
-//  1. [RewriteBeta] maps /v3beta/ to /v3/, and the [Guard] checks the Host and Origin headers. Package server puts both in front of all
+//  1. [RewriteBeta] maps /v3beta/ to /v3/, and package webguard checks the Host and Origin headers. Package server puts both in front of all
 //     its endpoints.
 //  2. The concurrency limit refuses the request if the member is overloaded.
 //  3. socketBridge turns a WebSocket into a POST request with a streamed body and a streamed response.
@@ -50,8 +50,6 @@ type Config struct {
 	Requests *limits.Budget
 	// Concurrency refuses requests under overload.
 	Concurrency *limits.ConcurrencyLimit
-	// Guard checks the origin of WebSockets, which [Guard.Wrap] lets pass because they begin as GET requests.
-	Guard Guard
 }
 
 // New returns the handler for the paths below /v3/.
@@ -72,7 +70,7 @@ func New(cfg Config) http.Handler {
 	mustRegister(routes.addBidiStreams(cfg.Conn))
 
 	bodies := &bodyLimiter{next: trackProgress(mux), texts: cfg.Requests.Nested(), requests: cfg.Requests, maxBytes: limit, timeout: cfg.BodyTimeout}
-	return limitConcurrency(cfg.Concurrency, &socketBridge{next: bodies, limit: limit, guard: cfg.Guard})
+	return limitConcurrency(cfg.Concurrency, &socketBridge{next: bodies, limit: limit})
 }
 
 // mustRegister panics if a route could not be registered, which only a wrong constant can cause.

@@ -21,7 +21,6 @@ import (
 type socketBridge struct {
 	next  http.Handler
 	limit int64 // bytes in one message from the client
-	guard Guard
 }
 
 func (b *socketBridge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -29,12 +28,8 @@ func (b *socketBridge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		b.next.ServeHTTP(w, r)
 		return
 	}
-	// Browsers send no CORS preflight for a WebSocket, so the origin is checked here.
-	if b.guard.refuse(w, r) {
-		return
-	}
 	conn, err := websocket.Accept(w, r, &websocket.AcceptOptions{
-		Subprotocols: []string{bearer}, InsecureSkipVerify: true, // the guard has checked the origin
+		Subprotocols: []string{bearer}, InsecureSkipVerify: true, // package webguard has checked the origin
 	})
 	if err != nil {
 		return // Accept has sent the error

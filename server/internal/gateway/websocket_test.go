@@ -139,26 +139,3 @@ func TestSocketThatIsCutOffSendsNoMore(t *testing.T) {
 		t.Errorf("the write ended with %v", err)
 	}
 }
-
-func TestSocketFromAForeignPage(t *testing.T) {
-	guard := NewGuard([]string{"http://good"}, nil, func(*http.Request) {})
-	bridge := &socketBridge{next: http.HandlerFunc(echo), limit: 100, guard: guard}
-	for origin, ok := range map[string]bool{"http://good": true, "http://bad": false, "": true} {
-		h := http.Header{}
-		if origin != "" {
-			h.Set("Origin", origin)
-		}
-		_, err := dialSocket(t, bridge, "/v3/watch", &websocket.DialOptions{HTTPHeader: h})
-		if (err == nil) != ok {
-			t.Errorf("origin %q: %v", origin, err)
-		}
-	}
-	r := httptest.NewRequest(http.MethodGet, "/v3/watch", nil)
-	r.Header = http.Header{"Origin": {"http://bad"}, "Connection": {"Upgrade"}, "Upgrade": {"websocket"}}
-	w := httptest.NewRecorder()
-	bridge.ServeHTTP(w, r)
-	const want = "Cross-origin requests from \"http://bad\" are not allowed: add the origin to --cors."
-	if got := strings.TrimSpace(w.Body.String()); w.Code != http.StatusForbidden || got != want {
-		t.Errorf("%d %s, want %s", w.Code, got, want)
-	}
-}
