@@ -78,7 +78,7 @@ func (o *observed) Account() *peerpb.Account {
 		Member: o.memberID, Version: o.cfg.Version, Leader: s.Leader, Term: s.Term, Commit: s.Commit, Applied: s.Applied,
 		Learner: s.Learner, Ready: s.Ready, FileBytes: s.FileBytes, Load: o.Load(),
 		Problems: health.Texts(problems), TypedProblems: problems, Obstacle: s.Obstacle, Vitals: o.vitals(s), Time: time.Now().UnixMilli(),
-		Zone: o.cfg.Zone, LeaderPriority: new(o.cfg.leaderPriority()),
+		Zone: o.cfg.Zone, LeaderPriority: new(o.cfg.leaderPriority()), LastTerm: s.LastTerm, LastIndex: s.Last,
 	}
 	account.Vitals.PendingWrites = pendingWrites
 	if v := o.View(); v != nil {

@@ -14,7 +14,7 @@ var FlagGroups = []FlagGroup{
 	}},
 	{Title: "Clustering", Flags: []string{
 		"initial-cluster", "initial-cluster-state", "initial-cluster-token", "initial-compression", "join", "observer", "replace",
-		"max-learners", "exchange-dead-after", "discovery-srv", "discovery-srv-name", "force-new-cluster", "drop-v2-keys",
+		"max-learners", "exchange-dead-after", "discovery-srv", "discovery-srv-name", "force-new-cluster", "exact-revisions", "drop-v2-keys",
 	}},
 	{Title: "Raft", Flags: []string{
 		"heartbeat-interval", "election-timeout", "initial-election-tick-advance", "snapshot-count", "snapshot-catchup-entries",

@@ -78,6 +78,9 @@ var generalSettings = []setting{
 	{"force-new-cluster", kindSwitch, "after quorum is lost permanently: make this member, with its data, the only member of a new " +
 		"cluster; acts only at the first of consecutive starts with this flag",
 		func(c *server.Config) value { return switchValue{&c.ForceNewCluster} }},
+	{"exact-revisions", kindSwitch, "with --force-new-cluster: keep the revision and the history although other voters are dropped; " +
+		"clients may then miss events and match stale revisions",
+		func(c *server.Config) value { return switchValue{&c.ExactRevisions} }},
 	{"drop-v2-keys", kindSwitch, "take over etcd's data although it has keys in the v2 store, which are lost",
 		func(c *server.Config) value { return switchValue{&c.DropV2Keys} }},
 	{"auth-token", "token", "type of authentication token: simple, or jwt,sign-method=...,priv-key=... as in etcd",
