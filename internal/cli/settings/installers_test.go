@@ -8,6 +8,7 @@ import (
 // The settings with which installers start etcd 3.4 to 3.7 are accepted. Addresses and certificate files are the same for all of them.
 func TestInstallers(t *testing.T) {
 	t.Chdir(t.TempDir())
+	createEtcdData(t, "data")
 	common := strings.Fields(`ETCD_NAME=n1 ETCD_DATA_DIR=data ETCD_LISTEN_PEER_URLS=https://0.0.0.0:2380
 		ETCD_LISTEN_CLIENT_URLS=https://0.0.0.0:2379 ETCD_ADVERTISE_CLIENT_URLS=https://127.0.0.1:2379
 		ETCD_CERT_FILE=s.crt ETCD_KEY_FILE=s.key ETCD_TRUSTED_CA_FILE=ca.crt ETCD_CLIENT_CERT_AUTH=true
