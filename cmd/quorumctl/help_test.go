@@ -224,7 +224,7 @@ func TestFlags(t *testing.T) {
 		"quorumctl cert show":              "dir=tls",
 		"quorumctl cert revoke":            "dir=tls",
 		"quorumctl snapshot since":         "identity=[] limit=20 s3-instance-role=false temp-dir=",
-		"quorumctl snapshot save":          "recipient=[] recipients-file=[] s3-instance-role=false s3-sse-kms-key-id= s3-sse= temp-dir=",
+		"quorumctl snapshot save":          "keep-last=0 recipient=[] recipients-file=[] s3-instance-role=false s3-sse-kms-key-id= s3-sse= temp-dir=",
 		"quorumctl snapshot status":        "identity=[] s3-instance-role=false temp-dir=",
 		"quorumctl auth disable":           "data-dir=",
 		"quorumctl backup run":             "history-key-file= interval=10s keep=7d listen-metrics= recipient=[] recipients-file=[] s3-instance-role=false s3-sse-kms-key-id= s3-sse= temp-dir= to=",

@@ -227,7 +227,7 @@ func TestLockoutShowsWithoutTheKey(t *testing.T) {
 func TestSwitchingEncryptionInADirectory(t *testing.T) {
 	in(t, destinations[1:2], func(a *backupTest) {
 		encrypted := a.recipients
-		for i, encrypt := range []bool{false, true, true, false} {
+		for i, encrypt := range []bool{false, true, true} {
 			if a.recipients = encrypted; !encrypt {
 				a.recipients = encryption.Recipients{}
 			}
@@ -237,9 +237,6 @@ func TestSwitchingEncryptionInADirectory(t *testing.T) {
 			r.end(a.T)
 			if heads := a.heads(a.repo); s.Archived != encrypt || len(heads) != 1 {
 				a.Errorf("run %d has left %+v", i, heads)
-			}
-			if warned := strings.Contains(r.text(), "will not be"); warned != (i == 3) {
-				a.Errorf("run %d:\n%s", i, r.text())
 			}
 			time.Sleep(time.Minute)
 		}

@@ -87,9 +87,17 @@ func (r *run) claim(ctx context.Context, src Source, cluster uint64) error {
 		return nil // the keeper reports other errors, and buffers meanwhile
 	}
 	r.setCurrent(nil)
+	if err := r.checkEncryption(ctx); err != nil {
+		return err
+	}
 	h, ok, err := r.To.newest(ctx, cluster, Head.hasMark)
 	if ok {
 		h, ok, err = r.waitAsSpare(ctx, src, h)
+	}
+	if ok && h.Encrypted() { // another run has begun to encrypt during the wait
+		if err := r.checkEncryption(ctx); err != nil {
+			return err
+		}
 	}
 	if !ok {
 		return err
@@ -112,9 +120,6 @@ func (r *run) claim(ctx context.Context, src Source, cluster uint64) error {
 		o.broken = fmt.Errorf("%s: %w", newest.Name, newest.Damage)
 	case h.Archived == r.dest.Plain, !slices.Equal(slices.Sorted(slices.Values(recipients)), slices.Sorted(slices.Values(r.Recipients.Names))):
 		o.broken = errors.New("the recipients have changed")
-		if h.Encrypted() && len(r.Recipients.Names) == 0 {
-			r.Warn("%s is encrypted, but the new chain will not be, because no recipient is specified", h.Name)
-		}
 	}
 	o.startTask(ctx, func(ctx context.Context) error { return r.verify(ctx, h, &o.leases) })
 	r.setCurrent(o)

@@ -17,7 +17,7 @@ import (
 )
 
 // Repository is a bucket or a directory with chains. A bucket has archived chains (package archive). A directory may have both
-// archived and plain chains (package chain), because encryption can be switched on and off.
+// archived and plain chains (package chain), because encryption can be switched on.
 type Repository struct {
 	Store objstore.Store
 	Dir   string // "" for a bucket

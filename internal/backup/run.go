@@ -84,7 +84,7 @@ type Config struct {
 	chainAge time.Duration    // after which a new chain begins
 }
 
-// Hopeless is an error of Connect that ends the run.
+// Hopeless is an error that ends the run.
 type Hopeless struct{ Err error }
 
 func (h Hopeless) Error() string { return h.Err.Error() }

@@ -28,6 +28,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/backup"
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 const runHelp = `Run a continuous backup: save a snapshot in a directory or an S3 bucket, then every revision shortly after it is
@@ -43,7 +44,8 @@ requires a temporary snapshot, so the directory or --temp-dir needs space for on
 enabled, the command needs a user with the root role.
 
 Without --recipient, the backup contains every value in clear text. A directory is then at most two seconds behind,
-and if a second command is started on it, the second takes over and the first waits as a spare.
+and if a second command is started on it, the second takes over and the first waits as a spare. A destination that has
+an encrypted chain is refused.
 
 With --recipient or a bucket, revisions are stored every --interval, and a second command waits as a spare while the
 first one works. To continue an encrypted chain, the command needs the --history-key-file of the previous run.
@@ -262,7 +264,7 @@ func explain(err error, folder string) error {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		f.Hint("free disk space, or use a directory on another disk")
 	case errors.As(err, &file) && errors.Is(err, fs.ErrNotExist):
-		f.Hint("the parent directory does not exist; mount the disk, or run: mkdir -p %s", filepath.Dir(folder))
+		f.Hint("the parent directory does not exist; mount the disk, or run: mkdir -p %s", shellword.Quote(filepath.Dir(filepath.Clean(folder))))
 	case errors.As(err, &file):
 		f.Hint("set --to to a writable directory")
 	case source.Code(err) == codes.Unimplemented:

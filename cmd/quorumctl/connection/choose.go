@@ -11,10 +11,11 @@ import (
 
 // Member is an endpoint that answers, and what it does.
 type Member struct {
-	Endpoint string
-	Leads    bool
-	Follows  bool // a leader
-	Learns   bool // from a leader, without a vote
+	Endpoint  string
+	ClusterID uint64
+	Leads     bool
+	Follows   bool // a leader
+	Learns    bool // from a leader, without a vote
 	// CatchesUp is set, in place of the roles above, if the member knows a leader and is not ready after its start.
 	CatchesUp bool
 }
@@ -86,6 +87,9 @@ func (s Settings) look(ctx context.Context, endpoint string) (Member, *exit.Erro
 	m := Member{Endpoint: endpoint}
 	failed := s.Inspecting().Ask(ctx, []string{endpoint}, func(ctx context.Context, c *Session) error {
 		st, err := c.Status(ctx, endpoint)
+		if err == nil {
+			m.ClusterID = st.Header.GetClusterId()
+		}
 		if err == nil && st.Leader != 0 && apiext.IsCatchingUp(st.Errors) {
 			m.CatchesUp = true
 		} else if err == nil {

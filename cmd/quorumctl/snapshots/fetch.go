@@ -4,8 +4,10 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -17,6 +19,7 @@ import (
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/internal/backup/progress"
 	"github.com/quorumkv/quorumkv/internal/backup/scratch"
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 )
 
 // input is a snapshot that can be read as a local file.
@@ -83,10 +86,41 @@ func (f *fetcher) close(err *error) {
 	f.stop.Release()
 }
 
-// snapshot returns the snapshot that the user has named. An unencrypted local file is used in place.
+// snapshot returns the snapshot that the user has named, or the newest one of a series.
 func (f *fetcher) snapshot(name string) (input, error) {
+	in, err := f.single(name)
+	if !mayBeSeries(name, err) {
+		return in, err
+	}
+	found := f.findSeries(name)
+	if found == nil {
+		return in, err
+	}
+	if name, err = found.newest(); err != nil {
+		return input{}, err
+	}
+	fmt.Fprintf(f.run.Stderr, "The newest snapshot is %s\n", display.Text(name))
+	return f.single(name)
+}
+
+// mayBeSeries reports whether name is a directory, or a URL without an object. err is the result of fetching it.
+func mayBeSeries(name string, err error) bool {
+	if objstore.IsURL(name) {
+		return !location.HasKey(name) || errors.As(err, new(noObject))
+	}
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir()
+}
+
+// noObject is a URL at which there is no object.
+type noObject string
+
+func (url noObject) Error() string { return "there is no snapshot at " + string(url) }
+
+// single returns one snapshot. An unencrypted local file is used in place.
+func (f *fetcher) single(name string) (input, error) {
 	if !objstore.IsURL(name) && !isEncryptedFile(name) {
-		if exists(name) {
+		if beginning(name) != "" {
 			f.noteClearText(name)
 		}
 		return localFile(name), nil
@@ -137,7 +171,7 @@ func (f *fetcher) download(name string) (path string, err error) {
 // explainFetch says why a backup could not be listed or copied.
 func explainFetch(name string, err error) error {
 	if objstore.IsURL(name) && errors.Is(err, fs.ErrNotExist) && !errors.Is(err, objstore.ErrCredentials) {
-		return exit.Errorf(exit.Failure, "there is no snapshot at %s", name).
+		return exit.Errorf(exit.Failure, "%w", noObject(name)).
 			Hint("specify the full URL that was passed to `quorumctl snapshot save`").
 			Hint("for a continuous backup, `quorumctl backup status URL` shows what can be restored from the URL of `backup run --to`")
 	}

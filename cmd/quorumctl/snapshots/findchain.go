@@ -33,14 +33,8 @@ func (f *restoreFlags) findChain(fetch *fetcher, name string) (*chainSource, err
 		}
 	case err != nil && (!mayBeSnapshot || len(heads) > 0):
 		return nil, err
-	case len(heads) == 0 && limits != (chain.Limits{}):
-		return nil, exit.Errorf(exit.BadArgs, "%s is not a continuous backup, which --time and --revision require", name).
-			Hint("specify the directory that `quorumctl backup run` writes to")
-	case len(heads) == 0 && repo.Dir == "" && !location.HasKey(name):
-		return nil, exit.Errorf(exit.Failure, "%s has no continuous backup", name).
-			Hint("specify what was passed to `quorumctl backup run --to` or to `quorumctl snapshot save`")
 	case len(heads) == 0:
-		return nil, nil // a snapshot, or something that others explain
+		return nil, checkWithoutChains(fetch, name, limits)
 	case limits.Revision != 0:
 		return nil, exit.Errorf(exit.BadArgs, "--revision requires the directory of one chain, because several chains may contain "+
 			"the same revision").
@@ -51,6 +45,25 @@ func (f *restoreFlags) findChain(fetch *fetcher, name string) (*chainSource, err
 		}
 	}
 	return source, source.open(fetch)
+}
+
+// checkWithoutChains returns nil if name may be a snapshot, a series of them, or something that others explain.
+func checkWithoutChains(fetch *fetcher, name string, limits chain.Limits) error {
+	isLimited, isPrefix := limits != chain.Limits{}, objstore.IsURL(name) && !location.HasKey(name)
+	if !isLimited && !isPrefix {
+		return nil
+	}
+	switch found := fetch.findSeries(name); {
+	case found != nil && isLimited:
+		return found.refuseLimits(limits)
+	case found != nil:
+		return nil
+	case isLimited:
+		return exit.Errorf(exit.BadArgs, "%s is not a continuous backup, which --time and --revision require", name).
+			Hint("specify the directory that `quorumctl backup run` writes to")
+	}
+	return exit.Errorf(exit.Failure, "%s has no continuous backup", name).
+		Hint("specify what was passed to `quorumctl backup run --to` or to `quorumctl snapshot save`")
 }
 
 // open makes the snapshot of the chosen chain a local file in clear text, and prepares to read the rest.

@@ -202,7 +202,7 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 		ClusterID: display.PaddedID(cluster.ID), Founded: founded, dir: f.dataDir, unverified: unverified, exact: f.exact,
 		withoutAuth: f.withoutAuth, Warnings: revisionWarnings(founded, options.Revisions),
 	}
-	if chain != nil {
+	if file = opened.name; chain != nil {
 		result.Chain = chain.restored()
 		file = result.Chain.Folder
 		result.Warnings = slices.Concat(result.Warnings, chain.differences(), leaseWarnings(founded))

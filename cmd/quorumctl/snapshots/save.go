@@ -1,6 +1,7 @@
 package snapshots
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -19,19 +20,24 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/backup"
-	"github.com/quorumkv/quorumkv/internal/backup/objstore"
+	"github.com/quorumkv/quorumkv/internal/backup/series"
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
-	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
 const saveHelp = `Save a snapshot of the cluster to a file or an S3 bucket: all keys with their history, leases, users and roles.
 
 The cluster keeps serving requests. If there are several endpoints, the command picks one that has a leader,
 preferably a follower. The snapshot is written to <file>.part, verified, synced and then renamed, so a failed run
-never replaces an existing file. A snapshot from a member without a leader is rejected if it is empty or older than
-the existing file.
+never replaces an existing file. The command refuses to replace a snapshot that has a higher revision, or an encrypted
+snapshot with clear text. To compare the revisions, it downloads an existing object that is not encrypted.
+
+With --keep-last, the argument is a directory or an S3 prefix. Each run adds a snapshot whose name has the time, the
+cluster ID, the revision and the number of keys, and then deletes older ones. It never deletes the last snapshot that
+has keys, or the last one before the cluster was reinstalled or restored. The other snapshot commands take the same
+argument for the newest snapshot.
 
 Without --recipient, the snapshot contains all values in clear text. With --recipient or a bucket, it is verified in
 --temp-dir, and replaces an existing file or object only when it is complete. The age tool can decrypt it.
@@ -46,13 +52,18 @@ func newSave(run *program.Run) *cobra.Command {
 		Short: "Save a snapshot of the cluster to a file",
 		Long:  saveHelp,
 		Example: `  quorumctl snapshot save backup.db
-  quorumctl snapshot save backup.db -w json`,
+  quorumctl snapshot save backup.db -w json
+  quorumctl snapshot save snapshots --keep-last 24`,
 	}
 	flags := location.WriteFlags(cmd)
+	keep := cmd.Flags().Int("keep-last", 0, "save to a directory or prefix under a dated name, and keep this `number` of snapshots there")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 || args[0] == "" {
 			return exit.Errorf(exit.BadArgs, "snapshot save expects one argument <filename>").
 				Hint("specify the file to write, for example: quorumctl snapshot save backup.db")
+		}
+		if cmd.Flags().Changed("keep-last") && *keep < 1 {
+			return exit.Errorf(exit.BadArgs, "--keep-last is %d", *keep).Hint("specify how many snapshots to keep, at least 1")
 		}
 		printer, set, err := connection.Prepare(run, cmd, output.NewSaves)
 		if err != nil {
@@ -64,7 +75,7 @@ func newSave(run *program.Run) *cobra.Command {
 		}
 		stop := run.UntilSignalOrHangup()
 		defer stop.Release()
-		s := save{run: run, set: set, path: args[0], access: access, limited: cmd.Flags().Changed("command-timeout")}
+		s := save{run: run, set: set, path: args[0], keep: *keep, access: access, limited: cmd.Flags().Changed("command-timeout")}
 		saved, err := s.do(stop.Ctx)
 		if err != nil && stop.Ctx.Err() != nil {
 			run.EndedBy = stop.Got // as etcdctl's, which knows no signals
@@ -73,24 +84,26 @@ func newSave(run *program.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return printer.Saved(output.Saved{
-			File: args[0], Revision: saved.Revision, Keys: saved.Keys, Size: saved.Size, Version: saved.Version,
-			Encrypted: len(access.Recipients.Names) > 0,
+		err = printer.Saved(output.Saved{
+			File: s.stored, Revision: saved.Revision, Keys: saved.Keys, Size: saved.Size, Version: saved.Version, Encrypted: encrypts(access),
 		})
+		return cmp.Or(s.prune(stop.Ctx), err)
 	}
 	return cmd
 }
 
 // save is one run of the command.
 type save struct {
-	run         *program.Run
-	set         connection.Settings
-	path        string
-	access      location.Access
-	upload      *upload             // nil for an unencrypted file
-	limited     bool                // by --command-timeout
-	from        *connection.Session // nil until a server is chosen
-	unconfirmed string              // why the member may lack acknowledged writes; empty if it has all
+	run     *program.Run
+	set     connection.Settings
+	path    string
+	access  location.Access
+	keep    int  // 0 for a fixed name
+	limited bool // by --command-timeout
+	to      destination
+	from    *connection.Session // nil until a server is chosen
+	next    candidate           // from that server
+	stored  string              // the path or URL of the result
 }
 
 func (s *save) do(ctx context.Context) (snapfile.Summary, error) {
@@ -99,9 +112,10 @@ func (s *save) do(ctx context.Context) (snapfile.Summary, error) {
 		defer cancel()
 		ctx = limited
 	}
-	if objstore.IsURL(s.path) || len(s.access.Recipients.Names) > 0 {
+	s.to = &fixedName{access: s.access, path: s.path}
+	if s.keep > 0 {
 		var err error
-		if s.upload, err = newUpload(ctx, s.run, s.access, s.path); err != nil {
+		if s.to, err = newDatedNames(s.access, s.path); err != nil {
 			return snapfile.Summary{}, s.explain(err)
 		}
 	}
@@ -128,15 +142,10 @@ func (s *save) fetch(ctx context.Context) (snapfile.Summary, error) {
 	options := snapfile.Options{
 		Began:    func(total int64) { bar = s.run.Progress("bytes", total) },
 		Received: func(bytes int) { bar.SetCurrent(min(bar.Current()+int64(bytes), bar.Total())) }, // encryption adds a little
-		Accept:   s.accept,
+		Accept:   func(got snapfile.Summary) error { return s.accept(ctx, got) },
 	}
-	var saved snapfile.Summary
-	var err error
-	if s.upload != nil {
-		saved, err = s.upload.save(ctx, begin, options)
-	} else {
-		saved, err = snapfile.Save(ctx, begin, s.path, options)
-	}
+	saved, stored, err := s.to.store(ctx, begin, options)
+	s.stored = stored
 	if bar != nil {
 		bar.Finish()
 	}
@@ -149,8 +158,11 @@ func (s *save) fetch(ctx context.Context) (snapfile.Summary, error) {
 	return saved, err
 }
 
-// begin asks a member for its state.
+// begin asks a member for its state. A local file is locked by then, so no other run replaces the snapshot that is inspected.
 func (s *save) begin(ctx context.Context) (snapfile.Stream, error) {
+	if err := s.to.inspect(ctx); err != nil {
+		return nil, err
+	}
 	member, failed := s.set.Choose(ctx)
 	if failed != nil {
 		return nil, failed
@@ -159,6 +171,7 @@ func (s *save) begin(ctx context.Context) (snapfile.Stream, error) {
 		return nil, failed
 	}
 	from := source.New(s.from.ActiveConnection())
+	s.next = candidate{endpoint: member.Endpoint, clusterID: member.ClusterID}
 	s.catchUp(ctx, from, member)
 	return from.Snapshot(ctx)
 }
@@ -168,7 +181,6 @@ const catchUpLimit = 5 * time.Second
 
 // catchUp makes sure that the member has all that was acknowledged before. Snapshots of etcd have what the member has.
 func (s *save) catchUp(ctx context.Context, from *source.Source, m connection.Member) {
-	s.unconfirmed = ""
 	why := "has no leader with a quorum"
 	switch {
 	case m.CatchesUp:
@@ -183,42 +195,28 @@ func (s *save) catchUp(ctx context.Context, from *source.Source, m connection.Me
 			return // a user who is denied this read is denied the snapshot, too
 		}
 	}
-	s.unconfirmed = why
+	s.next.unconfirmed = why
 	s.run.Warnf("%s %s: the latest writes may be missing", m.Endpoint, why)
 }
 
-// emptyRevision is the revision of a store that nobody has written to.
-const emptyRevision = 1
+func (s *save) accept(ctx context.Context, got snapfile.Summary) error {
+	c := s.next
+	if c.Summary = got; c.unconfirmed != "" && c.isEmpty() {
+		return exit.Errorf(exit.Interrupted, "%s has no data: its snapshot is empty, and was not saved", c.origin()).Hint(askAnotherMember)
+	}
+	return s.to.accept(ctx, c)
+}
 
-// accept rejects a snapshot of a member that may be behind, if the snapshot is empty or older than the file that it would replace.
-func (s *save) accept(got snapfile.Summary) error {
-	if s.unconfirmed == "" && got.Revision > emptyRevision {
+// prune deletes the expired snapshots of a series.
+func (s *save) prune(ctx context.Context) error {
+	dated, ok := s.to.(*datedNames)
+	if !ok {
 		return nil
 	}
-	endpoint := s.from.Endpoints()[0]
-	existing, _, _ := convert.Newest(s.path) // 0 unless that is a local snapshot in clear text
-	unknown := existing == 0 && s.upload != nil && !s.upload.vacant
-	var f *exit.Error
-	switch {
-	case s.unconfirmed == "":
-		if existing > got.Revision {
-			s.run.Warnf("%s has an empty store, and its snapshot replaces one of revision %d", endpoint, existing)
-		} else if unknown {
-			s.run.Warnf("%s has an empty store, and its snapshot replaces any earlier one at %s", endpoint, s.path)
-		}
-		return nil
-	case got.Revision <= emptyRevision:
-		f = exit.Errorf(exit.Interrupted, "%s %s and has no data: its snapshot is empty, and was not saved", endpoint, s.unconfirmed)
-	case got.Revision < existing:
-		f = exit.Errorf(exit.Interrupted, "%s %s and is at revision %d, but %s has revision %d: the snapshot was not saved", endpoint,
-			s.unconfirmed, got.Revision, s.path, existing).Hint("to keep this member's state as well, save it to another file")
-	case unknown:
-		f = exit.Errorf(exit.Interrupted, "%s %s, and %s may be newer: the snapshot was not saved", endpoint, s.unconfirmed, s.path).
-			Hint("to keep this member's state as well, save it under another name")
-	default:
-		return nil
+	if err := series.Prune(ctx, dated.objects, s.keep); err != nil {
+		return s.explain(err).Because("the snapshot was saved, but older ones were not deleted: %w", err)
 	}
-	return f.Hint("specify a member that has a leader with --endpoints, or wait until the cluster has a quorum")
+	return nil
 }
 
 // explain says what failed, what to do, and that nothing is lost.
@@ -236,7 +234,7 @@ func (s *save) explain(err error) *exit.Error {
 	case remote != nil:
 		f = remote
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		if f.Hint("free disk space, or save to another disk"); s.upload != nil {
+		if f.Hint("free disk space, or save to another disk"); needsUpload(s.access, s.path) {
 			f.Hint("--temp-dir needs room for a copy of the snapshot")
 		}
 	case errors.Is(err, snapfile.ErrStuck):
@@ -244,7 +242,9 @@ func (s *save) explain(err error) *exit.Error {
 	case errors.Is(err, snapfile.ErrBusy):
 		f.Hint("wait for the other run to finish, or save to another file")
 	case file && errors.Is(err, fs.ErrNotExist):
-		f.Hint("create the directory first: mkdir -p %s", filepath.Dir(s.path))
+		f.Hint("create the directory first: mkdir -p %s", shellword.Quote(filepath.Dir(filepath.Clean(s.path))))
+	case file && s.keep > 0:
+		f.Hint("with --keep-last, specify a writable directory")
 	case file:
 		f.Hint("specify a writable file")
 	case errors.Is(err, snapfile.ErrSilent):

@@ -69,7 +69,7 @@ func newSince(run *program.Run) *cobra.Command {
 		}
 		stop := run.UntilSignalOrHangup()
 		defer stop.Release()
-		found := changes{File: args[0], input: in, limit: limit, gone: map[int64]bool{}, Listed: []change{}}
+		found := changes{File: in.name, input: in, limit: limit, gone: map[int64]bool{}, Listed: []change{}}
 		if err := found.find(stop.Ctx, run, set); err != nil {
 			if stop.Ctx.Err() != nil {
 				return exit.Errorf(datadir.ExitNotDone, "interrupted")

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/quorumkv/quorumkv/internal/backup/encryption"
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
@@ -77,7 +78,7 @@ func openObject(ctx context.Context, store objstore.Store, c chain.Chain, object
 
 // HasSnapshot reports whether the listing of a chain has a snapshot, encrypted or not.
 func HasSnapshot(entries []objstore.Entry) bool {
-	return sizeOf(entries, chain.BaseName) >= 0 || sizeOf(entries, chain.BaseName+encryptedSuffix) >= 0
+	return sizeOf(entries, chain.BaseName) >= 0 || sizeOf(entries, chain.BaseName+encryption.Suffix) >= 0
 }
 
 // sizeOf returns -1 for an object that is not listed.

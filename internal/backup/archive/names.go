@@ -10,13 +10,13 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/backup/encryption"
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
-
-const encryptedSuffix = ".age"
 
 var (
 	chainPattern   = regexp.MustCompile(`^(.*)-[0-9a-f]{8}$`)
@@ -43,9 +43,14 @@ func ParseChain(name string) (c chain.Chain, ok bool) {
 
 func withSuffix(name string, encrypted bool) string {
 	if encrypted {
-		return name + encryptedSuffix
+		return name + encryption.Suffix
 	}
 	return name
+}
+
+// HasEncrypted reports whether the listing of a chain has an encrypted object.
+func HasEncrypted(entries []objstore.Entry) bool {
+	return slices.ContainsFunc(entries, func(e objstore.Entry) bool { return strings.HasSuffix(e.Name, encryption.Suffix) })
 }
 
 func baseName(c chain.Chain, encrypted bool) string {

@@ -11,6 +11,9 @@ import (
 	"filippo.io/age"
 )
 
+// Suffix ends the name of an encrypted file.
+const Suffix = ".age"
+
 // header begins every age file.
 const header = "age-encryption.org/"
 

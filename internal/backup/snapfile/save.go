@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path/filepath"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -39,6 +40,7 @@ type Options struct {
 	Began    func(total int64)   // called with the first message, before there is known to be room: so many bytes will come
 	Received func(bytes int)     // called with every part of them
 	Accept   func(Summary) error // called before the file gets its name; an error discards the snapshot
+	Name     func() string       // called by Save after Accept; the result replaces the last element of the path
 	Patience time.Duration       // 0: Patience
 }
 
@@ -76,6 +78,9 @@ func Save(ctx context.Context, begin func() (Stream, error), path string, o Opti
 	// A signal must not interrupt the rename or the cleanup. The cleanup may hang as well, if the file system caused the failure.
 	final := context.WithoutCancel(ctx)
 	if saved, err = t.fill(ctx, begin, o); err == nil {
+		if o.Name != nil {
+			t.path = filepath.Join(filepath.Dir(path), o.Name())
+		}
 		err = t.call(final, o.Patience, t.publish)
 	}
 	if err != nil {

@@ -19,6 +19,8 @@ type Object struct {
 	Name       string
 	Recipients encryption.Recipients
 	Copy       io.Writer // also gets the stored bytes; may be nil
+	// Later, if it is not nil, returns the Store, Name and Recipients for the accepted snapshot. The upload begins only then.
+	Later func(Summary) Object
 }
 
 // Upload receives a snapshot into a new temporary file, which the caller deletes, and stores it as an object. The upload reads the file
@@ -42,7 +44,18 @@ func Upload(ctx context.Context, begin func() (Stream, error), tempFile string, 
 		}
 		return err
 	})
-	g.Go(func() error { return to.send(ctx, spool, accepted) })
+	g.Go(func() error {
+		if to.Later != nil {
+			select {
+			case <-accepted:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+			chosen := to.Later(saved)
+			to.Store, to.Name, to.Recipients = chosen.Store, chosen.Name, chosen.Recipients
+		}
+		return to.send(ctx, spool, accepted)
+	})
 	err = g.Wait()
 	return saved, err
 }

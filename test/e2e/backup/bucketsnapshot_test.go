@@ -223,7 +223,7 @@ func TestClearTextByMistake(t *testing.T) {
 	}
 	expectText(t, h.run(0, "snapshot", "save", snapshot, "--recipient", s.recipient).Stdout, "The snapshot is encrypted")
 
-	file := filepath.Join(t.TempDir(), "backup.db")
+	file, snapshot := filepath.Join(t.TempDir(), "backup.db"), s.bucket.URL("clear.db")
 	h.run(0, "snapshot", "save", file)
 	h.run(0, "snapshot", "save", snapshot)
 	run := h.start("backup", "run", "--to", chain)

@@ -75,5 +75,5 @@ func TestArchivedObjects(t *testing.T) {
 
 	c := single(t, cluster.QuorumKV(t))
 	put(t, c, "k", "v")
-	h.near(c).run(0, "snapshot", "save", bucket.URL("old.db"))
+	expectText(t, h.near(c).run(5, "snapshot", "save", bucket.URL("old.db")).Stderr, "may be newer", "under another name")
 }

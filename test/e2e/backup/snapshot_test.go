@@ -204,16 +204,3 @@ func TestSaveFromMemberThatIsBehind(t *testing.T) {
 		behind.Wipe()
 	}
 }
-
-// TestEmptySnapshotReplacesAnObject expects a warning also where the revision of the earlier snapshot cannot be read.
-func TestEmptySnapshotReplacesAnObject(t *testing.T) {
-	t.Parallel()
-	s := newSite(t)
-	h := s.host(t, s.bucket.Env())
-	for _, target := range []string{s.bucket.URL("backup.db"), filepath.Join(t.TempDir(), "encrypted.db")} {
-		if r := h.run(0, "snapshot", "save", target); r.Stderr != "" {
-			t.Errorf("the first save warns:\n%s", r.Stderr)
-		}
-		expectText(t, h.run(0, "snapshot", "save", target).Stderr, "has an empty store, and its snapshot replaces")
-	}
-}

@@ -4,10 +4,18 @@ import (
 	"errors"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/internal/backup"
 	"github.com/quorumkv/quorumkv/internal/backup/encryption"
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/internal/backup/scratch"
 )
+
+// RefuseClearText is the error of a command without recipients whose destination is encrypted, as reason says.
+func RefuseClearText(code int, reason string) *exit.Error {
+	return exit.Errorf(code, "%s, and the new backup would be clear text, because no recipient is specified", reason).
+		Hint("specify the public key with --recipient or --recipients-file").
+		Hint("for backups in clear text, use a new destination")
+}
 
 // Explain returns the message for an error of a bucket, a key or the temporary directory, or the message that err already has. It returns
 // nil for any other error. name is the backup that the command was working on.
@@ -24,6 +32,8 @@ func Explain(name string, err error, code int) *exit.Error {
 	}
 	named := exit.Errorf(code, "%s: %w", name, err)
 	switch {
+	case errors.Is(err, backup.ErrEncrypted):
+		return RefuseClearText(code, err.Error())
 	case errors.Is(err, objstore.ErrBadURL):
 		return exit.Errorf(exit.BadArgs, "%w", err)
 	case errors.Is(err, scratch.ErrUnusable):
