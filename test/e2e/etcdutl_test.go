@@ -82,7 +82,7 @@ func TestRestoreByRunbook(t *testing.T) {
 		t.Fatalf("exit code %d\n%s", r.Code, r.Stderr)
 	}
 	c.StartAll()
-	if got, err := c.Client().Get(t.Context(), "key1"); err != nil || len(got.Kvs) != 1 || got.Header.Revision != 32 {
+	if got, err := c.Client().Get(t.Context(), "key1"); err != nil || len(got.Kvs) != 1 || got.Header.Revision != 1_000_000_032 {
 		t.Errorf("%v, %v", got, err)
 	}
 }

@@ -37,9 +37,6 @@ func restoreMemberAsEtcdctl(run *program.Run, f restoreFlags, given *pflag.FlagS
 			Hint("run the restore once without --name and --initial-advertise-peer-urls, and copy the resulting directories to " +
 				"the members' machines")
 	}
-	if f.exact && f.bump > 0 {
-		return errExactAndBump()
-	}
 	cluster, _ := values.Members(f.cluster) // isEtcdForm has parsed it
 	if !given.Changed("mark-compacted") {
 		f.markCompacted = f.bump > 0 && len(cluster) <= 1
@@ -54,5 +51,5 @@ func restoreMemberAsEtcdctl(run *program.Run, f restoreFlags, given *pflag.FlagS
 	if len(cluster) == 0 {
 		f.cluster = f.name + "=" + strings.Join(values.List(f.peerURLs), ","+f.name+"=")
 	}
-	return restoreMember(run, f, file)
+	return restoreMember(run, f, given, file)
 }

@@ -14,8 +14,8 @@ const etcdutlRestoreHelp = `Create the data directory of one member from a snaps
 Run the command once for each member, with the same file, --initial-cluster, --initial-cluster-token and
 --bump-revision. Then start all members. The cluster serves clients once every member of --initial-cluster has started.
 
-By default the revisions are the same as in the snapshot, so a client that has seen later revisions may miss changes.
-To prevent that, add --bump-revision 1000000000 --mark-compacted.`
+Unlike with etcd's etcdutl, the default is --bump-revision 1000000000 --mark-compacted, so that clients which have seen
+later revisions notice the restore. --exact-revisions or --bump-revision 0 keeps the snapshot's revision and history.`
 
 // EtcdutlCommands returns the commands for snapshot files that the program has under the name etcdutl.
 func EtcdutlCommands(run *program.Run) []*cobra.Command {
@@ -40,7 +40,7 @@ func newEtcdutlRestore(run *program.Run) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return restoreMember(run, f, file)
+			return restoreMember(run, f, cmd.Flags(), file)
 		},
 	}
 	flags := cmd.Flags()
@@ -50,7 +50,9 @@ func newEtcdutlRestore(run *program.Run) *cobra.Command {
 	flags.StringVar(&f.token, "initial-cluster-token", defaultToken, "token from which, with the peer URLs, the member IDs are derived")
 	flags.StringVar(&f.peerURLs, "initial-advertise-peer-urls", defaultPeerURL, "peer URLs of this member, as in --initial-cluster")
 	flags.BoolVar(&f.skipHashCheck, "skip-hash-check", false, skipHashCheckUsage)
-	flags.Uint64Var(&f.bump, "bump-revision", 0, "start this many revisions above the snapshot's revision; requires --mark-compacted")
+	flags.Uint64Var(&f.bump, "bump-revision", 0, "start this many revisions above the snapshot's revision, instead of 1000000000; "+
+		"requires --mark-compacted")
+	flags.BoolVar(&f.exact, "exact-revisions", false, exactUsage)
 	flags.BoolVar(&f.markCompacted, "mark-compacted", false, "compact the history up to the new revision; requires --bump-revision")
 	flags.StringVar(&f.walDir, "wal-dir", "", "the server's --wal-dir; it must be new or empty, and is filled at the first start")
 	flags.Uint64("initial-memory-map-size", 0, "ignored")

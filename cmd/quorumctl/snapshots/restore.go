@@ -51,6 +51,8 @@ const restoreHelp = "Create the data directories of a new cluster from a snapsho
 
 const skipHashCheckUsage = "accept a file with a missing or wrong SHA-256 checksum, such as a copy of etcd's member/snap/db"
 
+const exactUsage = "keep the snapshot's revision and history; clients may miss changes made after the snapshot"
+
 // restoreFlags are those of `snapshot restore`. Most are etcdutl's.
 type restoreFlags struct {
 	dataDir, name, cluster, peerURLs string
@@ -77,8 +79,7 @@ func (f *restoreFlags) register(flags *pflag.FlagSet) {
 	flags.Uint64Var(&f.revision, "revision", 0, "restore one chain of a continuous backup up to and including this revision")
 	flags.Uint64Var(&f.bump, "bump-revision", 0, "start this many revisions above the snapshot's revision, instead of at a revision "+
 		"derived from the clock")
-	flags.BoolVar(&f.exact, "exact-revisions", false, "keep the snapshot's revision and history; clients may miss changes made "+
-		"after the snapshot")
+	flags.BoolVar(&f.exact, "exact-revisions", false, exactUsage)
 	flags.BoolVar(&f.skipHashCheck, "skip-hash-check", false, skipHashCheckUsage)
 	flags.BoolVar(&f.withoutAuth, "without-auth", false, "omit users and roles, so that any client can read and write all keys of "+
 		"the new cluster")

@@ -1,6 +1,10 @@
 package snapshots
 
-import "github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+import (
+	"github.com/spf13/pflag"
 
-// restoreMember needs package takeover, which is part of the server and does not build on Windows.
-func restoreMember(*program.Run, restoreFlags, string) error { return errOnWindows() }
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+)
+
+// restoreMember fails: there is no server for Windows.
+func restoreMember(*program.Run, restoreFlags, *pflag.FlagSet, string) error { return errOnWindows() }
