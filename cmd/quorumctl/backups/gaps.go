@@ -79,8 +79,8 @@ func (g gapReport) write(out io.Writer) {
 	case g.ClockStep:
 		fmt.Fprintf(out, "the backup host's clock was set back, so these times are ambiguous in %s; restore with --revision\n", g.Chain)
 	case g.First != 0 && g.Unrecorded:
-		fmt.Fprintf(out, "%s was written by an older quorumctl, which did not record gaps; --time selects revisions %d to %d by when "+
-			"the backup received them\n", g.Chain, g.First, g.Last)
+		fmt.Fprintf(out, "%s was written by an older quorumctl, which did not record gaps; restore revisions %d to %d with "+
+			"--revision\n", g.Chain, g.First, g.Last)
 	case g.First != 0:
 		fmt.Fprintf(out, "%s has revisions %d to %d, but not when they were written; restore them with --revision\n", g.Chain, g.First, g.Last)
 	default:

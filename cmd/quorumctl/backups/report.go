@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/backup"
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
@@ -132,7 +133,7 @@ func (r report) write(out io.Writer) {
 				revisions = fmt.Sprintf("%d to %d", c.Snapshot, c.Last)
 			}
 			if c.LastTime != nil {
-				last = c.LastTime.Add(time.Second - 1).UTC().Format(time.DateTime) // rounded up, so that --time includes the write
+				last = strings.TrimSuffix(backup.Moment(*c.LastTime), " UTC") // exact, so that it works as --time
 			}
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", c.Name, revisions, last, display.EtcdctlBytes(c.Bytes))
 		}
@@ -232,23 +233,20 @@ func (r report) names(match func(chainReport) bool) (names []string) {
 // adviseMove is for a late cluster in a folder that also has a current one.
 func (r report) adviseMove(out io.Writer, late clusterReport) {
 	if slices.ContainsFunc(r.Clusters, func(other clusterReport) bool { return other.Current }) {
-		names := []string{"*-" + late.ID}
-		if slices.ContainsFunc(r.Chains, func(c chainReport) bool { return c.state.Archived }) {
-			names = r.names(func(c chainReport) bool { return fmt.Sprintf("%x", c.state.ClusterID) == late.ID })
-		}
+		names := r.names(func(c chainReport) bool { return fmt.Sprintf("%x", c.state.ClusterID) == late.ID })
 		fmt.Fprintf(out, "      If that cluster is gone, you can move its chains away: %s\n", moveCommand(r.repo, names))
 	}
 }
 
 // moveCommand returns the shell command that moves chains to the subdirectory old.
 func moveCommand(repo backup.Repository, names []string) string {
-	old := repo.Path(backup.OldFolder)
+	old := shellword.Quote(repo.Path(backup.OldFolder))
 	if repo.Dir == "" {
-		return fmt.Sprintf("for c in %s; do aws s3 mv --recursive %s/ %s/$c/; done", strings.Join(names, " "), repo.Path("$c"), old)
+		return fmt.Sprintf("for c in %s; do aws s3 mv --recursive %s/$c/ %s/$c/; done", strings.Join(names, " "), shellword.Quote(repo.Path("")), old)
 	}
 	var paths []string
 	for _, name := range names {
-		paths = append(paths, repo.Path(name))
+		paths = append(paths, shellword.Quote(repo.Path(name)))
 	}
 	return fmt.Sprintf("mkdir -p %s && mv %s %s", old, strings.Join(paths, " "), old)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/chain"
 	"github.com/quorumkv/quorumkv/storage/convert"
@@ -138,20 +139,30 @@ func (c *chainSource) explainBroken(err error) error {
 	}
 	if errors.Is(err, chain.ErrEnded) {
 		return exit.Errorf(exit.Failure, "%s does not have revision %d: %w", c.Name, c.limits.Revision, broken.Err).
-			Hint("`quorumctl backup status %s` lists the revisions of each chain", c.repo.Path(""))
+			Hint("%s lists the revisions of each chain", c.statusCommand())
 	}
 	if errors.As(err, new(*os.PathError)) || errors.Is(err, chain.ErrNewer) {
 		return exit.Errorf(exit.Failure, "%s cannot be read %w", c.Name, err).
-			Hint("fix the cause, or restore %s with --revision %d", c.path(), broken.Last)
+			Hint("fix the cause, or restore %s with --revision %d", shellword.Quote(c.path()), broken.Last)
 	}
 	return c.adviseIntactPart(exit.Errorf(exit.Failure, "%s is corrupt %w", c.Name, err), broken.Last)
 }
 
 func (c *chainSource) adviseIntactPart(f *exit.Error, last int64) error {
-	return f.Hint("to restore the revisions before the corruption: %s", suggestRestore(c.path(), "--revision", strconv.FormatInt(last, 10)))
+	return f.Hint("to restore the revisions before the corruption: %s", c.suggestRevision(last))
+}
+
+func (c *chainSource) suggestRevision(revision int64) string {
+	return suggestRestore(c.path(), "--revision", strconv.FormatInt(revision, 10))
+}
+
+// statusCommand lists the chains, for a hint.
+func (c *chainSource) statusCommand() string {
+	return "`quorumctl backup status " + shellword.Quote(c.repo.Path("")) + "`"
 }
 
 // suggestRestore describes another restore command for a hint. Without flags such as --initial-cluster, it would restore a different cluster.
-func suggestRestore(args ...string) string {
+func suggestRestore(path string, flags ...string) string {
+	args := append([]string{shellword.Quote(path)}, flags...)
 	return "run `quorumctl snapshot restore " + strings.Join(args, " ") + " --data-dir DIR` with your other flags, except --time"
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 // choose selects the chain that covers the time limit, or else the newest one. A cluster that was replaced by then does not count. It
@@ -17,24 +18,28 @@ func (c *chainSource) choose() error {
 	folder, at := c.repo.Path(""), c.limits.Time
 	candidates, successors := c.candidates(), backup.Successors(c.heads)
 	var names []string
-	var replaced backup.Head
+	var replaced backup.Head // the one with the highest revision
 	clusters := map[uint64]bool{}
 	for _, h := range candidates {
 		next, ok := successors[h.ClusterID]
 		if ok && slices.ContainsFunc(candidates, func(other backup.Head) bool { return other.ClusterID == next }) {
-			replaced = h
+			if replaced.Mark == nil || h.Mark.Revision >= replaced.Mark.Revision {
+				replaced = h
+			}
 			continue
 		}
 		c.Head, clusters[h.ClusterID] = h, true
-		names = append(names, fmt.Sprintf("%s (up to %s UTC, revision %d)", c.repo.Path(h.Name), h.Mark.Time.UTC().Format(time.DateTime),
-			h.Mark.Revision))
+		names = append(names, fmt.Sprintf("%s (up to %s UTC, revision %d)", shellword.Quote(c.repo.Path(h.Name)),
+			h.Mark.Time.UTC().Format(time.DateTime), h.Mark.Revision))
 	}
 	var f *exit.Error
 	switch {
 	case len(names) == 1:
 		if replaced.Mark != nil && replaced.Mark.Revision > c.Mark.Revision {
-			c.warnings = append(c.warnings, fmt.Sprintf("cluster %x replaced cluster %x and has a lower revision, so it may lack that cluster's "+
-				"data. For the last state of the earlier cluster, restore %s", c.ClusterID, replaced.ClusterID, c.pathOf(replaced.Name)))
+			return exit.Errorf(exit.Failure, "cluster %x replaced cluster %x and has a lower revision, so it may lack that cluster's data",
+				c.ClusterID, replaced.ClusterID).
+				Hint("for the last state of the earlier cluster, %s", suggestRestore(c.pathOf(replaced.Name))).
+				Hint("for the later cluster, specify its chain: %s", shellword.Quote(c.path()))
 		}
 		return c.checkSkipped()
 	case len(names) == 0:
@@ -47,7 +52,7 @@ func (c *chainSource) choose() error {
 				f.Because("%s cannot be restored: %w", c.repo.Path(h.Name), h.Damage)
 			}
 		}
-		return f.Hint("see `quorumctl backup status %s`", folder)
+		return f.Hint("see %s", c.statusCommand())
 	case len(clusters) > 1:
 		f = exit.Errorf(exit.Failure, "%s has backups of %d clusters", folder, len(clusters))
 	default:

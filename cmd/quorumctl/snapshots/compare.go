@@ -8,20 +8,22 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/internal/backup"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
-// This file compares the point that a restore reaches with the requested point: --time, --revision, or the newest state. A restore is
-// refused if the chain cannot have that point, and warns if the chain does not prove that the two points are the same.
+// This file compares the point that a restore reaches with the requested point. A restore to a --time or a --revision is refused unless
+// the chain proves that the two are the same. A restore of the newest state takes what there is, and warns of what is known to be missing.
 
 // checkStart refuses a point before the chain's snapshot, which has the given revision.
 func (c *chainSource) checkStart(snapshot int64) error {
-	switch {
+	switch at := c.limits.Time; {
 	case c.limits.Revision != 0 && c.limits.Revision < snapshot:
 		return exit.Errorf(exit.Failure, "%s begins with revision %d", c.Name, snapshot).Hint("use an earlier chain")
-	case c.mayPrecedeSnapshot() && c.limits.Time.Before(c.Began):
+	case !at.IsZero() && at.Before(c.started()):
 		return exit.Errorf(exit.Failure, "%s begins at %s, which is after --time", c.Name, backup.Moment(c.started())).
-			Hint("use an earlier chain; `quorumctl backup status %s` lists them", c.repo.Path(""))
+			Hint("use an earlier chain; %s lists them", c.statusCommand()).
+			Hint("for the first state of this chain, %s", c.suggestRevision(snapshot))
 	}
 	return nil
 }
@@ -32,10 +34,6 @@ func (c *chainSource) started() time.Time {
 		return cmp.Or(c.Manifest.Started, c.Began)
 	}
 	return cmp.Or(c.journal.Started(), c.Began)
-}
-
-func (c *chainSource) mayPrecedeSnapshot() bool {
-	return !c.limits.Time.IsZero() && c.limits.Time.Before(c.started())
 }
 
 // checkSkipped looks for a chain that would have been chosen if it had a readable mark.
@@ -50,7 +48,7 @@ func (c *chainSource) checkSkipped() error {
 		isTooLate := !at.IsZero() && h.Began.After(at)
 		switch {
 		case h.Mark != nil, !mayContinue, isTooLate:
-		case isSameCluster && h.Archived && h.Damage != nil:
+		case isSameCluster && h.Damage != nil:
 			return exit.Errorf(exit.Failure, "%s cannot be restored: %w", c.repo.Path(h.Name), h.Damage).
 				Hint("to restore the older state of the chain before it: %s", suggestRestore(c.repo.Path(c.Name)))
 		default:
@@ -82,32 +80,29 @@ func (c *chainSource) completeUntil() time.Time {
 	return until
 }
 
-// differences returns a warning for each way in which the restored keys may differ from the request.
+// checkPoint refuses a result that may differ from the requested point.
+func (c *chainSource) checkPoint() error {
+	return cmp.Or(c.checkClock(), c.checkGap(), c.checkRevision(), c.checkEnd())
+}
+
+// differences returns a warning for each way in which the restored keys may differ from the source's newest state.
 func (c *chainSource) differences() []string {
-	all := slices.Concat(c.warnings, []string{
-		c.startWarning(), c.clockWarning(), c.gapWarning(), c.revisionWarning(), c.newestWarning(), c.endWarning(),
-	})
+	all := slices.Clone(c.warnings)
+	if c.limits == (chain.Limits{}) {
+		all = append(all, c.newestWarning(), c.missingWarning())
+	}
 	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })
 }
 
-// startWarning is for a --time in the moment in which the chain began.
-func (c *chainSource) startWarning() string {
-	if !c.mayPrecedeSnapshot() {
-		return ""
-	}
-	return fmt.Sprintf("the snapshot of %s may have writes until %s, which is after --time. To exclude them, restore an earlier chain",
-		c.Name, backup.Moment(c.started()))
-}
-
-// clockWarning is for a --time that the backup's clock has shown twice.
-func (c *chainSource) clockWarning() string {
+// checkClock refuses a --time that the backup's clock has shown twice.
+func (c *chainSource) checkClock() error {
 	step, ok := c.clockStepAt(c.limits.Time)
 	if !ok {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("--time is in a gap: the backup host's clock was set back, so times between %s and %s are ambiguous. The result "+
-		"ends with revision %d, and may lack earlier writes or include later ones. To choose the revision: %s",
-		backup.Moment(step.From), backup.Moment(step.To), c.last(), suggestRestore(c.path(), "--revision N"))
+	return exit.Errorf(exit.Failure, "--time is in a gap: the backup host's clock was set back, so times between %s and %s are ambiguous",
+		backup.Moment(step.From), backup.Moment(step.To)).
+		Hint("choose a revision; for the last one before the clock first passed --time, %s", c.suggestRevision(c.last()))
 }
 
 func (c *chainSource) clockStepAt(at time.Time) (chain.Gap, bool) {
@@ -125,79 +120,87 @@ func (c *chainSource) clockStepAt(at time.Time) (chain.Gap, bool) {
 
 func isWithin(at time.Time, gap chain.Gap) bool { return at.After(gap.From) && at.Before(gap.To) }
 
-// revisionWarning is for a restore that --time has ended before --revision.
-func (c *chainSource) revisionWarning() string {
+// checkRevision refuses a restore that --time has ended before --revision.
+func (c *chainSource) checkRevision() error {
 	if c.last() >= c.limits.Revision {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("--time ended the restore at revision %d, before --revision %d", c.last(), c.limits.Revision)
+	return exit.Errorf(exit.Failure, "--time ends the restore at revision %d, before --revision %d", c.last(), c.limits.Revision).
+		Hint("use only one of the two flags")
 }
 
-// newestWarning is for a restore of the newest state from a chain that has no proper end.
-func (c *chainSource) newestWarning() string {
-	switch {
-	case c.limits != (chain.Limits{}):
-		return ""
-	case c.Mark == nil:
-		return fmt.Sprintf("%s is unfinished, or its file complete is missing. Revisions after %d may be missing", c.Name, c.last())
-	}
-	return backup.LockoutLacks(c.journal, c.mark, c.last())
-}
-
-// gapWarning is for a --time at which the backup was not following its source.
-func (c *chainSource) gapWarning() string {
+// checkGap refuses a --time at which the backup was not following its source.
+func (c *chainSource) checkGap() error {
 	if c.part.Left.Revision == nil {
-		return ""
+		return nil
 	}
 	at, next := c.limits.Time, c.last()+1
-	remedy := "To include such revisions: " + suggestRestore(c.path(), "--revision N")
+	refuse := func(format string, args ...any) error {
+		return exit.Errorf(exit.Failure, format, args...).
+			Hint("choose a revision; for the last one that is known to precede --time, %s", c.suggestRevision(c.last()))
+	}
 	unrecorded := c.journal.Last().Answered.Before(at) && !c.journal.Confirms(c.mark)
 	for _, gap := range c.journal.Gaps() {
 		if isWithin(at, gap) && !gap.ClockStep && next <= gap.Last {
 			if unrecorded = gap.Unrecorded; unrecorded {
 				break
 			}
-			return fmt.Sprintf("--time is in a gap: the backup was interrupted between %s and %s, and cannot tell when revisions %d to %d were "+
-				"written. They are left out, although some may be from before that time. %s", backup.Moment(gap.From), backup.Moment(gap.To),
-				next, gap.Last, remedy)
+			return refuse("--time is in a gap: the backup was interrupted between %s and %s, and cannot tell when revisions %d to %d were written",
+				backup.Moment(gap.From), backup.Moment(gap.To), next, gap.Last)
 		}
 	}
 	if unrecorded {
-		return fmt.Sprintf("this chain does not record gaps at that time. If the backup was interrupted between %s and %s, revision %d and later ones may "+
-			"be from before --time. They are left out. %s", backup.Moment(cmp.Or(c.part.End.Time, c.Began)), backup.Moment(c.part.Left.Time),
-			next, remedy)
+		return refuse("this chain does not record gaps at that time. If the backup was interrupted between %s and %s, revision %d and later "+
+			"ones may be from before --time", backup.Moment(cmp.Or(c.part.End.Time, c.Began)), backup.Moment(c.part.Left.Time), next)
 	}
-	return ""
+	return nil
 }
 
-// endWarning is for a restore that wants more than the chain has.
-func (c *chainSource) endWarning() string {
-	last := c.last()
-	if c.part.Left.Revision != nil || c.limits.Revision != 0 {
-		return ""
+// end returns the latest --time for a chain that was read to its end. As within the chain, the time at which a revision was received
+// stands for the time at which it was written, unless the backup was known to be behind.
+func (c *chainSource) end() time.Time {
+	until := cmp.Or(backup.CompleteUntil(c.journal, c.mark, c.last()), c.Began)
+	if received := c.part.End.Time; received.After(until) && c.journal.Last().Revision <= c.last() {
+		return received
 	}
-	until := cmp.Or(backup.CompleteUntil(c.journal, c.mark, last), c.Began)
-	if c.limits.Time.IsZero() {
-		if seen := c.journal.Last(); seen.Revision > last {
-			return fmt.Sprintf("revisions %d to %d are missing: the source had them at %s, and the backup ended before it received them",
-				last+1, seen.Revision, backup.Moment(seen.Answered))
-		}
-		return ""
+	return until
+}
+
+// checkEnd refuses a --time after the end of the chain.
+func (c *chainSource) checkEnd() error {
+	at, until := c.limits.Time, c.end()
+	endedAtLimit := c.part.Left.Revision != nil || c.limits.Revision != 0
+	if endedAtLimit || !at.After(until) {
+		return nil
 	}
-	if !c.limits.Time.After(until) {
-		return ""
+	f := exit.Errorf(exit.Failure, "--time is after the end of %s, which is complete until %s", c.Name, backup.Moment(until)).
+		Hint("for the state at that end, %s", suggestRestore(c.path()))
+	if now := time.Now(); at.After(now) {
+		return f.Hint("--time is in the future: a time without a zone is in UTC, and it is now %s", backup.Moment(now))
 	}
-	if now := time.Now(); c.limits.Time.After(now) {
-		return fmt.Sprintf("--time is in the future, so the newest state was restored, which is complete until %s. A time without a zone is "+
-			"in UTC, and it is now %s", backup.Moment(until), backup.Moment(now))
-	}
-	text := fmt.Sprintf("--time is after the end of %s, which is complete until %s. Changes between then and %s may be missing",
-		c.Name, backup.Moment(until), backup.Moment(c.limits.Time))
 	for _, next := range c.heads {
 		if next.ClusterID == c.ClusterID && next.Began.After(c.Began) {
-			return fmt.Sprintf("%s. The backup has a gap until %s; for the state at the end of the gap, restore %s with --revision and the "+
-				"first revision that `quorumctl backup status` lists for it", text, backup.Moment(next.Began), c.pathOf(next.Name))
+			return f.Hint("the backup has a gap until %s; for the state after it, restore %s with --revision and the first revision that %s "+
+				"lists for it", backup.Moment(next.Began), shellword.Quote(c.pathOf(next.Name)), c.statusCommand())
 		}
 	}
-	return text
+	return f.Hint("if the backup is still running, try again in 20 seconds")
+}
+
+// newestWarning is for a chain that has no proper end.
+func (c *chainSource) newestWarning() string {
+	if c.Mark == nil {
+		return fmt.Sprintf("%s is unfinished, or its file complete is missing. Revisions after %d may be missing", c.Name, c.last())
+	}
+	return backup.LockoutLacks(c.journal, c.mark, c.last())
+}
+
+// missingWarning is for revisions that the backup knows of, and has not received.
+func (c *chainSource) missingWarning() string {
+	seen := c.journal.Last()
+	if seen.Revision <= c.last() {
+		return ""
+	}
+	return fmt.Sprintf("revisions %d to %d are missing: the source had them at %s, and the backup ended before it received them",
+		c.last()+1, seen.Revision, backup.Moment(seen.Answered))
 }

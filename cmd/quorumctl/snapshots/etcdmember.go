@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/cli/values"
 	"github.com/quorumkv/quorumkv/internal/takeover"
 	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
@@ -62,6 +64,7 @@ func (f *restoreFlags) checkAdvertised(listed []string) error {
 		return nil
 	}
 	want := strings.Join(listed, ",")
-	return exit.Errorf(exit.Failure, "--initial-cluster has %s for %s, but --initial-advertise-peer-urls is %q", want, f.name, f.peerURLs).
-		Hint("check --name, or specify --initial-advertise-peer-urls %s", want)
+	return exit.Errorf(exit.Failure, "--initial-cluster has %s for %s, but --initial-advertise-peer-urls is %q", want,
+		display.Text(f.name), f.peerURLs).
+		Hint("check --name, or specify --initial-advertise-peer-urls %s", shellword.Quote(want))
 }

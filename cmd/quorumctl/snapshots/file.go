@@ -13,6 +13,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/backup/progress"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	"github.com/quorumkv/quorumkv/storage/convert"
 	names "github.com/quorumkv/quorumkv/storage/datadir"
@@ -66,12 +67,12 @@ func explainFolder(name string) error {
 	copied := filepath.Join(name, names.EtcdDatabase)
 	if exists(filepath.Join(name, names.Identity)) || exists(filepath.Join(name, names.Member)) {
 		return f.Because("%s is a member's data directory, not a snapshot file", name).
-			Hint("to create a new cluster from it: quorumctl recover %s --plan", name)
+			Hint("to create a new cluster from it: quorumctl recover %s --plan", shellword.Quote(name))
 	}
 	if exists(copied) && !isMarker(copied) {
 		return f.Because("%s is an etcd data directory, not a snapshot file", name).
 			Hint("if that etcd is running, save a snapshot: quorumctl --endpoints ETCD snapshot save FILE").
-			Hint("if it cannot be started, use %s with --skip-hash-check; that file may lack the latest writes", copied)
+			Hint("if it cannot be started, use %s with --skip-hash-check; that file may lack the latest writes", shellword.Quote(copied))
 	}
 	return f
 }
@@ -93,10 +94,10 @@ func explain(in input, err error) error {
 				Hint("if you have the whole data directory, create a new cluster from it: quorumctl recover DIR --plan")
 		}
 		if unpack := packer(in.path); unpack != "" {
-			return f.Because("%s is compressed", name).Hint("decompress it first: %s %s", unpack, name)
+			return f.Because("%s is compressed", name).Hint("decompress it first: %s %s", unpack, shellword.Quote(name))
 		}
 		if isEncryptedFile(in.path) {
-			return f.Because("%s is encrypted", name).Hint("decrypt it first: age -d -i key.txt -o backup.db %s", name)
+			return f.Because("%s is encrypted", name).Hint("decrypt it first: age -d -i key.txt -o backup.db %s", shellword.Quote(name))
 		}
 		return f.Hint("specify a file written by `quorumctl snapshot save` or `etcdctl snapshot save`")
 	case errors.Is(err, convert.ErrCutOff):

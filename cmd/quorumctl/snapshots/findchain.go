@@ -9,6 +9,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/location"
 	"github.com/quorumkv/quorumkv/internal/backup/archive"
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
@@ -38,7 +39,7 @@ func (f *restoreFlags) findChain(fetch *fetcher, name string) (*chainSource, err
 	case limits.Revision != 0:
 		return nil, exit.Errorf(exit.BadArgs, "--revision requires the directory of one chain, because several chains may contain "+
 			"the same revision").
-			Hint("`quorumctl backup status %s` lists the chains; for example: %s", name, repo.Path(heads[len(heads)-1].Name))
+			Hint("%s lists the chains; for example: %s", source.statusCommand(), shellword.Quote(repo.Path(heads[len(heads)-1].Name)))
 	default:
 		if err := source.choose(); err != nil {
 			return nil, err
@@ -78,7 +79,7 @@ func (c *chainSource) open(fetch *fetcher) (err error) {
 		return c.openStream(fetch)
 	}
 	if c.Damage != nil && c.limits == (chain.Limits{}) {
-		return exit.Errorf(exit.Failure, "%w", c.Damage).Hint("see `quorumctl backup status %s`", c.repo.Path(""))
+		return exit.Errorf(exit.Failure, "%w", c.Damage).Hint("see %s", c.statusCommand())
 	}
 	c.base.path = filepath.Join(c.repo.Dir, c.Name, chain.BaseName)
 	if c.journal, err = c.Journal(os.DirFS(c.repo.Dir)); err != nil {
@@ -96,7 +97,7 @@ func (c *chainSource) openStream(fetch *fetcher) error {
 		if c.Damage != nil {
 			f.Because("%s cannot be restored: %w", c.path(), c.Damage)
 		}
-		return f.Hint("see `quorumctl backup status %s`", c.repo.Path(""))
+		return f.Hint("see %s", c.statusCommand())
 	}
 	dir, err := fetch.tempDir()
 	if err != nil {
@@ -112,7 +113,7 @@ func (c *chainSource) openStream(fetch *fetcher) error {
 	switch c.stream, err = reader.Open(fetch.context(), c.base.path); {
 	case errors.Is(err, chain.ErrDamaged):
 		return exit.Errorf(exit.Failure, "%s is corrupt: %w", c.path(), err).
-			Hint("restore another chain; `quorumctl backup status %s` lists them", c.repo.Path(""))
+			Hint("restore another chain; %s lists them", c.statusCommand())
 	case err == nil:
 		c.journal = c.stream.Journal
 	}

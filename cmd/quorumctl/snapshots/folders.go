@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/datadir"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	names "github.com/quorumkv/quorumkv/storage/datadir"
@@ -101,10 +102,11 @@ func vacant(dir string) (found bool, err error) {
 	}
 	if slices.Contains(inside, names.Restoring) && !slices.Contains(inside, names.Identity) || slices.ContainsFunc(inside, isPartial) {
 		return false, exit.Errorf(exit.Failure, "--data-dir %s is not empty: an earlier restore was interrupted, or is still running", dir).
-			Hint("specify a new directory, or move the content of this one (%s) away when no restore is running", strings.Join(inside, ", "))
+			Hint("specify a new directory, or move the content of this one (%s) away when no restore is running",
+				display.Text(strings.Join(inside, ", ")))
 	}
 	if len(inside) > 0 {
-		return false, exit.Errorf(exit.Failure, "--data-dir %s is not empty: it contains %s", dir, inside[0]).
+		return false, exit.Errorf(exit.Failure, "--data-dir %s is not empty: it contains %s", dir, display.Text(inside[0])).
 			Hint("specify a new directory, or move this one away; nothing was changed")
 	}
 	return true, nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/cli/values"
 	"github.com/quorumkv/quorumkv/storage/apply"
 )
@@ -67,10 +68,10 @@ func asMembers(cluster []values.Member, code int) (members []apply.Member, err e
 	for _, m := range cluster {
 		for _, u := range m.PeerURLs {
 			if err := checkPeerURL(u); err != nil {
-				return nil, exit.Errorf(code, "the peer URL of %s: %w", m.Name, err)
+				return nil, exit.Errorf(code, "the peer URL of %s: %w", display.Text(m.Name), err)
 			}
 			if other, taken := owner[u.String()]; taken {
-				return nil, exit.Errorf(code, "--initial-cluster assigns %s to both %s and %s", u.String(), other, m.Name)
+				return nil, exit.Errorf(code, "--initial-cluster assigns %s to both %s and %s", u.String(), display.Text(other), display.Text(m.Name))
 			}
 			owner[u.String()] = m.Name
 		}

@@ -42,7 +42,7 @@ const restoreHelp = "Create the data directories of a new cluster from a snapsho
 	"For a point-in-time restore, give the directory of a continuous backup instead of a file. By default, its newest\n" +
 	"chain is restored with all revisions. --time restores the revisions up to that time. --revision restores up to and\n" +
 	"including that revision, and requires the directory of one chain. Users, roles and the authentication setting are\n" +
-	"restored as they were at that point. The command warns about anything that the backup lacks.\n\n" +
+	"restored as they were at that point. The command fails if the backup cannot reach the requested point.\n\n" +
 	"If a backup is encrypted or in a bucket, its snapshot is copied to --temp-dir, and the later revisions are streamed.\n" +
 	"If an object that the restore needs is missing or changed, nothing is restored, and the error names the last intact\n" +
 	"revision.\n\n" +
@@ -194,6 +194,9 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 		if founded, err = source.Found(made.files(), cluster, o); err != nil && chain != nil {
 			return chain.explainBroken(err)
 		}
+		if err == nil && chain != nil {
+			return cmp.Or(chain.checkPoint(), chain.checkAuth(founded, f.withoutAuth))
+		}
 		return err
 	})
 	if err != nil {
@@ -208,7 +211,7 @@ func restore(run *program.Run, printer output.Report, f restoreFlags, file strin
 		file = result.Chain.Folder
 		result.Warnings = slices.Concat(result.Warnings, chain.differences(), leaseWarnings(founded))
 		if !f.withoutAuth {
-			result.Warnings = append(result.Warnings, chain.authWarnings(founded)...)
+			result.Warnings = append(result.Warnings, chain.authWarnings()...)
 		}
 	}
 	for i, m := range cluster.Members {
@@ -296,6 +299,10 @@ func (f *restoreFlags) check(given *pflag.FlagSet) ([]apply.Member, error) {
 	switch {
 	case f.dataDir == "":
 		return nil, bad("--data-dir is missing").Hint("specify the directory to restore into")
+	case given.Changed("time") && f.time == "":
+		return nil, bad("--time is empty").Hint("omit the flag to restore the newest state")
+	case given.Changed("revision") && f.revision == 0:
+		return nil, bad("--revision is 0").Hint("omit the flag to restore the newest state")
 	case f.walDir != "":
 		return nil, bad("--wal-dir is not supported: the WAL is in the data directory").
 			Hint("to put the WAL on another disk, move the wal directory there after the restore, and replace it with a symbolic link")

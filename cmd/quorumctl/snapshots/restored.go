@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/backup"
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/storage/convert"
 )
 
@@ -18,7 +19,7 @@ const emptyRowsNote = "etcd reports a different HashKV for this data, because an
 
 // write is the text of `snapshot restore`.
 func (r restored) write(w io.Writer, file string) {
-	fmt.Fprintf(w, "%s has what was in %s: %s, %s. It is a new cluster of %s.\n\n", r.dir, file,
+	fmt.Fprintf(w, "%s has what was in %s: %s, %s. It is a new cluster of %s.\n\n", display.Text(r.dir), display.Text(file),
 		display.Count(r.Keys, "key"), display.Count(r.Leases, "lease"), display.Count(len(r.Members), "member"))
 	columns := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	heading, revision, blank := "", "", "" // of the column for the revisions after a chain's snapshot
@@ -99,16 +100,17 @@ func (r restored) next() []string {
 		"Kubernetes, stop all API servers first."}
 	give := "Make the user that runs the server the owner of %s: chown -R USER %s"
 	if len(r.Members) == 1 {
-		return append(steps, fmt.Sprintf(give, "the directory", r.dir),
-			"Start the member with its usual flags, without --initial-cluster:\nquorumkv --data-dir "+r.dir+" ...",
+		return append(steps, fmt.Sprintf(give, "the directory", shellword.Quote(r.dir)),
+			"Start the member with its usual flags, without --initial-cluster:\nquorumkv --data-dir "+shellword.Quote(r.dir)+" ...",
 			"Start the clients; with Kubernetes, the API servers.")
 	}
 	var copies strings.Builder
 	for _, m := range r.Members {
-		fmt.Fprintf(&copies, "\n%s  to the machine of %s, %s", m.Folder, m.Name, strings.Join(m.PeerURLs, ","))
+		fmt.Fprintf(&copies, "\n%s  to the machine of %s, %s", display.Text(m.Folder), display.Text(m.Name), strings.Join(m.PeerURLs, ","))
 	}
 	fmt.Fprintf(&copies, "\nThe copy itself must be the member's --data-dir, with the file identity directly in it; %s is not a data directory."+
-		"\nInto an existing directory, `scp -r` copies one level too deep. Do not repeat the restore on each machine: each run makes another cluster.", r.dir)
+		"\nInto an existing directory, `scp -r` copies one level too deep. Do not repeat the restore on each machine: each run makes another cluster.",
+		display.Text(r.dir))
 	return append(steps, "Copy each directory to its member's machine, and use it for that member only:"+copies.String(),
 		fmt.Sprintf(give, "each directory", "DIR"),
 		"Start all members with their usual flags and the same --initial-cluster as in this restore.",

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/internal/backup"
 	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/storage/convert"
@@ -82,14 +83,21 @@ func (r *restoredChain) usersNote(f convert.Founded) string {
 	return text
 }
 
+// checkAuth refuses a result that is open to every client, although the old cluster had authentication at that point.
+func (c *chainSource) checkAuth(f convert.Founded, withoutAuth bool) error {
+	wasEnabled := c.users.Unsaved != nil && c.users.Unsaved.Enabled
+	if !wasEnabled || f.AuthEnabled || withoutAuth {
+		return nil
+	}
+	return exit.Errorf(exit.Failure, "authentication was enabled in the old cluster, but %s lacks the users that it needs, so every client "+
+		"would have full access to the new one", c.Name).
+		Hint("add --without-auth; before clients connect, create the users, including root, and run `quorumctl auth enable`")
+}
+
 // authWarnings say what the restored users may lack.
-func (c *chainSource) authWarnings(f convert.Founded) (warnings []string) {
+func (c *chainSource) authWarnings() (warnings []string) {
 	if lacks := backup.AuthLacks(c.Chain, c.journal, c.mark, c.users); lacks != "" {
 		warnings = append(warnings, lacks+". Before clients connect, check `quorumctl auth status`, `user list` and `role list`")
-	}
-	if u := c.users.Unsaved; u != nil && u.Enabled && !f.AuthEnabled {
-		warnings = append(warnings, "authentication was enabled in the old cluster, but the backup lacks the user root, so it is disabled in "+
-			"the new one. Before clients connect, run `quorumctl user add root` and `quorumctl auth enable`")
 	}
 	if u := c.users.Unordered; u != nil {
 		outcome := "left out, because all restored revisions are older"

@@ -6,5 +6,5 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 )
 
-// restoreMember fails: there is no server for Windows.
+// restoreMember needs package takeover, which is part of the server and does not build on Windows.
 func restoreMember(*program.Run, restoreFlags, *pflag.FlagSet, string) error { return errOnWindows() }

@@ -22,6 +22,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/backup/source"
 	"github.com/quorumkv/quorumkv/internal/cli/display"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/storage/chain"
 )
 
@@ -36,7 +37,8 @@ happens without any client. Changes to users, roles and the authentication setti
 does not report them, and some servers report them only to users with the root role.
 
 The exit code is 0 if nothing else has changed, and 1 if something has. It is 2 if the result is unknown: the server
-does not respond, has compacted the revisions since the snapshot, or has a different history than the file.`
+does not respond, denies the comparison of users, has compacted the revisions since the snapshot, or has a different
+history than the file.`
 
 func newSince(run *program.Run) *cobra.Command {
 	var limit int
@@ -79,11 +81,12 @@ func newSince(run *program.Run) *cobra.Command {
 		if err := printer.Print(found, found.write); err != nil {
 			return err
 		}
-		if found.authDenied {
-			run.Warnf("users and roles were not compared: the server reports changes to them only to a user with the root role")
-		}
-		if found.Changes > 0 {
+		switch {
+		case found.Changes > 0:
 			return &exit.Error{Code: exitChanged}
+		case found.authDenied:
+			return exit.Errorf(datadir.ExitNotDone, "users and roles were not compared: the server reports changes to them only to a user "+
+				"with the root role").Hint("log in as such a user with --user or --cert")
 		}
 		return nil
 	})
@@ -151,7 +154,7 @@ func (c *changes) readFile(ctx context.Context, run *program.Run) (newest []*mvc
 	defer late.Stop()
 	file, err := openFile(ctx, run, late, c.input, false)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, exit.Errorf(datadir.ExitNotDone, "%w", err).Hint("create it with `quorumctl snapshot save %s`", c.File)
+		return nil, exit.Errorf(datadir.ExitNotDone, "%w", err).Hint("create it with `quorumctl snapshot save %s`", shellword.Quote(c.File))
 	}
 	if err != nil {
 		return nil, err
@@ -271,9 +274,9 @@ func (c *changes) write(w io.Writer) {
 		fmt.Fprintf(w, "... and %d more; --limit 0 lists all\n", more)
 	}
 	if c.Changes == 0 {
-		fmt.Fprintf(w, "Nothing was written since revision %d, the newest in %s.\n", c.Revision, c.File)
+		fmt.Fprintf(w, "Nothing was written since revision %d, the newest in %s.\n", c.Revision, display.Text(c.File))
 	} else {
-		fmt.Fprintf(w, "%s since revision %d, the newest in %s.\n", display.Count(c.Changes, "change"), c.Revision, c.File)
+		fmt.Fprintf(w, "%s since revision %d, the newest in %s.\n", display.Count(c.Changes, "change"), c.Revision, display.Text(c.File))
 	}
 	if c.Expired > 0 {
 		fmt.Fprintf(w, "%s went with a lease that has ended.\n", display.Count(c.Expired, "key"))

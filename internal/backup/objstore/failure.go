@@ -17,6 +17,8 @@ import (
 	"unicode"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 // failure is the classified cause of an [Error]. It does not wrap the original error: a missing token file must not look like a missing
@@ -146,7 +148,7 @@ func (b *bucket) classifyResponse(r minio.ErrorResponse, action string) *failure
 	case "AuthorizationHeaderMalformed", "InvalidRegion", "PermanentRedirect", "IllegalLocationConstraintException":
 		if r.Region != "" && regionName.MatchString(r.Region) {
 			// Without a configured region, the client uses the region of the response for the second attempt.
-			return &failure{text: "the bucket is in region " + r.Region, hint: "set AWS_REGION=" + r.Region, attempts: 2}
+			return &failure{text: "the bucket is in region " + oneLine(r.Region), hint: "set AWS_REGION=" + shellword.Quote(oneLine(r.Region)), attempts: 2}
 		}
 		return &failure{text: "the server responded with " + status, hint: "check AWS_REGION, AWS_ENDPOINT_URL and the access key"}
 	case "InvalidObjectState":

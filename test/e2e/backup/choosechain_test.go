@@ -31,7 +31,7 @@ func TestRestoreAfterAClusterWasReplaced(t *testing.T) {
 	second, _ := overwrites{cluster: 2, began: hour(1), keys: 20, seconds: 5, inSecond: 1}.write(t, to)
 	expect(20, "")
 	overwrites{cluster: 3, began: hour(2), keys: 1, seconds: 5, inSecond: 1}.write(t, to)
-	expect(1, "For the last state of the earlier cluster, restore "+to.Store.Path(second))
+	expect(0, "for the last state of the earlier cluster, run `quorumctl snapshot restore "+to.Store.Path(second))
 	for i, keys := range []int64{10, 20} {
 		expect(keys, "", "--time", hour(i).Add(3*time.Second).Format(time.DateTime))
 	}

@@ -41,8 +41,8 @@ func TestRestoreComparesItsResultWithTheRequest(t *testing.T) {
 			expectText(t, r.Stderr, "^$")
 		}
 		expectText(t, h.restoreKeys(1, from, timeFlag(o.timeAt(-1))).Stderr, "begins at 2026-12-18 12:00:00.500 UTC, which is after --time")
-		expectText(t, h.restoreKeys(0, from, timeFlag(someDay)).Stderr, "may have writes until 2026-12-18 12:00:00.500 UTC")
-		expectText(t, h.restoreKeys(0, from, timeFlag(o.timeAt(2)), "--revision=7").Stderr, "at revision 5, before --revision 7")
+		expectText(t, h.restoreKeys(1, from, timeFlag(someDay)).Stderr, "begins at 2026-12-18 12:00:00.500 UTC", "--revision 3 ")
+		expectText(t, h.restoreKeys(1, from, timeFlag(o.timeAt(2)), "--revision=7").Stderr, "at revision 5, before --revision 7")
 	})
 }
 
@@ -57,7 +57,7 @@ func TestRestoreAfterAClockStep(t *testing.T) {
 		}}
 		o.write(t, to)
 		folder := to.Store.Path("")
-		expectText(t, h.restoreKeys(0, folder, timeFlag(o.timeAt(15))).Stderr, "clock was set back.* ends with revision 5,")
+		expectText(t, h.restoreKeys(1, folder, timeFlag(o.timeAt(15))).Stderr, "clock was set back", "--revision 5 ")
 		expectText(t, h.restoreKeys(0, folder, timeFlag(o.timeAt(1))).Stderr, "^$")
 		expectText(t, h.try("backup", "status", folder, "--quick").Stdout, "GAP: .* clock was set back")
 	})

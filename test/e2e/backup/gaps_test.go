@@ -67,11 +67,15 @@ func TestGapsAreReported(t *testing.T) {
 	if r := restore(folder, "--time", followed); r.Stderr != "" {
 		t.Errorf("a time that the backup covers:\n%s", r.Stderr)
 	}
-	expectText(t, restore(folder, "--time", inGap).Stderr, "in a gap", "revisions 3 to 4", "--revision N", "with your other flags")
-	expectText(t, restore(folder, "--time", betweenChains).Stderr, "after the end of", "has a gap until")
-	expectText(t, restore(folder, "--time", now()).Stderr, "after the end of")
+	refusal := func(at string) string {
+		t.Helper()
+		return ctl(t, c, 1, "snapshot", "restore", folder, "--data-dir", t.TempDir(), "--time", at).Stderr
+	}
+	expectText(t, refusal(inGap), "in a gap", "revisions 3 to 4", "--revision 2 ", "with your other flags")
+	expectText(t, refusal(betweenChains), "after the end of", "has a gap until")
+	expectText(t, refusal(now()), "after the end of")
 	localTime := time.Now().UTC().Add(2 * time.Hour).Format(time.DateTime)
-	expectText(t, restore(folder, "--time", localTime).Stderr, "in the future, so the newest state", "without a zone is in UTC")
+	expectText(t, refusal(localTime), "in the future", "without a zone is in UTC")
 	chains, _ := filepath.Glob(filepath.Join(folder, "2*"))
 	r := restore(chains[0], "--revision", "3")
 	expectText(t, r.Stderr, "TTL of 1 lease with keys is unknown")
@@ -85,9 +89,9 @@ func TestGapsAreReported(t *testing.T) {
 // TestChainWithLateJournal continues a chain of a build that wrote no journal, and restores a time before and a time after that.
 func TestChainWithLateJournal(t *testing.T) {
 	c, folder := single(t, cluster.QuorumKV(t)), filepath.Join(t.TempDir(), "backups")
-	restore := func(at time.Time) cluster.Result {
+	restore := func(code int, at time.Time) cluster.Result {
 		t.Helper()
-		return ctl(t, c, 0, "snapshot", "restore", folder, "--data-dir", t.TempDir(), "--time", at.Format(time.RFC3339Nano))
+		return ctl(t, c, code, "snapshot", "restore", folder, "--data-dir", t.TempDir(), "--time", at.Format(time.RFC3339Nano))
 	}
 	put(t, c, "k", "1")
 	run := follow(t, c, folder)
@@ -107,10 +111,11 @@ func TestChainWithLateJournal(t *testing.T) {
 	stop(t, run, unix.SIGTERM)
 
 	expectText(t, ctl(t, c, 0, "backup", "status", folder).Stdout, "GAP: .* did not record gaps.* revisions 3 to 4")
-	r := restore(early)
+	expectText(t, restore(1, early).Stderr, "does not record gaps", "--revision 3 ")
+	r := ctl(t, c, 0, "snapshot", "restore", filepath.Dir(journals[0]), "--data-dir", t.TempDir(), "--revision", "3")
 	expectText(t, r.Stdout, "all revisions up to 3 were restored; the backup received the last one at", "1 role")
-	expectText(t, r.Stderr, "does not record gaps", "included, because restored keys may have been written after it")
-	expectText(t, restore(late).Stdout, "users and roles are as of "+late.UTC().Format("2006-01-02 15:04:05.000"))
+	expectText(t, r.Stderr, "included, because restored keys may have been written after it")
+	expectText(t, restore(0, late).Stdout, "users and roles are as of "+late.UTC().Format("2006-01-02 15:04:05.000"))
 }
 
 // TestWipedSource follows a member that lost its directory and starts again with the same cluster ID.

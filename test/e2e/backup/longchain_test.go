@@ -41,7 +41,8 @@ type overwrites struct {
 	began             time.Time
 	keys              int
 	seconds, inSecond int
-	clockError        func(second int) time.Duration // may be nil
+	clockError        func(second int) time.Duration     // may be nil
+	auth              func(second int) chain.AuthVersion // may be nil; no users are saved
 }
 
 var someDay = time.Date(2026, 12, 18, 12, 0, 0, 0, time.UTC)
@@ -102,6 +103,9 @@ func (o overwrites) write(t *testing.T, to archive.Destination) (name string, li
 			must(t, w.AddRevision(chain.Record{Time: o.timeAt(second), Revision: &pb.WatchResponse{Events: events}}))
 		}
 		check = chain.Check{Asked: o.timeAt(second), Answered: o.timeAt(second), Revision: revision}
+		if o.auth != nil {
+			check.Auth = o.auth(second)
+		}
 		must(t, w.AddCheck(check))
 		must(t, w.Flush(t.Context()))
 	}

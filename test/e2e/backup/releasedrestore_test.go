@@ -41,7 +41,7 @@ func testRestoreAgrees(t *testing.T, old cluster.Release) {
 	run := cluster.Background(t, old.Quorumctl, []string{"--endpoints", c.Endpoints()[0], "backup", "run", "--to", folder,
 		"--recipient", recipient, "--interval", "1s"})
 	run.AwaitLine("is up to date", patience)
-	limits := []string{"--time="}
+	limits := []string{"--exact-revisions=false"} // the newest state
 	for i := range 4 {
 		put(t, c, fmt.Sprint("key", i), "v")
 		limits = append(limits, "--time="+time.Now().Format(time.RFC3339Nano), fmt.Sprint("--revision=", c.Revision(0)))

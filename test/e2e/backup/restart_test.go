@@ -91,7 +91,7 @@ func TestTimeOfTheLastWriteRestoresIt(t *testing.T) {
 	h.catchUp(folder)
 	put(t, c, "k", "v")
 	h.catchUp(folder)
-	at := regexp.MustCompile(`\d{4}-\d\d-\d\d [\d:]+`).FindString(h.run(0, "backup", "status", folder).Stdout)
+	at := regexp.MustCompile(`\d{4}-\d\d-\d\d [\d:.]+`).FindString(h.run(0, "backup", "status", folder).Stdout)
 	if got, r := h.restore(folder, "--time", at); at == "" || got.Chain.LastRevision != c.Revision(0) {
 		t.Errorf("--time %q restores %+v\n%s", at, got, r.Stderr)
 	}

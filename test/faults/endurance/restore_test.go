@@ -7,6 +7,9 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -29,16 +32,24 @@ func restoreTimes(seed uint64, whole period, events timeline) (times []time.Time
 	return times
 }
 
+// suggestedRestore matches the way forward from a --time that the backup cannot reach.
+var suggestedRestore = regexp.MustCompile("(?s)--time.*?run `quorumctl snapshot restore ([^`]*) --data-dir DIR`")
+
 // restore restores the continuous backup with the backup host's programs, and reads the result from a new member.
 func restore(ctx context.Context, t *testing.T, s *site, at time.Time) (restored, error) {
 	const clientURL = "http://127.0.0.1:2379"
 	r, dir := restored{at: at.Truncate(time.Second)}, filepath.Join(s.dir, "restored")
 	defer os.RemoveAll(dir)
 	member := []string{"--data-dir", dir, "--name=restored", "--initial-advertise-peer-urls=http://127.0.0.1:2380"}
-	output, err := execute(ctx, append([]string{
-		s.file(backupHost, "usr/bin/quorumctl"), "snapshot", "restore", s.volumeDir(backupHost),
-		"--time", r.at.UTC().Format(time.DateTime), "--without-auth", "-w", "json",
-	}, member...)...)
+	run := func(point ...string) (string, error) {
+		return execute(ctx, slices.Concat([]string{s.file(backupHost, "usr/bin/quorumctl"), "snapshot", "restore"}, point,
+			[]string{"--without-auth", "-w", "json"}, member)...)
+	}
+	output, err := run(s.volumeDir(backupHost), "--time", r.at.UTC().Format(time.DateTime))
+	if hint := suggestedRestore.FindStringSubmatch(fmt.Sprint(err)); hint != nil { // judgeRestore decides whether the refusal excuses the result
+		r.warnings = []string{err.Error()}
+		output, err = run(strings.Fields(hint[1])...)
+	}
 	if err != nil {
 		return r, err
 	}
@@ -46,7 +57,7 @@ func restore(ctx context.Context, t *testing.T, s *site, at time.Time) (restored
 	if err := json.Unmarshal([]byte(output), &report); err != nil {
 		return r, err
 	}
-	r.warnings = report.Warnings
+	r.warnings = append(r.warnings, report.Warnings...)
 
 	server := cluster.Background(t, s.file(backupHost, "usr/bin/quorumkv"),
 		append(member, "--listen-client-urls="+clientURL, "--advertise-client-urls="+clientURL))
