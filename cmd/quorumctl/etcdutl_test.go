@@ -123,11 +123,11 @@ func TestRecoverKeepsTheNestedLayout(t *testing.T) {
 	writeMarkers(t, dir)
 	leaveMember(t, filepath.Join(dir, datadir.Member), sampleOfThree)
 	token := regexp.MustCompile(`--accept-loss (\w+)`).FindStringSubmatch(runAs(t, "quorumctl", "recover", dir, "--plan"))[1]
-	runAs(t, "quorumctl", "recover", dir, "--accept-loss", token)
+	runAs(t, "quorumctl", "recover", dir, "--accept-loss", token, "--exact-revisions")
 
 	recovered := dir + ".recovered"
 	wantLayout(t, recovered, datadir.Nested)
-	for _, marker := range []string{datadir.EtcdDatabase, filepath.Join(datadir.EtcdWAL, datadir.WALMarker)} {
+	for _, marker := range []string{datadir.SnapMarker, filepath.Join(datadir.EtcdWAL, datadir.WALMarker)} {
 		if _, err := os.Stat(filepath.Join(recovered, marker)); err != nil {
 			t.Error(err)
 		}

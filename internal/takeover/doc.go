@@ -30,5 +30,5 @@
 // The member's files are built in member/quorumkv.new. etcd's files then move to member/etcd, and marker files take their place. Renaming
 // member/quorumkv.new to member/quorumkv commits the switch. Before that rename, the member has neither run Raft nor served a decision.
 // An error therefore undoes the moves. So does a start after a crash, which then reads etcd's files as they are now. It keeps the offer and
-// a finished conversion if the WAL has not changed.
+// a finished conversion if the WAL has not changed. Once the member runs, [datadir.WriteMarkers] leaves no file at member/snap/db.
 package takeover

@@ -187,6 +187,9 @@ func (m *machine) etcdCanServe(wasWaiting bool) bool {
 	if blocked, _ := datadir.IsMarker(m.data(), datadir.EtcdDatabase); blocked && !wasWaiting {
 		return false
 	}
+	if blocked, _ := env.Exists(m.data(), datadir.SnapMarker); blocked && !wasWaiting {
+		return false
+	}
 	names := slices.DeleteFunc(m.fs.PeekDir(m.walDir()), func(name string) bool { return path.Ext(name) != ".wal" })
 	if len(names) == 0 {
 		m.t.Fatalf("member %d: etcd finds no WAL, and would bootstrap a new cluster", m.id)

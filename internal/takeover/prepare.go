@@ -262,7 +262,7 @@ func (d Directory) CheckAccess() error {
 // ForcedFile returns the path of the file that Forced stands for.
 func (d Directory) ForcedFile() string { return path.Join(d.Path, forcedFile) }
 
-// Started records that a member exists in a nested directory. A new member's marker files come after its identity, so that a start that
+// Started records that a member exists in a nested directory. A new member's markers come after its identity, so that a start that
 // failed earlier leaves an empty directory.
 func (d Directory) Started() error {
 	if d.p.Force {

@@ -68,10 +68,8 @@ func (d disk) replaceFlat(build func(to env.FS) error) error {
 	if err := env.MakeDir(d.data, newRootMember); err != nil {
 		return err
 	}
-	for _, marker := range []string{"snap/db", "wal/" + datadir.WALMarker} {
-		if err := datadir.WriteMarker(d.data, path.Join(datadir.NewRoot, marker)); err != nil {
-			return err
-		}
+	if err := datadir.WriteMarkersIn(d.data, datadir.NewRoot); err != nil {
+		return err
 	}
 	if err := build(d.member(newRootMember)); err != nil {
 		return errors.Join(err, env.RemoveAll(d.data, datadir.NewRoot))

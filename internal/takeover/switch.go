@@ -73,7 +73,11 @@ func (f etcdFiles) putBack() error {
 	if err != nil {
 		return err
 	}
-	if blocked {
+	present, err := env.Exists(f.data, datadir.EtcdDatabase)
+	if err != nil {
+		return err
+	}
+	if blocked = blocked || !present; blocked { // the backup then has the only copy of the database
 		if err := rename(f.data, datadir.EtcdBackup, newBackup); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

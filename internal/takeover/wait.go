@@ -30,10 +30,11 @@ func (p *preparation) switchOffered(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	staged, err := datadir.IsMarker(p.Files, datadir.EtcdDatabase)
+	layout, err := datadir.Inspect(p.Files)
 	if err != nil {
 		return err
 	}
+	staged := layout == datadir.Switching // undo has put back etcd's files, if there are any
 	var from source
 	if staged {
 		from = stagedSource{*stored}

@@ -54,7 +54,7 @@ type contents struct {
 	nested, prepared   bool // Member, NewMember
 	newRoot            bool
 	moving             bool // OutgoingMember, IncomingMember
-	marker             bool
+	marker             bool // markers have the place of etcd's database
 	etcdDatabase       bool
 	etcdWAL            bool
 	other              bool // any file below Etcd
@@ -151,6 +151,8 @@ func readContents(files env.FS) (c contents, err error) {
 	if slices.Contains(found, EtcdDatabase) {
 		c.marker, err = IsMarker(files, EtcdDatabase)
 		c.etcdDatabase = !c.marker
+	} else {
+		c.marker = slices.Contains(found, path.Join(EtcdWAL, WALMarker))
 	}
 	return c, err
 }

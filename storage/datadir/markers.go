@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"strings"
 	"bytes"
 	"errors"
 	"io/fs"
@@ -9,13 +10,18 @@ import (
 	"github.com/quorumkv/quorumkv/internal/env"
 )
 
-// The nested layout has two marker files where etcd expects its own files. Either one makes etcd exit without changing anything.
+// The nested layout has two markers among etcd's own names. Either one makes etcd exit. It has no file at EtcdDatabase, so that a backup
+// job which copies that file fails.
 const (
-	// EtcdDatabase is etcd's bbolt file, or the first marker file.
+	// EtcdDatabase is etcd's bbolt file. A takeover replaces it with a marker file until the member starts; releases up to 0.5.0 keep
+	// that file.
 	EtcdDatabase = Etcd + "/snap/db"
+	// SnapMarker is an empty directory. Before etcd opens or creates its database, it writes a file of this name to test its permissions.
+	// A directory at EtcdDatabase would stop etcd too, but also releases up to 0.5.0.
+	SnapMarker = Etcd + "/snap/.touch"
 	// EtcdWAL is etcd's WAL directory.
 	EtcdWAL = Etcd + "/wal"
-	// WALMarker is the name of the second marker file in a WAL directory. etcd concludes from it that there is a WAL, and cannot open one.
+	// WALMarker is the name of a marker file in a WAL directory. etcd concludes from it that there is a WAL, and cannot open one.
 	WALMarker = "quorumkv.wal"
 )
 
@@ -48,16 +54,33 @@ func IsMarker(files env.FS, name string) (bool, error) {
 	return bytes.Equal(start, []byte(markerPrefix)), err
 }
 
-// WriteMarkers creates the marker files that are missing from a data directory with the nested layout.
-func WriteMarkers(files env.FS) error {
-	for _, name := range []string{path.Join(EtcdWAL, WALMarker), EtcdDatabase} {
-		exists, err := env.Exists(files, name)
-		if err == nil && !exists {
-			err = WriteMarker(files, name)
-		}
-		if err != nil {
-			return err
-		}
+// WriteMarkers creates the markers that are missing from a data directory with the nested layout, and then removes a marker file at
+// EtcdDatabase.
+func WriteMarkers(files env.FS) error { return WriteMarkersIn(files, Etcd) }
+
+// WriteMarkersIn is [WriteMarkers] for a directory that is Etcd, or will be renamed to it.
+func WriteMarkersIn(files env.FS, dir string) error {
+	in := func(name string) string { return dir + strings.TrimPrefix(name, Etcd) }
+	walMarker, database := path.Join(in(EtcdWAL), WALMarker), in(EtcdDatabase)
+	exists, err := env.Exists(files, walMarker)
+	if err == nil && !exists {
+		err = WriteMarker(files, walMarker)
 	}
-	return nil
+	if err != nil {
+		return err
+	}
+	replaced, err := IsMarker(files, database)
+	if err != nil {
+		return err
+	}
+	switch err := env.MakeDir(files, in(SnapMarker)); {
+	case replaced && errors.Is(err, env.ErrNoSpace):
+		return nil // a member must start on a full disk, and the file still stops etcd
+	case err != nil || !replaced:
+		return err
+	}
+	if err := files.Remove(database); err != nil {
+		return err
+	}
+	return files.SyncDir(path.Dir(database))
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 	"github.com/quorumkv/quorumkv/storage/wal"
@@ -70,20 +71,24 @@ func (l *loader) checkHiddenEtcdData() {
 	if own, _ := os.Stat(l.cfg.DataDir); err != nil || os.SameFile(own, other) || len(l.cfg.Join) > 0 {
 		return
 	}
-	// A takeover leaves a marker file at this path. A directory that this user cannot read may have data too.
-	if _, err := os.Stat(filepath.Join(etcds, datadir.EtcdDatabase)); err != nil && !errors.Is(err, fs.ErrPermission) {
+	// After a takeover, only the marker exists. A directory that this user cannot read may have data too.
+	mayExist := func(name string) bool {
+		_, err := os.Stat(filepath.Join(etcds, name))
+		return err == nil || errors.Is(err, fs.ErrPermission)
+	}
+	if !mayExist(datadir.EtcdDatabase) && !mayExist(datadir.SnapMarker) {
 		return
 	}
 	if found, err := inspect(l.cfg.DataDir); err == nil && found != ownData {
-		l.wrong("%s selects the data directory %s, but etcd would use %s, which has data. To use that data, set --data-dir %[3]s. "+
-			"To start without it, set %[4]s", cmp.Or(l.taken["data-dir"].where, "the default"), l.cfg.DataDir, etcds, setting)
+		l.wrong("%s selects the data directory %s, but etcd would use %s, which has data. To use that data, set --data-dir %s. "+
+			"To start without it, set %s", cmp.Or(l.taken["data-dir"].where, "the default"), l.cfg.DataDir, etcds, shellword.Quote(etcds), setting)
 	}
 }
 
 // etcdDataDir returns the data directory that etcd would use, and the setting that would make etcd use ours instead.
 func (l *loader) etcdDataDir() (dir, setting string) {
 	get := func(name string) string { return cmp.Or(l.flags[name].literal, l.etcdEnv[name].literal) }
-	setting = "--data-dir " + l.cfg.DataDir
+	setting = "--data-dir " + shellword.Quote(l.cfg.DataDir)
 	if l.file != nil {
 		get = func(name string) string { return l.file[name].literal }
 		setting = "data-dir to " + l.cfg.DataDir + " in the configuration file: with a file, etcd ignores flags and environment variables"
