@@ -30,6 +30,7 @@ etcd settings that have no effect in QuorumKV are ignored with a warning. Other 
 with an error that says what to do instead.
 
 Under the name etcd, for example through a symbolic link, a new data directory keeps its files below member/, as etcd does.
+Under that name and in a takeover, flags and environment variables that etcd would ignore beside its file are refused.
 
 Exit status: 0 after SIGINT or SIGTERM, 2 if the configuration is invalid or the process has crashed, 1 after any other failure.
 With --dry-run, 0 means that nothing was found that would prevent the start.`,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/internal/cli/spelling"
 	"github.com/quorumkv/quorumkv/internal/cli/values"
+	"github.com/quorumkv/quorumkv/server"
 )
 
 // packagedPrefix begins the variables that give a setting a default weaker than every other source. Images and packages
@@ -70,16 +71,27 @@ func (e environment) misspelt() []string {
 	return warnings
 }
 
-// rootPassword warns of the variables with which Bitnami's image enables authentication. Their user would believe the data to be protected.
-func (e environment) rootPassword() []string {
-	var warnings []string
+// checkRootPassword handles the variables with which Bitnami's image enables authentication in a new cluster. Their user would believe
+// the data to be protected. An existing cluster keeps its own users.
+func (l *loader) checkRootPassword(e environment) {
+	const enable = "`quorumctl user add root` and `quorumctl auth enable`"
 	for _, variable := range []string{"ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"} {
-		if _, set := e[variable]; set {
-			warnings = append(warnings, variable+" is ignored: it does not set a password or enable authentication. Check with "+
-				"`quorumctl auth status`; to enable authentication, run `quorumctl user add root` and `quorumctl auth enable`")
+		switch _, set := e[variable]; {
+		case !set:
+		case l.mayBootstrap():
+			l.wrong("%s does not set a password, so the new cluster would serve everybody.\nRemove %[1]s, start the cluster, and run %s", variable, enable)
+		default:
+			l.warn("%s is ignored: it does not set a password or enable authentication. Check with `quorumctl auth status`; to enable "+
+				"authentication, run %s", variable, enable)
 		}
 	}
-	return warnings
+}
+
+// mayBootstrap reports whether the member may start a new, empty cluster.
+func (l *loader) mayBootstrap() bool {
+	joins := len(l.cfg.Join) > 0 || l.cfg.InitialClusterState == server.ClusterStateExisting
+	found, err := inspect(l.cfg.DataDir)
+	return !joins && err == nil && found == noData
 }
 
 // variableNames are the settings that a variable may give.

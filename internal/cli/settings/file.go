@@ -119,8 +119,12 @@ func (f *configFile) add(key *yaml.Node, name, written string, node *yaml.Node) 
 	if g.text == "" {
 		return
 	}
-	if earlier, ok := f.values[name]; ok && earlier.text != g.text {
+	switch earlier, ok := f.values[name]; {
+	case !ok || earlier.text == g.text:
+	case strings.HasSuffix(earlier.where, ": "+written): // a section repeats a key, and etcd takes the last value too
 		f.warnings = append(f.warnings, fmt.Sprintf("%s overrides %s, which has a different value", g.where, earlier.where))
+	default: // etcd reads only one of the two keys, so the other could turn off what etcd enforced
+		f.problems = append(f.problems, fmt.Errorf("%s contradicts %s.\nRemove one of them", g.where, earlier.where))
 	}
 	f.values[name] = g
 }

@@ -41,7 +41,8 @@ func AddFlags(flags *pflag.FlagSet) {
 		}
 		add(s.name, s.kind, s.usage, def)
 	}
-	add("config-file", "file", "path to a YAML configuration file; flags and environment variables take precedence over it", "")
+	add("config-file", "file", "path to a YAML configuration file; flags and environment variables take precedence over it, "+
+		"but must agree with it in a takeover and under the name etcd", "")
 	for _, f := range foreignSettings {
 		kind := "text"
 		if f.bool {

@@ -72,6 +72,8 @@ func newLoader(flags *pflag.FlagSet, environ []string, namedEtcd bool) *loader {
 		l.capRequestBytes()
 		l.validate()
 		l.checkHiddenEtcdData()
+		l.checkAgainstFile()
+		l.checkRootPassword(newEnvironment(environ))
 		l.checkLogRotation()
 	}
 	if l.cfg.UnsafeNoFsync {
@@ -120,7 +122,6 @@ func (l *loader) read(flags *pflag.FlagSet, environ []string) bool {
 	}
 	l.packaged = environment.source(packagedPrefix)
 	l.warnings = append(l.warnings, environment.misspelt()...)
-	l.warnings = append(l.warnings, environment.rootPassword()...)
 
 	path := l.strongest("config-file", func(a, b given) bool { return a.text == b.text })
 	if path.text == "" {
