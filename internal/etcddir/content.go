@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Content summarizes the keys in a member's database, so that members can compare them.
+// Content summarizes the keys, users and roles in a member's database, so that members can compare them.
 type Content struct {
 	// Index is the last entry that the database reflects, and Revision is the store's revision after that entry.
 	Index    uint64 `json:"index"`
@@ -17,6 +17,8 @@ type Content struct {
 	// Hashes has the hash of all keys that exist at a revision. It covers the last two multiples of each power of two, unless they are
 	// compacted. Two members that are n revisions apart thus share a revision that is less than 2n behind both.
 	Hashes map[int64]uint64 `json:"hashes"`
+	// Access is the hash of the users, the roles and whether authentication is enabled. It is 0 if it is not known.
+	Access uint64 `json:"access,omitempty"`
 }
 
 // A row of the bucket "key" is named by 8 bytes of revision, '_', and 8 bytes of sub-revision. A deletion has one more byte.

@@ -83,6 +83,7 @@ func openDatabase(dir env.FS, live bool) (*database, error) {
 	}
 	if !live {
 		db.content = db.keys.content(db.index)
+		db.content.Access = db.accessHash()
 	}
 	db.keys = nil
 	return db, nil

@@ -37,6 +37,8 @@ type source interface {
 	term() uint64
 	// has reports whether the log has an entry with that checksum.
 	has(p Position, sum uint32) bool
+	// keepsAccessAfter is [etcddir.Dir.KeepsAccessAfter].
+	keepsAccessAfter(index uint64) bool
 	// convert writes a durable state that belongs to no cluster yet.
 	convert(to env.FS) error
 	// describe returns the Content and Bytes of the member's Status.
@@ -182,7 +184,8 @@ func (a *attempt) step(replies []reply) (err error) {
 		return a.waitFor(winner, offers, replies)
 	}
 	own := reply{peer: a.offer.voter(a.offer.MemberID), Status: a.status()}
-	if err := cmp.Or(checkHistory(a.offer, offers, a.source.has), checkContent(append([]reply{own}, replies...))); err != nil {
+	if err := cmp.Or(checkHistory(a.offer, offers, a.source.has), checkContent(append([]reply{own}, replies...)),
+		checkAccessHashes(own, replies, a.source.keepsAccessAfter)); err != nil {
 		a.refusal = err.Error()
 		return waiting{error: err, conflict: true}
 	}

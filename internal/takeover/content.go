@@ -39,6 +39,29 @@ func checkContent(replies []reply) error {
 		"snapshot of each member, and replace the member whose keys are wrong", strings.Join(odd, " and "), strings.Join(states, ", "))
 }
 
+// checkAccessHashes fails if a member's users or roles differ from the winner's, although the winner's log has no change that one of
+// the two databases could lack. keepsAccessAfter is [etcddir.Dir.KeepsAccessAfter].
+func checkAccessHashes(winner reply, others []reply, keepsAccessAfter func(index uint64) bool) error {
+	var odd []string
+	for _, r := range others {
+		if differentAccess(winner.Content, r.Content) && keepsAccessAfter(min(winner.Content.Index, r.Content.Index)) {
+			odd = append(odd, nameOf(r.peer))
+		}
+	}
+	if len(odd) == 0 {
+		return nil
+	}
+	return fmt.Errorf("etcd's members have diverged: %s and the member with the most recent WAL, %s, have different users, roles or "+
+		"authentication states. With etcd running, compare `etcdctl user list`, `user get` and `role get` on each member's endpoint, and "+
+		"replace the member that is wrong", strings.Join(odd, ", "), nameOf(winner.peer))
+}
+
+// differentAccess reports false unless both hashes are known.
+func differentAccess(a, b *etcddir.Content) bool {
+	known := func(c *etcddir.Content) bool { return c != nil && c.Access != 0 }
+	return known(a) && known(b) && a.Access != b.Access
+}
+
 // contradicts reports whether applying more entries to a cannot have led to b, although b's index is at least as high. An entry raises
 // the revision by at most one.
 func contradicts(a, b *etcddir.Content) bool {

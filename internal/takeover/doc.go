@@ -8,7 +8,7 @@
 //
 //  1. Each voter locks and checks etcd's files, and serves an [Offer] on its peer port: the end of its WAL, and a random incarnation.
 //  2. Each voter polls all others. Offers are only pulled, from the peer URLs in etcd's membership, so nobody else can submit one.
-//  3. When all have offered, the voter with the most recent log wins. It compares the voters' keys, and converts its data.
+//  3. When all have offered, the voter with the most recent log wins. It compares the voters' keys and users, and converts its data.
 //  4. The other voters confirm that they have seen all offers and have space for the winner's data. The winner then switches its directory.
 //  5. Only then does it serve the [Decision], which lists all offers. A voter switches if the decision has its current offer, and then
 //     serves the decision too.

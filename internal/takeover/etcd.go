@@ -209,6 +209,8 @@ func (s etcdSource) term() uint64 { return s.dir.Summary().Term }
 
 func (s etcdSource) has(p Position, sum uint32) bool { return s.dir.Has(etcddir.Position(p), sum) }
 
+func (s etcdSource) keepsAccessAfter(index uint64) bool { return s.dir.KeepsAccessAfter(index) }
+
 func (s etcdSource) describe() (*etcddir.Content, int64) {
 	return s.dir.Summary().Content, s.dir.Bytes()
 }

@@ -235,6 +235,8 @@ func (s modelSource) describe() (*etcddir.Content, int64) {
 	return c, int64(len(s.log.Terms))
 }
 
+func (s modelSource) keepsAccessAfter(uint64) bool { return true }
+
 func (s modelSource) checkSpace(int64) error {
 	if s.m.defect == full {
 		return env.ErrNoSpace

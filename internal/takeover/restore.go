@@ -54,6 +54,8 @@ func (s stagedSource) term() uint64 { return 0 }
 // has has nothing to add to the comparison of the restore hashes.
 func (s stagedSource) has(Position, uint32) bool { return true }
 
+func (s stagedSource) keepsAccessAfter(uint64) bool { return true }
+
 func (s stagedSource) leaseCheckpoints() (map[int64]int64, error) { return nil, nil }
 
 func (s stagedSource) describe() (*etcddir.Content, int64) { return nil, 0 }
