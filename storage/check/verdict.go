@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/storage/datadir"
 )
 
@@ -21,7 +22,7 @@ const initialIndex = 1
 
 // startIt is the command that lets the server do its part.
 func (c *checker) startIt() string {
-	return fmt.Sprintf("start the member with its usual flags (quorumkv --data-dir %s ...), then check its disk for the cause", c.o.Dir)
+	return fmt.Sprintf("start the member with its usual flags (quorumkv --data-dir %s ...), then check its disk for the cause", shellword.Quote(c.o.Dir))
 }
 
 // leaveIt is for damage that cannot be repaired under this member's id.
@@ -38,7 +39,7 @@ func (c *checker) leaveIt() []string {
 
 // recoverIt is for a member that cannot go on by itself.
 func (c *checker) recoverIt() []string {
-	return []string{fmt.Sprintf("quorumctl recover %s --plan", c.o.Dir)}
+	return []string{fmt.Sprintf("quorumctl recover %s --plan", shellword.Quote(c.o.Dir))}
 }
 
 func (c *checker) identityLost() verdict {
@@ -77,7 +78,7 @@ func (c *checker) entriesDamaged() verdict {
 	}
 	return verdict{Repairs, "the server fetches the entries from its peers, and takes part in the cluster again once it has them",
 		[]string{c.startIt(), fmt.Sprintf("if quorum is lost, so that the entries cannot be fetched: quorumctl "+
-			"recover %s --plan", c.o.Dir)}}
+			"recover %s --plan", shellword.Quote(c.o.Dir))}}
 }
 
 // stateHasDamaged tells whether all entries that cannot be read are in the state, and the log goes on behind it.

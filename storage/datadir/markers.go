@@ -1,11 +1,11 @@
 package datadir
 
 import (
-	"strings"
 	"bytes"
 	"errors"
 	"io/fs"
 	"path"
+	"strings"
 
 	"github.com/quorumkv/quorumkv/internal/env"
 )

@@ -20,13 +20,13 @@ type reportText struct {
 func (t reportText) write(w io.Writer) {
 	t.writeParts(w)
 	for _, f := range t.Findings {
-		fmt.Fprintf(w, "\n%s: %s%s\n", strings.ToUpper(string(f.Start)), f.File, where(f))
-		fmt.Fprintf(w, "  %s\n", f.What)
+		fmt.Fprintf(w, "\n%s: %s%s\n", strings.ToUpper(string(f.Start)), display.Text(f.File), where(f))
+		fmt.Fprintf(w, "  %s\n", display.Text(f.What))
 		if f.Then != "" {
-			fmt.Fprintf(w, "  at the next start: %s\n", f.Then)
+			fmt.Fprintf(w, "  at the next start: %s\n", display.Text(f.Then))
 		}
 		for _, next := range f.Next {
-			fmt.Fprintf(w, "  next: %s\n", next)
+			fmt.Fprintf(w, "  next: %s\n", display.Text(next))
 		}
 	}
 	damages, verdict := 0, "is sound"
@@ -40,7 +40,7 @@ func (t reportText) write(w io.Writer) {
 	if damages > 0 {
 		verdict = "is damaged in " + display.Count(damages, "place")
 	}
-	fmt.Fprintf(w, "\n%s %s.\n", t.dir, verdict)
+	fmt.Fprintf(w, "\n%s %s.\n", display.Text(t.dir), verdict)
 }
 
 // writeParts prints a line for each part that could be read.
@@ -67,7 +67,7 @@ func (t reportText) writeParts(out io.Writer) {
 			display.Count(s.Leases, "lease"),
 			display.Count(len(s.Members), "member"), display.Count(len(s.Alarms), "alarm"))
 		for _, m := range s.Members {
-			fmt.Fprintf(w, "member\t%s %s %s\n", m.ID, m.Name, strings.Join(m.PeerURLs, ","))
+			fmt.Fprintf(w, "member\t%s %s %s\n", m.ID, display.Text(m.Name), display.Text(strings.Join(m.PeerURLs, ",")))
 		}
 		for _, alarm := range s.Alarms {
 			fmt.Fprintf(w, "alarm\t%s\n", alarm)
