@@ -18,7 +18,7 @@ storage:
   className: "" # if empty, the default storage class. Local SSDs are fastest
 
 # Name of a Secret with ca.crt, tls.crt and tls.key, as cert-manager creates it. Enables mTLS for clients and peers.
-# If empty, TLS is disabled, and anyone who can reach the pods can read and modify all data.
+# If empty, TLS is disabled, and every client that clientNamespaces admits can read and modify all data.
 tlsSecret: ""
 
 # Instead of tlsSecret: separate TLS settings for the client port and the peer port. Each is empty (no TLS), {auto: true} (a self-signed
@@ -30,6 +30,11 @@ tlsSecret: ""
 #   clientCertAuth: true    # optional; needs caFilename. On the client port, the certificate's common name is the user name
 clientTLS: {}
 peerTLS: {}
+
+# The namespaces whose pods may connect to the client port, besides the release's own. ["*"] admits every source, also outside Kubernetes.
+# If empty, a port that requires a client certificate admits every source, and any other port only the release's namespace. An upgrade or a
+# takeover that could disconnect clients fails until you set this value, except that an open port with rootPassword stays open.
+clientNamespaces: []
 
 # If authentication is enabled, the backup jobs need root's password: {secret: NAME, key: password}. quorumctl in the members' pods uses it
 # too. This value does not create the user or enable authentication.
@@ -66,24 +71,25 @@ omitUserIDs: false
 # `helm upgrade` fails while so many members are down, or have only just become ready, that it would lose quorum. true skips this check.
 upgradeWhileDegraded: false
 
-# Snapshots, stored in a separate volume. Each schedule overwrites its own file, so if the cluster loses its data and starts again empty,
-# the less frequent snapshots still contain the data. To disable backups: --set backup.schedules=null
+# Snapshots with dated names, stored in a separate volume with one directory per schedule. To disable backups: --set backup.schedules=null
 backup:
   schedules:
     hourly: "10 * * * *"
     daily: "20 3 * * *"
     weekly: "30 4 * * 0"
+  keepLast: 3 # snapshots per schedule. The last one before a reinstallation or a restore is kept in addition
   deadlineSeconds: 10800 # a job that takes longer is stopped, so that its schedule continues
-  size: 10Gi # must hold one snapshot per schedule, plus one
+  size: "" # must hold keepLast + 1 snapshots per schedule, plus one. If empty, 30Gi, and an existing volume keeps its size
   className: "" # if empty, storage.className. An existing volume keeps its class
   # nodeSelector: {} # replaces the nodeSelector above for the backup jobs
 
   # age public keys (age1...). If set, backups are encrypted, in the volume or in the bucket. A restore needs one of the private keys.
+  # To end the encryption, also choose another s3.url, or rename the schedules of a volume.
   recipients: []
 
   # An S3 bucket in place of the volume. See docs/containers.md#back-up-to-an-s3-bucket.
   s3:
-    url: "" # s3://BUCKET/PREFIX. Snapshots are stored as PREFIX/snapshots/SCHEDULE.db
+    url: "" # s3://BUCKET/PREFIX. Snapshots are stored in PREFIX/snapshots/SCHEDULE
     endpoint: "" # such as https://s3.example.com. If empty, Amazon S3
     region: ""
     caConfigMap: "" # for an endpoint with a private CA: a ConfigMap with the key ca.crt

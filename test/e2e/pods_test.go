@@ -265,7 +265,7 @@ func TestPodsRestored(t *testing.T) {
 		}
 	}
 	run(manifest[job](t, "backup.yaml", "CronJob").Spec.Job.Spec.Template.Spec.Containers[0].Command)
-	saved, err := os.ReadDir(backups)
+	saved, err := os.ReadDir(backups + "/daily")
 	if err != nil || len(saved) != 1 {
 		t.Fatalf("saved: %v, %v", saved, err)
 	}
@@ -274,7 +274,7 @@ func TestPodsRestored(t *testing.T) {
 		n.Wipe()
 	}
 	restore := manifest[job](t, "restore/restore.yaml", "Job").Spec.Template.Spec.Containers[0].Command
-	restore[slices.Index(restore, "/backups/hourly.db")] = "/backups/" + saved[0].Name()
+	restore[slices.Index(restore, "/backups/hourly")] = "/backups/daily"
 	run(restore)
 	p.StartAll()
 	for i, n := range p.Nodes {

@@ -1,4 +1,5 @@
 {{- $bucket := include "bucket" . }}
+{{- $parent := empty $bucket | ternary "/backups/" (print $bucket "/snapshots/") }}
 {{- if $bucket -}}
 # The identity of the backup pods for web identity and container roles. It has no permissions in Kubernetes.
 apiVersion: v1
@@ -11,27 +12,6 @@ metadata:
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-{{- else if .Values.backup.schedules -}}
-# A separate volume for snapshots, with one file per schedule. A new snapshot replaces the previous file only after it is complete.
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: {{ .Release.Name }}-backups
-  labels:
-    {{- include "labels" . | nindent 4 }}
-  annotations:
-    # Helm keeps this volume when the release is uninstalled. `kubectl delete -f` on this file deletes it, with all backups.
-    helm.sh/resource-policy: keep
-spec:
-  accessModes: [ReadWriteOnce]
-  {{- /* The class of an existing claim cannot be changed. */}}
-  {{- $existing := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (print .Release.Name "-backups") }}
-  {{- with .Values.backup.className | default (dig "spec" "storageClassName" "" $existing) | default .Values.storage.className }}
-  storageClassName: {{ . }}
-  {{- end }}
-  resources:
-    requests:
-      storage: {{ .Values.backup.size }}
 {{- end }}
 {{- range $name, $schedule := .Values.backup.schedules }}
 {{- with $ }}
@@ -55,7 +35,7 @@ spec:
             - name: save
               image: {{ .Values.image }}
               imagePullPolicy: IfNotPresent
-              command: [/usr/local/bin/quorumctl, snapshot, save, {{ if $bucket }}{{ printf "%s/snapshots/%s.db" $bucket $name | quote }}{{ else }}/backups/{{ $name }}.db{{ end }}]
+              command: [/usr/local/bin/quorumctl, snapshot, save, {{ print $parent $name | quote }}, --keep-last={{ .Values.backup.keepLast | default 3 | int }}]
           {{- include "backupContainer" . | nindent 10 }}
 {{- end }}
 {{- end }}

@@ -11,11 +11,12 @@ spec:
     matchLabels:
       {{- include "memberLabels" . | nindent 6 }}
 ---
-# Restrict the peer port to members, because access to it allows reading and modifying all data.
+{{- $namespaces := include "clientNamespaces" . | fromJsonArray }}
+# Without mTLS or users, access to the client port or the peer port allows reading and modifying all data.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "networkPolicy" . }}
   labels:
     {{- include "labels" . | nindent 4 }}
 spec:
@@ -26,6 +27,16 @@ spec:
   ingress:
     - ports:
         - port: client
+      {{- if not (has "*" $namespaces) }}
+      from:
+        - podSelector: {} # all pods of this namespace
+        {{- with without $namespaces .Release.Namespace }}
+        - namespaceSelector:
+            matchExpressions:
+              - {key: kubernetes.io/metadata.name, operator: In, values: {{ toJson . }}}
+        {{- end }}
+      {{- end }}
+    - ports:
         - port: metrics
     - ports:
         - port: peer

@@ -1,20 +1,6 @@
 # Restores a snapshot into the volume of the first member, from which the other members copy the data.
 # See docs/containers.md#restore-a-statefulset-from-a-snapshot.
-# Copy storageClassName, nodeSelector, tolerations, imagePullSecrets and the user IDs from the StatefulSet if you changed them there.
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: data-quorumkv-0
-  labels: # as on the claims that the StatefulSet creates
-    app.kubernetes.io/name: quorumkv
-    app.kubernetes.io/instance: quorumkv
-    app.kubernetes.io/component: member
-spec:
-  accessModes: [ReadWriteOnce]
-  resources:
-    requests:
-      storage: 10Gi # as in the StatefulSet
----
+# Copy nodeSelector, tolerations, imagePullSecrets and the user IDs from the StatefulSet if you changed them there.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -40,7 +26,7 @@ spec:
             - /usr/local/bin/quorumctl
             - snapshot
             - restore
-            - /backups/hourly.db # or daily.db, weekly.db, or an s3:// URL
+            - /backups/hourly # a schedule's directory for its newest snapshot, one file in it, or an s3:// URL
             - --data-dir=/var/lib/quorumkv/data
             - --name=quorumkv-0
             # With TLS, use https:// in both URLs.

@@ -1,21 +1,5 @@
 # Generated from deploy/chart by `make manifests`.
-# A separate volume for snapshots, with one file per schedule. A new snapshot replaces the previous file only after it is complete.
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: quorumkv-backups
-  labels:
-    app.kubernetes.io/name: quorumkv
-    app.kubernetes.io/instance: quorumkv
-  annotations:
-    # Helm keeps this volume when the release is uninstalled. `kubectl delete -f` on this file deletes it, with all backups.
-    helm.sh/resource-policy: keep
-spec:
-  accessModes: [ReadWriteOnce]
-  resources:
-    requests:
-      storage: 10Gi
----
+# These jobs need the volume in deploy/kubernetes-volumes/backups.yaml.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -51,7 +35,7 @@ spec:
             - name: save
               image: quorumkv
               imagePullPolicy: IfNotPresent
-              command: [/usr/local/bin/quorumctl, snapshot, save, /backups/daily.db]
+              command: [/usr/local/bin/quorumctl, snapshot, save, "/backups/daily", --keep-last=3]
               env:
                 - name: QUORUMCTL_ENDPOINTS
                   value: https://quorumkv:2379
@@ -116,7 +100,7 @@ spec:
             - name: save
               image: quorumkv
               imagePullPolicy: IfNotPresent
-              command: [/usr/local/bin/quorumctl, snapshot, save, /backups/hourly.db]
+              command: [/usr/local/bin/quorumctl, snapshot, save, "/backups/hourly", --keep-last=3]
               env:
                 - name: QUORUMCTL_ENDPOINTS
                   value: https://quorumkv:2379
@@ -181,7 +165,7 @@ spec:
             - name: save
               image: quorumkv
               imagePullPolicy: IfNotPresent
-              command: [/usr/local/bin/quorumctl, snapshot, save, /backups/weekly.db]
+              command: [/usr/local/bin/quorumctl, snapshot, save, "/backups/weekly", --keep-last=3]
               env:
                 - name: QUORUMCTL_ENDPOINTS
                   value: https://quorumkv:2379

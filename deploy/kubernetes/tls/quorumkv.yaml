@@ -224,11 +224,11 @@ spec:
       app.kubernetes.io/instance: quorumkv
       app.kubernetes.io/component: member
 ---
-# Restrict the peer port to members, because access to it allows reading and modifying all data.
+# Without mTLS or users, access to the client port or the peer port allows reading and modifying all data.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: quorumkv
+  name: quorumkv-members
   labels:
     app.kubernetes.io/name: quorumkv
     app.kubernetes.io/instance: quorumkv
@@ -242,6 +242,7 @@ spec:
   ingress:
     - ports:
         - port: client
+    - ports:
         - port: metrics
     - ports:
         - port: peer

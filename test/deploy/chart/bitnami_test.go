@@ -26,6 +26,7 @@ func renderBitnami(t *testing.T, more values) Rendered {
 	if err != nil {
 		t.Fatal(err)
 	}
+	all["clientNamespaces"] = everySource
 	maps.Copy(all, more)
 	return render(t, all)
 }
@@ -208,7 +209,7 @@ func TestReusedValues(t *testing.T) {
 	missing := values{}
 	for _, name := range []string{
 		"clientTLS", "peerTLS", "rootPassword", "peerServiceSuffix", "clusterDomain", "initialClusterState", "userID", "leaderPriority",
-		"requireZones",
+		"requireZones", "clientNamespaces",
 	} {
 		missing[name] = nil
 	}

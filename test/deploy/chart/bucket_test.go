@@ -86,7 +86,7 @@ func TestBucket(t *testing.T) {
 	}
 	job, deployment := hourlyPod(t, r), rendered[*appsv1.Deployment](t, r, "continuous.yaml")[0]
 	account := rendered[*corev1.ServiceAccount](t, r, "backup.yaml")[0]
-	checkBackupPod(t, job.Spec, "snapshot save s3://b/prod/snapshots/hourly.db", env, "/tmp=emptyDir", "/s3-ca=roots", "/tls=certificates")
+	checkBackupPod(t, job.Spec, "snapshot save s3://b/prod/snapshots/hourly --keep-last=3", env, "/tmp=emptyDir", "/s3-ca=roots", "/tls=certificates")
 	env["QUORUMCTL_HISTORY_KEY_FILE"] = "/history/key"
 	checkBackupPod(t, deployment.Spec.Template.Spec,
 		"backup run --to=s3://b/prod/continuous --listen-metrics=0.0.0.0:2382 --interval=2s --keep=forever", env,
@@ -96,8 +96,8 @@ func TestBucket(t *testing.T) {
 			t.Errorf("%s: service account %q, nodeSelector %v", command, pod.ServiceAccountName, pod.NodeSelector)
 		}
 	}
-	if strings.Contains(r["backup.yaml"], "PersistentVolumeClaim") || r["bind.yaml"] != "" {
-		t.Errorf("a bucket needs no volume:\n%s\n%s", r["backup.yaml"], r["bind.yaml"])
+	if r["backupvolume.yaml"] != "" || r["bind.yaml"] != "" {
+		t.Errorf("a bucket needs no volume:\n%s\n%s", r["backupvolume.yaml"], r["bind.yaml"])
 	}
 
 	selector, member := deployment.Spec.Selector.MatchLabels, rendered[*appsv1.StatefulSet](t, r, "statefulset.yaml")[0].Spec.Template
@@ -111,6 +111,7 @@ func TestBucket(t *testing.T) {
 
 func TestHistoryKeySurvivesUpgrade(t *testing.T) {
 	encrypted := values{"backup": values{"recipients": []any{"age1a"}, "s3": values{"url": "s3://b"}, "continuous": values{"enabled": true}}}
+	encrypted["clientNamespaces"] = everySource
 	secret := func(cluster fakeCluster) *corev1.Secret {
 		r, err := renderFor(cluster, encrypted)
 		if err != nil {
@@ -129,7 +130,7 @@ func TestHistoryKeySurvivesUpgrade(t *testing.T) {
 
 // TestBucketRoles: only instanceRole lets quorumctl contact a metadata service.
 func TestBucketRoles(t *testing.T) {
-	const command, annotation = "snapshot save s3://b/snapshots/hourly.db", "eks.amazonaws.com/role-arn"
+	const command, annotation = "snapshot save s3://b/snapshots/hourly --keep-last=3", "eks.amazonaws.com/role-arn"
 	env := map[string]string{"QUORUMCTL_ENDPOINTS": "http://quorumkv:2379", "TMPDIR": "/tmp"}
 	r := render(t, values{"backup": values{"s3": values{"url": "s3://b", "serviceAccountAnnotations": values{annotation: "arn"}}}})
 	checkBackupPod(t, hourlyPod(t, r).Spec, command, env, "/tmp=emptyDir")
@@ -159,12 +160,12 @@ func TestContinuousBackupWithoutSnapshots(t *testing.T) {
 func TestEncryptedVolume(t *testing.T) {
 	r := render(t, values{"backup": values{"recipients": []any{"age1a"}}})
 	env := map[string]string{"QUORUMCTL_ENDPOINTS": "http://quorumkv:2379", "QUORUMCTL_RECIPIENT": "age1a", "TMPDIR": "/tmp"}
-	checkBackupPod(t, hourlyPod(t, r).Spec, "snapshot save /backups/hourly.db", env, "/backups="+backupClaim(t, r).Name, "/tmp=emptyDir")
+	checkBackupPod(t, hourlyPod(t, r).Spec, "snapshot save /backups/hourly --keep-last=3", env, "/backups="+backupClaim(t, r).Name, "/tmp=emptyDir")
 }
 
 // TestMissingBucketValues: `helm upgrade --reuse-values` does not read the defaults in values.yaml.
 func TestMissingBucketValues(t *testing.T) {
-	if got := render(t, values{"backup": values{"s3": nil, "continuous": nil, "recipients": nil}}); !maps.Equal(got, render(t, nil)) {
+	if got := render(t, values{"backup": values{"s3": nil, "continuous": nil, "recipients": nil, "keepLast": nil}}); !maps.Equal(got, render(t, nil)) {
 		t.Errorf("the release differs from the default:\n%v", got)
 	}
 }

@@ -47,7 +47,7 @@ func rendered[T runtime.Object](t *testing.T, r Rendered, template string) (foun
 
 func backupClaim(t *testing.T, r Rendered) *corev1.PersistentVolumeClaim {
 	t.Helper()
-	return rendered[*corev1.PersistentVolumeClaim](t, r, "backup.yaml")[0]
+	return rendered[*corev1.PersistentVolumeClaim](t, r, "backupvolume.yaml")[0]
 }
 
 func bindJob(t *testing.T, r Rendered) *batchv1.Job {
@@ -134,12 +134,12 @@ func TestBackupStorageClass(t *testing.T) {
 		{"existing claim, whose class is immutable", existing(new("standard")), "", "standard"},
 		{"existing claim that waits for a class", existing(nil), "", "fast"},
 	} {
-		r, err := renderFor(c.cluster, values{"storage": values{"className": "fast"}, "backup": values{"className": c.backup}})
+		r, err := renderFor(c.cluster, values{"clientNamespaces": everySource, "storage": values{"className": "fast"}, "backup": values{"className": c.backup}})
 		if err != nil {
 			t.Fatalf("%s: %v", c.name, err)
 		}
 		if got := backupClaim(t, r).Spec.StorageClassName; got == nil || *got != c.want {
-			t.Errorf("%s: want the class %s in\n%s", c.name, c.want, r["backup.yaml"])
+			t.Errorf("%s: want the class %s in\n%s", c.name, c.want, r["backupvolume.yaml"])
 		}
 	}
 }
@@ -170,7 +170,7 @@ func TestUpgradeKeepsQuorum(t *testing.T) {
 			ObjectMeta: metav1.ObjectMeta{Name: release, Namespace: "default"},
 			Spec:       appsv1.StatefulSetSpec{Replicas: &c.replicas},
 			Status:     appsv1.StatefulSetStatus{ReadyReplicas: c.ready, AvailableReplicas: c.ready - c.recent},
-		}}, values{"upgradeWhileDegraded": c.forced})
+		}}, values{"clientNamespaces": everySource, "upgradeWhileDegraded": c.forced})
 		if (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), "would lose quorum") {
 			t.Errorf("%+v: %v", c, err)
 		}

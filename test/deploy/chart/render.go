@@ -26,11 +26,16 @@ func Render(values map[string]any) (Rendered, error) { return renderFor(nil, val
 
 // renderFor renders an upgrade in a cluster that the templates can look objects up in, or an installation if cluster is nil.
 func renderFor(cluster engine.ClientProvider, values map[string]any) (Rendered, error) {
+	return renderIn(cluster, cluster != nil, values)
+}
+
+// renderIn renders an upgrade or an installation. Without a cluster, the templates find no objects, as with `helm template`.
+func renderIn(cluster engine.ClientProvider, upgrade bool, values map[string]any) (Rendered, error) {
 	c, err := loader.Load(directory)
 	if err != nil {
 		return nil, err
 	}
-	options := common.ReleaseOptions{Name: release, Namespace: "default", Revision: 1, IsInstall: cluster == nil, IsUpgrade: cluster != nil}
+	options := common.ReleaseOptions{Name: release, Namespace: "default", Revision: 1, IsInstall: !upgrade, IsUpgrade: upgrade}
 	all, err := util.ToRenderValues(c, values, options, common.DefaultCapabilities)
 	if err != nil {
 		return nil, err
@@ -51,11 +56,16 @@ func renderFor(cluster engine.ClientProvider, values map[string]any) (Rendered, 
 	return r, nil
 }
 
+const generated = "# Generated from deploy/chart by `make manifests`.\n"
+
+// BackupVolume is the manifest of the backup volume. It is not among the Manifests, so that `kubectl delete -f` on those keeps the backups.
+func (r Rendered) BackupVolume() string { return generated + r["backupvolume.yaml"] + "\n" }
+
 // Manifests are the files for `kubectl apply`, by name. They leave out the job that only `helm install --wait` needs.
 func (r Rendered) Manifests() map[string]string {
-	const head = "# Generated from deploy/chart by `make manifests`.\n"
+	const needsVolume = "# These jobs need the volume in deploy/kubernetes-volumes/backups.yaml.\n"
 	return map[string]string{
-		"quorumkv.yaml": head + fmt.Sprintf("%s\n---\n%s\n---\n%s\n", r["services.yaml"], r["statefulset.yaml"], r["protection.yaml"]),
-		"backup.yaml":   head + r["backup.yaml"] + "\n",
+		"quorumkv.yaml": generated + fmt.Sprintf("%s\n---\n%s\n---\n%s\n", r["services.yaml"], r["statefulset.yaml"], r["protection.yaml"]),
+		"backup.yaml":   generated + needsVolume + strings.TrimPrefix(r["backup.yaml"], "---\n") + "\n",
 	}
 }

@@ -28,21 +28,24 @@ func render(t *testing.T, values map[string]any) Rendered {
 
 // TestManifests: deploy/kubernetes has what the chart makes by default, and its folder tls the same with a secret.
 func TestManifests(t *testing.T) {
+	files := map[string]string{"../../../deploy/kubernetes-volumes/backups.yaml": render(t, nil).BackupVolume()}
 	for dir, values := range map[string]map[string]any{"": nil, "tls": {"tlsSecret": "quorumkv-tls"}} {
 		for name, want := range render(t, values).Manifests() {
-			path := filepath.Join("../../../deploy/kubernetes", dir, name)
-			if *update {
-				if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
-					t.Fatal(err)
-				}
-			}
-			got, err := os.ReadFile(path)
-			if err != nil {
+			files[filepath.Join("../../../deploy/kubernetes", dir, name)] = want
+		}
+	}
+	for path, want := range files {
+		if *update {
+			if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 				t.Fatal(err)
 			}
-			if string(got) != want {
-				t.Errorf("%s is not what the chart makes: change the chart, and run `make manifests`", path)
-			}
+		}
+		got, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if string(got) != want {
+			t.Errorf("%s is not what the chart makes: change the chart, and run `make manifests`", path)
 		}
 	}
 }
@@ -84,13 +87,14 @@ func TestObjects(t *testing.T) {
 		{"with everything", everything, "Service Service StatefulSet PodDisruptionBudget NetworkPolicy PersistentVolumeClaim CronJob CronJob CronJob"},
 		{"without backups", map[string]any{"backup": map[string]any{"schedules": nil}}, "Service Service StatefulSet PodDisruptionBudget NetworkPolicy"},
 	} {
-		manifests := render(t, c.values).Manifests()
+		r := render(t, c.values)
+		manifests := r.Manifests()
 		found, err := objects(manifests["quorumkv.yaml"])
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 		}
 		if c.values["backup"] == nil {
-			backup, err := objects(manifests["backup.yaml"])
+			backup, err := objects(r.BackupVolume() + "---\n" + manifests["backup.yaml"])
 			if err != nil {
 				t.Errorf("%s: %v", c.name, err)
 			}

@@ -13,7 +13,7 @@ import (
 // TestRestoredClaimHasMemberLabels: the StatefulSet labels only the claims that it creates. Without the labels, deleting the release's
 // claims by selector would leave the restored member's data behind.
 func TestRestoredClaimHasMemberLabels(t *testing.T) {
-	text, err := os.ReadFile("../../../deploy/kubernetes/restore/restore.yaml")
+	text, err := os.ReadFile("../../../deploy/kubernetes-volumes/restore.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

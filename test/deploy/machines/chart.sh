@@ -18,7 +18,7 @@ create_volumes() {
 			for i in {1..12}; do
 				echo "---"
 				echo "{apiVersion: v1, kind: PersistentVolume, metadata: {name: cp$n-$i}, spec: {storageClassName: local,
-					capacity: {storage: 10Gi}, accessModes: [ReadWriteOnce], local: {path: /mnt/$i}, nodeAffinity: {required: {
+					capacity: {storage: 30Gi}, accessModes: [ReadWriteOnce], local: {path: /mnt/$i}, nodeAffinity: {required: {
 					nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [cp$n]}]}]}}}}"
 			done
 		done
@@ -84,10 +84,9 @@ install_chart() {
 	manual install-with-helm-or-kubectl "rollout status"
 	await_members 3
 	expect $'cp1\ncp2\ncp3' "$(pods .spec.nodeName | sort)"
-	quietly admin 'kubectl create namespace other
-		kubectl -n other run client --image registry.example.com/quorumkv:1 --restart OnFailure \
+	quietly admin 'kubectl run client --image registry.example.com/quorumkv:1 --restart OnFailure \
 			--command -- quorumctl --endpoints http://quorumkv.default.svc:2379 put fruit apple
-		kubectl -n other wait --timeout 3m --for jsonpath={.status.phase}=Succeeded pod/client'
+		kubectl wait --timeout 3m --for jsonpath={.status.phase}=Succeeded pod/client; kubectl delete pod client'
 	eventually has_fruit 3 apple
 	expect $'0\n0\n0' "$(pods '.status.containerStatuses[0].restartCount')"
 }
@@ -153,7 +152,7 @@ back_up() {
 restore_snapshot() {
 	local steps=restore-a-statefulset-from-a-snapshot volumes
 	step "backup and restore"
-	# A scheduled backup must not replace the snapshot.
+	# The restore takes the newest snapshot, so no scheduled backup may follow.
 	quietly admin "kubectl patch cronjob quorumkv-backup-hourly -p '{\"spec\": {\"suspend\": true}}'"
 	back_up
 	quietly client put fruit pear
@@ -170,13 +169,16 @@ restore_snapshot() {
 }
 
 uninstall_chart() {
-	local left='kubectl get all,pvc,pdb,networkpolicy -l app.kubernetes.io/instance=quorumkv -o name'
+	local install remedy left='kubectl get all,pvc,pdb,networkpolicy -l app.kubernetes.io/instance=quorumkv -o name'
 	step "helm uninstall keeps the volumes, and a new release uses them"
 	quietly client put fruit plum
 	quietly admin 'helm uninstall quorumkv --wait'
 	only_volumes() { expect "$(printf 'persistentvolumeclaim/%s\n' data-quorumkv-{0,1,2} quorumkv-backups)" "$(admin "$left")"; }
 	eventually only_volumes
-	manual install-with-helm-or-kubectl "helm install"
+	install=$(page containers.md#install-with-helm-or-kubectl "helm install")
+	remedy=$(admin "$install" 2>&1 | grep -o -- "--set 'clientNamespaces=.*'" || true)
+	expect "--set 'clientNamespaces={default}'" "$remedy"
+	quietly admin "$install $remedy"
 	await_members 3
 	eventually has_fruit 3 plum
 	quietly admin 'helm uninstall quorumkv --wait; kubectl delete pvc --all --timeout 3m'

@@ -33,10 +33,10 @@ func TestBackupDestinations(t *testing.T) {
 		{"quorumkv-backup.service", "", `backup run --to /var/lib/quorumkv-backup`},
 		{"quorumkv-backup.service", "SNAPSHOT_TO=s3://b/p", `backup run --to /var/lib/quorumkv-backup`},
 		{"quorumkv-backup.service", "BACKUP_TO=s3://b/p", `backup run --to s3://b/p`},
-		{"quorumkv-snapshot.service", "", `snapshot save /var/lib/quorumkv-snapshots/\d\d\.db`},
-		{"quorumkv-snapshot.service", "BACKUP_TO=s3://b/p SNAPSHOT_TO=", `snapshot save /var/lib/quorumkv-snapshots/\d\d\.db`},
-		{"quorumkv-snapshot.service", "SNAPSHOT_TO=s3://b/p", `snapshot save s3://b/p/\d\d\.db`},
-		{"quorumkv-snapshot.service", "SNAPSHOT_TO=s3://b/p/", `snapshot save s3://b/p/\d\d\.db`},
+		{"quorumkv-snapshot.service", "", `snapshot save /var/lib/quorumkv-snapshots --keep-last 24`},
+		{"quorumkv-snapshot.service", "BACKUP_TO=s3://b/p SNAPSHOT_TO=", `snapshot save /var/lib/quorumkv-snapshots --keep-last 24`},
+		{"quorumkv-snapshot.service", "SNAPSHOT_TO=s3://b/p", `snapshot save s3://b/p --keep-last 24`},
+		{"quorumkv-snapshot.service", "SNAPSHOT_TO=s3://b/p/", `snapshot save s3://b/p/ --keep-last 24`},
 	} {
 		settings := unitSettings(t, c.unit)
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", unescape.Replace(settings["ExecStart"][0]))

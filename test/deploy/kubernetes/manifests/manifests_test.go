@@ -26,11 +26,15 @@ func TestApply(t *testing.T) {
 	}
 	for name, objects := range map[string]int{"": 9, "tls": 9, "restore": 2} {
 		path := filepath.Join(folder, name)
+		volume := folder + "-volumes/backups.yaml"
+		if name == "restore" {
+			volume = folder + "-volumes/restore.yaml"
+		}
 		name = cmp.Or(name, "plain")
 		for _, args := range [][]string{
 			{"create", "namespace", name},
 			{"label", "namespace", name, "pod-security.kubernetes.io/enforce=restricted", "pod-security.kubernetes.io/warn=restricted"},
-			{"apply", "--namespace", name, "--validate=strict", "-f", path},
+			{"apply", "--namespace", name, "--validate=strict", "-f", volume, "-f", path},
 		} {
 			if r := kubectl(args...); r.Code != 0 || r.Stderr != "" {
 				t.Fatalf("kubectl %s: exit code %d\n%s%s", strings.Join(args, " "), r.Code, r.Stdout, r.Stderr)
