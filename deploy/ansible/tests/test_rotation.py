@@ -3,6 +3,7 @@
 import tempfile
 import unittest
 from pathlib import Path
+from unittest.mock import patch
 
 from plugins.action.rotation import application_problems, certificates_in_use
 from plugins.action.rotation_check import uses_only
@@ -33,6 +34,7 @@ class Stages(unittest.TestCase):
 
 
 class Applications(unittest.TestCase):
+    @patch("plugins.action.rotation.print_commands", lambda *_: None)
     def test_each_needs_a_new_certificate_and_the_operators_word(self):
         old = certificates_in_use([certificate("root"), certificate("shop"), certificate("gone", "it is revoked"), certificate("x", "it expired")])
         for new, moved, pauses in ([], [], True), (["shop"], [], True), ([], ["shop"], True), (["shop"], ["shop"], False):

@@ -8,12 +8,14 @@ import base64
 import secrets
 import shlex
 import tempfile
+from functools import partial
 from pathlib import Path
 from typing import Optional
 
 from ..plugin_utils.admin import AdminAction, show_certificates
 from ..plugin_utils.dist import package_file
 from ..plugin_utils.facts import Admin, Installed, Json
+from ..plugin_utils.hints import fetch_command, print_commands
 from ..plugin_utils.newer import newer_ca, newer_certificate, newer_crl, revoked
 from ..plugin_utils.versions import package_version, version_key
 from .certificates import due_commands
@@ -73,9 +75,7 @@ class Directory:
 
     def recovery(self, name: str, theirs: list[Json], path: str, ansible: list[str]) -> list[str]:
         """Returns the commands that bring a host's file here. `ansible` is the start of an ad hoc command for that host."""
-        def fetch(source: str, target: Path) -> str:
-            return shlex.join([*ansible, "--become", "-m", "fetch", "-a", shlex.join(["flat=true", f"src={source}", f"dest={target}"])])
-
+        fetch = partial(fetch_command, ansible)
         commands = [fetch(path, self.path / name)]
         if name == "ca.crl":
             only_here = revoked(self.ours(name), self.issuers) - revoked(theirs, self.issuers)
@@ -105,9 +105,9 @@ def newer_files(hosts: list[Installed], directory: Directory, commands: list[lis
         return []
     if directory.trust_dir != directory.path:
         return problems + [f"{directory.path.parent} is an older copy. During a CA rotation, run the playbook from the current copy."]
-    problems += [f"{directory.path.parent} is an older copy. Run the playbook from the current copy, or update this one with these "
-                 "commands. Add the options with which the playbook logs in, such as --user.",
-                 *(command for recovery in recoveries.values() for command in recovery)]
+    print_commands("To update this copy, run these commands. Add the options with which the playbook logs in, such as --user.",
+                   [command for recovery in recoveries.values() for command in recovery])
+    problems.append(f"{directory.path.parent} is an older copy. Run the playbook from the current copy, or update this one with the commands above.")
     if recoveries.keys() - {"ca.crt", "ca.crl"}:
         problems.append("If you have revoked or issued one of these certificates in this copy, do that again after the commands.")
     if "ca.crt" in recoveries:

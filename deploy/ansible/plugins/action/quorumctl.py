@@ -4,6 +4,7 @@ An error that contains the text `accept` counts as a success without a change. `
 """
 
 import json
+import shlex
 from typing import Optional
 
 from ..plugin_utils.admin import AdminAction, Failure, attempts
@@ -30,4 +31,4 @@ class ActionModule(AdminAction):
                 return {"changed": True, "stdout_lines": done.stdout.splitlines(), "json": parsed}
             if accept and accept in done.stderr:
                 return {"changed": False, "stdout_lines": [], "json": {}}
-        raise Failure(f"`quorumctl {' '.join(argv)}` did not succeed within {wait} s.", *(done.stdout + done.stderr).splitlines(), *advice)
+        raise Failure(f"`quorumctl {shlex.join(map(str, argv))}` did not succeed within {wait} s.", *(done.stdout + done.stderr).splitlines(), *advice)

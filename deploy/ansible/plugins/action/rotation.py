@@ -13,6 +13,7 @@ from typing import Union
 
 from ..plugin_utils.admin import AdminAction, Failure, issue, show_certificates
 from ..plugin_utils.facts import Admin, Json, Member
+from ..plugin_utils.hints import extra_variable, print_commands
 from ..plugin_utils.newer import is_in_use
 from ..plugin_utils.rotation import Directories, Stage
 
@@ -23,7 +24,7 @@ def certificates_in_use(entries: list[Json]) -> dict[str, Json]:
 
 
 def application_problems(old: dict[str, Json], new: dict[str, Json], own: list[str], moved: list[str], directories: Directories) -> list[str]:
-    """Returns why the members cannot switch to the new CA yet."""
+    """Returns why the members cannot switch to the new CA yet, and prints the commands with which to continue."""
     applications = {name: entry for name, entry in sorted(old.items()) if name not in own}
     waiting = [name for name in applications if name not in moved or name not in new]
     if not waiting:
@@ -33,13 +34,14 @@ def application_problems(old: dict[str, Json], new: dict[str, Json], own: list[s
         hosts = applications[name].get("hosts", [])
         return shlex.join(["quorumctl", "cert", "member" if hosts else "client", "--dir", str(directories.next), "--", name, *hosts])
 
-    unissued = [command(name) for name in waiting if name not in new]
+    print_commands("Issue the new certificates:", [command(name) for name in waiting if name not in new])
+    print_commands("When the applications run with the new files, repeat the playbook's command with this option:",
+                   [extra_variable("quorumkv_moved", list(applications))])
     return [f"The rotation has paused, because these certificates still need the old CA: {', '.join(waiting)}. The cluster trusts both CAs.",
-            *(["Issue the new certificates:", *unissued] if unissued else []),
             f"Give each application its certificate and key from {directories.next}, and {directories.both}/ca.crt as its CA file.",
             "Revoke a certificate that is not in use instead, with `quorumctl cert revoke FILE`. These files are valid:",
             *(applications[name]["file"] for name in waiting),
-            f"When the applications run with the new files, repeat the command with -e {shlex.quote('quorumkv_moved=' + ','.join(applications))}"]
+            "The commands for the next steps are above."]
 
 
 class ActionModule(AdminAction):

@@ -10,6 +10,7 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ..module_utils.host import DEFAULT_DATA_DIR
 from ..plugin_utils.dist import package_file
 from ..plugin_utils.facts import Json, Member
+from ..plugin_utils.hints import extra_variable
 
 
 # The last known address stays in use while DNS fails. HAProxy accepts no period of 25 days or more.
@@ -88,4 +89,4 @@ def haproxy_servers(config: str, members: list[Member], names: dict[str, Json]) 
 
 class FilterModule:
     def filters(self) -> dict[str, object]:
-        return {f.__name__: f for f in (member, package_file, backup_target, backup_problems, check_urls, haproxy_servers)}
+        return {f.__name__: f for f in (member, package_file, backup_target, backup_problems, check_urls, haproxy_servers, extra_variable)}

@@ -44,7 +44,7 @@ def issue(program: str, directory: Path, *command: str) -> None:
     """Runs a subcommand of quorumctl cert."""
     done = quorumctl(program, "cert", *command, "--dir", directory)
     if done.returncode != 0:
-        raise Failure(f"`quorumctl cert {' '.join(command)}` failed.", *done.stderr.splitlines())
+        raise Failure(f"`quorumctl cert {shlex.join(command)}` failed.", *done.stderr.splitlines())
 
 
 def show_certificates(program: str, path: Path, *others: Path) -> list[Json]:

@@ -29,7 +29,7 @@ refused_early() {
 
 # follow_advice runs the commands that the last refusal has printed.
 follow_advice() {
-	user "$(sed -En 's/^ *"(\(umask .*|ansible --inventory.*|\S+ cert revoke .*)",$/\1/p' "$log")" </dev/null >/dev/null
+	user "$(sed -En 's/^  (\(umask .*|ansible --inventory.*|\S+ cert revoke .*)$/\1/p' "$log")" </dev/null >/dev/null
 }
 
 # as_client NAME MEMBER asks a member for its status, with a certificate in the workstation's home directory.

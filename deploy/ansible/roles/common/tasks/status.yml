@@ -15,8 +15,13 @@
 
 - name: Show the status
   ansible.builtin.debug:
-    msg: >-
-      {{ quorumkv_status.stdout_lines + quorumkv_due.lines + ['', 'For the admin shell, run: . ' ~ (quorumkv_admin.dir ~ '/admin.sh') | quote] }}
+    msg: "{{ quorumkv_status.stdout_lines + quorumkv_due.lines }}"
+  when: not ansible_check_mode
+
+- name: Show how to set up the admin shell
+  quorumkv.cluster.print_commands:
+    title: "For the admin shell, run:"
+    commands: [". {{ (quorumkv_admin.dir ~ '/admin.sh') | quote }}"]
   when: not ansible_check_mode
 
 - name: Report the hosts that the run has left out

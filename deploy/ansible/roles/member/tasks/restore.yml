@@ -47,6 +47,13 @@
     msg: "{{ quorumkv_restored.summary + quorumkv_plan.replaces }}"
   run_once: true
 
+- name: Show how to confirm without a terminal
+  quorumkv.cluster.print_commands:
+    title: "To confirm the restore without a terminal, add this option:"
+    commands: ["{{ 'quorumkv_confirm' | quorumkv.cluster.extra_variable(quorumkv_admin.cluster) }}"]
+  when: quorumkv_plan.replaces != [] and quorumkv_confirm | string != quorumkv_admin.cluster
+  run_once: true
+
 - name: Ask for the cluster's name
   ansible.builtin.pause:
     prompt: The members will be stopped, and their data moved aside. To continue, type the cluster's name ({{ quorumkv_admin.cluster }})
@@ -56,7 +63,7 @@
 - name: Require the cluster's name
   ansible.builtin.assert:
     that: (quorumkv_confirm or quorumkv_typed.user_input) | string == quorumkv_admin.cluster
-    fail_msg: The restore was not confirmed, and nothing was changed. Without a terminal, pass -e quorumkv_confirm={{ quorumkv_admin.cluster | quote }}.
+    fail_msg: The restore was not confirmed, and nothing was changed. Type the cluster's name, or add the option above.
     quiet: true
   when: quorumkv_plan.replaces != [] or quorumkv_confirm | string != ''
   run_once: true
