@@ -35,6 +35,8 @@ x-member: &member
 x-settings: &settings
   # These host names resolve only on the network `peers`, so a member that is disconnected from it has no other route to its peers.
   QUORUMKV_INITIAL_CLUSTER: n1=http://n1-peer:2380,n2=http://n2-peer:2380,n3=http://n3-peer:2380
+  # Bootstrap only if all three members are empty, so that two members that have lost their volumes do not serve an empty store.
+  QUORUMKV_INITIAL_CLUSTER_STATE: auto
   # Use a different token for each cluster, so that members of different clusters reject each other.
   QUORUMKV_INITIAL_CLUSTER_TOKEN: compose
   # Listen on all interfaces, because the container's addresses may change. The networks control access.
