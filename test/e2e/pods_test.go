@@ -253,29 +253,47 @@ func TestPodsRestored(t *testing.T) {
 	p.StartAll()
 	put(t, p.Cluster, "key", "value")
 	backups := t.TempDir()
-	run := func(command []string) {
+	run := func(command []string, succeeds bool) toolResult {
 		t.Helper()
 		var args []string
 		for _, arg := range command[1:] {
 			arg = strings.NewReplacer("/backups", backups, "/var/lib/quorumkv/data", p.Nodes[0].Dir).Replace(arg)
 			args = append(args, p.resolve(arg, "", ""))
 		}
-		if r := runTool(t, quorumctlPath(t), p.Endpoints(), "", args); r.code != 0 {
+		r := runTool(t, quorumctlPath(t), p.Endpoints(0), "", args)
+		if (r.code == 0) != succeeds {
 			t.Fatalf("%v: exit code %d\n%s%s", args, r.code, r.stdout, r.stderr)
 		}
+		return r
 	}
-	run(manifest[job](t, "backup.yaml", "CronJob").Spec.Job.Spec.Template.Spec.Containers[0].Command)
+	loseVolumes := func() {
+		for _, n := range p.Nodes {
+			n.Kill()
+			n.Wipe()
+		}
+	}
+	save := manifest[job](t, "backup.yaml", "CronJob").Spec.Job.Spec.Template.Spec.Containers[0].Command
+	run(save, true)
 	saved, err := os.ReadDir(backups + "/daily")
 	if err != nil || len(saved) != 1 {
 		t.Fatalf("saved: %v, %v", saved, err)
 	}
-	p.StopAll()
-	for _, n := range p.Nodes {
-		n.Wipe()
-	}
 	restore := manifest[job](t, "restore/restore.yaml", "Job").Spec.Template.Spec.Containers[0].Command
-	restore[slices.Index(restore, "/backups/hourly")] = "/backups/daily"
-	run(restore)
+	source := &restore[slices.Index(restore, "/backups/hourly")]
+	*source = "/backups/daily"
+
+	// The backups of the empty cluster continue, for longer than the job keeps snapshots.
+	loseVolumes()
+	p.StartAll()
+	for range 4 {
+		run(save, true)
+	}
+	loseVolumes()
+	if r := run(restore, false); !strings.Contains(r.stderr, saved[0].Name()) {
+		t.Fatalf("the restore does not name the snapshot from before the loss:\n%s", r.stderr)
+	}
+	*source += "/" + saved[0].Name()
+	run(restore, true)
 	p.StartAll()
 	for i, n := range p.Nodes {
 		if got, err := p.Client(i).Get(t.Context(), "key"); err != nil || len(got.Kvs) != 1 {
