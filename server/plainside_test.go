@@ -24,7 +24,7 @@ func TestRestrictionsNeedTLS(t *testing.T) {
 		cfg := anyPort(t)
 		restrict(&cfg)
 		remedy := "\nTo serve without TLS, remove " + flag + "."
-		if err := cfg.Validate(); !Misconfigured(err) || !strings.HasSuffix(err.Error(), remedy) {
+		if err := cfg.Validate(); !Misconfigured(err) || !strings.Contains(err.Error(), remedy) {
 			t.Errorf("%s: %v", flag, err)
 		}
 		if problems := DryRun(t.Context(), cfg).Problems; !strings.Contains(fmt.Sprint(problems), remedy) {

@@ -126,8 +126,8 @@ func (s side) checkPlain(c *Config, found *problems) {
 	}
 	listen := s.listen[0]
 	found.add(listen.setting, "%s has no TLS, so anyone could connect without a certificate in spite of %s.\n"+
-		"To require certificates, use https:// in the listen and advertise URLs. For a running cluster, see %stls.md#enable-tls-on-a-running-cluster\n"+
-		"To serve without TLS, remove %[2]s.", joinURLs(listen.urls), display.List(flags), diagrpc.ManualURL)
+		"To serve without TLS, remove %[2]s. To require certificates, use https:// in the listen and advertise URLs; for a running cluster, "+
+		"see %[3]stls.md#enable-tls-on-a-running-cluster", joinURLs(listen.urls), display.List(flags), diagrpc.ManualURL)
 }
 
 // checkTLS checks the settings of both sides, without reading their files.
