@@ -45,6 +45,9 @@ func (c Config) CheckFence(ctx context.Context, member env.FS, decision *Decisio
 		c.Logger.Warn(f.Problem)
 	case stored.Pending == nil:
 	case !sameAddress(ctx, stored.Pending.Self.PeerURLs, c.PeerURLs):
+		if err := c.surveyFromElsewhere(ctx, *stored.Pending); err != nil {
+			return Fence{}, err
+		}
 		f.Clusters = nil
 		c.Logger.Warn("this recovered member has none of its former peer URLs, so it runs as a copy, and does not stop the members of its "+
 			"former cluster", "former-peer-urls", strings.Join(stored.Pending.Self.PeerURLs, ","))

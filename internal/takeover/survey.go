@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -37,10 +38,7 @@ func (c Config) survey(ctx context.Context, how method, former fencefile.Former)
 		return nil
 	}
 	c.Logger.Info("checking that the other members of the former cluster are down", "reason", how.name, "for", surveyTime)
-	peers := slices.Clone(former.Peers)
-	for i := range peers {
-		peers[i].PeerURLs = peerurl.AlsoWithTLS(peers[i].PeerURLs)
-	}
+	peers := alsoWithTLS(former.Peers)
 	var accounts []*peerpb.Account
 	var replies, seen []reply // of the last poll, and of all polls
 	for start := time.Now(); time.Since(start) < slowSurveyTime; {
@@ -72,6 +70,25 @@ func (c Config) survey(ctx context.Context, how method, former fencefile.Former)
 	c.warnOfUnidentified(replies)
 	// The comparison comes last: if the cluster works, nobody should be advised to force another member.
 	return checkSurvivors(how, former, seen)
+}
+
+// alsoWithTLS returns the members with the URLs that they have after a change to TLS, too.
+func alsoWithTLS(members []apply.Member) []apply.Member {
+	members = slices.Clone(members)
+	for i := range members {
+		members[i].PeerURLs = peerurl.AlsoWithTLS(members[i].PeerURLs)
+	}
+	return members
+}
+
+// surveyFromElsewhere is the survey for a recovered member at other peer URLs. Beside a cluster that works, that member is a copy, which
+// may be outdated. Beside one without a leader, it is taken for the replacement.
+func (c Config) surveyFromElsewhere(ctx context.Context, former fencefile.Former) error {
+	replies := poll(ctx, c.Prober, alsoWithTLS(former.Peers), probeTimeout)
+	if slices.ContainsFunc(replies, func(r reply) bool { return r.etcd || r.account.GetLeader() != 0 }) {
+		return nil
+	}
+	return cmp.Or(ctx.Err(), checkSurvivors(recovering, former, replies)) // an interrupted poll proves nothing
 }
 
 // checkForce fails if this member would create a second cluster beside one that works.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/quorumkv/quorumkv/internal/wire/fencefile"
 	"github.com/quorumkv/quorumkv/storage/apply"
 	"github.com/quorumkv/quorumkv/transport/peerpb"
@@ -49,6 +51,17 @@ func TestCheckSurvivors(t *testing.T) {
 		err := checkSurvivors(forcing, tc.former, tc.replies)
 		if errors.Is(err, ErrRefused) != (tc.refusal != "") || !strings.Contains(fmt.Sprint(err), tc.refusal) {
 			t.Errorf("%s: got %v, want the refusal %q", name, err, tc.refusal)
+		}
+	}
+}
+
+func TestRecoveryAtAnotherAddress(t *testing.T) {
+	for leader, refused := range map[uint64]bool{0: true, 2: false} {
+		newer := survivor(1, lastIndex+1)
+		newer.Leader = leader
+		c := Config{PeerURLs: []string{"http://10.0.0.9:2380"}, Prober: survivors{newer}, Logger: hclog.NewNullLogger()}
+		if _, err := c.CheckFence(t.Context(), recovered(t), nil); errors.Is(err, ErrRefused) != refused {
+			t.Errorf("the peer has leader %d: got %v, want a refusal: %t", leader, err, refused)
 		}
 	}
 }
