@@ -39,8 +39,9 @@ func TestLockAndLeftoverProcess(t *testing.T) {
 		script string
 		waits  bool
 	}{
-		"signal": {`trap "exit 0" TERM; (kill -TERM $PPID; read line <&3; echo >done) & wait`, true},
-		"daemon": {`(read line <&3 && echo >done) &`, false},
+		"signal":     {`trap "exit 0" TERM; (kill -TERM $PPID; read line <&3; echo >done) & wait`, true},
+		"daemon":     {`mkfifo ready; setsid sh -c 'echo >ready; read line <&3 && echo >done' & read line <ready`, false},
+		"background": {`(read line <&3; echo >done) &`, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code, warnings := runLocked(t, c.script)

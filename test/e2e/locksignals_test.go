@@ -123,7 +123,7 @@ func TestLockIsReleasedBesideADaemon(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			j := newLockedJob(t)
-			const daemon = "mkfifo ready; sh work >ready 2>&1 & read line <ready"
+			const daemon = "mkfifo ready; setsid sh work >ready 2>&1 & read line <ready"
 			j.expectEnd(j.start(strings.ReplaceAll(script, "$daemon", daemon)), 0)
 		})
 	}

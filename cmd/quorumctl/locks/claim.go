@@ -2,6 +2,7 @@ package locks
 
 import (
 	"context"
+	"time"
 
 	"go.etcd.io/etcd/client/v3/concurrency"
 
@@ -14,29 +15,40 @@ import (
 // defaultTTL is the time to live of a claim, in seconds, unless the user chooses one.
 const defaultTTL = 60
 
-// claim grants a lease and keeps renewing it: a lock or a candidacy lasts as long as the lease. Only the grant is bounded by
-// --command-timeout.
-func claim(ctx context.Context, s *connection.Session, ttl int) (*concurrency.Session, error) {
+// A claim is the lease of a lock or a candidacy, which lasts as long as the lease.
+type claim struct {
+	*renewer
+	// owner names the lease for etcd's Mutex and Election. It does not renew the lease.
+	owner *concurrency.Session
+}
+
+// newClaim grants a lease and keeps renewing it.
+func newClaim(ctx context.Context, s *connection.Session, ttl int) (*claim, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Settings.CommandTimeout)
 	defer cancel()
+	sent := time.Now()
 	lease, err := s.Grant(ctx, int64(ttl))
 	if err != nil {
 		return nil, err
 	}
-	return concurrency.NewSession(s.Client, concurrency.WithLease(lease.ID))
+	owner, err := concurrency.NewSession(s.Client, concurrency.WithLease(lease.ID))
+	if err != nil {
+		return nil, err
+	}
+	owner.Orphan()
+	return &claim{startRenewer(s, int64(lease.ID), time.Duration(lease.TTL)*time.Second, sent), owner}, nil
 }
 
-// release revokes the lease of a claim, which deletes its key. If no server can be reached, the lease expires.
-func release(s *connection.Session, claim *concurrency.Session) {
-	select {
-	case <-claim.Done():
+// release revokes the lease, which deletes its key. A lost lease is left to expire, because a request would only delay the exit.
+func (c *claim) release() {
+	lost := c.isLost()
+	c.stop()
+	if lost {
 		return
-	default:
 	}
-	claim.Orphan()
-	ctx, cancel := s.Context()
+	ctx, cancel := c.session.Context()
 	defer cancel()
-	s.Revoke(ctx, claim.Lease())
+	c.session.Revoke(ctx, c.owner.Lease())
 }
 
 // printKey prints a key that was just put. If the key is gone, missing is the error.

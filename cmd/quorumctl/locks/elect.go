@@ -25,8 +25,8 @@ const electHelp = `Campaign in a leader election, or observe one.
 With a proposal, the command waits until it is elected, prints its key and proposal, and remains the leader until it
 is interrupted. With -l, it prints the key and proposal of the current leader and of every later leader.
 
-Leadership is tied to a lease with a TTL of 60 seconds, which the command keeps alive. If no server can be reached
-for that long, the next candidate becomes the leader. A candidate that is still waiting warns and queues again.
+Leadership is tied to a lease with a TTL of 60 seconds, which the command keeps alive. If no renewal succeeds for
+48 seconds, the leader exits with 1, before the next candidate takes over. A waiting candidate warns and queues again.
 With -l, the command also outlasts outages, but can miss a leader that came and went during one.`
 
 // observePause is the time before an observer restarts its watch.
@@ -64,8 +64,8 @@ func newElect(run *program.Run) *cobra.Command {
 			return observe(stop.Ctx, run, s, args[0], printer)
 		}
 		var election *concurrency.Election
-		claim, err := queue(stop.Ctx, run, s, defaultTTL, func(ctx context.Context, claim *concurrency.Session) error {
-			election = concurrency.NewElection(claim, args[0])
+		claim, err := queue(stop.Ctx, run, s, defaultTTL, func(ctx context.Context, owner *concurrency.Session) error {
+			election = concurrency.NewElection(owner, args[0])
 			for { // a compaction leaves the key alone, so the candidate can keep its place
 				if err := election.Campaign(ctx, args[1]); !errors.Is(err, rpctypes.ErrCompacted) {
 					return err
@@ -75,22 +75,22 @@ func newElect(run *program.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer release(s, claim)
-		return lead(run, s, election, printer, stop, claim.Done())
+		defer claim.release()
+		return lead(run, s, election, printer, stop, claim.lost.Done())
 	}
 	return cmd
 }
 
 // observe prints leaders until ctx ends.
 func observe(ctx context.Context, run *program.Run, s *connection.Session, name string, printer output.KV) error {
-	claim, err := claim(ctx, s, defaultTTL)
+	claim, err := newClaim(ctx, s, defaultTTL)
 	if err != nil {
 		return s.Explain(err)
 	}
-	defer release(s, claim)
+	defer claim.release()
 	defer s.WarnOfOutages(run, "the cluster")()
 	ctx = clientv3.WithRequireLeader(ctx) // a partitioned member would stay silent
-	election := concurrency.NewElection(claim, name)
+	election := concurrency.NewElection(claim.owner, name)
 	var printed *mvccpb.KeyValue
 	for {
 		for leader := range election.Observe(ctx) {

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 const lockHelp = `Acquire a named distributed lock, waiting until it is available.
@@ -23,17 +24,20 @@ before a command that has flags of its own. The command gets these environment v
   ETCD_LOCK_KEY    the key that represents the lock
   ETCD_LOCK_REV    the revision at which the lock was acquired
 
-While the command runs, quorumctl forwards SIGTERM to it, and only SIGKILL ends quorumctl itself. After a signal
-such as SIGTERM, SIGINT, SIGHUP or SIGQUIT, the lock is held until the command and all processes that it started
-have ended. Those processes get no signal from quorumctl. Without a signal, the lock is released when the command
-ends, even if it leaves a daemon behind. On systems other than Linux, quorumctl waits only for the command itself.
-On Windows, nothing is forwarded, and closing the console ends quorumctl.
+The lock is held until the command and all processes that it started have ended. The exception is a daemon, which
+is a process in a new session, as after setsid: it is waited for only after a signal. quorumctl forwards SIGTERM to
+the command, and only SIGKILL ends quorumctl itself.
 
-Without a command, quorumctl prints the lock's key and holds the lock until it is interrupted.
+The lock is tied to a lease with a TTL of --ttl seconds, which quorumctl keeps alive. If no renewal succeeds for 80%
+of the TTL, the command and all its processes get SIGTERM. They get SIGKILL just before the lease can expire, and
+quorumctl exits with 1. List all members in --endpoints, so that the command outlasts the failure of one. If
+quorumctl is still waiting for the lock, it warns and queues again.
 
-The lock is tied to a lease with a TTL of --ttl seconds, which quorumctl keeps alive. If no server can be reached
-for that long, or quorumctl is suspended, the lock is lost and another client can acquire it. If quorumctl is
-still waiting for the lock, it warns and queues again.`
+quorumctl cannot stop the command while it is itself suspended or killed, nor signal processes of other users. On
+systems other than Linux, it waits for and stops only the command itself. On Windows, there is no SIGTERM, and
+closing the console ends quorumctl.
+
+Without a command, quorumctl prints the lock's key and holds the lock until it is interrupted.`
 
 func newLock(run *program.Run) *cobra.Command {
 	ttl := 10
@@ -71,14 +75,14 @@ func newLock(run *program.Run) *cobra.Command {
 		job := newJob(args[1:])
 		defer job.restoreSignals() // only after the lock is released
 		var lock *concurrency.Mutex
-		claim, err := queue(stop.Ctx, run, s, ttl, func(ctx context.Context, claim *concurrency.Session) error {
-			lock = concurrency.NewMutex(claim, args[0])
+		claim, err := queue(stop.Ctx, run, s, ttl, func(ctx context.Context, owner *concurrency.Session) error {
+			lock = concurrency.NewMutex(owner, args[0])
 			return lock.Lock(ctx)
 		})
 		if err != nil {
 			return err
 		}
-		defer release(s, claim)
+		defer claim.release()
 		return hold(run, s, claim, lock, job, printer, stop)
 	}
 	return cmd
@@ -90,20 +94,23 @@ func lockFlagError(cmd *cobra.Command, err error) error {
 	var f *exit.Error
 	if errors.As(err, &f) && cmd.Flags().NArg() > 1 {
 		return f.Hint("a command with flags of its own needs -- before it: quorumctl lock %s -- %s ...",
-			cmd.Flags().Arg(0), cmd.Flags().Arg(1))
+			shellword.Quote(cmd.Flags().Arg(0)), shellword.Quote(cmd.Flags().Arg(1)))
 	}
 	return err
 }
 
 // hold keeps the lock until the command has run or, without one, until the user has enough.
-func hold(run *program.Run, s *connection.Session, claim *concurrency.Session, lock *concurrency.Mutex, job *job, printer output.KV,
+func hold(run *program.Run, s *connection.Session, claim *claim, lock *concurrency.Mutex, job *job, printer output.KV,
 	stop *program.StopSignal) error {
 	var err error
 	if len(job.words) > 0 {
 		cmd := run.Subprocess(job.words, "ETCD_LOCK_KEY="+lock.Key(), fmt.Sprintf("ETCD_LOCK_REV=%d", lock.Header().GetRevision()))
-		err = job.run(run, cmd, stop, claim.Done())
+		err = job.run(run, cmd, stop, claim.renewer)
 	} else {
 		err = waitLocked(run, s, lock, claim, printer, stop)
+	}
+	if claim.isLost() {
+		return lostLock(job)
 	}
 	ctx, cancel := s.Context()
 	defer cancel()
@@ -117,17 +124,25 @@ func hold(run *program.Run, s *connection.Session, claim *concurrency.Session, l
 	return err
 }
 
-func waitLocked(run *program.Run, s *connection.Session, lock *concurrency.Mutex, claim *concurrency.Session, printer output.KV,
+func lostLock(job *job) error {
+	f := exit.Errorf(exit.Failure, "session expired").Hint("the lock was lost because its lease could not be renewed")
+	if len(job.words) > 0 {
+		f.Hint("the command was stopped, and may not have finished its work").
+			Hint("to outlast an outage, list all members in --endpoints, or raise --ttl")
+	}
+	return f
+}
+
+func waitLocked(run *program.Run, s *connection.Session, lock *concurrency.Mutex, claim *claim, printer output.KV,
 	stop *program.StopSignal) error {
 	if err := printKey(stop.Ctx, run, s, lock.Key(), printer, "lock lost on init"); err != nil {
 		return err
 	}
 	select {
 	case <-stop.Ctx.Done():
-		return nil
-	case <-claim.Done():
-		return exit.Errorf(exit.Failure, "session expired").Hint("the lock was lost because its lease could not be renewed")
+	case <-claim.lost.Done():
 	}
+	return nil
 }
 
 // commandFailure returns an error with the exit code of the command that was run.

@@ -12,7 +12,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 )
 
-// acquirer blocks until a claim has the lock or the leadership.
+// acquirer blocks until a lease has the lock or the leadership.
 type acquirer func(context.Context, *concurrency.Session) error
 
 // queue waits for a lock or a leadership until ctx ends, and returns the claim that has it. A waiter holds nothing yet, so it
@@ -20,8 +20,8 @@ type acquirer func(context.Context, *concurrency.Session) error
 //
 // Each attempt has its own lease, and therefore its own key. A failed attempt to lock deletes its key unconditionally, and that
 // request can take effect after a later attempt has succeeded.
-func queue(ctx context.Context, run *program.Run, s *connection.Session, ttl int, acquire acquirer) (*concurrency.Session, error) {
-	c, err := claim(ctx, s, ttl)
+func queue(ctx context.Context, run *program.Run, s *connection.Session, ttl int, acquire acquirer) (*claim, error) {
+	c, err := newClaim(ctx, s, ttl)
 	if err != nil {
 		return nil, s.Explain(err)
 	}
@@ -38,7 +38,7 @@ func queue(ctx context.Context, run *program.Run, s *connection.Session, ttl int
 			}
 			used = true
 			err := await(ctx, s, c, acquire)
-			leaseIsLost := c.Ctx().Err() != nil || errors.Is(err, concurrency.ErrSessionExpired) || errors.Is(err, rpctypes.ErrLeaseNotFound)
+			leaseIsLost := c.isLost() || errors.Is(err, concurrency.ErrSessionExpired) || errors.Is(err, rpctypes.ErrLeaseNotFound)
 			if leaseIsLost {
 				run.Warnf("the lease was lost during the wait; the command queues again with a new lease")
 			} else if !errors.Is(err, rpctypes.ErrCompacted) {
@@ -47,31 +47,31 @@ func queue(ctx context.Context, run *program.Run, s *connection.Session, ttl int
 		}
 	})
 	if err != nil {
-		release(s, c)
+		c.release()
 		return nil, s.Explain(err)
 	}
 	return c, nil
 }
 
 // replace revokes the lease of a claim, whose key could block the queue, and returns a new claim.
-func replace(ctx context.Context, s *connection.Session, old *concurrency.Session, ttl int) (*concurrency.Session, error) {
-	old.Orphan()
+func replace(ctx context.Context, s *connection.Session, old *claim, ttl int) (*claim, error) {
+	old.stop()
 	request, cancel := context.WithTimeout(ctx, s.Settings.CommandTimeout)
 	defer cancel()
-	if _, err := s.Revoke(request, old.Lease()); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+	if _, err := s.Revoke(request, old.owner.Lease()); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
 		return nil, err
 	}
-	return claim(ctx, s, ttl)
+	return newClaim(ctx, s, ttl)
 }
 
 // await runs acquire until ctx or the claim ends. etcd's package then gives up its place in the queue, and would wait forever for the
 // response if no server is left.
-func await(ctx context.Context, s *connection.Session, c *concurrency.Session, acquire acquirer) error {
+func await(ctx context.Context, s *connection.Session, c *claim, acquire acquirer) error {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(c.Ctx(), cancel)()
+	defer context.AfterFunc(c.lost, cancel)()
 	acquired := make(chan error, 1)
-	go func() { acquired <- acquire(waiting, c) }()
+	go func() { acquired <- acquire(waiting, c.owner) }()
 	select {
 	case err := <-acquired:
 		return err

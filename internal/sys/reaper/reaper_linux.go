@@ -1,11 +1,11 @@
 package reaper
 
 import (
-	"bytes"
 	"os"
 	"os/signal"
 	"slices"
-	"strconv"
+	"sync"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -15,6 +15,7 @@ type Reaper struct {
 	// Exits receives a value after a child has ended.
 	Exits chan os.Signal
 
+	mu sync.Mutex // guards inherited, because Signal may run beside the other methods
 	// inherited are the children that the process had before the command, such as the tee in `program > >(tee log)`, which ends only
 	// after this process.
 	inherited map[int]bool
@@ -25,8 +26,8 @@ func Start() (*Reaper, error) {
 	r := &Reaper{Exits: make(chan os.Signal, 1), inherited: map[int]bool{}}
 	signal.Notify(r.Exits, unix.SIGCHLD)
 	if r.reapAll() {
-		for _, pid := range children() {
-			r.inherited[pid] = true
+		for _, child := range children() {
+			r.inherited[child.pid] = true
 		}
 	}
 	return r, os.NewSyscallError("prctl", unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
@@ -40,9 +41,9 @@ func (r *Reaper) Stop() {
 
 // Reap removes the zombies among the children. It skips the command, whose exit status belongs to the caller.
 func (r *Reaper) Reap(command int) {
-	for _, pid := range children() {
-		if pid != command {
-			r.reap(pid)
+	for _, child := range children() {
+		if child.pid != command {
+			r.reap(child.pid)
 		}
 	}
 }
@@ -53,7 +54,24 @@ func (r *Reaper) HasOrphans() bool {
 	if !hasChildren || len(r.inherited) == 0 { // this needs no /proc, which may hide the processes of other users
 		return hasChildren
 	}
-	return slices.ContainsFunc(children(), func(pid int) bool { return !r.inherited[pid] })
+	return slices.ContainsFunc(children(), func(child process) bool { return !r.inherited[child.pid] })
+}
+
+// OnlyDaemons reports whether all descendants have left the session of this process.
+func (r *Reaper) OnlyDaemons() bool {
+	own, _ := unix.Getsid(0) // cannot fail for the caller
+	return !slices.ContainsFunc(r.descendants(), func(p process) bool { return p.session == own })
+}
+
+// Signal sends a signal to the command and its descendants. It misses a process that starts meanwhile, or belongs to another user.
+func (r *Reaper) Signal(command *os.Process, s syscall.Signal) {
+	descendants := r.descendants()
+	_ = command.Signal(s) // needs no /proc; fails if the command has ended
+	for _, p := range descendants {
+		if p.pid != command.Pid {
+			_ = unix.Kill(p.pid, s)
+		}
+	}
 }
 
 // reapAll removes all zombies, and reports whether children are left.
@@ -68,23 +86,22 @@ func (r *Reaper) reapAll() bool {
 // reap removes a child if it is a zombie. -1 stands for any child.
 func (r *Reaper) reap(pid int) (reaped, exists bool) {
 	pid, err := unix.Wait4(pid, nil, unix.WNOHANG, nil)
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	delete(r.inherited, pid)
 	return pid > 0, err == nil
 }
 
-// children returns the children of this process, including zombies. Not every kernel has /proc/self/task/*/children.
-func children() (pids []int) {
-	self := strconv.Itoa(os.Getpid())
-	entries, _ := os.ReadDir("/proc")
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil {
-			continue
-		}
-		stat, _ := os.ReadFile("/proc/" + e.Name() + "/stat") // "pid (name) state parent ...", or empty if the process is gone
-		if fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:]); len(fields) > 1 && string(fields[1]) == self {
-			pids = append(pids, pid)
-		}
+// descendants returns the command and its descendants, parents first.
+func (r *Reaper) descendants() []process {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	byParent := processesByParent()
+	found := slices.DeleteFunc(byParent[os.Getpid()], func(p process) bool { return r.inherited[p.pid] })
+	delete(byParent, os.Getpid())
+	for i := 0; i < len(found); i++ {
+		found = append(found, byParent[found[i].pid]...)
+		delete(byParent, found[i].pid) // /proc is not read atomically, so a reused ID could form a cycle
 	}
-	return pids
+	return found
 }
