@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -64,11 +66,20 @@ func TestRetriedLockHasANewKey(t *testing.T) {
 	}
 }
 
-func TestRetriedMirrorWriteWarnsOfAnUnknownOutcome(t *testing.T) {
-	for failure, want := range map[error]int{rpctypes.ErrGRPCTimeout: 1, rpctypes.ErrGRPCNoSpace: 0} {
-		output, _ := runAfterFailure(t, failure, "make-mirror $SERVER --rev 30")
-		if !strings.Contains(output, "is retried") || strings.Count(output, "undo a later change") != want {
-			t.Errorf("after %v:\n%s", failure, output)
+// The first attempt could be applied after later writes.
+func TestMirrorRepeatsOnlyRejectedWrites(t *testing.T) {
+	for failure, repeats := range map[error]bool{
+		rpctypes.ErrGRPCNoSpace:                       true,
+		rpctypes.ErrGRPCNoLeader:                      true,
+		rpctypes.ErrGRPCTimeout:                       false,
+		rpctypes.ErrGRPCLeaderChanged:                 false,
+		status.Error(codes.Unavailable, "EOF"):        false,
+		status.Error(codes.Internal, "stream resets"): false,
+	} {
+		output, requests := runAfterFailure(t, failure, "make-mirror $SERVER --rev 30")
+		stops := strings.Contains(output, "may still be applied") && strings.Contains(output, "to resume: --rev 30")
+		if strings.Contains(requests, "Txn") != repeats || stops == repeats {
+			t.Errorf("after %v:\n%s\n%s", failure, output, requests)
 		}
 	}
 }

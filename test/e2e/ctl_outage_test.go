@@ -72,12 +72,16 @@ func TestOutageOfAMirrorsDestination(t *testing.T) {
 	source.awaitWatcher()
 	for node, warning := range []string{"makes no progress", "is retried: etcdserver:"} { // no connection, and no quorum
 		destination.Nodes[node].Kill()
+		if node == 0 { // a write that is sent before the outage is noticed has an unknown outcome
+			mirror.AwaitLine("no connection to the destination", outageLimit)
+		} else {
+			destination.AwaitNoLeader(0)
+		}
 		source.do(clientv3.OpPut(fmt.Sprint(node), "v"))
 		mirror.AwaitLine(warning, outageLimit)
 		destination.Nodes[node].Restart()
 		destination.awaitKey(fmt.Sprint(node))
 	}
-	mirror.AwaitLine("no connection to the destination", outageLimit)
 }
 
 func TestOutageOfAMirrorsSource(t *testing.T) {
@@ -100,8 +104,9 @@ func TestOutageLetsASignalEndAMirror(t *testing.T) {
 	mirror := source.start("make-mirror", destination.Nodes[0].ClientURL())
 	source.awaitWatcher()
 	destination.Nodes[0].Kill()
-	source.do(clientv3.OpDelete("copied"))
 	mirror.AwaitLine("no connection to the destination", outageLimit)
+	source.do(clientv3.OpDelete("copied"))
+	source.Nodes[0].AwaitMetric("etcd_debugging_mvcc_events_total", func(sent float64) bool { return sent > 0 })
 	mirror.Signal(unix.SIGTERM)
 	if _, output := mirror.AwaitExit(outageLimit); !strings.Contains(output, "to resume: --rev 3") {
 		t.Error(output)

@@ -130,14 +130,14 @@ func needsTLS(err error) bool { return strings.Contains(err.Error(), "this addre
 
 // outcomeOpen says whether a write that failed with err may have been made all the same.
 func outcomeOpen(err error) bool {
-	for _, e := range []error{context.DeadlineExceeded, rpctypes.ErrTimeout, rpctypes.ErrTimeoutDueToLeaderFail,
+	for _, e := range []error{context.DeadlineExceeded, context.Canceled, rpctypes.ErrTimeout, rpctypes.ErrTimeoutDueToLeaderFail,
 		rpctypes.ErrTimeoutDueToConnectionLost, rpctypes.ErrLeaderChanged, rpctypes.ErrStopped} {
 		if errors.Is(err, e) {
 			return true
 		}
 	}
-	code := status.Code(err)
-	return code == codes.DeadlineExceeded || code == codes.Unavailable && !needsTLS(err)
+	_, known := errors.AsType[rpctypes.EtcdError](err)
+	return !known && isTransient(err)
 }
 
 // lastFailure remembers the newest raw error of a call. The client library replaces it by "context deadline exceeded"

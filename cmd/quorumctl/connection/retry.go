@@ -24,11 +24,20 @@ const (
 // Retry repeats an attempt of a long-running command until it succeeds, fails permanently, or ctx ends. It warns of each transient
 // failure of subject, and returns the last error.
 func Retry(ctx context.Context, run *program.Run, subject string, attempt func() error) error {
+	return retry(ctx, run, subject, isTransient, attempt)
+}
+
+// RetryWrite is [Retry] for a write that must not be applied twice or late. It repeats only an attempt that was rejected.
+func RetryWrite(ctx context.Context, run *program.Run, subject string, attempt func() error) error {
+	return retry(ctx, run, subject, isRejection, attempt)
+}
+
+func retry(ctx context.Context, run *program.Run, subject string, repeats func(error) bool, attempt func() error) error {
 	var reported string
 	var reportedAt time.Time
 	for {
 		err := attempt()
-		if err == nil || ctx.Err() != nil || !isTransient(err) {
+		if err == nil || ctx.Err() != nil || !repeats(err) {
 			return err
 		}
 		if err.Error() != reported || time.Since(reportedAt) >= reminderInterval {
@@ -43,11 +52,17 @@ func Retry(ctx context.Context, run *program.Run, subject string, attempt func()
 	}
 }
 
+// isRejection reports whether an error is transient, and proves that its request has no effect.
+func isRejection(err error) bool {
+	known, ok := errors.AsType[rpctypes.EtcdError](err)
+	rejections := []error{rpctypes.ErrNoLeader, rpctypes.ErrNoSpace, rpctypes.ErrTooManyRequests, rpctypes.ErrAuthOldRevision}
+	return ok && slices.Contains(rejections, error(known))
+}
+
 // isTransient reports whether an error comes from the state of the cluster or the network, and not from the request or its user.
 func isTransient(err error) bool {
 	if known, ok := errors.AsType[rpctypes.EtcdError](err); ok {
-		passing := []error{rpctypes.ErrNoSpace, rpctypes.ErrTooManyRequests, rpctypes.ErrAuthOldRevision}
-		return known.Code() == codes.Unavailable || slices.Contains(passing, error(known))
+		return known.Code() == codes.Unavailable || isRejection(err)
 	}
 	switch s := status.Convert(err); s.Code() {
 	case codes.Unavailable:

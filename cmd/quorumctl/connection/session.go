@@ -110,11 +110,14 @@ func (s *Session) Explain(err error) *exit.Error {
 // ExplainWrite is Explain for requests that change something. It says so when the change may have been made.
 func (s *Session) ExplainWrite(err error) *exit.Error {
 	f := s.Explain(err)
-	if outcomeOpen(err) && !s.failed.neverSent() {
+	if s.MayBeApplied(err) {
 		f.Hint("the change may still have been applied; check before you retry")
 	}
 	return f
 }
+
+// MayBeApplied reports whether the session's last request, which has failed with err, may still take effect.
+func (s *Session) MayBeApplied(err error) bool { return outcomeOpen(err) && !s.failed.neverSent() }
 
 func (s *Session) reach() reach { return s.Settings.reach(s.Endpoints(), s.tls) }
 

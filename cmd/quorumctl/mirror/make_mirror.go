@@ -27,8 +27,8 @@ The command runs until it is stopped or fails permanently. If the initial copy w
 value with which to resume. While a cluster is unreachable, has no leader or is full, the command warns and retries.
 A write to the destination has a time limit only if --command-timeout is set.
 
-A retried write can be applied twice. If a frozen member applies the first attempt late, that can undo a later change
-to the same keys, so compare the clusters before you switch to a destination for which writes were retried.`
+A write is never repeated if its outcome is unknown, as after a timeout or a broken connection, because the first
+attempt could arrive late and undo later changes. The command then exits with 1.`
 
 type flags struct {
 	prefix       string

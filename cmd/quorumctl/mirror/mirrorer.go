@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/cheggaaa/pb/v3"
@@ -40,6 +39,8 @@ type mirrorer struct {
 	done  int64            // revision up to which the destination is known to be complete, 0 when it is not known
 	bar   *pb.ProgressBar  // total for a person
 	tick  <-chan time.Time // when to print total
+
+	inDoubt bool // the outcome of the last write is unknown
 }
 
 func newMirrorer(run *program.Run, f flags, source, destination *connection.Session) *mirrorer {
@@ -62,12 +63,16 @@ func (m *mirrorer) run(stop *program.StopSignal) error {
 		f = exit.Errorf(stop.ExitCode(), "interrupted") // whatever it broke off
 		m.program.EndedBy = stop.Got                    // as etcdctl's, which knows no signals
 	}
+	if m.inDoubt {
+		f.Hint("the last write may still be applied, and would then undo later changes to its keys").
+			Hint("before you start the mirror again, wait until every member of the destination is healthy or stopped")
+	}
 	if errors.Is(f, rpctypes.ErrCompacted) {
 		f.Hints = []string{"the source has compacted revisions that were not mirrored yet; run the command without --rev to " +
 			"copy all keys again", staleKeysHint}
 	} else if m.done > 0 {
 		f.Hint("to resume: --rev %d", m.done+1)
-	} else if m.total > 0 {
+	} else if m.total > 0 || m.inDoubt {
 		f.Hint(staleKeysHint)
 	}
 	return f
@@ -187,8 +192,8 @@ func (m *mirrorer) write(ctx context.Context, keys int, op clientv3.Op) *exit.Er
 	if ctx.Err() != nil {
 		return m.source.Explain(ctx.Err())
 	}
-	if err := m.send(ctx, op); err != nil {
-		return m.destination.Explain(err)
+	if f := m.send(ctx, op); f != nil {
+		return f
 	}
 	m.total += int64(keys)
 	m.bar.Add(keys)
@@ -200,11 +205,12 @@ func (m *mirrorer) write(ctx context.Context, keys int, op clientv3.Op) *exit.Er
 	return nil
 }
 
-// send repeats a write until the destination accepts it. It never abandons an attempt for another, because the first could still be
-// applied after later writes. Once ctx has ended, the write has --command-timeout to finish.
-func (m *mirrorer) send(ctx context.Context, op clientv3.Op) error {
+// send repeats a write for as long as the destination rejects it. A write with an unknown outcome ends the mirror, because it could still be
+// applied after later writes. No comparison can prevent that: a key that was created and deleted again looks as it did before. Once ctx
+// has ended, the write has --command-timeout to finish.
+func (m *mirrorer) send(ctx context.Context, op clientv3.Op) *exit.Error {
 	timeout := m.destination.Settings.CommandTimeout
-	request, abandon := context.WithCancel(context.Background())
+	request, abandon := context.WithCancel(clientv3.WithRequireLeader(context.Background())) // a rejection instead of a timeout
 	defer abandon()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(timeout, abandon) })()
 	if m.limited {
@@ -213,23 +219,15 @@ func (m *mirrorer) send(ctx context.Context, op clientv3.Op) error {
 		defer cancel()
 	}
 	defer m.program.WarnWhenLate("the mirror makes no progress, because the destination has not accepted a write").Stop()
-	warn := sync.OnceFunc(func() {
-		m.program.Warnf("a write with an unknown outcome is repeated; if the earlier attempt is applied late, it can undo a later change\n" +
-			"Hint: compare the clusters before you switch to the destination")
-	})
-	var err error
-	return connection.Retry(request, m.program, "a write to the destination", func() error {
-		if err != nil && !isRejection(err) {
-			warn()
-		}
-		_, err = m.destination.Do(request, op)
+	err := connection.RetryWrite(request, m.program, "a write to the destination", func() error {
+		_, err := m.destination.Do(request, op)
 		return err
 	})
-}
-
-// isRejection reports whether a write that failed with a transient error cannot take effect later.
-func isRejection(err error) bool {
-	return errors.Is(err, rpctypes.ErrNoSpace) || errors.Is(err, rpctypes.ErrTooManyRequests) || errors.Is(err, rpctypes.ErrAuthOldRevision)
+	if err == nil {
+		return nil
+	}
+	m.inDoubt = m.destination.MayBeApplied(err)
+	return m.destination.Explain(err)
 }
 
 func (m *mirrorer) printTotal() {
