@@ -20,6 +20,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumkv/quorumkv/internal/certs/revocable"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
+	"github.com/quorumkv/quorumkv/internal/cli/trust"
 	"github.com/quorumkv/quorumkv/internal/drill"
 	"github.com/quorumkv/quorumkv/internal/drill/remote"
 	"github.com/quorumkv/quorumkv/internal/drill/report"
@@ -73,9 +75,14 @@ func (v *drillView) run(ctx context.Context, s drill.Scenario, o ui.Order) error
 	}
 	defer func() { _ = cluster.Close() }() // the drill is over
 	seed := rand.Uint64()
+	var endpoints []string
+	for _, m := range cluster.Members() {
+		endpoints = append(endpoints, m.Endpoint)
+	}
 	r, _, err := drill.Run(ctx, cluster, s, drill.Options{
 		Rounds: o.Rounds, Seed: seed, Version: buildVersion(), Memory: drillMemory,
-		Command: fmt.Sprintf("quorumctl drill %s --endpoints %s --rounds %d --seed %d", s.Name, cluster.Members()[0].Endpoint, o.Rounds, seed),
+		Command: fmt.Sprintf("quorumctl drill %s --endpoints %s --rounds %d --seed %d", s.Name, shellword.Quote(strings.Join(endpoints, ",")),
+			o.Rounds, seed),
 	}, v)
 	if err != nil {
 		return err
@@ -124,13 +131,33 @@ func reachMembers(o ui.Order) (*remote.Cluster, error) {
 		if len(m.ClientURLs) == 0 {
 			return c, fmt.Errorf("member %s has not been started yet, or is still copying the data; a drill needs all members", name)
 		}
-		client, err := memberClient(m.ClientURLs[0], o)
+		i := slices.IndexFunc(m.ClientURLs, tokenRule(o).Allows)
+		if i < 0 {
+			return c, fmt.Errorf("member %s advertises no client URL with TLS, so the tokens are not sent to it; "+
+				"run `quorumctl drill` with every member in --endpoints", name)
+		}
+		client, err := memberClient(m.ClientURLs[i], o)
 		if err != nil {
 			return c, fmt.Errorf("create a client for %s: %w", name, err)
 		}
-		c.Add(drill.Member{Name: name, ID: m.ID, Endpoint: m.ClientURLs[0]}, client)
+		c.Add(drill.Member{Name: name, ID: m.ID, Endpoint: m.ClientURLs[i]}, client)
 	}
 	return c, nil
+}
+
+// tokenRule accepts plain text only on a member without TLS, to which the user has sent the tokens in plain text too.
+func tokenRule(o ui.Order) trust.Rule {
+	if o.TLS == nil {
+		return trust.Rule{Transport: transportOf, Weakest: trust.PlainText}
+	}
+	return trust.Rule{Transport: transportOf}
+}
+
+func transportOf(clientURL string) trust.Transport {
+	if strings.HasPrefix(clientURL, "https:") || strings.HasPrefix(clientURL, "unixs:") {
+		return trust.VerifiedTLS
+	}
+	return trust.PlainText
 }
 
 func memberClient(endpoint string, o ui.Order) (*clientv3.Client, error) {
@@ -142,7 +169,7 @@ func memberClient(endpoint string, o ui.Order) (*clientv3.Client, error) {
 		Endpoints: []string{endpoint}, DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 2 * time.Second,
 		DialOptions: []grpc.DialOption{remote.Reconnect}, Logger: zap.NewNop(), // it logs every retry
 	}
-	if u.Scheme == "https" || u.Scheme == "unixs" {
+	if transportOf(endpoint) != trust.PlainText {
 		cfg.TLS = new(tls.Config)
 		if o.TLS != nil {
 			cfg.TLS = o.TLS(u.Hostname())
@@ -162,4 +189,4 @@ func (t userToken) GetRequestMetadata(context.Context, ...string) (map[string]st
 	return map[string]string{rpctypes.TokenFieldNameGRPC: string(t)}, nil
 }
 
-func (userToken) RequireTransportSecurity() bool { return false } // the user has sent it to this member in the same way
+func (userToken) RequireTransportSecurity() bool { return false } // tokenRule decides

@@ -72,9 +72,7 @@ func TestOutageOfAMirrorsDestination(t *testing.T) {
 	source.awaitWatcher()
 	for node, warning := range []string{"makes no progress", "is retried: etcdserver:"} { // no connection, and no quorum
 		destination.Nodes[node].Kill()
-		if node == 0 { // a write that is sent before the outage is noticed has an unknown outcome
-			mirror.AwaitLine("no connection to the destination", outageLimit)
-		} else {
+		if node == 1 { // an earlier write would time out, and end the mirror
 			destination.AwaitNoLeader(0)
 		}
 		source.do(clientv3.OpPut(fmt.Sprint(node), "v"))
@@ -82,6 +80,7 @@ func TestOutageOfAMirrorsDestination(t *testing.T) {
 		destination.Nodes[node].Restart()
 		destination.awaitKey(fmt.Sprint(node))
 	}
+	mirror.AwaitLine("no connection to the destination", outageLimit)
 }
 
 func TestOutageOfAMirrorsSource(t *testing.T) {

@@ -85,7 +85,11 @@ func defragMembers(run *program.Run, cmd *cobra.Command, cluster bool) error {
 		if members, err = clusterMembers(set); err != nil {
 			return err
 		}
-		targets = clientURLs(members)
+		set = set.ForCluster()
+		targets = clientURLs(set, members)
+		if refused := set.CheckTrust(targets); refused != nil {
+			return refused
+		}
 	}
 	failed := &exit.Error{Code: exit.Failure} // its parts are reported as they happen, so it has no error of its own
 	complete := true

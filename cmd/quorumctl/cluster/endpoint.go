@@ -64,8 +64,12 @@ func newEndpointSet(run *program.Run, cmd *cobra.Command, args []string, cluster
 	if !*cluster {
 		return s, nil
 	}
+	s.Settings = s.ForCluster()
 	if s.members, s.targets, err = s.clusterTargets(run.Stderr); err != nil {
 		return endpointSet{}, err
+	}
+	if refused := s.CheckTrust(s.targets); refused != nil {
+		return endpointSet{}, refused
 	}
 	if len(given) > 1 {
 		s.others = slices.DeleteFunc(slices.Clone(given), func(ep string) bool {
@@ -132,7 +136,7 @@ func (s endpointSet) clusterTargets(warnings io.Writer) (members []*pb.Member, u
 	members, err = clusterMembers(s.Settings)
 	var failed *exit.Error
 	if !errors.As(err, &failed) || failed.Code != exit.Failure {
-		return members, clientURLs(members), err
+		return members, clientURLs(s.Settings, members), err
 	}
 	if urls = s.locallyListed(); len(urls) == 0 {
 		return nil, nil, err
@@ -168,7 +172,7 @@ func (s endpointSet) locallyListed() (urls []string) {
 			_ = ask(s.briefly(), ep, func(ctx context.Context, c *connection.Session) error {
 				// The plain gRPC client does not wait for an endpoint that refuses connections.
 				if r, err := pb.NewClusterClient(c.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{}); err == nil {
-					lists[i] = clientURLs(r.Members)
+					lists[i] = clientURLs(s.Settings, r.Members)
 					if len(memberOf(r.Members, r.Header.GetMemberId()).GetClientURLs()) == 0 {
 						lists[i] = append(lists[i], ep)
 					}
@@ -186,9 +190,9 @@ func (s endpointSet) locallyListed() (urls []string) {
 	return urls
 }
 
-func clientURLs(members []*pb.Member) (urls []string) {
+func clientURLs(s connection.Settings, members []*pb.Member) (urls []string) {
 	for _, m := range members {
-		urls = append(urls, m.GetClientURLs()...)
+		urls = append(urls, s.ClientURLs(m)...)
 	}
 	return urls
 }

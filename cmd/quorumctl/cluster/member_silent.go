@@ -68,7 +68,7 @@ func askLeader(s connection.Settings) (*rollCall, error) {
 		return nil, f
 	}
 	leader := memberOf(members, follower.status.GetLeader())
-	for _, ep := range leader.GetClientURLs() {
+	for _, ep := range s.ClientURLs(leader) {
 		r, f := rollCallOf(s, ep)
 		if f == nil && r.leads() {
 			return r, nil

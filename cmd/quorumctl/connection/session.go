@@ -62,6 +62,9 @@ func (s Settings) Open(endpoints []string, more ...grpc.DialOption) (*Session, *
 	if wrong != nil {
 		return nil, wrong
 	}
+	if refused := s.CheckTrust(endpoints); refused != nil {
+		return nil, refused
+	}
 	spec := s.Spec
 	spec.Endpoints, spec.Secure = endpoints, nil
 	config, err := clientv3.NewClientConfig(&spec, s.logger)

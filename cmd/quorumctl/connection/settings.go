@@ -12,7 +12,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/logutil"
-	"go.etcd.io/etcd/client/pkg/v3/srv"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
@@ -21,10 +20,12 @@ import (
 
 // Settings are what clients are made of: the flags that every command takes, checked, with what the environment says.
 type Settings struct {
-	Spec           clientv3.ConfigSpec
+	Spec           clientv3.ConfigSpec // its endpoints are the user's, and so get the credentials
 	CommandTimeout time.Duration
 	logger         *zap.Logger
 	inspects       bool
+	drillToken     bool // the command sends one
+	forCluster     bool
 }
 
 // Inspecting returns settings whose clients also reach a member that is not ready after its start. They are for questions about single members
@@ -49,7 +50,7 @@ func newSettings(run *program.Run, cmd *cobra.Command) (Settings, error) {
 				Hint("set --%s to a PEM file, or omit the flag", name)
 		}
 	}
-	endpoints, err := findEndpoints(run)
+	endpoints, err := findEndpoints(run, cmd)
 	if err != nil {
 		return Settings{}, err
 	}
@@ -73,29 +74,14 @@ func newSettings(run *program.Run, cmd *cobra.Command) (Settings, error) {
 		},
 		CommandTimeout: g.CommandTimeout,
 		logger:         logger,
+		drillToken:     hasDrillToken(run, cmd),
 	}, nil
 }
 
-// findEndpoints asks DNS when --discovery-srv is set, and falls back to --endpoints when it has no answer.
-func findEndpoints(run *program.Run) ([]string, error) {
+func findEndpoints(run *program.Run, cmd *cobra.Command) (found []string, err error) {
 	g := &run.Flags
-	var found []string
 	if g.DiscoverySRV != "" {
-		records, err := srv.GetClient("etcd-client", g.DiscoverySRV, g.DiscoverySRVName)
-		if err != nil {
-			return nil, exit.Errorf(exit.Failure, "%w", err).
-				Hint("--discovery-srv %q: no SRV records; specify the servers with --endpoints instead", g.DiscoverySRV)
-		}
-		for _, ep := range records.Endpoints {
-			if !g.InsecureDiscovery && strings.HasPrefix(ep, "http://") {
-				run.Warnf("ignoring endpoint %s: --insecure-discovery=false accepts only https", ep)
-				continue
-			}
-			found = append(found, ep)
-		}
-	}
-	if len(found) > 0 {
-		return found, nil
+		return discoverEndpoints(run, cmd)
 	}
 	for _, ep := range g.Endpoints {
 		ep = strings.TrimSpace(ep)

@@ -19,26 +19,14 @@ func (s Settings) Surveyor() survey.Surveyor {
 
 // DiscoveringSurveyor returns a surveyor that may also contact the advertised URLs of other members.
 func (s Settings) DiscoveringSurveyor() survey.Surveyor {
-	secure, _ := loadTLS(s.Spec.Secure) // on an error, no endpoint is reached, and so none is discovered
 	surveyor := s.Surveyor()
-	surveyor.Discovery = &survey.Discovery{
-		HasCredentials: s.Spec.Auth != nil || secure.config != nil && secure.config.GetClientCertificate != nil,
-		Transport: func(endpoint string) survey.Transport {
-			switch config := (reach{tls: secure}).tlsConfig(endpoint, ""); {
-			case config == nil:
-				return survey.PlainText
-			case config.InsecureSkipVerify:
-				return survey.UnverifiedTLS
-			}
-			return survey.VerifiedTLS
-		},
-	}
+	surveyor.Trusts = s.trusts
 	return surveyor
 }
 
 func (s Settings) dial(ctx context.Context, endpoint string, anonymous bool, options ...grpc.DialOption) (*clientv3.Client, error) {
 	if anonymous {
-		s.Spec.Auth = nil
+		s.Spec.Auth, s.drillToken = nil, false
 		if s.Spec.Secure != nil {
 			secure := *s.Spec.Secure
 			secure.Cert, secure.Key = "", ""

@@ -49,23 +49,26 @@ func reachMembers(ctx context.Context, s connection.Settings, token string) (*Cl
 		return nil, err
 	}
 	slices.SortStableFunc(list, func(a, b *pb.Member) int { return strings.Compare(a.Name, b.Name) })
+	endpoints := make([]string, len(list))
+	for i, m := range list {
+		if endpoints[i] = cmp.Or(advertised[m.ID], given[m.ID], cmp.Or(s.ClientURLs(m)...)); endpoints[i] == "" {
+			return nil, fmt.Errorf("member %x has not been started yet, or is still copying the data; a drill needs all members", m.ID)
+		}
+	}
+	if refused := s.CheckTrust(endpoints); refused != nil {
+		return nil, refused
+	}
 	c := &remoteCluster{remote.New(token), s, token == ""}
-	for _, m := range list {
-		if err := c.add(m, cmp.Or(advertised[m.ID], given[m.ID])); err != nil {
+	for i, m := range list {
+		if err := c.add(m, endpoints[i]); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
 	}
 	return &Cluster{Cluster: c, Connector: c, Close: c.Close, notes: notes}, nil
 }
 
-// add makes a client of a member, at an endpoint that is known to be its, or else "".
+// add makes a client of a member.
 func (c *remoteCluster) add(m *pb.Member, endpoint string) error {
-	if endpoint == "" {
-		if len(m.ClientURLs) == 0 {
-			return fmt.Errorf("member %x has not been started yet, or is still copying the data; a drill needs all members", m.ID)
-		}
-		endpoint = m.ClientURLs[0]
-	}
 	client, err := c.open(endpoint)
 	if err != nil {
 		return err
@@ -117,7 +120,7 @@ func refuseLoadBalancers(ctx context.Context, s connection.Settings, endpoints m
 				return failures[0]
 			}
 			if ids[0] != id {
-				return fmt.Errorf("%s leads to several members, and member %x is unreachable at its advertised client URLs; "+
+				return fmt.Errorf("%s leads to several members, and member %x cannot be used at its advertised client URLs; "+
 					"give --endpoints the members' own addresses, without a load balancer", endpoint, id)
 			}
 		}

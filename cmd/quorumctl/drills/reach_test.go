@@ -94,7 +94,7 @@ func TestReachMembers(t *testing.T) {
 		args []string
 		want string // on standard error, "": no error
 	}{
-		"one of them": {[]string{"--endpoints", addresses[1], "--drills-token", "secret"}, ""},
+		"one of them": {[]string{"--endpoints", addresses[1], "--drills-token", "secret"}, "--endpoints " + addresses[1] + ",http://" + addresses[0]},
 		"good":        {[]string{"--endpoints", strings.Join(addresses, ","), "--drills-token", "secret"}, ""},
 		"wrong token": {[]string{"--endpoints", strings.Join(addresses, ","), "--drills-token", "guess"},
 			"rejected the drill token"},

@@ -107,8 +107,8 @@ func (f *flags) connect(run *program.Run, s connection.Settings, destination str
 	if err != nil {
 		return nil, err
 	}
-	s.Spec.Secure, s.Spec.Auth = &f.destination, auth
-	d, failed := s.Open(strings.Split(destination, ","))
+	s.Spec.Endpoints, s.Spec.Secure, s.Spec.Auth = strings.Split(destination, ","), &f.destination, auth
+	d, failed := s.Open(s.Spec.Endpoints)
 	if failed == nil {
 		return d, nil
 	}

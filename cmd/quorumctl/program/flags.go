@@ -73,7 +73,8 @@ func (g *Flags) register(root *cobra.Command) {
 
 	fs.StringVarP(&g.DiscoverySRV, "discovery-srv", "d", "", "discover endpoints from the DNS SRV records of this domain")
 	fs.StringVar(&g.DiscoverySRVName, "discovery-srv-name", "", "suffix of the SRV service name to look up")
-	fs.BoolVar(&g.InsecureDiscovery, "insecure-discovery", true, "accept http:// endpoints from SRV records")
+	fs.BoolVar(&g.InsecureDiscovery, "insecure-discovery", true,
+		"accept SRV records that TLS cannot verify; with credentials or TLS flags, only if set explicitly")
 
 	fs.VisitAll(func(f *pflag.Flag) { f.Hidden = true })
 	CompleteFlag(root, "write-out", output.Formats...)

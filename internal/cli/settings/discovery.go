@@ -10,6 +10,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/srv"
 
+	"github.com/quorumkv/quorumkv/internal/cli/trust"
 	"github.com/quorumkv/quorumkv/internal/cli/values"
 	"github.com/quorumkv/quorumkv/internal/wire/peerurl"
 	"github.com/quorumkv/quorumkv/server"
@@ -57,11 +58,28 @@ func (l *loader) discover(lookup lookupSRV) error {
 		err = errors.New("there are no SRV records")
 	}
 	if err == nil {
+		err = l.verifyRecords(records.Endpoints, domain.text)
+	}
+	if err == nil {
 		err = l.useRecords(records.Endpoints)
 	}
 	if err != nil {
 		return DiscoveryError{fmt.Errorf("%s %s: %w. Correct the DNS records, or list the members in --initial-cluster instead",
 			domain.where, domain.text, err)}
+	}
+	return nil
+}
+
+// verifyRecords keeps a forged DNS response from adding a stranger to a cluster with TLS.
+func (l *loader) verifyRecords(endpoints []string, domain string) error {
+	if slices.ContainsFunc(l.cfg.AdvertisePeerURLs, func(u url.URL) bool { return u.Scheme != "https" }) {
+		return nil
+	}
+	ownCA := l.cfg.PeerTLS.TrustedCAFile != "" || l.cfg.PeerTLS.Auto
+	for _, endpoint := range endpoints {
+		if !trust.IsVerifiableRecord(endpoint, domain, ownCA) {
+			return fmt.Errorf("the record %q cannot be verified: it needs TLS, and either a host in the domain or --peer-trusted-ca-file", endpoint)
+		}
 	}
 	return nil
 }

@@ -17,51 +17,6 @@ import (
 // reachTimeout limits the wait for the first response of a discovered address, which is often unreachable from the user's network.
 const reachTimeout = 900 * time.Millisecond
 
-// Discovery has what decides whether a discovered address gets the user's credentials.
-type Discovery struct {
-	// HasCredentials is set if there is a password, a token or a client certificate.
-	HasCredentials bool
-	// Transport returns how the user's settings connect to an address.
-	Transport func(endpoint string) Transport
-}
-
-// Transport is the protection of a connection.
-type Transport int
-
-const (
-	PlainText Transport = iota
-	UnverifiedTLS
-	VerifiedTLS
-)
-
-// A lead is an address in the report of a given endpoint.
-type lead struct {
-	cluster uint64 // of that endpoint
-	trust   trust
-}
-
-// trust says when a discovered address gets the credentials.
-type trust int
-
-const (
-	never trust = iota
-	afterClusterID
-	always
-)
-
-// trust never exposes the credentials more than the user has done with the given endpoint.
-func (d *Discovery) trust(given, discovered string) trust {
-	switch {
-	case !d.HasCredentials:
-		return always
-	case d.Transport(given) == PlainText:
-		return afterClusterID
-	case d.Transport(discovered) == VerifiedTLS:
-		return always
-	}
-	return never
-}
-
 // discover returns an interview for each member whose own view could change the verdict. It leaves out a member that a working cluster
 // reaches, because that cluster's report already has the member's status. So a healthy cluster is judged from the given endpoints alone.
 func (s Surveyor) discover(session context.Context, given []judge.Witness) (found []*interview) {
@@ -78,8 +33,7 @@ func (s Surveyor) discover(session context.Context, given []judge.Witness) (foun
 				continue
 			}
 			found = append(found, &interview{
-				Surveyor: s, session: session, witness: judge.Witness{Endpoint: address, Discovered: m.Name},
-				lead: &lead{source.Cluster(), s.Discovery.trust(source.Endpoint, address)},
+				Surveyor: s, session: session, witness: judge.Witness{Endpoint: address, Discovered: m.Name}, discovered: true,
 			})
 		}
 	}
@@ -127,12 +81,12 @@ func isLocal(endpoint string) bool {
 func (i *interview) follow(ctx context.Context) {
 	reaching, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
-	if !i.connect(reaching, i.lead.trust != always) {
+	if !i.connect(reaching, !i.Trusts(i.snapshot().Endpoint)) {
 		return
 	}
 	i.askStatus(reaching)
-	if i.lead.trust == always || i.snapshot().Responded() {
-		return // an address that needs no credentials gets none
+	if i.snapshot().Responded() {
+		return
 	}
 	// With authentication, this is the only call that shows the cluster ID to an anonymous client. It needs a quorum, as a login does.
 	identity, err := pb.NewAuthClient(i.client.ActiveConnection()).AuthStatus(reaching, &pb.AuthStatusRequest{})
@@ -140,7 +94,4 @@ func (i *interview) follow(ctx context.Context) {
 		return
 	}
 	i.record(func(w *judge.Witness) { w.Status, w.StatusErr = &pb.StatusResponse{Header: identity.Header}, nil })
-	if i.lead.trust == afterClusterID && identity.Header.GetClusterId() == i.lead.cluster && i.connect(ctx, false) {
-		i.askDirectly(ctx, Questions{Status: true})
-	}
 }

@@ -27,7 +27,7 @@ const checkTime = 30 * time.Second
 type interview struct {
 	Surveyor
 	session      context.Context // ends with the survey
-	lead         *lead           // nil for a given endpoint
+	discovered   bool            // the address is from a report
 	onlyCompared bool            // see Surveyor.Others
 	client       *clientv3.Client
 
@@ -51,7 +51,7 @@ func (i *interview) ask(ctx context.Context, q Questions) {
 	if i.onlyCompared {
 		q = Questions{Status: true}
 	}
-	if i.lead != nil {
+	if i.discovered {
 		i.follow(ctx)
 	} else if i.connect(ctx, false) {
 		i.askDirectly(ctx, q)
@@ -97,7 +97,7 @@ func (i *interview) noteDialError(
 	err := invoke(ctx, method, request, response, conn, append(slices.Clip(options), grpc.WaitForReady(false), grpc.Trailer(&trailer))...)
 	if status.Code(err) == codes.Unavailable && len(trailer) == 0 { // only a server's response has a trailer
 		i.record(func(w *judge.Witness) { w.DialError = status.Convert(err).Message() })
-		if i.lead == nil && !i.onlyCompared {
+		if !i.discovered && !i.onlyCompared {
 			err = invoke(ctx, method, request, response, conn, options...)
 		}
 	}

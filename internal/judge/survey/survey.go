@@ -2,8 +2,7 @@
 //
 // A member that no endpoint with a leader reaches may be cut off, or run as a separate cluster, so it is asked at its advertised client URL.
 // Such an address has 0.9 s to respond, and is no finding if it fails. A loopback address is asked only if the endpoint is on loopback too.
-// The address gets a password, token or certificate only over TLS that the caller's CA verifies. If the endpoint is plain text, the address must
-// instead first show the same cluster ID without them.
+// An address that must not get the credentials is asked anonymously, and with authentication then shows only its cluster and member IDs.
 package survey
 
 import (
@@ -38,8 +37,9 @@ type Surveyor struct {
 	// Others are further addresses that are only compared with the endpoints, and are asked for their status within OthersTimeout.
 	Others        []string
 	OthersTimeout time.Duration
-	// Discovery lets the survey follow the advertised URLs of members that the reports leave in doubt. Without it, only the given endpoints are asked.
-	Discovery *Discovery
+	// Trusts reports whether a discovered address gets the credentials. If it is set, the survey follows the advertised URLs of members
+	// that the reports leave in doubt. Otherwise only the given endpoints are asked.
+	Trusts func(endpoint string) bool
 }
 
 // Judge collects the evidence and judges it. The first witnesses are the endpoints, in their order.
@@ -56,7 +56,7 @@ func (s Surveyor) Judge(ctx context.Context, endpoints []string, q Questions) ju
 		all = append(all, other)
 	}
 	askAll(ctx, all, q)
-	if s.Discovery != nil {
+	if s.Trusts != nil {
 		discovered := s.discover(ctx, witnessesOf(all))
 		forEach(discovered, func(i *interview) { i.ask(ctx, q) })
 		all = append(all, discovered...)

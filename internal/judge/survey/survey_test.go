@@ -114,13 +114,13 @@ func TestWhatADiscoveredAddressGets(t *testing.T) {
 		"verified TLS":         {given: "https://a:1", advertised: "https://b:1", cluster: same, want: "credentials"},
 		"unverified TLS":       {given: "https://a:1", advertised: "https://b:1", cluster: same, unverified: true, want: "anonymous"},
 		"from TLS to plain":    {given: "https://a:1", advertised: "http://b:1", cluster: same, want: "anonymous"},
-		"plain":                {given: "http://a:1", advertised: "http://b:1", cluster: same, want: "anonymous credentials"},
+		"plain":                {given: "http://a:1", advertised: "http://b:1", cluster: same, want: "anonymous"},
 		"plain, other cluster": {given: "http://a:1", advertised: "http://b:1", cluster: foreign, want: "anonymous"},
 		"unreachable":          {given: "http://a:1", advertised: "http://b:1", cluster: absent, want: "anonymous"},
 		"loopback":             {given: "http://a:1", advertised: "http://localhost:1", cluster: same},
 		"unspecified":          {given: "a:1", advertised: "http://0.0.0.0:1", cluster: same},
 		"IPv6 loopback":        {given: "a:1", advertised: "http://[::1]:1", cluster: same},
-		"both on loopback":     {given: "127.0.0.1:1", advertised: "http://localhost:2", cluster: same, want: "anonymous credentials"},
+		"both on loopback":     {given: "127.0.0.1:1", advertised: "http://localhost:2", cluster: same, want: "anonymous"},
 		"reached by its peer":  {given: "http://a:1", advertised: "http://b:1", cluster: same, known: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -130,17 +130,9 @@ func TestWhatADiscoveredAddressGets(t *testing.T) {
 			if tc.cluster != absent {
 				n.add(t, tc.advertised, &member{cluster: tc.cluster, id: 2, other: other})
 			}
-			discovery := &Discovery{HasCredentials: true, Transport: func(endpoint string) Transport {
-				switch {
-				case !strings.HasPrefix(endpoint, "https:"):
-					return PlainText
-				case tc.unverified:
-					return UnverifiedTLS
-				}
-				return VerifiedTLS
-			}}
+			trusts := func(endpoint string) bool { return strings.HasPrefix(endpoint, "https:") && !tc.unverified }
 			began := time.Now()
-			result := Surveyor{Dial: n.dial, Timeout: time.Minute, Discovery: discovery}.Judge(t.Context(), []string{tc.given}, quickReport)
+			result := Surveyor{Dial: n.dial, Timeout: time.Minute, Trusts: trusts}.Judge(t.Context(), []string{tc.given}, quickReport)
 			got := strings.ReplaceAll(strings.Join(n.dials[1:], " "), tc.advertised+" ", "")
 			if got != tc.want || (result.Split != nil) != (tc.cluster == foreign) || time.Since(began) > time.Second {
 				t.Errorf("%s: dialed %q, want %q; took %v, and found the split %v", name, got, tc.want, time.Since(began), result.Split)

@@ -18,14 +18,14 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/cluster"
 )
 
-// On a running cluster, the drill finds all endpoints from one. Its client recovers only if the members redirect it.
+// On a running cluster, the client of the drill recovers only if the members redirect it.
 func TestGrayFailureDependsOnRedirects(t *testing.T) {
 	for flag, recovers := range map[string]bool{"--redirect-clients=true": true, "--redirect-clients=false": false} {
 		t.Run(flag, func(t *testing.T) {
 			c := cluster.Start(t, cluster.Config{Program: cluster.QuorumKV(t), Flags: []string{"--enable-drills", "--drills-token=" + token, flag}})
 			c.AwaitHealthy()
 			dir := reportDir(t)
-			got := quorumctl(t, "drill", "gray-failure", "--endpoints", c.Endpoints()[0], "--drills-token", token,
+			got := quorumctl(t, "drill", "gray-failure", "--endpoints", strings.Join(c.Endpoints(), ","), "--drills-token", token,
 				"--rounds", "1", "--duration", "1s", "--clients", "2", "--report", dir)
 			r := readReport(t, dir)
 			stuck := strings.Contains(got.stdout, "waiting for the client with all endpoints to recover")
@@ -54,7 +54,7 @@ func TestGrayFailureWithPassword(t *testing.T) {
 	must(c.Client().UserGrantRole(t.Context(), "root", "root"))
 	must(c.Client().AuthEnable(t.Context()))
 	dir := reportDir(t)
-	got := quorumctl(t, "drill", "gray-failure", "--endpoints", c.Endpoints()[0], "--drills-token", token, "--user", "root:secret",
+	got := quorumctl(t, "drill", "gray-failure", "--endpoints", strings.Join(c.Endpoints(), ","), "--drills-token", token, "--user", "root:secret",
 		"--rounds", "2", "--duration", "1s", "--clients", "2", "--report", dir)
 	if !Acceptable(readReport(t, dir)) {
 		t.Errorf("the client has not recovered:\n%s%s", got.stderr, got.stdout)

@@ -60,7 +60,8 @@ func TestClusterThatCannotBeDrilled(t *testing.T) {
 	c.Nodes[down].Kill()
 	others := c.Endpoints()
 	others = append(others[:down:down], others[down+1:]...)
-	refused(t, others, []string{"not healthy", name}, "split-brain", "--drills-token", token)
+	refused(t, others, []string{"not healthy", name}, "split-brain")
+	refused(t, others, []string{"credentials are not sent", c.Nodes[down].ClientAddr}, "split-brain", "--drills-token", token)
 	refused(t, c.Endpoints(), []string{c.Nodes[down].ClientAddr}, "split-brain", "--drills-token", token)
 
 	leader := c.Leader()
