@@ -17,6 +17,7 @@ func newContainerHealth(run *program.Run) *cobra.Command {
 		Short:   "Exit with 0 if the gRPC health service reports SERVING",
 		Example: "  quorumctl container-health",
 		Hidden:  true,
+		Args:    program.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, s, err := connection.OpenToRead(run, cmd, output.NewEndpoints, true)
 			if err != nil {

@@ -6,12 +6,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/internal/cli/usage"
 )
 
 func (a *app) newOptions() *cobra.Command {
 	return &cobra.Command{
 		Use:   "options",
+		Args:  program.NoArguments,
 		Short: "Show the global flags",
 		Long: `Show the global flags, which every command accepts.
 

@@ -210,7 +210,6 @@ func runScript(t *testing.T, f *fakeserver.Server, drills fakedrills.Drills, pla
 	if interrupt {
 		interruptOnOutput(a)
 	}
-	a.Sleep = func(d time.Duration) { fmt.Fprintln(&stderr, "(sleeps "+d.String()+")") }
 	code := a.run(args)
 	got := transcript{f.Take(), stdout.String(), stderr.String(), code}.normal(places)
 	if slices.Contains(args, "backup") && slices.Contains(args, "run") { // it polls until it is stopped

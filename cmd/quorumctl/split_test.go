@@ -257,7 +257,7 @@ func TestClusterFlagNamesSkippedMembers(t *testing.T) {
 	alive.list(alive, &stubMember{id: 2, name: "dead", url: alive.url})
 	for _, command := range []string{"health", "status", "hashkv"} {
 		_, stderr, code := runOn([]*stubMember{alive}, "endpoint", command, "--cluster")
-		if code != 0 || !strings.Contains(stderr, `"dead" (2) was skipped`) || strings.Contains(stderr, "alive") {
+		if code != 1 || !strings.Contains(stderr, `"dead" (2) was skipped`) || strings.Contains(stderr, "alive") {
 			t.Errorf("endpoint %s --cluster: exit code %d:\n%s", command, code, stderr)
 		}
 	}

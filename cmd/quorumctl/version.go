@@ -17,6 +17,7 @@ var version string
 func (a *app) newVersion() *cobra.Command {
 	return &cobra.Command{
 		Use:               "version",
+		Args:              program.NoArguments,
 		Short:             "Show the version of quorumctl and the etcd version it implements",
 		Long:              "Show the version of quorumctl and the etcd version it implements. No server is contacted.",
 		Example:           `  quorumctl version`,

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/cli/spelling"
 	"github.com/quorumkv/quorumkv/internal/local"
@@ -162,7 +163,7 @@ func runCluster(givenDir string, want shape, zoned zones.Layout, given func(flag
 	defer finish(said)
 	s := &supervisor{
 		Cluster: cluster, exits: exits, faults: &playground{Cluster: cluster, token: token, killed: map[*local.Node]bool{}},
-		caller: caller, givenDir: givenDir, token: token, showsToken: token != "" && given("enable-drills"), out: said, onTerminal: isTerminal(out),
+		caller: caller, givenDir: givenDir, token: token, showsToken: token != "" && given("enable-drills"), out: display.LineWriter{To: said}, onTerminal: isTerminal(out),
 		layout: l, count: count, settings: settings,
 		healthLimit: 2 * time.Minute, leaveLimit: 30 * time.Second, minorityLimit: 10 * time.Second, stopLimit: 15 * time.Second,
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/local/control"
 )
@@ -86,7 +87,7 @@ func sendCommand(cmd *cobra.Command, dir string, request control.Request) error 
 	if err != nil {
 		return err
 	}
-	if _, err := io.WriteString(cmd.OutOrStdout(), response.Output); err != nil || response.Error == "" {
+	if _, err := io.WriteString(cmd.OutOrStdout(), display.Lines(response.Output)); err != nil || response.Error == "" {
 		return err
 	}
 	return errors.New(response.Error)

@@ -50,14 +50,14 @@ func TestStandbyWithAuthentication(t *testing.T) {
 	}
 }
 
-// As in etcd, changing the password of a user without one succeeds and has no effect. quorumctl warns of that.
+// As in etcd, the call that changes the password of a user without one succeeds and has no effect. quorumctl fails.
 func TestPasswdOfUserWithoutPassword(t *testing.T) {
-	_, ctl := startWithRoot(t)
+	c, ctl := startWithRoot(t)
 	ctl("", "user add with:old")
 	ctl("", "user add without --no-password")
-	for user, want := range map[string]bool{"with": false, "without": true} {
-		if stderr := ctl("new\n", "user passwd --interactive=false "+user); strings.Contains(stderr, "--no-password") != want {
-			t.Errorf("user %s: standard error is %q", user, stderr)
-		}
+	ctl("new\n", "user passwd --interactive=false with")
+	r := runTool(t, quorumctlPath(t), c.Endpoints(0), "new\n", strings.Fields("--user root:pw user passwd --interactive=false without"))
+	if r.code != 1 || r.stdout != "" || !strings.Contains(r.stderr, "--no-password") {
+		t.Errorf("exit code %d\n%s%s", r.code, r.stdout, r.stderr)
 	}
 }

@@ -82,6 +82,9 @@ func newAuthDisable(run *program.Run) *cobra.Command {
 	ask, dir := cmd.RunE, ""
 	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of a stopped member, which disables authentication at its next start")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := noArguments(cmd, args); err != nil {
+			return err
+		}
 		if !cmd.Flags().Changed("data-dir") {
 			return ask(cmd, args)
 		}

@@ -209,7 +209,8 @@ func (r *keyRange) bounds(run *program.Run, args []string) (key, end string, err
 	case r.prefix && r.fromKey:
 		return "", "", r.contradiction(errors.New("--from-key and --prefix flags are mutually exclusive"))
 	case len(args) > 2:
-		run.Warnf("ignoring %q and any later arguments. Quote a key that contains spaces", args[2])
+		return "", "", exit.Errorf(exit.BadArgs, "too many arguments: %q follows the key and the range end", args[2]).
+			Hint("give one key or range per command, and quote a key that contains spaces")
 	}
 	switch {
 	case r.fromKey, r.prefix && key == "":

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -54,9 +55,9 @@ A password on the command line is visible to other users of this machine.`,
 		name, ask := args[0], func() error { return nil }
 		before, after, both := strings.Cut(name, ":")
 		switch {
-		case noPassword:
-			password = ""
-		case password != "":
+		case noPassword && password != "":
+			return exit.Errorf(exit.BadArgs, "--no-password and --new-user-password are mutually exclusive").Hint("omit one of them")
+		case noPassword, password != "":
 		case both && before == "":
 			return noUser(cmd)
 		case both && after == "":
@@ -109,8 +110,8 @@ func newUserPasswd(run *program.Run) *cobra.Command {
 			var trailer metadata.MD
 			r, err := pb.NewAuthClient(s.ActiveConnection()).UserChangePassword(ctx,
 				&pb.AuthUserChangePasswordRequest{Name: name, Password: password}, grpc.WaitForReady(true), grpc.Trailer(&trailer))
-			for _, warning := range apiext.Warnings(trailer) {
-				run.Warnf("%s", warning)
+			if warnings := apiext.Warnings(trailer); err == nil && len(warnings) > 0 { // as in etcd, the call succeeds without an effect
+				err = errors.New(strings.Join(warnings, "; "))
 			}
 			return output.AuthChange{Text: "Password updated", Response: r}, clientv3.ContextError(ctx, err)
 		})

@@ -15,8 +15,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -25,6 +23,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 // New returns the command check and those below it.
@@ -90,8 +89,7 @@ type check struct {
 }
 
 // openCheck makes the clients, each with a connection of its own, and makes sure that no key has the prefix of the check.
-// inTheWay is the error if one has, with two places for the prefix.
-func openCheck(run *program.Run, cmd *cobra.Command, f flags, clients int, inTheWay string) (*check, error) {
+func openCheck(run *program.Run, cmd *cobra.Command, f flags, clients int) (*check, error) {
 	_, s, err := connection.Prepare(run, cmd, output.NewText)
 	if err != nil {
 		return nil, err
@@ -105,14 +103,14 @@ func openCheck(run *program.Run, cmd *cobra.Command, f flags, clients int, inThe
 		}
 		c.clients = append(c.clients, client)
 	}
-	if err := c.expectNoKeys(inTheWay); err != nil {
+	if err := c.expectNoKeys(); err != nil {
 		c.close()
 		return nil, err
 	}
 	return c, nil
 }
 
-func (c *check) expectNoKeys(inTheWay string) error {
+func (c *check) expectNoKeys() error {
 	ctx, cancel := c.clients[0].Context()
 	defer cancel()
 	r, err := c.clients[0].Get(ctx, c.flags.prefix, clientv3.WithPrefix(), clientv3.WithLimit(1))
@@ -120,7 +118,8 @@ func (c *check) expectNoKeys(inTheWay string) error {
 		return c.clients[0].Explain(err)
 	}
 	if len(r.Kvs) > 0 {
-		return exit.Errorf(exit.InvalidInput, inTheWay, c.flags.prefix, c.flags.prefix)
+		return exit.Errorf(exit.InvalidInput, "prefix %q has keys", c.flags.prefix).
+			Hint("choose another --prefix, or delete them: quorumctl del --prefix -- %s", shellword.Quote(c.flags.prefix))
 	}
 	return nil
 }
@@ -199,17 +198,11 @@ func (c *check) compact(revision int64) error {
 	return nil
 }
 
-// defragment passes over a server that does not know how.
 func (c *check) defragment(endpoint string) error {
 	c.printf("Defragmenting %q\n", endpoint)
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
-	_, err := c.clients[0].Defragment(ctx, endpoint)
-	switch {
-	case status.Code(err) == codes.Unimplemented:
-		c.program.Warnf("%s does not support defragmentation", endpoint)
-		return nil
-	case err != nil:
+	if _, err := c.clients[0].Defragment(ctx, endpoint); err != nil {
 		return c.clients[0].Explain(err)
 	}
 	c.printf("Defragmented %q\n", endpoint)

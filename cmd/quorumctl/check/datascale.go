@@ -13,6 +13,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 // DataLoad is how many keys a server must hold, and from how many clients they come.
@@ -35,14 +36,17 @@ according to its /metrics endpoint. The keys are deleted afterwards.`,
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 && isFolder(args[0]) { // `check data DIR` is short for this command, as in etcdctl
 			return exit.Errorf(exit.BadArgs, "check datascale does not take a directory; nothing was written").
-				Hint("to check a data directory for corruption: quorumctl check files %s", args[0])
+				Hint("to check a data directory for corruption: quorumctl check files %s", shellword.Quote(args[0]))
+		}
+		if err := program.NoArguments(cmd, args); err != nil {
+			return err
 		}
 		name, err := f.loadName()
 		if err != nil {
 			return err
 		}
 		load := loads.Data[name]
-		c, err := openCheck(run, cmd, f, load.Clients, "prefix %q has keys. Delete with quorumctl del --prefix %s first")
+		c, err := openCheck(run, cmd, f, load.Clients)
 		if err != nil {
 			return err
 		}

@@ -35,13 +35,14 @@ workload's writes, and no write may take more than half a second. The keys are d
 	f.register(cmd.Flags(), "/etcdctl-check-perf/",
 		"workload s, m, l or xl: 150, 1000, 8000 or 15000 writes per second from 50, 200, 500 or 1000 clients")
 	program.CompleteFlag(cmd, "load", loadValues...)
+	cmd.Args = program.NoArguments
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		name, err := f.loadName()
 		if err != nil {
 			return err
 		}
 		load := loads.Perf[name]
-		c, err := openCheck(run, cmd, f, load.Clients, "prefix %q has keys. Delete with 'quorumctl del --prefix %s' first")
+		c, err := openCheck(run, cmd, f, load.Clients)
 		if err != nil {
 			return err
 		}

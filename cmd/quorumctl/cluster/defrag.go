@@ -120,11 +120,11 @@ func defragMembers(run *program.Run, cmd *cobra.Command, cluster bool) error {
 			return err
 		}
 	}
-	warnSkipped(run.Stderr, members, targets, ids)
+	skipped := checkSkipped(run.Stderr, members, targets, ids)
 	if !complete {
 		return failed
 	}
-	return nil
+	return skipped
 }
 
 // defragWhileConnected waits beyond the end of timeout for as long as the connection lasts, because the duration grows with the data.

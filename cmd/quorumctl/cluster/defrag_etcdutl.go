@@ -21,6 +21,7 @@ func NewEtcdutlDefrag(run *program.Run) *cobra.Command {
 			"An interrupted run loses nothing and can be repeated.",
 		Example:               "  etcdutl defrag --data-dir /var/lib/etcd",
 		DisableFlagsInUseLine: true,
+		Args:                  program.NoArguments,
 		RunE: func(*cobra.Command, []string) error {
 			if dir == "" {
 				return exit.Errorf(exit.Failure, "--data-dir is missing").Hint("specify the directory that the server's --data-dir points to")

@@ -12,6 +12,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/storage/backend"
 	names "github.com/quorumkv/quorumkv/storage/datadir"
@@ -70,7 +71,7 @@ func explainDefrag(dir string, err error) error {
 	case errors.Is(err, fs.ErrPermission):
 		return f.Hint("%s", datadir.AsServersUser)
 	case errors.Is(err, backend.ErrDamaged):
-		return f.Hint("nothing was changed; to find the corruption: quorumctl check files %s", dir)
+		return f.Hint("nothing was changed; to find the corruption: quorumctl check files %s", shellword.Quote(dir))
 	}
 	return f.Hint("no data was lost; you can start the member, or run this command again")
 }

@@ -38,7 +38,7 @@ func newDowngradeStep(run *program.Run, name, short string, action clientv3.Down
 		ValidArgsFunction:     cobra.NoFileCompletions,
 	}
 	if action == clientv3.DowngradeCancel {
-		cmd.Use, cmd.Example = name, "  quorumctl downgrade "+name
+		cmd.Use, cmd.Example, cmd.Args = name, "  quorumctl downgrade "+name, program.NoArguments
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		version, err := downgradeTarget(action, args)
@@ -61,7 +61,7 @@ func newDowngradeStep(run *program.Run, name, short string, action clientv3.Down
 	return cmd
 }
 
-// downgradeTarget returns the version that the arguments name. As with etcdctl, cancel passes over them.
+// downgradeTarget returns the version that the arguments name.
 func downgradeTarget(action clientv3.DowngradeAction, args []string) (string, error) {
 	problem := ""
 	switch {

@@ -49,8 +49,9 @@ type endpointSet struct {
 }
 
 func newEndpointSet(run *program.Run, cmd *cobra.Command, args []string, cluster *bool) (endpointSet, error) {
-	if len(args) > 0 { // etcdctl ignores them too, so this is no error
-		run.Warnf("ignoring the arguments; to select endpoints, use --endpoints %s", shellword.Quote(strings.Join(args, ",")))
+	if len(args) > 0 {
+		return endpointSet{}, exit.Errorf(exit.BadArgs, "endpoint %s takes no arguments", cmd.Name()).
+			Hint("to select endpoints: quorumctl endpoint %s --endpoints %s", cmd.Name(), shellword.Quote(strings.Join(args, ",")))
 	}
 	printer, set, err := connection.Prepare(run, cmd, output.NewEndpoints)
 	if err != nil {
@@ -145,21 +146,26 @@ func (s endpointSet) clusterTargets(warnings io.Writer) (members []*pb.Member, u
 	return nil, urls, nil
 }
 
-// warnSkipped names each member that a command with --cluster has missed, because it has no client URL or another member responded there.
-// ids has the member that responded at each target, or 0.
-func warnSkipped(w io.Writer, members []*pb.Member, targets []string, ids []uint64) {
+// checkSkipped fails a command with --cluster that has missed a member, because another member responded at its client URL. ids has the
+// member that responded at each target, or 0. A member without a client URL has nothing to check or change, and gets only a warning.
+func checkSkipped(w io.Writer, members []*pb.Member, targets []string, ids []uint64) error {
+	var missed []error
 	for _, m := range members {
 		if len(m.ClientURLs) == 0 {
 			fmt.Fprintf(w, "Warning: member %x was skipped, because it has no client URL. It has probably never started\n", m.ID)
 		}
 		for i, url := range targets {
 			if slices.Contains(m.ClientURLs, url) && ids[i] != 0 && !slices.Contains(ids, m.ID) {
-				fmt.Fprintf(w, "Warning: member %q (%x) was skipped, because member %x responded at its client URL %s. "+
-					"Give each member its own --advertise-client-urls\n", m.Name, m.ID, ids[i], url)
+				missed = append(missed, fmt.Errorf("member %q (%x) was skipped, because member %x responded at its client URL %s", m.Name, m.ID, ids[i], url))
 				break
 			}
 		}
 	}
+	if len(missed) == 0 {
+		return nil
+	}
+	return exit.Errorf(exit.Failure, "%w", errors.Join(missed...)).
+		Hint("give each member its own --advertise-client-urls, or list the members in --endpoints instead of --cluster")
 }
 
 // locallyListed merges the member lists that the endpoints return without a quorum. An endpoint whose member has never published a client

@@ -51,14 +51,14 @@ Members with the same history have the same hash at the same revision.`,
 				failed, advice = f, append(advice, f.Hints...)
 			}
 		}
-		warnSkipped(run.Stderr, s.members, s.targets, ids)
+		skipped := checkSkipped(run.Stderr, s.members, s.targets, ids)
 		if err := s.HashKV(list); err != nil {
 			return err
 		}
 		if failed != nil {
 			return &exit.Error{Code: exit.Failure, Err: failed.Err, Hints: advice}
 		}
-		return nil
+		return skipped
 	}
 	return cmd
 }

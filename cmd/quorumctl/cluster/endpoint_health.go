@@ -40,7 +40,7 @@ two cluster IDs, two working leaders, or two processes with one member ID.`,
 		for i, w := range result.Witnesses[:len(s.targets)] {
 			list[i], ids[i] = healthRow(w, failures[i]), w.Alarms.GetHeader().GetMemberId()
 		}
-		warnSkipped(run.Stderr, s.members, s.targets, ids)
+		skipped := checkSkipped(run.Stderr, s.members, s.targets, ids)
 
 		unhealthy := exit.Errorf(exit.Failure, "unhealthy cluster")
 		sick := false
@@ -73,7 +73,7 @@ two cluster IDs, two working leaders, or two processes with one member ID.`,
 			run.Stdout.Flush()
 			return unhealthy
 		}
-		return nil
+		return skipped
 	}
 	return cmd
 }

@@ -52,7 +52,7 @@ or two processes with one member ID.`,
 				failed.Hints = append(failed.Hints, f.Hints...)
 			}
 		}
-		warnSkipped(run.Stderr, s.members, s.targets, ids)
+		skipped := checkSkipped(run.Stderr, s.members, s.targets, ids)
 		if err := s.Status(list); err != nil {
 			return err
 		}
@@ -63,7 +63,7 @@ or two processes with one member ID.`,
 		case len(list) < len(s.targets):
 			return failed
 		}
-		return nil
+		return skipped
 	}
 	return cmd
 }

@@ -23,6 +23,7 @@ func newMemberList(run *program.Run) *cobra.Command {
 	var consistency string
 	cmd := &cobra.Command{
 		Use:   "list",
+		Args:  program.NoArguments,
 		Short: "List the members of the cluster",
 		Long: "List the members of the cluster.\n\nThe columns of the simple format are: ID, Status, Name, Peer Addrs, " +
 			"Client Addrs, Is Learner.",

@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,6 +16,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 )
 
@@ -45,7 +48,8 @@ A QuorumKV member that is started with --join adds itself, and needs this comman
 			return exit.Errorf(exit.BadArgs, "--learner and --standby are mutually exclusive").
 				Hint("use --learner for a member that only you promote, or --standby for one that the cluster promotes")
 		}
-		return changeMember(run, cmd, func(ctx context.Context, s *connection.Session) (output.MemberChange, *exit.Error) {
+		var notStandby error
+		err := changeMember(run, cmd, func(ctx context.Context, s *connection.Session) (output.MemberChange, *exit.Error) {
 			add, as := s.MemberAdd, " "
 			if learner {
 				add = s.MemberAddAsLearner
@@ -53,7 +57,8 @@ A QuorumKV member that is started with --join adds itself, and needs this comman
 				add = func(ctx context.Context, urls []string) (*clientv3.MemberAddResponse, error) {
 					r, confirmed, err := apiext.AddStandby(ctx, s.ActiveConnection(), urls)
 					if err == nil && !confirmed {
-						run.Warnf("the server does not support --standby and has added an ordinary learner, which only `member promote` promotes")
+						notStandby = exit.Errorf(exit.Failure, "the server does not support --standby, and has added an ordinary learner").
+							Hint("promote it yourself with `quorumctl member promote`, or remove it: quorumctl member remove %x", r.Member.GetID())
 					}
 					return r, err
 				}
@@ -69,6 +74,7 @@ A QuorumKV member that is started with --join adds itself, and needs this comman
 				settingsOf(args[0], urls, r.Member.GetID(), r.Members)
 			return output.MemberChange{Text: text, Response: (*pb.MemberAddResponse)(r), Added: r.Member}, nil
 		})
+		return cmp.Or(err, notStandby)
 	}
 	return cmd
 }
@@ -85,8 +91,16 @@ func settingsOf(name, urls string, id uint64, members []*pb.Member) string {
 			all = append(all, is+"="+url)
 		}
 	}
-	return fmt.Sprintf("ETCD_NAME=%q\nETCD_INITIAL_CLUSTER=%q\nETCD_INITIAL_ADVERTISE_PEER_URLS=%q\nETCD_INITIAL_CLUSTER_STATE=\"existing\"",
-		name, strings.Join(all, ","), urls)
+	return fmt.Sprintf("ETCD_NAME=%s\nETCD_INITIAL_CLUSTER=%s\nETCD_INITIAL_ADVERTISE_PEER_URLS=%s\nETCD_INITIAL_CLUSTER_STATE=\"existing\"",
+		quoteSetting(name), quoteSetting(strings.Join(all, ",")), quoteSetting(urls))
+}
+
+// quoteSetting uses etcdctl's double quotes, unless a shell would expand the value in them.
+func quoteSetting(value string) string {
+	if strings.ContainsAny(value, "$`") {
+		return shellword.Quote(value)
+	}
+	return strconv.Quote(value)
 }
 
 func newMemberRemove(run *program.Run) *cobra.Command {
@@ -122,7 +136,7 @@ changed in the meantime, nothing is removed.`,
 		case !dead:
 			return removeOne(cmd, args)
 		case len(args) > 0:
-			return exit.Errorf(exit.BadArgs, "--dead takes no member ID").Hint("to remove one member: quorumctl member remove %s", args[0])
+			return exit.Errorf(exit.BadArgs, "--dead takes no member ID").Hint("to remove one member: quorumctl member remove %s", shellword.Quote(args[0]))
 		}
 		return removeDead(run, cmd, token)
 	}
@@ -159,7 +173,7 @@ func newMemberUpdate(run *program.Run) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 && urls == "" {
 			return exit.Errorf(exit.BadArgs, "member peer urls not provided").
-				Hint("for example: quorumctl member update %s --peer-urls=http://10.0.0.4:2380", args[0])
+				Hint("for example: quorumctl member update %s --peer-urls=http://10.0.0.4:2380", shellword.Quote(args[0]))
 		}
 		return change(cmd, args)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/wire/apiext"
 )
 
@@ -163,7 +164,7 @@ func (r *deadReport) writePlan(w io.Writer) {
 	}
 	fmt.Fprintf(w, "The leader, member %s, cannot reach:\n", r.Leader)
 	for _, m := range r.Silent {
-		fmt.Fprintf(w, "  member %s at %s, for %s\n", m, strings.Join(m.PeerURLs, ","), m.duration())
+		fmt.Fprintf(w, "  member %s at %s, for %s\n", m, display.Text(strings.Join(m.PeerURLs, ",")), m.duration())
 	}
 	fmt.Fprintf(w, "\nNothing has been changed yet. A removed member cannot rejoin with the same ID, even if it was only partitioned.\n"+
 		"To remove all of them: quorumctl member remove --dead --confirm %s\n", r.Token)
@@ -185,7 +186,7 @@ func (m deadMember) String() string {
 	if m.Name == "" {
 		return m.ID + " (never started)"
 	}
-	return m.ID + " (" + m.Name + ")"
+	return m.ID + " (" + display.Text(m.Name) + ")"
 }
 
 func (m silentMember) duration() string {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 	"github.com/quorumkv/quorumkv/internal/judge"
 )
 
@@ -23,7 +24,7 @@ func (r reach) summary(conditions []judge.Condition) string {
 	case len(others) == 0:
 		return fmt.Sprintf("%s now; try again, and raise %s if the error persists", Answering(well), r.limit)
 	default:
-		return fmt.Sprintf("%s; to skip the other endpoints, try again with --endpoints %s", Answering(well), strings.Join(well, ","))
+		return fmt.Sprintf("%s; to skip the other endpoints, try again with --endpoints %s", Answering(well), shellword.Quote(strings.Join(well, ",")))
 	}
 }
 

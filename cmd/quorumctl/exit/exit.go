@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 )
 
 // Exit codes, as etcdctl's scripts know them.
@@ -74,10 +76,10 @@ func Report(stderr io.Writer, err error) int {
 		f = &Error{Code: Failure, Err: err}
 	}
 	if f.Err != nil {
-		fmt.Fprintln(stderr, "Error:", f.Err)
+		fmt.Fprintln(stderr, "Error:", display.Lines(f.Err.Error()))
 	}
 	for _, h := range f.Hints {
-		fmt.Fprintln(stderr, "Hint:", h)
+		fmt.Fprintln(stderr, "Hint:", display.Lines(h))
 	}
 	return f.Code
 }

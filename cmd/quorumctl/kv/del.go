@@ -1,8 +1,6 @@
 package kv
 
 import (
-	"time"
-
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -13,9 +11,6 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 )
-
-// rangeGrace is the time to interrupt a del of two arguments without --range: the second may have been meant as a key.
-const rangeGrace = 2 * time.Second
 
 // delFlags are the flags of del, on the command line and on a line of a transaction.
 type delFlags struct {
@@ -28,7 +23,7 @@ func (f *delFlags) register(fs *pflag.FlagSet) {
 	fs.BoolVar(&f.keys.prefix, "prefix", false, "delete all keys with the prefix <key>")
 	fs.BoolVar(&f.keys.fromKey, "from-key", false,
 		"delete all keys that are greater than or equal to <key> in byte order")
-	fs.BoolVar(&f.rangeSet, "range", false, "delete the range up to <range_end> without the 2-second safety delay")
+	fs.BoolVar(&f.rangeSet, "range", false, "confirm that the second argument is the end of a range")
 	fs.BoolVar(&f.prevKV, "prev-kv", false, "also print the deleted keys and values")
 }
 
@@ -37,7 +32,7 @@ func newDel(run *program.Run) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "del [options] <key> [range_end]",
 		Short: "Delete a key or a range of keys",
-		Long: "Delete a key or a range of keys and print how many were deleted.\n\nWith a range end, the keys from <key> " +
+		Long: "Delete a key or a range of keys and print how many were deleted.\n\nWith --range, the keys from <key> " +
 			"up to but not including <range_end> are deleted.",
 		Example: `  quorumctl del greeting
   quorumctl del users/ --prefix --prev-kv
@@ -46,7 +41,7 @@ func newDel(run *program.Run) *cobra.Command {
 	}
 	f.register(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		key, opts, err := f.request(args, run)
+		key, opts, err := f.request(args)
 		if err != nil {
 			return err
 		}
@@ -66,8 +61,8 @@ func newDel(run *program.Run) *cobra.Command {
 	return cmd
 }
 
-// request checks the arguments and makes the request of them. It pauses before a range that was not confirmed.
-func (f *delFlags) request(args []string, run *program.Run) (key string, opts []clientv3.OpOption, err error) {
+// request checks the arguments and makes the request of them.
+func (f *delFlags) request(args []string) (key string, opts []clientv3.OpOption, err error) {
 	if len(args) == 0 || len(args) > 2 {
 		return "", nil, exit.Errorf(exit.BadArgs, "del command needs one argument as key and an optional argument as range_end").
 			Hint("for example: quorumctl del greeting; several keys need one del each, or a txn")
@@ -77,9 +72,8 @@ func (f *delFlags) request(args []string, run *program.Run) (key string, opts []
 		return "", nil, err
 	}
 	if len(args) == 2 && !f.rangeSet {
-		run.Warnf("Keys between %q and %q will be deleted. Please interrupt the command within next 2 seconds to cancel. "+
-			"You can provide `--range` flag to avoid the delay.", args[0], args[1])
-		run.Sleep(rangeGrace)
+		return "", nil, exit.Errorf(exit.BadArgs, "del with two arguments deletes all keys between them, and so needs --range").
+			Hint("to delete that range, add --range; two keys need one del each")
 	}
 	if f.prevKV {
 		opts = append(opts, clientv3.WithPrevKV())

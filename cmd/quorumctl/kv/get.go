@@ -103,7 +103,6 @@ func newGet(run *program.Run) *cobra.Command {
 			return failure
 		}
 		defer s.Close()
-		f.warnIgnored(run, args)
 		r, err := f.send(s, key, opts)
 		if err != nil {
 			return s.Explain(err)
@@ -144,17 +143,15 @@ func (f *getFlags) printer(c output.Config) (output.KV, error) {
 	return output.NewKV(c)
 }
 
-func (f *getFlags) warnIgnored(run *program.Run, args []string) {
-	if len(args) > 2 {
-		run.Warnf("get takes a key and a range end; ignoring %q and any later arguments", args[2])
-	}
-}
-
 // request checks the flags and arguments and makes the request of them.
 func (f *getFlags) request(args []string) (key string, opts []clientv3.OpOption, err error) {
 	if len(args) == 0 {
 		return "", nil, exit.Errorf(exit.BadArgs, "get command needs one argument as key and an optional argument as range_end").
 			Hint("for example: quorumctl get greeting; for every key: quorumctl get \"\" --prefix")
+	}
+	if len(args) > 2 {
+		return "", nil, exit.Errorf(exit.BadArgs, "get takes a key and a range end, not %d arguments", len(args)).
+			Hint("several keys need one get each, or a txn; quote a key that contains spaces")
 	}
 	if f.keysOnly && f.countOnly {
 		return "", nil, exit.Errorf(exit.BadArgs, "`--keys-only` and `--count-only` cannot be set at the same time, choose one")

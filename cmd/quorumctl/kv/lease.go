@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/connectivity"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -130,6 +128,7 @@ func newLeaseTimeToLive(run *program.Run) *cobra.Command {
 func newLeaseList(run *program.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:                   "list",
+		Args:                  program.NoArguments,
 		Short:                 "List the IDs of all leases",
 		Long:                  "List the IDs of all leases, in the order in which they expire.",
 		Example:               `  quorumctl lease list`,
@@ -157,7 +156,7 @@ func newLeaseKeepAlive(run *program.Run) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "keep-alive [options] <leaseID>",
 		Short: "Keep a lease alive",
-		Long:  "Renew a lease periodically, until it expires or is revoked, or the command is stopped.",
+		Long:  "Renew a lease periodically, until it is revoked or the command is stopped. The exit code is 2 if a renewal fails.",
 		Example: `  quorumctl lease keep-alive 694d8f1c0a2b3c01
   quorumctl lease keep-alive --once 694d8f1c0a2b3c01`,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -194,7 +193,9 @@ func keepAlive(run *program.Run, s *connection.Session, id clientv3.LeaseID, pri
 	if err != nil {
 		return s.Explain(err).WithCode(exit.BadConnection)
 	}
+	var lasts time.Time // until when the last renewal is certain to last
 	for r := range renewals {
+		lasts = time.Now().Add(time.Duration(r.TTL)*time.Second - 100*time.Millisecond)
 		if err := printer.KeepAlive(r); err != nil {
 			return err
 		}
@@ -202,21 +203,11 @@ func keepAlive(run *program.Run, s *connection.Session, id clientv3.LeaseID, pri
 			return err
 		}
 	}
-	if !connected(s.ActiveConnection()) {
-		run.Warnf("no connection to a server: the lease is not being renewed, and expires when its TTL runs out")
+	if time.Now().Before(lasts) { // so a server has said that the lease was revoked
+		return printer.Ended(id)
 	}
-	return printer.Ended(id)
-}
-
-// connected tells whether there is a connection to a server. gRPC may have an answer before it says that it is connected.
-func connected(conn *grpc.ClientConn) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	state := conn.GetState()
-	for state == connectivity.Connecting && conn.WaitForStateChange(ctx, state) {
-		state = conn.GetState()
-	}
-	return state == connectivity.Ready
+	return exit.Errorf(exit.BadConnection, "the lease could not be renewed").
+		Hint("it does not exist, or no server has responded in time; to check: quorumctl lease timetolive %x", id)
 }
 
 // leaseArgument reads the only argument of a command, a lease id in hexadecimal.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"io"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -15,6 +16,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/script"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 // putFlags are the flags of put, on the command line and on a line of a transaction.
@@ -59,7 +61,6 @@ begins with '-'.`,
 			return err
 		}
 		defer s.Close()
-		f.warnIgnored(run, args)
 		if mark, encoding := script.ByteOrderMark(value); mark != "" && len(args) == 1 {
 			run.Warnf("standard input begins with the byte order mark of %s text; it is stored with the value", encoding)
 		}
@@ -74,13 +75,6 @@ begins with '-'.`,
 	return cmd
 }
 
-// warnIgnored says what of the arguments is lost. A value is cut at a space when its quotes are forgotten.
-func (f *putFlags) warnIgnored(run *program.Run, args []string) {
-	if len(args) > 2 {
-		run.Warnf("put takes one value; ignoring %q and any later arguments. Quote a value that contains spaces", args[2])
-	}
-}
-
 // request checks the arguments and makes the request of them. It may read the value from stdin.
 func (f *putFlags) request(args []string, stdin io.Reader) (key, value string, opts []clientv3.OpOption, err error) {
 	const usage = "put command needs 1 argument and input from stdin or 2 arguments"
@@ -90,6 +84,10 @@ func (f *putFlags) request(args []string, stdin io.Reader) (key, value string, o
 	if f.ignoreValue && len(args) > 1 {
 		return "", "", nil, exit.Errorf(exit.BadArgs, "put command needs only 1 argument when 'ignore-value' is set").
 			Hint("omit either the value %q or --ignore-value", args[1])
+	}
+	if len(args) > 2 {
+		return "", "", nil, exit.Errorf(exit.BadArgs, "put takes one value, not %d", len(args)-1).
+			Hint("quote a value that contains spaces: quorumctl put -- %s %s", shellword.Quote(args[0]), shellword.Quote(strings.Join(args[1:], " ")))
 	}
 	if !f.ignoreValue {
 		if value, err = argOrStdin(args, stdin, 1); err != nil {

@@ -97,24 +97,25 @@ type txn struct {
 func readTxn(run *program.Run, ask func(part string)) (t txn, err error) {
 	lines := script.NewLines(run.Stdin)
 	ask("compares:")
-	if t.compares, err = readPart(run, lines, "compares", parseCompare); err != nil {
+	if t.compares, err = readPart(lines, "compares", parseCompare); err != nil {
 		return txn{}, err
 	}
 	ask("success requests (get, put, del):")
-	if t.success, err = readPart(run, lines, "success requests", parseRequest); err != nil {
+	if t.success, err = readPart(lines, "success requests", parseRequest); err != nil {
 		return txn{}, err
 	}
 	ask("failure requests (get, put, del):")
-	t.failure, err = readPart(run, lines, "failure requests", parseRequest)
+	t.failure, err = readPart(lines, "failure requests", parseRequest)
 	if err == nil && lines.More() {
-		run.Warnf("ignoring the input after the third empty line: a transaction has three parts, each ended by an empty line")
+		return txn{}, exit.Errorf(exit.InvalidInput, "there is more input after the third empty line; nothing was executed").
+			Hint("a transaction has three parts, each ended by one empty line")
 	}
 	return t, err
 }
 
 // readPart parses lines up to the next empty one. A part that the end of the input cuts off is an error, so that a
 // truncated script never executes.
-func readPart[T any](run *program.Run, lines *script.Lines, part string, parse func(*program.Run, string) (T, error)) ([]T, error) {
+func readPart[T any](lines *script.Lines, part string, parse func(string) (T, error)) ([]T, error) {
 	var items []T
 	for {
 		line, err := lines.Next()
@@ -132,7 +133,7 @@ func readPart[T any](run *program.Run, lines *script.Lines, part string, parse f
 		if line == "" {
 			return items, nil
 		}
-		item, err := parse(run, line)
+		item, err := parse(line)
 		if err != nil {
 			return nil, explainLine(err, line)
 		}

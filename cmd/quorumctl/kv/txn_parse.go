@@ -13,7 +13,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
-	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/script"
 )
 
@@ -26,7 +25,7 @@ var compareTargets = map[string]string{
 }
 
 // parseCompare reads a line such as  mod("greeting") > "0" .
-func parseCompare(run *program.Run, line string) (clientv3.Cmp, error) {
+func parseCompare(line string) (clientv3.Cmp, error) {
 	var none clientv3.Cmp
 	target, rest, ok := strings.Cut(line, "(")
 	if !ok {
@@ -40,8 +39,8 @@ func parseCompare(run *program.Run, line string) (clientv3.Cmp, error) {
 	}
 	var more string
 	if n, _ := fmt.Sscanf(rest, "%q) %s %q %s", &key, &operator, &value, &more); n == 4 {
-		run.Warnf("a comparison ends with its value; ignoring %q and the rest of the line. Write one comparison per line; "+
-			"all must be true", more)
+		return none, malformed("malformed comparison: %s (%q follows its value)", line, more).
+			Hint("write one comparison per line; all must be true")
 	}
 	long, ok := compareTargets[target]
 	if !ok {
@@ -82,7 +81,7 @@ func malformed(format string, args ...any) *exit.Error {
 
 // parseRequest reads a line that is a put, get or del command. As on the command line, an abbreviation of the
 // command's name will do.
-func parseRequest(run *program.Run, line string) (clientv3.Op, error) {
+func parseRequest(line string) (clientv3.Op, error) {
 	words, err := script.Words(line)
 	if err != nil {
 		return clientv3.Op{}, err
@@ -104,7 +103,6 @@ func parseRequest(run *program.Run, line string) (clientv3.Op, error) {
 			if err != nil {
 				return clientv3.Op{}, err
 			}
-			f.warnIgnored(run, args)
 			return clientv3.OpPut(key, value, opts...), nil
 		}
 	case strings.HasPrefix("get", words[0]):
@@ -115,14 +113,13 @@ func parseRequest(run *program.Run, line string) (clientv3.Op, error) {
 			if err != nil {
 				return clientv3.Op{}, err
 			}
-			f.warnIgnored(run, args)
 			return clientv3.OpGet(key, opts...), nil
 		}
 	case strings.HasPrefix("del", words[0]):
 		var f delFlags
 		f.register(fs)
 		request = func(args []string) (clientv3.Op, error) {
-			key, opts, err := f.request(args, run)
+			key, opts, err := f.request(args)
 			if err != nil {
 				return clientv3.Op{}, err
 			}

@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf16"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -75,7 +74,6 @@ func FuzzTxn(f *testing.F) {
 	f.Fuzz(func(t *testing.T, script string) {
 		var stderr strings.Builder
 		run := program.New(strings.NewReader(script), &stderr, &stderr, nil, "")
-		run.Sleep = func(time.Duration) {}
 		if _, err := readTxn(run, func(string) {}); err != nil && exit.Report(&stderr, err) == 0 {
 			t.Errorf("an error without exit code: %v", err)
 		}

@@ -75,6 +75,10 @@ func newWatch(run *program.Run) *cobra.Command {
 			return err
 		}
 		if f.interactive {
+			if len(args) > 0 || f != (watchFlags{interactive: true}) {
+				return exit.Errorf(exit.BadArgs, "watch --interactive takes its keys and their flags from standard input").
+					Hint("omit --interactive, or enter them as a line, such as: watch users/ --prefix")
+			}
 			w, err := newWatcher(run, cmd)
 			if err != nil {
 				return err
@@ -95,7 +99,6 @@ func newWatch(run *program.Run) *cobra.Command {
 			return err
 		}
 		defer w.close()
-		request.warnIgnored(w)
 		last, err := w.follow(request, w.open(request))
 		if err != nil {
 			return err

@@ -30,14 +30,6 @@ type watchRequest struct {
 	key     string
 	opts    []clientv3.OpOption
 	command []string
-	surplus bool // there were more words than a key and a range end
-}
-
-func (r watchRequest) warnIgnored(w *watcher) {
-	if r.surplus {
-		w.complain("Warning: watch takes a key and a range end; with more arguments only %q is watched. To run a command, "+
-			"put -- before it", r.key)
-	}
 }
 
 func readEnviron(run *program.Run) (watchEnviron, error) {
@@ -71,7 +63,10 @@ func (f *watchFlags) request(words watchWords, env watchEnviron) (watchRequest, 
 	if len(keys) == 0 {
 		return r, exit.Errorf(exit.BadArgs, "bad number of arguments").Hint(watchHint)
 	}
-	r.key, r.command, r.surplus = keys[0], words.command, len(keys) > 2
+	if len(keys) > 2 {
+		return r, exit.Errorf(exit.BadArgs, "watch takes a key and a range end, not %d arguments", len(keys)).Hint(watchHint)
+	}
+	r.key, r.command = keys[0], words.command
 	r.opts = []clientv3.OpOption{clientv3.WithRev(f.rev)}
 	if len(keys) == 2 {
 		if f.prefix {
@@ -148,7 +143,6 @@ func (w *watcher) command(line string, env watchEnviron, failed chan<- error) er
 		} else if err != nil {
 			return err
 		} else {
-			request.warnIgnored(w)
 			responses := w.open(request) // before the next line is read: it may ask for progress
 			go func() {
 				if _, err := w.follow(request, responses); err != nil {

@@ -22,9 +22,9 @@ func memberRows(r *clientv3.MemberListResponse) (header []string, rows [][]strin
 		rows = append(rows, []string{
 			strconv.FormatUint(m.GetID(), 16),
 			status,
-			m.GetName(),
-			strings.Join(m.GetPeerURLs(), ","),
-			strings.Join(m.GetClientURLs(), ","),
+			display.Text(m.GetName()),
+			display.Text(strings.Join(m.GetPeerURLs(), ",")),
+			display.Text(strings.Join(m.GetClientURLs(), ",")),
 			strconv.FormatBool(m.GetIsLearner()),
 		})
 	}
@@ -33,7 +33,7 @@ func memberRows(r *clientv3.MemberListResponse) (header []string, rows [][]strin
 
 func healthRows(list []Health) (header []string, rows [][]string) {
 	for _, h := range list {
-		rows = append(rows, []string{h.Endpoint, strconv.FormatBool(h.Healthy), h.Took, h.Error})
+		rows = append(rows, []string{h.Endpoint, strconv.FormatBool(h.Healthy), h.Took, display.Text(h.Error)})
 	}
 	return []string{"endpoint", "health", "took", "error"}, rows
 }
@@ -55,7 +55,7 @@ func statusRows(list []Status) (header []string, rows [][]string) {
 			strconv.FormatUint(r.GetRaftTerm(), 10),
 			strconv.FormatUint(r.GetRaftIndex(), 10),
 			strconv.FormatUint(r.GetRaftAppliedIndex(), 10),
-			strings.Join(r.GetErrors(), ", "),
+			display.Text(strings.Join(r.GetErrors(), ", ")),
 			r.GetDowngradeInfo().GetTargetVersion(),
 			strconv.FormatBool(r.GetDowngradeInfo().GetEnabled()),
 		})

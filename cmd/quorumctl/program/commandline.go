@@ -29,7 +29,7 @@ func (run *Run) newRoot(name string) *cobra.Command {
 		DisableSuggestions: true, // explainUsage adds them
 		SilenceErrors:      true, // exit.Report prints them, with hints
 		SilenceUsage:       true,
-		PersistentPreRun:   run.warnRepeated,
+		PersistentPreRunE:  run.checkRepeated,
 	}
 	root.SetIn(run.Stdin)
 	root.SetOut(run.Stdout)

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 	"github.com/quorumkv/quorumkv/internal/cli/redact"
 )
 
@@ -29,8 +30,8 @@ type Run struct {
 	Name    string   // under which the program was started: see NameOf
 	Words   []string // the command line, without the name of the program
 	Flags   Flags
-	EndedBy os.Signal // the signal that ended the run, if the process is to end by it as well
-	Sleep   func(time.Duration)
+	EndedBy os.Signal                                      // the signal that ended the run, if the process is to end by it as well
+	Sleep   func(time.Duration)                            // Deprecated: No command pauses.
 	Notify  func(c chan<- os.Signal, signals ...os.Signal) // signal.Notify
 }
 
@@ -51,7 +52,7 @@ func New(stdin io.Reader, stdout, stderr io.Writer, environ []string, version st
 
 // Warnf prints a warning to standard error.
 func (run *Run) Warnf(format string, args ...any) {
-	fmt.Fprintf(run.Stderr, "Warning: "+format+"\n", args...)
+	fmt.Fprintln(run.Stderr, "Warning:", display.Lines(fmt.Sprintf(format, args...)))
 }
 
 // Subprocess prepares another program to be run for the user: it writes to standard output and error of this one, and gets

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/connection"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 const (
@@ -53,7 +54,7 @@ func showLive(run *program.Run, session *connection.Session, t *terminal, o opti
 		t.leave()
 		if d := s.drill; d != nil && !d.Over && !d.Healed {
 			fmt.Fprintf(run.Stderr, "The drill is still running. To follow or stop it: quorumctl top --drills --endpoints %s\n",
-				s.member.endpoint)
+				shellword.Quote(s.member.endpoint))
 		}
 	}()
 

@@ -15,6 +15,7 @@ import (
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/output"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/program"
+	"github.com/quorumkv/quorumkv/internal/cli/shellword"
 )
 
 const help = `Show the live state of the cluster, like the web UI at http://MEMBER:2379/ui. There are four views:
@@ -59,7 +60,7 @@ func New(run *program.Run) *cobra.Command {
 	cmd.Flags().StringVar(&o.token, "drills-token", "", "the members' drill token (or QUORUMCTL_DRILLS_TOKEN; default: prompt)")
 	program.CompleteFlag(cmd, "drills-token")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := o.choose(run, chosen[:], args); err != nil {
+		if err := o.choose(chosen[:], args); err != nil {
 			return err
 		}
 		printer, set, err := connection.Prepare(run, cmd, output.NewReport)
@@ -83,7 +84,7 @@ func New(run *program.Run) *cobra.Command {
 	return cmd
 }
 
-func (o *options) choose(run *program.Run, chosen []bool, args []string) error {
+func (o *options) choose(chosen []bool, args []string) error {
 	for view, on := range chosen {
 		if on && o.view != ofOverview {
 			return exit.Errorf(exit.BadArgs, "top can start in only one view").Hint("give only one of --keys, --clients and --drills")
@@ -95,7 +96,9 @@ func (o *options) choose(run *program.Run, chosen []bool, args []string) error {
 	switch {
 	case len(args) == 0:
 	case o.view != ofKeys:
-		run.Warnf("%q has no effect without --keys", args[0])
+		return exit.Errorf(exit.BadArgs, "top takes an argument only with --keys").
+			Hint("to show a key: quorumctl top --keys %s", shellword.Quote(args[0])).
+			Hint("to select a member: quorumctl top --endpoints %s", shellword.Quote(args[0]))
 	case len(args) > 1:
 		return exit.Errorf(exit.BadArgs, "top --keys takes one prefix or key, not %d", len(args)).Hint("quote a prefix or key that " +
 			"contains spaces")

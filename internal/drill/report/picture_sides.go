@@ -66,7 +66,7 @@ func (p *picture) outage(side namedSide, context Span, y float64) {
 	p.rect("hold "+side.name, from, y+16, to-from, 2)
 	length := display.Duration(side.Outage.End - side.Outage.Begin)
 	p.firstFitting("side-note "+side.name, from, p.x.time(context.End), y+13,
-		side.name+" ("+display.List(side.Members)+"): no writes for "+length, "no writes for "+length, length)
+		side.name+" ("+display.Printable(display.List(side.Members))+"): no writes for "+length, "no writes for "+length, length)
 }
 
 func (p *picture) firstFitting(class string, from, to, y float64, labels ...string) {

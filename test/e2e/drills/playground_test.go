@@ -94,7 +94,7 @@ func TestPlaygroundHints(t *testing.T) {
 	}
 	p.follow(p.expect(fmt.Sprint("quorumctl drill failover --endpoints 127.0.0.1:", port), 2, "requires a drill token"), ". ", 0, "")
 
-	p.expect("quorumctl endpoint health 127.0.0.1:1", 0, "--endpoints") // the argument is ignored, as by etcdctl
+	p.follow(p.expect(fmt.Sprint("quorumctl endpoint health 127.0.0.1:", port), 128, "no arguments"), "quorumctl endpoint health", 0, "is healthy")
 
 	var killed string
 	for _, line := range screen {
