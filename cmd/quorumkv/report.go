@@ -34,9 +34,7 @@ func (s *supervisor) introduce(ctx context.Context) {
 	all := shellword.Quote(beside(s.caller.Program, "quorumctl"))
 	fmt.Fprintf(s.out, "\nTry in another terminal:\n")
 	if _, secure := s.ClientFiles(); secure {
-		for _, v := range clientVariables(s.Cluster) {
-			fmt.Fprintf(s.out, "  export ETCDCTL_%s=%s\n", v.name, shellword.Quote(v.value))
-		}
+		fmt.Fprintf(s.out, "  . %s\n", shellword.Quote(filepath.Join(s.Dir(), envFile)))
 	} else {
 		all += " --endpoints " + strings.Join(endpoints, ",")
 	}

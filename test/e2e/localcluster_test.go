@@ -64,14 +64,14 @@ func startLocalCluster(t *testing.T, args ...string) (c *cluster.Command, export
 	for _, line := range c.Lines() {
 		switch typed, indented := strings.CutPrefix(line, "  "); {
 		case !indented || strings.HasPrefix(typed, "kill"):
-		case strings.HasPrefix(typed, "export "):
+		case strings.HasPrefix(typed, ". "):
 			exports = append(exports, typed)
 		default:
 			commands = append(commands, typed)
 		}
 	}
-	if len(exports) != 4 || len(commands) == 0 {
-		t.Fatalf("want four settings and some commands:\n%s", strings.Join(c.Lines(), "\n"))
+	if len(exports) != 1 || len(commands) == 0 {
+		t.Fatalf("want the file with the settings and some commands:\n%s", strings.Join(c.Lines(), "\n"))
 	}
 	return c, exports, commands
 }
