@@ -123,6 +123,9 @@ func exampleCodes(e example) []int {
 	case "check perf":
 		return []int{0, exit.Failure} // a busy machine may be too slow
 	}
+	if e.args[0] == "endpoint" && slices.Contains(e.args, "--cluster") {
+		return []int{exit.Failure} // two members of the fake server share a URL, so one is skipped
+	}
 	if e.args[0] == "watch" {
 		return []int{exit.Interrupted} // the server ends it
 	}

@@ -17,7 +17,7 @@ func lockCommand(t *testing.T, dir string, flags []string, script string) *clust
 	return cluster.Background(t, "env", append(args, "--", "sh", "-c", script))
 }
 
-// The holder's only endpoint freezes. Every process of its job has a file lock, so the next holder can tell whether one is left.
+// The holder's only endpoint freezes. Every process of its job has a file lock, which the next holder finds if one is left.
 func TestLockStopsItsJobBeforeTheNextHolder(t *testing.T) {
 	t.Parallel()
 	const stubborn = `sh -c 'trap "echo child terminated" TERM; echo working; for i in $(seq 600); do sleep 0.1; done'`

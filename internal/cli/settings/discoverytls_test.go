@@ -17,7 +17,8 @@ func TestDiscoveryRefusesRecordsThatTLSCannotVerify(t *testing.T) {
 		{record: "https://a.other.test.:2380", args: "--peer-trusted-ca-file=ca.crt"},
 		{record: "http://a.kv.test.:2380", args: "--peer-trusted-ca-file=ca.crt", refused: true},
 	} {
-		args := strings.Fields("--discovery-srv=kv.test --initial-advertise-peer-urls=https://b.kv.test:2380 " + c.args)
+		args := strings.Fields("--discovery-srv=kv.test --initial-advertise-peer-urls=https://b.kv.test:2380 " +
+			"--listen-peer-urls=https://127.0.0.1:2380 --peer-cert-file=n.crt --peer-key-file=n.key " + c.args)
 		_, _, err := loadWith(args, nil, false, records("", "https://b.kv.test.:2380 "+c.record))
 		if strings.Contains(errorText(err), "cannot be verified") != c.refused {
 			t.Errorf("%s %s: %v", c.record, c.args, err)

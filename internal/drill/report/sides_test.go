@@ -14,6 +14,6 @@ func TestLabelOfASideIsEscaped(t *testing.T) {
 	side := report.PartitionSide{Members: []string{"a\x1b\u202eb"}, Outage: all}
 	r.Partitions = []report.Partition{{Round: 1, Span: all, Context: all, Majority: side, Minority: side}}
 	if page := html(t, r); strings.ContainsAny(page, "\x1b\u202e") || !strings.Contains(page, `minority (a\x1b\u202eb): no writes`) {
-		t.Error("the page lacks the label, or has its control characters")
+		t.Error("the report lacks the label, or has its control characters")
 	}
 }
