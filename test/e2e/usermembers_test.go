@@ -80,17 +80,18 @@ func TestMembersWithUsers(t *testing.T) {
 
 	joined.Kill()
 	id := memberID(t, c, joined)
+	leader := c.Nodes[c.Leader()].ClientURL() // the password goes only to given endpoints
 	var plan struct {
 		Silent []struct{ ID string }
 		Token  string
 	}
 	testkit.Eventually(t, "the leader takes "+joined.Name+" for silent", func() bool {
-		if err := json.Unmarshal([]byte(quorumctl("--user", "root", "member", "remove", "--dead", "-w", "json")), &plan); err != nil {
+		if err := json.Unmarshal([]byte(quorumctl("--user", "root", "--endpoints", leader, "member", "remove", "--dead", "-w", "json")), &plan); err != nil {
 			t.Fatal(err)
 		}
 		return len(plan.Silent) == 1 && plan.Silent[0].ID == id
 	})
-	quorumctl("--user", "root", "member", "remove", "--dead", "--confirm", plan.Token)
+	quorumctl("--user", "root", "--endpoints", leader, "member", "remove", "--dead", "--confirm", plan.Token)
 	if members := quorumctl("--user", "root", "member", "list"); strings.Contains(members, id) || strings.Count(members, "started") != 5 {
 		t.Errorf("members:\n%s", members)
 	}

@@ -68,7 +68,11 @@ func askLeader(s connection.Settings) (*rollCall, error) {
 		return nil, f
 	}
 	leader := memberOf(members, follower.status.GetLeader())
-	for _, ep := range s.ClientURLs(leader) {
+	urls := s.ClientURLs(leader)
+	if refused := s.CheckTrust(urls); refused != nil {
+		return nil, refused
+	}
+	for _, ep := range urls {
 		r, f := rollCallOf(s, ep)
 		if f == nil && r.leads() {
 			return r, nil

@@ -13,7 +13,7 @@ import (
 var overridable = []string{"write-out", "consistency", "order", "sort-by"}
 
 // unrepeatable are the flags that look as if their values added up, and of which a dropped value leaves a part of the work undone.
-var unrepeatable = []string{"prefix", "dest-prefix", "peer-urls", "data-dir", "inject", "heal"}
+var unrepeatable = []string{"prefix", "dest-prefix", "peer-urls", "inject", "heal"}
 
 // checkRepeated finds each flag that names a file, key or address, and of which a later value has replaced an earlier one. Most get only a
 // warning, because that is how a script overrides an alias. The messages omit the values, which may be passwords.
