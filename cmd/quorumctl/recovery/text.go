@@ -59,7 +59,7 @@ func (t planText) write(w io.Writer) {
 		fmt.Fprintf(w, "Such a backup can contain the write that --stop-before-index drops, so try it on a test member first.\n")
 	}
 	fmt.Fprintf(w, "\nTo do it: quorumctl recover %s --accept-loss %s --to %s%s%s\n",
-		word(t.run.dir), t.Token, word(t.run.to), flags, t.run.revisionFlag())
+		shellword.Quote(t.run.dir), t.Token, shellword.Quote(t.run.to), flags, t.run.revisionFlag())
 }
 
 func (t planText) losesNothing() bool {
@@ -110,9 +110,6 @@ func (t planText) writeLoss(w io.Writer) {
 	}
 }
 
-// word is an argument of a printed command.
-func word(text string) string { return display.Text(shellword.Quote(text)) }
-
 // nameOf returns a member's name. The directory of a removed member may not have it any more.
 func nameOf(m recovery.Member) string { return cmp.Or(display.Text(m.Name), "name unknown") }
 
@@ -120,10 +117,10 @@ func (r recoverRun) writeDone(w io.Writer, p recovery.Plan, founded recovery.Fou
 	fmt.Fprintf(w, "%s holds member %s of the new cluster %s, at revision %d.\n", display.Text(r.to), founded.MemberID, founded.ClusterID, revision)
 	if name := p.Member.Name; name != "" {
 		fmt.Fprintf(w, "Start it with the flags of %s, but without --initial-cluster:\n", display.Text(name))
-		fmt.Fprintf(w, "  quorumkv --name %s --data-dir %s ...\n", word(name), word(r.to))
+		fmt.Fprintf(w, "  quorumkv --name %s --data-dir %s ...\n", shellword.Quote(name), shellword.Quote(r.to))
 	} else {
 		fmt.Fprintf(w, "Start it with the member's former flags, including its --name, but without --initial-cluster:\n")
-		fmt.Fprintf(w, "  quorumkv --data-dir %s ...\n", word(r.to))
+		fmt.Fprintf(w, "  quorumkv --data-dir %s ...\n", shellword.Quote(r.to))
 	}
 	fmt.Fprintf(w, "%s is unchanged. Do not start it, or any other member of the old cluster, where clients can reach it:\n"+
 		"it would serve stale data.", display.Text(r.dir))
