@@ -27,7 +27,7 @@ type fixedName struct {
 	objects objstore.Store // set by inspect, as is key
 	key     string
 
-	revision   int64 // of the existing snapshot; 0 if there is none, or if it is unknown
+	revision   int64 // of the existing snapshot; 0 if there is no snapshot, or if its revision is unknown
 	denied     bool  // the credentials may only allow writes, so it is unknown whether there is a snapshot
 	unlabelled bool  // the existing snapshot is encrypted, and its header has no revision
 }

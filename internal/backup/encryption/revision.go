@@ -25,7 +25,7 @@ type withRevision struct {
 	revision int64
 }
 
-// WrapWithLabels passes on the labels of a post-quantum key, which age compares with those of the other keys.
+// WrapWithLabels passes on the labels of a post-quantum key, because age requires the same labels for all keys.
 func (w withRevision) WrapWithLabels(fileKey []byte) (stanzas []*age.Stanza, labels []string, err error) {
 	if labelled, ok := w.Recipient.(age.RecipientWithLabels); ok {
 		stanzas, labels, err = labelled.WrapWithLabels(fileKey)
@@ -35,7 +35,7 @@ func (w withRevision) WrapWithLabels(fileKey []byte) (stanzas []*age.Stanza, lab
 	return append(stanzas, &age.Stanza{Type: revisionStanza, Args: []string{strconv.FormatInt(w.revision, 10)}}), labels, err
 }
 
-// Revision returns the revision in the header of an age file, or 0 if it has none. The error is that of r.
+// Revision returns the revision in the header of an age file, or 0 if it has none. It fails only if r does.
 func Revision(r io.Reader) (revision int64, err error) {
 	var found revisionReader
 	_, _ = age.Decrypt(errorFilter{r, func(cause error) error { err = cause; return cause }}, &found) // always fails: found has no key

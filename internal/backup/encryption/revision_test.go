@@ -3,6 +3,7 @@ package encryption
 import (
 	"bytes"
 	"io"
+	"os"
 	"testing"
 
 	"filippo.io/age"
@@ -35,5 +36,13 @@ func TestRevisionWithPostQuantumKeys(t *testing.T) {
 		if got, err := io.ReadAll(r); string(got) != "data" || err != nil {
 			t.Errorf("decrypted %q, %v", got, err)
 		}
+	}
+}
+
+func TestRevisionOfTheFixture(t *testing.T) {
+	header, err := os.ReadFile("testdata/revision-1")
+	testkit.Must(t, err)
+	if got, err := Revision(bytes.NewReader(header)); got != 1043 || err != nil {
+		t.Errorf("revision %d, %v; want 1043", got, err)
 	}
 }
