@@ -48,7 +48,6 @@ type node struct {
 	lanes   map[string]*lane
 	// fullUntil is when the disk has space again.
 	fullUntil time.Duration
-	noRoomFor uint64         // the index of the last snapshot that its disk had no space for
 	snapshot  time.Duration  // when it made the last one
 	twist     twist          // what its memory did to it
 	furthest  uint64         // the highest index that it has applied, ever

@@ -52,8 +52,6 @@ func (c *checker) sent(n *node, m *peerpb.Message) {
 		c.commits.claim(n, "a commit hint", entryID{b.Committed.GetIndex(), b.Committed.GetTerm()})
 	case *peerpb.Message_SnapshotChunk:
 		c.commits.snapshot(n, entryID{b.SnapshotChunk.GetIndex(), b.SnapshotChunk.GetTerm()}, b.SnapshotChunk.GetConfState())
-	case *peerpb.Message_SnapshotFailed:
-		n.noteFailedSnapshot(b.SnapshotFailed)
 	case *peerpb.Message_LogFetch:
 		c.repairs.fetched(n, b.LogFetch)
 	case *peerpb.Message_LogPiece:
