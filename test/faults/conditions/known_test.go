@@ -37,6 +37,12 @@ var knownDifferences = []knownDifference{
 		},
 		explains: func(err error) bool { return transient(err) || errors.Is(err, rpctypes.ErrLeaseNotFound) },
 	},
+	{
+		// Followers resend their pending writes together, in packets that such a link drops. Seed 4288349697 shows it.
+		reason:    "writes time out when all links have a path MTU below the required 1,280 bytes (docs/production.md)",
+		appliesTo: func(p plan) bool { return slices.ContainsFunc(p.Steps, lowersMTUOfAllLinks) },
+		explains:  transient,
+	},
 }
 
 func lacksSpace(s testbed.Step) bool {
@@ -45,6 +51,11 @@ func lacksSpace(s testbed.Step) bool {
 
 func blocksDials(s testbed.Step) bool {
 	return slices.Contains([]*testbed.Fault{testbed.BlockedDial, testbed.BlockedDials, testbed.BlockedPeerPort}, s.Fault) && s.Lasts()
+}
+
+func lowersMTUOfAllLinks(s testbed.Step) bool {
+	holes := []*testbed.Fault{testbed.MTUHole, testbed.InboundMTU, testbed.OutboundMTU}
+	return slices.Contains(holes, s.Fault) && s.On == testbed.All && s.Lasts()
 }
 
 func narrowsAllLinks(s testbed.Step) bool {
