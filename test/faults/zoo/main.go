@@ -6,6 +6,7 @@
 //	go run -C test ./faults/zoo -file storage/wal -list                list the bugs that edit a file or directory
 //	go run -C test ./faults/zoo -since main -check                     type-check the bugs in files that differ from a revision
 //	go run -C test ./faults/zoo -bug NAME -- -seed 3 -trace            run the simulator with one bug and these arguments
+//	go run -C test ./faults/zoo -detector sim -rewrite                 record the seeds that find the bugs, after a change has shifted them
 //
 // A bug is selected if it matches all of -bug, -file, -since, -detector and -drawn. The exit code is 1 if a bug is not found or does not compile.
 package main
@@ -25,6 +26,7 @@ import (
 type options struct {
 	selection
 	list, check bool
+	rewrite     bool
 	procs       int
 	seeds       uint64
 	reports     string
@@ -42,6 +44,7 @@ func main() {
 	flag.BoolVar(&o.drawn, "drawn", false, "select the bugs that name a seed of drawn data, and run that seed as their detector; needs cgroups")
 	flag.BoolVar(&o.list, "list", false, "only list the bugs")
 	flag.BoolVar(&o.check, "check", false, "only check that the bugs apply and type-check")
+	flag.BoolVar(&o.rewrite, "rewrite", false, "write the simulator seed that finds a bug into the bug's file")
 	flag.IntVar(&o.procs, "procs", runtime.NumCPU(), "number of simulator processes")
 	flag.Uint64Var(&o.seeds, "seeds", 2000, "number of simulator seeds after which a bug counts as not found")
 	flag.StringVar(&o.reports, "reports", "", "keep the reports of drills in this `directory`")

@@ -26,6 +26,7 @@ type runner struct {
 	procs   int
 	seeds   uint64 // a bug gets the same seeds however busy the machine is
 	drawn   bool   // the drawn seeds replace the detectors
+	rewrite bool   // the seed that finds a bug becomes its hint
 
 	unedited      map[string]string // the binaries without a bug, by command
 	passingDrills map[string]bool   // the drills that have passed on the unedited server
@@ -34,7 +35,7 @@ type runner struct {
 func newRunner(tree planted.Tree, dir string, o options) *runner {
 	return &runner{
 		tree: tree, dir: dir, reports: cmp.Or(o.reports, filepath.Join(dir, "reports")), procs: o.procs, seeds: o.seeds, drawn: o.drawn,
-		unedited: map[string]string{}, passingDrills: map[string]bool{},
+		rewrite: o.rewrite, unedited: map[string]string{}, passingDrills: map[string]bool{},
 	}
 }
 
@@ -108,6 +109,10 @@ func (r *runner) detectInSimulator(ctx context.Context, dir string, b planted.Bu
 		return "", err
 	case found == nil:
 		return "", fmt.Errorf("none of %d seeds fails", r.seeds)
+	case r.rewrite && found.seed != b.Seed():
+		if err := r.tree.SetSeed(b, found.seed); err != nil {
+			return "", err
+		}
 	}
 	return fmt.Sprintf("seed %[1]d: %[2]s\n    repeat with: go run -C test ./faults/zoo -bug %[3]s -- -seed %[1]d -trace", found.seed, found.text, b.Name), nil
 }
