@@ -113,6 +113,17 @@ func (f *osFS) Reserve(name string, size int64) error {
 	return nil
 }
 
+func (f *osFS) Truncate(name string, size int64) error {
+	file, err := f.open(name)
+	if err != nil {
+		return err
+	}
+	if err = file.Truncate(size); err == nil {
+		err = datasync(file)
+	}
+	return noSpace(errors.Join(err, file.Close()))
+}
+
 // triedBytes is the largest file whose space is looked for by taking it. A disk that has less left is nearly full in any case, and
 // root may use some that does not count as free.
 const triedBytes = 64 << 20

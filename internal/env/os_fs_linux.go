@@ -1,7 +1,6 @@
 package env
 
 import (
-	"errors"
 	"os"
 	"syscall"
 
@@ -26,18 +25,7 @@ func reserve(file *os.File, size int64) error {
 	return err
 }
 
-func (f *osFS) PunchHole(name string, off, length int64) error {
-	file, err := f.open(name)
-	if err != nil {
-		return err
-	}
-	if err = PunchHole(file, off, length); err == nil {
-		err = SyncHoles(file)
-	}
-	return errors.Join(err, file.Close())
-}
-
-// PunchHole is the method of a [HolePuncher] for an open file, without a sync.
+// PunchHole frees the blocks of a range, which then reads as zeros. The file keeps its size. Not every volume supports this.
 func PunchHole(file *os.File, off, length int64) error {
 	return control(file, func(fd int) error {
 		return unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, length)

@@ -32,7 +32,10 @@ func TestPunchHoleKeepsTheRestOfTheFile(t *testing.T) {
 	if err := errors.Join(f.MkdirAll("dir"), os.WriteFile(f.MapPath("dir/file"), want, fileMode)); err != nil {
 		t.Fatal(err)
 	}
-	err := Sub(f, "dir").(HolePuncher).PunchHole("file", part, part)
+	file, err := os.OpenFile(f.MapPath("dir/file"), os.O_RDWR, 0)
+	if err == nil {
+		err = errors.Join(PunchHole(file, part, part), file.Close())
+	}
 	if errors.Is(err, syscall.EOPNOTSUPP) {
 		t.Skip(err)
 	}

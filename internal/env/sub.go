@@ -1,9 +1,6 @@
 package env
 
-import (
-	"errors"
-	"path"
-)
+import "path"
 
 // Sub returns the part of files that is below dir.
 func Sub(files FS, dir string) FS {
@@ -38,9 +35,4 @@ func (s subFS) InMemory(dir string) bool            { return s.parent.InMemory(s
 func (s subFS) Capacity(dir string) (uint64, error) { return s.parent.Capacity(s.in(dir)) }
 func (s subFS) MapPath(name string) string          { return s.parent.MapPath(s.in(name)) }
 
-func (s subFS) PunchHole(name string, off, length int64) error {
-	if parent, ok := s.parent.(HolePuncher); ok {
-		return parent.PunchHole(s.in(name), off, length)
-	}
-	return errors.ErrUnsupported
-}
+func (s subFS) Truncate(name string, size int64) error { return s.parent.Truncate(s.in(name), size) }

@@ -39,10 +39,12 @@ func readDirectory(f env.FS, dir string) (directory, error) {
 		if n, ok := parseSegmentName(name); ok {
 			d.numbers = append(d.numbers, n)
 		} else if m, ok := parseMarker(name); ok {
-			if d.marker.number != 0 { // an interrupted rename has left both names, and the higher one sorts last
-				d.litter = append(d.litter, d.marker.name(dir))
+			if m.replaces(d.marker) {
+				d.marker, m = m, d.marker
 			}
-			d.marker = m
+			if m.number != 0 { // an interrupted rename has left both names
+				d.litter = append(d.litter, m.name(dir))
+			}
 		} else if strings.HasSuffix(name, spareSuffix) {
 			d.spares = append(d.spares, dir+"/"+name)
 		} else if strings.HasSuffix(name, tmpSuffix) && name != nextName {

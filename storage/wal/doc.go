@@ -16,18 +16,19 @@
 // corruption.
 //
 // W4: every boot starts a new segment, whose first frame is a copy of the last frame with content: the boot copy. So nothing is
-// appended after a torn tail, nothing is truncated, and a tail that a failed sync left only in the page cache becomes durable. A
-// segment that holds only a boot copy is replaced by the next boot's, so restarts alone take no space. If the copy is damaged
-// later, the next boot rewrites the original and syncs it. A boot on a full disk does that too, and postpones its segment until
-// the first write.
+// appended after a torn tail, and a tail that a failed sync left only in the page cache becomes durable. A segment that holds only
+// a boot copy is replaced by the next boot's, and the others are truncated after their last frame, so a restart keeps no
+// preallocated space. If the copy is damaged later, the next boot rewrites the original and syncs it. A boot on a full disk does
+// that too, and postpones its segment until the first write.
 //
 // W5: segments are removed oldest first, each removal durable before the next. So those that exist form one chain.
 //
 // W6: a file is reused only by the process that compacted it, after its old name is durably gone, and under a higher
 // number. So its old frames fail their checksums.
 //
-// W7: the empty file wal/newest-<number>-<size>.tmp names a segment only after that segment's name and size are durable. Segments are
-// never shortened, and the newest is never removed. So a log without that segment or a later one, or with a shorter file, is corrupt.
+// W7: the empty file wal/newest-<number>-<size>.tmp names a segment only after that segment's name and size are durable. A segment is
+// truncated only after that name has durably got the new size, and the newest is never removed. So a log without that segment or a later
+// one, or with a shorter file, is corrupt.
 //
 // # Recovery
 //

@@ -23,6 +23,11 @@ func (m marker) name(dir string) string {
 	return path.Join(dir, fmt.Sprintf(markerFormat, m.number, m.bytes))
 }
 
+// replaces reports whether m was written after old. Numbers only grow, and a segment only shrinks.
+func (m marker) replaces(old marker) bool {
+	return m.number > old.number || m.number == old.number && m.bytes < old.bytes
+}
+
 func parseMarker(name string) (m marker, ok bool) {
 	_, err := fmt.Sscanf(name, markerFormat, &m.number, &m.bytes)
 	return m, err == nil && m.name("") == name

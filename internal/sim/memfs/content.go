@@ -1,6 +1,9 @@
 package memfs
 
-import "math/rand/v2"
+import (
+	"math/rand/v2"
+	"slices"
+)
 
 const (
 	sectorSize = 512
@@ -188,6 +191,15 @@ func (n *inode) truncate(size int64) {
 		}
 	}
 	n.size = size
+}
+
+// shorten durably drops what follows size.
+func (n *inode) shorten(size int64) {
+	pages := int((size + pageSize - 1) / pageSize)
+	n.write(make([]byte, int64(pages)*pageSize-size), size, false)
+	n.cells = n.cells[:min(pages, len(n.cells))]
+	n.touched = slices.DeleteFunc(n.touched, func(page int) bool { return page >= pages })
+	n.size, n.diskSize = size, min(size, n.diskSize)
 }
 
 // sync makes the dirty sectors and the size durable.

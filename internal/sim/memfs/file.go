@@ -87,6 +87,23 @@ func (m *FS) Reserve(name string, size int64) error {
 	return f.Close()
 }
 
+// Truncate shortens a file in memory. Unlike on a real disk, the rest of the file stays as durable as it was.
+func (m *FS) Truncate(name string, size int64) error {
+	if err := m.step(Op{Kind: OpTruncate, Name: name}); err != nil {
+		return err
+	}
+	found, err := m.walk(name)
+	if err != nil {
+		return pathError(OpTruncate, name, err)
+	}
+	n, ok := found.(*inode)
+	if !ok {
+		return pathError(OpTruncate, name, errIsDir)
+	}
+	n.shorten(size)
+	return nil
+}
+
 func (f *file) step(op Op) error {
 	if f.closed {
 		return pathError(op.Kind, f.name, iofs.ErrClosed)

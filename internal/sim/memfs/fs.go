@@ -72,20 +72,21 @@ type Kind string
 // The operations that a hook sees. Free, Size and List are included so that a script can be crashed between any two
 // steps, but they change nothing.
 const (
-	OpOpen    Kind = "open"
-	OpCreate  Kind = "create"
-	OpRename  Kind = "rename"
-	OpLink    Kind = "link"
-	OpRemove  Kind = "remove"
-	OpList    Kind = "list"
-	OpMkdir   Kind = "mkdir"
-	OpSyncDir Kind = "syncdir"
-	OpWrite   Kind = "write"
-	OpRead    Kind = "read"
-	OpSync    Kind = "sync"
-	OpSize    Kind = "size"
-	OpClose   Kind = "close"
-	OpFree    Kind = "free"
+	OpOpen     Kind = "open"
+	OpCreate   Kind = "create"
+	OpTruncate Kind = "truncate"
+	OpRename   Kind = "rename"
+	OpLink     Kind = "link"
+	OpRemove   Kind = "remove"
+	OpList     Kind = "list"
+	OpMkdir    Kind = "mkdir"
+	OpSyncDir  Kind = "syncdir"
+	OpWrite    Kind = "write"
+	OpRead     Kind = "read"
+	OpSync     Kind = "sync"
+	OpSize     Kind = "size"
+	OpClose    Kind = "close"
+	OpFree     Kind = "free"
 )
 
 // Op describes an operation that is about to happen. Name is the old name for a rename. Offset and Len are set for
