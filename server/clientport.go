@@ -20,7 +20,7 @@ type clientPort struct {
 	port.Doors
 	// probes are the listeners of the metrics server. They close last, because a proxy cuts its connections to a member whose check fails.
 	probes  port.Doors
-	drain   func(ctx context.Context, closed <-chan struct{})
+	api     *api
 	grpc    *grpc.Server
 	http    *http.Server
 	metrics *http.Server // serves metrics and health alone
@@ -47,7 +47,7 @@ func newClientPort(a *api, g *grpc.Server, h *http.Server) *clientPort {
 		}
 	}
 	p := &clientPort{
-		Doors: doors(), probes: doors(), drain: a.drain,
+		Doors: doors(), probes: doors(), api: a,
 		grpc: g, http: h, metrics: newMetricsServer(a), own: newInProcessServer(a), self: a.self,
 	}
 	if !a.cfg.ServeBeforeCatchUp {
@@ -82,9 +82,10 @@ func (p *clientPort) ServeSelf() error {
 	return nil
 }
 
-// Shutdown stops accepting connections, and lets the accepted calls finish, at most until ctx ends. Then it closes every connection, the
-// member's own last. No gRPC handler runs any more when it returns.
+// Shutdown waits for slow calls, stops accepting connections, and lets the accepted calls finish, at most until ctx ends. Then it closes
+// every connection, the member's own last. No gRPC handler runs any more when it returns.
 func (p *clientPort) Shutdown(ctx context.Context) {
+	transferred := p.api.awaitSlowCalls(ctx)
 	p.Shut()
 	ctx, cut := context.WithCancel(ctx)
 	defer cut()
@@ -96,7 +97,7 @@ func (p *clientPort) Shutdown(ctx context.Context) {
 		servers.Wait()
 		close(closed)
 	}()
-	p.drain(ctx, closed)
+	p.api.drain(ctx, closed, transferred)
 
 	cut()
 	farewell := time.AfterFunc(farewellLimit, p.own.Stop)

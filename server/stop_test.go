@@ -337,9 +337,11 @@ func TestProxyChecksPassUntilTheCallsHaveFinished(t *testing.T) {
 		l := port.NewLocal()
 		served := inBackground(func() (any, error) { return nil, r.port.ServeMetrics(l) })
 		r.node.delay = 2 * time.Second
-		result := inBackground(r.put)
+		inBackground(r.put)
 		endsWithin := r.beginStop()
 		time.Sleep(time.Second)
+		result := inBackground(r.put) // the ports close when the first put has finished
+		time.Sleep(1500 * time.Millisecond)
 		for path, passes := range map[string]bool{
 			"/readyz/serving": true, "/readyz/serializable_read": true, "/livez": true, "/readyz": false, "/health": false,
 		} {
@@ -349,7 +351,7 @@ func TestProxyChecksPassUntilTheCallsHaveFinished(t *testing.T) {
 				t.Errorf("%s: %s", path, resp.Status)
 			}
 		}
-		endsWithin(3 * time.Second)
+		endsWithin(4 * time.Second)
 		testkit.Must(t, errors.Join(<-result, <-served))
 	})
 }
