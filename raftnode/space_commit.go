@@ -8,8 +8,8 @@ import (
 	"github.com/quorumkv/quorumkv/storage/backend"
 )
 
-// btrfsReserve of the ballast is kept from a delete on btrfs, whose free space shrinks in steps when it needs more metadata. With
-// copy-on-write, a compaction also frees an extent only after it has rewritten all of its pages, so it would never begin on a full volume.
+// btrfsReserve of the ballast is kept from a delete on btrfs, whose free space shrinks in steps when it needs more metadata. A compaction
+// also frees an extent only after it has rewritten all of its pages, so it would never begin on a full volume.
 const btrfsReserve = 16 << 20
 
 // CommitSpace measures how many bytes the next commit of the state file could write: the free space of the volume, the ballast and the
@@ -38,9 +38,9 @@ func (n *Node) measureCommitSpace(db *backend.DB, done func(bytes uint64, err er
 		done(0, ErrNotReady)
 		return
 	}
-	var copiesOnWrite, reusesOrGrows bool
+	var copiesOnWrite bool
 	n.state.betweenFlushes(func() error {
-		if copiesOnWrite, reusesOrGrows = db.CopiesOnWrite(), db.ReusesOrGrows(); copiesOnWrite { // only the pages that the volume gets back count then
+		if copiesOnWrite = db.CopiesOnWrite(); copiesOnWrite { // only the pages that the volume gets back count then
 			_ = db.ReleaseFreePages()
 		}
 		return nil
@@ -55,13 +55,9 @@ func (n *Node) measureCommitSpace(db *backend.DB, done func(bytes uint64, err er
 			bytes, err = ballast.Available(n.env.FS)
 			return err
 		}, func(err error) {
-			certain := bytes - min(bytes, n.space.ballast, btrfsReserve)
-			switch {
-			case copiesOnWrite:
-				bytes = certain
-			case reusesOrGrows:
-				bytes = max(certain, n.state.freePageBytes())
-			default:
+			if copiesOnWrite {
+				bytes -= min(bytes, n.space.ballast, btrfsReserve)
+			} else {
 				bytes += n.state.freePageBytes()
 			}
 			done(bytes, err)

@@ -32,58 +32,18 @@ func PunchHole(file *os.File, off, length int64) error {
 	})
 }
 
-// noCopyOnWrite is FS_NOCOW_FL, the attribute that "chattr +C" sets.
-const noCopyOnWrite = 0x00800000
-
-func onBtrfs(file *os.File) bool {
+// CopiesOnWrite reports whether a file is on btrfs, where overwriting a block needs space. An extent also keeps all its space there while
+// the file refers to any part of it, so scattered overwrites take space permanently. "chattr +C" would avoid both, but it also disables the
+// checksums by which btrfs repairs a file from its mirror.
+func CopiesOnWrite(file *os.File) bool {
 	var st syscall.Statfs_t
 	err := control(file, func(fd int) error { return syscall.Fstatfs(fd, &st) })
 	return err == nil && uint32(st.Type) == unix.BTRFS_SUPER_MAGIC
 }
 
-// ReservesForOverwrites reports whether overwriting a file holds as much free space as it can get until the next sync. btrfs does so even
-// without copy-on-write.
-func ReservesForOverwrites(file *os.File) bool { return onBtrfs(file) }
-
-// attributes returns 0 if the file system has none.
-func attributes(file *os.File) (flags uint32) {
-	_ = control(file, func(fd int) (err error) {
-		flags, err = unix.IoctlGetUint32(fd, unix.FS_IOC_GETFLAGS)
-		return err
-	})
-	return flags
-}
-
-// CopiesOnWrite reports whether overwriting a block of a file needs space, as it does on btrfs by default. An extent also keeps all its
-// space there while the file refers to any part of it, so scattered overwrites take space permanently.
-func CopiesOnWrite(file *os.File) bool { return onBtrfs(file) && attributes(file)&noCopyOnWrite == 0 }
-
-// DisableCopyOnWrite asks btrfs to overwrite the future files of a directory in place. They then have no checksums of the file system.
-// The files work either way, so a failure is ignored.
-func DisableCopyOnWrite(path string) {
-	dir, err := os.Open(path)
-	if err != nil {
-		return
-	}
-	defer dir.Close()
-	if CopiesOnWrite(dir) {
-		flags := attributes(dir) | noCopyOnWrite
-		_ = control(dir, func(fd int) error { return unix.IoctlSetPointerInt(fd, unix.FS_IOC_SETFLAGS, int(flags)) })
-	}
-}
-
-// SmallestUsefulHole returns the size from which a hole is worth punching. btrfs frees only whole extents, so a small hole returns no space,
-// and blocks that could have been overwritten in place are lost.
-func SmallestUsefulHole(file *os.File) int64 {
-	if onBtrfs(file) && !CopiesOnWrite(file) {
-		return 8 << 20
-	}
-	return 0
-}
-
 // SyncHoles makes the blocks of punched holes available, which a file system does only at its next commit.
 func SyncHoles(file *os.File) error {
-	if onBtrfs(file) {
+	if CopiesOnWrite(file) {
 		return control(file, unix.Syncfs) // an fsync writes only the log of btrfs
 	}
 	return file.Sync()

@@ -29,14 +29,5 @@ func RootReserve(string) uint64 { return 0 }
 // CopiesOnWrite is known only on Linux.
 func CopiesOnWrite(*os.File) bool { return false }
 
-// ReservesForOverwrites is known only on Linux.
-func ReservesForOverwrites(*os.File) bool { return false }
-
-// DisableCopyOnWrite is supported only on Linux.
-func DisableCopyOnWrite(string) {}
-
-// SmallestUsefulHole is known only on Linux.
-func SmallestUsefulHole(*os.File) int64 { return 0 }
-
 // SyncHoles has nothing to do without holes.
 func SyncHoles(*os.File) error { return nil }

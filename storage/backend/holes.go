@@ -39,11 +39,8 @@ func (d *DB) ReleaseFreePages() error {
 	if pages != int64(stats.FreePageN) { // a corrupt page could hide pages that are in use
 		return fmt.Errorf("the file has %d unreachable pages, but %d are free", pages, stats.FreePageN)
 	}
-	pageSize, smallest := int64(d.pageSize), env.SmallestUsefulHole(d.file)
+	pageSize := int64(d.pageSize)
 	for _, run := range free {
-		if run.Pages*pageSize < smallest {
-			continue
-		}
 		if err := env.PunchHole(d.file, run.First*pageSize, run.Pages*pageSize); err != nil {
 			return fmt.Errorf("release free pages: %w", err)
 		}
@@ -56,13 +53,6 @@ func (d *DB) CopiesOnWrite() bool {
 	h := d.acquire()
 	defer d.release(h)
 	return env.CopiesOnWrite(h.file)
-}
-
-// ReusesOrGrows reports whether a commit can count on the free pages or on the free space of the volume, but not on their sum.
-func (d *DB) ReusesOrGrows() bool {
-	h := d.acquire()
-	defer d.release(h)
-	return env.ReservesForOverwrites(h.file)
 }
 
 // Holes returns the part of [DB.Size] that occupies no disk space. A commit needs space to reuse such pages.

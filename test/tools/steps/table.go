@@ -129,7 +129,7 @@ var table = []suite{
 		programs etcd f55bf04e
 		go test -C test -timeout 60m -v -exec "$CGROUP_EXEC" -run "/($CASE)" ./faults/memorylimit "$@"`},
 	{name: "full-disk", gate: "release", minutes: 20, what: "full volumes, and each procedure on ext4, XFS, btrfs, overlayfs and copied directories", needs: "namespaces disks history rsync", script: `
-		programs etcd f55bf04e 7115c3f4
+		programs etcd f55bf04e 7115c3f4 6487ac05
 		go test -C test -timeout 90m -parallel 4 -v ./faults/fulldisk "$@"`},
 	{name: "power-loss", gate: "release", minutes: 30, what: "power cuts below ext4, XFS and btrfs", needs: "namespaces disks qemu history", script: `
 		programs etcd etcdutl; released=$(programs 0fd1b59c); uncompressed=$(programs c4c9b72); unsynced=$(programs unsynced-wal)
