@@ -14,23 +14,40 @@ import (
 //
 // Votes must not wait, or a cluster that needs this node's vote would have no leader. The hard state is overwritten in place and needs no
 // space, so votes overtake the write. [consensus.Core.Votes] says why that is safe.
+//
+// A write into deleted files waits in the same way, and so do the votes. The node keeps running, because its open files may be the last
+// copy of the data, from which an operator can still save a snapshot.
 type fullDisk struct {
 	retry    func()      // nil while the retry is running
 	since    steady.Time // the first failure
 	failedAt time.Duration
 	saving   bool // votes are being saved
+	deleted  bool // the cause is errFilesDeleted
 }
 
-func (w *walWriter) diskFull() bool { return w.full != nil }
+func (w *walWriter) writeWaits() bool { return w.full != nil }
+func (w *walWriter) diskFull() bool   { return w.full != nil && !w.full.deleted }
 
-// waitForSpace arranges the retry of a step that has failed with env.ErrNoSpace.
-func (w *walWriter) waitForSpace(retry func()) {
+func mayRetry(err error) bool {
+	return errors.Is(err, env.ErrNoSpace) || errors.Is(err, errFilesDeleted)
+}
+
+// retryLater arranges the retry of a step that has failed with an error that mayRetry accepts.
+func (w *walWriter) retryLater(cause error, retry func()) {
+	deleted := errors.Is(cause, errFilesDeleted)
 	if w.full == nil {
-		w.logger.Warn("disk is full: WAL writes are waiting for space")
 		w.full = &fullDisk{since: w.work.live.now()}
+		if deleted {
+			w.logger.Error("the data directory or the WAL was deleted: this member stores no more writes, and a restart loses its data. " +
+				"Run `quorumctl snapshot save rescue.db` first, and then replace the member")
+		} else {
+			w.logger.Warn("disk is full: WAL writes are waiting for space")
+		}
 	}
-	w.full.retry, w.full.failedAt = retry, w.env.Clock.Now()
-	w.space.runLow()
+	w.full.retry, w.full.failedAt, w.full.deleted = retry, w.env.Clock.Now(), deleted
+	if !deleted {
+		w.space.runLow()
+	}
 }
 
 // retryIfDue repeats the step that waits for space.
@@ -56,7 +73,7 @@ func (w *walWriter) sendVotes() {
 	w.run(func() error { return w.files.write(b, nil) }, func(err error) {
 		f.saving = false
 		switch {
-		case errors.Is(err, env.ErrNoSpace): // the next advance tries again
+		case mayRetry(err): // the next advance tries again
 		case err != nil:
 			w.host.fail(fmt.Errorf("persist a vote during a WAL write: %w", err))
 		default:

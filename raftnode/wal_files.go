@@ -21,6 +21,16 @@ type walFiles struct {
 	hardFile *wal.HardStateFile
 	hard     wal.HardState // as last saved
 	log      *wal.Log      // nil until a WAL that has lost entries is repaired
+
+	countsLinks bool // false on a file system on which every file looks deleted
+}
+
+// errFilesDeleted refuses a write that a restart would not find. Like a full disk, it leaves the files unchanged.
+var errFilesDeleted = errors.New("the data directory or the WAL was deleted")
+
+func (f *walFiles) deleted() bool {
+	logDeleted := f.log != nil && f.log.Deleted()
+	return f.countsLinks && (logDeleted || f.hardFile.Deleted())
 }
 
 // openHardState also raises the boot epoch durably, so that no request ID of an earlier process is assigned again.
@@ -33,6 +43,7 @@ func (f *walFiles) openHardState() (err error) {
 	if err != nil {
 		return withSpaceRemedy(fmt.Errorf("open hard state: %w", err))
 	}
+	f.countsLinks = !f.hardFile.Deleted()
 	f.hard.BootEpoch++
 	if err := ballast.Spend(f.fs, func() error { return f.hardFile.Save(f.hard) }); err != nil {
 		return withSpaceRemedy(fmt.Errorf("raise boot epoch to %d: %w", f.hard.BootEpoch, err))
@@ -66,6 +77,9 @@ func (f *walFiles) openLog(log *wal.Reading, applied uint64) (rec wal.Recovered,
 
 // write makes the term and the vote durable, and then the reset and the entries. It calls written before the fsync.
 func (f *walFiles) write(b *consensus.Batch, written func()) error {
+	if f.deleted() {
+		return errFilesDeleted
+	}
 	return ballast.Spend(f.fs, func() error {
 		if err := f.saveHard(b.Term, b.Vote); err != nil {
 			return err

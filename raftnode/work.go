@@ -80,9 +80,9 @@ func (w *workMonitor) tick() {
 	}
 }
 
-// walAge includes the wait of a write that has found the disk full.
+// walAge includes the wait of a write that has found the disk full or its files deleted.
 func (w *workMonitor) walAge() time.Duration {
-	if w.log.diskFull() {
+	if w.log.writeWaits() {
 		return w.live.since(w.log.full.since)
 	}
 	return w.wal.Age(w.live.now())
@@ -113,7 +113,7 @@ func (w *workMonitor) checkStall() {
 // proposesDuringWrite reports whether the leader gives its followers the next entry without waiting for its current WAL job. During a
 // stall it keeps only one entry ahead of its disk, which shows whether the followers can store it.
 func (w *workMonitor) proposesDuringWrite() bool {
-	if w.walStall > 0 || w.log.diskFull() {
+	if w.walStall > 0 || w.log.writeWaits() {
 		return w.core.LastIndex() == w.core.LastDurable().Index
 	}
 	previous, _ := w.wal.Last()

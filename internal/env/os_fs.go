@@ -251,6 +251,11 @@ func (f *osFile) Sync() error {
 
 func (f *osFile) Forget(off, length int64) { forget(f.file, off, length) }
 
+func (f *osFile) Deleted() bool {
+	info, err := f.file.Stat()
+	return err == nil && unlinked(info)
+}
+
 func (f *osFile) Size() (int64, error) {
 	st, err := f.file.Stat()
 	if err != nil {

@@ -34,6 +34,11 @@ func (f *osFS) statfs(dir string) (st syscall.Statfs_t, err error) {
 	}
 }
 
+func unlinked(info fs.FileInfo) bool {
+	st, ok := info.Sys().(*syscall.Stat_t)
+	return ok && st.Nlink == 0
+}
+
 // AllocatedBytes returns the disk space that a file occupies. That is less than its size if it has holes.
 func AllocatedBytes(info fs.FileInfo) int64 {
 	const blockBytes = 512 // the unit of st_blocks

@@ -113,6 +113,9 @@ func (f *HardStateFile) Save(hs HardState) error {
 	return nil
 }
 
+// Deleted reports whether the open file has been deleted.
+func (f *HardStateFile) Deleted() bool { return f.copies.file.Deleted() }
+
 // Mend reads both copies back and, if one of them is not what was saved, replaces the file by a new one, durably and in one
 // step. damage says what was wrong, nil if nothing was. An error together with damage is that of writing, and after
 // env.ErrNoSpace the file is as it was; one without damage says that nobody could look.

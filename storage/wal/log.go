@@ -91,6 +91,9 @@ type Log struct {
 // Written is how many bytes of frames were written since the log was opened.
 func (l *Log) Written() uint64 { return l.written }
 
+// Deleted reports whether the current segment has been deleted, so that an append would not outlast the process.
+func (l *Log) Deleted() bool { return l.file != nil && l.file.Deleted() }
+
 // segmentInfo is what compaction needs to know about a segment.
 type segmentInfo struct {
 	number uint64

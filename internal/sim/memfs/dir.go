@@ -235,6 +235,16 @@ func (m *FS) remove(name string) error {
 	return nil
 }
 
+// reaches reports whether a file has a name in or below the directory.
+func (d *dir) reaches(file *inode) bool {
+	for _, n := range d.now {
+		if below, ok := n.(*dir); n == node(file) || ok && below.reaches(file) {
+			return true
+		}
+	}
+	return false
+}
+
 // List returns the names in a directory, mapped files included, sorted.
 func (m *FS) List(name string) ([]string, error) {
 	if err := m.step(Op{Kind: OpList, Name: name}); err != nil {

@@ -190,6 +190,9 @@ func (f *file) Size() (int64, error) {
 	return f.n.size, nil
 }
 
+// Deleted is not an operation: no hook sees it.
+func (f *file) Deleted() bool { return !f.m.root.reaches(f.n) }
+
 // Forget makes reads show what lost writes, and those gone astray, have left on the disk. Rot shows at once. It does nothing
 // for a file opened by OpenDirect: there it is the device's memory that hides what was lost, until the power goes.
 func (f *file) Forget(off, length int64) {

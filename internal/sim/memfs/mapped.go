@@ -159,6 +159,9 @@ func (f *mappedFile) Size() (int64, error) {
 // Forget does nothing: the real file is on a RAM disk.
 func (f *mappedFile) Forget(int64, int64) {}
 
+// Deleted is not modelled for mapped files.
+func (f *mappedFile) Deleted() bool { return false }
+
 // Close closes the real file even on a dead FS, so that simulated crashes do not leak descriptors.
 func (f *mappedFile) Close() error {
 	err := f.m.step(Op{Kind: OpClose, Name: f.name})
