@@ -13,9 +13,12 @@ const trimUnit = 4 << 10
 // trim truncates the segments that a start has read to their frames, because nothing is appended to them any more (W4). Otherwise each
 // restart would keep the rest of a preallocated segment until the log is compacted. It precedes the segment of this start, for which a
 // full disk may have no other space. A segment that does not end cleanly is left to the next start.
-func (l *Log) trim(links []link) error {
-	for i := range links {
-		s := &links[i]
+func (l *Reading) trim() error {
+	if l.replay.ignored != "" { // a log with damage is left as it is
+		return nil
+	}
+	for i := range l.links {
+		s := &l.links[i]
 		size := (s.end + trimUnit - 1) / trimUnit * trimUnit
 		if s.end == 0 || size >= s.bytes {
 			continue
@@ -32,15 +35,16 @@ func (l *Log) trim(links []link) error {
 }
 
 // lowerMarker durably changes the size in the marker, if that names a segment which is about to be truncated (W7).
-func (l *Log) lowerMarker(number uint64, size int64) error {
-	if l.marker.number != number {
+func (l *Reading) lowerMarker(number uint64, size int64) error {
+	current := &l.directory.marker // an Open that is repeated needs the new name
+	if current.number != number {
 		return nil
 	}
-	if lower := (marker{number: number, bytes: size}); lower != l.marker {
-		if err := l.fs.Rename(l.marker.name(l.dir), lower.name(l.dir)); err != nil {
+	if lower := (marker{number: number, bytes: size}); lower != *current {
+		if err := l.fs.Rename(current.name(l.dir), lower.name(l.dir)); err != nil {
 			return err
 		}
-		l.marker = lower
+		*current = lower
 	}
 	return l.fs.SyncDir(l.dir)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/quorumkv/quorumkv/internal/env"
 	"github.com/quorumkv/quorumkv/internal/sim/memfs"
 )
 
@@ -46,6 +47,23 @@ func TestOpenOnAFullDiskUsesPreallocatedSpace(t *testing.T) {
 		}
 		restartAndAppend(t, files, cfg, last, 64<<10)
 	}
+}
+
+func TestOpenIsRepeatedAfterTrimming(t *testing.T) {
+	files, cfg := memfs.New(1, ""), Config{SegmentBytes: 16 * trimUnit}
+	must(t, Create(files, testDir, cfg, Snapshot{Index: 1, Term: 1}))
+	restartAndAppend(t, files, cfg, 1, 10)
+	reading, err := Read(files, testDir, cfg)
+	must(t, err)
+	files.SetCapacity(0)
+	if _, _, err := reading.Open(2); !errors.Is(err, env.ErrNoSpace) {
+		t.Fatalf("open on a full disk: %v", err)
+	}
+	files.SetCapacity(memfs.Unlimited)
+	log, _, err := reading.Open(2)
+	must(t, err)
+	must(t, log.Close())
+	restartAndAppend(t, files, cfg, 2, 10)
 }
 
 // A marker with the old size would make the truncated segment look corrupt.

@@ -119,7 +119,7 @@ type Condition struct {
 	SteadyLeader bool
 	// Stuck is [Facts.Stuck].
 	Stuck error
-	// Drains is set while a stop should wait for the accepted calls: the member has not failed, and may still have a quorum.
+	// Drains is set while a stop should wait for the accepted calls: it is planned, and the member may still have a quorum.
 	Drains bool
 
 	staleWatches bool // the member has a fault that keeps events from its watches
@@ -177,6 +177,6 @@ func (m Machine) Next(now time.Duration, f Facts) (Machine, Condition) {
 		c.Leader = LeaderLost
 	}
 	quorumLost := f.Isolated || c.Leader >= LeaderOverdue
-	c.Drains = !f.Failed && !quorumLost
+	c.Drains = f.Stopping && !f.Failed && !quorumLost
 	return m, c
 }
