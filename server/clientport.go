@@ -85,7 +85,8 @@ func (p *clientPort) ServeSelf() error {
 // Shutdown waits for slow calls, stops accepting connections, and lets the accepted calls finish, at most until ctx ends. Then it closes
 // every connection, the member's own last. No gRPC handler runs any more when it returns.
 func (p *clientPort) Shutdown(ctx context.Context) {
-	transferred := p.api.awaitSlowCalls(ctx)
+	stop := p.api.beginStop()
+	stop.awaitSlowCalls(ctx)
 	p.Shut()
 	ctx, cut := context.WithCancel(ctx)
 	defer cut()
@@ -97,7 +98,7 @@ func (p *clientPort) Shutdown(ctx context.Context) {
 		servers.Wait()
 		close(closed)
 	}()
-	p.api.drain(ctx, closed, transferred)
+	stop.drain(ctx, closed)
 
 	cut()
 	farewell := time.AfterFunc(farewellLimit, p.own.Stop)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/quorumkv/quorumkv/server/internal/failover"
+	"github.com/quorumkv/quorumkv/server/v3electionpb"
+	"github.com/quorumkv/quorumkv/server/v3lockpb"
 )
 
 // A planned stop has two steps, because a client without another endpoint cannot renew its leases while the ports are closed. The member
@@ -34,10 +36,11 @@ type callCount struct{ early, late atomic.Int64 }
 
 func (c *callCount) any() bool { return c.early.Load()+c.late.Load() > 0 }
 
-// begin counts a call. The caller subtracts it from the result.
-func (c *acceptedCalls) begin(count *callCount) *atomic.Int64 {
+// begin counts a call of a method. The caller subtracts it from the result.
+func (c *acceptedCalls) begin(count *callCount, method string) *atomic.Int64 {
 	counter := &count.early
-	if c.stopping.Load() {
+	waitsForLock := method == v3lockpb.Lock_Lock_FullMethodName || method == v3electionpb.Election_Campaign_FullMethodName
+	if waitsForLock || c.stopping.Load() { // such a wait ends with its watch, once the ports are closed
 		counter = &count.late
 	}
 	counter.Add(1)
@@ -59,28 +62,44 @@ func (c *acceptedCalls) countStream(kind failover.Kind) (done func()) {
 
 // countHTTP counts the gateway's requests.
 func (c *acceptedCalls) countHTTP(gateway http.Handler) http.Handler {
-	openEnded := map[string]bool{}
+	methods := map[string]string{} // by path
 	for method := range methodRules {
 		for _, path := range pathsOf(method) {
-			openEnded[path] = failover.KindOf(method, nil).OpenEnded()
+			methods[path] = method
 		}
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !openEnded[r.URL.Path] {
-			defer c.begin(&c.gateway).Add(-1)
+		if method := methods[r.URL.Path]; !failover.KindOf(method, nil).OpenEnded() {
+			defer c.begin(&c.gateway, method).Add(-1)
 		}
 		gateway.ServeHTTP(w, r)
 	})
 }
 
-func (a *api) sendsLargeResponses() bool {
-	return a.accepted.transfers.Load() > 0 || a.responses.HoldsResponses()
+// clientStop is one stop of the client ports.
+type clientStop struct {
+	*api
+	began time.Time
+	// transferred is set once a large response has been under way. Its end is still in the socket's buffer when its call is over, and closing
+	// the connection can discard it.
+	transferred bool
+}
+
+func (a *api) beginStop() *clientStop {
+	a.accepted.stopping.Store(true)
+	return &clientStop{api: a, began: time.Now()}
+}
+
+// observeTransfers reports whether a large response is being sent.
+func (s *clientStop) observeTransfers() bool {
+	sending := s.accepted.transfers.Load() > 0 || s.responses.HoldsResponses()
+	s.transferred = s.transferred || sending
+	return sending
 }
 
 // awaitSlowCalls returns when the calls from before the stop have finished and no large response is being sent, but in time to leave
-// readerLimit of ctx. It does not wait on a member that cannot serve. It reports whether it has seen a large response.
-func (a *api) awaitSlowCalls(ctx context.Context) (transferred bool) {
-	a.accepted.stopping.Store(true)
+// readerLimit of ctx. It does not wait on a member that cannot serve.
+func (s *clientStop) awaitSlowCalls(ctx context.Context) {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-readerLimit))
@@ -88,43 +107,39 @@ func (a *api) awaitSlowCalls(ctx context.Context) (transferred bool) {
 	}
 	poll := time.Tick(drainPoll)
 	for {
-		sending, condition := a.sendsLargeResponses(), a.gate.Condition()
-		transferred = transferred || sending
-		waits := sending || a.accepted.requests.early.Load()+a.accepted.gateway.early.Load() > 0
-		if !waits || !condition.Drains || condition.State != failover.Serving {
-			return transferred
+		sending, earlyCalls := s.observeTransfers(), s.accepted.requests.early.Load()+s.accepted.gateway.early.Load()
+		if waits := sending || earlyCalls > 0; !waits || !s.gate.ServesUntilStop() {
+			return
 		}
 		select {
 		case <-poll:
 		case <-ctx.Done():
-			return transferred
+			return
 		}
 	}
 }
 
 // drain ends the open-ended calls, and returns when the remaining connections may be closed, at the latest when ctx ends. closed is closed
-// when the servers have no connection left, apart from WebSockets. transferred is the result of awaitSlowCalls.
-func (a *api) drain(ctx context.Context, closed <-chan struct{}, transferred bool) {
-	poll := time.NewTicker(drainPoll)
-	defer poll.Stop()
-	began := time.Now()
-	lastBusy := began
+// when the servers have no connection left, apart from WebSockets.
+func (s *clientStop) drain(ctx context.Context, closed <-chan struct{}) {
+	poll, shut := time.Tick(drainPoll), time.Now()
+	lastBusy := shut
 	for {
-		// The end of a large response is still in the socket's buffer when its call is over, and closing the connection can discard it.
-		transferred = transferred || a.sendsLargeResponses()
+		s.observeTransfers()
 		select {
-		case <-poll.C:
+		case <-poll:
 		case <-ctx.Done():
 			return
 		}
 		// By now the clients have been told to go away, so they do not open their streams on the same connection again.
-		a.gate.Stop()
-		busy, reading := a.accepted.requests.any(), transferred || a.accepted.gateway.any()
-		if busy || reading && time.Since(began) <= readerLimit-idleLimit {
+		s.gate.Stop()
+		busy, inGateway := s.accepted.requests.any(), s.accepted.gateway.any()
+		reading := (s.transferred || inGateway) && time.Since(shut) <= readerLimit-idleLimit
+		if busy || reading {
 			lastBusy = time.Now()
 		}
-		finished := isClosed(closed) && !busy && !a.accepted.gateway.any()
-		hopeless := !a.gate.Condition().Drains && time.Since(began) >= idleLimit
+		finished := isClosed(closed) && !busy && !inGateway
+		hopeless := !s.gate.Condition().Drains && time.Since(s.began) >= idleLimit
 		if finished || hopeless || time.Since(lastBusy) >= idleLimit {
 			return
 		}

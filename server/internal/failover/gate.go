@@ -132,6 +132,14 @@ func (g *Gate) Stop() {
 	}
 }
 
+// ServesUntilStop reports whether a member that is about to stop can still serve, so that its clients gain if its ports stay open.
+func (g *Gate) ServesUntilStop() bool {
+	facts := g.member.Facts(true)
+	facts.Failed = g.failed.Load()
+	_, c := g.last.Load().machine.Next(time.Since(g.start), facts)
+	return c.State == Stopping && c.Drains
+}
+
 // Stopped returns a channel that Stop closes.
 func (g *Gate) Stopped() <-chan struct{} { return g.stopped }
 
