@@ -13,6 +13,7 @@ import (
 
 const (
 	manualTransfers = "leadership transfers to random members"
+	deletedLogs     = "WALs deleted under a running leader"
 	grayTrials      = "gray failures that the cluster worked around"
 
 	impairedLimit   = 4 * electionTimeout  // until a member that cannot serve says so
@@ -37,6 +38,7 @@ func (*transfers) floors() []floor {
 	return []floor{
 		{42, manualTransfers, 500, func(c *Counts) int { return c.Faults[manualTransfers] }},
 		{42, grayTrials, 300, func(c *Counts) int { return c.Faults[grayTrials] }},
+		{42, deletedLogs, 5, func(c *Counts) int { return c.Faults[deletedLogs] }},
 		{43, priorityTrials, 40, func(c *Counts) int { return c.Faults[priorityTrials] }},
 	}
 }
@@ -70,7 +72,7 @@ func (w *world) grayTrial() {
 	}
 	kinds := []func(){
 		g.blockedLeader, g.blockedEverywhere, g.busyFollowers, g.brokenLink, g.slowLeader, g.slowWhileLeading, g.equallySlow, g.exit,
-		g.congestedLeader,
+		g.congestedLeader, g.deletedLog,
 	}
 	kind := w.seed / 4 % uint64(len(kinds))
 	w.trace.event(w.queue.now, g.lead.id, "trial: gray failure", kind)
@@ -228,6 +230,30 @@ func (g *grayFailure) slowWhileLeading() {
 func (g *grayFailure) equallySlow() {
 	g.slowDisk, g.net.constant = func(*node) bool { return true }, 25*time.Millisecond
 	g.expectChanges(placementLimit, 0, 0)
+}
+
+// deletedLog deletes the WAL of the leader while it runs. It must store nothing more and hand over. Its peers supply the log after a restart.
+func (g *grayFailure) deletedLog() {
+	n := g.lead
+	if g.opt.ScrubEvery > 0 || !g.spares(n) { // a scrub would rewrite the log
+		return
+	}
+	g.wait(electionTimeout) // for the writes in progress
+	n.rememberLog()
+	n.fs.SetHook(nil) // the operator deletes the files, not the node
+	for _, s := range n.segments() {
+		n.remove("wal/" + s)
+	}
+	n.fs.SetHook(n.operation)
+	n.hurt, n.lying = true, true
+	g.count.Faults[deletedLogs]++
+	stored := n.stat.LogBytes
+	g.expectChanges(3*electionTimeout+impairedLimit, 1, 1)
+	if n.stat.LogBytes != stored {
+		g.violation("node %d has stored entries in its deleted WAL", n.id)
+	}
+	n.crash(false)
+	n.start()
 }
 
 // exit kills the leader. The survivors must elect one of them quickly, and without a split vote.

@@ -94,7 +94,8 @@ package sim
 //	     In: slowness.go
 //	41   All links are cut for up to 15 s; each leader is isolated after 1.5 s.
 //	     In: outage.go
-//	42   Transfers to random members; lost entries or acknowledgements, a broken or congested link, a slow disk or an exit of the leader.
+//	42   Transfers to random members; lost entries or acknowledgements, a broken or congested link, a slow disk, a deleted WAL or an exit of
+//	     the leader.
 //	     In: gray.go
 //	43   A preferred leader with a broken link, a slow disk, lost entries, a manual transfer or a crash loop.
 //	     In: priority.go
