@@ -244,8 +244,11 @@ func (g *grayFailure) deletedLog() {
 	for _, s := range n.segments() {
 		n.remove("wal/" + s)
 	}
+	if err := n.fs.SyncDir("wal"); err != nil { // or a later power cut would bring some of them back
+		panic(err)
+	}
 	n.fs.SetHook(n.operation)
-	n.hurt, n.lying = true, true
+	n.hurt, n.lying = true, true // what it has acknowledged is no longer on its disk
 	g.count.Faults[deletedLogs]++
 	stored := n.stat.LogBytes
 	g.expectChanges(3*electionTimeout+impairedLimit, 1, 1)
@@ -253,6 +256,7 @@ func (g *grayFailure) deletedLog() {
 		g.violation("node %d has stored entries in its deleted WAL", n.id)
 	}
 	n.crash(false)
+	n.lying = false
 	n.start()
 }
 
