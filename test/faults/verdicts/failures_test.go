@@ -93,12 +93,13 @@ func startBehindProxies(t *testing.T, p failurePlan, server cluster.Program) (pr
 		Nodes: p.Members, Program: server, InMemory: true, Flags: []string{"--enable-drills", "--drills-token=" + drillToken, "--disk-ballast-bytes=1048576"},
 	})
 	for _, n := range c.Nodes {
+		endpoint := n.ClientURL()
 		if p.Failure != noFailure {
 			proxy, url := startProxy(t, n.ClientAddr, p.Failure)
-			proxies = append(proxies, proxy)
+			proxies, endpoint = append(proxies, proxy), url // without TLS, a drill sends its token only to given endpoints
 			n.Set("--advertise-client-urls=" + url)
 		}
-		endpoints = append(endpoints, n.ClientURL())
+		endpoints = append(endpoints, endpoint)
 	}
 	c.StartAll()
 	for i, n := range c.Nodes { // the proxies pass no HTTP
