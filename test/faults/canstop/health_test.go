@@ -154,18 +154,23 @@ func (q *inquiry) checkEndpointHealth() {
 type verdict struct {
 	State, Headline, Meaning string
 	Delayed                  bool
+	rules                    []string // of doctor's findings
 }
 
 func (q *inquiry) askVerdict(command string) (v verdict, r cluster.Result, ok bool) {
 	r = q.run(command + " -w json")
 	var output struct {
 		verdict
-		Status *verdict
+		Status   *verdict
+		Findings []struct{ Rule string }
 	}
 	if json.Unmarshal([]byte(r.Stdout), &output) != nil {
 		return v, r, false
 	}
 	if output.Status != nil {
+		for _, finding := range output.Findings {
+			output.Status.rules = append(output.Status.rules, finding.Rule)
+		}
 		return *output.Status, r, true
 	}
 	return output.verdict, r, true
@@ -183,8 +188,13 @@ func (q *inquiry) checkVerdict(command string) {
 	found := q.findable()
 	servedElsewhere := slices.ContainsFunc(q.accepting, func(i int) bool { return q.Split == "" || i != 0 })
 	foundServing := slices.ContainsFunc(found, func(i int) bool { return slices.Contains(q.accepting, i) })
+	findsFault := slices.ContainsFunc(v.rules, func(rule string) bool { return rule != "open-peer-port" })
 	problem := ""
 	switch {
+	case !ok && r.Code != 0 && command != "top" && q.asksOnlyRepairing() && q.Security == "": // it serves only certificate users
+		if !strings.Contains(r.Stderr, "has not loaded its data") {
+			problem = "does not say why it gives no verdict"
+		}
 	case !ok && (r.Code == 0 || len(found) > 0 && !(command == "top" && q.asksOnlyRepairing())): // the overview needs the users
 		problem = "gives no verdict"
 	case !ok:
@@ -201,8 +211,14 @@ func (q *inquiry) checkVerdict(command string) {
 		problem = "says down although it can find a member that serves"
 	case len(q.accepting) == 0 && v.State != "down":
 		problem = "misses that no write commits"
-	case q.canSeeFault() && (v.State == "well" || command == "doctor" && r.Code != 3):
+	case q.canSeeFault() && (v.State == "well" || command == "doctor" && (r.Code != 3 || v.State != "down" && !findsFault)):
 		problem = "misses a fault"
+	case q.hasNoFault() && command == "doctor" && q.Security == password: // the peer ports have no TLS
+		if v.State != "well" || findsFault {
+			problem = "raises a false alarm"
+		} else if r.Code != 3 || len(v.rules) == 0 {
+			problem = "misses the open peer ports"
+		}
 	case q.hasNoFault() && (v.State != "well" || r.Code != 0):
 		problem = "raises a false alarm"
 	}
