@@ -49,7 +49,7 @@ const (
 	Hangs
 	// OneMember means that the fault makes no sense for several members at once.
 	OneMember
-	// Latent means that the member works until it next opens a file or a connection. Only a suite that asks for this trait draws the fault,
+	// Latent means that the member works until it next uses a file or opens a connection. Only a suite that asks for this trait draws the fault,
 	// because the others expect a fault to have one effect, and every member to survive it.
 	Latent
 )

@@ -135,7 +135,8 @@ var (
 	FrozenData = define(Fault{
 		Name: "frozen-data", Affects: Disk, Traits: Outage | Steady | Hangs, inject: freezeVolume, controls: volume, layout: SeparateWAL,
 	})
-	// DeletedDirectory deletes the data directory of a running member. The files do not return when the step ends.
+	// DeletedDirectory deletes the data directory of a running member, which keeps running but stores no more writes and does not vote.
+	// The files do not return when the step ends.
 	DeletedDirectory = define(Fault{Name: "deleted-directory", Affects: Disk, Traits: Latent, inject: deleteDirectory, controls: volume})
 	// UnwritableDirectory makes the data directory and its files immutable. The member exits at its next write, and is not started again.
 	UnwritableDirectory = define(Fault{
