@@ -76,6 +76,9 @@ var (
 
 	removed = state{name: "removed", usually: fails, etcdLogin: fails, ownLogin: fails}
 
+	// Only QuorumKV has this state, before stopping.
+	awaitingSlowCall = state{name: "stop that waits for a slow call", usually: served, ownLogin: served}
+
 	stopping = state{
 		name: "stopping", usually: fails, etcdLogin: fails, ownLogin: fails,
 		etcd:    outcomes{"probe metrics port /livez": served, "probe metrics port /readyz": served},

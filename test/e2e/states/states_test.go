@@ -147,12 +147,47 @@ func (tr *trial) joinAndLeave() {
 	tr.Nodes = tr.Nodes[:3]
 }
 
-// stopDuringSnapshot stops the third member while a client is slow to read a snapshot.
+// stopDuringSnapshot stops the third member while a client is slow to read a snapshot. etcd closes its client port at once, and QuorumKV
+// only when it gives up on the client.
 func (tr *trial) stopDuringSnapshot() {
-	n, ctx := tr.Nodes[2], tr.context()
+	n := tr.Nodes[2]
+	snapshot, began := tr.beginSnapshot(n), time.Now()
+	n.Terminate()
+	meanwhile := stopping
+	if tr.Program.IsEtcd() {
+		tr.awaitClosedPort(n)
+	} else {
+		meanwhile = awaitingSlowCall
+	}
+	time.Sleep(time.Second) // the client is slow
+	tr.check(meanwhile, n)
+	var err error
+	for err == nil {
+		_, err = snapshot.Recv()
+	}
+	if !errors.Is(err, io.EOF) {
+		tr.t.Errorf("%s: the accepted snapshot was cut off: %v", meanwhile.name, err)
+	}
+	n.AwaitExit(began, testkit.Timeout)
+	if tr.Program.IsEtcd() {
+		return
+	}
+
+	n.Restart()
+	tr.beginSnapshot(n)
+	began = time.Now()
+	n.Terminate()
+	tr.awaitClosedPort(n)
+	tr.check(stopping, n) // the unread snapshot keeps the member for one more second
+	n.AwaitExit(began, testkit.Timeout)
+}
+
+// beginSnapshot reads the first part of a snapshot. The member cannot send the rest until the caller reads it.
+func (tr *trial) beginSnapshot(n *cluster.Node) pb.Maintenance_SnapshotClient {
+	ctx := tr.context()
 	conn, err := dial(n.ClientAddr, grpc.WithStaticStreamWindowSize(64<<10))
 	testkit.Must(tr.t, err)
-	defer conn.Close()
+	tr.t.Cleanup(func() { conn.Close() })
 	if tr.hasPasswords {
 		ctx, err = (&session{conn: conn}).logIn(ctx, false)
 		testkit.Must(tr.t, err)
@@ -160,23 +195,14 @@ func (tr *trial) stopDuringSnapshot() {
 	snapshot, err := pb.NewMaintenanceClient(conn).Snapshot(ctx, &pb.SnapshotRequest{})
 	testkit.Must(tr.t, err)
 	testkit.Must(tr.t, succeeds(snapshot.Recv()))
+	return snapshot
+}
 
-	began := time.Now()
-	n.Terminate()
+func (tr *trial) awaitClosedPort(n *cluster.Node) {
 	testkit.Eventually(tr.t, "the client port is closed", func() bool {
 		c, err := net.Dial("tcp", n.ClientAddr)
 		return err != nil || c.Close() != nil
 	})
-	slowClient := time.After(time.Second)
-	tr.check(stopping, n)
-	<-slowClient
-	for err == nil {
-		_, err = snapshot.Recv()
-	}
-	if !errors.Is(err, io.EOF) {
-		tr.t.Errorf("%s: the accepted snapshot was cut off: %v", stopping.name, err)
-	}
-	n.AwaitExit(began, testkit.Timeout)
 }
 
 // restartAll starts the third member, which has missed a write, before the others. Later it takes the others away again.
