@@ -135,7 +135,7 @@ func TestNoSegmentIsPreparedFromTheLastSpace(t *testing.T) {
 		c.tick(11, n)
 		n.crash(false)
 		testkit.Must(t, n.fs.Remove("wal/next.tmp"))
-		n.fs.SetCapacity(n.fs.Used() + free) // the start takes 4 MiB
+		n.fs.SetCapacity(n.fs.Used() + free - 4<<20) // the start frees 4 MiB of the last segment, and takes them again
 		n.open()
 		if c.tick(3, n); slices.Contains(n.fs.PeekDir("wal"), "next.tmp") != want || n.view.NoSpace() {
 			t.Errorf("with %d free bytes, the WAL has %v, and the alarms are %v", free, n.fs.PeekDir("wal"), n.view.Alarms)
