@@ -108,6 +108,7 @@ func TestChainWithLateJournal(t *testing.T) {
 	run = follow(t, c, folder)
 	run.AwaitLine("is up to date", patience)
 	late := time.Now()
+	awaitComplete(t, folder)
 	stop(t, run, unix.SIGTERM)
 
 	expectText(t, ctl(t, c, 0, "backup", "status", folder).Stdout, "GAP: .* did not record gaps.* revisions 3 to 4")
