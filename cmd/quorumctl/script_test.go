@@ -265,7 +265,7 @@ type transcript struct {
 }
 
 // moments are the forms of a time in what is printed, and in names of files.
-var moments = regexp.MustCompile(`[0-9]{8}T[0-9]{6}Z|20[0-9]{2}-[0-9]{2}-[0-9]{2}[ T][0-9:]{8}(\.[0-9]+Z|\.[0-9]{3} UTC)?`)
+var moments = regexp.MustCompile(`[0-9]{8}T[0-9]{6}Z|20[0-9]{2}-[0-9]{2}-[0-9]{2}[ T][0-9:]{8}((\.[0-9]+)?Z|\.[0-9]{3} UTC)?`)
 
 // chainBytes is the size of a chain, whose last digits depend on how often `backup run` has polled.
 var chainBytes = regexp.MustCompile(`("last_revision":[0-9]+,"bytes":[0-9]+)[0-9]{3}`)
