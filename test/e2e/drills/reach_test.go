@@ -54,7 +54,9 @@ func TestEqualNamesBehindLoadBalancer(t *testing.T) {
 		return err == nil && !slices.ContainsFunc(list.Members, func(m *pb.Member) bool { return m.Name != "default" })
 	})
 	c.AwaitHealthy()
-	_, wait := startDrill(t, []string{roundRobin(t, c.Nodes)}, "split-brain", "--rounds=1", "--duration=1s")
+	// Without TLS, the token goes only to the given endpoints.
+	refused(t, []string{roundRobin(t, c.Nodes)}, []string{"the members' own addresses"}, "split-brain", "--drills-token", token)
+	_, wait := startDrill(t, c.Endpoints(), "split-brain", "--rounds=1", "--duration=1s")
 	r := wait()
 	labels := map[string]bool{}
 	for _, m := range r.Cluster.Members {
