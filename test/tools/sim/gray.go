@@ -249,6 +249,7 @@ func (g *grayFailure) deletedLog() {
 	}
 	n.fs.SetHook(n.operation)
 	n.hurt, n.lying = true, true // what it has acknowledged is no longer on its disk
+	g.count.Rotted++
 	g.count.Faults[deletedLogs]++
 	stored := n.stat.LogBytes
 	g.expectChanges(3*electionTimeout+impairedLimit, 1, 1)
