@@ -237,6 +237,7 @@ func (m *FS) remove(name string) error {
 
 // reaches reports whether a file has a name in or below the directory.
 func (d *dir) reaches(file *inode) bool {
+	//determinism:ok the search changes nothing, and has the same result in any order
 	for _, n := range d.now {
 		if below, ok := n.(*dir); n == node(file) || ok && below.reaches(file) {
 			return true
