@@ -134,9 +134,10 @@ func TestNoSegmentIsPreparedFromTheLastSpace(t *testing.T) {
 		c, n := alone(t, raftnode.Config{BallastBytes: smallBallast, SegmentBytes: segment})
 		c.tick(11, n)
 		n.crash(false)
-		testkit.Must(t, n.fs.Remove("wal/next.tmp"))
 		n.fs.SetCapacity(n.fs.Used() + free - 4<<20) // the start frees 4 MiB of the last segment, and takes them again
 		n.open()
+		c.tick(3, n)
+		n.fill(1, 300<<10) // enough to ask for the next segment
 		if c.tick(3, n); slices.Contains(n.fs.PeekDir("wal"), "next.tmp") != want || n.view.NoSpace() {
 			t.Errorf("with %d free bytes, the WAL has %v, and the alarms are %v", free, n.fs.PeekDir("wal"), n.view.Alarms)
 		}

@@ -28,12 +28,15 @@ func (l *Log) Compact(index uint64) error {
 	return nil
 }
 
-// WantsNext says, once for each segment, that half of it is used, or that it is a short one: time for PrepareSegment. It does
-// not while there is a spare.
+// WantsNext says, once for each segment, that it is time for PrepareSegment: half of the segment is used, or a sixteenth of a short one.
+// So a log that is hardly written takes no whole segment. It does not say so while there is a spare.
 func (l *Log) WantsNext() bool {
 	provided := l.wanted || len(l.spares) > 0
-	halfEmpty := l.size >= l.cfg.SegmentBytes && l.off < l.size/2
-	if provided || halfEmpty || l.AwaitsSpace() {
+	threshold := l.size / 2
+	if l.size < l.cfg.SegmentBytes {
+		threshold = l.size / 16 // the rest must last while a whole segment is filled with zeros
+	}
+	if provided || l.off < threshold || l.AwaitsSpace() {
 		return false
 	}
 	l.wanted = true

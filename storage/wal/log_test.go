@@ -166,13 +166,18 @@ func TestRecordLargerThanSegment(t *testing.T) {
 	}
 }
 
-// A start without a prepared file does not wait for a whole one, and asks for the next at once.
+// A start without a prepared file does not wait for a whole one, and asks for the next once it has had some writes.
 func TestBootSegmentIsShort(t *testing.T) {
 	s := newScripted(t)
 	s.cfg.SegmentBytes = 2 * unpreparedBytes
 	s.reopen(1)
-	if s.log.size != unpreparedBytes || !s.log.WantsNext() {
-		t.Fatalf("a boot's segment of %d bytes, and another is not wanted", s.log.size)
+	if s.log.size != unpreparedBytes || s.log.WantsNext() {
+		t.Fatalf("a boot's segment of %d bytes, or another is wanted before any write", s.log.size)
+	}
+	entries := run(2, 2, 1)
+	entries[0].Data = make([]byte, unpreparedBytes/16)
+	if must(t, s.log.Append(Record{Entries: entries}, true)); !s.log.WantsNext() {
+		t.Fatal("another segment is not wanted after a sixteenth of a short one")
 	}
 	must(t, PrepareSegment(s.fs, testDir, s.cfg.SegmentBytes))
 	s.reopen(1)

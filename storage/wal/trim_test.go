@@ -32,7 +32,7 @@ func TestRestartsKeepNoPreallocatedSpace(t *testing.T) {
 	must(t, Create(files, testDir, cfg, Snapshot{Index: 1, Term: 1}))
 	for last := uint64(1); last <= restarts; last++ {
 		restartAndAppend(t, files, cfg, last, 10)
-		if used, limit := files.Used(), uint64(cfg.SegmentBytes)+unpreparedBytes+last*trimUnit; used > limit {
+		if used, limit := files.Used(), unpreparedBytes+last*trimUnit; used > limit {
 			t.Fatalf("after %d starts, the log takes %d bytes, want at most %d", last, used, limit)
 		}
 	}
