@@ -64,7 +64,7 @@ func (d *datedNames) accept(_ context.Context, c candidate) error {
 func (d *datedNames) store(ctx context.Context, begin func() (snapfile.Stream, error), o snapfile.Options) (saved snapfile.Summary, path string, err error) {
 	name := func() string { return d.name }
 	if needsUpload(d.access, d.objects.Path("")) {
-		saved, err = upload(ctx, d.access, d.objects, name, begin, o)
+		saved, err = upload(ctx, d.access, func() (objstore.Store, string) { return d.objects, name() }, begin, o)
 	} else {
 		o.Name = name
 		saved, err = snapfile.Save(ctx, begin, d.objects.Path("snapshot"), o)

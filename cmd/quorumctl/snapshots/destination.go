@@ -55,8 +55,8 @@ func needsUpload(access location.Access, name string) bool {
 	return objstore.IsURL(name) || encrypts(access)
 }
 
-// upload stores a snapshot under the name that is chosen once the snapshot is accepted.
-func upload(ctx context.Context, access location.Access, store objstore.Store, name func() string, begin func() (snapfile.Stream, error),
+// upload stores a snapshot at the target that is chosen once the snapshot is accepted.
+func upload(ctx context.Context, access location.Access, target func() (objstore.Store, string), begin func() (snapfile.Stream, error),
 	o snapfile.Options) (snapfile.Summary, error) {
 	temp, err := scratch.New(access.TempDir)
 	if err != nil {
@@ -64,7 +64,8 @@ func upload(ctx context.Context, access location.Access, store objstore.Store, n
 	}
 	defer temp.Remove()
 	to := snapfile.Object{Later: func(s snapfile.Summary) snapfile.Object {
-		return snapfile.Object{Store: store, Name: name(), Recipients: access.Recipients.WithRevision(s.Revision)}
+		store, name := target()
+		return snapfile.Object{Store: store, Name: name, Recipients: access.Recipients.WithRevision(s.Revision)}
 	}}
 	return snapfile.Upload(ctx, begin, filepath.Join(temp.Path, "snapshot.db"), to, o)
 }

@@ -28,7 +28,7 @@ type fixedName struct {
 	key     string
 
 	revision   int64 // of the existing snapshot; 0 if there is no snapshot, or if its revision is unknown
-	denied     bool  // the credentials may only allow writes, so it is unknown whether there is a snapshot
+	denied     bool  // the credentials may only allow writes, so only the upload can find out whether there is a snapshot
 	unlabelled bool  // the existing snapshot is encrypted, and its header has no revision
 }
 
@@ -174,6 +174,16 @@ func (d *fixedName) store(ctx context.Context, begin func() (snapfile.Stream, er
 	if err != nil {
 		return snapfile.Summary{}, "", err
 	}
-	saved, err := upload(ctx, d.access, objects, func() string { return key }, begin, o)
+	target := func() (objstore.Store, string) {
+		if d.denied { // known once begin has inspected the object
+			return objstore.WithoutReplacing(objects), key
+		}
+		return objects, key
+	}
+	saved, err := upload(ctx, d.access, target, begin, o)
+	if errors.Is(err, objstore.ErrExists) {
+		err = exit.Errorf(exit.Interrupted, "%s exists and cannot be read, so it may be newer or encrypted: the snapshot was not saved", d.path).
+			Hint("give each snapshot its own name, or allow s3:GetObject and s3:ListBucket")
+	}
 	return saved, d.path, err
 }

@@ -234,7 +234,8 @@ func (s *save) explain(err error) *exit.Error {
 	case remote != nil:
 		f = remote
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		if f.Hint("free disk space, or save to another disk"); needsUpload(s.access, s.path) {
+		f.Hint("free disk space, or save to another disk")
+		if needsUpload(s.access, s.path) {
 			f.Hint("--temp-dir needs room for a copy of the snapshot")
 		}
 	case errors.Is(err, snapfile.ErrStuck):

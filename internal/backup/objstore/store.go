@@ -56,6 +56,7 @@ var (
 	ErrUnreachable = errors.New("the S3 endpoint is unreachable")
 	ErrDenied      = errors.New("access denied")
 	ErrCredentials = errors.New("no valid S3 credentials")
+	ErrExists      = errors.New("the object exists") // see WithoutReplacing
 	ErrNoBucket    = errors.New("the bucket does not exist")
 	ErrArchived    = errors.New("the object is archived") // in a storage class, such as Glacier, from which it cannot be read directly
 )

@@ -35,6 +35,7 @@ type upload struct {
 	bucket   *bucket
 	name     string
 	partSize int
+	onlyNew  bool // see WithoutReplacing
 	ctx      context.Context
 	cancel   context.CancelCauseFunc // the cause is the first failure, or errFinished
 
@@ -46,8 +47,22 @@ type upload struct {
 	sending    sync.WaitGroup
 }
 
+// WithoutReplacing returns a bucket in which the Commit of an existing object fails with [ErrExists]. The server decides that by a
+// conditional write, which needs no permission to read. The store must come from [OpenBucket].
+func WithoutReplacing(s Store) Store { return onlyNewObjects{s.(*bucket)} }
+
+type onlyNewObjects struct{ *bucket }
+
+func (b onlyNewObjects) Create(ctx context.Context, name string, sizeHint int64) (Upload, error) {
+	return b.begin(ctx, &upload{name: name, onlyNew: true}, sizeHint)
+}
+
 func (b *bucket) Create(ctx context.Context, name string, sizeHint int64) (Upload, error) {
-	u := &upload{bucket: b, name: name, partSize: max(b.minPartSize, int(sizeHint/plannedParts))}
+	return b.begin(ctx, &upload{name: name}, sizeHint)
+}
+
+func (b *bucket) begin(ctx context.Context, u *upload, sizeHint int64) (Upload, error) {
+	u.bucket, u.partSize = b, max(b.minPartSize, int(sizeHint/plannedParts))
 	if err := ctx.Err(); err != nil {
 		return nil, u.operation().fail(err)
 	}
@@ -142,6 +157,9 @@ func (u *upload) Commit() error {
 	} else {
 		err = u.completeMultipart()
 	}
+	if f, ok := errors.AsType[*failure](err); ok && f.code == minio.PreconditionFailed {
+		err = u.operation().fail(&failure{kind: ErrExists})
+	}
 	if err != nil {
 		u.end(err)
 		return err
@@ -151,11 +169,19 @@ func (u *upload) Commit() error {
 	return nil
 }
 
+// conditionally adds the condition of [WithoutReplacing] to the request that publishes the object.
+func (u *upload) conditionally(options minio.PutObjectOptions) minio.PutObjectOptions {
+	if u.onlyNew {
+		options.SetMatchETagExcept("*")
+	}
+	return options
+}
+
 func (u *upload) putObject() error {
 	b, sum := u.bucket, contentMD5(u.buffer)
 	return u.operation().run(u.ctx, func() error {
 		stored, err := b.client.PutObject(u.ctx, b.name, b.key(u.name), bytes.NewReader(u.buffer), int64(len(u.buffer)), sum, "",
-			minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: b.options.Encryption})
+			u.conditionally(minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: b.options.Encryption}))
 		return cmp.Or(err, b.requireETag(stored.ETag))
 	})
 }
@@ -182,7 +208,7 @@ func (u *upload) completeMultipart() error {
 	}
 	b, key := u.bucket, u.bucket.key(u.name)
 	err := u.operation().run(u.ctx, func() error {
-		_, err := b.client.CompleteMultipartUpload(u.ctx, b.name, key, u.id, parts, minio.PutObjectOptions{})
+		_, err := b.client.CompleteMultipartUpload(u.ctx, b.name, key, u.id, parts, u.conditionally(minio.PutObjectOptions{}))
 		return err
 	})
 	if f, ok := errors.AsType[*failure](err); !ok || f.code != minio.NoSuchUpload {

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -89,12 +90,7 @@ func TestSaveOverAnUnknownRevision(t *testing.T) {
 	must(t, err)
 	must(t, w.Close())
 	h, places := s.host(t, s.bucket.Env()), s.places(t, "backup.db")
-	writeOnly := s.host(t, s.bucket.Proxy(t, func(_ int, r *http.Request) s3test.Fault {
-		if r.Method == http.MethodGet {
-			return s3test.Deny
-		}
-		return s3test.Pass
-	}).Env())
+	writeOnly := s.host(t, s.bucket.Proxy(t, denyReads).Env())
 	for _, p := range places {
 		must(t, os.WriteFile(p.local, old.Bytes(), 0o600))
 		expectText(t, h.run(5, "snapshot", "save", p.name).Stderr, "may be newer")
@@ -103,6 +99,7 @@ func TestSaveOverAnUnknownRevision(t *testing.T) {
 
 	put(t, s.cluster, "k", "v")
 	writeOnly.run(0, "snapshot", "save", s.bucket.URL("dated.db"))
+	expectText(t, writeOnly.run(5, "snapshot", "save", s.bucket.URL("dated.db")).Stderr, "exists and cannot be read", "its own name")
 	for _, p := range places {
 		h.run(0, "snapshot", "save", p.name)
 		h.run(0, "snapshot", "save", p.name)
@@ -110,6 +107,26 @@ func TestSaveOverAnUnknownRevision(t *testing.T) {
 			t.Errorf("%s.previous is not the replaced snapshot", p.name)
 		}
 	}
+}
+
+// A large snapshot is published by another request than a small one.
+func TestMultipartUploadReplacesNoUnreadableObject(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	value := make([]byte, 1<<20)
+	for i := range 18 {
+		put(t, s.cluster, fmt.Sprint("large/", i), string(value))
+	}
+	writeOnly, url := s.host(t, s.bucket.Proxy(t, denyReads).Env()), s.bucket.URL("backup.db")
+	writeOnly.run(0, "snapshot", "save", url)
+	expectText(t, writeOnly.run(5, "snapshot", "save", url).Stderr, "exists and cannot be read")
+}
+
+func denyReads(_ int, r *http.Request) s3test.Fault {
+	if r.Method == http.MethodGet {
+		return s3test.Deny
+	}
+	return s3test.Pass
 }
 
 // TestDatedSnapshotsSurviveAReinstall lets the job run on against an empty cluster, and restores by the hints.
