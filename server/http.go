@@ -94,7 +94,7 @@ func (a *api) webGuard() webguard.Guard {
 	}}
 }
 
-// withPage serves the page about this member before everything else. Only with inside set it shows keys.
+// withPage serves the web UI before everything else. The UI shows keys only if inside is set.
 func (a *api) withPage(inside bool, next http.Handler) http.Handler {
 	if !a.cfg.EnableUI {
 		return next

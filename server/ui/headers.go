@@ -2,7 +2,7 @@ package ui
 
 import "net/http"
 
-// headers keep everything out of the page that is not a file of its own, and the page out of others.
+// headers let the web UI load only its own files, and keep other sites from embedding it.
 var headers = map[string]string{
 	"Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 		"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",

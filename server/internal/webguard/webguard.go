@@ -56,10 +56,12 @@ func (g Guard) Wrap(next http.Handler) http.Handler {
 			w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
 			refused = cmp.Or(g.checkWhitelist(r), g.checkPrivate(r))
 		default:
-			if refused = cmp.Or(g.checkWhitelist(r), g.checkAPI(r)); refused != nil {
+			refused = cmp.Or(g.checkWhitelist(r), g.checkAPI(r))
+			if refused != nil {
 				break
 			}
-			if g.addCORSHeaders(w.Header(), r); r.Method == http.MethodOptions {
+			g.addCORSHeaders(w.Header(), r)
+			if r.Method == http.MethodOptions {
 				return
 			}
 		}
