@@ -119,9 +119,13 @@ func checkForce(how method, former fencefile.Former, replies []reply, accounts [
 		}
 	}
 	if len(responding) > 0 && isMajority(alive, voters) {
-		return fmt.Errorf("%w: %s is for a cluster that has lost its quorum, but %d of its %d voters are running: %s. "+
-			"%s, or stop these members first%s. Nothing was changed",
-			ErrRefused, how.name, alive, voters, strings.Join(responding, "; "), how.undo, adviceFor(replies...))
+		if !former.Self.Learner {
+			responding = slices.Insert(responding, 0, "this member")
+		}
+		// The other members can have acknowledged writes that this one lacks, whether or not a poll has shown that yet.
+		return fmt.Errorf("%w: %s is for a cluster that has lost its quorum, but %d of its %d voters are running: %s%s. Nothing was changed.\n"+
+			"%s, and the cluster keeps all its data. If you stop the other members instead, the writes that only they have are lost%s",
+			ErrRefused, how.name, alive, voters, strings.Join(responding, "; "), noteOnNewerData(former, replies), how.undo, adviceFor(replies...))
 	}
 	return nil
 }

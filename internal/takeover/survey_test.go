@@ -99,6 +99,7 @@ func TestComparisonWithSurvivors(t *testing.T) {
 		"newer voter":       {self: 4, running: survivors{survivor(1, lastIndex+1)}, refusal: "m1 (1) has newer data"},
 		"newest observer":   {self: 4, running: survivors{survivor(1, 51), survivor(5, 53), survivor(6, 52)}, refusal: "m5 (5) has newer data"},
 		"a slow quorum":     {self: 4, running: survivors{survivor(1, 51), late(2)}, refusal: "2 of its 3 voters are running"},
+		"quorum, newer":     {self: 1, running: survivors{survivor(2, lastIndex+1)}, refusal: "m2 (2) has newer data than this member"},
 		"a voter":           {self: 1, running: survivors{survivor(5, lastIndex+1)}, refusal: "m5 (5) has newer data"},
 		"earlier release":   {self: 4, running: survivors{{Member: 5, Commit: 99}}},
 		"another cluster":   {self: 4, running: survivors{{Member: 5, Cluster: newCluster, Commit: 99}}},

@@ -37,16 +37,31 @@ func (l peerLog) isNewer(former fencefile.Former) bool {
 	return former.HasOtherVoters() && former.LastTerm != 0 && l.last.compare(Position{former.LastTerm, former.LastIndex}) > 0
 }
 
-// checkSurvivors fails if the new cluster would drop writes that a running peer may have. It names the peer with the most recent log.
-func checkSurvivors(how method, former fencefile.Former, replies []reply) error {
+// newestLog returns the most recent of the peers' logs, unless none is newer than the former member's.
+func newestLog(former fencefile.Former, replies []reply) (_ peerLog, found bool) {
 	var newer []peerLog
 	for _, r := range replies {
 		if l, ok := logOf(r, former.ClusterID); ok && l.isNewer(former) {
 			newer = append(newer, l)
 		}
 	}
-	if len(newer) > 0 {
-		best := slices.MaxFunc(newer, func(a, b peerLog) int { return cmp.Or(a.last.compare(b.last), cmp.Compare(a.commit, b.commit)) })
+	if len(newer) == 0 {
+		return peerLog{}, false
+	}
+	return slices.MaxFunc(newer, func(a, b peerLog) int { return cmp.Or(a.last.compare(b.last), cmp.Compare(a.commit, b.commit)) }), true
+}
+
+// noteOnNewerData returns a sentence to append to another refusal, or "".
+func noteOnNewerData(former fencefile.Former, replies []reply) string {
+	if best, found := newestLog(former, replies); found {
+		return ". " + nameOf(best.peer) + " has newer data than this member"
+	}
+	return ""
+}
+
+// checkSurvivors fails if the new cluster would drop writes that a running peer may have. It names the peer with the most recent log.
+func checkSurvivors(how method, former fencefile.Former, replies []reply) error {
+	if best, found := newestLog(former, replies); found {
 		end := fmt.Sprintf("its Raft log ends at index %d of term %d", best.last.Index, best.last.Term)
 		if best.last == (Position{}) {
 			end = fmt.Sprintf("it has committed index %d", best.commit)
