@@ -6,11 +6,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
-	"github.com/quorumkv/quorumkv/cmd/quorumctl/exit"
 	"github.com/quorumkv/quorumkv/cmd/quorumctl/internal/location"
+	"github.com/quorumkv/quorumkv/internal/backup"
 	"github.com/quorumkv/quorumkv/internal/backup/objstore"
 	"github.com/quorumkv/quorumkv/internal/backup/series"
 	"github.com/quorumkv/quorumkv/internal/backup/snapfile"
@@ -42,10 +41,7 @@ func (d *datedNames) inspect(ctx context.Context) (err error) {
 	if d.earlier, err = series.List(ctx, d.objects); err != nil || encrypts(d.access) {
 		return err
 	}
-	if slices.ContainsFunc(d.earlier, func(s series.Snapshot) bool { return s.Encrypted }) {
-		return location.RefuseClearText(exit.Interrupted, d.objects.Path("")+" has encrypted snapshots")
-	}
-	return nil
+	return backup.CheckClearText(ctx, d.objects)
 }
 
 // accept takes a lower revision for a new history, unless the member may just be behind.

@@ -172,10 +172,10 @@ func TestEncryptedBackupStaysEncrypted(t *testing.T) {
 	put(t, s.cluster, "k", secret)
 	put(t, restored, "k", secret)
 	encrypting, plain := s.host(t, s.bucket.Env()), newHost(t, s.bucket.Env())
-	for name, job := range map[string][]string{
-		"backup.db": {"snapshot", "save"}, "dated": {"snapshot", "save", "--keep-last=2"}, "continuous": {"backup", "run", "--to"},
-	} {
+	fixed, dated, continuous := []string{"snapshot", "save"}, []string{"snapshot", "save", "--keep-last=2"}, []string{"backup", "run", "--to"}
+	for name, jobs := range map[string][][]string{"backup.db": {fixed}, "dated": {dated, continuous}, "continuous": {continuous, dated}} {
 		for _, p := range s.places(t, name) {
+			job := jobs[0] // the others are of another kind, and share its directory
 			args := append(slices.Clone(job), p.name)
 			if job[0] == "backup" {
 				run := encrypting.start(args...)
@@ -184,7 +184,10 @@ func TestEncryptedBackupStaysEncrypted(t *testing.T) {
 			} else {
 				encrypting.run(0, args...)
 			}
-			for _, c := range []*cluster.Cluster{s.cluster, restored} {
+			for i, c := range []*cluster.Cluster{s.cluster, restored, s.cluster} {
+				if i == 2 {
+					args = append(slices.Clone(jobs[len(jobs)-1]), p.name)
+				}
 				code, output := plain.near(c).start(args...).AwaitExit(patience)
 				if found := filesWith(t, p.local, secret); code == 0 || len(found) > 0 {
 					t.Errorf("%s: exit code %d, and clear text in %v", args, code, found)
