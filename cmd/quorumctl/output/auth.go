@@ -9,6 +9,8 @@ import (
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumkv/quorumkv/internal/cli/display"
 )
 
 // AuthChange is the answer to a change of a user or a role.
@@ -53,7 +55,7 @@ func NewRoles(c Config) (Roles, error) {
 	return pick(c, map[string]Roles{"fields": fields{c}, "json": jsonFormat{c}, "protobuf": protobuf{c}, "simple": simple{c}})
 }
 
-func (s simple) AuthChanged(a AuthChange) error { return s.line("%s", a.Text) }
+func (s simple) AuthChanged(a AuthChange) error { return s.line("%s", display.Text(a.Text)) }
 
 func (s simple) AuthStatus(r *clientv3.AuthStatusResponse) error {
 	return s.line("Authentication Status: %v\nAuthRevision: %d", r.Enabled, r.AuthRevision)
@@ -64,7 +66,7 @@ func (s simple) User(name string, r *clientv3.AuthUserGetResponse) error {
 	for _, role := range r.Roles {
 		roles += " " + role
 	}
-	return s.line("User: %s\nRoles:%s", name, roles)
+	return s.line("User: %s\nRoles:%s", display.Text(name), display.Text(roles))
 }
 
 func (s simple) UserList(r *clientv3.AuthUserListResponse) error { return s.names(r.Users) }
@@ -73,7 +75,7 @@ func (s simple) RoleList(r *clientv3.AuthRoleListResponse) error { return s.name
 
 func (s simple) names(names []string) error {
 	for _, name := range names {
-		if err := s.line("%s", name); err != nil {
+		if err := s.line("%s", display.Text(name)); err != nil {
 			return err
 		}
 	}
@@ -87,7 +89,7 @@ func (s simple) Role(name string, r *clientv3.AuthRoleGetResponse) error {
 		permissions = []*authpb.Permission{{PermType: authpb.Permission_READWRITE, RangeEnd: []byte{0}}}
 	}
 	var text bytes.Buffer
-	fmt.Fprintf(&text, "Role %s\n", name)
+	fmt.Fprintf(&text, "Role %s\n", display.Text(name))
 	for _, part := range []struct {
 		title string
 		kind  authpb.Permission_Type
