@@ -139,7 +139,7 @@ func noArguments(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	return exit.Errorf(exit.BadArgs, "auth %s command does not accept any arguments", cmd.Name()).
-		Hint("the command applies to the whole cluster: quorumctl auth %s", cmd.Name())
+		Hint("the command applies to the whole cluster: %s auth %s", program.Invocation(cmd), cmd.Name())
 }
 
 // show asks the cluster about users or roles, and prints the answer.

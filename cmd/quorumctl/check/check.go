@@ -103,14 +103,14 @@ func openCheck(run *program.Run, cmd *cobra.Command, f flags, clients int) (*che
 		}
 		c.clients = append(c.clients, client)
 	}
-	if err := c.expectNoKeys(); err != nil {
+	if err := c.expectNoKeys(cmd); err != nil {
 		c.close()
 		return nil, err
 	}
 	return c, nil
 }
 
-func (c *check) expectNoKeys() error {
+func (c *check) expectNoKeys(cmd *cobra.Command) error {
 	ctx, cancel := c.clients[0].Context()
 	defer cancel()
 	r, err := c.clients[0].Get(ctx, c.flags.prefix, clientv3.WithPrefix(), clientv3.WithLimit(1))
@@ -119,7 +119,7 @@ func (c *check) expectNoKeys() error {
 	}
 	if len(r.Kvs) > 0 {
 		return exit.Errorf(exit.InvalidInput, "prefix %q has keys", c.flags.prefix).
-			Hint("choose another --prefix, or delete them: quorumctl del --prefix -- %s", shellword.Quote(c.flags.prefix))
+			Hint("choose another --prefix, or delete them: %s del --prefix -- %s", program.Invocation(cmd), shellword.Quote(c.flags.prefix))
 	}
 	return nil
 }

@@ -67,7 +67,7 @@ func runAlarm(run *program.Run, cmd *cobra.Command, args []string,
 	call func(*connection.Session) (*clientv3.AlarmResponse, error)) error {
 	if len(args) != 0 {
 		return exit.Errorf(exit.BadArgs, "alarm %s command accepts no arguments", cmd.Name()).
-			Hint("the command applies to all alarms of the cluster: quorumctl alarm %s", cmd.Name())
+			Hint("the command applies to all alarms of the cluster: %s alarm %s", program.Invocation(cmd), cmd.Name())
 	}
 	printer, s, err := connection.Open(run, cmd, output.NewAlarms)
 	if err != nil {

@@ -71,7 +71,7 @@ docs/upgrades.md#enable-compression.`,
 func runCompression(run *program.Run, cmd *cobra.Command, args []string, call func(*connection.Session) (enabled bool, err error)) error {
 	if len(args) != 0 {
 		return exit.Errorf(exit.BadArgs, "compression %s command accepts no arguments", cmd.Name()).
-			Hint("the command applies to the whole cluster: quorumctl compression %s", cmd.Name())
+			Hint("the command applies to the whole cluster: %s compression %s", program.Invocation(cmd), cmd.Name())
 	}
 	printer, s, err := connection.Open(run, cmd, output.NewText)
 	if err != nil {

@@ -58,7 +58,8 @@ A QuorumKV member that is started with --join adds itself, and needs this comman
 					r, confirmed, err := apiext.AddStandby(ctx, s.ActiveConnection(), urls)
 					if err == nil && !confirmed {
 						notStandby = exit.Errorf(exit.Failure, "the server does not support --standby, and has added an ordinary learner").
-							Hint("promote it yourself with `quorumctl member promote`, or remove it: quorumctl member remove %x", r.Member.GetID())
+							Hint("promote it yourself with `quorumctl member promote`, or remove it: %s member remove %x",
+								program.Invocation(cmd), r.Member.GetID())
 					}
 					return r, err
 				}
@@ -136,7 +137,8 @@ changed in the meantime, nothing is removed.`,
 		case !dead:
 			return removeOne(cmd, args)
 		case len(args) > 0:
-			return exit.Errorf(exit.BadArgs, "--dead takes no member ID").Hint("to remove one member: quorumctl member remove %s", shellword.Quote(args[0]))
+			return exit.Errorf(exit.BadArgs, "--dead takes no member ID").
+				Hint("to remove one member: %s member remove %s", program.Invocation(cmd), shellword.Quote(args[0]))
 		}
 		return removeDead(run, cmd, token)
 	}

@@ -73,7 +73,7 @@ func removeDead(run *program.Run, cmd *cobra.Command, token string) error {
 	}
 	report := newDeadReport(leader, members)
 	if token == "" || len(report.Silent) == 0 {
-		return printer.Print(report, report.writePlan)
+		return printer.Print(report, func(w io.Writer) { report.writePlan(w, program.Invocation(cmd)) })
 	}
 	if token != report.Token {
 		return exit.Errorf(exit.Failure, "the set of unreachable members has changed since this token was printed").
@@ -157,7 +157,7 @@ func removeSilent(s *connection.Session, m *silentMember) error {
 	return err
 }
 
-func (r *deadReport) writePlan(w io.Writer) {
+func (r *deadReport) writePlan(w io.Writer, invocation string) {
 	if len(r.Silent) == 0 {
 		fmt.Fprintf(w, "No member is silent: the leader, member %s, has recently heard from all other members.\n", r.Leader)
 		return
@@ -167,7 +167,7 @@ func (r *deadReport) writePlan(w io.Writer) {
 		fmt.Fprintf(w, "  member %s at %s, for %s\n", m, display.Text(strings.Join(m.PeerURLs, ",")), m.duration())
 	}
 	fmt.Fprintf(w, "\nNothing has been changed yet. A removed member cannot rejoin with the same ID, even if it was only partitioned.\n"+
-		"To remove all of them: quorumctl member remove --dead --confirm %s\n", r.Token)
+		"To remove all of them: %s member remove --dead --confirm %s\n", invocation, r.Token)
 }
 
 func (r *deadReport) writeDone(w io.Writer) {

@@ -25,6 +25,8 @@ type putFlags struct {
 	prevKV      bool
 	ignoreValue bool
 	ignoreLease bool
+
+	command string // how a corrected command begins
 }
 
 func (f *putFlags) register(fs *pflag.FlagSet) {
@@ -52,6 +54,7 @@ begins with '-'.`,
 	}
 	f.register(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		f.command = program.Invocation(cmd) + " put" + program.OwnFlags(cmd)
 		key, value, opts, err := f.request(args, run.Stdin)
 		if err != nil {
 			return err
@@ -87,7 +90,7 @@ func (f *putFlags) request(args []string, stdin io.Reader) (key, value string, o
 	}
 	if len(args) > 2 {
 		return "", "", nil, exit.Errorf(exit.BadArgs, "put takes one value, not %d", len(args)-1).
-			Hint("quote a value that contains spaces: quorumctl put -- %s %s", shellword.Quote(args[0]), shellword.Quote(strings.Join(args[1:], " ")))
+			Hint("quote a value that contains spaces: %s -- %s %s", f.command, shellword.Quote(args[0]), shellword.Quote(strings.Join(args[1:], " ")))
 	}
 	if !f.ignoreValue {
 		if value, err = argOrStdin(args, stdin, 1); err != nil {

@@ -95,7 +95,7 @@ func parseRequest(line string) (clientv3.Op, error) {
 	var request func(args []string) (clientv3.Op, error)
 	switch {
 	case strings.HasPrefix("put", words[0]):
-		var f putFlags
+		f := putFlags{command: "put"}
 		f.register(fs)
 		request = func(args []string) (clientv3.Op, error) {
 			// The rest of standard input is the rest of the transaction, never a value.

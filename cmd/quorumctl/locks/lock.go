@@ -93,7 +93,7 @@ func lockFlagError(cmd *cobra.Command, err error) error {
 	err = program.FlagError(cmd, err)
 	var f *exit.Error
 	if errors.As(err, &f) && cmd.Flags().NArg() > 1 {
-		return f.Hint("a command with flags of its own needs -- before it: quorumctl lock %s -- %s ...",
+		return f.Hint("a command with flags of its own needs -- before it: %s lock%s %s -- %s ...", program.Invocation(cmd), program.OwnFlags(cmd),
 			shellword.Quote(cmd.Flags().Arg(0)), shellword.Quote(cmd.Flags().Arg(1)))
 	}
 	return err

@@ -60,6 +60,7 @@ func (run *Run) ApplyEnviron(cmd *cobra.Command) error {
 					run.Warnf("%s overrides %s, which has a different value", name, hidden)
 				}
 			}
+			_ = cmd.Flags().SetAnnotation(f.Name, setByEnviron, nil) // the flag exists
 			if setErr := cmd.Flags().Set(f.Name, value); setErr != nil {
 				err = exit.Errorf(exit.BadArgs, "invalid environment variable %s: %w", name, setErr).
 					Hint("%s is %q; allowed: %s", name, value, allowedText(f.Value.Type()))
