@@ -82,9 +82,10 @@ func (f *outages) cutTrial(w *world) {
 }
 
 // electionsTrial isolates each leader after a term that is much shorter than a lease's TTL. A member that returns from isolation has
-// missed one term, and the next leader may adopt its deadline. So at least every other term must count.
+// missed one term, and the next leader may adopt its deadline. So at least every other term must count. If that member has to install
+// a snapshot, it assumes the full TTL (decision 5), and the count starts again, up to maxRestarts times.
 func electionsTrial(w *world) {
-	const term = outageLeaseTTL / 4
+	const term, maxRestarts = outageLeaseTTL / 4, 4
 	abandoned := appliedLease(w, "absent holder", outageLeaseTTL)
 	w.trace.event(w.queue.now, 0, "trial: repeated elections")
 	var isolated, lead *node
@@ -96,7 +97,11 @@ func electionsTrial(w *world) {
 		}
 		return false
 	}
+	installed, restarts := w.snapshotsInstalled(), 0
 	for terms := 0; w.failure == "" && !abandoned.gone; terms++ {
+		if now := w.snapshotsInstalled(); now != installed && restarts < maxRestarts {
+			installed, restarts, terms = now, restarts+1, 0
+		}
 		if terms > 2*int(w.onSlowClock(outageLeaseTTL)/term)+2 {
 			w.violation("lease %d of %v still lives after %d terms of %v", abandoned.id, abandoned.ttl, terms, term)
 		}
@@ -109,4 +114,11 @@ func electionsTrial(w *world) {
 	}
 	w.count.Faults[electionsExpired]++
 	w.within(progressLimit, func() bool { return w.leaderNode() != nil }, "no leader that all follow")
+}
+
+func (w *world) snapshotsInstalled() (count uint64) {
+	for _, n := range w.nodes {
+		count += n.stat.SnapshotsInstalled
+	}
+	return count
 }
