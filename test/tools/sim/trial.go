@@ -107,8 +107,12 @@ func (w *world) settled() bool {
 // awaitSpace waits until the NOSPACE alarm of an earlier trial has ended, so that writes are accepted. Nodes poll their free space,
 // so the alarm rightly outlasts a full disk for a moment.
 func (w *world) awaitSpace() {
-	w.within(fullLimit, func() bool { return w.everyNode(func(n *node) bool { return !n.stat.LowOnSpace && !n.view.NoSpace() }) },
-		"disks have space again, and a node has not noticed")
+	noticed := func() bool { return w.everyNode(func(n *node) bool { return !n.stat.LowOnSpace && !n.view.NoSpace() }) }
+	if noticed() {
+		return
+	}
+	w.within(fullLimit, noticed, "disks have space again, and a node has not noticed")
+	w.wait(electionTimeout) // until the leader has heard of it, or it would raise the alarm when the next trial stops another follower
 }
 
 // answered carries out an operation, once there is room for it among those that wait. The server retries a full queue in the same way.
