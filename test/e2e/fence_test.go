@@ -155,6 +155,10 @@ func TestFenceInAMixedCluster(t *testing.T) {
 	survivor.Stop()
 	survivor.Use(release)
 	survivor.Restart()
+	testkit.Eventually(t, "the other member reaches the restarted leader", func() bool { // 0.1.0 does not resend a write that gets lost
+		_, err := c.Client(3).Get(t.Context(), "before")
+		return err == nil
+	})
 	othersServe(t, c, "rolled back")
 
 	survivor.Stop()
