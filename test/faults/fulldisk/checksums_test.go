@@ -29,7 +29,7 @@ func TestFilesOnBtrfsHaveChecksums(t *testing.T) {
 
 	m.Use(cluster.QuorumKV(t))
 	m.Restart()
-	m.quorumctl("defrag")
+	m.quorumctl("defrag", "--endpoints", m.ClientURL())
 	m.expectBlobs(m.blobs)
 	m.Stop()
 	if names := withoutChecksums(t, m.Dir); len(names) > 0 {
