@@ -8,7 +8,7 @@
 // # Who may see it
 //
 // The files of the page hold no secrets, and everybody gets them. All else is a POST that is answered only to pages of this very
-// server, see package webguard, and to callers that the member admits to its API. A token that a user gets for a password stays in the page, which
+// server, see package webguard, and to callers that the member admits to its API. A token that a user gets for a password stays in the web UI, which
 // shows it with each request: no cookie lends it to other pages. What clients have stored is text in the page and never part of it: the
 // browser refuses whatever would make it more (Content-Security-Policy).
 package ui
