@@ -11,6 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// PreviousRelease is the commit of the latest release, 0.5.0, which is the only earlier build that the tests run. Fixtures hold the data
+// of older releases.
+const PreviousRelease = "6487ac05"
+
 // ErrNoHistory says that the checkout lacks the commit that was asked for, as a shallow clone does.
 var ErrNoHistory = errors.New("the git history here has no commit")
 
