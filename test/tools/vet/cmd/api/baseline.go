@@ -23,7 +23,7 @@ import (
 // The baseline is a zip file of Go source without comments and function bodies, with a directory for each import path. Export data
 // would be many times larger, and its format changes between Go releases.
 
-// record writes the importable packages of the module in dir to a baseline, with the internal packages that they import.
+// record writes the documented packages of the module in dir to a baseline, with the packages of that module that they import.
 func record(dir, file string) error {
 	pkgs, err := loadPackages(dir, packages.NeedImports|packages.NeedDeps, "./...")
 	if err != nil {
@@ -31,7 +31,7 @@ func record(dir, file string) error {
 	}
 	var data bytes.Buffer
 	archive := zip.NewWriter(&data)
-	for p := range packages.Postorder(slices.DeleteFunc(pkgs, func(p *packages.Package) bool { return !importable(p) })) {
+	for p := range packages.Postorder(slices.DeleteFunc(pkgs, func(p *packages.Package) bool { return !isDocumented(p.PkgPath) })) {
 		if !strings.HasPrefix(p.PkgPath, module) {
 			continue
 		}
@@ -72,7 +72,7 @@ type baseline struct {
 	checked map[string]*types.Package // includes the dependencies
 }
 
-// readBaseline returns the importable packages that record wrote. The module in dir provides their dependencies.
+// readBaseline returns the documented packages that record wrote. The module in dir provides their dependencies.
 func readBaseline(dir, file string) ([]*types.Package, error) {
 	b := &baseline{token.NewFileSet(), map[string][]*ast.File{}, map[string]*types.Package{"unsafe": types.Unsafe}}
 	imports, err := b.parse(file)
@@ -90,7 +90,7 @@ func readBaseline(dir, file string) ([]*types.Package, error) {
 	}
 	var pkgs []*types.Package
 	for importPath := range b.files {
-		if !isInternal(importPath) {
+		if isDocumented(importPath) {
 			pkgs = append(pkgs, b.check(importPath))
 		}
 	}

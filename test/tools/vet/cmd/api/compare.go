@@ -24,9 +24,14 @@ func loadPackages(dir string, mode packages.LoadMode, pattern string) ([]*packag
 	return pkgs, nil
 }
 
-// importable reports whether another module can import p.
-func importable(p *packages.Package) bool {
-	return p.Name != "main" && len(p.GoFiles) > 0 && !isInternal(p.PkgPath)
+// documented lists the packages that docs/embedding.md offers to users.
+var documented = []string{
+	"server", "server/configfile", "server/servertest",
+	"server/drillpb", "server/v3electionpb", "server/v3lockpb", "transport/peerpb",
+}
+
+func isDocumented(importPath string) bool {
+	return slices.Contains(documented, strings.TrimPrefix(importPath, module))
 }
 
 func isInternal(importPath string) bool {
@@ -37,9 +42,7 @@ func isInternal(importPath string) bool {
 func incompatibleChanges(before []*types.Package, after []*packages.Package) []string {
 	current := map[string]*packages.Package{}
 	for _, p := range after {
-		if importable(p) {
-			current[p.PkgPath] = p
-		}
+		current[p.PkgPath] = p
 	}
 	for _, old := range before {
 		if p := current[old.Path()]; p != nil {

@@ -1,9 +1,9 @@
-// Command api fails if the exported Go API has changed incompatibly since the baseline release.
+// Command api fails if the documented Go API has changed incompatibly since the previous release.
 //
 //	go run -C test/tools ./vet/cmd/api                  # compare the working tree with the baseline
 //	go run -C test/tools ./vet/cmd/api -record CHECKOUT # replace the baseline with the API of another checkout
 //
-// The API consists of the module's packages outside "internal", and golang.org/x/exp/apidiff decides what is incompatible. A new
+// The API consists of the packages that docs/embedding.md names, and golang.org/x/exp/apidiff decides what is incompatible. A new
 // method in a generated gRPC interface is allowed, and so are the changes that accepted.txt lists.
 //
 // The baseline is checked in as baseline.zip, so the comparison does not need the git history.
@@ -30,8 +30,8 @@ const baselineFile = "test/tools/vet/cmd/api/baseline.zip"
 //go:embed accepted.txt
 var accepted string
 
-var errIncompatible = errors.New("the exported API is not compatible with the baseline\n" +
-	"Keep the old name or signature beside the new one, and mark it as deprecated")
+var errIncompatible = errors.New("the documented API is not compatible with the previous release\n" +
+	"Keep the old name or signature. If no program that follows the manual can use it, list the change in accepted.txt")
 
 func main() {
 	repository.Enter()

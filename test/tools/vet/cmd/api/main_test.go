@@ -33,12 +33,13 @@ func writeModule(t *testing.T, files map[string]string) string {
 func TestCheck(t *testing.T) {
 	const importA = `import "` + module + `server/internal/a"; `
 	released := map[string]string{
-		"server/open.go":         "func Open() {}",
-		"pb/kv_grpc.pb.go":       "type KVClient interface{ Get() }",
-		"lease/lease.go":         "func Grant() {}",
-		"pb/store.go":            "type Store interface{ Load() }",
-		"server/internal/a/a.go": "type Whole struct{ Key string }; type Empty struct{}",
-		"server/row.go":          "type Row struct{ Key string }",
+		"server/open.go":               `import "` + module + `lease"; func Open() { lease.Grant() }`,
+		"server/drillpb/kv_grpc.pb.go": "type KVClient interface{ Get() }",
+		"server/configfile/load.go":    "func Load() {}",
+		"lease/lease.go":               "func Grant() {}",
+		"server/drillpb/store.go":      "type Store interface{ Load() }",
+		"server/internal/a/a.go":       "type Whole struct{ Key string }; type Empty struct{}",
+		"server/row.go":                "type Row struct{ Key string }",
 	}
 	baseline := filepath.Join(t.TempDir(), "baseline.zip")
 	if err := record(writeModule(t, released), baseline); err != nil {
@@ -51,18 +52,19 @@ func TestCheck(t *testing.T) {
 	}{
 		{name: "new function", file: "server/start.go", declarations: "func Start() {}"},
 		{name: "internal package removed", file: "server/internal/a/a.go"},
+		{name: "undocumented package changed", file: "lease/lease.go", declarations: "func Grant(...int) {}"},
 		{name: "type moved behind an alias", file: "server/row.go", declarations: importA + "type Row = a.Whole"},
 		{name: "moved type lost a field", file: "server/row.go", declarations: importA + "type Row = a.Empty",
 			printed: "server: Row.Key: removed\n", fails: true},
-		{name: "new RPC", file: "pb/kv_grpc.pb.go", declarations: "type KVClient interface{ Get(); Put() }"},
-		{name: "RPC removed", file: "pb/kv_grpc.pb.go", declarations: "type KVClient interface{}",
-			printed: "pb: KVClient.Get: removed\n", fails: true},
-		{name: "new method of a hand-written interface", file: "pb/store.go", declarations: "type Store interface{ Load(); Put() }",
-			printed: "pb: Store.Put: added\n", fails: true},
+		{name: "new RPC", file: "server/drillpb/kv_grpc.pb.go", declarations: "type KVClient interface{ Get(); Put() }"},
+		{name: "RPC removed", file: "server/drillpb/kv_grpc.pb.go", declarations: "type KVClient interface{}",
+			printed: "server/drillpb: KVClient.Get: removed\n", fails: true},
+		{name: "new method of a hand-written interface", file: "server/drillpb/store.go", declarations: "type Store interface{ Load(); Put() }",
+			printed: "server/drillpb: Store.Put: added\n", fails: true},
 		{name: "new parameter", file: "server/open.go", declarations: "func Open(int) {}",
 			printed: "server: Open: changed from func() to func(int)\n", fails: true},
-		{name: "package removed", file: "lease/lease.go", printed: "lease: package removed\n", fails: true},
-		{name: "accepted change", file: "lease/lease.go", accepted: "# comment\nlease: package removed\n"},
+		{name: "package removed", file: "server/configfile/load.go", printed: "server/configfile: package removed\n", fails: true},
+		{name: "accepted change", file: "server/configfile/load.go", accepted: "# comment\nserver/configfile: package removed\n"},
 		{name: "stale exception", accepted: "server: package removed\n", fails: true},
 		{name: "compile error", file: "server/start.go", declarations: "func Start() { undefined() }", fails: true},
 	} {
