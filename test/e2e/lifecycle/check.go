@@ -19,7 +19,7 @@ const (
 	OneCluster Check = "only one cluster accepts writes"
 	// Data: every member has the keys of the model, and a restored cluster has every key of its backup.
 	Data Check = "the data matches the model"
-	// Compression: a new cluster compresses, and an upgraded one only after the operator's command.
+	// Compression: a new cluster compresses, and one that began with --initial-compression=false only after the operator's command.
 	Compression Check = "compression is enabled as the model says"
 	// Revisions: a restored cluster, and a promoted observer, start above every earlier revision, and below 10^14.
 	Revisions Check = "revisions are never reused"

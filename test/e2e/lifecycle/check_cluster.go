@@ -120,9 +120,6 @@ func (r *run) checkMembership(m *machine) {
 		}
 		var got, want []string
 		for _, member := range list.Members {
-			if r.model.staleSchemes && len(member.PeerURLs) == 1 {
-				member.PeerURLs[0] = strings.Replace(member.PeerURLs[0], "http://", "https://", 1)
-			}
 			got = append(got, fmt.Sprint(member.Name, member.PeerURLs, member.ClientURLs, " learner=", member.IsLearner))
 		}
 		for _, member := range r.machinesNamed(r.model.members) {

@@ -77,7 +77,7 @@ func (r *run) checkRevisionsBumped() {
 	if revision <= r.highestRevision {
 		r.failf(Revisions, "the restored cluster is at revision %d, but clients have seen revision %d", revision, r.highestRevision)
 	}
-	if revision >= revisionLimit && !r.model.wideRevisions {
+	if revision >= revisionLimit {
 		r.failf(Revisions, "the restored cluster is at revision %d, want less than %d", revision, revisionLimit)
 	}
 }
@@ -85,9 +85,6 @@ func (r *run) checkRevisionsBumped() {
 // checkWatchable does what a client does whose watch was compacted: it watches again from the compact revision that it was told. The
 // events, applied to the keys at that revision, must give the current keys.
 func (r *run) checkWatchable(m *machine) {
-	if r.model.derived && m.server != r.current.Server {
-		return // the previous release quarantines its state after this watch
-	}
 	first, last := int64(1), r.writeProbe(m)
 	events, compacted, err := watchAll(m.admin, first, last)
 	if compacted > 0 {

@@ -29,7 +29,7 @@
 //	steps_sites.go        site-failover
 //	steps_migration.go    migrate
 //	steps_takeover.go     take-over
-//	steps_upgrade.go      upgrade
+//	steps_upgrade.go      upgrade, enable-compression
 //
 // About half of the steps include a mistake: a command or a start is repeated, a process is killed halfway, or a wrong directory is
 // used. The mistake must be refused or harmless, and the operator then completes the procedure.
@@ -53,7 +53,7 @@
 //
 // The seed determines the steps and the workload's choices, but not the timing, so a failure that depends on a race may need several
 // runs. All members run on one host. Network partitions, power loss and disk corruption are left to the simulator and the drills.
-// While a member runs the previous release, plans avoid the mistakes and procedures in which that release has known faults.
+// While a member runs the previous release, plans have no recovery, site failover or takeover.
 //
 // # Running
 //

@@ -21,7 +21,7 @@ var (
 )
 
 // ciSeeds run in "make test-full". TestCISeedsCoverEverything says what they must cover, and proposes others when they no longer do.
-var ciSeeds = []uint64{321, 6206, 10555, 11999}
+var ciSeeds = []uint64{321, 6206, 11999, 7512539}
 
 // TestLifecycle runs the seeds of CI, the seed in QUORUMKV_SEED, or new seeds.
 func TestLifecycle(t *testing.T) {

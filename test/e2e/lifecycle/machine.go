@@ -34,8 +34,6 @@ type machine struct {
 	forcedDir string
 	// exactRevisions adds --exact-revisions.
 	exactRevisions bool
-	// joinedOverTLS is set if the member joined a cluster that was already using TLS.
-	joinedOverTLS bool
 
 	process     *cluster.Command
 	commandLine string
@@ -61,6 +59,7 @@ type bootstrap struct {
 	join           bool
 	replace        bool
 	observer       bool
+	uncompressed   bool
 }
 
 func (m *machine) String() string { return m.name }
@@ -126,7 +125,7 @@ func (r *run) provision(m *machine, b bootstrap) {
 
 func (r *run) wipe(m *machine) {
 	r.must(os.RemoveAll(m.dataDir))
-	m.forcedDir, m.joinedOverTLS = "", false
+	m.forcedDir = ""
 }
 
 // installEtcd makes etcd the program of a machine.
@@ -173,6 +172,9 @@ func (r *run) flags(m *machine) []string {
 	}
 	if b.observer {
 		flags = append(flags, "--observer")
+	}
+	if b.uncompressed {
+		flags = append(flags, "--initial-compression=false")
 	}
 	if b.replace {
 		flags = append(flags, "--replace")

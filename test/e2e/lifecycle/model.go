@@ -22,8 +22,6 @@ type model struct {
 	first string
 	// derived is set if the cluster began with existing data: after a restore, a recovery or a migration.
 	derived bool
-	// wideRevisions is set once the previous release has restored the cluster, which starts at a revision of 16 digits.
-	wideRevisions bool
 
 	// compression is set once the cluster compresses large values. A recovery keeps the setting.
 	compression bool
@@ -32,16 +30,11 @@ type model struct {
 	logins []login
 
 	tls bool
-	// staleSchemes is set if a member joined over TLS while members ran the previous release. Such a member, and the members that join
-	// through it, may list the peer URLs of before the change to TLS.
-	staleSchemes bool
 	// certificates counts the client certificates issued for each name. Only the newest one of a name may connect.
 	certificates map[string]int
 
 	// snapshot is what the snapshot file holds, nil if there is no file.
 	snapshot *contents
-	// wideSnapshot is the value that wideRevisions had when the snapshot was saved.
-	wideSnapshot bool
 	// backup is set while a continuous backup runs.
 	backup bool
 	// usersChangedInBackup is set if users changed after the continuous backup took its first snapshot of this cluster.
@@ -119,15 +112,19 @@ func (c contents) rootPassword() string {
 	return firstRootPassword
 }
 
-// upToDate reports whether all members run the build under test.
+// upToDate reports whether all members run the build under test. The recoveries and the takeover require that, because their steps use flags
+// and expect refusals that the previous release may lack.
 func (m *model) upToDate() bool { return !m.onEtcd && len(m.outdated) == 0 }
+
+// onPreviousRelease reports whether the cluster has yet to begin its upgrade.
+func (m *model) onPreviousRelease() bool { return len(m.outdated) == len(m.members) }
 
 // spare returns the machines that run no member.
 func (m *model) spare() []string { return without(machineNames, m.members...) }
 
 // add puts a machine into the cluster. It gets the previous release only if no member has been upgraded yet.
 func (m *model) add(name string) {
-	if len(m.outdated) == len(m.members) {
+	if m.onPreviousRelease() {
 		m.outdated = append(m.outdated, name)
 	}
 	m.members = append(m.members, name)
@@ -143,10 +140,9 @@ func (m *model) remove(name string) {
 
 // derive replaces the cluster by a new one that begins with existing data.
 func (m *model) derive(members []string, c contents) {
-	m.outdated = without(m.outdated, without(m.outdated, members...)...)
 	m.members, m.contents = slices.Clone(members), c.clone()
 	m.derived, m.first = true, ""
-	m.onEtcd, m.usersChangedInBackup, m.staleSchemes = false, false, false
+	m.onEtcd, m.usersChangedInBackup = false, false
 	if len(members) == 1 {
 		m.first = members[0]
 	}

@@ -103,12 +103,14 @@ func NewPlan(seed uint64) Plan {
 			k = p.nextKind(m, rng)
 			planWrite(m, c)
 		}
-		// The previous release has known faults in its handling of mistakes.
-		if len(k.mistakes) > 0 && len(m.outdated) == 0 && c.oneIn(2) {
+		if len(k.mistakes) > 0 && c.oneIn(2) {
 			c.mistake = pick(c, k.mistakes...)
 		}
 		c.kind = k.name
 		c.do = k.plan(m, c)
+		if len(m.outdated) > 0 { // bugs are planted only in the current build
+			c.scenarios = nil
+		}
 		c.after = m.clone()
 		p.steps = append(p.steps, *c.step)
 	}

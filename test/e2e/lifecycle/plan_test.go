@@ -54,7 +54,8 @@ func TestPlansReachEveryMistake(t *testing.T) {
 	}
 }
 
-// TestCISeedsCoverEverything requires every kind of step, every kind of mistake, and the scenario of every planted bug.
+// TestCISeedsCoverEverything requires every kind of step, every kind of mistake, the scenario of every planted bug, and a step during
+// an unfinished upgrade.
 func TestCISeedsCoverEverything(t *testing.T) {
 	missing := coverageGoals(t)
 	for _, seed := range ciSeeds {
@@ -65,8 +66,10 @@ func TestCISeedsCoverEverything(t *testing.T) {
 	}
 }
 
+const duringUpgrade = "a procedure in a cluster of two builds"
+
 func coverageGoals(t *testing.T) map[string]bool {
-	goals := map[string]bool{string(twice): true, string(interrupted): true, string(wrongDirectory): true}
+	goals := map[string]bool{string(twice): true, string(interrupted): true, string(wrongDirectory): true, duringUpgrade: true}
 	for _, k := range kinds {
 		goals[k.name] = true
 	}
@@ -85,6 +88,9 @@ func uncovered(goals map[string]bool, p Plan) map[string]bool {
 	for _, s := range p.steps {
 		delete(goals, s.kind)
 		delete(goals, string(s.mistake))
+		if m := s.after; s.kind != upgrade.name && len(m.outdated) > 0 && !m.onPreviousRelease() {
+			delete(goals, duringUpgrade)
+		}
 		for _, scenario := range s.scenarios {
 			delete(goals, string(scenario))
 		}

@@ -17,9 +17,6 @@ const (
 	pollInterval   = 25 * time.Millisecond
 )
 
-// PreviousRelease is the commit from which clusters are upgraded.
-const PreviousRelease = "c4c9b72"
-
 // Programs are the binaries of one build.
 type Programs struct{ Server, Quorumctl string }
 
@@ -110,7 +107,7 @@ func (r *run) execute(s step) {
 		defer w.recordFault(s.String())()
 	}
 	s.do(r)
-	if s.mistake == interrupted && r.model.compression && r.model.upToDate() {
+	if s.mistake == interrupted && r.model.compression {
 		r.enableCompression(noMistake) // an interrupted bootstrap may have left it disabled
 	}
 	r.reconfigureBackup()

@@ -37,7 +37,7 @@ var saveSnapshot = kind{
 	weight:   func(m *model) int { return 1 + weightIf(m.snapshot == nil && !m.onEtcd, 3) },
 	plan: func(m *model, c *choices) func(*run) {
 		saved, replaces, delay := m.contents.clone(), m.snapshot != nil, c.delay()
-		m.snapshot, m.wideSnapshot = &saved, m.wideRevisions
+		m.snapshot = &saved
 		c.describe("with %d keys and %d users of the model", len(m.keys), len(m.users))
 		return func(r *run) {
 			file := r.path(snapshotFile)
@@ -73,7 +73,7 @@ func (r *run) snapshotRevision(file string) int64 {
 var startBackup = kind{
 	name:     "start-backup",
 	mistakes: []mistake{twice, interrupted},
-	weight:   func(m *model) int { return weightIf(!m.backup && m.upToDate(), 4) },
+	weight:   func(m *model) int { return weightIf(!m.backup && !m.onEtcd, 4) },
 	plan: func(m *model, c *choices) func(*run) {
 		m.backup = true
 		delay := c.delay()

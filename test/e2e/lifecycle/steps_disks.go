@@ -19,10 +19,10 @@ var wipeDisk = kind{
 	name:     "wipe-disk",
 	mistakes: []mistake{twice, interrupted},
 	weight: func(m *model) int {
-		return weightIf(len(m.members) >= 3 && m.upToDate(), 2+weightIf(m.first != "", 4))
+		return weightIf(len(m.members) >= 3, 2+weightIf(m.first != "", 4))
 	},
 	plan: func(m *model, c *choices) func(*run) {
-		name, how := pickVictim(m, c), planJoin(m, c)
+		name, how := pickVictim(m, c), planJoin(c)
 		c.describe("%s", name)
 		refusal := (*run).checkStaysOutside
 		if name == m.first {
@@ -54,7 +54,7 @@ const (
 // startOnWrongDirectory starts a member on data that is not its own, and then on the right directory again.
 var startOnWrongDirectory = kind{
 	name:   "wrong-directory",
-	weight: func(m *model) int { return weightIf(len(m.members) >= 3 && m.upToDate(), 3) },
+	weight: func(m *model) int { return weightIf(len(m.members) >= 3, 3) },
 	plan: func(m *model, c *choices) func(*run) {
 		name, directory := pickVictim(m, c), pick(c, emptyDirectory, clonedDirectory, restoredDirectory)
 		other := pick(c, without(m.members, name)...)

@@ -19,7 +19,7 @@ var grow = kind{
 		return weightIf(!m.onEtcd, map[int]int{1: 12, 3: 1}[len(m.members)])
 	},
 	plan: func(m *model, c *choices) func(*run) {
-		names, how := pickSome(c, 2, m.spare()), planJoin(m, c)
+		names, how := pickSome(c, 2, m.spare()), planJoin(c)
 		c.describe("%v %s", names, how)
 		for _, name := range names {
 			m.add(name)
@@ -41,8 +41,7 @@ type joining struct {
 	crashAfter int
 }
 
-func planJoin(m *model, c *choices) joining {
-	m.staleSchemes = m.staleSchemes || m.tls && len(m.outdated) > 0
+func planJoin(c *choices) joining {
 	return joining{etcdStyle: c.oneIn(2), mistake: c.mistake, crashAfter: 1 + c.IntN(6)}
 }
 
@@ -75,7 +74,6 @@ func (r *run) memberRemove(id string) command {
 
 // startNewMember starts a member on an empty disk. The mistakes are a crash during its first start, and a second process.
 func (r *run) startNewMember(m *machine, how joining) {
-	m.joinedOverTLS = r.model.tls
 	if how.mistake == interrupted {
 		r.interruptStart(m, how.crashAfter, time.Second)
 	}
@@ -132,12 +130,6 @@ func (r *run) removeLive(m *machine, mistake mistake, delay time.Duration) {
 	} else {
 		r.perform(r.memberRemove(id), mistake)
 	}
-	// A member of the previous release that joined after the change to TLS lists the older members at http://, so it ignores their
-	// refusals from https:// URLs, which report its removal. After an upgrade, that member must exit like any other.
-	if r.model.staleSchemes && m.joinedOverTLS && m.server == r.previous.Server {
-		r.crash(m)
-		return
-	}
 	r.eventually(Procedure, "the removed member "+m.name+" exits", func(context.Context) error {
 		if m.process.Running() {
 			return errors.New("it still runs")
@@ -160,14 +152,7 @@ func (r *run) removeDead(m *machine) {
 			Token  string
 			Silent []struct{ Name string }
 		}
-		find := r.online("member", "remove", "--dead", "-w", "json")
-		// A leader of the previous release reports no silent members before its first tick, and the command then fails.
-		if len(r.model.outdated) > 0 {
-			if result := r.try(find); result.Code != 0 {
-				return fmt.Errorf("%s failed: %s", find, result.Stderr)
-			}
-		}
-		r.decode(r.succeed(find), &dead)
+		r.decode(r.ctl("member", "remove", "--dead", "-w", "json"), &dead)
 		// On a busy machine, the leader may also miss a live member for a moment.
 		if len(dead.Silent) == 1 && dead.Silent[0].Name == m.name {
 			r.try(r.online("member", "remove", "--dead", "--confirm", dead.Token))
@@ -189,7 +174,7 @@ var replaceMember = kind{
 	mistakes: []mistake{twice, interrupted},
 	weight:   func(m *model) int { return weightIf(len(m.members) >= 3, 3) },
 	plan: func(m *model, c *choices) func(*run) {
-		name, how := pick(c, m.members...), planJoin(m, c)
+		name, how := pick(c, m.members...), planJoin(c)
 		if len(m.spare()) == 0 || c.oneIn(2) {
 			c.describe("%s with --replace", name)
 			return func(r *run) {

@@ -1,7 +1,6 @@
 package lifecycle
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,15 +13,9 @@ import (
 var restoreSnapshot = kind{
 	name:     "restore-snapshot",
 	mistakes: restoreMistakes,
-	weight: func(m *model) int {
-		return weightIf(m.snapshot != nil && !m.onEtcd && (m.upToDate() || len(m.outdated) == len(m.members)), 4)
-	},
+	weight:   func(m *model) int { return weightIf(m.snapshot != nil && !m.onEtcd, 4) },
 	plan: func(m *model, c *choices) func(*run) {
 		how := planRestore(m, c, *m.snapshot)
-		// The file does not show that the cluster went on to 16 digits. The documentation prescribes a flag for this case.
-		if how.bumpToClock = m.upToDate() && m.wideRevisions && !m.wideSnapshot; how.bumpToClock {
-			c.describe(" with --bump-revision")
-		}
 		return func(r *run) {
 			r.stopWorkload()
 			r.restore(r.path(snapshotFile), r.backups.snapshot, how)
@@ -58,7 +51,6 @@ type restoring struct {
 	mistake        mistake
 	delay          time.Duration
 	exactRevisions bool
-	bumpToClock    bool
 }
 
 func planRestore(m *model, c *choices, restored contents) restoring {
@@ -67,14 +59,14 @@ func planRestore(m *model, c *choices, restored contents) restoring {
 		size = 3
 	}
 	members := slices.Sorted(slices.Values(append(without(m.members, etcdMachine), m.spare()...)[:size]))
-	outdated := len(m.outdated) > 0
-	m.derive(members, restored)
-	m.compression = !outdated
-	if outdated {
-		m.outdated, m.wideRevisions = slices.Clone(members), true
+	if m.onPreviousRelease() {
+		m.outdated = slices.Clone(members)
 	} else {
-		c.scenarios = append(c.scenarios, restoredCluster)
+		m.outdated = nil // a restore completes an unfinished upgrade
 	}
+	m.derive(members, restored)
+	m.compression = true
+	c.scenarios = append(c.scenarios, restoredCluster)
 	c.describe("to %v", members)
 	return restoring{mistake: c.mistake, delay: c.delay()}
 }
@@ -108,9 +100,6 @@ func (r *run) restore(source string, keys keyspace, how restoring) {
 	restore := restoreCommand(source, target, members)
 	if how.exactRevisions {
 		restore.args = append(restore.args, "--exact-revisions")
-	}
-	if how.bumpToClock {
-		restore.args = append(restore.args, fmt.Sprint("--bump-revision=", time.Now().UnixMicro()))
 	}
 	made := []string{target}
 	if len(members) > 1 {

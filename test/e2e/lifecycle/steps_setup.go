@@ -22,11 +22,14 @@ var setUp = kind{
 			m.first = m.members[0]
 		}
 		c.describe("%v", m.members)
+		m.compression = true
 		if origin == 1 {
 			m.outdated = slices.Clone(m.members)
-			c.describe(" with release %s", PreviousRelease)
+			c.describe(" with the previous release")
+			if m.compression = c.oneIn(2); !m.compression {
+				c.describe(" without compression")
+			}
 		}
-		m.compression = m.upToDate()
 		if c.oneIn(3) {
 			m.issueCertificates()
 			c.describe(" with mTLS")
@@ -46,7 +49,7 @@ func (r *run) setUpEtcd() {
 func (r *run) setUpCluster() {
 	r.operator.quorumctl = r.current.Quorumctl
 	if len(r.model.outdated) > 0 {
-		release, err := cluster.Released(PreviousRelease)
+		release, err := cluster.Released(cluster.PreviousRelease)
 		if skipper, ok := r.t.(interface{ Skipf(string, ...any) }); ok && errors.Is(err, cluster.ErrNoHistory) {
 			skipper.Skipf("%v: the previous release cannot be built", err)
 		}
@@ -61,7 +64,7 @@ func (r *run) setUpCluster() {
 	}
 	members := r.machinesNamed(r.model.members)
 	for _, m := range members {
-		r.provision(m, bootstrap{initialCluster: members})
+		r.provision(m, bootstrap{initialCluster: members, uncompressed: !r.model.compression})
 	}
 	r.start(members...)
 }

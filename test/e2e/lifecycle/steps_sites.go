@@ -52,7 +52,7 @@ var siteFailover = kind{
 	plan: func(m *model, c *choices) func(*run) {
 		voters, observers := pickSome(c, 3, m.members), pickSome(c, 2, m.spare())
 		how, again := pick(c, byForce, byRecover), pick(c, byForce, byForce, byRecover)
-		returns, join, delay := pick(c, allRunning, promotedIsDown, recoveredAgain, recoveredAgain), planJoin(m, c), c.delay()
+		returns, join, delay := pick(c, allRunning, promotedIsDown, recoveredAgain, recoveredAgain), planJoin(c), c.delay()
 		value := fmt.Sprint("written in step ", c.number)
 		c.describe("to %s with %s; %s is added %s; %v return %s", observers[0], how, observers[1], join, voters, returns)
 		c.scenarios = append(c.scenarios, observerPromoted, map[promotion]scenario{byForce: observerForced, byRecover: observerRecovered}[how])

@@ -222,7 +222,7 @@ func (r *run) revoke(name string, m mistake, machines []*machine) {
 var revokeMember = kind{
 	name:     "revoke-member",
 	mistakes: []mistake{twice},
-	weight:   func(m *model) int { return weightIf(m.tls && len(m.members) >= 3 && m.upToDate(), 4) },
+	weight:   func(m *model) int { return weightIf(m.tls && len(m.members) >= 3, 4) },
 	plan: func(m *model, c *choices) func(*run) {
 		names := pickSome(c, 2, m.members)
 		name, leader := names[0], names[1]

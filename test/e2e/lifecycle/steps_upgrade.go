@@ -21,19 +21,20 @@ var upgrade = kind{
 		}
 		names := pickSome(c, count, m.outdated)
 		m.outdated = without(m.outdated, names...)
-		c.describe("%v from release %s", names, PreviousRelease)
+		c.describe("%v from the previous release", names)
 		return func(r *run) {
 			r.rollingRestart(r.machinesNamed(names), func(m *machine) { m.server = r.current.Server })
 			r.operator.quorumctl = r.current.Quorumctl
+			r.backups.command = command{} // reconfigureBackup restarts a continuous backup with the new program
 		}
 	},
 }
 
-// enableCompression ends the time in which an upgraded cluster can be rolled back.
+// enableCompression is for a cluster that began without compression, as all clusters before 0.1.0 did.
 var enableCompression = kind{
 	name:     "enable-compression",
 	mistakes: []mistake{twice},
-	weight:   func(m *model) int { return weightIf(m.upToDate() && !m.compression, 12) },
+	weight:   func(m *model) int { return weightIf(!m.onEtcd && !m.compression, 12) },
 	plan: func(m *model, c *choices) func(*run) {
 		m.compression = true
 		c.describe("on %v", m.members)
@@ -55,7 +56,7 @@ func (r *run) enableCompression(m mistake) {
 }
 
 func (r *run) checkCompression() {
-	if !r.model.upToDate() {
+	if r.model.onEtcd {
 		return
 	}
 	want := map[bool]string{false: "is disabled", true: "is enabled"}[r.model.compression]
