@@ -23,16 +23,14 @@ const (
 	testTimeout = 5 * time.Minute
 	// unreadyLimit is above the time that an election takes on a busy machine.
 	unreadyLimit = 5 * time.Second
-	// earlier is a commit whose members speak TLS and do not know yet how members are exchanged.
-	earlier = "3f7baac"
 )
 
 // TestMembersExchanged: an API server goes on while each member below it is upgraded and killed, and one loses its disk and is replaced.
 // Every acknowledged object is there at the end, and every watch got every event once.
 func TestMembersExchanged(t *testing.T) {
-	old, err := cluster.Released(earlier)
+	old, err := cluster.Released(cluster.PreviousRelease)
 	if errors.Is(err, cluster.ErrNoHistory) {
-		t.Skipf("%v: the earlier build cannot be made", err)
+		t.Skipf("%v: the previous release cannot be built", err)
 	}
 	if err != nil {
 		t.Fatal(err)

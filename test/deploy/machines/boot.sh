@@ -11,6 +11,7 @@ for program in systemd-nspawn nsenter ip; do
 done
 
 repository=$PWD work=$(mktemp -d) net=quorumkv-$$
+previous_release=$(sed -n 's/^const PreviousRelease = "\(.*\)"$/\1/p' test/internal/cluster/released.go)
 declare -A leader    # the first process of each machine
 declare -A container # its systemd-nspawn process
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the packages of "make dist" on machines with systemd, and uses, upgrades and removes them: the .deb, and the .rpm where there is
-# rpm. The upgrade is from the build before: the commit before this one, or BEFORE. Then it types the commands of docs/install.md.
+# rpm. The upgrade is from the previous release, or from the commit BEFORE. Then it types the commands of docs/install.md.
 # Finally, the .deb and the programs of `go install` each run a cluster and two drills.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
@@ -13,7 +13,7 @@ rpm=$(ls dist/*."$(uname -m)".rpm)
 echo "packages of the build before"
 before=$work/before
 mkdir -p "$before"/{source,programs,shared,packages}
-git archive "${BEFORE:-HEAD~1}" | tar x -C "$before/source"
+git archive "${BEFORE:-$previous_release}" | tar x -C "$before/source"
 tar xz --strip-components 1 -C "$before/shared" -f "$(ls dist/quorumkv-*-linux-"$cpu".tar.gz)" # manual pages and completion, which may be newer
 sed 's|/usr/local/bin/||' "$before/source/deploy/quorumkv.service" >"$before/shared/quorumkv.service"
 go build -C deploy/package -o "$before/nfpm" github.com/goreleaser/nfpm/v2/cmd/nfpm

@@ -67,10 +67,10 @@ func TestZoneOutageNeedsZones(t *testing.T) {
 	}
 }
 
-// TestWithPriorities drills five members with zones, priorities, mTLS and authentication, of which one runs e3aa914e in the second half.
-// The drills that kill members run on a temporary cluster. Without -full-length, only two drills run.
+// TestWithPriorities drills five members with zones, priorities, mTLS and authentication, of which one runs the previous release in the
+// second half. The drills that kill members run on a temporary cluster. Without -full-length, only two drills run.
 func TestWithPriorities(t *testing.T) {
-	old, err := cluster.Released("e3aa914e")
+	old, err := cluster.Released(cluster.PreviousRelease)
 	if errors.Is(err, cluster.ErrNoHistory) {
 		t.Skip(err)
 	}
@@ -117,25 +117,17 @@ func drillSecuredZones(t *testing.T, scenario string, older *cluster.Program) {
 	config, flags := ca.Client("root")
 	c := cluster.New(t, cluster.Config{Nodes: 5, Secure: true, TLS: config, Flags: []string{"--enable-drills", "--drills-token=" + token}})
 	zones := []string{"a", "a", "b", "b", "c"}
-	if scenario == "zone-outage" && older != nil { // the older member goes down with each zone
-		zones[1] = "d"
-	}
 	for i, zone := range zones {
 		n := c.Nodes[i]
 		n.Set(ca.MemberFlags(n.Name, "127.0.0.1")...)
+		n.Set("--zone="+zone, priorities)
 		if i == 3 && older != nil {
 			n.Use(*older)
-		} else {
-			n.Set("--zone="+zone, priorities)
 		}
 	}
 	c.StartAll()
 	flags = append(flags, "--endpoints="+strings.Join(c.Endpoints(), ","))
-	commands := []string{"user add root --no-password", "user grant-role root root", "auth enable"}
-	if c.Leader() == 3 && older != nil { // it would keep leading
-		commands = append(commands, fmt.Sprintf("move-leader %x", c.MemberIDs()[0]))
-	}
-	for _, command := range commands {
+	for _, command := range []string{"user add root --no-password", "user grant-role root root", "auth enable"} {
 		if got := quorumctl(t, append(strings.Fields(command), flags...)...); got.code != 0 {
 			t.Fatalf("quorumctl %s: exit code %d\n%s", command, got.code, got.stderr)
 		}
@@ -143,7 +135,7 @@ func drillSecuredZones(t *testing.T, scenario string, older *cluster.Program) {
 	testkit.Eventually(t, "a member of the preferred zone leads", func() bool { return zones[c.Leader()] == "a" })
 	c.AwaitHealthy()
 	expectPass(t, scenario, append(flags, "--drills-token="+token))
-	if leader := c.Leader(); leader > 1 && older == nil {
+	if leader := c.Leader(); leader > 1 {
 		t.Errorf("the drill has left %s as the leader, which is not in the preferred zone", c.Nodes[leader].Name)
 	}
 }

@@ -7,9 +7,10 @@
 //	make suite NAME=conditions SEEDS=3 LOGS=logs          # keeps the server logs
 //	make suite NAME=random-faults                         # the stored plans and a seed for each fault
 //	make suite NAME=random-faults SEEDS=1..20             # these seeds, which take about 45 s each and little CPU time
-//	make suite NAME=random-faults SEEDS=1..10 OLD=f55bf04e
+//	make suite NAME=random-faults SEEDS=1..10 OLD=6487ac05
 //
 // OLD compares that release, instead of etcd, with a cluster that mixes it with the current build.
+// Only neighbouring releases can be mixed.
 //
 // Package testbed describes plans and the other options. The default seeds are derived from QUORUMKV_SEED_BASE.
 //

@@ -213,18 +213,20 @@ scenario_rotate() {
 	refused_early 'kv1 trusts another CA'
 }
 
-# The collection of 0.4.0 sets up its example inventory, and the current collection takes over with the same files.
+# The collection of the previous release sets up its example inventory, and the current collection takes over with the same files.
 scenario_successor() {
 	local collection=earlier/ansible_collections/quorumkv/cluster
 	begin 3
 	bare_hosts other app1
 	mkdir -p "$work/release" "$home/${collection%/*}"
-	git archive 7115c3f4 deploy/{ansible,haproxy,prometheus} | tar -x -C "$work/release"
+	git archive "$previous_release" deploy/{ansible,haproxy,prometheus} | tar -x -C "$work/release"
 	cp -rL "$work/release/deploy/ansible" "$home/$collection"
 	cp "$home/$collection/inventory.example.yml" "$home/inventory.yml"
+	sed -i 's/name: Take the lock$/& in the previous release/' "$home/$collection/playbooks/shared/lock.yml" # shows which collection runs
 	with "ANSIBLE_COLLECTIONS_PATH=earlier $deploy_command" deploy
-	never_said 'Take the lock'
+	said 'Take the lock in the previous release'
 	observed undisturbed deploy
+	never_said 'Take the lock in the previous release'
 	said 'Send a request through the proxy'
 	is_complete
 	changes_nothing

@@ -182,14 +182,16 @@ repack() {
 	rm -r "$home/unpacked"
 }
 
-# pack_release COMMIT builds old.deb, with the programs and units of that commit, and a version below the current one.
+# pack_release COMMIT builds old.deb, with the programs and units of that commit, and a package version below the current one. It sets
+# packed_version to the version that those programs report.
 pack_release() {
 	local server
 	server=$(go run -C test ./internal/programs "$1")
+	packed_version=$("$server" --version | sed -n 's/^quorumkv Version: //p')
 	git show "$1:deploy/quorumkv.service" | sed 's|/usr/local/bin/||' >"$work/quorumkv.service"
 	git show "$1:deploy/quorumkv-backup.service" | sed 's|/usr/local/bin/|/usr/bin/|' >"$work/quorumkv-backup.service"
 	repack old.deb 'cp "$server" "${server%/*}/quorumctl" usr/bin/; cp "$work"/quorumkv*.service usr/lib/systemd/system/
-		sed -i "s/^Version:.*/Version: 0.3.0/" DEBIAN/control'
+		sed -i "s/^Version:.*/Version: 0.0.1/" DEBIAN/control'
 }
 
 # start_prometheus starts the distribution's Prometheus on the host other, with the files that the playbook has written.

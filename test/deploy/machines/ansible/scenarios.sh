@@ -376,7 +376,8 @@ scenario_adopt() {
 }
 
 scenario_upgrade() {
-	pack_release f55bf04e
+	pack_release "$previous_release"
+	local is_old=".version == \"$packed_version\""
 	begin 3
 	# A first run that leaves the members running, but unreachable, must be repairable too.
 	deploy_fails 'this workstation reach port 2379' -e quorumkv_package=old.deb \
@@ -384,17 +385,15 @@ scenario_upgrade() {
 	deploy -e quorumkv_package=old.deb
 	undisturbed deploy --check --diff
 	said 'kv1: update'
-	status_is true 'all(.members[]; .version | startswith("0.3.0"))'
+	status_is true "all(.members[]; $is_old)"
 	observed deploy
-	status_is false 'any(.members[]; .version | startswith("0.3.0"))'
+	status_is false "any(.members[]; $is_old)"
 	is_complete
 
-	local name
-	for name in "${members[@]}"; do on "$name" "$(page upgrades.md#roll-back-a-package rollback.conf)"; done
 	echo '    quorumkv_package: old.deb' >>"$home/inventory.yml"
 	observed deploy
-	said 'kv1 has QuorumKV .*old.deb is a downgrade to 0.3.0'
-	status_is true 'all(.members[]; .version | startswith("0.3.0"))'
+	said 'kv1 has QuorumKV .*old.deb is a downgrade to 0.0.1'
+	status_is true "all(.members[]; $is_old)"
 	eventually hashes_agree
 	on kv1 'systemctl kill --signal=QUIT quorumkv' # exits with the status of a panic
 	eventually on kv1 'systemctl show --property NRestarts quorumkv | grep -qx NRestarts=1'

@@ -30,7 +30,6 @@ if [ "${5:-}" = --replace ]; then
 fi
 
 if [ "$name" = n4 ] && [ -n "$OLDER" ]; then
-	sed -i -e '/^zone:/d' -e '/^leader-priority:/d' "$2"
 	exec "$OLDER" "$@"
 fi
 exec "$SERVER" "$@"
