@@ -89,7 +89,7 @@ func (r *row) run(t *testing.T, programs []cluster.Program) {
 
 func (r *row) compareTraffic(t *testing.T, sentToEtcd int64) {
 	for _, res := range r.results {
-		if r.enforced(*mixed, cmp.Or(*duration, r.length()))&fewRetries != 0 && res.sentBytes > maxTrafficFactor*sentToEtcd {
+		if r.enforced(cmp.Or(*duration, r.length()))&fewRetries != 0 && res.sentBytes > maxTrafficFactor*sentToEtcd {
 			t.Errorf("%s-%d: the client sent %d bytes, want at most %d times etcd's %d", r.name, r.members, res.sentBytes, maxTrafficFactor, sentToEtcd)
 			r.explainFailure(t)
 		}
@@ -166,10 +166,10 @@ func (s *system) finish(l *load) experience {
 }
 
 func (r *row) checkExpectations(t *testing.T, res *result, length time.Duration) {
-	enforced := r.enforced(*mixed, length)
+	enforced := r.enforced(length)
 	failures, notes := enforced.unmet(res, r.members), (r.expect&^enforced).unmet(res, r.members)
 	for _, u := range res.setups {
-		if *mixed == 0 && length >= r.length() {
+		if length >= r.length() {
 			failures = append(failures, u.unmet(r.setups)...)
 		} else {
 			notes = append(notes, u.unmet(r.setups)...)

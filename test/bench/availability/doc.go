@@ -10,7 +10,7 @@
 // table_test.go formats the results.
 //
 // A run fails if a result is wrong, if a cluster does not recover, or if QuorumKV misses its scenario's expectation, such as no bad request
-// in the second half of the fault and no lost lease; see expectations_test.go. With MIXED or a shorter DURATION, a miss is only printed.
+// in the second half of the fault and no lost lease; see expectations_test.go. With a shorter DURATION, a miss is only printed.
 //
 // The tests do not cover real disks, or clients other than Go and Python.
 //
@@ -25,8 +25,6 @@
 //	DURATION      the duration of each fault; mostly 20s by default
 //	KILLS         the number of kills or freezes in the scenarios repeated-*; default 20
 //	COMMIT        an earlier build in place of the current one
-//	MIXED         the number of QuorumKV members that run an earlier release. Any member may become the leader
-//	OLD           the commit of that release, such as 0fd1b59c; default e3aa914e
 //	SECURE=1      mTLS on both ports, and authentication with a password
 //	KEEPALIVE=1   the client sets a gRPC keep-alive of 10 s with a timeout of 2 s
 //	LOGS          a directory that receives the server logs, the output of doctor and a trace of the requests

@@ -56,13 +56,13 @@ func (e expectation) unmet(r *result, members int) (found []string) {
 	return found
 }
 
-// enforced returns the expectations that fail a run with the given options. An earlier release lacks some reactions, and a shortened fault
-// does not leave them enough time. Another duration also changes the backlog of a returning follower.
-func (sc scenario) enforced(oldMembers int, length time.Duration) expectation {
+// enforced returns the expectations that fail a run with a fault of the given length. A shortened fault does not leave the members
+// enough time to react. Another duration also changes the backlog of a returning follower.
+func (sc scenario) enforced(length time.Duration) expectation {
 	switch {
-	case oldMembers == 0 && length == sc.length():
+	case length == sc.length():
 		return sc.expect
-	case oldMembers == 0 && length > sc.length():
+	case length > sc.length():
 		return sc.expect &^ catchesUp
 	case sc.stable:
 		return keepsLeader
@@ -129,18 +129,16 @@ func TestUnmetExpectations(t *testing.T) {
 func TestEnforcedExpectations(t *testing.T) {
 	const all = masked | keepsLeader | catchesUp
 	for _, tc := range []struct {
-		stable     bool
-		oldMembers int
-		length     time.Duration
-		want       expectation
+		stable bool
+		length time.Duration
+		want   expectation
 	}{
-		{false, 0, defaultDuration, all},
-		{false, 0, time.Hour, masked | keepsLeader},
-		{false, 0, time.Second, safetyOnly},
-		{false, 1, defaultDuration, safetyOnly},
-		{true, 1, time.Second, keepsLeader},
+		{false, defaultDuration, all},
+		{false, time.Hour, masked | keepsLeader},
+		{false, time.Second, safetyOnly},
+		{true, time.Second, keepsLeader},
 	} {
-		if got := (scenario{expect: all, stable: tc.stable}).enforced(tc.oldMembers, tc.length); got != tc.want {
+		if got := (scenario{expect: all, stable: tc.stable}).enforced(tc.length); got != tc.want {
 			t.Errorf("%+v: got %d", tc, got)
 		}
 	}

@@ -28,8 +28,6 @@ var (
 	kills        = flag.Uint("kills", defaultKills, "number of repeated kills or freezes")
 	secure       = flag.Bool("secure", false, "use mTLS and authentication")
 	keepAlive    = flag.Bool("keepalive", false, "set the client's gRPC keep-alive")
-	mixed        = flag.Int("mixed", 0, "number of QuorumKV members that run the release in -old")
-	oldRelease   = flag.String("old", "e3aa914e", "commit of an earlier release")
 	publishing   = flag.Bool("publish", false, "write the results into the manual")
 	logDir       = flag.String("logs", "", "directory for server logs and request traces")
 )
@@ -37,7 +35,7 @@ var (
 // otherOptions returns the options of the make target that were given, and that affect the result of a row.
 func otherOptions() (options string) {
 	flag.Visit(func(f *flag.Flag) {
-		if slices.Contains([]string{"systems", "duration", "kills", "secure", "keepalive", "mixed", "old"}, f.Name) {
+		if slices.Contains([]string{"systems", "duration", "kills", "secure", "keepalive"}, f.Name) {
 			options += fmt.Sprintf(" %s=%s", strings.ToUpper(f.Name), f.Value)
 		}
 	})

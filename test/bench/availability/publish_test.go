@@ -75,8 +75,8 @@ var publishedColumns = []struct {
 
 // checkPublishable rejects the options that change what benchmarks.md describes.
 func checkPublishable(t *testing.T, programs []cluster.Program) {
-	if len(programs) != 2 || *duration != 0 || *kills != defaultKills || *secure || *keepAlive || *mixed != 0 {
-		t.Fatal("PUBLISH=1 needs both systems and the default settings.\nRemove SYSTEMS, DURATION, KILLS, SECURE, KEEPALIVE and MIXED.")
+	if len(programs) != 2 || *duration != 0 || *kills != defaultKills || *secure || *keepAlive {
+		t.Fatal("PUBLISH=1 needs both systems and the default settings.\nRemove SYSTEMS, DURATION, KILLS, SECURE and KEEPALIVE.")
 	}
 }
 

@@ -90,22 +90,15 @@ func (s *system) layOut(program cluster.Program, sc scenario) {
 	if withSetups && !program.IsEtcd() {
 		s.Add("--join="+s.Cluster.Nodes[0].ClientURL(), "--observer=true")
 	}
-	for i, m := range s.Members {
+	for _, m := range s.Members {
 		if withSetups {
 			m.Set(haproxy.MemberFlag(s.t, m.Host.IP))
 		}
 		if s.secure {
 			m.Set(ca.MemberFlags(m.Name, m.Host.Name, s.sharedName())...)
 		}
-		if !program.IsEtcd() {
-			if !m.HasVolume() {
-				m.Set("--disk-ballast-bytes=-1")
-			}
-			if i < *mixed {
-				old, err := cluster.Released(*oldRelease)
-				testkit.Must(s.t, err)
-				m.Use(old.Server)
-			}
+		if !program.IsEtcd() && !m.HasVolume() {
+			m.Set("--disk-ballast-bytes=-1")
 		}
 	}
 }
