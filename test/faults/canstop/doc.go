@@ -20,8 +20,8 @@
 // false alarm. The truth comes from the plan, and from the test's own puts through each member. An overloaded machine has real faults, such
 // as slow links, which the test takes for false alarms.
 //
-//	make suite NAME=health                 # the stored plans and 100 seeds
-//	make suite NAME=health STORED=release  # the faults of 0.4.0
+//	make suite NAME=health-commands                            # the stored plans and 100 seeds
+//	make suite NAME=health-commands PLANS='*' COMMIT=7115c3f4  # the faults of 0.4.0
 //
 // Package testbed describes plans and the other options.
 package canstop

@@ -60,9 +60,6 @@ func (o *operator) arguments() []string {
 	if p.Drill == splitBrain && p.Staging != endsEarly {
 		args = append(args, "--duration=1s")
 	}
-	if help := cluster.Run(o.t, o.quorumctl, []string{"drill", "run", "--help"}, limit); !strings.Contains(help.Stdout, "--rate") {
-		return args // an earlier release
-	}
 	if p.Etcd {
 		args = append(args, fmt.Sprint("--election-timeout=", p.Election))
 	}

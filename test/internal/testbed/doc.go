@@ -34,20 +34,17 @@
 //
 //	SEEDS=3,10..12        the plans that these seeds draw
 //	PLANS='hung-*,a.yaml' stored plans by name or pattern, and files, which are relative to the repository's root
-//	STORED=current        all stored plans
-//	STORED=release        all stored plans, or those in PLANS, each on the commit that had its fault, where it must fail
-//	COMMIT=0fd1b59c       an earlier build in place of the current one
+//	PLANS='*'             all stored plans
+//	COMMIT=6487ac05       an earlier build in place of the current one
 //
 // # Storing a plan
 //
 // A seed changes its meaning whenever a fault is added, so a regression case is a file in the suite's testdata. A failed run prints its plan.
 // Save it with a comment on the product's fault, the commit that has the fault, and a part of the suite's message:
 //
-//	fails-on: f55bf04e
-//	fails-with: of the puts
+//	# Commit f55bf04e (0.3.0) fails with "of the puts".
 //
-// After changing the testbed or a suite, check that the stored plans still find their faults, and that they pass on the current build:
+// To check that a plan still finds its fault after a change to the testbed or a suite, run it on that commit:
 //
-//	make suite NAME='conditions random-faults can-stop survival' STORED=release
-//	make suite NAME='conditions random-faults can-stop survival' STORED=current
+//	make suite NAME=random-faults PLANS=liveness-hung-leader COMMIT=f55bf04e
 package testbed

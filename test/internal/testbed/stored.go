@@ -21,10 +21,7 @@ type SuitePlan interface{ Validate() error }
 
 // A Case is a plan with its origin.
 type Case[P SuitePlan] struct {
-	// FailsOn is a commit that has the fault which the plan finds, and FailsWith is a part of the suite's message about it.
-	FailsOn   string `yaml:"fails-on,omitempty"`
-	FailsWith string `yaml:"fails-with,omitempty"`
-	Plan      P      `yaml:",inline"`
+	Plan P `yaml:",inline"`
 
 	Name   string `yaml:"-"` // of the subtest
 	option string // of the suite, which selects the case

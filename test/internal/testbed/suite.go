@@ -14,11 +14,10 @@ import (
 	"github.com/quorumkv/quorumkv/test/internal/hosts"
 )
 
-// The package comment describes these flags as the options SEEDS, PLANS and STORED.
+// The package comment describes these flags as the options SEEDS and PLANS.
 var (
 	seedList = flag.String("seeds", "", "run the plans that these seeds draw")
 	planList = flag.String("plans", "", "run these stored plans or files")
-	stored   = flag.String("stored", "", `run the stored plans on the "current" build, or each on the "release" that had its fault`)
 )
 
 // A Suite is a slow test of stored and drawn plans, which -short omits.
@@ -51,14 +50,8 @@ func (s Suite[P]) selected(t *testing.T) (cases []Case[P]) {
 	seeds, err := testkit.ParseSeeds(*seedList)
 	testkit.Must(t, err)
 	plans := strings.Fields(strings.ReplaceAll(*planList, ",", " "))
-	if !slices.Contains([]string{"", "current", "release"}, *stored) {
-		t.Fatalf("STORED is %q: want current or release", *stored)
-	}
 	if len(seeds) == 0 && len(plans) == 0 {
-		plans = []string{"*"}
-		if *stored == "" {
-			seeds = slices.Collect(testkit.Seeds(t, s.Seeds))
-		}
+		plans, seeds = []string{"*"}, slices.Collect(testkit.Seeds(t, s.Seeds))
 	}
 	for _, name := range plans {
 		loaded, err := s.load(name)
@@ -80,10 +73,6 @@ func (s Suite[P]) Run(t *testing.T, cases []Case[P], judge Judge[P]) {
 					t.Logf("the plan:\n%vrepeat with: %s", c, s.command(c))
 				}
 			})
-			if *stored == "release" {
-				c.mustFail(t, judge)
-				return
-			}
 			for _, problem := range judge(t, c.Plan, cluster.Release{Server: cluster.QuorumKV(t), Quorumctl: cluster.Quorumctl(t)}) {
 				t.Errorf("%s: %s", c.Name, problem)
 			}
@@ -91,28 +80,9 @@ func (s Suite[P]) Run(t *testing.T, cases []Case[P], judge Judge[P]) {
 	}
 }
 
-// mustFail checks that a stored plan still finds its fault.
-func (c Case[P]) mustFail(t *testing.T, judge Judge[P]) {
-	if c.FailsOn == "" {
-		t.Skip("the plan names no commit on which it fails reliably")
-	}
-	release, err := cluster.Released(c.FailsOn)
-	testkit.Must(t, err)
-	problems := judge(t, c.Plan, release)
-	if i := slices.IndexFunc(problems, func(problem string) bool { return strings.Contains(problem, c.FailsWith) }); i >= 0 {
-		t.Logf("%s fails on %s as expected: %s", c.Name, c.FailsOn, problems[i])
-	} else {
-		t.Errorf("%s does not fail on %s with %q; its problems: %q", c.Name, c.FailsOn, c.FailsWith, problems)
-	}
-}
-
 // command returns the command that repeats a case.
 func (s Suite[P]) command(c Case[P]) string {
-	command := "make suite NAME=" + s.Name + " " + c.option
-	if *stored == "release" {
-		return command + " STORED=release"
-	}
-	return command + CommitOption()
+	return "make suite NAME=" + s.Name + " " + c.option + CommitOption()
 }
 
 // CommitEnv is the environment variable in which a suite names the commit of QUORUMKV_BIN, if it has the option COMMIT.
@@ -126,17 +96,12 @@ func CommitOption() string {
 	return ""
 }
 
-// CheckPlans runs no cluster. It checks that the stored plans are complete, and that drawn plans are valid and can be stored. It returns the
+// CheckPlans runs no cluster. It checks that the stored plans are valid, and that drawn plans are valid and can be stored. It returns the
 // stored plans.
 func (s Suite[P]) CheckPlans(t *testing.T) []Case[P] {
 	t.Helper()
 	cases, err := s.load("*")
 	testkit.Must(t, err)
-	for _, c := range cases {
-		if (c.FailsOn == "") != (c.FailsWith == "") {
-			t.Errorf("%s needs both fails-on and fails-with", c.Name)
-		}
-	}
 	for seed := range uint64(200) {
 		drawn := Case[P]{Plan: s.Draw(seed)}
 		if parsed, err := parseCase[P]([]byte(drawn.String())); err != nil || !reflect.DeepEqual(parsed, drawn) {

@@ -17,12 +17,11 @@ func TestSelection(t *testing.T) {
 	file := filepath.Join(dir, "other.yaml")
 	suite := Suite[Plan]{Name: "example", Dir: dir, Draw: func(uint64) Plan { return Plan{Members: 3} }, Seeds: 2}
 	for name, tc := range map[string]struct {
-		seeds, plans, stored, commit string
-		want                         []string
+		seeds, plans, commit string
+		want                 []string
 	}{
 		"default": {want: []string{"PLANS=hung-a", "PLANS=hung-b", "PLANS=other", "SEEDS=7"}},
-		"stored":  {stored: "current", want: []string{"PLANS=hung-a", "PLANS=hung-b", "PLANS=other"}},
-		"release": {stored: "release", plans: "other", want: []string{"PLANS=other STORED=release"}},
+		"stored":  {plans: "*", want: []string{"PLANS=hung-a", "PLANS=hung-b", "PLANS=other"}},
 		"pattern": {plans: "hung-*", want: []string{"PLANS=hung-a", "PLANS=hung-b"}},
 		"file":    {plans: file, want: []string{"PLANS=" + file}},
 		"seeds":   {seeds: "1..2", commit: "abc", want: []string{"SEEDS=1 COMMIT=abc", "SEEDS=2 COMMIT=abc"}},
@@ -32,7 +31,6 @@ func TestSelection(t *testing.T) {
 			t.Setenv(CommitEnv, tc.commit)
 			testkit.SetFlag(t, "seeds", tc.seeds)
 			testkit.SetFlag(t, "plans", tc.plans)
-			testkit.SetFlag(t, "stored", tc.stored)
 			var got []string
 			for _, c := range suite.selected(t) {
 				got = append(got, suite.command(c)[len("make suite NAME=example "):])

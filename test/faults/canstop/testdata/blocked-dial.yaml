@@ -1,6 +1,5 @@
 # One of the two remaining voters cannot dial the other.
-fails-on: 0fd1b59c
-fails-with: the stop was approved
+# Commit 0fd1b59c (0.2.0) fails with "the stop was approved".
 members: 3
 steps:
   - blocked-dial on 2 to 1

@@ -1,6 +1,5 @@
 # A remaining voter serves from deleted files.
-fails-on: f55bf04e
-fails-with: the stop was approved
+# Commit f55bf04e (0.3.0) fails with "the stop was approved".
 members: 3
 steps:
   - deleted-directory on 2

@@ -1,6 +1,5 @@
 # No write reveals that a remaining voter's file system is frozen.
-fails-on: 0fd1b59c
-fails-with: the stop was approved
+# Commit 0fd1b59c (0.2.0) fails with "the stop was approved".
 members: 3
 steps:
   - hung-syncs on 0

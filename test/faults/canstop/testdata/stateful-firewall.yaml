@@ -1,6 +1,5 @@
 # The open connections work, but no member could reconnect.
-fails-on: f55bf04e
-fails-with: the stop was approved
+# Commit f55bf04e (0.3.0) fails with "the stop was approved".
 members: 3
 steps:
   - stateful-firewall on all

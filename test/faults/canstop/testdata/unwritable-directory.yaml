@@ -1,6 +1,5 @@
 # No write reveals that a remaining voter cannot save its vote.
-fails-on: f55bf04e
-fails-with: the stop was approved
+# Commit f55bf04e (0.3.0) fails with "the stop was approved".
 members: 3
 steps:
   - unwritable-directory on 2

@@ -1,6 +1,5 @@
 # Watches that survived the isolation of their member on etcd ended, or got other events.
-fails-on: 0fd1b59c
-fails-with: on member 2
+# Commit 0fd1b59c (0.2.0) fails with "on member 2".
 members: 3
 steps:
   - partition on 2

@@ -1,6 +1,5 @@
 # The drill passed although the former leader had died after its round.
-fails-on: f55bf04e
-fails-with: false pass
+# Commit f55bf04e (0.3.0) fails with "false pass".
 members: 3
 drill: failover
 fault: sigkill

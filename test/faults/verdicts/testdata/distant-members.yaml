@@ -1,6 +1,5 @@
 # Each status request needed a new TLS connection within 500 ms.
-fails-on: f55bf04e
-fails-with: did not pass
+# Commit f55bf04e (0.3.0) fails with "did not pass".
 members: 3
 drill: observe
 fault: sigkill

@@ -1,6 +1,5 @@
 # The writes of a target that was not cut off counted as writes of the minority.
-fails-on: f55bf04e
-fails-with: false violation
+# Commit f55bf04e (0.3.0) fails with "false violation".
 members: 5
 drill: split-brain
 fault: partition

@@ -1,6 +1,5 @@
 # Writes after the end of the partition counted as writes of the minority.
-fails-on: f55bf04e
-fails-with: false violation
+# Commit f55bf04e (0.3.0) fails with "false violation".
 members: 3
 drill: split-brain
 fault: partition

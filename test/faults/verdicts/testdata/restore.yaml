@@ -1,6 +1,5 @@
 # A restore that raised the revision was taken for a compaction.
-fails-on: f55bf04e
-fails-with: lost writes
+# Commit f55bf04e (0.3.0) fails with "lost writes".
 members: 3
 drill: observe
 fault: sigkill

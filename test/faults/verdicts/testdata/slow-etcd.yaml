@@ -1,6 +1,5 @@
 # The drill aborted after a fixed write gap of 5 s.
-fails-on: f55bf04e
-fails-with: did not pass
+# Commit f55bf04e (0.3.0) fails with "did not pass".
 members: 3
 drill: failover
 fault: sigkill

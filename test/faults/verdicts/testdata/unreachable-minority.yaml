@@ -1,6 +1,5 @@
 # The drill passed although no request reached the minority.
-fails-on: f55bf04e
-fails-with: false pass
+# Commit f55bf04e (0.3.0) fails with "false pass".
 members: 3
 drill: split-brain
 fault: sigkill

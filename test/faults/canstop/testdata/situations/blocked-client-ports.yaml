@@ -1,6 +1,5 @@
 # Two of three endpoints drop their clients' packets.
-fails-on: 7115c3f4
-fails-with: approves stopping the last member
+# Commit 7115c3f4 (0.4.0) fails with "approves stopping the last member".
 members: 3
 blocked: 1,2
 one: 0

@@ -1,6 +1,5 @@
 # No write has met the frozen volumes when the health is checked.
-fails-on: 7115c3f4
-fails-with: which commits no write
+# Commit 7115c3f4 (0.4.0) fails with "which commits no write".
 members: 3
 steps:
   - frozen-volume on all

@@ -1,6 +1,5 @@
 # The only endpoint is cut off from a majority that serves.
-fails-on: 7115c3f4
-fails-with: reports an outage while a quorum serves
+# Commit 7115c3f4 (0.4.0) fails with "reports an outage while a quorum serves".
 members: 3
 steps:
   - partition on 1

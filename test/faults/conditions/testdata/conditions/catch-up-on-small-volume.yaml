@@ -1,6 +1,5 @@
 # The cluster rejected puts during a follower's catch-up.
-fails-on: e3aa914e
-fails-with: database space exceeded
+# Commit e3aa914e (0.1.0) fails with "database space exceeded".
 members: 3
 heartbeat: 100ms
 election: 1s

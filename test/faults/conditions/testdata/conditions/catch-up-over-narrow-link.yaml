@@ -1,6 +1,5 @@
 # The follower did not catch up.
-fails-on: e3aa914e
-fails-with: has not caught up
+# Commit e3aa914e (0.1.0) fails with "has not caught up".
 members: 3
 heartbeat: 100ms
 election: 1s

@@ -1,6 +1,5 @@
 # Leases expired despite keep-alives.
-fails-on: e3aa914e
-fails-with: sent keep-alives
+# Commit e3aa914e (0.1.0) fails with "sent keep-alives".
 members: 3
 heartbeat: 100ms
 election: 1s

@@ -1,6 +1,5 @@
 # The leader kept leading, and forwarded puts timed out.
-fails-on: 0fd1b59c
-fails-with: of the puts
+# Commit 0fd1b59c (0.2.0) fails with "of the puts".
 members: 5
 value-bytes: 2000
 steps:

@@ -1,7 +1,6 @@
 # A follower with a frozen file system responded to heartbeats, and so kept a leader in office that could not commit.
 # Without the first step, a busy machine can end the outage, because the leader then resigns as congested.
-fails-on: f55bf04e
-fails-with: etcd served
+# Commit f55bf04e (0.3.0) fails with "etcd served".
 members: 5
 value-bytes: 2000
 steps:

@@ -1,6 +1,5 @@
 # The quorum needed a full follower for a moment. It raised a NOSPACE alarm, and could not store the entry that it needed to clear it.
-fails-on: f55bf04e
-fails-with: of the puts
+# Commit f55bf04e (0.3.0) fails with "of the puts".
 members: 3
 value-bytes: 2000
 bulk-mib: 100 # more than the preallocated WAL segment and the ballast file

@@ -1,7 +1,6 @@
 # A leader with a hung disk could not admit a follower that had restarted, and stayed in office. The other follower was not chosen as its
 # successor for five minutes, because it had lost the leadership twice.
-fails-on: f55bf04e
-fails-with: of the puts
+# Commit f55bf04e (0.3.0) fails with "of the puts".
 members: 3
 value-bytes: 2000
 steps:

@@ -1,6 +1,5 @@
 # Elections did not end.
-fails-on: 0fd1b59c
-fails-with: etcd served
+# Commit 0fd1b59c (0.2.0) fails with "etcd served".
 members: 3
 value-bytes: 2000
 steps:

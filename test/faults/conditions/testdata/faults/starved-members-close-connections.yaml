@@ -1,5 +1,5 @@
 # Members that were short of CPU time closed working connections, and could not open new ones. No release had this fault.
-# The plan fails on commit 1d920274 only if the machine is busy, so STORED=release skips it.
+# The plan fails on commit 1d920274 only if the machine is busy.
 members: 5
 value-bytes: 2000
 steps:

@@ -4,5 +4,4 @@ drill: failover
 failure: endless-lease
 at: 0s
 member: 0
-fails-on: 7115c3f4
-fails-with: false pass
+# Commit 7115c3f4 (0.4.0) fails with "false pass".

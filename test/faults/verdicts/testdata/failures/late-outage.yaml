@@ -4,5 +4,4 @@ drill: failover
 failure: outage
 at: 9s
 member: 0
-fails-on: 7115c3f4
-fails-with: false pass
+# Commit 7115c3f4 (0.4.0) fails with "false pass".

@@ -4,5 +4,4 @@ drill: failover
 failure: no-hash
 at: 0s
 member: 3
-fails-on: 7115c3f4
-fails-with: false pass
+# Commit 7115c3f4 (0.4.0) fails with "false pass".
