@@ -8,7 +8,7 @@
 //	go run -C test ./faults/zoo -bug NAME -- -seed 3 -trace            run the simulator with one bug and these arguments
 //	go run -C test ./faults/zoo -detector sim -rewrite                 record the seeds that find the bugs, after a change has shifted them
 //
-// A bug is selected if it matches all of -bug, -file, -since, -detector and -drawn. The exit code is 1 if a bug is not found or does not compile.
+// A bug is selected if it matches all of -bug, -file, -since, -detector, -drawn and -fifth. The exit code is 1 if a bug is not found or does not compile.
 package main
 
 import (
@@ -42,6 +42,7 @@ func main() {
 	flag.StringVar(&o.since, "since", "", "select the bugs that edit a file which differs from this Git `revision`")
 	flag.StringVar(&o.detector, "detector", "", "select the bugs with this `kind` of detector: sim, test, drill or lifecycle")
 	flag.BoolVar(&o.drawn, "drawn", false, "select the bugs that name a seed of drawn data, and run that seed as their detector; needs cgroups")
+	flag.UintVar(&o.fifth, "fifth", 0, "select this `part`, from 1 to 5, of the bugs")
 	flag.BoolVar(&o.list, "list", false, "only list the bugs")
 	flag.BoolVar(&o.check, "check", false, "only check that the bugs apply and type-check")
 	flag.BoolVar(&o.rewrite, "rewrite", false, "write the simulator seed that finds a bug into the bug's file")

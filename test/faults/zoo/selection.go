@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"os/exec"
 	"path"
@@ -17,9 +18,10 @@ import (
 type selection struct {
 	name, files, since, detector string
 	drawn                        bool
+	fifth                        uint // from 1 to 5
 }
 
-// filter returns the selected bugs. An empty result is most likely a typing error, and is accepted only if -since is the reason.
+// filter returns the selected bugs. An empty result is most likely a typing error, and is accepted only if -fifth or -since is the reason.
 func (s selection) filter(tree planted.Tree, bugs []planted.Bug) ([]planted.Bug, error) {
 	name, err := regexp.Compile("^(?:" + s.name + ")$")
 	if err != nil {
@@ -36,6 +38,13 @@ func (s selection) filter(tree planted.Tree, bugs []planted.Bug) ([]planted.Bug,
 	if len(bugs) == 0 {
 		return nil, errors.New("no planted bug matches; -list alone shows all bugs")
 	}
+	if s.fifth > 5 {
+		return nil, errors.New("-fifth must be between 1 and 5")
+	}
+	// A hash of the name keeps a bug in its fifth when others are added.
+	bugs = slices.DeleteFunc(bugs, func(b planted.Bug) bool {
+		return s.fifth != 0 && uint(crc32.ChecksumIEEE([]byte(b.Name)))%5+1 != s.fifth
+	})
 	if s.since == "" {
 		return bugs, nil
 	}

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,6 +42,24 @@ func TestSelection(t *testing.T) {
 		if got := selected("", s, bugs); got != want {
 			t.Errorf("%+v selects %q, want %q", s, got, want)
 		}
+	}
+}
+
+func TestEachBugIsInOneFifth(t *testing.T) {
+	var bugs []planted.Bug
+	for i := range 100 {
+		bugs = append(bugs, planted.Bug{Name: fmt.Sprint("bug-", i)})
+	}
+	var all []string
+	for fifth := uint(1); fifth <= 5; fifth++ {
+		names := strings.Fields(selected("", selection{fifth: fifth}, bugs))
+		if len(names) < 10 {
+			t.Errorf("fifth %d has only %q", fifth, names)
+		}
+		all = append(all, names...)
+	}
+	if slices.Sort(all); len(all) != len(bugs) || len(slices.Compact(all)) != len(bugs) {
+		t.Errorf("the fifths do not divide the bugs: %q", all)
 	}
 }
 
